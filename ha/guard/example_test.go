@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/guard"
 )
 
-// A process is ended at its time, whatever the one that set it does. (A program's main begins with
-// guard.Main; here it is in TestMain.)
+// The guard stops a process at its deadline, whatever the process that armed it does. (A program's
+// main begins with guard.Main. Here that call is in TestMain.)
 func Example() {
 	clock, err := bootclock.New()
 	if err != nil {

@@ -9,12 +9,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// AskPatience is how long the guard of another agent may take to answer.
-const AskPatience = askPatience
+// SetTakeoverTimeout sets how long the guard of another agent may take to reply. Call it before the
+// first order.
+func (g *Guard) SetTakeoverTimeout(d time.Duration) { g.takeoverTimeout = d }
 
 // Process is the process id of the guard, 0 if there is none.
 func (g *Guard) Process() int {
-	p := g.process()
+	p := g.currentProcess()
 	if p == nil {
 		return 0
 	}
@@ -26,7 +27,7 @@ func (g *Guard) Spare(t testing.TB) int {
 	t.Helper()
 	for {
 		g.mu.Lock()
-		p, starting := g.spare, g.starting
+		p, starting := g.spare, g.spareStarting
 		g.mu.Unlock()
 		switch {
 		case p != nil:
@@ -38,40 +39,48 @@ func (g *Guard) Spare(t testing.TB) int {
 	}
 }
 
-// Foreign counts the guards of other agents that are found for a postmaster.
-func (g *Guard) Foreign(ctx context.Context, p postgres.Postmaster) int {
-	found, _ := g.foreign(ctx, warden.Request{PID: p.PID, Start: p.Start})
+// CountForeignGuards counts the guards of other agents that are found for a postmaster.
+func (g *Guard) CountForeignGuards(ctx context.Context, p postgres.Postmaster) int {
+	found, _ := g.queryForeignGuards(ctx, warden.Request{PID: p.PID, Start: p.Start})
 	closeAll(found)
 	return len(found)
 }
 
-// State is the newest thing that the guard said.
-func (g *Guard) State() warden.Reply { return g.process().state() }
+// State returns the guard's latest reply.
+func (g *Guard) State() warden.Reply { return g.currentProcess().state() }
 
-// Ask asks the guard for its state.
-func (g *Guard) Ask(t testing.TB) warden.Reply {
+// Query requests the guard's state.
+func (g *Guard) Query(t testing.TB) warden.Reply {
 	t.Helper()
-	r, err := g.process().ask(context.Background(), warden.Request{Kind: warden.KindQuery})
+	r, err := g.currentProcess().request(context.Background(), warden.Request{Kind: warden.KindQuery})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return r
 }
 
-// Raw is a guard process without the agent's side: requests are sent and answers read one by one.
+// Raw is a guard process without the agent's side. The test sends requests and reads replies
+// itself.
 type Raw struct {
 	t       testing.TB
 	p       *process
 	seq     uint64
-	Answers chan warden.Reply
+	Replies chan warden.Reply
 }
 
 // StartRaw starts a guard process that is killed at the end of the test.
 func StartRaw(t testing.TB) *Raw {
 	t.Helper()
-	r := &Raw{t: t, seq: 1000, Answers: make(chan warden.Reply, 100)}
+	r := &Raw{t: t, seq: 1000, Replies: make(chan warden.Reply, 100)}
 	done := make(chan struct{})
-	p, err := startProcess(context.Background(), self, func(*process, warden.Reply) {}, func(f func()) { go func() { defer close(done); f() }() })
+	ignore := func(*process, warden.Reply) {}
+	spawn := func(f func()) {
+		go func() {
+			defer close(done)
+			f()
+		}()
+	}
+	p, err := startProcess(context.Background(), selfExecutable, ignore, spawn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,13 +98,13 @@ func (r *Raw) PID() int { return r.p.pid }
 // Gone is closed when the guard has ended.
 func (r *Raw) Gone() <-chan struct{} { return r.p.gone }
 
-// Send sends q without waiting for the answer, which comes on Answers.
+// Send sends q without waiting for the reply, which arrives on Replies.
 func (r *Raw) Send(q warden.Request) {
 	r.t.Helper()
 	r.seq++
 	q.Seq = r.seq
 	r.p.mu.Lock()
-	r.p.waiting[q.Seq] = r.Answers
+	r.p.pendingReplies[q.Seq] = r.Replies
 	r.p.mu.Unlock()
 	var b [warden.RequestBytes]byte
 	q.Encode(&b)
@@ -104,12 +113,12 @@ func (r *Raw) Send(q warden.Request) {
 	}
 }
 
-// Ask sends q and returns the answer.
-func (r *Raw) Ask(q warden.Request) warden.Reply {
+// Request sends q and returns the reply.
+func (r *Raw) Request(q warden.Request) warden.Reply {
 	r.t.Helper()
 	r.Send(q)
 	select {
-	case a := <-r.Answers:
+	case a := <-r.Replies:
 		return a
 	case <-r.p.gone:
 		r.t.Fatal("the guard has ended")
@@ -122,5 +131,5 @@ func (r *Raw) Ask(q warden.Request) warden.Reply {
 // HangUp closes the agent's end of the channel.
 func (r *Raw) HangUp() { r.p.channel.Close() }
 
-// Boottime is CLOCK_BOOTTIME now.
+// Boottime returns the current CLOCK_BOOTTIME.
 func Boottime() time.Duration { return boottime() }

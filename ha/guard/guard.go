@@ -15,10 +15,13 @@ import (
 
 // Config is what New needs.
 type Config struct {
-	// program whose main calls Main; "": this one, also after its file was replaced
+	// Executable is a program whose main calls Main. Empty means this program, even after its file
+	// was replaced.
 	Executable string
-	Boottime   func(time.Time) time.Duration // a time of the node's clock in CLOCK_BOOTTIME: bootclock.Clock.Boottime
-	Logger     *slog.Logger                  // nil: discard
+	// Boottime converts a time of the node's clock to CLOCK_BOOTTIME. Pass
+	// bootclock.Clock.Boottime.
+	Boottime func(time.Time) time.Duration
+	Logger   *slog.Logger // nil discards the log
 }
 
 // Guard is the agent's side of a guard process. It implements ha.Fence. It is made by New and is
@@ -28,47 +31,55 @@ type Guard struct {
 	log  *slog.Logger
 	lost chan ha.FenceLoss
 
-	turn       chan struct{} // held by whoever gives orders to processes, and by Close
-	closed     bool          // under turn
-	target     postgres.Postmaster
-	announced  bool // target was attached, and orders still call it "the one that is about to be started"
-	memory     *memoryLook
-	goroutines sync.WaitGroup
-	life       context.Context // ends with Close
-	end        context.CancelFunc
+	takeoverTimeout time.Duration // how long the guard of another agent may take to reply
 
-	mu      sync.Mutex
-	current *process            // the guard that is idle or armed; nil: none could be started
-	armed   bool                // current has acknowledged an order and was not disarmed
-	trouble string              // why there is none
-	own     postgres.Postmaster // a server that was started by this agent, and that nobody guards but us
-	// idle, and ready to take the place of one that dies or does not answer; nil: there is none yet
+	orderLock        chan struct{} // a lock, held while an order is carried out, and by Close
+	closed           bool          // protected by orderLock
+	target           postgres.Postmaster
+	targetIsStarting bool // target was attached, and orders do not name its pid yet
+	memoryLookup     *sharedMemoryLookup
+	goroutines       sync.WaitGroup
+	lifetime         context.Context // ends with Close
+	cancelLifetime   context.CancelFunc
+
+	mu            sync.Mutex
+	current       *process            // the idle or armed guard, nil if none could be started
+	armed         bool                // current has acknowledged an order and was not disarmed
+	noGuardReason string              // why current is nil
+	startedByUs   postgres.Postmaster // a server that this agent started, so no other guard has it
+	// spare is an idle guard, ready to replace one that dies or does not reply. It may be nil.
 	spare *process
-	// is closed when the spare that is being started is there, or is not; nil: none is being
-	// started
-	starting chan struct{}
+	// spareStarting is closed when the start of a spare succeeds or fails. It is nil if no spare is
+	// being started.
+	spareStarting chan struct{}
 }
 
 var _ ha.Fence = (*Guard)(nil)
 
 // New starts an idle guard process, so that it is ready when it is needed, and begins to start a
-// spare one: to start a program takes ten milliseconds of CPU time, and many times longer on a busy
+// spare one. Starting a program takes ten milliseconds of CPU time, and many times longer on a busy
 // machine.
 func New(c Config) (*Guard, error) {
 	if c.Boottime == nil {
 		return nil, errors.New("guard: Boottime is nil: pass bootclock.Clock.Boottime of the node's clock")
 	}
 	if c.Executable == "" {
-		c.Executable = self
+		c.Executable = selfExecutable
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	g := &Guard{cfg: c, log: c.Logger, lost: make(chan ha.FenceLoss, 16), turn: make(chan struct{}, 1)}
-	g.life, g.end = context.WithCancel(context.Background())
-	p, err := g.start(g.life)
+	g := &Guard{
+		cfg:             c,
+		log:             c.Logger,
+		lost:            make(chan ha.FenceLoss, 16),
+		takeoverTimeout: defaultTakeoverTimeout,
+		orderLock:       make(chan struct{}, 1),
+	}
+	g.lifetime, g.cancelLifetime = context.WithCancel(context.Background())
+	p, err := g.start(g.lifetime)
 	if err != nil {
-		g.end()
+		g.cancelLifetime()
 		g.goroutines.Wait()
 		return nil, err
 	}
@@ -77,16 +88,16 @@ func New(c Config) (*Guard, error) {
 	return g, nil
 }
 
-// startAttempts bounds how often a guard is started anew that was killed before it said hello: what
-// ended one, a hand or a lack of memory, rarely ends the next.
+// startAttempts limits the attempts to start a guard that is killed before its first reply.
+// Whatever killed one, an operator or a lack of memory, rarely kills the next.
 const startAttempts = 3
 
 // start starts an idle guard process.
 func (g *Guard) start(ctx context.Context) (*process, error) {
-	p, err := startProcess(ctx, g.cfg.Executable, g.told, func(f func()) { g.goroutines.Go(f) })
+	p, err := startProcess(ctx, g.cfg.Executable, g.handleNotification, func(f func()) { g.goroutines.Go(f) })
 	for n := 1; errors.Is(err, errKilled) && n < startAttempts; n++ {
 		g.log.Warn("a guard was killed while it started; starting another", "error", err)
-		p, err = startProcess(ctx, g.cfg.Executable, g.told, func(f func()) { g.goroutines.Go(f) })
+		p, err = startProcess(ctx, g.cfg.Executable, g.handleNotification, func(f func()) { g.goroutines.Go(f) })
 	}
 	if err != nil {
 		return nil, err
@@ -95,7 +106,7 @@ func (g *Guard) start(ctx context.Context) (*process, error) {
 	return p, nil
 }
 
-// watch tells the end of an armed guard, and puts another in its place.
+// watch waits for p to exit, reports the loss if it was armed, and replaces it.
 func (g *Guard) watch(p *process) {
 	<-p.gone
 	g.mu.Lock()
@@ -103,26 +114,26 @@ func (g *Guard) watch(p *process) {
 	switch {
 	case mine:
 		g.current, g.spare, g.armed = g.spare, nil, false
-		g.trouble = "the guard process has ended: " + p.ended()
+		g.noGuardReason = "the guard process has ended: " + p.exitStatus()
 	case g.spare == p:
 		g.spare = nil
 	}
 	g.mu.Unlock()
-	if !mine || p.ended() == "" { // it was replaced, or let go
+	if !mine || p.exitStatus() == "" { // it was replaced or released
 		return
 	}
 	if armed && p.state().State != warden.StateFired {
-		g.tellLost(ha.FenceLoss{Cause: fmt.Sprintf("guard %d has died (%s)", p.pid, p.ended())})
+		g.reportLoss(ha.FenceLoss{Cause: fmt.Sprintf("guard %d has died (%s)", p.pid, p.exitStatus())})
 	}
-	if g.process() != nil {
-		return // the next order prepares another spare: it has the processor to itself
+	if g.currentProcess() != nil {
+		return // the next order starts a new spare, so the two do not compete for the CPU
 	}
-	g.turn <- struct{}{}
-	defer func() { <-g.turn }()
-	if g.closed || g.process() != nil {
+	g.orderLock <- struct{}{}
+	defer func() { <-g.orderLock }()
+	if g.closed || g.currentProcess() != nil {
 		return
 	}
-	fresh, err := g.start(g.life)
+	fresh, err := g.start(g.lifetime)
 	if err != nil {
 		g.log.Error("no guard could be started in place of one that ended", "error", err)
 		return
@@ -134,22 +145,22 @@ func (g *Guard) watch(p *process) {
 func (g *Guard) prepareSpare() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.spare != nil || g.starting != nil || g.life.Err() != nil {
+	if g.spare != nil || g.spareStarting != nil || g.lifetime.Err() != nil {
 		return
 	}
-	g.starting = make(chan struct{})
+	g.spareStarting = make(chan struct{})
 	g.goroutines.Go(func() {
-		p, err := g.start(g.life)
+		p, err := g.start(g.lifetime)
 		g.mu.Lock()
-		wanted := err == nil && g.life.Err() == nil && p.alive()
+		wanted := err == nil && g.lifetime.Err() == nil && p.isAlive()
 		if wanted {
 			g.spare = p
 		}
-		close(g.starting)
-		g.starting = nil
+		close(g.spareStarting)
+		g.spareStarting = nil
 		g.mu.Unlock()
 		switch {
-		case err != nil && g.life.Err() == nil:
+		case err != nil && g.lifetime.Err() == nil:
 			g.log.Warn("no spare guard could be started", "error", err)
 		case err == nil && !wanted:
 			p.kill()
@@ -157,24 +168,24 @@ func (g *Guard) prepareSpare() {
 	})
 }
 
-// another is a guard to take the place of p: the one that has taken it already, else the spare,
-// else, fresh, a new one.
-func (g *Guard) another(ctx context.Context, p *process) (other *process, fresh bool, err error) {
+// replacementFor returns a guard to replace p: the one that has already replaced it, else the
+// spare, else a new one (fresh is then true).
+func (g *Guard) replacementFor(ctx context.Context, p *process) (other *process, fresh bool, err error) {
 	g.mu.Lock()
 	other = g.current
-	if other == nil || other == p || !other.alive() {
+	if other == nil || other == p || !other.isAlive() {
 		other, g.spare = g.spare, nil
 	}
 	g.mu.Unlock()
-	if other != nil && other.alive() {
+	if other != nil && other.isAlive() {
 		return other, false, nil
 	}
 	other, err = g.start(ctx)
 	return other, true, err
 }
 
-// told hears what a guard says unasked. It must not block.
-func (g *Guard) told(p *process, r warden.Reply) {
+// handleNotification handles a state change that a guard reports by itself. It must not block.
+func (g *Guard) handleNotification(p *process, r warden.Reply) {
 	g.mu.Lock()
 	mine, armed := g.current == p, g.armed
 	if mine && (r.State == warden.StateFired || r.State == warden.StateIdle) {
@@ -185,14 +196,14 @@ func (g *Guard) told(p *process, r warden.Reply) {
 	case r.State == warden.StateFired && mine && armed:
 		cause := fmt.Sprintf("guard %d is terminating postmaster %d: its deadline has passed", p.pid, r.PID)
 		g.log.Error("the guard has fired", "guard", p.pid, "pid", r.PID)
-		g.tellLost(ha.FenceLoss{Cause: cause, Fired: true})
+		g.reportLoss(ha.FenceLoss{Cause: cause, Fired: true})
 	case r.State == warden.StateSweeping:
 		g.log.Info("the postmaster exited; its guard removes any remaining processes", "guard", p.pid, "pid", r.PID)
 	}
 }
 
-// tellLost never blocks: of more losses than anybody reads, the oldest is dropped.
-func (g *Guard) tellLost(l ha.FenceLoss) {
+// reportLoss never blocks. If the channel is full, it drops the oldest loss.
+func (g *Guard) reportLoss(l ha.FenceLoss) {
 	for {
 		select {
 		case g.lost <- l:
@@ -215,7 +226,7 @@ func (g *Guard) Describe() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.current == nil {
-		return "no guard: " + g.trouble
+		return "no guard: " + g.noGuardReason
 	}
 	text := fmt.Sprintf("guard %d", g.current.pid)
 	r := g.current.state()
@@ -228,25 +239,25 @@ func (g *Guard) Describe() string {
 	return text
 }
 
-// closePatience bounds how long Close waits for a guard process that is being started: where the
-// disk of its program hangs, nothing cuts that short.
-const closePatience = 5 * time.Second
+// closeTimeout limits how long Close waits for a guard process that is being started. If the disk
+// that holds the program hangs, the start cannot be interrupted.
+const closeTimeout = 5 * time.Second
 
 // Close releases the guard process: an idle one exits, an armed one keeps guarding its server. It
-// must be the last call. It fails where a guard process is being started on a disk that hangs, in
-// the place of one that ended.
+// must be the last call. It fails if a replacement guard is being started from a disk that hangs.
 func (g *Guard) Close() error {
-	g.end()
-	ctx, cancel := context.WithTimeoutCause(context.Background(), closePatience, errors.New("a guard process that is being started does not run"))
+	g.cancelLifetime()
+	stillStarting := errors.New("a guard process that is being started does not run")
+	ctx, cancel := context.WithTimeoutCause(context.Background(), closeTimeout, stillStarting)
 	defer cancel()
-	if err := g.takeTurn(ctx); err != nil {
+	if err := g.lockOrders(ctx); err != nil {
 		return fmt.Errorf("close the guard: %w", err)
 	}
 	g.closed = true
 	g.mu.Lock()
 	p, spare := g.current, g.spare
 	g.current, g.spare = nil, nil
-	g.trouble = "closed"
+	g.noGuardReason = "closed"
 	g.mu.Unlock()
 	if spare != nil {
 		spare.kill()
@@ -255,10 +266,10 @@ func (g *Guard) Close() error {
 		if p.state().State == warden.StateIdle {
 			p.kill()
 		} else {
-			p.letGo()
+			p.release()
 		}
 	}
-	<-g.turn
+	<-g.orderLock
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -266,26 +277,26 @@ func (g *Guard) Close() error {
 	}()
 	select {
 	case <-done:
-	case <-ctx.Done(): // it goes, or ends, when the disk is back: nobody has armed it
+	case <-ctx.Done(): // the starting guard was never armed, so it exits when the disk is back
 	}
 	return nil
 }
 
-// takeTurn waits until no other order is under way.
-func (g *Guard) takeTurn(ctx context.Context) error {
+// lockOrders waits until no other order is in progress, and takes orderLock.
+func (g *Guard) lockOrders(ctx context.Context) error {
 	select {
-	case g.turn <- struct{}{}:
+	case g.orderLock <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	if g.closed {
-		<-g.turn
+		<-g.orderLock
 		return errors.New("the guard is closed")
 	}
 	return nil
 }
 
-func (g *Guard) process() *process {
+func (g *Guard) currentProcess() *process {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.current
@@ -294,7 +305,7 @@ func (g *Guard) process() *process {
 func (g *Guard) setCurrent(p *process) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.current, g.armed, g.trouble = p, false, ""
+	g.current, g.armed, g.noGuardReason = p, false, ""
 }
 
 func (g *Guard) setArmed(p *process, armed bool) {

@@ -16,22 +16,22 @@ func TestFiresInOrder(t *testing.T) {
 	t.Error("the process never reported both signals")
 }
 
-// firesInOrder reports false if the process was killed, at its time, before it had reported both
-// signals: it needs a processor within gap for that.
+// firesInOrder reports false if the process was killed on time, but before it had reported both
+// signals. To report them it must get the CPU within gap.
 func firesInOrder(t *testing.T, gap time.Duration) bool {
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)
-	h := hold(t, p.PID)
+	h := openProcess(t, p.PID)
 	const fast = 3100 * time.Millisecond
-	o := order(clock, p, fast, fast+gap, fast+2*gap)
+	o := newOrder(clock, p, fast, fast+gap, fast+2*gap)
 	arm(t, g, o)
 	for _, step := range []struct {
 		word string
 		due  time.Time
 	}{{"INT", o.Fast}, {"QUIT", o.Quit}} {
-		got := await(t, s.more)
-		// a guard that wakes late sends what is due
+		got := await(t, s.received)
+		// A guard that wakes late sends only the latest signal that is due.
 		skipped := step.word == "INT" && got == "QUIT" && !clock.Now().Before(o.Quit)
 		if skipped || got == "" && !clock.Now().Before(o.Kill) {
 			t.Logf("no %s with %v between the signals", step.word, gap)
@@ -44,7 +44,7 @@ func firesInOrder(t *testing.T, gap time.Duration) bool {
 			t.Errorf("%s came %v early", step.word, step.due.Sub(now))
 		}
 	}
-	h.ended(t)
+	h.awaitExit(t)
 	if now := clock.Now(); now.Before(o.Kill) {
 		t.Errorf("killed %v early", o.Kill.Sub(now))
 	}
@@ -54,12 +54,12 @@ func firesInOrder(t *testing.T, gap time.Duration) bool {
 	return true
 }
 
-func TestServerIsStoppedAtItsTime(t *testing.T) {
+func TestServerIsStoppedAtDeadline(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := pgtest.Init(t, binDir)
 		c.Start(t)
 		g, clock := newGuard(t)
-		o := order(clock, identify(t, c.PID()), 3200*time.Millisecond, 30*time.Second, 60*time.Second)
+		o := newOrder(clock, identify(t, c.PID()), 3200*time.Millisecond, 30*time.Second, 60*time.Second)
 		arm(t, g, o)
 		<-c.Exited()
 		if now := clock.Now(); now.Before(o.Fast) {

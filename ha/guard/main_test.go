@@ -12,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) {
 	guard.Main()
-	if os.Getenv(agentMark) != "" {
+	if os.Getenv(agentEnv) != "" {
 		agentMain()
 	}
 	pgtest.Guard(m, func(m *testing.M) { goleak.VerifyTestMain(m) })

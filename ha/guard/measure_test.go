@@ -19,18 +19,18 @@ import (
 )
 
 var (
-	kills = flag.Int("guard.kills", 3, "how often TestKillTakes ends a busy server")
-	loss  = flag.Int("guard.losses", 3, "how often TestRearmTakes kills a guard")
-	idle  = flag.Duration("guard.idle", 2*time.Second, "how long TestIdleTakesNothing measures")
+	killCount    = flag.Int("guard.kills", 3, "how often TestKillTakes kills a busy server")
+	lossCount    = flag.Int("guard.losses", 3, "how often TestRearmTakes kills a guard")
+	idleDuration = flag.Duration("guard.idle", 2*time.Second, "how long TestIdleTakesNothing measures")
 )
 
-// From T_kill to the end of the last process, with 100 clients at work. The figures are printed;
-// the bound is generous, for slow machines.
+// Measures the time from T_kill to the exit of the last process, with 100 busy clients. The figures
+// are printed. The limit is generous, for slow machines.
 func TestKillTakes(t *testing.T) {
 	c := startServer(t, pgtest.BinDir(t))
 	c.Program(t, "pgbench", "-i", "-q", "-s", "1", c.ConnString("postgres"))
 	var took []time.Duration
-	for i := range *kills {
+	for i := range *killCount {
 		if i > 0 {
 			c.Start(t)
 		}
@@ -46,7 +46,8 @@ func TestKillTakes(t *testing.T) {
 
 func killBusy(t *testing.T, c *pgtest.Cluster) time.Duration {
 	t.Helper()
-	bench := exec.Command(filepath.Join(c.BinDir, "pgbench"), "-n", "-c", "100", "-j", "2", "-T", "600", c.ConnString("postgres"))
+	bench := exec.Command(filepath.Join(c.BinDir, "pgbench"),
+		"-n", "-c", "100", "-j", "2", "-T", "600", c.ConnString("postgres"))
 	bench.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := bench.Start(); err != nil {
 		t.Fatal(err)
@@ -56,7 +57,7 @@ func killBusy(t *testing.T, c *pgtest.Cluster) time.Duration {
 		_ = bench.Wait()
 	}()
 	pid := c.PID()
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(waitTimeout); ; {
 		raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
 		if len(strings.Fields(string(raw))) >= 105 {
 			break
@@ -65,13 +66,13 @@ func killBusy(t *testing.T, c *pgtest.Cluster) time.Duration {
 			t.Fatal("the clients do not connect")
 		}
 	}
-	all := everyone(t, pid)
+	all := openServerProcesses(t, pid)
 	g, clock := newGuard(t)
-	const soon = 4 * time.Second // among 100 busy clients a guard may take its time to start
-	o := order(clock, identify(t, pid), soon, soon, soon)
+	const soon = 4 * time.Second // among 100 busy clients a guard may be slow to start
+	o := newOrder(clock, identify(t, pid), soon, soon, soon)
 	arm(t, g, o)
 	for _, h := range all {
-		h.ended(t)
+		h.awaitExit(t)
 	}
 	took := clock.Now().Sub(o.Kill)
 	await(t, g.Lost())
@@ -79,8 +80,8 @@ func killBusy(t *testing.T, c *pgtest.Cluster) time.Duration {
 	return took
 }
 
-// From the death of an armed guard to the acknowledgement of the next one, with a spare guard and
-// without. The figures are printed.
+// Measures the time from the death of an armed guard to the acknowledgement of the next one, with
+// and without a spare guard. The figures are printed.
 func TestRearmTakes(t *testing.T) {
 	clock, s := newClock(t), startSignalLog(t)
 	g, err := guard.New(guard.Config{Executable: os.Getenv("TANIST_PROGRAM"), Boottime: clock.Boottime})
@@ -89,49 +90,49 @@ func TestRearmTakes(t *testing.T) {
 	}
 	defer g.Close()
 	p := identify(t, s.cmd.Process.Pid)
-	for _, spared := range []bool{true, false} {
-		var told, armed []time.Duration
-		for range *loss {
-			arm(t, g, order(clock, p, time.Hour, time.Hour, time.Hour))
-			spare, old := hold(t, g.Spare(t)), hold(t, g.Process())
-			if !spared {
+	for _, hasSpare := range []bool{true, false} {
+		var reported, armed []time.Duration
+		for range *lossCount {
+			arm(t, g, newOrder(clock, p, time.Hour, time.Hour, time.Hour))
+			spare, old := openProcess(t, g.Spare(t)), openProcess(t, g.Process())
+			if !hasSpare {
 				_ = unix.PidfdSendSignal(spare.fd, unix.SIGKILL, nil, 0)
-				spare.ended(t)
+				spare.awaitExit(t)
 			}
 			began := time.Now()
 			_ = unix.PidfdSendSignal(old.fd, unix.SIGKILL, nil, 0)
 			await(t, g.Lost())
-			told = append(told, time.Since(began))
+			reported = append(reported, time.Since(began))
 			began = time.Now()
-			arm(t, g, order(clock, p, time.Hour, time.Hour, time.Hour))
+			arm(t, g, newOrder(clock, p, time.Hour, time.Hour, time.Hour))
 			armed = append(armed, time.Since(began))
 		}
-		slices.Sort(told)
+		slices.Sort(reported)
 		slices.Sort(armed)
 		last, p99 := len(armed)-1, len(armed)*99/100
-		t.Logf("spare guard: %v; told of the death: median %v, p99 %v, max %v; armed again: median %v, p99 %v, max %v", spared,
-			told[last/2], told[p99], told[last], armed[last/2], armed[p99], armed[last])
+		t.Logf("spare guard: %v; death reported: median %v, p99 %v, max %v; armed again: median %v, p99 %v, max %v",
+			hasSpare, reported[last/2], reported[p99], reported[last], armed[last/2], armed[p99], armed[last])
 	}
 }
 
-// A guard that waits takes no time of the processor, and little memory.
+// A waiting guard uses no CPU time.
 func TestIdleTakesNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("measures for seconds")
 	}
 	r, s := guard.StartRaw(t), startSignalLog(t)
-	r.Ask(armRequest(t, s.cmd.Process.Pid, time.Hour, time.Hour, time.Hour))
-	before := cpu(t, r.PID())
-	until(t, guard.Boottime()+*idle)
-	if used := cpu(t, r.PID()) - before; used > 1 {
-		t.Errorf("%d ticks of 10 ms in %v", used, *idle)
+	r.Request(armRequest(t, s.cmd.Process.Pid, time.Hour, time.Hour, time.Hour))
+	before := cpuTicks(t, r.PID())
+	waitUntil(t, guard.Boottime()+*idleDuration)
+	if used := cpuTicks(t, r.PID()) - before; used > 1 {
+		t.Errorf("%d ticks of 10 ms in %v", used, *idleDuration)
 	} else {
-		t.Logf("%d ticks of 10 ms in %v", used, *idle)
+		t.Logf("%d ticks of 10 ms in %v", used, *idleDuration)
 	}
 }
 
-// cpu is the processor time of a process in ticks of 10 ms.
-func cpu(t *testing.T, pid int) int {
+// cpuTicks returns the CPU time of a process in ticks of 10 ms.
+func cpuTicks(t *testing.T, pid int) int {
 	t.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

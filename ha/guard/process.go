@@ -17,29 +17,31 @@ import (
 
 // process is one guard process that this agent started, and the channel to it.
 type process struct {
-	child   *os.Process
-	pid     int
-	channel *os.File
-	told    func(*process, warden.Reply) // called for what it says unasked
-	gone    chan struct{}                // closed when it has ended, or was let go
+	child          *os.Process
+	pid            int
+	channel        *os.File
+	onNotification func(*process, warden.Reply) // called when the guard reports a state change
+	gone           chan struct{}                // closed when it has exited or was released
 
-	mu      sync.Mutex
-	seq     uint64
-	waiting map[uint64]chan warden.Reply
-	last    warden.Reply // the newest of all
-	status  string       // how it ended
+	mu             sync.Mutex
+	seq            uint64
+	pendingReplies map[uint64]chan warden.Reply
+	lastReply      warden.Reply // the latest reply
+	status         string       // how it exited
 }
 
-// startPatience bounds the time that a new guard process takes to say hello. It is long, as nothing
-// hangs on it but the order itself, whose own deadline is shorter.
-const startPatience = 10 * time.Second
+// startTimeout limits how long a new guard process may take for its first reply. It can be long,
+// because only the order waits for it, and that has a shorter deadline of its own.
+const startTimeout = 10 * time.Second
 
-// self is this program, also after its file was replaced or removed.
-const self = "/proc/self/exe"
+// selfExecutable is this program, even after its file was replaced or removed.
+const selfExecutable = "/proc/self/exe"
 
-// startProcess starts an idle guard and returns when it has answered. reading is called with the
-// goroutine that hears it, to be run.
-func startProcess(ctx context.Context, executable string, told func(*process, warden.Reply), spawn func(func())) (*process, error) {
+// startProcess starts an idle guard and returns when it has replied. spawn must run its argument,
+// the loop that reads the replies, in a goroutine.
+func startProcess(
+	ctx context.Context, executable string, onNotification func(*process, warden.Reply), spawn func(func()),
+) (*process, error) {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open the channel of a guard: %w", err)
@@ -50,30 +52,36 @@ func startProcess(ctx context.Context, executable string, told func(*process, wa
 		theirs.Close()
 		return nil, fmt.Errorf("open the channel of a guard: %w", err)
 	}
-	p := &process{channel: os.NewFile(uintptr(ends[0]), "guard"), told: told, gone: make(chan struct{}), waiting: map[uint64]chan warden.Reply{}}
-	p.child, err = fork(executable, theirs)
-	theirs.Close() // or the death of a guard that never says hello would not be seen
+	p := &process{
+		channel:        os.NewFile(uintptr(ends[0]), "guard"),
+		onNotification: onNotification,
+		gone:           make(chan struct{}),
+		pendingReplies: map[uint64]chan warden.Reply{},
+	}
+	p.child, err = spawnGuard(executable, theirs)
+	theirs.Close() // otherwise a guard that dies before its first reply would go unnoticed
 	if err != nil {
 		p.channel.Close()
 		return nil, err
 	}
 	p.pid = p.child.Pid
-	spawn(p.listen)
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	spawn(p.readReplies)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if _, err := p.ask(ctx, warden.Request{Kind: warden.KindHello}); err != nil {
+	if _, err := p.request(ctx, warden.Request{Kind: warden.KindHello}); err != nil {
 		p.kill()
-		if errors.Is(err, errGone) && strings.HasPrefix(p.ended(), "signal:") {
-			return nil, fmt.Errorf("start a guard: %w (%s)", errKilled, p.ended())
+		if errors.Is(err, errGone) && strings.HasPrefix(p.exitStatus(), "signal:") {
+			return nil, fmt.Errorf("start a guard: %w (%s)", errKilled, p.exitStatus())
 		}
-		return nil, fmt.Errorf("start a guard: %w (%s; hint: does the main of %s begin with guard.Main()?)", err, p.ended(), executable)
+		return nil, fmt.Errorf("start a guard: %w (%s; hint: does the main of %s begin with guard.Main()?)",
+			err, p.exitStatus(), executable)
 	}
 	return p, nil
 }
 
-// fork starts the program as a guard: in a session of its own, in "/", with no file but its
+// spawnGuard starts the program as a guard: in a session of its own, in "/", with no file but its
 // channel.
-func fork(executable string, channel *os.File) (*os.Process, error) {
+func spawnGuard(executable string, channel *os.File) (*os.Process, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("start a guard: %w", err)
@@ -82,7 +90,7 @@ func fork(executable string, channel *os.File) (*os.Process, error) {
 	title := warden.GuardTitle + strings.Repeat(" ", warden.TitleBytes-len(warden.GuardTitle))
 	child, err := os.StartProcess(executable, []string{title}, &os.ProcAttr{
 		Dir: "/",
-		// no collection, and no files of its cgroup
+		// No garbage collection, and no reading of cgroup files.
 		Env:   []string{"GOMAXPROCS=1", "GOGC=off", "GODEBUG=containermaxprocs=0"},
 		Files: []*os.File{null, null, null, channel},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
@@ -93,14 +101,14 @@ func fork(executable string, channel *os.File) (*os.Process, error) {
 	return child, nil
 }
 
-// listen hears the guard until it ends or is let go.
-func (p *process) listen() {
+// readReplies reads from the guard until it exits or is released.
+func (p *process) readReplies() {
 	defer close(p.gone)
 	var b [2 * warden.ReplyBytes]byte
 	for {
 		n, err := p.channel.Read(b[:])
 		if err != nil {
-			if !errors.Is(err, os.ErrClosed) { // its end of the channel closes when it dies, and never before
+			if !errors.Is(err, os.ErrClosed) { // the guard's end closes only when it dies
 				state, _ := p.child.Wait()
 				p.mu.Lock()
 				p.status = state.String()
@@ -111,47 +119,47 @@ func (p *process) listen() {
 		}
 		var r warden.Reply
 		if r.Decode(b[:n]) == nil {
-			p.hear(r)
+			p.dispatchReply(r)
 		}
 	}
 }
 
-func (p *process) hear(r warden.Reply) {
+func (p *process) dispatchReply(r warden.Reply) {
 	p.mu.Lock()
-	p.last = r
-	waiter := p.waiting[r.Seq]
-	delete(p.waiting, r.Seq)
+	p.lastReply = r
+	waiter := p.pendingReplies[r.Seq]
+	delete(p.pendingReplies, r.Seq)
 	p.mu.Unlock()
 	if waiter != nil {
 		waiter <- r // has room for one
 	}
-	if r.Kind == warden.KindTold || r.Result == warden.ResultFired {
-		p.told(p, r)
+	if r.Kind == warden.KindNotification || r.Result == warden.ResultFired {
+		p.onNotification(p, r)
 	}
 }
 
-// errGone says that the guard process has ended.
+// errGone means that the guard process has exited.
 var errGone = errors.New("the guard process has ended")
 
-// errKilled says that a signal ended the guard process before it said hello.
+// errKilled means that a signal killed the guard process before its first reply.
 var errKilled = errors.New("the guard process was killed")
 
-// ask sends r and returns the reply to it.
-func (p *process) ask(ctx context.Context, r warden.Request) (warden.Reply, error) {
-	answer := make(chan warden.Reply, 1)
+// request sends r and returns the reply to it.
+func (p *process) request(ctx context.Context, r warden.Request) (warden.Reply, error) {
+	reply := make(chan warden.Reply, 1)
 	p.mu.Lock()
 	p.seq++
 	r.Seq = p.seq
-	p.waiting[r.Seq] = answer
+	p.pendingReplies[r.Seq] = reply
 	p.mu.Unlock()
 	defer func() {
 		p.mu.Lock()
-		delete(p.waiting, r.Seq)
+		delete(p.pendingReplies, r.Seq)
 		p.mu.Unlock()
 	}()
 	var b [warden.RequestBytes]byte
 	r.Encode(&b)
-	deadline, _ := ctx.Deadline() // none: no deadline
+	deadline, _ := ctx.Deadline() // the zero time means no deadline
 	_ = p.channel.SetWriteDeadline(deadline)
 	if _, err := p.channel.Write(b[:]); err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -160,7 +168,7 @@ func (p *process) ask(ctx context.Context, r warden.Request) (warden.Reply, erro
 		return warden.Reply{}, errGone
 	}
 	select {
-	case got := <-answer:
+	case got := <-reply:
 		return got, nil
 	case <-p.gone:
 		return warden.Reply{}, errGone
@@ -169,14 +177,14 @@ func (p *process) ask(ctx context.Context, r warden.Request) (warden.Reply, erro
 	}
 }
 
-// state is the newest thing that the guard said.
+// state returns the guard's latest reply.
 func (p *process) state() warden.Reply {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.last
+	return p.lastReply
 }
 
-func (p *process) alive() bool {
+func (p *process) isAlive() bool {
 	select {
 	case <-p.gone:
 		return false
@@ -185,18 +193,18 @@ func (p *process) alive() bool {
 	}
 }
 
-// ended is how the process ended, "" before.
-func (p *process) ended() string {
+// exitStatus describes how the process exited. It is empty while the process runs.
+func (p *process) exitStatus() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.status
 }
 
-// kill ends the process and waits a moment for its end. One that hangs in the kernel (its program
-// lies on a disk that hangs) goes later; with SIGKILL pending it never acts again.
+// kill kills the process and waits briefly for its exit. One that hangs in the kernel (its program
+// is on a hung disk) exits later, but with SIGKILL pending it never acts again.
 func (p *process) kill() {
-	_ = p.child.Kill() // through its pidfd: never another process
-	timer := time.NewTimer(killPatience)
+	_ = p.child.Kill() // uses its pidfd, so it cannot hit another process
+	timer := time.NewTimer(killTimeout)
 	defer timer.Stop()
 	select {
 	case <-p.gone:
@@ -204,11 +212,11 @@ func (p *process) kill() {
 	}
 }
 
-// killPatience bounds the wait for the end of a guard that was killed.
-const killPatience = 200 * time.Millisecond
+// killTimeout limits the wait for the exit of a killed guard.
+const killTimeout = 200 * time.Millisecond
 
-// letGo leaves the process to itself.
-func (p *process) letGo() {
+// release closes the channel and leaves the process running.
+func (p *process) release() {
 	p.channel.Close()
 	<-p.gone
 	_ = p.child.Release()

@@ -15,7 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
 )
 
-// armRequest guards the process of s until then.
+// armRequest returns a request to guard pid, with deadlines relative to now.
 func armRequest(t testing.TB, pid int, fast, quit, kill time.Duration) warden.Request {
 	t.Helper()
 	now := guard.Boottime()
@@ -26,8 +26,8 @@ func armRequest(t testing.TB, pid int, fast, quit, kill time.Duration) warden.Re
 	return r
 }
 
-// until waits for a moment of CLOCK_BOOTTIME.
-func until(t testing.TB, at time.Duration) {
+// waitUntil waits for a time of CLOCK_BOOTTIME.
+func waitUntil(t testing.TB, at time.Duration) {
 	t.Helper()
 	clock := newClock(t)
 	now := clock.Now()
@@ -36,13 +36,13 @@ func until(t testing.TB, at time.Duration) {
 	<-fired
 }
 
-// stopped waits until a process is stopped.
+// freeze sends SIGSTOP to a process and waits until it has stopped.
 func freeze(t testing.TB, pid int) {
 	t.Helper()
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(waitTimeout); ; {
 		raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err != nil {
 			t.Fatal(err)
@@ -64,61 +64,65 @@ func thaw(t testing.TB, pid int) {
 }
 
 // Claim 5.2: a guard that slept past its deadline finds a later one in its channel, and kills
-// nobody.
+// nothing.
 func TestFrozenGuardReadsItsChannelBeforeItFires(t *testing.T) {
-	waitsForDeadline(t)
+	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	pid := s.cmd.Process.Pid
 	first := armRequest(t, pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
-	if a := r.Ask(first); a.Result != warden.ResultOK {
+	if a := r.Request(first); a.Result != warden.ResultOK {
 		t.Fatalf("arm: %+v", a)
 	}
 	freeze(t, r.PID())
 	second := first
 	second.Fast, second.Quit, second.Kill = first.Fast+time.Hour, first.Quit+time.Hour, first.Kill+time.Hour
 	r.Send(second)
-	until(t, first.Kill+50*time.Millisecond)
+	waitUntil(t, first.Kill+50*time.Millisecond)
 	thaw(t, r.PID())
-	a := await(t, r.Answers)
+	a := await(t, r.Replies)
 	if a.Result != warden.ResultOK || a.State != warden.StateArmed || a.Kill != second.Kill {
 		t.Errorf("answer after the thaw: %+v", a)
 	}
-	if a := r.Ask(warden.Request{Kind: warden.KindQuery}); a.State != warden.StateArmed || a.Signalled != warden.StepNone {
+	a = r.Request(warden.Request{Kind: warden.KindQuery})
+	if a.State != warden.StateArmed || a.Signalled != warden.StepNone {
 		t.Errorf("state after the thaw: %+v", a)
 	}
 }
 
-// Claim 5.2: without a later deadline it fires at once, and refuses what comes then.
+// Claim 5.2: without a later deadline it fires at once.
 func TestFrozenGuardFiresWhenItThaws(t *testing.T) {
-	waitsForDeadline(t)
+	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	pid := s.cmd.Process.Pid
-	h := hold(t, pid)
+	h := openProcess(t, pid)
 	first := armRequest(t, pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
-	r.Ask(first)
+	r.Request(first)
 	freeze(t, r.PID())
-	until(t, first.Kill)
-	if h.endsWithin(0) {
+	waitUntil(t, first.Kill)
+	if h.exitsWithin(0) {
 		t.Fatal("ended by a frozen guard")
 	}
 	thaw(t, r.PID())
-	h.ended(t)
+	h.awaitExit(t)
 	<-r.Gone()
 }
 
 func TestFiredGuardRefuses(t *testing.T) {
-	waitsForDeadline(t)
+	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	pid := s.cmd.Process.Pid
 	first := armRequest(t, pid, 3020*time.Millisecond, time.Hour, time.Hour)
-	r.Ask(first)
-	if got := await(t, s.more); got != "INT" {
+	r.Request(first)
+	if got := await(t, s.received); got != "INT" {
 		t.Fatalf("got %q", got)
 	}
-	for _, kind := range []warden.Kind{warden.KindArm, warden.KindAttach, warden.KindDisarm, warden.KindQuery, warden.KindDismiss} {
+	kinds := []warden.Kind{warden.KindArm, warden.KindAttach, warden.KindDisarm, warden.KindQuery, warden.KindDismiss}
+	for _, kind := range kinds {
 		later := first
-		later.Kind, later.Fast, later.Quit, later.Kill = kind, first.Fast+time.Hour, first.Quit+time.Hour, first.Kill+time.Hour
-		if a := r.Ask(later); a.Result != warden.ResultFired || a.State != warden.StateFired || a.Kill != first.Kill {
+		later.Kind = kind
+		later.Fast, later.Quit, later.Kill = first.Fast+time.Hour, first.Quit+time.Hour, first.Kill+time.Hour
+		a := r.Request(later)
+		if a.Result != warden.ResultFired || a.State != warden.StateFired || a.Kill != first.Kill {
 			t.Errorf("kind %d after it has fired: %+v", kind, a)
 		}
 	}
@@ -128,7 +132,7 @@ func TestDeadlinesOnlyGrow(t *testing.T) {
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	pid := s.cmd.Process.Pid
 	first := armRequest(t, pid, time.Hour, 2*time.Hour, 3*time.Hour)
-	r.Ask(first)
+	r.Request(first)
 	for _, c := range []struct {
 		name             string
 		fast, quit, kill time.Duration
@@ -140,7 +144,7 @@ func TestDeadlinesOnlyGrow(t *testing.T) {
 	} {
 		q := first
 		q.Fast, q.Quit, q.Kill = q.Fast+c.fast, q.Quit+c.quit, q.Kill+c.kill
-		a := r.Ask(q)
+		a := r.Request(q)
 		got := [...]time.Duration{a.Fast - first.Fast, a.Quit - first.Quit, a.Kill - first.Kill}
 		if diff := cmp.Diff([...]time.Duration{c.want, c.want, c.want}, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.name, diff)
@@ -154,31 +158,38 @@ func TestRefusals(t *testing.T) {
 	other := startSignalLog(t).cmd.Process.Pid
 	reused := armRequest(t, pid, time.Hour, time.Hour, time.Hour)
 	reused.Start++
+	armInit := warden.Request{Kind: warden.KindArm, PID: 1, Start: identify(t, 1).Start}
+	armInit.Fast = guard.Boottime() + time.Hour
+	armOther := armRequest(t, other, time.Hour, time.Hour, time.Hour)
+	armForStart := armRequest(t, 0, time.Hour, time.Hour, time.Hour)
+	attach := warden.Request{Kind: warden.KindAttach, PID: pid, Start: identify(t, pid).Start}
+	attachGone := warden.Request{Kind: warden.KindAttach, PID: pid, Start: 1}
+	dismissOther := warden.Request{Kind: warden.KindDismiss, PID: other, Start: 1}
 	for _, c := range []struct {
 		name    string
-		first   warden.Kind // KindArm: for pid; KindAttach: for the one to be started
+		first   warden.Kind // KindArm arms for pid first, KindAttach for a server to be started
 		request warden.Request
 		want    warden.Result
 	}{
-		{"a process of another user", 0, warden.Request{Kind: warden.KindArm, PID: 1, Start: identify(t, 1).Start, Fast: guard.Boottime() + time.Hour}, warden.ResultOtherUser},
+		{"a process of another user", 0, armInit, warden.ResultOtherUser},
 		{"no such process", 0, reused, warden.ResultGone},
 		{"a deadline that has passed", 0, armRequest(t, pid, -1, time.Hour, time.Hour), warden.ResultPast},
-		{"another postmaster while the first lives", warden.KindArm, armRequest(t, other, time.Hour, time.Hour, time.Hour), warden.ResultAlive},
-		{"a start while the first lives", warden.KindArm, armRequest(t, 0, time.Hour, time.Hour, time.Hour), warden.ResultAlive},
-		{"attach to an idle guard", 0, warden.Request{Kind: warden.KindAttach, PID: pid, Start: identify(t, pid).Start}, warden.ResultNotArmed},
-		{"attach what is gone", warden.KindAttach, warden.Request{Kind: warden.KindAttach, PID: pid, Start: 1}, warden.ResultGone},
-		{"dismiss for another postmaster", warden.KindArm, warden.Request{Kind: warden.KindDismiss, PID: other, Start: 1}, warden.ResultMismatch},
-		{"a kind of the future", 0, warden.Request{Kind: 99}, warden.ResultUnknown},
+		{"another postmaster while the first lives", warden.KindArm, armOther, warden.ResultAlive},
+		{"a start while the first lives", warden.KindArm, armForStart, warden.ResultAlive},
+		{"attach to an idle guard", 0, attach, warden.ResultNotArmed},
+		{"attach a process that is gone", warden.KindAttach, attachGone, warden.ResultGone},
+		{"dismiss for another postmaster", warden.KindArm, dismissOther, warden.ResultMismatch},
+		{"an unknown kind", 0, warden.Request{Kind: 99}, warden.ResultUnknown},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := guard.StartRaw(t)
 			switch c.first {
 			case warden.KindArm:
-				r.Ask(armRequest(t, pid, time.Hour, time.Hour, time.Hour))
+				r.Request(armRequest(t, pid, time.Hour, time.Hour, time.Hour))
 			case warden.KindAttach:
-				r.Ask(armRequest(t, 0, time.Hour, time.Hour, time.Hour))
+				r.Request(armRequest(t, 0, time.Hour, time.Hour, time.Hour))
 			}
-			if a := r.Ask(c.request); a.Result != c.want {
+			if a := r.Request(c.request); a.Result != c.want {
 				t.Errorf("result %d, want %d", a.Result, c.want)
 			}
 		})
@@ -195,7 +206,7 @@ func TestSignalsAreIgnored(t *testing.T) {
 			if err := syscall.Kill(r.PID(), sig); err != nil {
 				t.Fatalf("signal %d: %v", sig, err)
 			}
-			if a := r.Ask(warden.Request{Kind: warden.KindQuery}); a.Result != warden.ResultOK {
+			if a := r.Request(warden.Request{Kind: warden.KindQuery}); a.Result != warden.ResultOK {
 				t.Fatalf("after signal %d: %+v", sig, a)
 			}
 		}
@@ -203,9 +214,9 @@ func TestSignalsAreIgnored(t *testing.T) {
 }
 
 // Claim 5.1: own session, working directory "/", no file but its own.
-func TestGuardHoldsNothing(t *testing.T) {
+func TestGuardKeepsNoFilesOpen(t *testing.T) {
 	r, s := guard.StartRaw(t), startSignalLog(t)
-	r.Ask(armRequest(t, s.cmd.Process.Pid, time.Hour, time.Hour, time.Hour))
+	r.Request(armRequest(t, s.cmd.Process.Pid, time.Hour, time.Hour, time.Hour))
 	dir := fmt.Sprintf("/proc/%d", r.PID())
 	if cwd, _ := os.Readlink(dir + "/cwd"); cwd != "/" {
 		t.Errorf("working directory %q", cwd)
@@ -219,7 +230,8 @@ func TestGuardHoldsNothing(t *testing.T) {
 	}
 	for _, f := range files {
 		to, _ := os.Readlink(f)
-		if to != "/dev/null" && !strings.HasPrefix(to, "socket:") && !strings.HasPrefix(to, "anon_inode:") && !strings.HasPrefix(to, "pidfd:") && !strings.HasPrefix(to, "pipe:") {
+		kind, _, _ := strings.Cut(to, ":")
+		if to != "/dev/null" && kind != "socket" && kind != "anon_inode" && kind != "pidfd" && kind != "pipe" {
 			t.Errorf("open file %s", to)
 		}
 	}
@@ -227,56 +239,56 @@ func TestGuardHoldsNothing(t *testing.T) {
 
 func TestIdleGuardEndsWithItsAgent(t *testing.T) {
 	r := guard.StartRaw(t)
-	h := hold(t, r.PID())
+	h := openProcess(t, r.PID())
 	r.HangUp()
-	h.ended(t)
+	h.awaitExit(t)
 }
 
-// Claim 5.2: the end of the channel changes nothing for an armed guard; when its postmaster ends,
-// it does.
+// Claim 5.2: an armed guard continues when its channel closes, and exits after its postmaster.
 func TestArmedGuardOutlivesItsAgent(t *testing.T) {
-	waitsForDeadline(t)
+	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
-	h, target := hold(t, r.PID()), hold(t, s.cmd.Process.Pid)
+	h, target := openProcess(t, r.PID()), openProcess(t, s.cmd.Process.Pid)
 	q := armRequest(t, s.cmd.Process.Pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
-	r.Ask(q)
+	r.Request(q)
 	r.HangUp()
-	target.ended(t)
+	target.awaitExit(t)
 	if now := guard.Boottime(); now < q.Kill {
 		t.Errorf("killed %v early", q.Kill-now)
 	}
-	h.ended(t)
+	h.awaitExit(t)
 }
 
-// A guard that was armed for a start holds nobody to it: when the time has come and nobody was
-// attached, it is idle again.
-func TestNobodyIsAttachedInTime(t *testing.T) {
-	waitsForDeadline(t)
+// A guard that was armed for a start becomes idle again if no process is attached before the
+// deadline.
+func TestAttachAfterDeadlineIsRefused(t *testing.T) {
+	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	q := armRequest(t, 0, 3050*time.Millisecond, 3060*time.Millisecond, 3070*time.Millisecond)
-	if a := r.Ask(q); a.State != warden.StateReserved {
+	if a := r.Request(q); a.State != warden.StateReserved {
 		t.Fatalf("armed: %+v", a)
 	}
-	until(t, q.Fast)
+	waitUntil(t, q.Fast)
 	pid := s.cmd.Process.Pid
-	if a := r.Ask(warden.Request{Kind: warden.KindAttach, PID: pid, Start: identify(t, pid).Start}); a.Result == warden.ResultOK {
+	attach := warden.Request{Kind: warden.KindAttach, PID: pid, Start: identify(t, pid).Start}
+	if a := r.Request(attach); a.Result == warden.ResultOK {
 		t.Errorf("attached after the deadline: %+v", a)
 	}
 }
 
-// Claim 5.6: a guard that was dismissed leaves the server to its successor, also where its own time
-// has come by then.
+// Claim 5.6: a dismissed guard leaves the server to its successor, even if its own deadline has
+// passed by then.
 func TestDismissedGuardNeverFires(t *testing.T) {
-	waitsForDeadline(t)
+	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	first := armRequest(t, s.cmd.Process.Pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
-	r.Ask(first)
+	r.Request(first)
 	freeze(t, r.PID())
 	r.Send(warden.Request{Kind: warden.KindDismiss, PID: first.PID, Start: first.Start})
-	until(t, first.Kill)
+	waitUntil(t, first.Kill)
 	thaw(t, r.PID())
 	<-r.Gone()
-	if len(s.more) != 0 {
-		t.Errorf("%d signals after the dismissal", len(s.more))
+	if len(s.received) != 0 {
+		t.Errorf("%d signals after the dismissal", len(s.received))
 	}
 }

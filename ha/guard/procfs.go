@@ -11,7 +11,7 @@ import (
 
 // startTime is the start time of pid, in clock ticks since boot.
 func startTime(pid int) (uint64, error) {
-	start, _, err := stat(pid)
+	start, _, err := readProcStat(pid)
 	return start, err
 }
 
@@ -30,13 +30,14 @@ func processOf(thread string) (pid int, err error) {
 	return strconv.Atoi(string(line))
 }
 
-// stat reads the start time and the state of a process (proc_pid_stat(5)).
-func stat(pid int) (start uint64, state byte, err error) {
+// readProcStat reads the start time and the state of a process (proc_pid_stat(5)).
+func readProcStat(pid int) (start uint64, state byte, err error) {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, 0, err
 	}
-	fields := bytes.Fields(raw[bytes.LastIndexByte(raw, ')')+1:]) // the name in parentheses may hold anything
+	// The name in parentheses may contain any character.
+	fields := bytes.Fields(raw[bytes.LastIndexByte(raw, ')')+1:])
 	if len(fields) < 20 {
 		return 0, 0, fmt.Errorf("read /proc/%d/stat: too short", pid)
 	}
@@ -44,8 +45,8 @@ func stat(pid int) (start uint64, state byte, err error) {
 	return start, fields[0][0], err
 }
 
-// runs reports whether p runs; a zombie does not.
-func runs(p postgres.Postmaster) bool {
-	start, state, err := stat(p.PID)
+// isRunning reports whether p exists and is not a zombie.
+func isRunning(p postgres.Postmaster) bool {
+	start, state, err := readProcStat(p.PID)
 	return err == nil && start == p.Start && state != 'Z' && state != 'X'
 }

@@ -11,10 +11,10 @@ import (
 // anything can be changed.
 type RefusedError struct {
 	Guard  int    // process id of the guard
-	PID    int    // of the postmaster that was meant; 0: the one that is about to be started
+	PID    int    // process id of the postmaster, 0 for one that is about to be started
 	Why    string // "the guard has fired"
 	Advice string
-	Fired  bool // the guard has fired: it is ending, or has ended, the server
+	Fired  bool // the guard has fired: it is stopping, or has stopped, the server
 }
 
 func (e *RefusedError) Error() string {
@@ -27,11 +27,11 @@ func (e *RefusedError) Error() string {
 // Hint is advice for an operator, or "".
 func (e *RefusedError) Hint() string { return e.Advice }
 
-func (g *Guard) refusal(why warden.Result, p *process, r warden.Request) error {
+func (g *Guard) refusalError(why warden.Result, p *process, r warden.Request) error {
 	e := &RefusedError{Guard: p.pid, PID: r.PID, Fired: why == warden.ResultFired}
 	switch why {
 	case warden.ResultFired:
-		e.Why = "it has fired: the server is being terminated" + left(p.state())
+		e.Why = "it has fired: the server is being terminated" + leftoverSuffix(p.state())
 	case warden.ResultAlive:
 		e.Why = fmt.Sprintf("postmaster %d, which it guards, still runs", p.state().PID)
 	case warden.ResultNotArmed:
@@ -58,16 +58,16 @@ func (g *Guard) refusal(why warden.Result, p *process, r warden.Request) error {
 	return e
 }
 
-// left says what a sweep has found last, "" if nothing.
-func left(r warden.Reply) string {
+// leftoverSuffix returns describeLeftovers in parentheses, or "" if the last sweep found nothing.
+func leftoverSuffix(r warden.Reply) string {
 	if r.Left == 0 && r.Attached == 0 {
 		return ""
 	}
-	return " (" + stuck(r) + ")"
+	return " (" + describeLeftovers(r) + ")"
 }
 
-// stuck names the processes that cannot be ended.
-func stuck(r warden.Reply) string {
+// describeLeftovers counts the processes that a sweep found, and names those that cannot be killed.
+func describeLeftovers(r warden.Reply) string {
 	text := fmt.Sprintf("%d processes left, %d attached to its shared memory", r.Left, r.Attached)
 	var pids []string
 	for _, pid := range r.Stuck {

@@ -40,11 +40,11 @@ func startServer(t testing.TB, binDir string) *pgtest.Cluster {
 // session is one client connection, by psql; its backend is held by a pidfd.
 type session struct {
 	pid     int // of the backend
-	backend handle
+	backend processHandle
 	in      *os.File
 }
 
-// connect opens a session and runs sql in it; it goes on reading commands.
+// connect opens a session and runs sql in it. The session stays open.
 func connect(t testing.TB, c *pgtest.Cluster, params, sql string) *session {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(c.BinDir, "psql"), "-X", "-A", "-t", "-q", "-d", c.ConnString("postgres")+params)
@@ -78,21 +78,22 @@ func connect(t testing.TB, c *pgtest.Cluster, params, sql string) *session {
 	if s.pid, err = strconv.Atoi(strings.TrimSpace(line)); err != nil {
 		t.Fatalf("connect: %v", err)
 	}
-	s.backend = hold(t, s.pid)
+	s.backend = openProcess(t, s.pid)
 	fmt.Fprintln(w, sql)
 	return s
 }
 
-// child finds a child of the postmaster by its title.
-func child(t testing.TB, postmaster int, title string) int {
+// findChild finds a child of the postmaster by its title.
+func findChild(t testing.TB, postmaster int, title string) int {
 	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); {
 		raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", postmaster, postmaster))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for pid := range strings.FieldsSeq(string(raw)) {
-			if cmdline, _ := os.ReadFile("/proc/" + pid + "/cmdline"); strings.HasPrefix(string(cmdline), "postgres: "+title) {
+			cmdline, _ := os.ReadFile("/proc/" + pid + "/cmdline")
+			if strings.HasPrefix(string(cmdline), "postgres: "+title) {
 				n, _ := strconv.Atoi(pid)
 				return n
 			}
@@ -102,41 +103,41 @@ func child(t testing.TB, postmaster int, title string) int {
 	return 0
 }
 
-// everyone holds all processes of the server.
-func everyone(t testing.TB, postmaster int) []handle {
+// openServerProcesses opens a pidfd for each process of the server.
+func openServerProcesses(t testing.TB, postmaster int) []processHandle {
 	t.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", postmaster, postmaster))
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := []handle{hold(t, postmaster)}
+	all := []processHandle{openProcess(t, postmaster)}
 	for pid := range strings.FieldsSeq(string(raw)) {
 		n, _ := strconv.Atoi(pid)
 		if fd, err := unix.PidfdOpen(n, 0); err == nil {
 			t.Cleanup(func() { unix.Close(fd) })
-			all = append(all, handle{fd})
+			all = append(all, processHandle{fd})
 		}
 	}
 	return all
 }
 
-// A long checkpoint after T_fast is left to finish, beyond T_kill: such a server serves nobody
-// (claim 5.4). It does not matter how long those stay who are refused.
+// A long checkpoint after T_fast may finish, even after T_kill, because such a server serves no
+// client (claim 5.4). It does not matter how long refused clients stay connected.
 func TestCheckpointMayFinish(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)
 		p := identify(t, c.PID())
-		checkpointer := child(t, p.PID, "checkpointer")
+		checkpointer := findChild(t, p.PID, "checkpointer")
 		g, clock := newGuard(t)
 		freeze(t, checkpointer)
-		o := order(clock, p, 3300*time.Millisecond, 6300*time.Millisecond, 6500*time.Millisecond)
+		o := newOrder(clock, p, 3300*time.Millisecond, 6300*time.Millisecond, 6500*time.Millisecond)
 		arm(t, g, o)
-		leave := knock(t, c)
-		h := hold(t, p.PID)
+		leave := connectSilently(t, c)
+		h := openProcess(t, p.PID)
 		fired, stop := clock.At(o.Kill.Add(time.Second))
 		defer stop()
 		<-fired
-		if h.endsWithin(0) {
+		if h.exitsWithin(0) {
 			t.Fatalf("the server was ended before its checkpoint:\n%s", c.Log())
 		}
 		leave()
@@ -145,9 +146,9 @@ func TestCheckpointMayFinish(t *testing.T) {
 	})
 }
 
-// knock connects again and again and never says a word, until leave is called: a server that shuts
-// down keeps a process for each of these clients, for up to authentication_timeout.
-func knock(t *testing.T, c *pgtest.Cluster) (leave func()) {
+// connectSilently keeps opening connections that send nothing, until leave is called. A server that
+// is shutting down keeps a process for each of them, for up to authentication_timeout.
+func connectSilently(t *testing.T, c *pgtest.Cluster) (leave func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -176,17 +177,17 @@ func TestHungBackendIsKilled(t *testing.T) {
 		c := startServer(t, binDir)
 		p := identify(t, c.PID())
 		hung := connect(t, c, "", "SELECT 1;")
-		frozen := child(t, p.PID, "checkpointer")
-		all := everyone(t, p.PID)
+		frozen := findChild(t, p.PID, "checkpointer")
+		all := openServerProcesses(t, p.PID)
 		g, clock := newGuard(t)
 		freeze(t, hung.pid)
 		freeze(t, frozen)
-		o := order(clock, p, 3300*time.Millisecond, 3600*time.Millisecond, 3800*time.Millisecond)
+		o := newOrder(clock, p, 3300*time.Millisecond, 3600*time.Millisecond, 3800*time.Millisecond)
 		arm(t, g, o)
 		for _, h := range all {
-			h.ended(t)
+			h.awaitExit(t)
 		}
-		hung.backend.ended(t)
+		hung.backend.awaitExit(t)
 		if now := clock.Now(); now.Before(o.Kill) {
 			t.Errorf("ended %v before T_kill", o.Kill.Sub(now))
 		}
@@ -194,29 +195,29 @@ func TestHungBackendIsKilled(t *testing.T) {
 	})
 }
 
-// busy are clients that keep a backend at work after its postmaster has died.
-var busy = map[string]string{
+// busyQueries keep a backend working after its postmaster has died.
+var busyQueries = map[string]string{
 	"DO loop":    `DO $$ BEGIN LOOP PERFORM 1; END LOOP; END $$;`,
 	"pipelining": strings.Repeat("SELECT count(*) FROM generate_series(1,100000);\n", 500),
 }
 
-// Claim 5.4: what a postmaster leaves when it is killed is ended at once, and what starts
+// Claim 5.4: the children of a killed postmaster are killed at once, but a server that starts
 // afterwards is not.
 func TestOrphansAreSwept(t *testing.T) {
-	for name, sql := range busy {
+	for name, sql := range busyQueries {
 		t.Run(name, func(t *testing.T) {
 			c := startServer(t, pgtest.BinDir(t))
 			p := identify(t, c.PID())
 			orphan := connect(t, c, "", sql)
 			g, clock := newGuard(t)
-			arm(t, g, order(clock, p, time.Hour, 2*time.Hour, 3*time.Hour))
+			arm(t, g, newOrder(clock, p, time.Hour, 2*time.Hour, 3*time.Hour))
 			if err := syscall.Kill(p.PID, syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
-			orphan.backend.ended(t)
+			orphan.backend.awaitExit(t)
 			<-c.Exited()
 			// Acknowledged only after the sweep.
-			arm(t, g, order(clock, nil, time.Hour, 2*time.Hour, 3*time.Hour))
+			arm(t, g, newOrder(clock, nil, time.Hour, 2*time.Hour, 3*time.Hour))
 			c2 := *c
 			restart(t, g, &c2)
 		})
@@ -231,7 +232,7 @@ func restart(t *testing.T, g *guard.Guard, c *pgtest.Cluster) {
 		t.Fatal(err)
 	}
 	s.release(t)
-	s.ready(t, c)
+	s.awaitReady(t, c)
 	if err := syscall.Kill(s.pid, syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
@@ -243,8 +244,8 @@ func restart(t *testing.T, g *guard.Guard, c *pgtest.Cluster) {
 	}
 }
 
-// shimmed is a server that is started through the shim.
-type shimmed struct {
+// shimmedServer is a server that is started through the shim.
+type shimmedServer struct {
 	pid   int
 	proc  *os.Process
 	gate  *os.File
@@ -252,14 +253,14 @@ type shimmed struct {
 	ended chan *os.ProcessState
 }
 
-func startThroughShim(t *testing.T, g *guard.Guard, c *pgtest.Cluster) *shimmed {
+func startThroughShim(t *testing.T, g *guard.Guard, c *pgtest.Cluster) *shimmedServer {
 	t.Helper()
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	s := &shimmed{gate: w, log: filepath.Join(t.TempDir(), "log"), ended: make(chan *os.ProcessState, 1)}
+	s := &shimmedServer{gate: w, log: filepath.Join(t.TempDir(), "log"), ended: make(chan *os.ProcessState, 1)}
 	log, err := os.Create(s.log)
 	if err != nil {
 		t.Fatal(err)
@@ -285,23 +286,24 @@ func startThroughShim(t *testing.T, g *guard.Guard, c *pgtest.Cluster) *shimmed 
 	return s
 }
 
-func (s *shimmed) release(t *testing.T) {
+func (s *shimmedServer) release(t *testing.T) {
 	t.Helper()
 	if _, err := s.gate.Write([]byte{1}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (s *shimmed) wait(t *testing.T) *os.ProcessState {
+func (s *shimmedServer) wait(t *testing.T) *os.ProcessState {
 	t.Helper()
 	return await(t, s.ended)
 }
 
-func (s *shimmed) ready(t *testing.T, c *pgtest.Cluster) {
+func (s *shimmedServer) awaitReady(t *testing.T, c *pgtest.Cluster) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(waitTimeout); ; {
 		raw, _ := os.ReadFile(filepath.Join(c.DataDir, "postmaster.pid"))
-		if lines := strings.Split(string(raw), "\n"); len(lines) >= 8 && lines[0] == strconv.Itoa(s.pid) && strings.TrimSpace(lines[7]) == "ready" {
+		lines := strings.Split(string(raw), "\n")
+		if len(lines) >= 8 && lines[0] == strconv.Itoa(s.pid) && strings.TrimSpace(lines[7]) == "ready" {
 			return
 		}
 		if time.Now().After(end) {
@@ -337,34 +339,34 @@ func TestShim(t *testing.T) {
 		s.wait(t)
 	})
 	t.Run("fires", func(t *testing.T) {
-		arm(t, g, order(clock, nil, time.Hour, time.Hour, time.Hour))
+		arm(t, g, newOrder(clock, nil, time.Hour, time.Hour, time.Hour))
 		s := startThroughShim(t, g, c)
 		if err := g.Attach(t.Context(), s.pid); err != nil {
 			t.Fatal(err)
 		}
 		s.release(t)
-		s.ready(t, c)
-		orphan := connect(t, c, "", busy["DO loop"])
-		arm(t, g, order(clock, nil, time.Hour, time.Hour, time.Hour)) // it has not been observed yet
-		arm(t, g, order(clock, identify(t, s.pid), time.Hour, time.Hour, time.Hour))
-		if err := g.Arm(t.Context(), order(clock, nil, time.Hour, time.Hour, time.Hour)); err == nil {
+		s.awaitReady(t, c)
+		orphan := connect(t, c, "", busyQueries["DO loop"])
+		arm(t, g, newOrder(clock, nil, time.Hour, time.Hour, time.Hour)) // it has not been observed yet
+		arm(t, g, newOrder(clock, identify(t, s.pid), time.Hour, time.Hour, time.Hour))
+		if err := g.Arm(t.Context(), newOrder(clock, nil, time.Hour, time.Hour, time.Hour)); err == nil {
 			t.Error("armed for a start beside a server that runs")
 		}
 		if err := syscall.Kill(s.pid, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
-		orphan.backend.ended(t)
+		orphan.backend.awaitExit(t)
 		s.wait(t)
 	})
 }
 
-// agentMain is this test binary as an agent of its own: it arms its guard for a postmaster, says
-// so, and goes on until it is killed.
+// agentMain runs this test binary as an agent. It arms its guard for a postmaster, prints the
+// guard's pid, and waits to be killed.
 func agentMain() {
 	var pid int
 	var start uint64
 	var fast, quit, kill time.Duration
-	if _, err := fmt.Sscan(os.Getenv(agentMark), &pid, &start, &fast, &quit, &kill); err != nil {
+	if _, err := fmt.Sscan(os.Getenv(agentEnv), &pid, &start, &fast, &quit, &kill); err != nil {
 		panic(err)
 	}
 	clock, err := bootclock.New()
@@ -377,7 +379,13 @@ func agentMain() {
 	}
 	p := identifyProcess(pid)
 	now := clock.Now()
-	err = g.Arm(context.Background(), ha.FenceOrder{Postmaster: &p, Fast: now.Add(fast), Quit: now.Add(quit), Kill: now.Add(kill), At: now})
+	err = g.Arm(context.Background(), ha.FenceOrder{
+		Postmaster: &p,
+		Fast:       now.Add(fast),
+		Quit:       now.Add(quit),
+		Kill:       now.Add(kill),
+		At:         now,
+	})
 	if err != nil {
 		panic(err)
 	}
@@ -385,13 +393,13 @@ func agentMain() {
 	select {}
 }
 
-const agentMark = "GUARD_TEST_AGENT"
+const agentEnv = "GUARD_TEST_AGENT"
 
 // startAgent starts an agent whose guard is armed, and returns both.
 func startAgent(t *testing.T, pid int, fast, quit, kill time.Duration) (agent *exec.Cmd, guardPID int) {
 	t.Helper()
 	agent = exec.Command("/proc/self/exe")
-	agent.Env = append(os.Environ(), fmt.Sprintf("%s=%d 0 %d %d %d", agentMark, pid, fast, quit, kill))
+	agent.Env = append(os.Environ(), fmt.Sprintf("%s=%d 0 %d %d %d", agentEnv, pid, fast, quit, kill))
 	agent.Stderr = os.Stderr
 	agent.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	r, w, err := os.Pipe()
@@ -415,7 +423,7 @@ func startAgent(t *testing.T, pid int, fast, quit, kill time.Duration) (agent *e
 	if _, err := fmt.Sscanf(line, "guard %d", &guardPID); err != nil {
 		t.Fatalf("the agent said %q", line)
 	}
-	h := hold(t, guardPID)
+	h := openProcess(t, guardPID)
 	t.Cleanup(func() { _ = unix.PidfdSendSignal(h.fd, unix.SIGKILL, nil, 0) })
 	return agent, guardPID
 }
@@ -423,64 +431,51 @@ func startAgent(t *testing.T, pid int, fast, quit, kill time.Duration) (agent *e
 func TestAgentIsKilled(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)
-		loop := connect(t, c, "", busy["DO loop"])
+		loop := connect(t, c, "", busyQueries["DO loop"])
 		agent, guardPID := startAgent(t, c.PID(), 3500*time.Millisecond, 3700*time.Millisecond, 3800*time.Millisecond)
-		ended := hold(t, guardPID)
+		ended := openProcess(t, guardPID)
 		_ = agent.Process.Kill()
 		_ = agent.Wait()
 		<-c.Exited()
-		loop.backend.ended(t)
-		ended.ended(t)
+		loop.backend.awaitExit(t)
+		ended.awaitExit(t)
 	})
 }
 
-// Claim 5.6, from a guard that answers, that is frozen, and that was killed.
+// Claim 5.6: takeover from a guard that replies, one that is frozen, and one that was killed.
 func TestTakeover(t *testing.T) {
 	for _, state := range []string{"alive", "frozen", "killed"} {
-		t.Run(state, func(t *testing.T) {
-			for range 5 {
-				if takeOver(t, state) {
-					return
-				}
-			}
-			t.Error("the later T_fast of the old guard was never taken over")
-		})
+		t.Run(state, func(t *testing.T) { takeOver(t, state) })
 	}
 }
 
-// takeOver reports false if a living guard was taken for frozen after its time to answer had
-// passed, as on a busy machine.
-func takeOver(t *testing.T, state string) bool {
+func takeOver(t *testing.T, state string) {
 	c := startServer(t, pgtest.BinDir(t))
 	agent, old := startAgent(t, c.PID(), time.Minute, 2*time.Minute, 3*time.Minute)
 	_ = agent.Process.Kill()
 	_ = agent.Wait()
-	h := hold(t, old)
+	h := openProcess(t, old)
 	switch state {
 	case "frozen":
 		freeze(t, old)
 	case "killed":
 		_ = syscall.Kill(old, syscall.SIGKILL)
-		h.ended(t)
+		h.awaitExit(t)
 	}
 	g, clock := newGuard(t)
 	if state == "alive" {
-		before := g.Foreign(t.Context(), *identify(t, c.PID()))
+		g.SetTakeoverTimeout(waitTimeout) // a busy machine must not make the old guard look frozen
+		before := g.CountForeignGuards(t.Context(), *identify(t, c.PID()))
 		g.Started(*identify(t, c.PID()))
-		if after := g.Foreign(t.Context(), *identify(t, c.PID())); before != 1 || after != 0 {
+		if after := g.CountForeignGuards(t.Context(), *identify(t, c.PID())); before != 1 || after != 0 {
 			t.Errorf("%d guards of other agents are found, and %d for a server of our own", before, after)
 		}
 		g.Started(postgres.Postmaster{})
 	}
-	o := order(clock, identify(t, c.PID()), 20*time.Second, 30*time.Second, time.Hour)
-	began := time.Now()
+	o := newOrder(clock, identify(t, c.PID()), 20*time.Second, 30*time.Second, time.Hour)
 	arm(t, g, o)
-	slow := time.Since(began) >= guard.AskPatience
-	h.ended(t)
+	h.awaitExit(t)
 	r := g.State()
-	if state == "alive" && slow && r.Fast == clock.Boottime(o.Fast) {
-		return false
-	}
 	if got, want := r.Kill, clock.Boottime(o.Kill); got != want {
 		t.Errorf("T_kill %v, want the later one, %v", got, want)
 	}
@@ -497,30 +492,31 @@ func takeOver(t *testing.T, state string) bool {
 		}
 	default:
 	}
-	return true
 }
 
-// A guard that has fired cannot be taken over.
+// A guard that has fired, and replies, cannot be taken over: Arm is refused, and the old guard
+// keeps running. (One that does not reply in time counts as frozen, see TestTakeover.)
 func TestTakeoverFromFiredGuard(t *testing.T) {
-	waitsForDeadline(t)
-	for tries := 1; ; tries++ {
-		s := startSignalLog(t)
-		pid := s.cmd.Process.Pid
-		startAgent(t, pid, 3300*time.Millisecond, time.Hour, time.Hour)
-		if got := await(t, s.more); got != "INT" {
-			t.Fatalf("got %q", got)
-		}
-		g, clock := newGuard(t)
-		var refused *guard.RefusedError
-		began := time.Now()
-		err := g.Arm(t.Context(), order(clock, identify(t, pid), time.Hour, time.Hour, time.Hour))
-		if err == nil && time.Since(began) >= guard.AskPatience && tries < 5 {
-			continue // on a busy machine the old guard was taken for frozen
-		}
-		if !errors.As(err, &refused) || !refused.Fired {
-			t.Errorf("Arm = %v", err)
-		}
-		return
+	skipIfShort(t)
+	s := startSignalLog(t)
+	pid := s.cmd.Process.Pid
+	_, oldPID := startAgent(t, pid, 3300*time.Millisecond, time.Hour, time.Hour)
+	old := openProcess(t, oldPID)
+	if got := await(t, s.received); got != "INT" {
+		t.Fatalf("got %q, want INT", got)
+	}
+	g, clock := newGuard(t)
+	g.SetTakeoverTimeout(waitTimeout) // a busy machine must not make the old guard look frozen
+	err := g.Arm(t.Context(), newOrder(clock, identify(t, pid), time.Hour, time.Hour, time.Hour))
+	var refused *guard.RefusedError
+	if !errors.As(err, &refused) || !refused.Fired || refused.Guard != oldPID {
+		t.Errorf("Arm = %v, want a refusal because guard %d has fired", err, oldPID)
+	}
+	if r := g.Query(t); r.State != warden.StateIdle {
+		t.Errorf("the new guard is not idle: %+v", r)
+	}
+	if old.exitsWithin(0) {
+		t.Error("the fired guard has exited before its server")
 	}
 }
 
@@ -529,7 +525,7 @@ func TestGuardIsKilled(t *testing.T) {
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)
-	arm(t, g, order(clock, p, time.Hour, time.Hour, time.Hour))
+	arm(t, g, newOrder(clock, p, time.Hour, time.Hour, time.Hour))
 	old := g.Process()
 	if err := syscall.Kill(old, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -538,15 +534,15 @@ func TestGuardIsKilled(t *testing.T) {
 		t.Errorf("Lost() = %+v", l)
 	}
 	began := clock.Now()
-	arm(t, g, order(clock, p, time.Hour, time.Hour, time.Hour))
+	arm(t, g, newOrder(clock, p, time.Hour, time.Hour, time.Hour))
 	t.Logf("armed again after %v", clock.Now().Sub(began))
 	if now := g.Process(); now == old || now == 0 {
 		t.Errorf("guard %d after guard %d", now, old)
 	}
 }
 
-// An agent whose guard is killed while both start goes on with another: nobody may be there who
-// would start the agent again.
+// An agent whose guard is killed at startup starts another one, because nothing may be there to
+// restart the agent.
 func TestGuardIsKilledWhileItStarts(t *testing.T) {
 	dir := t.TempDir()
 	program, first, self := filepath.Join(dir, "program"), filepath.Join(dir, "first"), filepath.Join(dir, "self")
@@ -555,7 +551,9 @@ func TestGuardIsKilledWhileItStarts(t *testing.T) {
 	} else if err := os.WriteFile(self, b, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	script := fmt.Sprintf("#!/bin/bash\n[ -e %[1]s ] || { : >%[1]s; kill -9 $$; }\nexec -a %[2]q %[3]s\n", first, fmt.Sprintf("%-*s", warden.TitleBytes, warden.GuardTitle), self)
+	title := fmt.Sprintf("%-*s", warden.TitleBytes, warden.GuardTitle)
+	script := fmt.Sprintf("#!/bin/bash\n[ -e %[1]s ] || { : >%[1]s; kill -9 $$; }\nexec -a %[2]q %[3]s\n",
+		first, title, self)
 	if err := os.WriteFile(program, []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -577,34 +575,34 @@ func TestSilentGuardIsReplaced(t *testing.T) {
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)
-	arm(t, g, order(clock, p, time.Hour, time.Hour, time.Hour))
+	arm(t, g, newOrder(clock, p, time.Hour, time.Hour, time.Hour))
 	old := g.Process()
-	h := hold(t, old)
+	h := openProcess(t, old)
 	freeze(t, old)
-	o := order(clock, p, 2*time.Hour, 2*time.Hour, 2*time.Hour)
+	o := newOrder(clock, p, 2*time.Hour, 2*time.Hour, 2*time.Hour)
 	arm(t, g, o)
-	h.ended(t)
+	h.awaitExit(t)
 	if r := g.State(); r.Guard == old || r.Kill != clock.Boottime(o.Kill) {
 		t.Errorf("state %+v", r)
 	}
 }
 
-func TestDisarmedGuardKeepsStill(t *testing.T) {
-	waitsForDeadline(t)
+func TestDisarmedGuardDoesNotFire(t *testing.T) {
+	skipIfShort(t)
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)
-	o := order(clock, p, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
+	o := newOrder(clock, p, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
 	arm(t, g, o)
 	if err := g.Disarm(t.Context(), nil); err == nil {
-		t.Error("it lets go of a server that is called down and lives")
+		t.Error("the guard released a running server that was reported as down")
 	}
 	if err := g.Disarm(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
-	until(t, clock.Boottime(o.Kill))
-	if r := g.Ask(t); r.State != 0 || len(s.more) != 0 {
-		t.Errorf("after the deadline: %+v, %d signals", r, len(s.more))
+	waitUntil(t, clock.Boottime(o.Kill))
+	if r := g.Query(t); r.State != 0 || len(s.received) != 0 {
+		t.Errorf("after the deadline: %+v, %d signals", r, len(s.received))
 	}
 }
 
@@ -614,9 +612,9 @@ func TestBinaryIsReplaced(t *testing.T) {
 	bin := copiedServer(t, pgtest.BinDir(t))
 	c := startServer(t, bin)
 	p := identify(t, c.PID())
-	orphan := connect(t, c, "", busy["DO loop"])
+	orphan := connect(t, c, "", busyQueries["DO loop"])
 	g, clock := newGuard(t)
-	arm(t, g, order(clock, p, time.Hour, time.Hour, time.Hour))
+	arm(t, g, newOrder(clock, p, time.Hour, time.Hour, time.Hour))
 	if err := os.Rename(filepath.Join(bin, "postgres.new"), filepath.Join(bin, "postgres")); err != nil {
 		t.Fatal(err)
 	}
@@ -624,7 +622,7 @@ func TestBinaryIsReplaced(t *testing.T) {
 		t.Fatalf("the backend runs %s", exe)
 	}
 	_ = syscall.Kill(p.PID, syscall.SIGKILL)
-	orphan.backend.ended(t)
+	orphan.backend.awaitExit(t)
 	<-c.Exited()
 }
 

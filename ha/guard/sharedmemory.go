@@ -11,49 +11,49 @@ import (
 	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
 )
 
-// memoryLook reads which shared memory a postmaster has, without keeping anybody from an order: the
-// disk may hang.
-type memoryLook struct {
+// sharedMemoryLookup finds a postmaster's shared memory in the background. The disk may hang, and
+// that must not block an order.
+type sharedMemoryLookup struct {
 	pid    int
 	start  uint64
 	done   chan struct{}
-	result warden.SharedMemory // once done is closed
+	result warden.SharedMemory // valid once done is closed
 	waited bool
 }
 
-// lookPatience is how long the first order for a postmaster waits for its postmaster.pid.
-const lookPatience = 50 * time.Millisecond
+// sharedMemoryTimeout is how long the first order for a postmaster waits for its postmaster.pid.
+const sharedMemoryTimeout = 50 * time.Millisecond
 
-// sharedMemory is what is known by now of the shared memory of the postmaster of r.
+// sharedMemory returns what is known so far about the shared memory of the postmaster of r.
 func (g *Guard) sharedMemory(ctx context.Context, r warden.Request) warden.SharedMemory {
 	if r.PID == 0 {
 		return warden.SharedMemory{}
 	}
-	look := g.memory
-	if look != nil && look.pid == r.PID && look.start == r.Start {
+	lookup := g.memoryLookup
+	if lookup != nil && lookup.pid == r.PID && lookup.start == r.Start {
 		select {
-		case <-look.done:
-			if look.result.Known {
-				return look.result
+		case <-lookup.done:
+			if lookup.result.Known {
+				return lookup.result
 			}
-			look = nil // the server had not written it yet
+			lookup = nil // the server had not written it yet
 		default:
 		}
 	} else {
-		look = nil
+		lookup = nil
 	}
-	if look == nil {
-		look = &memoryLook{pid: r.PID, start: r.Start, done: make(chan struct{})}
-		g.memory = look
-		go look.run() // ends when the disk answers; nobody may wait for that
+	if lookup == nil {
+		lookup = &sharedMemoryLookup{pid: r.PID, start: r.Start, done: make(chan struct{})}
+		g.memoryLookup = lookup
+		go lookup.run() // blocks while the disk hangs, so nothing may wait for it
 	}
-	if !look.waited {
-		look.waited = true
-		timer := time.NewTimer(lookPatience)
+	if !lookup.waited {
+		lookup.waited = true
+		timer := time.NewTimer(sharedMemoryTimeout)
 		defer timer.Stop()
 		select {
-		case <-look.done:
-			return look.result
+		case <-lookup.done:
+			return lookup.result
 		case <-timer.C:
 		case <-ctx.Done():
 		}
@@ -63,7 +63,7 @@ func (g *Guard) sharedMemory(ctx context.Context, r warden.Request) warden.Share
 
 // run reads postmaster.pid in the working directory of the postmaster. Its seventh line is "key id"
 // (PostgreSQL source, pidfile.h).
-func (l *memoryLook) run() {
+func (l *sharedMemoryLookup) run() {
 	defer close(l.done)
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/cwd/postmaster.pid", l.pid))
 	if err != nil {
@@ -77,7 +77,8 @@ func (l *memoryLook) run() {
 	if len(words) != 2 {
 		return
 	}
-	key, err1 := strconv.ParseUint(words[0], 10, 64) // printed as unsigned long, though a key has 32 bits and a sign
+	// The key is printed as an unsigned long, although it is a signed 32-bit value.
+	key, err1 := strconv.ParseUint(words[0], 10, 64)
 	id, err2 := strconv.Atoi(words[1])
 	if err1 == nil && err2 == nil {
 		l.result = warden.SharedMemory{Known: true, Key: int32(key), ID: id}

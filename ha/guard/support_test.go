@@ -20,8 +20,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// patience bounds every wait. It is a safety net, not a measure.
-const patience = 3 * time.Minute
+// waitTimeout limits every wait. It is a safety net, not a performance target.
+const waitTimeout = 3 * time.Minute
 
 func newClock(t testing.TB) *bootclock.Clock {
 	t.Helper()
@@ -36,7 +36,8 @@ func newClock(t testing.TB) *bootclock.Clock {
 func newGuard(t testing.TB) (*guard.Guard, *bootclock.Clock) {
 	t.Helper()
 	clock := newClock(t)
-	g, err := guard.New(guard.Config{Boottime: clock.Boottime, Logger: slog.New(slog.NewTextHandler(testWriter{t}, nil))})
+	log := slog.New(slog.NewTextHandler(testWriter{t}, nil))
+	g, err := guard.New(guard.Config{Boottime: clock.Boottime, Logger: log})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,22 +61,22 @@ func (w testWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// waitsForDeadline leaves a test out of the short run.
-func waitsForDeadline(t *testing.T) {
+// skipIfShort skips a test that waits for a deadline in the short run.
+func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("waits for a deadline")
 	}
 }
 
-// order makes an order with deadlines so long from now. The first is some seconds away: a new guard
-// is given half of that to answer, and on a busy machine it takes that to start one.
-func order(c *bootclock.Clock, p *postgres.Postmaster, fast, quit, kill time.Duration) ha.FenceOrder {
+// newOrder returns an order with deadlines relative to now. The first should be some seconds away:
+// a new guard gets half of that time to reply, and a busy machine needs it to start one.
+func newOrder(c *bootclock.Clock, p *postgres.Postmaster, fast, quit, kill time.Duration) ha.FenceOrder {
 	now := c.Now()
 	return ha.FenceOrder{Postmaster: p, Fast: now.Add(fast), Quit: now.Add(quit), Kill: now.Add(kill), At: now}
 }
 
-// identify returns what names a process.
+// identify returns the pid and start time of a process.
 func identify(t testing.TB, pid int) *postgres.Postmaster {
 	t.Helper()
 	p := identifyProcess(pid)
@@ -97,35 +98,35 @@ func identifyProcess(pid int) postgres.Postmaster {
 
 func arm(t testing.TB, g *guard.Guard, o ha.FenceOrder) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := g.Arm(ctx, o); err != nil {
 		t.Fatalf("Arm: %v", err)
 	}
 }
 
-// handle is a pidfd of a process, opened while it certainly lived.
-type handle struct{ fd int }
+// processHandle is a pidfd that was opened while the process was known to be alive.
+type processHandle struct{ fd int }
 
-func hold(t testing.TB, pid int) handle {
+func openProcess(t testing.TB, pid int) processHandle {
 	t.Helper()
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		t.Fatalf("hold process %d: %v", pid, err)
 	}
 	t.Cleanup(func() { unix.Close(fd) })
-	return handle{fd}
+	return processHandle{fd}
 }
 
-// ended waits for the end of the process.
-func (h handle) ended(t testing.TB) {
+// awaitExit waits for the process to exit.
+func (h processHandle) awaitExit(t testing.TB) {
 	t.Helper()
-	if !h.endsWithin(patience) {
+	if !h.exitsWithin(waitTimeout) {
 		t.Fatal("the process did not end")
 	}
 }
 
-func (h handle) endsWithin(d time.Duration) bool {
+func (h processHandle) exitsWithin(d time.Duration) bool {
 	end := time.Now().Add(d)
 	for {
 		left := max(time.Until(end), 0)
@@ -141,23 +142,27 @@ func await[T any](t testing.TB, c <-chan T) T {
 	select {
 	case v := <-c:
 		return v
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("nothing came")
 		panic("unreachable")
 	}
 }
 
-// signalLog is a process that writes down which signals it gets, instead of a server. SIGINT and
-// SIGQUIT do not end it.
+// signalLog stands in for a server. It prints the signals that it gets, and survives SIGINT and
+// SIGQUIT.
 type signalLog struct {
-	cmd  *exec.Cmd
-	more chan string
+	cmd      *exec.Cmd
+	received chan string
 }
 
 func startSignalLog(t testing.TB) *signalLog {
 	t.Helper()
-	s := &signalLog{more: make(chan string, 100)}
-	s.cmd = exec.Command("/bin/bash", "-c", `trap 'echo INT' INT; trap 'echo QUIT' QUIT; sleep 1000 >/dev/null 2>&1 & echo ready; while :; do wait; done`)
+	s := &signalLog{received: make(chan string, 100)}
+	const script = `trap 'echo INT' INT; trap 'echo QUIT' QUIT; ` +
+		`sleep 1000 >/dev/null 2>&1 & echo ready; while :; do wait; done`
+	s.cmd = exec.Command("/bin/bash", "-c", script)
+	// A directory of its own keeps a guard's sweep away from other shells.
+	s.cmd.Dir = t.TempDir()
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -171,13 +176,13 @@ func startSignalLog(t testing.TB) *signalLog {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer close(s.more)
+		defer close(s.received)
 		defer r.Close()
 		b := make([]byte, 100)
 		for {
 			n, err := r.Read(b)
 			for word := range strings.FieldsSeq(string(b[:n])) {
-				s.more <- word
+				s.received <- word
 			}
 			if err != nil {
 				return
@@ -189,7 +194,7 @@ func startSignalLog(t testing.TB) *signalLog {
 		_ = s.cmd.Wait()
 		<-done
 	})
-	if got := await(t, s.more); got != "ready" {
+	if got := await(t, s.received); got != "ready" {
 		t.Fatalf("the process said %q", got)
 	}
 	return s

@@ -10,13 +10,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// A guard that was frozen when its postmaster died, and thaws when another server runs in its
-// place, sweeps and spares that one: it cannot tell when its postmaster died, but what a newer one
-// is.
+// A guard is frozen when its postmaster dies, and thaws after another server has started. Its sweep
+// spares the new server: it cannot know when its postmaster died, but it recognises a newer one.
 func TestNewServerIsSpared(t *testing.T) {
 	c := startServer(t, pgtest.BinDir(t))
 	r := guard.StartRaw(t)
-	if a := r.Ask(armRequest(t, c.PID(), time.Hour, time.Hour, time.Hour)); a.Result != warden.ResultOK {
+	if a := r.Request(armRequest(t, c.PID(), time.Hour, time.Hour, time.Hour)); a.Result != warden.ResultOK {
 		t.Fatalf("arm: %+v", a)
 	}
 	freeze(t, r.PID())
@@ -26,18 +25,19 @@ func TestNewServerIsSpared(t *testing.T) {
 	c.Ended(t)
 	c.Start(t)
 	client := connect(t, c, "", "SELECT 1;")
-	all := everyone(t, c.PID())
+	all := openServerProcesses(t, c.PID())
 	thaw(t, r.PID())
-	for end := time.Now().Add(patience); r.Ask(warden.Request{Kind: warden.KindQuery}).State != warden.StateIdle; {
+	query := warden.Request{Kind: warden.KindQuery}
+	for end := time.Now().Add(waitTimeout); r.Request(query).State != warden.StateIdle; {
 		if time.Now().After(end) {
 			t.Fatal("the guard does not end its sweep")
 		}
 	}
-	if client.backend.endsWithin(0) {
+	if client.backend.exitsWithin(0) {
 		t.Error("a client of the new server was ended")
 	}
 	for _, h := range all {
-		if h.endsWithin(0) {
+		if h.exitsWithin(0) {
 			t.Error("a process of the new server was ended")
 		}
 	}

@@ -19,52 +19,53 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// askPatience is how long a guard of another agent may take to answer. One that does not is dead or
-// frozen: its postmaster counts as unguarded.
-const askPatience = 200 * time.Millisecond
+// defaultTakeoverTimeout is how long a guard of another agent may take to reply. After that it
+// counts as dead or frozen, and its postmaster as unguarded.
+const defaultTakeoverTimeout = 200 * time.Millisecond
 
 // foreignGuard is a guard process of another agent, most likely of this one's predecessor.
 type foreignGuard struct {
-	pid   int
-	name  string // of its abstract socket, "" if that is not to be seen from here
-	pidfd int    // -1: this kernel has none
-	conn  *net.UnixConn
-	reply warden.Reply // zero: it did not answer
-	order warden.Request
+	pid        int
+	socketName string // of its abstract socket, empty if that is not visible from here
+	pidfd      int    // -1 if this kernel has none
+	conn       *net.UnixConn
+	reply      warden.Reply // zero if it did not reply
+	order      warden.Request
 }
 
-// Started announces a standby that this agent has just started: no agent before it can have left a
-// guard of it. To look for one, through all processes of the machine, would hold up the promotion.
+// Started announces a standby that this agent has just started, so no earlier agent can have left a
+// guard for it. Searching all processes of the machine for one would delay the promotion.
 func (g *Guard) Started(p postgres.Postmaster) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.own = p
+	g.startedByUs = p
 }
 
-// foreign asks the guards of other agents about the postmaster of r, unless r only renews an order
-// of our own, or our agent has started that one. They end by f.end, once a guard of ours is armed.
-// An error says that one of them has fired.
-func (g *Guard) foreign(ctx context.Context, r warden.Request) ([]*foreignGuard, error) {
+// queryForeignGuards queries the guards that other agents have left for the postmaster of r. It
+// skips that if r only renews our own order, or if this agent started the postmaster. The caller
+// dismisses them once its own guard is armed. An error means that one of them has fired.
+func (g *Guard) queryForeignGuards(ctx context.Context, r warden.Request) ([]*foreignGuard, error) {
 	g.mu.Lock()
-	own := g.own
+	own := g.startedByUs
 	g.mu.Unlock()
-	asked := postgres.Postmaster{PID: r.PID, Start: r.Start}
-	if r.PID == 0 || asked == own || asked == g.target {
+	postmaster := postgres.Postmaster{PID: r.PID, Start: r.Start}
+	if r.PID == 0 || postmaster == own || postmaster == g.target {
 		return nil, nil
 	}
 	mine := 0
-	if p := g.process(); p != nil {
+	if p := g.currentProcess(); p != nil {
 		mine = p.pid
 	}
 	found := findGuards(r, mine)
 	var all sync.WaitGroup
 	for _, f := range found {
-		all.Go(func() { f.ask(ctx) })
+		all.Go(func() { f.query(ctx, g.takeoverTimeout) })
 	}
 	all.Wait()
 	for _, f := range found {
 		if f.reply.State == warden.StateFired {
-			err := &RefusedError{Guard: f.pid, PID: r.PID, Fired: true, Why: "it has fired: the server is being terminated" + left(f.reply)}
+			why := "it has fired: the server is being terminated" + leftoverSuffix(f.reply)
+			err := &RefusedError{Guard: f.pid, PID: r.PID, Fired: true, Why: why}
 			closeAll(found)
 			return nil, err
 		}
@@ -88,11 +89,11 @@ func (f *foreignGuard) close() {
 }
 
 // findGuards finds the processes that guard the postmaster of r: by the names of their sockets, and
-// by their titles, which are to be seen from another network namespace, too.
+// by their titles, which are also visible from another network namespace.
 func findGuards(r warden.Request, mine int) []*foreignGuard {
 	names := map[int]string{}
 	id := fmt.Sprintf("%d-%d", r.PID, r.Start)
-	sockets, _ := os.ReadFile("/proc/self/net/unix") // unreadable: the titles are left
+	sockets, _ := os.ReadFile("/proc/self/net/unix") // if unreadable, the titles still work
 	for line := range strings.Lines(string(sockets)) {
 		_, name, ok := strings.Cut(strings.TrimSpace(line), "@"+warden.SocketPrefix+id+"/")
 		if thread, _, _ := strings.Cut(name, "."); ok {
@@ -112,13 +113,13 @@ func findGuards(r warden.Request, mine int) []*foreignGuard {
 		if pid == mine {
 			continue
 		}
-		f := &foreignGuard{pid: pid, name: name, pidfd: -1, order: r}
+		f := &foreignGuard{pid: pid, socketName: name, pidfd: -1, order: r}
 		if fd, err := unix.PidfdOpen(pid, 0); err == nil {
 			f.pidfd = fd
 		} else if errors.Is(err, unix.ESRCH) {
 			continue
 		}
-		if !isGuard(pid) { // somebody who only took the name
+		if !isGuard(pid) { // another process that only took the socket name
 			f.close()
 			continue
 		}
@@ -127,8 +128,8 @@ func findGuards(r warden.Request, mine int) []*foreignGuard {
 	return found
 }
 
-// guardProcesses lists the processes that call themselves guards and belong to this user. Only of
-// those is the command line read: reading it can hang with the process that it belongs to.
+// guardProcesses lists this user's processes that are named like a guard. Only their command lines
+// are read, because reading the command line of a hung process can hang too.
 func guardProcesses() []int {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -159,15 +160,15 @@ func titleOf(pid int) string {
 	return title
 }
 
-// ask fills f.reply, if the guard answers in time and is who it says.
-func (f *foreignGuard) ask(ctx context.Context) {
-	if f.name == "" {
+// query fills f.reply if the guard replies in time and is the expected process.
+func (f *foreignGuard) query(ctx context.Context, timeout time.Duration) {
+	if f.socketName == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var d net.Dialer
-	conn, err := d.DialContext(ctx, "unixpacket", "@"+f.name)
+	conn, err := d.DialContext(ctx, "unixpacket", "@"+f.socketName)
 	if err != nil {
 		return
 	}
@@ -175,22 +176,26 @@ func (f *foreignGuard) ask(ctx context.Context) {
 	if deadline, ok := ctx.Deadline(); ok {
 		_ = f.conn.SetDeadline(deadline)
 	}
-	if !f.isPeer() {
+	if !f.isExpectedPeer() {
 		return
 	}
-	if reply, err := f.exchange(warden.KindQuery); err == nil && reply.PID == f.order.PID && reply.Start == f.order.Start {
+	reply, err := f.exchange(warden.KindQuery)
+	if err == nil && reply.PID == f.order.PID && reply.Start == f.order.Start {
 		f.reply = reply
 	}
 }
 
-// isPeer reports whether the other end of the socket is the process that we hold, of our own user.
-func (f *foreignGuard) isPeer() bool {
+// isExpectedPeer reports whether the other end of the socket is the process that we hold, of our
+// own user.
+func (f *foreignGuard) isExpectedPeer() bool {
 	raw, err := f.conn.SyscallConn()
 	if err != nil {
 		return false
 	}
 	var cred *unix.Ucred
-	controlled := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	controlled := raw.Control(func(fd uintptr) {
+		cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	})
 	return controlled == nil && err == nil && int(cred.Pid) == f.pid && int(cred.Uid) == os.Geteuid()
 }
 
@@ -211,12 +216,12 @@ func (f *foreignGuard) exchange(kind warden.Kind) (warden.Reply, error) {
 	return reply, err
 }
 
-// end dismisses the guard; one that does not answer is killed, as it would fire its old deadline
-// when it thaws.
-func (f *foreignGuard) end(log *slog.Logger) {
+// dismiss tells the guard to exit. One that does not reply is killed, because it would fire at its
+// old deadline when it thaws.
+func (f *foreignGuard) dismiss(log *slog.Logger, timeout time.Duration) {
 	defer f.close()
 	if f.reply.Guard != 0 {
-		_ = f.conn.SetDeadline(time.Now().Add(askPatience))
+		_ = f.conn.SetDeadline(time.Now().Add(timeout))
 		reply, err := f.exchange(warden.KindDismiss)
 		if err == nil && reply.Result == warden.ResultOK {
 			log.Info("took over from another guard", "guard", f.pid, "pid", f.order.PID)
@@ -224,7 +229,7 @@ func (f *foreignGuard) end(log *slog.Logger) {
 		}
 		if err == nil && reply.Result == warden.ResultFired {
 			log.Error("the guard that was to be taken over has fired", "guard", f.pid, "pid", f.order.PID)
-			return // it ends the server
+			return // it stops the server
 		}
 	}
 	log.Warn("another guard did not answer: killing it", "guard", f.pid, "pid", f.order.PID)
@@ -233,9 +238,8 @@ func (f *foreignGuard) end(log *slog.Logger) {
 	} else if isGuard(f.pid) {
 		_ = unix.Kill(f.pid, unix.SIGKILL)
 	}
-	// It may have been killed in the middle of its ladder, between stopping the postmaster and
-	// ending it.
-	if runs(postgres.Postmaster{PID: f.order.PID, Start: f.order.Start}) {
+	// The guard may have been killed between its SIGSTOP and its SIGKILL to the postmaster.
+	if isRunning(postgres.Postmaster{PID: f.order.PID, Start: f.order.Start}) {
 		_ = unix.Kill(f.order.PID, unix.SIGCONT)
 	}
 }

@@ -9,37 +9,39 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// device is one way to talk to a watchdog. Its methods are called one at a time, open first.
-// (Machines without a watchdog test against a scripted one.)
+// device is one way to control a watchdog. Its methods are called one at a time, open first. (Tests
+// use a scripted one, because test machines have no watchdog.)
 type device interface {
 	check() error
-	open() error                 // starts the device
-	endless() bool               // it cannot be stopped; asked while it is open
-	set(t time.Duration) error   // errUnsettable: it has a timeout of its own
-	get() (time.Duration, error) // what it counts
+	open() error                      // starts the device
+	isUnstoppable() bool              // it cannot be stopped; valid only while it is open
+	setTimeout(t time.Duration) error // returns errFixedTimeout if it keeps its own timeout
+	timeout() (time.Duration, error)  // the timeout in effect
 	keepAlive() error
-	// close without stop leaves the device to itself. With it, the device stays open where it could
-	// not be told to stop; errEndless: it never can.
+	// close without stop leaves the device running. With stop, the device stays open if stopping
+	// fails, and errUnstoppable means that it can never be stopped.
 	close(stop bool) error
 }
 
-// errUnsettable says that a device does not take the timeout.
-var errUnsettable = errors.New("the timeout cannot be set")
+// errFixedTimeout means that a device does not accept the timeout.
+var errFixedTimeout = errors.New("the timeout cannot be set")
 
-// errEndless says that a device does not let itself be stopped.
-var errEndless = errors.New("the watchdog cannot be stopped")
+// errUnstoppable means that a device cannot be stopped.
+var errUnstoppable = errors.New("the watchdog cannot be stopped")
 
-// kernel is a device of the kernel's watchdog interface (Documentation/watchdog/watchdog-api.rst of
-// the Linux sources). What a driver says that it can do is not asked: that of IPMI says nothing,
-// and can all of it.
-type kernel struct {
+// kernelDevice uses the kernel's watchdog interface (Documentation/watchdog/watchdog-api.rst of the
+// Linux sources). It ignores the capabilities that a driver reports: the IPMI driver reports none,
+// but has them all.
+type kernelDevice struct {
 	path string
 	dev  driver
 }
 
-// driver is an open device file. (Machines without a watchdog test against models of drivers.)
+// driver is an open device file. (Tests use models of drivers.)
 type driver interface {
-	nowayout() bool // reports whether it was loaded so that nobody can stop it; false where that is not to be learned
+	// nowayout reports whether the driver was loaded so that it cannot be stopped. It is false if
+	// that is unknown.
+	nowayout() bool
 	setTimeout(seconds int) error
 	timeout() (seconds uint32, err error)
 	keepAlive() error
@@ -48,7 +50,7 @@ type driver interface {
 	close()
 }
 
-func (k *kernel) check() error {
+func (k *kernelDevice) check() error {
 	info, err := os.Stat(k.path)
 	switch {
 	case err != nil:
@@ -56,18 +58,18 @@ func (k *kernel) check() error {
 	case info.Mode()&os.ModeCharDevice == 0:
 		return fmt.Errorf("%s is not a device", k.path)
 	}
-	return writable(k.path)
+	return checkWritable(k.path)
 }
 
-// writable reports whether this process may write to path.
-func writable(path string) error {
+// checkWritable returns an error unless this process may write to path.
+func checkWritable(path string) error {
 	if err := unix.Faccessat(unix.AT_FDCWD, path, unix.W_OK, unix.AT_EACCESS); err != nil {
 		return fmt.Errorf("%s must be writable for the agent's user: %w", path, err)
 	}
 	return nil
 }
 
-func (k *kernel) open() error {
+func (k *kernelDevice) open() error {
 	if err := k.check(); err != nil {
 		return err
 	}
@@ -79,25 +81,25 @@ func (k *kernel) open() error {
 	return nil
 }
 
-// magic stops a device that is closed after it.
-const magic = "V"
+// magicClose, written just before a device is closed, stops it.
+const magicClose = "V"
 
-func (k *kernel) endless() bool { return k.dev.nowayout() }
+func (k *kernelDevice) isUnstoppable() bool { return k.dev.nowayout() }
 
-func (k *kernel) set(t time.Duration) error {
+func (k *kernelDevice) setTimeout(t time.Duration) error {
 	err := k.dev.setTimeout(int(t / time.Second))
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOTTY) {
-		return errUnsettable // too short or too long for it, or it never can
+		return errFixedTimeout // out of the device's range, or not supported at all
 	}
 	return err
 }
 
-func (k *kernel) get() (time.Duration, error) {
+func (k *kernelDevice) timeout() (time.Duration, error) {
 	s, err := k.dev.timeout()
 	return time.Duration(s) * time.Second, err
 }
 
-func (k *kernel) keepAlive() error {
+func (k *kernelDevice) keepAlive() error {
 	err := k.dev.keepAlive()
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOTTY) {
 		err = k.dev.write("1") // the oldest drivers know writes only
@@ -105,14 +107,14 @@ func (k *kernel) keepAlive() error {
 	return err
 }
 
-// close stops a device in both ways that there are: some drivers know only one. A device that is
-// busy when it is told to stop never does.
-func (k *kernel) close(stop bool) error {
+// close stops a device in both possible ways, because some drivers support only one. A device that
+// returns EBUSY to the stop request can never be stopped.
+func (k *kernelDevice) close(stop bool) error {
 	if stop {
 		if err := k.dev.disable(); errors.Is(err, unix.EBUSY) {
-			return errEndless
+			return errUnstoppable
 		}
-		if err := k.dev.write(magic); err != nil {
+		if err := k.dev.write(magicClose); err != nil {
 			return err
 		}
 	}
@@ -122,25 +124,25 @@ func (k *kernel) close(stop bool) error {
 
 func closeFile(fd int, stop bool) error {
 	if stop {
-		if _, err := unix.Write(fd, []byte(magic)); err != nil {
+		if _, err := unix.Write(fd, []byte(magicClose)); err != nil {
 			return err
 		}
 	}
-	unix.Close(fd) // the descriptor is gone, whatever it says
+	unix.Close(fd) // the descriptor is released even on an error
 	return nil
 }
 
-// pipe writes to a named pipe what a test wants to see.
-type pipe struct {
-	path  string
-	fd    int
-	count time.Duration
+// pipeDevice writes its commands to a named pipe, for tests.
+type pipeDevice struct {
+	path           string
+	fd             int
+	currentTimeout time.Duration
 }
 
-func (p *pipe) check() error { return writable(p.path) }
+func (p *pipeDevice) check() error { return checkWritable(p.path) }
 
-// open never waits for a reader: without one there is nobody who would reset anything.
-func (p *pipe) open() error {
+// open never waits for a reader: without one, nothing would reset the machine.
+func (p *pipeDevice) open() error {
 	fd, err := unix.Open(p.path, unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.ENXIO) {
 		return fmt.Errorf("open %s: nobody reads it: %w", p.path, err)
@@ -152,20 +154,20 @@ func (p *pipe) open() error {
 	return nil
 }
 
-func (p *pipe) endless() bool { return false }
+func (p *pipeDevice) isUnstoppable() bool { return false }
 
-func (p *pipe) set(t time.Duration) error {
-	p.count = t
+func (p *pipeDevice) setTimeout(t time.Duration) error {
+	p.currentTimeout = t
 	return p.write(fmt.Sprintf("Ctimeout=%d\n", t/time.Second))
 }
 
-func (p *pipe) get() (time.Duration, error) { return p.count, nil }
+func (p *pipeDevice) timeout() (time.Duration, error) { return p.currentTimeout, nil }
 
-func (p *pipe) keepAlive() error { return p.write("1") }
+func (p *pipeDevice) keepAlive() error { return p.write("1") }
 
-func (p *pipe) close(stop bool) error { return closeFile(p.fd, stop) }
+func (p *pipeDevice) close(stop bool) error { return closeFile(p.fd, stop) }
 
-func (p *pipe) write(s string) error {
+func (p *pipeDevice) write(s string) error {
 	_, err := unix.Write(p.fd, []byte(s))
 	return err
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/watchdog"
 )
 
-// A leader of ttl 30 s lets the device count 25 s, keeps it alive with each renewal, and stops it
-// when its server is down. The testing driver shows what the device is told.
+// A leader with a ttl of 30 s sets a timeout of 25 s, keeps the device alive with each renewal, and
+// stops it when its server is down. The testing driver shows the commands that the device gets.
 func Example() {
 	dir, err := os.MkdirTemp("", "watchdog")
 	if err != nil {
@@ -43,8 +43,12 @@ func Example() {
 	ctx := context.Background()
 	for range 3 {
 		renewed := time.Now() // a renewal was sent then, and has been confirmed
-		state, err := w.Arm(ctx, ha.WatchdogOrder{Timeout: 25 * time.Second, Least: 10 * time.Second, Most: 28 * time.Second,
-			Before: renewed.Add(30*time.Second - 400*time.Millisecond - 25*time.Second)})
+		state, err := w.Arm(ctx, ha.WatchdogOrder{
+			Timeout: 25 * time.Second,
+			Least:   10 * time.Second,
+			Most:    28 * time.Second,
+			Before:  renewed.Add(30*time.Second - 400*time.Millisecond - 25*time.Second),
+		})
 		if err != nil || state.Timeout != 25*time.Second {
 			fmt.Println(state, err)
 		}
@@ -52,8 +56,8 @@ func Example() {
 	if _, err := w.Disarm(ctx); err != nil {
 		fmt.Println(err)
 	}
-	told := make([]byte, 100)
-	n, _ := fifo.Read(told)
-	fmt.Printf("%q\n", told[:n])
+	commands := make([]byte, 100)
+	n, _ := fifo.Read(commands)
+	fmt.Printf("%q\n", commands[:n])
 	// Output: "Ctimeout=25\n111V"
 }

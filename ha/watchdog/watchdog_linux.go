@@ -16,23 +16,23 @@ const (
 	DriverTesting = "testing" // a named pipe
 )
 
-// Config says which device it is.
+// Config selects the device.
 type Config struct {
-	Device string           // path; "": /dev/watchdog
-	Driver string           // "": DriverDefault
-	Now    func() time.Time // the node's clock: what ha.WatchdogOrder.Before is read by
+	Device string           // its path, /dev/watchdog if empty
+	Driver string           // DriverDefault if empty
+	Now    func() time.Time // the node's clock, which ha.WatchdogOrder.Before refers to
 }
 
 // Watchdog is one device. It is made by New and is safe for concurrent use; a call waits for the
 // one before.
 type Watchdog struct {
-	name string
-	now  func() time.Time
-	turn chan struct{} // holds one token: who has it may use dev, open and asked
+	name       string
+	now        func() time.Time
+	deviceLock chan struct{} // a lock for dev, isOpen and requestedTimeout
 
-	dev   device
-	open  bool
-	asked time.Duration // the timeout that dev was told
+	dev              device
+	isOpen           bool
+	requestedTimeout time.Duration // last sent to dev
 
 	mu    sync.Mutex
 	state ha.WatchdogState // as it was when the last call ended
@@ -50,15 +50,16 @@ func New(cfg Config) (*Watchdog, error) {
 	}
 	switch cfg.Driver {
 	case "", DriverDefault:
-		return newWatchdog("watchdog "+cfg.Device, &kernel{path: cfg.Device}, cfg.Now), nil
+		return newWatchdog("watchdog "+cfg.Device, &kernelDevice{path: cfg.Device}, cfg.Now), nil
 	case DriverTesting:
-		return newWatchdog("watchdog "+cfg.Device+" (testing)", &pipe{path: cfg.Device}, cfg.Now), nil
+		return newWatchdog("watchdog "+cfg.Device+" (testing)", &pipeDevice{path: cfg.Device}, cfg.Now), nil
 	}
-	return nil, fmt.Errorf("make a watchdog: there is no driver %q, only %s and %s", cfg.Driver, DriverDefault, DriverTesting)
+	return nil, fmt.Errorf("make a watchdog: there is no driver %q, only %s and %s",
+		cfg.Driver, DriverDefault, DriverTesting)
 }
 
 func newWatchdog(name string, dev device, now func() time.Time) *Watchdog {
-	return &Watchdog{name: name, dev: dev, now: now, turn: make(chan struct{}, 1)}
+	return &Watchdog{name: name, dev: dev, now: now, deviceLock: make(chan struct{}, 1)}
 }
 
 // Describe implements ha.Watchdog.
@@ -66,24 +67,24 @@ func (w *Watchdog) Describe() string { return w.name }
 
 // Check implements ha.Watchdog: it checks whether the device is there and may be written to.
 func (w *Watchdog) Check(ctx context.Context) error {
-	_, err := w.call(ctx, func() error { return w.dev.check() })
+	_, err := w.withDevice(ctx, func() error { return w.dev.check() })
 	return err
 }
 
 // Arm implements ha.Watchdog.
 func (w *Watchdog) Arm(ctx context.Context, o ha.WatchdogOrder) (ha.WatchdogState, error) {
-	return w.call(ctx, func() error { return w.arm(ctx, o) })
+	return w.withDevice(ctx, func() error { return w.arm(ctx, o) })
 }
 
 // Disarm implements ha.Watchdog. A device that cannot be stopped stays open, so that it can be kept
 // alive.
 func (w *Watchdog) Disarm(ctx context.Context) (ha.WatchdogState, error) {
-	return w.call(ctx, func() error {
+	return w.withDevice(ctx, func() error {
 		switch {
-		case !w.open:
+		case !w.isOpen:
 			return nil
-		case w.last().Endless:
-			return errEndless
+		case w.lastState().Endless:
+			return errUnstoppable
 		}
 		return w.stop()
 	})
@@ -91,64 +92,64 @@ func (w *Watchdog) Disarm(ctx context.Context) (ha.WatchdogState, error) {
 
 // Close closes the device and leaves it as it is: one that still runs resets the machine.
 func (w *Watchdog) Close() error {
-	w.turn <- struct{}{}
-	defer func() { <-w.turn }()
-	if !w.open {
+	w.deviceLock <- struct{}{}
+	defer func() { <-w.deviceLock }()
+	if !w.isOpen {
 		return nil
 	}
-	w.open = false
+	w.isOpen = false
 	return w.dev.close(false)
 }
 
-// errLate is how an order ends whose time is over.
-var errLate = errors.New("it is too late: the watchdog would outlive the authority")
+// errTooLate means that the deadline of an order has passed.
+var errTooLate = errors.New("it is too late: the watchdog would outlive the authority")
 
-// arm does what an order says; what it has opened in vain, it stops again.
+// arm carries out an order. If it opened the device and then fails, it stops the device again.
 func (w *Watchdog) arm(ctx context.Context, o ha.WatchdogOrder) error {
-	if w.late(o, o.Timeout) {
-		return errLate
+	if w.isTooLate(o, o.Timeout) {
+		return errTooLate
 	}
-	opened := !w.open
+	opened := !w.isOpen
 	if opened {
 		if err := w.dev.open(); err != nil {
 			return err
 		}
-		w.open, w.asked = true, 0
-		w.set(ha.WatchdogState{Running: true, Endless: w.dev.endless()})
+		w.isOpen, w.requestedTimeout = true, 0
+		w.setState(ha.WatchdogState{Running: true, Endless: w.dev.isUnstoppable()})
 	}
-	err := w.begin(o)
+	err := w.restartCountdown(o)
 	if err == nil && opened && ctx.Err() != nil {
 		err = fmt.Errorf("the watchdog request was abandoned: %w", context.Cause(ctx))
 	}
 	if err == nil {
 		return nil
 	}
-	misfit := o.Most != 0 && !fits(o, w.last().Timeout)
-	if (opened || misfit) && !w.last().Endless {
+	isOutOfRange := o.Most != 0 && !isTimeoutAllowed(o, w.lastState().Timeout)
+	if (opened || isOutOfRange) && !w.lastState().Endless {
 		return errors.Join(err, w.stop())
 	}
 	return err
 }
 
-// begin sets the timeout of the open device, and begins its time anew.
-func (w *Watchdog) begin(o ha.WatchdogOrder) error {
-	state := w.last()
-	if w.asked != o.Timeout {
-		if err := w.dev.set(o.Timeout); err != nil && !errors.Is(err, errUnsettable) {
+// restartCountdown sets the timeout of the open device, and keeps it alive.
+func (w *Watchdog) restartCountdown(o ha.WatchdogOrder) error {
+	state := w.lastState()
+	if w.requestedTimeout != o.Timeout {
+		if err := w.dev.setTimeout(o.Timeout); err != nil && !errors.Is(err, errFixedTimeout) {
 			return fmt.Errorf("set the watchdog's timeout to %s: %w", o.Timeout, err)
 		}
-		counts, err := w.dev.get()
+		actual, err := w.dev.timeout()
 		if err != nil {
 			return fmt.Errorf("read the watchdog's timeout: %w", err)
 		}
-		w.asked, state.Timeout = o.Timeout, counts
-		w.set(state)
+		w.requestedTimeout, state.Timeout = o.Timeout, actual
+		w.setState(state)
 	}
 	switch {
-	case o.Most != 0 && !fits(o, state.Timeout):
+	case o.Most != 0 && !isTimeoutAllowed(o, state.Timeout):
 		return fmt.Errorf("the watchdog timeout is %s, not between %s and %s", state.Timeout, o.Least, o.Most)
-	case w.late(o, state.Timeout):
-		return errLate
+	case w.isTooLate(o, state.Timeout):
+		return errTooLate
 	}
 	if err := w.dev.keepAlive(); err != nil {
 		return fmt.Errorf("keep the watchdog alive: %w", err)
@@ -156,59 +157,59 @@ func (w *Watchdog) begin(o ha.WatchdogOrder) error {
 	return nil
 }
 
-func fits(o ha.WatchdogOrder, t time.Duration) bool { return t >= o.Least && t <= o.Most }
+func isTimeoutAllowed(o ha.WatchdogOrder, t time.Duration) bool { return t >= o.Least && t <= o.Most }
 
-// late reports whether a device that counts so much, and is kept alive now, ends after it has to.
-func (w *Watchdog) late(o ha.WatchdogOrder, counts time.Duration) bool {
-	return !o.Before.IsZero() && w.now().After(o.Before.Add(o.Timeout-counts))
+// isTooLate reports whether a device with this timeout, kept alive now, would expire too late.
+func (w *Watchdog) isTooLate(o ha.WatchdogOrder, timeout time.Duration) bool {
+	return !o.Before.IsZero() && w.now().After(o.Before.Add(o.Timeout-timeout))
 }
 
 // stop closes the device so that it stops.
 func (w *Watchdog) stop() error {
 	err := w.dev.close(true)
-	if errors.Is(err, errEndless) { // only now it is known
-		state := w.last()
+	if errors.Is(err, errUnstoppable) { // sysfs did not show it
+		state := w.lastState()
 		state.Endless = true
-		w.set(state)
+		w.setState(state)
 		return err
 	}
 	if err != nil {
 		return fmt.Errorf("stop the watchdog: %w", err)
 	}
-	w.open, w.asked = false, 0
-	w.set(ha.WatchdogState{})
+	w.isOpen, w.requestedTimeout = false, 0
+	w.setState(ha.WatchdogState{})
 	return nil
 }
 
-// call runs do when its turn comes, and waits for it until ctx ends. A driver may hang in the
-// kernel: do then goes on without anybody who waits, and keeps its turn until it is done.
-func (w *Watchdog) call(ctx context.Context, do func() error) (ha.WatchdogState, error) {
+// withDevice runs do under deviceLock, and waits for it until ctx ends. If a driver hangs in the
+// kernel, do continues in the background and keeps the lock until it is done.
+func (w *Watchdog) withDevice(ctx context.Context, do func() error) (ha.WatchdogState, error) {
 	select {
-	case w.turn <- struct{}{}:
+	case w.deviceLock <- struct{}{}:
 	case <-ctx.Done():
-		return w.last(), fmt.Errorf("the watchdog is still busy with the last request: %w", context.Cause(ctx))
+		return w.lastState(), fmt.Errorf("the watchdog is still busy with the last request: %w", context.Cause(ctx))
 	}
 	done := make(chan error, 1)
-	go func() { // ends when the device has answered
+	go func() { // ends when the driver returns
 		err := do()
-		<-w.turn
+		<-w.deviceLock
 		done <- err
 	}()
 	select {
 	case err := <-done:
-		return w.last(), err
+		return w.lastState(), err
 	case <-ctx.Done():
-		return w.last(), fmt.Errorf("the watchdog does not answer: %w", context.Cause(ctx))
+		return w.lastState(), fmt.Errorf("the watchdog does not answer: %w", context.Cause(ctx))
 	}
 }
 
-func (w *Watchdog) last() ha.WatchdogState {
+func (w *Watchdog) lastState() ha.WatchdogState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.state
 }
 
-func (w *Watchdog) set(s ha.WatchdogState) {
+func (w *Watchdog) setState(s ha.WatchdogState) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.state = s

@@ -16,13 +16,19 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// order is what a leader of ttl 30 s asks for, a moment after a renewal.
+// order is what a leader with a ttl of 30 s requests just after a renewal.
 func order(timeout time.Duration) ha.WatchdogOrder {
-	return ha.WatchdogOrder{Timeout: timeout, Least: 10 * time.Second, Most: 28 * time.Second, Before: time.Now().Add(time.Hour), At: time.Now()}
+	return ha.WatchdogOrder{
+		Timeout: timeout,
+		Least:   10 * time.Second,
+		Most:    28 * time.Second,
+		Before:  time.Now().Add(time.Hour),
+		At:      time.Now(),
+	}
 }
 
-// fifo makes a named pipe and returns what can be read from it so far.
-func fifo(t *testing.T) (path string, told func() string, end func()) {
+// newFifo creates a named pipe. written returns everything that was written to it so far.
+func newFifo(t *testing.T) (path string, written func() string, end func()) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "watchdog")
 	if err := unix.Mkfifo(path, 0o600); err != nil {
@@ -33,7 +39,7 @@ func fifo(t *testing.T) (path string, told func() string, end func()) {
 		t.Fatal(err)
 	}
 	var all strings.Builder
-	told = func() string {
+	written = func() string {
 		buf := make([]byte, 4096)
 		for {
 			n, err := unix.Read(fd, buf)
@@ -51,10 +57,10 @@ func fifo(t *testing.T) (path string, told func() string, end func()) {
 		}
 	}
 	t.Cleanup(end)
-	return path, told, end
+	return path, written, end
 }
 
-func pipeAt(t *testing.T, path string) *Watchdog {
+func newPipeWatchdog(t *testing.T, path string) *Watchdog {
 	t.Helper()
 	w, err := New(Config{Device: path, Driver: DriverTesting, Now: time.Now})
 	if err != nil {
@@ -66,13 +72,13 @@ func pipeAt(t *testing.T, path string) *Watchdog {
 
 // The testing driver writes Patroni's messages: a newline after the timeout, none after the others.
 func TestPipe(t *testing.T) {
-	path, told, _ := fifo(t)
-	w := pipeAt(t, path)
+	path, written, _ := newFifo(t)
+	w := newPipeWatchdog(t, path)
 	if err := w.Check(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if got := told(); got != "" {
-		t.Errorf("a look wrote %q", got)
+	if got := written(); got != "" {
+		t.Errorf("Check wrote %q", got)
 	}
 	for _, timeout := range []time.Duration{25 * time.Second, 25 * time.Second, 15 * time.Second, 15 * time.Second} {
 		state, err := w.Arm(t.Context(), order(timeout))
@@ -86,7 +92,7 @@ func TestPipe(t *testing.T) {
 	if state, err := w.Disarm(t.Context()); err != nil || state.Running {
 		t.Errorf("a second time: %+v, %v", state, err)
 	}
-	if diff := cmp.Diff("Ctimeout=25\n11Ctimeout=15\n11V", told()); diff != "" {
+	if diff := cmp.Diff("Ctimeout=25\n11Ctimeout=15\n11V", written()); diff != "" {
 		t.Error(diff)
 	}
 	if _, err := w.Arm(t.Context(), order(25*time.Second)); err != nil {
@@ -95,15 +101,15 @@ func TestPipe(t *testing.T) {
 	if err := w.Close(); err != nil { // as a death of the agent does
 		t.Error(err)
 	}
-	if diff := cmp.Diff("Ctimeout=25\n11Ctimeout=15\n11VCtimeout=25\n1", told()); diff != "" {
+	if diff := cmp.Diff("Ctimeout=25\n11Ctimeout=15\n11VCtimeout=25\n1", written()); diff != "" {
 		t.Error(diff)
 	}
 }
 
 // A pipe that nobody reads is an error at once, never a wait.
 func TestPipeWithoutReader(t *testing.T) {
-	path, _, end := fifo(t)
-	w := pipeAt(t, path)
+	path, _, end := newFifo(t)
+	w := newPipeWatchdog(t, path)
 	if _, err := w.Arm(t.Context(), order(25*time.Second)); err != nil {
 		t.Fatal(err)
 	}
@@ -114,12 +120,13 @@ func TestPipeWithoutReader(t *testing.T) {
 	if state, err := w.Disarm(t.Context()); !errors.Is(err, unix.EPIPE) || !state.Running {
 		t.Errorf("%+v, %v; want EPIPE, and a device that runs on", state, err)
 	}
-	if state, err := pipeAt(t, path).Arm(t.Context(), order(25*time.Second)); !errors.Is(err, unix.ENXIO) || state.Running {
+	state, err := newPipeWatchdog(t, path).Arm(t.Context(), order(25*time.Second))
+	if !errors.Is(err, unix.ENXIO) || state.Running {
 		t.Errorf("%+v, %v; want ENXIO", state, err)
 	}
 }
 
-// What is no watchdog is never taken for one.
+// A file that is not a watchdog is never accepted as one.
 func TestKernelRefusals(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -136,7 +143,8 @@ func TestKernelRefusals(t *testing.T) {
 		if err := w.Check(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("check %s: %v", path, err)
 		}
-		if state, err := w.Arm(t.Context(), order(25*time.Second)); err == nil || !strings.Contains(err.Error(), want) || state.Running {
+		state, err := w.Arm(t.Context(), order(25*time.Second))
+		if err == nil || !strings.Contains(err.Error(), want) || state.Running {
 			t.Errorf("arm %s: %+v, %v", path, state, err)
 		}
 	}
@@ -155,50 +163,50 @@ func TestKernelRefusals(t *testing.T) {
 	}
 }
 
-// scripted stands in for a kernel device, of which test machines have none: the order of calls and
-// what follows from refusals is tested with it, the ioctls themselves are not.
-type scripted struct {
-	calls  []string
-	fixed  time.Duration // it counts this, whatever it is told
-	noStop bool
-	fail   string // the call that fails
-	count  time.Duration
-	block  chan struct{} // keepAlive waits for it
-	hangs  func()        // called when it begins to wait
+// scriptedDevice stands in for a kernel device, which test machines lack. It tests the order of
+// calls and the handling of errors, but not the ioctls.
+type scriptedDevice struct {
+	calls          []string
+	fixed          time.Duration // its timeout, whatever is requested
+	noStop         bool
+	fail           string // the call that fails
+	currentTimeout time.Duration
+	block          chan struct{} // keepAlive waits for it
+	onBlock        func()        // called when it begins to wait
 }
 
-func (s *scripted) call(name string) error {
+func (s *scriptedDevice) call(name string) error {
 	s.calls = append(s.calls, name)
 	if name == s.fail {
 		return unix.EIO
 	}
 	return nil
 }
-func (s *scripted) check() error  { return s.call("check") }
-func (s *scripted) open() error   { return s.call("open") }
-func (s *scripted) endless() bool { return s.noStop }
-func (s *scripted) set(t time.Duration) error {
+func (s *scriptedDevice) check() error        { return s.call("check") }
+func (s *scriptedDevice) open() error         { return s.call("open") }
+func (s *scriptedDevice) isUnstoppable() bool { return s.noStop }
+func (s *scriptedDevice) setTimeout(t time.Duration) error {
 	err := s.call("set " + t.String())
 	if s.fixed != 0 {
-		return errUnsettable
+		return errFixedTimeout
 	}
-	s.count = t
+	s.currentTimeout = t
 	return err
 }
-func (s *scripted) get() (time.Duration, error) {
+func (s *scriptedDevice) timeout() (time.Duration, error) {
 	if s.fixed != 0 {
 		return s.fixed, s.call("get")
 	}
-	return s.count, s.call("get")
+	return s.currentTimeout, s.call("get")
 }
-func (s *scripted) keepAlive() error {
+func (s *scriptedDevice) keepAlive() error {
 	if s.block != nil {
-		s.hangs()
+		s.onBlock()
 		<-s.block
 	}
 	return s.call("keep alive")
 }
-func (s *scripted) close(stop bool) error {
+func (s *scriptedDevice) close(stop bool) error {
 	if stop {
 		return s.call("stop")
 	}
@@ -210,35 +218,85 @@ func TestArm(t *testing.T) {
 	endless := func(timeout time.Duration) ha.WatchdogState {
 		return ha.WatchdogState{Running: true, Timeout: timeout, Endless: true}
 	}
-	whatever := order(25 * time.Second)
-	whatever.Most, whatever.Before = 0, time.Time{}
+	unbounded := order(25 * time.Second)
+	unbounded.Most, unbounded.Before = 0, time.Time{}
+	once := []ha.WatchdogOrder{order(25 * time.Second)}
 	for name, tc := range map[string]struct {
-		dev    scripted
+		dev    scriptedDevice
 		orders []ha.WatchdogOrder
 		state  ha.WatchdogState
 		err    string
 		calls  string
 	}{
-		"armed once, kept alive": {orders: []ha.WatchdogOrder{order(25 * time.Second), order(25 * time.Second)}, state: ok(25 * time.Second),
-			calls: "open, set 25s, get, keep alive, keep alive"},
-		"a new timeout": {orders: []ha.WatchdogOrder{order(25 * time.Second), order(15 * time.Second)}, state: ok(15 * time.Second),
-			calls: "open, set 25s, get, keep alive, set 15s, get, keep alive"},
-		"a timeout that nobody can set, and fits": {dev: scripted{fixed: 20 * time.Second}, orders: []ha.WatchdogOrder{order(25 * time.Second)},
-			state: ok(20 * time.Second), calls: "open, set 25s, get, keep alive"},
-		"one that is too long": {dev: scripted{fixed: time.Minute}, orders: []ha.WatchdogOrder{order(25 * time.Second)},
-			err: "the watchdog timeout is 1m0s, not between 10s and 28s", calls: "open, set 25s, get, stop"},
-		"one that is too short": {dev: scripted{fixed: 5 * time.Second}, orders: []ha.WatchdogOrder{order(25 * time.Second)},
-			err: "the watchdog timeout is 5s, not between 10s and 28s", calls: "open, set 25s, get, stop"},
-		"too long, and not to be stopped": {dev: scripted{fixed: time.Minute, noStop: true}, orders: []ha.WatchdogOrder{order(25 * time.Second)},
-			state: endless(time.Minute), err: "the watchdog timeout is 1m0s, not between 10s and 28s", calls: "open, set 25s, get"},
-		"kept alive all the same, if asked": {dev: scripted{fixed: time.Minute, noStop: true}, orders: []ha.WatchdogOrder{order(25 * time.Second), whatever},
-			state: endless(time.Minute), calls: "open, set 25s, get, keep alive"},
-		"set fails":        {dev: scripted{fail: "set 25s"}, orders: []ha.WatchdogOrder{order(25 * time.Second)}, err: "set the watchdog's timeout to 25s: input/output error", calls: "open, set 25s, stop"},
-		"keep alive fails": {dev: scripted{fail: "keep alive"}, orders: []ha.WatchdogOrder{order(25 * time.Second)}, err: "keep the watchdog alive: input/output error", calls: "open, set 25s, get, keep alive, stop"},
-		"stop fails": {dev: scripted{fail: "stop", fixed: time.Minute}, orders: []ha.WatchdogOrder{order(25 * time.Second)}, state: ok(time.Minute),
-			err: "the watchdog timeout is 1m0s, not between 10s and 28s\nstop the watchdog: input/output error", calls: "open, set 25s, get, stop"},
-		"too late": {orders: []ha.WatchdogOrder{{Timeout: 25 * time.Second, Least: time.Second, Most: 28 * time.Second, Before: time.Now().Add(-time.Second)}},
-			err: errLate.Error(), calls: ""},
+		"armed once, kept alive": {
+			orders: []ha.WatchdogOrder{order(25 * time.Second), order(25 * time.Second)},
+			state:  ok(25 * time.Second),
+			calls:  "open, set 25s, get, keep alive, keep alive",
+		},
+		"a new timeout": {
+			orders: []ha.WatchdogOrder{order(25 * time.Second), order(15 * time.Second)},
+			state:  ok(15 * time.Second),
+			calls:  "open, set 25s, get, keep alive, set 15s, get, keep alive",
+		},
+		"a fixed timeout that fits": {
+			dev:    scriptedDevice{fixed: 20 * time.Second},
+			orders: once,
+			state:  ok(20 * time.Second),
+			calls:  "open, set 25s, get, keep alive",
+		},
+		"one that is too long": {
+			dev:    scriptedDevice{fixed: time.Minute},
+			orders: once,
+			err:    "the watchdog timeout is 1m0s, not between 10s and 28s",
+			calls:  "open, set 25s, get, stop",
+		},
+		"one that is too short": {
+			dev:    scriptedDevice{fixed: 5 * time.Second},
+			orders: once,
+			err:    "the watchdog timeout is 5s, not between 10s and 28s",
+			calls:  "open, set 25s, get, stop",
+		},
+		"too long, and unstoppable": {
+			dev:    scriptedDevice{fixed: time.Minute, noStop: true},
+			orders: once,
+			state:  endless(time.Minute),
+			err:    "the watchdog timeout is 1m0s, not between 10s and 28s",
+			calls:  "open, set 25s, get",
+		},
+		"kept alive anyway by an order without bounds": {
+			dev:    scriptedDevice{fixed: time.Minute, noStop: true},
+			orders: []ha.WatchdogOrder{order(25 * time.Second), unbounded},
+			state:  endless(time.Minute),
+			calls:  "open, set 25s, get, keep alive",
+		},
+		"set fails": {
+			dev:    scriptedDevice{fail: "set 25s"},
+			orders: once,
+			err:    "set the watchdog's timeout to 25s: input/output error",
+			calls:  "open, set 25s, stop",
+		},
+		"keep alive fails": {
+			dev:    scriptedDevice{fail: "keep alive"},
+			orders: once,
+			err:    "keep the watchdog alive: input/output error",
+			calls:  "open, set 25s, get, keep alive, stop",
+		},
+		"stop fails": {
+			dev:    scriptedDevice{fail: "stop", fixed: time.Minute},
+			orders: once,
+			state:  ok(time.Minute),
+			err:    "the watchdog timeout is 1m0s, not between 10s and 28s\nstop the watchdog: input/output error",
+			calls:  "open, set 25s, get, stop",
+		},
+		"too late": {
+			orders: []ha.WatchdogOrder{{
+				Timeout: 25 * time.Second,
+				Least:   time.Second,
+				Most:    28 * time.Second,
+				Before:  time.Now().Add(-time.Second),
+			}},
+			err: errTooLate.Error(),
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWatchdog("scripted", &tc.dev, time.Now)
@@ -251,28 +309,29 @@ func TestArm(t *testing.T) {
 			if err != nil {
 				text = err.Error()
 			}
-			if diff := cmp.Diff([]any{tc.state, tc.err, tc.calls}, []any{state, text, strings.Join(tc.dev.calls, ", ")}); diff != "" {
+			calls := strings.Join(tc.dev.calls, ", ")
+			if diff := cmp.Diff([]any{tc.state, tc.err, tc.calls}, []any{state, text, calls}); diff != "" {
 				t.Error(diff)
 			}
 		})
 	}
 }
 
-// A device that counts more than it was told is kept alive only while it still ends in time.
-func TestLateForWhatItCounts(t *testing.T) {
-	dev := &scripted{fixed: 27 * time.Second}
+// A device with a longer timeout than requested is kept alive only if it still expires in time.
+func TestLatenessUsesTheActualTimeout(t *testing.T) {
+	dev := &scriptedDevice{fixed: 27 * time.Second}
 	now := time.Now()
 	w := newWatchdog("scripted", dev, func() time.Time { return now })
 	o := order(25 * time.Second)
 	o.Before = now.Add(time.Second) // in time for 25 s, not for 27 s
-	if state, err := w.Arm(t.Context(), o); !errors.Is(err, errLate) || state.Running {
-		t.Errorf("%+v, %v; want %v", state, err, errLate)
+	if state, err := w.Arm(t.Context(), o); !errors.Is(err, errTooLate) || state.Running {
+		t.Errorf("%+v, %v; want %v", state, err, errTooLate)
 	}
 }
 
-// An endless device is never closed, so that it can be kept alive.
-func TestEndlessStaysOpen(t *testing.T) {
-	dev := &scripted{noStop: true}
+// An unstoppable device is never closed, so that it can be kept alive.
+func TestUnstoppableDeviceStaysOpen(t *testing.T) {
+	dev := &scriptedDevice{noStop: true}
 	w := newWatchdog("scripted", dev, time.Now)
 	if _, err := w.Arm(t.Context(), order(25*time.Second)); err != nil {
 		t.Fatal(err)
@@ -285,12 +344,12 @@ func TestEndlessStaysOpen(t *testing.T) {
 	}
 }
 
-// A driver that hangs in the kernel does not hang the agent. What it opens after nobody waits any
-// more is stopped again.
+// A driver that hangs in the kernel does not hang the agent. A device that is opened after the
+// caller has given up is stopped again.
 func TestHungDriver(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	dev := &scripted{block: make(chan struct{}), hangs: cancel}
+	dev := &scriptedDevice{block: make(chan struct{}), onBlock: cancel}
 	w := newWatchdog("scripted", dev, time.Now)
 	if _, err := w.Arm(ctx, order(25*time.Second)); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v; want that it does not answer", err)

@@ -19,10 +19,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// diskMark has a process of this test binary be a disk: a FUSE file system of one file, this
-// binary, mounted where it says. (It is a process of its own, as one that executes a program of its
-// own file system waits for itself.) At the first byte on its standard input it hangs.
-const diskMark = "HANGTEST_DISK"
+// diskEnv makes this test binary act as a disk. It mounts a FUSE file system with one file, this
+// binary, at the path in the variable. (It must be a separate process, because one that executes a
+// program from its own file system deadlocks.) The disk hangs at the first byte on its standard
+// input.
+const diskEnv = "HANGTEST_DISK"
 
 // disk is the file system as its process sees it.
 type disk struct {
@@ -77,7 +78,8 @@ func (p *program) Read(_ context.Context, _ fs.FileHandle, dest []byte, off int6
 
 func diskMain(dir string) {
 	d := &disk{}
-	if _, err := fs.Mount(dir, d, &fs.Options{MountOptions: fuse.MountOptions{AllowOther: true, DirectMount: true, FsName: "hangtest"}}); err != nil {
+	options := fuse.MountOptions{AllowOther: true, DirectMount: true, FsName: "hangtest"}
+	if _, err := fs.Mount(dir, d, &fs.Options{MountOptions: options}); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -88,19 +90,19 @@ func diskMain(dir string) {
 	select {}
 }
 
-// mounted is the file system as the test sees it.
-type mounted struct {
+// mountedDisk is the file system as the test sees it.
+type mountedDisk struct {
 	program string // its file
 	in      io.Writer
 	out     *bufio.Reader
 }
 
 // mount starts a disk that is taken away at the end of the test.
-func mount(t *testing.T) *mounted {
+func mount(t *testing.T) *mountedDisk {
 	t.Helper()
 	dir := t.TempDir()
 	cmd := exec.Command("/proc/self/exe")
-	cmd.Env = append(os.Environ(), diskMark+"="+dir)
+	cmd.Env = append(os.Environ(), diskEnv+"="+dir)
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	in, err := cmd.StdinPipe()
@@ -115,12 +117,12 @@ func mount(t *testing.T) *mounted {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // whoever waits for the disk gets an error now
+		_ = cmd.Process.Kill() // processes that wait for the disk now get an error
 		_ = unix.Unmount(dir, unix.MNT_DETACH)
 		_ = cmd.Wait()
 	})
-	m := &mounted{program: filepath.Join(dir, "program"), in: in, out: bufio.NewReader(out)}
-	if said := m.hear(t); said != "mounted\n" {
+	m := &mountedDisk{program: filepath.Join(dir, "program"), in: in, out: bufio.NewReader(out)}
+	if said := m.readLine(t); said != "mounted\n" {
 		if os.Getenv("CI") == "" {
 			t.Skip("this machine mounts no FUSE file systems")
 		}
@@ -129,19 +131,19 @@ func mount(t *testing.T) *mounted {
 	return m
 }
 
-func (m *mounted) hear(t *testing.T) string {
+func (m *mountedDisk) readLine(t *testing.T) string {
 	t.Helper()
-	said, _ := m.out.ReadString('\n') // "": it has ended
-	return said
+	line, _ := m.out.ReadString('\n') // empty if it has exited
+	return line
 }
 
-// hang lets everything that is not in memory wait for ever.
-func (m *mounted) hang(t *testing.T) {
+// hang makes every access that is not served from memory block forever.
+func (m *mountedDisk) hang(t *testing.T) {
 	t.Helper()
 	if _, err := m.in.Write([]byte{1}); err != nil {
 		t.Fatal(err)
 	}
-	if said := m.hear(t); said != "hangs\n" {
+	if said := m.readLine(t); said != "hangs\n" {
 		t.Fatalf("the disk said %q", said)
 	}
 }

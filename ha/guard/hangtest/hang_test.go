@@ -19,15 +19,15 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-const patience = 3 * time.Minute
+const waitTimeout = 3 * time.Minute
 
 func TestMain(m *testing.M) {
 	guard.Main()
-	if dir := os.Getenv(diskMark); dir != "" {
+	if dir := os.Getenv(diskEnv); dir != "" {
 		diskMain(dir)
 	}
-	if target := os.Getenv(refuseMark); target != "" {
-		refuseMain(target)
+	if target := os.Getenv(armTargetEnv); target != "" {
+		agentMain(target)
 		return
 	}
 	os.Exit(m.Run())
@@ -44,11 +44,11 @@ func needRoot(t *testing.T) {
 	}
 }
 
-// victim starts a process that has to be ended.
-func victim(t *testing.T) (p postgres.Postmaster, ended <-chan struct{}) {
+// startTarget starts a process for the guard to kill.
+func startTarget(t *testing.T) (p postgres.Postmaster, ended <-chan struct{}) {
 	t.Helper()
 	cmd := exec.Command("/bin/sh", "-c", "trap '' INT QUIT; exec sleep 1000") // only SIGKILL ends it
-	// Where a guard that sweeps what this one leaves finds no other test's.
+	// A directory of its own keeps the guard's sweep away from the processes of other tests.
 	cmd.Dir = t.TempDir()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -67,7 +67,7 @@ func victim(t *testing.T) (p postgres.Postmaster, ended <-chan struct{}) {
 	return p, done
 }
 
-// identify returns what names a process.
+// identify returns the pid and start time of a process.
 func identify(t *testing.T, pid int) postgres.Postmaster {
 	t.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -82,7 +82,7 @@ func identify(t *testing.T, pid int) postgres.Postmaster {
 }
 
 // guardOn starts a guard whose program lies on the disk.
-func guardOn(t *testing.T, d *mounted) (*guard.Guard, *bootclock.Clock) {
+func guardOn(t *testing.T, d *mountedDisk) (*guard.Guard, *bootclock.Clock) {
 	t.Helper()
 	clock, err := bootclock.New()
 	if err != nil {
@@ -109,18 +109,24 @@ func TestDiskHangsUnderTheGuard(t *testing.T) {
 	if _, err := fmt.Sscanf(g.Describe(), "guard %d", &guardPID); err != nil {
 		t.Fatal(err)
 	}
-	p, ended := victim(t)
+	p, ended := startTarget(t)
 	file, err := os.Open(d.program)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer file.Close()
 	now := clock.Now()
-	o := ha.FenceOrder{Postmaster: &p, Fast: now.Add(3 * time.Second), Quit: now.Add(3200 * time.Millisecond), Kill: now.Add(3500 * time.Millisecond), At: now}
+	o := ha.FenceOrder{
+		Postmaster: &p,
+		Fast:       now.Add(3 * time.Second),
+		Quit:       now.Add(3200 * time.Millisecond),
+		Kill:       now.Add(3500 * time.Millisecond),
+		At:         now,
+	}
 	if err := g.Arm(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
-	pages := mapped(t, file)
+	pages := mapFile(t, file)
 	_, before := pages.resident(t)
 	d.hang(t)
 	evict(t, guardPID, file)
@@ -132,18 +138,17 @@ func TestDiskHangsUnderTheGuard(t *testing.T) {
 	select {
 	case <-ended:
 		t.Logf("killed %v after T_kill", clock.Now().Sub(o.Kill))
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the guard did not fire")
 	}
 }
 
-// TestCloseWhileASpareHangs: an agent ends although the spare guard that it starts waits for the
-// disk, which nothing can cut short.
+// Close returns although the start of a spare guard waits for the disk and cannot be interrupted.
 func TestCloseWhileASpareHangs(t *testing.T) {
 	needRoot(t)
 	d := mount(t)
 	g, clock := guardOn(t, d)
-	p, _ := victim(t)
+	p, _ := startTarget(t)
 	d.hang(t)
 	now := clock.Now()
 	end := now.Add(time.Hour)
@@ -158,7 +163,7 @@ func TestCloseWhileASpareHangs(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("Close waits for the disk")
 	}
 }

@@ -55,10 +55,10 @@ func TestMemoryOfTheProgram(t *testing.T) {
 			sizes[name] = kb
 		}
 	}
-	t.Logf("%s: resident %d kB, of it anonymous %d kB, of files %d kB, locked %d kB", g.Describe(), sizes["Rss:"], sizes["Anonymous:"],
-		sizes["Rss:"]-sizes["Anonymous:"], sizes["Locked:"])
+	t.Logf("%s: resident %d kB, of it anonymous %d kB, of files %d kB, locked %d kB",
+		g.Describe(), sizes["Rss:"], sizes["Anonymous:"], sizes["Rss:"]-sizes["Anonymous:"], sizes["Locked:"])
 	if sizes["Anonymous:"] > 2<<10 {
-		t.Errorf("%d kB of anonymous memory: has a package come between the start of the program and the guard?", sizes["Anonymous:"])
+		t.Errorf("%d kB of anonymous memory: is a new package initialised before the guard?", sizes["Anonymous:"])
 	}
 	if sizes["Rss:"] > 8<<10 {
 		t.Errorf("%d kB resident: more than an ordinary user may lock", sizes["Rss:"])

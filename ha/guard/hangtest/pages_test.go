@@ -14,13 +14,15 @@ import (
 // locked stays.
 func pageOut(pidfd int, from, to uintptr) {
 	span := [2]uintptr{from, to - from} // struct iovec
-	_, _, _ = unix.Syscall6(unix.SYS_PROCESS_MADVISE, uintptr(pidfd), uintptr(unsafe.Pointer(&span)), 1, unix.MADV_PAGEOUT, 0, 0)
+	_, _, _ = unix.Syscall6(unix.SYS_PROCESS_MADVISE,
+		uintptr(pidfd), uintptr(unsafe.Pointer(&span)), 1, unix.MADV_PAGEOUT, 0, 0)
 }
 
-// view is a file that is mapped, so that its pages can be counted without asking its file system.
-type view []byte
+// mappedFile is a file that is mapped, so that its pages can be counted without asking its file
+// system.
+type mappedFile []byte
 
-func mapped(t *testing.T, file *os.File) view {
+func mapFile(t *testing.T, file *os.File) mappedFile {
 	t.Helper()
 	info, err := file.Stat()
 	if err != nil {
@@ -35,11 +37,13 @@ func mapped(t *testing.T, file *os.File) view {
 }
 
 // resident counts the pages of the file, and those that are in memory.
-func (v view) resident(t *testing.T) (all, present int) {
+func (v mappedFile) resident(t *testing.T) (all, present int) {
 	t.Helper()
 	page := os.Getpagesize()
 	in := make([]byte, (len(v)+page-1)/page)
-	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&v[0])), uintptr(len(v)), uintptr(unsafe.Pointer(&in[0]))); errno != 0 {
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE,
+		uintptr(unsafe.Pointer(&v[0])), uintptr(len(v)), uintptr(unsafe.Pointer(&in[0])))
+	if errno != 0 {
 		t.Fatal(errno)
 	}
 	for _, p := range in {

@@ -23,24 +23,26 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// refuseMark has a process of this test binary be an agent that arms a guard for the process that
-// it names, and says what came of it.
-const refuseMark = "HANGTEST_ARM"
+// armTargetEnv makes this test binary act as an agent. It arms a guard for the process in the
+// variable, and prints the result.
+const armTargetEnv = "HANGTEST_ARM"
 
-// sandboxMark names what the system refuses to that agent and to its guard, from the beginning.
-const sandboxMark = "HANGTEST_SANDBOX"
+// sandboxEnv names the entry of sandboxes that applies to that agent and its guard.
+const sandboxEnv = "HANGTEST_SANDBOX"
 
 // sandboxes are sets of calls that fail with EPERM, as under a container's filter.
 var sandboxes = map[string][]sysfault.Rule{
 	"nothing refused":     nil,
 	"no signals by pidfd": {{Call: unix.SYS_PIDFD_SEND_SIGNAL, Errno: unix.EPERM}},
 	"no pidfd and no signals": {
-		{Call: unix.SYS_PIDFD_OPEN, Errno: unix.EPERM}, {Call: unix.SYS_PIDFD_SEND_SIGNAL, Errno: unix.EPERM}, {Call: unix.SYS_KILL, Errno: unix.EPERM},
+		{Call: unix.SYS_PIDFD_OPEN, Errno: unix.EPERM},
+		{Call: unix.SYS_PIDFD_SEND_SIGNAL, Errno: unix.EPERM},
+		{Call: unix.SYS_KILL, Errno: unix.EPERM},
 	},
 }
 
-func refuseMain(target string) {
-	if rules := sandboxes[os.Getenv(sandboxMark)]; len(rules) > 0 {
+func agentMain(target string) {
+	if rules := sandboxes[os.Getenv(sandboxEnv)]; len(rules) > 0 {
 		if err := sysfault.Install(rules...); err != nil {
 			panic(err)
 		}
@@ -67,10 +69,10 @@ func refuseMain(target string) {
 	fmt.Println("not refused:", err)
 }
 
-// Claim 5.10: what a platform lacks is found out when arming, and said.
+// Claim 5.10: Arm detects and reports what a platform lacks.
 func TestRefused(t *testing.T) {
 	needRoot(t)
-	p, _ := victim(t)
+	p, _ := startTarget(t)
 	space := exec.Command("sleep", "1000")
 	space.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
 	if err := space.Start(); err != nil {
@@ -80,7 +82,7 @@ func TestRefused(t *testing.T) {
 		_ = space.Process.Kill()
 		_ = space.Wait()
 	}()
-	program := ownCopy(t)
+	program := copyTestBinary(t)
 	for _, c := range []struct {
 		name   string
 		target postgres.Postmaster
@@ -93,25 +95,25 @@ func TestRefused(t *testing.T) {
 		{"another pid namespace", identify(t, space.Process.Pid), ":", 0, "another pid namespace"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cmd := exec.Command("unshare", "--mount", "/bin/sh", "-ec",
-				fmt.Sprintf("%s; exec setpriv --reuid=%d --regid=%d --clear-groups %s", c.before, c.asUser, c.asUser, program))
-			cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %d", refuseMark, c.target.PID, c.target.Start))
-			said, err := cmd.CombinedOutput()
+			script := fmt.Sprintf("%s; exec setpriv --reuid=%d --regid=%d --clear-groups %s",
+				c.before, c.asUser, c.asUser, program)
+			cmd := exec.Command("unshare", "--mount", "/bin/sh", "-ec", script)
+			cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %d", armTargetEnv, c.target.PID, c.target.Start))
+			output, err := cmd.CombinedOutput()
 			if err != nil {
-				t.Fatalf("%v\n%s", err, said)
+				t.Fatalf("%v\n%s", err, output)
 			}
-			if !strings.Contains(string(said), c.want) {
-				t.Errorf("it said %q, want %q", said, c.want)
+			if !strings.Contains(string(output), c.want) {
+				t.Errorf("it said %q, want %q", output, c.want)
 			}
 		})
 	}
 }
 
-// Claim 5.10: a guard that may see its server and not signal it, as under a container's filter,
-// could not end it when the time comes. It says so when it is armed. Without a filter the same
-// guard is armed.
+// Claim 5.10: a guard that can see its server but not signal it, as under a container's filter,
+// could not stop it at the deadline. So it refuses to be armed. Without a filter it accepts.
 func TestRefusedSignals(t *testing.T) {
-	p, _ := victim(t)
+	p, _ := startTarget(t)
 	for sandbox := range sandboxes {
 		t.Run(sandbox, func(t *testing.T) {
 			want := "it may not signal that process hint: run the agent as the user that owns the server"
@@ -119,20 +121,21 @@ func TestRefusedSignals(t *testing.T) {
 				want = "not refused: <nil>"
 			}
 			cmd := exec.Command("/proc/self/exe")
-			cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %d", refuseMark, p.PID, p.Start), sandboxMark+"="+sandbox)
-			said, err := cmd.CombinedOutput()
+			target := fmt.Sprintf("%s=%d %d", armTargetEnv, p.PID, p.Start)
+			cmd.Env = append(os.Environ(), target, sandboxEnv+"="+sandbox)
+			output, err := cmd.CombinedOutput()
 			if err != nil {
-				t.Fatalf("%v\n%s", err, said)
+				t.Fatalf("%v\n%s", err, output)
 			}
-			if !strings.Contains(string(said), want) {
-				t.Errorf("it said %q, want %q", said, want)
+			if !strings.Contains(string(output), want) {
+				t.Errorf("it said %q, want %q", output, want)
 			}
 		})
 	}
 }
 
-// ownCopy is a copy of this test binary where every user can execute it.
-func ownCopy(t *testing.T) string {
+// copyTestBinary is a copy of this test binary where every user can execute it.
+func copyTestBinary(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "hangtest")
 	if err != nil {

@@ -9,24 +9,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// How a process is told what it is: by the first word of its command line. Programs that link this
-// package become that process before their own main, and before most of their packages are
-// initialised: Go initialises in the order of import paths among what is ready, and this package
-// waits for little. So the guard never holds what the program's tables and registries take.
+// The first word of the command line tells a process its role. A program that links this package
+// takes that role before its own main, and before most of its packages are initialised. Go
+// initialises the packages that are ready in the order of their import paths, and this one has few
+// dependencies. So the guard never allocates the program's tables and registries.
 const (
-	// and spaces; overwritten with GuardName and what is guarded as soon as the process runs
+	// GuardTitle is padded with spaces. The process overwrites it at once with GuardName and its
+	// target.
 	GuardTitle = "tanist: guard"
 	ShimTitle  = "tanist: start"
 )
 
-// GuardName is what a guard process is called (/proc/PID/comm), and how its title begins. Whoever
-// ends agents by their name, as `pkill tanist` does, must not hit the guards: so neither contains
-// the name of an agent, of its configuration or of PostgreSQL.
+// GuardName is the name of a guard process (/proc/PID/comm), and the start of its title. Killing
+// agents by name, as `pkill tanist` does, must not hit the guards. So neither name nor title
+// contains the name of an agent, of its configuration or of PostgreSQL.
 const GuardName = "server-guard"
 
-// What guards are called that were started by releases before GuardName. An agent of such a release
-// looks for FormerName: a thread of each guard bears it, where tools that go by the names of
-// processes do not look, and the guard's socket names that thread.
+// The name and title of guards in releases before GuardName. An agent of such a release looks for
+// FormerName. So each guard gives that name to one thread, which tools that match process names do
+// not see, and the guard's socket name contains that thread's id.
 const (
 	FormerName  = "tanist-guard"
 	FormerTitle = GuardTitle + " of postmaster "
@@ -39,12 +40,12 @@ const BusyTitle = GuardName + " of process "
 // for its title.
 const TitleBytes = 80
 
-// channelFile is the descriptor that a guard or a shim inherits.
-const channelFile = 3
+// channelFD is the descriptor that a guard or a shim inherits.
+const channelFD = 3
 
 // Exit codes of a shim that did not execute the server.
 const (
-	ExitNoByte = 125 // its starter went away, or changed its mind
+	ExitNoByte = 125 // its parent exited or cancelled the start
 	ExitNoExec = 127
 )
 
@@ -58,71 +59,72 @@ func Enter() {
 	}
 	switch name := os.Args[0]; {
 	case len(name) == TitleBytes && hasPrefix([]byte(name), []byte(GuardTitle)):
-		guard()
+		runGuard()
 	case name == ShimTitle:
-		shim(os.Args[1:])
+		runShim(os.Args[1:])
 	}
 }
 
-// shim waits for one byte and becomes argv under its own pid.
-func shim(argv []string) {
+// runShim waits for one byte and then executes argv under the same pid.
+func runShim(argv []string) {
 	var b [1]byte
-	n, errno := read(channelFile, b[:])
+	n, errno := read(channelFD, b[:])
 	if errno != 0 || n == 0 || len(argv) == 0 {
 		os.Exit(ExitNoByte)
 	}
-	closeFile(channelFile)
+	closeFile(channelFD)
 	err := syscall.Exec(argv[0], argv, os.Environ())
 	_, _ = os.Stderr.WriteString("tanist: run " + argv[0] + ": " + err.Error() + "\n")
 	os.Exit(ExitNoExec)
 }
 
-// guard is the life of a guard process.
-func guard() {
+// runGuard is the main function of a guard process.
+func runGuard() {
 	runtime.LockOSThread()
 	ignoreSignals()
-	_, _ = unix.Setsid() // its starter has done so already, unless somebody started it by hand
+	_, _ = unix.Setsid() // the parent has done this already, unless the guard was started by hand
 	if unix.Chdir("/") != nil {
 		os.Exit(1)
 	}
 	nameThread(GuardName)
-	w, err := newWarden(channelFile)
+	w, err := newWarden(channelFD)
 	if err != nil {
 		os.Exit(1)
 	}
-	w.title = unsafe.Slice(unsafe.StringData(os.Args[0]), TitleBytes) // the kernel's own copy: what ps shows
+	// This is the memory that the kernel reads for ps.
+	w.title = unsafe.Slice(unsafe.StringData(os.Args[0]), TitleBytes)
 	w.setTitle()
-	program := programSpans()
+	program := programRanges()
 	limitFaults(program)
-	forgetCode(program)
+	dropProgramPages(program)
 	touchCode()
-	w.rehearse()
-	w.locked = lockMemory(program)
+	w.dryRun()
+	w.isMemoryLocked = lockMemory(program)
 	w.run()
 	os.Exit(0)
 }
 
 func newWarden(channel int) (*warden, error) {
 	w := new(warden)
-	w.self, w.channel, w.listener, w.target.pidfd = os.Getpid(), channel, -1, -1
-	for i := range w.callers {
-		w.callers[i] = -1
+	w.ownPID, w.channel, w.listener, w.target.pidfd = os.Getpid(), channel, -1, -1
+	for i := range w.connections {
+		w.connections[i] = -1
 	}
 	unix.CloseOnExec(channel)
 	var err error
 	if w.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
 		return nil, err
 	}
-	if w.looker.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
+	if w.observer.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
 		return nil, err
 	}
 	ready := make(chan struct{})
 	go func() { // lives as long as the process
 		runtime.LockOSThread()
 		nameThread(FormerName)
-		w.known = unix.Gettid()
+		w.formerNameThread = unix.Gettid()
 		close(ready)
-		w.looker.run()
+		w.observer.run()
 	}()
 	<-ready
 	return w, nil
@@ -135,7 +137,7 @@ func nameThread(name string) {
 }
 
 // ignoreSignals ignores whatever can be ignored: a service manager that stops the agent signals its
-// whole group. The runtime's own handlers go, too; it needs none here.
+// whole group. This also removes the runtime's handlers, which a guard does not need.
 func ignoreSignals() {
 	const ignore = 1 // SIG_IGN
 	action := [4]uintptr{ignore}

@@ -16,19 +16,21 @@ import (
 	"github.com/tanist-ha/tanist/internal/server/finishing"
 )
 
-// rehearse goes through what firing will need, on this very process and with signal 0, so that
-// code, tables and buffers are in memory before they are locked there.
-func (w *warden) rehearse() {
-	w.proc.dry, w.looker.proc.dry = true, true
+// dryRun runs everything that firing needs, against this process and with signal 0, so that code,
+// tables and buffers are in memory before they are locked there.
+func (w *warden) dryRun() {
+	w.proc.isDryRun, w.observer.proc.isDryRun = true, true
 	channel := w.channel
-	w.channel = -1 // nothing is said to the agent, and nothing is read yet
-	defer func() { w.proc.dry, w.looker.proc.dry, w.channel, w.ended = false, false, channel, false }()
-	me, errno := w.proc.stat(w.self)
+	w.channel = -1 // nothing is sent to the agent or read from it yet
+	defer func() {
+		w.proc.isDryRun, w.observer.proc.isDryRun, w.channel, w.shouldExit = false, false, channel, false
+	}()
+	me, errno := w.proc.stat(w.ownPID)
 	if errno != 0 {
 		return
 	}
 	later := now() + never/4
-	self := Request{PID: w.self, Start: me.start, Fast: later, Quit: later, Kill: later}
+	self := Request{PID: w.ownPID, Start: me.start, Fast: later, Quit: later, Kill: later}
 	for _, kind := range [...]Kind{KindHello, KindArm, KindQuery, KindArm, KindDisarm, KindArm} {
 		w.request = self
 		w.request.Kind = kind
@@ -38,44 +40,44 @@ func (w *warden) rehearse() {
 		w.reply.Encode(&w.out)
 	}
 	if w.state == StateArmed {
-		w.rehearseFiring()
+		w.dryRunEscalation()
 	}
-	w.proc.childrenByLooking(w.self)
-	w.looker.pid.Store(0)
-	w.idle()
+	w.proc.childrenByScan(w.ownPID)
+	w.observer.pid.Store(0)
+	w.becomeIdle()
 	w.request = Request{Kind: KindArm, Fast: later, Quit: later, Kill: later}
 	w.handle(true) // for a server that is about to be started
-	w.fast = now() // its time has come, and nobody was attached
+	w.fast = now() // the deadline passes before a process is attached
 	w.wait()
-	w.drain()
-	w.act(now())
-	w.idle()
-	w.step, w.left, w.attachedNow, w.stuck = StepNone, 0, 0, [8]int32{}
+	w.handlePendingRequests()
+	w.runDueSteps(now())
+	w.becomeIdle()
+	w.step, w.processesLeft, w.attachCount, w.stuckPIDs = StepNone, 0, 0, [8]int32{}
 }
 
-// rehearseFiring climbs the whole ladder.
-func (w *warden) rehearseFiring() {
+// dryRunEscalation runs every step of the escalation.
+func (w *warden) dryRunEscalation() {
 	t := now()
 	w.fast, w.quit, w.kill = t, t+time.Millisecond, t+2*time.Millisecond
 	w.wait()
-	w.drain()
-	w.act(t)
-	for w.lookAt != 0 {
-		w.climb(w.lookAt)
+	w.handlePendingRequests()
+	w.runDueSteps(t)
+	for w.observeAt != 0 {
+		w.escalate(w.observeAt)
 	}
-	for w.looker.finished.Load() == 0 && now() < t+finishing.LookApart {
+	for w.observer.onlyFinishingAt.Load() == 0 && now() < t+finishing.LookApart {
 		pause(time.Millisecond)
 	}
-	w.climb(w.quit)
+	w.escalate(w.quit)
 	w.fillReply(KindQuery, 0, ResultFired)
 	w.step = StepQuit
-	w.climb(w.kill)
-	w.target.shared = SharedMemory{Known: true, ID: -1}
+	w.escalate(w.kill)
+	w.target.sharedMemory = SharedMemory{Known: true, ID: -1}
 	w.sweep(now())
-	w.proc.killOrphan(&w.target, w.self, status{})
+	w.proc.killOrphan(&w.target, w.ownPID, procStat{})
 	fd := w.target.pidfd
-	w.target.pidfd = -1 // as on a kernel without
-	w.proc.alive(&w.target)
+	w.target.pidfd = -1 // as on a kernel without pidfd
+	w.proc.isAlive(&w.target)
 	w.proc.signal(&w.target, 0)
 	w.target.pidfd = fd
 }
@@ -83,15 +85,15 @@ func (w *warden) rehearseFiring() {
 // Bits of an entry of /proc/PID/pagemap (pagemap(5) of the kernel's documentation).
 const (
 	pagePresent  = 1 << 63
-	pageFromFile = 1 << 61 // as it is in the file: nobody has written to it
+	pageFromFile = 1 << 61 // unmodified since it was read from the file
 )
 
-// span is a range of addresses.
-type span struct{ from, to uintptr }
+// addressRange is a range of addresses.
+type addressRange struct{ from, to uintptr }
 
-// programSpans are the mappings of code and tables. Code comes first, as it would have to be read
-// from a disk that may hang.
-func programSpans() []span { return append(mappings("r-x"), mappings("r--")...) }
+// programRanges returns the mappings of code and tables. Code comes first, as it would have to be
+// read from a disk that may hang.
+func programRanges() []addressRange { return append(mappings("r-x"), mappings("r--")...) }
 
 // faultWindow is how much of a file the kernel maps around a page that is touched, unless the page
 // is part of a large folio.
@@ -100,39 +102,40 @@ const faultWindow = 64 << 10
 // limitFaults keeps each page fault within faultWindow. Recent kernels map a whole folio of the
 // page cache, up to 2 MB, and a few of those are more than an ordinary user may lock. A fault never
 // goes beyond its mapping, so a harmless flag on every other window cuts the mappings into pieces.
-func limitFaults(program []span) {
+func limitFaults(program []addressRange) {
 	for _, s := range program {
 		for at := s.from &^ (faultWindow - 1); at < s.to; at += 2 * faultWindow {
-			advise(max(at, s.from), min(at+faultWindow, s.to), unix.MADV_DONTDUMP)
+			madvise(max(at, s.from), min(at+faultWindow, s.to), unix.MADV_DONTDUMP)
 		}
 	}
 }
 
-// forgetCode gives back the pages of the program that were read on the way here: the initialisation
+// dropProgramPages releases the pages of the program that were read so far: the initialisation
 // of the runtime and of other packages touches megabytes that a guard has no use for. They stay in
 // the page cache. A page that was written to (relocations of a program that is linked dynamically)
 // exists nowhere else, and is kept.
-func forgetCode(program []span) {
-	eachRun(program, pagePresent|pageFromFile, func(from, to uintptr) bool { return advise(from, to, unix.MADV_DONTNEED) })
+func dropProgramPages(program []addressRange) {
+	forEachPageRun(program, pagePresent|pageFromFile, func(from, to uintptr) bool {
+		return madvise(from, to, unix.MADV_DONTNEED)
+	})
 }
 
-func advise(from, to, advice uintptr) bool {
+func madvise(from, to, advice uintptr) bool {
 	_, _, errno := syscall.Syscall(unix.SYS_MADVISE, from, to-from, advice)
 	return errno == 0
 }
 
-// lockMemory keeps in memory what is there, page by page: Go reserves far more address space than
-// an ordinary user may lock, so mlockall is out of the question. It reports whether everything was
-// locked.
-func lockMemory(program []span) bool {
-	data := mappings("rw-") // first, so that no page is touched after its turn
-	code := eachRun(program, pagePresent, lock)
-	return eachRun(data, pagePresent, lock) && code
+// lockMemory locks the pages that are present, and reports whether all were locked. It cannot use
+// mlockall, because Go reserves far more address space than an ordinary user may lock.
+func lockMemory(program []addressRange) bool {
+	data := mappings("rw-") // read first, so that this touches no new page after the locking
+	code := forEachPageRun(program, pagePresent, lockPages)
+	return forEachPageRun(data, pagePresent, lockPages) && code
 }
 
-// eachRun calls f for each run of pages in spans whose entries have all bits of want. It reports
-// whether there are spans, and f always returned true.
-func eachRun(spans []span, want uint64, f func(from, to uintptr) bool) bool {
+// forEachPageRun calls f for each run of pages in spans whose entries have all bits of want. It
+// reports whether there are spans, and f always returned true.
+func forEachPageRun(spans []addressRange, want uint64, f func(from, to uintptr) bool) bool {
 	fd, err := unix.Open("/proc/self/pagemap", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false
@@ -140,28 +143,28 @@ func eachRun(spans []span, want uint64, f func(from, to uintptr) bool) bool {
 	defer unix.Close(fd)
 	all := len(spans) > 0
 	for _, s := range spans {
-		all = eachRunOf(fd, s.from, s.to, want, f) && all
+		all = forEachPageRunIn(fd, s.from, s.to, want, f) && all
 	}
 	return all
 }
 
 // mappings lists the mappings that have these permissions; none if that cannot be read.
-func mappings(permissions string) (spans []span) {
+func mappings(permissions string) (spans []addressRange) {
 	raw, err := os.ReadFile("/proc/self/maps")
 	if err != nil {
 		return nil
 	}
 	for line := range strings.Lines(string(raw)) {
-		if from, to, ok := mapping(line, permissions); ok {
-			spans = append(spans, span{from, to})
+		if from, to, ok := parseMapping(line, permissions); ok {
+			spans = append(spans, addressRange{from, to})
 		}
 	}
 	return spans
 }
 
-// mapping reads a line of /proc/PID/maps if its permissions begin with these. The kernel's own
-// mappings are left out.
-func mapping(line, permissions string) (from, to uintptr, ok bool) {
+// parseMapping parses a line of /proc/PID/maps if its permissions begin with these. The kernel's
+// own mappings are left out.
+func parseMapping(line, permissions string) (from, to uintptr, ok bool) {
 	addresses, rest, _ := strings.Cut(line, " ")
 	if !strings.HasPrefix(rest, permissions) || strings.Contains(rest, "[v") {
 		return 0, 0, false
@@ -172,7 +175,7 @@ func mapping(line, permissions string) (from, to uintptr, ok bool) {
 	return uintptr(a), uintptr(b), err1 == nil && err2 == nil
 }
 
-func eachRunOf(pagemap int, from, to uintptr, want uint64, f func(from, to uintptr) bool) bool {
+func forEachPageRunIn(pagemap int, from, to uintptr, want uint64, f func(from, to uintptr) bool) bool {
 	size := uintptr(os.Getpagesize())
 	var entries [512]uint64
 	all, run := true, uintptr(0)
@@ -199,39 +202,42 @@ func eachRunOf(pagemap int, from, to uintptr, want uint64, f func(from, to uintp
 	return all
 }
 
-// lock locks pages without touching them: a page that is shared with the agent stays shared until
-// somebody writes to it.
-func lock(from, to uintptr) bool {
+// lockPages locks pages without touching them, so a page that is shared with the agent stays shared
+// until it is written.
+func lockPages(from, to uintptr) bool {
 	_, _, errno := syscall.Syscall(unix.SYS_MLOCK2, from, to-from, unix.MLOCK_ONFAULT)
 	return errno == 0
 }
 
-// touchCode reads a byte of each page of the code that a guard can come to: its own, and that of
+// touchCode reads a byte of each page of the code that a guard can reach: its own, and that of
 // the runtime and of system calls.
 func touchCode() {
-	for _, f := range [...]uintptr{codeOf(Enter), codeOf(runtime.GC), codeOf(syscall.Getpid), codeOf(bytes.Count)} {
+	functions := [...]uintptr{
+		codeAddress(Enter), codeAddress(runtime.GC), codeAddress(syscall.Getpid), codeAddress(bytes.Count),
+	}
+	for _, f := range functions {
 		touchPackage(f)
 	}
 }
 
-func codeOf(f any) uintptr {
+func codeAddress(f any) uintptr {
 	return **(**uintptr)(unsafe.Add(unsafe.Pointer(&f), unsafe.Sizeof(uintptr(0))))
 }
 
-// touchPackage goes from function to function, both ways, while they are of the same package: the
-// linker lays them out together.
+// touchPackage reads the pages before and after the address while they belong to the same package.
+// The linker lays out a package's functions together.
 func touchPackage(at uintptr) {
 	name := packageOf(at)
 	page := uintptr(os.Getpagesize())
 	for _, step := range [...]uintptr{page, -page} {
 		for p := at; packageOf(p) == name; p += step {
-			touched.Store(*(*uint32)(unsafe.Add(unsafe.Pointer(nil), p&^3)))
+			touchSink.Store(*(*uint32)(unsafe.Add(unsafe.Pointer(nil), p&^3)))
 		}
 	}
 }
 
-// touched keeps the compiler from leaving out a read whose result nobody wants.
-var touched atomic.Uint32
+// touchSink keeps the compiler from removing a read whose result is unused.
+var touchSink atomic.Uint32
 
 // packageOf is the package of the function at pc, "" if there is none.
 func packageOf(pc uintptr) string {

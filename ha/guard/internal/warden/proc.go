@@ -8,22 +8,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// proc reads /proc without allocating. It opens files of /proc and reads links there; it never
-// follows one, as a stat of /proc/PID/exe would hang with the disk that the program lies on. It is
-// for one thread.
-type proc struct {
-	dry  bool // rehearsal: every signal is signal 0
-	path [64]byte
-	text [4096]byte
-	dir  [32 << 10]byte
-	kids [kidsMax]int32
+// procReader reads /proc without allocating. It opens files and reads links there, but never
+// follows a link: a stat of /proc/PID/exe would hang with the disk that holds the program. It is
+// not safe for concurrent use.
+type procReader struct {
+	isDryRun  bool // every signal is sent as signal 0
+	path      [64]byte
+	text      [4096]byte
+	dir       [32 << 10]byte
+	childPIDs [maxChildren]int32
 }
 
-// kidsMax bounds the children that are listed at once. A sweep finds those beyond.
-const kidsMax = 16 << 10
+// maxChildren limits how many children are listed at once. A sweep finds the rest.
+const maxChildren = 16 << 10
 
-// status is what /proc/PID/stat tells.
-type status struct {
+// procStat holds fields of /proc/PID/stat.
+type procStat struct {
 	state   byte // R, S, D, T, t, Z, X, ...
 	parent  int
 	exiting bool   // it runs no code of its program any more
@@ -33,11 +33,11 @@ type status struct {
 // flagExiting is PF_EXITING of the kernel.
 const flagExiting = 0x4
 
-func (s status) zombie() bool  { return s.state == 'Z' || s.state == 'X' }
-func (s status) stopped() bool { return s.state == 'T' || s.state == 't' }
+func (s procStat) isZombie() bool  { return s.state == 'Z' || s.state == 'X' }
+func (s procStat) isStopped() bool { return s.state == 'T' || s.state == 't' }
 
-// at writes the name of a file of pid, with a zero at its end, and returns its first byte.
-func (p *proc) at(pid int, file string) *byte {
+// pathOf builds the zero-terminated path of a file of pid, and returns its first byte.
+func (p *procReader) pathOf(pid int, file string) *byte {
 	b := append(p.path[:0], "/proc/"...)
 	b = appendInt(b, pid)
 	b = append(b, '/')
@@ -60,19 +60,21 @@ func appendInt(b []byte, n int) []byte {
 
 func open(path *byte, flags int) (int, syscall.Errno) {
 	for {
-		fd, _, errno := syscall.Syscall6(unix.SYS_OPENAT, atCurrent, uintptr(unsafe.Pointer(path)), uintptr(flags|unix.O_CLOEXEC), 0, 0, 0)
+		fd, _, errno := syscall.Syscall6(unix.SYS_OPENAT,
+			atFDCWD, uintptr(unsafe.Pointer(path)), uintptr(flags|unix.O_CLOEXEC), 0, 0, 0)
 		if errno != unix.EINTR {
 			return int(fd), errno
 		}
 	}
 }
 
-// atCurrent is AT_FDCWD as a system call takes it. The names here are absolute.
-const atCurrent = ^uintptr(99)
+// atFDCWD is AT_FDCWD as a system call takes it. The names here are absolute.
+const atFDCWD = ^uintptr(99)
 
 func read(fd int, b []byte) (int, syscall.Errno) {
 	for {
-		n, _, errno := syscall.Syscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
+		n, _, errno := syscall.Syscall(unix.SYS_READ,
+			uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
 		if errno != unix.EINTR {
 			return int(n), errno
 		}
@@ -82,8 +84,8 @@ func read(fd int, b []byte) (int, syscall.Errno) {
 func closeFile(fd int) { _, _, _ = syscall.Syscall(unix.SYS_CLOSE, uintptr(fd), 0, 0) }
 
 // read returns the beginning of a file of pid. It is valid until the next call.
-func (p *proc) read(pid int, file string) ([]byte, syscall.Errno) {
-	fd, errno := open(p.at(pid, file), unix.O_RDONLY)
+func (p *procReader) read(pid int, file string) ([]byte, syscall.Errno) {
+	fd, errno := open(p.pathOf(pid, file), unix.O_RDONLY)
 	if errno != 0 {
 		return nil, errno
 	}
@@ -95,27 +97,27 @@ func (p *proc) read(pid int, file string) ([]byte, syscall.Errno) {
 	return p.text[:n], 0
 }
 
-// stat looks at pid.
-func (p *proc) stat(pid int) (status, syscall.Errno) {
+// stat reads and parses /proc/PID/stat.
+func (p *procReader) stat(pid int) (procStat, syscall.Errno) {
 	text, errno := p.read(pid, "stat")
 	if errno != 0 {
-		return status{}, errno
+		return procStat{}, errno
 	}
 	s, ok := parseStat(text)
 	if !ok {
-		return status{}, unix.ESRCH
+		return procStat{}, unix.ESRCH
 	}
 	return s, 0
 }
 
 // parseStat reads /proc/PID/stat (proc_pid_stat(5)): the name in parentheses may hold anything, so
 // fields count from the last ")".
-func parseStat(text []byte) (status, bool) {
+func parseStat(text []byte) (procStat, bool) {
 	i := bytes.LastIndexByte(text, ')')
 	if i < 0 {
-		return status{}, false
+		return procStat{}, false
 	}
-	var s status
+	var s procStat
 	rest := text[i+1:]
 	for field := 3; field <= 22; field++ {
 		rest = bytes.TrimLeft(rest, " ")
@@ -126,24 +128,24 @@ func parseStat(text []byte) (status, bool) {
 			rest = nil
 		}
 		if len(word) == 0 {
-			return status{}, false
+			return procStat{}, false
 		}
 		switch field {
 		case 3:
 			s.state = word[0]
 		case 4:
-			s.parent = int(number(word))
+			s.parent = int(parseDigits(word))
 		case 9:
-			s.exiting = number(word)&flagExiting != 0
+			s.exiting = parseDigits(word)&flagExiting != 0
 		case 22:
-			s.start = number(word)
+			s.start = parseDigits(word)
 		}
 	}
 	return s, true
 }
 
-// number reads the digits at the beginning of b.
-func number(b []byte) (n uint64) {
+// parseDigits reads the digits at the beginning of b.
+func parseDigits(b []byte) (n uint64) {
 	for _, c := range b {
 		if c < '0' || c > '9' {
 			break
@@ -153,10 +155,10 @@ func number(b []byte) (n uint64) {
 	return n
 }
 
-// link reads a link of pid into b and returns its length.
-func (p *proc) link(pid int, file string, b []byte) (int, syscall.Errno) {
-	path := p.at(pid, file)
-	n, _, errno := syscall.Syscall6(unix.SYS_READLINKAT, atCurrent, uintptr(unsafe.Pointer(path)),
+// readLink reads a link of pid into b and returns its length.
+func (p *procReader) readLink(pid int, file string, b []byte) (int, syscall.Errno) {
+	path := p.pathOf(pid, file)
+	n, _, errno := syscall.Syscall6(unix.SYS_READLINKAT, atFDCWD, uintptr(unsafe.Pointer(path)),
 		uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), 0, 0)
 	if errno != 0 {
 		return 0, errno
@@ -166,7 +168,7 @@ func (p *proc) link(pid int, file string, b []byte) (int, syscall.Errno) {
 
 // owner returns the effective user of pid, and in how many nested pid namespaces it has an id, this
 // process's among them.
-func (p *proc) owner(pid int) (uid, depth int, errno syscall.Errno) {
+func (p *procReader) owner(pid int) (uid, depth int, errno syscall.Errno) {
 	text, errno := p.read(pid, "status")
 	if errno != 0 {
 		return 0, 0, errno
@@ -182,10 +184,10 @@ func (p *proc) owner(pid int) (uid, depth int, errno syscall.Errno) {
 		switch {
 		case bytes.HasPrefix(line, uidTag): // real, effective, saved, file system
 			if real := bytes.IndexByte(line[len(uidTag):], '\t'); real >= 0 {
-				uid = int(number(line[len(uidTag)+real+1:]))
+				uid = int(parseDigits(line[len(uidTag)+real+1:]))
 			}
-		case bytes.HasPrefix(line, spaceTag): // one id for each namespace
-			depth = 1 + bytes.Count(line[len(spaceTag):], tab)
+		case bytes.HasPrefix(line, nsPIDTag): // one id for each namespace
+			depth = 1 + bytes.Count(line[len(nsPIDTag):], tab)
 		}
 	}
 	return uid, depth, 0
@@ -193,23 +195,23 @@ func (p *proc) owner(pid int) (uid, depth int, errno syscall.Errno) {
 
 var (
 	uidTag   = []byte("Uid:\t")
-	spaceTag = []byte("NSpid:\t")
+	nsPIDTag = []byte("NSpid:\t")
 	tab      = []byte("\t")
 	procDir  = []byte("/proc\x00")
 )
 
-// children lists the children of pid: from the kernel's list, else (a kernel without it) by looking
-// at each process.
-func (p *proc) children(pid int) []int32 {
+// children lists the children of pid. It uses the kernel's list, or scans all processes on a kernel
+// without one.
+func (p *procReader) children(pid int) []int32 {
 	var name [48]byte
 	b := append(name[:0], "task/"...)
 	b = appendInt(b, pid)
 	b = append(b, "/children"...)
-	fd, errno := open(p.at(pid, unsafe.String(&name[0], len(b))), unix.O_RDONLY)
+	fd, errno := open(p.pathOf(pid, unsafe.String(&name[0], len(b))), unix.O_RDONLY)
 	if errno != 0 {
-		return p.childrenByLooking(pid)
+		return p.childrenByScan(pid)
 	}
-	kids, current := p.kids[:0], int32(0)
+	kids, current := p.childPIDs[:0], int32(0)
 	for {
 		n, errno := read(fd, p.dir[:])
 		if errno != 0 || n == 0 {
@@ -220,7 +222,7 @@ func (p *proc) children(pid int) []int32 {
 				current = current*10 + int32(c-'0')
 				continue
 			}
-			if current != 0 && len(kids) < kidsMax {
+			if current != 0 && len(kids) < maxChildren {
 				kids = append(kids, current)
 			}
 			current = 0
@@ -230,23 +232,23 @@ func (p *proc) children(pid int) []int32 {
 	return kids
 }
 
-func (p *proc) childrenByLooking(pid int) []int32 {
-	kids := p.kids[:0]
+func (p *procReader) childrenByScan(pid int) []int32 {
+	kids := p.childPIDs[:0]
 	all := p.processes()
 	for {
 		child := all.next()
 		if child == 0 {
 			return kids
 		}
-		if s, errno := p.stat(child); errno == 0 && s.parent == pid && len(kids) < kidsMax {
+		if s, errno := p.stat(child); errno == 0 && s.parent == pid && len(kids) < maxChildren {
 			kids = append(kids, int32(child))
 		}
 	}
 }
 
-// processList goes through /proc. Its errno tells why it could not, 0 after a whole round.
+// processList iterates over /proc. Its errno is the error that stopped it, 0 after a complete scan.
 type processList struct {
-	p       *proc
+	p       *procReader
 	fd      int
 	entries []byte
 	errno   syscall.Errno
@@ -254,11 +256,11 @@ type processList struct {
 	seen    int
 }
 
-// rehearsed is how many processes a rehearsal looks at: a machine may have thousands, and an agent
-// waits for its guard.
-const rehearsed = 16
+// dryRunProcessLimit is how many processes the dry run scans. A machine may have thousands, and the
+// agent is waiting for its guard.
+const dryRunProcessLimit = 16
 
-func (p *proc) processes() processList {
+func (p *procReader) processes() processList {
 	fd, errno := open(&procDir[0], unix.O_RDONLY|unix.O_DIRECTORY)
 	return processList{p: p, fd: fd, errno: errno}
 }
@@ -267,19 +269,21 @@ func (p *proc) processes() processList {
 func (l *processList) next() int {
 	for l.errno == 0 && !l.done {
 		for len(l.entries) >= 19 {
-			size := int(l.entries[16]) | int(l.entries[17])<<8 // struct linux_dirent64: inode, offset, size, type, name
+			// struct linux_dirent64: inode, offset, size, type, name
+			size := int(l.entries[16]) | int(l.entries[17])<<8
 			name := l.entries[19:size]
 			l.entries = l.entries[size:]
 			if name[0] < '1' || name[0] > '9' {
 				continue
 			}
-			if l.seen++; l.p.dry && l.seen > rehearsed {
+			if l.seen++; l.p.isDryRun && l.seen > dryRunProcessLimit {
 				l.end(0)
 				return 0
 			}
-			return int(number(name))
+			return int(parseDigits(name))
 		}
-		n, _, errno := syscall.Syscall(unix.SYS_GETDENTS64, uintptr(l.fd), uintptr(unsafe.Pointer(&l.p.dir[0])), uintptr(len(l.p.dir)))
+		n, _, errno := syscall.Syscall(unix.SYS_GETDENTS64,
+			uintptr(l.fd), uintptr(unsafe.Pointer(&l.p.dir[0])), uintptr(len(l.p.dir)))
 		if errno == unix.EINTR {
 			continue
 		}

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// The protocol: datagrams (SOCK_SEQPACKET) of a fixed size, little-endian, one reply for each
-// request, and replies with Kind KindTold and Seq 0 that the guard sends unasked when its state
-// changes. A later version may use the bytes that are zero today and add kinds; it must go on
-// answering version 1, because an agent that is upgraded meets the guard of its predecessor.
+// The protocol uses little-endian datagrams (SOCK_SEQPACKET) of a fixed size, with one reply for
+// each request. When its state changes, the guard also sends a KindNotification reply with
+// Seq 0. A later version may use the bytes that are zero today and add kinds. It must keep
+// supporting version 1, because an upgraded agent meets the guard of its predecessor.
 const (
 	Version      = 1
 	RequestBytes = 128
@@ -25,24 +25,24 @@ var (
 type Kind uint16
 
 const (
-	KindTold    Kind = iota // only in replies: unsolicited
-	KindHello               // are you there?
-	KindArm                 // guard this postmaster until these times
-	KindAttach              // this process will become the postmaster that you are armed for
-	KindDisarm              // the server is down, or cannot be written
-	KindQuery               // tell your state
-	KindDismiss             // another guard has taken over this postmaster: end
+	KindNotification Kind = iota // only in replies: unsolicited
+	KindHello                    // check that the guard runs
+	KindArm                      // guard this postmaster until these deadlines
+	KindAttach                   // this process will become the postmaster that the guard is armed for
+	KindDisarm                   // the server is down or read-only
+	KindQuery                    // report the state
+	KindDismiss                  // exit, because another guard has taken over this postmaster
 )
 
 // State is what a guard is doing.
 type State uint16
 
 const (
-	StateIdle     State = iota // it guards nothing; it ends with its agent
+	StateIdle     State = iota // guards nothing, and exits with its agent
 	StateReserved              // armed for the postmaster that is about to be started
 	StateArmed                 // armed for a postmaster that runs
-	StateSweeping              // its postmaster has died by itself; what it left is being ended
-	StateFired                 // its deadline has passed: the server is being ended, and every order is refused
+	StateSweeping              // its postmaster has died, and the remaining processes are being killed
+	StateFired                 // its deadline has passed: it stops the server and refuses every order
 )
 
 // Result is the outcome of a request.
@@ -51,9 +51,9 @@ type Result uint16
 const (
 	ResultOK         Result = iota
 	ResultFired             // the guard has fired
-	ResultBusy              // what a dead postmaster left is still being ended
-	ResultAlive             // the postmaster that is guarded lives, and is another one
-	ResultNotArmed          // attach: nobody announced a postmaster
+	ResultBusy              // the processes of a dead postmaster are still being killed
+	ResultAlive             // the guard has another postmaster, which is still alive
+	ResultNotArmed          // attach: the guard is not armed for a start
 	ResultGone              // there is no such process
 	ResultPermission        // the guard may not signal that process
 	ResultOtherUser         // that process belongs to another user
@@ -64,20 +64,20 @@ const (
 	ResultMismatch          // dismiss: the guard has another postmaster
 )
 
-// Request is what a guard is told. Deadlines are CLOCK_BOOTTIME.
+// Request is a message to a guard. Deadlines are CLOCK_BOOTTIME.
 type Request struct {
 	Kind Kind
 	Seq  uint64
-	// of the postmaster; 0 in KindArm: the one that is about to be started; 0 in KindDisarm: none
-	// runs
+	// PID is the postmaster's. In KindArm, 0 means the one that is about to be started. In
+	// KindDisarm, 0 means that none runs.
 	PID              int
 	Start            uint64 // its start time, in clock ticks since boot
 	Fast, Quit, Kill time.Duration
 	SharedMemory     SharedMemory
 }
 
-// SharedMemory names the System V segment by whose attach count the end of the last process of a
-// server is seen.
+// SharedMemory identifies a server's System V segment. Its attach count shows when the last process
+// of the server has exited.
 type SharedMemory struct {
 	Known bool
 	Key   int32
@@ -99,7 +99,7 @@ type Reply struct {
 	Fast, Quit, Kill time.Duration
 	Signalled        Step // how far the escalation has gone
 	Left             int  // processes of the server that were found by the last scan of a sweep
-	Attached         int  // processes attached to the shared memory, then
+	Attached         int  // processes attached to the shared memory at that scan
 	Stuck            [8]int32
 }
 
@@ -120,7 +120,7 @@ const (
 
 const flagSharedMemory = 1
 
-var errMessage = errors.New("not a message of a guard")
+var errInvalidMessage = errors.New("not a message of a guard")
 
 // Encode writes r.
 func (r *Request) Encode(b *[RequestBytes]byte) {
@@ -145,7 +145,7 @@ func (r *Request) Encode(b *[RequestBytes]byte) {
 // Decode reads a request of any version.
 func (r *Request) Decode(b []byte) error {
 	if len(b) < RequestBytes || [4]byte(b[:4]) != requestMagic {
-		return errMessage
+		return errInvalidMessage
 	}
 	le := binary.LittleEndian
 	r.Kind = Kind(le.Uint16(b[6:]))
@@ -196,7 +196,7 @@ func (r *Reply) Encode(b *[ReplyBytes]byte) {
 // Decode reads a reply of any version.
 func (r *Reply) Decode(b []byte) error {
 	if len(b) < ReplyBytes || [4]byte(b[:4]) != replyMagic {
-		return errMessage
+		return errInvalidMessage
 	}
 	le := binary.LittleEndian
 	r.Version = le.Uint16(b[4:])

@@ -13,12 +13,14 @@ var (
 		SharedMemory: SharedMemory{Known: true, Key: -5, ID: 32},
 	}
 	someReply = Reply{
-		Version: Version, Kind: KindArm, Seq: 9, Result: ResultBusy, State: StateSweeping, Locked: true, NoPidfd: true, Guard: 12,
-		PID: 4711, Start: 88123, Fast: 1e9, Quit: 2e9, Kill: 3e9, Signalled: StepQuit, Left: 3, Attached: 4, Stuck: [8]int32{7, 8},
+		Version: Version, Kind: KindArm, Seq: 9, Result: ResultBusy, State: StateSweeping,
+		Locked: true, NoPidfd: true, Guard: 12,
+		PID: 4711, Start: 88123, Fast: 1e9, Quit: 2e9, Kill: 3e9,
+		Signalled: StepQuit, Left: 3, Attached: 4, Stuck: [8]int32{7, 8},
 	}
 )
 
-func TestMessagesSurvive(t *testing.T) {
+func TestMessagesRoundTrip(t *testing.T) {
 	var b [RequestBytes]byte
 	someRequest.Encode(&b)
 	var r Request
@@ -39,7 +41,7 @@ func TestMessagesSurvive(t *testing.T) {
 	}
 }
 
-// The first version answers for ever: these bytes must never change.
+// Version 1 is supported forever, so these bytes must never change.
 func TestFirstVersionIsFixed(t *testing.T) {
 	var b [RequestBytes]byte
 	someRequest.Encode(&b)
@@ -58,7 +60,7 @@ func TestFirstVersionIsFixed(t *testing.T) {
 	}
 }
 
-func TestStrangersAreNotUnderstood(t *testing.T) {
+func TestInvalidMessagesAreRejected(t *testing.T) {
 	var r Request
 	var p Reply
 	for _, b := range [][]byte{nil, make([]byte, 10), make([]byte, RequestBytes), make([]byte, ReplyBytes)} {

@@ -12,27 +12,28 @@ import (
 // /proc/net/unix with "@" for its first byte, which is zero.
 const SocketPrefix = "tanist-guard/"
 
-// address is a sockaddr_un with its length.
-type address struct {
+// socketAddress is a sockaddr_un with its length.
+type socketAddress struct {
 	raw unix.RawSockaddrUnix
 	n   uint32
 }
 
-// listen opens the socket for the postmaster that is guarded now. That it cannot be had stops
-// nothing: an agent that takes over then finds the guard by its title.
+// listen opens the socket for the current postmaster. A failure is harmless: an agent that takes
+// over then finds the guard by its title.
 func (w *warden) listen() {
-	w.unlisten()
-	fd, _, errno := syscall.Syscall(unix.SYS_SOCKET, unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	w.closeListener()
+	const socketType = unix.SOCK_SEQPACKET | unix.SOCK_CLOEXEC | unix.SOCK_NONBLOCK
+	fd, _, errno := syscall.Syscall(unix.SYS_SOCKET, unix.AF_UNIX, socketType, 0)
 	if errno != 0 {
 		return
 	}
-	for try := range 10 { // a name may be taken by somebody who wants to be in the way
-		w.address.name(w.target.pid, w.target.start, w.known, try)
+	for try := range 10 { // a hostile process may have taken a name
+		w.address.setName(w.target.pid, w.target.start, w.formerNameThread, try)
 		_, _, errno = syscall.Syscall(unix.SYS_BIND, fd, uintptr(unsafe.Pointer(&w.address.raw)), uintptr(w.address.n))
 		if errno != 0 {
 			continue
 		}
-		if _, _, errno = syscall.Syscall(unix.SYS_LISTEN, fd, callersMax, 0); errno == 0 {
+		if _, _, errno = syscall.Syscall(unix.SYS_LISTEN, fd, maxConnections, 0); errno == 0 {
 			w.listener = int(fd)
 			return
 		}
@@ -41,7 +42,7 @@ func (w *warden) listen() {
 	closeFile(int(fd))
 }
 
-func (a *address) name(pid int, start uint64, thread, try int) {
+func (a *socketAddress) setName(pid int, start uint64, thread, try int) {
 	var b [100]byte
 	text := append(b[:0], SocketPrefix...)
 	text = appendInt(text, pid)
@@ -59,27 +60,27 @@ func (a *address) name(pid int, start uint64, thread, try int) {
 	a.n = uint32(unsafe.Offsetof(a.raw.Path)) + 1 + uint32(len(text))
 }
 
-// unlisten closes the socket and all who wait there.
-func (w *warden) unlisten() {
+// closeListener closes the socket and all its connections.
+func (w *warden) closeListener() {
 	if w.listener >= 0 {
 		closeFile(w.listener)
 		w.listener = -1
 	}
-	for i := range w.callers {
-		w.hangUp(i)
+	for i := range w.connections {
+		w.closeConnection(i)
 	}
 }
 
-func (w *warden) hangUp(i int) {
-	if w.callers[i] >= 0 {
-		closeFile(w.callers[i])
-		w.callers[i] = -1
+func (w *warden) closeConnection(i int) {
+	if w.connections[i] >= 0 {
+		closeFile(w.connections[i])
+		w.connections[i] = -1
 	}
 }
 
-// drain answers all requests that wait.
-func (w *warden) drain() {
-	for range drainMax {
+// handlePendingRequests replies to all requests that are waiting.
+func (w *warden) handlePendingRequests() {
+	for range maxRequestsPerPass {
 		if w.channel < 0 {
 			break
 		}
@@ -97,31 +98,32 @@ func (w *warden) drain() {
 			w.send(w.channel)
 		}
 	}
-	for n := 0; n < acceptMax && w.listener >= 0 && w.accept(); n++ {
+	for n := 0; n < maxAcceptsPerPass && w.listener >= 0 && w.accept(); n++ {
 	}
-	for i := range w.callers {
+	for i := range w.connections {
 		w.serve(i)
 	}
 }
 
-// accept lets one caller in, if there is one.
+// accept accepts one connection, if one is waiting.
 func (w *warden) accept() bool {
-	fd, _, errno := syscall.Syscall6(unix.SYS_ACCEPT4, uintptr(w.listener), 0, 0, unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0, 0)
+	const flags = unix.SOCK_CLOEXEC | unix.SOCK_NONBLOCK
+	fd, _, errno := syscall.Syscall6(unix.SYS_ACCEPT4, uintptr(w.listener), 0, 0, flags, 0, 0)
 	if errno != 0 {
 		return errno == unix.ECONNABORTED
 	}
-	if !mayAsk(int(fd)) {
+	if !isTrustedPeer(int(fd)) {
 		closeFile(int(fd))
 		return true
 	}
-	w.hangUp(callersMax - 1)
-	copy(w.callers[1:], w.callers[:callersMax-1])
-	w.callers[0] = int(fd)
+	w.closeConnection(maxConnections - 1)
+	copy(w.connections[1:], w.connections[:maxConnections-1])
+	w.connections[0] = int(fd)
 	return true
 }
 
-// mayAsk reports whether the peer is of the guard's own user, or root.
-func mayAsk(fd int) bool {
+// isTrustedPeer reports whether the peer runs as the guard's own user, or as root.
+func isTrustedPeer(fd int) bool {
 	var cred unix.Ucred
 	size := uint32(unix.SizeofUcred)
 	_, _, errno := syscall.Syscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_PEERCRED,
@@ -129,36 +131,36 @@ func mayAsk(fd int) bool {
 	return errno == 0 && (cred.Uid == 0 || int(cred.Uid) == unix.Geteuid())
 }
 
-// serve answers what one caller has asked.
+// serve replies to the requests of one connection.
 func (w *warden) serve(i int) {
 	for range 16 {
-		if w.callers[i] < 0 {
+		if w.connections[i] < 0 {
 			return
 		}
-		n, errno := receive(w.callers[i], w.in[:])
+		n, errno := receive(w.connections[i], w.in[:])
 		if errno == unix.EAGAIN {
 			return
 		}
 		if errno != 0 || n == 0 || w.request.Decode(w.in[:n]) != nil {
-			w.hangUp(i)
+			w.closeConnection(i)
 			return
 		}
 		w.handle(false)
-		w.send(w.callers[i])
+		w.send(w.connections[i])
 	}
 }
 
 func receive(fd int, b []byte) (int, syscall.Errno) {
 	for {
-		n, _, errno := syscall.Syscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)),
-			unix.MSG_DONTWAIT, 0, 0)
+		n, _, errno := syscall.Syscall6(unix.SYS_RECVFROM,
+			uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.MSG_DONTWAIT, 0, 0)
 		if errno != unix.EINTR {
 			return int(n), errno
 		}
 	}
 }
 
-// send writes w.reply. A peer that does not read gets nothing: the guard waits for nobody.
+// send writes w.reply. It never blocks, so a peer that does not read loses the reply.
 func (w *warden) send(fd int) {
 	if fd < 0 {
 		return

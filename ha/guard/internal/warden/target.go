@@ -9,45 +9,45 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// target is the postmaster that is guarded, and what its processes are known by once it is dead.
+// target is the guarded postmaster, with what identifies its processes after it has died.
 type target struct {
-	pid    int
-	start  uint64
-	pidfd  int // -1: this kernel has none
-	shared SharedMemory
+	pid          int
+	start        uint64
+	pidfd        int // -1: this kernel has none
+	sharedMemory SharedMemory
 
-	exe, dir   link // as last read while it lived
-	mounts     link // its mount namespace: in another one, the same path may be the folder of another cluster
-	first      link // its executable when it was attached: the start shim's own
-	announced  bool // it was attached as "the one that is about to be started", and orders still call it so
-	lastAlive  time.Duration
-	diedBefore time.Duration // 0: it lives
+	exe, dir       linkText // as last read while it lived
+	mountNamespace linkText // its mount namespace; in another, the same path may be another cluster's
+	shimExe        linkText // its executable when it was attached, which is the start shim
+	isStarting     bool     // it was attached, and orders do not name its pid yet
+	lastAlive      time.Duration
+	diedBefore     time.Duration // 0 while it is alive
 }
 
-// link is the text of a symbolic link of /proc.
-type link struct {
+// linkText is the text of a symbolic link of /proc.
+type linkText struct {
 	n    int
 	text [4096]byte
 }
 
-func (l *link) bytes() []byte { return l.text[:l.n] }
+func (l *linkText) bytes() []byte { return l.text[:l.n] }
 
-var deletedMark = []byte(" (deleted)")
+var deletedSuffix = []byte(" (deleted)")
 
-// same reports whether two links name the same file, one of them perhaps from before an upgrade of
-// the package removed it.
-func same(a, b []byte) bool {
-	return bytes.Equal(bytes.TrimSuffix(a, deletedMark), bytes.TrimSuffix(b, deletedMark))
+// isSamePath reports whether two links name the same file, even if a package upgrade has deleted it
+// since one of them was read.
+func isSamePath(a, b []byte) bool {
+	return bytes.Equal(bytes.TrimSuffix(a, deletedSuffix), bytes.TrimSuffix(b, deletedSuffix))
 }
 
-// openTarget fills t with the process that r names, or says why it cannot be guarded. It leaves t
-// alone then.
-func (p *proc) openTarget(t *target, r *Request, self int) Result {
+// openTarget fills t with the process that r names. If that cannot be guarded, it returns the
+// reason and leaves t unchanged.
+func (p *procReader) openTarget(t *target, r *Request, self int) Result {
 	s, errno := p.stat(r.PID)
 	switch {
-	case errno != 0 && unix.Kill(r.PID, 0) != unix.ESRCH: // it exists, and we may not look
+	case errno != 0 && unix.Kill(r.PID, 0) != unix.ESRCH: // it exists, but /proc hides it
 		return ResultUnreadable
-	case errno != 0 || s.start != r.Start || s.zombie():
+	case errno != 0 || s.start != r.Start || s.isZombie():
 		return ResultGone
 	}
 	uid, depth, errno := p.owner(r.PID)
@@ -67,29 +67,29 @@ func (p *proc) openTarget(t *target, r *Request, self int) Result {
 	if errno != 0 {
 		fd = -1
 	}
-	if result := p.provable(r, fd); result != ResultOK {
+	if result := p.checkAccess(r, fd); result != ResultOK {
 		closePidfd(fd)
 		return result
 	}
 	if t.pid != 0 {
 		closePidfd(t.pidfd)
 	}
-	t.pid, t.start, t.pidfd, t.shared = r.PID, r.Start, fd, r.SharedMemory
-	t.exe.n, t.dir.n, t.mounts.n, t.first.n, t.diedBefore = 0, 0, 0, 0, 0
-	t.announced, t.lastAlive = r.Kind == KindAttach, now()
+	t.pid, t.start, t.pidfd, t.sharedMemory = r.PID, r.Start, fd, r.SharedMemory
+	t.exe.n, t.dir.n, t.mountNamespace.n, t.shimExe.n, t.diedBefore = 0, 0, 0, 0, 0
+	t.isStarting, t.lastAlive = r.Kind == KindAttach, now()
 	p.refresh(t)
-	if t.announced {
-		t.first.n = copy(t.first.text[:], t.exe.bytes())
+	if t.isStarting {
+		t.shimExe.n = copy(t.shimExe.text[:], t.exe.bytes())
 	}
 	return ResultOK
 }
 
-// provable tries what firing will need: to see where the process comes from, and to signal it. The
-// process is held by fd or, without one, looked at again.
-func (p *proc) provable(r *Request, fd int) Result {
+// checkAccess tries what firing will need: reading the links of the process, and signalling it. It
+// uses the pidfd fd if there is one, and checks the start time again.
+func (p *procReader) checkAccess(r *Request, fd int) Result {
 	var b [1]byte
 	for _, file := range [...]string{"exe", "cwd"} {
-		if _, errno := p.link(r.PID, file, b[:]); errno == unix.EACCES || errno == unix.EPERM {
+		if _, errno := p.readLink(r.PID, file, b[:]); errno == unix.EACCES || errno == unix.EPERM {
 			return ResultUnreadable
 		}
 	}
@@ -102,73 +102,73 @@ func (p *proc) provable(r *Request, fd int) Result {
 	if errno == unix.EPERM {
 		return ResultPermission
 	}
-	if s, lost := p.stat(r.PID); errno != 0 || lost != 0 || s.start != r.Start { // the pid was given away meanwhile
+	if s, lost := p.stat(r.PID); errno != 0 || lost != 0 || s.start != r.Start { // pid reused
 		return ResultGone
 	}
 	return ResultOK
 }
 
-// refresh reads what t's processes are known by. A package upgrade changes it, and so does the exec
-// of a start shim.
-func (p *proc) refresh(t *target) {
+// refresh reads the links that identify the processes of t. A package upgrade changes them, and so
+// does the exec of a start shim.
+func (p *procReader) refresh(t *target) {
 	var fresh [2]int
-	for i, l := range [...]*link{&t.exe, &t.dir} {
-		n, errno := p.link(t.pid, [...]string{"exe", "cwd"}[i], p.text[:])
+	for i, l := range [...]*linkText{&t.exe, &t.dir} {
+		n, errno := p.readLink(t.pid, [...]string{"exe", "cwd"}[i], p.text[:])
 		if errno != 0 || n == len(p.text) {
-			return // dying, or dead: what was read before stands
+			return // it is dying or dead, so keep the previous values
 		}
 		fresh[i] = copy(l.text[:], p.text[:n])
 	}
-	n, errno := p.link(t.pid, "ns/mnt", t.mounts.text[:])
+	n, errno := p.readLink(t.pid, "ns/mnt", t.mountNamespace.text[:])
 	if errno != 0 {
-		n = 0 // not to be seen: paths alone count
+		n = 0 // not visible, so only the paths are compared
 	}
 	if s, errno := p.stat(t.pid); errno == 0 && s.start == t.start {
-		t.exe.n, t.dir.n, t.mounts.n = fresh[0], fresh[1], n
+		t.exe.n, t.dir.n, t.mountNamespace.n = fresh[0], fresh[1], n
 	}
 }
 
-// executed reports whether the process that was attached has become another program since.
-func (t *target) executed() bool {
-	return t.first.n == 0 || !same(t.exe.bytes(), t.first.bytes())
+// hasExecuted reports whether the attached shim has executed another program since.
+func (t *target) hasExecuted() bool {
+	return t.shimExe.n == 0 || !isSamePath(t.exe.bytes(), t.shimExe.bytes())
 }
 
-// alive reports whether the postmaster runs; a zombie does not.
-func (p *proc) alive(t *target) bool {
+// isAlive reports whether the postmaster runs; a zombie does not.
+func (p *procReader) isAlive(t *target) bool {
 	if t.pidfd >= 0 {
 		fds := [1]unix.PollFd{{Fd: int32(t.pidfd), Events: unix.POLLIN}}
 		n, err := unix.Poll(fds[:], 0)
 		return err != nil || n == 0
 	}
 	s, errno := p.stat(t.pid)
-	return errno == 0 && s.start == t.start && !s.zombie()
+	return errno == 0 && s.start == t.start && !s.isZombie()
 }
 
 // signal sends sig to the postmaster and to no other process. Without a pidfd it is stopped first:
-// then its pid cannot be given away between the look at its start time and the signal.
-func (p *proc) signal(t *target, sig unix.Signal) {
+// then its pid cannot be reused between the check of its start time and the signal.
+func (p *procReader) signal(t *target, sig unix.Signal) {
 	if t.pidfd >= 0 {
-		_ = signalPidfd(t.pidfd, p.really(sig))
+		_ = signalPidfd(t.pidfd, p.effectiveSignal(sig))
 		return
 	}
 	if s, errno := p.stat(t.pid); errno != 0 || s.start != t.start {
 		return
 	}
-	if unix.Kill(t.pid, p.really(unix.SIGSTOP)) != nil {
+	if unix.Kill(t.pid, p.effectiveSignal(unix.SIGSTOP)) != nil {
 		return
 	}
 	s, errno := p.stat(t.pid)
 	if errno == 0 && s.start == t.start {
-		_ = unix.Kill(t.pid, p.really(sig))
+		_ = unix.Kill(t.pid, p.effectiveSignal(sig))
 	}
 	if sig != unix.SIGSTOP && sig != unix.SIGKILL {
-		_ = unix.Kill(t.pid, p.really(unix.SIGCONT))
+		_ = unix.Kill(t.pid, p.effectiveSignal(unix.SIGCONT))
 	}
 }
 
-// really is sig, and 0 in a rehearsal.
-func (p *proc) really(sig unix.Signal) unix.Signal {
-	if p.dry {
+// effectiveSignal returns sig, or 0 in the dry run.
+func (p *procReader) effectiveSignal(sig unix.Signal) unix.Signal {
+	if p.isDryRun {
 		return 0
 	}
 	return sig
@@ -190,9 +190,9 @@ func closePidfd(fd int) {
 	}
 }
 
-// attached is the number of processes that hold the shared memory; 0 if it is gone, or was given to
-// another server.
-func (m SharedMemory) attached() int {
+// attachCount is the number of processes that hold the shared memory; 0 if it is gone, or was given
+// to another server.
+func (m SharedMemory) attachCount() int {
 	if !m.Known {
 		return 0
 	}

@@ -10,101 +10,101 @@ import (
 // warden is the guard process: one thread that waits for the time, the agent, its successor and the
 // end of the postmaster, all at once.
 type warden struct {
-	proc   proc
-	looker looker
-	self   int
-	known  int // the thread that agents of earlier releases know a guard by: see FormerName
-	locked bool
+	proc             procReader
+	observer         shutdownObserver
+	ownPID           int
+	formerNameThread int // the thread by which agents of earlier releases find a guard: see FormerName
+	isMemoryLocked   bool
 
-	channel  int // to the agent that started it; -1 once that is gone
-	timer    int
-	listener int // for an agent that takes over; -1: none
-	callers  [callersMax]int
-	polls    [4 + callersMax]unix.PollFd
+	channel     int // to the agent that started it; -1 once that is gone
+	timer       int
+	listener    int // for an agent that takes over; -1: none
+	connections [maxConnections]int
+	polls       [4 + maxConnections]unix.PollFd
 
 	state            State
 	target           target
 	fast, quit, kill time.Duration
-	ended            bool
+	shouldExit       bool
 
 	// While it watches an attached start shim become a postmaster.
-	refreshAt, refreshPause time.Duration
+	refreshAt, refreshInterval time.Duration
 
 	// While it ends a server.
-	step        Step
-	next        time.Duration
-	lookAt      time.Duration // when to begin looking at the children; 0: begun
-	sweepPause  time.Duration
-	left        int
-	attachedNow int
-	stuck       [8]int32
+	step          Step
+	nextStepAt    time.Duration
+	observeAt     time.Duration // when to begin observing the children, 0 once begun
+	sweepInterval time.Duration
+	processesLeft int
+	attachCount   int
+	stuckPIDs     [8]int32
 
 	request Request
 	reply   Reply
 	in      [2 * RequestBytes]byte
 	out     [ReplyBytes]byte
-	address address
+	address socketAddress
 	title   []byte // the process title, overwritten in place; nil: none
 }
 
-// callersMax bounds the agents that may ask at once over the listener; the oldest gives way.
-const callersMax = 4
+// maxConnections limits the open connections on the listener. A new one replaces the oldest.
+const maxConnections = 4
 
-// acceptMax bounds the callers that are let in at once: anybody on the machine may knock.
-const acceptMax = 64
+// maxAcceptsPerPass limits the connections accepted in one pass: any local process can connect.
+const maxAcceptsPerPass = 64
 
 const (
 	never = time.Duration(math.MaxInt64)
-	// blindLook is how often a postmaster is looked at that no pidfd can be had for.
-	blindLook = 100 * time.Millisecond
-	// drainMax bounds what is read at once, so that a stranger who may connect cannot keep the
-	// guard from its work.
-	drainMax = 4096
+	// pollIntervalWithoutPidfd is how often the postmaster is checked if there is no pidfd for it.
+	pollIntervalWithoutPidfd = 100 * time.Millisecond
+	// maxRequestsPerPass limits the requests read in one pass, so that a flood of them cannot keep
+	// the guard from its work.
+	maxRequestsPerPass = 4096
 )
 
 // run returns when the guard has nothing left to do.
 func (w *warden) run() {
-	for !w.ended {
+	for !w.shouldExit {
 		w.wait()
-		// Everything that waits to be read is read before the time is looked at: a guard that slept
-		// finds a due timer and a newer deadline together, and must not kill a healthy server.
-		w.drain()
-		if !w.ended { // one that was dismissed leaves the server to its successor, also at the last moment
-			w.act(now())
+		// Read all pending requests before checking the time. A guard that slept finds an expired
+		// timer and a newer deadline together, and must not kill a healthy server.
+		w.handlePendingRequests()
+		if !w.shouldExit { // a dismissed guard does not fire, even at the last moment
+			w.runDueSteps(now())
 		}
 	}
 }
 
-// due is when to act next without being told anything.
-func (w *warden) due() time.Duration {
+// nextWakeup returns when the guard must act next if no request arrives.
+func (w *warden) nextWakeup() time.Duration {
 	switch w.state {
 	case StateReserved:
 		return w.fast
 	case StateArmed:
 		at := w.fast
-		if !w.target.executed() {
+		if !w.target.hasExecuted() {
 			at = min(at, w.refreshAt)
 		}
 		if w.target.pidfd < 0 {
-			at = min(at, now()+blindLook)
+			at = min(at, now()+pollIntervalWithoutPidfd)
 		}
 		return at
 	case StateSweeping:
-		return w.next
+		return w.nextStepAt
 	case StateFired:
 		if w.target.pidfd < 0 && w.target.diedBefore == 0 {
-			return min(w.next, now()+blindLook)
+			return min(w.nextStepAt, now()+pollIntervalWithoutPidfd)
 		}
-		return w.next
+		return w.nextStepAt
 	default:
 		return never
 	}
 }
 
-// wait returns when something has happened, or the time has come.
+// wait blocks until there is an event or the timer expires.
 func (w *warden) wait() {
 	var spec unix.ItimerSpec
-	if at := w.due(); at != never {
+	if at := w.nextWakeup(); at != never {
 		spec.Value = unix.NsecToTimespec(max(int64(at), 1)) // 0 would disarm it
 	}
 	_ = unix.TimerfdSettime(w.timer, unix.TFD_TIMER_ABSTIME, &spec, nil)
@@ -121,98 +121,98 @@ func (w *warden) wait() {
 	if w.target.pid != 0 && w.target.diedBefore == 0 {
 		add(w.target.pidfd)
 	}
-	for _, c := range w.callers {
+	for _, c := range w.connections {
 		add(c)
 	}
 	_, _ = unix.Poll(w.polls[:n], -1) // EINTR is as good as an event
 }
 
-// act does what is due at t.
-func (w *warden) act(t time.Duration) {
-	if w.watching() {
-		if w.proc.alive(&w.target) {
+// runDueSteps does what is due at t.
+func (w *warden) runDueSteps(t time.Duration) {
+	if w.hasLiveTarget() {
+		if w.proc.isAlive(&w.target) {
 			w.target.lastAlive = t
 		} else {
-			w.bury(t)
+			w.handleTargetExit(t)
 		}
 	}
 	switch w.state {
 	case StateIdle:
-		w.ended = w.ended || w.channel < 0
+		w.shouldExit = w.shouldExit || w.channel < 0
 	case StateReserved:
-		// nobody was attached in time: there is nothing to end, and nothing may start on this order
-		// any more
+		// No process was attached in time. There is nothing to stop, and the order no longer allows
+		// a start.
 		if t >= w.fast {
-			w.idle()
-			w.tell()
-			w.ended = w.channel < 0
+			w.becomeIdle()
+			w.notifyAgent()
+			w.shouldExit = w.channel < 0
 		}
 	case StateArmed:
 		if t >= w.fast {
 			w.fire(t)
 			return
 		}
-		if !w.target.executed() && t >= w.refreshAt {
+		if !w.target.hasExecuted() && t >= w.refreshAt {
 			w.refresh(t)
 		}
 	case StateSweeping:
-		if t >= w.next {
+		if t >= w.nextStepAt {
 			w.sweep(t)
 		}
 	case StateFired:
 		switch {
-		case t < w.next:
+		case t < w.nextStepAt:
 		case w.target.diedBefore != 0:
 			w.sweep(t)
 		default:
-			w.climb(t)
+			w.escalate(t)
 		}
 	}
 }
 
-// watching reports whether there is a postmaster that was not seen dead.
-func (w *warden) watching() bool {
+// hasLiveTarget reports whether there is a postmaster that has not been seen dead.
+func (w *warden) hasLiveTarget() bool {
 	return w.target.pid != 0 && w.target.diedBefore == 0 && (w.state == StateArmed || w.state == StateFired)
 }
 
-// bury begins the sweep after a postmaster that has died by itself, or of the first steps of the
-// ladder.
-func (w *warden) bury(t time.Duration) {
+// handleTargetExit begins the sweep after the postmaster has exited, by itself or at one of the
+// first steps of the escalation.
+func (w *warden) handleTargetExit(t time.Duration) {
 	if w.state == StateArmed {
 		w.state = StateSweeping
-		w.tell()
+		w.notifyAgent()
 	}
-	w.buried(t)
+	w.beginSweep(t)
 }
 
-// swept ends a sweep.
-func (w *warden) swept() {
+// finishSweep ends a sweep.
+func (w *warden) finishSweep() {
 	if w.state == StateFired {
-		w.tell()
-		w.ended = true
+		w.notifyAgent()
+		w.shouldExit = true
 		return
 	}
-	w.idle()
-	w.tell()
-	w.ended = w.channel < 0
+	w.becomeIdle()
+	w.notifyAgent()
+	w.shouldExit = w.channel < 0
 }
 
-// idle lets go of the postmaster.
-func (w *warden) idle() {
+// becomeIdle releases the postmaster.
+func (w *warden) becomeIdle() {
 	if w.target.pid != 0 {
 		closePidfd(w.target.pidfd)
 	}
 	w.target.pid, w.target.start, w.target.pidfd, w.target.diedBefore = 0, 0, -1, 0
-	w.target.shared = SharedMemory{}
+	w.target.sharedMemory = SharedMemory{}
 	w.state, w.fast, w.quit, w.kill = StateIdle, 0, 0, 0
-	w.unlisten()
+	w.closeListener()
 	w.setTitle()
 }
 
 func (w *warden) refresh(t time.Duration) {
 	w.proc.refresh(&w.target)
-	w.refreshPause = min(max(2*w.refreshPause, 5*time.Millisecond), time.Second)
-	w.refreshAt = t + w.refreshPause
+	w.refreshInterval = min(max(2*w.refreshInterval, 5*time.Millisecond), time.Second)
+	w.refreshAt = t + w.refreshInterval
 }
 
 // handle carries out w.request and fills w.reply.
@@ -241,21 +241,21 @@ func (w *warden) handle(fromAgent bool) {
 
 func (w *warden) arm(r *Request) Result {
 	t := now()
-	if w.state == StateArmed && !w.proc.alive(&w.target) {
-		w.bury(t)
+	if w.state == StateArmed && !w.proc.isAlive(&w.target) {
+		w.handleTargetExit(t)
 	}
 	r.Quit = max(r.Quit, r.Fast)
 	r.Kill = max(r.Kill, r.Quit)
 	switch {
 	case w.state == StateSweeping:
 		return ResultBusy
-	case w.state == StateArmed && (r.PID == w.target.pid && r.Start == w.target.start || r.PID == 0 && w.target.announced):
-		w.grow(r)
+	case w.state == StateArmed && w.target.isNamedBy(r):
+		w.extendDeadlines(r)
 		if r.PID != 0 {
-			w.target.announced = false
+			w.target.isStarting = false
 		}
 		if r.SharedMemory.Known {
-			w.target.shared = r.SharedMemory
+			w.target.sharedMemory = r.SharedMemory
 		}
 		w.proc.refresh(&w.target)
 		return ResultOK
@@ -265,14 +265,14 @@ func (w *warden) arm(r *Request) Result {
 		return ResultPast
 	}
 	if r.PID != 0 {
-		if result := w.open(r); result != ResultOK {
+		if result := w.openTarget(r); result != ResultOK {
 			return result
 		}
 	}
 	if w.state == StateIdle {
 		w.fast, w.quit, w.kill = 0, 0, 0
 	}
-	w.grow(r)
+	w.extendDeadlines(r)
 	w.state = StateReserved
 	if r.PID != 0 {
 		w.state = StateArmed
@@ -281,15 +281,21 @@ func (w *warden) arm(r *Request) Result {
 	return ResultOK
 }
 
-// grow takes later deadlines and never earlier ones.
-func (w *warden) grow(r *Request) {
+// isNamedBy reports whether the order r is for t: by pid and start time or, after an attach, as the
+// server that is about to be started.
+func (t *target) isNamedBy(r *Request) bool {
+	return r.PID == t.pid && r.Start == t.start || r.PID == 0 && t.isStarting
+}
+
+// extendDeadlines accepts later deadlines and ignores earlier ones.
+func (w *warden) extendDeadlines(r *Request) {
 	w.fast, w.quit, w.kill = max(w.fast, r.Fast), max(w.quit, r.Quit), max(w.kill, r.Kill)
 }
 
-func (w *warden) open(r *Request) Result {
-	result := w.proc.openTarget(&w.target, r, w.self)
+func (w *warden) openTarget(r *Request) Result {
+	result := w.proc.openTarget(&w.target, r, w.ownPID)
 	if result == ResultOK {
-		w.refreshPause, w.refreshAt = 0, now()
+		w.refreshInterval, w.refreshAt = 0, now()
 		w.listen()
 	}
 	return result
@@ -306,7 +312,7 @@ func (w *warden) attach(r *Request) Result {
 	case now() >= w.fast:
 		return ResultPast
 	}
-	result := w.open(r)
+	result := w.openTarget(r)
 	if result == ResultOK {
 		w.state = StateArmed
 		w.setTitle()
@@ -314,11 +320,11 @@ func (w *warden) attach(r *Request) Result {
 	return result
 }
 
-// disarm lets go. The agent says which postmaster it has seen in recovery; without one it has seen
-// the server down, and is told if that is not so.
+// disarm releases the postmaster. The request names the postmaster that the agent has seen in
+// recovery. If it names none, the agent has seen the server down, and is refused if that is wrong.
 func (w *warden) disarm(r *Request) Result {
-	if w.state == StateArmed && !w.proc.alive(&w.target) {
-		w.bury(now())
+	if w.state == StateArmed && !w.proc.isAlive(&w.target) {
+		w.handleTargetExit(now())
 	}
 	switch {
 	case w.state == StateSweeping:
@@ -326,7 +332,7 @@ func (w *warden) disarm(r *Request) Result {
 	case w.state == StateArmed && (r.PID != w.target.pid || r.Start != w.target.start):
 		return ResultAlive
 	}
-	w.idle()
+	w.becomeIdle()
 	return ResultOK
 }
 
@@ -337,21 +343,21 @@ func (w *warden) dismiss(r *Request) Result {
 	case w.state != StateArmed || r.PID != w.target.pid || r.Start != w.target.start:
 		return ResultMismatch
 	}
-	w.ended = true
+	w.shouldExit = true
 	return ResultOK
 }
 
 func (w *warden) fillReply(kind Kind, seq uint64, result Result) {
 	w.reply = Reply{
 		Version: Version, Kind: kind, Seq: seq, Result: result, State: w.state,
-		Locked: w.locked, NoPidfd: w.target.pid != 0 && w.target.pidfd < 0, Guard: w.self,
+		Locked: w.isMemoryLocked, NoPidfd: w.target.pid != 0 && w.target.pidfd < 0, Guard: w.ownPID,
 		PID: w.target.pid, Start: w.target.start, Fast: w.fast, Quit: w.quit, Kill: w.kill,
-		Signalled: w.step, Left: w.left, Attached: w.attachedNow, Stuck: w.stuck,
+		Signalled: w.step, Left: w.processesLeft, Attached: w.attachCount, Stuck: w.stuckPIDs,
 	}
 }
 
-// tell sends the state to the agent unasked.
-func (w *warden) tell() {
-	w.fillReply(KindTold, 0, ResultOK)
+// notifyAgent sends the state to the agent without a request.
+func (w *warden) notifyAgent() {
+	w.fillReply(KindNotification, 0, ResultOK)
 	w.send(w.channel)
 }

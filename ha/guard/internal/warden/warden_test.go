@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newTestWarden is a guard inside the test, with nobody at its channel.
+// newTestWarden returns a guard inside the test process, with no agent on its channel.
 func newTestWarden(t *testing.T) *warden {
 	t.Helper()
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
@@ -23,7 +23,7 @@ func newTestWarden(t *testing.T) *warden {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		w.idle()
+		w.becomeIdle()
 		for _, fd := range []int{ends[0], ends[1], w.timer} {
 			unix.Close(fd)
 		}
@@ -31,8 +31,8 @@ func newTestWarden(t *testing.T) *warden {
 	return w
 }
 
-// sleeper starts a process that does nothing.
-func sleeper(t *testing.T) (*exec.Cmd, *Request) {
+// startSleeper starts a process that does nothing.
+func startSleeper(t *testing.T) (*exec.Cmd, *Request) {
 	t.Helper()
 	cmd := exec.Command("sleep", "1000")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -43,7 +43,7 @@ func sleeper(t *testing.T) (*exec.Cmd, *Request) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	var p proc
+	var p procReader
 	s, errno := p.stat(cmd.Process.Pid)
 	if errno != 0 {
 		t.Fatal(errno)
@@ -55,7 +55,7 @@ func sleeper(t *testing.T) (*exec.Cmd, *Request) {
 // The garbage collector is off in a guard: what it allocated, it would keep.
 func TestNothingIsAllocated(t *testing.T) {
 	w := newTestWarden(t)
-	_, r := sleeper(t)
+	_, r := startSleeper(t)
 	w.request = *r
 	w.handle(true)
 	if w.reply.Result != ResultOK {
@@ -69,14 +69,14 @@ func TestNothingIsAllocated(t *testing.T) {
 			w.handle(true)
 			w.send(w.channel)
 		},
-		"drain":    func() { w.drain() },
-		"act":      func() { w.act(now()) },
+		"drain":    func() { w.handlePendingRequests() },
+		"act":      func() { w.runDueSteps(now()) },
 		"refresh":  func() { w.proc.refresh(&w.target) },
 		"children": func() { w.proc.children(me) },
-		"look":     func() { w.looker.look(me, &w.looker.seen[0]) },
-		"sweep":    func() { w.proc.sweep(&w.target, &w.stuck) },
+		"look":     func() { w.observer.observe(me, &w.observer.observations[0]) },
+		"sweep":    func() { w.proc.sweep(&w.target, &w.stuckPIDs) },
 		"title":    func() { w.setTitle() },
-		"shared":   func() { SharedMemory{Known: true, ID: 1}.attached() },
+		"shared":   func() { SharedMemory{Known: true, ID: 1}.attachCount() },
 	} {
 		if n := testing.AllocsPerRun(20, f); n != 0 {
 			t.Errorf("%s allocates %v times", name, n)
@@ -84,7 +84,7 @@ func TestNothingIsAllocated(t *testing.T) {
 	}
 }
 
-// A kernel without lists of children is served by looking.
+// On a kernel without lists of children, a scan finds the same ones.
 func TestChildren(t *testing.T) {
 	cmd := exec.Command("/bin/sh", "-c", "sleep 1000 >/dev/null & sleep 1000 >/dev/null & echo; wait")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -102,47 +102,47 @@ func TestChildren(t *testing.T) {
 	if _, err := out.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	var p proc
+	var p procReader
 	listed := slices.Clone(p.children(cmd.Process.Pid))
 	if len(listed) != 2 {
 		t.Errorf("the kernel lists %v, want two", listed)
 	}
-	if looked := p.childrenByLooking(cmd.Process.Pid); !slices.Equal(looked, listed) {
+	if looked := p.childrenByScan(cmd.Process.Pid); !slices.Equal(looked, listed) {
 		t.Errorf("found %v by looking, the kernel lists %v", looked, listed)
 	}
 }
 
-// A kernel without pidfd: the process is held by SIGSTOP while it is looked at.
+// On a kernel without pidfd, SIGSTOP holds the process while its start time is checked.
 func TestWithoutPidfd(t *testing.T) {
-	cmd, r := sleeper(t)
+	cmd, r := startSleeper(t)
 	w := newTestWarden(t)
 	w.request = *r
 	w.handle(true)
 	closePidfd(w.target.pidfd)
 	w.target.pidfd = -1
-	if !w.proc.alive(&w.target) {
+	if !w.proc.isAlive(&w.target) {
 		t.Fatal("a process that runs counts as dead")
 	}
 	w.target.start++ // another process with the same pid
 	w.proc.signal(&w.target, unix.SIGKILL)
-	if w.proc.alive(&w.target) {
+	if w.proc.isAlive(&w.target) {
 		t.Error("a process with another start time counts as the same")
 	}
 	w.target.start--
-	if !w.proc.alive(&w.target) {
+	if !w.proc.isAlive(&w.target) {
 		t.Fatal("another process was killed")
 	}
 	w.proc.signal(&w.target, unix.SIGTERM)
 	if err := cmd.Wait(); err == nil || err.Error() != "signal: terminated" {
 		t.Errorf("it ended: %v", err)
 	}
-	if w.proc.alive(&w.target) {
+	if w.proc.isAlive(&w.target) {
 		t.Error("a process that has ended counts as alive")
 	}
 }
 
 func TestProcessesAreListed(t *testing.T) {
-	var p proc
+	var p procReader
 	all := p.processes()
 	found := false
 	for pid := all.next(); pid != 0; pid = all.next() {
@@ -156,7 +156,7 @@ func TestProcessesAreListed(t *testing.T) {
 func TestParseStat(t *testing.T) {
 	const text = "4711 (a) b (c) S 12 4711 4711 0 -1 4194560 1 2 3 4 5 6 7 8 20 0 1 0 88123 1 2"
 	s, ok := parseStat([]byte(text))
-	if want := (status{state: 'S', parent: 12, start: 88123}); !ok || s != want {
+	if want := (procStat{state: 'S', parent: 12, start: 88123}); !ok || s != want {
 		t.Errorf("got %+v %v, want %+v", s, ok, want)
 	}
 	for _, bad := range []string{"", "4711", "4711 (x)", "4711 (x) S 1 2"} {

@@ -1,0 +1,224 @@
+package warden
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/server/finishing"
+)
+
+// The escalation stops a server in steps, each at its deadline, and then sweeps up the remaining
+// processes. It never blocks for longer than stopTimeout, so the guard keeps replying (with
+// refusals) while it works.
+
+// stopTimeout limits the wait for SIGSTOP to take effect on a postmaster before its children are
+// killed. One that stays in the kernel that long neither starts nor reaps a child.
+const stopTimeout = 100 * time.Millisecond
+
+const (
+	minSweepInterval = time.Millisecond
+	maxSweepInterval = 50 * time.Millisecond
+)
+
+// fire begins the escalation. A guard that slept past a step takes only the latest one that is due.
+func (w *warden) fire(at time.Duration) {
+	w.state, w.step = StateFired, StepNone
+	w.proc.refresh(&w.target)
+	// Start observing early, because an observation is slow on a slow machine.
+	w.observeAt = max(at, w.quit-max(observeLeadTime, (w.quit-w.fast)/2))
+	if at < w.quit {
+		w.step = StepFast
+		w.proc.signal(&w.target, unix.SIGINT)
+	}
+	w.escalate(at)
+	w.notifyAgent()
+}
+
+// escalate takes the steps that are due and sets the time of the next call. The postmaster is still
+// alive.
+func (w *warden) escalate(at time.Duration) {
+	switch {
+	case w.step == StepNone && at >= w.kill: // the guard slept and never requested a shutdown
+		w.killAll()
+		return
+	case at >= w.kill && (w.step == StepQuit || !w.observer.isOnlyFinishing()):
+		w.killAll()
+		return
+	case at >= w.kill:
+		w.nextStepAt = at + observeInterval
+		return
+	case at >= w.quit && w.step == StepQuit:
+		w.nextStepAt = w.kill
+		return
+	case at >= w.quit && (w.step == StepNone || !w.observer.isOnlyFinishing()):
+		w.step = StepQuit
+		w.proc.signal(&w.target, unix.SIGQUIT)
+		w.nextStepAt = w.kill
+		w.notifyAgent()
+		return
+	case at >= w.quit:
+		w.nextStepAt = w.kill
+		return
+	case w.observeAt != 0 && at >= w.observeAt:
+		w.observeAt = 0
+		w.observer.begin(w.target.pid, w.kill+walSenderGracePeriod)
+	}
+	w.nextStepAt = w.quit
+	if w.observeAt != 0 {
+		w.nextStepAt = w.observeAt
+	}
+}
+
+// killAll is T_kill: the postmaster is stopped, so that it neither starts nor reaps a child; its
+// children are killed, then itself.
+func (w *warden) killAll() {
+	t := &w.target
+	w.step = StepKill
+	w.proc.signal(t, unix.SIGSTOP)
+	if w.proc.awaitStop(t) {
+		for _, kid := range w.proc.children(t.pid) {
+			// A stopped parent reaps no child, so the pid cannot have been reused.
+			_ = unix.Kill(int(kid), w.proc.effectiveSignal(unix.SIGKILL))
+		}
+	}
+	w.proc.signal(t, unix.SIGKILL)
+	w.beginSweep(now())
+	w.notifyAgent()
+}
+
+func (p *procReader) awaitStop(t *target) bool {
+	for end := now() + stopTimeout; ; pause(time.Millisecond) {
+		s, errno := p.stat(t.pid)
+		if errno != 0 || s.start != t.start || s.isZombie() {
+			return false
+		}
+		if s.isStopped() {
+			return true
+		}
+		if now() > end || p.isDryRun {
+			return false
+		}
+	}
+}
+
+// beginSweep starts the sweep. The postmaster died or was killed at t, or earlier.
+func (w *warden) beginSweep(t time.Duration) {
+	w.target.diedBefore = t
+	w.sweepInterval = minSweepInterval
+	w.sweep(t)
+}
+
+// sweep scans once for the postmaster's remaining processes and kills them. Then it schedules the
+// next scan, or finishes.
+func (w *warden) sweep(at time.Duration) {
+	w.processesLeft = w.proc.sweep(&w.target, &w.stuckPIDs)
+	w.attachCount = w.target.sharedMemory.attachCount()
+	if w.processesLeft == 0 && w.attachCount == 0 {
+		w.finishSweep()
+		return
+	}
+	w.nextStepAt = at + w.sweepInterval
+	w.sweepInterval = min(2*w.sweepInterval, maxSweepInterval)
+}
+
+// sweep kills every process that t left and returns how many there were. Those that hang in the
+// kernel are put into stuck.
+func (p *procReader) sweep(t *target, stuck *[8]int32) (left int) {
+	*stuck = [8]int32{}
+	named := 0
+	all := p.processes()
+	for {
+		pid := all.next()
+		if pid == 0 {
+			break
+		}
+		if !p.isOrphanOf(t, pid) {
+			continue
+		}
+		left++
+		s, errno := p.stat(pid)
+		if errno == 0 && s.state == 'D' && named < len(stuck) {
+			stuck[named] = int32(pid)
+			named++
+		}
+		p.killOrphan(t, pid, s)
+	}
+	if all.errno != 0 {
+		left++ // /proc cannot be read, so assume that something is left
+	}
+	if !p.isAlive(t) {
+		return left
+	}
+	if s, errno := p.stat(t.pid); errno == 0 && s.state == 'D' && named < len(stuck) {
+		stuck[named] = int32(t.pid)
+	}
+	return left + 1
+}
+
+// killOrphan kills pid, unless the pid was reused since it was seen.
+func (p *procReader) killOrphan(t *target, pid int, seen procStat) {
+	fd, errno := openPidfd(pid)
+	if errno == 0 {
+		if p.isOrphanOf(t, pid) {
+			_ = signalPidfd(fd, p.effectiveSignal(unix.SIGKILL))
+		}
+		closeFile(fd)
+		return
+	}
+	if s, errno := p.stat(pid); errno == 0 && s.start == seen.start {
+		_ = unix.Kill(pid, p.effectiveSignal(unix.SIGKILL))
+	}
+}
+
+// isOrphanOf reports whether pid is a process of the dead postmaster t: it has the same user,
+// executable and working directory, and is not part of a server that was started since. A process
+// that started before the postmaster was last seen alive is certainly old. One that started between
+// then and the moment the death was noticed (a long time, if the guard was frozen) is judged by its
+// title and its parent.
+func (p *procReader) isOrphanOf(t *target, pid int) bool {
+	if pid == t.pid || t.exe.n == 0 || !p.hasSameExeAndDir(t, pid) {
+		return false
+	}
+	uid, _, errno := p.owner(pid)
+	if errno != 0 || uid != unix.Geteuid() {
+		return false
+	}
+	s, errno := p.stat(pid)
+	switch {
+	case errno != 0 || s.isZombie() || s.start > toClockTicks(t.diedBefore):
+		return false
+	case s.start < toClockTicks(t.lastAlive):
+		return true
+	}
+	title, errno := p.read(pid, "cmdline")
+	if errno != 0 || !finishing.Titled(title) {
+		// It looks like a newer postmaster. If it is a child without a title yet, the next scan
+		// finds it.
+		return false
+	}
+	parent := s.parent
+	if parent == t.pid || !p.hasSameExeAndDir(t, parent) {
+		return true
+	}
+	title, errno = p.read(parent, "cmdline")
+	return errno != 0 || finishing.Titled(title) // its parent is not a newer postmaster
+}
+
+// hasSameExeAndDir reports whether pid runs the executable of t in the working directory of t.
+func (p *procReader) hasSameExeAndDir(t *target, pid int) bool {
+	n, errno := p.readLink(pid, "exe", p.text[:])
+	if errno != 0 || !isSamePath(p.text[:n], t.exe.bytes()) {
+		return false
+	}
+	n, errno = p.readLink(pid, "cwd", p.text[:])
+	if errno != 0 || !isSamePath(p.text[:n], t.dir.bytes()) {
+		return false
+	}
+	n, errno = p.readLink(pid, "ns/mnt", p.text[:])
+	return errno != 0 || t.mountNamespace.n == 0 || isSamePath(p.text[:n], t.mountNamespace.bytes())
+}
+
+func hasPrefix(b, prefix []byte) bool {
+	return len(b) >= len(prefix) && string(b[:len(prefix)]) == string(prefix)
+}
