@@ -21,19 +21,19 @@ import (
 type service struct {
 	log    *slog.Logger
 	level  *slog.LevelVar
-	stop   func(cause error) // begins the orderly end
-	record *flight.Recorder  // nil: none is asked for
+	stop   func(cause error) // begins a clean shutdown
+	record *flight.Recorder  // nil without --flight-record
 	agent  atomic.Pointer[patroni.Agent]
 }
 
-// options are those of the command line.
-type options struct {
-	record   string // file of the flight record; "": none
+// agentFlags are the command-line flags of the agent.
+type agentFlags struct {
+	record   string // file of the flight record, empty if none
 	unfenced bool   // run without a guard
 }
 
-// runAgent runs until a signal or an error ends it. It returns nil after an orderly end.
-func runAgent(ctx context.Context, from config.Options, how options, stderr io.Writer) error {
+// runAgent runs until a signal or an error stops it. It returns nil after a clean shutdown.
+func runAgent(ctx context.Context, from config.Options, flags agentFlags, stderr io.Writer) error {
 	cfg, warnings, err := config.LoadAgent(from, config.Checks{Programs: true, Files: true})
 	if err != nil {
 		return err
@@ -57,13 +57,13 @@ func runAgent(ctx context.Context, from config.Options, how options, stderr io.W
 	for _, w := range warnings {
 		s.log.Warn(w.String(), "event", "config-warning")
 	}
-	if err = s.run(ctx, from, cfg, how, signals); err != nil {
+	if err = s.run(ctx, from, cfg, flags, signals); err != nil {
 		s.logFatal(err)
 	}
 	return err
 }
 
-// logFatal puts what ends the agent into the log, which may be a file that stderr does not reach.
+// logFatal logs the error that stops the agent. The log may be a file that stderr does not reach.
 func (s *service) logFatal(err error) {
 	attrs := []any{"event", "fatal"}
 	var advice interface{ Hint() string }
@@ -73,33 +73,41 @@ func (s *service) logFatal(err error) {
 	s.log.Log(context.Background(), logging.LevelCritical, err.Error(), attrs...)
 }
 
-// run makes the agent and waits for its end.
+// run creates the agent and waits until it stops.
 func (s *service) run(
-	ctx context.Context, from config.Options, cfg *config.Config, how options, signals <-chan os.Signal,
+	ctx context.Context, from config.Options, cfg *config.Config, flags agentFlags, signals <-chan os.Signal,
 ) error {
-	if err := s.openRecord(how.record); err != nil {
+	if err := s.openRecord(flags.record); err != nil {
 		return err
 	}
 	defer s.closeRecord()
 
-	services, end := context.WithCancel(context.WithoutCancel(ctx)) // they serve the agent until it has ended
+	// These goroutines must keep running while the agent shuts down.
+	services, end := context.WithCancel(context.WithoutCancel(ctx))
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer end()
 	work.Go(func() { s.handleSignals(services, signals) })
-	a, err := patroni.New(ctx, patroni.Config{From: from, File: cfg, Unfenced: how.unfenced, Logger: s.log, Change: s.change})
-	switch lacking := (*agent.GuardError)(nil); {
-	case err != nil && errors.Is(context.Cause(ctx), errAsked): // while it began
+	a, err := patroni.New(ctx, patroni.Config{
+		From:     from,
+		File:     cfg,
+		Unfenced: flags.unfenced,
+		Logger:   s.log,
+		Change:   s.extendConfig,
+	})
+	switch guardErr := (*agent.GuardError)(nil); {
+	case err != nil && errors.Is(context.Cause(ctx), errShutdownRequested): // stopped during startup
 		return nil
-	case errors.As(err, &lacking):
-		return &hinted{err, "if no guard can run here, use --unfenced; a killed or frozen agent then leaves its server writable"}
+	case errors.As(err, &guardErr):
+		return &hintedError{err,
+			"if no guard can run here, use --unfenced; a killed or frozen agent then leaves its server writable"}
 	case err != nil:
 		return err
 	}
 	s.agent.Store(a)
-	work.Go(func() { s.tellSystemd(services) })
+	work.Go(func() { s.serveSystemd(services) })
 	if err = a.Run(ctx); err == nil {
-		err = endCause(ctx)
+		err = shutdownError(ctx)
 	}
 	if err == nil {
 		s.log.Info("shut down cleanly")
@@ -107,24 +115,25 @@ func (s *service) run(
 	return err
 }
 
-// refuseRoot says early and clearly what PostgreSQL would say late.
+// refuseRoot fails early and clearly if the agent runs as root, which PostgreSQL would refuse
+// later.
 func refuseRoot(uid int, dataDir string) error {
 	if uid != 0 {
 		return nil
 	}
-	return &hinted{errors.New("PostgreSQL refuses to run as root, and so does its agent"),
+	return &hintedError{errors.New("PostgreSQL refuses to run as root, and so does its agent"),
 		"start it as the user that owns " + dataDir + ", on most systems postgres"}
 }
 
-// change adds what the command line and this program have to what the file says.
-func (s *service) change(c *agent.Config) {
+// extendConfig adds the flight recorder and the reload hook to the configuration from the file.
+func (s *service) extendConfig(c *agent.Config) {
 	if s.record != nil {
 		c.Node.Recorder = s.record
 	}
 	c.REST.Reload = s.reload
 }
 
-// openRecord begins the flight record, if one is asked for.
+// openRecord opens the flight record, unless file is empty.
 func (s *service) openRecord(file string) (err error) {
 	if file != "" {
 		s.record, err = flight.Open(flight.Options{File: file, Logger: s.log})

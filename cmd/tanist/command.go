@@ -13,12 +13,13 @@ import (
 
 // rootCommand is the command line. environ is the environment that configuration is taken from.
 func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
-	var validate, ignorePorts, printed, shadowed bool
-	var how options
+	var validate, ignorePorts, printConfig, asShadow bool
+	var flags agentFlags
 	root := &cobra.Command{
 		Use:   "tanist [FILE]",
 		Short: "Keep a PostgreSQL server in its cluster",
-		Long: "Runs the agent with a configuration file, or a folder of them, as Patroni does. Without FILE the environment is\n" +
+		Long: "Runs the agent with a configuration file, or a folder of them, as Patroni does. " +
+			"Without FILE the environment is\n" +
 			"the configuration (PATRONI_CONFIGURATION, or the PATRONI_* variables).",
 		Version:       version.Release + " (speaks Patroni " + version.Patroni + ")",
 		SilenceErrors: true,
@@ -31,34 +32,39 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 			}
 			if validate {
 				cfg, err := validateConfig(cmd.ErrOrStderr(), from, !ignorePorts)
-				if err != nil || !printed {
+				if err != nil || !printConfig {
 					return err
 				}
 				text, err := cfg.YAML()
 				fmt.Fprintf(cmd.OutOrStdout(), "%s", text)
 				return err
 			}
-			if printed {
+			if printConfig {
 				return errors.New("--print requires --validate-config")
 			}
-			if shadowed {
-				return runShadow(cmd.Context(), from, how.record, cmd.ErrOrStderr())
+			if asShadow {
+				return runShadow(cmd.Context(), from, flags.record, cmd.ErrOrStderr())
 			}
-			return runAgent(cmd.Context(), from, how, cmd.ErrOrStderr())
+			return runAgent(cmd.Context(), from, flags, cmd.ErrOrStderr())
 		},
 	}
 	root.SetOut(out)
 	root.SetErr(errOut)
 	root.SetVersionTemplate("tanist {{.Version}}\n")
 	root.Flags().BoolVar(&validate, "validate-config", false, "check the configuration and exit")
-	root.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false, "with --validate-config: ignore ports that are in use")
-	root.Flags().BoolVarP(&printed, "print", "p", false,
+	root.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false,
+		"with --validate-config: ignore ports that are in use")
+	root.Flags().BoolVarP(&printConfig, "print", "p", false,
 		"with --validate-config: print the merged configuration from files and environment, without secrets")
-	root.Flags().BoolVar(&how.unfenced, "unfenced", false, "run without the guard process: if the agent dies or hangs, its server stays writable")
-	root.Flags().BoolVar(&shadowed, "shadow", false, "run beside the agent that keeps this member, tanist's or Patroni's: change nothing, and log what this one would do")
+	root.Flags().BoolVar(&flags.unfenced, "unfenced", false,
+		"run without the guard process: if the agent dies or hangs, its server stays writable")
+	root.Flags().BoolVar(&asShadow, "shadow", false,
+		"run beside the agent that keeps this member, tanist's or Patroni's: "+
+			"change nothing, and log what this one would do")
 	root.MarkFlagsMutuallyExclusive("shadow", "unfenced")
 	root.MarkFlagsMutuallyExclusive("shadow", "validate-config")
-	root.Flags().StringVar(&how.record, "flight-record", "", "append the agent's inputs and decisions to this file, as JSON lines")
+	root.Flags().StringVar(&flags.record, "flight-record", "",
+		"append the agent's inputs and decisions to this file, as JSON lines")
 	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ))
 	return root
 }
@@ -74,7 +80,7 @@ func versionCommand() *cobra.Command {
 	}
 }
 
-// validateConfig says what is wrong with the configuration, all of it at once.
+// validateConfig reports all problems of the configuration at once.
 func validateConfig(w io.Writer, from config.Options, ports bool) (*config.Config, error) {
 	checks := config.Checks{Programs: true, Files: true, Ports: ports, Logins: true, Slots: true}
 	cfg, warnings, err := config.LoadAgent(from, checks)

@@ -18,7 +18,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/tanist/demo"
 )
 
-// demoUsers are the users that root runs the demo as, the first that there is: PostgreSQL refuses
+// demoUsers are tried in order when root starts the demo, because PostgreSQL refuses to run as
 // root.
 var demoUsers = []string{"postgres", "nobody"}
 
@@ -44,18 +44,19 @@ func demoCommand() *cobra.Command {
 	return cmd
 }
 
-// demoContext ends with each signal that would otherwise kill the demo and leave its agents
+// demoContext is cancelled by each signal that would otherwise kill the demo and leave its agents
 // running.
 func demoContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a write to a closed output returns an error instead
+	// A write to a closed output now returns an error instead of killing the process.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ends := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // as by nohup
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		ends = append(ends, syscall.SIGHUP)
 	}
 	return signal.NotifyContext(ctx, ends...)
 }
 
-// ctlCommand is how the user, in the folder that this was called from, calls the operator's tool.
+// ctlCommand returns how the user can call tanistctl from the current folder.
 func ctlCommand() string {
 	if path := os.Getenv(ctlEnv); path != "" {
 		return path
@@ -82,7 +83,8 @@ func runDemoUnprivileged(ctx context.Context) error {
 		}
 	}
 	if as == nil {
-		return errors.New("PostgreSQL refuses to run as root, and there is no user postgres; run the demo as an ordinary user")
+		return errors.New("PostgreSQL refuses to run as root, and there is no user postgres; " +
+			"run the demo as an ordinary user")
 	}
 	uid, _ := strconv.Atoi(as.Uid)
 	gid, _ := strconv.Atoi(as.Gid)
@@ -112,7 +114,7 @@ func runDemoUnprivileged(ctx context.Context) error {
 	}
 }
 
-// demoOutcome is the outcome of the unprivileged demo, which has told its own error.
+// demoOutcome converts the exit of the unprivileged demo, which has already printed its own error.
 func demoOutcome(err error) error {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {

@@ -25,39 +25,47 @@ import (
 
 // demoCommands are what the demo's scripts need:
 //
-//	demo ARGS...            start it under that name; whatever it has started ends with the script
+//	demo ARGS...            start it under that name; its processes end with the script
 //	unplug                  close the pipe that it writes to
-//	said                    print what it has written so far
-//	take VARIABLE PATTERN   put the group of a pattern in that text into a variable
+//	output                  print what it has written so far
+//	capture NAME PATTERN    put the group of a pattern in that text into a variable
 //	crash PID               kill one of its processes
 //	get URL                 wait for status 200, and print the body
-//	members FILE            wait until the store of a configuration file can be read, and print its members
-//	tables                  no table is the same as the one before it
-//	alone                   wait until none of its processes is left
-var demoCommands = map[string]worldCommand{
-	"demo": (*world).demo, "said": (*world).said, "take": (*world).take, "crash": (*world).crash,
-	"get": (*world).get, "members": (*world).members, "tables": (*world).tables, "alone": (*world).alone, "unplug": (*world).unplug,
+//	members FILE            wait until the file's store can be read, and print its members
+//	tables                  check that no table is the same as the one before it
+//	awaitgone               wait until none of its processes is left
+var demoCommands = map[string]scriptCommand{
+	"demo":      (*scriptState).demo,
+	"unplug":    (*scriptState).closeOutput,
+	"output":    (*scriptState).printOutput,
+	"capture":   (*scriptState).capture,
+	"crash":     (*scriptState).crash,
+	"get":       (*scriptState).get,
+	"members":   (*scriptState).members,
+	"tables":    (*scriptState).checkTablesDiffer,
+	"awaitgone": (*scriptState).awaitProcessesGone,
 }
 
-// ofTheScript matches the processes that a script has started, and theirs. PostgreSQL's have no
-// environment left.
-func ofTheScript(ts *testscript.TestScript) procs.Match {
+// scriptProcesses matches the processes that a script has started, and their children. PostgreSQL's
+// have no environment left, so they are matched by their directory.
+func scriptProcesses(ts *testscript.TestScript) procs.Match {
 	return procs.Any(procs.WithEnv("TMPDIR="+ts.Getenv("WORK")), procs.InDir(ts.Getenv("WORK")))
 }
 
-func (w *world) demo(ts *testscript.TestScript, args []string) {
-	if signal.Ignored(syscall.SIGHUP) { // under nohup: the demo would inherit that, but it does not inherit a handler
+func (w *scriptState) demo(ts *testscript.TestScript, args []string) {
+	// Under nohup the demo would inherit the ignored SIGHUP. It does not inherit a handler.
+	if signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	w.start(ts, append([]string{"demo", "demo"}, args...))
-	r, ours := w.agents["demo"], ofTheScript(ts)
+	r, ours := w.agents["demo"], scriptProcesses(ts)
 	ts.Defer(func() { // before world.close, whose SIGKILL would orphan the agents
 		_ = r.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
 		select {
 		case <-r.ended:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		if err := procs.Kill(ctx, ours); err != nil {
 			ts.Logf("end what the demo has left: %v", err)
@@ -65,38 +73,42 @@ func (w *world) demo(ts *testscript.TestScript, args []string) {
 	})
 }
 
-func (w *world) unplug(ts *testscript.TestScript, _ []string) { ts.Check(w.agents["demo"].out.Close()) }
+func (w *scriptState) closeOutput(ts *testscript.TestScript, _ []string) {
+	ts.Check(w.agents["demo"].out.Close())
+}
 
-// story is what the demo has written so far.
-func (w *world) story() string {
+// demoOutput returns what the demo has written so far.
+func (w *scriptState) demoOutput() string {
 	r := w.agents["demo"]
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return strings.Join(r.lines, "\n") + "\n"
 }
 
-func (w *world) said(ts *testscript.TestScript, _ []string) { fmt.Fprint(ts.Stdout(), w.story()) }
+func (w *scriptState) printOutput(ts *testscript.TestScript, _ []string) {
+	fmt.Fprint(ts.Stdout(), w.demoOutput())
+}
 
-func (w *world) take(ts *testscript.TestScript, args []string) {
-	found := regexp.MustCompile("(?m)" + args[1]).FindStringSubmatch(w.story())
+func (w *scriptState) capture(ts *testscript.TestScript, args []string) {
+	found := regexp.MustCompile("(?m)" + args[1]).FindStringSubmatch(w.demoOutput())
 	if found == nil {
-		ts.Fatalf("nothing matches %q:\n%s", args[1], w.story())
+		ts.Fatalf("nothing matches %q:\n%s", args[1], w.demoOutput())
 	}
 	ts.Setenv(args[0], found[1])
 }
 
-func (w *world) crash(ts *testscript.TestScript, args []string) {
+func (w *scriptState) crash(ts *testscript.TestScript, args []string) {
 	pid, err := strconv.Atoi(args[0])
 	ts.Check(err)
-	if procs.Signal([]int{pid}, ofTheScript(ts), syscall.SIGKILL) != 1 {
+	if procs.Signal([]int{pid}, scriptProcesses(ts), syscall.SIGKILL) != 1 {
 		ts.Fatalf("%d is no process of the demo", pid)
 	}
 }
 
-// eventually asks until there is an answer, and prints it: the killed agent may have led etcd,
-// which then elects.
+// eventually retries a request until it succeeds, and prints the response. The killed agent may
+// have been etcd's leader, and an election takes time.
 func eventually(ts *testscript.TestScript, ask func(ctx context.Context) ([]byte, error)) {
-	again, timeout := time.NewTicker(200*time.Millisecond), time.After(patience)
+	again, timeout := time.NewTicker(200*time.Millisecond), time.After(waitTimeout)
 	defer again.Stop()
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -114,7 +126,7 @@ func eventually(ts *testscript.TestScript, ask func(ctx context.Context) ([]byte
 	}
 }
 
-func (w *world) get(ts *testscript.TestScript, args []string) {
+func (w *scriptState) get(ts *testscript.TestScript, args []string) {
 	eventually(ts, func(ctx context.Context) ([]byte, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, args[0], nil)
 		ts.Check(err)
@@ -130,9 +142,9 @@ func (w *world) get(ts *testscript.TestScript, args []string) {
 	})
 }
 
-// members reads the store as tanistctl does. That program is not at hand: these tests may run as a
-// user who cannot build it.
-func (w *world) members(ts *testscript.TestScript, args []string) {
+// members reads the store as tanistctl does. That program is not available, because these tests may
+// run as a user who cannot build it.
+func (w *scriptState) members(ts *testscript.TestScript, args []string) {
 	cfg, _, err := config.Load(config.Options{Path: args[0]})
 	ts.Check(err)
 	backend, err := wire.Backend(cfg, nil)
@@ -156,8 +168,8 @@ func (w *world) members(ts *testscript.TestScript, args []string) {
 	})
 }
 
-func (w *world) tables(ts *testscript.TestScript, _ []string) {
-	tables := regexp.MustCompile(`(?m)^\+ Cluster.*\n(?:(?:\||\+-).*\n)+`).FindAllString(w.story(), -1)
+func (w *scriptState) checkTablesDiffer(ts *testscript.TestScript, _ []string) {
+	tables := regexp.MustCompile(`(?m)^\+ Cluster.*\n(?:(?:\||\+-).*\n)+`).FindAllString(w.demoOutput(), -1)
 	if len(tables) < 2 {
 		ts.Fatalf("%d tables: does the pattern still find them?", len(tables))
 	}
@@ -168,9 +180,9 @@ func (w *world) tables(ts *testscript.TestScript, _ []string) {
 	}
 }
 
-func (w *world) alone(ts *testscript.TestScript, _ []string) {
-	eventually(ts, func(context.Context) ([]byte, error) { // a process that was killed takes a moment to go
-		if left := procs.Find(ofTheScript(ts)); len(left) > 0 {
+func (w *scriptState) awaitProcessesGone(ts *testscript.TestScript, _ []string) {
+	eventually(ts, func(context.Context) ([]byte, error) { // a killed process takes a moment to exit
+		if left := procs.Find(scriptProcesses(ts)); len(left) > 0 {
 			return nil, fmt.Errorf("the demo has left the processes %v", left)
 		}
 		return nil, nil

@@ -13,9 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestExamplesOfThePages holds each YAML block of the documentation to what the programs accept:
-// without an error, without a warning, with what a Debian machine has and its user postgres may
-// write to.
+// TestExamplesOfThePages checks that the programs accept each YAML block of the documentation
+// without an error or a warning. The paths must exist on Debian and be writable for the user
+// postgres.
 func TestExamplesOfThePages(t *testing.T) {
 	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
 	seen := map[string]bool{}
@@ -62,7 +62,8 @@ func TestProxyExample(t *testing.T) {
 	if err := os.WriteFile(file, block[1], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(program, "-c", "-f", file).CombinedOutput(); err != nil || strings.Contains(string(out), "WARNING") {
+	out, err := exec.Command(program, "-c", "-f", file).CombinedOutput()
+	if err != nil || strings.Contains(string(out), "WARNING") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -105,8 +106,7 @@ func checkExample(t *testing.T, text string) {
 	}
 }
 
-// TestTargetsOfThePages holds each `make` command of the documentation to the targets that there
-// are.
+// TestTargetsOfThePages checks that each `make` command in the documentation has a target.
 func TestTargetsOfThePages(t *testing.T) {
 	makefile, err := os.ReadFile("../../Makefile")
 	if err != nil {

@@ -5,24 +5,25 @@ import (
 	"errors"
 )
 
-// hinted is an error with advice for the operator.
-type hinted struct {
+// hintedError is an error with advice for the operator.
+type hintedError struct {
 	err  error
 	hint string
 }
 
-func (e *hinted) Error() string { return e.err.Error() }
-func (e *hinted) Unwrap() error { return e.err }
+func (e *hintedError) Error() string { return e.err.Error() }
+func (e *hintedError) Unwrap() error { return e.err }
 
 // Hint is what to do about it.
-func (e *hinted) Hint() string { return e.hint }
+func (e *hintedError) Hint() string { return e.hint }
 
-// errAsked is the cause of an end that somebody asked for.
-var errAsked = errors.New("asked to end")
+// errShutdownRequested is the cause of a shutdown that a signal requested.
+var errShutdownRequested = errors.New("asked to end")
 
-// endCause is why ctx has ended, nil if somebody asked for it.
-func endCause(ctx context.Context) error {
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, errAsked) && !errors.Is(cause, context.Canceled) {
+// shutdownError returns why ctx was cancelled, or nil if the shutdown was requested.
+func shutdownError(ctx context.Context) error {
+	cause := context.Cause(ctx)
+	if cause != nil && !errors.Is(cause, errShutdownRequested) && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
 	return nil

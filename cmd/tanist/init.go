@@ -8,10 +8,9 @@ import (
 	"syscall"
 )
 
-// runAsInit runs program, the agent, as a child of this process, which is the first of its
-// container: it passes signals on, reaps whatever processes are left to it, and ends with the agent
-// and its exit code. (The agent itself cannot reap what others left: it would take away the exit
-// codes of its own children.)
+// runAsInit acts as pid 1 of a container, with program (the agent) as its child. It forwards
+// signals, reaps orphans, and returns the agent's exit code when that exits. (The agent cannot reap
+// orphans itself: that would also consume the exit codes of its own children.)
 func runAsInit(program string, args []string) int {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, syscall.SIGCHLD, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT,
@@ -25,7 +24,7 @@ func runAsInit(program string, args []string) int {
 	}
 	for s := range signals {
 		if s != syscall.SIGCHLD {
-			// it may have ended just now: then its end is next in the channel
+			// If the agent has just exited, its SIGCHLD is next in the channel.
 			_ = syscall.Kill(agent, s.(syscall.Signal))
 			continue
 		}

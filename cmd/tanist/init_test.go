@@ -9,12 +9,12 @@ import (
 	"testing"
 )
 
-// asInit runs a shell script as the agent of a first process. signal, if not 0, is sent when the
-// script has written a line.
-func asInit(t *testing.T, script string, signal syscall.Signal) (output string, code int) {
+// runScriptUnderInit runs a shell script as the agent under runAsInit. signal, if not 0, is sent
+// when the script has written a line.
+func runScriptUnderInit(t *testing.T, script string, signal syscall.Signal) (output string, code int) {
 	t.Helper()
 	cmd := exec.Command("/proc/self/exe")
-	cmd.Env = append(os.Environ(), initMark+"="+script)
+	cmd.Env = append(os.Environ(), initEnv+"="+script)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -44,29 +44,29 @@ func asInit(t *testing.T, script string, signal syscall.Signal) (output string, 
 	return text.String(), cmd.ProcessState.ExitCode()
 }
 
-func TestInitReapsWhatOthersLeft(t *testing.T) {
-	// The grandchild is left to the first process when its parent ends. Reaped, it is in no process
-	// list any more.
+func TestInitReapsOrphans(t *testing.T) {
+	// The grandchild becomes a child of init when its parent exits. Once reaped, it disappears from
+	// /proc.
 	const script = `
 		(sh -c 'exec >/dev/null; read x </proc/sys/kernel/random/uuid' & echo $!) | { read orphan
 		i=0; while [ -e /proc/$orphan ] && [ $i -lt 200 ]; do i=$((i+1)); sleep 0.05; done
 		[ -e /proc/$orphan ] && echo "not reaped"; echo done; }; exit 7`
-	output, code := asInit(t, script, 0)
+	output, code := runScriptUnderInit(t, script, 0)
 	if output != "done\n" || code != 7 {
 		t.Errorf("exit code %d, output %q", code, output)
 	}
 }
 
-func TestInitPassesSignalsOn(t *testing.T) {
+func TestInitForwardsSignals(t *testing.T) {
 	const script = `trap 'echo told; kill $!; exit 5' TERM; sleep 60 >/dev/null & echo ready; wait`
-	output, code := asInit(t, script, syscall.SIGTERM)
+	output, code := runScriptUnderInit(t, script, syscall.SIGTERM)
 	if output != "ready\ntold\n" || code != 5 {
 		t.Errorf("exit code %d, output %q", code, output)
 	}
 }
 
-func TestInitTellsHowTheAgentDied(t *testing.T) {
-	if _, code := asInit(t, "kill -9 $$", 0); code != 137 {
+func TestInitExitCodeShowsTheSignal(t *testing.T) {
+	if _, code := runScriptUnderInit(t, "kill -9 $$", 0); code != 137 {
 		t.Errorf("exit code %d", code)
 	}
 }

@@ -37,28 +37,29 @@ func TestOldEtcdSection(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/legacy",
 		Setup: func(env *testscript.Env) error {
-			w := &world{agents: map[string]*running{}}
+			w := &scriptState{agents: map[string]*backgroundAgent{}}
 			env.Defer(w.close)
-			env.Values[worldKey{}] = w
+			env.Values[scriptStateKey{}] = w
 			env.Setenv("PGBIN", bin)
 			env.Setenv("WITH_V2", withV2)
 			env.Setenv("PLAIN", plain)
 			env.Setenv("PLAIN_HOST", strings.TrimPrefix(plain, "http://"))
 			return nil
 		},
-		Cmds: commands(map[string]worldCommand{
-			"initdb": (*world).initdb, "v2put": (*world).putV2, "keys": (*world).keys,
-			"awaitkey": (*world).awaitKey, "confirm": (*world).confirm,
+		Cmds: commands(map[string]scriptCommand{
+			"initdb": (*scriptState).initdb, "v2put": (*scriptState).putV2, "keys": (*scriptState).countKeys,
+			"awaitkey": (*scriptState).awaitKey, "confirm": (*scriptState).writeInitializeKey,
 		}),
 	})
 }
 
-func (w *world) initdb(ts *testscript.TestScript, args []string) {
-	ts.Check(ts.Exec(filepath.Join(ts.Getenv("PGBIN"), "initdb"), "-N", "-U", "postgres", "-A", "trust", "-D", ts.MkAbs(args[0])))
+func (w *scriptState) initdb(ts *testscript.TestScript, args []string) {
+	initdb := filepath.Join(ts.Getenv("PGBIN"), "initdb")
+	ts.Check(ts.Exec(initdb, "-N", "-U", "postgres", "-A", "trust", "-D", ts.MkAbs(args[0])))
 }
 
-func (w *world) putV2(ts *testscript.TestScript, args []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (w *scriptState) putV2(ts *testscript.TestScript, args []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	form := strings.NewReader(url.Values{"value": {args[2]}}.Encode())
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, args[0]+"/v2/keys"+args[1], form)
@@ -72,9 +73,9 @@ func (w *world) putV2(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// on calls f with a handle on the etcd at endpoint.
-func on(ts *testscript.TestScript, endpoint string, f func(ctx context.Context, b *etcd3.Backend)) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// withEtcd calls f with a client of the etcd at endpoint.
+func withEtcd(ts *testscript.TestScript, endpoint string, f func(ctx context.Context, b *etcd3.Backend)) {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	b, err := etcd3.New(etcd3.Config{Endpoints: []string{endpoint}})
 	ts.Check(err)
@@ -82,16 +83,16 @@ func on(ts *testscript.TestScript, endpoint string, f func(ctx context.Context, 
 	f(ctx, b)
 }
 
-func (w *world) keys(ts *testscript.TestScript, args []string) {
-	on(ts, args[0], func(ctx context.Context, b *etcd3.Backend) {
+func (w *scriptState) countKeys(ts *testscript.TestScript, args []string) {
+	withEtcd(ts, args[0], func(ctx context.Context, b *etcd3.Backend) {
 		snap, err := b.Read(ctx, "/service/demo/")
 		ts.Check(err)
 		fmt.Fprintf(ts.Stdout(), "%d keys\n", len(snap.Entries))
 	})
 }
 
-func (w *world) awaitKey(ts *testscript.TestScript, args []string) {
-	on(ts, args[0], func(ctx context.Context, b *etcd3.Backend) {
+func (w *scriptState) awaitKey(ts *testscript.TestScript, args []string) {
+	withEtcd(ts, args[0], func(ctx context.Context, b *etcd3.Backend) {
 		hints, err := b.Watch(ctx, args[1])
 		ts.Check(err)
 		for {
@@ -107,14 +108,14 @@ func (w *world) awaitKey(ts *testscript.TestScript, args []string) {
 	})
 }
 
-func (w *world) confirm(ts *testscript.TestScript, args []string) {
+func (w *scriptState) writeInitializeKey(ts *testscript.TestScript, args []string) {
 	cmd := exec.Command(filepath.Join(ts.Getenv("PGBIN"), "pg_controldata"), "-D", ts.MkAbs(args[2]))
 	cmd.Env = []string{"LC_ALL=C"}
 	out, err := cmd.CombinedOutput()
 	ts.Check(err)
 	control, err := postgres.ParseControlData(string(out))
 	ts.Check(err)
-	on(ts, args[0], func(ctx context.Context, b *etcd3.Backend) {
+	withEtcd(ts, args[0], func(ctx context.Context, b *etcd3.Backend) {
 		ts.Check(dcs.NewClient(b, dcs.Options{Scope: args[1]}).SetInitialize(ctx, nil, control.SystemID))
 	})
 }

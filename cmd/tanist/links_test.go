@@ -9,11 +9,11 @@ import (
 )
 
 var (
-	codeBlock = regexp.MustCompile("(?s)```.*?```")
-	link      = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	heading   = regexp.MustCompile(`(?m)^#+ +(.*)$`)
-	named     = regexp.MustCompile("`((?:docs|examples|internal|systemd)/[\\w./-]+)`")
-	noAnchor  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+	codeBlock      = regexp.MustCompile("(?s)```.*?```")
+	markdownLink   = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	heading        = regexp.MustCompile(`(?m)^#+ +(.*)$`)
+	projectPath    = regexp.MustCompile("`((?:docs|examples|internal|systemd)/[\\w./-]+)`")
+	nonAnchorChars = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
 // TestLinksOfThePages follows each link between pages to its file and heading, and looks for each
@@ -30,7 +30,7 @@ func TestLinksOfThePages(t *testing.T) {
 	}
 	for _, page := range pages {
 		text := readPage(t, page)
-		for _, m := range link.FindAllStringSubmatch(text, -1) {
+		for _, m := range markdownLink.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
@@ -45,7 +45,7 @@ func TestLinksOfThePages(t *testing.T) {
 				t.Errorf("%s: %s has no heading #%s", page, target, anchor)
 			}
 		}
-		for _, m := range named.FindAllStringSubmatch(text, -1) {
+		for _, m := range projectPath.FindAllStringSubmatch(text, -1) {
 			if _, err := os.Stat(filepath.Join(root, m[1])); err != nil && !strings.Contains(m[1], "NAME") {
 				t.Errorf("%s names %s, which does not exist", page, m[1])
 			}
@@ -67,7 +67,7 @@ func readPage(t *testing.T, file string) string {
 func anchors(text string) map[string]bool {
 	all := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(text, -1) {
-		all[strings.ReplaceAll(noAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+		all[strings.ReplaceAll(nonAnchorChars.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
 	}
 	return all
 }

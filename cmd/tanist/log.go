@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 )
 
-// newLogger makes the logger of the section log. file is nil if lines go to stderr.
+// newLogger creates the logger that the log section describes. file is nil if lines go to stderr.
 func newLogger(cfg config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, file io.Closer, err error) {
 	level = new(slog.LevelVar)
 	level.Set(logging.Level(cfg.Level))
@@ -24,14 +24,20 @@ func newLogger(cfg config.Log, stderr io.Writer) (log *slog.Logger, level *slog.
 		out, file = f, f
 	}
 	log = logging.New(logging.Options{
-		Output: out, Level: level, JSON: cfg.Type == "json", Format: cfg.Format, Fields: fieldsOf(cfg.FormatFields), DateFormat: cfg.DateFormat,
+		Output:       out,
+		Level:        level,
+		JSON:         cfg.Type == "json",
+		Format:       cfg.Format,
+		Fields:       parseLogFields(cfg.FormatFields),
+		DateFormat:   cfg.DateFormat,
 		StaticFields: cfg.StaticFields,
 	})
 	return log, level, file, nil
 }
 
-// fieldsOf reads a list of names; {NAME: KEY} gives one another key. nil: there is none.
-func fieldsOf(list []any) (fields []logging.Field) {
+// parseLogFields parses a list of field names. An item {NAME: KEY} logs the field under another
+// key. It returns nil if there are no fields.
+func parseLogFields(list []any) (fields []logging.Field) {
 	for _, item := range list {
 		switch item := item.(type) {
 		case string:

@@ -10,9 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/config"
 )
 
-// TestFieldsOfTheLog: a list in log.format chooses the fields of a line, and gives them other keys,
-// as for Patroni.
-func TestFieldsOfTheLog(t *testing.T) {
+// As in Patroni, a list in log.format chooses the fields of a line, and can give them other keys.
+func TestLogFields(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "p.yml")
 	text := "log:\n  type: json\n  format: [message, {levelname: severity}]\n  static_fields: {app: pg}\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

@@ -16,7 +16,7 @@ import (
 func main() {
 	guard.Main() // does not return in the guard, nor in a process that is to become the server
 
-	if os.Getpid() == 1 { // in a container: somebody must reap the processes that nobody waits for
+	if os.Getpid() == 1 { // in a container, pid 1 must reap orphans
 		self, err := os.Executable()
 		if err != nil {
 			self = "/proc/self/exe" // works, but tools show it by that name

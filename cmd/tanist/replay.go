@@ -21,9 +21,11 @@ func replayCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
 		Short: "Recompute the decisions of a flight record",
-		Long: "Reads a record that an agent wrote with --flight-record, also from an earlier release, and runs the rules of this release " +
-			"on the\nsame inputs. It shows the first decision that differs: the event, the old and the new decision, and why the old " +
-			"rule was passed\nover. It writes nothing and makes no connections. The exit status is 1 if there is a difference.",
+		Long: "Reads a record that an agent wrote with --flight-record, also from an earlier release, " +
+			"and runs the rules of this release on the\n" +
+			"same inputs. It shows the first decision that differs: the event, the old and the new decision, " +
+			"and why the old rule was passed\n" +
+			"over. It writes nothing and makes no connections. The exit status is 1 if there is a difference.",
 		Example: `  tanist replay /var/log/tanist/node1.flight
   tanist replay --decisions node1.flight | less   # the story of the node`,
 		Args: cobra.ExactArgs(1),
@@ -44,7 +46,7 @@ var errDiffers = errors.New("this release decides differently")
 func replay(out io.Writer, file string, decisions bool) error {
 	f, err := os.Open(file)
 	if err != nil {
-		return &hinted{fmt.Errorf("read the flight record: %w", err), recordHint}
+		return &hintedError{fmt.Errorf("read the flight record: %w", err), recordHint}
 	}
 	defer f.Close()
 	entries, broken, err := flight.Read(f)
@@ -52,13 +54,15 @@ func replay(out io.Writer, file string, decisions bool) error {
 	case err != nil:
 		return err
 	case len(entries) == 0 && broken > 0:
-		return &hinted{fmt.Errorf("%s is not a flight record: none of its %d lines can be read", file, broken), recordHint}
+		err := fmt.Errorf("%s is not a flight record: none of its %d lines can be read", file, broken)
+		return &hintedError{err, recordHint}
 	case len(entries) == 0:
-		return &hinted{fmt.Errorf("%s is empty", file), recordHint}
+		return &hintedError{fmt.Errorf("%s is empty", file), recordHint}
 	}
-	stretches := describeRecord(out, entries, broken)
-	if stretches == 0 {
-		return &hinted{errors.New("the record has no checkpoint, so no decision can be recomputed"), "its beginning may be in " + file + ".1"}
+	checkpoints := describeRecord(out, entries, broken)
+	if checkpoints == 0 {
+		err := errors.New("the record has no checkpoint, so no decision can be recomputed")
+		return &hintedError{err, "its beginning may be in " + file + ".1"}
 	}
 	if decisions {
 		printDecisions(out, entries)
@@ -75,7 +79,7 @@ func replay(out io.Writer, file string, decisions bool) error {
 	return errDiffers
 }
 
-// describeRecord says what a record holds, and returns how many checkpoints it has.
+// describeRecord prints a summary of a record, and returns how many checkpoints it has.
 func describeRecord(out io.Writer, entries []ha.RecordEntry, broken int) (checkpoints int) {
 	var self ha.Self
 	for _, e := range entries {
@@ -86,23 +90,25 @@ func describeRecord(out io.Writer, entries []ha.RecordEntry, broken int) (checkp
 		}
 	}
 	first, last := entries[0].At, entries[len(entries)-1].At
-	fmt.Fprintf(out, "%d events of %s in cluster %s, written by release %s; this is %s\n", len(entries), self.Name, self.Scope, self.Release, version.Release)
-	fmt.Fprintf(out, "from %s to %s\n", moment(first), moment(last))
+	fmt.Fprintf(out, "%d events of %s in cluster %s, written by release %s; this is %s\n",
+		len(entries), self.Name, self.Scope, self.Release, version.Release)
+	fmt.Fprintf(out, "from %s to %s\n", formatTime(first), formatTime(last))
 	if broken > 0 {
-		fmt.Fprintf(out, "%d lines cannot be read; what follows each of them, up to the next checkpoint, is left out\n", broken)
+		fmt.Fprintf(out,
+			"%d lines cannot be read; what follows each of them, up to the next checkpoint, is left out\n", broken)
 	}
 	return checkpoints
 }
 
-func moment(t time.Time) string { return t.Format("2006-01-02 15:04:05.000-07:00") }
+func formatTime(t time.Time) string { return t.Format("2006-01-02 15:04:05.000-07:00") }
 
-// printDecisions tells the story of the record: each decision that is another one than before.
+// printDecisions prints each decision that differs from the one before.
 func printDecisions(out io.Writer, entries []ha.RecordEntry) {
 	last := ""
 	for _, e := range entries {
 		if now := string(e.Rule) + ": " + e.Text; now != last {
 			last = now
-			fmt.Fprintf(out, "%s  %s\n", moment(e.At), now)
+			fmt.Fprintf(out, "%s  %s\n", formatTime(e.At), now)
 		}
 	}
 }
@@ -110,17 +116,18 @@ func printDecisions(out io.Writer, entries []ha.RecordEntry) {
 // printDifference shows one difference, and what it comes from.
 func printDifference(out io.Writer, entries []ha.RecordEntry, d ha.Difference) {
 	e := entries[d.Entry]
-	fmt.Fprintf(out, "\nThe first difference, in event %d, at %s: the %s\n", d.Entry+1, moment(d.At), what(d))
+	fmt.Fprintf(out, "\nThe first difference, in event %d, at %s: the %s\n",
+		d.Entry+1, formatTime(d.At), differenceSubject(d))
 	fmt.Fprintf(out, "  recorded: %s\n  now:      %s\n", d.Was, d.Is)
 	for _, p := range d.Passed {
 		if p.Rule == e.Rule {
 			fmt.Fprintf(out, "  %s is passed over now: %s\n", p.Rule, p.Why)
 		}
 	}
-	fmt.Fprintf(out, "  what had happened: %s\n", fact(e))
+	fmt.Fprintf(out, "  what had happened: %s\n", formatEvent(e))
 	if d.Entry > 0 && e.Start == nil {
 		before := entries[d.Entry-1]
-		fmt.Fprintf(out, "  before that, since %s: %s: %s\n", moment(before.At), before.Rule, before.Text)
+		fmt.Fprintf(out, "  before that, since %s: %s: %s\n", formatTime(before.At), before.Rule, before.Text)
 	}
 	section, _, _ := strings.Cut(string(e.Rule), ".")
 	for _, p := range d.Passed {
@@ -130,7 +137,7 @@ func printDifference(out io.Writer, entries []ha.RecordEntry, d ha.Difference) {
 	}
 }
 
-func what(d ha.Difference) string {
+func differenceSubject(d ha.Difference) string {
 	switch d.What {
 	case "rule":
 		return "rule that decides"
@@ -140,18 +147,18 @@ func what(d ha.Difference) string {
 	return d.What
 }
 
-// longestFact bounds what is shown of an event: one may bring a whole cluster.
-const longestFact = 2000
+// maxEventText limits how much of an event is shown, because one may contain a whole cluster.
+const maxEventText = 2000
 
-// fact is the event as the record has it.
-func fact(e ha.RecordEntry) string {
+// formatEvent returns the event in the format of the record.
+func formatEvent(e ha.RecordEntry) string {
 	line, err := flight.Encode(ha.RecordEntry{Event: e.Event})
 	if err != nil {
 		return err.Error()
 	}
 	text := strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(string(line)), `{"Event":`), "}")
-	if len(text) > longestFact {
-		text = strings.ToValidUTF8(text[:longestFact], "") + "…"
+	if len(text) > maxEventText {
+		text = strings.ToValidUTF8(text[:maxEventText], "") + "…"
 	}
 	return text
 }

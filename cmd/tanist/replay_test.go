@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/flight"
 )
 
-// recorded writes the flight record of a node that starts; change may alter its last entry.
-func recorded(t *testing.T, change func(*ha.RecordEntry)) string {
+// writeRecord writes the flight record of a node that starts. change may alter its last entry.
+func writeRecord(t *testing.T, change func(*ha.RecordEntry)) string {
 	t.Helper()
 	m := ha.NewMachine(ha.Self{Name: "a", Scope: "demo", Release: "0.0.1"}, ha.DefaultSettings(), nil, nil)
 	now, start := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC), m.Checkpoint()
@@ -32,10 +32,10 @@ func recorded(t *testing.T, change func(*ha.RecordEntry)) string {
 		text.Write(line)
 		now, start = now.Add(time.Second), nil
 	}
-	return written(t, text.String())
+	return writeTempFile(t, text.String())
 }
 
-func written(t *testing.T, text string) string {
+func writeTempFile(t *testing.T, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "node.flight")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -45,6 +45,7 @@ func written(t *testing.T, text string) string {
 }
 
 func TestReplay(t *testing.T) {
+	const anyOutcome = "*"
 	for name, c := range map[string]struct {
 		file      string
 		decisions bool
@@ -52,27 +53,48 @@ func TestReplay(t *testing.T) {
 		hinted    bool
 		out       string // a pattern
 	}{
-		"the same": {recorded(t, nil), false, "", false, `(?s)^3 events of a in cluster demo, written by release 0\.0\.1; .*comes out the same\.\n$`},
-		"a story":  {recorded(t, nil), true, "", false, `(?m)^2026-08-01 02:00:00\.000\+00:00  [a-z]+\.[a-z-]+: `},
-		"another rule": {recorded(t, func(e *ha.RecordEntry) { e.Rule, e.Text = "start.gone", "it was so" }), false, errDiffers.Error(), false,
-			`(?s)first difference, in event 3, at 2026-08-01 02:00:02.*recorded: start\.gone: it was so\n  now: .*what had happened: \{"Tick"`},
-		"of 732c243":    {"../../ha/flight/testdata/732c243.flight", false, "*", false, `^[67]\d events of `},
-		"of c1d8c39":    {"../../ha/flight/testdata/c1d8c39.flight", false, "*", false, `^\d{2,} events of `},
-		"nowhere":       {"nowhere.flight", false, "no such file", true, ""},
-		"empty":         {written(t, ""), false, "is empty", true, ""},
-		"something":     {written(t, "scope: demo\nname: n1\n"), false, "is not a flight record: none of its 2 lines can be read", true, ""},
-		"no checkpoint": {written(t, `{"At":"2026-08-01T02:00:00Z","Event":{"Tick":{}}}`), false, "has no checkpoint", true, ""},
+		"no difference": {
+			file: writeRecord(t, nil),
+			out:  `(?s)^3 events of a in cluster demo, written by release 0\.0\.1; .*comes out the same\.\n$`,
+		},
+		"decisions": {
+			file:      writeRecord(t, nil),
+			decisions: true,
+			out:       `(?m)^2026-08-01 02:00:00\.000\+00:00  [a-z]+\.[a-z-]+: `,
+		},
+		"another rule": {
+			file: writeRecord(t, func(e *ha.RecordEntry) { e.Rule, e.Text = "start.gone", "it was so" }),
+			err:  errDiffers.Error(),
+			out: `(?s)first difference, in event 3, at 2026-08-01 02:00:02.*` +
+				`recorded: start\.gone: it was so\n  now: .*what had happened: \{"Tick"`,
+		},
+		"of 732c243": {file: "../../ha/flight/testdata/732c243.flight", err: anyOutcome, out: `^[67]\d events of `},
+		"of c1d8c39": {file: "../../ha/flight/testdata/c1d8c39.flight", err: anyOutcome, out: `^\d{2,} events of `},
+		"missing":    {file: "nowhere.flight", err: "no such file", hinted: true},
+		"empty":      {file: writeTempFile(t, ""), err: "is empty", hinted: true},
+		"not a record": {
+			file:   writeTempFile(t, "scope: demo\nname: n1\n"),
+			err:    "is not a flight record: none of its 2 lines can be read",
+			hinted: true,
+		},
+		"no checkpoint": {
+			file:   writeTempFile(t, `{"At":"2026-08-01T02:00:00Z","Event":{"Tick":{}}}`),
+			err:    "has no checkpoint",
+			hinted: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out strings.Builder
 			err := replay(&out, c.file, c.decisions)
-			if c.err != "*" && (err == nil) != (c.err == "") || err != nil && c.err != "*" && !strings.Contains(err.Error(), c.err) {
+			isWrong := (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err)
+			if c.err != anyOutcome && isWrong {
 				t.Errorf("error %v, want %q", err, c.err)
 			}
-			if advice := (*hinted)(nil); errors.As(err, &advice) != c.hinted {
+			if advice := (*hintedError)(nil); errors.As(err, &advice) != c.hinted {
 				t.Errorf("a hint: %v", !c.hinted)
 			}
-			if !regexp.MustCompile(c.out).MatchString(out.String()) || strings.Contains(out.String(), "cannot be read") {
+			text := out.String()
+			if !regexp.MustCompile(c.out).MatchString(text) || strings.Contains(text, "cannot be read") {
 				t.Errorf("it prints\n%s", out.String())
 			}
 		})

@@ -23,15 +23,15 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// programMark in the environment makes the test binary the program itself.
-const programMark = "TANIST_TEST_PROGRAM"
+// programEnv in the environment makes the test binary the program itself.
+const programEnv = "TANIST_TEST_PROGRAM"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(programMark) != "" {
+	if os.Getenv(programEnv) != "" {
 		main()
 		return
 	}
-	if script := os.Getenv(initMark); script != "" {
+	if script := os.Getenv(initEnv); script != "" {
 		if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil { // as if it were pid 1
 			panic(err)
 		}
@@ -40,12 +40,12 @@ func TestMain(m *testing.M) {
 	pgtest.Main(m)
 }
 
-// initMark in the environment makes the test binary the first process of a container, with a script
-// as its agent.
-const initMark = "TANIST_TEST_INIT"
+// initEnv in the environment makes the test binary act as pid 1 of a container, with a script as
+// its agent.
+const initEnv = "TANIST_TEST_INIT"
 
-// patience bounds waits that would otherwise hang the tests.
-const patience = 3 * time.Minute
+// waitTimeout limits waits that would otherwise hang the tests.
+const waitTimeout = 3 * time.Minute
 
 // The scripts in testdata run the program. Commands of their own:
 //
@@ -65,9 +65,9 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
 		Setup: func(env *testscript.Env) error {
-			w := &world{agents: map[string]*running{}}
+			w := &scriptState{agents: map[string]*backgroundAgent{}}
 			env.Defer(w.close)
-			env.Values[worldKey{}] = w
+			env.Values[scriptStateKey{}] = w
 			env.Setenv("PGBIN", bin)
 			return nil
 		},
@@ -75,40 +75,40 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// worldCommand is a command of scripts.
-type worldCommand func(w *world, ts *testscript.TestScript, args []string)
+// scriptCommand is a command that scripts can use.
+type scriptCommand func(w *scriptState, ts *testscript.TestScript, args []string)
 
 // commands are those of TestScripts, and more.
-func commands(more map[string]worldCommand) map[string]func(*testscript.TestScript, bool, []string) {
+func commands(more map[string]scriptCommand) map[string]func(*testscript.TestScript, bool, []string) {
 	all := map[string]func(*testscript.TestScript, bool, []string){}
-	for _, list := range []map[string]worldCommand{more, {
-		"tanist": (*world).run, "code": (*world).code, "port": (*world).port,
-		"occupy": (*world).occupy, "expand": (*world).expand, "start": (*world).start,
-		"log": (*world).log, "signal": (*world).signal, "ended": (*world).ended,
+	for _, list := range []map[string]scriptCommand{more, {
+		"tanist": (*scriptState).run, "code": (*scriptState).checkExitCode, "port": (*scriptState).port,
+		"occupy": (*scriptState).occupyPort, "expand": (*scriptState).expand, "start": (*scriptState).start,
+		"log": (*scriptState).awaitLog, "signal": (*scriptState).signal, "ended": (*scriptState).awaitExit,
 	}} {
 		for name, f := range list {
 			all[name] = func(ts *testscript.TestScript, neg bool, args []string) {
 				if neg {
 					ts.Fatalf("! is not supported here")
 				}
-				f(ts.Value(worldKey{}).(*world), ts, args)
+				f(ts.Value(scriptStateKey{}).(*scriptState), ts, args)
 			}
 		}
 	}
 	return all
 }
 
-type worldKey struct{}
+type scriptStateKey struct{}
 
-// world is what one script has started.
-type world struct {
-	exit      int
-	agents    map[string]*running
+// scriptState is what one script has started.
+type scriptState struct {
+	exitCode  int
+	agents    map[string]*backgroundAgent
 	listeners []net.Listener
 }
 
-// running is an agent in the background.
-type running struct {
+// backgroundAgent is an agent that a script has left running.
+type backgroundAgent struct {
 	cmd   *exec.Cmd
 	out   io.Closer // our end of its output
 	ended chan struct{}
@@ -118,7 +118,7 @@ type running struct {
 	more  chan struct{} // closed at the next line
 }
 
-func (w *world) close() {
+func (w *scriptState) close() {
 	for _, r := range w.agents {
 		_ = r.cmd.Process.Kill() // it may have ended
 		<-r.ended
@@ -131,7 +131,8 @@ func (w *world) close() {
 func command(ts *testscript.TestScript, args []string) *exec.Cmd {
 	cmd := exec.Command("/proc/self/exe", args...)
 	cmd.Dir = ts.MkAbs(".")
-	cmd.Env = []string{programMark + "=1", "PATH=" + os.Getenv("PATH"), "HOME=" + ts.Getenv("WORK"), "TMPDIR=" + ts.Getenv("WORK")}
+	work := ts.Getenv("WORK")
+	cmd.Env = []string{programEnv + "=1", "PATH=" + os.Getenv("PATH"), "HOME=" + work, "TMPDIR=" + work}
 	for _, name := range []string{"PATRONI_CONFIGURATION", "PATRONI_NAME", "PATRONI_SCOPE"} {
 		if v := ts.Getenv(name); v != "" {
 			cmd.Env = append(cmd.Env, name+"="+v)
@@ -140,7 +141,7 @@ func command(ts *testscript.TestScript, args []string) *exec.Cmd {
 	return cmd
 }
 
-func (w *world) run(ts *testscript.TestScript, args []string) {
+func (w *scriptState) run(ts *testscript.TestScript, args []string) {
 	cmd := command(ts, args)
 	cmd.Stdout, cmd.Stderr = ts.Stdout(), ts.Stderr()
 	err := cmd.Run()
@@ -148,16 +149,16 @@ func (w *world) run(ts *testscript.TestScript, args []string) {
 	if err != nil && !errors.As(err, &exit) {
 		ts.Check(err)
 	}
-	w.exit = cmd.ProcessState.ExitCode()
+	w.exitCode = cmd.ProcessState.ExitCode()
 }
 
-func (w *world) code(ts *testscript.TestScript, args []string) {
-	if got := strconv.Itoa(w.exit); got != args[0] {
+func (w *scriptState) checkExitCode(ts *testscript.TestScript, args []string) {
+	if got := strconv.Itoa(w.exitCode); got != args[0] {
 		ts.Fatalf("exit code %s, want %s", got, args[0])
 	}
 }
 
-func (w *world) port(ts *testscript.TestScript, args []string) {
+func (w *scriptState) port(ts *testscript.TestScript, args []string) {
 	for _, name := range args {
 		l, err := net.Listen("tcp4", "127.0.0.1:0")
 		ts.Check(err)
@@ -166,22 +167,22 @@ func (w *world) port(ts *testscript.TestScript, args []string) {
 	}
 }
 
-func (w *world) occupy(ts *testscript.TestScript, args []string) {
+func (w *scriptState) occupyPort(ts *testscript.TestScript, args []string) {
 	l, err := net.Listen("tcp4", "127.0.0.1:"+args[0])
 	ts.Check(err)
 	w.listeners = append(w.listeners, l)
 }
 
-func (w *world) expand(ts *testscript.TestScript, args []string) {
+func (w *scriptState) expand(ts *testscript.TestScript, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(os.Expand(ts.ReadFile(args[0]), ts.Getenv)), 0o644))
 }
 
-func (w *world) start(ts *testscript.TestScript, args []string) {
-	r := &running{cmd: command(ts, args[1:]), ended: make(chan struct{}), more: make(chan struct{})}
+func (w *scriptState) start(ts *testscript.TestScript, args []string) {
+	r := &backgroundAgent{cmd: command(ts, args[1:]), ended: make(chan struct{}), more: make(chan struct{})}
 	out, in, err := os.Pipe()
 	ts.Check(err)
 	r.cmd.Stdout, r.cmd.Stderr = in, in
-	// if the tests die, it ends in order
+	// If the tests die, it shuts down cleanly.
 	r.cmd.SysProcAttr, r.out = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}, out
 	ts.Check(r.cmd.Start())
 	in.Close()
@@ -190,11 +191,11 @@ func (w *world) start(ts *testscript.TestScript, args []string) {
 		defer close(r.ended)
 		defer out.Close()
 		r.read(out)
-		_ = r.cmd.Wait() // ended looks at the state
+		_ = r.cmd.Wait() // awaitExit checks the exit code
 	}()
 }
 
-func (r *running) read(out io.Reader) {
+func (r *backgroundAgent) read(out io.Reader) {
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		r.mu.Lock()
 		r.lines = append(r.lines, lines.Text())
@@ -204,9 +205,9 @@ func (r *running) read(out io.Reader) {
 	}
 }
 
-func (w *world) log(ts *testscript.TestScript, args []string) {
+func (w *scriptState) awaitLog(ts *testscript.TestScript, args []string) {
 	r, pattern := w.agents[args[0]], regexp.MustCompile(args[1])
-	timeout := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		r.mu.Lock()
 		text, more := strings.Join(r.lines, "\n"), r.more
@@ -226,16 +227,16 @@ func (w *world) log(ts *testscript.TestScript, args []string) {
 	}
 }
 
-func (w *world) signal(ts *testscript.TestScript, args []string) {
+func (w *scriptState) signal(ts *testscript.TestScript, args []string) {
 	signals := map[string]syscall.Signal{"TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}
 	ts.Check(w.agents[args[0]].cmd.Process.Signal(signals[args[1]]))
 }
 
-func (w *world) ended(ts *testscript.TestScript, args []string) {
+func (w *scriptState) awaitExit(ts *testscript.TestScript, args []string) {
 	r := w.agents[args[0]]
 	select {
 	case <-r.ended:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		ts.Fatalf("%s does not end:\n%s", args[0], strings.Join(r.lines, "\n"))
 	}
 	if got := strconv.Itoa(r.cmd.ProcessState.ExitCode()); got != args[1] {

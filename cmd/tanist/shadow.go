@@ -20,8 +20,8 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// runShadow follows the agent of the same configuration until a signal ends it. What can write
-// stays in this function; the shadow gets what reads.
+// runShadow follows the agent with the same configuration until a signal stops it. The clients that
+// can write stay in this function, and the shadow gets only their read-only interfaces.
 func runShadow(ctx context.Context, from config.Options, record string, stderr io.Writer) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
@@ -46,7 +46,9 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 	defer store.Close() //nolint:errcheck // nothing was written that could be lost
 	if e := cfg.Etcd3; e != nil && e.Section == "etcd" {
 		if found, _ := wire.Legacy(ctx, cfg, store); found == etcd3.LegacyFound {
-			return &hinted{errors.New("this cluster is in the etcd v2 keyspace, where Patroni keeps it, and a shadow cannot read that"), "see docs/patroni.md"}
+			const problem = "this cluster is in the etcd v2 keyspace, where Patroni keeps it, " +
+				"and a shadow cannot read that"
+			return &hintedError{errors.New(problem), "see docs/patroni.md"}
 		}
 	}
 	clock, err := bootclock.New()
@@ -58,21 +60,39 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 		return err
 	}
 	c := shadow.Config{
-		Name: cfg.Name, Scope: cfg.Scope, Namespace: cfg.Namespace, ConnURL: cfg.ConnURL(), APIURL: cfg.APIURL(), Release: version.Release,
-		Store: store, Members: members, Server: lookAt(cfg), Clock: clock, Parse: cfg.Dynamic, Logger: log,
+		Name:      cfg.Name,
+		Scope:     cfg.Scope,
+		Namespace: cfg.Namespace,
+		ConnURL:   cfg.ConnURL(),
+		APIURL:    cfg.APIURL(),
+		Release:   version.Release,
+		Store:     store,
+		Members:   members,
+		Server:    newServerObserver(cfg),
+		Clock:     clock,
+		Parse:     cfg.Dynamic,
+		Logger:    log,
 	}
 	if s.record != nil {
 		c.Recorder = s.record
 	}
-	log.Info(fmt.Sprintf("tanist %s follows %s of cluster %s as a shadow: it changes nothing, and logs what it would do", version.Release, cfg.Name, cfg.Scope), "event", "start")
+	message := fmt.Sprintf("tanist %s follows %s of cluster %s as a shadow: "+
+		"it changes nothing, and logs what it would do", version.Release, cfg.Name, cfg.Scope)
+	log.Info(message, "event", "start")
 	return shadow.Run(ctx, c)
 }
 
-// lookAt is the way to look at the server that cfg describes.
-func lookAt(cfg *config.Config) *shadow.Server {
+// newServerObserver returns an observer of the server that cfg describes.
+func newServerObserver(cfg *config.Config) *shadow.Server {
 	p := cfg.PostgreSQL
 	to := func(as config.Credentials, host string, port int, database string) postgres.Conninfo {
-		c := postgres.Conninfo{"host": host, "port": strconv.Itoa(port), "user": as.Username, "dbname": database, "connect_timeout": "2"}
+		c := postgres.Conninfo{
+			"host":            host,
+			"port":            strconv.Itoa(port),
+			"user":            as.Username,
+			"dbname":          database,
+			"connect_timeout": "2",
+		}
 		if as.Password != "" {
 			c["password"] = string(as.Password)
 		}

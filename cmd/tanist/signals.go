@@ -17,42 +17,42 @@ func catchSignals() (signals chan os.Signal, release func()) {
 	return signals, func() { signal.Stop(signals) }
 }
 
-// handleSignals reads the configuration again at SIGHUP and ends the agent in order at SIGTERM or
-// SIGINT. At the second one of these it ends at once and leaves PostgreSQL as it is. It returns
+// handleSignals reloads the configuration at SIGHUP, and shuts the agent down cleanly at SIGTERM or
+// SIGINT. At a second SIGTERM or SIGINT it exits at once and leaves PostgreSQL as it is. It returns
 // when ctx ends.
 func (s *service) handleSignals(ctx context.Context, signals <-chan os.Signal) {
-	asked := false
+	isStopping := false
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case sig := <-signals:
 			switch {
-			case asked && sig != syscall.SIGHUP:
+			case isStopping && sig != syscall.SIGHUP:
 				s.log.Error("asked to end a second time: exiting immediately, PostgreSQL is left as it is")
 				os.Exit(1)
-			case asked:
+			case isStopping:
 			case sig == syscall.SIGHUP:
 				_ = s.reload() // it is in the log
 			default:
-				asked = true
+				isStopping = true
 				s.log.Info("asked to end; a second signal exits immediately", "signal", sig.String())
-				notify(stoppingState)
-				s.stop(errAsked)
+				notifySystemd(stoppingState)
+				s.stop(errShutdownRequested)
 			}
 		}
 	}
 }
 
-// reload reads the configuration again, at SIGHUP and at POST /reload. What cannot be taken is in
-// the log, and returned for those who have asked.
+// reload reads the configuration again, at SIGHUP and at POST /reload. An error is both logged and
+// returned.
 func (s *service) reload() error {
 	a := s.agent.Load()
 	if a == nil {
-		return nil // it has not begun: a later start reads what there is then
+		return nil // still starting: a later start reads the configuration anyway
 	}
-	notify(reloadingState())
-	defer notify(readyState)
+	notifySystemd(reloadingState())
+	defer notifySystemd(readyState)
 	err := a.Reload()
 	s.level.Set(logging.Level(a.File().Log.Level))
 	return err

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What the service manager is told.
+// States that are sent to the service manager.
 const (
 	readyState    = daemon.SdNotifyReady
 	stoppingState = daemon.SdNotifyStopping
@@ -24,14 +24,14 @@ func reloadingState() string {
 	return daemon.SdNotifyReloading + "\nMONOTONIC_USEC=" + strconv.FormatInt(ts.Nano()/1000, 10)
 }
 
-// notify tells the service manager, if one listens. It is told again with the next change, so a
-// failure is not worth a word.
-func notify(state string) { _, _ = daemon.SdNotify(false, state) }
+// notifySystemd sends a state to the service manager, if there is one. A failure is ignored,
+// because the next change sends a state again.
+func notifySystemd(state string) { _, _ = daemon.SdNotify(false, state) }
 
-// tellSystemd says that the agent is ready, and then keeps the service manager's watchdog calm for
-// as long as the node's loop runs on time.
-func (s *service) tellSystemd(ctx context.Context) {
-	notify(readyState)
+// serveSystemd reports that the agent is ready, and then pings the service manager's watchdog as
+// long as the node's loop runs on time.
+func (s *service) serveSystemd(ctx context.Context) {
+	notifySystemd(readyState)
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil || interval == 0 {
 		return
@@ -46,7 +46,7 @@ func (s *service) tellSystemd(ctx context.Context) {
 			node := s.agent.Load().Node()
 			st := node.Status()
 			if node.Now().Before(st.NextLoop.Add(st.Settings.TTL)) {
-				notify(daemon.SdNotifyWatchdog)
+				notifySystemd(daemon.SdNotifyWatchdog)
 			}
 		}
 	}

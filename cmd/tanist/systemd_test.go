@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"net"
 	"path/filepath"
 	"regexp"
@@ -8,21 +9,19 @@ import (
 	"time"
 )
 
-func TestServiceManagerIsTold(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "notify")
-	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: name, Net: "unixgram"})
+// listenAsServiceManager opens a notification socket. It returns its path, and a function that
+// reads the next message.
+func listenAsServiceManager(t *testing.T) (path string, next func() string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "notify")
+	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer socket.Close()
-	t.Setenv("NOTIFY_SOCKET", name)
-	for _, tc := range []struct{ state, want string }{
-		{readyState, `^READY=1$`},
-		{reloadingState(), `^RELOADING=1\nMONOTONIC_USEC=[0-9]+$`},
-		{stoppingState, `^STOPPING=1$`},
-	} {
-		notify(tc.state)
-		if err := socket.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	t.Cleanup(func() { socket.Close() })
+	return path, func() string {
+		t.Helper()
+		if err := socket.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		buffer := make([]byte, 200)
@@ -30,13 +29,47 @@ func TestServiceManagerIsTold(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := string(buffer[:n]); !regexp.MustCompile(tc.want).MatchString(got) {
+		return string(buffer[:n])
+	}
+}
+
+func TestServiceManagerIsNotified(t *testing.T) {
+	name, next := listenAsServiceManager(t)
+	t.Setenv("NOTIFY_SOCKET", name)
+	for _, tc := range []struct{ state, want string }{
+		{readyState, `^READY=1$`},
+		{reloadingState(), `^RELOADING=1\nMONOTONIC_USEC=[0-9]+$`},
+		{stoppingState, `^STOPPING=1$`},
+	} {
+		notifySystemd(tc.state)
+		if got := next(); !regexp.MustCompile(tc.want).MatchString(got) {
 			t.Errorf("got %q, want %s", got, tc.want)
 		}
 	}
 }
 
-func TestNobodyIsToldWithoutAServiceManager(t *testing.T) {
+// Without the service manager's variables nothing is sent, not even to a socket that was named
+// earlier, and no watchdog loop runs.
+func TestNothingIsSentWithoutAServiceManager(t *testing.T) {
+	name, next := listenAsServiceManager(t)
+	t.Setenv("NOTIFY_SOCKET", name)
+	notifySystemd(stoppingState)
+	next()
+
 	t.Setenv("NOTIFY_SOCKET", "")
-	notify(readyState) // must do nothing, and must not fail
+	t.Setenv("WATCHDOG_USEC", "")
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	new(service).serveSystemd(ctx)
+	if ctx.Err() != nil {
+		t.Error("the agent keeps serving a watchdog that does not exist")
+	}
+
+	// Datagrams arrive in order, so anything that was sent meanwhile comes before this marker.
+	const marker = "STATUS=marker"
+	t.Setenv("NOTIFY_SOCKET", name)
+	notifySystemd(marker)
+	if got := next(); got != marker {
+		t.Errorf("%q was sent without NOTIFY_SOCKET", got)
+	}
 }

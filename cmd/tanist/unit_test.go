@@ -20,8 +20,11 @@ func TestServiceUnit(t *testing.T) {
 		t.Fatal(err)
 	}
 	unit := string(raw)
-	for _, setting := range []string{"KillMode=process", "Restart=always", "StartLimitIntervalSec=0", "TimeoutStopSec=infinity", "TimeoutStartSec=infinity",
-		"OOMPolicy=continue", "OOMScoreAdjust=-900", "ManagedOOMPreference=omit", "LimitMEMLOCK=64M"} {
+	for _, setting := range []string{
+		"KillMode=process", "Restart=always", "StartLimitIntervalSec=0",
+		"TimeoutStopSec=infinity", "TimeoutStartSec=infinity",
+		"OOMPolicy=continue", "OOMScoreAdjust=-900", "ManagedOOMPreference=omit", "LimitMEMLOCK=64M",
+	} {
 		if !strings.Contains(unit, "\n"+setting+"\n") || !strings.Contains(string(page), "`"+setting+"`") {
 			t.Errorf("%s is missing from the unit or from its page", setting)
 		}
@@ -32,7 +35,8 @@ func TestServiceUnit(t *testing.T) {
 		return
 	}
 	file := filepath.Join(t.TempDir(), "tanist.service")
-	if err := os.WriteFile(file, []byte(strings.ReplaceAll(unit, "/usr/local/bin/tanist", "/bin/true")), 0o644); err != nil {
+	unit = strings.ReplaceAll(unit, "/usr/local/bin/tanist", "/bin/true")
+	if err := os.WriteFile(file, []byte(unit), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command(analyze, "verify", "--man=no", file).CombinedOutput(); err != nil || len(out) > 0 {

@@ -24,10 +24,12 @@ func witnessCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "witness [FILE]",
 		Short: "Run a member of the embedded etcd and no PostgreSQL",
-		Long: "A witness is the third machine of a cluster of two: it holds a vote in the embedded etcd, so that the loss of " +
-			"either\nPostgreSQL machine leaves a majority. It needs scope, embedetcd and, if wanted, log; other sections of FILE are " +
-			"ignored.\nIts health is at /health of embedetcd's client_listen, its metrics at /metrics.\n\nSIGTERM shuts it down cleanly, " +
-			"SIGHUP reloads log.level. Certificates are reloaded automatically.",
+		Long: "A witness is the third machine of a cluster of two: it holds a vote in the embedded etcd, " +
+			"so that the loss of either\n" +
+			"PostgreSQL machine leaves a majority. It needs scope, embedetcd and, if wanted, log; " +
+			"other sections of FILE are ignored.\n" +
+			"Its health is at /health of embedetcd's client_listen, its metrics at /metrics.\n\n" +
+			"SIGTERM shuts it down cleanly, SIGHUP reloads log.level. Certificates are reloaded automatically.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			from := config.Options{Environ: environ}
@@ -46,7 +48,8 @@ func witnessCommand(environ []string) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&validate, "validate-config", false, "check the configuration and exit")
-	cmd.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false, "with --validate-config: ignore ports that are in use")
+	cmd.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false,
+		"with --validate-config: ignore ports that are in use")
 	return cmd
 }
 
@@ -84,7 +87,8 @@ func runWitness(ctx context.Context, from config.Options, checks config.Checks, 
 	if output != nil {
 		defer output.Close()
 	}
-	w.log.Info("tanist "+version.Release+", a witness", "name", cfg.EmbedEtcd.Name, "scope", cfg.Scope, "pid", os.Getpid(), "event", "start")
+	w.log.Info("tanist "+version.Release+", a witness",
+		"name", cfg.EmbedEtcd.Name, "scope", cfg.Scope, "pid", os.Getpid(), "event", "start")
 	for _, warning := range warnings {
 		w.log.Warn(warning.String(), "event", "config-warning")
 	}
@@ -94,11 +98,11 @@ func runWitness(ctx context.Context, from config.Options, checks config.Checks, 
 	services, end := context.WithCancel(ctx)
 	var work sync.WaitGroup
 	work.Go(func() { w.handleSignals(services, signals) })
-	work.Go(func() { w.tellSystemd(services) })
+	work.Go(func() { w.serveSystemd(services) })
 	w.member.Run(ctx)
 	end()
 	work.Wait()
-	if err := endCause(ctx); err != nil {
+	if err := shutdownError(ctx); err != nil {
 		return err
 	}
 	w.log.Info("shut down cleanly")
@@ -116,16 +120,16 @@ func (w *witness) handleSignals(ctx context.Context, signals <-chan os.Signal) {
 				continue
 			}
 			w.log.Info("asked to end", "signal", s.String())
-			notify(stoppingState)
-			w.stop(errAsked)
+			notifySystemd(stoppingState)
+			w.stop(errShutdownRequested)
 		}
 	}
 }
 
-// reload takes over what can change while a member runs: the level of the log.
+// reload applies the only setting that can change while a member runs: the log level.
 func (w *witness) reload() {
-	notify(reloadingState())
-	defer notify(readyState)
+	notifySystemd(reloadingState())
+	defer notifySystemd(readyState)
 	cfg, _, err := loadWitness(w.from, config.Checks{Files: true})
 	if err != nil {
 		w.log.Error("the configuration was not reloaded; the previous one stays in effect", "error", err)
@@ -135,16 +139,16 @@ func (w *witness) reload() {
 	w.log.Info("the log level was reloaded; other settings take effect when the witness is restarted")
 }
 
-// tellSystemd says that the witness is ready when its member takes part, and then keeps the service
-// manager's watchdog calm for as long as the member answers. A member that waits for others is no
-// reason to be restarted.
-func (w *witness) tellSystemd(ctx context.Context) {
+// serveSystemd reports that the witness is ready once its member has joined, and then pings the
+// service manager's watchdog as long as the member responds. Waiting for other members is no reason
+// for a restart.
+func (w *witness) serveSystemd(ctx context.Context) {
 	select {
 	case <-w.member.Started():
 	case <-ctx.Done():
 		return
 	}
-	notify(readyState)
+	notifySystemd(readyState)
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil || interval == 0 {
 		return
@@ -158,7 +162,7 @@ func (w *witness) tellSystemd(ctx context.Context) {
 		case <-ticker.C:
 			one, done := context.WithTimeout(ctx, interval/4)
 			if w.member.Well(one) {
-				notify(daemon.SdNotifyWatchdog)
+				notifySystemd(daemon.SdNotifyWatchdog)
 			}
 			done()
 		}

@@ -13,11 +13,11 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// Options say what is wanted.
+// Options configure a run of the demo.
 type Options struct {
-	Once    bool      // end after the story, instead of leaving the cluster to the user until ctx ends
+	Once    bool      // exit after the scenario instead of running until ctx ends
 	Keep    bool      // leave the folder behind
-	Out     io.Writer // the story
+	Out     io.Writer // receives the narration
 	Tanist  string    // the agent's program
 	Command string    // how the user calls the operator's tool: "bin/tanistctl"
 }
@@ -36,12 +36,12 @@ type demo struct {
 func Run(ctx context.Context, o Options) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	o.Out = output{o.Out, cancel}
+	o.Out = cancelingWriter{o.Out, cancel}
 	d := &demo{Options: o}
 	if d.folder, err = os.MkdirTemp("", "tanist-demo-"); err != nil {
 		return fmt.Errorf("make the folder: %w", err)
 	}
-	d.say("Everything of this demo is in %s, logs included.", d.folder)
+	d.printf("Everything of this demo is in %s, logs included.", d.folder)
 	if d.client, err = restclient.New(restclient.Options{}); err != nil {
 		return err
 	}
@@ -50,23 +50,23 @@ func Run(ctx context.Context, o Options) (err error) {
 		if err != nil && !failed {
 			err = fmt.Errorf("the demo was interrupted: %w", context.Cause(ctx))
 		}
-		d.say("\nStopping everything ...")
+		d.printf("\nStopping everything ...")
 		d.stopAll()
 		err = errors.Join(err, d.cleanUp(failed))
 	}()
 	if err := d.setUp(); err != nil {
 		return err
 	}
-	return d.tell(ctx)
+	return d.runScenario(ctx)
 }
 
-// output ends the demo when nobody reads it any more.
-type output struct {
+// cancelingWriter cancels the demo when its output can no longer be written.
+type cancelingWriter struct {
 	to  io.Writer
 	end context.CancelCauseFunc
 }
 
-func (o output) Write(p []byte) (int, error) {
+func (o cancelingWriter) Write(p []byte) (int, error) {
 	n, err := o.to.Write(p)
 	if err != nil {
 		o.end(err)
@@ -74,36 +74,37 @@ func (o output) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// cleanUp removes the folder, some hundred MB of it, unless somebody wants to look into it.
+// cleanUp removes the folder (some hundred MB), unless the demo failed or the user wants to keep
+// it.
 func (d *demo) cleanUp(failed bool) error {
 	if d.Keep || failed {
-		d.say("All processes have ended. What is left is the folder %s", d.folder)
+		d.printf("All processes have ended. What is left is the folder %s", d.folder)
 		return nil
 	}
 	if err := os.RemoveAll(d.folder); err != nil {
 		return fmt.Errorf("remove the folder: %w", err)
 	}
-	d.say("All processes have ended, and the folder is removed. (--keep leaves it.)")
+	d.printf("All processes have ended, and the folder is removed. (--keep leaves it.)")
 	return nil
 }
 
-// patience bounds each step of the story; it is no measure of how long one takes.
-const patience = 90 * time.Second
+// stepTimeout limits each step of the scenario. A step normally takes far less.
+const stepTimeout = 90 * time.Second
 
-// tell is the story.
-func (d *demo) tell(ctx context.Context) error {
+// runScenario runs the steps of the demo.
+func (d *demo) runScenario(ctx context.Context) error {
 	start := time.Now()
-	d.say("Three agents start, on three \"hosts\" that are folders and ports here. No data yet.")
+	d.printf("Three agents start, on three \"hosts\" that are folders and ports here. No data yet.")
 	for _, h := range d.hosts {
 		if err := h.start(); err != nil {
 			return err
 		}
 	}
 	defer d.view.close()
-	if err := d.step(ctx, "three members that stream", d.view.healthy(len(d.hosts))); err != nil {
+	if err := d.awaitState(ctx, "three members that stream", d.view.healthy(len(d.hosts))); err != nil {
 		return err
 	}
-	d.say("Three empty hosts became a cluster in %s.", since(start))
+	d.printf("Three empty hosts became a cluster in %s.", since(start))
 
 	w, err := startWriter(ctx, d.hosts)
 	if err != nil {
@@ -116,13 +117,13 @@ func (d *demo) tell(ctx context.Context) error {
 	if err := d.switchOver(ctx, w); err != nil {
 		return err
 	}
-	if err := d.count(ctx, w); err != nil {
+	if err := d.reportRows(ctx, w); err != nil {
 		return err
 	}
 	if d.Once {
 		return nil
 	}
-	d.say("%s\nThe cluster is yours until Ctrl-C.", d.commands())
+	d.printf("%s\nThe cluster is yours until Ctrl-C.", d.suggestedCommands())
 	return d.follow(ctx)
 }
 
@@ -130,82 +131,87 @@ func (d *demo) tell(ctx context.Context) error {
 func (d *demo) loseLeader(ctx context.Context, w *writer) error {
 	old := d.host(d.view.leader())
 	lost := time.Now()
-	d.say("\nA writer inserts rows. Now the host of %s is lost:\nits agent, etcd member and PostgreSQL are killed.", old.name)
+	d.printf("\nA writer inserts rows. Now the host of %s is lost:\n"+
+		"its agent, etcd member and PostgreSQL are killed.", old.name)
 	w.reset()
 	if err := old.kill(); err != nil {
 		return err
 	}
-	if err := d.step(ctx, "another leader", d.view.leaderOtherThan(old.name)); err != nil {
+	if err := d.awaitState(ctx, "another leader", d.view.leaderOtherThan(old.name)); err != nil {
 		return err
 	}
 	leader := d.host(d.view.leader())
 	d.explain(ctx, leader, old, lost)
-	if err := w.resumed(ctx, lost, patience); err != nil {
+	if err := w.awaitWrites(ctx, lost, stepTimeout); err != nil {
 		return err
 	}
-	d.say("Writes were unavailable for %s.", round(w.outage()))
+	d.printf("Writes were unavailable for %s.", round(w.outage()))
 
-	d.say("\nThe host of %s comes back.", old.name)
+	d.printf("\nThe host of %s comes back.", old.name)
 	if err := old.start(); err != nil {
 		return err
 	}
-	return d.step(ctx, "three members that stream", d.view.healthy(len(d.hosts)))
+	return d.awaitState(ctx, "three members that stream", d.view.healthy(len(d.hosts)))
 }
 
-// switchOver moves the leadership in order, to the member that was lost before.
+// switchOver makes a planned switchover to another member.
 func (d *demo) switchOver(ctx context.Context, w *writer) error {
 	from := d.host(d.view.leader())
-	to := d.other(from)
-	d.say("\nA planned switchover:\n  tanistctl switchover --leader %s --candidate %s --force", from.name, to.name)
+	to := d.otherHost(from)
+	d.printf("\nA planned switchover:\n  tanistctl switchover --leader %s --candidate %s --force", from.name, to.name)
 	w.reset()
 	asked := time.Now()
-	answer, err := d.client.Switchover(ctx, from.apiURL(), restclient.HandoverRequest{Leader: from.name, Candidate: to.name})
+	request := restclient.HandoverRequest{Leader: from.name, Candidate: to.name}
+	answer, err := d.client.Switchover(ctx, from.apiURL(), request)
 	if err != nil {
 		return fmt.Errorf("ask for the switchover: %w", err)
 	}
-	d.say("%s answers: %s", from.name, answer.Body)
-	if err := w.resumed(ctx, asked, patience); err != nil {
+	d.printf("%s answers: %s", from.name, answer.Body)
+	if err := w.awaitWrites(ctx, asked, stepTimeout); err != nil {
 		return err
 	}
-	if err := d.step(ctx, "three members that stream", d.view.healthy(len(d.hosts))); err != nil {
+	if err := d.awaitState(ctx, "three members that stream", d.view.healthy(len(d.hosts))); err != nil {
 		return err
 	}
-	d.say("Writes were unavailable for %s.\n", round(w.outage()))
+	d.printf("Writes were unavailable for %s.\n", round(w.outage()))
 	return nil
 }
 
-// explain says why leader leads: what it has decided since the old one was lost.
+// explain prints the decisions that the new leader has made since the old one was lost.
 func (d *demo) explain(ctx context.Context, leader, old *host, lost time.Time) {
-	d.say("Why %s? The lease of %s had ended (%s here; 30 s is usual. It starts\nagain if the lost host led etcd as well.) `tanistctl explain` says what %s decided:", leader.name, old.name, ttl, leader.name)
+	d.printf("Why %s? The lease of %s had ended (%s here; 30 s is usual. It starts\n"+
+		"again if the lost host led etcd as well.) `tanistctl explain` says what %s decided:",
+		leader.name, old.name, ttl, leader.name)
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	x, err := d.client.Explain(ctx, leader.apiURL())
 	if err != nil {
-		d.say("  it does not answer: %v", err)
+		d.printf("  it does not answer: %v", err)
 		return
 	}
 	for _, e := range x.Events {
 		section, _, _ := strings.Cut(string(e.Rule), ".")
 		if e.At.After(lost) && (section == "vacant" || section == "leader") {
-			d.say("%7.1f s  %s (%s)", e.At.Sub(lost).Seconds(), e.Sentence, e.Rule)
+			d.printf("%7.1f s  %s (%s)", e.At.Sub(lost).Seconds(), e.Sentence, e.Rule)
 		}
 	}
 }
 
-// count reports whether every acknowledged row is there.
-func (d *demo) count(ctx context.Context, w *writer) error {
+// reportRows prints how many acknowledged rows are missing.
+func (d *demo) reportRows(ctx context.Context, w *writer) error {
 	acknowledged, missing, err := w.check(ctx)
 	if err != nil {
 		return err
 	}
-	d.say("%d rows were acknowledged, %d of them are missing (replication is asynchronous here).", acknowledged, missing)
+	d.printf("%d rows were acknowledged, %d of them are missing (replication is asynchronous here).",
+		acknowledged, missing)
 	return nil
 }
 
-// step waits for a picture of the cluster, tells what changes meanwhile, and prints the table at
-// its end.
-func (d *demo) step(ctx context.Context, what string, reached func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// awaitState waits until reached returns true. It prints the changes meanwhile, and the table at
+// the end.
+func (d *demo) awaitState(ctx context.Context, what string, reached func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	for {
 		if err := d.view.refresh(ctx); err == nil && reached() {
@@ -213,52 +219,54 @@ func (d *demo) step(ctx context.Context, what string, reached func() bool) error
 		}
 		select {
 		case <-d.view.settled():
-			d.view.tell()
+			d.view.printChanges()
 		case <-ctx.Done():
 			return fmt.Errorf("wait for %s: %w; the agents' logs are in %s", what, context.Cause(ctx), d.folder)
-		case h := <-d.died():
+		case h := <-d.exitedAgent():
 			return fmt.Errorf("wait for %s: the agent of %s has ended; its log is %s", what, h.name, h.logFile())
 		case <-d.view.changed():
 		}
 	}
 }
 
-// restartPause is how long an agent that the user has killed stays away: longer than the lease, so
-// that somebody else leads.
-const restartPause = 10 * time.Second
+// restartDelay is how long an agent that the user has killed stays down. It is longer than the
+// lease, so that another member becomes the leader.
+const restartDelay = 10 * time.Second
 
 // follow prints the table whenever it has changed, and starts agents again that the user has
 // killed, until ctx ends.
 func (d *demo) follow(ctx context.Context) error {
 	again := make(chan *host, len(d.hosts))
 	for {
-		_ = d.view.refresh(ctx) // an unreachable store is shown by silence, and tried again
+		_ = d.view.refresh(ctx) // if the store is unreachable, print nothing and retry
 		select {
 		case <-ctx.Done():
 			return nil
-		case h := <-d.died():
-			h.dead = true
-			d.say("The agent of %s has ended. Its guard stops PostgreSQL before the lease ends.\nIn %s the agent is started again, as systemd would.", h.name, restartPause)
-			time.AfterFunc(restartPause, func() { again <- h })
+		case h := <-d.exitedAgent():
+			h.wasKilled = true
+			d.printf("The agent of %s has ended. Its guard stops PostgreSQL before the lease ends.\n"+
+				"In %s the agent is started again, as systemd would.", h.name, restartDelay)
+			time.AfterFunc(restartDelay, func() { again <- h })
 		case h := <-again:
 			if err := h.start(); err != nil {
 				return err
 			}
-			d.say("The agent of %s runs again.", h.name)
+			d.printf("The agent of %s runs again.", h.name)
 		case <-d.view.settled():
 			if err := d.view.print(); err != nil {
 				return err
 			}
 		case <-d.view.changed():
-		case <-time.After(time.Second): // an agent's end is no news of the store's
+		case <-time.After(time.Second): // the store does not report that an agent has exited
 		}
 	}
 }
 
-// died tells the first agent that has ended although nobody killed it; nil if all run.
-func (d *demo) died() <-chan *host {
+// exitedAgent returns a channel with the first host whose agent has exited without the demo killing
+// it. It returns nil if there is none.
+func (d *demo) exitedAgent() <-chan *host {
 	for _, h := range d.hosts {
-		if h.ended() {
+		if h.hasExited() {
 			c := make(chan *host, 1)
 			c <- h
 			return c
@@ -276,7 +284,7 @@ func (d *demo) host(name string) *host {
 	return d.hosts[0]
 }
 
-func (d *demo) other(than *host) *host {
+func (d *demo) otherHost(than *host) *host {
 	for _, h := range d.hosts {
 		if h != than {
 			return h
@@ -285,11 +293,11 @@ func (d *demo) other(than *host) *host {
 	return nil
 }
 
-// commands are what the user may try. One kills the leader's agent, so the others ask another
-// member.
-func (d *demo) commands() string {
+// suggestedCommands lists what the user may try. One kills the leader's agent, so the others use
+// another member.
+func (d *demo) suggestedCommands() string {
 	leader := d.host(d.view.leader())
-	standby := d.other(leader)
+	standby := d.otherHost(leader)
 	return fmt.Sprintf(`Try, in another terminal:
   export PATRONICTL_CONFIG_FILE=%[2]s
   %[1]s list
@@ -298,10 +306,10 @@ func (d *demo) commands() string {
   curl -s http://%[3]s/cluster
   %[4]s
   kill -9 %[5]d   # the agent of %[6]s alone; the demo starts it again after %[7]s`,
-		d.Command, standby.configFile(), standby.rest, d.psql(), leader.pid(), leader.name, restartPause)
+		d.Command, standby.configFile(), standby.rest, d.psqlCommand(), leader.pid(), leader.name, restartDelay)
 }
 
-func (d *demo) say(format string, args ...any) { fmt.Fprintf(d.Out, format+"\n", args...) }
+func (d *demo) printf(format string, args ...any) { fmt.Fprintf(d.Out, format+"\n", args...) }
 
 func since(t time.Time) time.Duration { return round(time.Since(t)) }
 

@@ -13,15 +13,15 @@ import (
 // The commands tell the user to kill the leader's agent, so curl must ask another one. A real run
 // shows one leader only, by chance.
 func TestCurlOutlivesTheLeader(t *testing.T) {
-	for _, leader := range names {
+	for _, leader := range memberNames {
 		cluster := dcs.Cluster{Leader: &dcs.Leader{Name: leader}}
 		d := &demo{}
-		for _, name := range names {
+		for _, name := range memberNames {
 			cluster.Members = append(cluster.Members, dcs.Member{Name: name})
 			d.hosts = append(d.hosts, &host{name: name, rest: name + ":8008", cmd: &exec.Cmd{Process: &os.Process{}}})
 		}
-		d.view = &view{now: overview.Of("demo", cluster)}
-		text := d.commands()
+		d.view = &view{cluster: overview.Of("demo", cluster)}
+		text := d.suggestedCommands()
 		if !strings.Contains(text, "the agent of "+leader) || strings.Contains(text, "http://"+leader) {
 			t.Errorf("%s leads:\n%s", leader, text)
 		}

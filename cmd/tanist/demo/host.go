@@ -19,9 +19,9 @@ type host struct {
 	rest, postgres, etcd, peer string // HOST:PORT
 	password                   string
 
-	cmd  *exec.Cmd     // nil: never started
-	done chan struct{} // closed when cmd has ended
-	dead bool          // it was killed on purpose
+	cmd       *exec.Cmd     // nil if never started
+	done      chan struct{} // closed when cmd has ended
+	wasKilled bool          // it was killed on purpose
 }
 
 func (h *host) configFile() string { return filepath.Join(h.dir, "patroni.yml") }
@@ -44,12 +44,13 @@ func (h *host) start() error {
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { // settings of some other cluster
 		return strings.HasPrefix(v, "PATRONI_") || strings.HasPrefix(v, "PG")
 	})
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a Ctrl-C is for the demo, which ends the agents in order
+	// Ctrl-C must reach only the demo, which then stops the agents cleanly.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the agent of %s: %w", h.name, err)
 	}
 	done := make(chan struct{})
-	h.cmd, h.done, h.dead = cmd, done, false
+	h.cmd, h.done, h.wasKilled = cmd, done, false
 	go func() { // ends with the process
 		defer close(done)
 		_ = cmd.Wait() // how it ended is in its log
@@ -57,9 +58,9 @@ func (h *host) start() error {
 	return nil
 }
 
-// ended reports whether the agent has ended by itself.
-func (h *host) ended() bool {
-	if h.cmd == nil || h.dead {
+// hasExited reports whether the agent has exited without the demo killing it.
+func (h *host) hasExited() bool {
+	if h.cmd == nil || h.wasKilled {
 		return false
 	}
 	select {
@@ -72,8 +73,9 @@ func (h *host) ended() bool {
 
 // kill ends all processes of the host at once, as if it had lost its power.
 func (h *host) kill() error {
-	h.dead = true
-	victims := slices.Concat([]int{h.pid()}, children(h.pid()), h.server()) // among the children is the guard
+	h.wasKilled = true
+	// The guard is among the children.
+	victims := slices.Concat([]int{h.pid()}, children(h.pid()), h.serverPIDs())
 	var errs []error
 	for _, pid := range victims {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -101,9 +103,9 @@ func children(pid int) (pids []int) {
 	return pids
 }
 
-// server lists the processes of PostgreSQL, the postmaster first: those that work in the data
+// serverPIDs lists the processes of PostgreSQL, the postmaster first: those that work in the data
 // directory.
-func (h *host) server() []int {
+func (h *host) serverPIDs() []int {
 	data := filepath.Join(h.dir, "data")
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -123,31 +125,31 @@ func (h *host) server() []int {
 	return pids
 }
 
-// stopAll ends the agents, which stop their servers in order, and kills whatever is left after a
-// while.
+// stopAll stops the agents, which shut their servers down cleanly, and kills whatever is left after
+// a timeout.
 func (d *demo) stopAll() {
 	for _, h := range d.hosts {
-		if h.cmd != nil && !h.dead {
+		if h.cmd != nil && !h.wasKilled {
 			_ = h.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
 		}
 	}
-	patience := time.NewTimer(30 * time.Second)
-	defer patience.Stop()
+	timeout := time.NewTimer(30 * time.Second)
+	defer timeout.Stop()
 	for _, h := range d.hosts {
 		if h.cmd == nil {
 			continue
 		}
 		select {
 		case <-h.done:
-		case <-patience.C:
-			patience.Reset(0)
+		case <-timeout.C:
+			timeout.Reset(0)
 		}
-		if len(h.server()) > 0 || !isClosed(h.done) {
-			if !h.dead {
-				d.say("%s did not shut down cleanly: killing it", h.name)
+		if len(h.serverPIDs()) > 0 || !isClosed(h.done) {
+			if !h.wasKilled {
+				d.printf("%s did not shut down cleanly: killing it", h.name)
 			}
 			if err := h.kill(); err != nil {
-				d.say("%v", err)
+				d.printf("%v", err)
 			}
 		}
 	}

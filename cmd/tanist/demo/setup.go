@@ -16,13 +16,13 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/freeport"
 )
 
-// ttl is the lease of the leader. It is short so that the story is: below 20 s a cluster must allow
-// it by minimum_ttl.
+// ttl is the leader's lease. It is short to keep the demo short. A value below 20 s needs
+// minimum_ttl.
 const ttl = 5 * time.Second
 
-// configuration is a member's file. What it uses is what patroni.yml has, but for embedetcd and
-// minimum_ttl.
-const configuration = `scope: demo
+// configTemplate is a member's file. Except for embedetcd and minimum_ttl, it uses only Patroni's
+// keys.
+const configTemplate = `scope: demo
 name: %[1]s
 watchdog: {mode: off} # the story kills and freezes; it is not to reset this machine
 restapi:
@@ -64,8 +64,8 @@ postgresql:
     unix_socket_directories: %[3]s
 `
 
-// names of the members.
-var names = []string{"anna", "bert", "carl"}
+// memberNames are the names of the three members.
+var memberNames = []string{"anna", "bert", "carl"}
 
 // setUp makes the hosts' folders and files.
 func (d *demo) setUp() error {
@@ -73,15 +73,24 @@ func (d *demo) setUp() error {
 	if err != nil {
 		return err
 	}
-	ports, err := freeport.Get(4 * len(names))
+	ports, err := freeport.Get(4 * len(memberNames))
 	if err != nil {
 		return err
 	}
 	password := rand.Text()
 	var cluster, clients []string
-	for i, name := range names {
+	for i, name := range memberNames {
 		at := func(n int) string { return "127.0.0.1:" + strconv.Itoa(ports[4*i+n]) }
-		h := &host{name: name, dir: d.path(name), program: d.Tanist, rest: at(0), postgres: at(1), etcd: at(2), peer: at(3), password: password}
+		h := &host{
+			name:     name,
+			dir:      d.path(name),
+			program:  d.Tanist,
+			rest:     at(0),
+			postgres: at(1),
+			etcd:     at(2),
+			peer:     at(3),
+			password: password,
+		}
 		d.hosts = append(d.hosts, h)
 		clients = append(clients, h.etcd)
 		cluster = append(cluster, fmt.Sprintf("    %s: %s", name, h.peer))
@@ -90,7 +99,8 @@ func (d *demo) setUp() error {
 		if err := os.Mkdir(h.dir, 0o755); err != nil {
 			return err
 		}
-		text := fmt.Sprintf(configuration, h.name, h.rest, h.dir, h.etcd, h.peer, strings.Join(cluster, "\n"), h.postgres, bin, password, strings.Join(clients, ", "))
+		text := fmt.Sprintf(configTemplate, h.name, h.rest, h.dir, h.etcd, h.peer, strings.Join(cluster, "\n"),
+			h.postgres, bin, password, strings.Join(clients, ", "))
 		if err := os.WriteFile(h.configFile(), []byte(text), 0o600); err != nil {
 			return err
 		}
@@ -102,14 +112,15 @@ func (d *demo) setUp() error {
 	return err
 }
 
-// psql is how a user connects to the primary, wherever it is.
-func (d *demo) psql() string {
+// psqlCommand is how a user connects to the primary, wherever it is.
+func (d *demo) psqlCommand() string {
 	var hosts, ports []string
 	for _, h := range d.hosts {
 		address, port, _ := net.SplitHostPort(h.postgres)
 		hosts, ports = append(hosts, address), append(ports, port)
 	}
-	return fmt.Sprintf(`psql "host=%s port=%s user=postgres dbname=postgres passfile=%s target_session_attrs=read-write"`,
+	return fmt.Sprintf(
+		`psql "host=%s port=%s user=postgres dbname=postgres passfile=%s target_session_attrs=read-write"`,
 		strings.Join(hosts, ","), strings.Join(ports, ","), d.path("pgpass"))
 }
 
@@ -123,7 +134,8 @@ func findPostgres() (string, error) {
 		program, err = filepath.EvalSymlinks(program)
 	}
 	if err != nil {
-		return "", errors.New("no PostgreSQL server of version 14 to 18 is installed; install your system's package postgresql")
+		return "", errors.New("no PostgreSQL server of version 14 to 18 is installed; " +
+			"install your system's package postgresql")
 	}
 	return filepath.Dir(program), nil
 }

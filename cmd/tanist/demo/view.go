@@ -17,14 +17,14 @@ import (
 
 // view is the cluster as the store shows it, printed when it looks different.
 type view struct {
-	out     io.Writer
-	backend *etcd3.Backend
-	client  *dcs.Client
-	began   time.Time
-	printed string            // what the last table was about
-	told    map[string]string // what was told last of each member, by its name
+	out             io.Writer
+	backend         *etcd3.Backend
+	client          *dcs.Client
+	began           time.Time
+	printedTableKey string            // the tableKey of the last table
+	printedStates   map[string]string // the last printed state of each member, by name
 
-	now      overview.Cluster
+	cluster  overview.Cluster
 	systemID string
 }
 
@@ -37,7 +37,8 @@ func newView(out io.Writer, hosts []*host) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &view{out: out, backend: backend, client: dcs.NewClient(backend, dcs.Options{Scope: "demo"}), began: time.Now()}, nil
+	client := dcs.NewClient(backend, dcs.Options{Scope: "demo"})
+	return &view{out: out, backend: backend, client: client, began: time.Now()}, nil
 }
 
 func (v *view) close() {
@@ -45,7 +46,7 @@ func (v *view) close() {
 	_ = v.backend.Close()
 }
 
-// changed tells that it is worth looking again.
+// changed signals that the store may have changed.
 func (v *view) changed() <-chan dcs.Hint { return v.client.Hints() }
 
 // refresh reads the cluster.
@@ -56,37 +57,37 @@ func (v *view) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	v.now, v.systemID = overview.Of("demo", c), table.SystemID(c.Initialize)
+	v.cluster, v.systemID = overview.Of("demo", c), table.SystemID(c.Initialize)
 	return nil
 }
 
-// about is what a table is worth printing for: the members, their roles, states and timelines.
-func (v *view) about() string {
+// tableKey summarises what makes a new table worth printing: the members, their roles, states and
+// timelines.
+func (v *view) tableKey() string {
 	var b strings.Builder
-	for _, m := range v.now.Members {
+	for _, m := range v.cluster.Members {
 		fmt.Fprintln(&b, m.Name, m.Role, m.State, m.Timeline)
 	}
 	return b.String()
 }
 
-// settled tells that the picture has changed and then stayed for a moment; nil if everything was
-// told.
+// settled fires when a change has lasted for a moment. It is nil if all changes have been printed.
 func (v *view) settled() <-chan time.Time {
-	if len(v.news()) == 0 {
+	if len(v.changes()) == 0 {
 		return nil
 	}
 	return time.After(500 * time.Millisecond)
 }
 
-// news is what has become of members since it was told last.
-func (v *view) news() (lines []string) {
+// changes describes how the members have changed since they were last printed.
+func (v *view) changes() (lines []string) {
 	now := v.states()
 	for _, name := range slices.Sorted(maps.Keys(now)) {
-		if now[name] != v.told[name] {
+		if now[name] != v.printedStates[name] {
 			lines = append(lines, name+" "+now[name])
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(v.told)) {
+	for _, name := range slices.Sorted(maps.Keys(v.printedStates)) {
 		if now[name] == "" {
 			lines = append(lines, name+" is gone from the store")
 		}
@@ -97,7 +98,7 @@ func (v *view) news() (lines []string) {
 // states are the members' roles and states, by their names.
 func (v *view) states() map[string]string {
 	states := map[string]string{}
-	for _, m := range v.now.Members {
+	for _, m := range v.cluster.Members {
 		states[m.Name] = "is a standby, " + m.State
 		if m.Leads() {
 			states[m.Name] = "leads, " + m.State
@@ -106,28 +107,29 @@ func (v *view) states() map[string]string {
 	return states
 }
 
-// tell prints what is new in one line.
-func (v *view) tell() {
-	if news := v.news(); len(news) > 0 {
+// printChanges prints the changes, with the time since the start.
+func (v *view) printChanges() {
+	if news := v.changes(); len(news) > 0 {
 		fmt.Fprintf(v.out, "%7.1f s  %s\n", time.Since(v.began).Seconds(), strings.Join(news, "\n           "))
-		v.told = v.states()
+		v.printedStates = v.states()
 	}
 }
 
 // print prints the table, unless the last one looked the same. It fits a terminal of 80 columns.
 func (v *view) print() error {
-	v.told = v.states()
-	if v.about() == v.printed {
+	v.printedStates = v.states()
+	if v.tableKey() == v.printedTableKey {
 		return nil
 	}
-	v.printed = v.about()
-	t := table.Members(v.now, v.systemID, table.Topology, false).Without("Receive LSN", "Receive Lag", "Replay LSN", "Replay Lag", "Lag")
+	v.printedTableKey = v.tableKey()
+	t := table.Members(v.cluster, v.systemID, table.Topology, false).
+		Without("Receive LSN", "Receive Lag", "Replay LSN", "Replay Lag", "Lag")
 	return t.Print(v.out, table.Topology)
 }
 
 // leader is the name of the member that leads, "" for none.
 func (v *view) leader() string {
-	for _, m := range v.now.Members {
+	for _, m := range v.cluster.Members {
 		if m.Leads() {
 			return m.Name
 		}
@@ -135,17 +137,17 @@ func (v *view) leader() string {
 	return ""
 }
 
-// healthy is the picture of a running leader and n-1 standbys that stream from its timeline.
+// healthy returns a check for a running leader and n-1 standbys that stream on its timeline.
 func (v *view) healthy(n int) func() bool {
 	return func() bool {
 		ready := 0
 		var timeline uint32
-		for _, m := range v.now.Members {
+		for _, m := range v.cluster.Members {
 			if m.Leads() {
 				timeline = m.Timeline
 			}
 		}
-		for _, m := range v.now.Members {
+		for _, m := range v.cluster.Members {
 			if m.Timeline == timeline && (m.Leads() && m.State == "running" || m.State == "streaming") {
 				ready++
 			}
@@ -154,7 +156,7 @@ func (v *view) healthy(n int) func() bool {
 	}
 }
 
-// leaderOtherThan is the picture of a leader that is not the one named.
+// leaderOtherThan returns a check for a leader with another name.
 func (v *view) leaderOtherThan(name string) func() bool {
 	return func() bool { l := v.leader(); return l != "" && l != name }
 }

@@ -23,12 +23,12 @@ type writer struct {
 	next         int
 	acknowledged []int
 	last         time.Time     // of the last acknowledgement
-	longest      time.Duration // between two of them, since reset
+	longestGap   time.Duration // between two of them, since reset
 	progress     chan struct{} // closed at the next acknowledgement
 }
 
-// pause is the time between two inserts, and between two attempts to connect.
-const pause = 5 * time.Millisecond
+// insertInterval is the time between two inserts, and between two attempts to connect.
+const insertInterval = 5 * time.Millisecond
 
 // startWriter makes the table and begins.
 func startWriter(ctx context.Context, hosts []*host) (*writer, error) {
@@ -41,9 +41,11 @@ func startWriter(ctx context.Context, hosts []*host) (*writer, error) {
 		addresses, ports = append(addresses, address), append(ports, port)
 	}
 	w := &writer{ended: make(chan struct{}), progress: make(chan struct{}), last: time.Now()}
-	w.conninfo = fmt.Sprintf("host=%s port=%s user=postgres password=%s dbname=postgres sslmode=disable connect_timeout=1 target_session_attrs=read-write",
+	w.conninfo = fmt.Sprintf("host=%s port=%s user=postgres password=%s dbname=postgres "+
+		"sslmode=disable connect_timeout=1 target_session_attrs=read-write",
 		strings.Join(addresses, ","), strings.Join(ports, ","), hosts[0].password)
-	if err := w.exec(ctx, "create table demo_rows (n int primary key, at timestamptz default clock_timestamp())"); err != nil {
+	const createTable = "create table demo_rows (n int primary key, at timestamptz default clock_timestamp())"
+	if err := w.exec(ctx, createTable); err != nil {
 		return nil, fmt.Errorf("make the writer's table: %w", err)
 	}
 	if err := w.awaitStandbys(ctx, len(hosts)-1); err != nil {
@@ -57,16 +59,18 @@ func startWriter(ctx context.Context, hosts []*host) (*writer, error) {
 // awaitStandbys waits until n standbys have what was written so far: the next leader must know the
 // table, and replication is asynchronous.
 func (w *writer) awaitStandbys(ctx context.Context, n int) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	conn, err := w.connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer hangUp(conn)
-	_, err = conn.Exec(ctx, fmt.Sprintf(`do $$ declare written pg_lsn := pg_current_wal_lsn(); begin
-		while (select count(*) from pg_stat_replication where replay_lsn >= written) < %d loop perform pg_sleep(0.05); end loop;
-	end $$`, n)).ReadAll()
+	defer closeConn(conn)
+	const waitForReplay = "do $$ declare written pg_lsn := pg_current_wal_lsn(); begin\n" +
+		"\t\twhile (select count(*) from pg_stat_replication where replay_lsn >= written) < %d " +
+		"loop perform pg_sleep(0.05); end loop;\n" +
+		"\tend $$"
+	_, err = conn.Exec(ctx, fmt.Sprintf(waitForReplay, n)).ReadAll()
 	return err
 }
 
@@ -75,14 +79,14 @@ func (w *writer) stop() {
 	<-w.ended
 }
 
-// run inserts until ctx ends. A row of unknown fate counts as not acknowledged, and is not tried
-// again.
+// run inserts until ctx ends. A row with an unknown outcome counts as not acknowledged, and is not
+// retried.
 func (w *writer) run(ctx context.Context) {
 	defer close(w.ended)
-	ticker := time.NewTicker(pause)
+	ticker := time.NewTicker(insertInterval)
 	defer ticker.Stop()
 	var conn *pgconn.PgConn
-	defer func() { hangUp(conn) }()
+	defer func() { closeConn(conn) }()
 	for {
 		select {
 		case <-ctx.Done():
@@ -100,7 +104,7 @@ func (w *writer) run(ctx context.Context) {
 		n := w.next
 		w.mu.Unlock()
 		if err := execOn(ctx, conn, "insert into demo_rows (n) values ("+strconv.Itoa(n)+")"); err != nil {
-			hangUp(conn)
+			closeConn(conn)
 			conn = nil
 			continue
 		}
@@ -113,7 +117,7 @@ func (w *writer) acknowledge(n int) {
 	defer w.mu.Unlock()
 	now := time.Now()
 	w.acknowledged = append(w.acknowledged, n)
-	w.longest = max(w.longest, now.Sub(w.last))
+	w.longestGap = max(w.longestGap, now.Sub(w.last))
 	w.last = now
 	close(w.progress)
 	w.progress = make(chan struct{})
@@ -123,20 +127,19 @@ func (w *writer) acknowledge(n int) {
 func (w *writer) reset() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.longest = 0
+	w.longestGap = 0
 }
 
 // outage is the longest time without an acknowledgement since reset.
 func (w *writer) outage() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.longest
+	return w.longestGap
 }
 
-// resumed waits until rows are acknowledged again: until one is, a second after from or later, or
-// after a gap that lasted beyond it.
-func (w *writer) resumed(ctx context.Context, from time.Time, patience time.Duration) error {
-	timeout := time.NewTimer(patience)
+// awaitWrites waits until a row is acknowledged more than a second after from.
+func (w *writer) awaitWrites(ctx context.Context, from time.Time, limit time.Duration) error {
+	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
 	for {
 		w.mu.Lock()
@@ -150,7 +153,7 @@ func (w *writer) resumed(ctx context.Context, from time.Time, patience time.Dura
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-timeout.C:
-			return fmt.Errorf("no row was acknowledged for %s", patience)
+			return fmt.Errorf("no row was acknowledged for %s", limit)
 		}
 	}
 }
@@ -164,7 +167,7 @@ func (w *writer) check(ctx context.Context) (acknowledged, missing int, err erro
 	if err != nil {
 		return 0, 0, fmt.Errorf("count the rows: %w", err)
 	}
-	defer hangUp(conn)
+	defer closeConn(conn)
 	result := conn.ExecParams(ctx, "select n from demo_rows", nil, nil, nil, nil)
 	present := map[int]bool{}
 	for result.NextRow() {
@@ -198,11 +201,11 @@ func (w *writer) exec(ctx context.Context, sql string) error {
 	if err != nil {
 		return err
 	}
-	defer hangUp(conn)
+	defer closeConn(conn)
 	return execOn(ctx, conn, sql)
 }
 
-// execOn runs one statement. A server that does not answer within a second is left.
+// execOn runs one statement, with a timeout of one second.
 func execOn(ctx context.Context, conn *pgconn.PgConn, sql string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -210,7 +213,7 @@ func execOn(ctx context.Context, conn *pgconn.PgConn, sql string) error {
 	return err
 }
 
-func hangUp(conn *pgconn.PgConn) {
+func closeConn(conn *pgconn.PgConn) {
 	if conn == nil {
 		return
 	}

@@ -12,10 +12,10 @@ import (
 // File is a log file that is rotated when it has grown: NAME becomes NAME.1, that becomes NAME.2,
 // and so on.
 type File struct {
-	name string
-	size int64 // at which the file is turned over; 0: never
-	keep int   // old files kept
-	mode fs.FileMode
+	name    string
+	maxSize int64 // the file is rotated at this size, or never if 0
+	keep    int   // old files kept
+	mode    fs.FileMode
 
 	mu      sync.Mutex
 	file    *os.File
@@ -28,7 +28,7 @@ func OpenFile(dir string, size int64, keep int, mode fs.FileMode) (*File, error)
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("make the log folder: %w", err)
 	}
-	f := &File{name: filepath.Join(dir, "patroni.log"), size: size, keep: keep, mode: mode}
+	f := &File{name: filepath.Join(dir, "patroni.log"), maxSize: size, keep: keep, mode: mode}
 	return f, f.open()
 }
 
@@ -57,18 +57,18 @@ func (f *File) open() error {
 func (f *File) Write(p []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.follow()
-	if f.size > 0 && f.written > 0 && f.written+int64(len(p)) > f.size {
-		f.turnOver()
+	f.reopenIfMoved()
+	if f.maxSize > 0 && f.written > 0 && f.written+int64(len(p)) > f.maxSize {
+		f.rotate()
 	}
 	n, err := f.file.Write(p)
 	f.written += int64(n)
 	return n, err
 }
 
-// follow goes by the name again if somebody has moved, deleted or emptied the file, as logrotate
-// does. If no new file can be opened, the present one stays in use.
-func (f *File) follow() {
+// reopenIfMoved notices if another program, such as logrotate, has moved, deleted or truncated the
+// file. If no new file can be opened, the current one stays in use.
+func (f *File) reopenIfMoved() {
 	open, err := f.file.Stat()
 	if err != nil {
 		return // it is closed
@@ -82,16 +82,16 @@ func (f *File) follow() {
 	}
 }
 
-// turnOver renames the files and starts a new one; on any error the present one stays in use.
-func (f *File) turnOver() {
+// rotate renames the files and starts a new one. On any error the current one stays in use.
+func (f *File) rotate() {
 	for i := f.keep - 1; i > 0; i-- {
-		if err := os.Rename(f.old(i), f.old(i+1)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Rename(f.rotatedName(i), f.rotatedName(i+1)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return
 		}
 	}
 	var err error
 	if f.keep > 0 {
-		err = os.Rename(f.name, f.old(1))
+		err = os.Rename(f.name, f.rotatedName(1))
 	} else {
 		err = os.Remove(f.name)
 	}
@@ -100,11 +100,11 @@ func (f *File) turnOver() {
 	}
 	previous := f.file
 	if f.open() == nil {
-		previous.Close() // it was written through by the kernel as we went
+		previous.Close() // writes are unbuffered, so nothing can be lost
 	}
 }
 
-func (f *File) old(i int) string { return fmt.Sprintf("%s.%d", f.name, i) }
+func (f *File) rotatedName(i int) string { return fmt.Sprintf("%s.%d", f.name, i) }
 
 // Close closes the file.
 func (f *File) Close() error {

@@ -11,7 +11,7 @@ import (
 // DefaultFormat is the line that is written unless log.format says otherwise.
 const DefaultFormat = "%(asctime)s %(levelname)s: %(message)s"
 
-// levelNames are Python's names of the levels.
+// levelName returns Python's name of a level.
 func levelName(l slog.Level) string {
 	switch {
 	case l >= LevelCritical:
@@ -26,7 +26,7 @@ func levelName(l slog.Level) string {
 	return "DEBUG"
 }
 
-// LevelCritical is above slog's levels, for what ends the agent.
+// LevelCritical is above slog's levels. It is for errors that stop the agent.
 const LevelCritical = slog.LevelError + 4
 
 // Level reads one of Python's names of levels; INFO for anything else.
@@ -44,26 +44,26 @@ func Level(name string) slog.Level {
 	return slog.LevelInfo
 }
 
-// piece is a part of a line: text, or a field that is filled in.
-type piece struct {
+// formatPart is a part of a line: text, or a field that is filled in.
+type formatPart struct {
 	text  string // if field is ""
 	field string
 }
 
 // parseFormat splits a format in Python's %(name)s notation. Widths and flags are accepted and
 // ignored.
-func parseFormat(format string) []piece {
-	var out []piece
+func parseFormat(format string) []formatPart {
+	var out []formatPart
 	for format != "" {
 		before, rest, found := strings.Cut(format, "%(")
 		name, rest, closed := strings.Cut(rest, ")")
 		if !found || !closed {
-			return append(out, piece{text: strings.ReplaceAll(format, "%%", "%")})
+			return append(out, formatPart{text: strings.ReplaceAll(format, "%%", "%")})
 		}
 		if before != "" {
-			out = append(out, piece{text: strings.ReplaceAll(before, "%%", "%")})
+			out = append(out, formatPart{text: strings.ReplaceAll(before, "%%", "%")})
 		}
-		out = append(out, piece{field: name})
+		out = append(out, formatPart{field: name})
 		end := strings.IndexAny(rest, "sdfri")
 		if end < 0 {
 			end = len(rest) - 1
@@ -73,8 +73,8 @@ func parseFormat(format string) []piece {
 	return out
 }
 
-// fill returns the value of a field of a line, "" for those that have no meaning here.
-func fill(field string, r slog.Record, layout string) string {
+// fieldValue returns the value of a field of a line, or "" for one that has no meaning here.
+func fieldValue(field string, r slog.Record, layout string) string {
 	switch field {
 	case "asctime":
 		if layout == "" {
@@ -99,10 +99,12 @@ func fill(field string, r slog.Record, layout string) string {
 	return ""
 }
 
-// dates are the parts of a date format in C's notation, in Go's.
-var dates = strings.NewReplacer("%Y", "2006", "%m", "01", "%d", "02", "%H", "15", "%M", "04", "%S", "05", "%f", "000000",
-	"%z", "-0700", "%Z", "MST", "%y", "06", "%b", "Jan", "%B", "January", "%a", "Mon", "%A", "Monday", "%I", "03", "%p", "PM",
-	"%j", "002", "%%", "%")
+// strftimeToLayout converts the directives of strftime to the parts of a Go time layout.
+var strftimeToLayout = strings.NewReplacer(
+	"%Y", "2006", "%m", "01", "%d", "02", "%H", "15", "%M", "04", "%S", "05", "%f", "000000",
+	"%z", "-0700", "%Z", "MST", "%y", "06", "%b", "Jan", "%B", "January", "%a", "Mon", "%A", "Monday",
+	"%I", "03", "%p", "PM", "%j", "002", "%%", "%",
+)
 
-// layoutOf turns a date format in C's notation into Go's; "" stays "".
-func layoutOf(dateformat string) string { return dates.Replace(dateformat) }
+// timeLayout converts a strftime format to a Go time layout. An empty format stays empty.
+func timeLayout(dateformat string) string { return strftimeToLayout.Replace(dateformat) }

@@ -18,12 +18,15 @@ type Options struct {
 	Output io.Writer      // written to by one line at a time
 	Level  *slog.LevelVar // the least important level that is written
 	JSON   bool           // lines of JSON instead of text
-	// exactly these are in a line of JSON, before attributes and StaticFields; nil: see Format
+	// Fields are the exact fields of a JSON line, besides attributes and StaticFields. If nil,
+	// Format decides.
 	Fields []Field
-	// of a line, in Python's notation; "" for DefaultFormat; JSON has its fields beside time, level
-	// and msg
-	Format     string
-	DateFormat string // of %(asctime)s, in C's notation; "" for Python's default, with milliseconds
+	// Format describes a line in Python's notation, and is DefaultFormat if empty. A JSON line has
+	// its fields in addition to time, level and msg.
+	Format string
+	// DateFormat is the strftime format of %(asctime)s. Empty means Python's default, with
+	// milliseconds.
+	DateFormat string
 
 	StaticFields map[string]string // added to each line of JSON
 }
@@ -37,17 +40,17 @@ func New(o Options) *slog.Logger {
 		return newJSON(o)
 	}
 	return slog.New(&handler{
-		level: o.Level, pieces: parseFormat(o.Format), layout: layoutOf(o.DateFormat), out: &lines{w: o.Output},
+		level: o.Level, parts: parseFormat(o.Format), layout: timeLayout(o.DateFormat), out: &lineWriter{w: o.Output},
 	})
 }
 
-// lines makes each line one write.
-type lines struct {
+// lineWriter writes each line in one call, one at a time.
+type lineWriter struct {
 	mu sync.Mutex
 	w  io.Writer
 }
 
-func (l *lines) write(b []byte) error {
+func (l *lineWriter) write(b []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, err := l.w.Write(b)
@@ -57,9 +60,9 @@ func (l *lines) write(b []byte) error {
 // handler writes text lines. Attributes follow the message as key=value.
 type handler struct {
 	level  *slog.LevelVar
-	pieces []piece
+	parts  []formatPart
 	layout string
-	out    *lines
+	out    *lineWriter
 	attrs  string // of the logger, ready to be appended
 	group  string // prefix of keys, "a.b."
 }
@@ -70,14 +73,14 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	var b strings.Builder
 	b.Grow(200)
 	message := oneLine(r.Message) + h.attrs + h.recordAttrs(r)
-	for _, p := range h.pieces {
+	for _, p := range h.parts {
 		switch p.field {
 		case "":
 			b.WriteString(p.text)
 		case "message":
 			b.WriteString(message)
 		default:
-			b.WriteString(fill(p.field, r, h.layout))
+			b.WriteString(fieldValue(p.field, r, h.layout))
 		}
 	}
 	b.WriteByte('\n')
@@ -129,14 +132,15 @@ func writeAttr(b *strings.Builder, prefix string, a slog.Attr) {
 	if v.Kind() == slog.KindAny {
 		text = fmt.Sprint(v.Any())
 	}
-	if text == "" || strings.ContainsAny(text, " \"=") || strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }) {
+	isUnprintable := func(c rune) bool { return !unicode.IsPrint(c) }
+	if text == "" || strings.ContainsAny(text, " \"=") || strings.ContainsFunc(text, isUnprintable) {
 		text = strconv.Quote(text)
 	}
 	b.WriteString(" " + prefix + a.Key + "=" + text)
 }
 
-// oneLine keeps a message on its line, so that no value can forge another entry, and from acting on
-// a terminal.
+// oneLine removes line breaks and control characters from a message, so that no value can forge
+// another entry or control a terminal.
 func oneLine(s string) string {
 	return printable.Line(lineEnds.Replace(s))
 }

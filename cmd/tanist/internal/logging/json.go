@@ -11,10 +11,10 @@ import (
 // Field is a field of Python's log records, and the key under which a line of JSON has it.
 type Field struct{ Name, Key string }
 
-// newJSON returns the logger for lines of JSON. Without Options.Fields they have slog's time, level
-// and msg, and beside them, for those who have filters for Patroni, the fields that Format names.
+// newJSON returns the logger for JSON lines. Without Options.Fields a line has slog's time, level
+// and msg, and also the fields that Format names, so that filters written for Patroni still work.
 func newJSON(o Options) *slog.Logger {
-	fields, replace := o.Fields, withoutOwn
+	fields, replace := o.Fields, dropBuiltinFields
 	if fields == nil {
 		replace = pythonLevels
 		for _, p := range parseFormat(o.Format) {
@@ -24,7 +24,7 @@ func newJSON(o Options) *slog.Logger {
 		}
 	}
 	lines := slog.NewJSONHandler(o.Output, &slog.HandlerOptions{Level: o.Level, ReplaceAttr: replace})
-	log := slog.New(&jsonHandler{lines, fields, layoutOf(o.DateFormat), o.Fields != nil})
+	log := slog.New(&jsonHandler{lines, fields, timeLayout(o.DateFormat), o.Fields != nil})
 	for _, name := range slices.Sorted(maps.Keys(o.StaticFields)) {
 		log = log.With(name, o.StaticFields[name])
 	}
@@ -39,8 +39,9 @@ func pythonLevels(groups []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// withoutOwn leaves out level and message as slog writes them; their keys may be those of fields.
-func withoutOwn(groups []string, a slog.Attr) slog.Attr {
+// dropBuiltinFields removes slog's own level and message, whose keys may clash with those of
+// fields.
+func dropBuiltinFields(groups []string, a slog.Attr) slog.Attr {
 	_, level := a.Value.Any().(slog.Level)
 	if len(groups) == 0 && (level && a.Key == slog.LevelKey || a.Key == slog.MessageKey && a.Value.String() == "") {
 		return slog.Attr{}
@@ -51,19 +52,19 @@ func withoutOwn(groups []string, a slog.Attr) slog.Attr {
 // jsonHandler puts fields of Python's log records into slog's lines.
 type jsonHandler struct {
 	slog.Handler
-	fields []Field
-	layout string
-	only   bool // slog's own fields are left out
+	fields       []Field
+	layout       string
+	omitBuiltins bool // slog's own fields are left out
 }
 
 // Handle implements slog.Handler.
 func (h *jsonHandler) Handle(ctx context.Context, r slog.Record) error {
 	line := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
-	if h.only {
+	if h.omitBuiltins {
 		line = slog.Record{Level: r.Level}
 	}
 	for _, f := range h.fields {
-		value := fill(f.Name, r, h.layout)
+		value := fieldValue(f.Name, r, h.layout)
 		switch f.Name {
 		case "levelno", "process", "created", "msecs":
 			line.AddAttrs(slog.Any(f.Key, json.Number(value)))
@@ -80,10 +81,10 @@ func (h *jsonHandler) Handle(ctx context.Context, r slog.Record) error {
 
 // WithAttrs implements slog.Handler.
 func (h *jsonHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &jsonHandler{h.Handler.WithAttrs(attrs), h.fields, h.layout, h.only}
+	return &jsonHandler{h.Handler.WithAttrs(attrs), h.fields, h.layout, h.omitBuiltins}
 }
 
 // WithGroup implements slog.Handler.
 func (h *jsonHandler) WithGroup(name string) slog.Handler {
-	return &jsonHandler{h.Handler.WithGroup(name), h.fields, h.layout, h.only}
+	return &jsonHandler{h.Handler.WithGroup(name), h.fields, h.layout, h.omitBuiltins}
 }

@@ -27,14 +27,29 @@ func TestLines(t *testing.T) {
 		record  slog.Record
 		want    string
 	}{
-		"default": {Options{}, record(slog.LevelInfo, "hello", slog.String("name", "n1"), slog.Duration("took", time.Second)),
-			"2026-08-01 02:03:04,005 INFO: hello name=n1 took=1s\n"},
-		"quoting": {Options{}, record(slog.LevelWarn, "two\nlines", slog.Any("err", errors.New(`a "b"`)), slog.String("empty", "")),
-			`2026-08-01 02:03:04,005 WARNING: two lines err="a \"b\"" empty=""` + "\n"},
-		"groups": {Options{}, record(slog.LevelError, "x", slog.Group("g", slog.Int("a", 1), slog.Group("h", slog.Int("b", 2)))),
-			"2026-08-01 02:03:04,005 ERROR: x g.a=1 g.h.b=2\n"},
-		"format": {Options{Format: "[%(levelname)-8s] %(name)s %(asctime)s 100%% %(message)s%(unheard)s", DateFormat: "%d.%m.%Y %H:%M"},
-			record(LevelCritical, "x"), "[CRITICAL] tanist 01.08.2026 02:03 100% x\n"},
+		"default": {
+			Options{},
+			record(slog.LevelInfo, "hello", slog.String("name", "n1"), slog.Duration("took", time.Second)),
+			"2026-08-01 02:03:04,005 INFO: hello name=n1 took=1s\n",
+		},
+		"quoting": {
+			Options{},
+			record(slog.LevelWarn, "two\nlines", slog.Any("err", errors.New(`a "b"`)), slog.String("empty", "")),
+			`2026-08-01 02:03:04,005 WARNING: two lines err="a \"b\"" empty=""` + "\n",
+		},
+		"groups": {
+			Options{},
+			record(slog.LevelError, "x", slog.Group("g", slog.Int("a", 1), slog.Group("h", slog.Int("b", 2)))),
+			"2026-08-01 02:03:04,005 ERROR: x g.a=1 g.h.b=2\n",
+		},
+		"format": {
+			Options{
+				Format:     "[%(levelname)-8s] %(name)s %(asctime)s 100%% %(message)s%(unheard)s",
+				DateFormat: "%d.%m.%Y %H:%M",
+			},
+			record(LevelCritical, "x"),
+			"[CRITICAL] tanist 01.08.2026 02:03 100% x\n",
+		},
 		"levelno": {Options{Format: "%(levelno)s %(msecs)d"}, record(slog.LevelDebug, "x"), "10 5\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -80,7 +95,8 @@ func TestJSON(t *testing.T) {
 	}{
 		{Options{}, `{"time":"[^"]*T[^"]*","level":"WARNING","msg":"x",` +
 			`"asctime":"[-0-9]* [:0-9]*,[0-9]{3}","levelname":"WARNING","message":"x","a":1}`},
-		{Options{Format: "%(process)d %(message)s"}, `{"time":"[^"]*","level":"WARNING","msg":"x","process":[0-9]+,"message":"x","a":1}`},
+		{Options{Format: "%(process)d %(message)s"},
+			`{"time":"[^"]*","level":"WARNING","msg":"x","process":[0-9]+,"message":"x","a":1}`},
 		{Options{
 			Fields:     []Field{{"asctime", "time"}, {"levelname", "level"}, {"message", "msg"}},
 			DateFormat: "%Y", StaticFields: map[string]string{"app": "pg"},
@@ -97,7 +113,7 @@ func TestJSON(t *testing.T) {
 	}
 }
 
-func TestFileIsTurnedOver(t *testing.T) {
+func TestFileIsRotated(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "logs")
 	f, err := OpenFile(dir, 10, 2, 0o640)
 	if err != nil {
@@ -136,7 +152,7 @@ func TestFileIsTurnedOver(t *testing.T) {
 	}
 }
 
-func TestFileThatCannotBeTurnedOverGrows(t *testing.T) {
+func TestFileGrowsIfRotationFails(t *testing.T) {
 	dir := t.TempDir()
 	f, err := OpenFile(dir, 10, 1, 0)
 	if err != nil {

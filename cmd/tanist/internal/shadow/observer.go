@@ -15,39 +15,41 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Server looks at a PostgreSQL server that somebody else keeps: at its files, and over connections
-// that may only read.
+// Server observes a PostgreSQL server that another agent manages, through its files and through
+// read-only connections.
 type Server struct {
 	DataDir     string
 	ControlData string // the program pg_controldata
 	Connector   postgres.Connector
-	Own         postgres.Conninfo                             // the way to the server
-	Replication func(host string, port int) postgres.Conninfo // the way to another member's, for replication
+	Own         postgres.Conninfo // connects to this server
+	// Replication returns the parameters of a replication connection to another member.
+	Replication func(host string, port int) postgres.Conninfo
 }
 
-// question is what a server may be asked. There are no others than these.
-type question string
+// query is a statement that may be sent to a server. The constants below are the only ones.
+type query string
 
 const (
-	facts question = `SELECT rec.y::int,
+	factsQuery query = `SELECT rec.y::int,
  CASE WHEN NOT rec.y THEN ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::bigint END,
  CASE WHEN NOT rec.y THEN pg_current_wal_flush_lsn() END, pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(),
  r.status, r.received_tli, r.sender_host, r.sender_port, r.slot_name, r.latest_end_lsn,
- greatest((SELECT timeline_id FROM pg_control_checkpoint()), (SELECT min_recovery_end_timeline FROM pg_control_recovery())),
+ greatest((SELECT timeline_id FROM pg_control_checkpoint()), ` +
+		`(SELECT min_recovery_end_timeline FROM pg_control_recovery())),
  current_setting('server_version_num')
 FROM (SELECT pg_is_in_recovery() AS y) rec LEFT JOIN pg_stat_get_wal_receiver() r ON true`
-	identity question = "IDENTIFY_SYSTEM"
-	history  question = "TIMELINE_HISTORY " // and a number
+	identityQuery query = "IDENTIFY_SYSTEM"
+	historyQuery  query = "TIMELINE_HISTORY " // and a number
 )
 
-// lookTime bounds one look.
-const lookTime = 3 * time.Second
+// observeTimeout limits one observation.
+const observeTimeout = 3 * time.Second
 
-// Observe implements Looker.
+// Observe implements Observer.
 func (s *Server) Observe(ctx context.Context) postgres.Observation {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	o := postgres.Observation{DataDir: s.condition()}
+	o := postgres.Observation{DataDir: s.dataDirState()}
 	if o.DataDir != postgres.DataDirReady {
 		return o
 	}
@@ -57,12 +59,12 @@ func (s *Server) Observe(ctx context.Context) postgres.Observation {
 		o.Problem = err.Error()
 	}
 	if o.Control != nil {
-		o.History, _ = s.historyOf(o.Control.Timeline) // one that is missing tells nothing
+		o.History, _ = s.historyOf(o.Control.Timeline) // a missing file leaves it empty
 	}
 	if o.Postmaster = s.postmaster(); o.Postmaster == nil {
 		return o
 	}
-	if o.SQL, err = s.facts(ctx); err != nil {
+	if o.SQL, err = s.queryFacts(ctx); err != nil {
 		o.SQLError = err.Error()
 		if no := (*postgres.ServerError)(nil); errors.As(err, &no) && no.Code == postgres.CodeCannotConnectNow {
 			o.Accepting = postgres.AcceptingStarting
@@ -73,7 +75,7 @@ func (s *Server) Observe(ctx context.Context) postgres.Observation {
 	return o
 }
 
-func (s *Server) condition() postgres.DataDir {
+func (s *Server) dataDirState() postgres.DataDir {
 	switch _, err := os.Stat(filepath.Join(s.DataDir, "PG_VERSION")); {
 	case err == nil:
 		return postgres.DataDirReady
@@ -123,9 +125,9 @@ func (s *Server) postmaster() *postgres.Postmaster {
 	if err != nil {
 		return nil
 	}
-	// the name before it may hold anything
+	// The name in parentheses may contain any character.
 	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	// field 22 of proc(5), counted from behind the name
+	// Field 22 of proc(5), counted from after the name.
 	const start = 19
 	if len(fields) <= start || fields[0] == "Z" {
 		return nil
@@ -137,9 +139,12 @@ func (s *Server) postmaster() *postgres.Postmaster {
 	return &postgres.Postmaster{PID: pid, Start: began}
 }
 
-// ask is the only place where anything is sent to a server. The session may not write, whatever it
-// is asked.
-func (s *Server) ask(ctx context.Context, to postgres.ConnectParams, ask func(q func(question, string) ([][]*string, error)) error) error {
+// queryFunc runs a query, with a timeline number appended if it needs one.
+type queryFunc func(q query, number string) ([][]*string, error)
+
+// withSession is the only place where anything is sent to a server. The session is read-only,
+// whatever the query.
+func (s *Server) withSession(ctx context.Context, to postgres.ConnectParams, use func(queryFunc) error) error {
 	to.Session = map[string]string{"application_name": "tanist shadow"}
 	if !to.Replication {
 		to.Session["default_transaction_read_only"] = "on"
@@ -149,12 +154,12 @@ func (s *Server) ask(ctx context.Context, to postgres.ConnectParams, ask func(q 
 		return err
 	}
 	defer conn.Close(ctx) //nolint:errcheck // nothing was written that could be lost
-	return ask(func(q question, number string) ([][]*string, error) { return conn.Query(ctx, string(q)+number) })
+	return use(func(q query, number string) ([][]*string, error) { return conn.Query(ctx, string(q)+number) })
 }
 
-func (s *Server) facts(ctx context.Context) (f *postgres.SQLFacts, err error) {
-	err = s.ask(ctx, postgres.ConnectParams{Conninfo: s.Own}, func(q func(question, string) ([][]*string, error)) error {
-		rows, err := q(facts, "")
+func (s *Server) queryFacts(ctx context.Context) (f *postgres.SQLFacts, err error) {
+	err = s.withSession(ctx, postgres.ConnectParams{Conninfo: s.Own}, func(q queryFunc) error {
+		rows, err := q(factsQuery, "")
 		if err == nil {
 			f, err = readFacts(rows)
 		}
@@ -168,8 +173,20 @@ func readFacts(rows [][]*string) (*postgres.SQLFacts, error) {
 		return nil, errors.New("query the server: unexpected result format")
 	}
 	r := &answer.Row{Cols: rows[0]}
-	f := &postgres.SQLFacts{InRecovery: r.Int() == 1, Timeline: postgres.Timeline(r.Int()), Flush: r.LSN(), Received: r.LSN(), Replayed: r.LSN()}
-	from := &postgres.Receiver{Status: r.Text(), Timeline: postgres.Timeline(r.Int()), Host: r.Text(), Port: r.Int(), Slot: r.Text()}
+	f := &postgres.SQLFacts{
+		InRecovery: r.Int() == 1,
+		Timeline:   postgres.Timeline(r.Int()),
+		Flush:      r.LSN(),
+		Received:   r.LSN(),
+		Replayed:   r.LSN(),
+	}
+	from := &postgres.Receiver{
+		Status:   r.Text(),
+		Timeline: postgres.Timeline(r.Int()),
+		Host:     r.Text(),
+		Port:     r.Int(),
+		Slot:     r.Text(),
+	}
 	end, known := r.LSN(), postgres.Timeline(r.Int())
 	f.ServerVersion = r.Int()
 	if !f.InRecovery {
@@ -183,15 +200,15 @@ func readFacts(rows [][]*string) (*postgres.SQLFacts, error) {
 	return f, r.Err
 }
 
-// Lineage implements Looker: it asks another server, over the replication protocol, for its
-// timeline history.
+// Lineage implements Observer. It requests another server's timeline history over the replication
+// protocol.
 func (s *Server) Lineage(ctx context.Context, of postgres.Upstream) (*postgres.Lineage, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	l := &postgres.Lineage{}
 	to := postgres.ConnectParams{Conninfo: s.Replication(of.Host, of.Port), Replication: true}
-	err := s.ask(ctx, to, func(q func(question, string) ([][]*string, error)) error {
-		rows, err := q(identity, "")
+	err := s.withSession(ctx, to, func(q queryFunc) error {
+		rows, err := q(identityQuery, "")
 		if err != nil {
 			return err
 		}
@@ -200,7 +217,7 @@ func (s *Server) Lineage(ctx context.Context, of postgres.Upstream) (*postgres.L
 		if err != nil || id.Timeline <= 1 {
 			return err
 		}
-		if rows, err = q(history, strconv.Itoa(int(id.Timeline))); err == nil {
+		if rows, err = q(historyQuery, strconv.Itoa(int(id.Timeline))); err == nil {
 			l.History, err = answer.HistoryOf(rows)
 		}
 		return err

@@ -11,42 +11,42 @@ import (
 
 // server is the agent's server, as an ha.Postgres that changes nothing.
 type server struct {
-	Looker
-	teller *teller
+	Observer
+	actions *actionLog
 }
 
 var _ ha.Postgres = (*server)(nil)
 
-// How long the agent is waited for, and how often its server is looked at meanwhile.
+// How long to wait for the agent to do a task, and how often to observe its server meanwhile.
 const (
-	patience = time.Minute
-	lookAt   = 250 * time.Millisecond
+	taskTimeout     = time.Minute
+	observeInterval = 250 * time.Millisecond
 )
 
-// Run implements ha.Postgres: it tells what would be done, and ends when the agent has done it.
+// Run implements ha.Postgres. It logs what would be done, and returns when the agent has done it.
 func (s *server) Run(ctx context.Context, t postgres.Task, _ func(postgres.Phase)) (postgres.Outcome, error) {
 	if t.Kind == postgres.TaskLineage && t.Upstream != nil {
 		l, err := s.Lineage(ctx, *t.Upstream)
 		return postgres.Outcome{Lineage: l}, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, errors.New("the agent has not done it"))
+	ctx, cancel := context.WithTimeoutCause(ctx, taskTimeout, errors.New("the agent has not done it"))
 	defer cancel()
 	for first := true; ; first = false {
 		o := s.Observe(ctx)
-		if done(t, &o) {
-			return outcome(&o), nil
+		if isDone(t, &o) {
+			return taskOutcome(&o), nil
 		}
 		if first {
-			s.teller.would(describe(t))
+			s.actions.logWould(describeTask(t))
 		}
-		if pause(ctx, lookAt); ctx.Err() != nil {
+		if sleep(ctx, observeInterval); ctx.Err() != nil {
 			return postgres.Outcome{}, context.Cause(ctx)
 		}
 	}
 }
 
-// describe is a task in words that follow "would".
-func describe(t postgres.Task) string {
+// describeTask is a task in words that follow "would".
+func describeTask(t postgres.Task) string {
 	of := " nobody"
 	if t.Upstream != nil {
 		of = " " + t.Upstream.Name
@@ -80,15 +80,18 @@ func describe(t postgres.Task) string {
 	return "do this with the server: " + string(t.Kind)
 }
 
-// done reports whether the server is as the task would have left it.
-func done(t postgres.Task, o *postgres.Observation) bool {
+// isDone reports whether the server is as the task would have left it.
+func isDone(t postgres.Task, o *postgres.Observation) bool {
 	switch sql := o.SQL; t.Kind {
 	case postgres.TaskStop:
 		return o.Postmaster == nil
 	case postgres.TaskPromote:
 		return sql != nil && !sql.InRecovery
 	case postgres.TaskFollow:
-		return sql != nil && (t.Upstream == nil || sql.Receiver != nil && sql.Receiver.Host == t.Upstream.Host && sql.Receiver.Port == t.Upstream.Port)
+		if sql == nil || t.Upstream == nil {
+			return sql != nil
+		}
+		return sql.Receiver != nil && sql.Receiver.Host == t.Upstream.Host && sql.Receiver.Port == t.Upstream.Port
 	case postgres.TaskCheckpoint:
 		return sql != nil && o.Control != nil && o.Control.Timeline == sql.Timeline
 	default:
@@ -96,12 +99,15 @@ func done(t postgres.Task, o *postgres.Observation) bool {
 	}
 }
 
-func outcome(o *postgres.Observation) postgres.Outcome {
+func taskOutcome(o *postgres.Observation) postgres.Outcome {
 	c := o.Control
-	if c == nil || o.Postmaster != nil || c.State != postgres.ControlShutDown && c.State != postgres.ControlShutDownInRecovery {
+	if c == nil || o.Postmaster != nil {
 		return postgres.Outcome{}
 	}
-	// pg_controldata tells only where the record begins
+	if c.State != postgres.ControlShutDown && c.State != postgres.ControlShutDownInRecovery {
+		return postgres.Outcome{}
+	}
+	// pg_controldata shows only where the checkpoint record begins.
 	return postgres.Outcome{Clean: true, End: max(c.CheckpointEnd, c.Checkpoint+1)}
 }
 
@@ -111,7 +117,7 @@ func (s *server) Configure(context.Context, postgres.Settings) error { return ni
 // EnsureSlots implements ha.Postgres: the agent does it.
 func (s *server) EnsureSlots(context.Context, []string) error { return nil }
 
-// Exits implements ha.Postgres. The next look shows that a server has ended.
+// Exits implements ha.Postgres. The next observation shows that a server has exited.
 func (s *server) Exits() <-chan postgres.Exit { return nil }
 
 // Disturbed implements ha.Postgres.
@@ -119,6 +125,6 @@ func (s *server) Disturbed() <-chan postgres.Postmaster { return nil }
 
 // Kill implements ha.Postgres.
 func (s *server) Kill(cause string) error {
-	s.teller.would("kill the server: " + cause)
+	s.actions.logWould("kill the server: " + cause)
 	return nil
 }

@@ -21,14 +21,14 @@ type Reader interface {
 	Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error)
 }
 
-// Asker is the part of ha.Peers that asks with GET.
-type Asker interface {
+// Poller is the part of ha.Peers that sends only GET requests.
+type Poller interface {
 	Poll(ctx context.Context, members []dcs.Member) []ha.PeerAnswer
 	Await(ctx context.Context, m dcs.Member, lsn postgres.LSN) (ha.PeerAnswer, error)
 }
 
-// Looker looks at the server. Server is one.
-type Looker interface {
+// Observer observes the server. Server implements it.
+type Observer interface {
 	Observe(ctx context.Context) postgres.Observation
 	Lineage(ctx context.Context, of postgres.Upstream) (*postgres.Lineage, error)
 }
@@ -39,19 +39,19 @@ type Config struct {
 	ConnURL, APIURL        string // those of the agent
 	Release                string
 	Store                  Reader
-	Members                Asker
-	Server                 Looker
+	Members                Poller
+	Server                 Observer
 	Clock                  ha.Clock
 	Parse                  ha.Parse
-	Recorder               ha.Recorder // nil: none
+	Recorder               ha.Recorder // may be nil
 	Logger                 *slog.Logger
 }
 
 // Run follows the agent until ctx ends.
 func Run(ctx context.Context, c Config) error {
-	var over atomic.Bool // what is decided at the end concerns the shadow alone
-	log := slog.New(&handler{Handler: c.Logger.Handler(), over: &over})
-	t := &teller{log: log, told: map[string]time.Time{}}
+	var muted atomic.Bool // mutes the log: decisions at shutdown concern only the shadow
+	log := slog.New(&prefixHandler{Handler: c.Logger.Handler(), muted: &muted})
+	t := &actionLog{log: log, lastLogged: map[string]time.Time{}}
 	watching, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	defer watch.Wait()
@@ -60,29 +60,42 @@ func Run(ctx context.Context, c Config) error {
 	watch.Go(func() { mirror.watch(watching) })
 	id := rand.Text()
 	node, err := ha.NewNode(ha.Config{
-		Name: c.Name, Scope: c.Scope, ConnURL: c.ConnURL, APIURL: c.APIURL, Release: c.Release, StartID: id, Clock: c.Clock, Parse: c.Parse,
-		Store: mirror, Postgres: &server{c.Server, t}, Peers: peers{c.Members, c.Name, id}, Fence: ha.Unfenced{}, Watchdog: watchdog{},
-		Recorder: c.Recorder, Logger: log, ShutdownTimeout: time.Millisecond,
+		Name:            c.Name,
+		Scope:           c.Scope,
+		ConnURL:         c.ConnURL,
+		APIURL:          c.APIURL,
+		Release:         c.Release,
+		StartID:         id,
+		Clock:           c.Clock,
+		Parse:           c.Parse,
+		Store:           mirror,
+		Postgres:        &server{c.Server, t},
+		Peers:           peers{c.Members, c.Name, id},
+		Fence:           ha.Unfenced{},
+		Watchdog:        noopWatchdog{},
+		Recorder:        c.Recorder,
+		Logger:          log,
+		ShutdownTimeout: time.Millisecond,
 	})
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { over.Store(true) })()
+	defer context.AfterFunc(ctx, func() { muted.Store(true) })()
 	if err := node.Run(ctx); ctx.Err() == nil {
 		return cmp.Or(err, errors.New("the rules would end the agent"))
 	}
 	return nil
 }
 
-// handler marks each line as a shadow's.
-type handler struct {
+// prefixHandler marks each line as a shadow's.
+type prefixHandler struct {
 	slog.Handler
-	over *atomic.Bool
+	muted *atomic.Bool
 }
 
 // Handle implements slog.Handler.
-func (h *handler) Handle(ctx context.Context, r slog.Record) error {
-	if h.over.Load() {
+func (h *prefixHandler) Handle(ctx context.Context, r slog.Record) error {
+	if h.muted.Load() {
 		return nil
 	}
 	r.Message = "shadow: " + r.Message
@@ -90,46 +103,47 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // WithAttrs implements slog.Handler.
-func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &handler{h.Handler.WithAttrs(attrs), h.over}
+func (h *prefixHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return &prefixHandler{h.Handler.WithAttrs(attrs), h.muted}
 }
 
 // WithGroup implements slog.Handler.
-func (h *handler) WithGroup(name string) slog.Handler {
-	return &handler{h.Handler.WithGroup(name), h.over}
+func (h *prefixHandler) WithGroup(name string) slog.Handler {
+	return &prefixHandler{h.Handler.WithGroup(name), h.muted}
 }
 
-// teller writes what would be done, each thing once a minute at most: a shadow's wish is repeated
-// until the agent has done it.
-type teller struct {
-	log  *slog.Logger
-	mu   sync.Mutex
-	told map[string]time.Time
+// actionLog logs what would be done. Each action is logged above debug level at most once a minute,
+// because the rules repeat it until the agent has done it.
+type actionLog struct {
+	log        *slog.Logger
+	mu         sync.Mutex
+	lastLogged map[string]time.Time
 }
 
-const tellAgain = time.Minute
+const repeatInterval = time.Minute
 
-func (t *teller) would(do string) {
+func (t *actionLog) logWould(do string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	level := slog.LevelInfo
-	if time.Since(t.told[do]) < tellAgain {
+	if time.Since(t.lastLogged[do]) < repeatInterval {
 		level = slog.LevelDebug
 	} else {
-		t.told[do] = time.Now()
+		t.lastLogged[do] = time.Now()
 	}
 	t.log.Log(context.Background(), level, "would "+do, "event", "would")
 }
 
-// peers asks the other members. What answers under our own name is the agent, and no stranger.
+// peers polls the other members. A response under our own name comes from the agent, so it must not
+// look like a second node with that name.
 type peers struct {
-	Asker
+	Poller
 	name, startID string
 }
 
 // Poll implements ha.Peers.
 func (p peers) Poll(ctx context.Context, members []dcs.Member) []ha.PeerAnswer {
-	answers := p.Asker.Poll(ctx, members)
+	answers := p.Poller.Poll(ctx, members)
 	for i := range answers {
 		if members[i].Name == p.name {
 			answers[i].StartID = p.startID
@@ -138,7 +152,8 @@ func (p peers) Poll(ctx context.Context, members []dcs.Member) []ha.PeerAnswer {
 	return answers
 }
 
-// Failsafe implements ha.Peers. A member that accepts a leader gives a promise, so nobody is asked.
+// Failsafe implements ha.Peers. It sends no request, because a member that accepts one makes a
+// promise to the leader.
 func (p peers) Failsafe(_ context.Context, members map[string]string, _ ha.FailsafeAsk) (answers []ha.FailsafeAnswer) {
 	for name := range members {
 		answers = append(answers, ha.FailsafeAnswer{Name: name, Problem: "a shadow does not ask"})
@@ -146,15 +161,15 @@ func (p peers) Failsafe(_ context.Context, members map[string]string, _ ha.Fails
 	return answers
 }
 
-// watchdog is one that always does what it is told: it is the agent's business.
-type watchdog struct{}
+// noopWatchdog accepts every order. The real watchdog belongs to the agent.
+type noopWatchdog struct{}
 
-func (watchdog) Check(context.Context) error { return nil }
+func (noopWatchdog) Check(context.Context) error { return nil }
 
-func (watchdog) Arm(_ context.Context, o ha.WatchdogOrder) (ha.WatchdogState, error) {
+func (noopWatchdog) Arm(_ context.Context, o ha.WatchdogOrder) (ha.WatchdogState, error) {
 	return ha.WatchdogState{Running: true, Timeout: o.Timeout}, nil
 }
 
-func (watchdog) Disarm(context.Context) (ha.WatchdogState, error) { return ha.WatchdogState{}, nil }
+func (noopWatchdog) Disarm(context.Context) (ha.WatchdogState, error) { return ha.WatchdogState{}, nil }
 
-func (watchdog) Describe() string { return "the agent's watchdog" }
+func (noopWatchdog) Describe() string { return "the agent's watchdog" }

@@ -23,13 +23,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A shadow is given nothing that could change anything: whoever adds a method here has to say why
-// it only reads.
+// A shadow is given nothing that could change anything. A method that is added here must only read.
 func TestNothingToWriteWith(t *testing.T) {
 	reads := map[reflect.Type][]string{
-		reflect.TypeFor[Reader](): {"Read", "Watch"},
-		reflect.TypeFor[Asker]():  {"Await", "Poll"},
-		reflect.TypeFor[Looker](): {"Lineage", "Observe"},
+		reflect.TypeFor[Reader]():   {"Read", "Watch"},
+		reflect.TypeFor[Poller]():   {"Await", "Poll"},
+		reflect.TypeFor[Observer](): {"Lineage", "Observe"},
 	}
 	for port, want := range reads {
 		var has []string
@@ -40,70 +39,80 @@ func TestNothingToWriteWith(t *testing.T) {
 			t.Errorf("%s has the methods %v, want %v", port, has, want)
 		}
 	}
-	harmless := []reflect.Type{reflect.TypeFor[ha.Clock](), reflect.TypeFor[ha.Recorder](), reflect.TypeFor[ha.Parse](), reflect.TypeFor[*slog.Logger](), reflect.TypeFor[string]()}
+	harmless := []reflect.Type{
+		reflect.TypeFor[ha.Clock](), reflect.TypeFor[ha.Recorder](), reflect.TypeFor[ha.Parse](),
+		reflect.TypeFor[*slog.Logger](), reflect.TypeFor[string](),
+	}
 	for i := range reflect.TypeFor[Config]().NumField() {
 		if f := reflect.TypeFor[Config]().Field(i); reads[f.Type] == nil && !slices.Contains(harmless, f.Type) {
 			t.Errorf("Config.%s is a %s, of which it is not known that it only reads", f.Name, f.Type)
 		}
 	}
-	for _, q := range []question{facts, identity, history} {
-		if word, _, _ := strings.Cut(string(q), " "); !slices.Contains([]string{"SELECT", "IDENTIFY_SYSTEM", "TIMELINE_HISTORY"}, word) {
+	for _, q := range []query{factsQuery, identityQuery, historyQuery} {
+		word, _, _ := strings.Cut(string(q), " ")
+		if !slices.Contains([]string{"SELECT", "IDENTIFY_SYSTEM", "TIMELINE_HISTORY"}, word) {
 			t.Errorf("a server is asked: %s", q)
 		}
 	}
 }
 
-// lookedAt is a server as somebody else makes it.
-type lookedAt struct {
+// fakeServer is a server whose state the test sets.
+type fakeServer struct {
 	mu  sync.Mutex
 	obs postgres.Observation
 }
 
-func (l *lookedAt) Observe(context.Context) postgres.Observation {
+func (l *fakeServer) Observe(context.Context) postgres.Observation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.obs
 }
 
-func (l *lookedAt) become(primary bool) {
+func (l *fakeServer) setRole(primary bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	sql := &postgres.SQLFacts{InRecovery: !primary, Timeline: 1, Flush: 1000, Received: 1000, Replayed: 1000, ServerVersion: 150000}
+	sql := &postgres.SQLFacts{
+		InRecovery: !primary, Timeline: 1, Flush: 1000, Received: 1000, Replayed: 1000, ServerVersion: 150000,
+	}
 	if !primary {
 		sql.Receiver = &postgres.Receiver{Status: "streaming", Timeline: 1, Host: "10.0.0.2", Port: 5432}
 	}
 	l.obs = postgres.Observation{
-		DataDir: postgres.DataDirReady, Control: &postgres.Control{SystemID: systemID, Timeline: 1, State: postgres.ControlInProduction}, Standby: !primary,
-		Postmaster: &postgres.Postmaster{PID: 1, Start: 1}, SQL: sql, Accepting: postgres.AcceptingYes,
+		DataDir:    postgres.DataDirReady,
+		Control:    &postgres.Control{SystemID: systemID, Timeline: 1, State: postgres.ControlInProduction},
+		Standby:    !primary,
+		Postmaster: &postgres.Postmaster{PID: 1, Start: 1},
+		SQL:        sql,
+		Accepting:  postgres.AcceptingYes,
 	}
 }
 
-func (*lookedAt) Lineage(context.Context, postgres.Upstream) (*postgres.Lineage, error) {
+func (*fakeServer) Lineage(context.Context, postgres.Upstream) (*postgres.Lineage, error) {
 	return &postgres.Lineage{SystemID: systemID, Timeline: 1, LSN: 1000}, nil
 }
 
 const systemID = "7412345678901234567"
 
-// silent members never answer.
-type silent struct{}
+// silentPeers never respond.
+type silentPeers struct{}
 
-func (silent) Poll(_ context.Context, members []dcs.Member) []ha.PeerAnswer {
+func (silentPeers) Poll(_ context.Context, members []dcs.Member) []ha.PeerAnswer {
 	return make([]ha.PeerAnswer, len(members))
 }
 
-func (silent) Await(ctx context.Context, _ dcs.Member, _ postgres.LSN) (ha.PeerAnswer, error) {
+func (silentPeers) Await(ctx context.Context, _ dcs.Member, _ postgres.LSN) (ha.PeerAnswer, error) {
 	<-ctx.Done()
 	return ha.PeerAnswer{}, ctx.Err()
 }
 
-// log is what a shadow has written, for a test that waits for it.
-type log struct {
+// logBuffer collects a shadow's log, for a test that waits for a line.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 	more chan struct{}
 }
 
-func (l *log) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	select {
@@ -113,7 +122,7 @@ func (l *log) Write(b []byte) (int, error) {
 	return l.text.Write(b)
 }
 
-func (l *log) wait(t *testing.T, text string) {
+func (l *logBuffer) wait(t *testing.T, text string) {
 	t.Helper()
 	for late := time.After(time.Minute); ; {
 		l.mu.Lock()
@@ -130,8 +139,8 @@ func (l *log) wait(t *testing.T, text string) {
 	}
 }
 
-// TestShadow: the agent is Patroni. Its leader goes, the shadow would take over, and follows when
-// the agent has done so. Whatever stands in the store was written by the test.
+// The agent is Patroni. When its leader disappears, the shadow would take over, and it follows once
+// the agent has done so. Only the test writes to the store.
 func TestShadow(t *testing.T) {
 	store := memory.New(memory.Options{}).Backend()
 	defer store.Close()
@@ -158,21 +167,31 @@ func TestShadow(t *testing.T) {
 	put("initialize", systemID, "")
 	put("config", `{"ttl":30,"loop_wait":1,"retry_timeout":3}`, "")
 	put("status", `{"optime":1000}`, "")
-	put("members/a", `{"conn_url":"postgres://10.0.0.1:5432/postgres","api_url":"http://10.0.0.1:8008/patroni","state":"running","role":"replica","version":"4.0.4"}`, "a")
-	put("members/b", `{"conn_url":"postgres://10.0.0.2:5432/postgres","api_url":"http://10.0.0.2:8008/patroni","state":"running","role":"primary","version":"4.0.4"}`, "b")
+	put("members/a", `{"conn_url":"postgres://10.0.0.1:5432/postgres","api_url":"http://10.0.0.1:8008/patroni",`+
+		`"state":"running","role":"replica","version":"4.0.4"}`, "a")
+	put("members/b", `{"conn_url":"postgres://10.0.0.2:5432/postgres","api_url":"http://10.0.0.2:8008/patroni",`+
+		`"state":"running","role":"primary","version":"4.0.4"}`, "b")
 	put("leader", "b", "b")
 
 	clock, err := bootclock.New()
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, out := &lookedAt{}, &log{more: make(chan struct{}, 1)}
-	server.become(false)
+	server, out := &fakeServer{}, &logBuffer{more: make(chan struct{}, 1)}
+	server.setRole(false)
 	ended := make(chan error, 1)
 	go func() {
 		ended <- Run(ctx, Config{
-			Name: "a", Scope: "demo", ConnURL: "postgres://10.0.0.1:5432/postgres", APIURL: "http://10.0.0.1:8008/patroni", Store: store, Members: silent{}, Server: server,
-			Clock: clock, Parse: func(raw []byte) (ha.Settings, error) { return ha.Merge(ha.DefaultSettings(), raw) }, Logger: slog.New(slog.NewTextHandler(out, nil)),
+			Name:    "a",
+			Scope:   "demo",
+			ConnURL: "postgres://10.0.0.1:5432/postgres",
+			APIURL:  "http://10.0.0.1:8008/patroni",
+			Store:   store,
+			Members: silentPeers{},
+			Server:  server,
+			Clock:   clock,
+			Parse:   func(raw []byte) (ha.Settings, error) { return ha.Merge(ha.DefaultSettings(), raw) },
+			Logger:  slog.New(slog.NewTextHandler(out, nil)),
 		})
 	}()
 	out.wait(t, "a secondary, and following a leader (b)")
@@ -181,7 +200,7 @@ func TestShadow(t *testing.T) {
 	out.wait(t, "shadow: would acquire the leader key")
 	put("leader", "a", "a")
 	out.wait(t, "shadow: would promote the server")
-	server.become(true)
+	server.setRole(true)
 	out.wait(t, "I am (a), the leader with the lock")
 
 	before, err := store.Read(ctx, "/")

@@ -15,9 +15,9 @@ import (
 type store struct {
 	reader       Reader
 	prefix, name string
-	teller       *teller
+	actions      *actionLog
 	hints        chan dcs.Hint
-	ttl          time.Duration // that the session was asked for last
+	ttl          time.Duration // of the latest KeepAlive request
 }
 
 var (
@@ -25,15 +25,21 @@ var (
 	_ ha.SyncStore = (*store)(nil)
 )
 
-// errLeft says that a write was left to the agent. The rules read again after a conflict, and see
-// what the agent has done.
-var errLeft = fmt.Errorf("%w: it is left to the agent", dcs.ErrConflict)
+// errLeftToAgent means that a write was left to the agent. The rules read again after a conflict,
+// and see what the agent has done.
+var errLeftToAgent = fmt.Errorf("%w: it is left to the agent", dcs.ErrConflict)
 
-// lookAgain is how long the agent is given before the rules ask once more.
-const lookAgain = time.Second
+// retryDelay is how long the agent gets before the rules try again.
+const retryDelay = time.Second
 
-func newStore(c Config, t *teller) *store {
-	return &store{reader: c.Store, prefix: dcs.Prefix(c.Namespace, c.Scope), name: c.Name, teller: t, hints: make(chan dcs.Hint, 1)}
+func newStore(c Config, t *actionLog) *store {
+	return &store{
+		reader:  c.Store,
+		prefix:  dcs.Prefix(c.Namespace, c.Scope),
+		name:    c.Name,
+		actions: t,
+		hints:   make(chan dcs.Hint, 1),
+	}
 }
 
 // watch passes on that something has changed, until ctx ends.
@@ -48,11 +54,11 @@ func (s *store) watch(ctx context.Context) {
 				}
 			}
 		}
-		pause(ctx, lookAgain)
+		sleep(ctx, retryDelay)
 	}
 }
 
-// hint says that anything may have changed. One hint that waits says it for all.
+// hint signals that anything may have changed. One pending hint is enough.
 func (s *store) hint() {
 	select {
 	case s.hints <- dcs.Hint{}:
@@ -60,18 +66,18 @@ func (s *store) hint() {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }
 
-// leave tells what is left to the agent, and gives it time.
-func (s *store) leave(ctx context.Context, do string) error {
-	s.teller.would(do)
-	pause(ctx, lookAgain)
-	return errLeft
+// leaveToAgent logs an action, and gives the agent time to do it.
+func (s *store) leaveToAgent(ctx context.Context, do string) error {
+	s.actions.logWould(do)
+	sleep(ctx, retryDelay)
+	return errLeftToAgent
 }
 
 // Load implements ha.Store.
@@ -91,8 +97,8 @@ func (s *store) Load(ctx context.Context) (dcs.Cluster, error) {
 	return c, nil
 }
 
-// ours is the leader key if the agent holds it.
-func (s *store) ours(ctx context.Context) (*dcs.Leader, dcs.Version, error) {
+// ownLeaderKey returns the leader key if the agent holds it.
+func (s *store) ownLeaderKey(ctx context.Context) (*dcs.Leader, dcs.Version, error) {
 	c, err := s.Load(ctx)
 	if err != nil || c.Leader == nil || c.Leader.Name != s.name {
 		return nil, c.Version, err
@@ -118,72 +124,72 @@ func (s *store) KeepAlive(ctx context.Context, r dcs.KeepAlive) (dcs.Alive, erro
 
 // Acquire implements ha.Store.
 func (s *store) Acquire(ctx context.Context, _ dcs.Acquire) (dcs.Held, error) {
-	l, v, err := s.ours(ctx)
+	l, v, err := s.ownLeaderKey(ctx)
 	if err != nil {
 		return dcs.Held{}, err
 	}
 	if l != nil {
 		return dcs.Held{Leader: l.Meta, TTL: s.ttl, Version: v}, nil
 	}
-	return dcs.Held{}, s.leave(ctx, "acquire the leader key")
+	return dcs.Held{}, s.leaveToAgent(ctx, "acquire the leader key")
 }
 
 // Renew implements ha.Store: the key is confirmed as long as the agent has it.
 func (s *store) Renew(ctx context.Context, r dcs.Renew) (dcs.Held, error) {
-	l, v, err := s.ours(ctx)
+	l, v, err := s.ownLeaderKey(ctx)
 	if err != nil {
 		return dcs.Held{}, err
 	}
 	if l == nil {
-		return dcs.Held{}, errLeft
+		return dcs.Held{}, errLeftToAgent
 	}
 	return dcs.Held{Leader: l.Meta, TTL: r.TTL, Version: v}, nil
 }
 
 // Release implements ha.Store.
 func (s *store) Release(ctx context.Context, _ dcs.Release) error {
-	return s.leave(ctx, "release the leader key")
+	return s.leaveToAgent(ctx, "release the leader key")
 }
 
-// PutMember implements ha.Store: the agent tells about itself.
+// PutMember implements ha.Store. The agent publishes its own member key.
 func (s *store) PutMember(context.Context, dcs.MemberData) error { return nil }
 
 // Initialize implements ha.Store.
 func (s *store) Initialize(ctx context.Context) (dcs.Initialize, error) {
-	return dcs.Initialize{}, s.leave(ctx, "found the cluster")
+	return dcs.Initialize{}, s.leaveToAgent(ctx, "found the cluster")
 }
 
 // SetInitialize implements ha.Store.
 func (s *store) SetInitialize(ctx context.Context, _ *dcs.Initialize, id string) error {
-	return s.leave(ctx, "write the system identifier "+id+" to /initialize")
+	return s.leaveToAgent(ctx, "write the system identifier "+id+" to /initialize")
 }
 
 // CancelInitialize implements ha.Store.
 func (s *store) CancelInitialize(ctx context.Context, _ dcs.Initialize) error {
-	return s.leave(ctx, "delete /initialize")
+	return s.leaveToAgent(ctx, "delete /initialize")
 }
 
 // PutConfig implements ha.Store.
 func (s *store) PutConfig(ctx context.Context, _ dcs.Version, _ []byte) error {
-	return s.leave(ctx, "write /config")
+	return s.leaveToAgent(ctx, "write /config")
 }
 
 // ClearFailover implements ha.Store.
 func (s *store) ClearFailover(ctx context.Context, _ dcs.Version) error {
-	return s.leave(ctx, "clear /failover")
+	return s.leaveToAgent(ctx, "clear /failover")
 }
 
 // PutHistory implements ha.Store.
 func (s *store) PutHistory(ctx context.Context, _ dcs.Meta, _ dcs.History) error {
-	return s.leave(ctx, "write /history")
+	return s.leaveToAgent(ctx, "write /history")
 }
 
 // PutSync implements ha.SyncStore.
 func (s *store) PutSync(ctx context.Context, _ dcs.Meta, _ dcs.Version, to *dcs.Sync) error {
 	if to == nil {
-		return s.leave(ctx, "delete /sync")
+		return s.leaveToAgent(ctx, "delete /sync")
 	}
-	return s.leave(ctx, "write /sync: "+strings.TrimSpace(to.Standby+" of "+to.Leader))
+	return s.leaveToAgent(ctx, "write /sync: "+strings.TrimSpace(to.Standby+" of "+to.Leader))
 }
 
 // Hints implements ha.Store.
