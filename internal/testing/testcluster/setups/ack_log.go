@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// ledger has every row that a client was told of.
-type ledger struct {
+// ackLog records every row that was acknowledged to a client.
+type ackLog struct {
 	clients *writers.Workload
 
 	mu   sync.Mutex
@@ -29,29 +29,29 @@ func (s *setup) startClients(ctx context.Context) (err error) {
 	if err := s.primary().exec(ctx, writers.DDL); err != nil {
 		return err
 	}
-	l := &ledger{}
+	l := &ackLog{}
 	l.clients, err = writers.StartWith(ctx, s.Cluster, writers.Options{Slower: 20, Each: l.add})
 	if err != nil {
 		return err
 	}
-	s.ledger, s.cleanUp = l, append(s.cleanUp, l.clients.Finish)
+	s.ackLog, s.cleanUp = l, append(s.cleanUp, l.clients.Finish)
 	return s.awaitCommits(ctx)
 }
 
-func (l *ledger) add(a writers.Ack) {
+func (l *ackLog) add(a writers.Ack) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acks = append(l.acks, a)
 }
 
-func (l *ledger) all() []writers.Ack {
+func (l *ackLog) all() []writers.Ack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.acks)
 }
 
-// fromNow returns a check that holds once a commit that is sent from now on is acknowledged.
-func (l *ledger) fromNow() step {
+// commitAfterNow returns a check that passes once a commit sent from now on is acknowledged.
+func (l *ackLog) commitAfterNow() step {
 	now := l.clients.Since()
 	return func(context.Context) error {
 		if !slices.ContainsFunc(l.all(), func(a writers.Ack) bool { return a.Sent > now }) {
@@ -62,12 +62,12 @@ func (l *ledger) fromNow() step {
 }
 
 func (s *setup) awaitCommits(ctx context.Context) error {
-	return s.await(ctx, "commits", s.ledger.fromNow())
+	return s.await(ctx, "commits", s.ackLog.commitAfterNow())
 }
 
 // judgeRows checks the first point on the primary. The standbys have replayed its WAL.
 func (s *setup) judgeRows(ctx context.Context) error {
-	l := s.ledger
+	l := s.ackLog
 	acks := l.all()
 	if two := writers.TwoServers(acks, len(s.Nodes)); two > 0 {
 		return fmt.Errorf("two servers have acknowledged for %v", two)

@@ -15,8 +15,8 @@ const (
 	segmentsPerLog = 1 << (32 - segmentBits)
 )
 
-// checkArchive demands each file that a recovery needs, from the first segment to the one that is
-// ended after each operation. pattern turns a file's name into a pattern below the archive's
+// checkArchive requires each file that a recovery needs, from the first segment to the one that is
+// switched after each operation. pattern turns a file's name into a glob below the archive's
 // folder.
 func (s *setup) checkArchive(pattern func(name string) string) {
 	var needed []string
@@ -46,11 +46,12 @@ func (s *setup) checkArchive(pattern func(name string) string) {
 
 // filesToRecover ends the current segment, and lists the files that lead to it.
 func (m *member) filesToRecover(ctx context.Context) ([]string, error) {
-	last, err := m.value(ctx, "select pg_walfile_name(pg_switch_wal() - 1)")
+	last, err := m.queryValue(ctx, "select pg_walfile_name(pg_switch_wal() - 1)")
 	if err != nil {
 		return nil, err
 	}
-	history, err := m.value(ctx, "select coalesce(pg_read_file('pg_wal/%s.history', 0, 1000000, true), '')", last[:8])
+	history, err := m.queryValue(ctx,
+		"select coalesce(pg_read_file('pg_wal/%s.history', 0, 1000000, true), '')", last[:8])
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	plainMembers = 2 // that may lead, and stream from the leader
-	leastMembers = 3
+	minMembers   = 3
 )
 
 // newSetup applies the traits to a plain cluster. Nothing runs yet.
@@ -31,22 +31,23 @@ func newSetup(m Machine, traits []Trait) *setup {
 	s.settings = map[string]any{"ttl": 12, "loop_wait": 1, "retry_timeout": 5}
 	s.set("tanist.minimum_ttl", 12)
 	s.set("postgresql.use_pg_rewind", true)
-	s.parameter("max_replication_slots", 20)
-	s.parameter("max_wal_senders", 20)
-	s.rules = []string{
+	s.setParameter("max_replication_slots", 20)
+	s.setParameter("max_wal_senders", 20)
+	s.hbaRules = []string{
 		"local all all trust",
 		"host replication all all scram-sha-256",
 		"host all all all scram-sha-256",
 	}
-	s.allowWarning("this etcd may expire sessions early")                      // true of the one in Debian 12
-	s.allowWarning("does not answer|too long|took so long|on time|overloaded") // true of a busy machine
+	// The etcd of Debian 12 causes the first warning, and a busy machine the others.
+	s.allowWarning("this etcd may expire sessions early")
+	s.allowWarning("does not answer|too long|took so long|on time|overloaded")
 	for i := range plainMembers {
 		s.addMember(fmt.Sprintf("plain%d", i+1), nil)
 	}
 	for _, t := range traits {
 		t.apply(s)
 	}
-	if len(s.members) < leastMembers {
+	if len(s.members) < minMembers {
 		s.addMember("third", nil)
 	}
 	return s
@@ -82,7 +83,7 @@ func (s *setup) prepare(m *member) (err error) {
 		return err
 	}
 	m.set("bootstrap.dcs", maps.Clone(s.settings))
-	m.set("bootstrap.pg_hba", s.rules)
+	m.set("bootstrap.pg_hba", s.hbaRules)
 	m.set("postgresql.basebackup", []any{map[string]any{"checkpoint": "fast"}})
 	if m.tags != nil {
 		m.set("tags", m.tags)
@@ -129,10 +130,10 @@ func (s *setup) start(ctx context.Context) (err error) {
 	if s.turn.leader, err = s.awaitLeader(ctx, nil); err != nil {
 		return err
 	}
-	if err := inOrder(ctx, s.awaitStreaming, s.startClients); err != nil {
+	if err := runSteps(ctx, s.awaitStreaming, s.startClients); err != nil {
 		return err
 	}
-	return inOrder(ctx, s.onStart...)
+	return runSteps(ctx, s.onStart...)
 }
 
 // createStore runs the agent until the embedded etcd exists, which needs all of its first members.
@@ -147,7 +148,7 @@ func (m *member) createStore(ctx context.Context) error {
 		return err
 	}
 	err := m.s.await(ctx, "the embedded etcd", func(ctx context.Context) error {
-		if !m.says(ctx, "/liveness") {
+		if !m.respondsOK(ctx, "/liveness") {
 			return fmt.Errorf("%s does not answer", m.Name)
 		}
 		_, err := m.s.Store.Get(ctx, "health")
@@ -157,7 +158,7 @@ func (m *member) createStore(ctx context.Context) error {
 }
 
 func (m *member) isPrimary(ctx context.Context) error {
-	if !m.says(ctx, "/primary") {
+	if !m.respondsOK(ctx, "/primary") {
 		return fmt.Errorf("%s does not answer /primary with 200", m.Name)
 	}
 	return nil
@@ -171,7 +172,7 @@ func (s *setup) close(logs string) error {
 	if s.Cluster == nil {
 		return nil
 	}
-	defer s.Cluster.Close() // the first error is the one that tells
+	defer s.Cluster.Close() // only the first error is reported
 	if logs != "" {
 		if err := s.saveLogs(logs); err != nil {
 			return fmt.Errorf("save the logs: %w", err)
@@ -180,7 +181,7 @@ func (s *setup) close(logs string) error {
 	return s.Cluster.Close()
 }
 
-// saveExplanations writes down why each agent does what it does, or why it does not answer.
+// saveExplanations saves each agent's /explain, or the error of that request.
 func (s *setup) saveExplanations() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

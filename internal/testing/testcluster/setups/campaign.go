@@ -20,7 +20,7 @@ type Campaign struct {
 	Traits []Trait // that the machine can play
 	Jobs   int     // set-ups at a time
 	Shrink bool    // otherwise a failure is reported as it is, and its pairs are not tried again
-	// Dir has the journal, from which an interrupted campaign goes on, and the logs of failures.
+	// Dir holds the logs of failures, and the journal from which an interrupted campaign resumes.
 	Dir      string
 	Progress io.Writer
 	// Play is the function Play, on some machine.
@@ -35,10 +35,10 @@ type Result struct {
 	Seconds  int // the sum over all set-ups
 }
 
-// outcome is what a job reports. Without an entry, a known finding explains its failure.
-type outcome struct {
+// jobResult is what a job reports. It has no entry if a known finding explains its failure.
+type jobResult struct {
 	script Script
-	entry  *entry
+	entry  *journalEntry
 	err    error
 }
 
@@ -54,29 +54,29 @@ func (c Campaign) Run(ctx context.Context) (Result, error) {
 	}
 	p := newPlan(c.Seed, c.Traits)
 	for _, e := range entries {
-		c.learn(p, e)
+		c.updatePlan(p, e)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	outcomes := make(chan outcome)
+	outcomes := make(chan jobResult)
 	for running := 0; ; running-- {
 		for ; running < c.Jobs && ctx.Err() == nil; running++ {
 			script, ok := p.next()
 			if !ok {
 				break
 			}
-			p.take(script.Traits, 1)
+			p.addCoverage(script.Traits, 1)
 			go func() { outcomes <- c.job(ctx, script, journal) }()
 		}
 		if running == 0 {
 			return resultOf(entries), context.Cause(ctx)
 		}
 		o := <-outcomes
-		p.take(o.script.Traits, -1)
+		p.addCoverage(o.script.Traits, -1)
 		if o.err == nil && o.entry != nil {
 			entries = append(entries, *o.entry)
-			c.learn(p, *o.entry)
-			c.tell(*o.entry, len(p.open()))
+			c.updatePlan(p, *o.entry)
+			c.printProgress(*o.entry, len(p.uncoveredPairs()))
 			o.err = appendJournal(journal, *o.entry)
 		}
 		if o.err != nil {
@@ -85,18 +85,18 @@ func (c Campaign) Run(ctx context.Context) (Result, error) {
 	}
 }
 
-func (c Campaign) learn(p *plan, e entry) {
+func (c Campaign) updatePlan(p *plan, e journalEntry) {
 	switch {
 	case e.Passed != nil:
-		p.take(e.Passed.Traits, 1)
+		p.addCoverage(e.Passed.Traits, 1)
 	case c.Shrink:
 		p.findings = append(p.findings, *e.Finding)
 	default:
-		p.take(e.Finding.Script.Traits, 1)
+		p.addCoverage(e.Finding.Script.Traits, 1)
 	}
 }
 
-func (c Campaign) tell(e entry, open int) {
+func (c Campaign) printProgress(e journalEntry, open int) {
 	if e.Passed != nil {
 		traits := strings.Join(e.Passed.Traits, ",")
 		fmt.Fprintf(c.Progress, "ok   %3d s  %s (%d pairs to begin)\n", e.Seconds, traits, open)
@@ -115,30 +115,30 @@ func (f Finding) String() string {
 }
 
 // job plays a script, and shrinks its failure.
-func (c Campaign) job(ctx context.Context, script Script, journal string) outcome {
+func (c Campaign) job(ctx context.Context, script Script, journal string) jobResult {
 	began := time.Now()
 	found, err := c.Try(ctx, script)
 	if found != nil && c.Shrink {
 		first, explained := *found, false
 		*found = shrink(first, func(smaller Script) (again *Finding) {
-			// Jobs beside this one may have met the same fault, and be done with it.
+			// A parallel job may have found and shrunk the same fault.
 			if explained = explained || isKnown(journal, first); err == nil && !explained {
 				again, err = c.Try(ctx, smaller)
 			}
 			return again
 		})
 		if explained || isKnown(journal, *found) {
-			return outcome{script: script, err: err}
+			return jobResult{script: script, err: err}
 		}
 	}
-	e := &entry{Finding: found, Seconds: int(time.Since(began).Seconds())}
+	e := &journalEntry{Finding: found, Seconds: int(time.Since(began).Seconds())}
 	if found == nil {
 		e.Passed = &script
 	}
-	return outcome{script, e, err}
+	return jobResult{script, e, err}
 }
 
-// Try plays one script; nil: it passes.
+// Try plays one script. The finding is nil if it passes.
 func (c Campaign) Try(ctx context.Context, script Script) (*Finding, error) {
 	logs := filepath.Join(c.Dir, fmt.Sprintf("logs-%.4x", sha256.Sum256([]byte(script.String()))))
 	failure, err := c.Play(ctx, script, logs)
@@ -152,13 +152,13 @@ func (c Campaign) Try(ctx context.Context, script Script) (*Finding, error) {
 // operation.
 func isKnown(journal string, f Finding) bool {
 	entries, _ := readJournal(journal) // a line that is being written only costs another try
-	return slices.ContainsFunc(entries, func(e entry) bool {
+	return slices.ContainsFunc(entries, func(e journalEntry) bool {
 		known := e.Finding
-		return known != nil && known.within(f.Script.Traits) && known.Failure.Operation == f.Failure.Operation
+		return known != nil && known.appliesTo(f.Script.Traits) && known.Failure.Operation == f.Failure.Operation
 	})
 }
 
-func resultOf(entries []entry) Result {
+func resultOf(entries []journalEntry) Result {
 	var r Result
 	pairs := map[pair]bool{}
 	for _, e := range entries {
@@ -181,7 +181,7 @@ func Planned(seed uint64, traits []Trait) []Script {
 	p := newPlan(seed, traits)
 	var scripts []Script
 	for script, ok := p.next(); ok; script, ok = p.next() {
-		p.take(script.Traits, 1)
+		p.addCoverage(script.Traits, 1)
 		scripts = append(scripts, script)
 	}
 	return scripts

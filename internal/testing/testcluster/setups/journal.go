@@ -11,21 +11,21 @@ import (
 	"os"
 )
 
-// entry is a line of a campaign's journal: a set-up that has passed, or a finding.
-type entry struct {
+// journalEntry is a line of a campaign's journal: a set-up that has passed, or a finding.
+type journalEntry struct {
 	Passed  *Script  `json:"passed,omitempty"`
 	Finding *Finding `json:"finding,omitempty"`
 	Seconds int      `json:"seconds"`
 }
 
-func readJournal(file string) ([]entry, error) {
+func readJournal(file string) ([]journalEntry, error) {
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	var entries []entry
+	var entries []journalEntry
 	for line := range bytes.Lines(text) {
-		var e entry
+		var e journalEntry
 		if err := json.Unmarshal(line, &e); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w (hint: delete that line)", file, len(entries)+1, err)
 		}
@@ -34,7 +34,7 @@ func readJournal(file string) ([]entry, error) {
 	return entries, nil
 }
 
-func appendJournal(file string, e entry) error {
+func appendJournal(file string, e journalEntry) error {
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err

@@ -15,15 +15,15 @@ import (
 type Point string
 
 const (
-	// Rows: no acknowledged row is lost but as the guarantees allow, and no two servers
-	// acknowledge.
+	// Rows: no acknowledged row is lost, except as the guarantees allow, and no two servers
+	// acknowledge at once.
 	Rows Point = "rows"
 	// Healed: every member streams and admits clients, slots move, and the archive has no hole.
 	Healed Point = "healed"
 	// Undisturbed: nothing was restarted, rewound or cloned without need.
 	Undisturbed Point = "undisturbed"
-	// Answered: commands do what they report, list says what is wrong, and a sound cluster is
-	// quiet.
+	// Answered: commands do what they report, list shows what is wrong, and a healthy cluster logs
+	// no warnings.
 	Answered Point = "answered"
 )
 
@@ -38,7 +38,7 @@ func (s *setup) judge(ctx context.Context) (Point, error) {
 	if err := s.awaitChecks(ctx, Rows); err != nil {
 		return Rows, err
 	}
-	if err := inOrder(ctx, s.awaitNoNotice, s.judgeLogs); err != nil {
+	if err := runSteps(ctx, s.awaitNoNotice, s.judgeLogs); err != nil {
 		return Answered, err
 	}
 	return Undisturbed, s.judgeRestarts()
@@ -46,7 +46,7 @@ func (s *setup) judge(ctx context.Context) (Point, error) {
 
 // awaitHealed waits until clients commit, and all that follows the primary has caught up.
 func (s *setup) awaitHealed(ctx context.Context) error {
-	return inOrder(ctx, s.awaitCommits, s.awaitStreaming, func(ctx context.Context) error {
+	return runSteps(ctx, s.awaitCommits, s.awaitStreaming, func(ctx context.Context) error {
 		if err := s.awaitChecks(ctx, Healed); err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (s *setup) awaitChecks(ctx context.Context, point Point) error {
 // it.
 func (s *setup) awaitStreaming(ctx context.Context) error {
 	err := s.await(ctx, "a client to log in on the primary", func(ctx context.Context) (err error) {
-		s.turn.mark, err = s.primary().value(ctx, "select pg_current_wal_flush_lsn()::text")
+		s.turn.targetLSN, err = s.primary().queryValue(ctx, "select pg_current_wal_flush_lsn()::text")
 		return err
 	})
 	if err != nil {
@@ -80,16 +80,16 @@ func (s *setup) awaitStreaming(ctx context.Context) error {
 		if !m.Running() || m == s.primary() {
 			continue
 		}
-		if err := s.await(ctx, m.Name+" to stream", m.streams); err != nil {
+		if err := s.await(ctx, m.Name+" to stream", m.checkStreaming); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *member) streams(ctx context.Context) error {
+func (m *member) checkStreaming(ctx context.Context) error {
 	if m.delayed { // after a restart or a change of the leader, it streams only an hour later
-		return m.answers(ctx, "true", "select pg_is_in_recovery()")
+		return m.expectValue(ctx, "true", "select pg_is_in_recovery()")
 	}
 	from := m.s.turn.leader
 	switch {
@@ -98,20 +98,20 @@ func (m *member) streams(ctx context.Context) error {
 	case m.upstream != nil && m.upstream.Running():
 		from = m.upstream
 	}
-	return m.answers(ctx, "streaming from "+from.Host+", caught up: true", `
+	return m.expectValue(ctx, "streaming from "+from.Host+", caught up: true", `
 		select format('%%s from %%s, caught up: %%s', status, sender_host, (pg_last_wal_replay_lsn() >= '%s')::text)
-		from pg_stat_wal_receiver`, m.s.turn.mark)
+		from pg_stat_wal_receiver`, m.s.turn.targetLSN)
 }
 
 // judgeRestarts compares what was done to each member with what the operation needs.
 func (s *setup) judgeRestarts() error {
 	var errs []error
 	for _, m := range s.members {
-		replaced, errReplaced := m.replaced()
-		rewound, errRewound := m.rewound()
+		replaced, errReplaced := m.wasRecloned()
+		rewound, errRewound := m.wasRewound()
 		starts, errStarts := m.startsInTurn()
 		errs = append(errs, errReplaced, errRewound, errStarts)
-		allowed := s.turn.starts[m]
+		allowed := s.turn.allowedStarts[m]
 		for _, more := range s.exempt.restarts {
 			allowed += more(m)
 		}
@@ -120,7 +120,7 @@ func (s *setup) judgeRestarts() error {
 			errs = append(errs, fmt.Errorf("%s got a new copy", m.Name))
 		case rewound && !replaced && s.turn.lostHost == nil:
 			errs = append(errs, fmt.Errorf("%s was rewound", m.Name))
-		case starts > allowed && !s.turn.foreign:
+		case starts > allowed && !s.turn.hadPredecessor:
 			errs = append(errs, fmt.Errorf("the server of %s was started %d times; %d may be needed",
 				m.Name, starts, allowed))
 		}
@@ -140,22 +140,23 @@ func (s *setup) notices(ctx context.Context) ([]string, error) {
 	return found, err
 }
 
-// explained returns trouble, unless a notice of list has the word.
-func (s *setup) explained(ctx context.Context, trouble error, word string) error {
+// unlessNoticeMentions returns problem, or nil if a notice of list contains the word.
+func (s *setup) unlessNoticeMentions(ctx context.Context, problem error, word string) error {
 	notices, err := s.notices(ctx)
 	if slices.ContainsFunc(notices, func(n string) bool { return strings.Contains(n, word) }) {
 		return nil
 	}
-	return errors.Join(fmt.Errorf("%w; list says %q", trouble, notices), err)
+	return errors.Join(fmt.Errorf("%w; list says %q", problem, notices), err)
 }
 
-// awaitCommitsOrNotice is for a cluster that lacks a member: commits go on, or list says why not.
+// awaitCommitsOrNotice is for a cluster that lacks a member: commits continue, or list explains why
+// not.
 func (s *setup) awaitCommitsOrNotice(ctx context.Context) error {
-	committed := s.ledger.fromNow()
+	committed := s.ackLog.commitAfterNow()
 	return s.await(ctx, "commits, or list to say why they stall", func(ctx context.Context) error {
 		if err := committed(ctx); err != nil {
-			err = s.explained(ctx, err, "commits")
-			s.turn.faulty = s.turn.faulty || err == nil
+			err = s.unlessNoticeMentions(ctx, err, "commits")
+			s.turn.expectsWarnings = s.turn.expectsWarnings || err == nil
 			return err
 		}
 		return nil
@@ -165,7 +166,7 @@ func (s *setup) awaitCommitsOrNotice(ctx context.Context) error {
 func (s *setup) awaitNoNotice(ctx context.Context) error {
 	return s.await(ctx, "list to show no notice", func(ctx context.Context) error {
 		notices, err := s.notices(ctx)
-		return errors.Join(err, unexpected(notices, s.exempt.notices))
+		return errors.Join(err, firstUnexpected(notices, s.exempt.notices))
 	})
 }
 
@@ -173,7 +174,7 @@ var aboveInfo = regexp.MustCompile(`(?m)^.{0,40}\b(WARNING|ERROR|CRITICAL)\b.*$`
 
 // judgeLogs looks for lines above INFO, unless something was broken on purpose.
 func (s *setup) judgeLogs(context.Context) error {
-	if s.turn.faulty || s.turn.foreign {
+	if s.turn.expectsWarnings || s.turn.hadPredecessor {
 		return nil
 	}
 	for _, m := range s.members {
@@ -181,15 +182,15 @@ func (s *setup) judgeLogs(context.Context) error {
 		if s.turn.number == 1 { // an embedded etcd has missed the member that joins
 			lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, "component=etcd") })
 		}
-		if err := unexpected(lines, s.exempt.warnings); err != nil {
+		if err := firstUnexpected(lines, s.exempt.warnings); err != nil {
 			return fmt.Errorf("%s has logged: %w", m.Name, err)
 		}
 	}
 	return nil
 }
 
-// unexpected returns the first line that no pattern allows.
-func unexpected(lines []string, allowed []*regexp.Regexp) error {
+// firstUnexpected returns the first line that no pattern allows.
+func firstUnexpected(lines []string, allowed []*regexp.Regexp) error {
 	for _, line := range lines {
 		if !slices.ContainsFunc(allowed, func(p *regexp.Regexp) bool { return p.MatchString(line) }) {
 			return errors.New(line)

@@ -22,9 +22,9 @@ type Machine struct {
 
 	// Predecessors ran a cluster before the programs under test: "patroni", or a release's commit.
 	Predecessors map[string]testcluster.Programs
-	PgBackRest   string // "": pgbackrest in PATH
+	PgBackRest   string // if empty, pgbackrest from PATH
 
-	// Patience bounds each wait. It is a safety net on a loaded machine, not a measure of speed.
+	// Patience limits each wait. It is a safety net on a loaded machine, not a measure of speed.
 	Patience time.Duration
 }
 

@@ -23,11 +23,11 @@ type member struct {
 	config            map[string]any
 
 	delayed  bool    // it replays an hour late
-	upstream *member // it streams from this standby; nil: from the leader
+	upstream *member // the standby that it streams from, nil for the leader
 	dataDir  string  // as configured; Node.DataDir is where the files are
-	walDir   string  // "": in the data directory
+	walDir   string  // empty if WAL is in the data directory
 
-	expectExit func() // of the agent
+	expectExit func() // call before the agent is stopped on purpose
 }
 
 // addMember adds a member with these tags.
@@ -66,9 +66,9 @@ func (m *member) mayLead() bool { return m.tags["nofailover"] == nil }
 
 func (m *member) serverLog() string { return filepath.Join(m.Dir, "postgresql.log") }
 
-// value logs in as a client does, runs a statement, and returns its first value as text.
-func (m *member) value(ctx context.Context, format string, args ...any) (string, error) {
-	ctx, cancel := m.s.patient(ctx)
+// queryValue logs in as a client does, runs a statement, and returns its first value as text.
+func (m *member) queryValue(ctx context.Context, format string, args ...any) (string, error) {
+	ctx, cancel := m.s.withTimeout(ctx)
 	defer cancel()
 	sql := fmt.Sprintf(format, args...)
 	rows, err := m.s.SQL(ctx, m.Node, sql)
@@ -84,16 +84,16 @@ func (m *member) value(ctx context.Context, format string, args ...any) (string,
 // exec runs statements, each in a transaction of its own.
 func (m *member) exec(ctx context.Context, statements ...string) error {
 	for _, sql := range statements {
-		if _, err := m.value(ctx, "%s", sql); err != nil {
+		if _, err := m.queryValue(ctx, "%s", sql); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// answers fails unless the statement returns want.
-func (m *member) answers(ctx context.Context, want, format string, args ...any) error {
-	got, err := m.value(ctx, format, args...)
+// expectValue fails unless the statement returns want.
+func (m *member) expectValue(ctx context.Context, want, format string, args ...any) error {
+	got, err := m.queryValue(ctx, format, args...)
 	if err == nil && got != want {
 		sql := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")
 		return fmt.Errorf("%s answers %q, not %q, to: %s", m.Name, got, want, sql)
@@ -103,7 +103,7 @@ func (m *member) answers(ctx context.Context, want, format string, args ...any) 
 
 // run runs a program on the member's host. It must succeed.
 func (m *member) run(ctx context.Context, args ...string) (string, error) {
-	ctx, cancel := m.s.patient(ctx)
+	ctx, cancel := m.s.withTimeout(ctx)
 	defer cancel()
 	out, code, err := m.Run(ctx, args...)
 	if err == nil && code != 0 {
@@ -132,14 +132,14 @@ func (s *setup) leader(ctx context.Context) (*member, error) {
 		path = "/standby-leader"
 	}
 	for _, m := range s.members {
-		if m.Running() && m.says(ctx, path) {
+		if m.Running() && m.respondsOK(ctx, path) {
 			return m, nil
 		}
 	}
 	return nil, fmt.Errorf("nobody answers %s with 200", path)
 }
 
-func (m *member) says(ctx context.Context, path string) bool {
+func (m *member) respondsOK(ctx context.Context, path string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	return m.Says(ctx, path) == http.StatusOK
@@ -173,7 +173,10 @@ func (s *setup) mayTakeOver(m *member) bool {
 func (s *setup) candidate(ctx context.Context) *member {
 	var found *member
 	for _, m := range s.members {
-		if m != s.turn.leader && s.mayTakeOver(m) && (found == nil || m.says(ctx, "/sync") || m.says(ctx, "/quorum")) {
+		if m == s.turn.leader || !s.mayTakeOver(m) {
+			continue
+		}
+		if found == nil || m.respondsOK(ctx, "/sync") || m.respondsOK(ctx, "/quorum") {
 			found = m
 		}
 	}

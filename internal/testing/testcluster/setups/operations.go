@@ -61,11 +61,11 @@ func operationsNamed(names []string) ([]Operation, error) {
 
 func (s *setup) join(ctx context.Context) error {
 	last := s.members[len(s.members)-1]
-	s.turn.cloned, s.turn.starts[last] = last, 1
+	s.turn.cloned, s.turn.allowedStarts[last] = last, 1
 	if err := last.start(ctx); err != nil {
 		return err
 	}
-	return inOrder(ctx, s.awaitStreaming, s.takeOver)
+	return runSteps(ctx, s.awaitStreaming, s.takeOver)
 }
 
 func (s *setup) switchoverAway(ctx context.Context) error { return s.switchover(ctx, s.candidate(ctx)) }
@@ -79,15 +79,15 @@ func (s *setup) switchoverBack(ctx context.Context) error {
 
 func (s *setup) switchover(ctx context.Context, to *member) error {
 	from := s.turn.leader
-	s.turn.starts[from]++
+	s.turn.allowedStarts[from]++
 	if _, err := s.ctl(ctx, "switchover", "--leader", from.Name, "--candidate", to.Name, "--force"); err != nil {
 		return err
 	}
 	s.turn.leader = to
 	hasRole := func(ctx context.Context) error {
-		return to.answers(ctx, strconv.FormatBool(s.source != nil), "select pg_is_in_recovery()")
+		return to.expectValue(ctx, strconv.FormatBool(s.source != nil), "select pg_is_in_recovery()")
 	}
-	if s.turn.foreign { // Patroni answers when the candidate has the key
+	if s.turn.hadPredecessor { // Patroni answers when the candidate has the key
 		return s.await(ctx, "the promotion", hasRole)
 	}
 	if err := hasRole(ctx); err != nil {
@@ -98,16 +98,16 @@ func (s *setup) switchover(ctx context.Context, to *member) error {
 
 func (s *setup) orderlyStop(ctx context.Context) error {
 	old := s.turn.leader
-	s.turn.starts[old]++
+	s.turn.allowedStarts[old]++
 	if err := old.stop(ctx); err != nil {
 		return err
 	}
 	return s.returnAfterFailover(ctx, old)
 }
 
-// stop ends the agent in order, which must leave no server behind.
+// stop shuts the agent down cleanly, which must leave no server behind.
 func (m *member) stop(ctx context.Context) error {
-	ctx, cancel := m.s.patient(ctx)
+	ctx, cancel := m.s.withTimeout(ctx)
 	defer cancel()
 	m.expectExit()
 	if err := m.Stop(ctx); err != nil {
@@ -120,7 +120,7 @@ func (m *member) stop(ctx context.Context) error {
 	return err
 }
 
-// returnAfterFailover starts the former leader when the others have gone on without it.
+// returnAfterFailover starts the former leader once the others have failed over.
 func (s *setup) returnAfterFailover(ctx context.Context, old *member) (err error) {
 	if s.turn.leader, err = s.awaitLeader(ctx, old); err != nil {
 		return err
@@ -133,11 +133,11 @@ func (s *setup) returnAfterFailover(ctx context.Context, old *member) (err error
 
 func (s *setup) crash(ctx context.Context) error {
 	m := s.turn.leader
-	s.turn.faulty, s.turn.crashed, s.turn.starts[m] = true, true, 1
+	s.turn.expectsWarnings, s.turn.crashed, s.turn.allowedStarts[m] = true, true, 1
 	if err := m.KillPostmaster(); err != nil {
 		return err
 	}
-	if err := s.await(ctx, "a restart", m.restarted); err != nil {
+	if err := s.await(ctx, "a restart", m.checkRestarted); err != nil {
 		return err
 	}
 	if leader, err := s.awaitLeader(ctx, nil); err != nil || leader == m {
@@ -146,8 +146,8 @@ func (s *setup) crash(ctx context.Context) error {
 	return fmt.Errorf("%s has lost the leadership, although its server could be restarted", m.Name)
 }
 
-// restarted fails unless the server was started since the operation began, and admits clients.
-func (m *member) restarted(ctx context.Context) error {
+// checkRestarted fails unless the server was started since the operation began, and admits clients.
+func (m *member) checkRestarted(ctx context.Context) error {
 	if starts, err := m.startsInTurn(); err != nil || starts == 0 {
 		return errors.Join(fmt.Errorf("the server of %s was not restarted", m.Name), err)
 	}
@@ -156,12 +156,12 @@ func (m *member) restarted(ctx context.Context) error {
 
 func (s *setup) loseHost(ctx context.Context) (err error) {
 	old := s.turn.leader
-	s.turn.faulty, s.turn.lostHost = true, old
+	s.turn.expectsWarnings, s.turn.lostHost = true, old
 	for _, m := range s.members {
-		s.turn.starts[m] = 1 // a standby that was ahead of the new leader is rewound
+		s.turn.allowedStarts[m] = 1 // a standby that was ahead of the new leader is rewound
 	}
-	s.turn.starts[old]++ // it may start before it learns that it has diverged
-	if err := s.vanish(ctx, old); err != nil {
+	s.turn.allowedStarts[old]++ // it may start before it learns that it has diverged
+	if err := s.killHost(ctx, old); err != nil {
 		return err
 	}
 	if _, err := s.awaitLeader(ctx, old); err != nil {
@@ -175,8 +175,8 @@ func (s *setup) loseHost(ctx context.Context) (err error) {
 	return s.returnAfterFailover(ctx, old)
 }
 
-// vanish ends all processes of a host. Where the network allows it, no connection is reset.
-func (s *setup) vanish(ctx context.Context, m *member) error {
+// killHost kills all processes of a host. Where the network allows it, no connection is reset.
+func (s *setup) killHost(ctx context.Context, m *member) error {
 	if s.Layout == testcluster.Namespaces {
 		if err := m.Partition(); err != nil {
 			return err
@@ -191,7 +191,7 @@ func (s *setup) vanish(ctx context.Context, m *member) error {
 }
 
 func (s *setup) restartAgents(ctx context.Context) error {
-	s.turn.faulty = true
+	s.turn.expectsWarnings = true
 	for _, m := range s.members {
 		if err := m.restartAgent(ctx); err != nil {
 			return err
@@ -214,21 +214,22 @@ func (m *member) restartAgent(ctx context.Context) error {
 		path = "/leader"
 	}
 	return m.s.await(ctx, "the new agent of "+m.Name, func(ctx context.Context) error {
-		if !m.says(ctx, path) {
+		if !m.respondsOK(ctx, path) {
 			return fmt.Errorf("it does not answer %s with 200", path)
 		}
-		_, err := m.s.ctl(ctx, "list") // with an embedded etcd, the store needs it before the next goes
+		// An embedded etcd needs this member back before the next one is killed.
+		_, err := m.s.ctl(ctx, "list")
 		return err
 	})
 }
 
 func (s *setup) restartLeader(ctx context.Context) error {
 	m := s.turn.leader
-	s.turn.starts[m] = 1
+	s.turn.allowedStarts[m] = 1
 	if _, err := s.ctl(ctx, "restart", s.Scope, m.Name, "--force"); err != nil {
 		return err
 	}
-	return m.restarted(ctx)
+	return m.checkRestarted(ctx)
 }
 
 func (s *setup) rollingRestart(ctx context.Context) error {
@@ -250,25 +251,25 @@ func (s *setup) rollingRestart(ctx context.Context) error {
 		return err
 	}
 	for _, m := range s.members {
-		s.turn.starts[m] = 1
-		if err := m.answers(ctx, want, "show max_connections"); err != nil {
+		s.turn.allowedStarts[m] = 1
+		if err := m.expectValue(ctx, want, "show max_connections"); err != nil {
 			return fmt.Errorf("the rolling restart has reported success: %w", err)
 		}
 	}
 	if s.has("connections-lowered") { // the leader goes first then, in place
 		return nil
 	}
-	_, err = s.awaitLeader(ctx, s.turn.leader) // it hands over, so that writes go on
+	_, err = s.awaitLeader(ctx, s.turn.leader) // it hands over, so that writes continue
 	return err
 }
 
 func (s *setup) reinit(ctx context.Context) error {
 	m := s.candidate(ctx)
-	s.turn.cloned, s.turn.starts[m] = m, 1
+	s.turn.cloned, s.turn.allowedStarts[m] = m, 1
 	if _, err := s.ctl(ctx, "reinit", s.Scope, m.Name, "--force", "--wait"); err != nil {
 		return err
 	}
-	if replaced, err := m.replaced(); err != nil || !replaced {
+	if replaced, err := m.wasRecloned(); err != nil || !replaced {
 		return errors.Join(fmt.Errorf("reinit has reported success, and %s has no new copy", m.Name), err)
 	}
 	return nil
@@ -276,8 +277,8 @@ func (s *setup) reinit(ctx context.Context) error {
 
 func (s *setup) pauseAndResume(ctx context.Context) error {
 	m := s.candidate(ctx)
-	s.turn.starts[m] = 1
-	s.turn.faulty = true // a standby goes away unannounced
+	s.turn.allowedStarts[m] = 1
+	s.turn.expectsWarnings = true // a standby goes away unannounced
 	if _, err := s.ctl(ctx, "pause", "--wait"); err != nil {
 		return err
 	}
@@ -301,8 +302,8 @@ func (s *setup) changeSettings(ctx context.Context) error {
 	}
 	return s.await(ctx, "the setting to be in effect, or list to say why not", func(ctx context.Context) error {
 		for _, m := range s.members {
-			if err := m.answers(ctx, want, "show work_mem"); err != nil {
-				return s.explained(ctx, err, "work_mem")
+			if err := m.expectValue(ctx, want, "show work_mem"); err != nil {
+				return s.unlessNoticeMentions(ctx, err, "work_mem")
 			}
 		}
 		return nil

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// mostTraits keeps a set-up small enough to be understood, and to be shrunk in a few minutes.
-	mostTraits = 14
-	// drafts is how many set-ups are drawn, of which the one with the most new pairs is taken.
-	drafts = 40
+	// maxTraits keeps a set-up small enough to be understood, and to be shrunk in a few minutes.
+	maxTraits = 14
+	// draftCount is how many set-ups are drawn. The one with the most new pairs is taken.
+	draftCount = 40
 )
 
 // pair is two traits in the order of Traits.
@@ -21,12 +21,12 @@ type pair [2]string
 type plan struct {
 	seed     uint64
 	traits   []Trait
-	taken    map[pair]int // by set-ups that have passed, or are being played
+	coverage map[pair]int // by set-ups that have passed, or are being played
 	findings []Finding
 }
 
 func newPlan(seed uint64, traits []Trait) *plan {
-	return &plan{seed: seed, traits: traits, taken: map[pair]int{}}
+	return &plan{seed: seed, traits: traits, coverage: map[pair]int{}}
 }
 
 // pairsOf lists the pairs that a set-up covers.
@@ -35,7 +35,7 @@ func pairsOf(names []string) []pair {
 	var pairs []pair
 	for i, a := range traits {
 		for _, b := range traits[i+1:] {
-			if a.masks || b.masks || !masked(traits) {
+			if a.masks || b.masks || !hasMaskingTrait(traits) {
 				pairs = append(pairs, pair{a.Name, b.Name})
 			}
 		}
@@ -43,23 +43,23 @@ func pairsOf(names []string) []pair {
 	return pairs
 }
 
-func masked(traits []Trait) bool {
+func hasMaskingTrait(traits []Trait) bool {
 	return slices.ContainsFunc(traits, func(t Trait) bool { return t.masks })
 }
 
-// take counts the pairs of a set-up as covered (1), or gives them back (-1).
-func (p *plan) take(traits []string, count int) {
+// addCoverage counts the pairs of a set-up as covered (1), or takes that back (-1).
+func (p *plan) addCoverage(traits []string, count int) {
 	for _, pair := range pairsOf(traits) {
-		p.taken[pair] += count
+		p.coverage[pair] += count
 	}
 }
 
-// open lists the pairs that still need a set-up.
-func (p *plan) open() [][]Trait {
+// uncoveredPairs lists the pairs that still need a set-up.
+func (p *plan) uncoveredPairs() [][]Trait {
 	var open [][]Trait
 	for i, a := range p.traits {
 		for _, b := range p.traits[i+1:] {
-			if p.taken[pair{a.Name, b.Name}] == 0 && p.fits([]Trait{a}, b) {
+			if p.coverage[pair{a.Name, b.Name}] == 0 && p.fits([]Trait{a}, b) {
 				open = append(open, []Trait{a, b})
 			}
 		}
@@ -67,10 +67,10 @@ func (p *plan) open() [][]Trait {
 	return open
 }
 
-// next returns a set-up with pairs that are open; false: there is none. The choice depends only on
-// the seed and on what is open, so that an interrupted campaign goes on with the same plan.
+// next returns a set-up with uncovered pairs, or false if there is none. The choice depends only on
+// the seed and on those pairs, so that an interrupted campaign resumes with the same plan.
 func (p *plan) next() (Script, bool) {
-	open := p.open()
+	open := p.uncoveredPairs()
 	if len(open) == 0 {
 		return Script{}, false
 	}
@@ -81,7 +81,7 @@ func (p *plan) next() (Script, bool) {
 	}
 	var best []Trait
 	most := -1
-	for range drafts {
+	for range draftCount {
 		if traits, gain := p.draft(open[random.IntN(len(open))], isOpen, random); gain > most {
 			best, most = traits, gain
 		}
@@ -94,11 +94,11 @@ func (p *plan) next() (Script, bool) {
 // draft adds to a pair the traits that bring the most open pairs, and counts these.
 func (p *plan) draft(first []Trait, isOpen map[pair]bool, random *rand.Rand) (traits []Trait, total int) {
 	traits = slices.Clone(first)
-	for len(traits) < mostTraits {
+	for len(traits) < maxTraits {
 		var best Trait
 		most := 0
 		for _, i := range random.Perm(len(p.traits)) {
-			if gain := gainOf(p.traits[i], traits, isOpen); gain > most && p.fits(traits, p.traits[i]) {
+			if gain := countNewPairs(p.traits[i], traits, isOpen); gain > most && p.fits(traits, p.traits[i]) {
 				best, most = p.traits[i], gain
 			}
 		}
@@ -110,13 +110,13 @@ func (p *plan) draft(first []Trait, isOpen map[pair]bool, random *rand.Rand) (tr
 	return traits, total
 }
 
-// gainOf counts the open pairs that a set-up covers more with another trait.
-func gainOf(next Trait, traits []Trait, isOpen map[pair]bool) (gain int) {
-	if next.masks && !masked(traits) {
+// countNewPairs counts the uncovered pairs that a set-up gains by another trait.
+func countNewPairs(next Trait, traits []Trait, isOpen map[pair]bool) (gain int) {
+	if next.masks && !hasMaskingTrait(traits) {
 		return 0 // it would take away those that are there
 	}
 	for _, t := range traits {
-		if isOpen[pair{t.Name, next.Name}] && (t.masks || next.masks || !masked(traits)) {
+		if isOpen[pair{t.Name, next.Name}] && (t.masks || next.masks || !hasMaskingTrait(traits)) {
 			gain++
 		}
 	}
@@ -137,15 +137,15 @@ func (p *plan) fits(traits []Trait, t Trait) bool {
 func (p *plan) failingOperations(traits []string) []string {
 	var failing []string
 	for _, f := range p.findings {
-		if f.within(traits) {
+		if f.appliesTo(traits) {
 			failing = append(failing, f.Failure.Operation)
 		}
 	}
 	return failing
 }
 
-// operations are all in a random order, the join first. One that is known to fail is left out, so
-// that a fault does not hide those behind it.
+// operations lists all operations in a random order, the join first. One that is known to fail is
+// left out, so that its fault does not hide later ones.
 func (p *plan) operations(traits []string, random *rand.Rand) []string {
 	var names []string
 	for _, o := range Operations() {

@@ -66,7 +66,7 @@ func campaignWith(t *testing.T, faults ...Finding) Campaign {
 	play := func(_ context.Context, script Script, _ string) (*Failure, error) {
 		for _, operation := range script.Operations {
 			for _, f := range faults {
-				if f.within(script.Traits) && f.Failure.Operation == operation {
+				if f.appliesTo(script.Traits) && f.Failure.Operation == operation {
 					return &f.Failure, nil
 				}
 			}
@@ -102,7 +102,7 @@ func TestCampaignFindsFaultsBehindOthers(t *testing.T) {
 	}
 }
 
-func TestCampaignGoesOnWhereItStopped(t *testing.T) {
+func TestCampaignResumesWhereItStopped(t *testing.T) {
 	c := campaignWith(t)
 	c.Jobs = 1
 	var played atomic.Int32

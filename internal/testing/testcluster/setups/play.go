@@ -35,8 +35,8 @@ func (f *Failure) String() string { return fmt.Sprintf("%s: %s: %s", f.Operation
 
 const startOperation = "start"
 
-// Play builds the set-up, plays the operations, and returns the first failure; nil: there was none.
-// The logs of a failure are saved in the folder logs. An error says that nothing can be concluded.
+// Play builds the set-up, plays the operations, and returns the first failure, or nil. The logs of
+// a failure are saved in the folder logs. An error means that nothing can be concluded.
 func Play(ctx context.Context, m Machine, script Script, logs string) (failure *Failure, err error) {
 	traits, err := TraitsNamed(script.Traits)
 	if err != nil {
@@ -46,7 +46,7 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 	if err != nil {
 		return nil, err
 	}
-	if err := playable(m, traits); err != nil {
+	if err := checkPlayable(m, traits); err != nil {
 		return nil, err
 	}
 	s := newSetup(m, traits)
@@ -81,7 +81,7 @@ func (s *setup) play(ctx context.Context, o Operation) (point Point, err error) 
 	return point, err
 }
 
-// playTurn lets something happen, and has it judged.
+// playTurn runs one action, and judges the result.
 func (s *setup) playTurn(ctx context.Context, operation string, act action) (Point, error) {
 	if err := s.beginTurn(); err != nil {
 		return Healed, err
@@ -93,7 +93,7 @@ func (s *setup) playTurn(ctx context.Context, operation string, act action) (Poi
 		around = nil // an open transaction or a failing archive would hold up the move
 	}
 	for _, a := range around {
-		if err := inOrder(ctx, a.before); err != nil {
+		if err := runSteps(ctx, a.before); err != nil {
 			return Healed, err
 		}
 	}
@@ -105,7 +105,7 @@ func (s *setup) playTurn(ctx context.Context, operation string, act action) (Poi
 		return Healed, err
 	}
 	for _, a := range around {
-		if err := inOrder(ctx, a.after); err != nil {
+		if err := runSteps(ctx, a.after); err != nil {
 			return Healed, err
 		}
 	}

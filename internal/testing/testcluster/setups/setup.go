@@ -19,15 +19,15 @@ type setup struct {
 	postgres Postgres
 	options  testcluster.Options
 	settings map[string]any // bootstrap.dcs
-	rules    []string       // of pg_hba.conf
+	hbaRules []string       // of pg_hba.conf
 	members  []*member      // the last one joins later
-	source   *member        // what a standby cluster copies; nil: the cluster has a primary
+	source   *member        // what a standby cluster copies, nil if the cluster has a primary
 	traits   []string
 
-	nameFormat  string // makes the members' names
-	login       string // more options of libpq that clients need
-	synchronous bool
-	// predecessor runs the first members until takeOver; nil: the programs under test do.
+	nameFormat   string // makes the members' names
+	loginOptions string // more options of libpq that clients need
+	synchronous  bool
+	// predecessor runs the first members until takeOver. If nil, the programs under test do.
 	predecessor *testcluster.Programs
 	takeOver    step
 
@@ -41,14 +41,14 @@ type setup struct {
 
 	*testcluster.Cluster
 	abort  context.CancelCauseFunc // ends all waits
-	ledger *ledger
+	ackLog *ackLog
 	turn   *turn // the operation that is being played or judged
 }
 
 // aroundOperation is what a trait does before and after each operation. Either may be nil.
 type aroundOperation struct{ before, after step }
 
-// check is something that must become true after each operation. It is asked until it returns nil.
+// check must become true after each operation. It is retried until it returns nil.
 type check struct {
 	point Point
 	what  string
@@ -69,8 +69,8 @@ func (s *setup) has(trait string) bool { return slices.Contains(s.traits, trait)
 // set changes the settings of the cluster.
 func (s *setup) set(path string, value any) { testcluster.Set(s.settings, path, value) }
 
-// parameter sets a parameter of PostgreSQL for the cluster.
-func (s *setup) parameter(name string, value any) { s.set("postgresql.parameters."+name, value) }
+// setParameter sets a parameter of PostgreSQL for the cluster.
+func (s *setup) setParameter(name string, value any) { s.set("postgresql.parameters."+name, value) }
 
 func (s *setup) eachHost(prepare func(*member) error) { s.onHost = append(s.onHost, prepare) }
 
@@ -104,19 +104,19 @@ func (s *setup) hosts() []*member {
 	return append([]*member{s.source}, s.members...)
 }
 
-// await waits until holds returns nil, for the machine's patience at most.
+// await waits until holds returns nil, at most for the machine's timeout.
 func (s *setup) await(ctx context.Context, what string, holds step) error {
-	ctx, cancel := s.patient(ctx)
+	ctx, cancel := s.withTimeout(ctx)
 	defer cancel()
 	return testcluster.Await(ctx, what, holds)
 }
 
-func (s *setup) patient(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *setup) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, s.machine.Patience)
 }
 
-// inOrder runs steps until one fails.
-func inOrder(ctx context.Context, steps ...step) error {
+// runSteps runs steps in order until one fails.
+func runSteps(ctx context.Context, steps ...step) error {
 	for _, do := range steps {
 		if do == nil {
 			continue

@@ -13,8 +13,8 @@ type Finding struct {
 	Once bool `json:"once,omitempty"`
 }
 
-// within reports whether a set-up has all traits of the finding.
-func (f Finding) within(traits []string) bool {
+// appliesTo reports whether a set-up has all traits of the finding.
+func (f Finding) appliesTo(traits []string) bool {
 	return !slices.ContainsFunc(f.Script.Traits, func(name string) bool { return !slices.Contains(traits, name) })
 }
 

@@ -12,7 +12,7 @@ type Trait struct {
 	Name  string
 	About string
 
-	choice   string            // a set-up has at most one trait of a choice; "": none
+	choice   string            // a set-up has at most one trait of each non-empty choice
 	excludes map[string]string // traits or choices that it cannot be combined with, and why
 	// masks says that other traits do less beside this one, or are set up by another program. Their
 	// pairs need another set-up.
@@ -30,7 +30,7 @@ func Traits() []Trait {
 	)
 }
 
-// Conflict says why two traits cannot be combined; "": they can.
+// Conflict returns why two traits cannot be combined, or "" if they can.
 func Conflict(a, b Trait) string {
 	if a.choice != "" && a.choice == b.choice {
 		return "a set-up has one " + a.choice
@@ -45,7 +45,7 @@ func Conflict(a, b Trait) string {
 	return ""
 }
 
-// Missing says what the machine lacks for the trait; nil: nothing.
+// Missing returns what the machine lacks for the trait, or nil.
 func (t Trait) Missing(m Machine) error {
 	if t.needs == nil {
 		return nil
@@ -72,8 +72,8 @@ func traitNames(traits []Trait) []string {
 	return names
 }
 
-// playable refuses traits that cannot be combined, or not be played on this machine.
-func playable(m Machine, traits []Trait) error {
+// checkPlayable refuses traits that cannot be combined, or cannot be played on this machine.
+func checkPlayable(m Machine, traits []Trait) error {
 	for i, t := range traits {
 		if err := t.Missing(m); err != nil {
 			return fmt.Errorf("trait %s: %w", t.Name, err)

@@ -38,7 +38,7 @@ func accessTraits() []Trait {
 }
 
 func rulesFromSettings(s *setup) {
-	s.set("postgresql.pg_hba", s.rules)
+	s.set("postgresql.pg_hba", s.hbaRules)
 	s.eachHost(func(m *member) error {
 		m.set("bootstrap.pg_hba", nil)
 		return nil
@@ -50,13 +50,13 @@ func includedRules(s *setup) {
 	s.eachHost(func(m *member) error {
 		m.set("bootstrap.pg_hba", nil)
 		if s.postgres.Major >= 16 {
-			file, err := m.WriteFile("rules.conf", strings.Join(s.rules[1:], "\n")+"\n")
-			m.set("postgresql.pg_hba", []string{s.rules[0], "include " + file})
+			file, err := m.WriteFile("rules.conf", strings.Join(s.hbaRules[1:], "\n")+"\n")
+			m.set("postgresql.pg_hba", []string{s.hbaRules[0], "include " + file})
 			return err
 		}
 		file, err := m.WriteFile("users.conf", "postgres\nreplicator\n")
-		rules := []string{s.rules[0]}
-		for _, rule := range s.rules[1:] {
+		rules := []string{s.hbaRules[0]}
+		for _, rule := range s.hbaRules[1:] {
 			fields := strings.Fields(rule)
 			fields[2] = "@" + file
 			rules = append(rules, strings.Join(fields, " "))
@@ -75,8 +75,8 @@ func commonNameCertificate(m *member) (*testcluster.TLSFiles, error) {
 }
 
 func withTLS(s *setup, serverCertificate func(*member) (*testcluster.TLSFiles, error)) {
-	s.rules = []string{
-		s.rules[0],
+	s.hbaRules = []string{
+		s.hbaRules[0],
 		"hostssl replication all all cert",
 		"hostssl all all all scram-sha-256 clientcert=verify-full",
 	}
@@ -93,8 +93,8 @@ func withTLS(s *setup, serverCertificate func(*member) (*testcluster.TLSFiles, e
 	})
 }
 
-// private copies a key to the host, with the owner and mode that PostgreSQL demands.
-func (m *member) private(name, key string) (string, error) {
+// installKey copies a key to the host, with the owner and mode that PostgreSQL demands.
+func (m *member) installKey(name, key string) (string, error) {
 	text, err := os.ReadFile(key)
 	if err != nil {
 		return "", err
@@ -104,7 +104,7 @@ func (m *member) private(name, key string) (string, error) {
 }
 
 func (m *member) servePostgresTLS(files *testcluster.TLSFiles) error {
-	key, err := m.private("server", files.Key)
+	key, err := m.installKey("server", files.Key)
 	m.set("postgresql.parameters.ssl", "on")
 	m.set("postgresql.parameters.ssl_ca_file", files.CA)
 	m.set("postgresql.parameters.ssl_cert_file", files.Cert)
@@ -124,7 +124,7 @@ func (m *member) logInWithTLS(role, user string) error {
 		return err
 	}
 	cert, errCert := m.WriteFile(user+".crt", string(text))
-	key, errKey := m.private(user, files.Key)
+	key, errKey := m.installKey(user, files.Key)
 	section := "postgresql.authentication." + role
 	m.set(section+".sslmode", "verify-full")
 	m.set(section+".sslrootcert", files.CA)
@@ -133,7 +133,7 @@ func (m *member) logInWithTLS(role, user string) error {
 	if err := errors.Join(errCert, errKey); err != nil || role != "superuser" {
 		return err
 	}
-	m.s.login = fmt.Sprintf("sslmode=require sslcert=%s sslkey=%s", cert, key)
+	m.s.loginOptions = fmt.Sprintf("sslmode=require sslcert=%s sslkey=%s", cert, key)
 	return m.s.Identify(&testcluster.TLSFiles{Cert: cert, Key: key})
 }
 

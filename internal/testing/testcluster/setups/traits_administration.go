@@ -47,7 +47,7 @@ func administrationTraits() []Trait {
 // loweredConnections starts with more connections than the rolling restart sets.
 // Report: https://github.com/patroni/patroni/issues/633
 func loweredConnections(s *setup) {
-	s.parameter("max_connections", 150)
+	s.setParameter("max_connections", 150)
 	// A copy from a backup that is older than the change can start only with the larger value.
 	// list says that a restart is pending, and the operator makes it.
 	s.eachOperation(nil, func(ctx context.Context) error {
@@ -58,11 +58,11 @@ func loweredConnections(s *setup) {
 		if err := s.awaitHealed(ctx); err != nil {
 			return err
 		}
-		want, err := s.turn.leader.value(ctx, "show max_connections")
-		if err != nil || m.answers(ctx, want, "show max_connections") == nil {
+		want, err := s.turn.leader.queryValue(ctx, "show max_connections")
+		if err != nil || m.expectValue(ctx, want, "show max_connections") == nil {
 			return err
 		}
-		s.turn.starts[m]++
+		s.turn.allowedStarts[m]++
 		_, err = s.ctl(ctx, "restart", s.Scope, m.Name, "--pending", "--force")
 		return err
 	})
@@ -79,7 +79,7 @@ func newSessions(s *setup) *sessions {
 
 // open runs statements in a new session, which stays.
 func (held *sessions) open(ctx context.Context, m *member, statements string) error {
-	ctx, cancel := m.s.patient(ctx)
+	ctx, cancel := m.s.withTimeout(ctx)
 	defer cancel()
 	conn, err := m.connect(ctx)
 	if err != nil {
@@ -121,8 +121,8 @@ func runningBackup(s *setup) {
 	})
 }
 
-// beforeFailover lists the standbys that may lead, if the operation takes the leader away.
-func (s *setup) beforeFailover() (standbys []*member) {
+// failoverCandidates lists the standbys that may lead, if the operation takes the leader away.
+func (s *setup) failoverCandidates() (standbys []*member) {
 	for _, m := range s.members {
 		if (s.turn.operation == "stop" || s.turn.operation == "lost-host") && m != s.turn.firstLeader && m.mayLead() {
 			standbys = append(standbys, m)
@@ -136,7 +136,7 @@ func (s *setup) beforeFailover() (standbys []*member) {
 func pausedReplay(s *setup) {
 	onStandbys := func(statement string) step {
 		return func(ctx context.Context) error {
-			for _, m := range s.beforeFailover() {
+			for _, m := range s.failoverCandidates() {
 				err := s.await(ctx, m.Name+" to answer", func(ctx context.Context) error {
 					return m.exec(ctx, statement)
 				})
@@ -154,12 +154,12 @@ func pausedReplay(s *setup) {
 // blockedReplay lets queries on standbys take any time, as people do for pg_dump.
 // Report: https://github.com/cityofaustin/atd-data-tech/issues/11380
 func blockedReplay(s *setup) {
-	s.parameter("max_standby_streaming_delay", -1)
-	s.parameter("max_standby_archive_delay", -1)
+	s.setParameter("max_standby_streaming_delay", -1)
+	s.setParameter("max_standby_archive_delay", -1)
 	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create table dumped ()") })
 	held := newSessions(s)
 	s.eachOperation(func(ctx context.Context) error {
-		for _, m := range s.beforeFailover() {
+		for _, m := range s.failoverCandidates() {
 			if err := held.open(ctx, m, "begin; select from dumped"); err != nil {
 				return err
 			}
@@ -181,7 +181,7 @@ func rewindRole(s *setup) {
 				return err
 			}
 		}
-		if s.login == "" {
+		if s.loginOptions == "" {
 			return nil
 		}
 		return m.logInWithTLS("rewind", role)
@@ -194,7 +194,7 @@ func rewindRole(s *setup) {
 // fullConnections reserves most connections for superusers, so that a few sessions fill the rest.
 // Report: https://github.com/sorintlab/stolon/issues/691
 func fullConnections(s *setup) {
-	s.parameter("superuser_reserved_connections", 80)
+	s.setParameter("superuser_reserved_connections", 80)
 	s.allowWarning(`ordinary clients are refused`)
 	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create role application login") })
 	s.atStart(s.awaitStreaming) // a standby leader needs the role too
@@ -205,7 +205,7 @@ func fullConnections(s *setup) {
 // fill connects as the application until the server refuses it.
 func (held *sessions) fill(ctx context.Context, m *member) error {
 	const tooManyConnections = "53300"
-	ctx, cancel := m.s.patient(ctx)
+	ctx, cancel := m.s.withTimeout(ctx)
 	defer cancel()
 	for {
 		conn, err := pgx.Connect(ctx,
@@ -224,13 +224,13 @@ func (held *sessions) fill(ctx context.Context, m *member) error {
 // one waits while the extension rewrites its file of texts, which may take many seconds.
 // Report: https://github.com/patroni/patroni/issues/3646
 func statementStatistics(s *setup) {
-	s.parameter("shared_preload_libraries", "pg_stat_statements")
+	s.setParameter("shared_preload_libraries", "pg_stat_statements")
 	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create extension pg_stat_statements") })
 	if s.predecessor != nil { // its queries stay in the statistics
 		return
 	}
 	s.check(Healed, "the agent's queries to bypass pg_stat_statements", func(ctx context.Context) error {
-		return s.turn.leader.answers(ctx, "0",
+		return s.turn.leader.expectValue(ctx, "0",
 			"select count(*) from pg_stat_statements where strpos(query, 'pg_control_recovery') > 0")
 	})
 }

@@ -38,7 +38,7 @@ func restoredByHand(s *setup) {
 	s.atStart(func(ctx context.Context) error {
 		m, from := s.lastMember(), s.turn.leader
 		source := fmt.Sprintf("host=%s port=%d user=postgres password=%s %s",
-			from.Host, from.PGPort, testcluster.SuperuserPassword, s.login)
+			from.Host, from.PGPort, testcluster.SuperuserPassword, s.loginOptions)
 		args := []string{s.PGBin + "/pg_basebackup", "-d", source, "-D", m.DataDir, "--checkpoint=fast", "--no-sync"}
 		if m.walDir != "" {
 			args = append(args, "--waldir", m.walDir)
@@ -60,7 +60,7 @@ func restoredByHand(s *setup) {
 	})
 }
 
-// interruptedClone kills the agent alone. Its pg_basebackup must not go on beside the next one.
+// interruptedClone kills only the agent. Its pg_basebackup must not continue beside the next one.
 // Report: https://github.com/patroni/patroni/issues/3224
 func interruptedClone(s *setup) {
 	s.atStart(func(ctx context.Context) error {

@@ -53,7 +53,7 @@ func filledConfigDir(m *member) error {
 	errs := []error{madeConfigDir(m)}
 	for name, text := range map[string]string{
 		"postgresql.conf": "log_line_prefix = '%m [%p] %q%u@%d '\n",
-		"pg_hba.conf":     strings.Join(m.s.rules, "\n") + "\n",
+		"pg_hba.conf":     strings.Join(m.s.hbaRules, "\n") + "\n",
 		"pg_ident.conf":   "",
 	} {
 		_, err := m.WriteFile("etc/main/"+name, text)
@@ -79,13 +79,14 @@ func linkedDirs(s *setup) {
 	s.check(Healed, "the links to stay", func(context.Context) error {
 		var errs []error
 		for _, m := range s.members {
-			errs = append(errs, leadsTo(m.dataDir, m.DataDir), leadsTo(filepath.Join(m.DataDir, "pg_wal"), m.walDir))
+			walLink := filepath.Join(m.DataDir, "pg_wal")
+			errs = append(errs, checkLink(m.dataDir, m.DataDir), checkLink(walLink, m.walDir))
 		}
 		return errors.Join(errs...)
 	})
 }
 
-func leadsTo(link, want string) error {
+func checkLink(link, want string) error {
 	target, err := os.Readlink(link)
 	if err == nil && target != want {
 		return fmt.Errorf("%s leads to %s, not to %s", link, target, want)
@@ -118,7 +119,7 @@ func tablespace(s *setup) {
 	})
 	s.check(Healed, "the table to be read on each member", func(ctx context.Context) error {
 		for _, m := range s.members {
-			if err := m.answers(ctx, "true", "select count(*) > 0 from bench"); err != nil {
+			if err := m.expectValue(ctx, "true", "select count(*) > 0 from bench"); err != nil {
 				return err
 			}
 		}

@@ -46,7 +46,7 @@ func synchronousTrait(name, mode string, strict bool) Trait {
 
 func (s *setup) hasSynchronousStandby(ctx context.Context) error {
 	const query = "select count(*) > 0 from pg_stat_replication where sync_state in ('sync', 'quorum')"
-	if err := s.turn.leader.answers(ctx, "true", query); err != nil {
+	if err := s.turn.leader.expectValue(ctx, "true", query); err != nil {
 		return err
 	}
 	var sync struct {
@@ -90,7 +90,7 @@ func removeData(s *setup) {
 	s.set("postgresql.remove_data_directory_on_diverged_timelines", true)
 }
 
-// callbacks note the role that they are told, as one does that moves a service address.
+// callbacks log the role that they receive, which one that moves a service address would act on.
 func callbacks(s *setup) {
 	const calls = "callbacks.log"
 	s.eachHost(func(m *member) error {

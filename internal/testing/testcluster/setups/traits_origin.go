@@ -49,7 +49,7 @@ func originTrait(name, predecessor string, move action) Trait {
 		apply: func(s *setup) {
 			s.predecessor = new(s.machine.Predecessors[predecessor])
 			s.takeOver = func(ctx context.Context) error {
-				s.turn.foreign = true
+				s.turn.hadPredecessor = true
 				return move(s, ctx)
 			}
 		},
@@ -84,20 +84,20 @@ func (s *setup) moveFromPatroni(ctx context.Context) error {
 	if err := s.switchover(ctx, s.candidate(ctx)); err != nil {
 		return err
 	}
-	return inOrder(ctx, s.awaitStreaming, leader.replaceAgent)
+	return runSteps(ctx, s.awaitStreaming, leader.replaceAgent)
 }
 
-// hasVotingCandidate: in a synchronous mode Patroni refuses a switchover to a member outside /sync,
-// and adds a restarted one only after a loop or two.
+// hasVotingCandidate checks that the candidate is in /sync. In a synchronous mode Patroni refuses a
+// switchover to any other member, and adds a restarted one only after a loop or two.
 func (s *setup) hasVotingCandidate(ctx context.Context) error {
 	m := s.candidate(ctx)
-	if !s.synchronous || s.source != nil || m.says(ctx, "/sync") || m.says(ctx, "/quorum") {
+	if !s.synchronous || s.source != nil || m.respondsOK(ctx, "/sync") || m.respondsOK(ctx, "/quorum") {
 		return nil
 	}
 	return fmt.Errorf("%s is not in it", m.Name)
 }
 
-// replaceAgent stops a standby's agent in order, and starts the one under test.
+// replaceAgent stops a standby's agent cleanly, and starts the one under test.
 func (m *member) replaceAgent(ctx context.Context) error {
 	if err := m.stop(ctx); err != nil {
 		return err

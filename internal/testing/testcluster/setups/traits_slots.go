@@ -62,7 +62,7 @@ func adoptedSlots(s *setup) {
 
 // patch changes the settings of the running cluster.
 func (s *setup) patch(ctx context.Context, change map[string]any) error {
-	ctx, cancel := s.patient(ctx)
+	ctx, cancel := s.withTimeout(ctx)
 	defer cancel()
 	code, reply, err := s.turn.leader.Ask(ctx, http.MethodPatch, "/config", change)
 	if err == nil && code != http.StatusOK {
@@ -73,21 +73,22 @@ func (s *setup) patch(ctx context.Context, change map[string]any) error {
 
 func (s *setup) consumePhysical(slot string) {
 	s.checkPhysicalSlot(slot, func(ctx context.Context) error {
-		_, err := s.turn.leader.value(ctx, `select pg_replication_slot_advance(slot_name, '%[2]s')
-			from pg_replication_slots where slot_name = '%[1]s' and restart_lsn < '%[2]s'`, slot, s.turn.mark)
+		_, err := s.turn.leader.queryValue(ctx, `select pg_replication_slot_advance(slot_name, '%[2]s')
+			from pg_replication_slots where slot_name = '%[1]s' and restart_lsn < '%[2]s'`, slot, s.turn.targetLSN)
 		return err
 	})
 }
 
 func (s *setup) consumeLogical(slot string) {
 	s.checkLogicalSlot(slot, func(ctx context.Context) error {
-		_, err := s.turn.leader.value(ctx, "select count(*) from pg_logical_slot_get_changes('%s', null, null)", slot)
+		_, err := s.turn.leader.queryValue(ctx,
+			"select count(*) from pg_logical_slot_get_changes('%s', null, null)", slot)
 		return err
 	})
 }
 
 func (s *setup) checkLogicalSlot(slot string, consume step) {
-	s.parameter("wal_level", "logical")
+	s.setParameter("wal_level", "logical")
 	s.atStart(func(ctx context.Context) error { return s.awaitSlot(ctx, slot) })
 	moves := s.slotMoves(slot, "confirmed_flush_lsn", consume)
 	s.check(Healed, "the slot "+slot+" to move", func(ctx context.Context) error {
@@ -112,7 +113,7 @@ func (s *setup) checkLogicalSlot(slot string, consume step) {
 
 func (s *setup) awaitSlot(ctx context.Context, slot string) error {
 	return s.await(ctx, "the slot "+slot, func(ctx context.Context) error {
-		return s.turn.leader.answers(ctx, "1", `select count(*) from pg_replication_slots
+		return s.turn.leader.expectValue(ctx, "1", `select count(*) from pg_replication_slots
 			where slot_name = '%s' and (slot_type = 'physical' or confirmed_flush_lsn is not null)`, slot)
 	})
 }
@@ -125,30 +126,32 @@ func (s *setup) checkPhysicalSlot(slot string, consume step) {
 // nil.
 func (s *setup) slotMoves(slot, position string, consume step) step {
 	return func(ctx context.Context) error {
-		if err := inOrder(ctx, consume); err != nil {
+		if err := runSteps(ctx, consume); err != nil {
 			return err
 		}
 		for _, m := range s.members {
 			if !m.mayLead() {
 				continue
 			}
-			at, err := m.value(ctx, `select case when %[1]s >= '%[2]s' then 'moved' else format('at %%s', %[1]s) end
-				from pg_replication_slots where slot_name = '%[3]s' and not temporary`, position, s.turn.mark, slot)
+			at, err := m.queryValue(ctx,
+				`select case when %[1]s >= '%[2]s' then 'moved' else format('at %%s', %[1]s) end
+				from pg_replication_slots where slot_name = '%[3]s' and not temporary`,
+				position, s.turn.targetLSN, slot)
 			switch {
 			case err != nil:
 				return err
 			case at == "":
 				return fmt.Errorf("%s does not have it", m.Name)
 			case at != "moved":
-				return fmt.Errorf("on %s it is %s, before %s", m.Name, at, s.turn.mark)
+				return fmt.Errorf("on %s it is %s, before %s", m.Name, at, s.turn.targetLSN)
 			}
 		}
 		return nil
 	}
 }
 
-// slowConsumer is logged of a consumer that holds up a stop for half a second (guarantee C15).
-const slowConsumer = "disconnecting a replication client"
+// slowConsumerWarning is logged when a consumer delays a stop by half a second (guarantee C15).
+const slowConsumerWarning = "disconnecting a replication client"
 
 // consumerDSN finds the primary among all members, and gives up a host that has vanished.
 func (s *setup) consumerDSN() string {
@@ -158,13 +161,13 @@ func (s *setup) consumerDSN() string {
 	}
 	return fmt.Sprintf("host=%s port=%s user=postgres password=%s target_session_attrs=primary "+
 		"connect_timeout=2 tcp_user_timeout=5000 %s",
-		strings.Join(hosts, ","), strings.Join(ports, ","), testcluster.SuperuserPassword, s.login)
+		strings.Join(hosts, ","), strings.Join(ports, ","), testcluster.SuperuserPassword, s.loginOptions)
 }
 
 func receiveWAL(s *setup) {
 	const slot = "receivewal"
 	s.set("slots."+slot, physicalSlot())
-	s.allowWarning(slowConsumer)
+	s.allowWarning(slowConsumerWarning)
 	var ended <-chan struct{}
 	s.atStart(func(ctx context.Context) error {
 		dir, err := s.MakeDir("received")

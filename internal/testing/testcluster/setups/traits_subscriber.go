@@ -17,17 +17,17 @@ const subscriberSlot = "subscriber"
 
 // subscription is a server outside the cluster that subscribes to the clients' table.
 type subscription struct {
-	s       *setup
-	conn    *pgx.Conn
-	since   time.Duration // it gets the rows that were sent later
-	judged  int           // so many of the ledger's kept rows
-	waiting bool          // its slot has the failover flag, so that it waits for the standbys
+	s                *setup
+	conn             *pgx.Conn
+	since            time.Duration // it gets the rows that were sent later
+	judged           int           // how many of the kept rows need no more checking
+	waitsForStandbys bool          // its slot has the failover flag, so that it waits for the standbys
 }
 
 func subscriber(s *setup) {
 	sub := &subscription{s: s}
-	s.allowWarning(slowConsumer)
-	s.atStart(func(ctx context.Context) error { return inOrder(ctx, sub.startServer, sub.publish) })
+	s.allowWarning(slowConsumerWarning)
+	s.atStart(func(ctx context.Context) error { return runSteps(ctx, sub.startServer, sub.publish) })
 	s.checkLogicalSlot(subscriberSlot, nil)
 	s.atStart(sub.subscribe)
 	s.check(Rows, "the subscriber to have all rows", sub.hasAllRows)
@@ -68,13 +68,13 @@ func (sub *subscription) publish(ctx context.Context) error {
 
 func (sub *subscription) subscribe(ctx context.Context) error {
 	s := sub.s
-	sub.since = s.ledger.clients.Since()
-	flag, err := s.primary().value(ctx, `select coalesce(to_jsonb(s) ->> 'failover', 'false')
+	sub.since = s.ackLog.clients.Since()
+	flag, err := s.primary().queryValue(ctx, `select coalesce(to_jsonb(s) ->> 'failover', 'false')
 		from pg_replication_slots s where slot_name = '%s'`, subscriberSlot)
 	if err != nil {
 		return err
 	}
-	sub.waiting = flag == "true"
+	sub.waitsForStandbys = flag == "true"
 	if _, err := sub.conn.Exec(ctx, writers.DDL); err != nil {
 		return err
 	}
@@ -87,8 +87,8 @@ func (sub *subscription) hasAllRows(ctx context.Context) error {
 	s := sub.s
 	// The guarantees allow a consumer to be ahead of the next leader, and so to skip its first
 	// rows, unless it waits for a synchronous standby.
-	if s.turn.lostHost != nil && !(s.synchronous && sub.waiting) {
-		sub.judged = len(s.ledger.kept)
+	if s.turn.lostHost != nil && !(s.synchronous && sub.waitsForStandbys) {
+		sub.judged = len(s.ackLog.kept)
 	}
 	rows, _ := sub.conn.Query(ctx, "select writer, n from bench") // CollectRows returns its error
 	all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[writers.Row])
@@ -99,7 +99,7 @@ func (sub *subscription) hasAllRows(ctx context.Context) error {
 	for _, row := range all {
 		present[row] = true
 	}
-	missing := writers.Lost(s.ledger.kept[sub.judged:], present)
+	missing := writers.Lost(s.ackLog.kept[sub.judged:], present)
 	missing = slices.DeleteFunc(missing, func(a writers.Ack) bool { return a.Sent <= sub.since })
 	if len(missing) > 0 {
 		return fmt.Errorf("it lacks %d, such as %+v", len(missing), missing[0])

@@ -53,9 +53,9 @@ func longTransaction(s *setup) {
 }
 
 func preparedTransaction(s *setup) {
-	s.parameter("max_prepared_transactions", 5)
+	s.setParameter("max_prepared_transactions", 5)
 	prepare := func(ctx context.Context) error {
-		ctx, cancel := s.patient(ctx)
+		ctx, cancel := s.withTimeout(ctx)
 		defer cancel()
 		conn, err := s.primary().connect(ctx)
 		if err != nil {
@@ -84,14 +84,14 @@ func unloggedTable(s *setup) {
 	var timeline string
 	const currentTimeline = "select left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 	s.eachOperation(func(ctx context.Context) (err error) {
-		timeline, err = s.primary().value(ctx, currentTimeline)
+		timeline, err = s.primary().queryValue(ctx, currentTimeline)
 		return errors.Join(err, s.primary().exec(ctx, "insert into cache values ("+strconv.Itoa(s.turn.number)+")"))
 	}, nil)
 	s.check(Rows, "the unlogged table to keep its rows", func(ctx context.Context) error {
-		if now, err := s.primary().value(ctx, currentTimeline); err != nil || now != timeline || s.turn.crashed {
+		if now, err := s.primary().queryValue(ctx, currentTimeline); err != nil || now != timeline || s.turn.crashed {
 			return errors.Join(err, s.primary().exec(ctx, "select from cache"))
 		}
-		return s.primary().answers(ctx, "1", "select count(*) from cache where turn = %d", s.turn.number)
+		return s.primary().expectValue(ctx, "1", "select count(*) from cache where turn = %d", s.turn.number)
 	})
 }
 
@@ -113,7 +113,7 @@ func alterSystem(s *setup) {
 	s.allowWarning(`work_mem.*ALTER SYSTEM`)
 	s.check(Healed, "the settings of ALTER SYSTEM to stay", func(ctx context.Context) error {
 		for _, m := range s.members {
-			if err := m.answers(ctx, "1h", "show lock_timeout"); err != nil {
+			if err := m.expectValue(ctx, "1h", "show lock_timeout"); err != nil {
 				return err
 			}
 		}

@@ -11,23 +11,23 @@ import (
 	"path/filepath"
 )
 
-// turn is one operation on a set-up, or a part of one:
-// what was there before, and what the operation says it may cost.
+// turn is one operation on a set-up, or a part of one. It records the state before, and the
+// restarts and copies that the operation may cause.
 type turn struct {
 	number       int
 	operation    string
-	leader       *member // before the operation, and when it is judged, after it
+	leader       *member // the current one: updated as the operation proceeds
 	formerLeader *member // when the turn before began
 	firstLeader  *member // when this one began
 	before       map[*member]*snapshot
-	mark         string // a WAL position after the operation, which all must reach
+	targetLSN    string // a WAL position after the operation, which all must reach
 
-	starts   map[*member]int // of servers, that the operation needs
-	cloned   *member         // gets a new copy
-	lostHost *member
-	crashed  bool // the leader's server
-	faulty   bool // something broke, so that warnings are due
-	foreign  bool // other programs ran the members: their logs and restarts are not judged
+	allowedStarts   map[*member]int // of servers, that the operation needs
+	cloned          *member         // gets a new copy
+	lostHost        *member
+	crashed         bool // the leader's server
+	expectsWarnings bool // something was broken on purpose, so warnings are expected
+	hadPredecessor  bool // other programs ran the members: their logs and restarts are not judged
 }
 
 // snapshot is what the judge remembers of a member, to tell afterwards what was done to it.
@@ -35,7 +35,7 @@ type snapshot struct {
 	starts    int
 	logLength int
 	// version is PG_VERSION, which only a new copy replaces. While it is open, no other file can
-	// get its inode. nil: there was no data.
+	// get its inode. It is nil if there was no data.
 	version *os.File
 }
 
@@ -45,12 +45,12 @@ const markerFile = "setups-marker"
 func (s *setup) beginTurn() error {
 	leader := s.turn.leader
 	s.turn = &turn{
-		number:       s.turn.number + 1,
-		leader:       leader,
-		formerLeader: s.turn.firstLeader,
-		firstLeader:  leader,
-		before:       map[*member]*snapshot{},
-		starts:       map[*member]int{},
+		number:        s.turn.number + 1,
+		leader:        leader,
+		formerLeader:  s.turn.firstLeader,
+		firstLeader:   leader,
+		before:        map[*member]*snapshot{},
+		allowedStarts: map[*member]int{},
 	}
 	for _, m := range s.members {
 		before, err := m.snapshot()
@@ -100,8 +100,8 @@ func (m *member) startsInTurn() (int, error) {
 	return starts - m.s.turn.before[m].starts, err
 }
 
-// replaced tells whether the member has got a new copy since the operation began.
-func (m *member) replaced() (bool, error) {
+// wasRecloned reports whether the member has got a new copy since the operation began.
+func (m *member) wasRecloned() (bool, error) {
 	version := m.s.turn.before[m].version
 	if version == nil {
 		return true, nil
@@ -114,8 +114,8 @@ func (m *member) replaced() (bool, error) {
 	return !os.SameFile(old, now), nil
 }
 
-// rewound tells whether the member has got the files of another since the operation began.
-func (m *member) rewound() (bool, error) {
+// wasRewound reports whether the member has got the files of another since the operation began.
+func (m *member) wasRewound() (bool, error) {
 	name, err := os.ReadFile(filepath.Join(m.DataDir, markerFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
