@@ -43,8 +43,8 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		case <-time.After(waitTimeout):
 			t.Fatalf("the server still waits for its client:\n%s", c.Log())
 		}
-		if now := clock.Now(); now.Before(o.Kill) {
-			t.Errorf("the server exited %v before T_kill:\n%s", o.Kill.Sub(now), c.Log())
+		if now := clock.Now(); now.Before(o.Quit) {
+			t.Errorf("the server exited %v before T_quit:\n%s", o.Quit.Sub(now), c.Log())
 		}
 	})
 }

@@ -81,7 +81,7 @@ func (k *kernelDevice) open() error {
 	return nil
 }
 
-// magicClose, written just before a device is closed, stops it.
+// magicClose stops a device if it is written just before the device is closed.
 const magicClose = "V"
 
 func (k *kernelDevice) isUnstoppable() bool { return k.dev.nowayout() }
