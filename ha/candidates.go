@@ -12,11 +12,11 @@ import (
 // the fields.
 type Candidate = state.Candidate
 
-// CandidateIn is a member of c, with its answer if it was asked. The rules, the REST API and
-// tanistctl all begin here, so a reason that depends on the cluster reaches each of them. SystemID
-// and Sync are left to the caller: an operator may fail over to a member outside /sync.
+// CandidateIn returns member m of c as the named candidate of a switchover. a is its answer to a
+// poll; with nil, Barred checks only what the store shows. A failover has fewer conditions: for
+// those, fill in a [Candidate] directly.
 func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
-	return state.CandidateIn(c, m, a)
+	return state.SwitchoverCandidate(c, m, a)
 }
 
 // FailoverPriority is a member's failover_priority: 1 unless set, and 0 with nofailover.

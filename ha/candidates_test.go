@@ -43,9 +43,10 @@ func TestBarred(t *testing.T) {
 	}
 }
 
-// An operator may fail over to a member outside /sync.
+// The leader makes the named candidate of a switchover synchronous, so it may be outside /sync.
 func TestCandidateIn(t *testing.T) {
-	cluster := dcs.Cluster{Sync: &dcs.Sync{Leader: "a"}, Members: []dcs.Member{{Name: "b"}}}
+	b := dcs.Member{Name: "b", Data: dcs.MemberData{APIURL: "http://b:8008/patroni", State: dcs.StateRunning}}
+	cluster := dcs.Cluster{Sync: &dcs.Sync{Leader: "a"}, Members: []dcs.Member{b}}
 	if c := ha.CandidateIn(&cluster, &cluster.Members[0], nil); c.Cluster != &cluster || c.Barred() != "" {
 		t.Errorf("%+v: %q", c, c.Barred())
 	}

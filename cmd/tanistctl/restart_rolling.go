@@ -184,7 +184,7 @@ func lacksSynchronousSuccessor(c dcs.Cluster) bool {
 	}
 	voters := synchronous.ParseNames(c.Sync.Standby)
 	return !slices.ContainsFunc(c.Members, func(m dcs.Member) bool {
-		return voters.Has(m.Name) && ha.CandidateIn(&c, &m, nil).Barred() == ""
+		return voters.Has(m.Name) && (ha.Candidate{Member: &m}).Barred() == ""
 	})
 }
 
@@ -225,7 +225,7 @@ func (t *rollingRestart) restartInPlace(ctx context.Context, url string, before 
 // successor is a member that may take the leader's place.
 func successor(c dcs.Cluster) (string, error) {
 	for _, m := range c.Members {
-		if m.Name != leaderOf(c) && ha.CandidateIn(&c, &m, nil).Barred() == "" {
+		if m.Name != leaderOf(c) && (ha.Candidate{Member: &m}).Barred() == "" {
 			return m.Name, nil
 		}
 	}

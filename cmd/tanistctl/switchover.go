@@ -165,7 +165,7 @@ func (a *app) resolveCandidate(ctx context.Context, c *leaderChange, cluster dcs
 	var candidates []string
 	hint := ""
 	for _, m := range cluster.Members {
-		why := ha.CandidateIn(&cluster, &m, nil).Barred()
+		why := (ha.Candidate{Member: &m}).Barred()
 		if m.Name != leader && why == "" {
 			candidates = append(candidates, m.Name)
 		}

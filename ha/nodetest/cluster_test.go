@@ -67,6 +67,8 @@ type cluster struct {
 	admin   *dcs.Client
 	config  string // the dynamic configuration at bootstrap
 	members map[string]*member
+
+	adjust func(*ha.Config) // called for each new node, unless nil
 }
 
 type member struct {
@@ -118,6 +120,9 @@ func (c *cluster) start(name string) {
 		Postgres:        host.Postgres(),
 		Peers:           host.Peers(),
 		Fence:           ha.Unfenced{},
+	}
+	if c.adjust != nil {
+		c.adjust(&cfg)
 	}
 	node, err := ha.NewNode(cfg)
 	if err != nil {

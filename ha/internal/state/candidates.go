@@ -18,11 +18,12 @@ type Candidate struct {
 	// Cluster is the cluster as it was read, for reasons that apply to every caller; nil if
 	// unknown.
 	Cluster *dcs.Cluster
+
+	isForSwitchover bool // see SwitchoverCandidate
 }
 
-// CandidateIn is a member of c, with its answer if it was asked. The rules, the REST API and
-// tanistctl all begin here, so a reason that depends on the cluster reaches each of them. SystemID
-// and Sync are left to the caller: an operator may fail over to a member outside /sync.
+// CandidateIn is a member of c, with its answer if it was polled. SystemID and Sync are left to the
+// caller: an operator may fail over to a member outside /sync.
 func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
 	return Candidate{Cluster: c, Member: m, Answer: a}
 }
@@ -31,7 +32,10 @@ func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
 // may, as far as is known.
 func (c Candidate) Barred() string {
 	f := CandidateFactsOf(c)
-	return f.Objection()
+	if why := f.Objection(); why != "" || !c.isForSwitchover {
+		return why
+	}
+	return switchoverObjection(c)
 }
 
 // CandidateFacts are the facts that decide whether a member may lead.

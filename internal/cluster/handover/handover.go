@@ -101,7 +101,7 @@ type Prospect struct {
 func Ask(ctx context.Context, peers ha.Peers, c dcs.Cluster, members []dcs.Member) []Prospect {
 	out := make([]Prospect, len(members))
 	for i, answer := range peers.Poll(ctx, members) {
-		why := ha.CandidateIn(&c, &members[i], &answer).Barred()
+		why := (ha.Candidate{Member: &members[i], Answer: &answer}).Barred()
 		switch {
 		case !answer.Reachable:
 			why = "does not answer"
