@@ -20,7 +20,7 @@ func TestDiskFullWhileCloning(t *testing.T) {
 	leader := c.awaitHealthy()
 	n, err := c.AddNode("n2")
 	c.must(err)
-	dir, err := n.MountSmall("disk", 12)
+	dir, err := n.MountTmpfs("disk", 12)
 	c.must(err)
 	n.DataDir = filepath.Join(dir, "data")
 	cfg, err := testcluster.BaseConfig(c.Cluster, n)
@@ -38,7 +38,7 @@ func TestDiskFullWhileCloning(t *testing.T) {
 		})
 	}
 	awaitMessage("there is not enough space for a copy of " + leader.Name)
-	_, err = n.MountSmall("disk", 30) // enough for the databases, but not for the WAL
+	_, err = n.MountTmpfs("disk", 30) // enough for the databases, but not for the WAL
 	c.must(err)
 	awaitMessage("No space left on device")
 	if !n.Running() {
@@ -50,7 +50,7 @@ func TestDiskFullWhileCloning(t *testing.T) {
 	if _, up := n.Postmaster(); up {
 		t.Error("a server was started on half a clone")
 	}
-	_, err = n.MountSmall("disk", 300)
+	_, err = n.MountTmpfs("disk", 300)
 	c.must(err)
 	c.checkReplication(leader, "on_a_larger_disk")
 	c.awaitHealthy()
@@ -79,7 +79,7 @@ func TestCloneSourceDies(t *testing.T) {
 	if now := c.awaitHealthy(); now != leader {
 		t.Errorf("%s leads, %s did", now.Name, leader.Name)
 	}
-	if n.Says(t.Context(), "/replica") != 200 {
+	if n.HealthStatus(t.Context(), "/replica") != 200 {
 		t.Errorf("the new member is no replica:\n%s", n.Log())
 	}
 	c.must(old.Start())

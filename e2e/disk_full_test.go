@@ -23,7 +23,7 @@ func TestDiskFullAtPromote(t *testing.T) {
 	c.query(old, "create table kept as select generate_series(1, 1000) as i")
 	n, err := c.AddNode("n2")
 	c.must(err)
-	dir, err := n.MountSmall("disk", 200)
+	dir, err := n.MountTmpfs("disk", 200)
 	c.must(err)
 	n.DataDir = filepath.Join(dir, "data")
 	cfg, err := testcluster.BaseConfig(c.Cluster, n)

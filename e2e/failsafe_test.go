@@ -109,7 +109,7 @@ func membersRestart(s *faultRun) {
 		if n != s.leader {
 			s.mustDo(n.KillAgent)
 			s.must(n.Start())
-			s.mustDo(n.WaitAnswer)
+			s.mustDo(n.WaitResponse)
 			eventually(s.t, n.Name+" accepts the leader again", func() (bool, string) { return s.isFailsafeActive(n) })
 		}
 	}

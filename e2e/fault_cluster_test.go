@@ -159,7 +159,7 @@ func (f *faultCluster) startRun(t *testing.T) *faultRun {
 	s.workload, err = writers.StartWith(context.WithoutCancel(t.Context()), s.Cluster, writers.Options{Slower: 2})
 	s.must(err)
 	t.Cleanup(s.workload.Finish)
-	s.mustDo(func(ctx context.Context) error { return s.workload.Answered(ctx, &s.workload.Acks, 50) })
+	s.mustDo(func(ctx context.Context) error { return s.workload.AwaitAcks(ctx, &s.workload.Acks, 50) })
 	return s
 }
 

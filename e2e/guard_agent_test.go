@@ -107,7 +107,7 @@ func (s *faultRun) forkWaits() (waits bool) {
 	release()
 	s.pollFast("a server-to-be waits, or has become one", func() bool {
 		pid, runs := s.leader.Postmaster()
-		waits = len(s.leader.Held()) > 0
+		waits = len(s.leader.HeldProcesses()) > 0
 		return waits || runs && pid != old
 	})
 	return waits
@@ -221,8 +221,8 @@ func TestGuardOfAFrozenMachine(t *testing.T) {
 		t.Run(fmt.Sprint("frozen for ", long), func(t *testing.T) {
 			s := f.startRun(t)
 			old := s.index(s.leader)
-			s.must(s.workload.AddStaying(old, 4))
-			s.mustDo(func(ctx context.Context) error { return s.workload.Answered(ctx, &s.workload.Acks, 5000) })
+			s.must(s.workload.AddWithoutTimeout(old, 4))
+			s.mustDo(func(ctx context.Context) error { return s.workload.AwaitAcks(ctx, &s.workload.Acks, 5000) })
 			s.mustDo(s.leader.FreezeHost)
 			s.crashedAt = s.workload.Since()
 			s.awaitNewLeader(s.leader)

@@ -109,7 +109,7 @@ func (s *faultRun) fenceOf(n *testcluster.Node) string {
 // SQL.
 func hungBackend(s *faultRun) {
 	s.must(s.workload.AddReplication(s.index(s.leader)))
-	s.mustDo(func(ctx context.Context) error { return s.workload.Answered(ctx, &s.workload.Acks, 100) })
+	s.mustDo(func(ctx context.Context) error { return s.workload.AwaitAcks(ctx, &s.workload.Acks, 100) })
 	conn := s.connect(s.leader)
 	defer conn.Close(context.WithoutCancel(s.t.Context())) //nolint:errcheck // it hangs
 	pid := s.backendPID(conn)

@@ -95,7 +95,7 @@ func bootstrapsAndReplicates(c *cluster) {
 		if n == leader {
 			want = 503
 		}
-		if got := n.Says(c.t.Context(), "/replica"); got != want {
+		if got := n.HealthStatus(c.t.Context(), "/replica"); got != want {
 			c.t.Errorf("%s answers /replica with %d, want %d", n.Name, got, want)
 		}
 	}

@@ -121,7 +121,7 @@ var scriptConditions = map[string]func(s *scriptCluster, args string) (ok bool, 
 	// primary MEMBER, standby MEMBER
 	"primary": func(s *scriptCluster, args string) (bool, string) {
 		n, _ := s.member(args)
-		code := n.Says(s.t.Context(), "/primary")
+		code := n.HealthStatus(s.t.Context(), "/primary")
 		return code == http.StatusOK, fmt.Sprint("status ", code)
 	},
 	"standby": func(s *scriptCluster, args string) (bool, string) {
@@ -134,7 +134,7 @@ var scriptConditions = map[string]func(s *scriptCluster, args string) (ok bool, 
 		n, want := s.member(args)
 		got := s.queryValue(n, `select string_agg(application_name, ' ' order by application_name)
 			from pg_stat_replication where state = 'streaming' and replay_lsn is not null`)
-		unready := func(m *testcluster.Node) bool { return m.Says(s.t.Context(), "/health") != http.StatusOK }
+		unready := func(m *testcluster.Node) bool { return m.HealthStatus(s.t.Context(), "/health") != http.StatusOK }
 		return got == want && !slices.ContainsFunc(s.members(want), unready), got
 	},
 	// has MEMBER SLOT..., lacks MEMBER SLOT...
@@ -253,7 +253,7 @@ func (s *scriptCluster) yaml(text string) (value any) {
 
 func (s *scriptCluster) request(n *testcluster.Node, method, path, status, body string) {
 	s.mustDo(func(ctx context.Context) error {
-		code, reply, err := n.Ask(ctx, method, path, s.yaml(body))
+		code, reply, err := n.RESTWithoutTimeout(ctx, method, path, s.yaml(body))
 		if err == nil && strconv.Itoa(code) != status {
 			err = fmt.Errorf("%s %s: %d %s, want %s", method, path, code, reply, status)
 		}

@@ -27,7 +27,7 @@ var richSetups = map[string]struct{ traits, operations string }{
 
 func TestRichSetups(t *testing.T) {
 	t.Parallel()
-	m := setups.Machine{Programs: builtPrograms(t), PgBackRest: os.Getenv("PGBACKREST"), Patience: waitTimeout}
+	m := setups.Machine{Programs: builtPrograms(t), PgBackRest: os.Getenv("PGBACKREST"), Timeout: waitTimeout}
 	var err error
 	if m.Postgres, err = setups.PostgresIn([]string{pgtest.BinDir(t)}); err != nil {
 		t.Fatal(err)

@@ -234,7 +234,7 @@ func (s sample) switchover(c *cluster, leader *testcluster.Node) {
 	if s.sync {
 		eventually(c.t, "a synchronous standby", func() (bool, string) {
 			for _, n := range c.Nodes {
-				if n != leader && n.Says(c.t.Context(), "/sync") == http.StatusOK {
+				if n != leader && n.HealthStatus(c.t.Context(), "/sync") == http.StatusOK {
 					to = n
 					return true, ""
 				}

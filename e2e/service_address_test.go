@@ -90,7 +90,7 @@ func withServiceAddress(c *testcluster.Cluster, n *testcluster.Node) (map[string
 func (c *cluster) awaitServiceAddress(n *testcluster.Node, want bool) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%s has the address: %v", n.Name, want), func() (bool, string) {
-		has, err := n.Has(testcluster.ServiceAddress)
+		has, err := n.HasAddress(testcluster.ServiceAddress)
 		return err == nil && has == want, errText(err)
 	})
 }

@@ -115,7 +115,7 @@ func (c *cluster) awaitStandbyLeader(not *testcluster.Node) (leader *testcluster
 	c.t.Helper()
 	eventually(c.t, "a standby leader", func() (bool, string) {
 		for _, n := range c.Nodes {
-			if n != not && n.Running() && n.Says(c.t.Context(), "/standby-leader") == http.StatusOK {
+			if n != not && n.Running() && n.HealthStatus(c.t.Context(), "/standby-leader") == http.StatusOK {
 				leader = n
 			}
 		}

@@ -58,7 +58,7 @@ func (c *cluster) writeTags(n *testcluster.Node, tags map[string]any) {
 func (c *cluster) awaitHealthCheck(n *testcluster.Node, path string, code int) {
 	c.t.Helper()
 	eventually(c.t, n.Name+" answers "+path+" with "+http.StatusText(code), func() (bool, string) {
-		got := n.Says(c.t.Context(), path)
+		got := n.HealthStatus(c.t.Context(), path)
 		return got == code, http.StatusText(got)
 	})
 }
@@ -92,11 +92,11 @@ func waitsForTwo(c *cluster) {
 	c.patchConfig(leader, map[string]any{"synchronous_node_count": nil})
 	eventually(c.t, "one is synchronous, the other is not", func() (bool, string) {
 		first, second := a, b
-		if b.Says(c.t.Context(), "/sync") == http.StatusOK {
+		if b.HealthStatus(c.t.Context(), "/sync") == http.StatusOK {
 			first, second = b, a
 		}
-		return first.Says(c.t.Context(), "/sync") == http.StatusOK &&
-			second.Says(c.t.Context(), "/async") == http.StatusOK, ""
+		return first.HealthStatus(c.t.Context(), "/sync") == http.StatusOK &&
+			second.HealthStatus(c.t.Context(), "/async") == http.StatusOK, ""
 	})
 }
 

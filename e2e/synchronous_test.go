@@ -99,7 +99,7 @@ func becomesSynchronous(c *cluster) {
 	if table := c.ctl("list"); !strings.Contains(table, "Sync Standby") {
 		c.t.Errorf("list shows no synchronous standby:\n%s", table)
 	}
-	if got := standby.Says(c.t.Context(), "/sync"); got != http.StatusOK {
+	if got := standby.HealthStatus(c.t.Context(), "/sync"); got != http.StatusOK {
 		c.t.Errorf("%s answers /sync with %d", standby.Name, got)
 	}
 }

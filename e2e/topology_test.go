@@ -209,7 +209,8 @@ func nofailoverWins(c *cluster) {
 		}
 	}
 	c.mustDo(func(ctx context.Context) error {
-		code, reply, err := leader.Ask(ctx, http.MethodPost, "/failover", map[string]any{"candidate": n.Name})
+		body := map[string]any{"candidate": n.Name}
+		code, reply, err := leader.RESTWithoutTimeout(ctx, http.MethodPost, "/failover", body)
 		if code != http.StatusOK {
 			c.t.Errorf("a failover to a member with nofailover: false: %d %s", code, reply)
 		}

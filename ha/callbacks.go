@@ -38,7 +38,7 @@ func (c callbackState) next(v *state.View) ([]Notification, callbackState) {
 		c.role, c.isUp = dcs.RoleDemoted, false
 		return notificationFor(v, "on_role_change", dcs.RoleDemoted), c
 	}
-	if !v.Local.Known || v.Local.Closed || v.Local.Stale || rules.Changing(v) {
+	if !v.Local.Known || v.Local.Closed || v.Local.Stale || rules.IsRoleChangeInProgress(v) {
 		return nil, c
 	}
 	switch role := rules.Role(v); {

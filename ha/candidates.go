@@ -24,7 +24,7 @@ func FailoverPriority(m *dcs.Member) int { return state.FailoverPriority(m) }
 
 // SharedSlots are sentences about members of which only one can stream, as their replication slots
 // have the same name.
-func SharedSlots(members []dcs.Member) []string { return rules.SharedSlots(members) }
+func SharedSlots(members []dcs.Member) []string { return rules.SlotNameClashes(members) }
 
 // EarlyCommits begins each sentence about commits that do not wait for the synchronous standbys.
-const EarlyCommits = rules.EarlyCommits
+const EarlyCommits = rules.EarlyCommitsPrefix

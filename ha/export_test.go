@@ -8,7 +8,7 @@ import (
 )
 
 // LeftOut is for tests.
-var LeftOut = rules.LeftOut
+var LeftOut = rules.JoinTruncated
 
 // DecidesFailure reports whether the standard rules' decision is logged as a warning.
 func DecidesFailure(now time.Time, v *View) bool {

@@ -118,7 +118,7 @@ func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 		}
 	case AcquireKey:
 		if x.Request.Takeover == nil {
-			m.view.Succession = rules.Succeeds(now, &m.view, m.last.Reason.Rule)
+			m.view.Succession = rules.NewSuccession(now, &m.view, m.last.Reason.Rule)
 		}
 	}
 	lane := state.LaneOf(a)

@@ -48,7 +48,7 @@ func (n *Node) memberPauseNotices() []string {
 		n.pausedSince = time.Time{}
 	case n.pausedSince.IsZero():
 		n.pausedSince = n.Now()
-	case n.Now().Sub(n.pausedSince) >= rules.PauseForgotten:
+	case n.Now().Sub(n.pausedSince) >= rules.PauseReminderAfter:
 		return []string{fmt.Sprintf(
 			"this member has been paused since %s: it is not elected (hint: tanistctl resume %s --member %s)",
 			isotime.Seconds(n.pausedSince.UTC()), v.Self.Scope, v.Self.Name)}
@@ -59,7 +59,7 @@ func (n *Node) memberPauseNotices() []string {
 // logNotices logs each notice once, when it appears.
 func (n *Node) logNotices() {
 	v := &n.machine.view
-	now := append(rules.SettingsNotices(v), rules.AilNotices(v)...)
+	now := append(rules.SettingsNotices(v), rules.HealthNotices(v)...)
 	now = append(now, rules.SlotFailures(v)...)
 	if v.IsPrimary() { // one of the members is enough
 		now = append(now, rules.PauseNotices(n.Now(), v)...)

@@ -79,13 +79,13 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		ClusterAt:    v.Store.At,
 		StoreSeen:    v.Store.Answered,
 		StoreProblem: v.Store.Problem,
-		Accepting:    rules.Accepting(v),
+		Accepting:    rules.IsAcceptingWrites(v),
 		Settings:     v.Settings,
 		Fence:        describeFence(v),
 		Watchdog:     rules.DescribeWatchdog(now, v),
-		NoWatchdog:   rules.StandsAside(now, v),
+		NoWatchdog:   rules.YieldsLeaderKey(now, v),
 		Reason:       m.last.Reason,
-		Ails:         rules.Ails(v),
+		Ails:         rules.HealthProblems(v),
 		EarlyCommits: rules.EarlyCommitters(v),
 		Notices:      rules.Notices(now, v),
 		NextLoop:     next,
@@ -96,13 +96,13 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 	if v.Leads() {
 		s.Authority = v.Lease.Auth
 	}
-	if rules.LeadsPaused(v) {
+	if rules.LeadsInMaintenance(v) {
 		s.Authority = Authority{Sent: now, TTL: v.Settings.TTL, ByPause: true}
 	}
 	if !s.Leads(now) {
 		s.GaveUp = v.GaveUp
 	}
-	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.Delayed(v)
+	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.HasApplyDelay(v)
 	if l := v.LastResult(postgres.TaskClone); l != nil && l.Fault != nil {
 		s.CloneFailures, s.CloneProblem = v.Local.CloneFailures, l.Fault.Text
 	}
@@ -154,7 +154,7 @@ func explanation(now time.Time, v *state.View, m *Machine, s *Status) *Explanati
 		Sentence: m.last.Reason.Text,
 		Passed:   m.Decision().Trace,
 		Duty:     rules.Duty(v).String(),
-		Barred:   rules.SelfBarred(now, v),
+		Barred:   rules.WhySelfBarred(now, v),
 		Fence:    s.Fence,
 		Watchdog: s.Watchdog,
 		Notices:  s.Notices,

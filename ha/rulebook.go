@@ -115,7 +115,7 @@ func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (_ Deci
 				continue
 			}
 			d := r.Check(now, (*View)(v))
-			if !rules.Decides(now, v, &d, s.Beside) {
+			if !rules.ResolveVerdict(now, v, &d, s.Beside) {
 				trace = append(trace, Skipped{r.ID, d.Text})
 				continue
 			}

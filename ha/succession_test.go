@@ -88,7 +88,7 @@ func TestOutageBeforeTheLastLeader(t *testing.T) {
 	leader := &dcs.Leader{Name: "b", Meta: dcs.Meta{Created: 7, Session: "s"}}
 	v = state.Fold(now, v, Loaded{Cluster: dcs.Cluster{Leader: leader}})
 	v = state.Fold(now.Add(time.Second), v, Loaded{})
-	if rules.StoreWasAway(&v) {
+	if rules.VacantAfterStoreOutage(&v) {
 		t.Errorf("the outage %v is taken for the cause", v.Store.Outage)
 	}
 }

@@ -28,11 +28,11 @@ func (v *View) Duty() Duty { return rules.Duty(v.state()) }
 
 // NoWatchdog reports whether this node must have a watchdog and cannot arm it, so that it does not
 // lead.
-func (v *View) NoWatchdog(now time.Time) bool { return rules.NoWatchdog(now, v.state()) }
+func (v *View) NoWatchdog(now time.Time) bool { return rules.LacksRequiredWatchdog(now, v.state()) }
 
 // StandsAside reports whether this node leaves the leader key to others for now: its guard or a
 // required watchdog cannot be armed, or the user's pre_promote has refused.
-func (v *View) StandsAside(now time.Time) bool { return rules.StandsAside(now, v.state()) }
+func (v *View) StandsAside(now time.Time) bool { return rules.YieldsLeaderKey(now, v.state()) }
 
 // Absent is a member whose key is gone from the store, as another member remembers it.
 type Absent = state.Absent

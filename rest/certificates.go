@@ -62,7 +62,7 @@ func (c *certReloader) change(files TLS) error {
 
 // load is called with mu held.
 func (c *certReloader) load(files TLS) error {
-	stamp := tlsfile.Stamp(files.CertFile, files.KeyFile, files.CAFile)
+	stamp := tlsfile.Fingerprint(files.CertFile, files.KeyFile, files.CAFile)
 	if stamp == c.fileStamp && files == c.files {
 		return nil
 	}

@@ -155,7 +155,7 @@ func (h *Handler) checkCandidates(ctx context.Context, c dcs.Cluster, req leader
 		return no(why)
 	}
 	reasons := map[string]string{}
-	for _, p := range handover.Ask(ctx, h.Peers, c, candidates) {
+	for _, p := range handover.PollCandidates(ctx, h.Peers, c, candidates) {
 		if p.Why == "" && req.action == handover.Switchover && !req.allowSlotLoss {
 			p.Why = handover.LacksSlots(c, p.Answer)
 		}
@@ -193,7 +193,7 @@ func (h *Handler) executeLeaderChange(
 		return finalResponse{code: http.StatusAccepted, text: "Switchover scheduled"}
 	}
 	settings := h.status().Settings
-	idleLimit := handover.Patience(settings.LoopWait)
+	idleLimit := handover.Timeout(settings.LoopWait)
 	limit := idleLimit + handoverAllowance(&settings)
 	// The server's write timeout is meant for immediate responses.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + observeTimeout + 10*time.Second))

@@ -135,7 +135,7 @@ func (p *twoNodeCluster) copiedBytes(source *testcluster.Node) (int64, error) {
 		return 0, err
 	}
 	files := strings.Count(string(names), "\n") - strings.Count(string(names), ".history")
-	sent, err := source.Sent()
+	sent, err := source.SentBytes()
 	return sent + int64(files)*segmentSize, err
 }
 

@@ -50,7 +50,7 @@ const baseBackupLogText = "base backup: "
 
 // rejoin brings the old leader's host back, and waits until one server streams from the other.
 func (r *round) rejoin(ctx context.Context) error {
-	sent, err := r.newLeader.Sent()
+	sent, err := r.newLeader.SentBytes()
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (r *round) rejoin(ctx context.Context) error {
 // its agent again.
 func (r *round) killSource(ctx context.Context, limit int64) error {
 	if err := retryUntilOK(ctx, 2*time.Millisecond, func() error {
-		sent, err := r.newLeader.Sent()
+		sent, err := r.newLeader.SentBytes()
 		if err == nil && sent < limit {
 			err = errors.New("the old leader copies nothing")
 		}

@@ -225,7 +225,7 @@ func failOver(ctx context.Context, s *scenario) error {
 
 // postToLeader sends an operator's request to the leader's REST API.
 func (s *scenario) postToLeader(ctx context.Context, path string, body map[string]any) error {
-	code, reply, err := s.leader.Ask(ctx, http.MethodPost, path, body)
+	code, reply, err := s.leader.RESTWithoutTimeout(ctx, http.MethodPost, path, body)
 	if err == nil && code != http.StatusOK && code != http.StatusAccepted {
 		err = fmt.Errorf("POST %s: %d: %s", path, code, reply)
 	}

@@ -48,7 +48,7 @@ func startScenario(ctx context.Context, env *harness.Env, keep bool) (*scenario,
 
 // play injects one fault into a healthy cluster, queries the cause, and restores the cluster. wrong
 // describes what was not named.
-func (s *scenario) play(ctx context.Context, f causes.Fault) (explanation causes.Told, wrong, err error) {
+func (s *scenario) play(ctx context.Context, f causes.Fault) (explanation causes.Output, wrong, err error) {
 	play, ok := actionsByFault[f.Name]
 	if !ok {
 		return explanation, nil, errors.New("nobody knows how to play it")

@@ -71,7 +71,7 @@ func (b *bench) setArchiveMode(ctx context.Context, on bool) error {
 	}
 	for _, n := range b.c.Nodes {
 		for rows := [][]string{{""}}; rows[0][0] != want; {
-			if _, _, err := n.Ask(ctx, http.MethodPost, "/restart", map[string]any{}); err != nil {
+			if _, _, err := n.RESTWithoutTimeout(ctx, http.MethodPost, "/restart", map[string]any{}); err != nil {
 				return fmt.Errorf("restart %s: %w", n.Name, err)
 			}
 			_, err := b.waitHealthy(ctx)

@@ -183,11 +183,11 @@ func (b *bench) addExtraClients(ctx context.Context, t trial, w *writers.Workloa
 		if err := w.AddProxy(b.c.Address, b.proxy.Ports["pg_primary"]); err != nil {
 			return err
 		}
-		if err := w.Answered(ctx, &w.Proxy, 20); err != nil {
+		if err := w.AwaitAcks(ctx, &w.Proxy, 20); err != nil {
 			return fmt.Errorf("through HAProxy: %w", err)
 		}
 	}
-	return w.Answered(ctx, &w.Acks, max(200/b.slower, 1))
+	return w.AwaitAcks(ctx, &w.Acks, max(200/b.slower, 1))
 }
 
 // setTimeouts switches between the default and the lowest timeouts.

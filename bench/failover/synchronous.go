@@ -58,7 +58,7 @@ func (b *bench) successor(ctx context.Context, leader *testcluster.Node) (*testc
 		rows, _ := b.c.SQL(ctx, leader, "select application_name from pg_stat_replication where sync_state = 'sync'")
 		for _, n := range b.c.Nodes {
 			isSync := len(rows) == 1 && rows[0][0] == n.Name
-			if isSync && (b.side == sideBaseline || n.Says(ctx, "/sync") == http.StatusOK) {
+			if isSync && (b.side == sideBaseline || n.HealthStatus(ctx, "/sync") == http.StatusOK) {
 				return n, nil
 			}
 		}

@@ -248,7 +248,7 @@ func (h *injection) request(ctx context.Context, n *testcluster.Node, method, pa
 	var reply string
 	err := retry(ctx, "an answer of "+n.Name, func() bool {
 		var err error
-		code, reply, err = n.Ask(ctx, method, path, body)
+		code, reply, err = n.RESTWithoutTimeout(ctx, method, path, body)
 		return err == nil
 	})
 	h.reply = fmt.Sprintf("%d %s", code, reply)

@@ -47,7 +47,7 @@ func (l *ledger) startClients(ctx context.Context, s *cluster, r round, slower i
 			return nil, err
 		}
 	}
-	if err := w.Answered(ctx, &w.Acks, 20); err != nil {
+	if err := w.AwaitAcks(ctx, &w.Acks, 20); err != nil {
 		w.Finish()
 		return nil, err
 	}

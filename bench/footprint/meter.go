@@ -188,7 +188,7 @@ func (m *meter) measureFirstResponse(ctx context.Context, c *testcluster.Cluster
 		if err := n.Start(); err != nil {
 			return err
 		}
-		if err := n.WaitAnswer(ctx); err != nil {
+		if err := n.WaitResponse(ctx); err != nil {
 			return err
 		}
 		took = append(took, time.Since(began))

@@ -52,7 +52,7 @@ func (m *meter) sample(ctx context.Context, c *testcluster.Cluster) (sample, err
 			return s, err
 		}
 		one.cpu = float64(state.CPU) / 100
-		for _, pid := range n.Beside() {
+		for _, pid := range n.HelperProcesses() {
 			state, errStat := procs.Stat(pid)
 			sizes, errMemory := readMemoryUsage(pid)
 			if errStat != nil || errMemory != nil {

@@ -16,7 +16,7 @@ import (
 // newMachine describes what is installed, and prepares the programs that the options name.
 func newMachine(env *harness.Env, pgBins []string, o options) (m setups.Machine, err error) {
 	m = setups.Machine{
-		Patience:     o.waitTimeout,
+		Timeout:      o.waitTimeout,
 		PgBackRest:   os.Getenv("PGBACKREST"),
 		Predecessors: map[string]testcluster.Programs{},
 	}

@@ -173,7 +173,7 @@ func renewDisk(ctx context.Context, p *target) error {
 	if err := p.node.KillHost(ctx); err != nil {
 		return err
 	}
-	return p.disks[p.node].Renew()
+	return p.disks[p.node].Remount()
 }
 
 // takeConnections opens sessions until ordinary clients are refused.

@@ -161,7 +161,7 @@ func (w *witness) serveSystemd(ctx context.Context) {
 			return
 		case <-ticker.C:
 			one, done := context.WithTimeout(ctx, interval/4)
-			if w.member.Well(one) {
+			if w.member.IsHealthy(one) {
 				notifySystemd(daemon.SdNotifyWatchdog)
 			}
 			done()

@@ -28,7 +28,7 @@ func (a *app) dryRun(ctx context.Context, c leaderChange, cluster dcs.Cluster) e
 	if c.candidate == "" {
 		refused = cmp.Or(whyCandidateRequired(c, cluster), refused)
 	}
-	prospects := handover.Ask(ctx, client, cluster, others)
+	prospects := handover.PollCandidates(ctx, client, cluster, others)
 	highestLSN := highestKnownLSN(cluster, prospects)
 	for i := range prospects {
 		if p := &prospects[i]; p.Why == "" {
@@ -65,7 +65,7 @@ func whyCandidateRequired(c leaderChange, cluster dcs.Cluster) string {
 }
 
 // highestKnownLSN returns the highest WAL position that the store or a member has reported.
-func highestKnownLSN(cluster dcs.Cluster, prospects []handover.Prospect) postgres.LSN {
+func highestKnownLSN(cluster dcs.Cluster, prospects []handover.CandidateStatus) postgres.LSN {
 	highestLSN := postgres.LSN(cluster.Status.Optime)
 	for _, p := range prospects {
 		highestLSN = max(highestLSN, p.Answer.Position.LSN)
@@ -76,7 +76,7 @@ func highestKnownLSN(cluster dcs.Cluster, prospects []handover.Prospect) postgre
 // whyExcluded returns why a member that could take over would not, as a phrase that follows its
 // name. It returns "" if the member may take over.
 func (c leaderChange) whyExcluded(
-	cluster dcs.Cluster, p handover.Prospect, allowed []dcs.Member, highestLSN postgres.LSN,
+	cluster dcs.Cluster, p handover.CandidateStatus, allowed []dcs.Member, highestLSN postgres.LSN,
 ) string {
 	var raw []byte
 	if cluster.Config != nil {
@@ -97,7 +97,7 @@ func (c leaderChange) whyExcluded(
 }
 
 // successors returns the eligible members with the highest failover_priority.
-func (c leaderChange) successors(members []dcs.Member, prospects []handover.Prospect) []string {
+func (c leaderChange) successors(members []dcs.Member, prospects []handover.CandidateStatus) []string {
 	var names []string
 	highest := 0
 	for i, p := range prospects {
@@ -114,8 +114,8 @@ func (c leaderChange) successors(members []dcs.Member, prospects []handover.Pros
 
 // printProspects lists the members, those with the most WAL first. highestLSN is the highest known
 // WAL position.
-func (a *app) printProspects(prospects []handover.Prospect, highestLSN postgres.LSN) {
-	slices.SortStableFunc(prospects, func(x, y handover.Prospect) int {
+func (a *app) printProspects(prospects []handover.CandidateStatus, highestLSN postgres.LSN) {
+	slices.SortStableFunc(prospects, func(x, y handover.CandidateStatus) int {
 		return cmp.Compare(y.Answer.Position.LSN, x.Answer.Position.LSN)
 	})
 	for _, p := range prospects {

@@ -19,7 +19,7 @@ import (
 // The members are listed. A running member is not removed by accident. A stopped one is removed
 // once etcd allows it.
 func TestEtcdMembers(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	configs, err := embedetcd.Local(3, t.TempDir(), nil)

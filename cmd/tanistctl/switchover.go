@@ -326,7 +326,7 @@ func (a *app) requestChange(ctx context.Context, c leaderChange, cluster dcs.Clu
 
 // awaitChange polls the store for the outcome of a request that was written there.
 func (a *app) awaitChange(ctx context.Context, c leaderChange, before dcs.Cluster) (message string, err error) {
-	result, limit := handover.Pending, cmp.Or(a.changeTimeout, 3*handover.Patience(a.loopWait(before)))
+	result, limit := handover.Pending, cmp.Or(a.changeTimeout, 3*handover.Timeout(a.loopWait(before)))
 	_, _, err = a.awaitCluster(ctx, c.scope, limit, func(now dcs.Cluster) bool {
 		result, message = handover.Outcome(before, now, handover.Request{Action: c.action, Candidate: c.candidate})
 		return result != handover.Pending

@@ -94,7 +94,7 @@ func TestTLS(t *testing.T) {
 
 // TestUnreachable: a timeout while connecting names the address and the possible causes.
 func TestUnreachable(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	where := servertest.Unreachable(t)
 	b := open(t, consul.Config{URL: "http://" + where})
 	_, readErr := b.Read(within(t, short), "/")
@@ -194,7 +194,7 @@ func TestAccessControl(t *testing.T) {
 // TestSomethingElseListens: no response from another kind of server is taken for an empty store, a
 // lost session or a successful write.
 func TestSomethingElseListens(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	web := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(web.Close)
 	yes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

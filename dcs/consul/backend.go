@@ -26,7 +26,7 @@ type Backend struct {
 	tracker *storeTracker
 	cache   *keyCache
 
-	life *adapter.Life
+	life *adapter.Lifecycle
 }
 
 var _ dcs.Backend = (*Backend)(nil)
@@ -51,7 +51,7 @@ func New(cfg Config) (*Backend, error) {
 		base:  base,
 		http:  newTransport(base, cfg.TLS),
 		cache: newKeyCache(),
-		life:  adapter.NewLife(storeName, errClosed),
+		life:  adapter.NewLifecycle(storeName, errClosed),
 	}
 	b.tracker = &storeTracker{logger: cfg.Logger}
 	b.SetToken(cfg.Token)

@@ -29,7 +29,7 @@ func newTransport(base *url.URL, files *TLS) *http.Transport {
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3},
 	}
 	t := &http.Transport{
-		DialContext:            reach.AskFirst(d.DialContext),
+		DialContext:            reach.RejectGreeting(d.DialContext),
 		MaxIdleConnsPerHost:    4,
 		IdleConnTimeout:        90 * time.Second,
 		MaxResponseHeaderBytes: maxHeaderBytes,
@@ -62,9 +62,9 @@ func (t *TLS) dial(ctx context.Context, d *net.Dialer, network, address string) 
 	defer cancel()
 	if err := conn.HandshakeContext(bounded); err != nil {
 		_ = raw.Close()
-		return nil, tlsfile.Refusal(err, cfg)
+		return nil, tlsfile.AddRefusalCause(err, cfg)
 	}
-	return tlsfile.Telling(conn, cfg), nil
+	return tlsfile.WithRefusalCause(conn, cfg), nil
 }
 
 func (t *TLS) load(address string) (*tls.Config, error) {

@@ -144,7 +144,7 @@ var errorHints = slices.Concat(reach.Hints{
 }, reach.Certificates("the agent", "consul"), reach.Hints{
 	{"connection refused", "nothing listens there: is the Consul agent running?"},
 	{"no such host", "the host name cannot be resolved"},
-	{reach.ErrSilent.Error(), "the agent hangs, or packets to it are dropped"},
+	{reach.ErrNoResponse.Error(), "the agent hangs, or packets to it are dropped"},
 	{"EOF", hintConnectionClosed},
 	{"connection reset by peer", hintConnectionClosed},
 })

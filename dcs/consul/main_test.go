@@ -71,8 +71,8 @@ var (
 	read                = storetest.Read
 	get                 = storetest.Get
 	session             = storetest.Session
-	withPreparedSession = storetest.Prepared
-	wantReadError       = storetest.Unreadable
+	withPreparedSession = storetest.PrepareSession
+	wantReadError       = storetest.WantUnreadable
 	awaitGone           = storetest.AwaitGone
 	authority           = storetest.Authority
 	issue               = storetest.Issue

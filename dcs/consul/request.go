@@ -59,14 +59,14 @@ func (b *Backend) do(ctx context.Context, r request) error {
 		last = o.err
 		switch {
 		case o.class == refusedNoEffect:
-			return b.storeError(r.op, adapter.Unanswered(maybeApplied && r.atMostOnce), o.err)
+			return b.storeError(r.op, adapter.NoReplyClass(maybeApplied && r.atMostOnce), o.err)
 		case o.class == foreignResponse:
-			return b.storeError(r.op, adapter.Unanswered(maybeApplied), o.err)
+			return b.storeError(r.op, adapter.NoReplyClass(maybeApplied), o.err)
 		case r.blocking, r.atMostOnce && maybeApplied, expired:
 			if cause := context.Cause(ctx); expired && !errors.Is(o.err, cause) {
 				o.err = fmt.Errorf("%w (%w)", o.err, cause)
 			}
-			return b.storeError(r.op, adapter.Unanswered(maybeApplied), o.err)
+			return b.storeError(r.op, adapter.NoReplyClass(maybeApplied), o.err)
 		}
 		pause = min(max(2*pause, minBackoff), maxBackoff)
 		timer := time.NewTimer(pause)
@@ -75,7 +75,7 @@ func (b *Backend) do(ctx context.Context, r request) error {
 		case <-ctx.Done():
 			timer.Stop()
 			err := fmt.Errorf("%w (%w)", o.err, context.Cause(ctx))
-			return b.storeError(r.op, adapter.Unanswered(maybeApplied), err)
+			return b.storeError(r.op, adapter.NoReplyClass(maybeApplied), err)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func (b *Backend) attempt(ctx context.Context, r request) attemptResult {
 	}
 	if !r.atMostOnce && !r.blocking {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, b.attemptTimeout(ctx), reach.ErrSilent)
+		ctx, cancel = context.WithTimeoutCause(ctx, b.attemptTimeout(ctx), reach.ErrNoResponse)
 		defer cancel()
 	}
 	var sent atomic.Bool
@@ -119,7 +119,7 @@ func timeoutError(cause error, sent bool) error {
 	switch {
 	case sent:
 		return reach.NoAnswer(cause)
-	case errors.Is(cause, reach.ErrSilent): // the end of this attempt alone
+	case errors.Is(cause, reach.ErrNoResponse): // the end of this attempt alone
 		return reach.ErrNoConnection
 	}
 	return reach.NoConnection(cause)

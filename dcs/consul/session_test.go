@@ -75,7 +75,7 @@ func TestNodeCheckEndsNoSession(t *testing.T) {
 // TestChecks: a session ends as soon as a configured check fails. While that check is missing or
 // critical, no session opens, and the error says why.
 func TestChecks(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	srv := sharedConsul(t)
 	b := open(t, consul.Config{URL: srv.URL, Checks: []string{"disk"}})
 	refused := func(hint string) {

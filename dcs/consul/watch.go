@@ -49,7 +49,7 @@ func (b *Backend) watchLoop(
 ) {
 	for {
 		began := time.Now()
-		query, cancel := context.WithTimeoutCause(ctx, watchTimeout, reach.ErrSilent)
+		query, cancel := context.WithTimeoutCause(ctx, watchTimeout, reach.ErrNoResponse)
 		entries, now, err := b.list(query, request{op: "watch", blocking: true}, prefix, api.QueryOptions{
 			WaitIndex: uint64(index), WaitTime: watchWaitTime,
 			AllowStale: b.cfg.Consistency == Stale, RequireConsistent: b.cfg.Consistency == Consistent,
@@ -60,7 +60,7 @@ func (b *Backend) watchLoop(
 		}
 		is := versionsOf(entries)
 		if now < index { // Consul dropped tombstones, or a different store responds
-			adapter.Tell(hints, dcs.Hint{})
+			adapter.SendHint(hints, dcs.Hint{})
 		} else if now != index {
 			sendChangeHints(was, is, now, hints)
 		}
@@ -89,17 +89,17 @@ func sendChangeHints(was, is map[string]dcs.Version, now dcs.Version, hints chan
 	found := false
 	for key, v := range is {
 		if was[key] != v {
-			adapter.Tell(hints, dcs.Hint{Key: key, Version: v})
+			adapter.SendHint(hints, dcs.Hint{Key: key, Version: v})
 			found = true
 		}
 	}
 	for key := range was {
 		if _, there := is[key]; !there {
-			adapter.Tell(hints, dcs.Hint{Key: key, Version: now})
+			adapter.SendHint(hints, dcs.Hint{Key: key, Version: now})
 			found = true
 		}
 	}
 	if !found && len(is) > 0 {
-		adapter.Tell(hints, dcs.Hint{Version: now})
+		adapter.SendHint(hints, dcs.Hint{Version: now})
 	}
 }

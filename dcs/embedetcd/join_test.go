@@ -96,7 +96,7 @@ func get(t testing.TB, b dcs.Backend, key string) string {
 
 // Two of three empty members do not bootstrap a cluster. All three do.
 func TestBootstrapWaitsForAllMembers(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	configs, err := embedetcd.Local(3, t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +171,7 @@ func TestMismatchedSettingsPreventBootstrap(t *testing.T) {
 // A member that lost its data directory rejoins under a new identity when it is started, gets the
 // data, and then a vote. Without a majority it waits instead of voting without its data.
 func TestLostDisk(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	configs, servers := bootstrapCluster(t, 3)
 	b := open(t, etcd3.Config{Endpoints: append(servers[0].Endpoints(), servers[1].Endpoints()...)})
 	put(t, b, "/k", "v")
@@ -202,7 +202,7 @@ func TestLostDisk(t *testing.T) {
 // TestGrow: one member becomes three, and then five, by starting the new ones with a list that
 // holds the old ones.
 func TestGrow(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	configs, err := embedetcd.Local(5, t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -231,7 +231,7 @@ func TestGrow(t *testing.T) {
 // A member that was removed while it was down stops with advice on what to do. With an empty data
 // directory it joins again.
 func TestRemoved(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	configs, servers := bootstrapCluster(t, 3)
 	stop(t, servers[2])
 	c, err := members.Open(servers[0].Endpoints(), nil)
@@ -270,7 +270,7 @@ func TestRemoved(t *testing.T) {
 
 // A joining member cannot take over the name or the address of another member.
 func TestOtherAddress(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	configs, servers := bootstrapCluster(t, 3)
 	moved, err := embedetcd.Local(1, t.TempDir(), nil)
 	if err != nil {

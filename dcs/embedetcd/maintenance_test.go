@@ -236,7 +236,7 @@ func countDefrags(log *servertest.Log) int {
 
 // etcd keeps the alarm of a removed or dead member, so the other members must clear it.
 func TestAlarmOfAMemberThatIsGone(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers, ctx := start(t, 3), within(t, 4*testTimeout)
 	client, err := clientv3.New(clientv3.Config{Endpoints: servers[0].Endpoints(), Context: ctx})
 	if err != nil {
@@ -337,7 +337,7 @@ func TestDistantMembers(t *testing.T) {
 // A leader transfers the leadership before it stops, so a client of another member continues at
 // once.
 func TestOrderlyStop(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	_, servers := bootstrapCluster(t, 3)
 	var leader *embedetcd.Server
 	var rest []*embedetcd.Server

@@ -127,7 +127,7 @@ func TestRestart(t *testing.T) {
 
 // TestMajority: a member alone of three is started but not ready, and two of three serve.
 func TestMajority(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	configs, servers := bootstrapCluster(t, 3)
 	ctx := within(t, testTimeout)
 	for _, s := range servers {
@@ -202,7 +202,7 @@ func TestAddressInUse(t *testing.T) {
 
 // TestDamagedData: what ends a stand-alone etcd is an error here, not the end of the process.
 func TestDamagedData(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	for _, pattern := range []string{"member/wal/*.wal", "member/snap/db"} {
 		t.Run(filepath.Base(pattern), func(t *testing.T) {
 			configs, err := embedetcd.Local(1, t.TempDir(), nil)

@@ -56,7 +56,7 @@ func tlsConfigs(t testing.TB, n int) (configs []embedetcd.Config, ca *testcert.C
 // Members and clients present certificates, also while members bootstrap or join. A renewed
 // certificate is used without a restart. A certificate from another authority is rejected.
 func TestTLS(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	configs, ca, files := tlsConfigs(t, 3)
 	servers := startAll(t, configs)
 	address := strings.TrimPrefix(servers[0].Endpoints()[0], "https://")

@@ -17,7 +17,7 @@ import (
 // TestTLS: both sides present certificates. A mismatch gives an error with a hint, and renewed
 // files are picked up.
 func TestTLS(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	ca, stranger := authority(t, "ca"), authority(t, "stranger")
 	client := issue(t, ca, "client")
 	certs := &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: client}
@@ -90,7 +90,7 @@ func replaceFile(t *testing.T, file, by string) {
 
 // TestPassword: etcd's own authentication, with tokens that expire and are lost.
 func TestPassword(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--auth-token-ttl=1"}})
 	plain := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	user := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers), Username: "tanist", Password: "secret"})

@@ -23,7 +23,7 @@ type Backend struct {
 	members  memberRefresh
 	versions versionChecks
 
-	life *adapter.Life
+	life *adapter.Lifecycle
 }
 
 var _ dcs.Backend = (*Backend)(nil)
@@ -47,7 +47,7 @@ func New(cfg Config) (*Backend, error) {
 		pool:    p,
 		auth:    newAuthenticator(cfg.Username, cfg.Password),
 		tracker: &storeTracker{logger: cfg.Logger},
-		life:    adapter.NewLife(storeName, errClosed),
+		life:    adapter.NewLifecycle(storeName, errClosed),
 	}
 	b.members.enabled = cfg.FollowMembers
 	return b, nil

@@ -198,7 +198,7 @@ func TestRebind(t *testing.T) {
 // is kept alive meanwhile is kept by the new one, and a confirmation holds in the new term (safety
 // 2.1).
 func TestDeposedLeader(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 120*time.Second)
@@ -259,7 +259,7 @@ func TestIPv6(t *testing.T) {
 // TestPasswordChanges: a password that was changed in etcd is refused until it is changed here, and
 // then requests succeed again.
 func TestPasswordChanges(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	admin := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	enableAuth(t, admin, "tanist", "old", "/service/")
@@ -286,7 +286,7 @@ func TestPasswordChanges(t *testing.T) {
 
 // TestExpiredCertificates: the client's, and the server's.
 func TestExpiredCertificates(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	ca := authority(t, "ca")
 	client := issue(t, ca, "client")
 	old, err := ca.Expired("old", "127.0.0.1")
@@ -321,7 +321,7 @@ func TestExpiredCertificates(t *testing.T) {
 
 // TestOtherServers: the server behind the port is not etcd.
 func TestOtherServers(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	web := startHTTPStub(t, 200, "welcome")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -119,7 +119,7 @@ func (s *nameServer) answer(m *dnsmessage.Message) {
 // Missing records give a clear error until they appear. The lookup is repeated when all servers
 // that DNS named are gone.
 func TestSRV(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	dns := startNameServer(t)
 	first := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
 	second := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
@@ -173,7 +173,7 @@ func TestSRVFailure(t *testing.T) {
 // TestFollowMembers: an agent configured with one member of three continues when that one dies, and
 // discovers a replacement member.
 func TestFollowMembers(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)[:1], FollowMembers: true})
 	put(t, b, "/k", "v", nil)
@@ -205,7 +205,7 @@ func TestFollowMembers(t *testing.T) {
 // TestFollowIgnoresWrongAddress: a member's advertised address is not used if a different etcd
 // responds there.
 func TestFollowIgnoresWrongAddress(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	stranger := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
 	misleading := []string{"--advertise-client-urls", stranger.Endpoint}
 	server := servertest.StartEtcd(t, servertest.EtcdOptions{Args: misleading})[0]
@@ -224,7 +224,7 @@ func TestFollowIgnoresWrongAddress(t *testing.T) {
 // TestSRVOverTLS: DNS names the servers of TLS first, and where it does, those without are not
 // asked; the name in the record is the one that the certificate must bear.
 func TestSRVOverTLS(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	dns := startNameServer(t)
 	ca := authority(t, "ca")
 	client := issue(t, ca, "client")

@@ -75,7 +75,7 @@ var errorHints = slices.Concat(reach.Hints{
 	{"connection refused", "nothing listens there: is etcd running?"},
 	{"no such host", "the endpoint's host name cannot be resolved"},
 	{"Error while dialing: context deadline exceeded", reach.Unreachable},
-	{reach.ErrSilent.Error(), "the server hangs, or packets to it are dropped"},
+	{reach.ErrNoResponse.Error(), "the server hangs, or packets to it are dropped"},
 })
 
 const (

@@ -18,7 +18,7 @@ import (
 // TestLostReply: the request was applied but its response was lost. The outcome is unknown, never a
 // conflict.
 func TestLostReply(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	direct := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	b, proxies := openViaProxies(t, servers)
@@ -55,7 +55,7 @@ func TestLostReply(t *testing.T) {
 
 // TestNothingListens: what was certainly not sent is unavailable, not unknown, and says why.
 func TestNothingListens(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	b := open(t, etcd3.Config{Endpoints: []string{servertest.FreeAddress(t), servertest.FreeAddress(t)}})
 	const why = "nothing listens there: is etcd running?"
 	_, err := b.Read(within(t, short), "/")
@@ -76,7 +76,7 @@ const retryTimeout = 10 * time.Second
 
 // TestUnreachable: a timeout while connecting names the address and the possible causes.
 func TestUnreachable(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	where := servertest.Unreachable(t)
 	for _, d := range []time.Duration{short, 6 * time.Second} { // an attempt to connect is given up after 5 s
 		b := open(t, etcd3.Config{Endpoints: []string{where}})
@@ -92,7 +92,7 @@ func TestUnreachable(t *testing.T) {
 // TestFailover: whatever is wrong with the endpoint in use, another one serves the request within
 // retry_timeout (safety 2.5).
 func TestFailover(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	for name, fault := range map[string]faultproxy.Mode{
 		"gone": faultproxy.Cut, "silent": faultproxy.HalfOpen, "deaf": faultproxy.DropReplies,
@@ -127,7 +127,7 @@ func TestFailover(t *testing.T) {
 // TestWriteToSilentEndpoint: a write is not repeated elsewhere, and does not wait for all of its
 // deadline.
 func TestWriteToSilentEndpoint(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	b, proxies := openViaProxies(t, servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3}))
 	put(t, b, "/k", "v", nil)
 	failOver(proxies, faultproxy.HalfOpen)
@@ -145,7 +145,7 @@ func TestWriteToSilentEndpoint(t *testing.T) {
 // TestFrozenMember: a stopped process keeps its connections open. Its cluster continues, and so
 // does the backend.
 func TestFrozenMember(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers), InOrder: true})
 	x := session(t, b, 30*time.Second)
@@ -175,7 +175,7 @@ func TestFrozenMember(t *testing.T) {
 // not keep others from getting one from another member. Pings detect a frozen connection only after
 // 13 s.
 func TestFrozenMemberWhileAuthenticating(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	admin := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	enableAuth(t, admin, "tanist", "p", "/service/")
@@ -235,7 +235,7 @@ func countReads(t *testing.T, servers []*servertest.Etcd) []int {
 // TestRequestsSurviveRestart: requests that are under way when the store comes back are served,
 // though it had been away for longer than the pauses between attempts grow.
 func TestRequestsSurviveRestart(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	put(t, b, "/k", "v", nil)
@@ -263,7 +263,7 @@ func TestRequestsSurviveRestart(t *testing.T) {
 // TestEtcdLeaderChange: while members of etcd die one after the other and come back, a session that
 // is confirmed repeatedly never gets a conflict or a lost session.
 func TestEtcdLeaderChange(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 60*time.Second)
@@ -305,7 +305,7 @@ func TestEtcdLeaderChange(t *testing.T) {
 // TestMinority: a member without a majority of its cluster says so, and does not answer from what
 // it has.
 func TestMinority(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	b := open(t, etcd3.Config{Endpoints: []string{servers[0].Endpoint}})
 	put(t, b, "/k", "v", nil)

@@ -28,8 +28,8 @@ var (
 	within              = storetest.Within
 	get                 = storetest.Get
 	session             = storetest.Session
-	withPreparedSession = storetest.Prepared
-	wantReadError       = storetest.Unreadable
+	withPreparedSession = storetest.PrepareSession
+	wantReadError       = storetest.WantUnreadable
 	wantError           = storetest.WantError
 	awaitWatchEnd       = storetest.AwaitEnd
 	awaitGone           = storetest.AwaitGone

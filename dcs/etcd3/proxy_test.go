@@ -16,7 +16,7 @@ import (
 // TestGRPCProxy holds the backend to the contract behind etcd's own proxy, which keeps leases
 // alive, and watches, on behalf of its clients (etcd3.use_proxies).
 func TestGRPCProxy(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	t.Parallel()
 	proxy := grpcProxy(t, servertest.StartEtcd(t, servertest.EtcdOptions{})[0])
 	dcstest.Run(t, dcstest.Harness{

@@ -137,7 +137,8 @@ func (b *Backend) withWriteTimeout(ctx context.Context) (context.Context, contex
 	if b.pool.size() == 1 {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeoutCause(ctx, min(max(thirdOfTimeLeft(ctx), hedgeDelay), maxWriteTimeout), reach.ErrSilent)
+	timeout := min(max(thirdOfTimeLeft(ctx), hedgeDelay), maxWriteTimeout)
+	return context.WithTimeoutCause(ctx, timeout, reach.ErrNoResponse)
 }
 
 // hasInFlight reports whether an attempt is waiting for an endpoint's response.

@@ -152,7 +152,7 @@ func (t *rotation) nextRound() (behind bool) {
 
 // timeoutError returns the error of a request whose context has ended.
 func (t *rotation) timeoutError(ctx context.Context, mayHaveHappened bool) error {
-	e := &dcs.StoreError{Store: storeName, Op: t.op, Class: adapter.Unanswered(mayHaveHappened), Err: t.err}
+	e := &dcs.StoreError{Store: storeName, Op: t.op, Class: adapter.NoReplyClass(mayHaveHappened), Err: t.err}
 	if t.errEndpoint != nil {
 		e.Server = t.errEndpoint.name
 	}

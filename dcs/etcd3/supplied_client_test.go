@@ -48,7 +48,7 @@ func newWithRetryingClient(t testing.TB, endpoints ...string) dcs.Backend {
 // cause that. The second response would claim that another node holds the key that the first write
 // took.
 func TestClientWritesOnce(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	server := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
 	p := proxy(t, server)
 	withTimeout := func(
@@ -101,7 +101,7 @@ func TestClientWritesOnce(t *testing.T) {
 // TestClientConnectsAgain: gRPC waits longer and longer between its attempts to connect: eight take
 // it 43 s.
 func TestClientConnectsAgain(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	p := proxy(t, servertest.StartEtcd(t, servertest.EtcdOptions{})[0])
 	b := open(t, etcd3.Config{Client: newEtcdClient(t, clientv3.Config{Endpoints: []string{"http://" + p.Addr()}})})
 	put(t, b, "/k", "v", nil)
@@ -127,7 +127,7 @@ func TestClientConnectsAgain(t *testing.T) {
 // TestClientWithCertificates: an endpoint without a scheme speaks TLS if the client has
 // certificates.
 func TestClientWithCertificates(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	ca := authority(t, "ca")
 	own := issue(t, ca, "client")
 	certs := &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: own}
@@ -149,7 +149,7 @@ func TestClientWithCertificates(t *testing.T) {
 // TestClientWithPassword: a supplied client authenticates for each keepalive. A client made from
 // our settings authenticates once.
 func TestClientWithPassword(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	server := servertest.StartEtcd(t, servertest.EtcdOptions{Tool: "etcd36", Args: []string{"--auth-token-ttl=1"}})[0]
 	endpoints := []string{server.Endpoint}
 	enableAuth(t, newEtcdClient(t, clientv3.Config{Endpoints: endpoints}), "tanist", "secret", "/service/")

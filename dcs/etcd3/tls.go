@@ -43,9 +43,9 @@ func (f *reloadingTLS) ClientHandshake(
 	}
 	conn, info, err := credentials.NewTLS(cfg).ClientHandshake(ctx, authority, raw)
 	if err != nil {
-		return nil, nil, tlsfile.Refusal(err, cfg)
+		return nil, nil, tlsfile.AddRefusalCause(err, cfg)
 	}
-	return &alertReportingConn{Conn: tlsfile.Telling(conn, cfg), readFailed: make(chan struct{})}, info, nil
+	return &alertReportingConn{Conn: tlsfile.WithRefusalCause(conn, cfg), readFailed: make(chan struct{})}, info, nil
 }
 
 // alertReportingConn makes a failed write return the read error, which has the reason. In TLS 1.3

@@ -206,7 +206,7 @@ func get(ctx context.Context, client *http.Client, url, user, password string) (
 
 // httpClient makes an HTTP client with the same certificates as the gRPC connection to a.
 func (p *pool) httpClient(a address) (*http.Client, error) {
-	t := &http.Transport{DialContext: reach.AskFirst(p.dialer.DialContext)}
+	t := &http.Transport{DialContext: reach.RejectGreeting(p.dialer.DialContext)}
 	if a.secure {
 		var files TLS
 		if p.tlsFiles != nil {

@@ -167,7 +167,7 @@ func (s *watchStream) create(ranges []*pb.WatchCreateRequest) error {
 func (s *watchStream) deliver(hints chan dcs.Hint) {
 	for events := s.earlyEvents; ; {
 		for _, e := range events {
-			adapter.Tell(hints, dcs.Hint{
+			adapter.SendHint(hints, dcs.Hint{
 				Key:     string(e.Kv.Key),
 				Version: dcs.Version(e.Kv.ModRevision),
 				Put:     e.Type == mvccpb.Event_PUT,

@@ -265,7 +265,7 @@ func (s *Store) recordChange(h dcs.Hint) {
 	for w := range s.watches {
 		isFiltered := h.Put && w.quietPrefix != "" && strings.HasPrefix(h.Key, w.quietPrefix)
 		if h.Key == "" || strings.HasPrefix(h.Key, w.prefix) && !isFiltered {
-			adapter.Tell(w.ch, h)
+			adapter.SendHint(w.ch, h)
 		}
 	}
 	if s.opts.OnChange != nil {

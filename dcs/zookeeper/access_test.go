@@ -190,7 +190,7 @@ func startTLSListener(t *testing.T, files testcert.Files) string {
 // TestNotZooKeeper: another kind of server behind the port is detected and reported. Its first
 // bytes are not taken for a packet length.
 func TestNotZooKeeper(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	const why = "something other than ZooKeeper listens there, or it requires TLS: check hosts and use_ssl"
 	t.Run("waits for more", func(t *testing.T) {
 		web := httptest.NewServer(http.NotFoundHandler())

@@ -30,7 +30,7 @@ type Backend struct {
 	root     string // topmost node of the folder
 	guard    string
 
-	life *adapter.Life // of requests, watches and pings
+	life *adapter.Lifecycle // of requests, watches and pings
 
 	mu     sync.Mutex
 	links  map[*sessionLink]struct{}
@@ -70,7 +70,7 @@ func New(cfg Config) (*Backend, error) {
 		tracker:          &storeTracker{logger: cfg.Logger},
 		root:             "/" + top,
 		guard:            path.Join(folder, guardName),
-		life:             adapter.NewLife(storeName, errClosed),
+		life:             adapter.NewLifecycle(storeName, errClosed),
 		links:            map[*sessionLink]struct{}{},
 		shapes:           map[string]treeShape{},
 		ticks:            map[string]tickRange{},

@@ -277,7 +277,7 @@ func (p *pool) connect(ctx context.Context, server string) (net.Conn, error) {
 		if errors.Is(err, io.EOF) {
 			err = errNoTLS
 		}
-		return nil, tlsfile.Refusal(err, cfg)
+		return nil, tlsfile.AddRefusalCause(err, cfg)
 	}
-	return tlsfile.Telling(secure, cfg), nil
+	return tlsfile.WithRefusalCause(secure, cfg), nil
 }

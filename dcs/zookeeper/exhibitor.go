@@ -46,7 +46,7 @@ func (e Exhibitor) queryHost(ctx context.Context, at string) ([]string, error) {
 		return nil, err
 	}
 	client := &http.Client{Transport: &http.Transport{
-		DialContext:       reach.AskFirst(new(net.Dialer).DialContext),
+		DialContext:       reach.RejectGreeting(new(net.Dialer).DialContext),
 		DisableKeepAlives: true,
 	}}
 	resp, err := client.Do(req)

@@ -17,7 +17,7 @@ import (
 // TestLostReply: the request was applied but its reply was lost. The outcome is unknown, never a
 // conflict.
 func TestLostReply(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
 	direct := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	p := proxy(t, s)
@@ -52,7 +52,7 @@ func TestLostReply(t *testing.T) {
 
 // TestNothingListens: what was certainly not sent is unavailable, not unknown, and says why.
 func TestNothingListens(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	b := open(t, zookeeper.Config{Hosts: []string{servertest.FreeAddress(t), servertest.FreeAddress(t)}})
 	const why = "nothing listens there: is ZooKeeper running?"
 	_, err := b.Read(within(t, short), folder)
@@ -83,7 +83,7 @@ func TestNothingListens(t *testing.T) {
 
 // TestUnreachable: a timeout while connecting names the address and the possible causes.
 func TestUnreachable(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	where := servertest.Unreachable(t)
 	for _, d := range []time.Duration{short, 6 * time.Second} { // an attempt to connect is given up after 5 s
 		b := open(t, zookeeper.Config{Hosts: []string{where}})
@@ -177,7 +177,7 @@ func TestLeaderOfZooKeeperDies(t *testing.T) {
 	}()
 	for range servers {
 		for _, s := range servers {
-			if s.Leads(within(t, limit)) {
+			if s.IsLeader(within(t, limit)) {
 				s.Kill()
 				get(t, b, "leader") // another leads now
 				if err := s.Restart(within(t, limit)); err != nil {
@@ -245,7 +245,7 @@ func TestWiped(t *testing.T) {
 		t.Fatal(err)
 	}
 	lose := func(t *testing.T, how func() error) {
-		if s.Leads(within(t, limit)) {
+		if s.IsLeader(within(t, limit)) {
 			s.Kill()
 		}
 		if err := how(); err != nil {

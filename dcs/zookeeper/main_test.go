@@ -28,8 +28,8 @@ const folder = "/service/main/"
 var (
 	within              = storetest.Within
 	session             = storetest.Session
-	withPreparedSession = storetest.Prepared
-	wantReadError       = storetest.Unreadable
+	withPreparedSession = storetest.PrepareSession
+	wantReadError       = storetest.WantUnreadable
 	wantError           = storetest.WantError
 	awaitWatchEnd       = storetest.AwaitEnd
 )

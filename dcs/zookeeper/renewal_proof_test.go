@@ -30,7 +30,7 @@ func TestFrozenFollower(t *testing.T) {
 	var follower *servertest.ZooKeeper
 	var others []string
 	for _, s := range servers {
-		if follower == nil && !s.Leads(within(t, limit)) {
+		if follower == nil && !s.IsLeader(within(t, limit)) {
 			follower = s
 		} else {
 			others = append(others, s.Addr)

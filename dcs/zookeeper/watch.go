@@ -112,5 +112,5 @@ func (w *watch) notify(kind int32, p string) {
 	case kind == eventCreated && path.Dir(p) == path.Clean(w.prefix):
 		p = ""
 	}
-	adapter.Tell(w.hints, dcs.Hint{Key: p})
+	adapter.SendHint(w.hints, dcs.Hint{Key: p})
 }

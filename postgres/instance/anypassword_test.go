@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/founding"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/bootstrap"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
@@ -74,12 +74,12 @@ func TestAnyPassword(t *testing.T) {
 			ctx, cancel := testContext()
 			defer cancel()
 			conn, err := a.roles.OpenSession(
-				ctx, a.roles.Superuser.Conninfo(a.localConn.SocketDir(), a.cfg.Port, "korean"), session.Long,
+				ctx, a.roles.Superuser.Conninfo(a.localConn.SocketDir(), a.cfg.Port, "korean"), session.NoTimeout,
 			)
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer answer.Close(conn)
+			defer sqlresult.Close(conn)
 			for user, encryption := range map[string]string{
 				"replicator": "scram-sha-256",
 				"plain":      "scram-sha-256",
@@ -89,7 +89,7 @@ func TestAnyPassword(t *testing.T) {
 					t.Fatal(err)
 				}
 				c := session.Role{Username: user, Password: p}
-				if err := founding.MakeRole(ctx, conn, c, "LOGIN", "REPLICATION"); err != nil {
+				if err := bootstrap.MakeRole(ctx, conn, c, "LOGIN", "REPLICATION"); err != nil {
 					t.Fatal(err)
 				}
 				driverLogsIn(t, a, c)
@@ -110,7 +110,7 @@ func driverLogsIn(t *testing.T, a *node, c session.Role) {
 		t.Errorf("%s, driver: %v", c.Username, err)
 		return
 	}
-	answer.Close(conn)
+	sqlresult.Close(conn)
 }
 
 // libpqLogsIn runs a program with a password file, as pg_basebackup, pg_rewind and the standby

@@ -3,7 +3,7 @@ package instance
 import (
 	"context"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
@@ -22,12 +22,12 @@ WHERE s.backend_type = 'startup' AND c.backend_type = 'client backend'
 // conflicting query as long as max_standby_streaming_delay allows (forever with -1). Meanwhile the
 // cluster has no primary.
 func (i *Instance) unblockReplay(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, session.Short)
+	ctx, cancel := context.WithTimeout(ctx, session.ShortTimeout)
 	defer cancel()
 	var ended [][]*string
-	conn, err := i.localConn.Connect(ctx, session.Short)
+	conn, err := i.localConn.Connect(ctx, session.ShortTimeout)
 	if err == nil {
-		defer answer.Close(conn)
+		defer sqlresult.Close(conn)
 		ended, err = conn.Query(ctx, terminateBlockersSQL)
 	}
 	if err != nil { // the caller retries, and the observer reports an unresponsive server

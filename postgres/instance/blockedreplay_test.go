@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -24,9 +24,9 @@ func TestPromotionEndsBlockingQueries(t *testing.T) {
 	down.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up.upstream()})
 	down.awaitStreaming()
 	client := func(sql string) postgres.Conn {
-		conn, err := down.localConn.Connect(t.Context(), session.Long)
+		conn, err := down.localConn.Connect(t.Context(), session.NoTimeout)
 		if err == nil {
-			t.Cleanup(func() { answer.Close(conn) })
+			t.Cleanup(func() { sqlresult.Close(conn) })
 			err = errors.Join(conn.Exec(t.Context(), "SET application_name = client"), conn.Exec(t.Context(), sql))
 		}
 		if err != nil {

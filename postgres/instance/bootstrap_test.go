@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -42,11 +42,11 @@ func TestBootstrapStaysClosedUntilOpened(t *testing.T) {
 			Conninfo: session.Role{Username: "admin", Password: "admin"}.Conninfo("127.0.0.1", cfg.Port, "postgres"),
 		})
 		if err == nil {
-			answer.Close(conn)
+			sqlresult.Close(conn)
 		}
 		return err
 	}
-	if code := answer.Code(login()); code != postgres.CodeInvalidAuth {
+	if code := sqlresult.Code(login()); code != postgres.CodeInvalidAuth {
 		t.Fatalf("a client at the closed server: %v", login())
 	}
 	n.mustRun(postgres.Task{Kind: postgres.TaskOpen})

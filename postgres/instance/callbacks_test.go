@@ -20,7 +20,7 @@ func awaitFile(t *testing.T, path, text string) string {
 	t.Helper()
 	ctx, cancel := testContext()
 	defer cancel()
-	poll := proc.Pace{Next: time.Millisecond, Limit: 20 * time.Millisecond}
+	poll := proc.Backoff{Next: time.Millisecond, Limit: 20 * time.Millisecond}
 	for {
 		raw, _ := os.ReadFile(path)
 		if strings.Contains(string(raw), text) {

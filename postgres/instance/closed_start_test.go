@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -37,9 +37,9 @@ func TestCrashedPrimaryComesBackClosed(t *testing.T) {
 			Conninfo: session.Role{Username: "client", Password: "client"}.Conninfo("127.0.0.1", cfg.Port, "postgres"),
 		})
 		if err == nil {
-			answer.Close(conn)
+			sqlresult.Close(conn)
 		}
-		return answer.Code(err)
+		return sqlresult.Code(err)
 	}
 
 	crash()

@@ -4,16 +4,16 @@ import (
 	"context"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/archive"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/bootstrap"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/copying"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/discarded"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/founding"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/divergedwal"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hints"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/life"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/look"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/observe"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/replica"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
 )
@@ -21,25 +21,25 @@ import (
 // components each have one job. A component may use only those listed above it. The exception is
 // conf, which may query the running server to validate a file.
 type components struct {
-	programs     *program.Set      // PostgreSQL's programs
-	hints        *hints.About      // hints for their error messages
-	data         *datadir.Dir      // the files of the data directory
-	server       *process.Keeper   // the postmaster and its children
-	conf         *conf.Files       // settings and configuration files
-	roles        *session.Roles    // the agent's database roles
-	localConn    *session.Door     // connections to the local server
-	slots        *slots.Keeper     // replication slots
-	observer     *look.Observer    // observations
-	bootstrapper *founding.Founder // new clusters
-	copier       *copying.Copier   // clones and rewinds
-	archiver     *archive.Archiver // what a stopped server has left to archive
+	programs     *program.Set            // PostgreSQL's programs
+	hints        *hints.Server           // hints for their error messages
+	data         *datadir.Dir            // the files of the data directory
+	server       *process.Supervisor     // the postmaster and its children
+	conf         *conf.Files             // settings and configuration files
+	roles        *session.Roles          // the agent's database roles
+	localConn    *session.LocalConn      // connections to the local server
+	slots        *slots.Manager          // replication slots
+	observer     *observe.Observer       // observations
+	bootstrapper *bootstrap.Bootstrapper // new clusters
+	copier       *replica.Copier         // clones and rewinds
+	archiver     *archive.Archiver       // what a stopped server has left to archive
 }
 
 // assemble connects the components. It has no side effects.
 func assemble(cfg Config, major int) *Instance {
-	i := &Instance{cfg: cfg, log: cfg.Logger, life: life.Begin()}
+	i := &Instance{cfg: cfg, log: cfg.Logger, life: background.Begin()}
 	i.programs = &program.Set{Dir: cfg.BinDir, Names: cfg.BinNames, Log: cfg.Logger}
-	i.hints = &hints.About{DataDir: cfg.DataDir, ConfigDir: cfg.ConfigDir, Port: cfg.Port}
+	i.hints = &hints.Server{DataDir: cfg.DataDir, ConfigDir: cfg.ConfigDir, Port: cfg.Port}
 	i.data = &datadir.Dir{
 		Path:     cfg.DataDir,
 		StateDir: cfg.StateDir,
@@ -59,8 +59,8 @@ func assemble(cfg Config, major int) *Instance {
 		BootstrapHBA: cfg.BootstrapHBA,
 		Log:          cfg.Logger,
 		Running:      func() bool { return i.server.Running() != nil },
-		Ask: func(ctx context.Context, query string) ([][]*string, error) {
-			return i.localConn.Ask(ctx, query)
+		Query: func(ctx context.Context, query string) ([][]*string, error) {
+			return i.localConn.Query(ctx, query)
 		},
 	}, cfg.Settings)
 	i.server = process.New(process.Config{
@@ -76,26 +76,26 @@ func assemble(cfg Config, major int) *Instance {
 		},
 	})
 	i.assembleSQLClients(cfg)
-	i.copier = &copying.Copier{
+	i.copier = &replica.Copier{
 		Data:      i.data,
 		Server:    i.server,
 		Conf:      i.conf,
 		Roles:     i.roles,
 		Hints:     i.hints,
 		Log:       cfg.Logger,
-		Discarded: &discarded.Keeper{Data: i.data, Conf: i.conf, Log: cfg.Logger},
+		Discarded: &divergedwal.Keeper{Data: i.data, Conf: i.conf, Log: cfg.Logger},
 	}
 	i.archiver = &archive.Archiver{Data: i.data, Server: i.server, Conf: i.conf, Life: i.life, Log: cfg.Logger}
-	i.bootstrapper = &founding.Founder{
-		Data: i.data, Server: i.server, Conf: i.conf, Roles: i.roles, Door: i.localConn, Log: cfg.Logger,
+	i.bootstrapper = &bootstrap.Bootstrapper{
+		Data: i.data, Server: i.server, Conf: i.conf, Roles: i.roles, LocalConn: i.localConn, Log: cfg.Logger,
 		InitDB: cfg.InitDB, PostBootstrap: cfg.PostBootstrap,
 	}
 	if m := cfg.Bootstrap; m != nil {
-		own := founding.Method(*m)
+		own := bootstrap.Method(*m)
 		i.bootstrapper.Method = &own
 	}
 	for _, u := range cfg.BootstrapUsers {
-		i.bootstrapper.Users = append(i.bootstrapper.Users, founding.User(u))
+		i.bootstrapper.Users = append(i.bootstrapper.Users, bootstrap.User(u))
 	}
 	return i
 }
@@ -114,7 +114,7 @@ func (i *Instance) assembleSQLClients(cfg Config) {
 		Connector:   cfg.Connector,
 		Log:         cfg.Logger,
 	}
-	i.localConn = &session.Door{
+	i.localConn = &session.LocalConn{
 		Roles:       i.roles,
 		Server:      i.server,
 		Rules:       i.conf,
@@ -127,26 +127,26 @@ func (i *Instance) assembleSQLClients(cfg Config) {
 		Life:        i.life,
 		Log:         cfg.Logger,
 	}
-	i.slots = &slots.Keeper{
-		File:   cfg.stateFilePath(".slots"),
-		Door:   i.localConn,
-		Server: i.server,
-		Life:   i.life,
-		Log:    cfg.Logger,
+	i.slots = &slots.Manager{
+		File:      cfg.stateFilePath(".slots"),
+		LocalConn: i.localConn,
+		Server:    i.server,
+		Life:      i.life,
+		Log:       cfg.Logger,
 	}
-	i.observer = look.New(look.Parts{
-		Data:   i.data,
-		Server: i.server,
-		Conf:   i.conf,
-		Door:   i.localConn,
-		Slots:  i.slots,
-		Life:   i.life,
-		Log:    cfg.Logger,
+	i.observer = observe.New(observe.Dependencies{
+		Data:      i.data,
+		Server:    i.server,
+		Conf:      i.conf,
+		LocalConn: i.localConn,
+		Slots:     i.slots,
+		Life:      i.life,
+		Log:       cfg.Logger,
 	})
 }
 
 // loadStateFromDisk reads the state that an earlier agent left in files.
 func (i *Instance) loadStateFromDisk() {
-	i.conf.Learn()
+	i.conf.LoadState()
 	i.slots.Load()
 }

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
@@ -54,7 +54,7 @@ func (i *Instance) checkAdoptedConfig(ctx context.Context) error {
 	if !i.needsAdoptedConfigCheck.Load() {
 		return nil
 	}
-	answer, err := configLoadTime(ctx, i.localConn.Ask)
+	answer, err := configLoadTime(ctx, i.localConn.Query)
 	if err != nil {
 		return nil // the next Configure retries
 	}
@@ -65,7 +65,7 @@ func (i *Instance) checkAdoptedConfig(ctx context.Context) error {
 	if !i.needsAdoptedConfigCheck.CompareAndSwap(true, false) { // this agent is opening the server
 		return nil
 	}
-	needsReload, err := i.conf.Unread(time.UnixMicro(int64(seconds * 1e6)))
+	needsReload, err := i.conf.NeedsReload(time.UnixMicro(int64(seconds * 1e6)))
 	if err != nil {
 		i.needsAdoptedConfigCheck.Store(true)
 		return err
@@ -82,16 +82,16 @@ func (i *Instance) checkAdoptedConfig(ctx context.Context) error {
 // made an earlier start fail.
 func (i *Instance) ReloadNext() {
 	i.needsReload.Store(true)
-	i.conf.TryAgain()
+	i.conf.RetryRejected()
 }
 
 // reload sends SIGHUP and waits until the postmaster has read its files. Only a new session shows
 // that, because it inherits the postmaster's load time. If the server cannot be queried, reload
 // does not wait.
 func (i *Instance) reload(ctx context.Context, r *process.Run) error {
-	before, err := configLoadTime(ctx, i.localConn.Ask)
+	before, err := configLoadTime(ctx, i.localConn.Query)
 	if err != nil {
-		defer i.localConn.KnockSoon()
+		defer i.localConn.RecheckLogin()
 		return r.Signal(unix.SIGHUP)
 	}
 	if err := r.Signal(unix.SIGHUP); err != nil {
@@ -103,10 +103,10 @@ func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 // awaitReload waits until the load time differs from before. It also returns if the agent is locked
 // out, which proves that the server has loaded a new pg_hba.conf.
 func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before string) error {
-	poll := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
+	poll := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	var lastErr error
 	for poll.Wait(ctx, r.Ended) {
-		now, err := configLoadTime(ctx, i.localConn.Ask)
+		now, err := configLoadTime(ctx, i.localConn.Query)
 		if err == nil && now != before {
 			return nil
 		}
@@ -122,12 +122,12 @@ func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before strin
 }
 
 // configLoadTime queries when the postmaster read its configuration. It needs a new connection.
-func configLoadTime(ctx context.Context, query conf.Asker) (string, error) {
+func configLoadTime(ctx context.Context, query conf.QueryFunc) (string, error) {
 	rows, err := query(ctx, "SELECT extract(epoch FROM pg_conf_load_time())")
 	if err != nil {
 		return "", err
 	}
-	r := &answer.Row{Cols: rows[0]}
+	r := &sqlresult.Row{Cols: rows[0]}
 	return r.Text(), nil
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
@@ -32,11 +32,11 @@ func TestCrashWithOrphans(t *testing.T) {
 	n.sql("CREATE TABLE public.work (n int)")
 	ctx, cancel := testContext()
 	defer cancel()
-	conn, err := n.localConn.Connect(ctx, session.Long)
+	conn, err := n.localConn.Connect(ctx, session.NoTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	busy := make(chan error, 1)
 	go func() {
 		busy <- conn.Exec(ctx, "DO $$ BEGIN LOOP INSERT INTO public.work VALUES (1); COMMIT; END LOOP; END $$")
@@ -122,11 +122,11 @@ func (n *node) busyBackend() string {
 	n.t.Helper()
 	ctx, cancel := testContext()
 	defer cancel()
-	conn, err := n.localConn.Connect(ctx, session.Long)
+	conn, err := n.localConn.Connect(ctx, session.NoTimeout)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.t.Cleanup(func() { answer.Close(conn) })
+	n.t.Cleanup(func() { sqlresult.Close(conn) })
 	rows, err := conn.Query(ctx, "SELECT pg_backend_pid()")
 	if err != nil {
 		n.t.Fatal(err)

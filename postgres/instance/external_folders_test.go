@@ -44,12 +44,12 @@ func TestCloneWithTablespace(t *testing.T) {
 	if disk.Exists(half) {
 		t.Error("a broken clone leaves its half in the tablespace")
 	}
-	b.data.NoteNew(&datadir.Marker{Work: postgres.TaskClone}, nil) // nothing new: no marker
+	b.data.RecordCreated(&datadir.Marker{Work: postgres.TaskClone}, nil) // nothing new: no marker
 	if disk.Exists(b.data.MarkerPath()) {
 		t.Error("there is a marker without work")
 	}
 	mustWrite(t, half+"/5/1234", "half")
-	b.data.NoteNew(&datadir.Marker{Work: postgres.TaskClone}, []string{copied})
+	b.data.RecordCreated(&datadir.Marker{Work: postgres.TaskClone}, []string{copied})
 	b.programs.Names = nil
 	b.mustRun(clone)
 	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -26,12 +26,12 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	if r == nil {
 		return errors.New("the server is not running")
 	}
-	conn, err := i.localConn.Connect(ctx, session.Long)
+	conn, err := i.localConn.Connect(ctx, session.NoTimeout)
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
-	defer answer.Close(conn)
-	if rec, err := answer.InRecovery(ctx, conn); err != nil {
+	defer sqlresult.Close(conn)
+	if rec, err := sqlresult.InRecovery(ctx, conn); err != nil {
 		return err
 	} else if !rec {
 		return errors.New("the server is not a standby")
@@ -50,7 +50,7 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	if err := i.data.Touch("standby.signal"); err != nil {
 		return err
 	}
-	i.conf.SetFollows(st)
+	i.conf.SetStream(st)
 	i.conf.FollowArchive(t.Upstream)
 	if err := i.conf.NoteSource(t.Upstream); err != nil {
 		return err
@@ -68,13 +68,13 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 func (i *Instance) awaitUpstreamSettings(
 	ctx context.Context, r *process.Run, conn postgres.Conn, want conf.Stream,
 ) error {
-	poll := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
+	poll := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	for poll.Wait(ctx, r.Ended) {
 		rows, err := conn.Query(ctx, "SELECT current_setting('primary_conninfo'), current_setting('primary_slot_name')")
 		if err != nil {
 			return err
 		}
-		got := &answer.Row{Cols: rows[0]}
+		got := &sqlresult.Row{Cols: rows[0]}
 		if got.Text() == want.Conninfo && got.Text() == want.Slot {
 			return nil // even if replay is paused: it connects to the new upstream when replay resumes
 		}
@@ -96,7 +96,7 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 	if err != nil {
 		return postgres.Outcome{}, fmt.Errorf("connect to %s for replication: %w", u.Name, err)
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	l, err := readLineage(ctx, conn)
 	if err != nil {
 		return postgres.Outcome{}, err
@@ -120,13 +120,13 @@ func readLineage(ctx context.Context, conn postgres.Conn) (*postgres.Lineage, er
 	if err != nil {
 		return nil, err
 	}
-	id, err := answer.Identify(ctx, conn)
+	id, err := sqlresult.Identify(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
 	l := &postgres.Lineage{SystemID: id.SystemID, Timeline: id.Timeline, LSN: id.LSN, InRecovery: inRecovery}
 	if id.Timeline > 1 {
-		l.History, err = answer.History(ctx, conn, id.Timeline)
+		l.History, err = sqlresult.History(ctx, conn, id.Timeline)
 	}
 	return l, err
 }
@@ -135,7 +135,7 @@ func readLineage(ctx context.Context, conn postgres.Conn) (*postgres.Lineage, er
 // has several hosts, that is the primary. The driver's target_session_attrs cannot be used: it
 // needs SQL, which a replication connection does not accept.
 func (i *Instance) openUpstream(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
-	role := i.roles.Today(i.roles.Replication)
+	role := i.roles.WithCurrentPassword(i.roles.Replication)
 	if !u.Primary || !strings.Contains(u.Host, ",") {
 		return i.roles.OpenReplication(ctx, role.Conninfo(u.Host, u.Port, "replication"))
 	}
@@ -150,7 +150,7 @@ func (i *Instance) openUpstream(ctx context.Context, u *postgres.Upstream) (post
 		if err == nil && !standby {
 			return conn, nil
 		}
-		answer.Close(conn)
+		sqlresult.Close(conn)
 		errs = append(errs, cmp.Or(err, fmt.Errorf("%s is a standby", host)))
 	}
 	return nil, errors.Join(errs...)
@@ -163,7 +163,7 @@ func (i *Instance) isHistoryMissing(ctx context.Context, conn postgres.Conn, fro
 		if disk.Exists(i.data.HistoryPath(t)) {
 			continue
 		}
-		if _, err := answer.History(ctx, conn, t); answer.Code(err) == postgres.CodeUndefinedFile {
+		if _, err := sqlresult.History(ctx, conn, t); sqlresult.Code(err) == postgres.CodeUndefinedFile {
 			return true
 		}
 	}
@@ -179,7 +179,7 @@ func isWALRemoved(ctx context.Context, conn postgres.Conn, t postgres.Task) bool
 	ctx, cancel := context.WithTimeout(ctx, walProbeTimeout)
 	defer cancel()
 	_, err := conn.Query(ctx, fmt.Sprintf("START_REPLICATION PHYSICAL %s TIMELINE %d", t.End, t.Timeline))
-	return answer.Code(err) == postgres.CodeUndefinedFile
+	return sqlresult.Code(err) == postgres.CodeUndefinedFile
 }
 
 // ensureUpstreamSlot creates the slot that this standby will stream through, if it is missing. The
@@ -191,7 +191,7 @@ func (i *Instance) ensureUpstreamSlot(ctx context.Context, conn postgres.Conn, u
 	}
 	// a slot's name has no quotation marks
 	_, err := conn.Query(ctx, `CREATE_REPLICATION_SLOT "`+u.Slot+`" PHYSICAL RESERVE_WAL`)
-	if answer.Code(err) == postgres.CodeDuplicateObject {
+	if sqlresult.Code(err) == postgres.CodeDuplicateObject {
 		return nil
 	}
 	return err

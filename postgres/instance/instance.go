@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/life"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
@@ -20,10 +20,11 @@ type Instance struct {
 	cfg Config
 	log *slog.Logger
 
-	life                    *life.Life  // ends with Close
-	taskMu                  sync.Mutex  // held while a task runs
-	needsReload             atomic.Bool // the next Configure reloads the server even if no file changes
-	needsAdoptedConfigCheck atomic.Bool // an adopted server may not have loaded the files that an earlier agent wrote
+	life        *background.Group // ends with Close
+	taskMu      sync.Mutex        // held while a task runs
+	needsReload atomic.Bool       // the next Configure reloads the server even if no file changes
+	// an adopted server may not have loaded the files that an earlier agent wrote
+	needsAdoptedConfigCheck atomic.Bool
 }
 
 // New makes an Instance and adopts the server if it runs. It fails as root, without the PostgreSQL
@@ -87,7 +88,7 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 // Disturbed signals immediately when the server closes the connection that Observe uses while the
 // postmaster keeps running. Either a backend was killed and the postmaster reinitializes, or the
 // agent's session was terminated.
-func (i *Instance) Disturbed() <-chan postgres.Postmaster { return i.observer.Disturbed() }
+func (i *Instance) Disturbed() <-chan postgres.Postmaster { return i.observer.SessionLost() }
 
 // Exits reports each postmaster exit as it happens, even if the agent did not start the postmaster.
 func (i *Instance) Exits() <-chan postgres.Exit { return i.server.Exits() }

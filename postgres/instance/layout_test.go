@@ -197,7 +197,7 @@ func TestLinkedRulesOutliveTheRewindOfAClosedServer(t *testing.T) {
 	if err := a.conf.Hold(); err != nil {
 		t.Fatal(err)
 	}
-	a.conf.LearnAccess()
+	a.conf.LoadAccessState()
 	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
 	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	if got, err := os.Readlink(a.conf.HBAPath()); got != rules || a.awaitStreaming().Held {

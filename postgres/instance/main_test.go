@@ -14,7 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/internal/testing/testmemory"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
@@ -193,7 +193,7 @@ func (n *node) eventually(what string, ok func(postgres.Observation) bool) postg
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	p := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
+	p := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	for {
 		o := n.observe()
 		if ok(o) {
@@ -219,11 +219,11 @@ func (n *node) sql(query string) string {
 func (n *node) trySQL(query string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	conn, err := n.localConn.Connect(ctx, session.Long)
+	conn, err := n.localConn.Connect(ctx, session.NoTimeout)
 	if err != nil {
 		return "", err
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	rows, err := conn.Query(ctx, query)
 	var lines []string
 	for _, cols := range rows {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -23,11 +23,11 @@ func (i *Instance) open(ctx context.Context) error {
 	if !i.conf.Closed() {
 		return nil
 	}
-	conn, err := i.localConn.Connect(ctx, session.Short) // one connection for both queries: clients are waiting
+	conn, err := i.localConn.Connect(ctx, session.ShortTimeout) // one connection for both queries: clients are waiting
 	if err != nil {
 		return err
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	before, err := configLoadTime(ctx, conn.Query)
 	if err != nil {
 		return err
@@ -44,7 +44,7 @@ func (i *Instance) open(ctx context.Context) error {
 		// the server would keep the rules that it has
 		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), closeAgain())
 	}
-	if err := i.conf.Archive(); err != nil {
+	if err := i.conf.EnableArchiving(); err != nil {
 		return errors.Join(err, closeAgain())
 	}
 	i.conf.SetOpen() // from here on clients may be admitted, even if a later step fails

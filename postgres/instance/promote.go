@@ -83,13 +83,13 @@ func (i *Instance) openStandbyControlFile() (*os.File, error) {
 // prepareTimeline refuses to promote a server that targets a timeline other than its own, and
 // reserves the timeline numbers that t must skip.
 func (i *Instance) prepareTimeline(ctx context.Context, r *process.Run, t postgres.Task) (err error) {
-	if t.End != 0 && r.Astray == nil {
-		if r.Astray, err = i.data.CheckReached(t.End); err != nil {
+	if t.End != 0 && r.RestartReason == nil {
+		if r.RestartReason, err = i.data.CheckReached(t.End); err != nil {
 			return err
 		}
 	}
-	if r.Astray != nil || t.Timeline == 0 {
-		return r.Astray
+	if r.RestartReason != nil || t.Timeline == 0 {
+		return r.RestartReason
 	}
 	c, err := i.data.ReadControl(ctx)
 	if err != nil {
@@ -156,7 +156,7 @@ func wakeStartupProcess(r *process.Run, scope string) {
 func (i *Instance) awaitProduction(
 	ctx context.Context, r *process.Run, control *os.File, phase func(postgres.Phase),
 ) error {
-	poll := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
+	poll := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
 	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
 	archive := restoreWatcher{scope: i.conf.ClusterName(), log: i.log}
 	for poll.Wait(ctx, r.Ended) {
@@ -192,7 +192,7 @@ func (i *Instance) afterPromotion(ctx context.Context, r *process.Run, t postgre
 			i.log.Warn("replication slots could not be created after the promotion", "error", err)
 		}
 	}
-	i.conf.SetFollows(conf.Stream{})
+	i.conf.SetStream(conf.Stream{})
 	if err := errors.Join(i.conf.WriteRole(nil), r.Signal(unix.SIGHUP)); err != nil {
 		i.log.Warn("the settings of a standby could not be removed from the configuration", "error", err)
 	}

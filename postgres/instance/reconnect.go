@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/look"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/observe"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -32,19 +32,19 @@ func (i *Instance) reconnect(ctx context.Context, t postgres.Task) error {
 	if err != nil {
 		return fmt.Errorf("connect to %s for replication: %w", t.Upstream.Name, err)
 	}
-	id, err := answer.Identify(ctx, upstream)
-	answer.Close(upstream)
+	id, err := sqlresult.Identify(ctx, upstream)
+	sqlresult.Close(upstream)
 	if err != nil {
 		return err
 	}
-	conn, err := i.localConn.Connect(ctx, session.Short)
+	conn, err := i.localConn.Connect(ctx, session.ShortTimeout)
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	receiver, err := queryPID(ctx, conn, fmt.Sprintf(
 		"SELECT pid FROM pg_stat_wal_receiver r WHERE flushed_lsn < '%s' AND %s AND %s",
-		id.LSN, look.ReceiverIsSilent, look.AwaitsWAL))
+		id.LSN, observe.ReceiverIsSilent, observe.AwaitsWAL))
 	if err != nil || receiver == 0 {
 		return err
 	}
@@ -59,7 +59,7 @@ func (i *Instance) reconnect(ctx context.Context, t postgres.Task) error {
 func (i *Instance) wakeUntilStreaming(ctx context.Context, conn postgres.Conn) error {
 	const waiting = `SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'
  AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver)`
-	pause, end := proc.Pace{Next: signalInterval, Limit: signalInterval}, time.Now().Add(wakeDuration)
+	pause, end := proc.Backoff{Next: signalInterval, Limit: signalInterval}, time.Now().Add(wakeDuration)
 	for pause.Wait(ctx, nil) && time.Now().Before(end) {
 		pid, err := queryPID(ctx, conn, waiting)
 		if err != nil || pid == 0 {
@@ -79,11 +79,11 @@ func (i *Instance) wakeUntilStreaming(ctx context.Context, conn postgres.Conn) e
 
 // endSender carries out TaskEndSender.
 func (i *Instance) endSender(ctx context.Context, t postgres.Task) error {
-	conn, err := i.localConn.Connect(ctx, session.Short)
+	conn, err := i.localConn.Connect(ctx, session.ShortTimeout)
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	sender, err := queryPID(ctx, conn,
 		fmt.Sprintf("SELECT pid FROM pg_stat_replication WHERE pid = %d AND flush_lsn = '%s'", t.Sender, t.End))
 	if err != nil || sender == 0 {
@@ -101,7 +101,7 @@ func queryPID(ctx context.Context, conn postgres.Conn, query string) (int, error
 	if len(rows) == 0 {
 		return 0, nil
 	}
-	row := &answer.Row{Cols: rows[0]}
+	row := &sqlresult.Row{Cols: rows[0]}
 	pid := row.Int()
 	return pid, row.Err
 }
@@ -131,7 +131,7 @@ func (i *Instance) terminateChild(ctx context.Context, pid int) error {
 		return err
 	}
 	defer h.Close()
-	for pause := (proc.Pace{Next: 5 * time.Millisecond, Limit: signalInterval}); h.Alive(); {
+	for pause := (proc.Backoff{Next: 5 * time.Millisecond, Limit: signalInterval}); h.Alive(); {
 		if err := h.Signal(unix.SIGTERM); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("signal process %d: %w", pid, err)
 		}

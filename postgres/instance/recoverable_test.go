@@ -34,7 +34,7 @@ func TestStrayHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustWrite(t, base, string(own)+"\nrestore_command = 'cp /an/archive/%f %p'\n")
-	if err := b.data.CheckWay(control, func() bool { return b.conf.MayRestore(t.Context()) }); err != nil {
+	if err := b.data.CheckTargetTimeline(control, func() bool { return b.conf.MayRestore(t.Context()) }); err != nil {
 		t.Errorf("with an archive that the operator has named in a file of his own: %v", err)
 	}
 	mustWrite(t, base, string(own))

@@ -16,10 +16,10 @@ func TestDirectoryOfAnEarlierRelease(t *testing.T) {
 	t.Run("format 1", func(t *testing.T) { takeOverReleased(t, "testdata/release-1") })
 	t.Run("format 2", func(t *testing.T) {
 		n := takeOverReleased(t, "testdata/release-2")
-		if forMember, _ := n.slots.Made("n2"); !forMember {
+		if forMember, _ := n.slots.CreatedHere("n2"); !forMember {
 			t.Error("the slot of member n2 is not known as ours")
 		}
-		if _, forName := n.slots.Made("backup"); !forName {
+		if _, forName := n.slots.CreatedHere("backup"); !forName {
 			t.Error("the permanent slot is not known as ours")
 		}
 	})

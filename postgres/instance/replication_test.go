@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -113,11 +113,11 @@ func stopUnderLoad(t *testing.T, n *node) postgres.LSN {
 			defer clients.Done()
 			ctx, cancel := testContext()
 			defer cancel()
-			conn, err := n.localConn.Connect(ctx, session.Long)
+			conn, err := n.localConn.Connect(ctx, session.NoTimeout)
 			if err != nil {
 				return
 			}
-			defer answer.Close(conn)
+			defer sqlresult.Close(conn)
 			for conn.Exec(ctx, "INSERT INTO public.load VALUES (1)") == nil {
 			}
 		}()

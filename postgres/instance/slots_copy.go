@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
@@ -53,7 +53,7 @@ func (i *Instance) fetchSlots(
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	states, err := readSlotStates(ctx, conn, t.Copy, filter)
 	for name, state := range states {
 		restart := postgres.LSN(binary.NativeEndian.Uint64(state[restartLSNOffset:]))
@@ -91,7 +91,7 @@ func readSlotStates(
 	states := map[string][]byte{}
 	var errs []error
 	for _, cols := range rows {
-		r := &answer.Row{Cols: cols}
+		r := &sqlresult.Row{Cols: cols}
 		name := r.Text()
 		state, err := hex.DecodeString(r.Text())
 		if synced := r.Bool(); err == nil && synced {
@@ -143,7 +143,7 @@ func (i *Instance) copySnapshot(ctx context.Context, conn postgres.Conn, slot st
 	if len(rows) != 1 {
 		return errors.New("the slot was dropped meanwhile")
 	}
-	r := &answer.Row{Cols: rows[0]}
+	r := &sqlresult.Row{Cols: rows[0]}
 	unmoved := r.Bool()
 	snapshot, err := hex.DecodeString(r.Text())
 	switch {

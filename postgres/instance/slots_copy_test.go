@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -54,11 +54,11 @@ func TestCopyOfASlotAmongRunningTransactions(t *testing.T) {
 
 // clientOf opens a session, and returns a function that runs a statement in it.
 func clientOf(t *testing.T, n *node) func(statement string) string {
-	conn, err := n.localConn.ConnectTo(t.Context(), "postgres", session.Short)
+	conn, err := n.localConn.ConnectTo(t.Context(), "postgres", session.ShortTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { answer.Close(conn) })
+	t.Cleanup(func() { sqlresult.Close(conn) })
 	return func(statement string) string {
 		t.Helper()
 		rows, err := conn.Query(t.Context(), statement)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -152,11 +152,11 @@ func TestLogicalSlots(t *testing.T) {
 	}
 	app := func(n *node, query string) (answers []string) {
 		t.Helper()
-		conn, err := n.localConn.ConnectTo(t.Context(), "app", session.Short)
+		conn, err := n.localConn.ConnectTo(t.Context(), "app", session.ShortTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Close(conn)
+		defer sqlresult.Close(conn)
 		rows, err := conn.Query(t.Context(), query)
 		if err != nil {
 			t.Fatal(err)

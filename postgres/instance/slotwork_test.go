@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -20,11 +20,11 @@ func TestSlowSlotWork(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.Parameters["statement_timeout"] = "logical", "1s"
 	n := newPrimary(t, cfg)
-	open, err := n.localConn.Connect(t.Context(), session.Long)
+	open, err := n.localConn.Connect(t.Context(), session.NoTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Close(open)
+	defer sqlresult.Close(open)
 	if err := open.Exec(t.Context(), "BEGIN; SELECT txid_current()"); err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestSlowSlotWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.slots.Load()
-	if _, ours := n.slots.Made("theirs"); !ours {
+	if _, ours := n.slots.CreatedHere("theirs"); !ours {
 		t.Error("after a restart of the agent an adopted slot is not ours")
 	}
 }
@@ -142,7 +142,7 @@ func TestStandbySlots(t *testing.T) {
 		Kind:      postgres.TaskStop,
 		Stop:      postgres.StopFast,
 		Receivers: []string{"b"},
-		Patience:  session.Short,
+		Patience:  session.ShortTimeout,
 	}
 	if out := n.mustRun(stop); !out.Clean {
 		t.Errorf("outcome %+v, want an orderly end", out)

@@ -42,17 +42,17 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 		i.conf.NoteStart(err)
 	}
 	if err != nil {
-		i.conf.SpeakPlainly(true)
-		if ended := (*process.EarlyEnd)(nil); errors.As(err, &ended) && ended.ByItself() {
-			i.conf.StartFailed(s, isFallback, ended.Words)
+		i.conf.UseEnglishMessages(true)
+		if ended := (*process.EarlyExitError)(nil); errors.As(err, &ended) && ended.ByItself() {
+			i.conf.StartFailed(s, isFallback, ended.LogTail)
 		}
 		return err
 	}
 	if w, ok := i.cfg.Launcher.(Witness); ok && !t.AsPrimary {
 		w.Started(r.ID)
 	}
-	i.conf.StartWorked(s, isFallback)
-	if i.conf.SpeakPlainly(false) || isFallback {
+	i.conf.StartSucceeded(s, isFallback)
+	if i.conf.UseEnglishMessages(false) || isFallback {
 		i.applyConfiguredSettings(ctx, r)
 	}
 	end.Archive(ctx)
@@ -71,7 +71,7 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 func (i *Instance) prepareAccessRules(t postgres.Task) {
 	var err error
 	i.conf.EndOpening()
-	switch i.conf.LearnAccess(); {
+	switch i.conf.LoadAccessState(); {
 	case t.Closed:
 		err = i.conf.Hold()
 	case i.conf.Held():
@@ -82,13 +82,13 @@ func (i *Instance) prepareAccessRules(t postgres.Task) {
 	if err != nil {
 		i.log.Warn("pg_hba.conf could not be prepared for the start", "closed", t.Closed, "error", err)
 	}
-	i.conf.LearnAccess()
+	i.conf.LoadAccessState()
 }
 
 // prepareStart checks that the server may be started as t requests, and writes the files that
 // determine its role.
 func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres.Control, error) {
-	control, err := i.server.AtRest(ctx)
+	control, err := i.server.PrepareOffline(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (i *Instance) prepareAsStandby(ctx context.Context, u *postgres.Upstream, c
 	if err := i.data.Remove("recovery.signal"); err != nil {
 		return err
 	}
-	if err := i.data.CheckWay(control, func() bool { return i.conf.MayRestore(ctx) }); err != nil {
+	if err := i.data.CheckTargetTimeline(control, func() bool { return i.conf.MayRestore(ctx) }); err != nil {
 		return err
 	}
 	return i.data.DropUnreached(control)

@@ -28,7 +28,7 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 		}
 	}
 	clients := i.queryReplicationClients(ctx, t)
-	order := process.Order{Task: t, Clients: clients, Left: i.timeLeft(ctx, t)}
+	order := process.StopRequest{Task: t, Clients: clients, Left: i.timeLeft(ctx, t)}
 	if err := i.server.Stop(ctx, r, order, phase); err != nil {
 		return postgres.Outcome{}, err
 	}

@@ -47,7 +47,7 @@ func (i *Instance) stopWithArchiver(
 // A command that does not end is terminated next. WAL senders are not disturbed. A signal fails
 // only if its process has ended.
 func (i *Instance) endArchiver(ctx context.Context, r *process.Run) {
-	if !(&proc.Pace{Next: archiverGracePeriod}).Wait(ctx, r.Ended) {
+	if !(&proc.Backoff{Next: archiverGracePeriod}).Wait(ctx, r.Ended) {
 		return
 	}
 	if len(i.data.Unarchived()) == 0 || !i.archiver.CanKeepAside(ctx) {
@@ -60,7 +60,7 @@ func (i *Instance) endArchiver(ctx context.Context, r *process.Run) {
 	}
 	i.log.Info("not waiting for the archiver: its files are archived later", "files", len(i.data.Unarchived()))
 	_ = unix.Kill(pid, unix.SIGTERM)
-	if (&proc.Pace{Next: archive.CommandGrace}).Wait(ctx, r.Ended) && archiver() == pid {
+	if (&proc.Backoff{Next: archive.CommandGrace}).Wait(ctx, r.Ended) && archiver() == pid {
 		_ = unix.Kill(-pid, unix.SIGTERM) // it leads a process group
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
@@ -28,7 +28,7 @@ func (i *Instance) checkpointBeforeStop(ctx context.Context) error {
 	i.log.Info("the server is restarting: waiting for it before the stop", "error", err)
 	ctx, cancel := context.WithTimeout(ctx, reinitializeTimeout)
 	defer cancel()
-	for poll := (proc.Pace{Next: 20 * time.Millisecond, Limit: 200 * time.Millisecond}); poll.Wait(ctx, nil); {
+	for poll := (proc.Backoff{Next: 20 * time.Millisecond, Limit: 200 * time.Millisecond}); poll.Wait(ctx, nil); {
 		if err = i.checkpoint(ctx); err == nil {
 			i.awaitStandby(ctx)
 			return nil
@@ -43,11 +43,11 @@ func (i *Instance) checkpointBeforeStop(ctx context.Context) error {
 // isReinitializing reports whether a request failed because the server currently accepts none. A
 // request in progress is cut off without an error message.
 func isReinitializing(err error) bool {
-	switch answer.Code(err) {
+	switch sqlresult.Code(err) {
 	case postgres.CodeCannotConnectNow, postgres.CodeCrashShutdown:
 		return true
 	case "":
-		return err != nil && answer.IsCut(err)
+		return err != nil && sqlresult.IsConnectionLost(err)
 	}
 	return false
 }
@@ -56,14 +56,14 @@ func isReinitializing(err error) bool {
 func (i *Instance) awaitStandby(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, standbyReconnectTimeout)
 	defer cancel()
-	for poll := (proc.Pace{Next: 20 * time.Millisecond, Limit: 200 * time.Millisecond}); poll.Wait(ctx, nil); {
-		conn, err := i.localConn.Connect(ctx, session.Short)
+	for poll := (proc.Backoff{Next: 20 * time.Millisecond, Limit: 200 * time.Millisecond}); poll.Wait(ctx, nil); {
+		conn, err := i.localConn.Connect(ctx, session.ShortTimeout)
 		if err != nil {
 			continue
 		}
 		rows, err := conn.Query(ctx, "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE state = 'streaming')")
-		answer.Close(conn)
-		if err == nil && (&answer.Row{Cols: rows[0]}).Bool() {
+		sqlresult.Close(conn)
+		if err == nil && (&sqlresult.Row{Cols: rows[0]}).Bool() {
 			return
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
@@ -50,7 +50,7 @@ func (i *Instance) fillSegment(ctx context.Context, t postgres.Task) error {
 	if err != nil || conn == nil {
 		return err
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	first, err := readReplication(ctx, conn, t)
 	if err != nil {
 		return err
@@ -73,17 +73,17 @@ func (i *Instance) fillSegment(ctx context.Context, t postgres.Task) error {
 func (i *Instance) connectIfArchiving(ctx context.Context) (postgres.Conn, int, error) {
 	ctx, cancel := context.WithTimeout(ctx, preStopQueryTimeout)
 	defer cancel()
-	conn, err := i.localConn.Connect(ctx, session.Short)
+	conn, err := i.localConn.Connect(ctx, session.ShortTimeout)
 	if err != nil {
 		return nil, 0, err
 	}
 	rows, err := conn.Query(ctx, `SELECT pg_size_bytes(current_setting('wal_segment_size'))
 		WHERE current_setting('archive_mode') <> 'off' AND NOT pg_is_in_recovery()`)
 	if err != nil || len(rows) == 0 {
-		answer.Close(conn)
+		sqlresult.Close(conn)
 		return nil, 0, err
 	}
-	return conn, (&answer.Row{Cols: rows[0]}).Int(), nil
+	return conn, (&sqlresult.Row{Cols: rows[0]}).Int(), nil
 }
 
 // segmentFiller is the state of fillSegment.
@@ -119,7 +119,7 @@ func (f *segmentFiller) step(ctx context.Context) error {
 	}
 	f.steps, f.successorLatency = f.steps+1, 0
 	sent, target, paced := time.Now(), f.latest.end+fillStepBytes, f.latest.receivers
-	for poll := (proc.Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}); ; poll.Wait(ctx, nil) {
+	for poll := (proc.Backoff{Next: time.Millisecond, Limit: 10 * time.Millisecond}); ; poll.Wait(ctx, nil) {
 		now, err := readReplication(ctx, f.conn, f.task)
 		if err != nil {
 			return err

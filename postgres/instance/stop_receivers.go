@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
@@ -47,7 +47,7 @@ func readReplication(ctx context.Context, conn postgres.Conn, t postgres.Task) (
 	}
 	all := replicationSnapshot{receivers: map[int]receiver{}}
 	for _, cols := range rows {
-		row := &answer.Row{Cols: cols}
+		row := &sqlresult.Row{Cols: cols}
 		pid, name := row.Int(), row.Text()
 		named := func(member string) bool { return postgres.IsApplicationOf(name, member) }
 		r := receiver{
@@ -90,7 +90,7 @@ func (now replicationSnapshot) clients(first replicationSnapshot) map[int]proces
 	stalled := now.stalledMembers(first)
 	known := map[int]process.Client{}
 	for pid, r := range now.receivers {
-		r.Favourite = pid == favourite
+		r.IsPreferred = pid == favourite
 		r.Silent = successor.flush >= first.end && slices.Contains(stalled, pid)
 		known[pid] = r.Client
 	}
@@ -105,17 +105,17 @@ func (i *Instance) queryReplicationClients(ctx context.Context, t postgres.Task)
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(preStopQueryTimeout, i.timeLeft(ctx, t)/2))
 	defer cancel()
-	conn, err := i.localConn.Connect(ctx, session.Short)
+	conn, err := i.localConn.Connect(ctx, session.ShortTimeout)
 	if err != nil {
 		return nil
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	first, err := readReplication(ctx, conn, t)
 	if err != nil {
 		return nil
 	}
 	now, end := first, time.Now().Add(silentAfter)
-	for poll := (proc.Pace{Next: time.Millisecond, Limit: 20 * time.Millisecond}); ; {
+	for poll := (proc.Backoff{Next: time.Millisecond, Limit: 20 * time.Millisecond}); ; {
 		favourite, successor := now.bestSuccessor()
 		proven := time.Now().After(end) && successor.flush >= first.end
 		if proven || favourite == 0 || len(now.receivers) == 1 || len(now.stalledMembers(first)) == 0 {

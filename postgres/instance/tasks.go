@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hints"
@@ -82,18 +82,18 @@ func (i *Instance) bootstrap(ctx context.Context, phase func(postgres.Phase)) (p
 
 // checkpoint runs CHECKPOINT.
 func (i *Instance) checkpoint(ctx context.Context) error {
-	conn, err := i.localConn.Connect(ctx, session.Long)
+	conn, err := i.localConn.Connect(ctx, session.NoTimeout)
 	if err != nil {
 		return err
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	return conn.Exec(ctx, "CHECKPOINT")
 }
 
 // wipe carries out TaskWipe. A partly deleted directory must never be started. The marker prevents
 // that, and stays until every file is gone, even if the wipe is interrupted.
 func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
-	if err := i.server.Down(); err != nil {
+	if err := i.server.CheckDown(); err != nil {
 		return err
 	}
 	if err := i.server.Sweep(ctx, nil); err != nil {
@@ -101,7 +101,7 @@ func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 	}
 	m, err := i.data.ReadMarker()
 	if err == nil && m != nil && !m.Whole {
-		err = errors.Join(i.data.Ours(), i.data.RemoveMade())
+		err = errors.Join(i.data.CheckMarkerMatches(), i.data.RemoveCreated())
 	}
 	if err != nil {
 		return err

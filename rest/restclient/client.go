@@ -67,14 +67,14 @@ func newClientState(opt Options) (*clientState, error) {
 	if opt.PollTimeout == 0 {
 		opt.PollTimeout = defaultPollTimeout
 	}
-	ca := tlsfile.Stamp(opt.CACert)
+	ca := tlsfile.Fingerprint(opt.CACert)
 	conf, err := tlsConfig(opt)
 	if err != nil {
 		return nil, fmt.Errorf("client certificates: %w", err)
 	}
 	dialer := net.Dialer{KeepAlive: -1}
 	transport := &http.Transport{
-		DialContext:            reach.AskFirst(dialer.DialContext),
+		DialContext:            reach.RejectGreeting(dialer.DialContext),
 		TLSClientConfig:        conf,
 		DisableKeepAlives:      true,
 		DisableCompression:     true,
@@ -88,7 +88,7 @@ func newClientState(opt Options) (*clientState, error) {
 // It reports whether a second attempt may help.
 func (c *Client) reloadCACert(used *clientState, refusal error) bool {
 	var unknown x509.UnknownAuthorityError
-	if !errors.As(refusal, &unknown) || tlsfile.Stamp(used.opt.CACert) == used.caStamp {
+	if !errors.As(refusal, &unknown) || tlsfile.Fingerprint(used.opt.CACert) == used.caStamp {
 		return false
 	}
 	w, err := newClientState(used.opt)

@@ -75,7 +75,7 @@ func (c *Client) Operator(apiURLs ...string) *Operator {
 			Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4,
 		},
 	}
-	transport.DialContext = reach.AskFirst(dialer.DialContext)
+	transport.DialContext = reach.RejectGreeting(dialer.DialContext)
 	state.http = &http.Client{Transport: transport, CheckRedirect: noRedirect}
 	own := &Client{}
 	own.state.Store(&state)

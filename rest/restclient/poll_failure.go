@@ -26,7 +26,7 @@ func classifyFailure(err error, reached bool) string {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return reach.NoAgent
 	case reached && errors.Is(err, context.DeadlineExceeded):
-		return reach.NoWord
+		return reach.AgentHangs
 	case reached:
 		return ""
 	case errors.Is(err, context.DeadlineExceeded), reach.IsUnreachable(err):

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Life tracks the requests of a handle, from its creation to its Close.
-type Life struct {
+// Lifecycle tracks the requests of a handle, from its creation to its Close.
+type Lifecycle struct {
 	store     string
 	errClosed error // the error of requests after End
 	ctx       context.Context
@@ -21,16 +21,17 @@ type Life struct {
 	wg    sync.WaitGroup // counts requests and their goroutines
 }
 
-// NewLife starts a Life. store names the store in errors. Requests after End fail with errClosed.
-func NewLife(store string, errClosed error) *Life {
-	l := &Life{store: store, errClosed: errClosed}
+// NewLifecycle starts a Life. store names the store in errors. Requests after End fail with
+// errClosed.
+func NewLifecycle(store string, errClosed error) *Lifecycle {
+	l := &Lifecycle{store: store, errClosed: errClosed}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	return l
 }
 
 // Begin starts a request. The returned context ends with the caller's context or with the handle.
 // The caller must call end. Begin fails if either has already ended, so that nothing is sent.
-func (l *Life) Begin(ctx context.Context, op string) (within context.Context, end func(), err error) {
+func (l *Lifecycle) Begin(ctx context.Context, op string) (within context.Context, end func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended {
@@ -52,13 +53,13 @@ func (l *Life) Begin(ctx context.Context, op string) (within context.Context, en
 }
 
 // Go runs f in a goroutine on behalf of a running request. Wait waits for it.
-func (l *Life) Go(f func()) { l.wg.Go(f) }
+func (l *Lifecycle) Go(f func()) { l.wg.Go(f) }
 
 // Context ends with the handle.
-func (l *Life) Context() context.Context { return l.ctx }
+func (l *Lifecycle) Context() context.Context { return l.ctx }
 
 // End cancels all requests, and returns false if it was called before. Use Wait to wait for them.
-func (l *Life) End() bool {
+func (l *Lifecycle) End() bool {
 	l.mu.Lock()
 	was := l.ended
 	l.ended = true
@@ -68,10 +69,10 @@ func (l *Life) End() bool {
 }
 
 // Wait returns when all requests and their goroutines have ended.
-func (l *Life) Wait() { l.wg.Wait() }
+func (l *Lifecycle) Wait() { l.wg.Wait() }
 
-// Unanswered returns the error class of a request that got no reply.
-func Unanswered(mayHaveHappened bool) error {
+// NoReplyClass returns the error class of a request that got no reply.
+func NoReplyClass(mayHaveHappened bool) error {
 	if mayHaveHappened {
 		return dcs.ErrUnknown
 	}

@@ -17,7 +17,7 @@ var errClosed = errors.New("the backend is closed")
 // End cancels the handle's requests with a cause, and Wait waits for them and their goroutines.
 func TestEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := adapter.NewLife("store", errClosed)
+		l := adapter.NewLifecycle("store", errClosed)
 		ctx, end, err := l.Begin(t.Context(), "watch")
 		if err != nil {
 			t.Fatal(err)
@@ -46,10 +46,10 @@ func TestEnd(t *testing.T) {
 func TestBegin(t *testing.T) {
 	late, cancel := context.WithCancel(t.Context())
 	cancel()
-	open, ended := adapter.NewLife("store", errClosed), adapter.NewLife("store", errClosed)
+	open, ended := adapter.NewLifecycle("store", errClosed), adapter.NewLifecycle("store", errClosed)
 	ended.End()
 	for name, c := range map[string]struct {
-		life *adapter.Life
+		life *adapter.Lifecycle
 		ctx  context.Context
 		want error
 	}{
@@ -69,7 +69,7 @@ func TestBegin(t *testing.T) {
 func TestUnreadHintsAreMerged(t *testing.T) {
 	hints := make(chan dcs.Hint, 2)
 	for v := range dcs.Version(5) {
-		adapter.Tell(hints, dcs.Hint{Key: "k", Version: v + 1})
+		adapter.SendHint(hints, dcs.Hint{Key: "k", Version: v + 1})
 	}
 	close(hints)
 	var got []dcs.Hint

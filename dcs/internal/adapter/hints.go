@@ -8,9 +8,9 @@ const hintBufferSize = 64
 // NewHints makes the channel of a watch.
 func NewHints() chan dcs.Hint { return make(chan dcs.Hint, hintBufferSize) }
 
-// Tell puts a hint into the channel of a watch without blocking. When the reader is behind, hints
-// are merged into "anything may have changed". Only one goroutine may send at a time.
-func Tell(hints chan dcs.Hint, h dcs.Hint) {
+// SendHint puts a hint into the channel of a watch without blocking. When the reader is behind,
+// hints are merged into "anything may have changed". Only one goroutine may send at a time.
+func SendHint(hints chan dcs.Hint, h dcs.Hint) {
 	for {
 		select {
 		case hints <- h:

@@ -27,12 +27,13 @@ func Within(t testing.TB, d time.Duration) context.Context {
 // Session opens a session.
 func Session(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Session {
 	t.Helper()
-	return Prepared(t, b, ttl, func(dcs.Session) error { return nil })
+	return PrepareSession(t, b, ttl, func(dcs.Session) error { return nil })
 }
 
-// Prepared opens a session and runs steps, which need it alive. If a busy machine made them outlast
-// its TTL, it starts over with another session. A session that is lost earlier fails the test.
-func Prepared(t testing.TB, b dcs.Backend, ttl time.Duration, steps func(dcs.Session) error) dcs.Session {
+// PrepareSession opens a session and runs steps, which need it alive. If a busy machine made them
+// outlast its TTL, it starts over with another session. A session that is lost earlier fails the
+// test.
+func PrepareSession(t testing.TB, b dcs.Backend, ttl time.Duration, steps func(dcs.Session) error) dcs.Session {
 	t.Helper()
 	for tries := 1; ; tries++ {
 		began, promised := time.Now(), ttl
@@ -123,10 +124,10 @@ func WantError(t testing.TB, err, class error, hint string) {
 	}
 }
 
-// Unreadable checks that a read of prefix is unavailable with hint, and returns the error. Such a
-// read lasts until its deadline, so d should be short. If the time ran out without a reply from the
-// server, the read is retried with a longer timeout.
-func Unreadable(t testing.TB, b dcs.Backend, prefix string, d time.Duration, hint string) error {
+// WantUnreadable checks that a read of prefix is unavailable with hint, and returns the error. Such
+// a read lasts until its deadline, so d should be short. If the time ran out without a reply from
+// the server, the read is retried with a longer timeout.
+func WantUnreadable(t testing.TB, b dcs.Backend, prefix string, d time.Duration, hint string) error {
 	t.Helper()
 	for longest := 8 * d; ; d *= 2 {
 		began := time.Now()

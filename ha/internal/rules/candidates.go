@@ -16,8 +16,8 @@ func whyMemberBarred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerA
 	return f.Objection()
 }
 
-// SelfBarred says why this node may not lead.
-func SelfBarred(now time.Time, v *state.View) string {
+// WhySelfBarred says why this node may not lead.
+func WhySelfBarred(now time.Time, v *state.View) string {
 	f := ownCandidateFacts(v)
 	f.Unfit = diskProblem(v)
 	f.NoWatchdog = requiredWatchdogProblem(now, v)
@@ -44,12 +44,12 @@ func fenceBackoffEnd(now time.Time, v *state.View) time.Time {
 	return end
 }
 
-// StandsAside reports whether this node leaves the leader key to others for now: its guard or a
+// YieldsLeaderKey reports whether this node leaves the leader key to others for now: its guard or a
 // required watchdog cannot be armed, or pre_promote has refused. Others then do not wait for it,
 // whatever its WAL position. So a guard must also fail under a second leader key, because a
 // shortage of memory may be over by then.
-func StandsAside(now time.Time, v *state.View) bool {
-	return NoWatchdog(now, v) ||
+func YieldsLeaderKey(now time.Time, v *state.View) bool {
+	return LacksRequiredWatchdog(now, v) ||
 		!prePromoteBackoffEnd(now, v).IsZero() ||
 		!fenceBackoffEnd(now, v).IsZero() && v.Fence.Failures > maxFenceAttempts
 }

@@ -58,8 +58,8 @@ func emptyClaim(now time.Time, v *state.View) Verdict {
 		return pass("the store has forgotten a cluster whose data " + memberWithData(v).Name + " has")
 	case !v.Self.CanFound:
 		return pass("no bootstrap section: this node does not bootstrap clusters")
-	case SelfBarred(now, v) != "":
-		return pass("this node does not bootstrap clusters: it " + SelfBarred(now, v))
+	case WhySelfBarred(now, v) != "":
+		return pass("this node does not bootstrap clusters: it " + WhySelfBarred(now, v))
 	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:
 		return pass("the data directory is half rewound: it may be the only copy")
 	case v.Local.Obs.DataDir == postgres.DataDirUnfinished &&

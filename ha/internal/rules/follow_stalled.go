@@ -15,9 +15,9 @@ import (
 // awaitsWAL reports whether the standby has replayed all that it has, and asks for more.
 func awaitsWAL(v *state.View) bool { return v.IsStandby() && v.Local.Obs.SQL.AwaitsWAL }
 
-// Delayed reports whether the standby has WAL to replay, and a recovery_min_apply_delay that holds
-// it back. After a start it does not stream until it has replayed that.
-func Delayed(v *state.View) bool {
+// HasApplyDelay reports whether the standby has WAL to replay, and a recovery_min_apply_delay that
+// holds it back. After a start it does not stream until it has replayed that.
+func HasApplyDelay(v *state.View) bool {
 	if !v.IsStandby() || awaitsWAL(v) {
 		return false
 	}

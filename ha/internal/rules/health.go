@@ -11,8 +11,8 @@ import (
 // Health problems come from observations, and some only from a sequence of them. All code that
 // reports them uses this file.
 
-// Ails lists all health problems of our server.
-func Ails(v *state.View) []postgres.Ailment {
+// HealthProblems lists all health problems of our server.
+func HealthProblems(v *state.View) []postgres.Ailment {
 	all := reportedHealthProblems(v)
 	if isReplayPausedByHand(v) {
 		all = append(all, postgres.Ailment{Kind: postgres.ReplayPaused, Cause: "somebody has paused its replay"})

@@ -169,7 +169,7 @@ func leaderHistory(now time.Time, v *state.View) Verdict {
 // leaderEvent records in the store how this node became leader, so that the reason outlives the
 // node.
 func leaderEvent(now time.Time, v *state.View) Verdict {
-	if v.Succession.Asked.IsZero() || !v.IsPrimary() || !Accepting(v) || v.Store.Urgent {
+	if v.Succession.Asked.IsZero() || !v.IsPrimary() || !IsAcceptingWrites(v) || v.Store.Urgent {
 		return pass("the change of leader is recorded, or there is none to record yet")
 	}
 	if awaitsFormerLeaderReply(v) {

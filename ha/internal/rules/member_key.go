@@ -43,7 +43,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 	if leaves && v.Settings.Sync.On() { // it asks to be released from synchronous duty
 		m.Tags = settings.WithParameter(m.Tags, "nosync", any(true))
 	}
-	if MemberPaused(v) && !Changing(v) {
+	if MemberPaused(v) && !IsRoleChangeInProgress(v) {
 		m.Tags = settings.WithParameter(m.Tags, PausedTag, any(true))
 	}
 	m.TanistCopy, m.TanistUnarchived = cloneProgress(v), unarchivedWALProblem(v)
@@ -66,7 +66,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 
 // addServerStatus adds the server's WAL positions and warnings to a member key.
 func addServerStatus(v *state.View, m *dcs.MemberData) {
-	m.TanistLockedOut, m.TanistLeftOut = v.Local.Obs.LockedOut, LeftOut(v.Local.Obs.LeftOut)
+	m.TanistLockedOut, m.TanistLeftOut = v.Local.Obs.LockedOut, JoinTruncated(v.Local.Obs.LeftOut)
 	m.TanistSlots = strings.Join(slotWarnings(v), "\n")
 	m.TanistAils, m.TanistKept = healthSummary(v), describeRetainedWAL(v)
 	s := v.Local.Obs.SQL
@@ -82,8 +82,8 @@ func addServerStatus(v *state.View, m *dcs.MemberData) {
 		m.TanistOutdated, m.TanistPaused = v.Local.Outdated, s.ReplayPaused
 		return
 	}
-	m.TanistEarly = LeftOut(EarlyCommitters(v))
-	m.TanistStandbys = LeftOut(StandbyNotices(v))
+	m.TanistEarly = JoinTruncated(EarlyCommitters(v))
+	m.TanistStandbys = JoinTruncated(StandbyNotices(v))
 	if needsPromotionCheckpoint(v) {
 		no := false
 		m.CheckpointAfterPromote = &no
@@ -123,9 +123,9 @@ func cloneProgress(v *state.View) string {
 	return text
 }
 
-// LeftOut joins sentences for the member key, such as those about settings that our server rejects.
-// Every member is notified of every change of a key, so a long list is truncated.
-func LeftOut(sentences []string) string {
+// JoinTruncated joins sentences for the member key, such as those about settings that our server
+// rejects. Every member is notified of every change of a key, so a long list is truncated.
+func JoinTruncated(sentences []string) string {
 	const most = 3
 	if more := len(sentences) - most; more > 0 {
 		return strings.Join(sentences[:most], "; ") + fmt.Sprintf("; and %d more (explain has them)", more)

@@ -36,7 +36,7 @@ func Notices(now time.Time, v *state.View) []string {
 		// Same wording as in tanistctl, so that it is shown only once.
 		n = append(n, "the server of "+v.Self.Name+" rejects its agent's connections: "+why)
 	}
-	n = append(n, AilNotices(v)...)
+	n = append(n, HealthNotices(v)...)
 	n = append(n, StandbyNotices(v)...)
 	if p := unarchivedWALProblem(v); p != "" {
 		// Same wording as in tanistctl, so that it is shown only once.
@@ -66,27 +66,27 @@ func SettingsNotices(v *state.View) []string {
 		n = append(n, syncNotices(v)...)
 	}
 	if v.Settings.Postgres.UseSlots {
-		n = append(n, SharedSlots(v.Store.Cluster.Members)...)
+		n = append(n, SlotNameClashes(v.Store.Cluster.Members)...)
 	}
 	return n
 }
 
-// AilNotices describe the server's health problems, in the wording of tanistctl list.
-func AilNotices(v *state.View) []string {
+// HealthNotices describe the server's health problems, in the wording of tanistctl list.
+func HealthNotices(v *state.View) []string {
 	if text := healthSummary(v); text != "" {
 		return []string{"the server of " + v.Self.Name + " is unhealthy: " + text}
 	}
 	return nil
 }
 
-// PauseForgotten is how long a cluster or a member is in maintenance mode before operators get a
-// reminder.
-const PauseForgotten = time.Hour
+// PauseReminderAfter is how long a cluster or a member is in maintenance mode before operators get
+// a reminder.
+const PauseReminderAfter = time.Hour
 
 // PauseNotices remind operators of a long maintenance mode without an end time.
 func PauseNotices(now time.Time, v *state.View) []string {
 	since := v.Pause.Since
-	if since.IsZero() || !v.Settings.PausedUntil.IsZero() || v.Before(now, since.Add(PauseForgotten)) {
+	if since.IsZero() || !v.Settings.PausedUntil.IsZero() || v.Before(now, since.Add(PauseReminderAfter)) {
 		return nil
 	}
 	return []string{fmt.Sprintf("maintenance mode has been on since %s: "+

@@ -106,7 +106,7 @@ func orderDone(now time.Time, v *state.View) Verdict {
 		v.Before(now, o.Since.Add(v.LongestTTL(now))):
 		return pass("there is no leader yet")
 	case o.What != state.OrderRestart && v.IsStandby() && !v.Local.NotStreaming.IsZero() &&
-		!v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() && !Delayed(v):
+		!v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() && !HasApplyDelay(v):
 		return pass("the server does not stream yet")
 	}
 	return act("done: "+string(o.What), append(orderReplies(v, ""), state.SetOrder{})...)

@@ -119,9 +119,9 @@ func pausedVacant(now time.Time, v *state.View) Verdict {
 	return wait("there is no leader, and no election in maintenance mode: name a candidate, or end maintenance mode")
 }
 
-// LeadsPaused reports whether our server is the primary of a cluster in maintenance mode, as far as
-// we know. The store may be unreachable for a long time.
-func LeadsPaused(v *state.View) bool {
+// LeadsInMaintenance reports whether our server is the primary of a cluster in maintenance mode, as
+// far as we know. The store may be unreachable for a long time.
+func LeadsInMaintenance(v *state.View) bool {
 	l, last := v.Store.Cluster.Leader, v.Vacancy.LastName
 	return v.IsPaused() && v.IsPrimary() && (l == nil || l.Name == v.Self.Name) && (last == "" || last == v.Self.Name)
 }

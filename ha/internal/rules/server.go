@@ -26,8 +26,9 @@ func whyNoSQL(v *state.View) string {
 	}
 }
 
-// Accepting reports whether ordinary clients are known to be able to write (safety section 12).
-func Accepting(v *state.View) bool {
+// IsAcceptingWrites reports whether ordinary clients are known to be able to write (safety section
+// 12).
+func IsAcceptingWrites(v *state.View) bool {
 	if t := v.Task; t != nil {
 		// A stop that checkpoints first serves clients until it signals the server.
 		stopping := t.Task.Kind == postgres.TaskStop && (!t.Task.Checkpoint || t.Phase != "")
@@ -51,8 +52,8 @@ func observedBeforeTask(v *state.View) bool {
 	return v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At)
 }
 
-// Changing reports whether a running task changes what the callbacks report.
-func Changing(v *state.View) bool {
+// IsRoleChangeInProgress reports whether a running task changes what the callbacks report.
+func IsRoleChangeInProgress(v *state.View) bool {
 	return v.Task != nil && v.Task.Task.Kind != postgres.TaskCheckpoint && v.Task.Task.Kind != postgres.TaskLineage &&
 		!state.TouchesOnlyConnections(v.Task.Task.Kind)
 }

@@ -26,7 +26,7 @@ func TestAcceptingDuringAStop(t *testing.T) {
 		{"promotion", postgres.Task{Kind: postgres.TaskPromote}, "", false},
 	} {
 		v.Task = &state.TaskView{Task: tc.task, Phase: tc.phase}
-		if got := Accepting(v); got != tc.want {
+		if got := IsAcceptingWrites(v); got != tc.want {
 			t.Errorf("%s: accepting %v, want %v", tc.name, got, tc.want)
 		}
 	}
@@ -75,7 +75,7 @@ func TestAcceptingFollowsObservations(t *testing.T) {
 		for _, e := range append(observe(healthy, 1), tc.then...) {
 			v = state.Fold(at.Add(10), v, e)
 		}
-		if got := Accepting(&v); got != tc.want {
+		if got := IsAcceptingWrites(&v); got != tc.want {
 			t.Errorf("%s: accepting %v, want %v", tc.name, got, tc.want)
 		}
 	}

@@ -80,9 +80,9 @@ func patroniWarning(v *state.View) string {
 		"move these to tanist; to go back to Patroni, clear the slots' failover flag first", strings.Join(names, ", "))
 }
 
-// SharedSlots warns of members whose replication slots have the same name, so that only one of them
-// can stream.
-func SharedSlots(members []dcs.Member) []string {
+// SlotNameClashes warns of members whose replication slots have the same name, so that only one of
+// them can stream.
+func SlotNameClashes(members []dcs.Member) []string {
 	var out []string
 	first := map[string]string{}
 	for _, m := range members {

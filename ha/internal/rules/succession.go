@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Succeeds describes the change of leader at the moment when this node requests the leader key.
-func Succeeds(now time.Time, v *state.View, rule state.RuleID) state.Succession {
+// NewSuccession describes the change of leader at the moment when this node requests the leader
+// key.
+func NewSuccession(now time.Time, v *state.View, rule state.RuleID) state.Succession {
 	s := state.Succession{Rule: rule, Former: v.Vacancy.LastName, Asked: now}
 	s.Cause, s.Silent = WhyVacant(now, v)
 	if sql := v.Local.Obs.SQL; sql != nil && !sql.LowerBound && v.SystemID() != "" {
@@ -41,7 +42,7 @@ func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 		return last + " has given the leader key up: " + m.Data.TanistCause, false
 	case v.DepartedMember(last) != nil:
 		return last + " has given the leader key up: its agent was stopped", false
-	case StoreWasAway(v):
+	case VacantAfterStoreOutage(v):
 		outage := v.Store.Outage.To.Sub(v.Store.Outage.From).Round(time.Second)
 		return fmt.Sprintf("DCS was not accessible for %v, and the leader key of %s has expired", outage, last), false
 	case last == v.Self.Name:
@@ -65,9 +66,9 @@ func WhyReleased(v *state.View, step string) string {
 	return step
 }
 
-// StoreWasAway reports whether the leader key disappeared during a long outage of the store, in
-// which no member could have renewed it.
-func StoreWasAway(v *state.View) bool {
+// VacantAfterStoreOutage reports whether the leader key disappeared during a long outage of the
+// store, in which no member could have renewed it.
+func VacantAfterStoreOutage(v *state.View) bool {
 	o, long := v.Store.Outage, v.Settings.TTL/2
 	return o.To.Sub(o.From) > long && v.Before(v.Vacancy.Since, o.To.Add(long))
 }

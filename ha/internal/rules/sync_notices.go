@@ -102,10 +102,11 @@ func syncNotices(v *state.View) (n []string) {
 			"somebody has overridden it", sql.SynchronousStandbyNames, v.Sync.Value))
 	}
 	for _, who := range EarlyCommitters(v) {
-		n = append(n, EarlyCommits+who)
+		n = append(n, EarlyCommitsPrefix+who)
 	}
 	return n
 }
 
-// EarlyCommits begins each sentence about commits that do not wait for the synchronous standbys.
-const EarlyCommits = "acknowledged before a synchronous standby has them: commits of "
+// EarlyCommitsPrefix begins each sentence about commits that do not wait for the synchronous
+// standbys.
+const EarlyCommitsPrefix = "acknowledged before a synchronous standby has them: commits of "

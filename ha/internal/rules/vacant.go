@@ -159,9 +159,9 @@ func vacantFenceRefused(now time.Time, v *state.View) Verdict {
 // vacantWatchdog excludes from the election a node that must have a watchdog and cannot arm it. It
 // says so in GET /patroni, so that the others do not wait for it.
 func vacantWatchdog(now time.Time, v *state.View) Verdict {
-	if NoWatchdog(now, v) {
+	if LacksRequiredWatchdog(now, v) {
 		return wait("this node stays out of the election: it %s",
-			SelfBarred(now, v)).asFailureIf(armingWatchdogFailed(v))
+			WhySelfBarred(now, v)).asFailureIf(armingWatchdogFailed(v))
 	}
 	return pass("the watchdog can be armed, or is not required")
 }

@@ -92,10 +92,10 @@ type Reason struct {
 	Attrs []slog.Attr `json:"-"`
 }
 
-// Decides reports whether a verdict is the decision. If not, the next rule is evaluated. It
+// ResolveVerdict reports whether a verdict is the decision. If not, the next rule is evaluated. It
 // rewrites a verdict whose actions cannot begin now, or whose wait is over, and records in v when
 // to decide again.
-func Decides(now time.Time, v *state.View, d *Verdict, parallel bool) bool {
+func ResolveVerdict(now time.Time, v *state.View, d *Verdict, parallel bool) bool {
 	if why, failed := whyBlocked(now, v, d.Do); why != "" {
 		*d = d.blocked(why, parallel).asFailureIf(failed)
 	}

@@ -271,9 +271,11 @@ func requiredWatchdogProblem(now time.Time, v *state.View) string {
 // armingWatchdogFailed reports whether the last attempt to arm the watchdog failed.
 func armingWatchdogFailed(v *state.View) bool { return v.Watchdog.Problem != "" }
 
-// NoWatchdog reports whether this node must have a watchdog and cannot arm it, so that it does not
-// lead.
-func NoWatchdog(now time.Time, v *state.View) bool { return requiredWatchdogProblem(now, v) != "" }
+// LacksRequiredWatchdog reports whether this node must have a watchdog and cannot arm it, so that
+// it does not lead.
+func LacksRequiredWatchdog(now time.Time, v *state.View) bool {
+	return requiredWatchdogProblem(now, v) != ""
+}
 
 // armWatchdogFirst arms the watchdog before a server becomes writable (safety 3.5).
 func armWatchdogFirst(now time.Time, v *state.View) Verdict {

@@ -122,9 +122,9 @@ func (m *Member) setServer(member *embedetcd.Server) {
 // Started is closed when the member takes part in its cluster for the first time.
 func (m *Member) Started() <-chan struct{} { return m.started }
 
-// Well is false if the server runs but does not respond. A member that is waiting for the others
-// needs no restart, and counts as well.
-func (m *Member) Well(ctx context.Context) bool {
+// IsHealthy is false if the server runs but does not respond. A member that is waiting for the
+// others needs no restart, and counts as well.
+func (m *Member) IsHealthy(ctx context.Context) bool {
 	m.mu.Lock()
 	s := m.server
 	m.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 // TestRootNamespace: each store keeps a cluster at its root, lists it, and shows the keys that
 // release 0.1.0 has left below /service/.
 func TestRootNamespace(t *testing.T) {
-	servertest.Slow(t)
+	servertest.SkipIfShort(t)
 	for name, start := range map[string]func(t *testing.T) config.Config{
 		"etcd": func(t *testing.T) config.Config {
 			server := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]

@@ -90,16 +90,16 @@ func leaderName(c dcs.Cluster) string {
 	return c.Leader.Name
 }
 
-// Prospect is what a member has reported about itself.
-type Prospect struct {
+// CandidateStatus is what a member has reported about itself.
+type CandidateStatus struct {
 	Name   string
 	Why    string // why it cannot take over, worded to follow its name; empty if it can
 	Answer ha.PeerAnswer
 }
 
-// Ask asks members of c whether they could take over now.
-func Ask(ctx context.Context, peers ha.Peers, c dcs.Cluster, members []dcs.Member) []Prospect {
-	out := make([]Prospect, len(members))
+// PollCandidates asks members of c whether they could take over now.
+func PollCandidates(ctx context.Context, peers ha.Peers, c dcs.Cluster, members []dcs.Member) []CandidateStatus {
+	out := make([]CandidateStatus, len(members))
 	for i, answer := range peers.Poll(ctx, members) {
 		why := (ha.Candidate{Member: &members[i], Answer: &answer}).Barred()
 		switch {
@@ -110,7 +110,7 @@ func Ask(ctx context.Context, peers ha.Peers, c dcs.Cluster, members []dcs.Membe
 		case why == "" && answer.Position.LSN == 0:
 			why = "reports no position"
 		}
-		out[i] = Prospect{members[i].Name, why, answer}
+		out[i] = CandidateStatus{members[i].Name, why, answer}
 	}
 	return out
 }

@@ -51,5 +51,5 @@ func runsAsLeader(c dcs.Cluster) bool {
 	})
 }
 
-// Patience is how long the members may take to act on a request.
-func Patience(loopWait time.Duration) time.Duration { return 2 * max(10*time.Second, loopWait) }
+// Timeout is how long the members may take to act on a request.
+func Timeout(loopWait time.Duration) time.Duration { return 2 * max(10*time.Second, loopWait) }

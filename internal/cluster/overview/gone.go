@@ -137,7 +137,7 @@ func accountRank(account string) int {
 	for i, begin := range []string{
 		"it does not answer",
 		reach.NoMachine,
-		reach.NoWord,
+		reach.AgentHangs,
 		reach.NoAgent,
 		"its agent answers",
 	} {

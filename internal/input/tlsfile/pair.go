@@ -109,9 +109,9 @@ func decryptedKey(raw []byte, password string) ([]byte, error) {
 	}
 }
 
-// Stamp returns a fingerprint of the files' sizes and modification times, to detect changes. A file
-// that cannot be accessed contributes its error.
-func Stamp(files ...string) string {
+// Fingerprint returns a fingerprint of the files' sizes and modification times, to detect changes.
+// A file that cannot be accessed contributes its error.
+func Fingerprint(files ...string) string {
 	var stamp []byte
 	for _, f := range files {
 		if f == "" {
@@ -137,7 +137,7 @@ type Cached struct {
 
 // NewCached reads pair for the first time.
 func NewCached(pair Pair) (*Cached, error) {
-	c := &Cached{pair: pair, stamp: Stamp(pair.CertFile, pair.KeyFile)}
+	c := &Cached{pair: pair, stamp: Fingerprint(pair.CertFile, pair.KeyFile)}
 	var err error
 	c.cert, err = pair.Load()
 	return c, err
@@ -147,7 +147,7 @@ func NewCached(pair Pair) (*Cached, error) {
 func (c *Cached) Get() *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if stamp := Stamp(c.pair.CertFile, c.pair.KeyFile); stamp != c.stamp {
+	if stamp := Fingerprint(c.pair.CertFile, c.pair.KeyFile); stamp != c.stamp {
 		if cert, err := c.pair.Load(); err == nil {
 			c.cert, c.stamp = cert, stamp
 		}

@@ -60,8 +60,8 @@ func TestRefusal(t *testing.T) {
 				defer raw.Close()
 				cfg := &tls.Config{RootCAs: roots, ServerName: "127.0.0.1", Certificates: pair(c.own)}
 				conn := tls.Client(raw, cfg)
-				if err = tlsfile.Refusal(conn.Handshake(), cfg); err == nil {
-					if n, failed := tlsfile.Telling(conn, cfg).Read(make([]byte, 1)); n == 0 {
+				if err = tlsfile.AddRefusalCause(conn.Handshake(), cfg); err == nil {
+					if n, failed := tlsfile.WithRefusalCause(conn, cfg).Read(make([]byte, 1)); n == 0 {
 						err = failed
 					}
 				}

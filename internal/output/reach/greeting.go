@@ -22,10 +22,10 @@ const greetingLimit = 80
 // Dial opens a connection, as [net.Dialer.DialContext] does.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// AskFirst wraps dial for HTTP clients. Reads fail with a [GreetingError] if the server sends
+// RejectGreeting wraps dial for HTTP clients. Reads fail with a [GreetingError] if the server sends
 // first. An [http.Transport] has no error for that: its message depends on whether the greeting or
 // the request was faster.
-func AskFirst(dial Dial) Dial {
+func RejectGreeting(dial Dial) Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
 		if err != nil {

@@ -12,8 +12,8 @@ import (
 var (
 	// ErrNoConnection means that no connection was established before the deadline.
 	ErrNoConnection = errors.New("could not connect in time")
-	// ErrSilent means that the request was sent, but no response came before the deadline.
-	ErrSilent = errors.New("no answer in time")
+	// ErrNoResponse means that the request was sent, but no response came before the deadline.
+	ErrNoResponse = errors.New("no answer in time")
 )
 
 // Unreachable is the hint for a failed connection attempt. A server that hangs may look like that
@@ -26,7 +26,7 @@ const Unreachable = "is the host up and its address right, does a firewall drop 
 func NoConnection(cause error) error { return wrapDeadline(ErrNoConnection, cause) }
 
 // NoAnswer is like NoConnection, for a wait for a response.
-func NoAnswer(cause error) error { return wrapDeadline(ErrSilent, cause) }
+func NoAnswer(cause error) error { return wrapDeadline(ErrNoResponse, cause) }
 
 func wrapDeadline(what, cause error) error {
 	if !errors.Is(cause, context.DeadlineExceeded) {
@@ -64,7 +64,7 @@ func isLookupError(err error) bool { return strings.Contains(err.Error(), "looku
 
 // Explanations of why another agent does not respond, worded to follow the member's name.
 const (
-	NoAgent   = "its machine answers, and no agent runs there"
-	NoMachine = "its machine does not answer: it is lost, or cut off"
-	NoWord    = "its agent takes the question and does not answer: it hangs, or its machine does"
+	NoAgent    = "its machine answers, and no agent runs there"
+	NoMachine  = "its machine does not answer: it is lost, or cut off"
+	AgentHangs = "its agent takes the question and does not answer: it hangs, or its machine does"
 )

@@ -50,14 +50,14 @@ func Find(name string) (Fault, error) {
 // Runner runs tanistctl on a surviving member, and returns its output.
 type Runner func(ctx context.Context, args ...string) (string, error)
 
-// Told holds the lines of tanistctl's output that Check compared.
-type Told struct{ Events, Explain string }
+// Output holds the lines of tanistctl's output that Check compared.
+type Output struct{ Events, Explain string }
 
 // Check polls until the output contains what the table expects, or ctx ends. hit is the member that
 // the fault affected, and leader is the current leader.
-func (f Fault) Check(ctx context.Context, run Runner, hit, leader string) (Told, error) {
+func (f Fault) Check(ctx context.Context, run Runner, hit, leader string) (Output, error) {
 	names := strings.NewReplacer("HIT", hit, "LEADER", leader)
-	var output Told
+	var output Output
 	for {
 		var errs []error
 		if f.Events != "" {

@@ -85,8 +85,8 @@ func Start[S Server](t testing.TB, servers []S) {
 	}
 }
 
-// Slow skips a test that takes seconds, if -short is given.
-func Slow(t testing.TB) {
+// SkipIfShort skips a test that takes seconds, if -short is given.
+func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("takes seconds")

@@ -90,8 +90,8 @@ func (s *ZooKeeper) Load(dir string) error {
 	return os.CopyFS(s.config.DataDir, os.DirFS(dir))
 }
 
-// Leads reports whether the server leads its ensemble or runs standalone.
-func (s *ZooKeeper) Leads(ctx context.Context) bool { return s.config.IsLeader(ctx) }
+// IsLeader reports whether the server leads its ensemble or runs standalone.
+func (s *ZooKeeper) IsLeader(ctx context.Context) bool { return s.config.IsLeader(ctx) }
 
 // Monitor returns the output of the four-letter command mntr by name, e.g. "zk_server_state" and
 // "zk_packets_received".
@@ -99,7 +99,7 @@ func (s *ZooKeeper) Monitor(ctx context.Context) (map[string]string, error) {
 	return s.config.Monitor(ctx)
 }
 
-// Ask sends a four-letter command, such as "conf" or "dump", and returns the reply.
-func (s *ZooKeeper) Ask(ctx context.Context, command string) (string, error) {
+// Command sends a four-letter command, such as "conf" or "dump", and returns the reply.
+func (s *ZooKeeper) Command(ctx context.Context, command string) (string, error) {
 	return s.config.Command(ctx, command)
 }

@@ -17,7 +17,7 @@ func TestEnsemble(t *testing.T) {
 	defer cancel()
 	leader := func() *ZooKeeper {
 		for _, s := range servers {
-			if s.Leads(ctx) {
+			if s.IsLeader(ctx) {
 				return s
 			}
 		}
@@ -36,7 +36,7 @@ func TestEnsemble(t *testing.T) {
 	if err := old.Restart(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if old.Leads(ctx) {
+	if old.IsLeader(ctx) {
 		t.Error("the former leader leads again, though another was elected")
 	}
 }

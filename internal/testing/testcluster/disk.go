@@ -105,8 +105,8 @@ func (d *Disk) Fail() error {
 	return fmt.Errorf("%s is not mounted", d.Dir)
 }
 
-// Renew unmounts and mounts the disk. No process may be running on the host.
-func (d *Disk) Renew() error {
+// Remount unmounts and mounts the disk. No process may be running on the host.
+func (d *Disk) Remount() error {
 	if err := unix.Unmount(d.Dir, 0); err != nil {
 		return fmt.Errorf("unmount %s: %w", d.Dir, err)
 	}

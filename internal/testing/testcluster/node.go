@@ -192,9 +192,9 @@ func (n *Node) SignalGuards(sig os.Signal) int {
 // FreezeGuards freezes all guard processes, including spare ones, and returns their number.
 func (n *Node) FreezeGuards() (int, error) { return procs.Freeze(n.matchGuards()) }
 
-// Held lists the processes of this host that were started to become a server and are still held
-// back.
-func (n *Node) Held() []int {
+// HeldProcesses lists the processes of this host that were started to become a server and are still
+// held back.
+func (n *Node) HeldProcesses() []int {
 	here, ours := procs.InDir(n.DataDir), procs.Runs(n.Program())
 	return procs.Find(func(pid int) bool { return here(pid) && ours(pid) })
 }
@@ -303,8 +303,8 @@ func (n *Node) Partition() error {
 // Heal ends a Partition.
 func (n *Node) Heal() error { return n.c.hub.ip("link set " + bridgePortName(n.index) + " master br0") }
 
-// Has reports whether the host has an IP address. It needs the layout Namespaces.
-func (n *Node) Has(address string) (found bool, err error) {
+// HasAddress reports whether the host has an IP address. It needs the layout Namespaces.
+func (n *Node) HasAddress(address string) (found bool, err error) {
 	err = n.hostNetwork().do(func() error {
 		all, err := net.InterfaceAddrs()
 		found = slices.ContainsFunc(all, func(a net.Addr) bool { return strings.HasPrefix(a.String(), address+"/") })
@@ -328,9 +328,9 @@ func (n *Node) WriteFile(name, text string) (string, error) {
 	return path, n.c.chownToUser(path)
 }
 
-// MountSmall mounts a tmpfs of the given size in the host's folder, owned by the cluster's user.
+// MountTmpfs mounts a tmpfs of the given size in the host's folder, owned by the cluster's user.
 // Calling it again with the same name changes the size. It needs root. The reaper unmounts it.
-func (n *Node) MountSmall(name string, megabytes int) (dir string, err error) {
+func (n *Node) MountTmpfs(name string, megabytes int) (dir string, err error) {
 	dir = filepath.Join(n.Dir, name)
 	flags := uintptr(unix.MS_REMOUNT)
 	if err := os.Mkdir(dir, 0o700); err == nil {
@@ -361,9 +361,9 @@ func (n *Node) WaitLog(ctx context.Context, text string) error {
 	})
 }
 
-// Beside lists the agent's helper processes: those of this host that are not the agent and do not
-// run in the server's data directory.
-func (n *Node) Beside() []int {
+// HelperProcesses lists the agent's helper processes: those of this host that are not the agent and
+// do not run in the server's data directory.
+func (n *Node) HelperProcesses() []int {
 	var found []int
 	for _, pid := range procs.Find(procs.Any(procs.WithEnv(n.envMarker()), procs.Runs(n.Program()))) {
 		if pid != n.AgentPID() && !procs.InDir(n.DataDir)(pid) {
@@ -373,8 +373,8 @@ func (n *Node) Beside() []int {
 	return found
 }
 
-// WaitAnswer waits until the REST API returns any response. It polls every millisecond.
-func (n *Node) WaitAnswer(ctx context.Context) error {
+// WaitResponse waits until the REST API returns any response. It polls every millisecond.
+func (n *Node) WaitResponse(ctx context.Context) error {
 	return poll(ctx, time.Millisecond, "an answer of "+n.Name, func() (bool, string) {
 		_, _, err := n.REST(ctx, http.MethodGet, "/liveness", nil)
 		return err == nil, fmt.Sprint(err)

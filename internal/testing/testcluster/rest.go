@@ -24,11 +24,14 @@ type Member struct {
 func (n *Node) REST(ctx context.Context, method, path string, body any) (code int, reply string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return n.Ask(ctx, method, path, body)
+	return n.RESTWithoutTimeout(ctx, method, path, body)
 }
 
-// Ask is REST with no timeout but that of ctx, for slow requests such as a switchover.
-func (n *Node) Ask(ctx context.Context, method, path string, body any) (code int, reply string, err error) {
+// RESTWithoutTimeout is REST with no timeout but that of ctx, for slow requests such as a
+// switchover.
+func (n *Node) RESTWithoutTimeout(
+	ctx context.Context, method, path string, body any,
+) (code int, reply string, err error) {
 	var send io.Reader
 	if body != nil {
 		send = bytes.NewReader([]byte(toJSON(body)))
@@ -46,8 +49,8 @@ func (n *Node) Ask(ctx context.Context, method, path string, body any) (code int
 	return res.StatusCode, string(raw), err
 }
 
-// Says returns the status code of a health check, or 0 if there is no response.
-func (n *Node) Says(ctx context.Context, path string) int {
+// HealthStatus returns the status code of a health check, or 0 if there is no response.
+func (n *Node) HealthStatus(ctx context.Context, path string) int {
 	code, _, err := n.REST(ctx, http.MethodGet, path, nil)
 	if err != nil {
 		return 0
@@ -82,7 +85,7 @@ func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 	var leader *Node
 	for _, n := range c.Nodes {
-		if !n.Running() || n.Says(ctx, "/primary") != http.StatusOK {
+		if !n.Running() || n.HealthStatus(ctx, "/primary") != http.StatusOK {
 			continue
 		}
 		if leader != nil {
@@ -147,7 +150,7 @@ func (c *Cluster) PatchConfig(ctx context.Context, patch map[string]any) error {
 // Switchover requests a switchover from leader to candidate and waits for the response.
 func (c *Cluster) Switchover(ctx context.Context, leader, candidate *Node) error {
 	body := map[string]any{"leader": leader.Name, "candidate": candidate.Name}
-	code, reply, err := leader.Ask(ctx, http.MethodPost, "/switchover", body)
+	code, reply, err := leader.RESTWithoutTimeout(ctx, http.MethodPost, "/switchover", body)
 	if err != nil {
 		return err
 	}

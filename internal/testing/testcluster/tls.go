@@ -75,9 +75,9 @@ func (a *Authority) Issue(name string, addresses ...string) (*TLSFiles, error) {
 // PostgreSQL's manual.
 func (a *Authority) IssueCommonName(name string) (*TLSFiles, error) { return a.issue(name, nil, nil) }
 
-// Identify makes the harness present this certificate to PostgreSQL and the agents, and use TLS
-// with PostgreSQL.
-func (c *Cluster) Identify(files *TLSFiles) error {
+// UseClientCertificate makes the harness present this certificate to PostgreSQL and the agents, and
+// use TLS with PostgreSQL.
+func (c *Cluster) UseClientCertificate(files *TLSFiles) error {
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
 		return err

@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// Sent is how many bytes the host has sent to the network so far, with headers. It needs the layout
-// Namespaces.
-func (n *Node) Sent() (int64, error) {
+// SentBytes is how many bytes the host has sent to the network so far, with headers. It needs the
+// layout Namespaces.
+func (n *Node) SentBytes() (int64, error) {
 	if n.ns == nil {
 		return 0, errors.New("count the traffic of a host: the cluster has no namespaces")
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -172,7 +172,7 @@ func readFacts(rows [][]*string) (*postgres.SQLFacts, error) {
 	if len(rows) != 1 || len(rows[0]) != 13 {
 		return nil, errors.New("query the server: unexpected result format")
 	}
-	r := &answer.Row{Cols: rows[0]}
+	r := &sqlresult.Row{Cols: rows[0]}
 	f := &postgres.SQLFacts{
 		InRecovery: r.Int() == 1,
 		Timeline:   postgres.Timeline(r.Int()),
@@ -212,13 +212,13 @@ func (s *Server) Lineage(ctx context.Context, of postgres.Upstream) (*postgres.L
 		if err != nil {
 			return err
 		}
-		id, err := answer.IdentityOf(rows)
+		id, err := sqlresult.IdentityOf(rows)
 		l.SystemID, l.Timeline, l.LSN = id.SystemID, id.Timeline, id.LSN
 		if err != nil || id.Timeline <= 1 {
 			return err
 		}
 		if rows, err = q(historyQuery, strconv.Itoa(int(id.Timeline))); err == nil {
-			l.History, err = answer.HistoryOf(rows)
+			l.History, err = sqlresult.HistoryOf(rows)
 		}
 		return err
 	})

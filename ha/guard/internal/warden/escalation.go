@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/finishing"
+	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
 )
 
 // The escalation stops a server in steps, each at its deadline, and then sweeps up the remaining
@@ -192,7 +192,7 @@ func (p *procReader) isOrphanOf(t *target, pid int) bool {
 		return true
 	}
 	title, errno := p.read(pid, "cmdline")
-	if errno != 0 || !finishing.Titled(title) {
+	if errno != 0 || !shutdownscan.HasTitle(title) {
 		// It looks like a newer postmaster. If it is a child without a title yet, the next scan
 		// finds it.
 		return false
@@ -202,7 +202,7 @@ func (p *procReader) isOrphanOf(t *target, pid int) bool {
 		return true
 	}
 	title, errno = p.read(parent, "cmdline")
-	return errno != 0 || finishing.Titled(title) // its parent is not a newer postmaster
+	return errno != 0 || shutdownscan.HasTitle(title) // its parent is not a newer postmaster
 }
 
 // hasSameExeAndDir reports whether pid runs the executable of t in the working directory of t.

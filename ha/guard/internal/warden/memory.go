@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/finishing"
+	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
 )
 
 // dryRun runs everything that firing needs, against this process and with signal 0, so that code,
@@ -65,7 +65,7 @@ func (w *warden) dryRunEscalation() {
 	for w.observeAt != 0 {
 		w.escalate(w.observeAt)
 	}
-	for w.observer.onlyFinishingAt.Load() == 0 && now() < t+finishing.LookApart {
+	for w.observer.onlyFinishingAt.Load() == 0 && now() < t+shutdownscan.ScanInterval {
 		pause(time.Millisecond)
 	}
 	w.escalate(w.quit)

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/finishing"
+	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
 )
 
 // Package finishing decides from these observations whether a server is only finishing its
@@ -34,7 +34,7 @@ type shutdownObserver struct {
 	// onlyFinishingAt is when the latest observation began, if it and the one before showed a
 	// server that is only finishing. Otherwise it is 0.
 	onlyFinishingAt atomic.Int64
-	observations    [2]finishing.Look
+	observations    [2]shutdownscan.Scan
 }
 
 // run never returns. It must be locked to its thread.
@@ -51,7 +51,7 @@ func (l *shutdownObserver) run() {
 			case l.proc.isDryRun:
 				pause(time.Millisecond)
 			case i == 1:
-				pause(finishing.LookApart)
+				pause(shutdownscan.ScanInterval)
 			default:
 				pause(observeInterval)
 			}
@@ -59,7 +59,7 @@ func (l *shutdownObserver) run() {
 			if !l.observe(pid, &l.observations[i%2]) || int(l.pid.Load()) != pid {
 				break // the postmaster is gone, or this was the dry run
 			}
-			if !finishing.Only(&l.observations[0], &l.observations[1]) {
+			if !shutdownscan.IsOnlyFinishing(&l.observations[0], &l.observations[1]) {
 				began = 0
 			}
 			l.onlyFinishingAt.Store(int64(began))
@@ -73,7 +73,7 @@ func (l *shutdownObserver) run() {
 // terminateSenders signals the WAL senders when only they delay the shutdown. Each observation
 // repeats it, because at the first signal a sender ends its stream and waits for the client to read
 // that.
-func (l *shutdownObserver) terminateSenders(last *finishing.Look) {
+func (l *shutdownObserver) terminateSenders(last *shutdownscan.Scan) {
 	for _, pid := range last.Senders() {
 		_ = unix.Kill(int(pid), l.proc.effectiveSignal(unix.SIGTERM))
 	}
@@ -96,16 +96,16 @@ func (l *shutdownObserver) isOnlyFinishing() bool {
 }
 
 // observe fills o with the children of pid, and reports whether pid exists.
-func (l *shutdownObserver) observe(pid int, o *finishing.Look) bool {
+func (l *shutdownObserver) observe(pid int, o *shutdownscan.Scan) bool {
 	own, _ := l.proc.read(pid, "cmdline")
-	o.Begin(own)
+	o.Reset(own)
 	for _, kid := range l.proc.children(pid) {
 		title, errno := l.proc.read(int(kid), "cmdline")
-		if errno == unix.ENOENT || errno == unix.ESRCH || !o.See(kid, title) {
+		if errno == unix.ENOENT || errno == unix.ESRCH || !o.AddChild(kid, title) {
 			continue
 		}
 		if s, errno := l.proc.stat(int(kid)); errno == 0 && !s.isZombie() && !s.exiting {
-			o.Serves(finishing.Child{PID: kid, Start: s.start})
+			o.AddServing(shutdownscan.Child{PID: kid, Start: s.start})
 		}
 	}
 	s, errno := l.proc.stat(pid)

@@ -186,7 +186,7 @@ func (s *setup) saveExplanations() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	for _, m := range s.members {
-		_, reply, err := m.Ask(ctx, http.MethodGet, "/explain", nil)
+		_, reply, err := m.RESTWithoutTimeout(ctx, http.MethodGet, "/explain", nil)
 		if err != nil {
 			reply = err.Error()
 		}

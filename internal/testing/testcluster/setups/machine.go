@@ -24,8 +24,8 @@ type Machine struct {
 	Predecessors map[string]testcluster.Programs
 	PgBackRest   string // if empty, pgbackrest from PATH
 
-	// Patience limits each wait. It is a safety net on a loaded machine, not a measure of speed.
-	Patience time.Duration
+	// Timeout limits each wait. It is a safety net on a loaded machine, not a measure of speed.
+	Timeout time.Duration
 }
 
 // Postgres is an installed version of PostgreSQL.

@@ -142,7 +142,7 @@ func (s *setup) leader(ctx context.Context) (*member, error) {
 func (m *member) respondsOK(ctx context.Context, path string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return m.Says(ctx, path) == http.StatusOK
+	return m.HealthStatus(ctx, path) == http.StatusOK
 }
 
 // awaitLeader waits for a leader other than not, which may be nil.

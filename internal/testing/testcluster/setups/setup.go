@@ -112,7 +112,7 @@ func (s *setup) await(ctx context.Context, what string, holds step) error {
 }
 
 func (s *setup) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, s.machine.Patience)
+	return context.WithTimeout(ctx, s.machine.Timeout)
 }
 
 // runSteps runs steps in order until one fails.

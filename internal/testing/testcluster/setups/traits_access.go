@@ -134,7 +134,7 @@ func (m *member) logInWithTLS(role, user string) error {
 		return err
 	}
 	m.s.loginOptions = fmt.Sprintf("sslmode=require sslcert=%s sslkey=%s", cert, key)
-	return m.s.Identify(&testcluster.TLSFiles{Cert: cert, Key: key})
+	return m.s.UseClientCertificate(&testcluster.TLSFiles{Cert: cert, Key: key})
 }
 
 func (m *member) useTLSBetweenAgents() error {

@@ -64,7 +64,7 @@ func adoptedSlots(s *setup) {
 func (s *setup) patch(ctx context.Context, change map[string]any) error {
 	ctx, cancel := s.withTimeout(ctx)
 	defer cancel()
-	code, reply, err := s.turn.leader.Ask(ctx, http.MethodPatch, "/config", change)
+	code, reply, err := s.turn.leader.RESTWithoutTimeout(ctx, http.MethodPatch, "/config", change)
 	if err == nil && code != http.StatusOK {
 		return fmt.Errorf("PATCH /config: %d: %s", code, reply)
 	}

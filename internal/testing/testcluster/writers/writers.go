@@ -157,10 +157,10 @@ func (w *Workload) AddReplication(i int) error {
 	return nil
 }
 
-// AddStaying adds clients of node i that write without a pause, each over one connection and with
-// no timeout. They are still connected when a frozen server resumes. They end with their
+// AddWithoutTimeout adds clients of node i that write without a pause, each over one connection and
+// with no timeout. They are still connected when a frozen server resumes. They end with their
 // connections.
-func (w *Workload) AddStaying(i, clients int) error {
+func (w *Workload) AddWithoutTimeout(i, clients int) error {
 	cfg, err := w.c.ConnConfig(w.c.Nodes[i], "postgres")
 	if err != nil {
 		return err
@@ -358,8 +358,8 @@ func (w *Workload) reportsPrimary(address string) bool {
 // Since returns the time since the start of the run.
 func (w *Workload) Since() time.Duration { return time.Since(w.start) }
 
-// Answered waits until acks has n entries, so that a fault hits a cluster under load.
-func (w *Workload) Answered(ctx context.Context, acks *[]Ack, n int) error {
+// AwaitAcks waits until acks has n entries, so that a fault hits a cluster under load.
+func (w *Workload) AwaitAcks(ctx context.Context, acks *[]Ack, n int) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {

@@ -27,7 +27,7 @@ const maxRetryInterval = 10 * time.Second
 // Archive carries out TaskArchive, for the files that a leader with t.Lineage can use; for all if
 // that is nil.
 func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
-	control, err := a.Server.AtRest(ctx)
+	control, err := a.Server.PrepareOffline(ctx)
 	if err != nil {
 		return err
 	}
@@ -107,12 +107,12 @@ func (a *Archiver) report(ctx context.Context, files []string, err error) error 
 
 // archiveCommand returns the server's archive_command, or "" if archiving is off.
 func (a *Archiver) archiveCommand(ctx context.Context) (string, error) {
-	mode, err := a.Conf.AskAsPrimary(ctx, "archive_mode")
+	mode, err := a.Conf.QueryPrimarySetting(ctx, "archive_mode")
 	if err != nil || mode == "off" {
 		return "", err
 	}
 	if a.Data.Major >= 15 {
-		library, err := a.Conf.AskAsPrimary(ctx, "archive_library")
+		library, err := a.Conf.QueryPrimarySetting(ctx, "archive_library")
 		if err != nil {
 			return "", err
 		}
@@ -120,7 +120,7 @@ func (a *Archiver) archiveCommand(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("archive_library %q works in a running server only", library)
 		}
 	}
-	line, err := a.Conf.AskAsPrimary(ctx, "archive_command")
+	line, err := a.Conf.QueryPrimarySetting(ctx, "archive_command")
 	if err == nil && line == "" {
 		err = errors.New("archive_command is empty")
 	}
@@ -138,7 +138,7 @@ func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, 
 	}
 	report(fmt.Sprintf("%d WAL files, starting at %s", len(files), files[0]))
 	for _, name := range files {
-		backoff := proc.Pace{Next: time.Second, Limit: maxRetryInterval}
+		backoff := proc.Backoff{Next: time.Second, Limit: maxRetryInterval}
 		for {
 			err := a.archiveOne(ctx, line, name)
 			if err == nil {

@@ -59,7 +59,7 @@ func (a *Archiver) checkAside(line string, files []string) error {
 	if !strings.Contains(strings.ReplaceAll(line, "%%", ""), "%p") {
 		return errors.New("archive_command has no %p, so it cannot be given a file outside of pg_wal")
 	}
-	if !a.Data.StateLasts() {
+	if !a.Data.IsStateDurable() {
 		return fmt.Errorf("%s may not survive this machine or container", a.Data.StateDir)
 	}
 	if _, err := a.relativePath(a.asideFolder()); err != nil {

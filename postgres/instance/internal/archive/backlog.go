@@ -108,7 +108,7 @@ func (a *Archiver) nextBacklogFile(failed string) (folder, name string, held boo
 
 // drainBacklog archives the files one after the other, until none is left or the agent ends.
 func (a *Archiver) drainBacklog(ctx context.Context) {
-	first := proc.Pace{Next: time.Second, Limit: maxRetryInterval}
+	first := proc.Backoff{Next: time.Second, Limit: maxRetryInterval}
 	for backoff, failed := first, ""; ctx.Err() == nil; {
 		folder, name, held := a.nextBacklogFile(failed)
 		if name == "" {

@@ -5,9 +5,9 @@ package archive
 import (
 	"log/slog"
 
+	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/life"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
@@ -15,9 +15,9 @@ import (
 // required.
 type Archiver struct {
 	Data   *datadir.Dir
-	Server *process.Keeper
+	Server *process.Supervisor
 	Conf   *conf.Files
-	Life   *life.Life
+	Life   *background.Group
 	Log    *slog.Logger
 
 	backlog backlog

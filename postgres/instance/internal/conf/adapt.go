@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
@@ -73,7 +73,7 @@ func (cf *Files) revertIfInvalid(ctx context.Context, f accessFile) (bool, error
 // HBAProblem is the first error of pg_hba.conf. A hostssl line on a server without TLS (hostgssenc
 // without GSSAPI) is shown as one, but the server only logs it and accepts the file (PostgreSQL
 // source, parse_hba_line). Users have such lines.
-func HBAProblem(ctx context.Context, ask Asker) (string, error) {
+func HBAProblem(ctx context.Context, ask QueryFunc) (string, error) {
 	return firstError(ctx, ask, "SELECT line_number, error FROM pg_hba_file_rules "+
 		"WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
 }
@@ -82,21 +82,21 @@ func (cf *Files) identProblem(ctx context.Context) (string, error) {
 	if cf.Data.Major < 15 {
 		return cf.identProblemWithoutView(ctx)
 	}
-	return firstError(ctx, cf.Ask,
+	return firstError(ctx, cf.Query,
 		"SELECT line_number, error FROM pg_ident_file_mappings WHERE error IS NOT NULL LIMIT 1")
 }
 
-func (cf *Files) hbaProblem(ctx context.Context) (string, error) { return HBAProblem(ctx, cf.Ask) }
+func (cf *Files) hbaProblem(ctx context.Context) (string, error) { return HBAProblem(ctx, cf.Query) }
 
-// Asker sends a query to the running server.
-type Asker func(ctx context.Context, query string) ([][]*string, error)
+// QueryFunc sends a query to the running server.
+type QueryFunc func(ctx context.Context, query string) ([][]*string, error)
 
-func firstError(ctx context.Context, ask Asker, query string) (string, error) {
+func firstError(ctx context.Context, ask QueryFunc, query string) (string, error) {
 	rows, err := ask(ctx, query)
 	if err != nil || len(rows) == 0 {
 		return "", err
 	}
-	v := &answer.Row{Cols: rows[0]}
+	v := &sqlresult.Row{Cols: rows[0]}
 	return "line " + v.Text() + ": " + redact.Text(v.Text()), nil
 }
 
@@ -109,8 +109,8 @@ func (cf *Files) checkSessionLibraries(ctx context.Context, s postgres.Settings)
 		return
 	}
 	for library := range strings.SplitSeq(value, ",") {
-		_, err := cf.Ask(ctx, "LOAD "+postgres.QuoteLiteral(strings.Trim(strings.TrimSpace(library), `"`)))
-		if answer.Code(err) == postgres.CodeUndefinedFile {
+		_, err := cf.Query(ctx, "LOAD "+postgres.QuoteLiteral(strings.Trim(strings.TrimSpace(library), `"`)))
+		if sqlresult.Code(err) == postgres.CodeUndefinedFile {
 			cf.validation.recordRejection(name, value, err.Error())
 			return
 		}

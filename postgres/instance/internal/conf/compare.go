@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -41,21 +41,21 @@ type comparison struct {
 // Parameters compares what the server runs with to what is configured. Settings that are not
 // configured are left out.
 func (cf *Files) Parameters(ctx context.Context) ([]postgres.Parameter, error) {
-	running, err := cf.Ask(ctx, runningQuery)
+	running, err := cf.Query(ctx, runningQuery)
 	if err != nil {
 		return nil, fmt.Errorf("query the active settings: %w", err)
 	}
-	inFiles, err := cf.Ask(ctx, writtenQuery)
+	inFiles, err := cf.Query(ctx, writtenQuery)
 	if err != nil {
 		return nil, fmt.Errorf("query the settings in the files: %w", err)
 	}
 	c := cf.comparison(ctx)
 	for _, cols := range inFiles {
-		cf.addSettingLine(c.written, &answer.Row{Cols: cols})
+		cf.addSettingLine(c.written, &sqlresult.Row{Cols: cols})
 	}
 	var all []postgres.Parameter
 	for _, cols := range running {
-		if p, given := c.compare(&answer.Row{Cols: cols}); given {
+		if p, given := c.compare(&sqlresult.Row{Cols: cols}); given {
 			all = append(all, p)
 		}
 	}
@@ -87,7 +87,7 @@ func (cf *Files) comparison(ctx context.Context) comparison {
 }
 
 // addSettingLine adds a row of writtenQuery to all. A later line overrides an earlier one.
-func (cf *Files) addSettingLine(all map[string]*settingLines, r *answer.Row) {
+func (cf *Files) addSettingLine(all map[string]*settingLines, r *sqlresult.Row) {
 	name := r.Text()
 	l := &settingLine{value: r.Text(), applied: r.Bool(), file: r.Text()}
 	if all[name] == nil {
@@ -113,7 +113,7 @@ func isSessionSource(source string) bool {
 }
 
 // compare reads a row of runningQuery. given is false for a setting that is not configured.
-func (c *comparison) compare(r *answer.Row) (p postgres.Parameter, given bool) {
+func (c *comparison) compare(r *sqlresult.Row) (p postgres.Parameter, given bool) {
 	p.Name = r.Text()
 	kind, unit := r.Text(), r.Text()
 	show := func(value string) string { return postgres.ShowGUC(kind, unit, value) }

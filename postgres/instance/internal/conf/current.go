@@ -26,8 +26,8 @@ func (cf *Files) settingsForRole(standby bool) postgres.Settings {
 	return cf.keepMistyped(cf.settings.As(postgres.RolePrimary))
 }
 
-// SetFollows records a standby's upstream. The files are updated with the next change.
-func (cf *Files) SetFollows(st Stream) {
+// SetStream records a standby's upstream. The files are updated with the next change.
+func (cf *Files) SetStream(st Stream) {
 	cf.mu.Lock()
 	cf.stream = st
 	cf.mu.Unlock()
@@ -48,25 +48,25 @@ func (cf *Files) Set(s postgres.Settings) {
 // Changes returns how often the settings were set.
 func (cf *Files) Changes() uint64 { return cf.changeCount.Load() }
 
-// TryAgain allows a retry of the settings that PostgreSQL rejected or failed to start with: what
-// they refer to may have changed.
-func (cf *Files) TryAgain() {
+// RetryRejected allows a retry of the settings that PostgreSQL rejected or failed to start with:
+// what they refer to may have changed.
+func (cf *Files) RetryRejected() {
 	cf.validation.clearRejections()
 	cf.fallback.Store(nil)
 }
 
 // LoadState reads from the files the state that an earlier agent left.
-func (cf *Files) Learn() {
+func (cf *Files) LoadState() {
 	cf.mu.Lock()
 	cf.stream = cf.readStream()
 	cf.mu.Unlock()
 	cf.standby.Store(cf.isStandby())
-	cf.LearnAccess()
+	cf.LoadAccessState()
 }
 
 // LoadAccessState reads whether the running or next server rejects ordinary clients. A read error
 // leaves the state unchanged.
-func (cf *Files) LearnAccess() {
+func (cf *Files) LoadAccessState() {
 	raw, err := os.ReadFile(cf.HBAPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		cf.Log.Warn("pg_hba.conf cannot be read", "error", err)
@@ -80,6 +80,6 @@ func (cf *Files) LearnAccess() {
 // Closed reports whether the server keeps ordinary clients out.
 func (cf *Files) Closed() bool { return cf.closed.Load() }
 
-// SpeakPlainly decides whether the next files make the server write English messages. It returns
-// the previous value.
-func (cf *Files) SpeakPlainly(on bool) (before bool) { return cf.useEnglishMessages.Swap(on) }
+// UseEnglishMessages decides whether the next files make the server write English messages. It
+// returns the previous value.
+func (cf *Files) UseEnglishMessages(on bool) (before bool) { return cf.useEnglishMessages.Swap(on) }

@@ -51,7 +51,7 @@ type Config struct {
 	BootstrapHBA []string // lines for the pg_hba.conf of a new cluster
 
 	Running func() bool                                                  // reports whether a server runs
-	Ask     func(ctx context.Context, query string) ([][]*string, error) // sends a query to that server
+	Query   func(ctx context.Context, query string) ([][]*string, error) // sends a query to that server
 }
 
 // New makes the files of a server with settings s. It writes none yet.

@@ -118,7 +118,7 @@ func (cf *Files) Unhold() error {
 // ReopenCopy lets clients into a new copy whose access files are still closed. A failed bootstrap
 // leaves such files in a separate configuration folder.
 func (cf *Files) ReopenCopy() {
-	if cf.LearnAccess(); !cf.Closed() {
+	if cf.LoadAccessState(); !cf.Closed() {
 		return
 	}
 	if err := cf.Unhold(); err != nil {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
@@ -41,8 +41,8 @@ func (cf *Files) mapProblem(ctx context.Context, fields []hba.Field) (string, er
 	if !isPattern {
 		return "", nil
 	}
-	_, err := cf.Ask(ctx, "SELECT '' ~ "+postgres.QuoteLiteral(pattern))
-	if answer.Code(err) == codeInvalidRegularExpression {
+	_, err := cf.Query(ctx, "SELECT '' ~ "+postgres.QuoteLiteral(pattern))
+	if sqlresult.Code(err) == codeInvalidRegularExpression {
 		return err.Error(), nil
 	}
 	return "", err

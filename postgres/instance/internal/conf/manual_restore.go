@@ -18,7 +18,7 @@ func (cf *Files) CheckRestored(ctx context.Context) error {
 		return nil
 	}
 	for _, name := range targetNames {
-		target, err := cf.AskSetting(ctx, name)
+		target, err := cf.QuerySetting(ctx, name)
 		if err != nil {
 			return fmt.Errorf("a backup was restored here, but its recovery target is unknown: %w", err)
 		}

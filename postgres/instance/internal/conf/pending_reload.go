@@ -28,10 +28,10 @@ func (cf *Files) BeginOpening() error {
 // EndOpening records that the server was told to read its files, or is started with them.
 func (cf *Files) EndOpening() { _ = os.Remove(cf.HBAPath() + closedCopySuffix) }
 
-// Unread reports whether an adopted server needs a reload; loaded is the time of its last one. If
-// an earlier agent was about to open the server, the files are closed again to match its real
+// NeedsReload reports whether an adopted server needs a reload; loaded is the time of its last one.
+// If an earlier agent was about to open the server, the files are closed again to match its real
 // state, and TaskOpen opens it.
-func (cf *Files) Unread(loaded time.Time) (bool, error) {
+func (cf *Files) NeedsReload(loaded time.Time) (bool, error) {
 	newer := func(path string) bool {
 		info, err := os.Stat(path)
 		return err == nil && info.ModTime().After(loaded)
@@ -45,7 +45,7 @@ func (cf *Files) Unread(loaded time.Time) (bool, error) {
 
 func (cf *Files) undoOpening() error {
 	err := os.Rename(cf.HBAPath()+closedCopySuffix, cf.HBAPath())
-	if cf.LearnAccess(); err != nil {
+	if cf.LoadAccessState(); err != nil {
 		return err
 	}
 	return errors.Join(disk.SyncFolder(cf.Dir), cf.CloseAgain())

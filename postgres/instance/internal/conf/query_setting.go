@@ -23,12 +23,12 @@ func (cf *Files) hasRestoreCommand() bool {
 
 // QuerySetting has PostgreSQL evaluate a setting for the data directory. This covers files that
 // postgresql.conf includes.
-func (cf *Files) AskSetting(ctx context.Context, name string) (string, error) {
+func (cf *Files) QuerySetting(ctx context.Context, name string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	args := append(cf.ServerArguments(postgres.Settings{}, nil, false), "-C", name)
 	cmd := exec.CommandContext(ctx, cf.Data.Programs.Path(program.Postgres), args...)
-	cmd.Env, cmd.Dir, cmd.WaitDelay = program.Plain(), cf.Data.StateDir, time.Second
+	cmd.Env, cmd.Dir, cmd.WaitDelay = program.PlainEnvironment(), cf.Data.StateDir, time.Second
 	out, err := cmd.Output() // errors go to standard error
 	if failed := (*exec.ExitError)(nil); errors.As(err, &failed) {
 		return "", fmt.Errorf("postgres -C %s: %w: %s", name, err, program.LastOf(failed.Stderr))
@@ -36,8 +36,9 @@ func (cf *Files) AskSetting(ctx context.Context, name string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// AskAsPrimary is AskSetting for the server as a primary, also while the files are a standby's.
-func (cf *Files) AskAsPrimary(ctx context.Context, name string) (string, error) {
+// QueryPrimarySetting is QuerySetting for the server as a primary, also while the files are a
+// standby's.
+func (cf *Files) QueryPrimarySetting(ctx context.Context, name string) (string, error) {
 	cf.mu.Lock()
 	primary := cf.settings.Parameter(postgres.RolePrimary, name)
 	standby := cf.settings.Parameter(postgres.RoleReplica, name)
@@ -45,7 +46,7 @@ func (cf *Files) AskAsPrimary(ctx context.Context, name string) (string, error) 
 	if primary != standby && cf.standby.Load() {
 		return primary, nil
 	}
-	return cf.AskSetting(ctx, name)
+	return cf.QuerySetting(ctx, name)
 }
 
 // MayRestore is like hasRestoreCommand, but also queries PostgreSQL.
@@ -53,7 +54,7 @@ func (cf *Files) MayRestore(ctx context.Context) bool {
 	if cf.hasRestoreCommand() {
 		return true
 	}
-	value, err := cf.AskSetting(ctx, "restore_command")
+	value, err := cf.QuerySetting(ctx, "restore_command")
 	return err != nil || value != "" // if unknown, let PostgreSQL decide
 }
 
@@ -67,7 +68,7 @@ func (cf *Files) SocketLocks(ctx context.Context) []string {
 	auto, _ := os.ReadFile(filepath.Join(cf.Data.Path, "postgresql.auto.conf")) // wins over ours
 	if !given || strings.Contains(strings.ToLower(string(auto)), SocketDirectories) {
 		var err error
-		if list, err = cf.AskSetting(ctx, SocketDirectories); err != nil {
+		if list, err = cf.QuerySetting(ctx, SocketDirectories); err != nil {
 			// The server will fail for the same reason, and report it.
 			cf.Log.Debug("could not query the socket directories", "error", err)
 			return nil

@@ -82,8 +82,8 @@ func (cf *Files) ensureHBAFile() error {
 	return disk.Write(cf.HBAPath(), nil, cf.Data.FileMode())
 }
 
-// Archive lets a restored server archive, as it is about to be opened.
-func (cf *Files) Archive() error {
+// EnableArchiving lets a restored server archive, as it is about to be opened.
+func (cf *Files) EnableArchiving() error {
 	if !cf.restored.Swap(false) {
 		return nil
 	}

@@ -42,7 +42,7 @@ func (cf *Files) AsStandby(st Stream) error {
 	if err := cf.Data.Touch("standby.signal"); err != nil {
 		return err
 	}
-	cf.SetFollows(st)
+	cf.SetStream(st)
 	return cf.WriteRole(&st)
 }
 

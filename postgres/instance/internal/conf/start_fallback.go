@@ -94,9 +94,9 @@ func (cf *Files) StartFailed(s postgres.Settings, isFallback bool, why string) {
 	}
 }
 
-// StartWorked remembers the settings of a successful start. The file need not reach the disk: the
-// agent also works without it.
-func (cf *Files) StartWorked(s postgres.Settings, isFallback bool) {
+// StartSucceeded remembers the settings of a successful start. The file need not reach the disk:
+// the agent also works without it.
+func (cf *Files) StartSucceeded(s postgres.Settings, isFallback bool) {
 	if b := cf.fallback.Load(); isFallback && b != nil {
 		now := *b
 		now.hasStarted = true

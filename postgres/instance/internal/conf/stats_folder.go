@@ -12,7 +12,7 @@ func (cf *Files) MakeStatsFolder(ctx context.Context) {
 	if cf.Data.Major >= 15 {
 		return
 	}
-	folder, err := cf.AskSetting(ctx, "stats_temp_directory")
+	folder, err := cf.QuerySetting(ctx, "stats_temp_directory")
 	if err != nil {
 		cf.Log.Debug("could not query stats_temp_directory", "error", err) // the server will fail at the same
 		return

@@ -42,7 +42,7 @@ func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, u *postg
 		a.newest = 0
 	}
 	if (a.failedOnFork || a.failedOnRestore) && a.externalCommand == "" && !cf.hasRestoreCommand() {
-		a.externalCommand, _ = cf.AskSetting(ctx, "restore_command") // without it all stays as it is
+		a.externalCommand, _ = cf.QuerySetting(ctx, "restore_command") // without it all stays as it is
 	}
 	cf.mu.Lock()
 	cf.histories = a

@@ -19,7 +19,7 @@ const markerAttribute = "user.tanist.unfinished"
 // copyMarker sets the attribute where it is needed. A file system without attributes must not block
 // the work, so a failure is only logged.
 func (d *Dir) copyMarker(m Marker) {
-	lasts := d.StateLasts()
+	lasts := d.IsStateDurable()
 	if lasts && !d.Displaced {
 		return
 	}

@@ -18,12 +18,12 @@ import (
 
 // Condition inspects the data directory. problem explains why it cannot be used.
 func (d *Dir) Condition() (c postgres.DataDir, problem string) {
-	c, _, problem = d.Look()
+	c, _, problem = d.Inspect()
 	return c, problem
 }
 
 // Inspect is like Condition, and also reports which task left the directory unfinished.
-func (d *Dir) Look() (c postgres.DataDir, unfinished postgres.TaskKind, problem string) {
+func (d *Dir) Inspect() (c postgres.DataDir, unfinished postgres.TaskKind, problem string) {
 	empty, err := isEmpty(d.Path)
 	switch {
 	case errors.Is(err, syscall.ENOTDIR):

@@ -28,7 +28,7 @@ func TestRemoveCreatedKeepsReplacedFolder(t *testing.T) {
 	if err := d.WriteMarker(Marker{Work: postgres.TaskClone, Made: []fileIdentity{f}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.RemoveMade(); err != nil || !disk.Exists(made) {
+	if err := d.RemoveCreated(); err != nil || !disk.Exists(made) {
 		t.Errorf("what is in the place of our folder was deleted (%v)", err)
 	}
 }
@@ -130,7 +130,7 @@ func TestForeignDataUnderMarker(t *testing.T) {
 		"half a clone": {func(t *testing.T, d *Dir) {
 			empty(t, d)
 			mark(t, d, postgres.TaskClone)
-			stop, err := d.NoteMade(nil)
+			stop, err := d.TrackCreated(nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -142,7 +142,7 @@ func TestForeignDataUnderMarker(t *testing.T) {
 			cluster(t, d.Path) // an older one
 			mark(t, d, postgres.TaskClone)
 			empty(t, d)
-			stop, err := d.NoteMade(nil)
+			stop, err := d.TrackCreated(nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -121,9 +121,9 @@ func (d *Dir) createdDuringWork(t fileIdentity, since int64) bool {
 	return err == nil && t.Born != 0 && t.Born >= since && t.Born <= marker.ModTime().Add(heartbeatSlack).UnixNano()
 }
 
-// Ours returns an error if the marker is not about what is in the data directory: then nothing
-// there may be deleted.
-func (d *Dir) Ours() error {
+// CheckMarkerMatches returns an error if the marker is not about what is in the data directory:
+// then nothing there may be deleted.
+func (d *Dir) CheckMarkerMatches() error {
 	m, err := d.ReadMarker()
 	switch {
 	case err != nil:

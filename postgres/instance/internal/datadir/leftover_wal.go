@@ -118,7 +118,7 @@ func (d *Dir) checkAsideSpace(folder, place string) error {
 	if sameDevice(folder, place) {
 		return nil
 	}
-	if !d.StateLasts() {
+	if !d.IsStateDurable() {
 		return fmt.Errorf("files in %s may not last", place)
 	}
 	need := disk.Size(folder)

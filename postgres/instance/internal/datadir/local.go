@@ -35,7 +35,7 @@ func (d *Dir) localPath() string { return d.Beside(localSuffix) }
 
 // SaveLocal saves the location of pg_wal and those of files that exist in the data directory. It
 // replaces what was saved before.
-func (d *Dir) NoteLocal(files []string) error {
+func (d *Dir) SaveLocal(files []string) error {
 	if err := d.ForgetLocal(); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (d *Dir) ReadLocal() (l Local, err error) {
 
 // MakeLocalWritable replaces the files with writable copies, because pg_rewind fails on a link or a
 // read-only file. They are not removed, as pg_rewind may need them to log in.
-func (d *Dir) LoosenLocal(l Local) error {
+func (d *Dir) MakeLocalWritable(l Local) error {
 	for _, f := range l.Files {
 		content, err := os.ReadFile(d.Under(f.Name))
 		if err == nil {

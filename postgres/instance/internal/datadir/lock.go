@@ -26,7 +26,7 @@ func (d *Dir) Lock() error {
 
 // EnsureLock locks again if the lock file was deleted, and reports whether it was. Otherwise a
 // second agent could create a new file and lock that.
-func (d *Dir) KeepLock() (lost bool, err error) {
+func (d *Dir) EnsureLock() (lost bool, err error) {
 	d.lockMu.Lock()
 	defer d.lockMu.Unlock()
 	old := d.lock

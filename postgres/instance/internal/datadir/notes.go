@@ -57,7 +57,7 @@ func (d *Dir) NotePromotion(of postgres.Postmaster) error {
 
 // PromotionRequested returns the postmaster whose promotion was requested last. After an error it
 // is unknown.
-func (d *Dir) PromotionAsked() (p postgres.Postmaster, err error) {
+func (d *Dir) PromotionRequested() (p postgres.Postmaster, err error) {
 	raw, err := os.ReadFile(d.promotionNotePath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil

@@ -18,11 +18,11 @@ import (
 // WaitForWALToBecomeAvailable). This file detects such cases in advance where possible. With a
 // restore_command PostgreSQL decides, because an archive may have the missing WAL.
 
-// CheckWay refuses to start a standby whose checkpoint is not in the history of its recovery target
-// timeline: pg_wal has the history of a branch that forked off earlier. PostgreSQL reports this and
-// exits only if it finds the checkpoint, and it searches only the files of the timelines in that
-// history.
-func (d *Dir) CheckWay(c *postgres.Control, mayRestore func() bool) error {
+// CheckTargetTimeline refuses to start a standby whose checkpoint is not in the history of its
+// recovery target timeline: pg_wal has the history of a branch that forked off earlier. PostgreSQL
+// reports this and exits only if it finds the checkpoint, and it searches only the files of the
+// timelines in that history.
+func (d *Dir) CheckTargetTimeline(c *postgres.Control, mayRestore func() bool) error {
 	begin := postgres.Position{Timeline: c.Timeline, LSN: c.Checkpoint}
 	if l, err := d.readBackupLabel(); err != nil {
 		return err

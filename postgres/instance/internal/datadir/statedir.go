@@ -26,12 +26,12 @@ func Beside(stateDir, dir, suffix string) string {
 }
 
 // Beside names one of the agent's files or folders. It is outside of the data directory, and may be
-// on another file system. See StateLasts before keeping the only copy of something there.
+// on another file system. See IsStateDurable before keeping the only copy of something there.
 func (d *Dir) Beside(suffix string) string { return Beside(d.StateDir, d.Path, suffix) }
 
-// StateLasts reports whether the files that Beside names can be expected to last as long as the
+// IsStateDurable reports whether the files that Beside names can be expected to last as long as the
 // data directory. Those in memory, in a temporary folder or in a container's own layer do not.
-func (d *Dir) StateLasts() bool {
+func (d *Dir) IsStateDurable() bool {
 	if d.Displaced && slices.ContainsFunc(temporaryRoots(), d.keepsStateIn) {
 		return false
 	}

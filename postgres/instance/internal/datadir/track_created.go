@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/finishing"
+	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -21,8 +21,8 @@ import (
 // appeared since the last scan stays.
 const trackInterval = 100 * time.Millisecond
 
-// NoteNew writes the marker if something new has appeared.
-func (d *Dir) NoteNew(m *Marker, places []string) {
+// RecordCreated writes the marker if something new has appeared.
+func (d *Dir) RecordCreated(m *Marker, places []string) {
 	known, version := len(m.Made), d.recordVersionFile(m)
 	for _, place := range places {
 		// A path that is a malformed pattern matches nothing, and is left alone.
@@ -56,9 +56,9 @@ func (d *Dir) recordVersionFile(m *Marker) bool {
 // "Database File Layout").
 func (d *Dir) TablespacePrefix() string { return fmt.Sprintf("PG_%d_", d.Major) }
 
-// RemoveMade deletes what an interrupted clone created outside of the data directory. Anything that
-// has replaced it since is left unchanged.
-func (d *Dir) RemoveMade() error {
+// RemoveCreated deletes what an interrupted clone created outside of the data directory. Anything
+// that has replaced it since is left unchanged.
+func (d *Dir) RemoveCreated() error {
 	m, err := d.ReadMarker()
 	if err != nil || m == nil || m.Whole {
 		return err
@@ -91,7 +91,7 @@ func (d *Dir) usedByAnother(folder string) string {
 		dir := proc.WorkingDir(pid)
 		if dir == "" || dir == d.Real() ||
 			filepath.Base(proc.Executable(pid)) != d.Programs.Name(program.Postgres) ||
-			finishing.Titled(proc.CommandLine(pid)) {
+			shutdownscan.HasTitle(proc.CommandLine(pid)) {
 			continue
 		}
 		other := &Dir{Path: dir}
@@ -106,13 +106,13 @@ func (d *Dir) usedByAnother(folder string) string {
 
 // TrackCreated records in the marker what the work creates, in the data directory and in places
 // outside it, until the returned function is called.
-func (d *Dir) NoteMade(places []string) (stop func(), err error) {
+func (d *Dir) TrackCreated(places []string) (stop func(), err error) {
 	m, err := d.ReadMarker()
 	if err != nil || m == nil {
-		return nil, errors.Join(err, d.Ours())
+		return nil, errors.Join(err, d.CheckMarkerMatches())
 	}
 	d.filling.Store(true)
-	d.NoteNew(m, nil)
+	d.RecordCreated(m, nil)
 	end, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
@@ -124,7 +124,7 @@ func (d *Dir) NoteMade(places []string) (stop func(), err error) {
 				last = true
 			case <-tick.C:
 			}
-			d.NoteNew(m, places)
+			d.RecordCreated(m, places)
 			_ = os.Chtimes(d.MarkerPath(), time.Time{}, time.Now()) // heartbeat
 		}
 	}()

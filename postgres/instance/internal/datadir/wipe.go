@@ -56,7 +56,7 @@ func moveTarget(target, link string) bool {
 // and tablespaces. The directory itself stays: it may be a mount point. The links are deleted last,
 // so that a retry after an interruption finds them. It deletes only what the marker covers.
 func (d *Dir) Empty() error {
-	if err := d.Ours(); err != nil {
+	if err := d.CheckMarkerMatches(); err != nil {
 		return fmt.Errorf("the data directory is not emptied: %w", err)
 	}
 	for _, target := range d.linkedFolders() {

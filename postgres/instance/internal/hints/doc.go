@@ -1,8 +1,8 @@
 // Package hints gives advice for messages of PostgreSQL and its programs.
 package hints
 
-// About is the server that the messages are about.
-type About struct {
+// Server is the server that the messages are about.
+type Server struct {
 	DataDir, ConfigDir string
 	Port               int
 }

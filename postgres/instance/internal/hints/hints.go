@@ -114,13 +114,13 @@ const (
 )
 
 // Start is the advice for the last messages of a server that did not start; "" if there is none.
-func (a *About) Start(messages string) string { return a.advise(startHints, messages) }
+func (a *Server) Start(messages string) string { return a.advise(startHints, messages) }
 
 // Rewind is the advice for the messages of pg_rewind.
-func (a *About) Rewind(messages string) string { return a.advise(rewindHints, messages) }
+func (a *Server) Rewind(messages string) string { return a.advise(rewindHints, messages) }
 
 // advise returns the advice of the first hint that fits, "" if none does.
-func (a *About) advise(hs []hint, messages string) string {
+func (a *Server) advise(hs []hint, messages string) string {
 	for _, h := range hs {
 		m := h.symptom.FindStringSubmatch(messages)
 		if m == nil {
@@ -151,7 +151,7 @@ func Disk(err error) error {
 }
 
 // Clone adds a hint to an error of pg_basebackup.
-func (a *About) Clone(err error) error {
+func (a *Server) Clone(err error) error {
 	if err == nil || !strings.Contains(err.Error(), "exists but is not empty") {
 		return err
 	}

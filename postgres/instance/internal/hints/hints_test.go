@@ -9,7 +9,7 @@ import (
 
 // TestStartHints checks the hints against the messages of PostgreSQL 14 to 18.
 func TestStartHints(t *testing.T) {
-	a := &About{DataDir: "/data", ConfigDir: "/etc/pg", Port: 5432}
+	a := &Server{DataDir: "/data", ConfigDir: "/etc/pg", Port: 5432}
 	for _, c := range [][2]string{
 		{
 			`FATAL:  private key file "server.key" has group or world access; ` +
@@ -95,7 +95,7 @@ func TestStartHints(t *testing.T) {
 func TestRewindWithoutGrants(t *testing.T) {
 	words := `pg_rewind: error: could not fetch remote file "global/pg_control": ` +
 		`ERROR:  permission denied for function pg_read_binary_file`
-	if got := (&About{}).Rewind(words); !strings.Contains(got, "EXECUTE on pg_ls_dir") {
+	if got := (&Server{}).Rewind(words); !strings.Contains(got, "EXECUTE on pg_ls_dir") {
 		t.Errorf("hint: %q", got)
 	}
 }

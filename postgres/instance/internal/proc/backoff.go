@@ -6,12 +6,12 @@ import (
 )
 
 // Backoff is a timer whose interval grows from Next to Limit, for polling and retries.
-type Pace struct {
+type Backoff struct {
 	Next, Limit time.Duration
 }
 
 // Wait waits for the next tick. It returns false when ctx or done ends first.
-func (p *Pace) Wait(ctx context.Context, done <-chan struct{}) bool {
+func (p *Backoff) Wait(ctx context.Context, done <-chan struct{}) bool {
 	t := time.NewTimer(p.Next)
 	defer t.Stop()
 	p.Next = min(p.Next*3/2, p.Limit)

@@ -59,7 +59,7 @@ func TestChildren(t *testing.T) {
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	backoff := Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}
+	backoff := Backoff{Next: time.Millisecond, Limit: 10 * time.Millisecond}
 	for len(Children(cmd.Process.Pid)) != 1 {
 		if !backoff.Wait(ctx, nil) {
 			t.Fatalf("children %v", Children(cmd.Process.Pid))

@@ -10,13 +10,13 @@ import (
 	"sync/atomic"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hints"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/life"
 )
 
 // Supervisor manages the postmaster of one data directory. Create it with New.
-type Keeper struct {
+type Supervisor struct {
 	Config
 
 	exits    chan postgres.Exit
@@ -32,14 +32,14 @@ type Config struct {
 	Data       *datadir.Dir
 	ConfigFile string // postgresql.conf
 	LogFile    string // receives the server's stderr; "inherit" uses the agent's
-	Hints      *hints.About
-	Life       *life.Life
+	Hints      *hints.Server
+	Life       *background.Group
 	Log        *slog.Logger
 	Adopted    func() // called on finding a server that this agent did not start
 }
 
 // New creates a Supervisor. It does not look for a server yet.
-func New(c Config) *Keeper { return &Keeper{Config: c, exits: make(chan postgres.Exit, 16)} }
+func New(c Config) *Supervisor { return &Supervisor{Config: c, exits: make(chan postgres.Exit, 16)} }
 
 // Launcher starts a server under a guard. See the interface of that name in package instance.
 type Launcher interface {

@@ -13,7 +13,7 @@ import (
 
 // StoppedOutside reports whether the last postmaster was shut down by something other than the
 // agent. Call it when none runs: an observation may notice that before Exits reports it.
-func (k *Keeper) StoppedOutside(ctx context.Context) bool {
+func (k *Supervisor) StoppedOutside(ctx context.Context) bool {
 	r := k.Last()
 	if r == nil || r.Alive() && r.handle.Alive() {
 		return false
@@ -28,7 +28,7 @@ func (k *Keeper) StoppedOutside(ctx context.Context) bool {
 
 // endedOutside reports whether r shut down cleanly without a request from the agent. The exit
 // status of an adopted server is unknown, so its pidFile (which may be nil) or pg_control decides.
-func (k *Keeper) endedOutside(ctx context.Context, r *Run, pidFile *os.File) bool {
+func (k *Supervisor) endedOutside(ctx context.Context, r *Run, pidFile *os.File) bool {
 	if status := r.ExitStatus(); r.stopRequested.Load() || status != "" {
 		return !r.stopRequested.Load() && status == "exit status 0"
 	}

@@ -18,7 +18,7 @@ const killTimeout = 2 * time.Second
 // postmaster, so that it neither forks nor reaps while its children are killed. Then it kills the
 // postmaster and sweeps what is left. A start in progress ends too. A stopping server that only
 // writes its shutdown checkpoint serves no clients, and may finish.
-func (k *Keeper) Kill(cause string) error {
+func (k *Supervisor) Kill(cause string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), killTimeout)
 	defer cancel()
 	k.kills.Add(1)
@@ -37,7 +37,7 @@ func (k *Keeper) Kill(cause string) error {
 		killTree(ctx, h)
 		return k.awaitDeath(ctx, h, f)
 	}
-	if k.Stops(r) && k.isOnlyFinishing(ctx, r) {
+	if k.IsStopping(r) && k.isOnlyFinishing(ctx, r) {
 		k.Log.Info("not killing the server: it is finishing its shutdown", "pid", r.ID.PID, "cause", cause)
 		return nil
 	}
@@ -51,12 +51,12 @@ func (k *Keeper) Kill(cause string) error {
 }
 
 // Kills returns how often Kill was called. A start that was under way must not succeed after one.
-func (k *Keeper) Kills() uint64 { return k.kills.Load() }
+func (k *Supervisor) Kills() uint64 { return k.kills.Load() }
 
 // killTree sends SIGKILL to the postmaster and all its children.
 func killTree(ctx context.Context, h *proc.Handle) {
 	if h.Signal(unix.SIGSTOP) == nil {
-		backoff := proc.Pace{Next: 200 * time.Microsecond, Limit: 5 * time.Millisecond}
+		backoff := proc.Backoff{Next: 200 * time.Microsecond, Limit: 5 * time.Millisecond}
 		for stopped := false; !stopped; {
 			p, err := proc.Read(h.PID)
 			stopped = err != nil || p.Start != h.Start || p.Zombie() || p.State == 'T' || p.State == 't'
@@ -74,8 +74,8 @@ func killTree(ctx context.Context, h *proc.Handle) {
 }
 
 // awaitDeath waits until the postmaster is gone and sweeps.
-func (k *Keeper) awaitDeath(ctx context.Context, h *proc.Handle, last *PidFile) error {
-	backoff := proc.Pace{Next: time.Millisecond, Limit: 20 * time.Millisecond}
+func (k *Supervisor) awaitDeath(ctx context.Context, h *proc.Handle, last *PidFile) error {
+	backoff := proc.Backoff{Next: time.Millisecond, Limit: 20 * time.Millisecond}
 	for h.Alive() {
 		if !backoff.Wait(ctx, nil) {
 			return fmt.Errorf("kill: the postmaster cannot be terminated: %s", proc.Describe([]int{h.PID}))

@@ -31,7 +31,7 @@ type Launch struct {
 
 // Start starts the postmaster and returns when it accepts connections. If ctx ends before, or Kill
 // was called since the start began, the server is ended.
-func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)) (*Run, error) {
+func (k *Supervisor) Start(ctx context.Context, l Launch, phase func(postgres.Phase)) (*Run, error) {
 	if err := os.Remove(k.PidFilePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err // the sweep has proved that the file is stale
 	}
@@ -50,7 +50,7 @@ func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)
 		return nil, errors.Join(errors.New("the server was killed while it was being started"), k.abandon(r))
 	}
 	phase(postgres.Phase{Name: postgres.PhaseStarting})
-	backoff := proc.Pace{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
+	backoff := proc.Backoff{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
 	for began := time.Now(); ; {
 		if time.Since(began) > time.Second {
 			backoff.Limit = 20 * time.Millisecond // a long recovery
@@ -67,25 +67,25 @@ func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)
 			continue
 		}
 		if !r.Alive() {
-			return nil, &EarlyEnd{r.ExitStatus(), k.explainLog(log)}
+			return nil, &EarlyExitError{r.ExitStatus(), k.explainLog(log)}
 		}
 		return nil, errors.Join(context.Cause(ctx), k.abandon(r))
 	}
 }
 
-// EarlyEnd means that a server exited before it accepted connections.
-type EarlyEnd struct{ Status, Words string }
+// EarlyExitError means that a server exited before it accepted connections.
+type EarlyExitError struct{ Status, LogTail string }
 
-func (e *EarlyEnd) Error() string {
-	return fmt.Sprintf("the server exited (%s) before it accepted connections: %s", e.Status, e.Words)
+func (e *EarlyExitError) Error() string {
+	return fmt.Sprintf("the server exited (%s) before it accepted connections: %s", e.Status, e.LogTail)
 }
 
 // ByItself reports whether the server exited without being killed.
-func (e *EarlyEnd) ByItself() bool { return strings.HasPrefix(e.Status, "exit status") }
+func (e *EarlyExitError) ByItself() bool { return strings.HasPrefix(e.Status, "exit status") }
 
 // spawn starts the postmaster in its own session, so that it outlives the agent. With a launcher,
 // the process becomes PostgreSQL only when the guard holds it.
-func (k *Keeper) spawn(ctx context.Context, l Launch, log *os.File) (*Run, error) {
+func (k *Supervisor) spawn(ctx context.Context, l Launch, log *os.File) (*Run, error) {
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (k *Keeper) spawn(ctx context.Context, l Launch, log *os.File) (*Run, error
 }
 
 // fork makes the process and watches it.
-func (k *Keeper) fork(l Launch, g *gate, null, log *os.File) (*Run, error) {
+func (k *Supervisor) fork(l Launch, g *gate, null, log *os.File) (*Run, error) {
 	path, args := g.command(append([]string{k.Data.Programs.Path(program.Postgres)}, l.Args...))
 	k.adoptMu.Lock() // prevent its adoption until we watch it as its parent
 	defer k.adoptMu.Unlock()
@@ -132,7 +132,7 @@ func (k *Keeper) fork(l Launch, g *gate, null, log *os.File) (*Run, error) {
 }
 
 // abandon ends a server that was started and is not wanted any more.
-func (k *Keeper) abandon(r *Run) error {
+func (k *Supervisor) abandon(r *Run) error {
 	_ = r.Signal(unix.SIGQUIT)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

@@ -60,7 +60,7 @@ func (g *gate) close() {
 
 // open waits for the guard and releases r. If it fails, r has exited without becoming a server,
 // either because the pipe was closed or by force.
-func (g *gate) open(ctx context.Context, k *Keeper, kills uint64, r *Run) error {
+func (g *gate) open(ctx context.Context, k *Supervisor, kills uint64, r *Run) error {
 	if g == nil {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (g *gate) open(ctx context.Context, k *Keeper, kills uint64, r *Run) error 
 		proc.Describe([]int{r.ID.PID})))
 }
 
-func (g *gate) admit(ctx context.Context, k *Keeper, kills uint64, r *Run) error {
+func (g *gate) admit(ctx context.Context, k *Supervisor, kills uint64, r *Run) error {
 	_ = g.wait.Close() // the process has its own
 	timeout := fmt.Errorf("it did not answer within %v", attachTimeout)
 	attachCtx, cancel := context.WithTimeoutCause(ctx, attachTimeout, timeout)
@@ -110,7 +110,7 @@ func (g *gate) admit(ctx context.Context, k *Keeper, kills uint64, r *Run) error
 
 // isHeldAtGate reports whether a process is held back to become a postmaster of our data directory:
 // its arguments hold a command line as package conf makes it, and it works there already.
-func (k *Keeper) isHeldAtGate(pid int) bool {
+func (k *Supervisor) isHeldAtGate(pid int) bool {
 	if !proc.WorksIn(pid, k.Data.Real()) {
 		return false
 	}

@@ -20,7 +20,7 @@ type serverLog struct {
 // logLimit is the size beyond which the log is put aside before a start.
 const logLimit = 64 << 20
 
-func (k *Keeper) openServerLog() (*serverLog, error) {
+func (k *Supervisor) openServerLog() (*serverLog, error) {
 	if k.LogFile == "inherit" {
 		return &serverLog{file: os.Stderr, shared: true}, nil
 	}
@@ -46,7 +46,7 @@ func (k *Keeper) openServerLog() (*serverLog, error) {
 
 // exitReason returns the last log lines of a server that we started and that exited by itself. It
 // returns "" if the server was stopped or killed.
-func (k *Keeper) exitReason(r *Run) string {
+func (k *Supervisor) exitReason(r *Run) string {
 	status := r.ExitStatus()
 	if r.stopRequested.Load() || status == "exit status 0" || !strings.HasPrefix(status, "exit status") ||
 		k.LogFile == "inherit" {
@@ -72,7 +72,7 @@ func (l *serverLog) close() {
 
 // logTail returns the last lines that this run of the server wrote, to standard error or through
 // the logging collector.
-func (k *Keeper) logTail(l *serverLog) string {
+func (k *Supervisor) logTail(l *serverLog) string {
 	if l.shared {
 		return "its last messages are in the agent's log"
 	}
@@ -105,7 +105,7 @@ func (k *Keeper) logTail(l *serverLog) string {
 }
 
 // explainLog returns the server's last log lines with a hint.
-func (k *Keeper) explainLog(log *serverLog) string {
+func (k *Supervisor) explainLog(log *serverLog) string {
 	tail := k.logTail(log)
 	if advice := k.Hints.Start(tail); advice != "" {
 		return tail + " (hint: " + advice + ")"

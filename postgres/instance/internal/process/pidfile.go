@@ -32,11 +32,11 @@ const (
 )
 
 // PidFilePath names postmaster.pid.
-func (k *Keeper) PidFilePath() string { return filepath.Join(k.Data.Path, "postmaster.pid") }
+func (k *Supervisor) PidFilePath() string { return filepath.Join(k.Data.Path, "postmaster.pid") }
 
 // ReadPidFile returns nil without an error if there is no such file. The server writes it line by
 // line, so later lines may be missing yet.
-func (k *Keeper) ReadPidFile() (*PidFile, error) {
+func (k *Supervisor) ReadPidFile() (*PidFile, error) {
 	raw, err := os.ReadFile(k.PidFilePath())
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unixENOTDIR) {
 		return nil, nil

@@ -15,7 +15,7 @@ import (
 // archives. The caller of Stop may not want to wait for that. Nothing is lost by ending the server
 // then, because its files stay.
 type postCheckpointWait struct {
-	k          *Keeper
+	k          *Supervisor
 	r          *Run
 	request    context.Context
 	since      time.Time // of the last checkpoint

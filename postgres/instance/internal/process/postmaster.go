@@ -31,10 +31,10 @@ type Run struct {
 	exitClassified chan struct{} // closed after Ended, once stoppedOutside is set
 	stoppedOutside bool          // it shut down without a request from the agent
 
-	mu     sync.Mutex
-	Astray error    // why it needs a restart before it may be promoted
-	status string   // how it exited; set before Ended is closed
-	file   *PidFile // as last read while it ran: a clean exit removes postmaster.pid
+	mu            sync.Mutex
+	RestartReason error    // why it needs a restart before it may be promoted
+	status        string   // how it exited; set before Ended is closed
+	file          *PidFile // as last read while it ran: a clean exit removes postmaster.pid
 }
 
 // Alive reports whether no exit has been seen yet. The process may have exited a moment ago.
@@ -71,10 +71,10 @@ func (r *Run) ExitStatus() string {
 }
 
 // Last returns the postmaster that was seen last, whether or not it still runs; nil: none was seen.
-func (k *Keeper) Last() *Run { return k.current.Load() }
+func (k *Supervisor) Last() *Run { return k.current.Load() }
 
 // Running returns the running postmaster, or nil. It adopts one that this agent did not start.
-func (k *Keeper) Running() *Run {
+func (k *Supervisor) Running() *Run {
 	if r := k.current.Load(); r != nil && r.Alive() && r.handle.Alive() {
 		return r
 	}
@@ -101,21 +101,21 @@ func (k *Keeper) Running() *Run {
 // ProvenPostmaster opens pid if that process is the postmaster of our data directory, and not
 // another program that got the same pid, nor a child of an earlier postmaster: those have a title
 // instead of a command line.
-func (k *Keeper) ProvenPostmaster(pid int) *proc.Handle {
+func (k *Supervisor) ProvenPostmaster(pid int) *proc.Handle {
 	h, err := proc.Open(pid)
 	if err != nil {
 		return nil
 	}
-	if !k.Ours(pid) || isChildTitle(proc.Arguments(pid)) || !h.Alive() {
+	if !k.IsServerProcess(pid) || isChildTitle(proc.Arguments(pid)) || !h.Alive() {
 		h.Close()
 		return nil
 	}
 	return h
 }
 
-// Ours reports whether a process runs the PostgreSQL server with our data directory as its working
-// directory, as a postmaster and all its children do.
-func (k *Keeper) Ours(pid int) bool {
+// IsServerProcess reports whether a process runs the PostgreSQL server with our data directory as
+// its working directory, as a postmaster and all its children do.
+func (k *Supervisor) IsServerProcess(pid int) bool {
 	return filepath.Base(proc.Executable(pid)) == k.Data.Programs.Name(program.Postgres) &&
 		proc.WorksIn(pid, k.Data.Real())
 }
@@ -126,7 +126,7 @@ func isChildTitle(args []string) bool {
 
 // ServerFile is postmaster.pid of the server that runs: as remembered, else as it is on disk; nil
 // if there is none.
-func (k *Keeper) ServerFile() *PidFile {
+func (k *Supervisor) ServerFile() *PidFile {
 	r := k.current.Load()
 	if r != nil && r.Alive() {
 		if f := r.Remembered(); f != nil && f.Port != 0 && f.Status != "" {
@@ -145,7 +145,7 @@ func (k *Keeper) ServerFile() *PidFile {
 
 // watch makes h the current postmaster and reports its exit through Exits. child is nil for an
 // adopted one.
-func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
+func (k *Supervisor) watch(h *proc.Handle, child *os.Process) *Run {
 	r := &Run{
 		ID:             postgres.Postmaster{PID: h.PID, Start: h.Start},
 		handle:         h,
@@ -183,7 +183,7 @@ func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 }
 
 // sendExit never blocks: if the channel is full, the oldest exit is dropped.
-func (k *Keeper) sendExit(e postgres.Exit) {
+func (k *Supervisor) sendExit(e postgres.Exit) {
 	for {
 		select {
 		case k.exits <- e:
@@ -198,7 +198,7 @@ func (k *Keeper) sendExit(e postgres.Exit) {
 }
 
 // Exits reports the exit of each postmaster, started or adopted, as it happens.
-func (k *Keeper) Exits() <-chan postgres.Exit { return k.exits }
+func (k *Supervisor) Exits() <-chan postgres.Exit { return k.exits }
 
 // Signal sends sig to r. A process that is gone is not an error: its exit is reported elsewhere.
 func (r *Run) Signal(sig unix.Signal) error {
@@ -233,7 +233,7 @@ func (r *Run) AwaitEnd(ctx context.Context) error {
 // briefly shows the new executable with the old signal handlers (Linux source, begin_new_exec).
 // Those of a Go program include SIGPROF.
 func handlesSIGHUP(pid int) bool {
-	for backoff := (proc.Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}); ; {
+	for backoff := (proc.Backoff{Next: time.Millisecond, Limit: 10 * time.Millisecond}); ; {
 		if exe := proc.Executable(pid); exe != "" && exe == proc.Executable(os.Getpid()) {
 			return false
 		}

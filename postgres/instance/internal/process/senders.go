@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/finishing"
+	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
@@ -25,15 +25,15 @@ const nonMemberGrace = 500 * time.Millisecond
 
 // senderDrain tracks the WAL senders during a stop, and disconnects those that take too long.
 type senderDrain struct {
-	k          *Keeper
+	k          *Supervisor
 	r          *Run
 	task       postgres.Task
-	clients    map[int]Client  // as queried before the stop, by the pid of their WAL sender
-	lastScan   *finishing.Look // of the server's children; nil before the first
-	since      time.Time       // since when only WAL senders block the stop; zero if they do not
-	next       time.Time       // when to scan again
-	lastReport string          // the text of the last progress phase
-	ended      []int           // WAL senders that were told to end
+	clients    map[int]Client     // as queried before the stop, by the pid of their WAL sender
+	lastScan   *shutdownscan.Scan // of the server's children; nil before the first
+	since      time.Time          // since when only WAL senders block the stop; zero if they do not
+	next       time.Time          // when to scan again
+	lastReport string             // the text of the last progress phase
+	ended      []int              // WAL senders that were told to end
 
 	shutDown       bool                   // the last checkpoint is written
 	lastDisconnect time.Time              // when a sender other than the preferred one was last told to end
@@ -45,7 +45,7 @@ type Client struct {
 	Application string
 	Text        string // for people
 	Silent      bool   // a member that made no progress before the stop, while a successor had all WAL
-	Favourite   bool   // the successor with the most WAL
+	IsPreferred bool   // the successor with the most WAL
 }
 
 // senderActivity records when a WAL sender last woke up. It sleeps until its client reads or
@@ -80,7 +80,7 @@ func (f *senderDrain) poll(now time.Time, overdue bool, phase func(postgres.Phas
 	if now.Before(f.next) || f.task.Patience == 0 && !overdue {
 		return
 	}
-	f.next = now.Add(2 * finishing.LookApart)
+	f.next = now.Add(2 * shutdownscan.ScanInterval)
 	senders := f.blockingSenders()
 	switch {
 	case len(senders) == 0:
@@ -92,7 +92,7 @@ func (f *senderDrain) poll(now time.Time, overdue bool, phase func(postgres.Phas
 	if len(senders) == 0 || now.Sub(f.since) >= nonMemberGrace/2 {
 		f.reportWaiting(senders, now, phase)
 	}
-	if at := slices.IndexFunc(senders, func(pid int) bool { return f.clients[pid].Favourite }); at >= 0 {
+	if at := slices.IndexFunc(senders, func(pid int) bool { return f.clients[pid].IsPreferred }); at >= 0 {
 		last := len(senders) - 1
 		senders[at], senders[last] = senders[last], senders[at] // its time depends on the others
 	}
@@ -102,7 +102,7 @@ func (f *senderDrain) poll(now time.Time, overdue bool, phase func(postgres.Phas
 		}
 		if !slices.Contains(f.ended, pid) {
 			f.ended = append(f.ended, pid)
-			if !f.clients[pid].Favourite {
+			if !f.clients[pid].IsPreferred {
 				f.lastDisconnect = now
 			}
 			f.k.Log.Warn("disconnecting a replication client: it does not read and delays the server shutdown",
@@ -120,7 +120,7 @@ func (f *senderDrain) blockingSenders() []int {
 		return nil
 	}
 	var pids []int
-	for _, pid := range finishing.InTheWay(before, now) {
+	for _, pid := range shutdownscan.BlockingSenders(before, now) {
 		pids = append(pids, int(pid))
 	}
 	if len(pids) > 0 && f.k.Data.WritesLastCheckpoint() { // they have more to send after it
@@ -156,7 +156,7 @@ func (f *senderDrain) reportWaiting(senders []int, now time.Time, phase func(pos
 
 // endSender signals a WAL sender of r to exit. After the first signal it sends a final message, and
 // waits until its client reads it. The second signal ends that wait.
-func (k *Keeper) endSender(r *Run, pid int) {
+func (k *Supervisor) endSender(r *Run, pid int) {
 	h, err := proc.Open(pid)
 	if err != nil {
 		return
@@ -180,7 +180,7 @@ func (f *senderDrain) gracePeriod(pid int) time.Duration {
 		return 0
 	case f.activity[pid].at.After(f.since):
 		return f.task.Patience + min(f.activity[pid].at.Sub(f.since), f.task.Grace)
-	case c.Favourite && !f.shutDown && f.lastDisconnect.After(f.since):
+	case c.IsPreferred && !f.shutDown && f.lastDisconnect.After(f.since):
 		// Any one sender holds up the checkpoint, and this one may only have waited for it.
 		return f.task.Patience + f.lastDisconnect.Sub(f.since)
 	}

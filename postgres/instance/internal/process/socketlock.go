@@ -23,14 +23,14 @@ import (
 // leaves the file empty. So locks that are provably stale are removed before a start.
 
 // makeSocketFolders creates those that are missing, as a folder below /run is after a reboot.
-func (k *Keeper) makeSocketFolders(locks []string) {
+func (k *Supervisor) makeSocketFolders(locks []string) {
 	for _, lock := range locks {
 		disk.MakeMissing(filepath.Dir(lock), 0o755, k.Log)
 	}
 }
 
 // dropStaleLocks removes the locks that a dead server left. Unclear cases are left to PostgreSQL.
-func (k *Keeper) dropStaleLocks(locks []string) {
+func (k *Supervisor) dropStaleLocks(locks []string) {
 	for _, lock := range locks {
 		why := k.staleLock(lock)
 		if why == "" {
@@ -49,7 +49,7 @@ const emptyLockAge = time.Second
 
 // staleLock says why no server is behind a lock file, "" if one may be. No server runs on our own
 // data directory.
-func (k *Keeper) staleLock(lock string) string {
+func (k *Supervisor) staleLock(lock string) string {
 	raw, err := os.ReadFile(lock)
 	if err != nil || !hasNoListener(strings.TrimSuffix(lock, ".lock")) {
 		return ""
@@ -69,7 +69,7 @@ func (k *Keeper) staleLock(lock string) string {
 		return "process " + strconv.Itoa(f.pid) + " has ended, and its parent does not reap it"
 	}
 	name := filepath.Base(proc.Executable(f.pid))
-	if (name == "postgres" || name == k.Data.Programs.Name(program.Postgres)) && !k.Ours(f.pid) {
+	if (name == "postgres" || name == k.Data.Programs.Name(program.Postgres)) && !k.IsServerProcess(f.pid) {
 		return "" // another server, which may be about to listen
 	}
 	return "process " + strconv.Itoa(f.pid) + " is another program by now"

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/finishing"
+	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
@@ -41,7 +41,7 @@ func newStopSchedule(mode postgres.StopMode, now time.Time, left time.Duration) 
 }
 
 // StopRequest says how a server is to be stopped.
-type Order struct {
+type StopRequest struct {
 	Task    postgres.Task
 	Left    time.Duration  // how long it may take
 	Clients map[int]Client // replication clients, by the pid of their WAL sender; nil: not queried
@@ -49,7 +49,7 @@ type Order struct {
 
 // Stop signals r to shut down, and waits for its exit. Cancelling ctx has no effect before the
 // shutdown checkpoint.
-func (k *Keeper) Stop(ctx context.Context, r *Run, o Order, phase func(postgres.Phase)) error {
+func (k *Supervisor) Stop(ctx context.Context, r *Run, o StopRequest, phase func(postgres.Phase)) error {
 	f, _ := k.ReadPidFile()
 	r.Remember(f)
 	senders := &senderDrain{k: k, r: r, task: o.Task, clients: o.Clients}
@@ -63,11 +63,11 @@ func (k *Keeper) Stop(ctx context.Context, r *Run, o Order, phase func(postgres.
 }
 
 // IsStopping reports whether Stop has signalled r.
-func (k *Keeper) Stops(r *Run) bool { return int(k.stopping.Load()) == r.ID.PID }
+func (k *Supervisor) IsStopping(r *Run) bool { return int(k.stopping.Load()) == r.ID.PID }
 
 // awaitStop waits for the server's exit, sends the scheduled signals, and reports when pg_control
 // says "shut down". WAL senders and the archiver may still be working then.
-func (k *Keeper) awaitStop(
+func (k *Supervisor) awaitStop(
 	ctx context.Context, r *Run, l stopSchedule, senders *senderDrain, phase func(postgres.Phase),
 ) error {
 	control, err := os.Open(k.Data.ControlPath())
@@ -80,7 +80,7 @@ func (k *Keeper) awaitStop(
 	reported := false
 	rest := postCheckpointWait{k: k, r: r, request: l.request}
 	// Poll quickly: the cluster has no leader until the end of the WAL is seen.
-	backoff := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond}
+	backoff := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond}
 	for backoff.Wait(ctx, r.Ended) {
 		if !reported && control != nil {
 			reported = k.reportShutDown(ctx, control, phase)
@@ -118,7 +118,7 @@ func (k *Keeper) awaitStop(
 }
 
 // reportShutDown reports PhaseShutDown once pg_control says so.
-func (k *Keeper) reportShutDown(ctx context.Context, control *os.File, phase func(postgres.Phase)) bool {
+func (k *Supervisor) reportShutDown(ctx context.Context, control *os.File, phase func(postgres.Phase)) bool {
 	state, err := datadir.PeekState(control)
 	if err != nil || state != postgres.ControlShutDown && state != postgres.ControlShutDownInRecovery {
 		return false
@@ -136,22 +136,22 @@ func (k *Keeper) reportShutDown(ctx context.Context, control *os.File, phase fun
 }
 
 // isOnlyFinishing reports whether the server only finishes its shutdown, or has finished it.
-func (k *Keeper) isOnlyFinishing(ctx context.Context, r *Run) bool {
+func (k *Supervisor) isOnlyFinishing(ctx context.Context, r *Run) bool {
 	before := scanChildren(r.ID.PID)
-	again := proc.Pace{Next: finishing.LookApart, Limit: finishing.LookApart}
+	again := proc.Backoff{Next: shutdownscan.ScanInterval, Limit: shutdownscan.ScanInterval}
 	if !again.Wait(ctx, r.Ended) {
 		return !r.Alive() // one scan proves nothing
 	}
-	return finishing.Only(before, scanChildren(r.ID.PID))
+	return shutdownscan.IsOnlyFinishing(before, scanChildren(r.ID.PID))
 }
 
-func scanChildren(postmaster int) *finishing.Look {
-	l := &finishing.Look{}
-	l.Begin(proc.CommandLine(postmaster))
+func scanChildren(postmaster int) *shutdownscan.Scan {
+	l := &shutdownscan.Scan{}
+	l.Reset(proc.CommandLine(postmaster))
 	for _, pid := range proc.Children(postmaster) {
 		p, err := proc.Read(pid)
-		if err == nil && !p.Zombie() && !p.Exiting && l.See(int32(pid), proc.CommandLine(pid)) {
-			l.Serves(finishing.Child{PID: int32(pid), Start: p.Start})
+		if err == nil && !p.Zombie() && !p.Exiting && l.AddChild(int32(pid), proc.CommandLine(pid)) {
+			l.AddServing(shutdownscan.Child{PID: int32(pid), Start: p.Start})
 		}
 	}
 	return l

@@ -82,7 +82,7 @@ func TestRefusedClientsDoNotHurryAStop(t *testing.T) {
 	}
 	r := &Run{ID: postgres.Postmaster{PID: cmd.Process.Pid}, Ended: make(chan struct{})}
 	for range 50 { // one that is not scheduled for long is seen twice
-		if (&Keeper{}).isOnlyFinishing(t.Context(), r) {
+		if (&Supervisor{}).isOnlyFinishing(t.Context(), r) {
 			return
 		}
 	}

@@ -19,11 +19,11 @@ import (
 // blocks the next start. It returns when no process is left and the shared memory is unused. If ctx
 // ends first, the error names the processes that cannot die (state D, a disk that hangs). No
 // postmaster may be running.
-func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
+func (k *Supervisor) Sweep(ctx context.Context, last *PidFile) error {
 	if last == nil {
 		last, _ = k.ReadPidFile() // left by a crash
 	}
-	backoff := proc.Pace{Next: time.Millisecond, Limit: 50 * time.Millisecond}
+	backoff := proc.Backoff{Next: time.Millisecond, Limit: 50 * time.Millisecond}
 	for {
 		left, err := k.Orphans()
 		if err != nil && !backoff.Wait(ctx, nil) {
@@ -57,8 +57,8 @@ func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 	}
 }
 
-// Down fails if a server runs on the data directory.
-func (k *Keeper) Down() error {
+// CheckDown fails if a server runs on the data directory.
+func (k *Supervisor) CheckDown() error {
 	if r := k.Running(); r != nil {
 		return fmt.Errorf("a server is already running on the data directory, as process %d", r.ID.PID)
 	}
@@ -67,8 +67,8 @@ func (k *Keeper) Down() error {
 
 // PrepareOffline checks that the data directory is complete and that no server runs on it. It then
 // sweeps and repairs the directory, and returns pg_control.
-func (k *Keeper) AtRest(ctx context.Context) (*postgres.Control, error) {
-	if err := k.Down(); err != nil {
+func (k *Supervisor) PrepareOffline(ctx context.Context) (*postgres.Control, error) {
+	if err := k.CheckDown(); err != nil {
 		return nil, err
 	}
 	if c, problem := k.Data.Condition(); c != postgres.DataDirReady {
@@ -85,7 +85,7 @@ func (k *Keeper) AtRest(ctx context.Context) (*postgres.Control, error) {
 
 // Orphans lists the PostgreSQL server processes whose working directory is our data directory, and
 // those that a dead agent had released to become one.
-func (k *Keeper) Orphans() ([]int, error) {
+func (k *Supervisor) Orphans() ([]int, error) {
 	pids, err := proc.All()
 	if err != nil {
 		return nil, err
@@ -99,13 +99,13 @@ func (k *Keeper) Orphans() ([]int, error) {
 }
 
 // killOrphan kills pid if it still is one of ours once it is held by a handle.
-func (k *Keeper) killOrphan(pid int) {
+func (k *Supervisor) killOrphan(pid int) {
 	h, err := proc.Open(pid)
 	if err != nil {
 		return
 	}
 	defer h.Close()
-	if k.Ours(pid) || k.isHeldAtGate(pid) {
+	if k.IsServerProcess(pid) || k.isHeldAtGate(pid) {
 		_ = h.Signal(unix.SIGKILL)
 	}
 }
@@ -130,7 +130,7 @@ func sharedMemoryUsers(f *PidFile) int {
 }
 
 // SweepTools ends programs that a dead agent left working on the data directory.
-func (k *Keeper) SweepTools() {
+func (k *Supervisor) SweepTools() {
 	if m, err := k.Data.ReadMarker(); err != nil || m != nil && !m.Whole {
 		if err := k.EndScripts(); err != nil {
 			k.Log.Warn("could not terminate a command left by an earlier agent", "error", err)
@@ -164,10 +164,10 @@ func (k *Keeper) SweepTools() {
 
 // EndScripts kills what is left of user commands that fill the data directory. They would keep
 // writing there.
-func (k *Keeper) EndScripts() error {
+func (k *Supervisor) EndScripts() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	backoff := proc.Pace{Next: time.Millisecond, Limit: 50 * time.Millisecond}
+	backoff := proc.Backoff{Next: time.Millisecond, Limit: 50 * time.Millisecond}
 	mark := program.WorksOn(k.Data.Path)
 	for {
 		pids, err := proc.All()

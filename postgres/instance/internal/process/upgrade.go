@@ -16,8 +16,8 @@ func upgradeError(pid int) error {
 }
 
 // Upgrading fails while a server of pg_upgrade runs on the data directory.
-func (k *Keeper) Upgrading() error {
-	if f, err := k.ReadPidFile(); err == nil && f != nil && isUpgradeServer(f.pid) && k.Ours(f.pid) {
+func (k *Supervisor) Upgrading() error {
+	if f, err := k.ReadPidFile(); err == nil && f != nil && isUpgradeServer(f.pid) && k.IsServerProcess(f.pid) {
 		return upgradeError(f.pid)
 	}
 	return nil

@@ -11,7 +11,7 @@ func TestPlainKeepsTheVariablesOfArchives(t *testing.T) {
 		"PGHOST": false, "PGSSLMODE": false, "PGSERVICE": false, "PG_COLOR": false,
 	} {
 		t.Setenv(name, "x")
-		if got := slices.Contains(Plain(), name+"=x"); got != kept {
+		if got := slices.Contains(PlainEnvironment(), name+"=x"); got != kept {
 			t.Errorf("%s is passed on: %t, want %t", name, got, kept)
 		}
 	}

@@ -69,8 +69,9 @@ func Environment(extra ...string) []string {
 	return append(env, extra...)
 }
 
-// Plain is for programs whose output is parsed: without the agent's own libpq settings, in English.
-func Plain(extra ...string) []string {
+// PlainEnvironment is for programs whose output is parsed: without the agent's own libpq settings,
+// in English.
+func PlainEnvironment(extra ...string) []string {
 	env := slices.DeleteFunc(Environment(), isClientVariable)
 	return append(append(env, "LC_ALL=C"), extra...)
 }

@@ -6,14 +6,14 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/tanist-ha/tanist/postgres/instance/internal/life"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// Door connects to the agent's own server. All exported fields are required.
-type Door struct {
+// LocalConn connects to the agent's own server. All exported fields are required.
+type LocalConn struct {
 	Roles  *Roles
-	Server *process.Keeper
+	Server *process.Supervisor
 	Rules  Rules
 
 	Listen             string // listen_addresses
@@ -22,7 +22,7 @@ type Door struct {
 	ConnectPort        int
 	Socket, SocketRepl bool // prefer the Unix socket, for all connections or for those of replication
 
-	Life *life.Life
+	Life *background.Group
 	Log  *slog.Logger
 
 	lastRoute atomic.Pointer[verifiedRoute] // the route of the last successful login

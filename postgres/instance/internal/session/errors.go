@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
@@ -18,8 +18,8 @@ type loginError struct{ err error }
 func (e *loginError) Error() string { return e.err.Error() }
 func (e *loginError) Unwrap() error { return e.err }
 
-// NotIn marks err as a failure to open a session.
-func NotIn(err error) error { return &loginError{err} }
+// WrapLoginError marks err as a failure to open a session.
+func WrapLoginError(err error) error { return &loginError{err} }
 
 // loginRejectionCodes mean that a server rejects this login but accepts others. The server sends
 // them only after it has checked that it accepts connections at all.
@@ -33,13 +33,13 @@ var loginRejectionCodes = []string{
 // accepts other clients.
 func Refused(err error) bool {
 	var login *loginError
-	return errors.As(err, &login) && (slices.Contains(loginRejectionCodes, answer.Code(err)) || LockedOut(err))
+	return errors.As(err, &login) && (slices.Contains(loginRejectionCodes, sqlresult.Code(err)) || LockedOut(err))
 }
 
 // AcceptingDespite derives whether the server accepts connections from the error of an observation,
 // or from postmaster.pid if there was no response.
 func AcceptingDespite(err error, status string) postgres.Accepting {
-	switch code := answer.Code(err); {
+	switch code := sqlresult.Code(err); {
 	case code == postgres.CodeCannotConnectNow, code == postgres.CodeAdminShutdown, code == postgres.CodeCrashShutdown:
 		return postgres.AcceptingStarting // or stopping: it takes no writes
 	case code != "":
@@ -55,7 +55,7 @@ func AcceptingDespite(err error, status string) postgres.Accepting {
 // EndedByServer reports whether a request over a session that had served before failed because the
 // server has closed the session.
 func EndedByServer(err error) bool {
-	switch answer.Code(err) {
+	switch sqlresult.Code(err) {
 	case "", postgres.CodeAdminShutdown, postgres.CodeCrashShutdown:
 		return true
 	}

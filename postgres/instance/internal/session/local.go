@@ -7,22 +7,22 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Connect opens a superuser connection to the local server, over the first route that works.
 // statement is the statement timeout, or 0 for none.
-func (d *Door) Connect(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
+func (d *LocalConn) Connect(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
 	conn, err := d.tryRoutes(ctx, statement)
 	d.recordLogin(err)
 	return conn, err
 }
 
-func (d *Door) tryRoutes(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
+func (d *LocalConn) tryRoutes(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
 	var failed routeErrors
 	for _, w := range d.routes(d.Socket || d.Rules.Closed()) {
-		conninfo := d.Roles.Today(d.Roles.Superuser).Conninfo(w.host, w.port, d.Roles.Database)
+		conninfo := d.Roles.WithCurrentPassword(d.Roles.Superuser).Conninfo(w.host, w.port, d.Roles.Database)
 		conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
 		if err == nil {
 			err = d.verifyOwnServer(ctx, w, conn)
@@ -45,12 +45,12 @@ func (d *Door) tryRoutes(ctx context.Context, statement time.Duration) (postgres
 
 // ConnectTo opens a connection to another database of the local server, by the route that worked
 // before.
-func (d *Door) ConnectTo(ctx context.Context, database string, statement time.Duration) (postgres.Conn, error) {
+func (d *LocalConn) ConnectTo(ctx context.Context, database string, statement time.Duration) (postgres.Conn, error) {
 	in := d.lastRoute.Load()
 	if in == nil {
 		return nil, errors.New("no working connection to the server is known yet")
 	}
-	conninfo := d.Roles.Today(d.Roles.Superuser).Conninfo(in.route.host, in.route.port, database)
+	conninfo := d.Roles.WithCurrentPassword(d.Roles.Superuser).Conninfo(in.route.host, in.route.port, database)
 	conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
 	if err == nil {
 		err = d.verifyOwnServer(ctx, in.route, conn)
@@ -61,25 +61,26 @@ func (d *Door) ConnectTo(ctx context.Context, database string, statement time.Du
 	return conn, nil
 }
 
-// Ask sends one query over a connection of its own.
-func (d *Door) Ask(ctx context.Context, query string) ([][]*string, error) {
-	conn, err := d.Connect(ctx, Short)
+// Query sends one query over a connection of its own.
+func (d *LocalConn) Query(ctx context.Context, query string) ([][]*string, error) {
+	conn, err := d.Connect(ctx, ShortTimeout)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	return conn.Query(ctx, query)
 }
 
 // ConnectReplication opens a walsender connection to the local server.
-func (d *Door) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
+func (d *LocalConn) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
 	var failed routeErrors
 	for _, w := range d.routes(d.SocketRepl || d.Socket) {
 		if w.isIndirect && !d.isVerified(w) {
 			continue // a physical walsender cannot prove which server it belongs to
 		}
 		for _, c := range []Role{d.Roles.Replication, d.Roles.Superuser} {
-			conn, err := d.Roles.OpenReplication(ctx, d.Roles.Today(c).Conninfo(w.host, w.port, "replication"))
+			conninfo := d.Roles.WithCurrentPassword(c).Conninfo(w.host, w.port, "replication")
+			conn, err := d.Roles.OpenReplication(ctx, conninfo)
 			if err == nil {
 				return conn, nil
 			}
@@ -98,7 +99,7 @@ func (d *Door) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
 
 // localPort is the port of the server that runs, which may be another than the configured one until
 // its next start.
-func (d *Door) localPort() int {
+func (d *LocalConn) localPort() int {
 	if f := d.Server.ServerFile(); f != nil && f.Port != 0 {
 		return f.Port
 	}
@@ -106,7 +107,7 @@ func (d *Door) localPort() int {
 }
 
 // SocketDir is the folder of the running server's socket, absolute; "" if it has none.
-func (d *Door) SocketDir() string {
+func (d *LocalConn) SocketDir() string {
 	f := d.Server.ServerFile()
 	if f == nil || f.SocketDir == "" {
 		return ""

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
@@ -32,7 +32,7 @@ const (
 
 // recordLogin records the result of a login over all routes. A timeout, or an error from a server
 // that accepts no clients at all, changes nothing.
-func (d *Door) recordLogin(err error) {
+func (d *LocalConn) recordLogin(err error) {
 	before := d.lockout.Load()
 	switch {
 	case err == nil:
@@ -54,14 +54,14 @@ func (d *Door) recordLogin(err error) {
 }
 
 // RecheckLogin makes the next login retry due now. Call it after a reload of the server.
-func (d *Door) KnockSoon() {
+func (d *LocalConn) RecheckLogin() {
 	if l := d.lockout.Load(); l != nil {
 		d.lockout.CompareAndSwap(l, &lockout{l.reason, time.Now(), minLoginRetry})
 	}
 }
 
-// KeptOut returns why the server rejects the agent, or "" if it does not.
-func (d *Door) KeptOut() string {
+// LockoutReason returns why the server rejects the agent, or "" if it does not.
+func (d *LocalConn) LockoutReason() string {
 	if l := d.lockout.Load(); l != nil {
 		return l.reason
 	}
@@ -69,17 +69,17 @@ func (d *Door) KeptOut() string {
 }
 
 // RetryLoginIfDue checks in the background whether a lockout is over, once the backoff has passed.
-func (d *Door) Knock() {
+func (d *LocalConn) RetryLoginIfDue() {
 	l, now := d.lockout.Load(), time.Now()
 	if l == nil || now.Before(l.retryAt) ||
 		!d.lockout.CompareAndSwap(l, &lockout{l.reason, now.Add(l.backoff), min(2*l.backoff, maxLoginRetry)}) {
 		return
 	}
 	d.Life.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, Short)
+		ctx, cancel := context.WithTimeout(ctx, ShortTimeout)
 		defer cancel()
-		if conn, err := d.Connect(ctx, Short); err == nil {
-			answer.Close(conn)
+		if conn, err := d.Connect(ctx, ShortTimeout); err == nil {
+			sqlresult.Close(conn)
 		}
 	})
 }
@@ -133,7 +133,7 @@ func (r routeErrors) Unwrap() []error { return r }
 // isRouteIndependent reports whether every route would get this error, because it concerns the
 // server and not the client or its address.
 func isRouteIndependent(err error) bool {
-	switch answer.Code(err) {
+	switch sqlresult.Code(err) {
 	case "", postgres.CodeInvalidAuth, postgres.CodeInvalidPassword:
 		return false
 	}
@@ -149,7 +149,7 @@ func LockedOut(err error) bool {
 	}
 	found := false
 	for _, e := range all {
-		code := answer.Code(e)
+		code := sqlresult.Code(e)
 		var certificate *tls.CertificateVerificationError
 		var late interface{ Timeout() bool }
 		switch {
@@ -164,9 +164,9 @@ func LockedOut(err error) bool {
 
 // explainLogin says why the superuser's login over w failed, and which line of pg_hba.conf decided
 // it.
-func (d *Door) explainLogin(w route, err error) *routeError {
+func (d *LocalConn) explainLogin(w route, err error) *routeError {
 	r := &routeError{route: w, err: err, maybeOtherServer: w.isIndirect && !d.isVerified(w)}
-	if code := answer.Code(err); code != postgres.CodeInvalidAuth && code != postgres.CodeInvalidPassword {
+	if code := sqlresult.Code(err); code != postgres.CodeInvalidAuth && code != postgres.CodeInvalidPassword {
 		return r
 	}
 	path, tls := d.Rules.LoginRules()

@@ -19,8 +19,8 @@ var sslRequest = []byte{0, 0, 0, 8, 4, 210, 22, 47}
 
 // ProbePostmaster connects like a new client, and waits for a response until ctx ends. It returns
 // the postmaster's error if that cannot fork a backend. It returns "" if it can, or if it is gone.
-func (d *Door) Ring(ctx context.Context) (refusal string) {
-	host, port := d.Nearest()
+func (d *LocalConn) ProbePostmaster(ctx context.Context) (refusal string) {
+	host, port := d.PreferredAddress()
 	network, address := "tcp", HostPort(host, port)
 	if strings.HasPrefix(host, "/") {
 		network, address = "unix", filepath.Join(host, ".s.PGSQL."+strconv.Itoa(port))

@@ -70,7 +70,7 @@ func (r *Roles) PrimaryConninfo(u *postgres.Upstream) string {
 		"sslmode": "prefer", "gssencmode": "prefer", "channel_binding": "prefer",
 	}
 	maps.Copy(ci, r.Replication.Options)
-	if r.Today(r.Replication).Password != "" {
+	if r.WithCurrentPassword(r.Replication).Password != "" {
 		ci["passfile"] = r.PgPass
 	}
 	if r.KrbSrvName != "" {
@@ -82,7 +82,7 @@ func (r *Roles) PrimaryConninfo(u *postgres.Upstream) string {
 	if r.Major >= 17 {
 		ci["dbname"] = r.Database // slot synchronization logs in to it
 	}
-	if r.Today(r.Replication).Password != "" && os.Getenv("PGPASSWORD") != "" {
+	if r.WithCurrentPassword(r.Replication).Password != "" && os.Getenv("PGPASSWORD") != "" {
 		// else libpq prefers the variable, which may be a backup tool's, to the password file
 		return ci.Format() + " password=''"
 	}
@@ -91,7 +91,7 @@ func (r *Roles) PrimaryConninfo(u *postgres.Upstream) string {
 
 // ToolConninfo is for a program with the environment of Secrets.
 func (r *Roles) ToolConninfo(c Role, u *postgres.Upstream, database string) postgres.Conninfo {
-	ci := r.Shown(c.Conninfo(u.Host, u.Port, database))
+	ci := r.WithoutSecrets(c.Conninfo(u.Host, u.Port, database))
 	if r.KrbSrvName != "" {
 		ci["krbsrvname"] = r.KrbSrvName
 	}
@@ -107,7 +107,8 @@ func (r *Roles) WritePassFile(host string, port int) error {
 	if slices.ContainsFunc(hosts, func(h string) bool { return strings.HasPrefix(h, "/") }) {
 		hosts = append(hosts, "localhost") // libpq looks a socket up under that name
 	}
-	for _, c := range []Role{r.Today(r.Replication), r.Today(r.Rewind), r.Today(r.Superuser)} {
+	for _, c := range []Role{r.Replication, r.Rewind, r.Superuser} {
+		c = r.WithCurrentPassword(c)
 		if c.Password == "" || slices.Contains(done, c.Username) {
 			continue
 		}
@@ -142,15 +143,15 @@ func HostPort(host string, port int) string { return net.JoinHostPort(host, strc
 
 // ToolEnvironment is for programs that connect to another server.
 func (r *Roles) ToolEnvironment() []string {
-	env := append(program.Plain("PGCONNECT_TIMEOUT=10", "PGOPTIONS="+r.toolOptions()), r.Secrets()...)
+	env := append(program.PlainEnvironment("PGCONNECT_TIMEOUT=10", "PGOPTIONS="+r.toolOptions()), r.Secrets()...)
 	if r.KrbSrvName != "" {
 		env = append(env, "PGKRBSRVNAME="+r.KrbSrvName)
 	}
 	return env
 }
 
-// Today returns c with its current password.
-func (r *Roles) Today(c Role) Role {
+// WithCurrentPassword returns c with its current password.
+func (r *Roles) WithCurrentPassword(c Role) Role {
 	if changed := r.passwords.Load(); changed != nil {
 		if p, ok := (*changed)[c.Username]; ok {
 			c.Password = p
@@ -162,18 +163,18 @@ func (r *Roles) Today(c Role) Role {
 // OpenRewind connects to a database of u by the role that may read files there.
 func (r *Roles) OpenRewind(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
 	return r.Connector.Connect(ctx, postgres.ConnectParams{
-		Conninfo: r.Today(r.Rewind).Conninfo(u.Host, u.Port, r.Database),
+		Conninfo: r.WithCurrentPassword(r.Rewind).Conninfo(u.Host, u.Port, r.Database),
 		Session:  r.commonSettings(),
 	})
 }
 
 // OpenAsAnyRole connects to a database of u as the first of our roles that is accepted. The
 // superuser may not be allowed to connect from here.
-func (r *Roles) OpenAnybody(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
+func (r *Roles) OpenAsAnyRole(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
 	var errs []error
 	for _, c := range []Role{r.Replication, r.Rewind} {
 		conn, err := r.Connector.Connect(ctx, postgres.ConnectParams{
-			Conninfo: r.Today(c).Conninfo(u.Host, u.Port, r.Database),
+			Conninfo: r.WithCurrentPassword(c).Conninfo(u.Host, u.Port, r.Database),
 			Session:  r.commonSettings(),
 		})
 		if err == nil {

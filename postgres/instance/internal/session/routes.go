@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
@@ -34,7 +34,7 @@ type verifiedRoute struct {
 }
 
 // routes returns the routes to the local server, best first.
-func (d *Door) routes(preferSocket bool) []route {
+func (d *LocalConn) routes(preferSocket bool) []route {
 	port := d.localPort()
 	var routes []route
 	for _, host := range d.localHosts() {
@@ -58,15 +58,16 @@ func (d *Door) routes(preferSocket bool) []route {
 	return routes
 }
 
-// Nearest is the address of the local server that is tried first where a socket is preferred.
-func (d *Door) Nearest() (host string, port int) {
+// PreferredAddress is the address of the local server that is tried first where a socket is
+// preferred.
+func (d *LocalConn) PreferredAddress() (host string, port int) {
 	w := d.routes(true)[0]
 	return w.host, w.port
 }
 
 // localHosts are the TCP addresses at which the server listens on this machine, best first:
 // localhost, if it does there.
-func (d *Door) localHosts() []string {
+func (d *LocalConn) localHosts() []string {
 	var hosts []string
 	loopback := false
 	for _, a := range strings.Split(d.Listen, ",") {
@@ -88,7 +89,7 @@ func (d *Door) localHosts() []string {
 }
 
 // rememberRoute records a successful login over w.
-func (d *Door) rememberRoute(w route) {
+func (d *LocalConn) rememberRoute(w route) {
 	if r := d.Server.Last(); r != nil && !d.isVerified(w) {
 		d.lastRoute.Store(&verifiedRoute{postmaster: r.ID, closed: d.Rules.Closed(), route: w})
 	}
@@ -102,7 +103,7 @@ func (w route) String() string {
 }
 
 // isVerified reports whether w has led to the server that runs now.
-func (d *Door) isVerified(w route) bool {
+func (d *LocalConn) isVerified(w route) bool {
 	in, r := d.lastRoute.Load(), d.Server.Last()
 	return in != nil && r != nil && in.route == w && in.postmaster == r.ID && in.closed == d.Rules.Closed()
 }
@@ -111,7 +112,7 @@ func (d *Door) isVerified(w route) bool {
 // on one address, or on all while ours fails to start. A local backend is identified by its
 // process. Otherwise the server must return postmaster.pid, whose first lines hold the pid, the
 // data directory and the start time.
-func (d *Door) verifyOwnServer(ctx context.Context, w route, conn postgres.Conn) error {
+func (d *LocalConn) verifyOwnServer(ctx context.Context, w route, conn postgres.Conn) error {
 	if !w.isIndirect && (d.isVerified(w) || d.isOwnBackend(ctx, conn)) {
 		return nil
 	}
@@ -119,19 +120,19 @@ func (d *Door) verifyOwnServer(ctx context.Context, w route, conn postgres.Conn)
 	if err == nil {
 		var own []byte
 		own, err = os.ReadFile(d.Server.PidFilePath())
-		if err == nil && !sameStart((&answer.Row{Cols: rows[0]}).Text(), string(own)) {
+		if err == nil && !sameStart((&sqlresult.Row{Cols: rows[0]}).Text(), string(own)) {
 			err = errors.New("another server answers there")
 		}
 	}
 	if err != nil {
-		answer.Close(conn)
+		sqlresult.Close(conn)
 		return fmt.Errorf("check that %s:%d is this member's server: %w", w.host, w.port, err)
 	}
 	return nil
 }
 
 // isOwnBackend reports whether the backend of conn is a process of our server.
-func (d *Door) isOwnBackend(ctx context.Context, conn postgres.Conn) bool {
+func (d *LocalConn) isOwnBackend(ctx context.Context, conn postgres.Conn) bool {
 	rows, err := conn.Query(ctx, "SELECT pg_backend_pid()")
 	if err != nil {
 		return false
@@ -151,7 +152,7 @@ func sameStart(a, b string) bool {
 }
 
 // Backend opens the process whose pid is in rows, if it belongs to our server.
-func (d *Door) Backend(rows [][]*string) *proc.Handle {
+func (d *LocalConn) Backend(rows [][]*string) *proc.Handle {
 	if len(rows) != 1 || len(rows[0]) != 1 || rows[0][0] == nil {
 		return nil
 	}
@@ -163,7 +164,7 @@ func (d *Door) Backend(rows [][]*string) *proc.Handle {
 	if err != nil {
 		return nil
 	}
-	if !d.Server.Ours(pid) || !h.Alive() {
+	if !d.Server.IsServerProcess(pid) || !h.Alive() {
 		h.Close()
 		return nil
 	}

@@ -16,8 +16,9 @@ import (
 // password in the password file, and the passphrase of its TLS key in a service file (PostgreSQL
 // documentation, "The Connection Service File").
 
-// Shown is ci without its secrets. A program with the environment of Secrets finds them again.
-func (r *Roles) Shown(ci postgres.Conninfo) postgres.Conninfo {
+// WithoutSecrets is ci without its secrets. A program with the environment of Secrets finds them
+// again.
+func (r *Roles) WithoutSecrets(ci postgres.Conninfo) postgres.Conninfo {
 	delete(ci, "password")
 	if n := slices.Index(r.passphrases(), ci["sslpassword"]); n >= 0 {
 		delete(ci, "sslpassword")
@@ -72,9 +73,9 @@ type passFile struct {
 	lines []byte
 }
 
-// KeepPassFile writes the password file again if libpq would no longer find our lines in it, and
+// EnsurePassFile writes the password file again if libpq would no longer find our lines in it, and
 // reports whether it had to. A WAL receiver reads it at each connection, and /tmp is often cleaned.
-func (r *Roles) KeepPassFile() (lost bool, err error) {
+func (r *Roles) EnsurePassFile() (lost bool, err error) {
 	r.passFile.mu.Lock()
 	defer r.passFile.mu.Unlock()
 	if len(r.passFile.lines) == 0 {

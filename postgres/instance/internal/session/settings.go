@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -22,8 +22,8 @@ const Heartbeat = "Patroni Heartbeat"
 
 // Statement timeouts: short for a session that only observes; a task is limited by its context.
 const (
-	Short = 2 * time.Second
-	Long  = time.Duration(0)
+	ShortTimeout = 2 * time.Second
+	NoTimeout    = time.Duration(0)
 )
 
 // commonSettings are the session settings that any role may set. Those that are left out affect
@@ -95,7 +95,7 @@ func (r *Roles) OpenSession(ctx context.Context, to postgres.Conninfo, statement
 		return open(r.commonSettings())
 	}
 	conn, err := open(r.superuserSettings())
-	if code := answer.Code(err); code == postgres.CodeInsufficientPrivilege || code == postgres.CodeUndefinedObject {
+	if code := sqlresult.Code(err); code == postgres.CodeInsufficientPrivilege || code == postgres.CodeUndefinedObject {
 		if conn, second := open(r.commonSettings()); second == nil {
 			r.noSuperuser.Store(true)
 			r.Log.Warn("the agent's role may not set all parameters of its sessions (hint: make it a superuser)",

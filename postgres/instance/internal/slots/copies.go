@@ -15,7 +15,7 @@ import (
 // Install writes the state files of logical slots, by name, for a stopped server to read at its
 // start. It leaves existing slots alone that the agent did not create. limit is
 // max_replication_slots, or 0 if unknown: PostgreSQL does not start with more slots than that.
-func (k *Keeper) Install(states map[string][]byte, limit int) error {
+func (k *Manager) Install(states map[string][]byte, limit int) error {
 	if len(states) == 0 {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (k *Keeper) Install(states map[string][]byte, limit int) error {
 	count := len(entries)
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		dir := filepath.Join(folder, name)
-		_, ours := k.Made(name)
+		_, ours := k.CreatedHere(name)
 		switch exists := disk.Exists(dir); {
 		case !postgres.ValidSlotName(name), exists && !ours:
 			continue
@@ -44,7 +44,7 @@ func (k *Keeper) Install(states map[string][]byte, limit int) error {
 	return errors.Join(errs...)
 }
 
-func (k *Keeper) install(name, dir string, state []byte) error {
+func (k *Manager) install(name, dir string, state []byte) error {
 	if err := k.remember(nil, []string{configuredPrefix + name}); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ func TestInstallStaysWithinTheLimit(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "pg_replslot", "member"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	k := &Keeper{File: filepath.Join(dir, "slots"), Server: &process.Keeper{}}
+	k := &Manager{File: filepath.Join(dir, "slots"), Server: &process.Supervisor{}}
 	k.Server.Data = &datadir.Dir{Path: dir}
 	k.Load()
 	for range 2 { // the second time, a is replaced

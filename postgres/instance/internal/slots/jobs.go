@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -32,7 +32,7 @@ type jobs struct {
 
 // inBackground runs work for a slot, unless earlier work on it still runs, and waits for it until
 // ctx ends. It returns the error of the last attempt that has ended.
-func (k *Keeper) inBackground(ctx context.Context, slot string, work func(context.Context) error) error {
+func (k *Manager) inBackground(ctx context.Context, slot string, work func(context.Context) error) error {
 	r := k.Server.Running()
 	if r == nil {
 		return errNotRunning
@@ -50,7 +50,7 @@ func (k *Keeper) inBackground(ctx context.Context, slot string, work func(contex
 }
 
 // startJob starts work for a slot, or returns the job that still runs for it.
-func (k *Keeper) startJob(server postgres.Postmaster, slot string, work func(context.Context) error) (*job, bool) {
+func (k *Manager) startJob(server postgres.Postmaster, slot string, work func(context.Context) error) (*job, bool) {
 	k.jobs.mu.Lock()
 	defer k.jobs.mu.Unlock()
 	j := &job{server: server, done: make(chan struct{})}
@@ -83,7 +83,7 @@ func (k *Keeper) startJob(server postgres.Postmaster, slot string, work func(con
 }
 
 // Interrupt ends the work on logical slots. A consumer cannot use a slot that is being advanced.
-func (k *Keeper) Interrupt() {
+func (k *Manager) Interrupt() {
 	k.jobs.mu.Lock()
 	defer k.jobs.mu.Unlock()
 	for _, j := range k.jobs.bySlot {
@@ -96,14 +96,14 @@ func (k *Keeper) Interrupt() {
 const loginTimeout = 10 * time.Second
 
 // execIn runs a statement in a database, without a timeout.
-func (k *Keeper) execIn(ctx context.Context, database, statement string) error {
+func (k *Manager) execIn(ctx context.Context, database, statement string) error {
 	login, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	conn, err := k.Door.ConnectTo(login, database, session.Long)
+	conn, err := k.LocalConn.ConnectTo(login, database, session.NoTimeout)
 	if err != nil {
 		return err
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	// Otherwise the backend would keep the slot after we have closed the connection, or have died.
 	if err := conn.Exec(login, "SET client_connection_check_interval = '250ms'"); err != nil {
 		return fmt.Errorf("prepare the session: %w", err)

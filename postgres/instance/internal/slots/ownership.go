@@ -16,7 +16,7 @@ import (
 const configuredPrefix = "="
 
 // Load reads the file. Without it, only slots named after a member count as ours.
-func (k *Keeper) Load() {
+func (k *Manager) Load() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.createdHere = map[string]bool{}
@@ -29,8 +29,9 @@ func (k *Keeper) Load() {
 	}
 }
 
-// Made reports whether a slot was made here for a member, or because the configuration names it.
-func (k *Keeper) Made(slot string) (forMember, forName bool) {
+// CreatedHere reports whether a slot was made here for a member, or because the configuration names
+// it.
+func (k *Manager) CreatedHere(slot string) (forMember, forName bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.createdHere[slot], k.createdHere[configuredPrefix+slot]
@@ -39,7 +40,7 @@ func (k *Keeper) Made(slot string) (forMember, forName bool) {
 // remember records slots that are being created here. It forgets those that no longer exist,
 // because a later slot of that name is not ours. have lists the existing slots, or is nil if they
 // are unknown.
-func (k *Keeper) remember(have map[string]bool, making []string) error {
+func (k *Manager) remember(have map[string]bool, making []string) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	made := maps.Clone(k.createdHere)
@@ -59,13 +60,13 @@ func (k *Keeper) remember(have map[string]bool, making []string) error {
 	return nil
 }
 
-func (k *Keeper) write(made map[string]bool) error {
+func (k *Manager) write(made map[string]bool) error {
 	return disk.Write(k.File, []byte(strings.Join(slices.Sorted(maps.Keys(made)), "\n")+"\n"), 0o600)
 }
 
-// KeepFile writes the file again if it is gone, and reports whether it was. Without it, the next
+// EnsureFile writes the file again if it is gone, and reports whether it was. Without it, the next
 // agent would never drop the slot of a member that has left.
-func (k *Keeper) KeepFile() (lost bool, err error) {
+func (k *Manager) EnsureFile() (lost bool, err error) {
 	if disk.Exists(k.File) { // without the lock: observations need that, also while the disk hangs
 		return false, nil
 	}

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/life"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -22,12 +22,12 @@ import (
 // Manager creates and drops the slots of one server. It records the ones that it created in a file
 // next to the data directory, because PostgreSQL does not record a slot's creator. A member may
 // leave the cluster while this server is down, and its slot would then fill the disk.
-type Keeper struct {
-	File   string // records which slots were created here
-	Door   *session.Door
-	Server *process.Keeper
-	Life   *life.Life
-	Log    *slog.Logger
+type Manager struct {
+	File      string // records which slots were created here
+	LocalConn *session.LocalConn
+	Server    *process.Supervisor
+	Life      *background.Group
+	Log       *slog.Logger
 
 	mu          sync.Mutex
 	createdHere map[string]bool // replaced, never changed
@@ -44,23 +44,23 @@ func createPhysical(name string) string {
 // createSlot makes a physical slot. One that exists is fine.
 func createSlot(ctx context.Context, conn postgres.Conn, name string) error {
 	err := conn.Exec(ctx, createPhysical(name))
-	if answer.Code(err) == postgres.CodeDuplicateObject {
+	if sqlresult.Code(err) == postgres.CodeDuplicateObject {
 		return nil
 	}
 	return err
 }
 
 // Create creates the slots in names that are missing.
-func (k *Keeper) Create(ctx context.Context, names []string) error {
+func (k *Manager) Create(ctx context.Context, names []string) error {
 	missing := func(name string) bool { return !disk.Exists(filepath.Join(k.Server.Data.Path, "pg_replslot", name)) }
 	if !slices.ContainsFunc(names, missing) { // the usual case, and clients may be waiting: no connection
 		return k.remember(nil, names)
 	}
-	conn, err := k.Door.Connect(ctx, session.Short)
+	conn, err := k.LocalConn.Connect(ctx, session.ShortTimeout)
 	if err != nil {
 		return err
 	}
-	defer answer.Close(conn)
+	defer sqlresult.Close(conn)
 	errs := []error{k.remember(nil, names)}
 	for _, n := range names {
 		if err := createSlot(ctx, conn, n); err != nil {
@@ -72,7 +72,7 @@ func (k *Keeper) Create(ctx context.Context, names []string) error {
 
 // changeBatch is a list of slot changes in progress. A failed change does not stop the others.
 type changeBatch struct {
-	*Keeper
+	*Manager
 	ctx       context.Context
 	conn      postgres.Conn
 	existing  map[string]bool   // the slots that exist
@@ -88,18 +88,18 @@ func (o *changeBatch) addError(what string, err error) {
 
 // Change carries out w, with unwanted in place of w.Drop. Work on logical slots continues after ctx
 // ends.
-func (k *Keeper) Change(
+func (k *Manager) Change(
 	ctx context.Context, w postgres.SlotOrder, unwanted func(name string, physical bool) bool,
 ) error {
 	if k.Server.Running() == nil {
 		return errNotRunning
 	}
-	conn, err := k.Door.Connect(ctx, session.Long)
+	conn, err := k.LocalConn.Connect(ctx, session.NoTimeout)
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
-	defer answer.Close(conn)
-	o := &changeBatch{Keeper: k, ctx: ctx, conn: conn, existing: map[string]bool{}, databases: map[string]string{}}
+	defer sqlresult.Close(conn)
+	o := &changeBatch{Manager: k, ctx: ctx, conn: conn, existing: map[string]bool{}, databases: map[string]string{}}
 	if err := o.drop(unwanted); err != nil {
 		return fmt.Errorf("list the slots: %w", err)
 	}
@@ -123,7 +123,7 @@ func (k *Keeper) Change(
 // adopt records configured slots as ours, although the agent did not create them.
 func (o *changeBatch) adopt(names []string) {
 	for _, name := range names {
-		if _, ours := o.Made(name); ours || !o.existing[name] {
+		if _, ours := o.CreatedHere(name); ours || !o.existing[name] {
 			continue
 		}
 		err := o.remember(nil, []string{configuredPrefix + name})
@@ -150,9 +150,9 @@ func (o *changeBatch) create(slots []postgres.NamedSlot, physical bool) {
 
 // recordIfCreated records a configured slot if err shows that its creation succeeded. A slot that
 // another client created at the same moment may be of another kind, and is not ours yet.
-func (k *Keeper) recordIfCreated(name string, err error) error {
+func (k *Manager) recordIfCreated(name string, err error) error {
 	switch {
-	case answer.Code(err) == postgres.CodeDuplicateObject:
+	case sqlresult.Code(err) == postgres.CodeDuplicateObject:
 		return nil
 	case err != nil:
 		return err
@@ -179,7 +179,7 @@ func (o *changeBatch) drop(unwanted func(name string, physical bool) bool) error
 		return err
 	}
 	for _, cols := range rows {
-		r := &answer.Row{Cols: cols}
+		r := &sqlresult.Row{Cols: cols}
 		name, active, status, physical := r.Text(), r.Bool(), r.Text(), r.Bool()
 		o.existing[name] = true
 		if !physical {
@@ -189,7 +189,7 @@ func (o *changeBatch) drop(unwanted func(name string, physical bool) bool) error
 			continue
 		}
 		err := dropSlot(o.ctx, o.conn, name)
-		switch code := answer.Code(err); {
+		switch code := sqlresult.Code(err); {
 		case code == postgres.CodeObjectInUse: // it has just become active
 		case err != nil && code != postgres.CodeUndefinedObject:
 			o.addError("drop slot "+name, err)
@@ -231,7 +231,7 @@ func advanceSlot(name, column string, to postgres.LSN) string {
 
 // unlessInUse returns err, or nil if it says that the slot has become active.
 func unlessInUse(err error) error {
-	if answer.Code(err) == postgres.CodeObjectInUse {
+	if sqlresult.Code(err) == postgres.CodeObjectInUse {
 		return nil
 	}
 	return err

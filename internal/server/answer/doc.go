@@ -1,2 +1,0 @@
-// Package answer parses PostgreSQL's query results and error codes.
-package answer

@@ -1,0 +1,2 @@
+// Package sqlresult parses PostgreSQL's query results and error codes.
+package sqlresult

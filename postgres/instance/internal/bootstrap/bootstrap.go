@@ -1,0 +1,235 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
+)
+
+// Bootstrap carries out TaskBootstrap. It leaves a closed server running: only the local superuser
+// can log in until TaskOpen. Until then the marker says that the cluster is unfinished.
+func (f *Bootstrapper) Bootstrap(ctx context.Context, phase func(postgres.Phase)) (postgres.Outcome, error) {
+	out, err := f.createCluster(ctx, phase)
+	if err != nil {
+		m, _ := f.Data.ReadMarker()
+		if m != nil && m.Work == postgres.TaskBootstrap && f.Data.CheckMarkerMatches() == nil {
+			f.recordFailure(err)
+		}
+	}
+	return out, err
+}
+
+func (f *Bootstrapper) createCluster(ctx context.Context, phase func(postgres.Phase)) (postgres.Outcome, error) {
+	var out postgres.Outcome
+	kills := f.Server.Kills()
+	if c, problem := f.Data.Condition(); c != postgres.DataDirEmpty {
+		return out, fmt.Errorf("the data directory is not empty but %s: %s", c, problem)
+	}
+	if err := errors.Join(f.Conf.CheckClosable(), f.Conf.PrepareDirEarly()); err != nil {
+		return out, err
+	}
+	if err := f.Data.WriteMarker(datadir.Marker{Work: postgres.TaskBootstrap}); err != nil {
+		return out, err
+	}
+	makeData := func() error { return f.initDB(ctx) }
+	if f.Method != nil {
+		makeData = func() error { return f.runMethod(ctx, phase) }
+	}
+	stopTracking, err := f.Data.TrackCreated(nil)
+	if err != nil {
+		return out, err
+	}
+	err = makeData()
+	if stopTracking(); err != nil {
+		return out, err
+	}
+	f.Conf.UseEnglishMessages(true)
+	if err := f.Conf.PrepareFirstStart(f.Method != nil); err != nil {
+		return out, err
+	}
+	s, _ := f.Conf.Current()
+	f.Conf.MakeStatsFolder(ctx)
+	l := process.Launch{Args: f.Conf.ServerArguments(s, nil, false), Kills: kills, Locks: f.Conf.SocketLocks(ctx)}
+	if f.Method != nil {
+		l.Args, l.Recovers = append(l.Args, f.Conf.RecoveryArguments()...), true
+	}
+	if _, err := f.Server.Start(ctx, l, phase); err != nil {
+		return out, err
+	}
+	f.Conf.UseEnglishMessages(false)
+	f.Conf.StartSucceeded(s, false)
+	if err := f.Conf.WriteRole(nil); err != nil { // the server reads it as it is opened
+		return out, err
+	}
+	if err := f.populate(ctx); err != nil {
+		return out, err
+	}
+	control, err := f.Data.ReadControl(ctx)
+	if err != nil {
+		return out, err
+	}
+	out.SystemID = control.SystemID
+	return out, nil
+}
+
+func (f *Bootstrapper) initDB(ctx context.Context) error {
+	// Without --no-clean initdb would delete by name, even if another volume has been mounted
+	// there.
+	args := []string{"--pgdata=" + f.Data.Path, "--username=" + f.Roles.Superuser.Username, "--no-sync", "--no-clean"}
+	if p := f.Roles.WithCurrentPassword(f.Roles.Superuser).Password; p != "" {
+		file := f.Data.Beside(".pwfile")
+		if err := disk.Write(file, []byte(p+"\n"), 0o600); err != nil {
+			return err
+		}
+		defer os.Remove(file)
+		args = append(args, "--pwfile="+file)
+	}
+	if err := os.MkdirAll(f.Data.Path, 0o700); err != nil {
+		return err
+	}
+	c := program.Command{
+		Path: f.Data.Programs.Path(program.InitDB),
+		Args: append(args, f.InitDB...),
+		Env:  program.Environment(),
+	}
+	if err := c.Run(ctx); err != nil {
+		return fmt.Errorf("create a new cluster: %w", err)
+	}
+	return f.Data.Sync()
+}
+
+// populate makes the roles and runs the user's script.
+func (f *Bootstrapper) populate(ctx context.Context) error {
+	conn, err := f.LocalConn.Connect(ctx, session.NoTimeout)
+	if err != nil {
+		return fmt.Errorf("connect to the new server: %w", err)
+	}
+	defer sqlresult.Close(conn)
+	if f.Method != nil { // the backup may have an old password
+		superuser := f.Roles.WithCurrentPassword(f.Roles.Superuser)
+		if err := MakeRole(ctx, conn, superuser, "LOGIN", "SUPERUSER"); err != nil {
+			return err
+		}
+	}
+	if f.PostBootstrap != "" {
+		if err := f.postBootstrap(ctx); err != nil {
+			return err
+		}
+	}
+	replication := f.Roles.WithCurrentPassword(f.Roles.Replication)
+	if err := MakeRole(ctx, conn, replication, "LOGIN", "REPLICATION"); err != nil {
+		return err
+	}
+	if err := f.makeRewindRole(ctx, conn); err != nil {
+		return err
+	}
+	return f.makeUsers(ctx, conn)
+}
+
+// rewindFunctions are what pg_rewind calls on its source (PostgreSQL documentation, pg_rewind).
+var rewindFunctions = []string{
+	"pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)", "pg_read_binary_file(text)",
+	"pg_read_binary_file(text, bigint, bigint, boolean)",
+}
+
+func (f *Bootstrapper) makeRewindRole(ctx context.Context, conn postgres.Conn) error {
+	c := f.Roles.WithCurrentPassword(f.Roles.Rewind)
+	if c.Username == f.Roles.Superuser.Username {
+		return nil
+	}
+	if err := MakeRole(ctx, conn, c, "LOGIN"); err != nil {
+		return err
+	}
+	for _, function := range rewindFunctions {
+		grant := "GRANT EXECUTE ON FUNCTION pg_catalog." + function + " TO " + postgres.QuoteIdent(c.Username)
+		if err := conn.Exec(ctx, grant); err != nil {
+			return fmt.Errorf("grant what pg_rewind needs: %w", err)
+		}
+	}
+	return nil
+}
+
+// makeUsers makes the roles of bootstrap.users.
+func (f *Bootstrapper) makeUsers(ctx context.Context, conn postgres.Conn) error {
+	if len(f.Users) > 0 {
+		f.Log.Warn("bootstrap.users is honoured, but Patroni dropped it in version 4: " +
+			"move these roles to post_bootstrap")
+	}
+	for _, u := range f.Users {
+		options := []string{"LOGIN"}
+		for _, o := range u.Options {
+			if strings.EqualFold(o, "nologin") {
+				options = slices.DeleteFunc(options, func(x string) bool { return x == "LOGIN" })
+			}
+			if strings.ContainsAny(o, ";'\"") {
+				return fmt.Errorf("bootstrap.users: option %q of %s is not a role option", o, u.Name)
+			}
+			options = append(options, strings.ToUpper(o))
+		}
+		if err := MakeRole(ctx, conn, session.Role{Username: u.Name, Password: u.Password}, options...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// MakeRole creates a role, or alters it if a script has created it before.
+func MakeRole(ctx context.Context, conn postgres.Conn, c session.Role, options ...string) error {
+	rest := postgres.QuoteIdent(c.Username) + " WITH " + strings.Join(options, " ")
+	password, err := storedPassword(ctx, conn, c)
+	if err != nil {
+		return fmt.Errorf("create role %s: %w", c.Username, err)
+	}
+	if password != "" {
+		rest += " PASSWORD " + postgres.QuoteLiteral(password)
+	}
+	err = conn.Exec(ctx, "CREATE ROLE "+rest)
+	if sqlresult.Code(err) == postgres.CodeDuplicateObject {
+		err = conn.Exec(ctx, "ALTER ROLE "+rest)
+	}
+	if err != nil {
+		return fmt.Errorf("create role %s: %w", c.Username, err)
+	}
+	return nil
+}
+
+// storedPassword returns the password as it is sent to the server. The server would convert a
+// non-ASCII password to the database encoding, if it can at all, and logins would then fail. So
+// such a password is sent as a verifier.
+func storedPassword(ctx context.Context, conn postgres.Conn, c session.Role) (string, error) {
+	if rolepassword.IsASCII(c.Password) {
+		return c.Password, nil
+	}
+	rows, err := conn.Query(ctx, "SHOW password_encryption")
+	if err != nil {
+		return "", err
+	}
+	return rolepassword.Verifier(*rows[0][0], c.Username, c.Password)
+}
+
+// postBootstrap runs the user's script against the closed server: over the socket, where the
+// account that runs it is let in as the superuser.
+func (f *Bootstrapper) postBootstrap(ctx context.Context) error {
+	host, port := f.LocalConn.PreferredAddress()
+	ci := f.Roles.WithoutSecrets(f.Roles.Superuser.Conninfo(host, port, f.Roles.Database))
+	if err := f.Roles.WritePassFile(host, port); err != nil {
+		return err
+	}
+	env := append(f.Roles.Secrets(), "PGOPTIONS="+f.Roles.ScriptOptions())
+	if err := f.Data.Programs.Script(ctx, f.PostBootstrap, []string{ci.Format()}, env); err != nil {
+		return fmt.Errorf("post_bootstrap: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package healthcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+)
+
+// walSegmentSize is the size of a WAL file. A server without space for the next one exits.
+const walSegmentSize = 16 << 20
+
+// probeDisks writes a page to the disk of the data directory, and to that of pg_wal where that is
+// another one.
+func (c *Checkup) probeDisks(context.Context) []postgres.Ailment {
+	wal := filepath.Join(c.Data.Path, "pg_wal")
+	var own, other unix.Stat_t
+	if unix.Stat(c.Data.Path, &own) != nil || unix.Stat(wal, &other) != nil {
+		return nil // there is no server's data
+	}
+	found := c.probeDisk("the data directory", c.Data.Path)
+	if own.Dev != other.Dev {
+		found = append(found, c.probeDisk("pg_wal", wal)...)
+	}
+	c.isDiskFull = len(found) > 0 && found[0].Kind == postgres.DiskFull
+	return found
+}
+
+func (c *Checkup) probeDisk(what, dir string) []postgres.Ailment {
+	least := int64(walSegmentSize)
+	if c.isDiskFull {
+		least *= 2 // hysteresis: the result must not flip with each file
+	}
+	free, err := disk.Free(dir), writeTestPage(dir)
+	switch {
+	case errors.Is(err, unix.EROFS):
+		return healthProblem(postgres.DiskReadOnly, "the file system of %s is read-only", what)
+	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), err == nil && free != nil && *free < least:
+		return healthProblem(postgres.DiskFull,
+			"no space left on device: the disk of %s has no room for another WAL file", what)
+	case err != nil:
+		return healthProblem(postgres.DiskFails, "a write to the disk of %s failed: %v", what, err)
+	}
+	return nil
+}
+
+func healthProblem(kind postgres.AilmentKind, format string, args ...any) []postgres.Ailment {
+	return []postgres.Ailment{{Kind: kind, Cause: fmt.Sprintf(format, args...)}}
+}
+
+// probeFileName is used where unnamed files are not supported. pg_basebackup and pg_rewind skip
+// files with this prefix.
+const probeFileName = "pgsql_tmp.tanist"
+
+// writeTestPage puts a page on the disk, in a file that leaves no trace.
+func writeTestPage(dir string) error {
+	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
+	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EISDIR) || errors.Is(err, unix.EINVAL) { // NFS, for one
+		name := filepath.Join(dir, probeFileName)
+		fd, err = unix.Open(name, unix.O_CREAT|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
+		defer os.Remove(name)
+	}
+	if err != nil {
+		return fmt.Errorf("create a file: %w", err)
+	}
+	f := os.NewFile(uintptr(fd), probeFileName)
+	defer f.Close()
+	if _, err := f.Write(make([]byte, 8192)); err != nil {
+		return err
+	}
+	return unix.Fdatasync(fd)
+}

@@ -1,0 +1,90 @@
+// Package healthcheck probes what files and queries do not show: whether the disks accept a write,
+// and whether the server accepts a new client. A probe may hang. No caller waits for it, and at
+// most one of each kind runs at a time.
+package healthcheck
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+)
+
+// Checkup probes one server. The exported fields are set before its first use.
+type Checkup struct {
+	Data      *datadir.Dir
+	LocalConn *session.LocalConn
+	Life      *background.Group
+
+	disk, login periodicProbe
+	isDiskFull  bool // owned by the disk probe
+	oldestMu    sync.Mutex
+	oldest      oldestUnarchived
+}
+
+const (
+	// hangThreshold is how long a probe may take. A disk under a heavy checkpoint needs seconds to
+	// confirm a write.
+	hangThreshold = 10 * time.Second
+	// The intervals between two probes of each kind. A server may log every connection.
+	diskProbeInterval, loginProbeInterval = time.Second, 5 * time.Second
+)
+
+// Begin starts the probes that are due. running says whether a server is running.
+func (c *Checkup) Begin(running bool) {
+	c.disk.begin(c.Life, diskProbeInterval, c.probeDisks)
+	if running {
+		c.login.begin(c.Life, loginProbeInterval, c.probePostmaster)
+	}
+}
+
+// Results returns the problems that the last probes found, and reports probes that hang.
+func (c *Checkup) Results(running bool) []postgres.Ailment {
+	all := c.disk.results(postgres.Ailment{
+		Kind:  postgres.DiskHangs,
+		Cause: "a write to the disk of the data directory hangs",
+	})
+	if running {
+		all = append(all, c.login.results(postgres.Ailment{
+			Kind:  postgres.ServerHangs,
+			Cause: "the postmaster does not answer new clients",
+		})...)
+	}
+	return all
+}
+
+// periodicProbe is the state of one kind of probe.
+type periodicProbe struct {
+	mu       sync.Mutex
+	busy     bool
+	began    time.Time
+	problems []postgres.Ailment
+}
+
+func (t *periodicProbe) begin(l *background.Group, rest time.Duration, try func(context.Context) []postgres.Ailment) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.busy || time.Since(t.began) < rest {
+		return
+	}
+	t.busy, t.began = true, time.Now()
+	l.Go(func(ctx context.Context) {
+		found := try(ctx)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.busy, t.problems = false, found
+	})
+}
+
+func (t *periodicProbe) results(hanging postgres.Ailment) []postgres.Ailment {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.busy && time.Since(t.began) > hangThreshold {
+		return []postgres.Ailment{hanging}
+	}
+	return t.problems
+}

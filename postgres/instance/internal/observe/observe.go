@@ -1,0 +1,272 @@
+// Package observe makes observations of a server: its files, its processes and, over a persistent
+// connection, the state that it reports.
+package observe
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/healthcheck"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
+)
+
+// Observer observes one server. New makes it.
+type Observer struct {
+	Dependencies
+
+	mu                sync.Mutex // one query at a time
+	conn              postgres.Conn
+	notifySessionLost func()              // reports that conn's backend has exited
+	stopWatch         func()              // stops watching that backend
+	postmaster        postgres.Postmaster // the server that conn belongs to
+	prepared          bool                // factsQuery is prepared on conn
+	timelineCache     timelineCache
+	scan              walScan
+
+	checkpointer checkpointer
+
+	requestMu sync.Mutex
+	inFlight  *factsRequest // nil if none
+
+	diskMu        sync.Mutex
+	disk          chan diskFacts       // the disk read in progress; nil if none
+	control       datadir.ControlCache // owned by that read
+	restoreFailed map[string]bool      // owned by that read: agent files that could not be restored
+
+	loaded           string                             // the server's configuration load time, as last observed
+	pending          atomic.Pointer[pendingSettings]    // as of that time; nil before the first query
+	earlyCommitCache atomic.Pointer[earlyCommitSources] // nil before the first query
+
+	checkup healthcheck.Checkup
+
+	sessionLost chan postgres.Postmaster
+}
+
+// Dependencies are the dependencies of an Observer.
+type Dependencies struct {
+	Data      *datadir.Dir
+	Server    *process.Supervisor
+	Conf      *conf.Files
+	LocalConn *session.LocalConn
+	Slots     *slots.Manager
+	Life      *background.Group
+	Log       *slog.Logger
+}
+
+// New makes an Observer.
+func New(p Dependencies) *Observer {
+	return &Observer{
+		Dependencies: p, checkup: healthcheck.Checkup{Data: p.Data, LocalConn: p.LocalConn, Life: p.Life},
+		sessionLost: make(chan postgres.Postmaster, 1), restoreFailed: map[string]bool{},
+	}
+}
+
+// Close releases what is kept between observations.
+func (e *Observer) Close() {
+	e.cancelRequest()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.closeConn()
+}
+
+// closeConn closes the persistent connection. e.mu is held.
+func (e *Observer) closeConn() {
+	if e.conn != nil {
+		e.stopWatch()
+		sqlresult.Close(e.conn)
+		e.conn, e.notifySessionLost, e.stopWatch, e.prepared = nil, nil, nil, false
+	}
+}
+
+// diskFacts is the part of an observation that comes from files.
+type diskFacts struct {
+	dataDir         postgres.DataDir
+	problem         string
+	control         *postgres.Control
+	history         postgres.History
+	target          postgres.Lineage // of a standby
+	standby         bool
+	neverConsistent bool   // see datadir.Dir.NeverConsistent
+	status          string // of postmaster.pid
+
+	unfinished         postgres.TaskKind
+	unarchived         []string
+	promotionRequested postgres.Postmaster // the postmaster that was told to promote
+	walFreeSpace       *int64
+	overridden         []string // see conf.Files.Overridden
+
+	restoreFile, restoreError string // see conf.Files.RestoreError
+}
+
+// Observe takes one observation, within the context's deadline. It never fails: what could not be
+// seen is absent.
+func (e *Observer) Observe(ctx context.Context) postgres.Observation {
+	var o postgres.Observation
+	d := e.observeDisk(ctx)
+	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
+	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
+	o.Held = e.Conf.Held()
+	if d.control != nil && d.target.Timeline > d.control.Timeline {
+		o.Target = &d.target
+	}
+	o.LeftOut, o.LogRoom = append(e.Conf.LeftOut(), d.overridden...), d.walFreeSpace
+	r := e.Server.Running()
+	e.checkup.Begin(r != nil)
+	if r == nil {
+		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Results(false)
+		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
+		e.cancelRequest()
+		// Do not wait for the lock: the cancelled request may still hold it, and this observation
+		// has a deadline.
+		if e.mu.TryLock() {
+			e.closeConn()
+			e.mu.Unlock()
+		}
+		return o
+	}
+	o.Postmaster = &postgres.Postmaster{PID: r.ID.PID, Start: r.ID.Start}
+	o.PromotionAsked = d.promotionRequested == r.ID
+	facts, older, err := e.requestFacts(ctx, r, d.status)
+	switch {
+	case err == nil:
+		o.SQL, o.Older, o.Accepting = facts, older, postgres.AcceptingYes
+		if facts.InRecovery {
+			o.Lacks, o.Unarchived = e.undersizedSettings(r, d.control), len(d.unarchived)
+		}
+	default:
+		o.SQLError = err.Error()
+		o.Accepting = session.AcceptingDespite(err, d.status)
+		o.Refused = o.Accepting == postgres.AcceptingYes && session.Refused(err)
+	}
+	if o.LockedOut = e.LocalConn.LockoutReason(); o.LockedOut != "" {
+		if o.SQL != nil {
+			e.LocalConn.RetryLoginIfDue() // without a session, each observation tries to log in anyway
+		}
+	}
+	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
+	o.Ails = append(e.checkup.Results(true), e.healthProblems(facts, d.unarchived)...)
+	o.Ails = append(o.Ails, d.restoreFails(o.SQL)...)
+	o.Forked = e.forked(o, d.target)
+	return o
+}
+
+// forked reports whether a standby is past the point where its target timeline branches off.
+func (e *Observer) forked(o postgres.Observation, target postgres.Lineage) bool {
+	if o.Standby && o.SQL != nil && e.Conf.HidesFork() {
+		return true
+	}
+	s, _, known := postgres.StandingOf(o)
+	if !known || o.NeverConsistent || target.Timeline <= s.Position.Timeline || len(target.History) == 0 {
+		return false
+	}
+	point, passed := target.History.SwitchPoint(s.Position.Timeline)
+	return !passed || s.Position.LSN > point || s.Wrote && s.Position.LSN == point
+}
+
+// healthProblems returns the problems that the server itself reports. f is nil if it did not
+// respond.
+func (e *Observer) healthProblems(f *postgres.SQLFacts, unarchived []string) (all []postgres.Ailment) {
+	if f == nil {
+		return nil
+	}
+	h := &f.Health
+	if h.Clients >= h.Room {
+		all = append(all, postgres.Ailment{
+			Kind:  postgres.ConnectionsFull,
+			Cause: fmt.Sprintf("ordinary clients are refused: all of their %d connections are in use", h.Room),
+		})
+	}
+	if h.BadPages > 0 {
+		all = append(all, postgres.Ailment{
+			Kind:  postgres.ChecksumFailed,
+			Cause: "pages on the disk are damaged: pg_stat_database counts checksum failures",
+		})
+	}
+	if f.InRecovery {
+		return all // a standby usually does not archive: leftover files wait for its next promotion
+	}
+	return append(all, e.checkup.Archive(unarchived, h.ArchiveFailed)...)
+}
+
+// observeDisk reads the files in a goroutine of their own: a disk that hangs must not hang the
+// agent. At most one such goroutine exists.
+func (e *Observer) observeDisk(ctx context.Context) diskFacts {
+	e.diskMu.Lock()
+	result := e.disk
+	if result == nil {
+		result = make(chan diskFacts, 1)
+		e.disk = result
+		e.Life.Go(func(context.Context) {
+			d := e.readDisk(ctx)
+			e.diskMu.Lock()
+			e.disk = nil
+			e.diskMu.Unlock()
+			result <- d
+		})
+	}
+	e.diskMu.Unlock()
+	select {
+	case d := <-result:
+		result <- d // for other callers that wait for the same read
+		return d
+	case <-ctx.Done():
+		return diskFacts{dataDir: postgres.DataDirUnreadable, problem: "the disk of the data directory does not answer"}
+	}
+}
+
+func (e *Observer) readDisk(ctx context.Context) diskFacts {
+	e.ensureAgentFiles()
+	var d diskFacts
+	d.dataDir, d.unfinished, d.problem = e.Data.Inspect()
+	if d.dataDir != postgres.DataDirReady && d.dataDir != postgres.DataDirUnfinished {
+		return d
+	}
+	upgrading := e.Server.Upgrading()
+	control, err := e.Data.CachedControl(ctx, &e.control)
+	// Asked before and after: pg_control of that server must not be taken for a crashed primary's.
+	if upgrading = cmp.Or(upgrading, e.Server.Upgrading()); upgrading != nil {
+		return diskFacts{dataDir: postgres.DataDirForeign, problem: upgrading.Error()}
+	}
+	if err != nil {
+		if d.dataDir == postgres.DataDirReady {
+			d.problem = err.Error()
+		}
+	} else {
+		d.control = control
+		d.history, _ = e.Data.ReadHistory(control.Timeline)    // absent: then empty
+		d.neverConsistent, _ = e.Data.NeverConsistent(control) // PostgreSQL reports an unreadable label itself
+	}
+	if d.promotionRequested, err = e.Data.PromotionRequested(); err != nil {
+		return diskFacts{
+			dataDir: postgres.DataDirUnreadable,
+			problem: "the data directory cannot be read: " + err.Error(),
+		}
+	}
+	d.walFreeSpace = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
+	d.unarchived, d.overridden = e.Data.Unarchived(), e.Conf.Overridden()
+	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))
+	if d.standby {
+		d.target = e.Data.Target()
+		d.restoreFile, d.restoreError = e.Conf.RestoreError()
+	}
+	if f, err := e.Server.ReadPidFile(); err == nil && f != nil {
+		d.status = f.Status
+		if r := e.Server.Last(); r != nil {
+			r.Remember(f)
+		}
+	}
+	return d
+}

@@ -1,0 +1,151 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+)
+
+// Clone carries out TaskClone: one attempt by each method. Whatever interrupts it, the marker keeps
+// a partial copy from being started; a failure empties the directory again, so that its space is
+// free for another attempt.
+func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
+	methods, err := c.methods(t)
+	if err != nil {
+		return err
+	}
+	if err := c.Conf.PrepareDirEarly(); err != nil { // before hours of copying
+		return err
+	}
+	if err := c.checkMajor(ctx, t.Upstream); err != nil {
+		return err
+	}
+	if err := c.prepareClone(ctx, t.Upstream); err != nil {
+		return err
+	}
+	if err := c.copyBy(ctx, t, methods, phase); err != nil {
+		if slices.ContainsFunc(methods, func(m postgres.ReplicaMethod) bool { return m.KeepData }) {
+			return err // the next attempt resumes from these files
+		}
+		return errors.Join(err, c.discardPartialCopy())
+	}
+	if t.Upstream == nil {
+		if err := c.Conf.MarkOnlyArchive(); err != nil {
+			return err
+		}
+	}
+	return c.finishClone(ctx)
+}
+
+// prepareClone ensures that nothing needs the data directory. The methods empty it.
+func (c *Copier) prepareClone(ctx context.Context, u *postgres.Upstream) error {
+	if err := c.Server.CheckDown(); err != nil {
+		return err
+	}
+	switch state, problem := c.Data.Condition(); state {
+	case postgres.DataDirReady:
+		return errors.New("the data directory contains a complete cluster and is not overwritten " +
+			"(hint: to make a new copy, remove it first)")
+	case postgres.DataDirForeign, postgres.DataDirUnreadable:
+		return fmt.Errorf("the data directory is %s and is not overwritten: %s", state, problem)
+	}
+	if err := c.Server.Sweep(ctx, nil); err != nil {
+		return err
+	}
+	if u != nil {
+		if err := c.Roles.WritePassFile(u.Host, u.Port); err != nil {
+			return err
+		}
+	}
+	if err := c.Data.RemoveCreated(); err != nil {
+		return err
+	}
+	return c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskClone})
+}
+
+// trackCreated records what a base backup creates, inside and outside the data directory, until the
+// returned function is called.
+func (c *Copier) trackCreated(ctx context.Context, u *postgres.Upstream) (stop func(), err error) {
+	places, err := c.emptyTablespaces(ctx, u)
+	if err != nil {
+		c.Log.Info("could not list the tablespaces: if the clone is interrupted, remove its files there manually",
+			"upstream", u.Name, "error", err)
+	}
+	return c.Data.TrackCreated(places)
+}
+
+// discardPartialCopy deletes an incomplete copy and its marker.
+func (c *Copier) discardPartialCopy() error {
+	if err := c.clear(); err != nil {
+		return err
+	}
+	return c.Data.RemoveMarker()
+}
+
+// clear deletes what was copied so far.
+func (c *Copier) clear() error { return errors.Join(c.Data.RemoveCreated(), c.Data.Empty()) }
+
+func (c *Copier) baseBackup(ctx context.Context, u *postgres.Upstream, phase func(postgres.Phase)) error {
+	s, _ := c.Conf.Current()
+	args := []string{
+		"--pgdata=" + c.Data.Path, "--wal-method=stream", "--progress", "--no-sync", "--no-clean",
+		"--dbname=" + c.Roles.ToolConninfo(c.Roles.Replication, u, "").Format(),
+	}
+	hasCheckpoint := slices.ContainsFunc(s.BaseBackup, func(o string) bool {
+		return strings.HasPrefix(o, "--checkpoint")
+	})
+	if !hasCheckpoint {
+		args = append(args, "--checkpoint=fast") // do not make a new member wait for minutes
+	}
+	local, err := c.Data.ReadLocal()
+	if err != nil {
+		return err
+	}
+	args = append(args, walOption(s.BaseBackup, local)...)
+	progress := progressMeter{work: "base backup", phase: phase}
+	cmd := program.Command{
+		Path: c.Data.Programs.Path(program.BaseBackup),
+		Args: append(args, s.BaseBackup...),
+		Env:  c.Roles.ToolEnvironment(),
+		Line: func(line string) { progress.read(line, time.Now()) },
+	}
+	if err := c.Hints.Clone(cmd.Run(ctx)); err != nil {
+		return fmt.Errorf("copy from %s (%s): %w", u.Name, session.HostPort(u.Host, u.Port), err)
+	}
+	return nil
+}
+
+// finishClone checks the copy, flushes it to disk, and allows it to be started as a standby.
+func (c *Copier) finishClone(ctx context.Context) error {
+	if _, err := c.Data.ReadControl(ctx); err != nil {
+		return err
+	}
+	if err := c.Data.Remove("recovery.signal", "postmaster.pid", "postmaster.opts"); err != nil {
+		return err
+	}
+	if err := c.Data.Touch("standby.signal"); err != nil {
+		return err
+	}
+	if err := c.Conf.AdoptCopy(); err != nil {
+		return err
+	}
+	if err := c.restoreLocal(); err != nil {
+		return err
+	}
+	c.Conf.ReopenCopy()
+	if err := c.Conf.AddBootstrapRules(); err != nil {
+		return err
+	}
+	if err := c.Data.Sync(); err != nil {
+		return err
+	}
+	return c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskClone, Whole: true})
+}

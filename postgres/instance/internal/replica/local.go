@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+)
+
+// KeepLocal saves the files that the next copy must not take from its source. A failure is only
+// logged, because it must not block the copy.
+func (c *Copier) KeepLocal(ctx context.Context) {
+	if state, _ := c.Data.Condition(); state == postgres.DataDirEmpty || state == postgres.DataDirUnfinished {
+		return // keep what the first attempt saved
+	}
+	files, err := c.tlsFiles(ctx)
+	if err != nil {
+		c.Log.Warn("could not read the TLS settings: certificates in the data directory are not kept", "error", err)
+	}
+	if err := c.Data.SaveLocal(slices.Concat(files, c.Data.OwnLinks(), c.Conf.SavedLinks())); err != nil {
+		c.Log.Warn("could not keep this member's certificates, links and the location of its pg_wal", "error", err)
+	}
+}
+
+// tlsFiles are the files that the server reads for TLS. By default they are in the data directory.
+func (c *Copier) tlsFiles(ctx context.Context) (files []string, err error) {
+	if ssl, err := c.Conf.QuerySetting(ctx, "ssl"); ssl != "on" {
+		return nil, err
+	}
+	names := []string{"ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"}
+	for _, name := range names {
+		file, err := c.Conf.QuerySetting(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if file != "" {
+			files = append(files, file)
+		}
+	}
+	return files, nil
+}
+
+// walOption has pg_basebackup put the WAL where it was, unless the options name a place or
+// pg_basebackup would refuse that one.
+func walOption(options []string, l datadir.Local) []string {
+	if slices.ContainsFunc(options, func(o string) bool { return strings.HasPrefix(o, "--waldir") }) {
+		return nil
+	}
+	if entries, err := os.ReadDir(l.WAL); err != nil || len(entries) > 0 {
+		return nil
+	}
+	return []string{"--waldir=" + l.WAL}
+}
+
+// clearWALDir makes the folder that the options name for the WAL acceptable to pg_basebackup.
+func (c *Copier) clearWALDir(ctx context.Context, t postgres.Task) error {
+	s, _ := c.Conf.Current()
+	folder := ""
+	for _, option := range s.BaseBackup {
+		if value, ok := strings.CutPrefix(option, "--waldir="); ok {
+			folder = value
+		}
+	}
+	if !filepath.IsAbs(folder) { // there is none, or pg_basebackup refuses it
+		return nil
+	}
+	id, err := c.identify(ctx, t.Upstream)
+	if err != nil {
+		return fmt.Errorf("ask %s for its system identifier: %w", t.Upstream.Name, err)
+	}
+	return c.Data.MoveWALAside(folder, id.SystemID)
+}
+
+// restoreLocal puts the files that KeepLocal saved into a new copy.
+func (c *Copier) restoreLocal() error {
+	l, err := c.Data.ReadLocal()
+	if err != nil {
+		return err
+	}
+	if l.WAL != "" && c.Data.LinkedWAL() == "" {
+		c.Log.Warn("pg_wal was a link, and is in the data directory now "+
+			"(hint: to move it back, stop the agent, move its files and make the link)", "was", l.WAL)
+	}
+	return c.Data.RestoreLocal(l)
+}

@@ -1,0 +1,241 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+)
+
+// Recover carries out TaskRecover. A server that shut down cleanly needs no recovery.
+func (c *Copier) Recover(ctx context.Context) error {
+	control, err := c.Server.PrepareOffline(ctx)
+	if err != nil {
+		return err
+	}
+	isShutDown := control.State == postgres.ControlShutDown || control.State == postgres.ControlShutDownInRecovery
+	if err := c.Data.CheckConsistent(control); err != nil || isShutDown {
+		return err
+	}
+	return c.recoverSingle(ctx, control)
+}
+
+// refuseRewind fails the rewind of a copy that was never consistent. Only its source could have
+// completed it, and that server no longer leads. A copy that the agent made has no rows of its own,
+// so it is treated as interrupted. Data that the agent did not create are left to the operator.
+func (c *Copier) refuseRewind(u *postgres.Upstream, why error) error {
+	m, err := c.Data.ReadMarker()
+	if err != nil {
+		return errors.Join(why, err)
+	}
+	if m == nil || c.Data.CheckMarkerMatches() != nil {
+		return fmt.Errorf("rewind to %s: %w (hint: the data directory was not created here, "+
+			"so it is left unchanged: reinitialize this member)", u.Name, why)
+	}
+	return errors.Join(
+		c.logRewindFailure(fmt.Errorf("rewind to %s: %w, so it must be reinitialized", u.Name, why)),
+		c.Data.WriteMarker(datadir.Marker{Work: m.Work}),
+	)
+}
+
+// Rewind carries out TaskRewind: crash recovery first if pg_control asks for it, then pg_rewind.
+// pg_rewind reads restore_command from the data directory's configuration. A former primary has
+// none there, so Rewind writes the configuration that the standby will have.
+func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
+	u := t.Upstream
+	if u == nil {
+		return errors.New("no upstream is specified")
+	}
+	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "crash recovery in single-user mode, if needed"})
+	if err := c.Recover(ctx); errors.Is(err, datadir.ErrNeverConsistent) {
+		return c.refuseRewind(u, err)
+	} else if err != nil {
+		return err
+	}
+	if err := c.Roles.WritePassFile(u.Host, u.Port); err != nil {
+		return err
+	}
+	stream := conf.Following(u, c.Roles.PrimaryConninfo(u))
+	stream.Archive = t.OwnArchive
+	if err := c.Conf.AsStandby(stream); err != nil {
+		return err
+	}
+	c.Discarded.Keep(ctx, t.Lineage)
+	if t.FromStandby {
+		if err := c.checkpointSource(ctx, u); err != nil {
+			c.Log.Info("no checkpoint on the source: pg_rewind may not see its timeline before the next one",
+				"upstream", u.Name, "error", err)
+		}
+	}
+	return c.runRewind(ctx, t, phase)
+}
+
+// checkpointTimeout bounds the wait for a checkpoint on the source of a rewind.
+const checkpointTimeout = time.Minute
+
+// checkpointSource brings the timeline in the source's pg_control up to date: before version 16,
+// pg_rewind goes by the last checkpoint. The leader of an ordinary cluster makes one by itself
+// after its promotion.
+func (c *Copier) checkpointSource(ctx context.Context, u *postgres.Upstream) error {
+	if c.Data.Major >= 16 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkpointTimeout)
+	defer cancel()
+	conn, err := c.Roles.OpenRewind(ctx, u)
+	if err != nil {
+		return err
+	}
+	defer sqlresult.Close(conn)
+	return conn.Exec(ctx, "CHECKPOINT")
+}
+
+// recoverSingle runs crash recovery in single-user mode, where no client can connect, because
+// pg_rewind needs a clean shutdown. A failing archive_command keeps the unarchived WAL from being
+// removed.
+func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) error {
+	s, _ := c.Conf.Current()
+	if err := c.Conf.WriteRole(nil); err != nil {
+		return err
+	}
+	if err := c.Data.Remove("standby.signal", "recovery.signal", "postmaster.pid"); err != nil {
+		return err
+	}
+	c.Conf.MakeStatsFolder(ctx)
+	args := append([]string{"--single"}, c.Conf.ServerArguments(s, control, false)...)
+	for name, least := range control.SharedMemory() {
+		args = append(args, "--"+name+"="+strconv.Itoa(least))
+	}
+	args = append(args, "--archive_mode=on", "--session_preload_libraries=", "--local_preload_libraries=",
+		process.SingleMark, "template1")
+	cmd := program.Command{
+		Path: c.Data.Programs.Path(program.Postgres),
+		Args: args,
+		Env:  program.Environment("LC_ALL=C"),
+		Dir:  c.Data.Path,
+	}
+	err := cmd.Run(ctx)
+	// Whatever happened, the next start must not come up writable by itself.
+	if err := errors.Join(err, c.Data.Touch("standby.signal")); err != nil {
+		return fmt.Errorf("crash recovery: %w", err)
+	}
+	return nil
+}
+
+// beginRewind writes the marker, and returns the files to put back after pg_rewind.
+func (c *Copier) beginRewind(ctx context.Context) (datadir.Local, error) {
+	c.KeepLocal(ctx)
+	local, err := c.Data.ReadLocal()
+	if err != nil {
+		return local, err
+	}
+	if err := c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskRewind}); err != nil {
+		return local, err
+	}
+	if err := c.Data.MakeLocalWritable(local); err != nil {
+		c.Log.Warn("could not make the TLS files in the data directory writable for pg_rewind", "error", err)
+	}
+	return local, nil
+}
+
+// runRewind runs pg_rewind. Once it has begun to change files, an interruption leaves a directory
+// that must not be started: the marker says so.
+func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
+	u := t.Upstream
+	local, err := c.beginRewind(ctx)
+	if err != nil {
+		return err
+	}
+	begun, progress := false, progressMeter{work: "rewind", phase: phase}
+	cmd := program.Command{
+		Path: c.Data.Programs.Path(program.Rewind), Args: c.rewindArguments(ctx, t),
+		Env: append(c.Roles.ToolEnvironment(), "PGOPTIONS="+c.Roles.RewindOptions()),
+		Dir: c.Data.Path, // restore_command may name files relative to it, as it does for the server
+		Line: func(line string) {
+			// The last line before the first change (PostgreSQL source, pg_rewind.c); LC_ALL=C
+			// keeps it English.
+			begun = begun || strings.Contains(strings.ToLower(line), "need to copy")
+			progress.read(line, time.Now())
+		},
+	}
+	err = errors.Join(cmd.Run(ctx), c.Data.RestoreLocal(local))
+	if err != nil {
+		if advice := c.Hints.Rewind(err.Error()); advice != "" {
+			err = fmt.Errorf("%w (hint: %s)", err, advice)
+		}
+	}
+	switch {
+	case err == nil:
+		// The configuration came from the source, too.
+		if err := c.Conf.AdoptCopy(); err != nil {
+			return err
+		}
+		if err := errors.Join(
+			c.Data.Remove("recovery.signal", "postmaster.pid"),
+			c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u))),
+		); err != nil {
+			return err
+		}
+		control, err := c.Data.ReadControl(ctx)
+		if err != nil {
+			return err
+		}
+		if err := c.Data.CheckRewound(control, func() bool { return c.Conf.MayRestore(ctx) }); err != nil {
+			return c.logRewindFailure(fmt.Errorf("rewind to %s: %w, so this copy must be reinitialized", u.Name, err))
+		}
+		if err := c.Data.Sync(); err != nil {
+			return err
+		}
+		return c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskRewind, Whole: true})
+	case !begun:
+		return errors.Join(fmt.Errorf("rewind to %s: %w", u.Name, err), c.Data.RemoveMarker())
+	}
+	return c.logRewindFailure(fmt.Errorf("rewind to %s was interrupted while it changed files, "+
+		"so this copy must be reinitialized: %w", u.Name, err))
+}
+
+// logRewindFailure logs why a rewind left data that cannot be started. The clone that follows would
+// not show the reason.
+func (c *Copier) logRewindFailure(err error) error {
+	c.Log.Error("the rewind failed", "error", err)
+	return err
+}
+
+func (c *Copier) rewindArguments(ctx context.Context, t postgres.Task) []string {
+	source := c.Roles.ToolConninfo(c.Roles.Rewind, t.Upstream, c.Roles.Database)
+	if !t.FromStandby {
+		source["target_session_attrs"] = "read-write"
+	}
+	args := []string{
+		"--target-pgdata=" + c.Data.Path, "--source-server=" + source.Format(),
+		"--progress", "--no-ensure-shutdown", "--no-sync",
+	}
+	s, _ := c.Conf.Current()
+	args = append(args, s.Rewind...)
+	file := c.Conf.Path(".conf")
+	inPlace := file == filepath.Join(c.Data.Path, "postgresql.conf")
+	switch archive, err := c.Conf.QuerySetting(ctx, "restore_command"); {
+	case err != nil:
+		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: "+
+			"could not read restore_command from the configuration", "error", err)
+	case archive == "":
+	case c.Data.Major >= 15:
+		args = append(args, "--restore-target-wal", "--config-file="+file)
+	case inPlace:
+		args = append(args, "--restore-target-wal")
+	default:
+		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: "+
+			"before version 15 it finds the configuration in the data directory only", "config", file)
+	}
+	return args
+}

@@ -1,0 +1,56 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// emptyTablespaces returns the local folders for the tablespaces of u that are missing or empty.
+func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	conn, err := c.Roles.OpenAsAnyRole(ctx, u)
+	if err != nil {
+		return nil, err
+	}
+	defer sqlresult.Close(conn)
+	rows, err := conn.Query(ctx,
+		"SELECT l FROM pg_catalog.pg_tablespace t, pg_catalog.pg_tablespace_location(t.oid) l WHERE l LIKE '/%'")
+	if err != nil {
+		return nil, err
+	}
+	s, _ := c.Conf.Current()
+	var places []string
+	for _, columns := range rows {
+		place := mappedTablespace(s.BaseBackup, (&sqlresult.Row{Cols: columns}).Text())
+		entries, err := os.ReadDir(place)
+		if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+			places = append(places, place)
+		}
+	}
+	return places, nil
+}
+
+// mappedTablespace applies the options --tablespace-mapping=OLD=NEW of pg_basebackup, in which a
+// backslash comes before an equals sign of a path.
+func mappedTablespace(options []string, location string) string {
+	for _, o := range options {
+		mapping, ok := strings.CutPrefix(o, "--tablespace-mapping=")
+		if !ok {
+			continue
+		}
+		from, to, _ := strings.Cut(strings.ReplaceAll(mapping, `\=`, "\x00"), "=")
+		if filepath.Clean(strings.ReplaceAll(from, "\x00", "=")) == location {
+			return filepath.Clean(strings.ReplaceAll(to, "\x00", "="))
+		}
+	}
+	return location
+}
