@@ -69,7 +69,6 @@ func withKey(t *testing.T, ca *testcert.CA, name, phrase string) Credentials {
 		t.Fatal(err)
 	}
 	plain, _ := pem.Decode(raw)
-	//lint:ignore SA1019 both the driver and libpq read it
 	closed, err := x509.EncryptPEMBlock(rand.Reader, plain.Type, plain.Bytes, []byte(phrase), x509.PEMCipherAES256)
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
@@ -40,6 +41,7 @@ func Operations() []Operation {
 		{"reinit", "a standby gets a new copy", turns{(*setup).reinit}},
 		{"pause", "a standby is stopped by hand in maintenance mode", turns{(*setup).pauseAndResume}},
 		{"settings", "work_mem is changed", turns{(*setup).changeSettings}},
+		{idleOperation, "nothing happens for a while; it comes last", turns{(*setup).idle}},
 	}
 }
 
@@ -308,4 +310,22 @@ func (s *setup) changeSettings(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+const idleOperation = "idle"
+
+// idleTime is longer than the ttl, and than the agents' timeouts for a standby that does not
+// stream.
+const idleTime = 20 * time.Second
+
+// idle lets time pass. The other operations follow each other within seconds, so they cannot show
+// what an agent does once a state has lasted, such as restarting a standby that is delayed on
+// purpose.
+func (s *setup) idle(ctx context.Context) error {
+	select {
+	case <-time.After(idleTime):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }

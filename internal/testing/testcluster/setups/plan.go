@@ -144,8 +144,8 @@ func (p *plan) failingOperations(traits []string) []string {
 	return failing
 }
 
-// operations lists all operations in a random order, the join first. One that is known to fail is
-// left out, so that its fault does not hide later ones.
+// operations lists all operations in a random order, the join first and idle last. One that is
+// known to fail is left out, so that its fault does not hide later ones.
 func (p *plan) operations(traits []string, random *rand.Rand) []string {
 	var names []string
 	for _, o := range Operations() {
@@ -154,6 +154,9 @@ func (p *plan) operations(traits []string, random *rand.Rand) []string {
 		}
 	}
 	rest := names[1:]
+	if names[len(names)-1] == idleOperation {
+		rest = rest[:len(rest)-1]
+	}
 	random.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	return names
 }
