@@ -112,13 +112,13 @@ func systemIDOf(ctx context.Context, cfg *config.Config) (string, error) {
 	return control.SystemID, nil
 }
 
-// legacyTimeout bounds the check of the v2 keyspace, which waits for each endpoint.
-const legacyTimeout = 2 * time.Second
+// etcdV2CheckTimeout bounds the check of the v2 keyspace, which waits for each endpoint.
+const etcdV2CheckTimeout = 2 * time.Second
 
 // refuseLegacy fails if Patroni keeps the cluster in the v2 keyspace. Otherwise the tool would show
 // an empty cluster, or write to it.
 func refuseLegacy(ctx context.Context, cfg *config.Config, b dcs.Backend) error {
-	ctx, cancel := context.WithTimeout(ctx, legacyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, etcdV2CheckTimeout)
 	defer cancel()
 	if legacy, _ := wire.Legacy(ctx, cfg, b); legacy == etcd3.LegacyFound {
 		return wire.FoundLegacy(cfg)

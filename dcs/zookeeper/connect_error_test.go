@@ -20,7 +20,7 @@ func TestConnectErrorIsTextOnly(t *testing.T) {
 		if at == "" || !strings.Contains(err.Error(), met.Error()) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v is reported as %v, at %q", met, err, at)
 		}
-		if isPermanent(err) || isRefusal(err) || errors.Is(err, met) {
+		if isSameOnEveryServer(err) || isRefusal(err) || errors.Is(err, met) {
 			t.Errorf("%v decides about another session", met)
 		}
 	}

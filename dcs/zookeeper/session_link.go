@@ -87,7 +87,7 @@ func (l *sessionLink) awaitConn(ctx context.Context) (*conn, string, error) {
 				l.backend.pool.recordFailure(at, err)
 			}
 			l.backend.pool.moveOnFrom(at)
-			if isPermanent(err) {
+			if isSameOnEveryServer(err) {
 				return nil, server, err
 			}
 			if err := sleep(ctx, retryPause); err != nil {
@@ -97,8 +97,8 @@ func (l *sessionLink) awaitConn(ctx context.Context) (*conn, string, error) {
 	}
 }
 
-// isPermanent reports whether another server would return the same error.
-func isPermanent(err error) bool {
+// isSameOnEveryServer reports whether another server would return the same error.
+func isSameOnEveryServer(err error) bool {
 	return errors.Is(err, errExpired) || errors.Is(err, codeAuthFailed)
 }
 
@@ -196,7 +196,7 @@ func sendWithRetry[T any](
 	for {
 		c, at, err := l.awaitConn(ctx)
 		if err != nil {
-			if last == nil || isPermanent(err) {
+			if last == nil || isSameOnEveryServer(err) {
 				server, last = at, err
 			}
 			return none, l.unansweredError(ctx, op, server, class, last)

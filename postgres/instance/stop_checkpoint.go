@@ -22,7 +22,7 @@ const (
 // nothing.
 func (i *Instance) checkpointBeforeStop(ctx context.Context) error {
 	err := i.checkpoint(ctx)
-	if !isReinitializing(err) {
+	if !isServerRestarting(err) {
 		return err
 	}
 	i.log.Info("the server is restarting: waiting for it before the stop", "error", err)
@@ -40,9 +40,9 @@ func (i *Instance) checkpointBeforeStop(ctx context.Context) error {
 	return err
 }
 
-// isReinitializing reports whether a request failed because the server currently accepts none. A
+// isServerRestarting reports whether a request failed because the server currently accepts none. A
 // request in progress is cut off without an error message.
-func isReinitializing(err error) bool {
+func isServerRestarting(err error) bool {
 	switch sqlresult.Code(err) {
 	case postgres.CodeCannotConnectNow, postgres.CodeCrashShutdown:
 		return true

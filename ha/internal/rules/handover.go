@@ -76,9 +76,9 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 	return act("the server did not shut down cleanly", state.EndHandover{Why: "the server did not end in order"})
 }
 
-// preferredSuccessorGrace is how long to wait for the reply of a member with a higher
+// higherPriorityReplyTimeout is how long to wait for the reply of a member with a higher
 // failover_priority when another one already has all WAL.
-const preferredSuccessorGrace = 2 * state.RetryInterval
+const higherPriorityReplyTimeout = 2 * state.RetryInterval
 
 // betterSuccessorTimeout is how long to wait for a better standby when one already has all WAL. A
 // slot is worth more than a priority.
@@ -86,7 +86,7 @@ func betterSuccessorTimeout(v *state.View) time.Duration {
 	if v.SlotsLostWith(v.Handover.Reached) > 0 {
 		return time.Second
 	}
-	return preferredSuccessorGrace
+	return higherPriorityReplyTimeout
 }
 
 // successorAdvantage says why a member is preferred to the one that has all WAL. The text follows

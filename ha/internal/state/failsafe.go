@@ -85,9 +85,9 @@ func (v *View) WithoutSelf(members map[string]string) map[string]string {
 	return m
 }
 
-// failsafeSlots are the slots that a leader keeps for members of /failsafe: after an outage of the
-// store their keys come back one by one.
-func failsafeSlots(v *View) []string {
+// slotsOfFailsafeMembers are the slots that a leader keeps for members of /failsafe: after an
+// outage of the store their keys come back one by one.
+func slotsOfFailsafeMembers(v *View) []string {
 	if !v.HoldsKey() || !v.Settings.Failsafe {
 		return nil
 	}

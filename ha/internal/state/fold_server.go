@@ -39,7 +39,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldUnexpectedUpstream(now, v)
 	foldStandbySignal(v)
 	foldUnresponsive(now, v)
-	foldLowerBound(now, v)
+	foldInexactPosition(now, v)
 	foldDisablingProblem(now, v)
 	l.Outdated = outdatedReason(now, v)
 	FoldSyncObserved(now, v)
@@ -135,8 +135,8 @@ func foldUnresponsive(now time.Time, v *View) {
 	}
 }
 
-// foldLowerBound records since when the end of our own WAL has been unknown.
-func foldLowerBound(now time.Time, v *View) {
+// foldInexactPosition records since when the end of our own WAL has been unknown.
+func foldInexactPosition(now time.Time, v *View) {
 	switch l := &v.Local; {
 	case l.Obs.SQL == nil || !l.Obs.SQL.LowerBound:
 		l.LowerBound = time.Time{}

@@ -47,7 +47,7 @@ func (v *View) WantedMemberSlots(now time.Time) []string {
 	if !v.Settings.Postgres.UseSlots {
 		return nil
 	}
-	want := append(failsafeSlots(v), v.VoterSlots()...)
+	want := append(slotsOfFailsafeMembers(v), v.VoterSlots()...)
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
 		if m.Name != v.Self.Name && !NeverStreams(m) && v.streamsHere(m.Name, ReplicateFrom(m)) {

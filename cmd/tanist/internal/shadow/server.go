@@ -33,7 +33,7 @@ func (s *server) Run(ctx context.Context, t postgres.Task, _ func(postgres.Phase
 	defer cancel()
 	for first := true; ; first = false {
 		o := s.Observe(ctx)
-		if isDone(t, &o) {
+		if isTaskSatisfied(t, &o) {
 			return taskOutcome(&o), nil
 		}
 		if first {
@@ -80,8 +80,8 @@ func describeTask(t postgres.Task) string {
 	return "do this with the server: " + string(t.Kind)
 }
 
-// isDone reports whether the server is as the task would have left it.
-func isDone(t postgres.Task, o *postgres.Observation) bool {
+// isTaskSatisfied reports whether the server is as the task would have left it.
+func isTaskSatisfied(t postgres.Task, o *postgres.Observation) bool {
 	switch sql := o.SQL; t.Kind {
 	case postgres.TaskStop:
 		return o.Postmaster == nil

@@ -122,12 +122,12 @@ func (c Campaign) job(ctx context.Context, script Script, journal string) jobRes
 		first, explained := *found, false
 		*found = shrink(first, func(smaller Script) (again *Finding) {
 			// A parallel job may have found and shrunk the same fault.
-			if explained = explained || isKnown(journal, first); err == nil && !explained {
+			if explained = explained || isFindingInJournal(journal, first); err == nil && !explained {
 				again, err = c.Try(ctx, smaller)
 			}
 			return again
 		})
-		if explained || isKnown(journal, *found) {
+		if explained || isFindingInJournal(journal, *found) {
 			return jobResult{script: script, err: err}
 		}
 	}
@@ -148,9 +148,9 @@ func (c Campaign) Try(ctx context.Context, script Script) (*Finding, error) {
 	return &Finding{Script: script, Failure: *failure, Logs: logs}, nil
 }
 
-// isKnown reports whether the journal has a finding with some of these traits, at the same
-// operation.
-func isKnown(journal string, f Finding) bool {
+// isFindingInJournal reports whether the journal has a finding with some of these traits, at the
+// same operation.
+func isFindingInJournal(journal string, f Finding) bool {
 	entries, _ := readJournal(journal) // a line that is being written only costs another try
 	return slices.ContainsFunc(entries, func(e journalEntry) bool {
 		known := e.Finding

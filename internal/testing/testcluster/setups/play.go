@@ -86,7 +86,7 @@ func (s *setup) playTurn(ctx context.Context, operation string, act action) (Poi
 	if err := s.beginTurn(); err != nil {
 		return Healed, err
 	}
-	defer s.turn.end()
+	defer s.turn.closeSnapshots()
 	s.turn.operation = operation
 	around := s.around
 	if s.predecessor != nil && s.turn.number == 1 {

@@ -16,11 +16,11 @@ func accessTraits() []Trait {
 	return []Trait{
 		{
 			Name: "tls", About: "TLS with client certificates: PostgreSQL, the REST API and etcd",
-			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, addressCertificate) },
+			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, applyAddressCertificate) },
 		},
 		{
 			Name: "tls-common-name", About: "the same, and servers are verified by a Common Name only",
-			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, commonNameCertificate) },
+			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, applyCommonNameCertificate) },
 		},
 		{
 			Name: "hba-bootstrap", About: "access rules from bootstrap.pg_hba, as without such a trait",
@@ -28,16 +28,16 @@ func accessTraits() []Trait {
 		},
 		{
 			Name: "hba-settings", About: "access rules from the cluster's settings",
-			choice: "source of pg_hba.conf", apply: rulesFromSettings,
+			choice: "source of pg_hba.conf", apply: applyRulesFromSettings,
 		},
 		{
 			Name: "hba-includes", About: "access rules that include files of each host",
-			choice: "source of pg_hba.conf", apply: includedRules,
+			choice: "source of pg_hba.conf", apply: applyIncludedRules,
 		},
 	}
 }
 
-func rulesFromSettings(s *setup) {
+func applyRulesFromSettings(s *setup) {
 	s.set("postgresql.pg_hba", s.hbaRules)
 	s.eachHost(func(m *member) error {
 		m.set("bootstrap.pg_hba", nil)
@@ -45,8 +45,9 @@ func rulesFromSettings(s *setup) {
 	})
 }
 
-// includedRules uses include from PostgreSQL 16 on, and before that a file with the names of users.
-func includedRules(s *setup) {
+// applyIncludedRules uses include from PostgreSQL 16 on, and before that a file with the names of
+// users.
+func applyIncludedRules(s *setup) {
 	s.eachHost(func(m *member) error {
 		m.set("bootstrap.pg_hba", nil)
 		if s.postgres.Major >= 16 {
@@ -66,11 +67,11 @@ func includedRules(s *setup) {
 	})
 }
 
-func addressCertificate(m *member) (*testcluster.TLSFiles, error) {
+func applyAddressCertificate(m *member) (*testcluster.TLSFiles, error) {
 	return m.s.Authority.Issue(m.Host, m.Host) // libpq 14 matches an address only as a name
 }
 
-func commonNameCertificate(m *member) (*testcluster.TLSFiles, error) {
+func applyCommonNameCertificate(m *member) (*testcluster.TLSFiles, error) {
 	return m.s.Authority.IssueCommonName(m.Host)
 }
 

@@ -17,20 +17,28 @@ import (
 func administrationTraits() []Trait {
 	noPromotion := map[string]string{"standby-cluster": "it is about a promotion"}
 	return []Trait{
-		{Name: "backup-running", About: "the primary is in backup mode during each operation", apply: runningBackup},
+		{
+			Name:  "backup-running",
+			About: "the primary is in backup mode during each operation",
+			apply: applyRunningBackup,
+		},
 		{
 			Name: "replay-paused", About: "the standbys' replay is paused when the leader goes",
-			choice: "reason why the replay stands still", excludes: noPromotion, apply: pausedReplay,
+			choice: "reason why the replay stands still", excludes: noPromotion, apply: applyPausedReplay,
 		},
 		{
 			Name: "replay-blocked", About: "a query blocks the standbys' replay when the leader goes",
-			choice: "reason why the replay stands still", excludes: noPromotion, apply: blockedReplay,
+			choice: "reason why the replay stands still", excludes: noPromotion, apply: applyBlockedReplay,
 		},
-		{Name: "rewind-role", About: "pg_rewind has a role of its own, with a statement_timeout", apply: rewindRole},
+		{
+			Name:  "rewind-role",
+			About: "pg_rewind has a role of its own, with a statement_timeout",
+			apply: applyRewindRole,
+		},
 		{
 			Name: "connections-full", About: "an application takes all connections that it can get",
 			excludes: map[string]string{"rewind-role": "that role gets no connection on a full server"},
-			apply:    fullConnections,
+			apply:    applyFullConnections,
 		},
 		{
 			Name: "connections-lowered", About: "the rolling restart lowers max_connections",
@@ -38,15 +46,15 @@ func administrationTraits() []Trait {
 				"delayed":         "it keeps the larger value until it has replayed the change",
 				"standby-cluster": "no member may have less than the source",
 			},
-			apply: loweredConnections,
+			apply: applyLoweredConnections,
 		},
-		{Name: "pg-stat-statements", About: "the extension is loaded", apply: statementStatistics},
+		{Name: "pg-stat-statements", About: "the extension is loaded", apply: applyStatementStatistics},
 	}
 }
 
-// loweredConnections starts with more connections than the rolling restart sets.
+// applyLoweredConnections starts with more connections than the rolling restart sets.
 // Report: https://github.com/patroni/patroni/issues/633
-func loweredConnections(s *setup) {
+func applyLoweredConnections(s *setup) {
 	s.setParameter("max_connections", 150)
 	// A copy from a backup that is older than the change can start only with the larger value.
 	// list says that a restart is pending, and the operator makes it.
@@ -68,17 +76,17 @@ func loweredConnections(s *setup) {
 	})
 }
 
-// sessions are the connections that a trait holds during an operation.
-type sessions []*pgx.Conn
+// heldSessions are the connections that a trait holds during an operation.
+type heldSessions []*pgx.Conn
 
-func newSessions(s *setup) *sessions {
-	held := &sessions{}
+func newHeldSessions(s *setup) *heldSessions {
+	held := &heldSessions{}
 	s.cleanUp = append(s.cleanUp, held.close)
 	return held
 }
 
 // open runs statements in a new session, which stays.
-func (held *sessions) open(ctx context.Context, m *member, statements string) error {
+func (held *heldSessions) open(ctx context.Context, m *member, statements string) error {
 	ctx, cancel := m.s.withTimeout(ctx)
 	defer cancel()
 	conn, err := m.connect(ctx)
@@ -90,23 +98,24 @@ func (held *sessions) open(ctx context.Context, m *member, statements string) er
 	return err
 }
 
-func (held *sessions) close() {
+func (held *heldSessions) close() {
 	for _, conn := range *held {
 		_ = conn.Close(context.Background()) // the operation may have ended the session
 	}
 	*held = nil
 }
 
-func (held *sessions) end(context.Context) error {
+func (held *heldSessions) end(context.Context) error {
 	held.close()
 	return nil
 }
 
-// runningBackup is exclusive on PostgreSQL 14, where a crash then leaves a backup_label behind.
+// applyRunningBackup is exclusive on PostgreSQL 14, where a crash then leaves a backup_label
+// behind.
 // Report: https://github.com/patroni/patroni/issues/2254
-func runningBackup(s *setup) {
+func applyRunningBackup(s *setup) {
 	if s.postgres.Major >= 15 {
-		held := newSessions(s)
+		held := newHeldSessions(s)
 		s.eachOperation(func(ctx context.Context) error {
 			return held.open(ctx, s.primary(), "select pg_backup_start('nightly', true)")
 		}, held.end)
@@ -131,9 +140,9 @@ func (s *setup) failoverCandidates() (standbys []*member) {
 	return standbys
 }
 
-// pausedReplay is what people do for a snapshot of the file system.
+// applyPausedReplay is what people do for a snapshot of the file system.
 // Report: https://github.com/patroni/patroni/issues/1691
-func pausedReplay(s *setup) {
+func applyPausedReplay(s *setup) {
 	onStandbys := func(statement string) step {
 		return func(ctx context.Context) error {
 			for _, m := range s.failoverCandidates() {
@@ -151,13 +160,13 @@ func pausedReplay(s *setup) {
 		onStandbys("select pg_wal_replay_resume() where pg_is_in_recovery()"))
 }
 
-// blockedReplay lets queries on standbys take any time, as people do for pg_dump.
+// applyBlockedReplay lets queries on standbys take any time, as people do for pg_dump.
 // Report: https://github.com/cityofaustin/atd-data-tech/issues/11380
-func blockedReplay(s *setup) {
+func applyBlockedReplay(s *setup) {
 	s.setParameter("max_standby_streaming_delay", -1)
 	s.setParameter("max_standby_archive_delay", -1)
 	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create table dumped ()") })
-	held := newSessions(s)
+	held := newHeldSessions(s)
 	s.eachOperation(func(ctx context.Context) error {
 		for _, m := range s.failoverCandidates() {
 			if err := held.open(ctx, m, "begin; select from dumped"); err != nil {
@@ -169,10 +178,10 @@ func blockedReplay(s *setup) {
 	s.allowWarning(`block the promotion`)
 }
 
-// rewindRole has only the grants that the agent gives it, and a timeout that no statement can meet.
-// Reports: https://github.com/patroni/patroni/issues/3685,
+// applyRewindRole has only the grants that the agent gives it, and a timeout that no statement can
+// meet. Reports: https://github.com/patroni/patroni/issues/3685,
 // https://github.com/patroni/patroni/pull/1155
-func rewindRole(s *setup) {
+func applyRewindRole(s *setup) {
 	const role = "rewinder"
 	s.eachHost(func(m *member) error {
 		m.set("postgresql.authentication.rewind", map[string]any{"username": role, "password": "rewind-secret"})
@@ -191,19 +200,20 @@ func rewindRole(s *setup) {
 	})
 }
 
-// fullConnections reserves most connections for superusers, so that a few sessions fill the rest.
+// applyFullConnections reserves most connections for superusers, so that a few sessions fill the
+// rest.
 // Report: https://github.com/sorintlab/stolon/issues/691
-func fullConnections(s *setup) {
+func applyFullConnections(s *setup) {
 	s.setParameter("superuser_reserved_connections", 80)
 	s.allowWarning(`ordinary clients are refused`)
 	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create role application login") })
 	s.atStart(s.awaitStreaming) // a standby leader needs the role too
-	held := newSessions(s)
+	held := newHeldSessions(s)
 	s.eachOperation(func(ctx context.Context) error { return held.fill(ctx, s.turn.leader) }, held.end)
 }
 
 // fill connects as the application until the server refuses it.
-func (held *sessions) fill(ctx context.Context, m *member) error {
+func (held *heldSessions) fill(ctx context.Context, m *member) error {
 	const tooManyConnections = "53300"
 	ctx, cancel := m.s.withTimeout(ctx)
 	defer cancel()
@@ -220,10 +230,10 @@ func (held *sessions) fill(ctx context.Context, m *member) error {
 	}
 }
 
-// statementStatistics demands that the extension does not track the agent's queries. Each tracked
-// one waits while the extension rewrites its file of texts, which may take many seconds.
+// applyStatementStatistics demands that the extension does not track the agent's queries. Each
+// tracked one waits while the extension rewrites its file of texts, which may take many seconds.
 // Report: https://github.com/patroni/patroni/issues/3646
-func statementStatistics(s *setup) {
+func applyStatementStatistics(s *setup) {
 	s.setParameter("shared_preload_libraries", "pg_stat_statements")
 	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create extension pg_stat_statements") })
 	if s.predecessor != nil { // its queries stay in the statistics

@@ -19,7 +19,7 @@ func archiveTraits() []Trait {
 		return Trait{Name: name, About: about, choice: "archive", needs: needsPgBackRest, apply: apply}
 	}
 	return []Trait{
-		{Name: "archive", About: "WAL is copied to a shared folder", choice: "archive", apply: copyArchive},
+		{Name: "archive", About: "WAL is copied to a shared folder", choice: "archive", apply: applyCopyArchive},
 		withPgBackRest("pgbackrest", "pgBackRest, which also makes the standbys", func(s *setup) { pgBackRest(s, "") }),
 		withPgBackRest("pgbackrest-async", "the same, asynchronous", func(s *setup) { pgBackRest(s, asynchronous) }),
 		withPgBackRest("pgbackrest-failing", "the same; it takes no WAL during each operation", failingPgBackRest),
@@ -39,9 +39,9 @@ func (m *member) archiveWith(push, get string) {
 	m.set("postgresql.recovery_conf.restore_command", get)
 }
 
-// copyArchive never overwrites a file, and accepts one that it has already, as PostgreSQL's manual
-// asks.
-func copyArchive(s *setup) {
+// applyCopyArchive never overwrites a file, and accepts one that it has already, as PostgreSQL's
+// manual asks.
+func applyCopyArchive(s *setup) {
 	s.eachHost(func(m *member) error {
 		dir, err := s.MakeDir(archiveFolder)
 		push := fmt.Sprintf("cmp -s %%p %[1]s/%%f || { test ! -f %[1]s/%%f && cp %%p %[2]s && mv %[2]s %[1]s/%%f; }",

@@ -13,14 +13,19 @@ import (
 // hostTraits are things that an operating system or an orchestrator does to a member's files.
 func hostTraits() []Trait {
 	return []Trait{
-		{Name: "volatile-run", About: "the server's folders below /run are gone after a reboot", apply: volatileRun},
-		{Name: "group-writable", About: "data_dir gets mode 2770 before each operation", apply: groupWritable},
+		{
+			Name:  "volatile-run",
+			About: "the server's folders below /run are gone after a reboot",
+			apply: applyVolatileRun,
+		},
+		{Name: "group-writable", About: "data_dir gets mode 2770 before each operation", apply: applyGroupWritable},
 	}
 }
 
-// volatileRun has a second socket folder and, on PostgreSQL 14, stats_temp_directory on a tmpfs.
+// applyVolatileRun has a second socket folder and, on PostgreSQL 14, stats_temp_directory on a
+// tmpfs.
 // Report: https://github.com/patroni/patroni/issues/2715
-func volatileRun(s *setup) {
+func applyVolatileRun(s *setup) {
 	s.eachHost(func(m *member) error {
 		sockets, errSockets := m.MakeDir("run-sockets", 0o755)
 		stats, errStats := m.MakeDir("run-stats", 0o700)
@@ -36,9 +41,10 @@ func volatileRun(s *setup) {
 	})
 }
 
-// groupWritable does what a kubelet does to a volume with fsGroup, also under a running server.
+// applyGroupWritable does what a kubelet does to a volume with fsGroup, also under a running
+// server.
 // Report: https://github.com/patroni/patroni/issues/2307
-func groupWritable(s *setup) {
+func applyGroupWritable(s *setup) {
 	s.eachOperation(func(context.Context) error {
 		var errs []error
 		for _, m := range s.members {

@@ -21,20 +21,21 @@ func joinTraits() []Trait {
 	return []Trait{
 		{
 			Name: "restored-by-hand", About: "the last member starts on a base backup that a person has made",
-			choice: choice, apply: restoredByHand,
+			choice: choice, apply: applyRestoredByHand,
 		},
 		{
 			Name: "clone-interrupted", About: "the last member's agent was killed during its first clone",
-			choice: choice, apply: interruptedClone,
+			choice: choice, apply: applyInterruptedClone,
 		},
 	}
 }
 
 func (s *setup) lastMember() *member { return s.members[len(s.members)-1] }
 
-// restoredByHand has a backup_label, no standby.signal, and a pg_control that says "in production".
+// applyRestoredByHand has a backup_label, no standby.signal, and a pg_control that says "in
+// production".
 // Report: https://github.com/patroni/patroni/issues/3576
-func restoredByHand(s *setup) {
+func applyRestoredByHand(s *setup) {
 	s.atStart(func(ctx context.Context) error {
 		m, from := s.lastMember(), s.turn.leader
 		source := fmt.Sprintf("host=%s port=%d user=postgres password=%s %s",
@@ -60,9 +61,10 @@ func restoredByHand(s *setup) {
 	})
 }
 
-// interruptedClone kills only the agent. Its pg_basebackup must not continue beside the next one.
+// applyInterruptedClone kills only the agent. Its pg_basebackup must not continue beside the next
+// one.
 // Report: https://github.com/patroni/patroni/issues/3224
-func interruptedClone(s *setup) {
+func applyInterruptedClone(s *setup) {
 	s.atStart(func(ctx context.Context) error {
 		m := s.lastMember()
 		slow := maps.Clone(m.config)

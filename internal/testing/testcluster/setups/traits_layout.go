@@ -16,41 +16,41 @@ func layoutTraits() []Trait {
 	return []Trait{
 		{
 			Name: "config-dir", About: "Debian's layout; config_dir does not exist yet",
-			choice: "config_dir", apply: func(s *setup) { s.eachHost(configDir) },
+			choice: "config_dir", apply: func(s *setup) { s.eachHost(applyConfigDir) },
 		},
 		{
 			Name: "config-dir-made", About: "Debian's layout; config_dir exists, and is empty",
-			choice: "config_dir", apply: func(s *setup) { s.eachHost(madeConfigDir) },
+			choice: "config_dir", apply: func(s *setup) { s.eachHost(applyMadeConfigDir) },
 		},
 		{
 			Name: "config-dir-filled", About: "Debian's layout; config_dir has files, as after pg_createcluster",
-			choice: "config_dir", apply: func(s *setup) { s.eachHost(filledConfigDir) },
+			choice: "config_dir", apply: func(s *setup) { s.eachHost(applyFilledConfigDir) },
 		},
-		{Name: "linked-dirs", About: "data_dir and pg_wal are links", apply: linkedDirs},
+		{Name: "linked-dirs", About: "data_dir and pg_wal are links", apply: applyLinkedDirs},
 		{
 			Name: "closed-parent", About: "the folder above data_dir belongs to root",
-			needs: needsRoot, apply: func(s *setup) { s.eachHost(closedParent) },
+			needs: needsRoot, apply: func(s *setup) { s.eachHost(applyClosedParent) },
 		},
-		{Name: "tablespace", About: "the clients' table is in a tablespace", needs: needsRoot, apply: tablespace},
+		{Name: "tablespace", About: "the clients' table is in a tablespace", needs: needsRoot, apply: applyTablespace},
 	}
 }
 
-func configDir(m *member) error {
+func applyConfigDir(m *member) error {
 	m.set("postgresql.config_dir", filepath.Join(m.Dir, "etc", "main"))
 	_, err := m.MakeDir("etc", 0o755)
 	return err
 }
 
-func madeConfigDir(m *member) error {
-	if err := configDir(m); err != nil {
+func applyMadeConfigDir(m *member) error {
+	if err := applyConfigDir(m); err != nil {
 		return err
 	}
 	_, err := m.MakeDir("etc/main", 0o755)
 	return err
 }
 
-func filledConfigDir(m *member) error {
-	errs := []error{madeConfigDir(m)}
+func applyFilledConfigDir(m *member) error {
+	errs := []error{applyMadeConfigDir(m)}
 	for name, text := range map[string]string{
 		"postgresql.conf": "log_line_prefix = '%m [%p] %q%u@%d '\n",
 		"pg_hba.conf":     strings.Join(m.s.hbaRules, "\n") + "\n",
@@ -62,7 +62,7 @@ func filledConfigDir(m *member) error {
 	return errors.Join(errs...)
 }
 
-func linkedDirs(s *setup) {
+func applyLinkedDirs(s *setup) {
 	s.eachHost(func(m *member) (err error) {
 		if m.DataDir, err = m.MakeDir("srv/volume", 0o700); err != nil {
 			return err
@@ -94,7 +94,7 @@ func checkLink(link, want string) error {
 	return err
 }
 
-func closedParent(m *member) error {
+func applyClosedParent(m *member) error {
 	if m.DataDir == m.dataDir {
 		if _, err := m.MakeDir("srv/data", 0o700); err != nil {
 			return err
@@ -103,7 +103,7 @@ func closedParent(m *member) error {
 	return os.Chown(filepath.Dir(m.dataDir), 0, 0)
 }
 
-func tablespace(s *setup) {
+func applyTablespace(s *setup) {
 	var path string
 	s.eachHost(func(m *member) (err error) {
 		if path, _, err = m.MountVolume("tablespaces"); err != nil {

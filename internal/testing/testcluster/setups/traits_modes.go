@@ -18,9 +18,9 @@ func modeTraits() []Trait {
 		synchronousTrait("synchronous-strict", "on", true),
 		synchronousTrait("quorum", "quorum", false),
 		synchronousTrait("quorum-strict", "quorum", true),
-		{Name: "failsafe", About: "failsafe_mode", apply: failsafe},
-		{Name: "remove-data", About: "both remove_data_directory_* settings", apply: removeData},
-		{Name: "callbacks", About: "all callbacks, pre_promote and before_stop", apply: callbacks},
+		{Name: "failsafe", About: "failsafe_mode", apply: applyFailsafe},
+		{Name: "remove-data", About: "both remove_data_directory_* settings", apply: applyRemoveData},
+		{Name: "callbacks", About: "all callbacks, pre_promote and before_stop", apply: applyCallbacks},
 	}
 }
 
@@ -74,7 +74,7 @@ func (s *setup) readKey(ctx context.Context, name string, into any) error {
 	return json.Unmarshal([]byte(kv.Value), into)
 }
 
-func failsafe(s *setup) {
+func applyFailsafe(s *setup) {
 	s.set("failsafe_mode", true)
 	s.check(Healed, "/failsafe to list all members", func(ctx context.Context) error {
 		var listed map[string]string
@@ -85,13 +85,14 @@ func failsafe(s *setup) {
 	})
 }
 
-func removeData(s *setup) {
+func applyRemoveData(s *setup) {
 	s.set("postgresql.remove_data_directory_on_rewind_failure", true)
 	s.set("postgresql.remove_data_directory_on_diverged_timelines", true)
 }
 
-// callbacks log the role that they receive, which one that moves a service address would act on.
-func callbacks(s *setup) {
+// applyCallbacks log the role that they receive, which one that moves a service address would act
+// on.
+func applyCallbacks(s *setup) {
 	const calls = "callbacks.log"
 	s.eachHost(func(m *member) error {
 		script, err := m.WriteFile("callback.sh", `echo "$1 $2" >>`+filepath.Join(m.Dir, calls)+"\n")

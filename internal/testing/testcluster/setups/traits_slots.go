@@ -17,10 +17,20 @@ import (
 func slotTraits() []Trait {
 	needsPrimary := map[string]string{"standby-cluster": "its consumer needs a primary"}
 	return []Trait{
-		{Name: "slots", About: "a physical and a logical slot that the agent makes", apply: ownSlots},
-		{Name: "slots-adopted", About: "such slots, made by hand and then named in slots", apply: adoptedSlots},
-		{Name: "receivewal", About: "pg_receivewal with a permanent slot", excludes: needsPrimary, apply: receiveWAL},
-		{Name: "subscriber", About: "a server with a logical subscription", excludes: needsPrimary, apply: subscriber},
+		{Name: "slots", About: "a physical and a logical slot that the agent makes", apply: applyOwnSlots},
+		{Name: "slots-adopted", About: "such slots, made by hand and then named in slots", apply: applyAdoptedSlots},
+		{
+			Name:     "receivewal",
+			About:    "pg_receivewal with a permanent slot",
+			excludes: needsPrimary,
+			apply:    applyReceiveWAL,
+		},
+		{
+			Name:     "subscriber",
+			About:    "a server with a logical subscription",
+			excludes: needsPrimary,
+			apply:    applySubscriber,
+		},
 	}
 }
 
@@ -30,7 +40,7 @@ func logicalSlot(plugin string) map[string]any {
 	return map[string]any{"type": "logical", "database": "postgres", "plugin": plugin}
 }
 
-func ownSlots(s *setup) {
+func applyOwnSlots(s *setup) {
 	s.set("slots.own_physical", physicalSlot())
 	s.consumePhysical("own_physical")
 	if s.source == nil { // a standby cluster has no logical slots
@@ -39,7 +49,7 @@ func ownSlots(s *setup) {
 	}
 }
 
-func adoptedSlots(s *setup) {
+func applyAdoptedSlots(s *setup) {
 	// Patroni drops a slot that it does not know.
 	s.set("ignore_slots", []any{map[string]any{"name": "adopted_physical"}, map[string]any{"name": "adopted_logical"}})
 	statements := []string{"select pg_create_physical_replication_slot('adopted_physical', true)"}
@@ -164,7 +174,7 @@ func (s *setup) consumerDSN() string {
 		strings.Join(hosts, ","), strings.Join(ports, ","), testcluster.SuperuserPassword, s.loginOptions)
 }
 
-func receiveWAL(s *setup) {
+func applyReceiveWAL(s *setup) {
 	const slot = "receivewal"
 	s.set("slots."+slot, physicalSlot())
 	s.allowWarning(slowConsumerWarning)

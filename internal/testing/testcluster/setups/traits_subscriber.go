@@ -24,7 +24,7 @@ type subscription struct {
 	waitsForStandbys bool          // its slot has the failover flag, so that it waits for the standbys
 }
 
-func subscriber(s *setup) {
+func applySubscriber(s *setup) {
 	sub := &subscription{s: s}
 	s.allowWarning(slowConsumerWarning)
 	s.atStart(func(ctx context.Context) error { return runSteps(ctx, sub.startServer, sub.publish) })

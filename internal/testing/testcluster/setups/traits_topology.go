@@ -11,17 +11,17 @@ import (
 // topologyTraits are the kinds of members, and of clusters.
 func topologyTraits() []Trait {
 	return []Trait{
-		{Name: "nofailover", About: "a standby that never leads", apply: nofailoverStandby},
-		{Name: "cascaded", About: "a standby that streams from another one", apply: cascadedStandby},
-		{Name: "delayed", About: "a standby that replays an hour late", apply: delayedStandby},
-		{Name: "standby-cluster", About: "the cluster copies another one", masks: true, apply: standbyCluster},
-		{Name: "long-names", About: "names of over 63 bytes, with letters outside ASCII", apply: longNames},
+		{Name: "nofailover", About: "a standby that never leads", apply: applyNofailoverStandby},
+		{Name: "cascaded", About: "a standby that streams from another one", apply: applyCascadedStandby},
+		{Name: "delayed", About: "a standby that replays an hour late", apply: applyDelayedStandby},
+		{Name: "standby-cluster", About: "the cluster copies another one", masks: true, apply: applyStandbyCluster},
+		{Name: "long-names", About: "names of over 63 bytes, with letters outside ASCII", apply: applyLongNames},
 	}
 }
 
-func nofailoverStandby(s *setup) { s.addMember("reports", map[string]any{"nofailover": true}) }
+func applyNofailoverStandby(s *setup) { s.addMember("reports", map[string]any{"nofailover": true}) }
 
-func cascadedStandby(s *setup) {
+func applyCascadedStandby(s *setup) {
 	cascaded := s.addMember("cascaded", map[string]any{})
 	cascaded.upstream = s.members[plainMembers-1]
 	s.eachHost(func(m *member) error {
@@ -32,7 +32,7 @@ func cascadedStandby(s *setup) {
 	})
 }
 
-func delayedStandby(s *setup) {
+func applyDelayedStandby(s *setup) {
 	s.addMember("delayed", map[string]any{"nofailover": true, "nosync": true, "noloadbalance": true}).delayed = true
 	s.eachHost(func(m *member) error {
 		if m.delayed {
@@ -42,8 +42,8 @@ func delayedStandby(s *setup) {
 	})
 }
 
-// standbyCluster adds a cluster of one as the source. It has the traits of the hosts too.
-func standbyCluster(s *setup) {
+// applyStandbyCluster adds a cluster of one as the source. It has the traits of the hosts too.
+func applyStandbyCluster(s *setup) {
 	const slot = "standby_cluster"
 	s.source = &member{s: s, name: "source"}
 	s.eachHost(func(m *member) error {
@@ -62,7 +62,7 @@ func standbyCluster(s *setup) {
 	})
 }
 
-func longNames(s *setup) {
+func applyLongNames(s *setup) {
 	s.options.Scope = "größte-datenbank"
 	s.nameFormat = "Zürich-%s." + strings.Repeat("rechenzentrum.", 4) + "example"
 }

@@ -13,13 +13,17 @@ import (
 // workloadTraits are things that applications and administrators do in the database.
 func workloadTraits() []Trait {
 	return []Trait{
-		{Name: "long-transaction", About: "a transaction is open during each operation", apply: longTransaction},
-		{Name: "prepared", About: "a prepared transaction lives through each operation", apply: preparedTransaction},
+		{Name: "long-transaction", About: "a transaction is open during each operation", apply: applyLongTransaction},
 		{
-			Name: "unlogged", About: "an unlogged table", apply: unloggedTable,
+			Name:  "prepared",
+			About: "a prepared transaction lives through each operation",
+			apply: applyPreparedTransaction,
+		},
+		{
+			Name: "unlogged", About: "an unlogged table", apply: applyUnloggedTable,
 			excludes: map[string]string{"standby-cluster": "no member of a standby cluster can read one"},
 		},
-		{Name: "alter-system", About: "settings by ALTER SYSTEM, one of which overrides ours", apply: alterSystem},
+		{Name: "alter-system", About: "settings by ALTER SYSTEM, one of which overrides ours", apply: applyAlterSystem},
 	}
 }
 
@@ -31,7 +35,7 @@ func (m *member) connect(ctx context.Context) (*pgx.Conn, error) {
 	return pgx.ConnectConfig(ctx, config)
 }
 
-func longTransaction(s *setup) {
+func applyLongTransaction(s *setup) {
 	var conn *pgx.Conn
 	end := func() {
 		if conn != nil {
@@ -52,7 +56,7 @@ func longTransaction(s *setup) {
 	})
 }
 
-func preparedTransaction(s *setup) {
+func applyPreparedTransaction(s *setup) {
 	s.setParameter("max_prepared_transactions", 5)
 	prepare := func(ctx context.Context) error {
 		ctx, cancel := s.withTimeout(ctx)
@@ -76,8 +80,8 @@ func preparedTransaction(s *setup) {
 	s.eachOperation(prepare, commit)
 }
 
-// unloggedTable must keep its row unless the primary has crashed or was a standby meanwhile.
-func unloggedTable(s *setup) {
+// applyUnloggedTable must keep its row unless the primary has crashed or was a standby meanwhile.
+func applyUnloggedTable(s *setup) {
 	s.atStart(func(ctx context.Context) error {
 		return s.primary().exec(ctx, "create unlogged table cache (turn int)")
 	})
@@ -95,7 +99,7 @@ func unloggedTable(s *setup) {
 	})
 }
 
-func alterSystem(s *setup) {
+func applyAlterSystem(s *setup) {
 	s.atStart(func(ctx context.Context) error {
 		for _, m := range s.hosts() {
 			if !m.Running() {

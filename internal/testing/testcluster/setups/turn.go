@@ -62,7 +62,7 @@ func (s *setup) beginTurn() error {
 	return nil
 }
 
-func (t *turn) end() {
+func (t *turn) closeSnapshots() {
 	for _, before := range t.before {
 		if before.version != nil {
 			_ = before.version.Close() // it was only read

@@ -72,7 +72,7 @@ func (cf *Files) LoadAccessState() {
 		cf.Log.Warn("pg_hba.conf cannot be read", "error", err)
 		return
 	}
-	cf.closed.Store(isClosed(raw))
+	cf.closed.Store(rejectsOrdinaryClients(raw))
 	cf.held.Store(strings.HasPrefix(string(raw), HeldMark))
 	cf.restored.Store(strings.HasPrefix(string(raw), ClosedMark+"\n"+restoredMark))
 }

@@ -18,9 +18,10 @@ import (
 // archiverNames are the settings that make a server write to an archive.
 var archiverNames = []string{"archive_command", "archive_library"}
 
-// withheldFile holds the lines with archiverNames that the backup has in postgresql.auto.conf. They
-// would override postgresql.conf, and a reload could not undo an option of the command line.
-const withheldFile = "tanist.archiver.conf"
+// backupArchiveSettingsFile holds the lines with archiverNames that the backup has in
+// postgresql.auto.conf. They would override postgresql.conf, and a reload could not undo an option
+// of the command line.
+const backupArchiveSettingsFile = "tanist.archiver.conf"
 
 // disableArchiving empties archiverNames among the parameters p of such a server.
 func (cf *Files) disableArchiving(p map[string]string) {
@@ -36,7 +37,8 @@ func (cf *Files) disableArchiving(p map[string]string) {
 // disableArchivingInAutoConf keeps archiverNames out of postgresql.auto.conf until such a server is
 // opened.
 func (cf *Files) disableArchivingInAutoConf() error {
-	auto, file := filepath.Join(cf.Data.Path, "postgresql.auto.conf"), filepath.Join(cf.Data.Path, withheldFile)
+	auto := filepath.Join(cf.Data.Path, "postgresql.auto.conf")
+	file := filepath.Join(cf.Data.Path, backupArchiveSettingsFile)
 	withheld, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -53,7 +55,7 @@ func (cf *Files) disableArchivingInAutoConf() error {
 		if err := cf.writeAutoConf(append(withheld, content...)); err != nil {
 			return fmt.Errorf("put the backup's archive settings back: %w", err)
 		}
-		return cf.Data.Remove(withheldFile)
+		return cf.Data.Remove(backupArchiveSettingsFile)
 	}
 	before := len(withheld)
 	for line := range strings.Lines(string(content)) {

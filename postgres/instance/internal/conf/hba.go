@@ -103,7 +103,7 @@ func (cf *Files) CloseAccess() error {
 // and died before it wrote pg_hba.conf.
 func (cf *Files) saveAccess(closed string) error {
 	hba, err := os.ReadFile(cf.HBAPath())
-	if err != nil || isClosed(hba) {
+	if err != nil || rejectsOrdinaryClients(hba) {
 		return err
 	}
 	ident, err := os.ReadFile(cf.identPath())

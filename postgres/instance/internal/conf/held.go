@@ -42,7 +42,7 @@ func (cf *Files) Hold() error {
 		return err
 	}
 	ident, entered := strings.CutSuffix(string(raw), "\n"+entry)
-	if isClosed(open) {
+	if rejectsOrdinaryClients(open) {
 		if entered {
 			return nil
 		}
@@ -99,8 +99,8 @@ func (cf *Files) replicationRules(text string) (lines []string, err error) {
 	return lines, nil
 }
 
-// isClosed reports whether a pg_hba.conf keeps ordinary clients out.
-func isClosed(hba []byte) bool {
+// rejectsOrdinaryClients reports whether a pg_hba.conf keeps ordinary clients out.
+func rejectsOrdinaryClients(hba []byte) bool {
 	return strings.HasPrefix(string(hba), ClosedMark) || strings.HasPrefix(string(hba), HeldMark)
 }
 

@@ -88,7 +88,7 @@ func (cf *Files) inherited(name string) string {
 
 func closedAt(path string) bool {
 	raw, err := os.ReadFile(path)
-	return err == nil && isClosed(raw)
+	return err == nil && rejectsOrdinaryClients(raw)
 }
 
 // inherit writes the inherited file to path, and reports whether there is one.
