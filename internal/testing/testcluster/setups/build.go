@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
@@ -150,6 +151,9 @@ func (m *member) createStore(ctx context.Context) error {
 	err := m.s.await(ctx, "the embedded etcd", func(ctx context.Context) error {
 		if !m.respondsOK(ctx, "/liveness") {
 			return fmt.Errorf("%s does not answer", m.Name)
+		}
+		if !strings.Contains(m.Log(), "takes part in its cluster") { // the others have a quorum without it
+			return fmt.Errorf("the etcd member of %s has not joined", m.Name)
 		}
 		_, err := m.s.Store.Get(ctx, "health")
 		return err
