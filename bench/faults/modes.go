@@ -63,7 +63,7 @@ func (s *cluster) setReplicationMode(ctx context.Context, m replicationMode) err
 	if strings.HasPrefix(m.name, "quorum") {
 		role = "quorum_standby"
 	}
-	last := "nobody answers"
+	var last string
 	for {
 		members, err := s.c.Members(ctx)
 		if slices.ContainsFunc(members, func(m testcluster.Member) bool { return m.Role == role }) {

@@ -96,6 +96,9 @@ type Reason struct {
 // rewrites a verdict whose actions cannot begin now, or whose wait is over, and records in v when
 // to decide again.
 func ResolveVerdict(now time.Time, v *state.View, d *Verdict, parallel bool) bool {
+	if !d.matched && len(d.Do) == 0 && d.Next.IsZero() {
+		return false // a plain pass, as most are
+	}
 	if why, failed := whyBlocked(now, v, d.Do); why != "" {
 		*d = d.blocked(why, parallel).asFailureIf(failed)
 	}
