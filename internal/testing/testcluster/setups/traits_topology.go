@@ -40,6 +40,9 @@ func applyDelayedStandby(s *setup) {
 		}
 		return nil
 	})
+	// After a restart PostgreSQL replays its own WAL first, an hour late. Until then it receives
+	// none.
+	s.allowNotice(`delayed.* does not show what the leader has: it does not stream`)
 }
 
 // applyStandbyCluster adds a cluster of one as the source. It has the traits of the hosts too.
