@@ -38,11 +38,11 @@ func TestSlotsThatUseUpTheLimit(t *testing.T) {
 	} {
 		c := mustLoad(t, minimal+"bootstrap:\n  dcs:\n    slots: "+slots+
 			"\n    postgresql: {parameters: {max_replication_slots: 4}}\n")
-		told := func(what any) bool { return strings.Contains(fmt.Sprint(what), "max_replication_slots is 4") }
-		if _, err := c.Validate(Checks{Slots: true}); told(err) != want.refused {
+		mentionsSlots := func(what any) bool { return strings.Contains(fmt.Sprint(what), "max_replication_slots is 4") }
+		if _, err := c.Validate(Checks{Slots: true}); mentionsSlots(err) != want.refused {
 			t.Errorf("%s: validation says %v", slots, err)
 		}
-		if warnings, err := c.Validate(Checks{}); told(err) || told(warnings) != want.warned {
+		if warnings, err := c.Validate(Checks{}); mentionsSlots(err) || mentionsSlots(warnings) != want.warned {
 			t.Errorf("%s: an agent says %v, %v", slots, warnings, err)
 		}
 	}

@@ -26,18 +26,18 @@ func TestWallClockIsSet(t *testing.T) {
 		var skew atomic.Int64
 		n := startNode(t, &fakeServer{}, func(c *ha.Config) { c.Clock = steppedClock{skew: &skew} })
 		n.waitUntilLeading()
-		told := func(s *ha.Status) bool {
+		reported := func(s *ha.Status) bool {
 			return slices.ContainsFunc(s.Notices, func(notice string) bool {
 				return strings.Contains(notice, "wall clock jumped")
 			})
 		}
 		skew.Store(int64(300 * time.Millisecond))
 		time.Sleep(20 * time.Second)
-		if told(n.Status()) {
+		if reported(n.Status()) {
 			t.Error("a clock that is slewed is told")
 		}
 		skew.Store(int64(time.Hour))
-		s := n.waitFor("the jump", told)
+		s := n.waitFor("the jump", reported)
 		if !s.Leads(n.Now()) || s.Demotions != 0 {
 			t.Error("something was decided by the wall clock")
 		}

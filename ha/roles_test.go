@@ -13,14 +13,14 @@ import (
 func TestRoleChanges(t *testing.T) {
 	const all = "->uninitialized uninitialized->replica replica->primary primary->demoted"
 	t.Run("a slow OnRole is told all of them, and delays nobody", inBubble(func(t *testing.T) {
-		var told []string
+		var reported []string
 		r := startNode(t, &fakeServer{}, func(c *ha.Config) {
 			c.OnRole = func(old, now dcs.Role, s *ha.Status) {
 				time.Sleep(time.Second)
 				if s.Role != now {
 					t.Errorf("status has %s, and the change leads to %s", s.Role, now)
 				}
-				told = append(told, string(old+"->"+now))
+				reported = append(reported, string(old+"->"+now))
 			}
 		})
 		began := time.Now()
@@ -29,7 +29,7 @@ func TestRoleChanges(t *testing.T) {
 			t.Errorf("leading after %s", took)
 		}
 		r.shutDown()
-		if got := strings.Join(told, " "); got != all {
+		if got := strings.Join(reported, " "); got != all {
 			t.Errorf("told %q, want %q", got, all)
 		}
 	}))

@@ -180,11 +180,11 @@ func TestFollowMembers(t *testing.T) {
 	withPreparedSession(t, b, 2*time.Second, func(x dcs.Session) error { // lists members now and every 20 s
 		// Wait for the refresh before killing the configured member.
 		for known := 0; known < 3; {
-			_, said, err := b.AskLegacy(within(t, limit), "/")
+			_, reported, err := b.AskLegacy(within(t, limit), "/")
 			if err != nil {
 				return err
 			}
-			known = len(said)
+			known = len(reported)
 			if _, err := x.KeepAlive(within(t, limit)); err != nil {
 				return err
 			}
@@ -216,8 +216,8 @@ func TestFollowIgnoresWrongAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, said, err := b.AskLegacy(within(t, limit), "/"); err != nil || len(said) != 1 {
-		t.Errorf("the endpoints are %+v, %v", said, err)
+	if _, reported, err := b.AskLegacy(within(t, limit), "/"); err != nil || len(reported) != 1 {
+		t.Errorf("the endpoints are %+v, %v", reported, err)
 	}
 }
 

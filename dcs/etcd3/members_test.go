@@ -103,18 +103,18 @@ func awaitDiscovery(t *testing.T, b *etcd3.Backend, endpoint string) {
 			x = session(t, b, 2*time.Second)
 		}
 		bounded, cancel := context.WithTimeout(ctx, time.Second) // some are gone, and do not answer
-		_, said, err := b.AskLegacy(bounded, "/")
+		_, reported, err := b.AskLegacy(bounded, "/")
 		cancel()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if slices.ContainsFunc(said, func(a etcd3.LegacyAnswer) bool { return a.Endpoint == endpoint }) {
+		if slices.ContainsFunc(reported, func(a etcd3.LegacyAnswer) bool { return a.Endpoint == endpoint }) {
 			return
 		}
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			t.Fatalf("%s was not learned of: %+v", endpoint, said)
+			t.Fatalf("%s was not learned of: %+v", endpoint, reported)
 		}
 	}
 }

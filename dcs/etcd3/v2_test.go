@@ -50,9 +50,9 @@ func TestLegacy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, etcd3.Config{Endpoints: c.endpoints})
-			got, said, err := b.AskLegacy(within(t, limit), "/service/"+c.scope+"/")
-			if err != nil || got != c.want || len(said) != len(c.endpoints) {
-				t.Errorf("got %v, %v; want %v. They said %+v", got, err, c.want, said)
+			got, reported, err := b.AskLegacy(within(t, limit), "/service/"+c.scope+"/")
+			if err != nil || got != c.want || len(reported) != len(c.endpoints) {
+				t.Errorf("got %v, %v; want %v. They said %+v", got, err, c.want, reported)
 			}
 		})
 	}
@@ -69,8 +69,8 @@ func TestLegacyOverTLS(t *testing.T) {
 		etcd3.LegacyUnknown: {CAFile: ca.File},
 	} {
 		b := open(t, etcd3.Config{Endpoints: []string{server.Endpoint}, TLS: tls})
-		if got, said, err := b.AskLegacy(within(t, limit), "/service/old/"); err != nil || got != want {
-			t.Errorf("got %v, %v; want %v. It said %+v", got, err, want, said)
+		if got, reported, err := b.AskLegacy(within(t, limit), "/service/old/"); err != nil || got != want {
+			t.Errorf("got %v, %v; want %v. It said %+v", got, err, want, reported)
 		}
 	}
 }

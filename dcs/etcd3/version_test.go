@@ -70,13 +70,13 @@ func TestOldVersionWarning(t *testing.T) {
 			if err := b.Close(); err != nil { // waits for background work
 				t.Fatal(err)
 			}
-			said := log.String()
-			if n := strings.Count(said, "\n"); n != min(len(c.says), 1) {
-				t.Errorf("%d warnings:\n%s", n, said)
+			reported := log.String()
+			if n := strings.Count(reported, "\n"); n != min(len(c.says), 1) {
+				t.Errorf("%d warnings:\n%s", n, reported)
 			}
 			for _, text := range c.says {
-				if !strings.Contains(said, text) {
-					t.Errorf("%q is not said:\n%s", text, said)
+				if !strings.Contains(reported, text) {
+					t.Errorf("%q is not said:\n%s", text, reported)
 				}
 			}
 		})

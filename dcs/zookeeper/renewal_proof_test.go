@@ -143,8 +143,8 @@ func TestGrantedTimeout(t *testing.T) {
 		var log bytes.Buffer
 		b := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		x := session(t, b, tc.ask)
-		said := strings.Contains(log.String(), "grants a session timeout that differs from the ttl")
-		if x.TTL() != tc.want || said != (tc.ask != tc.want) {
+		isLogged := strings.Contains(log.String(), "grants a session timeout that differs from the ttl")
+		if x.TTL() != tc.want || isLogged != (tc.ask != tc.want) {
 			t.Errorf("asked for %s: granted %s, want %s; log:\n%s", tc.ask, x.TTL(), tc.want, log.String())
 		}
 	}

@@ -122,11 +122,11 @@ func mount(t *testing.T) *mountedDisk {
 		_ = cmd.Wait()
 	})
 	m := &mountedDisk{program: filepath.Join(dir, "program"), in: in, out: bufio.NewReader(out)}
-	if said := m.readLine(t); said != "mounted\n" {
+	if line := m.readLine(t); line != "mounted\n" {
 		if os.Getenv("CI") == "" {
 			t.Skip("this machine mounts no FUSE file systems")
 		}
-		t.Fatalf("the disk said %q", said)
+		t.Fatalf("the disk said %q", line)
 	}
 	return m
 }
@@ -143,7 +143,7 @@ func (m *mountedDisk) hang(t *testing.T) {
 	if _, err := m.in.Write([]byte{1}); err != nil {
 		t.Fatal(err)
 	}
-	if said := m.readLine(t); said != "hangs\n" {
-		t.Fatalf("the disk said %q", said)
+	if line := m.readLine(t); line != "hangs\n" {
+		t.Fatalf("the disk said %q", line)
 	}
 }
