@@ -98,6 +98,10 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 	if t.AsPrimary {
 		return control, i.prepareAsPrimary()
 	}
+	if datadir.AwaitsEndOfBackup(control) {
+		i.log.Warn("this server once crashed during an exclusive backup, and will not become consistent as a standby",
+			"hint", "reinitialize this member with tanistctl reinit")
+	}
 	if err := i.prepareAsStandby(ctx, t.Upstream, control); err != nil {
 		return nil, err
 	}

@@ -164,6 +164,9 @@ func (k *Supervisor) watch(h *proc.Handle, child *os.Process) *Run {
 		if err := h.Wait(life); err != nil {
 			return // the Instance was closed; the server keeps running
 		}
+		if child == nil || r.ready.Load() {
+			k.cancelExclusiveBackup()
+		}
 		status := proc.Reap(h.PID, child)
 		r.mu.Lock()
 		r.status = status
@@ -180,6 +183,15 @@ func (k *Supervisor) watch(h *proc.Handle, child *os.Process) *Run {
 		k.sendExit(postgres.Exit{Postmaster: r.ID, Status: status, Problem: problem, Outside: r.stoppedOutside})
 	})
 	return r
+}
+
+func (k *Supervisor) cancelExclusiveBackup() {
+	switch cancelled, err := k.Data.CancelExclusiveBackup(); {
+	case err != nil:
+		k.Log.Warn("could not check for an exclusive backup that the server has left unfinished", "error", err)
+	case cancelled:
+		k.Log.Warn("the server has exited during an exclusive backup, which is now void", "file", "backup_label.old")
+	}
 }
 
 // sendExit never blocks: if the channel is full, the oldest exit is dropped.
