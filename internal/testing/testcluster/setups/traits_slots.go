@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 
@@ -178,22 +179,39 @@ func applyReceiveWAL(s *setup) {
 	const slot = "receivewal"
 	s.set("slots."+slot, physicalSlot())
 	s.allowWarning(slowConsumerWarning)
-	var ended <-chan struct{}
-	s.atStart(func(ctx context.Context) error {
-		dir, err := s.MakeDir("received")
-		if err = errors.Join(err, s.awaitSlot(ctx, slot)); err != nil {
+	var (
+		log    string
+		ended  <-chan struct{}
+		starts int
+	)
+	start := func() error {
+		starts++
+		dir, err := s.MakeDir(fmt.Sprintf("received-%d", starts))
+		if err != nil {
 			return err
 		}
-		_, ended, err = s.Spawn("receivewal", s.PGBin+"/pg_receivewal", "--dbname", s.consumerDSN(),
+		log, ended, err = s.Spawn("receivewal", s.PGBin+"/pg_receivewal", "--dbname", s.consumerDSN(),
 			"--directory", dir, "--slot", slot, "--synchronous", "--status-interval=1")
 		return err
+	}
+	s.atStart(func(ctx context.Context) error {
+		if err := s.awaitSlot(ctx, slot); err != nil {
+			return err
+		}
+		return start()
 	})
 	s.checkPhysicalSlot(slot, func(context.Context) error {
 		select {
 		case <-ended:
 			return errors.New("pg_receivewal has exited")
 		default:
-			return nil
 		}
+		// pg_receivewal cannot resume exactly where a timeline ends: the server then sends no WAL,
+		// which it reports as an error without a text. The operator gives it an empty folder.
+		text, err := os.ReadFile(log)
+		if err == nil && strings.Contains(string(text), `command "START_REPLICATION": `+"\n") {
+			return start()
+		}
+		return err
 	})
 }
