@@ -32,6 +32,10 @@ func storeTrait(kind testcluster.Kind) Trait {
 			if kind == testcluster.ConsulStore {
 				s.set("ttl", 20) // the least that it grants
 			}
+			if kind == testcluster.EmbedEtcdStore {
+				// It is logged when it repeats, and the operations stop agents within seconds.
+				s.allowWarning(`lost TCP streaming connection with remote peer`)
+			}
 		},
 	}
 }
