@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -156,8 +157,12 @@ func applyPausedReplay(s *setup) {
 			return nil
 		}
 	}
-	s.eachOperation(onStandbys("select pg_wal_replay_pause()"),
-		onStandbys("select pg_wal_replay_resume() where pg_is_in_recovery()"))
+	// It comes first: a paused standby cannot follow a new leader, and other traits wait for
+	// commits.
+	s.around = slices.Insert(s.around, 0, aroundOperation{
+		before: onStandbys("select pg_wal_replay_pause()"),
+		after:  onStandbys("select pg_wal_replay_resume() where pg_is_in_recovery()"),
+	})
 }
 
 // applyBlockedReplay lets queries on standbys take any time, as people do for pg_dump.
