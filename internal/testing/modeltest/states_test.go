@@ -130,11 +130,13 @@ func diesInLastCheckpoint(s *scenario) {
 		file = fmt.Sprintf("%016X", xid)
 	}
 	undo := s.replaceWithFIFO(s.dataPath("a", "pg_twophase", file))
+	undoTemporary := s.replaceWithFIFO(s.dataPath("a", "pg_twophase", file+".tmp")) // 17.12 writes it first
 	s.faults("a").LastCheckpoint = holdTime
 	s.interrupt("a")
 	s.settle("in the last checkpoint")
 	s.kill("a")
 	undo()
+	undoTemporary()
 	s.faults("a").LastCheckpoint = 0
 	start := s.parseOp("start a as primary")
 	start.task.Closed = true
