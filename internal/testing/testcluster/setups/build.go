@@ -190,12 +190,14 @@ func (s *setup) saveExplanations() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	for _, m := range s.members {
-		_, reply, err := m.RESTWithoutTimeout(ctx, http.MethodGet, "/explain", nil)
-		if err != nil {
-			reply = err.Error()
-		}
-		if err := os.WriteFile(filepath.Join(m.Dir, "explain.log"), []byte(reply), 0o644); err != nil {
-			return err
+		for _, route := range []string{"explain", "cluster"} {
+			_, reply, err := m.RESTWithoutTimeout(ctx, http.MethodGet, "/"+route, nil)
+			if err != nil {
+				reply = err.Error()
+			}
+			if err := os.WriteFile(filepath.Join(m.Dir, route+".log"), []byte(reply), 0o644); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
