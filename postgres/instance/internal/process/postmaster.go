@@ -185,7 +185,12 @@ func (k *Supervisor) watch(h *proc.Handle, child *os.Process) *Run {
 	return r
 }
 
+// cancelExclusiveBackup runs before the exit is reported, so a disk that hangs delays that report.
+// It therefore touches no file from PostgreSQL 15 on, which has no exclusive backups.
 func (k *Supervisor) cancelExclusiveBackup() {
+	if k.Data.Major >= 15 {
+		return
+	}
 	switch cancelled, err := k.Data.CancelExclusiveBackup(); {
 	case err != nil:
 		k.Log.Warn("could not check for an exclusive backup that the server has left unfinished", "error", err)
