@@ -90,6 +90,9 @@ func parseMember(b []byte) (MemberData, []string, error) {
 	default:
 		f.invalidFields = append(f.invalidFields, "timeline")
 	}
+	if !f.read("tanist_findings", &m.TanistFindings) {
+		m.TanistFindings = nil // it may have been read in part
+	}
 	var schedule map[string]json.RawMessage
 	if f.read("scheduled_restart", &schedule) {
 		m.ScheduledRestart, _ = f.raw("scheduled_restart")

@@ -3,6 +3,8 @@ package dcs
 import (
 	"encoding/json"
 	"time"
+
+	"github.com/tanist-ha/tanist/finding"
 )
 
 // Cluster is everything the store holds about one cluster, decoded. It is read-only after Load.
@@ -167,6 +169,8 @@ type MemberData struct {
 	// TanistHeir is the successor for which the member released the leader key. The successor has
 	// all of the member's WAL.
 	TanistHeir string `json:"tanist_heir,omitempty"`
+	// TanistFindings are the member's most urgent findings. Releases before 0.3.0 publish none.
+	TanistFindings []finding.Finding `json:"tanist_findings,omitempty"`
 }
 
 // MemberFormat is the version of the rules that a member of this release publishes. The first

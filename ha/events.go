@@ -20,6 +20,8 @@ type (
 	FenceLost = state.FenceLost
 	// ClockJumped says that the machine's wall clock has jumped against the node's own.
 	ClockJumped = state.ClockJumped
+	// FindingsChanged gives the findings for the member key.
+	FindingsChanged = state.FindingsChanged
 	// ShutdownAsked says that the agent should end.
 	ShutdownAsked = state.ShutdownAsked
 	// SettingsChanged brings settings that were read again from the local file.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/findings"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -51,6 +52,8 @@ type Node struct {
 	decisionLog     decisionLog
 	patroniLog      rules.PatroniLog
 	cached          cachedConfig
+	findings        findings.Tracker // owned by Run
+	raised          raisedFindings
 	// loggedNotices are the current notices that were already logged.
 	loggedNotices []string
 
@@ -224,13 +227,18 @@ func (n *Node) waitTask(d time.Duration) {
 	}
 }
 
-// step handles one event, preceded by a jump of the wall clock if there was one.
+// step handles one event, preceded by a jump of the wall clock if there was one, and followed by
+// the change of the findings that it causes.
 func (n *Node) step(root context.Context, e Event) time.Time {
 	if jump, ok := n.detectClockJump(); ok {
 		n.handleEvent(root, jump)
 		n.cfg.Logger.Warn(n.machine.view.ClockJump.String(), "event", "clock-jump")
 	}
-	return n.handleEvent(root, e)
+	next := n.handleEvent(root, e)
+	if update, changed := n.findingsForKey(); changed {
+		next = n.handleEvent(root, update)
+	}
+	return next
 }
 
 // handleEvent passes e to the machine, publishes the result, and begins the requests.

@@ -59,7 +59,7 @@ func (n *Node) memberPauseNotices() []string {
 // logNotices logs each notice once, when it appears.
 func (n *Node) logNotices() {
 	v := &n.machine.view
-	now := append(rules.SettingsNotices(v), rules.HealthNotices(v)...)
+	now := rules.SettingsNotices(v)
 	now = append(now, rules.SlotFailures(v)...)
 	if v.IsPrimary() { // one of the members is enough
 		now = append(now, rules.PauseNotices(n.Now(), v)...)

@@ -46,6 +46,8 @@ func (n *Node) Wait(ctx context.Context, ok func(*Status) bool) (*Status, error)
 func (n *Node) publish(now, next time.Time) {
 	v := &n.machine.view
 	s := statusAt(v, now, next, n.machine)
+	n.updateFindings(now)
+	s.Findings = n.findings.Current()
 	n.status.Store(s)
 	n.roles.add(s)
 	n.absent.update(&v.Store, v.Self.Name)
@@ -158,6 +160,7 @@ func explanation(now time.Time, v *state.View, m *Machine, s *Status) *Explanati
 		Fence:    s.Fence,
 		Watchdog: s.Watchdog,
 		Notices:  s.Notices,
+		Findings: s.Findings,
 		Events:   m.history,
 	}
 	if !m.last.Until.IsZero() {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -32,6 +33,8 @@ type Status struct {
 	Reason       Reason             // of the last decision
 	GaveUp       string             // why this node last stopped leading; empty if it leads or never did
 	Ails         []postgres.Ailment // health problems of the server and its disks
+	// Findings are what an operator should know about this member, the most urgent first.
+	Findings []finding.Finding
 	// Notices are what an operator should know, such as ignored settings or a foreign data
 	// directory.
 	Notices          []string
@@ -100,6 +103,8 @@ type Explanation struct {
 	Notices  []string      `json:"notices,omitempty"`
 	Events   []HistoryItem `json:"events"`           // the last changed decisions, newest last
 	Absent   []Absent      `json:"absent,omitempty"` // members whose keys are gone
+
+	Findings []finding.Finding `json:"findings,omitempty"` // as in Status
 }
 
 // HistoryItem is one changed decision.

@@ -129,6 +129,7 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		TanistProgress:       st.Progress,
 		ScheduledRestart:     scheduledRestart(st.Member.ScheduledRestart),
 		TanistAils:           st.Ails,
+		TanistFindings:       st.Findings,
 		TanistDelayed:        st.Delayed,
 		TanistCloneFailures:  st.CloneFailures,
 		TanistCloneProblem:   st.CloneProblem,

@@ -54,6 +54,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 		m.TanistHeir = h.Reached
 	}
 	addServerStatus(v, &m)
+	m.TanistFindings = v.Findings
 	m.ScheduledRestart = marshalScheduledRestart(v.Scheduled)
 	for name, change := range v.Local.Obs.PendingRestart {
 		if m.PendingRestartReason == nil {

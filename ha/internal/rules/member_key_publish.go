@@ -90,5 +90,6 @@ func sameAgent(a, b *dcs.MemberData) bool {
 		bytes.Equal(a.ScheduledRestart, b.ScheduledRestart) && a.TanistTimeline == b.TanistTimeline &&
 		a.Tanist == b.Tanist && a.TanistFormat == b.TanistFormat &&
 		a.TanistTTL == b.TanistTTL && a.TanistWatchdog == b.TanistWatchdog &&
-		a.TanistUnfenced == b.TanistUnfenced && a.TanistCause == b.TanistCause && a.TanistHeir == b.TanistHeir
+		a.TanistUnfenced == b.TanistUnfenced && a.TanistCause == b.TanistCause && a.TanistHeir == b.TanistHeir &&
+		slices.Equal(a.TanistFindings, b.TanistFindings)
 }

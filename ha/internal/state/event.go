@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -28,6 +29,8 @@ type (
 	FenceLost struct{ Loss FenceLoss }
 	// ClockJumped says that the machine's wall clock has jumped against the node's own.
 	ClockJumped struct{ By time.Duration }
+	// FindingsChanged gives the findings for the member key.
+	FindingsChanged struct{ Findings []finding.Finding }
 	// ShutdownAsked says that the agent should end.
 	ShutdownAsked struct{}
 	// SettingsChanged brings settings that were read again from the local file.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -84,6 +85,8 @@ type View struct {
 	Standbys map[string]StandbyProgress `json:",omitempty"`
 	// CommitsBlocked is since when our primary has lacked the standbys that its commits need.
 	CommitsBlocked time.Time `json:",omitzero"`
+	// Findings go into our member key. No decision depends on them.
+	Findings []finding.Finding `json:",omitempty"`
 }
 
 // Self is the identity of the node, which does not change while it runs.

@@ -22,7 +22,8 @@ var impureFiles = []string{
 	"ports.go", "status.go", "unfenced.go", // declare ports, whose methods take a context
 	// run the machine, turn outcomes into events, and log
 	"node.go", "submit.go", "publish.go", "perform.go", "decision_log.go", "node_log.go", "roles.go",
-	"cache.go", // writes the cached configuration beside the loop
+	"cache.go",    // writes the cached configuration beside the loop
+	"findings.go", // takes findings from other goroutines
 }
 
 // root is where the module begins.
@@ -98,7 +99,7 @@ func TestCheckImports(t *testing.T) {
 		haImports = "a root imports only the standard library, dcs, postgres, ha/synchronous, " +
 			"internal/input/document, internal/cluster/slotloss, internal/version, " +
 			"internal/output/isotime, internal/cluster/tags, " +
-			"ha/internal/rules, ha/internal/state, ha/internal/settings"
+			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding"
 	)
 	for name, tc := range map[string]struct {
 		pkg Package
@@ -107,7 +108,7 @@ func TestCheckImports(t *testing.T) {
 		"ha may import the other roots": {Package{"ha", []string{"fmt", m + "dcs", m + "postgres"}}, ""},
 		"dcs may not import postgres": {
 			Package{"dcs", []string{m + "postgres"}},
-			"a root imports only the standard library",
+			"a root imports only the standard library, finding",
 		},
 		"ha may not import an adapter": {Package{"ha", []string{m + "rest"}}, haImports},
 		"a root may not import a library": {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -64,6 +65,9 @@ type Status struct {
 	TanistDelayed       bool   `json:"tanist_delayed,omitempty"`        // its replay is delayed on purpose
 	TanistCloneFailures int    `json:"tanist_clone_failures,omitempty"` // how many clones have failed in a row
 	TanistCloneProblem  string `json:"tanist_clone_problem,omitempty"`  // why the last clone failed
+
+	// TanistFindings are what an operator should know about this member, the most urgent first.
+	TanistFindings []finding.Finding `json:"tanist_findings,omitempty"`
 
 	// TanistLogicalSlots are the usable logical slots of the server. It is nil if they are unknown
 	// or wal_level allows none.

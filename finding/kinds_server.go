@@ -1,0 +1,104 @@
+package finding
+
+// Kinds about a server, its disks and its archive. [Catalog] describes each.
+const (
+	DiskFull         Kind = "disk-full"
+	DiskReadOnly     Kind = "disk-read-only"
+	DiskFails        Kind = "disk-fails"
+	DiskHangs        Kind = "disk-hangs"
+	ServerHangs      Kind = "server-hangs"
+	NoNewSessions    Kind = "no-new-sessions"
+	ConnectionsFull  Kind = "connections-full"
+	ArchiveFails     Kind = "archive-fails"
+	ChecksumFailures Kind = "checksum-failures"
+	ReplayPaused     Kind = "replay-paused"
+	LogGone          Kind = "log-gone"
+	SlotLost         Kind = "slot-lost"
+	CommitsBlocked   Kind = "commits-blocked"
+	ArchiveForked    Kind = "archive-forked"
+	ArchiveBacklog   Kind = "archive-backlog"
+	RestoreFails     Kind = "restore-fails"
+)
+
+var serverEntries = []Entry{
+	{
+		DiskFull, Critical,
+		"A disk of the server has no room for another WAL file.",
+		"free or add space, but never delete files in pg_wal",
+	},
+	{
+		DiskReadOnly, Critical,
+		"A file system of the server is read-only.",
+		"read the kernel's log, repair the file system, and mount it writable",
+	},
+	{
+		DiskFails, Critical,
+		"A write to a disk of the server fails.",
+		"check the permissions and the kernel's log",
+	},
+	{
+		DiskHangs, Critical,
+		"A write to a disk of the server does not return.",
+		"check the storage and the path to it",
+	},
+	{
+		ServerHangs, Critical,
+		"The postmaster answers no new client.",
+		"check whether it is stopped by a signal, or short of CPU or memory",
+	},
+	{
+		NoNewSessions, Critical,
+		"The server cannot start a process for a new client.",
+		"check the machine's memory and its limit of processes",
+	},
+	{
+		ConnectionsFull, Critical,
+		"All connections are in use, so ordinary clients are refused.",
+		"end idle sessions, use a pooler, or raise max_connections",
+	},
+	{
+		ArchiveFails, Warning,
+		"WAL is not archived, and accumulates in pg_wal.",
+		"repair archive_command; the server's log has its output",
+	},
+	{
+		ChecksumFailures, Critical,
+		"Pages on the disk are damaged.",
+		"switch over to a sound member, check the disk, and copy this one again with tanistctl reinit",
+	},
+	{
+		ReplayPaused, Warning,
+		"A standby receives WAL, but does not replay it.",
+		"resume it with SELECT pg_wal_replay_resume()",
+	},
+	{
+		LogGone, Warning,
+		"A standby needs WAL that its upstream no longer has.",
+		"provide the WAL by restore_command, or copy the member again with tanistctl reinit",
+	},
+	{
+		SlotLost, Warning,
+		"A replication slot has lost WAL that its consumer needs.",
+		"drop the slot, and let its consumer start over",
+	},
+	{
+		CommitsBlocked, Critical,
+		"Commits wait, because too few synchronous standbys confirm them.",
+		"start a standby, or repair its link",
+	},
+	{
+		ArchiveForked, Critical,
+		"A standby leader cannot follow its archive's newest timeline.",
+		"copy the standby cluster again from a backup of that timeline",
+	},
+	{
+		ArchiveBacklog, Warning,
+		"WAL that a former primary has kept aside is not archived.",
+		"repair archive_command; the agent keeps trying",
+	},
+	{
+		RestoreFails, Warning,
+		"restore_command has an error, and no other source has the WAL.",
+		"repair restore_command; the server's log has its output",
+	},
+}
