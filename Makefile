@@ -52,8 +52,14 @@ test-sim: log := $(dir $(RECORD))sim.log
 test-sim:
 	@CI=true nice -n 5 $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -v $(SIM) >$(log) 2>&1; code=$$?; cat $(log); exit $$code
 
-# Static checks: formatting, go vet, the linters of .golangci.yml, import rules and the released API.
-check: vet lint
+# Static checks: formatting, go vet, the linters of .golangci.yml, import rules and the released API; and `cross`.
+check: vet lint cross
+
+# Compiles tanistctl for macOS and Windows: minutes with a cold cache. `make test` has no time for that, and checks the types (TestToolIsPortable).
+.PHONY: cross
+cross:
+	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/tanistctl
+	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/tanistctl
 
 # The quick part of it, which compiles everything.
 vet:

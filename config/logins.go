@@ -4,7 +4,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
@@ -114,16 +113,4 @@ func fileProblems(o postgres.Conninfo) (all []loginProblem) {
 			"give it mode 0600, or 0640 if it belongs to root"})
 	}
 	return all
-}
-
-// hasUnsafePermissions reports whether libpq refuses a key file for its permissions.
-func hasUnsafePermissions(name string) bool {
-	info, err := os.Stat(name)
-	if err != nil {
-		return false
-	}
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Uid == 0 {
-		return info.Mode()&0o037 != 0
-	}
-	return info.Mode()&0o077 != 0
 }

@@ -222,7 +222,7 @@ func (c *Config) checkDataDirsSeparate(r *document.Reader) {
 
 // resolveSymlinks resolves the symbolic links in the part of p that exists.
 func resolveSymlinks(p string) string {
-	if p == "" || p == "/" || p == "." {
+	if p == "" || p == filepath.Dir(p) { // the root, or "."
 		return p
 	}
 	if r, err := filepath.EvalSymlinks(p); err == nil {

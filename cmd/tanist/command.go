@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tanist-ha/tanist/cmd/internal/manpage"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/version"
 )
@@ -21,7 +22,7 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 		Long: "Runs the agent with a configuration file, or a folder of them, as Patroni does. " +
 			"Without FILE the environment is\n" +
 			"the configuration (PATRONI_CONFIGURATION, or the PATRONI_* variables).",
-		Version:       version.Release + " (speaks Patroni " + version.Patroni + ")",
+		Version:       version.Release + " (speaks Patroni " + version.Patroni + ")" + version.BuildSuffix(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.MaximumNArgs(1),
@@ -66,6 +67,7 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 	root.Flags().StringVar(&flags.record, "flight-record", "",
 		"append the agent's inputs and decisions to this file, as JSON lines")
 	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ))
+	root.AddCommand(manpage.Command("tanistctl"))
 	return root
 }
 

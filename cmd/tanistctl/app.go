@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tanist-ha/tanist/cmd/internal/manpage"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/output/printable"
@@ -80,7 +81,7 @@ func (a *app) root() *cobra.Command {
   tanistctl -d etcd3://10.0.0.7:2379 list batman
   source <(tanistctl completion bash)   # completes commands, clusters and members`,
 		Short:            "Show and manage PostgreSQL clusters that tanist or Patroni runs",
-		Version:          version.Release,
+		Version:          version.Release + version.BuildSuffix(),
 		SilenceErrors:    true,
 		SilenceUsage:     true,
 		TraverseChildren: true,
@@ -115,7 +116,7 @@ func (a *app) root() *cobra.Command {
 		a.restartCommand(), a.reinitCommand(), a.reloadCommand(), a.flushCommand(), a.removeCommand(),
 		a.dsnCommand(), a.queryCommand(),
 		a.demoteClusterCommand(), a.promoteClusterCommand(),
-		a.versionCommand(),
+		a.versionCommand(), manpage.Command("tanist"),
 	)
 	return root
 }

@@ -6,13 +6,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
 )
 
 var errNoConfig = &hintedError{
@@ -87,19 +91,34 @@ func (a *app) configPath() (string, error) {
 		}
 		return path, f.Close()
 	}
-	base, ok := a.getenv("XDG_CONFIG_HOME")
-	if !ok || base == "" {
-		home, ok := a.getenv("HOME")
-		if !ok {
-			return "", nil
-		}
-		base = filepath.Join(home, ".config")
+	base := a.userConfigDir(runtime.GOOS)
+	if base == "" {
+		return "", nil
 	}
 	path = filepath.Join(base, "patroni", "patronictl.yaml")
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		return "", nil
 	}
 	return path, nil
+}
+
+// userConfigDir returns the folder in which patronictl looks for a user's files on that system, or
+// "" if there is none.
+func (a *app) userConfigDir(system string) string {
+	xdg, _ := a.getenv("XDG_CONFIG_HOME")
+	home, hasHome := a.getenv("HOME")
+	switch {
+	case xdg != "":
+		return xdg
+	case system == "windows":
+		dir, _ := a.getenv("APPDATA")
+		return dir
+	case !hasHome:
+		return ""
+	case system == "darwin":
+		return filepath.Join(home, "Library", "Application Support")
+	}
+	return filepath.Join(home, ".config")
 }
 
 // installedConfig returns the configuration file of this machine's agent, or "" if there is none.
@@ -116,6 +135,9 @@ func (a *app) installedConfig() (string, error) {
 	if len(found) == 0 {
 		return "", nil
 	}
+	if whole := slices.DeleteFunc(slices.Clone(found), isFragment); len(whole) > 0 {
+		found = whole
+	}
 	if len(found) > 1 {
 		return "", &hintedError{
 			errors.New("there are several configuration files: " + strings.Join(found, ", ")),
@@ -130,6 +152,14 @@ func (a *app) installedConfig() (string, error) {
 		}
 	}
 	return found[0], f.Close()
+}
+
+// isFragment reports whether a file names no cluster, as /etc/patroni/dcs.yml of Debian's Patroni.
+// One that cannot be read may name one.
+func isFragment(path string) bool {
+	text, err := bounded.ReadFile(path, bounded.Text)
+	var file struct{ Scope yaml.Node }
+	return err == nil && yaml.Unmarshal(text, &file) == nil && file.Scope.IsZero()
 }
 
 // clusterStore is the store of one cluster.

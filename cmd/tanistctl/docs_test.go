@@ -20,7 +20,7 @@ func TestDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, cmd := range new(app).root().Commands() {
-		if !strings.Contains(string(page), "`"+cmd.Name()+"`") {
+		if !cmd.Hidden && !strings.Contains(string(page), "`"+cmd.Name()+"`") {
 			t.Errorf("docs/tanistctl.md says nothing of %s", cmd.Name())
 		}
 	}

@@ -286,7 +286,7 @@ func (a *app) readChanges(name string) ([]byte, error) {
 // runEditor opens text, the YAML form of raw, in the user's editor and returns the result as JSON.
 func (a *app) runEditor(ctx context.Context, scope string, raw []byte, text string, e *editOptions) ([]byte, error) {
 	editor, _ := a.getenv("EDITOR")
-	for _, other := range []string{"editor", "vi"} {
+	for _, other := range defaultEditors {
 		if _, err := exec.LookPath(other); editor == "" && err == nil {
 			editor = other
 		}
@@ -304,7 +304,7 @@ func (a *app) runEditor(ctx context.Context, scope string, raw []byte, text stri
 		_ = os.Remove(f.Name())
 		return nil, fmt.Errorf("write the file for the editor: %w", err)
 	}
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$1"`, editor, f.Name()) // EDITOR may have arguments
+	cmd := editorCommand(ctx, editor, f.Name())
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		_ = os.Remove(f.Name()) // an editor exits with an error to discard the changes

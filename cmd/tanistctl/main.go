@@ -18,7 +18,9 @@ func main() {
 		environ: os.Environ(), now: time.Now, connect: connect, newClient: newRESTClient, sql: runSQL,
 		installedGlobs: []string{"/etc/tanist/*.yml", "/etc/patroni/*.yml"},
 	}
+	restore := enableEscapes()
 	code := a.run(ctx, os.Args[1:])
+	restore()
 	stop()
 	os.Exit(code)
 }

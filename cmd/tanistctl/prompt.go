@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"strings"
 )
 
@@ -39,14 +37,9 @@ func (a *app) promptRequired(ctx context.Context, question string) (string, erro
 
 // promptSecret is promptRequired with the terminal's echo turned off.
 func (a *app) promptSecret(ctx context.Context, question string) (string, error) {
-	echo := func(how string) error {
-		cmd := exec.CommandContext(context.WithoutCancel(ctx), "stty", how)
-		cmd.Stdin = os.Stdin
-		return cmd.Run()
-	}
-	if echo("-echo") == nil { // fails if the input is not a terminal
+	if setEcho(ctx, false) == nil { // fails if the input is not a terminal
 		defer func() {
-			_ = echo("echo")
+			_ = setEcho(ctx, true)
 			fmt.Fprintln(a.out)
 		}()
 	}

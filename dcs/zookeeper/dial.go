@@ -11,10 +11,7 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 	"github.com/tanist-ha/tanist/internal/output/reach"
@@ -28,9 +25,6 @@ const (
 	retryPause = 100 * time.Millisecond
 	// dialTimeout bounds one attempt from the first packet to the end of the TLS handshake.
 	dialTimeout = 5 * time.Second
-	// ackTimeout is how long sent data may stay unacknowledged by the other kernel before the
-	// connection is given up.
-	ackTimeout = 3 * time.Second
 )
 
 // TLS names PEM files. They are read at each connect, never kept.
@@ -252,14 +246,7 @@ func (p *pool) connect(ctx context.Context, server string) (net.Conn, error) {
 	defer cancel()
 	d := net.Dialer{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3},
-		Control: func(_, _ string, raw syscall.RawConn) error {
-			var set error
-			err := raw.Control(func(fd uintptr) {
-				millis := int(ackTimeout.Milliseconds())
-				set = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, millis)
-			})
-			return errors.Join(err, set)
-		},
+		Control:         limitUnacknowledged,
 	}
 	raw, err := d.DialContext(ctx, "tcp", server)
 	if err != nil || p.tls == nil {

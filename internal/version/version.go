@@ -9,3 +9,15 @@ const (
 	// behaviour by it.
 	Patroni = "4.1.4"
 )
+
+// build is the version of the package or archive that holds this program. `make dist` sets it.
+var build string
+
+// BuildSuffix returns what `--version` adds for a build of `make dist` that is not the release
+// itself, and otherwise "".
+func BuildSuffix() string {
+	if build == "" || build == Release {
+		return ""
+	}
+	return ", build " + build
+}

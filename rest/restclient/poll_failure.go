@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http/httptrace"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
@@ -23,7 +22,7 @@ func classifyFailure(err error, reached bool) string {
 	switch {
 	case err == nil:
 		return ""
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case reach.IsRefused(err):
 		return reach.NoAgent
 	case reached && errors.Is(err, context.DeadlineExceeded):
 		return reach.AgentHangs

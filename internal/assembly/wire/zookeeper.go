@@ -6,7 +6,6 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/zookeeper"
-	"github.com/tanist-ha/tanist/ha/bootclock"
 )
 
 var zooKeeperPerms = map[string]zookeeper.Perms{
@@ -48,10 +47,10 @@ func ZooKeeper(cfg *config.Config, logger *slog.Logger) (zookeeper.Config, error
 			SkipVerify:  !z.Verify,
 		}
 	}
-	clock, err := bootclock.New()
+	now, err := sessionClock()
 	if err != nil {
 		return zookeeper.Config{}, err
 	}
-	out.Now = clock.Now
+	out.Now = now
 	return out, nil
 }

@@ -15,7 +15,7 @@ func (h Hints) For(err error) string {
 		return ""
 	}
 	for _, x := range h {
-		if strings.Contains(err.Error(), x.Text) {
+		if strings.Contains(linuxText(err), x.Text) {
 			return x.Hint
 		}
 	}

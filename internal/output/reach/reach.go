@@ -53,12 +53,26 @@ func IsUnreachable(err error) bool {
 	}
 	// gRPC passes on only the text of the operating system's errors.
 	for _, text := range []string{"i/o timeout", "connection timed out", "no route to host", "network is unreachable"} {
-		if strings.Contains(err.Error(), text) {
+		if strings.Contains(linuxText(err), text) {
 			return true
 		}
 	}
 	return errors.Is(err, ErrNoConnection)
 }
+
+// IsRefused reports whether err means that a host responded, and nothing listens on the port.
+func IsRefused(err error) bool { return strings.Contains(linuxText(err), "connection refused") }
+
+// linuxWords turns the socket errors of Windows (in English) and macOS into those of Linux.
+var linuxWords = strings.NewReplacer(
+	"target machine actively refused it", "connection refused",
+	"did not properly respond after a period of time", "connection timed out",
+	"unreachable host", "no route to host",
+	"unreachable network", "network is unreachable",
+	"operation timed out", "connection timed out",
+)
+
+func linuxText(err error) string { return linuxWords.Replace(err.Error()) }
 
 func isLookupError(err error) bool { return strings.Contains(err.Error(), "lookup ") }
 
