@@ -133,7 +133,7 @@ type standbySnapshot struct {
 
 // snapshotStandbys records which standbys a node must have polled before it requests the leader
 // key. It leaves out those that were just cut off, frozen or hit by a fault, and those that may not
-// lead. It also leaves out a second agent of the same name, which has no member key to be found by.
+// lead. It also leaves out agents that share a name: the member key leads to only one (A11).
 func (w *World) snapshotStandbys(a *agent) {
 	a.decidedToLeadAt, a.standbysAtDecision = w.clock.Now, nil
 	c, err := w.cluster()
@@ -147,6 +147,9 @@ func (w *World) snapshotStandbys(a *agent) {
 		}
 		notInFailsafeKey := err == nil && len(c.Failsafe) > 0 && c.Failsafe[n.memberName] == ""
 		justStarted := w.clock.Now.Sub(since) < rowSettleTime
+		if w.hasRunningNamesake(n) {
+			continue
+		}
 		if w.areDisconnected(n, a.n) || !w.hadNoRecentFault(n, a.n) || justStarted || notInFailsafeKey {
 			continue
 		}

@@ -1,6 +1,9 @@
 package hatest
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Namesakes is the profile of two agents with the same name on two hosts, each with a data
 // directory of the cluster and an address of its own: an operator has copied a configuration. While
@@ -47,4 +50,11 @@ func (w *World) removeDuplicateNode() {
 	second := w.nodes[len(w.nodes)-1]
 	second.killHost()
 	second.isRemoved = true
+}
+
+// hasRunningNamesake reports whether another agent runs under the name of n.
+func (w *World) hasRunningNamesake(n *node) bool {
+	return slices.ContainsFunc(w.nodes, func(other *node) bool {
+		return other != n && other.memberName == n.memberName && other.agent != nil
+	})
 }

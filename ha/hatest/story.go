@@ -101,7 +101,8 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	slow NODE TIME        starts, stops and clones take that much longer
 //	config JSON           an operator writes the dynamic configuration
 //	restart NODE and reinitialize NODE: what an operator asks of one node
-//	tag NODE NAME VALUE   gives it a tag: one of the user's own, nofailover or failover_priority
+//	tag NODE NAME VALUE   gives it a tag: one of the user's own, nofailover, failover_priority
+//	                      or replicatefrom
 //	advance TIME          lets time pass
 //	status                who is what now
 //	history               the list of timelines in the store
@@ -142,6 +143,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 			n.tags = map[string]any{}
 		}
 		n.tags[w.next()] = parseTagValue(w.next())
+		n.replicateFrom, _ = n.tags["replicatefrom"].(string)
 		n.reload()
 	}),
 	"cut":  nodeCommand(func(s *Story, w *wordScanner, n *node) { s.setLinkCut(w, n, true) }),

@@ -417,7 +417,8 @@ func standbyRestartingFirst(v *state.View) string {
 	return ""
 }
 
-// followUpstream points the standby at the leader, or at the member that replicatefrom names.
+// followUpstream points the standby at the leader, or at the member that replicatefrom names. If
+// that member sends no WAL, the standby streams from the leader for a while.
 func followUpstream(now time.Time, v *state.View) Verdict {
 	u := v.Upstream()
 	switch {
@@ -437,6 +438,9 @@ func followUpstream(now time.Time, v *state.View) Verdict {
 		return wait("a primary is being demoted")
 	case v.HasWrongUpstream():
 		return act("following "+u.Name+" again: "+wrongUpstreamCause(v),
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
+	case v.Rejoin.Bypass.Active:
+		return act("following "+u.Name+" for a while, as "+v.Settings.Tags.ReplicateFrom+" sends no WAL",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
 	}
 	return act("following "+u.Name, state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})

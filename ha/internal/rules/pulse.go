@@ -204,6 +204,8 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 	case s.Known && slotsFollowMemberKeys(v) && !v.Before(now, s.Sent.Add(lazyReadLoops*v.Settings.LoopWait)):
 		// The store may send no hint when a position changes.
 		return act("replication slots follow the positions in member keys", state.LoadCluster{})
+	case s.Known && cascadesWithPatroni(v) && !v.Before(now, s.Sent.Add(lazyReadLoops*v.Settings.LoopWait)):
+		return act("a Patroni member in our cascade does not announce its changes", state.LoadCluster{})
 	case s.Known && !s.Stale && !s.Drifted:
 		return pass("nothing has changed")
 	case s.Known && !s.Urgent && v.Before(now, s.Sent.Add(min(lazyReadLoops, drift)*v.Settings.LoopWait)):

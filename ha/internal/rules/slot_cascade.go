@@ -84,6 +84,18 @@ func slotsFollowMemberKeys(v *state.View) bool {
 		slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return v.FollowedMember(s) != nil })
 }
 
+// cascadesWithPatroni reports whether a Patroni member is our cascade upstream, or we are its. A
+// standby hears of changed member keys through /news, which Patroni does not write.
+func cascadesWithPatroni(v *state.View) bool {
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		if m.Data.Tanist == "" && (m.Name == v.Settings.Tags.ReplicateFrom || state.ReplicateFrom(m) == v.Self.Name) {
+			return true
+		}
+	}
+	return false
+}
+
 // slotShortageWarning names the members for which this server has no slot, and no room for one.
 func slotShortageWarning(v *state.View) string {
 	sql, limit := v.Local.Obs.SQL, v.SlotLimit()

@@ -37,6 +37,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldStreaming(now, v)
 	foldStalled(now, v, old.Obs.SQL)
 	foldUnexpectedUpstream(now, v)
+	foldBypass(now, v, old.Obs.SQL)
 	foldStandbySignal(v)
 	foldUnresponsive(now, v)
 	foldInexactPosition(now, v)

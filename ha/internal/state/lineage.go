@@ -25,6 +25,7 @@ type Rejoin struct {
 	Restarts int          // stops to rejoin, since the standby last received WAL over a stream
 	Rewinds  int          // failed rewinds in a row
 	Rewound  int          // rewinds against this leader that succeeded
+	Bypass   bypass       `json:",omitzero"`
 }
 
 // LineageVerdict compares our WAL with the leader's, as far as known.

@@ -46,12 +46,18 @@ func (v *View) Upstream() *postgres.Upstream {
 	if u != nil {
 		u.Primary = !v.Settings.StandbyCluster
 	}
+	if u != nil && v.Rejoin.Bypass.Active {
+		u.Slot = "" // the leader keeps none for a member that cascades, or advances it itself
+	}
 	return u
 }
 
 // cascadeUpstream is the member that our tag replicatefrom names, while it runs. It is nil if we
 // stream from the leader. So do members whose tags form a cycle, as none of them would get any WAL.
 func cascadeUpstream(v *View) *dcs.Member {
+	if v.Rejoin.Bypass.Active {
+		return nil
+	}
 	m := v.cascadeUpstreamOf(v.Self.Name, v.Settings.Tags.ReplicateFrom)
 	if m != nil && catchesUpFromArchive(m) && streamsFromLeader(v) {
 		return nil // we may be its synchronous standby, and m has nothing new for us yet
@@ -65,9 +71,8 @@ func catchesUpFromArchive(m *dcs.Member) bool {
 }
 
 func streamsFromLeader(v *View) bool {
-	leader, upstream, sql := v.Store.Cluster.Leader, v.Local.Upstream, v.Local.Obs.SQL
-	return leader != nil && upstream != nil && upstream.Name == leader.Name &&
-		sql != nil && sql.Replication() == "streaming"
+	leader, upstream := v.Store.Cluster.Leader, v.Local.Upstream
+	return leader != nil && upstream != nil && upstream.Name == leader.Name && isStreaming(v.Local.Obs.SQL)
 }
 
 // cascadeUpstreamOf is the running standby that a member streams from by its tag replicatefrom
