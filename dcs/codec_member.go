@@ -71,6 +71,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 		TanistEarly:      f.str("tanist_early"),
 		TanistHeir:       f.str("tanist_heir"),
 		TanistCopy:       f.str("tanist_copy"),
+		TanistWroteUntil: f.number("tanist_wrote_until"),
 		TanistCause:      f.str("tanist_cause"),
 	}
 	if m.Role == "master" { // before Patroni 4

@@ -166,6 +166,9 @@ type MemberData struct {
 	TanistEarly string `json:"tanist_early,omitempty"`
 	// TanistCause explains why the member last released the leader key.
 	TanistCause string `json:"tanist_cause,omitempty"`
+	// TanistWroteUntil accompanies TanistCause. It is when the member's server last accepted
+	// writes, in Unix milliseconds, or 0 if that is unknown.
+	TanistWroteUntil uint64 `json:"tanist_wrote_until,omitempty"`
 	// TanistHeir is the successor for which the member released the leader key. The successor has
 	// all of the member's WAL.
 	TanistHeir string `json:"tanist_heir,omitempty"`

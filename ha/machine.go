@@ -75,6 +75,7 @@ func (m *Machine) History() []HistoryItem { return m.history }
 // they were decided; each must end in exactly one event that carries its id. next is when to step
 // again (with a Tick) if nothing happens.
 func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Time) {
+	m.view.WroteUntil = rules.WroteUntil(now, &m.view)
 	m.view.Apply(now, e)
 	m.chain = m.chain[:0]
 	for range MaxSteps {
@@ -111,10 +112,11 @@ func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 	switch x := a.(type) {
 	case ReleaseKey: // the next leader reports this cause
 		x.Request.Member.TanistCause = rules.WhyReleased(&m.view, m.last.Reason.Text)
-		m.view.GaveUp, a = x.Request.Member.TanistCause, x
+		x.Request.Member.TanistWroteUntil = rules.PublishedWroteUntil(&m.view)
+		m.view.GaveUp, m.view.GaveUpAt, a = x.Request.Member.TanistCause, x.Request.Member.TanistWroteUntil, x
 	case RunTask:
 		if x.Why == WhyDemote {
-			m.view.GaveUp = m.last.Reason.Text
+			m.view.GaveUp, m.view.GaveUpAt = m.last.Reason.Text, rules.PublishedWroteUntil(&m.view)
 		}
 	case AcquireKey:
 		if x.Request.Takeover == nil {

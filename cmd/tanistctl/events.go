@@ -13,8 +13,10 @@ func (a *app) eventsCommand() *cobra.Command {
 		Short: "List the changes of leader: when, why, and how long each took",
 		Long: "Lists the latest changes of leader, as each new leader recorded them in the store. " +
 			"No member needs to be running.\n" +
-			"\"Without leader\" counts from when the new leader saw that there was none; " +
-			"it excludes the ttl until a lost leader's key expired.",
+			"\"Without Writes\" is the whole time without a writable primary. " +
+			"If the former leader was lost, it counts from\n" +
+			"its last sign of life, and says \"at most\". " +
+			"\"Without Leader\" and \"Promotion\" are the last two parts of that time.",
 		Example:           `  tanistctl events batman`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),

@@ -48,7 +48,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 	}
 	m.TanistCopy, m.TanistUnarchived = cloneProgress(v), unarchivedWALProblem(v)
 	if !v.Leads() && v.OtherLeader() == nil { // our last read may still show the key that we released
-		m.TanistCause = v.GaveUp
+		m.TanistCause, m.TanistWroteUntil = v.GaveUp, v.GaveUpAt
 	}
 	if h := v.Handover; h != nil && h.Released {
 		m.TanistHeir = h.Reached

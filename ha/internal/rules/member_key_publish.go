@@ -91,5 +91,5 @@ func sameAgent(a, b *dcs.MemberData) bool {
 		a.Tanist == b.Tanist && a.TanistFormat == b.TanistFormat &&
 		a.TanistTTL == b.TanistTTL && a.TanistWatchdog == b.TanistWatchdog &&
 		a.TanistUnfenced == b.TanistUnfenced && a.TanistCause == b.TanistCause && a.TanistHeir == b.TanistHeir &&
-		slices.Equal(a.TanistFindings, b.TanistFindings)
+		a.TanistWroteUntil == b.TanistWroteUntil && slices.Equal(a.TanistFindings, b.TanistFindings)
 }

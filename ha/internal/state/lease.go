@@ -123,4 +123,8 @@ type Succession struct {
 	Silent bool `json:",omitempty"`
 	// LeftBehind is how many bytes of the former leader's published position this node lacked.
 	LeftBehind int64 `json:",omitempty"`
+	// OutageStart is when the former leader last accepted writes; zero if unknown.
+	OutageStart time.Time `json:",omitzero"`
+	// Estimated means that OutageStart is only its last sign of life.
+	Estimated bool `json:",omitempty"`
 }

@@ -85,6 +85,10 @@ type View struct {
 	Standbys map[string]StandbyProgress `json:",omitempty"`
 	// CommitsBlocked is since when our primary has lacked the standbys that its commits need.
 	CommitsBlocked time.Time `json:",omitzero"`
+	// WroteUntil is when our server last accepted writes. It is zero once another member leads.
+	WroteUntil time.Time `json:",omitzero"`
+	// GaveUpAt is WroteUntil as of GaveUp, in the form of the member key.
+	GaveUpAt uint64 `json:",omitempty"`
 	// Findings go into our member key. No decision depends on them.
 	Findings []finding.Finding `json:",omitempty"`
 }

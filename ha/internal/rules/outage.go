@@ -1,0 +1,59 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+)
+
+// The event of a change of leader says how long no primary accepted writes. No decision depends on
+// that, so these functions may compare times of different machines.
+
+// WroteUntil is the last moment at which our server accepted writes, given the view before an event
+// at now. It is zero once another member leads.
+func WroteUntil(now time.Time, v *state.View) time.Time {
+	switch {
+	case v.OtherLeader() != nil:
+		return time.Time{}
+	case !IsAcceptingWrites(v):
+		return v.WroteUntil
+	case v.Lease.Auth.Sent.IsZero() || v.Settings.Paused:
+		return now
+	}
+	return now.Add(min(v.Lease.Auth.End().Sub(now), 0)) // the guard has stopped it if we were frozen
+}
+
+// PublishedWroteUntil is [state.View.WroteUntil] as the member key has it.
+func PublishedWroteUntil(v *state.View) uint64 { return uint64(max(v.WroteUntil.UnixMilli(), 0)) }
+
+// outageStart is when the former leader last accepted writes, or zero if that is unknown. If it did
+// not say so itself, estimated is true, and the result is its last sign of life.
+func outageStart(v *state.View, silent bool) (at time.Time, estimated bool) {
+	last := &v.Vacancy
+	switch {
+	case last.Unseen || last.LastName == "" || last.Since.IsZero():
+		return time.Time{}, false
+	case last.LastName == v.Self.Name:
+		return v.WroteUntil, false
+	case last.Last != nil && last.Last.Data.TanistWroteUntil != 0:
+		return time.UnixMilli(int64(last.Last.Data.TanistWroteUntil)), false
+	case VacantAfterStoreOutage(v):
+		at = v.Store.Outage.From
+	case silent && !last.Ended:
+		at = last.Since.Add(-v.Settings.TTL) // the last renewal of its key
+	default:
+		return time.Time{}, false
+	}
+	if sql := v.Local.Obs.SQL; sql != nil && sql.ReplayedAt != nil && sql.ReplayedAt.After(at) {
+		at = *sql.ReplayedAt // the last commit that has reached us
+	}
+	return at, true
+}
+
+// outageLength is the time without a writable primary that ends at end, or 0 if it is unknown.
+func outageLength(s *state.Succession, end time.Time) time.Duration {
+	if s.OutageStart.IsZero() {
+		return 0
+	}
+	return max(end.Sub(s.OutageStart), end.Sub(s.Asked)+s.Vacant) // the other clock may be ahead
+}
