@@ -24,6 +24,16 @@ func (c *Config) YAML() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
+// Merged returns the merged sources of o as JSON, without defaults and with all secrets, for
+// programs that write another file from them. The keys keep their order. Values are not checked.
+func Merged(o Options) ([]byte, error) {
+	t, _, err := readSources(o) // Load reports the warnings
+	if err != nil {
+		return nil, err
+	}
+	return t.OrderedJSON(nil, t.Values), nil
+}
+
 // redactedNode converts the value at path to YAML, without its secrets.
 func (c *Config) redactedNode(path []string, v any) *yaml.Node {
 	at := func(key string) []string { return append(slices.Clone(path), key) }

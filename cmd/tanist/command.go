@@ -16,6 +16,7 @@ import (
 func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 	var validate, ignorePorts, printConfig, asShadow bool
 	var flags agentFlags
+	var generating generateFlags
 	root := &cobra.Command{
 		Use:   "tanist [FILE]",
 		Short: "Keep a PostgreSQL server in its cluster",
@@ -30,6 +31,9 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 			from := config.Options{Environ: environ}
 			if len(args) > 0 {
 				from.Path = args[0]
+			}
+			if done, err := generating.run(cmd, from); done {
+				return err
 			}
 			if validate {
 				cfg, err := validateConfig(cmd.ErrOrStderr(), from, !ignorePorts)
@@ -66,6 +70,7 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 	root.MarkFlagsMutuallyExclusive("shadow", "validate-config")
 	root.Flags().StringVar(&flags.record, "flight-record", "",
 		"append the agent's inputs and decisions to this file, as JSON lines")
+	generating.addTo(root)
 	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ))
 	root.AddCommand(manpage.Command("tanistctl"))
 	return root

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/server/libpq"
+	"github.com/tanist-ha/tanist/internal/server/rolepassword"
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
@@ -15,7 +17,6 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
-	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
 )
 
 // Bootstrap carries out TaskBootstrap. It leaves a closed server running: only the local superuser
@@ -138,12 +139,6 @@ func (f *Bootstrapper) populate(ctx context.Context) error {
 	return f.makeUsers(ctx, conn)
 }
 
-// rewindFunctions are what pg_rewind calls on its source (PostgreSQL documentation, pg_rewind).
-var rewindFunctions = []string{
-	"pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)", "pg_read_binary_file(text)",
-	"pg_read_binary_file(text, bigint, bigint, boolean)",
-}
-
 func (f *Bootstrapper) makeRewindRole(ctx context.Context, conn postgres.Conn) error {
 	c := f.Roles.WithCurrentPassword(f.Roles.Rewind)
 	if c.Username == f.Roles.Superuser.Username {
@@ -152,7 +147,7 @@ func (f *Bootstrapper) makeRewindRole(ctx context.Context, conn postgres.Conn) e
 	if err := MakeRole(ctx, conn, c, "LOGIN"); err != nil {
 		return err
 	}
-	for _, function := range rewindFunctions {
+	for _, function := range libpq.RewindFunctions {
 		grant := "GRANT EXECUTE ON FUNCTION pg_catalog." + function + " TO " + postgres.QuoteIdent(c.Username)
 		if err := conn.Exec(ctx, grant); err != nil {
 			return fmt.Errorf("grant what pg_rewind needs: %w", err)

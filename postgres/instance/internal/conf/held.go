@@ -7,8 +7,8 @@ import (
 	"os/user"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/server/hba"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
 // HeldMark is the first line of a pg_hba.conf that lets standbys stream, and keeps ordinary clients

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/server/hba"
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
 const codeInvalidRegularExpression = "2201B"

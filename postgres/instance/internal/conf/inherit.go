@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/server/hba"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
 // A copy of a data directory lacks the configuration if its source keeps that elsewhere: the files

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
+	"github.com/tanist-ha/tanist/internal/server/hba"
 )
 
 func TestMatchingHBARule(t *testing.T) {

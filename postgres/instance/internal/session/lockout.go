@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/server/hba"
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
 // New access rules, a new certificate or a new password may lock the agent out of its own server

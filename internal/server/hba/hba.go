@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
 // Token is one element of a field, as it is written.
@@ -125,7 +123,7 @@ func (r reader) expand(fields []Field, dir string) ([]Field, error) {
 				tokens = append(tokens, t)
 				continue
 			}
-			lines, err := r.file(disk.Under(dir, name))
+			lines, err := r.file(resolve(dir, name))
 			if err != nil {
 				return nil, err
 			}
@@ -148,7 +146,7 @@ func (r reader) include(rule Rule) ([]Rule, error) {
 	if r.major < 16 || len(rule.Fields) != 2 {
 		return []Rule{rule}, nil
 	}
-	path := disk.Under(filepath.Dir(rule.File), rule.Fields[1][0].Text())
+	path := resolve(filepath.Dir(rule.File), rule.Fields[1][0].Text())
 	switch rule.Fields[0][0].Text() {
 	case "include":
 		return r.file(path)
@@ -161,6 +159,14 @@ func (r reader) include(rule Rule) ([]Rule, error) {
 		return r.folder(path)
 	}
 	return []Rule{rule}, nil
+}
+
+// resolve makes a relative path start at dir.
+func resolve(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, path)
 }
 
 func (r reader) folder(dir string) ([]Rule, error) {

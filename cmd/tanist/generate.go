@@ -1,0 +1,159 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tanist-ha/tanist/cmd/tanist/internal/generate"
+	"github.com/tanist-ha/tanist/config"
+)
+
+const generateExamples = `  # The first file of a new cluster, and the file of a further member
+  tanist --generate-sample-config /etc/patroni/patroni.yml --scope batman --name node1 \
+    --members node1=10.0.0.1,node2=10.0.0.2,node3=10.0.0.3
+  tanist --generate-config node2.yml --from /etc/patroni/patroni.yml --name node2
+
+  # The file of a server that already runs, with an external store
+  tanist --generate-config node1.yml --create-roles --store etcd3://10.0.0.7,10.0.0.8,10.0.0.9`
+
+// generateFlags are the options that write a configuration instead of running an agent.
+type generateFlags struct {
+	generate.Options
+	sample, config, createRoles, witness bool
+	dsn, from                            string
+}
+
+func (g *generateFlags) addTo(root *cobra.Command) {
+	root.Example = generateExamples
+	f := root.Flags()
+	f.BoolVar(&g.sample, "generate-sample-config", false,
+		"write the configuration of a new cluster's first member to FILE or standard output, and exit")
+	f.BoolVar(&g.config, "generate-config", false,
+		"the same for a server that runs on this machine, or with --from for a further member")
+	f.StringVar(&g.Scope, "scope", "", "to generate: the cluster's `NAME` (default: cluster_name, or main)")
+	f.StringVar(&g.Name, "name", "", "to generate: the member's `NAME` (default: this machine's)")
+	f.StringVar(&g.Address, "address", "", "to generate: the member's `HOST` or IP address (default: this machine's)")
+	f.StringSliceVar(&g.Members, "members", nil, "to generate: all members of an embedded etcd, as `NAME=HOST,...`")
+	f.StringVar(&g.Store, "store", "",
+		"to generate: the `URL` of an external store: etcd3://HOST,..., consul://HOST or zookeeper://HOST,...")
+	f.StringVar(&g.DataDir, "data-dir", "", "with --generate-sample-config: PostgreSQL's data `DIRECTORY`")
+	f.StringVar(&g.dsn, "dsn", "",
+		"with --generate-config: the connection `STRING` of a superuser (default: the PG* variables)")
+	f.BoolVar(&g.createRoles, "create-roles", false,
+		"with --generate-config: create the roles that other members need, instead of printing the SQL")
+	f.StringVar(&g.from, "from", "", "with --generate-config: derive the file of a further member from this `FILE`")
+	f.BoolVar(&g.witness, "witness", false, "with --from: the further member is a witness")
+	for _, other := range []string{"validate-config", "print", "shadow", "unfenced", "flight-record"} {
+		root.MarkFlagsMutuallyExclusive("generate-sample-config", "generate-config", other)
+	}
+	root.MarkFlagsMutuallyExclusive("members", "store")
+}
+
+// checkOptions refuses the options that would have no effect.
+func (g *generateFlags) checkOptions(cmd *cobra.Command) error {
+	mode, allowed := "without --generate-config or --generate-sample-config", ""
+	switch {
+	case g.sample:
+		mode, allowed = "with --generate-sample-config", "scope name address members store data-dir"
+	case g.config && cmd.Flags().Changed("from"):
+		mode, allowed = "with --from", "from name address witness"
+		if g.from == "" || g.Name == "" {
+			return errors.New("--from needs the file of a member, and --name the name of the new one")
+		}
+	case g.config:
+		mode, allowed = "for a running server", "scope name address members store dsn create-roles"
+	}
+	for _, name := range strings.Fields("scope name address members store data-dir dsn create-roles from witness") {
+		if cmd.Flags().Changed(name) && !slices.Contains(strings.Fields(allowed), name) {
+			return fmt.Errorf("--%s cannot be used %s", name, mode)
+		}
+	}
+	return nil
+}
+
+// run writes the file to.Path. done is false if none was asked for.
+func (g *generateFlags) run(cmd *cobra.Command, to config.Options) (done bool, err error) {
+	if err := g.checkOptions(cmd); err != nil || !g.sample && !g.config {
+		return err != nil, err
+	}
+	if err := generate.CheckAbsent(to.Path); err != nil {
+		return true, err
+	}
+	g.Environ = to.Environ
+	var file *generate.File
+	switch {
+	case g.sample:
+		file, err = generate.Sample(g.Options)
+	case g.from != "":
+		file, err = generate.Derive(generate.Further{From: g.from, Name: g.Name, Address: g.Address, Witness: g.witness})
+	default:
+		return true, g.fromServer(cmd, to.Path)
+	}
+	if err != nil {
+		return true, err
+	}
+	return true, writeGenerated(cmd, file, to.Path)
+}
+
+// fromServer creates the roles last, so that their passwords cannot be lost.
+func (g *generateFlags) fromServer(cmd *cobra.Command, path string) error {
+	server, err := generate.Inspect(cmd.Context(), g.dsn, g.Environ)
+	if err != nil {
+		return err
+	}
+	file, missing, err := generate.FromServer(server, g.Options)
+	if err != nil {
+		return err
+	}
+	sql, err := generate.RolesSQL(missing)
+	if err != nil {
+		return err
+	}
+	if err := writeGenerated(cmd, file, path); err != nil || len(missing) == 0 {
+		return err
+	}
+	if g.createRoles {
+		if err = server.Exec(cmd.Context(), sql); err == nil {
+			for _, role := range missing {
+				fmt.Fprintf(cmd.ErrOrStderr(), "created the role %s\n", role.Name)
+			}
+			return nil
+		}
+		err = fmt.Errorf("create the roles: %w", err)
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "note: before you start the agent, run this in the database %s:\n%s",
+		server.Database(), sql)
+	return err
+}
+
+// writeGenerated writes to a new file, or to standard output if path is empty.
+func writeGenerated(cmd *cobra.Command, file *generate.File, path string) error {
+	text, err := file.YAML()
+	if err != nil {
+		return err
+	}
+	if path != "" {
+		if err := generate.Create(path, text); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s\n", path)
+	} else if _, err := cmd.OutOrStdout().Write(text); err != nil {
+		return fmt.Errorf("print the configuration: %w", err)
+	} else if out, ok := cmd.OutOrStdout().(*os.File); ok && isReadableByOthers(out) {
+		file.Notes = append(file.Notes, "other users can read the output, which holds passwords: chmod 600 it")
+	}
+	for _, note := range file.Notes {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s\n", note)
+	}
+	return nil
+}
+
+func isReadableByOthers(file *os.File) bool {
+	info, err := file.Stat()
+	return err == nil && info.Mode().IsRegular() && info.Mode()&0o044 != 0
+}

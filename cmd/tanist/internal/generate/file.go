@@ -1,0 +1,197 @@
+// Package generate writes a member's configuration file: for a new cluster ([Sample]), for a server
+// that already runs ([FromServer]), or for a further member of either ([Derive]).
+package generate
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/input/document"
+)
+
+// SchemaURL is where editors find the JSON schema of the file.
+const SchemaURL = "https://raw.githubusercontent.com/tanist-ha/tanist/main/config/schema.json"
+
+// File is a generated configuration.
+type File struct {
+	Notes []string // what the operator has to know or do
+
+	root *yaml.Node // a mapping
+}
+
+func newFile() *File { return &File{root: &yaml.Node{Kind: yaml.MappingNode}} }
+
+// readFile reads the merged sources of o, as an agent does.
+func readFile(o config.Options) (*File, error) {
+	text, err := config.Merged(o)
+	if err != nil {
+		return nil, err
+	}
+	var doc yaml.Node
+	if err := yaml.Unmarshal(document.JSONAsYAML(text), &doc); err != nil {
+		return nil, fmt.Errorf("convert the configuration: %w", err)
+	}
+	return &File{root: blockStyle(doc.Content[0])}, nil
+}
+
+// blockStyle replaces JSON's brackets by indentation, and keeps only the quotes that are needed.
+func blockStyle(n *yaml.Node) *yaml.Node {
+	if n.Kind == yaml.ScalarNode && n.Tag == "!!str" {
+		return nodeOf(n.Value)
+	}
+	n.Style = 0
+	for i, child := range n.Content {
+		n.Content[i] = blockStyle(child)
+	}
+	return n
+}
+
+// nodeOf converts a string, a number, a boolean or a list of them. Text that YAML 1.1 would read as
+// something else, such as on, gets quotes.
+func nodeOf(value any) *yaml.Node {
+	n := &yaml.Node{}
+	_ = n.Encode(value) // it cannot fail for these types
+	return n
+}
+
+func (f *File) notef(format string, args ...any) {
+	f.Notes = append(f.Notes, fmt.Sprintf(format, args...))
+}
+
+// indexOf returns the position of key in the content of a mapping, or -1. Its value follows it.
+func indexOf(mapping *yaml.Node, key string) int {
+	if mapping == nil || mapping.Kind != yaml.MappingNode {
+		return -1
+	}
+	for i := 0; i < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == key {
+			return i
+		}
+	}
+	return -1
+}
+
+// get returns the value at a dotted path, or nil.
+func (f *File) get(path string) *yaml.Node {
+	n := f.root
+	for key := range strings.SplitSeq(path, ".") {
+		i := indexOf(n, key)
+		if i < 0 {
+			return nil
+		}
+		n = n.Content[i+1]
+	}
+	return n
+}
+
+// text returns the scalar at a dotted path, or "".
+func (f *File) text(path string) string {
+	if n := f.get(path); n != nil {
+		return n.Value
+	}
+	return ""
+}
+
+// locate returns the mapping that holds the last key of a dotted path, and creates it if needed.
+func (f *File) locate(path string) (mapping *yaml.Node, key string) {
+	keys := strings.Split(path, ".")
+	mapping = f.root
+	for _, key := range keys[:len(keys)-1] {
+		if i := indexOf(mapping, key); i < 0 || mapping.Content[i+1].Kind != yaml.MappingNode {
+			put(mapping, key, &yaml.Node{Kind: yaml.MappingNode})
+		}
+		mapping = mapping.Content[indexOf(mapping, key)+1]
+	}
+	return mapping, keys[len(keys)-1]
+}
+
+func put(mapping *yaml.Node, key string, value *yaml.Node) {
+	if i := indexOf(mapping, key); i >= 0 {
+		mapping.Content[i+1] = value
+		return
+	}
+	mapping.Content = append(mapping.Content, nodeOf(key), value)
+}
+
+func (f *File) set(path string, value any) {
+	mapping, key := f.locate(path)
+	put(mapping, key, nodeOf(value))
+}
+
+// setIn is set for a key that may have dots, such as the parameter of an extension.
+func (f *File) setIn(section, key string, value any) {
+	mapping, _ := f.locate(section + ".")
+	put(mapping, key, nodeOf(value))
+}
+
+// setDefault sets a key unless the environment or an option has set it.
+func (f *File) setDefault(path string, value any) {
+	if f.get(path) == nil {
+		f.set(path, value)
+	}
+}
+
+func (f *File) remove(path string) {
+	if f.get(path) != nil {
+		mapping, key := f.locate(path)
+		i := indexOf(mapping, key)
+		mapping.Content = slices.Delete(mapping.Content, i, i+2)
+	}
+}
+
+// comments explain the keys whose effect is not obvious.
+var comments = map[string]string{
+	"restapi.authentication": "Requests that change something need this login. tanistctl reads it from here.",
+	"embedetcd":              "The agents run the store themselves.",
+	"bootstrap":              "Read only when the cluster is created. Later, use `tanistctl edit-config`.",
+
+	"bootstrap.dcs.postgresql.use_pg_rewind": "A lost leader that comes back becomes a standby.",
+}
+
+// YAML returns the text of the file.
+func (f *File) YAML() ([]byte, error) {
+	for path, comment := range comments {
+		if f.get(path) != nil {
+			mapping, key := f.locate(path)
+			mapping.Content[indexOf(mapping, key)].HeadComment = comment
+		}
+	}
+	b := bytes.NewBufferString("# yaml-language-server: $schema=" + SchemaURL + "\n" +
+		"# Derive the file of a further member: tanist --generate-config --from THIS_FILE --name NAME\n")
+	e := yaml.NewEncoder(b)
+	e.SetIndent(2)
+	if err := errors.Join(e.Encode(f.root), e.Close()); err != nil {
+		return nil, fmt.Errorf("write the configuration as YAML: %w", err)
+	}
+	return b.Bytes(), nil
+}
+
+// loader is config.LoadAgent or config.LoadWitness.
+type loader func(config.Options, config.Checks) (*config.Config, []config.Warning, error)
+
+// check validates the file, and adds the warnings to the notes. It does not look at this machine,
+// as the file may be meant for another one.
+func (f *File) check(load loader) error {
+	text, err := f.YAML()
+	if err != nil {
+		return err
+	}
+	source := config.Options{Environ: []string{"PATRONI_CONFIGURATION=" + string(text)}}
+	_, warnings, err := load(source, config.Checks{})
+	for _, w := range warnings {
+		w.Source = "" // nobody can look its lines up yet
+		f.notef("%s", w)
+	}
+	for _, e := range document.Errors(err) {
+		if problem, ok := errors.AsType[*config.Error](e); ok {
+			problem.Source = ""
+		}
+	}
+	return err
+}
