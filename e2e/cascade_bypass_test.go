@@ -1,0 +1,36 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+// TestSetupCascadeAfterReinit replaces the upstream of a cascading standby by a copy that lacks the
+// WAL that this standby needs. The standby gets it from the leader, and returns without a restart.
+func TestSetupCascadeAfterReinit(t *testing.T) {
+	thoroughOnly(t)
+	c := startCluster(t, testcluster.Options{Nodes: 3})
+	leader := c.awaitHealthy()
+	relay, last := c.standbys(leader)
+	c.setTags(last, map[string]any{"replicatefrom": relay.Name})
+	c.awaitStreamsTo(relay, last)
+
+	c.mustDo(last.Stop)
+	c.query(leader, "create table missed ()")
+	c.query(leader, "select pg_switch_wal()::text")
+	c.ctl("reinit", c.Scope, relay.Name, "--force", "--wait")
+	c.must(last.Start())
+	c.mustDo(func(ctx context.Context) error { return last.WaitLog(ctx, relay.Name+" sends no WAL") })
+	before, _ := last.Postmaster()
+
+	c.awaitStreamsTo(relay, last)
+	c.writeAndAwait(leader, "later", last)
+	c.awaitStreamsTo(relay, last)
+	if after, _ := last.Postmaster(); after != before {
+		t.Errorf("the standby was restarted: postmaster %d, then %d", before, after)
+	}
+}
