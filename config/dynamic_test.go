@@ -171,6 +171,22 @@ func TestInvalidValuesFallBackToDefaults(t *testing.T) {
 	}
 }
 
+// As in Patroni, an empty value of any type makes no standby cluster.
+func TestWhatMakesAStandbyCluster(t *testing.T) {
+	c := mustLoad(t, minimal)
+	for section, want := range map[string]bool{
+		`{"host":"db"}`: true, `{"port":5432}`: true, `{"host":[],"restore_command":"cp a b"}`: true,
+		`{"host":[]}`: false, `{"host":{}}`: false, `{"host":""}`: false, `{"host":null}`: false,
+		`{"port":0}`: false, `{"port":0.0}`: false, `{"restore_command":false}`: false,
+		`{"primary_slot_name":"a"}`: false, `[]`: false,
+	} {
+		s, err := c.Dynamic([]byte(`{"standby_cluster":` + section + `}`))
+		if err != nil || s.StandbyCluster != want {
+			t.Errorf("%s: standby cluster %v, %v; want %v", section, s.StandbyCluster, err, want)
+		}
+	}
+}
+
 func TestSlots(t *testing.T) {
 	c := mustLoad(t, minimal)
 	const half = 30 * time.Minute

@@ -313,7 +313,7 @@ func warnControlled(s *document.Section) {
 	if len(shared) > 0 {
 		s.Reader.Warn(
 			params.Path,
-			"all members must agree on "+strings.Join(shared, ", ")+", and the local file does not set them",
+			"all members must agree on "+strings.Join(shared, ", ")+", so their values in this file are ignored",
 			"change them with `tanistctl edit-config`; a new cluster takes them from bootstrap.dcs.postgresql.parameters",
 		)
 	}

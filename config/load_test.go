@@ -321,7 +321,7 @@ tags: {datacenter: x}
 		"p.yml:14: postgresql.use_slots: does nothing here: it is one setting for the whole cluster; change it with `tanistctl edit-config`",
 		"p.yml:16: postgresql.create_replica_method: is an old name, and counts as create_replica_methods; write the new one",
 		"p.yml:18: postgresql.parameters.port: does nothing here: the agent sets it; it follows from postgresql.listen, data_dir and scope",
-		"p.yml:18: postgresql.parameters: all members must agree on max_connections, and the local file does not set them; change them with `tanistctl edit-config`; a new cluster takes them from bootstrap.dcs.postgresql.parameters",
+		"p.yml:18: postgresql.parameters: all members must agree on max_connections, so their values in this file are ignored; change them with `tanistctl edit-config`; a new cluster takes them from bootstrap.dcs.postgresql.parameters",
 		"p.yml:19: ttl: does nothing here: it is one setting for the whole cluster; " + edit,
 		"p.yml:20: max_connections: does nothing here: it is a parameter of PostgreSQL; all members must agree on it: change it below postgresql.parameters with `tanistctl edit-config`; a new cluster takes it from bootstrap.dcs.postgresql.parameters",
 		"p.yml:21: synchronous_mode: does nothing here: it is one setting for the whole cluster; " + edit,

@@ -14,6 +14,9 @@ type decisionLog struct {
 	// loggedAt is when each line was logged since a failure, by its dedupKey. It is nil if nothing
 	// has failed, or the node has recovered.
 	loggedAt map[string]time.Time
+	// endsInFailure says that the last line was a failure. If other lines have followed one, it is
+	// logged again: the end of the log must not suggest that the node has got past it.
+	endsInFailure bool
 }
 
 // repeatLogInterval is how long a line is not repeated while a node keeps failing.
@@ -30,10 +33,13 @@ func (t *decisionLog) write(item HistoryItem) {
 	switch last, ok := t.loggedAt[item.dedupKey()]; {
 	case item.Rule == "leader.idle" || item.Rule == "follow.idle":
 		t.loggedAt = nil
-	case ok && item.At.Sub(last) < repeatLogInterval:
+	case ok && item.At.Sub(last) < repeatLogInterval && (!item.Trouble || t.endsInFailure):
 		level = slog.LevelDebug
 	case t.loggedAt != nil:
 		t.loggedAt[item.dedupKey()] = item.At
+	}
+	if level != slog.LevelDebug {
+		t.endsInFailure = item.Trouble
 	}
 	t.log.Log(context.Background(), level, item.Sentence, "rule", string(item.Rule))
 }

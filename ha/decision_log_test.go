@@ -43,7 +43,7 @@ func TestDecisionLogSuppressesRepeats(t *testing.T) {
 	for n := range 100 {
 		attempt(n + 2)
 	}
-	assertLogged("for five minutes", "INFO follow.start, INFO task.running")
+	assertLogged("for five minutes", "INFO follow.start, INFO task.running, WARN follow.start")
 	now = now.Add(repeatLogInterval)
 	attempt(200)
 	assertLogged("later", "INFO follow.start, INFO task.running, WARN follow.start")

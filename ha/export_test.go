@@ -25,7 +25,11 @@ func PatroniLog() func(v *View, chain ...RuleID) string {
 	var p rules.PatroniLog
 	return func(v *View, chain ...RuleID) (text string) {
 		for _, line := range p.Next(v.state(), chain) {
-			text += line.Level.String() + " " + line.Text + "\n"
+			text += line.Level.String() + " " + line.Text
+			if a := line.Attrs(v.state())[0]; a.Key == "error" {
+				text += " " + a.String()
+			}
+			text += "\n"
 		}
 		return text
 	}

@@ -170,7 +170,7 @@ func isNoteworthy(do []Action) bool {
 // addToHistory appends the last decision to the history, unless it repeats the last entry.
 func (m *Machine) addToHistory(now time.Time, isFailure bool) {
 	r := m.last.Reason
-	if n := len(m.history); n > 0 && m.history[n-1].Rule == r.Rule && m.history[n-1].Sentence == r.Text {
+	if rules.RepeatsComparison(&m.view, r.Rule, m.last.Do) || m.repeatsLastEntry(now, isFailure) {
 		return
 	}
 	m.historyTotal++
@@ -180,6 +180,17 @@ func (m *Machine) addToHistory(now time.Time, isFailure bool) {
 	clears := slices.ContainsFunc(m.last.Do, func(a Action) bool { _, ok := a.(ClearFailover); return ok })
 	m.history = append(m.history,
 		HistoryItem{At: now, Rule: r.Rule, Sentence: r.Text, Trouble: isFailure, ClearsRequest: clears})
+}
+
+// repeatsLastEntry reports whether the history already ends with the last decision. A decision that
+// has turned into a failure is new, and so is a failure that has lasted for repeatLogInterval.
+func (m *Machine) repeatsLastEntry(now time.Time, isFailure bool) bool {
+	if len(m.history) == 0 {
+		return false
+	}
+	last, r := m.history[len(m.history)-1], m.last.Reason
+	isReported := last.Trouble && now.Sub(last.At) < repeatLogInterval
+	return last.Rule == r.Rule && last.Sentence == r.Text && (!isFailure || isReported)
 }
 
 // maxHistory bounds the list of changed decisions.

@@ -17,7 +17,7 @@ func (n *Node) logStep(requests []Request) {
 		n.cfg.Logger.Debug("begin", "action", r.Action.Name())
 	}
 	for _, line := range n.patroniLog.Next(&n.machine.view, n.machine.Chain()) {
-		n.cfg.Logger.Log(context.Background(), line.Level, line.Text, "event", "state")
+		n.cfg.Logger.LogAttrs(context.Background(), line.Level, line.Text, line.Attrs(&n.machine.view)...)
 	}
 	h := n.machine.History()
 	for fresh := min(n.machine.historyTotal-n.loggedDecisions, len(h)); fresh > 0; fresh-- {

@@ -85,7 +85,7 @@ func TestPatroniLinesOfAChange(t *testing.T) {
 			want: "INFO demoted self because failed to update leader lock in DCS\n"},
 		"one failed request": {before: underB, after: underB + "store failed -1s problem timeout"},
 		"an outage": {before: underB, after: underB + "store failed -20s problem timeout",
-			want: "ERROR Error communicating with DCS\nINFO DCS is not accessible\n"},
+			want: "ERROR Error communicating with DCS error=timeout\nINFO DCS is not accessible\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			step := ha.PatroniLog()

@@ -31,6 +31,17 @@ func TestRules(t *testing.T) {
 	})
 }
 
+// A sentence must not announce a cause and then give none.
+func TestSentencesAreComplete(t *testing.T) {
+	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
+		text := ha.Decide(s.Now, &s.View).Reason.Text
+		if strings.TrimRight(text, " :;,") != text || strings.Contains(text, ": ;") {
+			t.Errorf("%s: %q", d.Pos, text)
+		}
+		return d.Expected
+	})
+}
+
 // Every rule needs a situation that names it in the expected answer, and whose answer changes when
 // the rule is removed (safety 14.5). So the tests notice a missing rule.
 func TestRuleCoverage(t *testing.T) {

@@ -22,7 +22,11 @@ func (h *Handler) getSettings(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	all, err := h.Parameters(ctx)
 	if err != nil {
-		writeErrorPage(w, http.StatusServiceUnavailable, "cannot read the server's settings: "+err.Error())
+		why := "cannot read the server's settings: " + err.Error()
+		if state := h.status().State; state != dcs.StateRunning {
+			why = "its server does not run (" + string(state) + ")"
+		}
+		writeErrorPage(w, http.StatusServiceUnavailable, why)
 		return
 	}
 	o := originsOf(h.status())

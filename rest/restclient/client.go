@@ -219,7 +219,7 @@ func (c *Client) get(ctx context.Context, apiURL, target string, out any) error 
 		return err
 	}
 	if a.Code != http.StatusOK {
-		return fmt.Errorf("ask %s for %s: status %d: %s", apiURL, target, a.Code, truncateBody(a.Body))
+		return fmt.Errorf("ask %s for %s: status %d: %s", apiURL, target, a.Code, shortMessage(a.Body))
 	}
 	if err := json.Unmarshal(a.Body, out); err != nil {
 		return fmt.Errorf("read the answer of %s to %s: %w", apiURL, target, err)

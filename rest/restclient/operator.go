@@ -169,12 +169,15 @@ func messageOrRefusal(a Answer, err error) (string, error) {
 	return "", no
 }
 
-// extractMessage returns the message of a response body, which may be an HTML error page.
+// extractMessage returns the message of a response body, which may be an HTML error page. Of
+// a page that is not a member's, such as a proxy's, it returns the title.
 func extractMessage(body []byte) string {
 	s := string(body)
-	if _, message, ok := strings.Cut(s, "<p>Message: "); ok {
-		s, _, _ = strings.Cut(message, "</p>")
-		s = html.UnescapeString(s)
+	for _, tags := range [][2]string{{"<p>Message: ", "</p>"}, {"<title>", "</title>"}} {
+		if _, message, ok := strings.Cut(s, tags[0]); ok {
+			message, _, _ = strings.Cut(message, tags[1])
+			return strings.TrimSpace(html.UnescapeString(message))
+		}
 	}
 	return strings.TrimSpace(s)
 }

@@ -232,7 +232,7 @@ func laggingCloneSources(v *state.View) (names []string) {
 // emptyWaiting waits for a leader to clone from.
 func emptyWaiting(now time.Time, v *state.View) Verdict {
 	if v.Local.Obs.DataDir == postgres.DataDirUnfinished {
-		return wait("waiting for leader to bootstrap; the data directory is unfinished and is never started: %s",
+		return waitBecause("waiting for leader to bootstrap; the data directory is unfinished and is never started",
 			v.Local.Obs.Problem)
 	}
 	return wait("waiting for leader to bootstrap")

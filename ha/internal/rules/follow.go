@@ -134,7 +134,7 @@ func followLineage(now time.Time, v *state.View) Verdict {
 		p := v.Local.Obs.SQL.Position()
 		t.End, t.Timeline = p.LSN, p.Timeline
 	}
-	return act("comparing our WAL history with the leader's", state.RunTask{Task: t, Why: state.WhyRejoin})
+	return act(describeComparison(v), state.RunTask{Task: t, Why: state.WhyRejoin})
 }
 
 // followUnrelated changes nothing when the leader belongs to another cluster.

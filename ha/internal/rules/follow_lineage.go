@@ -32,6 +32,27 @@ func needsLineageCheck(now time.Time, v *state.View) bool {
 	return v.Rejoin.Lineage == nil || v.LineageVerdict().Divergence == postgres.DivergenceUnknown
 }
 
+// describeComparison is the sentence for a comparison with the leader's WAL. It keeps the cause in
+// view while a failed one is repeated.
+func describeComparison(v *state.View) string {
+	const text = "comparing our WAL history with the leader's"
+	if r := &v.Rejoin; r.Tries > 0 && r.Problem != "" {
+		return text + " again; the last attempt failed: " + r.Problem
+	}
+	return text
+}
+
+// RepeatsComparison reports whether a decision only waits for a comparison with the leader's WAL,
+// or repeats one that has failed or whose standby still does not stream. That is no change.
+func RepeatsComparison(v *state.View, rule state.RuleID, do []state.Action) bool {
+	if rule == "task.running" {
+		return v.Task != nil && v.Task.Task.Kind == postgres.TaskLineage
+	}
+	silent := v.Local.NotStreaming
+	stillSilent := v.Rejoin.Lineage != nil && !silent.IsZero() && v.Rejoin.At.After(silent)
+	return rule == "follow.lineage" && len(do) > 0 && (v.Rejoin.Tries > 0 || stillSilent)
+}
+
 // isArchiveStandbyChecked reports whether a standby that never streams knows the history of the
 // leader's present timeline. The lack of a stream is no reason to ask again.
 func isArchiveStandbyChecked(v *state.View) bool {

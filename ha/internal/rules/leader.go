@@ -303,7 +303,7 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 		return pass("the server runs")
 	}
 	if !v.HasData() {
-		return wait("we hold the leader key, and there is no data to start: %s", v.Local.Obs.Problem)
+		return waitBecause("we hold the leader key, and there is no data to start", v.Local.Obs.Problem)
 	}
 	start := act("had the session lock, starting as a secondary first", standbyStart(v, state.WhyCrash))
 	if v.Local.Obs.Standby || v.Lease.Late {

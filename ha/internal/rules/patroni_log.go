@@ -19,6 +19,19 @@ type LogLine struct {
 	Text  string
 }
 
+// storeOutageLine is logged when the store has not answered for retry_timeout.
+const storeOutageLine = "Error communicating with DCS"
+
+// Attrs are the attributes of the line. The cause of an outage is one of them, and not part of the
+// text, because it may change from one request to the next.
+func (l LogLine) Attrs(v *state.View) []slog.Attr {
+	event := slog.String("event", "state")
+	if l.Text == storeOutageLine {
+		return []slog.Attr{slog.String("error", v.Store.Problem), event}
+	}
+	return []slog.Attr{event}
+}
+
 // PatroniLog remembers what was logged.
 type PatroniLog struct {
 	states []LogLine // the state lines that were true at the last step
@@ -111,7 +124,7 @@ func (p *PatroniLog) stateLines(v *state.View) (lines []LogLine) {
 		lines = append(lines, LogLine{slog.LevelInfo, "initialized a new cluster"})
 	}
 	if s := &v.Store; s.Problem != "" && s.Refused.Sub(s.FailedAt) >= v.Settings.RetryTimeout {
-		lines = append(lines, LogLine{slog.LevelError, "Error communicating with DCS"},
+		lines = append(lines, LogLine{slog.LevelError, storeOutageLine},
 			resultLine(v, "DCS is not accessible"))
 	}
 	if t := v.Task; t != nil && t.Why == state.WhyDemote && p.demotedBy == "authority.none" {

@@ -30,7 +30,7 @@ func startUnobserved(now time.Time, v *state.View) Verdict {
 	case !v.Local.Known:
 		return wait("looking at the data directory")
 	case v.Configured.Done == 0:
-		return wait("configuring the server: %s", v.Configured.Problem)
+		return waitBecause("configuring the server", v.Configured.Problem).asFailureIf(v.Configured.Problem != "")
 	case observedBeforeTask(v):
 		return wait("%s has ended: checking the result", v.LastTask.Task.Kind)
 	}
@@ -142,12 +142,12 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 		return pass("the data directory can be used")
 	}
 	if v.Self.Fenced && v.Fence.Armed { // only the fence can tell now whether the server is down
-		return wait("the data directory cannot be used, and the fence is not disarmed yet: %s", o.Problem)
+		return waitBecause("the data directory cannot be used, and the fence is not disarmed yet", o.Problem)
 	}
 	if v.Lease.State == state.LeaseHeld && !v.IsRunning() {
 		return act("the data directory cannot be used: releasing the leader key", Release(v, dcs.StateStopped))
 	}
-	return wait("the data directory cannot be used: %s", o.Problem)
+	return waitBecause("the data directory cannot be used", o.Problem)
 }
 
 // startTakeOver re-binds the leader key that an earlier run of this agent left, so that a crash of

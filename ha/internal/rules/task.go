@@ -120,6 +120,8 @@ func taskRunning(now time.Time, v *state.View) Verdict {
 	case t.Task.Kind == postgres.TaskArchive:
 		end := t.Since.Add(archiveTimeout)
 		return wait("archiving the server's remaining WAL: %s", cmp.Or(t.Text, "looking for files")).until(end)
+	case t.Task.Kind == postgres.TaskLineage:
+		return wait("%s", describeComparison(v))
 	case t.Text != "":
 		return wait("%s in progress: %s", t.Task.Kind, t.Text)
 	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary:

@@ -37,6 +37,14 @@ func wait(format string, args ...any) Verdict {
 	return Verdict{matched: true, Text: formatText(format, args)}
 }
 
+// waitBecause is wait with a cause that may be empty.
+func waitBecause(text, cause string) Verdict {
+	if cause == "" {
+		return wait("%s", text)
+	}
+	return wait("%s: %s", text, cause)
+}
+
 // blocked returns the verdict that replaces d when its actions cannot begin now.
 func (d Verdict) blocked(why string, sectionIsParallel bool) Verdict {
 	mark := "; waiting, as "

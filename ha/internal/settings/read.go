@@ -139,7 +139,7 @@ func (sr *settingsReader) readModes(s *document.Section) {
 
 // readStandbyCluster reads the remote primary or archive that a standby cluster follows.
 func (sr *settingsReader) readStandbyCluster(s *document.Section) {
-	sr.result.StandbyCluster = anyIsSet(s.Values, "host", "port", "restore_command")
+	sr.result.StandbyCluster = isSet(s.Values["host"]) || isSet(s.Values["port"]) || isSet(s.Values["restore_command"])
 	if !sr.result.StandbyCluster {
 		return
 	}
@@ -211,13 +211,13 @@ func (sr *settingsReader) readPause(s *document.Section) {
 	sr.result.PausedUntil = until
 }
 
-// anyIsSet reports whether one of the keys has a value other than null, "", 0 or false. Without
-// keys it checks all values.
-func anyIsSet(values map[string]any, keys ...string) bool {
-	for k, v := range values {
-		if (len(keys) == 0 || slices.Contains(keys, k)) && v != nil && v != "" && v != int64(0) && v != false {
-			return true
-		}
+// isSet reports whether Patroni takes a value as set: it is not null, false, zero or empty.
+func isSet(value any) bool {
+	switch v := value.(type) {
+	case []any:
+		return len(v) > 0
+	case map[string]any:
+		return len(v) > 0
 	}
-	return false
+	return value != nil && value != "" && value != false && value != int64(0) && value != 0.0
 }

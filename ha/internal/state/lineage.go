@@ -39,6 +39,9 @@ func (v *View) LineageVerdict() postgres.Verdict {
 			Reason:     "there is only an archive, and no server to compare with",
 		}
 	}
+	if r := &v.Rejoin; r.Lineage == nil && r.Tries > 0 && r.Problem != "" {
+		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: "asking the leader failed: " + r.Problem}
+	}
 	if v.Rejoin.Lineage == nil {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: "the leader was not asked yet"}
 	}

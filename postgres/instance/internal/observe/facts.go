@@ -105,6 +105,7 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 			if facts.InRecovery || !e.Conf.Held() || time.Since(facts.StartedAt) > time.Second {
 				e.refreshPendingRestart(ctx, r)
 				e.refreshEarlyCommits(ctx, r, facts)
+				e.refreshArchiver(ctx)
 			}
 			return facts, nil
 		}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
@@ -195,10 +196,7 @@ func (e *Observer) healthProblems(f *postgres.SQLFacts, unarchived []string) (al
 			Cause: "pages on the disk are damaged: pg_stat_database counts checksum failures",
 		})
 	}
-	if f.InRecovery {
-		return all // a standby usually does not archive: leftover files wait for its next promotion
-	}
-	return append(all, e.checkup.Archive(unarchived, h.ArchiveFailed)...)
+	return append(all, e.checkup.Archive(time.Now(), unarchived, f)...)
 }
 
 // observeDisk reads the files in a goroutine of their own: a disk that hangs must not hang the

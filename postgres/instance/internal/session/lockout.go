@@ -41,16 +41,43 @@ func (d *LocalConn) recordLogin(err error) {
 		}
 	case !Refused(&loginError{err}):
 	case before == nil:
-		hint := ""
-		if LockedOut(err) {
-			hint = " (hint: the agent needs a line of pg_hba.conf, such as: local all " +
-				d.Roles.Superuser.Username + " peer)"
+		message := "the server rejects the agent's connections"
+		if hint := lockoutHint(err, d.Roles.Superuser.Username); hint != "" {
+			message += " (hint: " + hint + ")"
 		}
-		d.Log.Warn("the server rejects the agent's connections"+hint, "error", err, "event", "lockout")
+		d.Log.Warn(message, "error", err, "event", "lockout")
 		d.lockout.Store(&lockout{err.Error(), time.Now().Add(minLoginRetry), minLoginRetry})
 	default:
 		d.lockout.CompareAndSwap(before, &lockout{err.Error(), before.retryAt, before.backoff})
 	}
+}
+
+// lockoutHint says what would admit the agent, or "" if that is not known. The route that came
+// furthest counts: one on which only the password was wrong needs no line in pg_hba.conf.
+func lockoutHint(err error, user string) string {
+	if !LockedOut(err) {
+		return ""
+	}
+	var password, certificate, admitted bool
+	for _, e := range eachRoute(err) {
+		var invalid *tls.CertificateVerificationError
+		var route *routeError
+		code := sqlresult.Code(e)
+		password = password || code == postgres.CodeInvalidPassword
+		certificate = certificate || errors.As(e, &invalid)
+		admitted = admitted ||
+			code == postgres.CodeInvalidAuth && errors.As(e, &route) && strings.HasSuffix(route.line, " trust")
+	}
+	switch {
+	case password:
+		return "postgresql.authentication.superuser does not have the password of the role " + user +
+			", that password has expired, or there is no such role"
+	case admitted:
+		return "pg_hba.conf admits the role " + user + ": does it exist, and may it log in?"
+	case certificate:
+		return "the server's certificate does not pass sslmode and sslrootcert of postgresql.authentication.superuser"
+	}
+	return "the agent needs a line of pg_hba.conf, such as: local all " + user + " peer"
 }
 
 // RecheckLogin makes the next login retry due now. Call it after a reload of the server.
@@ -130,6 +157,15 @@ func (r routeErrors) Error() string {
 
 func (r routeErrors) Unwrap() []error { return r }
 
+// eachRoute splits the error of a login into those of its routes.
+func eachRoute(err error) routeErrors {
+	var all routeErrors
+	if !errors.As(err, &all) {
+		return routeErrors{err}
+	}
+	return all
+}
+
 // isRouteIndependent reports whether every route would get this error, because it concerns the
 // server and not the client or its address.
 func isRouteIndependent(err error) bool {
@@ -143,12 +179,8 @@ func isRouteIndependent(err error) bool {
 // LockedOut reports whether pg_hba.conf, the password or the server's certificate kept the agent
 // out. It is false if a route timed out, because that route may work.
 func LockedOut(err error) bool {
-	var all routeErrors
-	if !errors.As(err, &all) {
-		all = routeErrors{err}
-	}
 	found := false
-	for _, e := range all {
+	for _, e := range eachRoute(err) {
 		code := sqlresult.Code(e)
 		var certificate *tls.CertificateVerificationError
 		var late interface{ Timeout() bool }

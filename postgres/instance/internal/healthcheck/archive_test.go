@@ -1,0 +1,64 @@
+package healthcheck
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+func TestArchiveNamesTheCause(t *testing.T) {
+	const command = "archive_command"
+	start, ready := time.Unix(1000, 0), []string{"000000010000000000000003"}
+	running := func(since time.Duration) *Archiver {
+		return &Archiver{Setting: command, Runs: true, Started: start.Add(since)}
+	}
+	for name, tt := range map[string]struct {
+		waited   time.Duration
+		archiver *Archiver
+		failed   string
+		want     string
+	}{
+		"a moment":              {time.Second, nil, "", ""},
+		"an ordinary failure":   {time.Second, nil, ready[0], "archive_command fails with 0000"},
+		"no archiver":           {20 * time.Second, &Archiver{Setting: command}, "", "is missing"},
+		"a new archiver":        {20 * time.Second, running(19 * time.Second), "", "is missing"},
+		"slow":                  {20 * time.Second, running(-time.Hour), "", ""},
+		"hangs":                 {2 * time.Minute, running(-time.Hour), "", "archive_command hangs"},
+		"hangs after promotion": {2 * time.Minute, running(time.Second), "", "archive_command hangs"},
+		"installed, and fails":  {2 * time.Minute, running(time.Minute), ready[0], "archive_command fails"},
+		"empty":                 {2 * time.Minute, &Archiver{Runs: true}, "", "archive_command is empty"},
+		"archive_mode is off":   {2 * time.Minute, &Archiver{Off: true, Setting: command}, "", ""},
+		"not known":             {2 * time.Minute, nil, "", "for over a minute: WAL accumulates"},
+	} {
+		var c Checkup
+		facts := &postgres.SQLFacts{Health: postgres.Health{ArchiveFailed: tt.failed}}
+		c.Archive(start, ready, facts)
+		now := start.Add(tt.waited)
+		if tt.archiver != nil && c.ArchiveIsLate(now) {
+			c.SetArchiver(*tt.archiver)
+		}
+		got := c.Archive(now, ready, facts)
+		if (len(got) == 0) != (tt.want == "") || len(got) > 0 && !strings.Contains(got[0].Cause, tt.want) {
+			t.Errorf("%s: got %v, want %q", name, got, tt.want)
+		}
+	}
+}
+
+// Time in which the server did not run as this primary is no evidence against its archiver.
+func TestArchiveWaitBeginsAgain(t *testing.T) {
+	start, ready := time.Unix(1000, 0), []string{"000000010000000000000003"}
+	for name, later := range map[string][]postgres.SQLFacts{
+		"restart":   {{StartedAt: start}},
+		"promotion": {{InRecovery: true}, {}},
+	} {
+		var c Checkup
+		c.Archive(start, ready, &postgres.SQLFacts{})
+		for _, facts := range later {
+			if got := c.Archive(start.Add(time.Hour), ready, &facts); got != nil {
+				t.Errorf("after a %s: %v", name, got)
+			}
+		}
+	}
+}
