@@ -38,7 +38,7 @@ func (c *Config) reportUnusedKeys(report *document.Report) {
 		}
 	}
 	if len(needless) > 0 {
-		report.Notice("no effect here, as there is nothing to tune: %s", strings.Join(needless, ", "))
+		report.Notice(document.NoEffectPrefix+"%s", strings.Join(needless, ", "))
 	}
 }
 

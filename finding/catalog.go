@@ -10,12 +10,15 @@ type Entry struct {
 	Kind     Kind
 	Severity Severity // the usual one; a single finding may be more or less urgent
 	Meaning  string
-	Remedy   string // the usual one; a single finding may have a more exact one
+	Remedy   string // the usual one, in which NAME stands for the member
 }
 
 // catalog joins the tables of the files kinds_*.go.
 var catalog = slices.Concat(
+	clusterEntries,
+	memberEntries,
 	serverEntries,
+	slotsEntries,
 )
 
 // Catalog lists the kinds that this release reports, sorted by name.

@@ -59,6 +59,9 @@ func (s Severity) rank() int {
 func New(kind Kind, member, message string) Finding {
 	entry, _ := Lookup(kind)
 	f := Finding{Kind: kind, Severity: cmp.Or(entry.Severity, Warning), Member: member, Remedy: entry.Remedy}
+	if member != "" {
+		f.Remedy = strings.ReplaceAll(f.Remedy, " NAME", " "+member)
+	}
 	f.Message = strings.ReplaceAll(strings.TrimSpace(message), "\n", " ")
 	if before, hint, ok := strings.Cut(f.Message, " (hint: "); ok && closesAtEnd(hint) {
 		f.Message, f.Remedy = before, hint[:len(hint)-1]

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -49,4 +51,14 @@ func (a *absentMembers) list(l *LocalView) []Absent {
 		}
 	}
 	return out
+}
+
+// findings describes the absent members that have left no record in c.
+func (a *absentMembers) findings(now time.Time, c *dcs.Cluster) (all []finding.Finding) {
+	for i := range a.gone {
+		if f, ok := keyfindings.Lost(now, c, a.gone[i].Name, a.gone[i].Since); ok {
+			all = append(all, f)
+		}
+	}
+	return all
 }

@@ -2,8 +2,8 @@ package ha
 
 import (
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 )
 
 // Candidate is a member that is checked for whether it may lead, regardless of its WAL position.
@@ -24,7 +24,12 @@ func FailoverPriority(m *dcs.Member) int { return state.FailoverPriority(m) }
 
 // SharedSlots are sentences about members of which only one can stream, as their replication slots
 // have the same name.
-func SharedSlots(members []dcs.Member) []string { return rules.SlotNameClashes(members) }
+func SharedSlots(members []dcs.Member) (sentences []string) {
+	for _, f := range keyfindings.SlotNameClashes(members) {
+		sentences = append(sentences, f.Message+"; give the other one another name")
+	}
+	return sentences
+}
 
 // EarlyCommits begins each sentence about commits that do not wait for the synchronous standbys.
-const EarlyCommits = rules.EarlyCommitsPrefix
+const EarlyCommits = keyfindings.EarlyCommitsPrefix

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/findings"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 )
 
 // SetFindings replaces the findings that one source outside the node has about this member, such as
@@ -16,7 +18,7 @@ import (
 // decision depends on them. It may be called from any goroutine, also before Run, and does not
 // block.
 func (n *Node) SetFindings(source string, all ...finding.Finding) {
-	if !n.raised.set(source, n.cfg.Name, all) {
+	if !n.findings.raised.set(source, n.cfg.Name, all) {
 		return
 	}
 	select {
@@ -62,10 +64,50 @@ func (r *raisedFindings) list() (all []finding.Finding) {
 	return all
 }
 
-// updateFindings assembles the findings of this member, and logs what has changed.
-func (n *Node) updateFindings(now time.Time) {
-	all := slices.Concat(rules.Findings(now, &n.machine.view), n.raised.list())
-	begun, ended := n.findings.Update(now, all)
+// nodeFindings is what a node keeps about its findings. All but raised is owned by Run.
+type nodeFindings struct {
+	raised      raisedFindings
+	tracker     findings.Tracker
+	announcer   findings.Announcer
+	publisher   findings.Publisher
+	pausedSince time.Time // when this run first saw its member paused; zero: it is not
+}
+
+// updateFindings assembles all findings of this node.
+func (n *Node) updateFindings(now time.Time) []finding.Finding {
+	v := &n.machine.view
+	n.findings.tracker.Update(now, slices.Concat(
+		rules.Findings(now, v),
+		keyfindings.OfCluster(now, &v.Store.Cluster, v.Settings.Postgres.UseSlots),
+		n.absent.findings(now, &v.Store.Cluster),
+		n.memberPauseFindings(now),
+		n.findings.raised.list(),
+	))
+	return n.findings.tracker.Current()
+}
+
+// memberPauseFindings warn that this member has been paused for long. No rule depends on the age of
+// the pause, so the node tracks it, not the view.
+func (n *Node) memberPauseFindings(now time.Time) []finding.Finding {
+	v, since := &n.machine.view, &n.findings.pausedSince
+	switch {
+	case !slices.Contains(v.Settings.PausedMembers, v.Self.Name):
+		*since = time.Time{}
+	case since.IsZero():
+		*since = now
+	case now.Sub(*since) >= rules.PauseReminderAfter:
+		f := finding.Newf(finding.MemberPaused, v.Self.Name,
+			"%s has been paused for over an hour: it is not elected (hint: tanistctl resume %s --member %[1]s)",
+			v.Self.Name, v.Self.Scope)
+		f.Since = *since
+		return []finding.Finding{f}
+	}
+	return nil
+}
+
+// logFindings logs each finding once when it begins, and once when it ends.
+func (n *Node) logFindings(now time.Time) {
+	begun, ended := n.findings.announcer.Next(now, n.findings.tracker.Current())
 	for _, f := range ended {
 		n.cfg.Logger.Info("no longer the case: "+f.Message, "event", "notice-ended", "kind", string(f.Kind))
 	}
@@ -81,6 +123,6 @@ func (n *Node) updateFindings(now time.Time) {
 // findingsForKey returns the event that puts our findings into the member key, if it has others.
 func (n *Node) findingsForKey() (e FindingsChanged, changed bool) {
 	v := &n.machine.view
-	e.Findings = n.findings.ForKey(n.Now())
+	e.Findings = n.findings.publisher.Next(n.Now(), n.findings.tracker.Current(), v.Leads(), v.Store.Cluster.Left)
 	return e, !v.Done && !slices.Equal(e.Findings, v.Findings)
 }

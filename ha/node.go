@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha/internal/findings"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -52,12 +51,9 @@ type Node struct {
 	decisionLog     decisionLog
 	patroniLog      rules.PatroniLog
 	cached          cachedConfig
-	findings        findings.Tracker // owned by Run
-	raised          raisedFindings
-	// loggedNotices are the current notices that were already logged.
-	loggedNotices []string
-
-	pausedSince time.Time // when this run first saw its member paused; zero: it is not
+	findings        nodeFindings
+	// loggedHarmless are the current notices about harmless keys, which were logged.
+	loggedHarmless []string
 
 	recorded    uint64        // entries given to the Recorder
 	skew        time.Duration // of the wall clock, at the last event
@@ -99,6 +95,7 @@ func NewNode(cfg Config) (*Node, error) {
 		ended:       make(chan struct{}),
 		decisionLog: decisionLog{log: cfg.Logger},
 	}
+	n.findings.publisher.Member = cfg.Name
 	n.commands.waiting = map[uint64]chan Answer{}
 	n.machine = NewMachine(cfg.self(), settings, raw, cfg.Rules)
 	n.store = StoreLane{Store: cfg.Store, Parse: cfg.Parse, Raw: raw}
@@ -259,6 +256,7 @@ func (n *Node) handleEvent(root context.Context, e Event) time.Time {
 	}
 	n.logStep(requests)
 	n.publish(now, next)
+	n.logFindings(now)
 	for _, r := range requests {
 		n.begin(root, r)
 	}

@@ -2,13 +2,11 @@ package ha
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/ha/internal/rules"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // logStep logs the begun requests, each changed decision, and new notices.
@@ -24,7 +22,7 @@ func (n *Node) logStep(requests []Request) {
 		n.decisionLog.write(h[len(h)-fresh])
 	}
 	n.loggedDecisions = n.machine.historyTotal
-	n.logNotices()
+	n.logHarmlessNotices()
 }
 
 // logOverrun reports an endless chain of decisions. It is a bug in the rules, and this line is its
@@ -39,37 +37,18 @@ func (n *Node) logOverrun(e Event, pause time.Duration) {
 		"event", "ha."+typeName(e), "pause", pause, "rules", strings.Join(rules, " "))
 }
 
-// memberPauseNotices warn that this member has been paused for long. No rule depends on the age of
-// the pause, so the node tracks it, not the view.
-func (n *Node) memberPauseNotices() []string {
-	v := &n.machine.view
-	switch {
-	case !slices.Contains(v.Settings.PausedMembers, v.Self.Name):
-		n.pausedSince = time.Time{}
-	case n.pausedSince.IsZero():
-		n.pausedSince = n.Now()
-	case n.Now().Sub(n.pausedSince) >= rules.PauseReminderAfter:
-		return []string{fmt.Sprintf(
-			"this member has been paused since %s: it is not elected (hint: tanistctl resume %s --member %s)",
-			isotime.Seconds(n.pausedSince.UTC()), v.Self.Scope, v.Self.Name)}
-	}
-	return nil
+// harmlessNotices are about keys that have no effect and need none. They are no findings.
+func harmlessNotices(s *Settings) []string {
+	return slices.DeleteFunc(slices.Clone(s.Notices), func(notice string) bool { return !document.IsHarmless(notice) })
 }
 
-// logNotices logs each notice once, when it appears.
-func (n *Node) logNotices() {
-	v := &n.machine.view
-	now := rules.SettingsNotices(v)
-	now = append(now, rules.SlotFailures(v)...)
-	if v.IsPrimary() { // one of the members is enough
-		now = append(now, rules.PauseNotices(n.Now(), v)...)
-	}
-	now = append(now, n.memberPauseNotices()...)
-	now = append(now, rules.StandbyNotices(v)...)
-	for _, notice := range now {
-		if !slices.Contains(n.loggedNotices, notice) {
-			n.cfg.Logger.Warn(notice, "event", "notice")
+// logHarmlessNotices logs each of them once, when it appears.
+func (n *Node) logHarmlessNotices() {
+	current := harmlessNotices(&n.machine.view.Settings)
+	for _, notice := range current {
+		if !slices.Contains(n.loggedHarmless, notice) {
+			n.cfg.Logger.Info(notice, "event", "notice")
 		}
 	}
-	n.loggedNotices = now
+	n.loggedHarmless = current
 }

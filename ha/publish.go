@@ -46,11 +46,11 @@ func (n *Node) Wait(ctx context.Context, ok func(*Status) bool) (*Status, error)
 func (n *Node) publish(now, next time.Time) {
 	v := &n.machine.view
 	s := statusAt(v, now, next, n.machine)
-	n.updateFindings(now)
-	s.Findings = n.findings.Current()
+	n.absent.update(&v.Store, v.Self.Name)
+	s.Findings = n.updateFindings(now)
+	s.Notices = append(rules.Sentences(s.Findings), harmlessNotices(&v.Settings)...)
 	n.status.Store(s)
 	n.roles.add(s)
-	n.absent.update(&v.Store, v.Self.Name)
 	why := explanation(now, v, n.machine, s)
 	why.Absent = n.absent.list(&v.Local)
 	n.explain.Store(why)
@@ -89,7 +89,6 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		Reason:       m.last.Reason,
 		Ails:         rules.HealthProblems(v),
 		EarlyCommits: rules.EarlyCommitters(v),
-		Notices:      rules.Notices(now, v),
 		NextLoop:     next,
 		ShuttingDown: !v.Shutdown.IsZero(),
 		Named:        v.NameChecked(),
@@ -155,7 +154,7 @@ func explanation(now time.Time, v *state.View, m *Machine, s *Status) *Explanati
 		Rule:     m.last.Reason.Rule,
 		Sentence: m.last.Reason.Text,
 		Passed:   m.Decision().Trace,
-		Duty:     rules.Duty(v).String(),
+		Duty:     rules.ShownDuty(v).String(),
 		Barred:   rules.WhySelfBarred(now, v),
 		Fence:    s.Fence,
 		Watchdog: s.Watchdog,

@@ -33,10 +33,11 @@ type Status struct {
 	Reason       Reason             // of the last decision
 	GaveUp       string             // why this node last stopped leading; empty if it leads or never did
 	Ails         []postgres.Ailment // health problems of the server and its disks
-	// Findings are what an operator should know about this member, the most urgent first.
+	// Findings are what an operator should know, the most urgent first: about this member, and what
+	// the store shows about the cluster.
 	Findings []finding.Finding
-	// Notices are what an operator should know, such as ignored settings or a foreign data
-	// directory.
+	// Notices are the Findings as sentences, followed by the keys of the configuration that have no
+	// effect and need none.
 	Notices          []string
 	Task             string            // what runs on the server, "" if nothing
 	Progress         string            // how far it is, in words; empty if unknown

@@ -16,8 +16,10 @@ import (
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 	"github.com/tanist-ha/tanist/internal/output/printable"
 	"github.com/tanist-ha/tanist/rest/restclient"
@@ -38,16 +40,15 @@ func (a *app) explainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain [OPTIONS] [CLUSTER] [MEMBER]...",
 		Short: "Say why each member does what it does",
-		Long: "Asks the members, the leader first, for the rule that decided last, its reason, " +
-			"the rules that were passed over and\n" +
-			"why, what is waited for and until when, and the last changes. " +
-			"It answers \"why is this member not the leader?\" and\n" +
-			"\"why did it fail over?\". For a member that is gone, the others and the store answer: " +
-			"how it has left, how its machine\n" +
+		Long: "Asks the members, the leader first, what each does and why, what it waits for, " +
+			"and what has changed last.\n" +
+			"The findings follow. It answers \"why is this member not the leader?\" and " +
+			"\"why did it fail over?\".\n" +
+			"For a member that is gone, the others and the store answer: how it has left, how its machine\n" +
 			"answers now, and why it no longer leads. " +
 			"Members of the configuration's cluster can be named without the cluster name.",
 		Example: `  tanistctl explain
-  tanistctl explain node2
+  tanistctl explain node2 --all
   tanistctl explain batman node1 node2 -n 20`,
 		ValidArgsFunction: a.completeClusterThenMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,9 +59,8 @@ func (a *app) explainCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVarP(&format, "format", "f", table.Pretty, "pretty or json")
-	cmd.Flags().IntVarP(&show.events, "events", "n", 5, "how many of the last changes to show")
-	cmd.Flags().BoolVarP(&show.all, "all", "a", false,
-		"show every rule that was passed over, not only those of the situation")
+	cmd.Flags().IntVarP(&show.events, "events", "n", 3, "how many of the last changes to show")
+	cmd.Flags().BoolVarP(&show.all, "all", "a", false, "also show the fence, and each rule that was passed over")
 	formats := cobra.FixedCompletions([]string{table.Pretty, "json"}, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("format", formats) // the flag exists
 	return cmd
@@ -87,6 +87,7 @@ func (a *app) explain(ctx context.Context, args []string, format string, show ex
 			return unknownMemberError(c, scope, n)
 		}
 	}
+	findings := a.explainedFindings(c, answers, names)
 	if len(names) > 0 {
 		answers = slices.DeleteFunc(answers, func(e explainReply) bool {
 			return !slices.Contains(names, e.member.Name)
@@ -95,15 +96,11 @@ func (a *app) explain(ctx context.Context, args []string, format string, show ex
 	if format == table.JSON {
 		return errors.Join(printExplanationsJSON(a.out, answers), printGoneJSON(a.out, left))
 	}
-	notices := a.notices(c)
 	for i, e := range answers {
 		if i > 0 {
 			fmt.Fprintln(a.out)
 		}
-		// Notices about the whole cluster are printed once, below.
-		e.explanation.Notices = slices.DeleteFunc(e.explanation.Notices, func(n string) bool {
-			return slices.Contains(notices, n)
-		})
+		e.explanation.Notices = remainingNotices(e.explanation, findings)
 		e.print(a.out, show)
 	}
 	for i, g := range left {
@@ -112,8 +109,9 @@ func (a *app) explain(ctx context.Context, args []string, format string, show ex
 		}
 		printGone(a.out, g, show.events)
 	}
-	for _, n := range notices {
-		fmt.Fprintln(a.out, "\nNotice: "+n)
+	if len(findings) > 0 {
+		fmt.Fprintln(a.out)
+		printFindings(a.out, "", findings)
 	}
 	if len(left) > 0 || slices.ContainsFunc(answers, func(e explainReply) bool { return e.problem == "" }) {
 		return nil
@@ -122,6 +120,30 @@ func (a *app) explain(ctx context.Context, args []string, format string, show ex
 		fmt.Errorf("no member of %s explains itself", scope),
 		"list shows what the store knows; the agents' logs show their decisions",
 	}
+}
+
+// explainedFindings are the findings of the cluster and of the named members, or of all. A member's
+// answer replaces the findings in its key, which may be shortened or older.
+func (a *app) explainedFindings(c dcs.Cluster, answers []explainReply, names []string) []finding.Finding {
+	c.Members = slices.Clone(c.Members)
+	for _, e := range answers {
+		if e.problem == "" {
+			i := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == e.member.Name })
+			c.Members[i].Data.TanistFindings = e.explanation.Findings
+		}
+	}
+	return slices.DeleteFunc(overview.FindingsAt(a.now(), c), func(f finding.Finding) bool {
+		return len(names) > 0 && f.Member != "" && !slices.Contains(names, f.Member)
+	})
+}
+
+// remainingNotices are those of an agent before 0.3.0 that are not among the findings.
+func remainingNotices(x ha.Explanation, findings []finding.Finding) []string {
+	return slices.DeleteFunc(x.Notices, func(notice string) bool {
+		message := finding.New("", "", notice).Message
+		return len(x.Findings) > 0 || document.IsHarmless(notice) ||
+			slices.ContainsFunc(findings, func(f finding.Finding) bool { return strings.Contains(f.Message, message) })
+	})
 }
 
 // clusterAndMembers resolves [CLUSTER] [MEMBER]... If the first argument is not a cluster but a
@@ -242,11 +264,13 @@ func (e explainReply) print(w io.Writer, show explainOptions) {
 	if x.Barred != "" {
 		fmt.Fprintf(w, "  may not lead: it %s\n", x.Barred)
 	}
-	fmt.Fprintf(w, "  fence: %s\n", x.Fence)
 	if x.Watchdog != "" {
 		fmt.Fprintf(w, "  watchdog: %s\n", x.Watchdog)
 	}
-	printSkippedRules(w, x, show.all)
+	if show.all {
+		fmt.Fprintf(w, "  fence: %s\n", x.Fence)
+		printSkippedRules(w, x.Passed)
+	}
 	if n := min(show.events, len(x.Events)); n > 0 {
 		fmt.Fprintln(w, "  last changes:")
 		for _, ev := range x.Events[len(x.Events)-n:] {
@@ -258,17 +282,11 @@ func (e explainReply) print(w io.Writer, show explainOptions) {
 	}
 }
 
-// printSkippedRules lists the rules that were skipped. Unless all is set, it lists only those of
-// the section that decided, and the situations that the member is not in.
-func printSkippedRules(w io.Writer, x ha.Explanation, all bool) {
-	section, _, _ := strings.Cut(string(x.Rule), ".")
-	var passed []ha.Skipped
+// printSkippedRules lists the rules that were skipped, each with its reason.
+func printSkippedRules(w io.Writer, passed []ha.Skipped) {
 	width := 0
-	for _, p := range x.Passed {
-		if all || strings.HasPrefix(string(p.Rule), section+".") || strings.HasSuffix(string(p.Rule), ".*") {
-			passed = append(passed, p)
-			width = max(width, len(p.Rule))
-		}
+	for _, p := range passed {
+		width = max(width, len(p.Rule))
 	}
 	if len(passed) > 0 {
 		fmt.Fprintln(w, "  passed over:")

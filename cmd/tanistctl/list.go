@@ -125,7 +125,7 @@ func (a *app) printClusters(ctx context.Context, scopes []string, format string,
 	return errors.Join(errs...)
 }
 
-// printCluster writes the table and, in human-readable formats, the notices below it.
+// printCluster writes the table and, in human-readable formats, the findings below it.
 func (a *app) printCluster(scope string, c dcs.Cluster, format string, extended bool) error {
 	shown := overview.Of(scope, c)
 	if err := table.Members(shown, table.SystemID(c.Initialize), format, extended).Print(a.out, format); err != nil {
@@ -162,8 +162,6 @@ func (a *app) printCluster(scope string, c dcs.Cluster, format string, extended 
 			}
 		}
 	}
-	for _, n := range a.notices(c) {
-		fmt.Fprintln(a.out, " Notice: "+strings.ReplaceAll(n, "\n", " "))
-	}
+	printFindings(a.out, " ", overview.FindingsAt(a.now(), c))
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 )
 
@@ -16,28 +17,57 @@ const (
 	figuresInterval = time.Minute
 )
 
-// ForKey returns the findings to write into the member key.
-func (t *Tracker) ForKey(now time.Time) []finding.Finding {
-	next := bounded(t.current)
-	sameCauses := slices.EqualFunc(next, t.inKey, func(a, b finding.Finding) bool {
-		return a.Severity == b.Severity && a.Since.Equal(b.Since) && identify(a) == identify(b)
+// goneDelay is how long a member that does not lead waits before it publishes that another one is
+// gone. The write would otherwise delay the election.
+const goneDelay = 10 * time.Second
+
+// storeKinds are visible to each reader of the store, so no member publishes them.
+var storeKinds = []finding.Kind{
+	finding.LeaderNotMember, finding.PatroniMembers, finding.SlotNameClash, finding.StoreKeyInvalid,
+	finding.CopyRunning,
+}
+
+// Publisher chooses the findings for the member key.
+type Publisher struct {
+	Member string // whose key it is
+
+	inKey   []finding.Finding
+	inKeyAt time.Time // when its figures were last renewed
+}
+
+// Next returns the findings to publish. left are the departure records in the store.
+func (p *Publisher) Next(now time.Time, current []finding.Finding, leads bool, left []dcs.Departure) []finding.Finding {
+	next := p.bounded(slices.DeleteFunc(slices.Clone(current), func(f finding.Finding) bool {
+		if f.Kind != finding.MemberGone {
+			return slices.Contains(storeKinds, f.Kind)
+		}
+		hasRecord := slices.ContainsFunc(left, func(d dcs.Departure) bool { return d.Name == f.Member })
+		return hasRecord || !leads && now.Sub(f.Since) < goneDelay
+	}))
+	sameCauses := slices.EqualFunc(next, p.inKey, func(a, b finding.Finding) bool {
+		return a.Severity == b.Severity && a.Since.Equal(b.Since) && isSame(a, b)
 	})
-	if !sameCauses || now.Sub(t.inKeyAt) >= figuresInterval {
-		t.inKey, t.inKeyAt = next, now
+	if !sameCauses || now.Sub(p.inKeyAt) >= figuresInterval {
+		p.inKey, p.inKeyAt = next, now
 	}
-	return t.inKey
+	return p.inKey
 }
 
 // bounded keeps the most urgent findings, shortens their texts, and says how many it has left out.
-func bounded(all []finding.Finding) []finding.Finding {
-	out := slices.Clone(all[:min(len(all), maxInKey)])
-	for i := range out {
-		out[i].Message, out[i].Remedy = shorten(out[i].Message), shorten(out[i].Remedy)
+func (p *Publisher) bounded(all []finding.Finding) []finding.Finding {
+	if more := len(all) - maxInKey; more > 0 {
+		all = append(all[:maxInKey], finding.Newf(finding.MoreFindings, p.Member, "%s has %d more", p.Member, more))
 	}
-	return out
+	for i := range all {
+		all[i].Message, all[i].Remedy = shorten(all[i].Message), shorten(all[i].Remedy)
+	}
+	return all
 }
 
 func shorten(text string) string {
+	if len(text) <= maxText {
+		return text
+	}
 	if letters := []rune(text); len(letters) > maxText {
 		return string(letters[:maxText]) + "… (explain has the rest)"
 	}

@@ -14,57 +14,52 @@ import (
 type Tracker struct {
 	given   []finding.Finding // the argument of the last Update
 	current []finding.Finding
-	inKey   []finding.Finding
-	inKeyAt time.Time // when inKey last changed
 }
 
 // Current returns the findings, the most urgent first. The slice never changes.
 func (t *Tracker) Current() []finding.Finding { return t.current }
 
 // Update replaces the findings. One that continues keeps its Since, and a new one without a Since
-// gets now. A finding whose severity changes counts as begun again, but not as ended.
-func (t *Tracker) Update(now time.Time, all []finding.Finding) (begun, ended []finding.Finding) {
+// gets now.
+func (t *Tracker) Update(now time.Time, all []finding.Finding) {
 	if slices.Equal(all, t.given) {
-		return nil, nil
-	}
-	before := map[identity]finding.Finding{}
-	for _, f := range t.current {
-		before[identify(f)] = f
+		return
 	}
 	var next []finding.Finding
-	holds := map[identity]bool{}
 	for i, f := range all {
 		if slices.Contains(all[:i], f) {
 			continue
 		}
-		id := identify(f)
-		old, continues := before[id]
 		if f.Since.IsZero() {
-			if f.Since = old.Since; !continues {
-				f.Since = now
+			f.Since = now
+			if old, continues := findSame(t.current, f); continues {
+				f.Since = old.Since
 			}
 		}
 		f.Since = f.Since.UTC().Truncate(time.Second)
-		if !continues || old.Severity != f.Severity {
-			begun = append(begun, f)
-		}
-		next, holds[id] = append(next, f), true
+		next = append(next, f)
 	}
-	ended = slices.DeleteFunc(slices.Clone(t.current), func(f finding.Finding) bool { return holds[identify(f)] })
 	finding.Sort(next)
 	t.given, t.current = all, next
-	return begun, ended
 }
 
-// identity is what stays the same while a finding lasts.
-type identity struct {
-	kind         finding.Kind
-	member, text string
+// findSame returns the finding in all that has the same cause as f.
+func findSame(all []finding.Finding, f finding.Finding) (finding.Finding, bool) {
+	i := slices.IndexFunc(all, func(g finding.Finding) bool { return g.Message == f.Message && isSame(f, g) })
+	if i < 0 {
+		i = slices.IndexFunc(all, func(g finding.Finding) bool { return isSame(f, g) })
+	}
+	if i < 0 {
+		return finding.Finding{}, false
+	}
+	return all[i], true
 }
 
 // figure matches sizes, counts, times and WAL file names, but not the digits in a name like node1.
 var figure = regexp.MustCompile(`(^|[\s(])\d[^\s,;)]*`)
 
-func identify(f finding.Finding) identity {
-	return identity{f.Kind, f.Member, figure.ReplaceAllString(f.Message, "$1#")}
+// isSame reports whether two findings have the same cause: at most their figures differ.
+func isSame(a, b finding.Finding) bool {
+	return a.Kind == b.Kind && a.Member == b.Member && (a.Message == b.Message || a.Kind == finding.CopyRunning ||
+		figure.ReplaceAllString(a.Message, "$1#") == figure.ReplaceAllString(b.Message, "$1#"))
 }

@@ -20,7 +20,7 @@ func HealthProblems(v *state.View) []postgres.Ailment {
 	return all
 }
 
-// reportedHealthProblems lists the health problems that no other notice covers.
+// reportedHealthProblems lists the health problems that no other finding covers.
 func reportedHealthProblems(v *state.View) []postgres.Ailment {
 	all := append([]postgres.Ailment(nil), v.Local.Obs.Ails...)
 	if sql := v.Local.Obs.SQL; sql != nil {

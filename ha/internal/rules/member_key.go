@@ -68,7 +68,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 // addServerStatus adds the server's WAL positions and warnings to a member key.
 func addServerStatus(v *state.View, m *dcs.MemberData) {
 	m.TanistLockedOut, m.TanistLeftOut = v.Local.Obs.LockedOut, JoinTruncated(v.Local.Obs.LeftOut)
-	m.TanistSlots = strings.Join(slotWarnings(v), "\n")
+	m.TanistSlots = strings.Join(Sentences(slotWarnings(v)), "\n")
 	m.TanistAils, m.TanistKept = healthSummary(v), describeRetainedWAL(v)
 	s := v.Local.Obs.SQL
 	if s == nil {
@@ -84,7 +84,7 @@ func addServerStatus(v *state.View, m *dcs.MemberData) {
 		return
 	}
 	m.TanistEarly = JoinTruncated(EarlyCommitters(v))
-	m.TanistStandbys = JoinTruncated(StandbyNotices(v))
+	m.TanistStandbys = JoinTruncated(Sentences(standbyFindings(v)))
 	if needsPromotionCheckpoint(v) {
 		no := false
 		m.CheckpointAfterPromote = &no

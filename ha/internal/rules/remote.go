@@ -116,8 +116,8 @@ func archiveDivergenceProblem(v *state.View) string {
 	if !v.Local.Obs.Forked || !v.Settings.StandbyCluster || v.RemotePrimary() != nil || v.OtherLeader() != nil {
 		return ""
 	}
-	return "it has diverged from the newest timeline in the archive, and gets no rows from it: " +
-		"set standby_cluster.host and port so that it is rewound, or rebuild this cluster from a backup"
+	return "it has diverged from the newest timeline in the archive, and gets no rows from it " +
+		"(hint: set standby_cluster.host and port so that it is rewound, or rebuild this cluster from a backup)"
 }
 
 // whyNoFirstCopy says why no member can make the first copy of a standby cluster. It is empty if

@@ -87,6 +87,17 @@ func Duty(v *state.View) state.Duty {
 	}
 }
 
+// ShownDuty is Duty for people. A standby that already has the right upstream is not compared with
+// the leader while it streams, and that does not take its upstream away.
+func ShownDuty(v *state.View) state.Duty {
+	d, l := Duty(v), v.OtherLeader()
+	isSettled := v.IsStandby() && l != nil && v.Upstream() != nil && !v.NeedsNewUpstream()
+	if isSettled && d.Role == dcs.RoleReplica && v.LineageVerdict().Divergence == postgres.DivergenceUnknown {
+		d.Upstream, d.Why = v.Upstream(), l.Name+" leads"
+	}
+	return d
+}
+
 // standbyStart is the task that starts the server as a standby, with the upstream that Duty names,
 // if any.
 func standbyStart(v *state.View, why state.Why) state.RunTask {

@@ -46,8 +46,7 @@ func describeRetainedWAL(v *state.View) string {
 func slotBudgetWarning(v *state.View) string {
 	worst, kept := slotRetainingMostWAL(v)
 	if budget := v.Settings.Slots.Budget; budget > 0 && worst != nil && kept > budget {
-		return fmt.Sprintf("on %s the replication slot %s keeps more WAL than slots_budget allows (%d MB): "+
-			"let its consumer catch up, or drop it",
+		return fmt.Sprintf("on %s the replication slot %s keeps more WAL than slots_budget allows (%d MB)",
 			v.Self.Name, worst.Name, budget>>20)
 	}
 	return ""
@@ -75,8 +74,9 @@ func retainedWALWarning(v *state.View) string {
 		v.Self.Name, worst.Name, formatRoundedSize(kept))
 	switch {
 	case room != nil && *room <= kept && (worst.Left == nil || *worst.Left >= *room):
-		return fmt.Sprintf("%s, and less than %s are free on its disk: the server stops when that is full. "+
-			"Let its consumer catch up, drop it, or set max_slot_wal_keep_size", what, formatRoundedSize(2**room))
+		return fmt.Sprintf("%s, and less than %s are free on its disk: the server stops when that is full "+
+			"(hint: let its consumer catch up, drop it, or set max_slot_wal_keep_size)",
+			what, formatRoundedSize(2**room))
 	case worst.Left != nil && *worst.Left <= kept/3:
 		return fmt.Sprintf("%s: it is invalidated after less than %s more (max_slot_wal_keep_size), "+
 			"and its consumer must then start over", what, formatRoundedSize(2*max(*worst.Left, 0)))

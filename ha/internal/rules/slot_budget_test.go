@@ -91,7 +91,7 @@ func TestLogicalNotices(t *testing.T) {
 	v.Local.Obs.SQL = &postgres.SQLFacts{ServerVersion: 150018}
 	wantNotices := func(want ...string) {
 		t.Helper()
-		got := slotNotices(&v)
+		got := Sentences(slotFindings(&v))
 		for i := range max(len(got), len(want)) {
 			if i >= len(got) || i >= len(want) || !strings.Contains(got[i], want[i]) {
 				t.Fatalf("got %q, want %q", got, want)

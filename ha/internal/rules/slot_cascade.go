@@ -72,7 +72,7 @@ func cascadeWarning(v *state.View) string {
 		return ""
 	}
 	return fmt.Sprintf("%s has no copy of the logical slots %s, because %s: "+
-		"if it is promoted, their consumers must start over. Tag it nofailover, or %s",
+		"if it is promoted, their consumers must start over (hint: tag it nofailover, or %s)",
 		v.Self.Name, strings.Join(names, ", "), why, hint)
 }
 
@@ -112,6 +112,6 @@ func slotShortageWarning(v *state.View) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s keeps no WAL for %s: raise max_replication_slots from %d to %d at least",
+	return fmt.Sprintf("%s keeps no WAL for %s (hint: raise max_replication_slots from %d to %d at least)",
 		v.Self.Name, strings.Join(names, ", "), limit, len(sql.Slots)+len(names)+1)
 }

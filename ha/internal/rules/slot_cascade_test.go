@@ -88,8 +88,8 @@ func TestCopyOfAFailoverSlot(t *testing.T) {
 		t.Errorf("copies come from %+v", from)
 	}
 	v.Local.Obs.SQL.Slots = []postgres.Slot{{Name: "cdc", Named: true, Failover: true, Confirmed: 100}}
-	if a := v.SlotOrder(testTime); len(a.Drop) > 0 || a.Advance["cdc"] != 200 || len(slotNotices(v)) > 0 {
-		t.Errorf("the order is %+v, the notices are %q", a, slotNotices(v))
+	if a := v.SlotOrder(testTime); len(a.Drop) > 0 || a.Advance["cdc"] != 200 || len(Sentences(slotFindings(v))) > 0 {
+		t.Errorf("the order is %+v, the notices are %q", a, Sentences(slotFindings(v)))
 	}
 	v.Settings.Tags.ReplicateFrom = ""
 	if a := v.SlotOrder(testTime); !slices.Contains(a.Drop, "cdc") {
@@ -180,8 +180,8 @@ func TestSlotsOfACascadeLeaveRoom(t *testing.T) {
 		v.Local.Obs.SQL.Slots = append(v.Local.Obs.SQL.Slots, postgres.Slot{Name: name, Physical: true, RestartLSN: 1})
 	}
 	const want = "a keeps no WAL for e: raise max_replication_slots from 4 to 5 at least"
-	if state.JoinNames(a.Want) != "b,c,d" || state.JoinNames(SlotFailures(v)) != want {
-		t.Errorf("it makes %q, and warns %q", a.Want, SlotFailures(v))
+	if state.JoinNames(a.Want) != "b,c,d" || state.JoinNames(Sentences(slotFailures(v))) != want {
+		t.Errorf("it makes %q, and warns %q", a.Want, Sentences(slotFailures(v)))
 	}
 }
 

@@ -6,47 +6,53 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// slotWarnings are the lines that list and explain show about the slots of this member.
-func slotWarnings(v *state.View) []string {
-	all := append(SlotFailures(v), retainedWALWarning(v), cascadeWarning(v), missingCopyWarning(v), patroniWarning(v))
-	return slices.DeleteFunc(all, func(w string) bool { return w == "" })
+// slotWarnings are the findings about slots that earlier releases read in our member key.
+func slotWarnings(v *state.View) []finding.Finding {
+	all := slotFailures(v)
+	add := func(kind finding.Kind, text string) {
+		if text != "" {
+			all = append(all, finding.New(kind, v.Self.Name, text))
+		}
+	}
+	add(finding.SlotNearLimit, retainedWALWarning(v))
+	add(finding.SlotWithoutCopy, cascadeWarning(v))
+	add(finding.SlotWithoutCopy, missingCopyWarning(v))
+	add(finding.SlotWithoutCopy, patroniWarning(v))
+	return all
 }
 
-// SlotFailures are the warnings that are also logged, because they do not occur in a healthy
-// cluster.
-func SlotFailures(v *state.View) []string {
+// slotFailures describe the slots that should exist on this server and do not, or the reverse.
+func slotFailures(v *state.View) (all []finding.Finding) {
 	sql, me := v.Local.Obs.SQL, v.Self.Name
 	if sql == nil {
 		return nil
 	}
-	var out []string
 	for problem := range strings.Lines(v.Configured.SlotsProblem) {
-		out = append(out, fmt.Sprintf("%s cannot keep its replication slots: %s "+
-			"(hint: check slots and max_replication_slots in the configuration)", me, strings.TrimSpace(problem)))
+		all = append(all, finding.New(finding.SlotsFail, me, me+" cannot keep its replication slots: "+problem))
 	}
 	if shortage := slotShortageWarning(v); shortage != "" {
-		out = append(out, shortage)
+		all = append(all, finding.New(finding.SlotsExhausted, me, shortage))
 	}
 	for _, s := range v.LogicalSlots() {
 		switch have := sql.Slot(s.Name); {
 		case !sql.InRecovery && v.IsSlotMissingHere(s.Name):
-			out = append(out, fmt.Sprintf(
+			all = append(all, finding.Newf(finding.SlotMissing, me,
 				"the logical slot %s was not copied from the last leader, and is not recreated: "+
-					"its consumer would silently miss changes. "+
-					"To start over, remove the slot from slots for a minute, then add it again", s.Name))
+					"its consumer would silently miss changes "+
+					"(hint: to start over, remove the slot from slots for a minute, then add it again)", s.Name))
 		case sql.InRecovery && have != nil && !have.Synced &&
 			v.Store.Cluster.Status.Slots[state.LostSlotPrefix+s.Name] != 0:
-			out = append(out, fmt.Sprintf(
-				"%s still has the logical slot %s, which the leader lacks, and keeps WAL for it: "+
-					"switch over to %[1]s to get it back, or remove it from slots", me, s.Name))
+			all = append(all, finding.Newf(finding.SlotMissing, me,
+				"%s still has the logical slot %s, which the leader lacks, and keeps WAL for it "+
+					"(hint: switch over to %[1]s to get it back, or remove it from slots)", me, s.Name))
 		}
 	}
-	return out
+	return all
 }
 
 // missingCopyWarning names the logical slots that our standby could copy but has no copy of.
@@ -76,43 +82,23 @@ func patroniWarning(v *state.View) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Patroni neither copies nor advances the failover slots %s on its members: "+
-		"move these to tanist; to go back to Patroni, clear the slots' failover flag first", strings.Join(names, ", "))
+	return fmt.Sprintf("Patroni neither copies nor advances the failover slots %s on its members "+
+		"(hint: move these to tanist; to go back to Patroni, clear the slots' failover flag first)",
+		strings.Join(names, ", "))
 }
 
-// SlotNameClashes warns of members whose replication slots have the same name, so that only one of
-// them can stream.
-func SlotNameClashes(members []dcs.Member) []string {
-	var out []string
-	first := map[string]string{}
-	for _, m := range members {
-		slot := postgres.SlotName(m.Name)
-		if other, taken := first[slot]; taken {
-			out = append(out, fmt.Sprintf("%s and %s have the same replication slot, %s: only one of them can stream; "+
-				"give the other one another name", other, m.Name, slot))
-			continue
-		}
-		first[slot] = m.Name
-	}
-	return out
-}
-
-// slotNotices name the unused slots that make the server keep more WAL than max_wal_size, and those
-// that have a configured name but another type.
-func slotNotices(v *state.View) []string {
-	sql := v.Local.Obs.SQL
-	if sql == nil {
+// slotFindings are all findings about the slots of this member.
+func slotFindings(v *state.View) []finding.Finding {
+	if v.Local.Obs.SQL == nil {
 		return nil
 	}
-	out := slices.Concat(slotWarnings(v), logicalSlotNotices(v), slotMismatchNotices(v))
-	named := v.ConfiguredSlots()
+	return slices.Concat(slotWarnings(v), logicalSlotFindings(v), slotMismatches(v), unusedSlotFindings(v))
+}
+
+// unusedSlotFindings name the unused slots that make the server keep more WAL than max_wal_size.
+func unusedSlotFindings(v *state.View) (all []finding.Finding) {
+	sql := v.Local.Obs.SQL
 	for _, s := range sql.Slots {
-		for _, n := range named {
-			if n.Name == s.Name && n.Physical() != s.Physical {
-				out = append(out, "the replication slot "+s.Name+" is not of the configured type, "+
-					"and tanist did not create it: drop it, or rename the configured one")
-			}
-		}
 		if s.Active || s.WALStatus != "extended" && s.WALStatus != "unreserved" {
 			continue
 		}
@@ -120,27 +106,34 @@ func slotNotices(v *state.View) []string {
 		if a := v.AbsentSlots[s.Name]; !a.Since.IsZero() {
 			end := a.Since.Add(v.Settings.Slots.TTL)
 			who = "of an absent member, until " + end.Format(time.RFC3339) + " (member_slots_ttl)"
-		} else if state.ContainsSlot(named, s.Name) {
+		} else if state.ContainsSlot(v.ConfiguredSlots(), s.Name) {
 			who = "which the configuration names"
 		} else if v.IsClusterSlot(s) {
 			who = "of a member that does not stream"
 		}
 		held := max(int64(sql.Position().LSN)-int64(s.RestartLSN), 0) >> 20
-		out = append(out, fmt.Sprintf("%d MB of WAL are kept for the replication slot %s, %s; "+
-			"max_slot_wal_keep_size bounds that", held, s.Name, who))
+		all = append(all, finding.Newf(finding.SlotKeepsWAL, v.Self.Name,
+			"%d MB of WAL are kept for the replication slot %s, %s", held, s.Name, who))
 	}
-	return out
+	return all
 }
 
-// slotMismatchNotices name logical slots that are wrong but are kept, because their consumers would
-// lose their positions.
-func slotMismatchNotices(v *state.View) []string {
-	sql := v.Local.Obs.SQL
-	var out []string
+// slotMismatches name slots that are wrong but are kept, because their consumers would lose their
+// positions.
+func slotMismatches(v *state.View) (all []finding.Finding) {
+	add := func(format string, args ...any) {
+		all = append(all, finding.Newf(finding.SlotMismatch, v.Self.Name, format, args...))
+	}
+	sql, named := v.Local.Obs.SQL, v.ConfiguredSlots()
 	for _, s := range sql.Slots {
 		if v.BlocksSlotSync(s) && !v.IsSlotSuperseded(s) && !v.IsSlotObsolete(s) {
-			out = append(out, "PostgreSQL copies no logical slots to this standby while it has "+
-				s.Name+" from its time as primary: drop it here")
+			add("PostgreSQL copies no logical slots to this standby while it has %s from its time as primary "+
+				"(hint: drop it here)", s.Name)
+		}
+		for _, n := range named {
+			if n.Name == s.Name && n.Physical() != s.Physical {
+				add("the replication slot %s is not of the configured type, and tanist did not create it", s.Name)
+			}
 		}
 	}
 	for _, want := range v.LogicalSlots() {
@@ -148,40 +141,34 @@ func slotMismatchNotices(v *state.View) []string {
 		if s == nil || s.Plugin == "" || sql.InRecovery || s.Database == want.Database && s.Plugin == want.Plugin {
 			continue
 		}
-		out = append(out, fmt.Sprintf("the logical slot %s decodes database %s with %s, "+
-			"but the configuration says %s with %s: "+
-			"a slot cannot be changed, so give the new one another name",
-			s.Name, s.Database, s.Plugin, want.Database, want.Plugin))
+		add("the logical slot %s decodes database %s with %s, but the configuration says %s with %s "+
+			"(hint: a slot cannot be changed, so give the new one another name)",
+			s.Name, s.Database, s.Plugin, want.Database, want.Plugin)
 	}
-	return out
+	return all
 }
 
-// logicalSlotNotices say which logical slots do not do what the configuration asks for.
-func logicalSlotNotices(v *state.View) []string {
-	slots, sql := v.LogicalSlots(), v.Local.Obs.SQL
+// logicalSlotFindings say which logical slots do not do what the configuration asks for.
+func logicalSlotFindings(v *state.View) (all []finding.Finding) {
+	slots, sql, me := v.LogicalSlots(), v.Local.Obs.SQL, v.Self.Name
 	for _, s := range sql.Slots {
 		if !s.Physical && v.WALLevelChangePending() && !v.HasLogicalWALLevel() {
-			return []string{"do not restart this server yet: " +
-				"with the new wal_level PostgreSQL does not start while there is a logical slot, such as " + s.Name}
+			return append(all, finding.New(finding.SlotWALLevel, me, "do not restart this server yet: "+
+				"with the new wal_level PostgreSQL does not start while there is a logical slot, such as "+s.Name))
 		}
 	}
 	if len(slots) == 0 || sql.InRecovery {
 		return nil
 	}
 	if !v.HasLogicalWALLevel() || v.WALLevelChangePending() {
-		return []string{"the configured logical slots are not created: " +
-			"they need wal_level logical, which requires a restart"}
+		return append(all, finding.New(finding.SlotWALLevel, me,
+			"the configured logical slots are not created: they need wal_level logical, which requires a restart"))
 	}
-	var out []string
 	for _, s := range slots {
-		switch have := sql.Slot(s.Name); {
-		case have == nil || have.Physical:
-		case have.Lost():
-			out = append(out, fmt.Sprintf("the logical slot %s has lost WAL that its consumer needs: "+
-				"drop it, and let the consumer start over", s.Name))
-		case have.Confirmed == 0:
-			out = append(out, "the logical slot "+s.Name+" is being created: PostgreSQL waits for running transactions")
+		if have := sql.Slot(s.Name); have != nil && !have.Physical && !have.Lost() && have.Confirmed == 0 {
+			all = append(all, finding.New(finding.SlotBeingCreated, me,
+				"the logical slot "+s.Name+" is being created: PostgreSQL waits for running transactions"))
 		}
 	}
-	return out
+	return all
 }

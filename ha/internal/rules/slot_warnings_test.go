@@ -34,9 +34,9 @@ func TestSlotFailureIsShown(t *testing.T) {
 		t.Helper()
 		state.FoldSlotsObserved(now, v)
 		for where, text := range map[string]string{
-			"log":     state.JoinNames(SlotFailures(v)),
+			"log":     state.JoinNames(Sentences(slotFailures(v))),
 			"list":    Member(v).TanistSlots,
-			"explain": state.JoinNames(slotNotices(v)),
+			"explain": state.JoinNames(Sentences(slotFindings(v))),
 		} {
 			if strings.Contains(text, "no such plugin") != want {
 				t.Errorf("%s, %s has %q", when, where, text)
@@ -145,7 +145,7 @@ func TestSlotOfAFormerPrimary(t *testing.T) {
 			Slots:         []postgres.Slot{{Name: "app", Failover: true, Confirmed: 10}},
 		}
 		c.change(v)
-		drop, notices := v.SlotOrder(time.Unix(1e9, 0)).Drop, slotMismatchNotices(v)
+		drop, notices := v.SlotOrder(time.Unix(1e9, 0)).Drop, slotMismatches(v)
 		if len(drop) > 0 != c.dropped || len(notices) > 0 != c.reported {
 			t.Errorf("%s: dropped %q, notices %q", name, drop, notices)
 		}

@@ -58,7 +58,7 @@ func catchUpProblem(v *state.View) string {
 	if v.Local.Held.IsZero() || v.Local.Sent.Before(catchUpDeadline(v)) {
 		return ""
 	}
-	return "it is closed to clients after a crash, and no synchronous standby has caught up (" +
+	return "it is closed to clients after a crash, and no synchronous standby has caught up (hint: " +
 		closedServerHint(v) + ")"
 }
 

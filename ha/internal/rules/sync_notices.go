@@ -1,12 +1,13 @@
 package rules
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -30,9 +31,9 @@ func CommitsBlocked(v *state.View) string {
 	return "commits wait, as too few synchronous standbys confirm them (hint: " + hint + ")"
 }
 
-// StandbyNotices name the members that a synchronous primary does not choose, unless a tag explains
-// that.
-func StandbyNotices(v *state.View) (notices []string) {
+// standbyFindings name the members that a synchronous primary does not choose, unless a tag
+// explains that.
+func standbyFindings(v *state.View) (all []finding.Finding) {
 	if !v.Settings.Sync.On() || !v.IsPrimary() || v.Local.Obs.SQL == nil {
 		return nil
 	}
@@ -41,17 +42,17 @@ func StandbyNotices(v *state.View) (notices []string) {
 		switch problem := v.SyncNameProblem(name); {
 		case name == v.Self.Name:
 		case problem != "":
-			notices = append(notices,
-				fmt.Sprintf("%s is never a synchronous standby: %s (hint: give it another name)", name, problem))
+			all = append(all, finding.Newf(finding.StandbyNotSynchronous, name,
+				"%s is never a synchronous standby: %s (hint: give it another name)", name, problem))
 		case countSenders(v, name) > 1:
-			notices = append(notices,
-				name+" is not a synchronous standby: several replication connections use its name")
+			all = append(all, finding.New(finding.StandbyNotSynchronous, name,
+				name+" is not a synchronous standby: several replication connections use its name"))
 		case !v.Standbys[name].Stalled.IsZero():
-			notices = append(notices, name+" stopped confirming WAL while commits waited: "+
-				"other standbys are preferred until it has kept up for "+state.StallProbation.String())
+			all = append(all, finding.Newf(finding.StandbyStalled, name, "%s stopped confirming WAL while commits "+
+				"waited: other standbys are preferred until it has kept up for %s", name, state.StallProbation))
 		}
 	}
-	return notices
+	return all
 }
 
 // countSenders is how many WAL senders the server would count under the name of a member.
@@ -94,19 +95,16 @@ func EarlyCommitters(v *state.View) []string {
 	return v.Local.Obs.EarlyCommits
 }
 
-// syncNotices report early commits, and a synchronous_standby_names that was overridden.
-func syncNotices(v *state.View) (n []string) {
+// syncFindings report early commits, and a synchronous_standby_names that was overridden.
+func syncFindings(v *state.View) (all []finding.Finding) {
 	sql := v.Local.Obs.SQL
 	if sql != nil && v.SyncPhase().WasOverridden() && sql.SynchronousStandbyNames != v.Sync.Value {
-		n = append(n, fmt.Sprintf("the server uses synchronous_standby_names = %q instead of the agent's %q: "+
-			"somebody has overridden it", sql.SynchronousStandbyNames, v.Sync.Value))
+		all = append(all, finding.Newf(finding.SyncNamesOverridden, v.Self.Name,
+			"the server uses synchronous_standby_names = %q instead of the agent's %q: somebody has overridden it",
+			sql.SynchronousStandbyNames, v.Sync.Value))
 	}
 	for _, who := range EarlyCommitters(v) {
-		n = append(n, EarlyCommitsPrefix+who)
+		all = append(all, finding.New(finding.EarlyCommits, v.Self.Name, keyfindings.EarlyCommitsPrefix+who))
 	}
-	return n
+	return all
 }
-
-// EarlyCommitsPrefix begins each sentence about commits that do not wait for the synchronous
-// standbys.
-const EarlyCommitsPrefix = "acknowledged before a synchronous standby has them: commits of "

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -324,21 +325,18 @@ func publishedWatchdogState(v *state.View) string {
 	return ""
 }
 
-// watchdogNotices is what an operator should know about the watchdog.
-func watchdogNotices(now time.Time, v *state.View) []string {
-	var n []string
+// watchdogFindings describe a watchdog that does less than it is asked to.
+func watchdogFindings(now time.Time, v *state.View) (all []finding.Finding) {
+	add := func(text string) { all = append(all, finding.New(finding.WatchdogLimited, v.Self.Name, text)) }
 	w := &v.Watchdog
-	if why := requiredWatchdogProblem(now, v); why != "" {
-		n = append(n, "watchdog.mode is required, and "+why+": this node does not lead")
-	}
 	if w.State.Running && w.State.Timeout != w.Order.Timeout {
-		n = append(n, fmt.Sprintf("the watchdog's timeout is %s instead of %s", w.State.Timeout, w.Order.Timeout))
+		add(fmt.Sprintf("the watchdog's timeout is %s instead of %s", w.State.Timeout, w.Order.Timeout))
 	}
 	if w.State.Running && w.State.Endless {
-		n = append(n, "the watchdog cannot be stopped: the machine is reset if the agent ends")
+		add("the watchdog cannot be stopped: the machine is reset if the agent ends")
 	}
 	if v.Settings.Watchdog.Mode == settings.WatchdogAutomatic && computeWatchdogTimeouts(v).isTooShort() {
-		n = append(n, "no watchdog is used: "+watchdogProblem(now, v))
+		add("no watchdog is used: " + watchdogProblem(now, v))
 	}
-	return n
+	return all
 }

@@ -24,7 +24,7 @@ func (sr *settingsReader) reportFileOnlyKeys(postgresql *document.Section) {
 		}
 	}
 	if postgresql.Has("pg_ctl_timeout") {
-		sr.Notice("no effect here, as there is nothing to tune: postgresql.pg_ctl_timeout of the dynamic configuration")
+		sr.Notice(document.NoEffectPrefix + "postgresql.pg_ctl_timeout of the dynamic configuration")
 	}
 }
 

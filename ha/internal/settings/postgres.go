@@ -121,7 +121,7 @@ func (sr *settingsReader) reportLocalOverrides(dyn *document.Section, shared, us
 		}
 	}
 	if len(keys) > 0 {
-		sr.Notice("this member's file overrides the dynamic configuration for %s", strings.Join(keys, ", "))
+		sr.Notice(document.OverridesPrefix+"%s", strings.Join(keys, ", "))
 	}
 }
 

@@ -37,12 +37,15 @@ var roots = map[string][]string{
 		"dcs", "postgres", "ha/synchronous", "internal/input/document", "internal/cluster/slotloss", "internal/version",
 		"internal/output/isotime", "internal/cluster/tags",
 		"ha/internal/rules", "ha/internal/state", "ha/internal/settings", "ha/internal/findings", "finding",
+		"internal/cluster/keyfindings",
 	},
 	"ha/internal/rules": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings", "internal/cluster/slotloss",
 		"internal/input/document", "internal/output/isotime", "internal/cluster/tags", "finding",
+		"internal/cluster/keyfindings",
 	},
-	"ha/internal/findings": {"finding"},
+	"ha/internal/findings":         {"dcs", "finding"},
+	"internal/cluster/keyfindings": {"dcs", "postgres", "finding", "internal/input/document"},
 	"ha/internal/state": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags", "finding",
 	},

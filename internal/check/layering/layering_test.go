@@ -99,7 +99,8 @@ func TestCheckImports(t *testing.T) {
 		haImports = "a root imports only the standard library, dcs, postgres, ha/synchronous, " +
 			"internal/input/document, internal/cluster/slotloss, internal/version, " +
 			"internal/output/isotime, internal/cluster/tags, " +
-			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding"
+			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding, " +
+			"internal/cluster/keyfindings"
 	)
 	for name, tc := range map[string]struct {
 		pkg Package

@@ -1,17 +1,105 @@
 package overview
 
 import (
+	"slices"
+	"strings"
+	"time"
+
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // Findings lists what an operator should know about a cluster, the most urgent first: what its
 // members have published, and what the store itself shows. It asks no member.
-func Findings(c dcs.Cluster) []finding.Finding {
+func Findings(c dcs.Cluster) []finding.Finding { return FindingsAt(time.Now(), c) }
+
+// FindingsAt is [Findings] at the given time.
+func FindingsAt(now time.Time, c dcs.Cluster) []finding.Finding {
 	var all []finding.Finding
-	for _, m := range c.Members {
-		all = append(all, m.Data.TanistFindings...)
+	for i := range c.Members {
+		all = append(all, memberFindings(&c.Members[i])...)
 	}
+	all = slices.DeleteFunc(all, func(f finding.Finding) bool { // a report may be older than the return
+		return f.Kind == finding.MemberGone && keyfindings.IsMember(&c, f.Member)
+	})
+	ofConfig, usesSlots := configFindings(c.Config)
+	all = merge(slices.Concat(all, ofConfig, keyfindings.OfCluster(now, &c, usesSlots)), len(c.Members))
 	finding.Sort(all)
 	return all
+}
+
+// memberFindings are those that a member has published, and those in the older fields of its key.
+func memberFindings(m *dcs.Member) []finding.Finding {
+	published := m.Data.TanistFindings
+	all := slices.Clone(published)
+	for _, f := range keyfindings.OfMember(m.Name, &m.Data) {
+		if !slices.ContainsFunc(published, func(p finding.Finding) bool { return p.Kind == f.Kind }) {
+			all = append(all, f)
+		}
+	}
+	if len(published) == 0 {
+		all = append(all, keyfindings.OfSummaries(m.Name, &m.Data)...)
+	}
+	return all
+}
+
+// configFindings reads the dynamic configuration as an agent would. The cluster may have no member
+// that publishes the result.
+func configFindings(c *dcs.Config) (all []finding.Finding, usesSlots bool) {
+	if c == nil {
+		return nil, false
+	}
+	tree, err := document.ClusterTree(c.Raw)
+	if err != nil {
+		return []finding.Finding{keyfindings.ConfigRefused("", err.Error())}, false
+	}
+	s, report := ha.ReadSettings(tree, document.NewTree(""))
+	notices, err := report.Finish(false)
+	if err != nil {
+		return []finding.Finding{keyfindings.ConfigRefused("", err.Error())}, false
+	}
+	return keyfindings.OfSettings("", notices), s.Postgres.UseSlots
+}
+
+// sharedKinds usually have their cause in the dynamic configuration, which all members share.
+var sharedKinds = []finding.Kind{
+	finding.ConfigIgnored, finding.ConfigOverridden, finding.ConfigRefused, finding.ConfigNotApplied,
+	finding.TTLDiffers, finding.RestartPending, finding.StoreReplaced,
+}
+
+// merge joins the findings that several members report alike. The result has the earliest Since.
+func merge(all []finding.Finding, members int) (merged []finding.Finding) {
+	type cause struct {
+		kind            finding.Kind
+		member, message string
+	}
+	index, names := map[cause]int{}, map[int][]string{}
+	for _, f := range all {
+		c := cause{f.Kind, f.Member, f.Message}
+		if slices.Contains(sharedKinds, f.Kind) {
+			c.member = ""
+		}
+		i, known := index[c]
+		if !known {
+			i, index[c], merged = len(merged), len(merged), append(merged, f)
+		}
+		if first := merged[i].Since; first.IsZero() || !f.Since.IsZero() && f.Since.Before(first) {
+			merged[i].Since = f.Since
+		}
+		if !slices.Contains(names[i], f.Member) {
+			names[i] = append(names[i], f.Member)
+		}
+	}
+	for i, who := range names {
+		if len(who) == 1 {
+			continue
+		}
+		if merged[i].Member = ""; len(who) < members && !slices.Contains(who, "") {
+			merged[i].Message = strings.Join(who, ", ") + ": " + merged[i].Message
+		}
+	}
+	return merged
 }

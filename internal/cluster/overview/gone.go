@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
@@ -104,14 +105,7 @@ func (g *Gone) describe(left []dcs.Departure) string {
 			if g.Since = &l.At; l.At.IsZero() {
 				g.Since = nil
 			}
-			if l.Why == "" {
-				return "its departure record cannot be read"
-			}
-			// The record may come from an earlier release, and holds only this text.
-			if how, ok := strings.CutPrefix(strings.TrimPrefix(l.Why, "PAUSE: "), "the agent"); ok {
-				return "its agent" + how
-			}
-			return "its agent has ended: " + l.Why
+			return keyfindings.DescribeDeparture(l)
 		}
 	}
 	if len(g.Accounts) == 0 {

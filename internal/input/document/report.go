@@ -45,6 +45,18 @@ func (r *Report) Replace(where Where, what, instead string) {
 // Unhonoured reports that name is set, but not implemented.
 func (r *Report) Unhonoured(name string) { r.Notice("%s is set and NOT honoured", name) }
 
+// Beginnings of the notices that are no warnings.
+const (
+	NoEffectPrefix  = "no effect here, as there is nothing to tune: "
+	OverridesPrefix = "this member's file overrides the dynamic configuration for "
+)
+
+// IsHarmless reports whether a notice is about a key that only tunes Patroni itself or its log.
+// Stock files have such keys, and the cluster loses nothing by them.
+func IsHarmless(notice string) bool {
+	return strings.HasPrefix(notice, NoEffectPrefix) || strings.HasPrefix(notice, "log.")
+}
+
 // Finish returns all notices. An error means that nothing of the dynamic configuration may be used.
 // checked means that the document is bootstrap.dcs of a member's file, whose invalid values and
 // unused keys were already reported when the file was loaded.

@@ -128,16 +128,15 @@ func (s *setup) judgeRestarts() error {
 	return errors.Join(errs...)
 }
 
-// notices are the messages below the table of list.
+// noticeLine matches the findings below the table of list that a settled cluster must not have: all
+// above info, and the infos about work that has to end.
+var noticeLine = regexp.MustCompile(`(?m)^ (?:(?:Warning|Critical): .*|` +
+	`Notice: .*\[(?:copy-running|restart-pending|patroni-members|more-findings)\b.*)$`)
+
+// notices are those findings.
 func (s *setup) notices(ctx context.Context) ([]string, error) {
 	out, err := s.ctl(ctx, "list")
-	var found []string
-	for line := range strings.Lines(out) {
-		if text, ok := strings.CutPrefix(strings.TrimSpace(line), "Notice: "); ok {
-			found = append(found, text)
-		}
-	}
-	return found, err
+	return noticeLine.FindAllString(out, -1), err
 }
 
 // unlessNoticeMentions returns problem, or nil if a notice of list contains the word.

@@ -22,15 +22,15 @@ func TestUnusableConfiguration(t *testing.T) {
 	bad.Refused = "ttl must be a number"
 	v = state.Fold(now, v, bad)
 	v = state.Fold(now, v, loaded(`{"ttl":"30s"}`)) // read again, unchanged: it is not parsed anew
-	notices := strings.Join(Notices(now, &v), "\n")
+	notices := strings.Join(Sentences(Findings(now, &v)), "\n")
 	if string(v.ConfigRaw) != `{"ttl":30}` || !strings.Contains(notices, "ttl must be a number") {
-		t.Errorf("in force: %s; notices: %q", v.ConfigRaw, Notices(now, &v))
+		t.Errorf("in force: %s; notices: %q", v.ConfigRaw, Sentences(Findings(now, &v)))
 	}
 	good, s := loaded(`{"ttl":40}`), settings.DefaultSettings()
 	good.Settings = &s
 	v = state.Fold(now, v, good)
-	if string(v.ConfigRaw) != `{"ttl":40}` || len(SettingsNotices(&v)) > 0 {
-		t.Errorf("in force: %s; notices: %q", v.ConfigRaw, SettingsNotices(&v))
+	if string(v.ConfigRaw) != `{"ttl":40}` || len(settingsFindings(&v)) > 0 {
+		t.Errorf("in force: %s; notices: %q", v.ConfigRaw, settingsFindings(&v))
 	}
 }
 
@@ -43,16 +43,15 @@ func TestForgottenPause(t *testing.T) {
 		Settings: settings.DefaultSettings(),
 		Pause:    state.PauseView{Read: since, Since: since},
 	}
-	if n := PauseNotices(since.Add(59*time.Minute), &v); len(n) != 0 {
+	if n := pauseFindings(since.Add(59*time.Minute), &v); len(n) != 0 {
 		t.Errorf("within the hour: %q", n)
 	}
-	n := PauseNotices(since.Add(time.Hour), &v)
-	if len(n) != 1 || !strings.Contains(n[0], "since 2026-01-01T00:00:00+00:00") ||
-		!strings.Contains(n[0], "tanistctl resume demo") {
+	n := pauseFindings(since.Add(time.Hour), &v)
+	if len(n) != 1 || !n[0].Since.Equal(since) || n[0].Remedy != "tanistctl resume demo" {
 		t.Errorf("after it: %q", n)
 	}
 	v.Settings.PausedUntil = since.Add(5 * time.Hour)
-	if n := PauseNotices(since.Add(2*time.Hour), &v); len(n) != 0 {
+	if n := pauseFindings(since.Add(2*time.Hour), &v); len(n) != 0 {
 		t.Errorf("with an end: %q", n)
 	}
 }
