@@ -11,8 +11,8 @@ import (
 
 func TestForgottenPause(t *testing.T) {
 	for want, config := range map[string]string{
-		"maintenance mode has been on since": `{"pause":true}`,
-		"this member has been paused since":  `{"tanist":{"paused_members":{"a":true}}}`,
+		"maintenance mode has been on for": `{"pause":true}`,
+		"a has been paused for":            `{"tanist":{"paused_members":{"a":true}}}`,
 	} {
 		t.Run(want, inBubble(func(t *testing.T) {
 			var store *dcs.Client

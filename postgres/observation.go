@@ -158,7 +158,8 @@ type SQLFacts struct {
 // Health holds a server's counters that indicate problems.
 type Health struct {
 	Clients, Room int // client sessions, and the limit for ordinary clients
-	// ArchiveFailed is the file on which archive_command failed, if none was archived since.
+	// ArchiveFailed is the file on which archive_command failed since the server's start, if none
+	// was archived since.
 	ArchiveFailed string `json:",omitempty"`
 	BadPages      int    `json:",omitempty"` // pages that were read with a wrong checksum
 }

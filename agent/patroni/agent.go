@@ -21,6 +21,7 @@ import (
 	"github.com/tanist-ha/tanist/agent"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/watchdog"
 	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
@@ -193,17 +194,23 @@ func (a *Agent) Reload() error {
 	}
 	if err != nil {
 		a.log.Error("the configuration was not reloaded; the previous one stays in effect", "error", err)
+		a.node.Node().SetFindings("file", finding.New(finding.ConfigRefused, "", "the member's file cannot be used, "+
+			"and the last valid one stays in effect (hint: tanist validate says why; correct it before a restart)"))
 		return err
 	}
+	a.node.Node().SetFindings("file")
 	wire.Reload(a.store, next)
 	a.catalog.reload(next.Consul)
 	err = errors.Join(a.node.Reload(settings, passwords(next.PostgreSQL.Authentication)), a.reloadREST(next))
 	if err != nil {
 		a.log.Error("a part of the configuration was not reloaded", "error", err)
 	}
+	var pending []finding.Finding
 	for _, key := range restart {
-		a.log.Warn("this setting takes effect when the agent is restarted", "key", key)
+		pending = append(pending,
+			finding.New(finding.AgentRestartPending, "", key+" takes effect when the agent is restarted"))
 	}
+	a.node.Node().SetFindings("restart", pending...)
 	a.log.Info("the configuration was reloaded")
 	return err
 }

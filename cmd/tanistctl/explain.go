@@ -133,7 +133,8 @@ func (a *app) explainedFindings(c dcs.Cluster, answers []explainReply, names []s
 		}
 	}
 	return slices.DeleteFunc(overview.FindingsAt(a.now(), c), func(f finding.Finding) bool {
-		return len(names) > 0 && f.Member != "" && !slices.Contains(names, f.Member)
+		isOfOther := len(names) > 0 && f.Member != "" && !slices.Contains(names, f.Member)
+		return isOfOther || f.Kind == finding.MemberGone // such a member has a paragraph of its own
 	})
 }
 

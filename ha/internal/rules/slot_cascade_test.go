@@ -179,7 +179,7 @@ func TestSlotsOfACascadeLeaveRoom(t *testing.T) {
 	for _, name := range a.Want {
 		v.Local.Obs.SQL.Slots = append(v.Local.Obs.SQL.Slots, postgres.Slot{Name: name, Physical: true, RestartLSN: 1})
 	}
-	const want = "a keeps no WAL for e: raise max_replication_slots from 4 to 5 at least"
+	const want = "a keeps no WAL for e (hint: raise max_replication_slots from 4 to 5 at least)"
 	if state.JoinNames(a.Want) != "b,c,d" || state.JoinNames(Sentences(slotFailures(v))) != want {
 		t.Errorf("it makes %q, and warns %q", a.Want, Sentences(slotFailures(v)))
 	}

@@ -1,6 +1,7 @@
 package healthcheck
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -59,7 +60,11 @@ func (c *Checkup) Archive(now time.Time, ready []string, f *postgres.SQLFacts) [
 	case w.file != ready[0] || !w.server.Equal(f.StartedAt):
 		*w = oldestUnarchived{file: ready[0], server: f.StartedAt, since: now}
 	}
-	cause := w.whyWaiting(now, f.Health.ArchiveFailed)
+	failed := f.Health.ArchiveFailed
+	if !slices.Contains(ready, failed) {
+		failed = "" // the statistics outlast a time as a standby, in which the agent has archived it
+	}
+	cause := w.whyWaiting(now, failed)
 	if cause == "" {
 		return nil
 	}

@@ -48,7 +48,7 @@ const factsQuery = `SELECT rec.y,
   'Room', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
    - coalesce(current_setting('reserved_connections', true)::int, 0),
   'ArchiveFailed', (SELECT last_failed_wal FROM pg_stat_archiver ` +
-	`WHERE last_failed_time > coalesce(last_archived_time, '-infinity')),
+	`WHERE last_failed_time > greatest(last_archived_time, pg_postmaster_start_time())),
   'BadPages', (SELECT sum(checksum_failures) FROM pg_stat_database)),
  rec.y AND ` + AwaitsWAL + `, ` + ReceiverIsSilent + `,
  CASE WHEN NOT rec.y AND ` + commitsWait + ` THEN txid_current() END

@@ -1,0 +1,66 @@
+package overview
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+)
+
+func TestFindings(t *testing.T) {
+	now := time.Unix(1e6, 0)
+	publishes := func(all ...finding.Finding) dcs.MemberData { return dcs.MemberData{TanistFindings: all} }
+	lost := func(name string, since int64) finding.Finding {
+		return finding.Finding{Kind: finding.MemberGone, Member: name, Since: time.Unix(since, 0), Message: "gone"}
+	}
+	full := publishes(finding.New(finding.DiskFull, "a", "full"))
+	full.TanistAils, full.TanistCopy = "full", "1 of 2 GB"
+	noJIT := dcs.MemberData{TanistLeftOut: "no jit"}
+	for name, c := range map[string]struct {
+		members []dcs.MemberData // of a, b and c
+		config  string
+		want    []string
+	}{
+		"published findings replace the summaries, but not the progress of a copy": {
+			members: []dcs.MemberData{full},
+			want:    []string{"disk-full a: full", "copy-running a: copy of the data to a: 1 of 2 GB"},
+		},
+		"an earlier release": {
+			members: []dcs.MemberData{{TanistAils: "full", TanistSlots: "one\ntwo"}},
+			want: []string{
+				"slot-problem a: one", "slot-problem a: two", "unhealthy a: the server of a is unhealthy: full",
+			},
+		},
+		"some members alike": {
+			members: []dcs.MemberData{noJIT, {TanistLeftOut: "no ssl"}, noJIT},
+			want:    []string{"config-not-applied : a, c: no jit", "config-not-applied b: no ssl"},
+		},
+		"all members alike": {members: []dcs.MemberData{noJIT, noJIT}, want: []string{"config-not-applied : no jit"}},
+		"one member is gone, and one is back": {
+			members: []dcs.MemberData{publishes(lost("x", 9), lost("b", 1)), publishes(lost("x", 5))},
+			want:    []string{"member-gone x: gone at 5s"},
+		},
+		"a harmless key": {config: `{"postgresql":{"pg_ctl_timeout":60}}`},
+	} {
+		var cluster dcs.Cluster
+		if c.config != "" {
+			cluster.Config = &dcs.Config{Raw: []byte(c.config)}
+		}
+		for i, data := range c.members {
+			cluster.Members = append(cluster.Members, dcs.Member{Name: "abc"[i : i+1], Data: data})
+		}
+		var got []string
+		for _, f := range FindingsAt(now, cluster) {
+			if !f.Since.IsZero() {
+				f.Message += " at " + f.Since.Sub(time.Unix(0, 0)).String()
+			}
+			got = append(got, string(f.Kind)+" "+f.Member+": "+f.Message)
+		}
+		if diff := cmp.Diff(c.want, got); diff != "" {
+			t.Errorf("%s: want -, got +:\n%s", name, diff)
+		}
+	}
+}
