@@ -125,3 +125,16 @@ func TestLostMemberIsPublished(t *testing.T) {
 		n.shutDown()
 	})
 }
+
+// A standby that streams from the leader is never compared with it, and still has an upstream.
+func TestDutyOfHealthyStandby(t *testing.T) {
+	const cluster = "me a\nlocal standby lsn 0/100 streaming\nleader b\nmember b primary running\n"
+	for upstream, want := range map[string]string{
+		"upstream b":                           "a standby of b: b leads",
+		"member c replica running\nupstream c": "a standby without an upstream: the leader was not asked yet",
+	} {
+		if got := situation(t, cluster+upstream, nil).View.Duty().String(); got != want {
+			t.Errorf("%s: %s", upstream, got)
+		}
+	}
+}

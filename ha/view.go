@@ -24,7 +24,7 @@ func Fold(now time.Time, v View, e Event) View {
 }
 
 // Duty says what the node's server should be now, and why.
-func (v *View) Duty() Duty { return rules.Duty(v.state()) }
+func (v *View) Duty() Duty { return rules.ShownDuty(v.state()) }
 
 // NoWatchdog reports whether this node must have a watchdog and cannot arm it, so that it does not
 // lead.
