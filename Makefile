@@ -174,6 +174,11 @@ test-patroni: packages-test
 test-setups: packages-test tools
 	CI=true THOROUGH=1 $(GOTEST) -timeout 0 -count=1 -v -run TestSetup ./e2e
 
+# Plays the procedures of docs/members.md, with the page's commands. It needs root.
+.PHONY: test-members
+test-members: packages-test
+	CI=true THOROUGH=1 $(GOTEST) -timeout 0 -count=1 -v -run TestMembersPage ./e2e
+
 # Operations on clusters with the traits of real set-ups, until every pair of traits has met every operation. It goes on
 # where it was interrupted, and prints each failure as a command: make setups TRAITS=tls,quorum OPERATIONS=join,crash
 # More traits by PG_BINS=DIR:DIR, PATRONI=DIR and PGBACKREST=PROGRAM. BENCH=-list shows them and the plan.

@@ -16,7 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-var updateKeysPage = flag.Bool("update", false, "regenerate docs/keys.md")
+var updateKeysPage = flag.Bool("update", false, "regenerate docs/keys.md and schema.json")
 
 // keysPageSource has what the code has no table for: types, defaults and descriptions.
 const keysPageSource = "testdata/keys.txt"

@@ -27,6 +27,18 @@ func (n *Node) MountVolume(name string) (path, source string, err error) {
 	return path, source, nil
 }
 
+// MountRunFolder gives the host its own /run, so that its server can use PostgreSQL's default
+// socket. It needs root, and applies to processes that start later.
+func (n *Node) MountRunFolder() error {
+	source, err := n.MakeDir("run", 0o755)
+	if err != nil {
+		return err
+	}
+	n.volumes = append(n.volumes, volume{source, "/run"})
+	_, err = n.MakeDir("run/postgresql", 0o755)
+	return err
+}
+
 // withVolumes runs f on a thread that has the volumes mounted. Processes that f starts inherit the
 // mounts.
 func withVolumes(volumes []volume, f func() error) error {

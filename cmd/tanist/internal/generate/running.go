@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/internal/server/hba"
@@ -96,8 +97,8 @@ func (f *File) setControlled(s facts) {
 		if c.Never {
 			continue
 		}
-		running := s.Running[c.Name]
-		value, err := c.Check(running)
+		given := cmp.Or(s.Set[c.Name].Value, s.Running[c.Name])
+		value, err := c.Check(given)
 		if err != nil || c.Name == "wal_log_hints" { // pg_rewind needs that
 			value = c.Default
 		}
@@ -105,8 +106,8 @@ func (f *File) setControlled(s facts) {
 			n, _ := strconv.Atoi(value) // Check has returned a number
 			value = strconv.Itoa(max(n, len(s.Slots)+spareSlots))
 		}
-		if value != running && !c.InFile {
-			f.notef("a cluster needs %s = %s instead of %s, which takes a restart", c.Name, value, running)
+		if running := s.Running[c.Name]; value != running && !c.InFile {
+			f.notef("%s becomes %s instead of %s with the next restart", c.Name, value, running)
 		}
 		f.setParameter(shared+"parameters", c.Name, value)
 	}
@@ -119,12 +120,14 @@ var agentParameters = []string{
 
 // setParameters copies the other parameters. Those that may hold a secret or a path of this machine
 // stay in the member's file, as anybody can read the cluster's settings.
-func (f *File) setParameters(set map[string]string) {
+func (f *File) setParameters(set map[string]parameter) {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		value := set[name]
+		value := set[name].Value
 		switch {
 		case postgres.IsControlled(name), slices.Contains(agentParameters, name):
 		case strings.HasPrefix(name, "recovery_target"):
+		case set[name].ByAlterSystem && !slices.Contains(ha.RecoveryParameters, name):
+			// Standbys copy postgresql.auto.conf. The agent takes only recovery settings out of it.
 		case document.IsCommand(name), redact.SecretName(name), redact.Text(value) != value,
 			strings.Contains(name, "."), strings.HasPrefix(value, "/"):
 			f.setParameter("postgresql.parameters", name, value)
@@ -132,7 +135,7 @@ func (f *File) setParameters(set map[string]string) {
 			f.setParameter(shared+"parameters", name, value)
 		}
 	}
-	if set["synchronous_standby_names"] != "" {
+	if set["synchronous_standby_names"].Value != "" {
 		f.notef("synchronous_standby_names is set, and would hold for every future primary: " +
 			"replace it by synchronous_mode in bootstrap.dcs")
 	}

@@ -27,13 +27,13 @@ type Server struct {
 type facts struct {
 	Major     int
 	IsStandby bool
-	IsSocket  bool              // our connection uses the Unix socket
-	Database  string            // postgres, or ours if that does not exist
-	BinDir    string            // of PostgreSQL's programs
-	LockFile  string            // the content of postmaster.pid
-	Running   map[string]string // all parameters
-	Set       map[string]string // those that a file or the command line sets, except by ALTER SYSTEM
-	Slots     []string          // permanent replication slots
+	IsSocket  bool                 // our connection uses the Unix socket
+	Database  string               // postgres, or ours if that does not exist
+	BinDir    string               // of PostgreSQL's programs
+	LockFile  string               // the content of postmaster.pid
+	Running   map[string]string    // all parameters
+	Set       map[string]parameter // those that a file or the command line sets
+	Slots     []string             // permanent replication slots
 	Roles     map[string]existingRole
 }
 
@@ -41,8 +41,14 @@ type existingRole struct {
 	Login, Replication, MD5 bool
 }
 
-// factsQuery takes a value from the files where pg_settings hides it: behind a setting of our role
-// or database, as "(disabled)", or because its extension is not loaded.
+type parameter struct {
+	Value         string
+	ByAlterSystem bool
+}
+
+// factsQuery reads the parameters from the files, as the next start would. pg_settings hides a
+// value that waits for a restart, that our role or database overrides, or whose extension is not
+// loaded.
 const factsQuery = `SELECT json_build_object(
 	'Major', current_setting('server_version_num')::int / 10000,
 	'IsStandby', pg_is_in_recovery(),
@@ -52,12 +58,13 @@ const factsQuery = `SELECT json_build_object(
 	'BinDir', (SELECT setting FROM pg_config WHERE name = 'BINDIR'),
 	'LockFile', pg_read_file('postmaster.pid'),
 	'Running', (SELECT json_object_agg(lower(name), current_setting(name)) FROM pg_settings),
-	'Set', (SELECT json_object_agg(name, value) FROM (SELECT DISTINCT ON (name) * FROM (
-			SELECT lower(name) AS name, current_setting(name) AS value, sourcefile, 1 AS rank FROM pg_settings
-			WHERE source IN ('configuration file', 'command line') AND setting <> '(disabled)'
-			UNION ALL SELECT lower(name), setting, sourcefile, 2 FROM pg_file_settings WHERE applied
-		) both_sources ORDER BY name, rank) best
-		WHERE coalesce(sourcefile, '') NOT LIKE '%/postgresql.auto.conf'),
+	'Set', (SELECT json_object_agg(name, json_build_object('Value', value, 'ByAlterSystem', auto))
+		FROM (SELECT DISTINCT ON (name) * FROM (
+			SELECT lower(name) AS name, setting AS value, sourcefile LIKE '%/postgresql.auto.conf' AS auto, seqno
+			FROM pg_file_settings WHERE coalesce(error, '') IN ('', 'setting could not be applied')
+			UNION ALL SELECT lower(name), current_setting(name), false, NULL
+			FROM pg_settings WHERE source = 'command line'
+		) entries ORDER BY name, seqno DESC NULLS FIRST) winners),
 	'Slots', (SELECT json_agg(slot_name ORDER BY slot_name) FROM pg_replication_slots WHERE NOT temporary),
 	'Roles', (SELECT json_object_agg(rolname, json_build_object('Login', rolcanlogin,
 		'Replication', rolreplication OR rolsuper, 'MD5', coalesce(rolpassword LIKE 'md5%', false))) FROM pg_authid))`
