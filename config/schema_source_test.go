@@ -161,7 +161,8 @@ func (n *schemaNode) findChoices(p prober) []string {
 		n.Examples = append(n.Examples, m[1])
 	}
 	var words, patterns []string
-	for _, word := range slices.Concat(strings.Split(list, ", "), n.Examples, strings.Fields("on off true false yes no 1 0")) {
+	booleans := strings.Fields("on off true false yes no 1 0")
+	for _, word := range slices.Concat(strings.Split(list, ", "), n.Examples, booleans) {
 		if word = strings.ToLower(word); slices.Contains(words, word) || p.wanted(word) != "" {
 			continue
 		}

@@ -37,7 +37,8 @@ func TestMembersPageRunningServer(t *testing.T) {
 		p.env = append(p.env, "PG_CLUSTER_CONF_ROOT="+etc)
 		p.replace = append(p.replace, "/etc/postgresql/17", etc+"/"+major, "17 main", major+" main")
 		for _, n := range p.Nodes { // as the package does
-			p.shell(n, "mkdir "+etc+" && pg_createcluster -p 5432 -d "+p.home+"/data -l "+p.home+"/log 17 main -- --no-sync")
+			p.shell(n, "mkdir "+etc)
+			p.shell(n, "pg_createcluster -p 5432 -d "+p.home+"/data -l "+p.home+"/log 17 main -- --no-sync")
 		}
 		p.shell(p.Nodes[0], "pg_ctlcluster 17 main start")
 		p.stopUnit = func() { p.shell(p.Nodes[0], "pg_ctlcluster 17 main stop") }

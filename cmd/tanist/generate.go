@@ -90,7 +90,8 @@ func (g *generateFlags) run(cmd *cobra.Command, to config.Options) (done bool, e
 	case g.sample:
 		file, err = generate.Sample(g.Options)
 	case g.from != "":
-		file, err = generate.Derive(generate.Further{From: g.from, Name: g.Name, Address: g.Address, Witness: g.witness})
+		further := generate.Further{From: g.from, Name: g.Name, Address: g.Address, Witness: g.witness}
+		file, err = generate.Derive(further)
 	default:
 		return true, g.fromServer(cmd, to.Path)
 	}

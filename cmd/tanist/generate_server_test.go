@@ -32,7 +32,8 @@ func TestGenerateFromARunningServer(t *testing.T) {
 			server.Query(t, sql)
 		}
 		dsn := server.ConnString("template1") + " host=127.0.0.1"
-		args := []string{"--generate-config", "--name=node1", threeMembers, "--dsn", dsn + ` user=admin password='it\'s'`}
+		admin := dsn + ` user=admin password='it\'s'`
+		args := []string{"--generate-config", "--name=node1", threeMembers, "--dsn", admin}
 		checkServerFile(t, mustGenerate(t, nil, args...), server)
 		checkServerRoles(t, server, args)
 		if _, _, err := runGenerator(t, nil, "--generate-config", "--dsn", dsn+" user=plain"); err == nil ||
@@ -77,7 +78,8 @@ func checkServerRoles(t *testing.T, server *pgtest.Cluster, args []string) {
 	if strings.Count(before, "SCRAM-SHA-256") != 2 || server.Query(t, mayRewind) != "true" {
 		t.Errorf("the roles are incomplete: %s", before)
 	}
-	if _, _, err := runGenerator(t, nil, args...); err == nil || !strings.Contains(err.Error(), "PATRONI_REPLICATION_PASSWORD") {
+	_, _, err := runGenerator(t, nil, args...)
+	if err == nil || !strings.Contains(err.Error(), "PATRONI_REPLICATION_PASSWORD") {
 		t.Errorf("a role with an unknown password: %v", err)
 	}
 	mustGenerate(t, []string{

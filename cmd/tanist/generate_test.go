@@ -120,13 +120,15 @@ func TestGenerateSample(t *testing.T) {
 		"- 10.0.0.7:2379", "- '[fd00::8]:2479'")
 	secrets := slices.Concat(plain.secrets(), other.secrets())
 	slices.Sort(secrets)
-	if len(slices.Compact(secrets)) != 6 || slices.ContainsFunc(secrets, func(s config.Secret) bool { return len(s) < 20 }) {
+	isShort := func(s config.Secret) bool { return len(s) < 20 }
+	if slices.ContainsFunc(secrets, isShort) || len(slices.Compact(secrets)) != 6 {
 		t.Error("the passwords are short, or used twice")
 	}
-	for store, line := range map[string]string{"consul://127.0.0.1": "host: 127.0.0.1:8500", "zookeeper://a,b": "- b:2181"} {
+	for store, line := range map[string]string{"consul://a": "host: a:8500", "zookeeper://a,b": "- b:2181"} {
 		mustGenerate(t, nil, "--generate-sample-config", "--store", store).checkHas(t, line)
 	}
-	if text, _, err := runGenerator(t, nil, "--generate-sample-config"); err != nil || !strings.Contains(text, "\nscope: main\n") {
+	text, _, err := runGenerator(t, nil, "--generate-sample-config")
+	if err != nil || !strings.Contains(text, "\nscope: main\n") {
 		t.Errorf("standard output has %q, %v", text, err)
 	}
 }
@@ -135,21 +137,24 @@ func TestGenerateFurtherMembers(t *testing.T) {
 	pgtest.BinDir(t)
 	first := mustGenerate(t, nil, "--generate-sample-config", "--name=node1", threeMembers)
 	derive := func(from generated, args ...string) generated {
-		g := mustGenerate(t, []string{"PATRONI_SCOPE=ignored"}, append(args, "--generate-config", "--from", from.Path)...)
+		args = append(args, "--generate-config", "--from", from.Path)
+		g := mustGenerate(t, []string{"PATRONI_SCOPE=ignored"}, args...)
 		if !slices.Contains(args, "--witness") && !slices.Equal(g.secrets(), first.secrets()) {
 			t.Errorf("%v: the passwords differ", args)
 		}
 		return g
 	}
-	want := strings.NewReplacer("name: node1", "name: node2", "node1: 10.0.0.1", "node1: 10.0.0.1", "10.0.0.1", "10.0.0.2").
-		Replace(first.text)
+	want := strings.NewReplacer("name: node1", "name: node2", "node1: 10.0.0.1", "node1: 10.0.0.1",
+		"10.0.0.1", "10.0.0.2").Replace(first.text)
 	if got := derive(first, "--name=node2").text; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	named := derive(first, "--name=node3")
-	named.checkHas(t, "peer_listen: 0.0.0.0:2380", "peer_advertise: db3.example:2380", "connect_address: db3.example:5432")
+	named.checkHas(t, "peer_listen: 0.0.0.0:2380", "peer_advertise: db3.example:2380",
+		"connect_address: db3.example:5432")
 	derive(named, "--name=node4", "--address=10.0.0.4").checkHas(t, "peer_advertise: 10.0.0.4:2380",
-		"client_advertise: 10.0.0.4:2379", "node3: db3.example:2380", "node4: 10.0.0.4:2380", "initial_cluster_state: existing")
+		"client_advertise: 10.0.0.4:2379", "node3: db3.example:2380", "node4: 10.0.0.4:2380",
+		"initial_cluster_state: existing")
 	derive(first, "--name=witness", "--address=10.0.0.9", "--witness").checkLacks(t, "password", "postgresql:")
 }
 
@@ -180,7 +185,8 @@ postgresql:
 		t.Errorf("the passwords have changed:\n%s", g.text)
 	}
 	settings, err := g.Dynamic(nil)
-	if got := fmt.Sprint(settings.Postgres.Parameters); err != nil || got != "map[application_name:yes jit:off seq_page_cost:1.0]" {
+	got := fmt.Sprint(settings.Postgres.Parameters)
+	if err != nil || got != "map[application_name:yes jit:off seq_page_cost:1.0]" {
 		t.Errorf("the parameters are %s, %v", got, err)
 	}
 	if g.Tags.NoFailover || !strings.Contains(g.notes, "the tags of a are left out") {

@@ -42,7 +42,7 @@ func FromServer(s *Server, o Options) (*File, []Role, error) {
 	return f, missing, f.check(config.LoadAgent)
 }
 
-// listenOf returns the addresses that the server listens on, and adds the member's if it is missing.
+// listenOf returns the addresses that the server listens on, with the member's among them.
 func (f *File) listenOf(running map[string]string, self member) string {
 	hosts := strings.FieldsFunc(running["listen_addresses"], func(c rune) bool { return c == ',' || c == ' ' })
 	own := listenHost(self.address)

@@ -189,7 +189,8 @@ func (f facts) check() error {
 		return fmt.Errorf("read the server's files: %w; %s", err, hint)
 	}
 	if string(local) != f.LockFile {
-		return fmt.Errorf("%s belongs to another server than the one that answers; %s", f.Running["data_directory"], hint)
+		return fmt.Errorf("%s belongs to another server than the one that answers; %s",
+			f.Running["data_directory"], hint)
 	}
 	return nil
 }
