@@ -17,6 +17,7 @@ type Entry struct {
 var catalog = slices.Concat(
 	clusterEntries,
 	memberEntries,
+	programEntries,
 	serverEntries,
 	slotsEntries,
 )

@@ -55,6 +55,8 @@ type Node struct {
 	// loggedHarmless are the current notices about harmless keys, which were logged.
 	loggedHarmless []string
 
+	betweenEvents chan func() // functions that Run calls while it decides nothing
+
 	recorded    uint64        // entries given to the Recorder
 	skew        time.Duration // of the wall clock, at the last event
 	isSkewKnown bool          // skew is known
@@ -96,6 +98,7 @@ func NewNode(cfg Config) (*Node, error) {
 		decisionLog: decisionLog{log: cfg.Logger},
 	}
 	n.findings.publisher.Member = cfg.Name
+	n.betweenEvents = make(chan func())
 	n.commands.waiting = map[uint64]chan Answer{}
 	n.machine = NewMachine(cfg.self(), settings, raw, cfg.Rules)
 	n.store = StoreLane{Store: cfg.Store, Parse: cfg.Parse, Raw: raw}
@@ -188,6 +191,10 @@ func (n *Node) loop(ctx, root context.Context) error {
 				e = Hinted{Hint: h}
 			case loss := <-lost:
 				e = FenceLost{Loss: loss}
+			case f := <-n.betweenEvents:
+				f()
+				release()
+				continue
 			case <-done:
 				done, e = nil, ShutdownAsked{}
 				if t := n.cfg.ShutdownTimeout; t > 0 {

@@ -49,6 +49,12 @@ type Config struct {
 	// If it is nil, the response is 501.
 	Reload func() error
 
+	// Reexec serves POST /reexec: it replaces the process with the installed program (see
+	// ha.Node.Suspend). Just before, it calls accept with that program's release, which sends the
+	// response. It returns nil without doing so if that program already runs, and an error to
+	// refuse. If it is nil, the response is 501.
+	Reexec func(ctx context.Context, accept func(release string)) error
+
 	// Parameters serves GET /settings: it compares the server's active settings with the configured
 	// ones. If it is nil, the response is 501.
 	Parameters func(ctx context.Context) ([]postgres.Parameter, error)

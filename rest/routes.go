@@ -67,6 +67,11 @@ func routeTable() []route {
 				"202; 500 and the reason if a part of it cannot be used, " +
 				"and the previous configuration stays in effect; 501 where the node's program has no such file.",
 			(*Handler).postReload},
+		{"POST", "reexec", true,
+			"Moves the agent to the installed program; the server keeps running. " +
+				"202 and that program's release when the move begins, 200 if the agent already runs it, " +
+				"503 and the reason if it is refused; 501 where the node's program cannot do that.",
+			(*Handler).postReexec},
 		{"POST", "restart", true,
 			"Restarts PostgreSQL, if it matches the filters in the body: " +
 				"`{\"role\":…, \"postgres_version\":…, \"restart_pending\":…, \"timeout\":…}` " +

@@ -24,12 +24,18 @@ type service struct {
 	stop   func(cause error) // begins a clean shutdown
 	record *flight.Recorder  // nil without --flight-record
 	agent  atomic.Pointer[patroni.Agent]
+
+	program  installedProgram
+	environ  []string
+	reexecMu sync.Mutex // held while a move to another program is prepared
 }
 
 // agentFlags are the command-line flags of the agent.
 type agentFlags struct {
 	record   string // file of the flight record, empty if none
 	unfenced bool   // run without a guard
+
+	checkReexec bool // only check that this program could take over
 }
 
 // runAgent runs until a signal or an error stops it. It returns nil after a clean shutdown.
@@ -45,7 +51,11 @@ func runAgent(ctx context.Context, from config.Options, flags agentFlags, stderr
 	defer release()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	s := &service{stop: stop}
+	s := &service{stop: stop, environ: from.Environ}
+	if s.program, err = findInstalledProgram(os.Args[0]); err != nil {
+		return err
+	}
+	reapInheritedChildren()
 	var output io.Closer
 	if s.log, s.level, output, err = newLogger(cfg.Log, stderr); err != nil {
 		return err
@@ -106,6 +116,7 @@ func (s *service) run(
 	}
 	s.agent.Store(a)
 	work.Go(func() { s.serveSystemd(services) })
+	go s.program.watch(services, a.Node()) // not awaited: the program's disk may hang
 	if err = a.Run(ctx); err == nil {
 		err = shutdownError(ctx)
 	}
@@ -125,12 +136,12 @@ func refuseRoot(uid int, dataDir string) error {
 		"start it as the user that owns " + dataDir + ", on most systems postgres"}
 }
 
-// extendConfig adds the flight recorder and the reload hook to the configuration from the file.
+// extendConfig adds the flight recorder and the REST hooks to the configuration from the file.
 func (s *service) extendConfig(c *agent.Config) {
 	if s.record != nil {
 		c.Node.Recorder = s.record
 	}
-	c.REST.Reload = s.reload
+	c.REST.Reload, c.REST.Reexec = s.reload, s.reexec
 }
 
 // openRecord opens the flight record, unless file is empty.

@@ -47,6 +47,9 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 			if printConfig {
 				return errors.New("--print requires --validate-config")
 			}
+			if flags.checkReexec {
+				return checkReexec(cmd.Context(), from, cmd.OutOrStdout())
+			}
 			if asShadow {
 				return runShadow(cmd.Context(), from, flags.record, cmd.ErrOrStderr())
 			}
@@ -66,6 +69,9 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 	root.Flags().BoolVar(&asShadow, "shadow", false,
 		"run beside the agent that keeps this member, tanist's or Patroni's: "+
 			"change nothing, and log what this one would do")
+	root.Flags().BoolVar(&flags.checkReexec, checkReexecFlag, false,
+		"check that this program could take over from the running agent, and print its release")
+	_ = root.Flags().MarkHidden(checkReexecFlag) // the flag exists
 	root.MarkFlagsMutuallyExclusive("shadow", "unfenced")
 	root.MarkFlagsMutuallyExclusive("shadow", "validate-config")
 	root.Flags().StringVar(&flags.record, "flight-record", "",

@@ -119,6 +119,17 @@ func (m *Member) setServer(member *embedetcd.Server) {
 	}
 }
 
+// PrepareRestart is embedetcd.Server.PrepareRestart. A member that does not run needs none.
+func (m *Member) PrepareRestart(ctx context.Context) error {
+	m.mu.Lock()
+	s := m.server
+	m.mu.Unlock()
+	if s == nil {
+		return nil
+	}
+	return s.PrepareRestart(ctx)
+}
+
 // Started is closed when the member takes part in its cluster for the first time.
 func (m *Member) Started() <-chan struct{} { return m.started }
 

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// takeoverMargin is what a new agent may need beyond its start: to find the server, start its guard
+// and take the keys over.
+const takeoverMargin = 2 * time.Second
+
+// reexec replaces this process with the installed program. The process id stays, so systemd and the
+// first process of a container notice no exit. To the cluster it is an agent that was killed and
+// started again at a good moment (safety 5.11). It returns only if there is no move.
+func (s *service) reexec(ctx context.Context, accept func(release string)) error {
+	a := s.agent.Load() // it serves REST only after it was stored
+	if !s.reexecMu.TryLock() {
+		return errors.New("another request is moving this agent")
+	}
+	defer s.reexecMu.Unlock()
+	next, err := s.program.replacement()
+	if next == nil {
+		return err
+	}
+	if problem := a.Node().Status().StoreProblem; problem != "" {
+		return errors.New("the store does not answer: " + problem)
+	}
+	began := time.Now()
+	release, err := s.runReexecCheck(ctx)
+	if err != nil {
+		return err
+	}
+	away := takeoverMargin + 2*time.Since(began)
+	// Two loops hold a renewal, which a leader may have to wait for.
+	ctx, cancel := context.WithTimeout(ctx, max(2*a.Node().Status().Settings.LoopWait, 5*time.Second))
+	defer cancel()
+	return a.Suspend(ctx, away, func() error {
+		if !s.program.isStill(next) {
+			return errors.New(s.program.path + " has changed during its check (hint: try again)")
+		}
+		s.log.Info("moving to the installed program; the server keeps running",
+			"program", s.program.path, "release", release, "event", "reexec")
+		accept(release)
+		return s.exec()
+	})
+}
+
+// exec runs the installed program in this process, with the same arguments and environment.
+func (s *service) exec() error {
+	notifySystemd(reloadingState()) // the new program reports that it is ready
+	defer notifySystemd(readyState)
+	syscall.ForkLock.RLock() // a child between fork and exec would hold our locks and ports
+	defer syscall.ForkLock.RUnlock()
+	return fmt.Errorf("run %s: %w", s.program.path, syscall.Exec(s.program.path, os.Args, s.environ))
+}
+
+// reapInheritedChildren waits for the children of the program that ran in this process before:
+// its guards, its server, a callback. They would stay zombies. Call it before any child is started.
+func reapInheritedChildren() {
+	lists, _ := filepath.Glob("/proc/self/task/*/children") // the pattern is well formed
+	for _, list := range lists {
+		pids, _ := os.ReadFile(list) // the thread may have ended
+		for field := range strings.FieldsSeq(string(pids)) {
+			pid, _ := strconv.Atoi(field)
+			if child, err := os.FindProcess(pid); err == nil {
+				go func() { _, _ = child.Wait() }() // ends with the child; the instance may reap the server first
+			}
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
+	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/version"
+)
+
+// A running agent calls the installed program with this flag before its own arguments. The program
+// changes nothing, and prints checkReexecAnswer and its release if it could take over. The two
+// may be of any releases, so flag and answer never change.
+const (
+	checkReexecFlag   = "check-reexec"
+	checkReexecAnswer = "ready: "
+)
+
+// checkStoreTimeout bounds the new program's read of the store.
+const checkStoreTimeout = 5 * time.Second
+
+// runReexecCheck lets the installed program check itself, and returns its release.
+func (s *service) runReexecCheck(ctx context.Context) (release string, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, 4*checkStoreTimeout, errors.New("it does not answer"))
+	defer cancel()
+	var out, problems bytes.Buffer
+	check := exec.CommandContext(ctx, s.program.path, append([]string{"--" + checkReexecFlag}, os.Args[1:]...)...)
+	check.Env, check.Stdout, check.Stderr, check.WaitDelay = s.environ, &out, &problems, time.Second
+	err = check.Run()
+	release, isReady := strings.CutPrefix(strings.TrimSpace(out.String()), checkReexecAnswer)
+	why := strings.Join(strings.Fields(strings.ReplaceAll(problems.String(), "tanist: ", "")), " ")
+	switch {
+	case err == nil && isReady:
+		return release, nil
+	case ctx.Err() != nil:
+		why = context.Cause(ctx).Error()
+	case strings.Contains(why, "unknown flag: --"+checkReexecFlag):
+		why = "it is older than 0.3.0 (hint: restart the agent to go back to it)"
+	case err == nil:
+		why = "it is not tanist"
+	case why == "":
+		why = err.Error()
+	}
+	return "", fmt.Errorf("the installed program %s could not take over: %s", s.program.path, why)
+}
+
+// checkReexec is the installed program's side of the check. It does what an agent does at its
+// start, as far as that changes nothing.
+func checkReexec(ctx context.Context, from config.Options, out io.Writer) error {
+	cfg, _, err := config.LoadAgent(from, config.Checks{Programs: true, Files: true})
+	if err != nil {
+		return err
+	}
+	if cfg.EmbedEtcd != nil {
+		if _, err := etcdmember.New(cfg.EmbedEtcd, nil); err != nil {
+			return err
+		}
+	}
+	c, err := readCluster(ctx, cfg)
+	if err != nil {
+		return fmt.Errorf("the store does not answer: %w", err)
+	}
+	isOurs := func(m dcs.Member) bool {
+		return m.Name == cfg.Name && m.Data.APIURL == cfg.APIURL() && m.Data.ConnURL == cfg.ConnURL()
+	}
+	if !slices.ContainsFunc(c.Members, isOurs) {
+		return fmt.Errorf("the store has no member %s of %s with the addresses of the configuration "+
+			"(hint: undo the changes to the file, or restart the agent)", cfg.Name, cfg.Scope)
+	}
+	if c.Config != nil {
+		if _, err := cfg.Dynamic(c.Config.Raw); err != nil {
+			return fmt.Errorf("read the dynamic configuration: %w", err)
+		}
+	}
+	_, err = fmt.Fprintln(out, checkReexecAnswer+version.Release)
+	return err
+}
+
+// readCluster reads the cluster from the store that cfg names.
+func readCluster(ctx context.Context, cfg *config.Config) (dcs.Cluster, error) {
+	store, err := wire.Backend(cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return dcs.Cluster{}, err
+	}
+	defer store.Close()
+	ctx, cancel := context.WithTimeout(ctx, checkStoreTimeout)
+	defer cancel()
+	if cfg.Etcd3 != nil && cfg.Etcd3.Section == "etcd" {
+		// An agent begins with this probe (safety 11.3), so its duration counts.
+		if legacy, _ := wire.Legacy(ctx, cfg, store); legacy == etcd3.LegacyFound {
+			return dcs.Cluster{}, wire.FoundLegacy(cfg)
+		}
+	}
+	return dcs.NewClient(store, dcs.Options{Namespace: cfg.Namespace, Scope: cfg.Scope}).Load(ctx)
+}
