@@ -57,8 +57,11 @@ func TestReexec(t *testing.T) {
 	// The manual asks for this change after the first start. It must not be in the way.
 	c.rewriteConfig(leader, config, "embedetcd.initial_cluster_state", "existing")
 	c.installEverywhere()
-	eventually(t, "list says that the programs were replaced", func() (bool, string) {
-		out := c.ctl("list")
+	eventually(t, "the member keys say that the programs were replaced", func() (bool, string) {
+		out := ""
+		if kvs, err := c.Store.(*testcluster.EmbedEtcd).Below(t.Context(), c.Key("members/")); err == nil {
+			out = fmt.Sprint(kvs)
+		}
 		return strings.Count(out, "still runs the old program") == 3, out
 	})
 	c.reexec(2, "-r", "replica")
