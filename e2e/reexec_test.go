@@ -59,7 +59,7 @@ func TestReexec(t *testing.T) {
 	c.installEverywhere()
 	eventually(t, "the member keys say that the programs were replaced", func() (bool, string) {
 		out := ""
-		if kvs, err := c.Store.(*testcluster.EmbedEtcd).Below(t.Context(), c.Key("members/")); err == nil {
+		if kvs, err := c.Store.(*testcluster.EmbedEtcd).Below(t.Context(), c.Key("members")); err == nil {
 			out = fmt.Sprint(kvs)
 		}
 		return strings.Count(out, "still runs the old program") == 3, out
@@ -79,8 +79,8 @@ func TestReexec(t *testing.T) {
 	}
 	devices[leader].awaitWrites(c, "both programs have kept the watchdog alive, and none has stopped it", 0,
 		`Ctimeout=25\n1+Ctimeout=25\n1+`)
-	eventually(t, "systemd was told of each start, and of the reload", func() (bool, string) {
-		return systemd.count("READY=1") == 7 && systemd.count("RELOADING=1") == 4, systemd.all()
+	eventually(t, "systemd was told of each start and each move", func() (bool, string) {
+		return systemd.count("READY=1") == 6 && systemd.count("RELOADING=1") == 3, systemd.all()
 	})
 	run.checkUndisturbed()
 }

@@ -36,6 +36,7 @@ func Operations() []Operation {
 		{"crash", "the leader's postmaster is killed", turns{(*setup).crash}},
 		{"lost-host", "the leader's host vanishes, and comes back after the failover", turns{(*setup).loseHost}},
 		{"restart-agents", "each agent is killed, and takes its server over", turns{(*setup).restartAgents}},
+		{"reexec", "the leader's agent moves to a replaced program", turns{(*setup).reexec}},
 		{"restart", "the leader's server is restarted in place", turns{(*setup).restartLeader}},
 		{"rolling-restart", "max_connections is raised, and all restart in turn", turns{(*setup).rollingRestart}},
 		{"reinit", "a standby gets a new copy", turns{(*setup).reinit}},
@@ -223,6 +224,19 @@ func (m *member) restartAgent(ctx context.Context) error {
 		_, err := m.s.ctl(ctx, "list")
 		return err
 	})
+}
+
+// reexec moves only the leader's agent, which has the most to take over.
+func (s *setup) reexec(ctx context.Context) error {
+	m := s.turn.leader
+	if err := m.Install(s.Programs); err != nil {
+		return err
+	}
+	out, err := s.ctl(ctx, "reexec", s.Scope, m.Name, "--force")
+	if err == nil && (!strings.Contains(out, "Success") || !m.respondsOK(ctx, "/leader")) {
+		return fmt.Errorf("reexec has not failed, and %s does not lead with a new program: %s", m.Name, out)
+	}
+	return err
 }
 
 func (s *setup) restartLeader(ctx context.Context) error {
