@@ -57,12 +57,9 @@ func TestReexec(t *testing.T) {
 	// The manual asks for this change after the first start. It must not be in the way.
 	c.rewriteConfig(leader, config, "embedetcd.initial_cluster_state", "existing")
 	c.installEverywhere()
-	eventually(t, "the member keys say that the programs were replaced", func() (bool, string) {
-		out := ""
-		if kvs, err := c.Store.(*testcluster.EmbedEtcd).Below(t.Context(), c.Key("members")); err == nil {
-			out = fmt.Sprint(kvs)
-		}
-		return strings.Count(out, "still runs the old program") == 3, out
+	eventually(t, "list says that the programs were replaced", func() (bool, string) {
+		out := c.ctl("list")
+		return strings.Count(out, "program-replaced") == 3, out
 	})
 	c.reexec(2, "-r", "replica")
 	etcd := c.Store.(*testcluster.EmbedEtcd)
@@ -71,7 +68,7 @@ func TestReexec(t *testing.T) {
 	})
 	logged := len(leader.Log())
 	c.reexec(1)
-	if out := c.ctl("list"); strings.Contains(out, "old program") {
+	if out := c.ctl("list"); strings.Contains(out, "program-replaced") {
 		t.Errorf("after the move:\n%s", out)
 	}
 	if !strings.Contains(leader.Log()[logged:], "transferring etcd leadership") {
