@@ -48,7 +48,7 @@ func workInProgress(now time.Time, v *state.View) string {
 	case v.Order != nil:
 		return fmt.Sprintf("the order %s is being carried out", v.Order.What)
 	case v.Scheduled != nil:
-		return "a restart is scheduled, and would be forgotten (hint: withdraw it with tanistctl flush)"
+		return "a restart is scheduled, and would be forgotten (hint: tanistctl flush " + v.Self.Scope + " restart)"
 	case v.Handover != nil,
 		request != nil && request.Version != v.FailedRequest &&
 			(request.ScheduledAt == nil || request.ScheduledAt.Before(now.Add(v.Settings.TTL))):
