@@ -56,6 +56,11 @@ func TestWorksInAnotherMountNamespace(t *testing.T) {
 			if got := SeesAnotherFile(cmd.Process.Pid, here); got == c.want {
 				t.Errorf("SeesAnotherFile says %t", got)
 			}
+			for _, dir := range []string{here, filepath.Join(here, "not yet created")} {
+				if got := SeesAnotherFolder(cmd.Process.Pid, dir); got == c.want {
+					t.Errorf("SeesAnotherFolder says %t of %s", got, dir)
+				}
+			}
 		})
 	}
 }

@@ -225,3 +225,12 @@ func Describe(pids []int) string {
 	}
 	return strings.Join(parts, ", ")
 }
+
+// SeesAnotherFolder is SeesAnotherFile for a folder that we may not have created yet. Its parent
+// decides then.
+func SeesAnotherFolder(pid int, dir string) bool {
+	if _, err := os.Stat(dir); os.IsNotExist(err) {
+		dir = filepath.Dir(dir)
+	}
+	return SeesAnotherFile(pid, dir)
+}

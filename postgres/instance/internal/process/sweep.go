@@ -153,7 +153,7 @@ func (k *Supervisor) SweepTools() {
 			return a == k.Data.Path || ok && value == k.Data.Path
 		})
 		if h, err := proc.Open(pid); err == nil {
-			if touchesUs {
+			if touchesUs && !proc.SeesAnotherFolder(pid, k.Data.Path) {
 				k.Log.Warn("terminated a program left by an earlier agent", "pid", pid, "program", proc.Executable(pid))
 				_ = h.Signal(unix.SIGKILL)
 			}
@@ -174,7 +174,9 @@ func (k *Supervisor) EndScripts() error {
 		if err != nil {
 			return err
 		}
-		left := slices.DeleteFunc(pids, func(pid int) bool { return !proc.HasVariable(pid, mark) })
+		left := slices.DeleteFunc(pids, func(pid int) bool {
+			return !proc.HasVariable(pid, mark) || proc.SeesAnotherFolder(pid, k.Data.Path)
+		})
 		if len(left) == 0 {
 			return nil
 		}
