@@ -121,7 +121,11 @@ func TestMembersPageAddAndRemove(t *testing.T) {
 		p.awaitQuery(leader, synchronous, "3 true")
 		p.removeMember(leader) // even without a lower count, commits must go on
 		p.awaitQuery(leader, synchronous, "2 false")
-		p.play("Its member of the embedded etcd")
+		remove := p.blocks("Its member of the embedded etcd")[0][1]
+		eventually(t, "etcd allows the removal", func() (bool, string) {
+			out, ok := p.try(p.Nodes[0], remove)
+			return ok, out
+		})
 		p.awaitEtcdMembers(3)
 		p.shell(leader, "tanistctl switchover --force --candidate "+p.standby(leader).Name)
 		p.awaitQuery(p.awaitNewLeader(leader), "select count(*) from kept", "1")
@@ -146,7 +150,12 @@ func (p *membersPage) addMember(leader *testcluster.Node) {
 	if now := p.awaitHealthy(); now != leader {
 		p.t.Fatalf("%s leads instead of %s", now.Name, leader.Name)
 	}
-	p.awaitQuery(p.host("node4"), "select count(*) from kept", "1")
+	for _, n := range p.Nodes {
+		if !n.Running() {
+			p.t.Fatalf("the agent of %s has ended", n.Name)
+		}
+		p.awaitQuery(n, "select count(*) from kept", "1")
+	}
 }
 
 func (p *membersPage) removeMember(leader *testcluster.Node) {
