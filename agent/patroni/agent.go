@@ -195,7 +195,7 @@ func (a *Agent) Reload() error {
 	if err != nil {
 		a.log.Error("the configuration was not reloaded; the previous one stays in effect", "error", err)
 		a.node.Node().SetFindings("file", finding.New(finding.ConfigRefused, "", "the member's file cannot be used, "+
-			"and the last valid one stays in effect (hint: tanist validate says why; correct it before a restart)"))
+			"and the last valid one stays in effect (hint: correct it; tanist --validate-config FILE says how)"))
 		return err
 	}
 	a.node.Node().SetFindings("file")

@@ -43,7 +43,9 @@ func TestFindings(t *testing.T) {
 			members: []dcs.MemberData{publishes(lost("x", 9), lost("b", 1)), publishes(lost("x", 5))},
 			want:    []string{"member-gone x: gone at 5s"},
 		},
-		"a harmless key": {config: `{"postgresql":{"pg_ctl_timeout":60}}`},
+		"harmless keys": {
+			config: `{"master_start_timeout":9,"postgresql":{"pg_ctl_timeout":60,"parameters":{"wal_keep_segments":8}}}`,
+		},
 	} {
 		var cluster dcs.Cluster
 		if c.config != "" {

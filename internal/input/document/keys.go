@@ -39,7 +39,7 @@ func warnAlias(s *Section, newer, older string) {
 	switch {
 	case s.Values[older] == nil:
 	case s.Values[newer] == nil:
-		s.Reader.Warn(s.At(older), "is an old name, and counts as "+newer, "write the new one")
+		s.Reader.Warn(s.At(older), oldNameText+newer, "write the new one")
 	case !SameValue(s.Values[newer], s.Values[older]):
 		s.Reader.Warn(s.At(older), "does nothing beside "+newer+", its newer name", "remove one of the two")
 	}

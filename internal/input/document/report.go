@@ -51,10 +51,14 @@ const (
 	OverridesPrefix = "this member's file overrides the dynamic configuration for "
 )
 
-// IsHarmless reports whether a notice is about a key that only tunes Patroni itself or its log.
-// Stock files have such keys, and the cluster loses nothing by them.
+// oldNameText is in each warning about an old name that still works.
+const oldNameText = "is an old name, and counts as "
+
+// IsHarmless reports whether a notice is about an old name, or about a key that only tunes Patroni
+// itself or its log. Stock files have such keys, and the cluster loses nothing by them.
 func IsHarmless(notice string) bool {
-	return strings.HasPrefix(notice, NoEffectPrefix) || strings.HasPrefix(notice, "log.")
+	return strings.HasPrefix(notice, NoEffectPrefix) || strings.HasPrefix(notice, "log.") ||
+		strings.Contains(notice, oldNameText)
 }
 
 // Finish returns all notices. An error means that nothing of the dynamic configuration may be used.
