@@ -29,11 +29,13 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/watchdog"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/rest"
 )
@@ -47,6 +49,8 @@ type Agent struct {
 	postgres  *instance.Instance
 	hooks     *instance.Callbacks // nil if the caller provides the hooks
 	node      *ha.Node
+	doctor    *doctor.Member
+	apiTLS    atomic.Pointer[rest.TLS] // the files that the REST API uses now
 	handler   *rest.Handler
 	server    *rest.Server // nil if the caller serves the handler
 	closeOnce sync.Once
@@ -107,7 +111,9 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	if a.node, err = ha.NewNode(n); err != nil {
 		return err
 	}
+	a.doctor = a.newDoctor(cfg)
 	api := cfg.REST
+	api.Doctor = a.doctor
 	api.Node = a.node
 	api.Store = a.store
 	api.Peers = n.Peers
@@ -142,6 +148,7 @@ func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 		if err := a.server.ChangeTLS(files); err != nil {
 			return err
 		}
+		a.apiTLS.Store(&files)
 	}
 	return a.handler.Renew(api)
 }

@@ -47,6 +47,9 @@ type Config struct {
 	// Watchdog is the device that resets the machine as a last resort. It is opened when the
 	// settings ask for one, and only by a leader.
 	Watchdog watchdog.Config
+	// CertificateFiles names further PEM files whose expiry the agent watches, by their use, such as
+	// "store". It knows those of PostgreSQL, of its roles and of Server.TLS. It may be nil.
+	CertificateFiles func() map[string]string
 	// OwnServer means that the caller serves Agent.Handler at Node.APIURL.
 	OwnServer bool
 	// Unfenced runs without a guard: if the agent is killed or hangs, its server stays writable

@@ -47,8 +47,10 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	err := a.checkFormerNamespace(ctx)
 	if err == nil {
+		services.Go(func() { a.doctor.Watch(ctx) })
 		err = a.node.Run(ctx)
 	}
+	stop()
 	a.leaveCluster(context.WithoutCancel(ctx), err)
 	services.Wait()
 	return errors.Join(err, serveErr)

@@ -20,6 +20,7 @@ var catalog = slices.Concat(
 	programEntries,
 	serverEntries,
 	slotsEntries,
+	doctorEntries,
 )
 
 // Catalog lists the kinds that this release reports, sorted by name.

@@ -68,7 +68,8 @@ func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action s
 	req, resp := h.parseLeaderChange(action, body.Leader, body.Candidate, body.ScheduledAt, overview.ModeOf(c.Config))
 	req.allowSlotLoss = body.SlotLoss
 	if resp == (finalResponse{}) && req.scheduledAt == nil {
-		resp = h.checkCandidates(r.Context(), c, req)
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(checksWriteTimeout))
+		resp = h.checkCandidates(r.Context(), c, &req)
 	}
 	if resp == (finalResponse{}) {
 		resp = h.executeLeaderChange(w, r, c, req)
@@ -144,8 +145,12 @@ func parseSchedule(action, at string, now time.Time) (time.Time, finalResponse) 
 	return t, finalResponse{}
 }
 
-// checkCandidates returns a refusal if no candidate could take over now.
-func (h *Handler) checkCandidates(ctx context.Context, c dcs.Cluster, req leaderChange) finalResponse {
+// checksWriteTimeout covers the polls and logins of checkCandidates if members hang.
+const checksWriteTimeout = 30 * time.Second
+
+// checkCandidates returns a refusal if no candidate could take over now. If a switchover names no
+// candidate, and the leader might choose one that nobody could follow, it names the best other one.
+func (h *Handler) checkCandidates(ctx context.Context, c dcs.Cluster, req *leaderChange) finalResponse {
 	no := func(s string) finalResponse { return finalResponse{code: http.StatusPreconditionFailed, text: s} }
 	if req.leader != "" && leaderName(c) != req.leader {
 		return no("leader name does not match")
@@ -155,14 +160,22 @@ func (h *Handler) checkCandidates(ctx context.Context, c dcs.Cluster, req leader
 		return no(why)
 	}
 	reasons := map[string]string{}
+	var fit []handover.CandidateStatus
 	for _, p := range handover.PollCandidates(ctx, h.Peers, c, candidates) {
 		if p.Why == "" && req.action == handover.Switchover && !req.allowSlotLoss {
 			p.Why = handover.LacksSlots(c, p.Answer)
 		}
 		if p.Why == "" {
-			return finalResponse{}
+			fit = append(fit, p)
+		} else {
+			reasons[p.Name] = p.Why
 		}
-		reasons[p.Name] = p.Why
+	}
+	if req.action == handover.Switchover {
+		fit = h.keepFollowable(ctx, c, req, fit, reasons)
+	}
+	if len(fit) > 0 {
+		return finalResponse{}
 	}
 	// Clients compare the whole text.
 	refused := no(req.action + " is not possible: no good candidates have been found")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/postgres"
@@ -58,6 +59,10 @@ type Config struct {
 	// Parameters serves GET /settings: it compares the server's active settings with the configured
 	// ones. If it is nil, the response is 501.
 	Parameters func(ctx context.Context) ([]postgres.Parameter, error)
+
+	// Doctor serves GET /doctor, and tries the logins to the candidate of a switchover. Package
+	// agent sets it. If it is nil, the response is 501, and a switchover tries none.
+	Doctor doctor.Service
 
 	// Version is the Patroni version that the API is compatible with. Tools parse it, so it must be
 	// three plain numbers. The default is ha.PatroniVersion.

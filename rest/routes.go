@@ -95,6 +95,11 @@ func routeTable() []route {
 				"\"configured_from\":…, \"differs\":…, \"pending_restart\":…}, …]`. " +
 				"Values that may hold a secret are not shown.",
 			(*Handler).getSettings},
+		{"GET", "doctor", true,
+			"Makes this member's checks for `tanistctl doctor`, within 5 s: " +
+				"`{\"checks\":[{\"name\":…, \"peer\":…, \"outcome\":…, \"findings\":…}, …], …}`. " +
+				"`?only=replication` tries only its logins for replication, and `?only=access` nothing.",
+			(*Handler).getDoctor},
 		{"GET", "events", false,
 			"The last changed decisions, newest last.",
 			(*Handler).getEvents},

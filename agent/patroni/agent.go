@@ -139,7 +139,8 @@ func (a *Agent) agentConfig() (agent.Config, error) {
 			Parse:           a.live.Parse,
 			Cache:           usableCache{a.cfg.Cache(), a.cfg},
 		},
-		Watchdog: watchdog.Config{Device: a.cfg.Watchdog.Device, Driver: a.cfg.Watchdog.Driver},
+		CertificateFiles: a.certificateFiles,
+		Watchdog:         watchdog.Config{Device: a.cfg.Watchdog.Device, Driver: a.cfg.Watchdog.Driver},
 	}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,9 +67,13 @@ func (a *app) run(ctx context.Context, args []string) int {
 	root.SetIn(a.in)
 	root.SetOut(a.out)
 	root.SetErr(a.err)
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	for _, s := range a.stores {
 		s.Close() // nothing was written that closing could lose
+	}
+	// A wrong global option ends the run before the command is known.
+	if cmd.Name() == doctorName || cmd == root && slices.Contains(args, doctorName) {
+		return a.doctorExit(ctx, err)
 	}
 	return reportExit(ctx, a.err, err)
 }
@@ -108,7 +113,7 @@ func (a *app) root() *cobra.Command {
 	_ = f.MarkHidden("dcs") // the flag exists
 	root.AddCommand(
 		a.listCommand(), a.topologyCommand(),
-		a.switchoverCommand(), a.failoverCommand(), a.explainCommand(),
+		a.switchoverCommand(), a.failoverCommand(), a.explainCommand(), a.doctorCommand(),
 		a.configCommand(), a.showConfigCommand(), a.editConfigCommand(),
 		a.historyCommand(), a.eventsCommand(),
 		a.adoptCommand(), a.etcdCommand(),

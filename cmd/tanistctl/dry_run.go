@@ -30,9 +30,10 @@ func (a *app) dryRun(ctx context.Context, c leaderChange, cluster dcs.Cluster) e
 	}
 	prospects := handover.PollCandidates(ctx, client, cluster, others)
 	highestLSN := highestKnownLSN(cluster, prospects)
+	unfollowable := a.tryLogins(ctx, client, c, cluster)
 	for i := range prospects {
 		if p := &prospects[i]; p.Why == "" {
-			p.Why = c.whyExcluded(cluster, *p, allowed, highestLSN)
+			p.Why = cmp.Or(c.whyExcluded(cluster, *p, allowed, highestLSN), unfollowable[p.Name])
 		}
 	}
 	successors := c.successors(others, prospects)

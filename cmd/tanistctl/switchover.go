@@ -114,6 +114,7 @@ func (a *app) changeLeader(ctx context.Context, args []string, c leaderChange) e
 	if err := a.warnOfSlotLoss(ctx, c, cluster); err != nil {
 		return err
 	}
+	a.warnOfSelfChecks(cluster)
 	when, err := a.resolveSwitchoverTime(ctx, &c, cluster)
 	if err != nil {
 		return err

@@ -121,7 +121,7 @@ func newTemplate(name string) *x509.Certificate {
 		serial = big.NewInt(time.Now().UnixNano())
 	}
 	return &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
 }
 
 func writePEM(file, kind string, der []byte) error {

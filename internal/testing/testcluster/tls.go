@@ -117,7 +117,7 @@ func (a *Authority) issue(name string, hosts, addresses []string) (*TLSFiles, er
 
 func certTemplate(serial int64, name string) *x509.Certificate {
 	return &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
 }
 
 func writePEM(file, kind string, der []byte, mode os.FileMode) error {

@@ -2,7 +2,10 @@ package session
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"path/filepath"
@@ -48,4 +51,32 @@ func (d *LocalConn) ProbePostmaster(ctx context.Context) (refusal string) {
 	}
 	text, _ := io.ReadAll(io.LimitReader(conn, 1000))
 	return strings.Trim(string(text), "\x00\n")
+}
+
+// ServedCertificates returns the chain that the server shows to clients, or nil if it offers no TLS.
+// It may be older than the file: the server reads that only at a start or reload.
+func (d *LocalConn) ServedCertificates(ctx context.Context) ([]*x509.Certificate, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", HostPort(d.localHosts()[0], d.localPort()))
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	answer := make([]byte, 1)
+	if _, err = conn.Write(sslRequest); err == nil {
+		_, err = io.ReadFull(conn, answer)
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("ask the server for TLS: %w", err)
+	case answer[0] == 'N':
+		return nil, nil
+	}
+	// Nothing is sent over this connection, and an invalid certificate is what we look for.
+	client := tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
+	defer client.Close() // the server logs a connection that ends without close_notify
+	if err := client.HandshakeContext(ctx); err != nil {
+		return nil, fmt.Errorf("TLS handshake with the server: %w", err)
+	}
+	return client.ConnectionState().PeerCertificates, nil
 }

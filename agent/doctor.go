@@ -1,0 +1,36 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"net/http"
+
+	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/rest/restclient"
+)
+
+// newDoctor connects the checks of this member to its parts.
+func (a *Agent) newDoctor(cfg Config) *doctor.Member {
+	m := &doctor.Member{
+		Node:   a.node,
+		Server: a.postgres.Inspector(),
+		Peers:  cfg.Node.Peers,
+		Load:   a.store.Load,
+		Files: func() map[string]string {
+			api := a.apiTLS.Load()
+			files := map[string]string{"restapi": api.CertFile, "restapi-ca": api.CAFile}
+			if cfg.CertificateFiles != nil {
+				maps.Copy(files, cfg.CertificateFiles())
+			}
+			return files
+		},
+	}
+	a.apiTLS.Store(&cfg.Server.TLS)
+	if client, ok := cfg.Node.Peers.(*restclient.Client); ok {
+		m.Get = func(ctx context.Context, apiURL, target string) (int, []byte, error) {
+			answer, err := client.Do(ctx, http.MethodGet, apiURL, target, nil)
+			return answer.Code, answer.Body, err
+		}
+	}
+	return m
+}

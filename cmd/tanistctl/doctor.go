@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tanist-ha/tanist/cmd/internal/table"
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/rest/restclient"
+)
+
+const doctorName = "doctor"
+
+// nagiosCodes are the exit codes of doctor. That for unknown also ends a doctor that could not run.
+var nagiosCodes = map[doctor.Status]int{
+	doctor.StatusOK: 0, doctor.StatusWarning: 1, doctor.StatusCritical: 2, doctor.StatusUnknown: 3,
+}
+
+// diagnosed ends a doctor that has printed its result.
+type diagnosed doctor.Status
+
+func (d diagnosed) Error() string { return string(d) }
+
+// doctorExit is reportExit for the command doctor.
+func (a *app) doctorExit(ctx context.Context, err error) int {
+	if status, ok := errors.AsType[diagnosed](err); ok {
+		return nagiosCodes[doctor.Status(status)]
+	}
+	if reportExit(ctx, a.err, err) == exitOK { // --help
+		return exitOK
+	}
+	return nagiosCodes[doctor.StatusUnknown]
+}
+
+// doctorStoreTimeout leaves the members time to answer before Nagios gives up, after 10 s.
+const doctorStoreTimeout = 3500 * time.Millisecond
+
+func (a *app) doctorCommand() *cobra.Command {
+	format, all := table.Pretty, false
+	cmd := &cobra.Command{
+		Use:   doctorName + " [OPTIONS] [CLUSTER]",
+		Short: "Check whether a failover would work now",
+		Long: `Asks each member to check what a failover needs: its logins to all others, access rules, certificates,
+pg_rewind, slots, the archive, programs, disks, the store, its REST API, guard and watchdog. It then compares
+the members. It changes nothing, and ends within ten seconds.
+
+The exit status is that of a Nagios plugin:
+  0  OK        nothing was found, except perhaps information
+  1  WARNING   a failover would work, but do harm, or soon would not
+  2  CRITICAL  a failover would not work, or something has already failed
+  3  UNKNOWN   nothing was found, but a check could not be made; or the command line is wrong`,
+		Example: `  tanistctl doctor
+  tanistctl doctor batman --all
+  tanistctl doctor -f json`,
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
+		ValidArgsFunction: a.completeClusters(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if format != table.Pretty && format != table.JSON {
+				return &usageError{cmd, fmt.Errorf("invalid value for --format: %q is not one of pretty, json", format)}
+			}
+			return a.doctor(cmd.Context(), args, format, all)
+		},
+	}
+	cmd.Flags().StringVarP(&format, "format", "f", table.Pretty, "pretty or json")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show the checks that have passed, and each certificate")
+	// the flag exists
+	_ = cmd.RegisterFlagCompletionFunc("format",
+		cobra.FixedCompletions([]string{table.Pretty, table.JSON}, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+func (a *app) doctor(ctx context.Context, args []string, format string, all bool) error {
+	scope, err := a.scope(args)
+	if err != nil {
+		return err
+	}
+	d, err := a.examine(ctx, scope)
+	if err != nil || ctx.Err() != nil {
+		return errors.Join(err, ctx.Err())
+	}
+	if format == table.JSON {
+		enc := json.NewEncoder(a.out)
+		enc.SetEscapeHTML(false)
+		enc.SetIndent("", "  ")
+		err = enc.Encode(struct {
+			Cluster string `json:"cluster"`
+			doctor.Diagnosis
+		}{scope, d})
+	} else {
+		err = printDiagnosis(a.out, scope, d, a.now(), all)
+	}
+	if err != nil {
+		return fmt.Errorf("print the result: %w", err)
+	}
+	return diagnosed(d.Status)
+}
+
+func (a *app) examine(ctx context.Context, scope string) (doctor.Diagnosis, error) {
+	client, err := a.restClient()
+	if err != nil {
+		return doctor.Diagnosis{}, err
+	}
+	short, cancel := context.WithTimeout(ctx, doctorStoreTimeout)
+	defer cancel()
+	c, err := a.loadExisting(short, scope)
+	switch {
+	case errors.Is(err, dcs.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
+		return doctor.WithoutStore(err), nil
+	case err != nil:
+		return doctor.Diagnosis{}, err
+	}
+	return doctor.Examine(ctx, client, getWith(client), c, overview.Findings(c)), nil
+}
+
+func getWith(client *restclient.Client) doctor.Get {
+	return func(ctx context.Context, apiURL, target string) (int, []byte, error) {
+		answer, err := client.Do(ctx, http.MethodGet, apiURL, target, nil)
+		return answer.Code, answer.Body, err
+	}
+}

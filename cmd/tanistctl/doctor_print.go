@@ -1,0 +1,129 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/doctor"
+)
+
+// printDiagnosis writes the result for people. Nagios shows only the first line.
+func printDiagnosis(out io.Writer, scope string, d doctor.Diagnosis, now time.Time, all bool) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "%s: cluster %s: %s\n", d.Status, scope, summary(d))
+	if len(d.Findings) > 0 {
+		fmt.Fprintln(w)
+		printDoctorFindings(w, d.Findings)
+	}
+	printUnknownChecks(w, d.Checks)
+	printCertificates(w, d.Certificates, now, all)
+	if all {
+		fmt.Fprintln(w, "\nChecks:")
+		for _, c := range d.Checks {
+			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", cmp.Or(c.Member, "(cluster)"), checkName(c), c.Outcome, c.Detail)
+		}
+	}
+	return w.Flush()
+}
+
+func summary(d doctor.Diagnosis) string {
+	var text string
+	switch {
+	case d.Status == doctor.StatusCritical:
+		text = d.Findings[0].Message
+	case d.Status == doctor.StatusOK:
+		text = "a failover to " + strings.Join(d.Candidates, " or ") + " would work"
+	default:
+		text = strings.Join(d.Candidates, " or ") + " could take over"
+	}
+	counts := map[string]int{}
+	for _, f := range d.Findings {
+		counts[string(f.Severity)]++
+	}
+	for _, c := range d.Checks {
+		counts[string(c.Outcome)]++
+	}
+	var parts []string
+	for _, name := range []string{"critical", "warning", "info", "unknown", "passed"} {
+		if counts[name] > 0 {
+			parts = append(parts, fmt.Sprintf("%s: %d", name, counts[name]))
+		}
+	}
+	return text + " (" + strings.Join(parts, ", ") + ")"
+}
+
+// printDoctorFindings puts findings with the same remedy together, and prints that once.
+func printDoctorFindings(w io.Writer, all []finding.Finding) {
+	for i, f := range all {
+		same := func(o finding.Finding) bool {
+			return o.Kind == f.Kind && o.Severity == f.Severity && o.Remedy == f.Remedy
+		}
+		if slices.ContainsFunc(all[:i], same) {
+			continue
+		}
+		fmt.Fprintf(w, "%s: %s\n", f.Severity, f.Kind)
+		for _, o := range all[i:] {
+			if same(o) {
+				fmt.Fprintf(w, "  %s\n", o.Message)
+			}
+		}
+		if f.Remedy != "" {
+			fmt.Fprintf(w, "  Remedy: %s\n", f.Remedy)
+		}
+	}
+}
+
+// printUnknownChecks has one line for the checks of a member that share a reason.
+func printUnknownChecks(w io.Writer, checks []doctor.Check) {
+	unknown := slices.DeleteFunc(slices.Clone(checks), func(c doctor.Check) bool { return c.Outcome != doctor.Unknown })
+	if len(unknown) > 0 {
+		fmt.Fprintln(w, "\nUnknown:")
+	}
+	for i, c := range unknown {
+		same := func(o doctor.Check) bool { return o.Member == c.Member && o.Detail == c.Detail }
+		if slices.ContainsFunc(unknown[:i], same) {
+			continue
+		}
+		var names []string
+		for _, o := range unknown[i:] {
+			if same(o) {
+				names = append(names, string(o.Name))
+			}
+		}
+		fmt.Fprintf(w, "  %s: %s: %s\n", cmp.Or(c.Member, "the cluster"), strings.Join(names, ", "), c.Detail)
+	}
+}
+
+func checkName(c doctor.Check) string {
+	if c.Peer == "" {
+		return string(c.Name)
+	}
+	return string(c.Name) + " to " + c.Peer
+}
+
+// printCertificates shows each file of a member once, or with all for each of its uses.
+func printCertificates(w io.Writer, certs []doctor.Certificate, now time.Time, all bool) {
+	if len(certs) > 0 {
+		fmt.Fprintln(w, "\nCertificates:")
+	}
+	for i, c := range certs {
+		same := func(o doctor.Certificate) bool {
+			return o.Member == c.Member && o.File == c.File && o.NotAfter.Equal(c.NotAfter)
+		}
+		if !all && slices.ContainsFunc(certs[:i], same) {
+			continue
+		}
+		left := fmt.Sprintf("%.0f days left", math.Floor(c.NotAfter.Sub(now).Hours()/24))
+		if now.After(c.NotAfter) {
+			left = "expired"
+		}
+		fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", c.Member, c.Use, left, c.File)
+	}
+}

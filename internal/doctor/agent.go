@@ -1,0 +1,70 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+)
+
+// checkStore times a linearizable read. The leader needs several requests within retry_timeout to
+// get past a server of the store that has failed. One slow read is given a second chance.
+func (m *Member) checkStore(ctx context.Context, st *ha.Status) Check {
+	check, limit := Check{Name: Store, Member: st.Name}, st.Settings.RetryTimeout/5
+	var took time.Duration
+	for attempt := range 2 {
+		began := time.Now()
+		_, err := m.Load(ctx)
+		if err != nil && attempt == 0 {
+			return check.judged("", finding.Newf(finding.StoreSlow, st.Name, "%s cannot read the store: %v", st.Name, err))
+		}
+		if err == nil {
+			took = time.Since(began).Round(100 * time.Microsecond)
+		}
+		if took <= limit {
+			return check.judged(fmt.Sprintf("a read takes %s; retry_timeout is %s", took, st.Settings.RetryTimeout))
+		}
+	}
+	return check.judged("", finding.Newf(finding.StoreSlow, st.Name,
+		"%s needs %s to read the store, and retry_timeout is %s", st.Name, took, st.Settings.RetryTimeout))
+}
+
+func checkAPI(st *ha.Status, isOpen bool) Check {
+	check := Check{Name: API, Member: st.Name}
+	if !isOpen {
+		return check.judged("commands need a password, a certificate or an allowed address")
+	}
+	return check.judged("", finding.Newf(finding.APIOpen, st.Name,
+		"anybody who reaches the REST API of %s can change the cluster, and run programs on its members", st.Name))
+}
+
+func checkGuard(st *ha.Status) Check {
+	check := Check{Name: Guard, Member: st.Name}
+	if !st.Member.TanistUnfenced && !strings.Contains(st.Fence, "no guard") && !strings.HasPrefix(st.Fence, "lost") {
+		return check.judged(st.Fence)
+	}
+	return check.judged("", finding.Newf(finding.GuardMissing, st.Name,
+		"nothing would stop the server of %s if its agent died while it leads: %s", st.Name, st.Fence))
+}
+
+// checkWatchdog goes by what the node has seen: to open the device would start it.
+func checkWatchdog(st *ha.Status) Check {
+	check, mode := Check{Name: Watchdog, Member: st.Name}, st.Settings.Watchdog.Mode
+	_, why, isUnarmed := strings.Cut(st.Watchdog, "not armed: ")
+	switch {
+	case st.Settings.Tags.NoFailover:
+		return check.judged("it never leads")
+	case mode == ha.WatchdogOff:
+		why = "watchdog.mode is off"
+	case !isUnarmed || why == "this node does not lead":
+		return check.judged(st.Watchdog)
+	}
+	f := finding.Newf(finding.WatchdogMissing, st.Name, "%s has no watchdog: %s", st.Name, why)
+	if mode == ha.WatchdogRequired {
+		f.Severity, f.Message = finding.Warning, f.Message+"; it must have one to lead"
+	}
+	return check.judged("", f)
+}

@@ -1,0 +1,71 @@
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// askTimeout is a little longer than a member needs if all of its peers hang.
+const askTimeout = firstTimeout + pollTimeout + secondTimeout + time.Second
+
+// Reply is what a member has answered to GET /doctor.
+type Reply struct {
+	Member dcs.Member
+	Report
+	// Problem says why there are no checks. It is empty if there are.
+	Problem string
+
+	isSilent       bool // its agent did not respond at all
+	sent, received time.Time
+}
+
+// Ask requests a report of each member, all at once. It returns within a few seconds.
+func Ask(ctx context.Context, get Get, members []dcs.Member, only Selection) []Reply {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	replies := make([]Reply, len(members))
+	var all sync.WaitGroup
+	for i, m := range members {
+		all.Go(func() { replies[i] = askMember(ctx, get, m, only) })
+	}
+	all.Wait()
+	return replies
+}
+
+func askMember(ctx context.Context, get Get, m dcs.Member, only Selection) Reply {
+	target := "/doctor"
+	if only != Everything {
+		target += "?only=" + string(only)
+	}
+	r := Reply{Member: m, sent: time.Now()}
+	code, body, err := get(ctx, m.Data.APIURL, target)
+	r.received = time.Now()
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		r.isSilent, r.Problem = true, "its agent does not answer in time"
+	case err != nil:
+		r.isSilent, r.Problem = true, "its agent does not answer: "+describe(innermost(err))
+	case code == http.StatusUnauthorized, code == http.StatusForbidden:
+		r.Problem = fmt.Sprintf("it refuses the request with status %d: the section ctl has the credentials", code)
+	case json.Unmarshal(body, &r.Report) == nil && r.Checks != nil:
+	case m.Data.Tanist == "":
+		r.Problem = "it is run by Patroni, which makes no checks"
+	case code == http.StatusNotImplemented:
+		r.Problem = "the program that runs it makes no checks"
+	default:
+		r.Problem = "it runs tanist " + m.Data.Tanist + ", and has sent no report: checks need release 0.3.0"
+	}
+	return r
+}
+
+func isReport(body []byte) bool {
+	var r Report
+	return json.Unmarshal(body, &r) == nil && r.Checks != nil
+}

@@ -1,0 +1,314 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
+	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// contact is a check in which a member connects to another one.
+type contact struct {
+	name       Name
+	from, to   string
+	peer       *dcs.Member // nil for the source of a standby cluster
+	host       string
+	port       int
+	isNeeded   bool // a failover or a copy may depend on it
+	isFailsafe bool // the peer must also accept commands
+}
+
+func (c contact) check() Check { return Check{Name: c.name, Member: c.from, Peer: c.to} }
+
+// A contact takes at most the sum of these.
+const (
+	firstTimeout  = 2500 * time.Millisecond
+	pollTimeout   = time.Second
+	secondTimeout = 1500 * time.Millisecond
+)
+
+// contactsOf lists the connections that a member may need after a failover.
+func contactsOf(st *ha.Status) (all []contact) {
+	logins := []Name{ReplicationLogin}
+	if st.Settings.Postgres.UsePgRewind {
+		logins = append(logins, RewindLogin)
+	}
+	for i := range st.Cluster.Members {
+		peer := &st.Cluster.Members[i]
+		if peer.Name == st.Name {
+			continue
+		}
+		all = append(all, contact{
+			name: PeerAPI, from: st.Name, to: peer.Name, peer: peer,
+			isNeeded: !st.Settings.Tags.NoFailover, isFailsafe: st.Settings.Failsafe,
+		})
+		for _, name := range logins {
+			all = append(all, loginTo(st, name, peer))
+		}
+	}
+	if s := st.Settings.Standby; st.Settings.StandbyCluster && s.Host != "" {
+		port := cmp.Or(s.Port, 5432)
+		all = append(all, contact{
+			name: ReplicationLogin, from: st.Name, to: net.JoinHostPort(s.Host, strconv.Itoa(port)),
+			host: s.Host, port: port, isNeeded: !st.Settings.Tags.NoFailover,
+		})
+	}
+	return all
+}
+
+func loginTo(st *ha.Status, name Name, peer *dcs.Member) contact {
+	c := contact{name: name, from: st.Name, to: peer.Name, peer: peer}
+	c.host, c.port = serverAddress(peer)
+	isUpstream := st.Settings.Tags.ReplicateFrom == peer.Name || tags.True(peer.Data.Tags["clonefrom"])
+	c.isNeeded = mayLead(peer) || st.Cluster.LeaderName() == peer.Name || name == ReplicationLogin && isUpstream
+	return c
+}
+
+// serverAddress returns an empty host if the member publishes no usable conn_url.
+func serverAddress(m *dcs.Member) (host string, port int) {
+	to, err := postgres.ParseConninfo(m.Data.ConnURL)
+	if err != nil {
+		return "", 0
+	}
+	if port, err = strconv.Atoi(cmp.Or(to["port"], "5432")); err != nil {
+		return "", 0
+	}
+	return to["host"], port
+}
+
+func mayLead(m *dcs.Member) bool { return !tags.Failover(m.Data.Tags).Never }
+
+func (m *Member) contactAll(ctx context.Context, contacts []contact) []Check {
+	checks := make([]Check, len(contacts))
+	var all sync.WaitGroup
+	for i, c := range contacts {
+		all.Go(func() {
+			if c.name == PeerAPI {
+				checks[i] = m.checkPeerAPI(ctx, c)
+			} else {
+				checks[i] = m.checkLogin(ctx, c)
+			}
+		})
+	}
+	all.Wait()
+	return checks
+}
+
+// checkLogin fails only if the peer's server is known to run: it has rejected the login, or it
+// answers its own agent between two attempts that did not reach it.
+func (m *Member) checkLogin(ctx context.Context, c contact) Check {
+	if c.host == "" {
+		return c.check().unknown("%s publishes no address of its server", c.to)
+	}
+	err := m.logIn(ctx, c, firstTimeout)
+	if err != nil && !isFromServer(err) && c.peer != nil {
+		if !m.serverAnswers(ctx, c.peer) {
+			return c.check().unknown("the server of %s does not answer", c.to)
+		}
+		err = m.logIn(ctx, c, secondTimeout)
+	}
+	if err == nil {
+		return c.check().judged("")
+	}
+	cause, remedy := explainLogin(c.name, err)
+	switch {
+	case cause == "" || ctx.Err() != nil:
+		return c.check().unknown("%s takes no login now: %s", c.to, describe(err))
+	case c.name == RewindLogin && c.peer.Data.TanistAils != "":
+		// After a crash in synchronous mode it admits only standbys for a while.
+		return c.check().unknown("the server of %s is unhealthy: %s", c.to, cause)
+	}
+	return c.failed(cause, remedy)
+}
+
+// deniedFunctions is the error of a rewind role that lacks privileges.
+type deniedFunctions []string
+
+func (d deniedFunctions) Error() string { return "the role may not call " + strings.Join(d, ", ") }
+
+func (m *Member) logIn(ctx context.Context, c contact, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if c.name == ReplicationLogin {
+		return m.Server.LogInForReplication(ctx, c.host, c.port)
+	}
+	denied, err := m.Server.LogInForRewind(ctx, c.host, c.port)
+	if len(denied) > 0 {
+		return deniedFunctions(denied)
+	}
+	return err
+}
+
+func isFromServer(err error) bool {
+	_, isAnswer := errors.AsType[*postgres.ServerError](err)
+	_, lacksGrant := errors.AsType[deniedFunctions](err)
+	return isAnswer || lacksGrant
+}
+
+func (m *Member) serverAnswers(ctx context.Context, peer *dcs.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	a := m.Peers.Poll(ctx, []dcs.Member{*peer})[0]
+	return a.Reachable && a.State == dcs.StateRunning && a.Position.LSN != 0 && a.Age < pollTimeout
+}
+
+// explainLogin says why a login has failed, and what helps. The cause is empty if the error says
+// nothing about later logins, such as that of a server that starts, or is slow or full.
+func explainLogin(name Name, err error) (cause, remedy string) {
+	section := "postgresql.authentication.replication"
+	if name == RewindLogin {
+		section = "postgresql.authentication.rewind (or superuser)"
+	}
+	if denied, ok := errors.AsType[deniedFunctions](err); ok {
+		return denied.Error(), "on the leader, GRANT EXECUTE on these functions to the role of " + section
+	}
+	if answer, ok := errors.AsType[*postgres.ServerError](err); ok {
+		return explainRejection(name, answer, section)
+	}
+	switch text := describe(err); {
+	case strings.Contains(text, "tls") || strings.Contains(text, "certificate"):
+		return text, "check the certificate of the other server, and the TLS settings in " + section
+	case strings.Contains(text, "dial error"):
+		return text, "check the firewall, and listen and connect_address in the other member's section postgresql"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "", ""
+	default:
+		return text, ""
+	}
+}
+
+func explainRejection(name Name, answer *postgres.ServerError, section string) (cause, remedy string) {
+	switch code := answer.Code; {
+	case code == postgres.CodeInvalidPassword:
+		return answer.Message, "the password in " + section + " must be the role's, and its VALID UNTIL must " +
+			"not have passed; after a change of the file, run tanistctl reload"
+	case code == postgres.CodeInsufficientPrivilege && name == ReplicationLogin:
+		return "the role may not start WAL senders", "on the leader, give the role of " + section +
+			" the attribute REPLICATION"
+	case code == postgres.CodeInvalidAuth, code == postgres.CodeInsufficientPrivilege,
+		code == postgres.CodeUndefinedDatabase:
+		return answer.Message, ""
+	}
+	return "", ""
+}
+
+// describe returns the innermost part of a driver's error, without the port of our end, which would
+// make a finding change with each attempt.
+func describe(err error) string {
+	if answer, ok := errors.AsType[*postgres.ServerError](err); ok {
+		return answer.Message
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Source != nil {
+		return op.Op + ": " + op.Err.Error()
+	}
+	text := strings.TrimSpace(err.Error())
+	if at := strings.Index(text, "`:"); at >= 0 { // pgx quotes the role and the database first
+		text, _, _ = strings.Cut(strings.TrimSpace(text[at+2:]), "\n")
+	}
+	return redact.Text(text)
+}
+
+// checkPeerAPI fails if the peer's agent answers, and not as an election or failsafe mode needs it.
+func (m *Member) checkPeerAPI(ctx context.Context, c contact) Check {
+	if m.Get == nil {
+		return c.check().unknown("this node reaches the others in a way of its own")
+	}
+	ctx, cancel := context.WithTimeout(ctx, firstTimeout)
+	defer cancel()
+	target := "/liveness"
+	if c.isFailsafe {
+		target = "/doctor?only=" + string(Access)
+	}
+	code, body, err := m.Get(ctx, c.peer.Data.APIURL, target)
+	switch {
+	case err != nil && isTLSError(err):
+		return c.failed(describe(innermost(err)), "")
+	case err != nil:
+		return c.check().unknown(peerSilent, c.to)
+	case !c.isFailsafe:
+	case code == http.StatusUnauthorized, code == http.StatusForbidden:
+		return c.failed(fmt.Sprintf("it refuses the commands of failsafe mode with status %d", code), "")
+	case !isReport(body):
+		return c.check().unknown("the agent of %s cannot tell whether it would accept commands", c.to)
+	}
+	return c.check().judged("")
+}
+
+const peerSilent = "the agent of %s does not answer"
+
+func isTLSError(err error) bool {
+	return strings.Contains(err.Error(), "tls: ") || strings.Contains(err.Error(), "x509: ") ||
+		errors.Is(err, http.ErrSchemeMismatch)
+}
+
+// innermost removes the method and the address from the error of a request.
+func innermost(err error) error { return cmp.Or(errors.Unwrap(err), err) }
+
+// failed returns the check with its finding.
+func (c contact) failed(cause, remedy string) Check {
+	f := contactFinding(c.name, c.from, []string{c.to}, cause)
+	f.Remedy = cmp.Or(remedy, f.Remedy)
+	switch {
+	case !c.isNeeded:
+		f.Severity = finding.Info
+	case c.peer == nil: // the cluster can still fail over, and may read an archive
+		f.Severity = finding.Warning
+	}
+	return c.check().judged(cause, f)
+}
+
+func contactFinding(name Name, from string, to []string, cause string) finding.Finding {
+	peers := strings.Join(to, ", ")
+	switch name {
+	case ReplicationLogin:
+		return finding.Newf(finding.ReplicationLoginFails, from,
+			"%s cannot log in to %s for replication: %s", from, peers, cause)
+	case RewindLogin:
+		return finding.Newf(finding.RewindLoginFails, from, "%s could not be rewound from %s: %s", from, peers, cause)
+	default:
+		return finding.Newf(finding.PeerAPIFails, from, "%s cannot use the REST API of %s: %s", from, peers, cause)
+	}
+}
+
+// findingsOf collects the findings of checks. Peers that reject a member for the same reason share
+// one.
+func findingsOf(checks []Check) (all []finding.Finding) {
+	failed := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return len(c.Findings) == 0 })
+	for i, c := range failed {
+		if c.Peer == "" {
+			all = append(all, c.Findings...)
+			continue
+		}
+		same := func(o Check) bool {
+			return o.Name == c.Name && o.Member == c.Member && o.Detail == c.Detail &&
+				o.Findings[0].Severity == c.Findings[0].Severity
+		}
+		if slices.ContainsFunc(failed[:i], same) {
+			continue
+		}
+		var peers []string
+		for _, o := range failed[i:] {
+			if same(o) {
+				peers = append(peers, o.Peer)
+			}
+		}
+		f := c.Findings[0]
+		f.Message = contactFinding(c.Name, c.Member, peers, c.Detail).Message
+		all = append(all, f)
+	}
+	return all
+}

@@ -1,0 +1,185 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
+)
+
+// Diagnosis is the result for a whole cluster.
+type Diagnosis struct {
+	Status Status `json:"status"`
+	// Candidates are the members that could take over now, as far as the election goes.
+	Candidates   []string          `json:"candidates"`
+	Findings     []finding.Finding `json:"findings"` // the most urgent first
+	Checks       []Check           `json:"checks"`   // without their findings
+	Certificates []Certificate     `json:"certificates"`
+}
+
+// Status is the state of a service in Nagios' terms.
+type Status string
+
+// The states. A finding of the severity info leaves the state at OK.
+const (
+	StatusOK       Status = "OK"
+	StatusWarning  Status = "WARNING"
+	StatusCritical Status = "CRITICAL"
+	StatusUnknown  Status = "UNKNOWN" // nothing was found, and a check could not be made
+)
+
+// Examine asks all members of c. standing are the findings that the cluster shows without being
+// asked. It returns within a few seconds.
+func Examine(ctx context.Context, peers ha.Peers, get Get, c dcs.Cluster, standing []finding.Finding) Diagnosis {
+	var prospects []handover.CandidateStatus
+	var polled sync.WaitGroup
+	polled.Go(func() { prospects = handover.PollCandidates(ctx, peers, c, standbysOf(c)) })
+	replies := Ask(ctx, get, c.Members, Everything)
+	polled.Wait()
+	return diagnose(c, replies, prospects, standing)
+}
+
+func standbysOf(c dcs.Cluster) []dcs.Member {
+	return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool { return m.Name == c.LeaderName() })
+}
+
+func diagnose(c dcs.Cluster, replies []Reply, prospects []handover.CandidateStatus, standing []finding.Finding) Diagnosis {
+	settings := settingsOf(c)
+	d := Diagnosis{Certificates: []Certificate{}}
+	var candidate Check
+	candidate, d.Candidates = checkCandidates(c, settings, prospects)
+	d.Checks = []Check{candidate, checkVersions(replies), checkClocks(replies, settings)}
+	for _, r := range replies {
+		d.Checks = append(d.Checks, checkAgent(c, r))
+		for _, check := range withMissingPeers(r, replies) {
+			d.Checks = append(d.Checks, compared(c, check, r, replies))
+		}
+		d.Certificates = append(d.Certificates, r.Certificates...)
+	}
+	d.Findings = merge(findingsOf(d.Checks), standing, d.Checks)
+	for i := range d.Checks {
+		d.Checks[i].Findings = nil
+	}
+	d.Status = statusOf(d.Findings, d.Checks)
+	return d
+}
+
+// WithoutStore is the diagnosis of a cluster whose store cannot be read.
+func WithoutStore(err error) Diagnosis {
+	f := finding.Newf(finding.StoreSlow, "", "the store cannot be read from here, and a failover needs it: %v", err)
+	return Diagnosis{
+		Status: StatusCritical, Candidates: []string{}, Certificates: []Certificate{},
+		Findings: []finding.Finding{withSeverity(finding.Critical, f)},
+		Checks: []Check{
+			{Name: Store, Outcome: Failed},
+			Check{Name: Agent}.unknown("only the store knows the members"),
+		},
+	}
+}
+
+func settingsOf(c dcs.Cluster) ha.Settings {
+	if c.Config != nil {
+		if s, err := ha.Merge(ha.DefaultSettings(), c.Config.Raw); err == nil {
+			return s
+		}
+	}
+	return ha.DefaultSettings() // the agents report a configuration that they cannot use
+}
+
+// checkAgent stands for all checks of a member that has made none.
+func checkAgent(c dcs.Cluster, r Reply) Check {
+	check := Check{Name: Agent, Member: r.Member.Name}
+	switch {
+	case r.Problem == "":
+		return check.judged("")
+	case !r.isSilent:
+		return check.unknown("none of its checks was made: %s", r.Problem)
+	}
+	check = check.unknown("none of its checks was made: its agent does not answer")
+	f := finding.Newf(finding.MemberSilent, check.Member, "%s is a member, and %s", check.Member, r.Problem)
+	if c.LeaderName() == check.Member {
+		f.Severity = finding.Critical
+	}
+	check.Findings = []finding.Finding{f}
+	return check
+}
+
+// withMissingPeers adds an unknown check for each member that the reporting one has not seen yet.
+func withMissingPeers(r Reply, replies []Reply) []Check {
+	checks := slices.Clone(r.Checks)
+	for _, o := range replies {
+		peer := o.Member.Name
+		isSeen := slices.ContainsFunc(checks, func(c Check) bool { return c.Peer == peer })
+		if r.Problem == "" && peer != r.Member.Name && !isSeen {
+			check := Check{Name: ReplicationLogin, Member: r.Member.Name, Peer: peer}
+			checks = append(checks, check.unknown("it does not know %s yet", peer))
+		}
+	}
+	return checks
+}
+
+// merge adds the standing findings to the fresh ones. A standing one gives way to a check that was
+// just repeated, and lends it its Since.
+func merge(fresh, standing []finding.Finding, checks []Check) []finding.Finding {
+	all := append([]finding.Finding{}, fresh...)
+	for _, s := range standing {
+		same := slices.IndexFunc(all, func(f finding.Finding) bool { return f.Kind == s.Kind && f.Message == s.Message })
+		if same >= 0 {
+			all[same].Since = cmp.Or(all[same].Since, s.Since)
+		} else if !wasRepeated(s, checks) {
+			all = append(all, s)
+		}
+	}
+	finding.Sort(all)
+	return all
+}
+
+// wasRepeated reports whether the checks that cause findings like f have all come to a result.
+func wasRepeated(f finding.Finding, checks []Check) bool {
+	name, isSelfChecked := selfChecks[f.Kind]
+	own := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Member != f.Member || c.Name != name })
+	return isSelfChecked && len(own) > 0 && !slices.ContainsFunc(own, func(c Check) bool { return c.Outcome == Unknown })
+}
+
+func statusOf(findings []finding.Finding, checks []Check) Status {
+	switch {
+	case len(findings) > 0 && findings[0].Severity == finding.Critical:
+		return StatusCritical
+	case len(findings) > 0 && findings[0].Severity != finding.Info:
+		return StatusWarning
+	case slices.ContainsFunc(checks, func(c Check) bool { return c.Outcome == Unknown }):
+		return StatusUnknown
+	}
+	return StatusOK
+}
+
+// compared completes a member's check with what only the other reports show.
+func compared(c dcs.Cluster, check Check, r Reply, replies []Reply) Check {
+	replyOf := func(name string) Reply {
+		if i := slices.IndexFunc(replies, func(o Reply) bool { return o.Member.Name == name }); i >= 0 {
+			return replies[i]
+		}
+		return Reply{isSilent: true}
+	}
+	if check.Name == PeerAPI && check.Detail == fmt.Sprintf(peerSilent, check.Peer) && !replyOf(check.Peer).isSilent {
+		cut := contact{name: PeerAPI, from: check.Member, to: check.Peer, peer: &dcs.Member{}, isNeeded: mayLead(&r.Member)}
+		return cut.failed("it gets no answer, although that agent runs",
+			"check the firewall between them, and restapi.connect_address of the other member")
+	}
+	compare := comparisons[check.Name]
+	if compare == nil || check.Outcome != Passed || r.Server == nil ||
+		r.Member.Name == c.LeaderName() || !mayLead(&r.Member) {
+		return check
+	}
+	leader := replyOf(c.LeaderName())
+	if leader.Server == nil {
+		return check.unknown("there is no report of a leader's server to compare with")
+	}
+	return compare(check, c, r, leader)
+}

@@ -1,0 +1,175 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/server/inspection"
+)
+
+// Service is what the REST API needs of a [Member].
+type Service interface {
+	// Report makes the checks now. It returns within a few seconds.
+	Report(ctx context.Context, r Request) Report
+	// Certificates are those that the last check has read. It does not block.
+	Certificates() []Certificate
+	// Unfollowable is described at [Member.Unfollowable].
+	Unfollowable(ctx context.Context, c dcs.Cluster, candidates []string) map[string]string
+}
+
+// Request selects the checks of a report.
+type Request struct {
+	Only    Selection
+	OpenAPI bool // the REST API takes commands from anybody
+}
+
+// Selection is the parameter "only" of GET /doctor.
+type Selection string
+
+// The selections.
+const (
+	Everything  Selection = ""
+	Replication Selection = "replication" // the logins for replication
+	Access      Selection = "access"      // nothing: the caller learns that it may send commands
+)
+
+// Valid reports whether s is one of the selections.
+func (s Selection) Valid() bool { return s == Everything || s == Replication || s == Access }
+
+// Node is the part of an ha.Node that the checks use.
+type Node interface {
+	Status() *ha.Status
+	SetFindings(source string, all ...finding.Finding)
+}
+
+// Get sends GET target to a member's REST API. Any response, also a refusal, is no error.
+type Get func(ctx context.Context, apiURL, target string) (code int, body []byte, err error)
+
+// Member makes the checks of one member. Its exported fields are set before its first use.
+type Member struct {
+	Node   Node
+	Server inspection.Server
+	Peers  ha.Peers
+	Get    Get // nil if the node has its own way to reach the others
+	// Load reads the cluster from the store.
+	Load func(ctx context.Context) (dcs.Cluster, error)
+	// Files names the agent's own certificates, by use.
+	Files func() map[string]string
+
+	certificates atomic.Pointer[[]Certificate]
+	onDisk       [3]sync.Mutex // held while a check of files runs: see unlessHung
+}
+
+var _ Service = (*Member)(nil)
+
+// The checks that read files. A disk that hangs may block each of them for ever.
+const (
+	readsCertificates = iota
+	readsDataDir
+	readsPrograms
+)
+
+// localTimeout bounds the checks that involve no other member.
+const localTimeout = 4 * time.Second
+
+// Certificates implements [Service].
+func (m *Member) Certificates() []Certificate {
+	if last := m.certificates.Load(); last != nil {
+		return *last
+	}
+	return nil
+}
+
+// Report implements [Service].
+func (m *Member) Report(ctx context.Context, r Request) Report {
+	st := m.Node.Status()
+	report := Report{Began: time.Now(), Checks: []Check{}}
+	if sql := st.Observed.SQL; sql != nil {
+		report.ServerVersion = sql.ServerVersion
+	}
+	switch r.Only {
+	case Access:
+	case Replication:
+		wanted := slices.DeleteFunc(contactsOf(st), func(c contact) bool { return c.name != ReplicationLogin })
+		report.Checks = append(report.Checks, m.contactAll(ctx, wanted)...)
+	case Everything:
+		m.checkEverything(ctx, st, r, &report)
+	}
+	report.Ended = time.Now()
+	return report
+}
+
+func (m *Member) checkEverything(ctx context.Context, st *ha.Status, r Request, report *Report) {
+	local, cancel := context.WithTimeout(ctx, localTimeout)
+	defer cancel()
+	var (
+		contacts, server []Check
+		certs, store     Check
+		all              sync.WaitGroup
+	)
+	all.Go(func() { contacts = m.contactAll(ctx, contactsOf(st)) })
+	all.Go(func() { certs, report.Certificates = m.refreshCertificates(local) })
+	all.Go(func() { server, report.Server = m.checkServer(local, st) })
+	all.Go(func() { store = m.checkStore(local, st) })
+	all.Wait()
+	report.Checks = slices.Concat(contacts, server,
+		[]Check{certs, store, checkAPI(st, r.OpenAPI), checkGuard(st), checkWatchdog(st)})
+}
+
+// refreshCertificates checks the certificates, and keeps them for the metrics.
+func (m *Member) refreshCertificates(ctx context.Context) (Check, []Certificate) {
+	type result struct {
+		check Check
+		certs []Certificate
+	}
+	r, ok := unlessHung(ctx, &m.onDisk[readsCertificates], func() (r result) {
+		r.check, r.certs = m.checkCertificates(ctx)
+		return r
+	})
+	if !ok {
+		return Check{Name: Certificates, Member: m.Node.Status().Name}.unknown(diskSilent), nil
+	}
+	kept := r.certs
+	if !slices.ContainsFunc(kept, isServers) && m.Node.Status().Observed.SQL == nil {
+		// The certificate of a stopped server still expires.
+		kept = slices.Concat(kept, slices.DeleteFunc(slices.Clone(m.Certificates()),
+			func(c Certificate) bool { return !isServers(c) }))
+	}
+	m.certificates.Store(&kept)
+	return r.check, r.certs
+}
+
+func isServers(c Certificate) bool { return c.Use == useServer || c.Use == useServer+"-ca" }
+
+const diskSilent = "its files could not be read in time"
+
+// unlessHung runs work, which may block in a system call, and gives up when ctx ends. Only one call
+// for each lock runs at a time, so that a disk that hangs does not collect threads.
+func unlessHung[T any](ctx context.Context, lock *sync.Mutex, work func() T) (result T, ok bool) {
+	retry := time.NewTicker(20 * time.Millisecond)
+	defer retry.Stop()
+	for !lock.TryLock() {
+		select {
+		case <-retry.C:
+		case <-ctx.Done():
+			return result, false
+		}
+	}
+	done := make(chan T, 1)
+	go func() {
+		defer lock.Unlock()
+		done <- work()
+	}()
+	select {
+	case result = <-done:
+		return result, true
+	case <-ctx.Done():
+		return result, false
+	}
+}

@@ -1,0 +1,29 @@
+// Package inspection is what the checks of package doctor need of the local server. It is apart
+// from them so that postgres/instance, which implements it, does not link the node.
+package inspection
+
+import (
+	"context"
+	"crypto/x509"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Server gives access to a member's server, and to its roles. No method changes anything.
+type Server interface {
+	// DataDir is the path of the data directory.
+	DataDir() string
+	// Program is the path of one of PostgreSQL's programs.
+	Program(name string) string
+	// TLSOptions are libpq's settings of each role, by its key in postgresql.authentication.
+	TLSOptions() map[string]postgres.Conninfo
+	// Query runs a statement on the local server, as the superuser.
+	Query(ctx context.Context, sql string) ([][]*string, error)
+	// ServedCertificates is the chain that the local server shows to clients; nil without TLS.
+	ServedCertificates(ctx context.Context) ([]*x509.Certificate, error)
+	// LogInForReplication logs in to another server as a WAL receiver does, and leaves.
+	LogInForReplication(ctx context.Context, host string, port int) error
+	// LogInForRewind logs in to another server as pg_rewind does. It returns the functions that
+	// pg_rewind needs and the role may not call.
+	LogInForRewind(ctx context.Context, host string, port int) (denied []string, err error)
+}

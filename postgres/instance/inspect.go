@@ -1,0 +1,59 @@
+package instance
+
+import (
+	"context"
+	"crypto/x509"
+
+	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+)
+
+// Inspector gives package agent what it needs for the checks of GET /doctor.
+func (i *Instance) Inspector() inspection.Server { return inspector{i} }
+
+type inspector struct{ i *Instance }
+
+func (s inspector) DataDir() string { return s.i.cfg.DataDir }
+
+func (s inspector) Program(name string) string { return s.i.programs.Path(name) }
+
+func (s inspector) TLSOptions() map[string]postgres.Conninfo {
+	r := s.i.roles
+	all := map[string]postgres.Conninfo{"superuser": r.Superuser.Options, "replication": r.Replication.Options}
+	if r.Rewind.Username != r.Superuser.Username {
+		all["rewind"] = r.Rewind.Options
+	}
+	return all
+}
+
+func (s inspector) Query(ctx context.Context, sql string) ([][]*string, error) {
+	return s.i.localConn.Query(ctx, sql)
+}
+
+func (s inspector) ServedCertificates(ctx context.Context) ([]*x509.Certificate, error) {
+	return s.i.localConn.ServedCertificates(ctx)
+}
+
+func (s inspector) LogInForReplication(ctx context.Context, host string, port int) error {
+	r := s.i.roles
+	conn, err := r.OpenReplication(ctx, r.WithCurrentPassword(r.Replication).Conninfo(host, port, "replication"))
+	if err == nil {
+		sqlresult.Close(conn)
+	}
+	return err
+}
+
+func (s inspector) LogInForRewind(ctx context.Context, host string, port int) (denied []string, err error) {
+	r := s.i.roles
+	conn, err := r.OpenRewind(ctx, &postgres.Upstream{Host: host, Port: port})
+	if err != nil {
+		return nil, err
+	}
+	defer sqlresult.Close(conn)
+	if r.Rewind.Username == r.Superuser.Username {
+		return nil, nil // the query would only add a line to a log of statements
+	}
+	return session.DeniedRewindFunctions(ctx, conn)
+}
