@@ -19,7 +19,6 @@ const (
 	ArchiveDiffers     Kind = "archive-differs"
 	ClocksDiffer       Kind = "clocks-differ"
 	DiskLow            Kind = "disk-low"
-	GuardMissing       Kind = "guard-missing"
 	MemberSilent       Kind = "member-silent"
 	NoCandidate        Kind = "no-candidate"
 	ProgramMissing     Kind = "program-missing"
@@ -90,11 +89,6 @@ var doctorEntries = []Entry{
 		DiskLow, Warning,
 		"Less than a tenth of a disk is free, and less than 50 GB. Only `doctor` looks for it.",
 		"free or add space, but never delete files in pg_wal",
-	},
-	{
-		GuardMissing, Warning,
-		"No guard would stop the server if its agent died. Only `doctor` looks for it.",
-		"start the agent without --unfenced; if it was, its log says why the guard does not run",
 	},
 	{
 		MemberSilent, Warning,

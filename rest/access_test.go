@@ -109,12 +109,12 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// Every route that changes something is guarded. Of those that read, only /settings is: it shows
-// the member's own file, and each request opens sessions on its server.
+// Every route that changes something is guarded. Of those that read, only /settings and /doctor
+// are: they show the member's own files, and each request opens sessions on servers.
 func TestRoutesAreGuarded(t *testing.T) {
 	for _, r := range routeTable() {
 		reads := r.method == "GET" || r.method == "HEAD" || r.method == "OPTIONS"
-		if r.guarded == reads && r.name != "failsafe" && r.name != "settings" {
+		if r.guarded == reads && r.name != "failsafe" && r.name != "settings" && r.name != "doctor" {
 			t.Errorf("%s /%s: guarded %v", r.method, r.name, r.guarded)
 		}
 	}

@@ -117,7 +117,7 @@ func (a *app) examine(ctx context.Context, scope string) (doctor.Diagnosis, erro
 	case err != nil:
 		return doctor.Diagnosis{}, err
 	}
-	return doctor.Examine(ctx, client, getWith(client), c, overview.Findings(c)), nil
+	return doctor.Examine(ctx, client, getWith(client), c, overview.FindingsAt(a.now(), c)), nil
 }
 
 func getWith(client *restclient.Client) doctor.Get {

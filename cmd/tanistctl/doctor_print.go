@@ -27,7 +27,8 @@ func printDiagnosis(out io.Writer, scope string, d doctor.Diagnosis, now time.Ti
 	if all {
 		fmt.Fprintln(w, "\nChecks:")
 		for _, c := range d.Checks {
-			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", cmp.Or(c.Member, "(cluster)"), checkName(c), c.Outcome, c.Detail)
+			fmt.Fprintf(w, "  %s\t%s\t%s\n", cmp.Or(c.Member, "(cluster)"), checkName(c),
+				strings.TrimSuffix(string(c.Outcome)+": "+c.Detail, ": "))
 		}
 	}
 	return w.Flush()

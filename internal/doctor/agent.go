@@ -46,7 +46,7 @@ func checkGuard(st *ha.Status) Check {
 	if !st.Member.TanistUnfenced && !strings.Contains(st.Fence, "no guard") && !strings.HasPrefix(st.Fence, "lost") {
 		return check.judged(st.Fence)
 	}
-	return check.judged("", finding.Newf(finding.GuardMissing, st.Name,
+	return check.judged("", finding.Newf(finding.Unfenced, st.Name,
 		"nothing would stop the server of %s if its agent died while it leads: %s", st.Name, st.Fence))
 }
 

@@ -132,12 +132,25 @@ func merge(fresh, standing []finding.Finding, checks []Check) []finding.Finding 
 		same := slices.IndexFunc(all, func(f finding.Finding) bool { return f.Kind == s.Kind && f.Message == s.Message })
 		if same >= 0 {
 			all[same].Since = cmp.Or(all[same].Since, s.Since)
-		} else if !wasRepeated(s, checks) {
+		} else if !wasRepeated(s, checks) && !isRestated(s, fresh) {
 			all = append(all, s)
 		}
 	}
 	finding.Sort(all)
 	return all
+}
+
+// restatedAs maps kinds of standing findings to those with which the checks report the same cause.
+var restatedAs = map[finding.Kind]finding.Kind{
+	finding.Unfenced:        finding.Unfenced,
+	finding.WatchdogFailed:  finding.WatchdogMissing,
+	finding.SlotWithoutCopy: finding.SlotNotCopied,
+}
+
+func isRestated(s finding.Finding, fresh []finding.Finding) bool {
+	return slices.ContainsFunc(fresh, func(f finding.Finding) bool {
+		return f.Member == s.Member && f.Kind == restatedAs[s.Kind]
+	})
 }
 
 // wasRepeated reports whether the checks that cause findings like f have all come to a result.

@@ -68,12 +68,21 @@ func (a *Authority) CA() string { return filepath.Join(a.dir, "ca.pem") }
 // Issue creates a server and client certificate for name, valid for the addresses. The key is
 // world-readable, because tests read it as several users.
 func (a *Authority) Issue(name string, addresses ...string) (*TLSFiles, error) {
-	return a.issue(name, []string{name, "localhost"}, addresses)
+	return a.issue(certTemplate(a.nextSerial, name), []string{name, "localhost"}, addresses)
+}
+
+// IssueUntil is Issue for a certificate that expires at end, which may be up to an hour ago.
+func (a *Authority) IssueUntil(end time.Time, name string, addresses ...string) (*TLSFiles, error) {
+	t := certTemplate(a.nextSerial, name)
+	t.NotAfter = end
+	return a.issue(t, []string{name, "localhost"}, addresses)
 }
 
 // IssueCommonName is Issue for a certificate without alternative names, like the one in
 // PostgreSQL's manual.
-func (a *Authority) IssueCommonName(name string) (*TLSFiles, error) { return a.issue(name, nil, nil) }
+func (a *Authority) IssueCommonName(name string) (*TLSFiles, error) {
+	return a.issue(certTemplate(a.nextSerial, name), nil, nil)
+}
 
 // UseClientCertificate makes the harness present this certificate to PostgreSQL and the agents, and
 // use TLS with PostgreSQL.
@@ -87,12 +96,12 @@ func (c *Cluster) UseClientCertificate(files *TLSFiles) error {
 	return nil
 }
 
-func (a *Authority) issue(name string, hosts, addresses []string) (*TLSFiles, error) {
+func (a *Authority) issue(t *x509.Certificate, hosts, addresses []string) (*TLSFiles, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	t := certTemplate(a.nextSerial, name)
+	name := t.Subject.CommonName
 	a.nextSerial++
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}

@@ -69,6 +69,9 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 			return &Failure{o.Name, point, err.Error()}, nil
 		}
 	}
+	if err := s.awaitSoundDiagnosis(ctx); err != nil {
+		return &Failure{operations[len(operations)-1].Name, Answered, err.Error()}, nil
+	}
 	return nil, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -59,6 +60,8 @@ type check struct {
 type exemptions struct {
 	notices  []*regexp.Regexp // of list
 	warnings []*regexp.Regexp // in the agents' logs
+	// diagnoses are the kinds that doctor may find, besides the notices.
+	diagnoses []finding.Kind
 	// restarts counts the starts that a member may need in an operation besides those of the
 	// operation.
 	restarts []func(*member) int
@@ -90,6 +93,10 @@ func (s *setup) allowNotice(pattern string) {
 
 func (s *setup) allowWarning(pattern string) {
 	s.exempt.warnings = append(s.exempt.warnings, regexp.MustCompile(pattern))
+}
+
+func (s *setup) allowDiagnosis(kind finding.Kind) {
+	s.exempt.diagnoses = append(s.exempt.diagnoses, kind)
 }
 
 func (s *setup) allowRestarts(count func(*member) int) {

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// unreadableStore fails each read with err, or is empty.
+type unreadableStore struct {
+	store
+	err error
+}
+
+func (s unreadableStore) Load(context.Context) (dcs.Cluster, error) { return dcs.Cluster{}, s.err }
+
+func (unreadableStore) Close() error { return nil }
+
+func TestDoctorExitCodes(t *testing.T) {
+	for _, c := range []struct {
+		line  string
+		store error
+		code  int
+		says  string
+	}{
+		{"doctor --help", nil, 0, "Nagios"},
+		{"doctor demo", dcs.ErrUnavailable, 2, "CRITICAL: cluster demo: the store cannot be read"},
+		{"doctor demo -f json", dcs.ErrUnavailable, 2, `"status": "CRITICAL"`},
+		{"doctor demo", nil, 3, "there is no cluster demo"},
+		{"doctor demo -f xml", nil, 3, "invalid value for --format"},
+		{"doctor demo other", nil, 3, "Usage:"},
+		{"doctor --nothing", nil, 3, "unknown flag"},
+		{"--nothing=1 doctor", nil, 3, "unknown flag"},
+		{"list --nothing", nil, 2, "unknown flag"},
+	} {
+		var out strings.Builder
+		a := &app{
+			in: bufio.NewReader(strings.NewReader("")), out: &out, err: &out, now: time.Now,
+			cfg: &config.Config{}, newClient: newRESTClient,
+			connect: func(context.Context, *config.Config) (store, error) { return unreadableStore{err: c.store}, nil },
+		}
+		if code := a.run(t.Context(), strings.Fields(c.line)); code != c.code || !strings.Contains(out.String(), c.says) {
+			t.Errorf("%s: exit status %d, want %d and %q:\n%s", c.line, code, c.code, c.says, out.String())
+		}
+	}
+}

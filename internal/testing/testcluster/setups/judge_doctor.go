@@ -1,0 +1,57 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/doctor"
+)
+
+// awaitSoundDiagnosis demands that doctor makes all of its checks, and finds only what the traits
+// deserve.
+func (s *setup) awaitSoundDiagnosis(ctx context.Context) error {
+	return s.await(ctx, "doctor to find nothing", func(ctx context.Context) error {
+		ctx, cancel := s.withTimeout(ctx)
+		defer cancel()
+		m := s.turn.leader
+		out, code, err := m.Run(ctx, s.machine.Programs.Tanistctl(), "-c", m.ConfigFile, "doctor", "-f", "json")
+		if err != nil {
+			return err
+		}
+		var d doctor.Diagnosis
+		if err := json.Unmarshal([]byte(out), &d); err != nil {
+			return fmt.Errorf("exit status %d: %s", code, out)
+		}
+		return s.undeserved(d)
+	})
+}
+
+func (s *setup) undeserved(d doctor.Diagnosis) error {
+	var errs []error
+	for _, f := range d.Findings {
+		if !slices.Contains(s.exempt.diagnoses, f.Kind) {
+			errs = append(errs, firstUnexpected([]string{fmt.Sprintf("%s: %s", f.Kind, f)}, s.exempt.notices))
+		}
+	}
+	for _, c := range d.Checks {
+		if c.Outcome == doctor.Unknown {
+			errs = append(errs, fmt.Errorf("the check %s of %s is unknown: %s", c.Name, c.Member, c.Detail))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// allowBaseDiagnoses exempts what every set-up deserves.
+func (s *setup) allowBaseDiagnoses() {
+	s.allowDiagnosis(finding.WatchdogMissing) // a test must not reset the machine
+	s.allowDiagnosis(finding.DiskLow)         // the disk is the machine's
+	if !s.has("tls") && !s.has("tls-common-name") {
+		s.allowDiagnosis(finding.APIOpen) // only these traits protect the REST API
+	}
+}
