@@ -105,6 +105,7 @@ type Handler struct {
 	routes                 map[routeKey]route
 	cachedHealth           atomic.Pointer[healthSnapshot]
 	observationRequestedAt atomic.Int64 // time of the last observation request, in Unix nanoseconds
+	pageReport             sharedReport
 }
 
 // NewHandler checks cfg and returns its handler. Where Access.Allowlist has names, it waits for the

@@ -103,6 +103,10 @@ func routeTable() []route {
 		{"GET", "events", false,
 			"The last changed decisions, newest last.",
 			(*Handler).getEvents},
+		{"GET", "ui", false,
+			"The [status page](operations.md#the-status-page), for a browser. " +
+				"It reads `/ui/data`, whose JSON may change with each release.",
+			(*Handler).getUI},
 	}
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodOptions} {
 		table = append(table,

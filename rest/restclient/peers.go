@@ -114,7 +114,8 @@ type peerStatus struct {
 	Reason         string             `json:"tanist_reason"`
 	Cause          string             `json:"tanist_cause"`
 
-	Replication string `json:"replication_state"`
+	Replication string          `json:"replication_state"`
+	Senders     json.RawMessage `json:"replication"` // see receivers
 
 	LogicalSlots       []string         `json:"tanist_logical_slots"`
 	WALState           restapi.WALState `json:"tanist_wal"`
@@ -150,6 +151,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		WatchdogFailed: s.WatchdogFailed,
 		SystemID:       s.SystemID,
 		Age:            time.Duration(s.Age * float64(time.Second)),
+		Receivers:      s.receivers(),
 	}
 	for _, a := range s.HealthProblems {
 		if a.Kind.Disk() {
@@ -178,6 +180,21 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 	}
 	answer.Writable = !answer.InRecovery && !isServerDown(s.State)
 	return answer, nil
+}
+
+// receivers lists the application names that the member's server streams to. A list that cannot be
+// read counts as empty: it must not keep the member out of an election.
+func (s *peerStatus) receivers() (names []string) {
+	var senders []restapi.Replication
+	if json.Unmarshal(s.Senders, &senders) != nil {
+		return nil
+	}
+	for _, sender := range senders {
+		if sender.State == "streaming" || sender.State == "catchup" {
+			names = append(names, sender.Application)
+		}
+	}
+	return names
 }
 
 // positionCertainty reports whether the position is a lower bound, or may be one. A member that

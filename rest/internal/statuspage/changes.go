@@ -1,0 +1,62 @@
+package statuspage
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// Change is a change of leader.
+type Change struct {
+	At       time.Time `json:"at"`
+	Leader   string    `json:"leader"`
+	Former   string    `json:"former,omitempty"`
+	Timeline uint32    `json:"timeline"`
+	Cause    string    `json:"cause"`
+	Phases   []Phase   `json:"phases"`
+	Outage   string    `json:"outage,omitempty"` // the whole time without a writable primary, if known
+}
+
+// Phase is a part of a change of leader. Its name is a class of page.css.
+type Phase struct {
+	Name    string  `json:"name"`
+	Seconds float64 `json:"seconds"`
+}
+
+// maxChanges bounds the list, as /history keeps every timeline by default.
+const maxChanges = 30
+
+// changesOf lists the changes of leader, the newest first. Patroni records its promotions only in
+// /history.
+func changesOf(c dcs.Cluster) []Change {
+	all := []Change{}
+	for _, e := range c.Events {
+		all = append(all, changeOf(e))
+	}
+	for _, line := range c.History {
+		at, err := time.Parse(time.RFC3339, line.Timestamp)
+		timeline := line.Timeline + 1
+		recorded := slices.ContainsFunc(c.Events, func(e dcs.Event) bool { return e.Timeline == timeline })
+		if err == nil && line.Leader != "" && !recorded {
+			all = append(all, Change{
+				At: at, Leader: line.Leader, Timeline: timeline, Cause: "the cause is not recorded", Phases: []Phase{},
+			})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Change) int { return b.At.Compare(a.At) })
+	return all[:min(len(all), maxChanges)]
+}
+
+func changeOf(e dcs.Event) Change {
+	c := Change{At: e.At, Leader: e.Leader, Former: e.Former, Timeline: e.Timeline, Cause: e.Cause, Phases: []Phase{}}
+	if e.Former == "" {
+		return c // the founding, or a start of the whole cluster: no outage was observed
+	}
+	for _, p := range []Phase{{"election", e.Vacant.Seconds()}, {"promotion", e.Promoted.Seconds()}} {
+		if p.Seconds > 0 {
+			c.Phases = append(c.Phases, p)
+		}
+	}
+	return c
+}

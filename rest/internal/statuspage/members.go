@@ -1,0 +1,212 @@
+package statuspage
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Member is a card of the picture, and a row of the list.
+type Member struct {
+	Name     string `json:"name"`
+	Role     string `json:"role"` // as in GET /cluster, or roleGone
+	State    string `json:"state,omitempty"`
+	Level    Level  `json:"level"`
+	Reason   string `json:"reason"` // why it does what it does, or why that is unknown
+	Address  string `json:"address,omitempty"`
+	Agent    string `json:"agent,omitempty"`
+	Timeline uint32 `json:"timeline,omitempty"`
+	// Lag is how many bytes of the leader's WAL it lacks; nil if that is unknown.
+	Lag        *uint64   `json:"lag,omitempty"`
+	Unreplayed uint64    `json:"unreplayed,omitempty"` // bytes that it has, and has yet to replay
+	Upstream   string    `json:"upstream,omitempty"`   // never forms a cycle
+	Link       Link      `json:"link,omitempty"`
+	Successor  bool      `json:"successor,omitempty"` // it could be elected if the leader were lost
+	Barred     string    `json:"barred,omitempty"`    // why not, as a phrase that follows its name
+	Notes      []string  `json:"notes,omitempty"`
+	GoneSince  time.Time `json:"gone_since,omitzero"`
+}
+
+const roleGone = "gone"
+
+// Link is the state of the replication from a member's upstream.
+type Link string
+
+// The links. For the last two, the upstream is the one that the member should have.
+const (
+	Synchronous  Link = "synchronous"
+	Asynchronous Link = "asynchronous"
+	Broken       Link = "broken"
+	Unconfirmed  Link = "unconfirmed" // the upstream does not report it
+)
+
+// membersOf lists the leader, the other members by name, and those that are gone.
+func membersOf(s Snapshot, findings []finding.Finding) []Member {
+	all := []Member{}
+	barred := objections(s)
+	for _, row := range overview.Of("", s.Cluster).Members {
+		m := memberOf(s, row)
+		if row.Leads() {
+			m.Level = levelOf(m, s.Answers[m.Name], findings)
+			all = slices.Insert(all, 0, m)
+			continue
+		}
+		m.Upstream, m.Link = upstreamOf(s, row)
+		m.Barred = barred[m.Name]
+		m.Successor = m.Barred == "" && s.StoreProblem == "" && !overview.ModeOf(s.Cluster.Config).Paused
+		m.Level = levelOf(m, s.Answers[m.Name], findings)
+		all = append(all, m)
+	}
+	breakCycles(all)
+	for _, g := range overview.GoneFrom(s.Cluster, []ha.Explanation{{Name: s.Self.Name, Absent: s.Absent}}) {
+		m := Member{Name: g.Name, Role: roleGone, Reason: g.Sentence, Level: Unknown}
+		if g.Since != nil {
+			m.GoneSince = *g.Since
+		}
+		m.Level = worstLevel(m.Name, m.Level, findings)
+		all = append(all, m)
+	}
+	return all
+}
+
+func memberOf(s Snapshot, row overview.Member) Member {
+	key, answer := keyOf(s.Cluster, row.Name).Data, s.Answers[row.Name]
+	m := Member{
+		Name: row.Name, Role: row.Role, State: row.State, Timeline: row.Timeline, Reason: answer.Says,
+		Agent: "tanist " + key.Tanist, Notes: notesOf(row),
+	}
+	if key.Tanist == "" {
+		m.Agent, m.Reason = "Patroni "+key.Version, "Patroni gives its reasons only in its log"
+	}
+	switch {
+	case !answer.Reachable:
+		m.State, m.Reason = "no answer", answer.Account()
+	case answer.State != dcs.StateRunning: // the answer is newer than the key
+		m.State = cmp.Or(string(answer.State), m.State)
+	case answer.NotStreaming && (m.State == "streaming" || m.State == "running") && !row.Leads():
+		m.State = "not streaming"
+	}
+	if row.Host != "" {
+		m.Address = net.JoinHostPort(row.Host, strconv.Itoa(cmp.Or(row.Port, 5432)))
+	}
+	if !row.Leads() && key.TanistOutdated == "" {
+		m.Lag = lagOf(answer.Position, s.Answers[s.Cluster.LeaderName()].Position)
+	}
+	if key.ReplayLSN != 0 && key.ReceiveLSN > key.ReplayLSN {
+		m.Unreplayed = key.ReceiveLSN - key.ReplayLSN
+	}
+	return m
+}
+
+func keyOf(c dcs.Cluster, name string) *dcs.Member {
+	if i := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name }); i >= 0 {
+		return &c.Members[i]
+	}
+	return nil
+}
+
+// lagOf compares two positions of the same poll. Those in the store are up to a loop old.
+func lagOf(standby, leader postgres.Position) *uint64 {
+	onOtherTimeline := standby.Timeline != 0 && leader.Timeline != 0 && standby.Timeline != leader.Timeline
+	if standby.LSN == 0 || leader.LSN == 0 || onOtherTimeline {
+		return nil
+	}
+	return new(uint64(leader.LSN - min(standby.LSN, leader.LSN)))
+}
+
+func notesOf(row overview.Member) (notes []string) {
+	for _, tag := range []string{"nofailover", "nosync", "nostream", "noloadbalance"} {
+		if tags.True(row.Tags[tag]) {
+			notes = append(notes, tag)
+		}
+	}
+	if row.PendingRestart {
+		notes = append(notes, "restart pending")
+	}
+	if len(row.ScheduledRestart) > 0 {
+		notes = append(notes, "restart scheduled")
+	}
+	return notes
+}
+
+// upstreamOf finds the member whose server sends WAL to this one. Tags only say what should be.
+func upstreamOf(s Snapshot, row overview.Member) (string, Link) {
+	own := s.Answers[row.Name]
+	sends := func(name string) bool {
+		return name != row.Name && slices.ContainsFunc(s.Answers[name].Receivers, func(application string) bool {
+			return postgres.IsApplicationOf(application, row.Name)
+		})
+	}
+	wanted := s.Cluster.LeaderName()
+	if from, _ := row.Tags["replicatefrom"].(string); from != row.Name && keyOf(s.Cluster, from) != nil {
+		wanted = from
+	}
+	// A WAL sender can outlive its receiver, so the standby's own answer counts first.
+	stopped := own.Reachable && (own.NotStreaming || own.Position.LSN == 0 || !own.InRecovery)
+	upstream, link := wanted, Asynchronous
+	if i := slices.IndexFunc(s.Cluster.Members, func(m dcs.Member) bool { return sends(m.Name) }); i < 0 || stopped {
+		link = Unconfirmed
+	} else if !sends(wanted) {
+		upstream = s.Cluster.Members[i].Name
+	}
+	switch {
+	case keyOf(s.Cluster, upstream) == nil, stopped && tags.True(row.Tags["nostream"]):
+		return "", ""
+	case stopped:
+		return upstream, Broken
+	case link == Asynchronous && row.Role != "replica" && upstream == s.Cluster.LeaderName():
+		return upstream, Synchronous
+	}
+	return upstream, link
+}
+
+// breakCycles makes the links a forest. Tags may form a cycle, and so may answers during a change.
+func breakCycles(all []Member) {
+	upstreams := map[string]string{}
+	for _, m := range all {
+		upstreams[m.Name] = m.Upstream
+	}
+	for i, m := range all {
+		at := m.Upstream
+		for hops := 0; at != "" && at != m.Name && hops < len(all); hops++ {
+			at = upstreams[at]
+		}
+		if at == m.Name {
+			all[i].Upstream, all[i].Link, upstreams[m.Name] = "", "", ""
+		}
+	}
+}
+
+func levelOf(m Member, answer ha.PeerAnswer, findings []finding.Finding) Level {
+	level := OK
+	if !answer.Reachable || answer.State != dcs.StateRunning || m.Link == Broken {
+		level = Warning
+		if m.Role == "leader" {
+			level = Critical
+		}
+	}
+	return worstLevel(m.Name, level, findings)
+}
+
+// worstLevel raises level to that of the member's findings.
+func worstLevel(member string, level Level, findings []finding.Finding) Level {
+	for _, f := range findings {
+		switch {
+		case f.Member != member, f.Severity == finding.Info:
+		case f.Severity == finding.Critical:
+			return Critical
+		case level != Critical:
+			level = Warning
+		}
+	}
+	return level
+}

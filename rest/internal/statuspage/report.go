@@ -1,0 +1,106 @@
+package statuspage
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/output/isotime"
+)
+
+// Snapshot is what one agent has learned about its cluster. The page is not guarded, so all of it
+// must be public: what GET /cluster, /patroni, /explain, /history and /config show.
+type Snapshot struct {
+	At           time.Time
+	Self         *ha.Status
+	Cluster      dcs.Cluster
+	ClusterAt    time.Time // when it was read; zero: never
+	StoreProblem string    // why it could not be read now
+	Absent       []ha.Absent
+	Answers      map[string]ha.PeerAnswer // by member
+}
+
+// Report is the JSON that the page draws. It is no API: it changes together with page.js.
+type Report struct {
+	Cluster      string            `json:"cluster"`
+	Agent        string            `json:"agent"`
+	At           time.Time         `json:"at"`
+	Now          time.Time         `json:"now"` // when it was sent: the browser's clock may be wrong
+	StoreAt      time.Time         `json:"store_at,omitzero"`
+	StoreProblem string            `json:"store_problem,omitempty"`
+	Verdict      Verdict           `json:"verdict"`
+	Modes        []Mode            `json:"modes"`
+	Members      []Member          `json:"members"`
+	Findings     []finding.Finding `json:"findings"`
+	Changes      []Change          `json:"changes"`
+}
+
+// Level selects a colour and an icon.
+type Level string
+
+// The levels. The last three are the severities of findings.
+const (
+	OK       Level = "ok"
+	Unknown  Level = "unknown"
+	Info           = Level(finding.Info)
+	Warning        = Level(finding.Warning)
+	Critical       = Level(finding.Critical)
+)
+
+// Mode is a fact about the whole cluster, in a few words.
+type Mode struct {
+	Text  string `json:"text"`
+	Level Level  `json:"level"`
+}
+
+// ReportOf judges a snapshot.
+func ReportOf(s Snapshot) Report {
+	r := Report{
+		Cluster: s.Self.Scope, Agent: s.Self.Name, At: s.At, StoreAt: s.ClusterAt, StoreProblem: s.StoreProblem,
+		Modes: modesOf(s), Findings: findingsOf(s), Changes: changesOf(s.Cluster),
+	}
+	r.Members = membersOf(s, r.Findings)
+	r.Verdict = verdictOf(s, r.Members, r.Findings)
+	return r
+}
+
+// findingsOf returns the cluster's findings. An agent without a store cannot publish its own, so
+// they are then taken from its status.
+func findingsOf(s Snapshot) []finding.Finding {
+	all := append([]finding.Finding{}, overview.Findings(s.Cluster)...)
+	if s.StoreProblem == "" {
+		return all
+	}
+	for _, own := range s.Self.Findings {
+		all = slices.DeleteFunc(all, func(f finding.Finding) bool {
+			return f.Kind == own.Kind && f.Member == own.Member
+		})
+	}
+	all = append(all, s.Self.Findings...)
+	finding.Sort(all)
+	return all
+}
+
+func modesOf(s Snapshot) []Mode {
+	modes := []Mode{}
+	add := func(on bool, level Level, text string) {
+		if on {
+			modes = append(modes, Mode{text, level})
+		}
+	}
+	mode := overview.ModeOf(s.Cluster.Config)
+	add(mode.Quorum, Unknown, "quorum commit")
+	add(mode.Synchronous && !mode.Quorum, Unknown, "synchronous")
+	add(!mode.Synchronous && s.Cluster.Config != nil, Unknown, "asynchronous")
+	add(mode.StandbyCluster, Info, "standby cluster")
+	add(mode.Paused && mode.PausedUntil.IsZero(), Warning, "maintenance mode")
+	add(!mode.PausedUntil.IsZero(), Warning, "maintenance mode until "+isotime.Seconds(mode.PausedUntil))
+	add(s.Self.FailsafeActive(s.Self.At), Warning, "failsafe mode is active")
+	if f := s.Cluster.Failover; f != nil && f.ScheduledAt != nil {
+		add(true, Info, "switchover at "+isotime.Seconds(*f.ScheduledAt))
+	}
+	return modes
+}
