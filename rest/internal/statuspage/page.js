@@ -266,7 +266,7 @@ function oldNotice() {
     el("p", el("b", what, time && el("span", { "aria-hidden": "true" }, ` (${age(time)})`), ". "), sentence(why));
   const store = report.store_problem;
   if (isSilent()) {
-    return notice(store ? report.store_at : report.at, "This data is old", failure || "The agent has not answered yet");
+    return notice(store ? report.store_at : report.at, "This data is old", failure || "No new report has arrived");
   }
   return store && notice(report.store_at, report.store_at ? "Roles and findings are old" : "There is no data",
     `The agent of ${report.agent} cannot read the store`);

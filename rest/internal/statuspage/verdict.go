@@ -40,14 +40,20 @@ func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict
 		return withoutSuccessor(leader, members)
 	}
 	outlook := fmt.Sprintf("If %s is lost, %s can take over. %s",
-		leader, listNames(successors, "or"), whatIsLost(s, successors))
+		leader, listNames(successors, "or"), whatIsLost(s))
 	troubled := slices.DeleteFunc(slices.Clone(members), func(m Member) bool {
 		return m.Level != Warning && m.Level != Critical
 	})
 	switch {
+	case !slices.ContainsFunc(successors, func(m Member) bool { return m.Link != Broken }):
+		return Verdict{
+			Critical, "A failover is at risk",
+			"No standby that could take over receives WAL. With each commit, they fall further behind " + leader,
+			"Read the reason of " + listNames(successors, "and") + " in the list of members",
+		}
 	case len(findings) > 0 && findings[0].Severity == finding.Critical:
 		f := findings[0]
-		return Verdict{Critical, "A failover is possible, but there is a critical problem", describe(f), f.Remedy}
+		return Verdict{Critical, "A standby can take over, but there is a critical problem", describe(f), f.Remedy}
 	case len(findings) > 0 && findings[0].Severity != finding.Info:
 		return Verdict{Warning, "Ready for a failover, with warnings", outlook, ""}
 	case len(troubled) > 0:
@@ -117,15 +123,11 @@ func withoutSuccessor(leader string, members []Member) Verdict {
 	return v
 }
 
-func whatIsLost(s Snapshot, successors []Member) string {
+func whatIsLost(s Snapshot) string {
 	if synchronous.KeyOf(s.Cluster.Sync).Leader != "" {
 		return "Every commit that waited for the synchronous standbys is kept"
 	}
-	text := "Replication is asynchronous, so the latest commits may be lost"
-	if !slices.ContainsFunc(successors, func(m Member) bool { return m.Link != Broken }) {
-		text = "No such member streams, so the latest commits may be lost"
-	}
-	return text
+	return "Replication is asynchronous, so the latest commits may be lost"
 }
 
 // describe names the member of a finding, unless its message does.
