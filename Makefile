@@ -175,6 +175,12 @@ test-patroni: packages-test
 test-doctor: packages-test bin/release/c1d8c39/tanist
 	CI=true DOCTOR=1 PATRONI="$(abspath $(PATRONI))" TANIST_RELEASE=$(CURDIR)/bin/release/c1d8c39 $(GOTEST) -count=1 -v -run TestDoctor ./e2e
 
+# The status page in headless Chromium, on a real cluster and on made-up ones. SCREENSHOTS=DIR keeps pictures of them.
+.PHONY: test-ui
+test-ui:
+	@scripts/install-packages ui
+	CI=true BROWSER_TESTS=1 SCREENSHOTS="$(abspath $(SCREENSHOTS))" $(GOTEST) -p 1 -count=1 -v -run 'TestBrowser|TestStatusPage' ./rest/internal/statuspage ./e2e
+
 # The end-to-end tests of set-ups that `make test` has no time for. On another major: make test-setups PG_BINS=DIR
 test-setups: packages-test tools
 	CI=true THOROUGH=1 $(GOTEST) -timeout 0 -count=1 -v -run TestSetup ./e2e

@@ -47,7 +47,8 @@ func TestStatusPage(t *testing.T) {
 	awaitLeaderCard(tab, third)
 	tab.Await(".card.gone", second.Name)
 	tab.Await(".change:first-child .cause", second.Name+" let its leader key expire")
-	tab.Await(".change:first-child .phases", "promotion")
+	tab.Await(".change:first-child .phases", "detection")
+	tab.Await(".change:first-child .outage", "without a writable primary")
 	screenshots(tab, "real-after-failover")
 
 	c.must(second.Start())

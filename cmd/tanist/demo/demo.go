@@ -298,7 +298,9 @@ func (d *demo) otherHost(than *host) *host {
 func (d *demo) suggestedCommands() string {
 	leader := d.host(d.view.leader())
 	standby := d.otherHost(leader)
-	return fmt.Sprintf(`Try, in another terminal:
+	return fmt.Sprintf(`The status page: http://%[3]s/ui
+
+Try, in another terminal:
   export PATRONICTL_CONFIG_FILE=%[2]s
   %[1]s list
   %[1]s explain

@@ -45,11 +45,12 @@ func (f *fixture) shown(name string, changes int) *Report {
 		e := dcs.Event{
 			At: f.At.Add(-time.Duration((changes-i)*(changes-i)) * 3 * time.Hour), Timeline: uint32(5 - changes + i),
 			Leader: f.Cluster.Members[(changes-i+1)%2].Name, Former: f.Cluster.Members[(changes-i)%2].Name,
-			Vacant: 40 * time.Millisecond, Promoted: 180 * time.Millisecond,
+			Vacant: 40 * time.Millisecond, Promoted: 180 * time.Millisecond, Unwritable: 410 * time.Millisecond,
 		}
 		e.Cause = "a switchover from " + e.Former + " was asked for"
 		if i%2 == 1 {
 			e.Cause, e.Vacant = e.Former+" let its leader key expire: its machine does not answer", time.Second
+			e.Unwritable, e.Estimated = 28*time.Second, true
 		}
 		f.Cluster.Events = append(f.Cluster.Events, e)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
 // Change is a change of leader.
@@ -15,7 +16,8 @@ type Change struct {
 	Timeline uint32    `json:"timeline"`
 	Cause    string    `json:"cause"`
 	Phases   []Phase   `json:"phases"`
-	Outage   string    `json:"outage,omitempty"` // the whole time without a writable primary, if known
+	// Precision says how well the sum of the phases, the time without a writable primary, is known.
+	Precision overview.Precision `json:"precision,omitempty"`
 }
 
 // Phase is a part of a change of leader. Its name is a class of page.css.
@@ -53,7 +55,13 @@ func changeOf(e dcs.Event) Change {
 	if e.Former == "" {
 		return c // the founding, or a start of the whole cluster: no outage was observed
 	}
-	for _, p := range []Phase{{"election", e.Vacant.Seconds()}, {"promotion", e.Promoted.Seconds()}} {
+	outage := overview.OutageOf(e)
+	c.Precision = outage.Precision
+	before := Phase{"detection", (outage.Length - e.Vacant - e.Promoted).Seconds()}
+	if outage.Precision == overview.Measured {
+		before.Name = "handover" // the former leader has stopped its server and released the key
+	}
+	for _, p := range []Phase{before, {"election", e.Vacant.Seconds()}, {"promotion", e.Promoted.Seconds()}} {
 		if p.Seconds > 0 {
 			c.Phases = append(c.Phases, p)
 		}

@@ -78,8 +78,12 @@ const icon = level => svg("svg", { class: "icon " + level, viewBox: "0 0 24 24",
 
 const agentNow = () => Date.now() + clockOffset;
 
-// sentence ends a phrase with a full stop. Its first word may be a name, so the case stays.
-const sentence = text => /[.!?]$/.test(text) ? text : text + ".";
+const isName = word => /^(tanist|tanistctl|etcd|ttl)$/.test(word) ||
+  report?.members.some(m => m.name === word) || report?.changes.some(c => c.leader === word || c.former === word);
+
+// capitalized leaves names and identifiers as they are.
+const capitalized = text => text.replace(/^[a-z]+(?=[ ,:]|$)/, w => isName(w) ? w : w[0].toUpperCase() + w.slice(1));
+const sentence = text => capitalized(/[.!?]$/.test(text) ? text : text + ".");
 
 function bytes(n) {
   const units = ["B", "kB", "MB", "GB", "TB"];
@@ -100,7 +104,7 @@ function duration(seconds) {
 }
 
 const age = time => span((agentNow() - Date.parse(time)) / 1000);
-const localTime = time => new Date(time).toLocaleString([], { dateStyle: "medium", timeStyle: "long" });
+const localTime = time => new Date(time).toLocaleString("sv-SE", { timeZoneName: "short" }); // as ISO 8601
 const heading = (text, count) => el("h2", text, count > 0 && el("span.muted", String(count)));
 
 // ---- The picture
@@ -122,9 +126,11 @@ function shortName(name) {
   return el("span.name", el("b.cut", letters.join("")), el("b", tail.join("")));
 }
 
+const isSound = m => m.state === "running" || m.state === "streaming";
+
 function cardFigure(m) {
   if (m.role === "gone") return m.gone_since ? "for " + age(m.gone_since) : "";
-  if (m.state !== "running" && m.state !== "streaming") return m.state;
+  if (!isSound(m)) return m.state;
   if (leads(m)) return m.timeline ? "timeline " + m.timeline : "";
   return m.lag === undefined ? "lag unknown" : m.lag ? bytes(m.lag) + " behind" : "no lag";
 }
@@ -133,7 +139,7 @@ function card(m) {
   const kind = leads(m) ? "leads" : isSynchronous(m) ? "synchronous" : m.role;
   return el(`a.card.${kind}.${m.level}`, { href: "#" + anchor(m), title: m.name, "data-name": m.name },
     el("span", shortName(m.name), el("span.end"), icon(m.level)),
-    el("span", el("span.role", roles[m.role]), el(`span.end.cut.${m.level === "ok" ? "muted" : "toned"}`, cardFigure(m))));
+    el("span", el("span.role", roles[m.role]), el(`span.end.cut.${isSound(m) || m.level === "ok" ? "muted" : "toned"}`, cardFigure(m))));
 }
 
 function branch(m) {
@@ -147,10 +153,11 @@ function drawPicture() {
   const trees = roots.filter(m => leads(m) || standbysOf(m).length > 0);
   const apart = roots.filter(m => !trees.includes(m));
   const picture = byID("picture");
+  const width = picture.clientWidth;
   const depth = Math.max(2, ...trees.map(depthOf));
-  const cardWidth = Math.min(250, (picture.clientWidth - (depth - 1) * 48) / depth);
-  const indented = cardWidth < 190;
-  const gap = Math.min(150, (picture.clientWidth - depth * cardWidth) / (depth - 1));
+  const cardWidth = Math.min(250, (width - (depth - 1) * width / 11) / depth);
+  const indented = cardWidth < 175;
+  const gap = Math.min(150, (width - depth * cardWidth) / (depth - 1));
   picture.classList.toggle("indented", indented);
   picture.classList.toggle("crowded", report.members.length > 7);
   picture.style.setProperty("--card", Math.floor(cardWidth) + "px");
@@ -193,48 +200,46 @@ function memberFacts(m) {
   ].filter(Boolean).join(" · ");
 }
 
+// memberRow gives the obstacle of a member that looks fit. For the others the reason says it.
 function memberRow(m) {
   return el("li.member", { id: anchor(m), tabindex: "-1" },
-    el("div", el("h3", m.name), el("p.address", m.address)),
+    el("div.who", icon(m.level), el("div", el("h3", m.name), el("p.address", m.address))),
     el("div",
-      el("p.row", el("span.reason", m.reason), m.successor && el("span.chip.ok.end", "can take over")),
-      m.barred && el("p.small.warning.toned", "Cannot take over: it " + sentence(m.barred)),
-      el("p.small.muted", memberFacts(m))));
+      el("p.row", el("span.reason", capitalized(m.reason)), m.successor && el("span.chip.ok.end", "can take over")),
+      el("p.small.muted", memberFacts(m)),
+      m.barred && m.state !== "no answer" && el("p.small.muted", `Cannot take over, as it ${m.barred}`)));
 }
 
 function findingRow(f) {
   return el("li.finding." + f.severity, icon(f.severity), el("div",
-    el("p.row", el("span.kind", f.kind), f.member && el("b.small", f.member),
+    el("p.row", el("span.kind", f.kind),
       f.since && el("time.small.end", { title: localTime(f.since) }, "for " + age(f.since))),
-    el("p", sentence(f.message)),
+    el("p", f.member && !f.message.includes(f.member) && el("b", f.member + ": "), sentence(f.message)),
     f.remedy && el("p.remedy", el("b", "What to do: "), sentence(f.remedy))));
 }
 
 const total = change => change.phases.reduce((sum, phase) => sum + phase.seconds, 0);
 
-// changeRow draws the phases to the scale of the longest change.
-function changeRow(c, longest) {
+function changeRow(c) {
+  const precision = c.precision === "measured" ? "" : c.precision + " ";
   return el("li.change",
-    el("p.row", el("b", c.former && c.former !== c.leader ? `${c.former} → ${c.leader}` : c.leader),
-      el("span.small.muted.end", age(c.at) + " ago")),
-    el("p.small.muted", el("time", { datetime: c.at }, localTime(c.at)), " · timeline " + c.timeline),
+    el("h3", c.former && c.former !== c.leader ? `${c.former} → ${c.leader}` : c.leader),
+    el("p.small.muted", `${age(c.at)} ago · `, el("time", { datetime: c.at }, localTime(c.at)), ` · timeline ${c.timeline}`),
     el("p.cause", sentence(c.cause)),
     c.phases.length > 0 && [
-      el("div.bar", { style: { width: 100 * total(c) / longest + "%" } },
-        c.phases.map(p => el("span." + p.name, { style: { flexGrow: 1000 * p.seconds / total(c) } }))),
+      el("p.small.outage", el("b", capitalized(precision + duration(total(c)))), " without a writable primary"),
+      el("div.bar", c.phases.map(p => el("span." + p.name, { style: { flexGrow: 1000 * p.seconds / total(c) } }))),
       el("p.row.small.muted.phases", c.phases.map(p =>
         el("span." + p.name, el("span.dot"), `${p.name} ${duration(p.seconds)}`))),
-    ],
-    c.outage && el("p.small", el("b", c.outage), " without a writable primary"));
+    ]);
 }
 
 function drawLists() {
   const { members, findings, changes } = report;
   update(byID("members"), heading("Members", members.length), el("ul.list", members.map(memberRow)));
   update(byID("findings"), heading("Findings", findings.length),
-    findings.length > 0 ? el("ul.list", findings.map(findingRow)) : el("p.empty", icon("ok"), "Nothing needs attention."));
-  const longest = Math.max(...changes.map(total));
-  const rows = changes.map(c => changeRow(c, longest));
+    findings.length > 0 ? el("ul.list", findings.map(findingRow)) : el("p.empty", "No member reports a problem."));
+  const rows = changes.map(changeRow);
   const earlier = rows.splice(recentChanges);
   update(byID("changes"), heading("Changes of leader", changes.length),
     rows.length > 0 ? el("ol", rows) : el("p.empty", "None is recorded."),
@@ -275,7 +280,8 @@ function oldNotice() {
 function drawVerdict() {
   const v = currentVerdict();
   update(byID("verdict"), el("div.verdict." + v.level, icon(v.level), el("div", el("h2", v.headline),
-    v.detail && el("p", sentence(v.detail)), v.remedy && el("p", el("b", "What to do: "), sentence(v.remedy)))));
+    v.detail && el("p", sentence(v.detail)), v.reasons && el("ul", v.reasons.map(r => el("li", r))),
+    v.remedy && el("p", el("b", "What to do: "), sentence(v.remedy)))));
   const title = report ? `${report.cluster}: ${v.headline}` : "tanist";
   if (document.title === title) return;
   document.title = title;

@@ -21,8 +21,8 @@ func TestVerdict(t *testing.T) {
 		level   Level
 		says    string
 	}{
-		"asynchronous":  {three(), OK, "n2 or n3 can take over. Replication is asynchronous"},
-		"synchronous":   {three().synchronous("on", "n3", 0), OK, "lost, n3 can take over. Every commit"},
+		"asynchronous":  {three(), OK, "n2 or n3 can take over from n1. Replication is asynchronous"},
+		"synchronous":   {three().synchronous("on", "n3", 0), OK, "failover n3 can take over from n1. Every commit"},
 		"many":          {healthy("a", "b", "c", "d", "e", "f"), OK, "b, c or 3 others can"},
 		"alone":         {healthy("n1"), Critical, "n1 is the only member"},
 		"paused":        {three().config(`{"pause":true}`), Critical, "tanistctl resume"},
@@ -36,7 +36,7 @@ func TestVerdict(t *testing.T) {
 				answer("n1", func(a *ha.PeerAnswer) { a.Writable, a.InRecovery = false, true }),
 			OK, "n2 or n3",
 		},
-		"one standby is silent": {three().silent("n2"), Warning, "lost, n3 can"},
+		"one standby is silent": {three().silent("n2"), Warning, "warnings n3 can"},
 		"none streams":          {three().notStreaming("n2").notStreaming("n3"), Critical, "receives"},
 		"lag and a tag": {
 			three().lag("n2", 2<<20).tag("n3", "nofailover", true), Critical,
@@ -44,6 +44,11 @@ func TestVerdict(t *testing.T) {
 		},
 		"the synchronous standby is silent": {
 			three().synchronous("on", "n2", 0).silent("n2"), Critical, "n2 does not answer; n3 is not in /sync",
+		},
+		"the remedy of the standby that could lead": {
+			three().synchronous("on", "n3", 0).lag("n3", 2<<20).
+				finds("n2", "x", finding.Warning, "a (hint: mend n2)").finds("n3", "x", finding.Warning, "b (hint: do c)"),
+			Critical, "for n3, do c n3 is further behind",
 		},
 		"a quorum":  {three().synchronous("quorum", "n2,n3", 1), OK, "n2 or n3"},
 		"no quorum": {three().synchronous("quorum", "n2,n3", 1).silent("n2"), Critical, "n3 lacks the votes"},
@@ -56,7 +61,7 @@ func TestVerdict(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := tc.cluster.report().Verdict
-			text := v.Headline + " " + v.Detail + " " + v.Remedy
+			text := v.Headline + " " + v.Detail + " " + v.Remedy + " " + strings.Join(v.Reasons, "; ")
 			if v.Level != tc.level || !strings.Contains(text, tc.says) {
 				t.Errorf("%s: %s\nwant %s: %s", v.Level, text, tc.level, tc.says)
 			}
@@ -122,6 +127,19 @@ func TestChangesIncludeThoseOfPatroni(t *testing.T) {
 	})
 	if len(changes) != 2 || changes[0].Leader != "n3" || changes[0].Timeline != 3 || changes[1].Former != "n1" {
 		t.Errorf("want n3 from /history, then n2 from its event: %+v", changes)
+	}
+}
+
+func TestPhasesAddUpToTheOutage(t *testing.T) {
+	e := dcs.Event{Former: "n1", Vacant: time.Second, Promoted: 2 * time.Second, Unwritable: 33 * time.Second}
+	e.Estimated = true
+	want := []Phase{{"detection", 30}, {"election", 1}, {"promotion", 2}}
+	if c := changeOf(e); c.Precision != "at most" || !cmp.Equal(c.Phases, want) {
+		t.Errorf("a lost host: %+v", c)
+	}
+	e.Unwritable, e.Estimated = 0, false
+	if c := changeOf(e); c.Precision != "at least" || !cmp.Equal(c.Phases, want[1:]) {
+		t.Errorf("the event of an earlier release: %+v", c)
 	}
 }
 

@@ -17,6 +17,12 @@ type Verdict struct {
 	Headline string `json:"headline"`
 	Detail   string `json:"detail"`
 	Remedy   string `json:"remedy,omitempty"`
+	// Reasons say why members cannot take over.
+	Reasons []string `json:"reasons,omitempty"`
+}
+
+func verdict(level Level, headline, detail, remedy string) Verdict {
+	return Verdict{Level: level, Headline: headline, Detail: detail, Remedy: remedy}
 }
 
 // namesShown bounds the members that a verdict names. The list of members has all.
@@ -29,40 +35,39 @@ func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict
 	}
 	leader := s.Cluster.LeaderName()
 	if overview.ModeOf(s.Cluster.Config).Paused {
-		return Verdict{
+		return verdict(
 			Critical, "There would be no failover",
-			"The cluster is in maintenance mode. If " + leader + " is lost, nobody is elected",
+			"The cluster is in maintenance mode. If "+leader+" is lost, nobody is elected",
 			"Run tanistctl resume when the maintenance is done",
-		}
+		)
 	}
 	successors := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Successor })
 	if len(successors) == 0 {
-		return withoutSuccessor(leader, members)
+		return withoutSuccessor(leader, members, findings)
 	}
-	outlook := fmt.Sprintf("If %s is lost, %s can take over. %s",
-		leader, listNames(successors, "or"), whatIsLost(s))
+	outlook := fmt.Sprintf("%s can take over from %s. %s", listNames(successors, "or"), leader, whatIsLost(s))
 	troubled := slices.DeleteFunc(slices.Clone(members), func(m Member) bool {
 		return m.Level != Warning && m.Level != Critical
 	})
 	switch {
 	case !slices.ContainsFunc(successors, func(m Member) bool { return m.Link != Broken }):
-		return Verdict{
+		return verdict(
 			Critical, "A failover is at risk",
-			"No standby that could take over receives WAL. With each commit, they fall further behind " + leader,
-			"Read the reason of " + listNames(successors, "and") + " in the list of members",
-		}
+			"No standby that could take over receives WAL. With each commit, they fall further behind "+leader,
+			"Read the reason of "+listNames(successors, "and")+" in the list of members",
+		)
 	case len(findings) > 0 && findings[0].Severity == finding.Critical:
 		f := findings[0]
-		return Verdict{Critical, "A standby can take over, but there is a critical problem", describe(f), f.Remedy}
+		return verdict(Critical, "A standby can take over, but there is a critical problem", describe(f), f.Remedy)
 	case len(findings) > 0 && findings[0].Severity != finding.Info:
-		return Verdict{Warning, "Ready for a failover, with warnings", outlook, ""}
+		return verdict(Warning, "Ready for a failover, with warnings", outlook, "")
 	case len(troubled) > 0:
-		return Verdict{
+		return verdict(
 			Warning, "Ready for a failover, with warnings", outlook,
-			"Read the reason of " + listNames(troubled, "and") + " in the list of members",
-		}
+			"Read the reason of "+listNames(troubled, "and")+" in the list of members",
+		)
 	}
-	return Verdict{OK, "Ready for a failover", outlook, ""}
+	return verdict(OK, "Ready for a failover", outlook, "")
 }
 
 // currentTrouble is the verdict on a cluster that has no store, or no working leader.
@@ -72,55 +77,71 @@ func currentTrouble(s Snapshot) (v Verdict, found bool) {
 	const wait = "If this lasts longer than the ttl, read the reason of each member below"
 	switch {
 	case s.StoreProblem != "":
-		return Verdict{
-			Critical, s.Self.Name + " cannot read the store",
-			"Nobody is elected without the store. The error is: " + s.StoreProblem,
+		return verdict(
+			Critical, s.Self.Name+" cannot read the store",
+			"Nobody is elected without the store. The error is: "+s.StoreProblem,
 			"Open /ui of another member. If it says the same, repair the store; if not, this member's connection to it",
-		}, true
+		), true
 	case leader == "" && mode.Paused:
-		return Verdict{
+		return verdict(
 			Critical, "No member leads", "The cluster is in maintenance mode, so nobody is elected",
 			"Run tanistctl failover --candidate NAME, or tanistctl resume",
-		}, true
+		), true
 	case leader == "":
-		return Verdict{Critical, "No member leads", "The leader key is free, and no member has taken it yet", wait}, true
+		return verdict(Critical, "No member leads", "The leader key is free, and no member has taken it yet", wait), true
 	case keyOf(s.Cluster, leader) == nil:
-		return Verdict{
-			Critical, "The leader is gone", "The others wait until the leader key of " + leader + " expires", wait,
-		}, true
+		return verdict(
+			Critical, "The leader is gone", "The others wait until the leader key of "+leader+" expires", wait,
+		), true
 	case !answer.Reachable:
-		return Verdict{Critical, "The leader does not answer", leader + ": " + answer.Account(), wait}, true
+		return verdict(Critical, "The leader does not answer", leader+": "+answer.Account(), wait), true
 	case answer.Position.LSN == 0, !answer.Writable && !mode.StandbyCluster:
-		return Verdict{
+		return verdict(
 			Critical, "The leader's server is not ready",
-			leader + ": " + cmp.Or(answer.Says, answer.Problem, "its server is "+string(answer.State)), wait,
-		}, true
+			leader+": "+cmp.Or(answer.Says, answer.Problem, "its server is "+string(answer.State)), wait,
+		), true
 	}
 	return Verdict{}, false
 }
 
-func withoutSuccessor(leader string, members []Member) Verdict {
+// withoutSuccessor names the members that came closest first, and the remedy of their findings.
+func withoutSuccessor(leader string, members []Member, findings []finding.Finding) Verdict {
 	v := Verdict{Level: Critical, Headline: "A failover would fail"}
-	var reasons []string
-	for _, m := range members {
-		switch {
-		case m.Barred != "":
-			reasons = append(reasons, m.Name+" "+m.Barred)
-		case m.Role == roleGone:
-			reasons = append(reasons, m.Name+" is gone")
-		}
-	}
-	if len(reasons) == 0 {
+	others := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Name == leader })
+	if len(others) == 0 {
 		v.Detail, v.Remedy = leader+" is the only member", "Add a standby"
 		return v
 	}
-	if more := len(reasons) - namesShown; more > 0 {
-		reasons = append(reasons[:namesShown], fmt.Sprintf("and %d more", more))
+	slices.SortStableFunc(others, func(a, b Member) int { return cmp.Compare(distance(a), distance(b)) })
+	v.Detail = "No member can take over from " + leader
+	for _, m := range others[:min(len(others), namesShown)] {
+		v.Reasons = append(v.Reasons, m.Name+" "+cmp.Or(m.Barred, "is gone"))
+		i := slices.IndexFunc(findings, func(f finding.Finding) bool {
+			return f.Member == m.Name && f.Severity != finding.Info && f.Remedy != ""
+		})
+		if i >= 0 && v.Remedy == "" {
+			v.Remedy = "for " + m.Name + ", " + findings[i].Remedy
+		}
 	}
-	v.Detail = "If " + leader + " is lost, no member can take over: " + strings.Join(reasons, "; ")
-	v.Remedy = "Make one standby fit to lead. The findings and each member's reason are below; " +
-		"tanistctl doctor checks more"
+	if more := len(others) - namesShown; more > 0 {
+		v.Reasons = append(v.Reasons, fmt.Sprintf("and %d more", more))
+	}
+	v.Remedy = cmp.Or(v.Remedy, "Remove the obstacle of one standby, or add one. tanistctl doctor checks each in depth")
 	return v
+}
+
+// distance ranks a member that cannot take over. In synchronous mode only the synchronous standbys
+// count, and a healthy member is barred on purpose.
+func distance(m Member) int {
+	switch {
+	case m.Role == "sync_standby", m.Role == "quorum_standby":
+		return 0
+	case m.Role == roleGone:
+		return 2
+	case m.Level != OK:
+		return 1
+	}
+	return 3
 }
 
 func whatIsLost(s Snapshot) string {
