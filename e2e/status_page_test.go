@@ -36,7 +36,7 @@ func TestStatusPage(t *testing.T) {
 
 	c.mustDo(func(ctx context.Context) error { return c.Switchover(ctx, first, second) })
 	awaitLeaderCard(tab, second)
-	tab.Await(".change:first-child .cause", "a switchover")
+	tab.Await(".change:first-child .cause", "switchover from "+first.Name)
 	c.awaitHealthy()
 	tab.Await("#verdict", "Every commit that waited")
 

@@ -16,7 +16,7 @@ import (
 )
 
 // timeout bounds each wait. It is a safety net on a loaded machine, not a measure of speed.
-const timeout = 2 * time.Minute
+const timeout = 90 * time.Second
 
 // Tab is a page of a browser. Its methods end the test when they fail, and are for one goroutine.
 type Tab struct {
