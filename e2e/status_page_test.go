@@ -73,6 +73,25 @@ func TestStatusPage(t *testing.T) {
 	}
 }
 
+// TestStatusPageEmbeddedEtcd: with one of three hosts lost, a standby is left but no failover.
+func TestStatusPageEmbeddedEtcd(t *testing.T) {
+	browser.Require(t)
+	c := startCluster(t, testcluster.Options{Kind: testcluster.EmbedEtcdStore})
+	leader := c.awaitHealthy()
+	tab := browser.Start(t)
+	tab.Open("http://" + leader.RESTAddress() + "/ui/")
+	tab.Await("#verdict h2", "Ready for a failover")
+
+	lost := c.standby(leader)
+	c.mustDo(lost.KillHost)
+	tab.Await("#verdict", "these are down: "+lost.Name)
+	tab.Await("#verdict h2", "A failover would fail")
+	screenshots(tab, "real-store-at-risk")
+
+	c.must(lost.Start())
+	tab.Await("#verdict h2", "Ready for a failover")
+}
+
 func checkMarkupStaysText(c *cluster, tab *browser.Tab) {
 	n, err := c.AddNode(markupName)
 	c.must(err)

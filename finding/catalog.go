@@ -21,6 +21,7 @@ var catalog = slices.Concat(
 	serverEntries,
 	slotsEntries,
 	doctorEntries,
+	storeEntries,
 )
 
 // Catalog lists the kinds that this release reports, sorted by name.

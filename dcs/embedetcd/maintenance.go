@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -148,6 +150,15 @@ func (s *Server) defragment(ctx context.Context, full bool) error {
 	s.cfg.logger().Info("defragmented the etcd database",
 		"before", before, "after", srv.Backend().Size(), "took", time.Since(start).Round(time.Millisecond))
 	return nil
+}
+
+// Others asks the other members for their health, and returns them sorted by name. Unlike
+// [members.Cluster.List] it needs no majority.
+func (s *Server) Others(ctx context.Context) []members.Member {
+	others := s.otherMembers()
+	members.Look(ctx, others, s.cfg.ClientTLS)
+	slices.SortFunc(others, func(a, b members.Member) int { return strings.Compare(a.Name, b.Name) })
+	return others
 }
 
 // otherMembers returns the other members, as this one knows them.

@@ -105,6 +105,7 @@ func (d *demo) runScenario(ctx context.Context) error {
 		return err
 	}
 	d.printf("Three empty hosts became a cluster in %s.", since(start))
+	d.printf("Each agent has a status page. Watch this one: http://%s/ui", d.otherHost(d.host(d.view.leader())).rest)
 
 	w, err := startWriter(ctx, d.hosts)
 	if err != nil {

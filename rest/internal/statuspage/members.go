@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/postgres"
@@ -52,7 +53,7 @@ const (
 // membersOf lists the leader, the other members by name, and those that are gone.
 func membersOf(s Snapshot, findings []finding.Finding) []Member {
 	all := []Member{}
-	barred := objections(s)
+	barred := handover.Objections(s.Cluster, &s.Self.Settings, s.Answers)
 	for _, row := range overview.Of("", s.Cluster).Members {
 		m := memberOf(s, row)
 		if row.Leads() {

@@ -50,6 +50,9 @@ func TestVerdict(t *testing.T) {
 				finds("n2", "x", finding.Warning, "a (hint: mend n2)").finds("n3", "x", finding.Warning, "b (hint: do c)"),
 			Critical, "for n3, do c n3 is further behind",
 		},
+		"the store would go with the leader": {
+			three().finds("n1", finding.StoreAtRisk, finding.Critical, "no majority"), Critical, "would fail no majority",
+		},
 		"a quorum":  {three().synchronous("quorum", "n2,n3", 1), OK, "n2 or n3"},
 		"no quorum": {three().synchronous("quorum", "n2,n3", 1).silent("n2"), Critical, "n3 lacks the votes"},
 		"a hint":    {three().finds("n2", "x", finding.Info, "so it is"), OK, "n2 or n3"},

@@ -41,10 +41,18 @@ func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict
 			"Run tanistctl resume when the maintenance is done",
 		)
 	}
+	if i := slices.IndexFunc(findings, func(f finding.Finding) bool { return f.Kind == finding.StoreAtRisk }); i >= 0 {
+		return verdict(Critical, "A failover would fail", findings[i].Message, findings[i].Remedy)
+	}
 	successors := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Successor })
 	if len(successors) == 0 {
 		return withoutSuccessor(leader, members, findings)
 	}
+	return withSuccessors(s, successors, members, findings)
+}
+
+func withSuccessors(s Snapshot, successors, members []Member, findings []finding.Finding) Verdict {
+	leader := s.Cluster.LeaderName()
 	outlook := fmt.Sprintf("%s can take over from %s. %s", listNames(successors, "or"), leader, whatIsLost(s))
 	troubled := slices.DeleteFunc(slices.Clone(members), func(m Member) bool {
 		return m.Level != Warning && m.Level != Critical

@@ -35,6 +35,7 @@ func storeTrait(kind testcluster.Kind) Trait {
 			if kind == testcluster.EmbedEtcdStore {
 				// It is logged when it repeats, and the operations stop agents within seconds.
 				s.allowWarning(`lost TCP streaming connection with remote peer`)
+				s.allowWarning(`the embedded etcd would have no majority`) // while an agent is down
 			}
 		},
 	}

@@ -1,0 +1,76 @@
+package etcdmember
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+)
+
+const (
+	majorityInterval = 10 * time.Second
+	majorityTimeout  = 3 * time.Second
+)
+
+// WatchMajority gives node a finding while it leads, and etcd would have no majority without this
+// host. It returns when ctx ends.
+func (m *Member) WatchMajority(ctx context.Context, node *ha.Node) {
+	ticker := time.NewTicker(majorityInterval)
+	defer ticker.Stop()
+	wasAtRisk := false
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		found := m.checkMajority(ctx, node)
+		if len(found) == 0 || wasAtRisk { // one bad answer may be no more than a restart
+			node.SetFindings("embedetcd", found...)
+		}
+		wasAtRisk = len(found) > 0
+	}
+}
+
+func (m *Member) checkMajority(ctx context.Context, node *ha.Node) []finding.Finding {
+	m.mu.Lock()
+	server := m.server
+	m.mu.Unlock()
+	st := node.Status()
+	if server == nil || st == nil || !st.Leads(node.Now()) || len(st.Cluster.Members) < 2 {
+		return nil // without a standby there is no failover to lose
+	}
+	ctx, cancel := context.WithTimeout(ctx, majorityTimeout)
+	defer cancel()
+	return judgeMajority(st.Name, server.Others(ctx))
+}
+
+// judgeMajority finds whether the other members of etcd are a majority without that of leader.
+func judgeMajority(leader string, others []members.Member) []finding.Finding {
+	voters, healthy := 1, 0
+	var down []string
+	for _, m := range others {
+		switch {
+		case m.Learner:
+			continue
+		case m.Healthy:
+			healthy++
+		default:
+			down = append(down, m.Name)
+		}
+		voters++
+	}
+	const message = "the embedded etcd would have no majority without the host of %s: "
+	switch {
+	case healthy > voters/2:
+		return nil
+	case voters < 3:
+		return []finding.Finding{finding.Newf(finding.StoreAtRisk, leader,
+			message+"it has fewer than three members (hint: add a member, or a witness)", leader)}
+	}
+	return []finding.Finding{finding.Newf(finding.StoreAtRisk, leader,
+		message+"of its %d members, these are down: %s", leader, voters, strings.Join(down, ", "))}
+}

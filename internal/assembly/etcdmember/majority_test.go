@@ -1,0 +1,30 @@
+package etcdmember
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+)
+
+func TestMajorityWithoutTheLeader(t *testing.T) {
+	up, down := members.Member{Healthy: true}, members.Member{Name: "witness"}
+	learner := members.Member{Healthy: true, Learner: true}
+	for name, tc := range map[string]struct {
+		others []members.Member
+		want   string // a part of the finding; empty: none
+	}{
+		"three":                {[]members.Member{up, up}, ""},
+		"three, one down":      {[]members.Member{up, down}, "of its 3 members, these are down: witness"},
+		"five, one down":       {[]members.Member{up, up, up, down}, ""},
+		"four, one down":       {[]members.Member{up, up, down}, "of its 4 members"},
+		"two":                  {[]members.Member{up}, "add a member, or a witness"},
+		"a learner has no say": {[]members.Member{up, learner}, "fewer than three"},
+	} {
+		found := judgeMajority("n1", tc.others)
+		if (len(found) == 0) != (tc.want == "") || !strings.Contains(fmt.Sprint(found), tc.want) {
+			t.Errorf("%s: %v, want %q", name, found, tc.want)
+		}
+	}
+}
