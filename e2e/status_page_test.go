@@ -16,7 +16,7 @@ import (
 )
 
 // markupName is a member's name that would be an element if it were taken for HTML.
-const markupName = `<img src=x class="injected">&amp;`
+const markupName = `<img>&amp;"<marquee>`
 
 // TestStatusPage keeps one page open, below a path prefix, while the cluster changes.
 func TestStatusPage(t *testing.T) {
@@ -98,7 +98,7 @@ func checkMarkupStaysText(c *cluster, tab *browser.Tab) {
 	c.must(n.Start())
 	tab.Await(".member h3", markupName)
 	tab.Await(".card:has(.ok) .name", markupName)
-	if count := tab.Eval(`document.querySelectorAll("img, .injected").length`); count != "0" {
+	if count := tab.Eval(`document.querySelectorAll("img, marquee").length`); count != "0" {
 		c.t.Errorf("the name of a member has become %s elements", count)
 	}
 }

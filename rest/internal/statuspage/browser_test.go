@@ -86,7 +86,8 @@ func layouts() map[string]*Report {
 			shown("3-broken", 2),
 		"15-healthy": sound.shown("15-healthy", 4),
 		"15-broken":  broken.shown("15-broken", 4),
-		"chain":      healthy("a", "b", "c", "d", "e").cascade("b", "c").cascade("c", "d").cascade("d", "e").shown("chain", 0),
+		"chain": healthy("a", "b", "c", "d", "e").cascade("b", "c").cascade("c", "d").cascade("d", "e").
+			shown("chain", 0),
 	}
 }
 
@@ -95,7 +96,8 @@ const overlaps = `(() => {
 	const picture = document.getElementById("picture").getBoundingClientRect();
 	const cards = [...document.querySelectorAll(".card")].map(c => c.getBoundingClientRect());
 	const meet = (a, b) => a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
-	return cards.filter(a => a.left < picture.left - 1 || a.right > picture.right + 1 || cards.some(b => meet(a, b))).length;
+	const outside = a => a.left < picture.left - 1 || a.right > picture.right + 1;
+	return cards.filter(a => outside(a) || cards.some(b => meet(a, b))).length;
 })()`
 
 func TestBrowserLayouts(t *testing.T) {

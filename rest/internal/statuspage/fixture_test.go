@@ -100,6 +100,10 @@ func (f *fixture) gone(name string) *fixture {
 		f.Cluster.Leader = nil
 	}
 	delete(f.Answers, name)
+	lost := finding.New(finding.MemberGone, name, name+" is gone: its key has expired or was deleted")
+	lost.Since = f.At.Add(-7 * time.Minute)
+	first := &f.Cluster.Members[0].Data
+	first.TanistFindings = append(first.TanistFindings, lost)
 	return f.disconnect(name)
 }
 

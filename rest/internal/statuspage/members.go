@@ -2,6 +2,7 @@ package statuspage
 
 import (
 	"cmp"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -54,29 +55,54 @@ const (
 func membersOf(s Snapshot, findings []finding.Finding) []Member {
 	all := []Member{}
 	barred := handover.Objections(s.Cluster, &s.Self.Settings, s.Answers)
+	_, storeAtRisk := firstOfKind(findings, finding.StoreAtRisk)
+	elects := s.StoreProblem == "" && !storeAtRisk && !overview.ModeOf(s.Cluster.Config).Paused
 	for _, row := range overview.Of("", s.Cluster).Members {
-		m := memberOf(s, row)
-		if row.Leads() {
-			m.Level = levelOf(m, s.Answers[m.Name], findings)
-			all = slices.Insert(all, 0, m)
-			continue
+		m, place := memberOf(s, row), 0
+		if !row.Leads() {
+			m.Upstream, m.Link = upstreamOf(s, row)
+			m.Barred, place = barred[m.Name], len(all)
+			m.Successor = elects && m.Barred == ""
 		}
-		m.Upstream, m.Link = upstreamOf(s, row)
-		m.Barred = barred[m.Name]
-		m.Successor = m.Barred == "" && s.StoreProblem == "" && !overview.ModeOf(s.Cluster.Config).Paused
 		m.Level = levelOf(m, s.Answers[m.Name], findings)
-		all = append(all, m)
+		all = slices.Insert(all, place, m)
 	}
 	breakCycles(all)
-	for _, g := range overview.GoneFrom(s.Cluster, []ha.Explanation{{Name: s.Self.Name, Absent: s.Absent}}) {
-		m := Member{Name: g.Name, Role: roleGone, Reason: g.Sentence, Level: Unknown}
-		if g.Since != nil {
-			m.GoneSince = *g.Since
+	return append(all, goneMembers(s, findings)...)
+}
+
+// findingDelay is how long the finding about a member that has gone may take to be published.
+const findingDelay = 2 * time.Minute
+
+// goneMembers shows a member that is gone for as long as its finding lasts. This agent may know
+// more about it, or know of it earlier.
+func goneMembers(s Snapshot, findings []finding.Finding) (all []Member) {
+	byName := map[string]Member{}
+	for _, f := range findings {
+		if f.Kind == finding.MemberGone {
+			byName[f.Member] = Member{Reason: f.Message, GoneSince: f.Since}
 		}
-		m.Level = worstLevel(m.Name, m.Level, findings)
+	}
+	for _, g := range overview.GoneFrom(s.Cluster, []ha.Explanation{{Name: s.Self.Name, Absent: s.Absent}}) {
+		if m, found := byName[g.Name]; found {
+			byName[g.Name] = Member{Reason: g.Sentence, GoneSince: m.GoneSince}
+		} else if g.Since != nil && s.At.Sub(*g.Since) < findingDelay {
+			byName[g.Name] = Member{Reason: g.Sentence, GoneSince: *g.Since}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		m := byName[name]
+		m.Name, m.Role, m.Level = name, roleGone, worstLevel(name, Unknown, findings)
 		all = append(all, m)
 	}
 	return all
+}
+
+func firstOfKind(findings []finding.Finding, kind finding.Kind) (finding.Finding, bool) {
+	if i := slices.IndexFunc(findings, func(f finding.Finding) bool { return f.Kind == kind }); i >= 0 {
+		return findings[i], true
+	}
+	return finding.Finding{}, false
 }
 
 func memberOf(s Snapshot, row overview.Member) Member {
@@ -203,6 +229,7 @@ func worstLevel(member string, level Level, findings []finding.Finding) Level {
 	for _, f := range findings {
 		switch {
 		case f.Member != member, f.Severity == finding.Info:
+		case f.Kind == finding.StoreAtRisk: // the leader reports it, but the others are at fault
 		case f.Severity == finding.Critical:
 			return Critical
 		case level != Critical:

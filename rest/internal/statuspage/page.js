@@ -104,7 +104,9 @@ function duration(seconds) {
 }
 
 const age = time => span((agentNow() - Date.parse(time)) / 1000);
-const localTime = time => new Date(time).toLocaleString("sv-SE", { timeZoneName: "short" }); // as ISO 8601
+// This locale writes times as ISO 8601 does.
+const timeFormat = new Intl.DateTimeFormat("sv-SE", { dateStyle: "short", timeStyle: "long" });
+const localTime = time => timeFormat.format(new Date(time));
 const heading = (text, count) => el("h2", text, count > 0 && el("span.muted", String(count)));
 
 // ---- The picture
@@ -137,14 +139,16 @@ function cardFigure(m) {
 
 function card(m) {
   const kind = leads(m) ? "leads" : isSynchronous(m) ? "synchronous" : m.role;
+  const tone = isSound(m) || m.level === "ok" ? "muted" : "toned";
   return el(`a.card.${kind}.${m.level}`, { href: "#" + anchor(m), title: m.name, "data-name": m.name },
     el("span", shortName(m.name), el("span.end"), icon(m.level)),
-    el("span", el("span.role", roles[m.role]), el(`span.end.cut.${isSound(m) || m.level === "ok" ? "muted" : "toned"}`, cardFigure(m))));
+    el("span", el("span.role", roles[m.role]), el("span.end.cut." + tone, cardFigure(m))));
 }
 
 function branch(m) {
   const standbys = standbysOf(m);
-  return el("li", card(m), standbys.length > 0 && el("ul", { "aria-label": "Standbys of " + m.name }, standbys.map(branch)));
+  return el("li", card(m),
+    standbys.length > 0 && el("ul", { "aria-label": "Standbys of " + m.name }, standbys.map(branch)));
 }
 
 // drawPicture lays the members out from left to right, or as an indented list if that does not fit.
@@ -203,9 +207,10 @@ function memberFacts(m) {
 // memberRow gives the obstacle of a member that looks fit. For the others the reason says it.
 function memberRow(m) {
   return el("li.member", { id: anchor(m), tabindex: "-1" },
-    el("div.who", icon(m.level), el("div", el("h3", m.name), el("p.address", m.address))),
+    el("div.who", icon(m.level), el("div",
+      el("div.row", el("h3", m.name), m.successor && el("span.chip.ok", "can take over")), el("p.address", m.address))),
     el("div",
-      el("p.row", el("span.reason", capitalized(m.reason)), m.successor && el("span.chip.ok.end", "can take over")),
+      el("p", capitalized(m.reason)),
       el("p.small.muted", memberFacts(m)),
       m.barred && m.state !== "no answer" && el("p.small.muted", `Cannot take over, as it ${m.barred}`)));
 }
@@ -224,7 +229,8 @@ function changeRow(c) {
   const precision = c.precision === "measured" ? "" : c.precision + " ";
   return el("li.change",
     el("h3", c.former && c.former !== c.leader ? `${c.former} → ${c.leader}` : c.leader),
-    el("p.small.muted", `${age(c.at)} ago · `, el("time", { datetime: c.at }, localTime(c.at)), ` · timeline ${c.timeline}`),
+    el("p.small.muted", `${age(c.at)} ago · `, el("time", { datetime: c.at }, localTime(c.at)),
+      ` · timeline ${c.timeline}`),
     el("p.cause", sentence(c.cause)),
     c.phases.length > 0 && [
       el("p.small.outage", el("b", capitalized(precision + duration(total(c)))), " without a writable primary"),
@@ -238,7 +244,8 @@ function drawLists() {
   const { members, findings, changes } = report;
   update(byID("members"), heading("Members", members.length), el("ul.list", members.map(memberRow)));
   update(byID("findings"), heading("Findings", findings.length),
-    findings.length > 0 ? el("ul.list", findings.map(findingRow)) : el("p.empty", "No member reports a problem."));
+    findings.length > 0 ? el("ul.list", findings.map(findingRow))
+      : el("p.empty", "None is reported."));
   const rows = changes.map(changeRow);
   const earlier = rows.splice(recentChanges);
   update(byID("changes"), heading("Changes of leader", changes.length),
@@ -299,7 +306,8 @@ function draw() {
   update(byID("old"), old);
   update(byID("cluster"), report.cluster);
   update(byID("modes"), report.modes.map(m => el("li.chip." + m.level, m.text)));
-  update(byID("source"), el("span.dot." + (old ? "warning" : "ok")), `${old ? "Not live" : "Live"} · from ${report.agent}`);
+  update(byID("source"), el("span.dot." + (old ? "warning" : "ok")),
+    `${old ? "Not live" : "Live"} · from ${report.agent}`);
   byID("report").hidden = false;
   drawLists();
   drawPicture();

@@ -70,18 +70,12 @@ func ReportOf(s Snapshot) Report {
 // findingsOf returns the cluster's findings. An agent without a store cannot publish its own, so
 // they are then taken from its status.
 func findingsOf(s Snapshot) []finding.Finding {
-	all := append([]finding.Finding{}, overview.Findings(s.Cluster)...)
-	if s.StoreProblem == "" {
-		return all
+	c := s.Cluster
+	c.Members = slices.Clone(c.Members)
+	if own := keyOf(c, s.Self.Name); own != nil && s.StoreProblem != "" {
+		own.Data.TanistFindings = s.Self.Findings
 	}
-	for _, own := range s.Self.Findings {
-		all = slices.DeleteFunc(all, func(f finding.Finding) bool {
-			return f.Kind == own.Kind && f.Member == own.Member
-		})
-	}
-	all = append(all, s.Self.Findings...)
-	finding.Sort(all)
-	return all
+	return append([]finding.Finding{}, overview.FindingsAt(s.At, c)...)
 }
 
 func modesOf(s Snapshot) []Mode {

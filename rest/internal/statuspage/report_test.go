@@ -28,6 +28,9 @@ func TestVerdict(t *testing.T) {
 		"paused":        {three().config(`{"pause":true}`), Critical, "tanistctl resume"},
 		"no leader":     {three().gone("n1"), Critical, "No member leads"},
 		"silent leader": {three().silent("n1"), Critical, "The leader does not answer"},
+		"silent leader, no successor": {
+			three().synchronous("on", "n2", 0).silent("n1").silent("n2"), Critical, "No member can take over Bring",
+		},
 		"leader in recovery": {
 			three().answer("n1", func(a *ha.PeerAnswer) { a.Writable = false }), Critical, "is not ready",
 		},
@@ -114,6 +117,26 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		got = append(got, m.Lag)
 	}
 	if diff := cmp.Diff([]*uint64{nil, new(uint64(0)), new(uint64(4096)), nil, nil}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestGoneMembersFollowTheirFinding(t *testing.T) {
+	f := healthy("n1", "known", "only-reported").gone("known").gone("only-reported")
+	f.Absent = []ha.Absent{
+		f.Absent[0],
+		{Name: "just-now", Since: f.At, Answer: "its agent hangs"},
+		{Name: "long-ago", Since: f.At.AddDate(0, -1, 0)},
+	}
+	var got []string
+	for _, m := range f.report().Members[1:] {
+		got = append(got, m.Name+": "+m.Reason)
+	}
+	want := []string{
+		"just-now: its agent hangs", "known: its machine does not answer",
+		"only-reported: only-reported is gone: its key has expired or was deleted",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -30,7 +30,7 @@ const namesShown = 3
 
 // verdictOf puts what is wrong now before what would go wrong in a failover. findings are sorted.
 func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict {
-	if v, ok := currentTrouble(s); ok {
+	if v, ok := currentTrouble(s, members); ok {
 		return v
 	}
 	leader := s.Cluster.LeaderName()
@@ -41,10 +41,10 @@ func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict
 			"Run tanistctl resume when the maintenance is done",
 		)
 	}
-	if i := slices.IndexFunc(findings, func(f finding.Finding) bool { return f.Kind == finding.StoreAtRisk }); i >= 0 {
-		return verdict(Critical, "A failover would fail", findings[i].Message, findings[i].Remedy)
+	if f, found := firstOfKind(findings, finding.StoreAtRisk); found {
+		return verdict(Critical, "A failover would fail", f.Message, f.Remedy)
 	}
-	successors := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Successor })
+	successors := successorsIn(members)
 	if len(successors) == 0 {
 		return withoutSuccessor(leader, members, findings)
 	}
@@ -79,37 +79,45 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 }
 
 // currentTrouble is the verdict on a cluster that has no store, or no working leader.
-func currentTrouble(s Snapshot) (v Verdict, found bool) {
+func currentTrouble(s Snapshot, members []Member) (v Verdict, found bool) {
 	leader, mode := s.Cluster.LeaderName(), overview.ModeOf(s.Cluster.Config)
-	answer := s.Answers[leader]
-	const wait = "If this lasts longer than the ttl, read the reason of each member below"
-	switch {
+	switch answer := s.Answers[leader]; {
 	case s.StoreProblem != "":
 		return verdict(
 			Critical, s.Self.Name+" cannot read the store",
 			"Nobody is elected without the store. The error is: "+s.StoreProblem,
 			"Open /ui of another member. If it says the same, repair the store; if not, this member's connection to it",
 		), true
-	case leader == "" && mode.Paused:
-		return verdict(
-			Critical, "No member leads", "The cluster is in maintenance mode, so nobody is elected",
-			"Run tanistctl failover --candidate NAME, or tanistctl resume",
-		), true
 	case leader == "":
-		return verdict(Critical, "No member leads", "The leader key is free, and no member has taken it yet", wait), true
+		v.Headline, v.Detail = "No member leads", "The leader key is free"
 	case keyOf(s.Cluster, leader) == nil:
-		return verdict(
-			Critical, "The leader is gone", "The others wait until the leader key of "+leader+" expires", wait,
-		), true
+		v.Headline, v.Detail = "The leader is gone", "The leader key of "+leader+" has not expired yet"
 	case !answer.Reachable:
-		return verdict(Critical, "The leader does not answer", leader+": "+answer.Account(), wait), true
+		v.Headline, v.Detail = "The leader does not answer", leader+": "+answer.Account()
 	case answer.Position.LSN == 0, !answer.Writable && !mode.StandbyCluster:
-		return verdict(
-			Critical, "The leader's server is not ready",
-			leader+": "+cmp.Or(answer.Says, answer.Problem, "its server is "+string(answer.State)), wait,
-		), true
+		v.Headline = "The leader's server is not ready"
+		v.Detail = leader + ": " + cmp.Or(answer.Says, answer.Problem, "its server is "+string(answer.State))
+	default:
+		return v, false
 	}
-	return Verdict{}, false
+	v.Level = Critical
+	switch successors := successorsIn(members); {
+	case mode.Paused:
+		v.Detail += ". Nobody is elected in maintenance mode"
+		v.Remedy = "If the leader stays away, run tanistctl failover --candidate NAME, or tanistctl resume"
+	case len(successors) == 0:
+		v.Detail += ". No member can take over"
+		v.Remedy = "Bring the leader back. tanistctl failover --candidate NAME forces another, and may lose commits"
+	default:
+		v.Detail += ". " + listNames(successors, "or") + " can take over"
+		v.Remedy = fmt.Sprintf("Wait: the key of a lost leader expires within %v. "+
+			"If this lasts longer, read the reason of each member below", s.Self.Settings.TTL)
+	}
+	return v, true
+}
+
+func successorsIn(members []Member) []Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Successor })
 }
 
 // withoutSuccessor names the members that came closest first, and the remedy of their findings.
