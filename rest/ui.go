@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// reportLifetime is how long all open pages share one report. The store is read, and each member
-	// polled, at most once in that time.
+	// reportLifetime is how long all open pages share one report. The store is read, and each
+	// member polled, at most once in that time.
 	reportLifetime = 2 * time.Second
-	// reportStoreTimeout bounds the read for a report. With absentTimeout for the poll, it must stay
-	// below requestTimeout of page.js, or a lost store would look like a lost agent.
+	// reportStoreTimeout bounds the read for a report. With absentTimeout for the poll, it must
+	// stay below requestTimeout of page.js, or a lost store would look like a lost agent.
 	reportStoreTimeout = 4 * time.Second
 )
 

@@ -53,8 +53,8 @@ type PeerAnswer struct {
 	// Received is how far a standby has received WAL; 0: unknown. Position may be further.
 	Received postgres.LSN `json:",omitempty"`
 
-	// Receivers are the application names that its server streams WAL to. They are only for display:
-	// no decision depends on them, and flight records leave them out.
+	// Receivers are the application names that its server streams WAL to. They are only for
+	// display: no decision depends on them, and flight records leave them out.
 	Receivers []string `json:"-"`
 }
 

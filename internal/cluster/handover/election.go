@@ -39,6 +39,8 @@ func objection(c ha.Candidate, s *ha.Settings, leader ha.PeerAnswer) string {
 		return "is in maintenance"
 	case !a.Reachable:
 		return "does not answer"
+	case c.Sync.Leader != "" && !c.Sync.Lists(c.Member.Name):
+		return "is not a synchronous standby"
 	case c.Barred() != "":
 		return c.Barred()
 	case a.Position.LSN == 0:

@@ -38,7 +38,12 @@ type Member struct {
 	GoneSince  time.Time `json:"gone_since,omitzero"`
 }
 
-const roleGone = "gone"
+// The role and the states that only the page has.
+const (
+	roleGone    = "gone"
+	stateSilent = "no answer"
+	stateHangs  = "not responding"
+)
 
 // Link is the state of the replication from a member's upstream.
 type Link string
@@ -116,7 +121,9 @@ func memberOf(s Snapshot, row overview.Member) Member {
 	}
 	switch {
 	case !answer.Reachable:
-		m.State, m.Reason = "no answer", answer.Account()
+		m.State, m.Reason = stateSilent, answer.Account()
+	case answer.State == stateHangs:
+		m.State, m.Reason = stateHangs, answer.Problem
 	case answer.State != dcs.StateRunning: // the answer is newer than the key
 		m.State = cmp.Or(string(answer.State), m.State)
 	case answer.NotStreaming && (m.State == "streaming" || m.State == "running") && !row.Leads():

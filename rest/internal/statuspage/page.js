@@ -24,7 +24,7 @@ function build(element, attributes, children) {
   return element;
 }
 
-// el makes an element from "tag.class.class", optional attributes, and children. It skips empty ones.
+// el makes an element from "tag.class.class", optional attributes, and those children that exist.
 function el(selector, ...children) {
   const [tag, ...classes] = selector.split(".");
   const attributes = children[0]?.constructor === Object ? children.shift() : {};
@@ -160,7 +160,7 @@ function drawPicture() {
   const width = picture.clientWidth;
   const depth = Math.max(2, ...trees.map(depthOf));
   const cardWidth = Math.min(250, (width - (depth - 1) * width / 11) / depth);
-  const indented = cardWidth < 175;
+  const indented = cardWidth < 165;
   const gap = Math.min(150, (width - depth * cardWidth) / (depth - 1));
   picture.classList.toggle("indented", indented);
   picture.classList.toggle("crowded", report.members.length > 7);
@@ -255,8 +255,8 @@ function drawLists() {
 
 // ---- The verdict, and the age of the data
 
-// isSilent reports whether the agent has stopped answering. A browser delays the requests of a hidden
-// page, so there only a failure counts.
+// isSilent reports whether the agent has stopped answering. A browser delays the requests of a
+// hidden page, so there only a failure counts.
 const isSilent = () => failure !== "" || !document.hidden && agentNow() - Date.parse(report.at) > oldAfter;
 
 function currentVerdict() {
@@ -272,7 +272,7 @@ function currentVerdict() {
   };
 }
 
-// oldNotice says what is old. The age is hidden from screen readers, which would read it each second.
+// oldNotice says what is old. It hides the age from screen readers, which would repeat it.
 function oldNotice() {
   const notice = (time, what, why) =>
     el("p", el("b", what, time && el("span", { "aria-hidden": "true" }, ` (${age(time)})`), ". "), sentence(why));

@@ -1,6 +1,8 @@
 package statuspage
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Snapshot is what one agent has learned about its cluster. The page is not guarded, so all of it
@@ -58,6 +61,7 @@ type Mode struct {
 
 // ReportOf judges a snapshot.
 func ReportOf(s Snapshot) Report {
+	s.Answers = withoutOldPositions(s.Answers)
 	r := Report{
 		Cluster: s.Self.Scope, Agent: s.Self.Name, At: s.At, StoreAt: s.ClusterAt, StoreProblem: s.StoreProblem,
 		Modes: modesOf(s), Findings: findingsOf(s), Changes: changesOf(s.Cluster),
@@ -65,6 +69,22 @@ func ReportOf(s Snapshot) Report {
 	r.Members = membersOf(s, r.Findings)
 	r.Verdict = verdictOf(s, r.Members, r.Findings)
 	return r
+}
+
+// maxObservationAge is the age above which an answer does not describe its server any more. Each
+// poll asks for a new observation, and gets the last one if the server hangs.
+const maxObservationAge = 10 * time.Second
+
+func withoutOldPositions(answers map[string]ha.PeerAnswer) map[string]ha.PeerAnswer {
+	answers = maps.Clone(answers)
+	for name, a := range answers {
+		if a.Age > maxObservationAge && a.Position.LSN != 0 {
+			a.Problem = fmt.Sprintf("its server has not responded for %v", a.Age.Round(time.Second))
+			a.State, a.Says, a.Position, a.Receivers = stateHangs, "", postgres.Position{}, nil
+			answers[name] = a
+		}
+	}
+	return answers
 }
 
 // findingsOf returns the cluster's findings. An agent without a store cannot publish its own, so

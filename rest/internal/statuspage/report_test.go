@@ -39,6 +39,9 @@ func TestVerdict(t *testing.T) {
 				answer("n1", func(a *ha.PeerAnswer) { a.Writable, a.InRecovery = false, true }),
 			OK, "n2 or n3",
 		},
+		"the leader's server hangs": {
+			three().answer("n1", func(a *ha.PeerAnswer) { a.Age = time.Minute }), Critical, "not responded for 1m0s",
+		},
 		"one standby is silent": {three().silent("n2"), Warning, "warnings n3 can"},
 		"none streams":          {three().notStreaming("n2").notStreaming("n3"), Critical, "receives"},
 		"lag and a tag": {
@@ -46,20 +49,22 @@ func TestVerdict(t *testing.T) {
 			"n2 is further behind than maximum_lag_on_failover; n3 is tagged as nofailover",
 		},
 		"the synchronous standby is silent": {
-			three().synchronous("on", "n2", 0).silent("n2"), Critical, "n2 does not answer; n3 is not in /sync",
+			three().synchronous("on", "n2", 0).silent("n2"), Critical, "Check the host and the agent of n2",
 		},
 		"the remedy of the standby that could lead": {
 			three().synchronous("on", "n3", 0).lag("n3", 2<<20).
-				finds("n2", "x", finding.Warning, "a (hint: mend n2)").finds("n3", "x", finding.Warning, "b (hint: do c)"),
+				finds("n2", "x", finding.Warning, "a (hint: mend n2)").
+				finds("n3", "x", finding.Warning, "b (hint: do c)"),
 			Critical, "for n3, do c n3 is further behind",
 		},
 		"the store would go with the leader": {
-			three().finds("n1", finding.StoreAtRisk, finding.Critical, "no majority"), Critical, "would fail no majority",
+			three().finds("n1", finding.StoreAtRisk, finding.Critical, "no majority"),
+			Critical, "would fail no majority",
 		},
 		"a quorum":  {three().synchronous("quorum", "n2,n3", 1), OK, "n2 or n3"},
 		"no quorum": {three().synchronous("quorum", "n2,n3", 1).silent("n2"), Critical, "n3 lacks the votes"},
 		"a hint":    {three().finds("n2", "x", finding.Info, "so it is"), OK, "n2 or n3"},
-		"a warning": {three().finds("n2", "x", finding.Warning, "so it is"), Warning, "n2 or n3"},
+		"a warning": {three().finds("n2", "x", finding.Warning, "so it is"), Warning, "n2: so it is"},
 		"a critical finding": {
 			three().finds("n2", "x", finding.Critical, "it admits nobody (hint: renew it)"), Critical,
 			"n2: it admits nobody renew it",

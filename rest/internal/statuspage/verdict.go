@@ -17,7 +17,7 @@ type Verdict struct {
 	Headline string `json:"headline"`
 	Detail   string `json:"detail"`
 	Remedy   string `json:"remedy,omitempty"`
-	// Reasons say why members cannot take over.
+	// Reasons are the warnings, or why members cannot take over.
 	Reasons []string `json:"reasons,omitempty"`
 }
 
@@ -46,7 +46,7 @@ func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict
 	}
 	successors := successorsIn(members)
 	if len(successors) == 0 {
-		return withoutSuccessor(leader, members, findings)
+		return withoutSuccessor(s, members, findings)
 	}
 	return withSuccessors(s, successors, members, findings)
 }
@@ -68,7 +68,14 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 		f := findings[0]
 		return verdict(Critical, "A standby can take over, but there is a critical problem", describe(f), f.Remedy)
 	case len(findings) > 0 && findings[0].Severity != finding.Info:
-		return verdict(Warning, "Ready for a failover, with warnings", outlook, "")
+		v := verdict(Warning, "Ready for a failover, with warnings", outlook, "")
+		for _, f := range findings {
+			if f.Severity != finding.Info {
+				v.Reasons = append(v.Reasons, describe(f))
+			}
+		}
+		v.Reasons = firstFew(v.Reasons)
+		return v
 	case len(troubled) > 0:
 		return verdict(
 			Warning, "Ready for a failover, with warnings", outlook,
@@ -120,44 +127,44 @@ func successorsIn(members []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Successor })
 }
 
-// withoutSuccessor names the members that came closest first, and the remedy of their findings.
-func withoutSuccessor(leader string, members []Member, findings []finding.Finding) Verdict {
-	v := Verdict{Level: Critical, Headline: "A failover would fail"}
+// withoutSuccessor says what keeps each standby from taking over. If /sync names standbys, only
+// these count.
+func withoutSuccessor(s Snapshot, members []Member, findings []finding.Finding) Verdict {
+	leader, voters := s.Cluster.LeaderName(), synchronous.KeyOf(s.Cluster.Sync).Voters
 	others := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Name == leader })
 	if len(others) == 0 {
-		v.Detail, v.Remedy = leader+" is the only member", "Add a standby"
-		return v
+		return verdict(Critical, "A failover would fail", leader+" is the only member", "Add a standby")
 	}
-	slices.SortStableFunc(others, func(a, b Member) int { return cmp.Compare(distance(a), distance(b)) })
-	v.Detail = "No member can take over from " + leader
-	for _, m := range others[:min(len(others), namesShown)] {
+	if slices.ContainsFunc(others, func(m Member) bool { return voters.Has(m.Name) }) {
+		others = slices.DeleteFunc(others, func(m Member) bool { return !voters.Has(m.Name) })
+	}
+	v := verdict(Critical, "A failover would fail", "No member can take over from "+leader, "")
+	for _, m := range others {
 		v.Reasons = append(v.Reasons, m.Name+" "+cmp.Or(m.Barred, "is gone"))
-		i := slices.IndexFunc(findings, func(f finding.Finding) bool {
-			return f.Member == m.Name && f.Severity != finding.Info && f.Remedy != ""
-		})
-		if i >= 0 && v.Remedy == "" {
-			v.Remedy = "for " + m.Name + ", " + findings[i].Remedy
-		}
+		v.Remedy = cmp.Or(v.Remedy, remedyFor(m, findings))
 	}
-	if more := len(others) - namesShown; more > 0 {
-		v.Reasons = append(v.Reasons, fmt.Sprintf("and %d more", more))
-	}
+	v.Reasons = firstFew(v.Reasons)
 	v.Remedy = cmp.Or(v.Remedy, "Remove the obstacle of one standby, or add one. tanistctl doctor checks each in depth")
 	return v
 }
 
-// distance ranks a member that cannot take over. In synchronous mode only the synchronous standbys
-// count, and a healthy member is barred on purpose.
-func distance(m Member) int {
-	switch {
-	case m.Role == "sync_standby", m.Role == "quorum_standby":
-		return 0
-	case m.Role == roleGone:
-		return 2
-	case m.Level != OK:
-		return 1
+func remedyFor(m Member, findings []finding.Finding) string {
+	for _, f := range findings {
+		if f.Member == m.Name && f.Severity != finding.Info && f.Remedy != "" {
+			return "for " + m.Name + ", " + f.Remedy
+		}
 	}
-	return 3
+	if m.State == stateSilent {
+		return "Check the host and the agent of " + m.Name
+	}
+	return ""
+}
+
+func firstFew(lines []string) []string {
+	if more := len(lines) - namesShown; more > 0 {
+		return append(lines[:namesShown], fmt.Sprintf("and %d more", more))
+	}
+	return lines
 }
 
 func whatIsLost(s Snapshot) string {
