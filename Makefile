@@ -197,6 +197,12 @@ setups: packages-test tools $(RELEASE:%=bin/release/%/tanist)
 	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./bench setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
 		-patroni '$(PATRONI)' -releases '$(subst $() ,:,$(RELEASE:%=bin/release/%))' $(BENCH)
 
+# The alert rules under promtool, and the rules and the dashboard's queries on a real Prometheus beside a real cluster.
+.PHONY: test-monitoring
+test-monitoring: packages-test
+	@scripts/install-packages monitoring
+	CI=true MONITORING=1 $(GOTEST) -count=1 -v -run TestMonitoring ./e2e
+
 # The programs of an earlier release, from the history: make bin/release/c1d8c39/tanist bench-failover BENCH='-against bin/release/c1d8c39'
 bin/release/%/tanist:
 	@rm -rf $(@D) && mkdir -p $(@D)/source

@@ -59,6 +59,10 @@ type Status struct {
 	// authority by it, or another member's promise. Zero: it is not.
 	FailsafeUntil time.Time
 
+	// CommitsBlockedSince is since when this primary has had fewer synchronous standbys than its
+	// commits wait for. It is zero if it has enough.
+	CommitsBlockedSince time.Time
+
 	Delayed       bool   // the server is a standby with recovery_min_apply_delay, and has WAL left to replay
 	CloneFailures int    // how many copies into the data directory have failed in a row
 	CloneProblem  string // why the last copy failed

@@ -9,6 +9,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -21,6 +23,10 @@ func (h *Handler) getMetrics(w http.ResponseWriter, _ *http.Request) {
 	s.addServerMetrics()
 	s.addClusterMetrics()
 	s.addTanistMetrics(h.Release)
+	s.addAlertMetrics()
+	s.addFindings()
+	s.addLeaderChange()
+	s.addCertificates(h.certificates())
 	w.Header().Set("Content-Type", metricsContentType)
 	_, _ = w.Write(s.out.text())
 }
@@ -38,10 +44,11 @@ const (
 	counterType = "counter"
 )
 
+// addSample adds one sample. extra holds further labels, each as its name and its value.
 func (s scrape) addSample(kind, name, help string, value float64, extra ...string) {
 	labels := map[string]string{"scope": s.st.Scope, "name": s.st.Name}
-	if len(extra) == 2 {
-		labels[extra[0]] = extra[1]
+	for pair := range slices.Chunk(extra, 2) {
+		labels[pair[0]] = pair[1]
 	}
 	s.out.add(kind, name, help, value, labels)
 }
@@ -183,6 +190,76 @@ func (s scrape) addTanistMetrics(release string) {
 		s.addSample(counterType, "tanist_rule_total",
 			"How often a decision was made by each rule.",
 			float64(count), "rule", string(rule))
+	}
+}
+
+// addAlertMetrics adds what lets an alert tell a fault from a setting, without knowing the settings.
+func (s scrape) addAlertMetrics() {
+	st := s.st
+	blocked := 0.0
+	if !st.CommitsBlockedSince.IsZero() {
+		blocked = max(0, s.now.Sub(st.CommitsBlockedSince).Seconds())
+	}
+	s.gauge("tanist_commits_blocked_seconds",
+		"Seconds for which this primary has had fewer synchronous standbys than its commits wait for, 0 otherwise.",
+		blocked)
+	s.boolGauge("tanist_store_failing",
+		"Value is 1 if the store did not answer the last request, 0 otherwise.",
+		st.StoreProblem != "")
+	s.boolGauge("tanist_replay_delayed",
+		"Value is 1 if recovery_min_apply_delay holds back the replay, 0 otherwise.",
+		st.Delayed)
+	readsOnlyArchive := st.Settings.Tags.NoStream
+	if s.standbyLeader {
+		readsOnlyArchive = st.Settings.Standby.Host == ""
+	}
+	s.boolGauge("tanist_stream_expected",
+		"Value is 1 on a standby, unless it is set to read only the archive or its replay is delayed, 0 otherwise.",
+		s.standby && !readsOnlyArchive && !st.Delayed)
+}
+
+// addFindings counts the findings. Their messages are no labels, as each wording would be a series.
+func (s scrape) addFindings() {
+	type labels struct{ kind, severity, member string }
+	counts := map[labels]int{}
+	for _, f := range s.st.Findings {
+		counts[labels{string(f.Kind), string(f.Severity), f.Member}]++
+	}
+	for l, count := range counts {
+		s.addSample(gaugeType, "tanist_findings",
+			"Number of current findings of this node. The label member is empty for one about the whole cluster.",
+			float64(count), "kind", l.kind, "severity", l.severity, "member", l.member)
+	}
+}
+
+// addLeaderChange describes the last change of leader that the store has recorded.
+func (s scrape) addLeaderChange() {
+	events := s.st.Cluster.Events
+	if len(events) == 0 {
+		return
+	}
+	last := events[len(events)-1]
+	s.gauge("tanist_leader_change_timestamp_seconds",
+		"Epoch seconds of the cluster's last change of leader.",
+		epochSeconds(last.At))
+	outage := overview.OutageOf(last)
+	s.addSample(gaugeType, "tanist_leader_change_seconds",
+		"Seconds without a writable primary in the last change of leader: measured, at most, or at least.",
+		outage.Length.Seconds(), "precision", string(outage.Precision))
+	for phase, length := range map[string]time.Duration{"election": last.Vacant, "promotion": last.Promoted} {
+		s.addSample(gaugeType, "tanist_leader_change_phase_seconds",
+			"Seconds that the election and the promotion took in the last change of leader.",
+			length.Seconds(), "phase", phase)
+	}
+}
+
+// addCertificates names each certificate by its use. Its path is only for those who pass the guard
+// of GET /doctor.
+func (s scrape) addCertificates(all []doctor.Certificate) {
+	for _, c := range all {
+		s.addSample(gaugeType, "tanist_certificate_expiry_timestamp_seconds",
+			"Epoch seconds at which a certificate of this member expires.",
+			float64(c.NotAfter.Unix()), "use", c.Use)
 	}
 }
 

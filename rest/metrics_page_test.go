@@ -13,7 +13,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest"
 	"github.com/tanist-ha/tanist/rest/resttest"
@@ -22,13 +25,14 @@ import (
 const metricsPageHead = `# Metrics
 
 Each member serves these metrics for Prometheus at ~GET /metrics~.
-[Operations](operations.md#alarms) says which ones to alert on.
+[Monitoring](monitoring.md) has the alerts and the dashboard that use them.
 
 * Every metric has the labels ~scope~ (the cluster) and ~name~ (the member).
 * Metrics that begin with ~patroni_~ have Patroni's names and types.
   That is why WAL positions are counters.
 * ~tanist_ailing~ has one sample for each current [problem](operations.md#unhealthy-servers),
   and none on a healthy member.
+* ~tanist_findings~ has samples only while there are [findings](findings.md).
 * ~tanist_rule_total~ has one sample for each [rule](rules.md) that has made a decision.
 
 | metric | type | more labels | description |
@@ -41,18 +45,28 @@ type describedMetric struct {
 	labels           []string // without scope and name
 }
 
+// oneCertificate is the doctor of a member with a certificate.
+type oneCertificate struct{ doctor.Service }
+
+func (oneCertificate) Certificates() []doctor.Certificate {
+	return []doctor.Certificate{{Use: "restapi", NotAfter: resttest.Started()}}
+}
+
 // scrapeAllMetrics requests the metrics of a member that has a sample of each one.
 func scrapeAllMetrics(t *testing.T) []describedMetric {
 	t.Helper()
 	now := resttest.Started()
 	status := resttest.Primary("n1", now, resttest.Cluster("n1", "n2"))
 	status.Ails = []postgres.Ailment{{Kind: postgres.CommitsBlocked}}
+	status.Findings = []finding.Finding{finding.New(finding.CommitsBlocked, "n1", "commits wait")}
+	status.Cluster.Events = []dcs.Event{{At: now, Leader: "n1"}}
 	status.RuleCounts = map[ha.RuleID]uint64{"sync.keep": 1}
 	handler, err := rest.NewHandler(rest.Config{
-		Node:  resttest.NewNode(now, status),
-		Store: resttest.NewStore(status.Cluster),
-		Peers: resttest.Peers{},
-		Patch: func(old, _ []byte) ([]byte, bool, error) { return old, false, nil },
+		Node:   resttest.NewNode(now, status),
+		Store:  resttest.NewStore(status.Cluster),
+		Peers:  resttest.Peers{},
+		Doctor: oneCertificate{},
+		Patch:  func(old, _ []byte) ([]byte, bool, error) { return old, false, nil },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -86,6 +87,7 @@ func TestMetrics(t *testing.T) {
 				"patroni_postmaster_start_time":   "1.784535302118211e+09",
 				"patroni_replica":                 "1",
 				"patroni_sync_standby":            "1",
+				"tanist_stream_expected":          "1",
 				"patroni_xlog_received_location":  "1.00663296e+08",
 				"patroni_xlog_replayed_location":  "1.00663296e+08",
 				"patroni_xlog_replayed_timestamp": "1.784538902118211e+09",
@@ -187,6 +189,66 @@ func TestFailsafeMetrics(t *testing.T) {
 		got := scrapeValues(t, send(handlerFor(t, st), "GET", "/metrics", "").Body.String())
 		if got["patroni_failsafe_mode_enabled"] != "1" || got["patroni_failsafe_member"] != want {
 			t.Errorf("with %s in /failsafe: %v", listed, got)
+		}
+	}
+}
+
+func TestMetricsForAlerts(t *testing.T) {
+	leadsStandbyCluster := func(host string) func(*ha.Status) {
+		return func(st *ha.Status) {
+			st.Role, st.Settings.StandbyCluster, st.Settings.Standby.Host = dcs.RoleStandbyLeader, true, host
+		}
+	}
+	for name, tc := range map[string]struct {
+		st   ha.Status
+		want map[string]string
+	}{
+		"blocked commits": {
+			with(primary(), func(st *ha.Status) { st.CommitsBlockedSince = now.Add(-42 * time.Second) }),
+			map[string]string{"tanist_commits_blocked_seconds": "42", "tanist_stream_expected": "0"},
+		},
+		"no store": {
+			with(replica(), func(st *ha.Status) { st.StoreProblem = "timeout" }),
+			map[string]string{"tanist_store_failing": "1", "tanist_stream_expected": "1"},
+		},
+		"delayed": {
+			with(replica(), func(st *ha.Status) { st.Delayed = true }),
+			map[string]string{"tanist_replay_delayed": "1", "tanist_stream_expected": "0"},
+		},
+		"nostream": {
+			with(replica(), func(st *ha.Status) { st.Settings.Tags.NoStream = true }),
+			map[string]string{"tanist_stream_expected": "0"},
+		},
+		"standby leader":   {with(replica(), leadsStandbyCluster("db")), map[string]string{"tanist_stream_expected": "1"}},
+		"only the archive": {with(replica(), leadsStandbyCluster("")), map[string]string{"tanist_stream_expected": "0"}},
+		"findings of one kind": {
+			with(primary(), func(st *ha.Status) {
+				st.Findings = []finding.Finding{
+					finding.New(finding.SlotLost, "n1", "slot a"), finding.New(finding.SlotLost, "n1", "slot b"),
+				}
+			}),
+			map[string]string{`tanist_findings kind="slot-lost" member="n1" severity="warning"`: "2"},
+		},
+		"changes of leader": {
+			with(replica(), func(st *ha.Status) {
+				st.Cluster.Events = []dcs.Event{{At: time.Unix(1, 0)}, {
+					At: time.Unix(1000, 0), Vacant: time.Second, Promoted: time.Second / 4,
+					Unwritable: 47 * time.Second, Estimated: true,
+				}}
+			}),
+			map[string]string{
+				"tanist_leader_change_timestamp_seconds":               "1000",
+				`tanist_leader_change_seconds precision="at most"`:     "47",
+				`tanist_leader_change_phase_seconds phase="election"`:  "1",
+				`tanist_leader_change_phase_seconds phase="promotion"`: "0.25",
+			},
+		},
+	} {
+		got := scrapeValues(t, send(handlerFor(t, tc.st), "GET", "/metrics", "").Body.String())
+		for sample, want := range tc.want {
+			if got[sample] != want {
+				t.Errorf("%s: %s is %q, want %s", name, sample, got[sample], want)
+			}
 		}
 	}
 }

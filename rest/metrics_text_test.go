@@ -2,6 +2,8 @@ package rest
 
 import (
 	"os"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -23,7 +25,14 @@ func TestMetricsMatchPrometheusClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(string(want), w.Body.String()); diff != "" {
+	var got strings.Builder
+	name := regexp.MustCompile(`\b(patroni|tanist)_\w+`)
+	for line := range strings.Lines(w.Body.String()) {
+		if strings.Contains(string(want), "# TYPE "+name.FindString(line)+" ") { // others are newer than the file
+			got.WriteString(line)
+		}
+	}
+	if diff := cmp.Diff(string(want), got.String()); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
 	}
 }

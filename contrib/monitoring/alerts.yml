@@ -73,7 +73,7 @@ groups:
 
       # The kinds that are left out here and in TanistFinding have an alert of their own.
       - alert: TanistCriticalFinding
-        expr: group by (scope, member, kind) (tanist_findings{severity="critical", kind!~"commits-blocked"})
+        expr: group by (scope, member, kind) (tanist_findings{severity="critical", kind!="commits-blocked"})
         for: 1m
         labels:
           severity: critical
@@ -82,7 +82,10 @@ groups:
           remedy: "`tanistctl list` shows the finding with its remedy."
 
       - alert: TanistFinding
-        expr: group by (scope, member, kind) (tanist_findings{severity="warning", kind!~"commits-blocked"})
+        expr: |
+          group by (scope, member, kind) (
+            tanist_findings{severity="warning", kind!~"certificate-expires|early-commits|member-paused|pause-forgotten"}
+          )
         for: 10m
         labels:
           severity: warning
@@ -145,11 +148,11 @@ groups:
           remedy: "`tanistctl events` and the agent's log have the reason."
 
       - alert: TanistCertificateExpires
-        expr: tanist_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: tanist_certificate_expiry_timestamp_seconds - time() < 21 * 86400
         labels:
           severity: warning
         annotations:
-          summary: "The certificate {{ $labels.file }} on {{ $labels.name }} of {{ $labels.scope }} expires within 14 days, or has expired."
+          summary: "The certificate for {{ $labels.use }} on {{ $labels.name }} of {{ $labels.scope }} expires within 21 days, or has expired."
           remedy: "Renew it, and run `tanistctl reload`. `tanistctl doctor` lists all certificates."
 
       - alert: TanistCommitsDoNotWait
@@ -201,5 +204,5 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: "The leader of {{ $labels.scope }} has changed in the last 15 minutes."
+          summary: "{{ $labels.scope }} has elected a leader in the last 15 minutes."
           remedy: "`tanistctl events` has the cause. `tanistctl doctor` says whether another failover would work."
