@@ -13,7 +13,7 @@ var patientKinds = []finding.Kind{
 	finding.NotFollowing, finding.SlotWithoutCopy, finding.SlotWALLevel, finding.SlotMismatch,
 	finding.SlotBeingCreated, finding.WALNotArchived, finding.LeaderNotMember, finding.PatroniMembers,
 	finding.CopyRunning, finding.CopyFailed, finding.DataUnusable, finding.LockedOut, finding.ConfigNotApplied,
-	finding.StoreReplaced, finding.ClockJumped, finding.RestartPending, finding.MemberGone,
+	finding.StoreReplaced, finding.ClockJumped, finding.RestartPending, finding.MemberGone, finding.ReplayPaused,
 }
 
 const patience = time.Minute

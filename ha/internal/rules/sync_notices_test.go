@@ -31,7 +31,8 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 			p := newFakePrimary(tt.settings, "b")
 			reported := func(want bool) {
 				t.Helper()
-				for _, text := range []string{Member(&p.v).TanistAils, strings.Join(Sentences(Findings(p.now, &p.v)), "\n")} {
+				findings := strings.Join(Sentences(Findings(p.now, &p.v)), "\n")
+				for _, text := range []string{Member(&p.v).TanistAils, findings} {
 					if strings.Contains(text, "commits wait") != want {
 						t.Fatalf("want a report: %t; got %q", want, text)
 					}

@@ -44,7 +44,7 @@ func TestFindings(t *testing.T) {
 			want:    []string{"member-gone x: gone at 5s"},
 		},
 		"harmless keys": {
-			config: `{"master_start_timeout":9,"postgresql":{"pg_ctl_timeout":60,"parameters":{"wal_keep_segments":8}}}`,
+			config: `{"master_start_timeout":9,"postgresql":{"pg_ctl_timeout":6,"parameters":{"wal_keep_segments":8}}}`,
 		},
 	} {
 		var cluster dcs.Cluster

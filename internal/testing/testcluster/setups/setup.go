@@ -89,6 +89,7 @@ func (s *setup) check(point Point, what string, holds step) {
 
 func (s *setup) allowNotice(pattern string) {
 	s.exempt.notices = append(s.exempt.notices, regexp.MustCompile(pattern))
+	s.allowWarning(pattern) // a finding is also logged
 }
 
 func (s *setup) allowWarning(pattern string) {

@@ -114,7 +114,6 @@ func applyAlterSystem(s *setup) {
 		return nil
 	})
 	s.allowNotice(`work_mem.*ALTER SYSTEM`)
-	s.allowWarning(`work_mem.*ALTER SYSTEM`)
 	s.check(Healed, "the settings of ALTER SYSTEM to stay", func(ctx context.Context) error {
 		for _, m := range s.members {
 			if err := m.expectValue(ctx, "1h", "show lock_timeout"); err != nil {
