@@ -24,6 +24,7 @@ var impureFiles = []string{
 	"node.go", "submit.go", "publish.go", "perform.go", "decision_log.go", "node_log.go", "roles.go",
 	"cache.go",    // writes the cached configuration beside the loop
 	"findings.go", // takes findings from other goroutines
+	"suspend.go",  // ends the loop from another goroutine
 }
 
 // root is where the module begins.
