@@ -126,6 +126,11 @@ func (d *decoder) decodeKey(c *Cluster, name string, e *Entry) {
 	case keyTanist:
 		r := decodeCached(d, c, e, decodeReserved)
 		c.Reserved = Reserved{Version: e.Version, Timeline: r.Timeline}
+	case keyUpgrade:
+		if u := decodeCached(d, c, e, decodeUpgrade); u != nil {
+			c.Upgrade = new(*u)
+			c.Upgrade.Version = e.Version
+		}
 	case keyFailsafe:
 		c.Failsafe, c.FailsafeVersion = decodeCached(d, c, e, decodeFailsafe), e.Version
 	default:

@@ -19,10 +19,11 @@ const (
 
 	// keyNews names the member that last changed more than its position, see
 	// Client.needsMemberWatch.
-	keyNews   = "news"
-	keyEvents = "events" // see Event
-	keyLeft   = "left/"  // see Departure
-	keyTanist = "tanist" // see Reserved
+	keyNews    = "news"
+	keyEvents  = "events"  // see Event
+	keyLeft    = "left/"   // see Departure
+	keyTanist  = "tanist"  // see Reserved
+	keyUpgrade = "upgrade" // see Upgrade
 )
 
 // DefaultNamespace is where Patroni keeps its clusters by default.

@@ -25,6 +25,7 @@ type Cluster struct {
 	Left            []Departure       // members whose agents have shut down cleanly, by name
 	Reserved        Reserved
 	FailsafeVersion Version
+	Upgrade         *Upgrade `json:",omitempty"` // nil: absent or garbage
 	Problems        []string // sentences about keys that could not be understood, for people
 }
 

@@ -15,7 +15,7 @@ import (
 func isClusterKey(name string) bool {
 	switch name {
 	case keyInitialize, keyLeader, keyConfig, keyStatus, keyLegacyOptime, keyFailover, keyHistory, keySync,
-		keyFailsafe, keyNews, keyEvents, keyTanist:
+		keyFailsafe, keyNews, keyEvents, keyTanist, keyUpgrade:
 		return true
 	}
 	folder, _ := path.Split(name)

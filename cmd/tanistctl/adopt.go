@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,7 +11,6 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // adopter is a store that may not see a cluster that Patroni keeps in the etcd v2 keyspace.
@@ -63,9 +60,11 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 		return nil
 	}
 	if systemID == "" {
-		if systemID, err = systemIDOf(ctx, a.cfg); err != nil {
+		control, err := readControl(ctx, a.cfg.PostgreSQL)
+		if err != nil {
 			return &hintedError{err, "run this where a member's data directory is, or give --system-identifier"}
 		}
+		systemID = control.SystemID
 	}
 	s, err := a.store(ctx, scope)
 	if err != nil {
@@ -94,22 +93,6 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 	}
 	fmt.Fprintf(a.out, "Cluster %s is adopted\n", scope)
 	return nil
-}
-
-// systemIDOf reads the identifier of the data directory that cfg names.
-func systemIDOf(ctx context.Context, cfg *config.Config) (string, error) {
-	pg := cfg.PostgreSQL
-	cmd := exec.CommandContext(ctx, pg.Program("pg_controldata"), "-D", pg.DataDir)
-	cmd.Env = append(os.Environ(), "LC_ALL=C")
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("read the system identifier: %w", err)
-	}
-	control, err := postgres.ParseControlData(string(out))
-	if err != nil {
-		return "", fmt.Errorf("read the system identifier: %w", err)
-	}
-	return control.SystemID, nil
 }
 
 // etcdV2CheckTimeout bounds the check of the v2 keyspace, which waits for each endpoint.

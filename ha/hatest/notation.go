@@ -27,7 +27,7 @@ import (
 // store, session, lease, claim, initialize, config, leader, member, vacant, changed, known, peer,
 // failover, failed-request, history, reserved, optime, local, upstream, slot, absent, task, last,
 // handover, rejoin, fence, failsafe, watchdog, pause, busy, shutdown, command, order, scheduled,
-// sync, sync-before, sender, and the single words adopted, took-over, killed, problem,
+// sync, sync-before, sender, upgrade, and the single words adopted, took-over, killed, problem,
 // promote-failures, succeeds, unpublished.
 type Situation struct {
 	Now  time.Time
@@ -86,6 +86,7 @@ var lineParsers = map[string]func(*situationBuilder, *wordScanner){
 	"failed-request":   parseFailedRequest,
 	"history":          parseHistory,
 	"reserved":         parseReserved,
+	"upgrade":          parseUpgrade,
 	"optime":           parseOptime,
 	"local":            parseLocal,
 	"upstream":         parseUpstream,

@@ -303,6 +303,27 @@ func parseReserved(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Reserved = dcs.Reserved{Version: 40, Timeline: uint32(w.number())}
 }
 
+// parseUpgrade: MEMBER from SYSID [at LSN] [rollback] [led]: the record of a major upgrade to the
+// system of /initialize. With led, it is older than the reservation.
+func parseUpgrade(s *situationBuilder, w *wordScanner) {
+	c := &s.v.Store.Cluster
+	c.Upgrade = &dcs.Upgrade{Version: 41, Member: w.next(), SystemID: c.Initialize.SystemID}
+	for w.hasMore() {
+		switch x := w.next(); x {
+		case "from":
+			c.Upgrade.Former.SystemID = w.next()
+		case "at":
+			c.Upgrade.Checkpoint = uint64(w.lsn())
+		case "rollback":
+			c.Upgrade.Rollback = true
+		case "led":
+			c.Upgrade.Version = 1
+		default:
+			w.failUnknownWord(x)
+		}
+	}
+}
+
 // parseOptime: LSN: the leader's last known position.
 func parseOptime(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Status.Optime = uint64(w.lsn())

@@ -172,7 +172,7 @@ func stopHungServer(now time.Time, v *state.View, a *postgres.Ailment) state.Run
 
 // leaderStartFailed hands over when the server cannot be started (safety section 15). After the
 // first failure it does so if a standby could lead. After the third it releases the key in any
-// case.
+// case, unless only this member has the data of a major upgrade.
 func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	n, what, state := v.Local.StartFailures, "the server failed to start", dcs.StateStartFailed
 	if v.PromoteFailures >= 3 { // it was stopped for that, or has ended
@@ -180,6 +180,9 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	}
 	if v.IsRunning() || n == 0 {
 		return pass("no failed start")
+	}
+	if awaitsFirstStart(v) && !v.Store.Cluster.Upgrade.Rollback {
+		return pass("no other member has the upgraded data")
 	}
 	if n >= 3 && v.Local.Unswept {
 		return wait(what + " three times: leftover server processes are not killed yet")
@@ -296,8 +299,8 @@ func renewFirst(now time.Time, v *state.View) Verdict {
 
 // leaderStart starts a server that is down while we hold the key. It starts as the primary only
 // with the fence armed (safety 5.3), and only if it was the primary under this same key, which no
-// other member can have held since, or if vacant.resume took the key. Otherwise it starts as a
-// standby and is then promoted.
+// other member can have held since, or if vacant.resume or vacant.upgraded took the key. Otherwise it
+// starts as a standby and is then promoted.
 func leaderStart(now time.Time, v *state.View) Verdict {
 	if v.IsRunning() {
 		return pass("the server runs")
@@ -306,11 +309,14 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 		return waitBecause("we hold the leader key, and there is no data to start", v.Local.Obs.Problem)
 	}
 	start := act("had the session lock, starting as a secondary first", standbyStart(v, state.WhyCrash))
-	if v.Local.Obs.Standby || v.Lease.Late {
+	if v.Local.Obs.Standby || v.Lease.Late && !awaitsFirstStart(v) {
 		return start // it needs no authority
 	}
 	if why, _ := whyBlocked(now, v, start.Do); why != "" {
 		return start // the start has to wait, so nothing is prepared for it yet
+	}
+	if d := prepareFirstStart(v); d.matched {
+		return d
 	}
 	if d := renewFirst(now, v); d.matched {
 		return d

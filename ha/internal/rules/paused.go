@@ -103,6 +103,9 @@ func pausedAcquire(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.IsVacant() || !v.IsPrimary() || v.IsClosedToClients():
 		return pass("somebody leads, or the server is not a primary")
+	case v.StoreHasOtherCluster():
+		return wait("this primary is of system %s, and the cluster of %s: it does not lead",
+			v.LocalSystemID(), v.SystemID()).asFailure()
 	case v.Store.Urgent:
 		return act("is the leader key still free?", state.LoadCluster{})
 	case sessionTooOld(now, v):
@@ -123,5 +126,8 @@ func pausedVacant(now time.Time, v *state.View) Verdict {
 // far as we know. The store may be unreachable for a long time.
 func LeadsInMaintenance(v *state.View) bool {
 	l, last := v.Store.Cluster.Leader, v.Vacancy.LastName
+	if v.StoreHasOtherCluster() && !v.StoreChanged() {
+		return false
+	}
 	return v.IsPaused() && v.IsPrimary() && (l == nil || l.Name == v.Self.Name) && (last == "" || last == v.Self.Name)
 }

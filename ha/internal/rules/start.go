@@ -15,6 +15,7 @@ var startRules = []Rule{
 	{"start.store-unknown", startStoreUnknown},
 	{"start.name-taken", reportsFailure(startNameTaken)},
 	{"start.slot-taken", reportsFailure(startSlotTaken)},
+	{"start.former-data", startFormerData},
 	{"start.other-cluster", reportsFailure(startOtherCluster)},
 	{"start.data-unusable", reportsFailure(startDataUnusable)},
 	{"start.take-over", startTakeOver},
@@ -130,7 +131,8 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 		" belongs to a different cluster: " + theirs + " != " + mine +
 		"; the data directory is untouched: move it elsewhere to reinitialize this node. If all of " + v.Self.Scope +
 		" was restored or bootstrapped again: stop its members, " +
-		"and delete the keys of the old cluster from the store, or choose another scope"
+		"and delete the keys of the old cluster from the store, or choose another scope. " +
+		"If pg_upgrade made this directory: run tanistctl adopt-upgrade here first"
 	return act("system ID mismatch", state.Quit{Problem: problem})
 }
 

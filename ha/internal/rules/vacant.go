@@ -16,6 +16,7 @@ import (
 // vacantRules say what a node with data does while nobody holds the leader key (safety section 3).
 var vacantRules = []Rule{
 	{"vacant.handed-over", vacantHandedOver},
+	{"vacant.upgraded", vacantUpgraded},
 	{"vacant.resume", vacantResume},
 	{"vacant.down", vacantDown},
 	{"vacant.not-ready", vacantNotReady},

@@ -22,6 +22,8 @@ func describeStoreChange(was, is *dcs.Cluster) string {
 		return ""
 	case is.Initialize == nil:
 		return "the store was wiped (/initialize is gone, and there is no leader key)"
+	case is.Upgrade != nil && is.Upgrade.SystemID == is.Initialize.SystemID && is.Upgrade.Version > was.Version:
+		return "" // an operator has replaced the cluster's data in this store (safety 17)
 	case is.Initialize.SystemID != was.Initialize.SystemID:
 		return "the store holds another cluster (/initialize is another one, and there is no leader key)"
 	}

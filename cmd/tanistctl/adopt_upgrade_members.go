@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// checkServersStopped fails unless the server of each member is known to be down (safety 17.1).
+// assumed names those for which the operator vouches.
+func (a *app) checkServersStopped(ctx context.Context, c *dcs.Cluster, assumed []string) error {
+	client, err := a.restClient()
+	if err != nil {
+		return err
+	}
+	members := mentionedMembers(c)
+	var running, unknown []string
+	for i, answer := range client.Poll(ctx, members) {
+		name := members[i].Name
+		switch {
+		case answer.Reachable && !isDown(answer.State):
+			running = append(running, fmt.Sprintf("%s (%s)", name, answer.State))
+		case answer.Reachable && answer.FailsafeActive:
+			running = append(running, "a leader that "+name+" has accepted in failsafe mode")
+		case answer.Reachable, name == a.cfg.Name, slices.Contains(assumed, name), leftWithServerDown(c, name):
+		default:
+			unknown = append(unknown, name)
+		}
+	}
+	switch {
+	case len(running) > 0:
+		return &hintedError{
+			errors.New("not all servers are stopped: " + strings.Join(running, ", ")),
+			"run tanistctl pause --wait, and stop them with pg_ctl",
+		}
+	case len(unknown) > 0:
+		return &hintedError{
+			errors.New("no agent answers for " + strings.Join(unknown, ", ") + ": a server may run there without it"),
+			"make sure that none does, and add --assume-stopped " + strings.Join(unknown, ","),
+		}
+	}
+	return nil
+}
+
+// isDown reports whether a member in this state has no server, and is not about to start one.
+func isDown(s dcs.State) bool {
+	return s == dcs.StateStopped || s == dcs.StateCrashed || s == dcs.StateStartFailed
+}
+
+// leftWithServerDown reports whether the member's agent has shut down after its server.
+func leftWithServerDown(c *dcs.Cluster, name string) bool {
+	isBack := slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
+	return !isBack && slices.ContainsFunc(c.Left, func(d dcs.Departure) bool {
+		return d.Name == name && isDown(d.State)
+	})
+}
+
+// mentionedMembers lists all members that any key names, with their REST addresses where known. The
+// member key of an agent that has died is gone, while its server may run.
+func mentionedMembers(c *dcs.Cluster) []dcs.Member {
+	urls := map[string]string{lastLeader(*c): ""}
+	for _, d := range c.Left {
+		urls[d.Name] = ""
+	}
+	if s := c.Sync; s != nil {
+		for name := range strings.SplitSeq(s.Leader+","+s.Standby, ",") {
+			urls[strings.TrimSpace(name)] = ""
+		}
+	}
+	maps.Copy(urls, c.Failsafe)
+	for _, m := range c.Members {
+		urls[m.Name] = m.Data.APIURL
+	}
+	delete(urls, "")
+	slots := map[string]bool{}
+	for name := range urls {
+		slots[postgres.SlotName(name)] = true
+	}
+	for _, slot := range c.Status.RetainSlots {
+		if !slots[slot] {
+			urls[slot] = ""
+		}
+	}
+	var members []dcs.Member
+	for _, name := range slices.Sorted(maps.Keys(urls)) {
+		members = append(members, dcs.Member{Name: name, Data: dcs.MemberData{APIURL: urls[name]}})
+	}
+	return members
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// upgradePlan is what adopt-upgrade would do.
+type upgradePlan struct {
+	done    bool // an earlier run has done it
+	record  dcs.Upgrade
+	summary string // for the operator
+}
+
+// planUpgrade decides whether the data directory of member name may become the cluster's (safety
+// 17.1).
+func planUpgrade(c *dcs.Cluster, name string, dir dataDir, rollback bool) (upgradePlan, error) {
+	if c.Initialize == nil || !dcs.ValidSystemID(c.Initialize.SystemID) {
+		return refusePlan("start the agent: it enters its data directory into an empty store",
+			"the store has no system identifier to replace")
+	}
+	last := c.Upgrade
+	if last != nil && last.SystemID != c.Initialize.SystemID {
+		last = nil // /initialize was replaced in another way since
+	}
+	isCurrent := dir.SystemID == c.Initialize.SystemID
+	isFormer := last != nil && dir.SystemID == last.Former.SystemID
+	switch {
+	case isCurrent && last != nil && last.Member == name && last.Rollback == rollback:
+		return upgradePlan{done: true}, nil
+	case isCurrent:
+		return refusePlan("set postgresql.bin_dir and postgresql.data_dir to the other version first",
+			"%s (PostgreSQL %d) has the cluster's present data", dir.path, dir.major)
+	case isFormer && !rollback:
+		return refusePlan("the command is for one member only, and has run on "+last.Member+
+			"; to return to these data, add --rollback",
+			"%s (PostgreSQL %d) has the cluster's former data", dir.path, dir.major)
+	case rollback && !isFormer:
+		return refusePlan("name the old directory in postgresql.data_dir",
+			"%s (system %s) is not from before the cluster's last upgrade", dir.path, dir.SystemID)
+	case c.Leader != nil && c.Leader.Name != name:
+		return refusePlan("pause the cluster and stop all servers; the key is released within loop_wait",
+			"%s holds the leader key", c.Leader.Name)
+	case dir.inUse || dir.State != postgres.ControlShutDown && dir.State != postgres.ControlShutDownInRecovery:
+		return refusePlan("stop it with pg_ctl; after a crash, start it first",
+			"the server of %s runs, or was not shut down cleanly", dir.path)
+	case rollback:
+		return planRollback(c, name, dir)
+	}
+	return planForward(c, last, name, dir)
+}
+
+// planForward checks that dir comes from the data that the cluster had last. last may be nil.
+func planForward(c *dcs.Cluster, last *dcs.Upgrade, name string, dir dataDir) (upgradePlan, error) {
+	former, leader := formerCluster(c), lastLeader(*c)
+	if last != nil && !last.Rollback && !c.LedSinceUpgrade() {
+		// pg_upgrade was repeated. The first result was never used, and the way back stays the same.
+		former, leader = last.Former, last.Member
+	}
+	switch {
+	case leader != "" && leader != name:
+		return refusePlan("run pg_upgrade and this command on "+leader,
+			"%s was the last leader: the data of %s may lack commits", leader, name)
+	case dir.State != postgres.ControlShutDown:
+		return refusePlan("name the directory that pg_upgrade has made", "%s is a standby's", dir.path)
+	case dir.Checkpoint <= postgres.LSN(former.Optime): // pg_upgrade continues after the old WAL
+		return refusePlan("has pg_upgrade run, on the last leader's data, and printed Upgrade Complete?",
+			"the WAL of %s ends at %s, and the cluster had reached %s: it is not the upgrade of the cluster's data",
+			dir.path, dir.Checkpoint, postgres.LSN(former.Optime))
+	}
+	return upgradePlan{
+		record: dcs.Upgrade{SystemID: dir.SystemID, Member: name, Checkpoint: uint64(dir.Checkpoint), Former: former},
+		summary: describeReplacement(c, name, dir) +
+			"\nGo on only if pg_upgrade has printed Upgrade Complete. The new version needs a new WAL archive.",
+	}, nil
+}
+
+// planRollback checks dir, which has the data from before c.Upgrade.
+func planRollback(c *dcs.Cluster, name string, dir dataDir) (upgradePlan, error) {
+	last, led := c.Upgrade, c.LedSinceUpgrade()
+	plan := upgradePlan{
+		record:  dcs.Upgrade{SystemID: dir.SystemID, Member: name, Rollback: true, Former: formerCluster(c)},
+		summary: describeReplacement(c, name, dir),
+	}
+	wasPrimary := name == last.Member && dir.State == postgres.ControlShutDown
+	timeline := postgres.Timeline(last.Former.Timeline)
+	switch {
+	case last.Rollback:
+		return refusePlan("run pg_upgrade again, into a new directory",
+			"%s is of an upgrade that was rolled back", dir.path)
+	case wasPrimary && led && dir.Timeline <= timeline: // a restored backup is on a later one
+		return refusePlan("roll back on a standby, or restore a backup of the old version",
+			"the new version was started, and has changed the files that %s shares with it", dir.path)
+	case wasPrimary && !led && dir.Timeline >= timeline && uint64(dir.Checkpoint) >= last.Former.Optime:
+		plan.record.Checkpoint = uint64(dir.Checkpoint)
+		return plan, nil
+	}
+	if led {
+		plan.summary += "\nAll that was written since the upgrade is lost."
+	}
+	if end := uint64(dir.end()); end < last.Former.Optime {
+		plan.summary += fmt.Sprintf("\nIt may also lack %d bytes of WAL from before the upgrade: "+
+			"is another standby further?", last.Former.Optime-end)
+	}
+	plan.summary += "\nUnlogged tables will be empty."
+	return plan, nil
+}
+
+// formerCluster is what the way back needs of c.
+func formerCluster(c *dcs.Cluster) dcs.FormerCluster {
+	return dcs.FormerCluster{
+		SystemID: c.Initialize.SystemID,
+		Timeline: max(c.Reserved.Timeline, c.History.Timeline(), 1),
+		Optime:   c.Status.Optime,
+	}
+}
+
+func describeReplacement(c *dcs.Cluster, name string, dir dataDir) string {
+	return fmt.Sprintf("%s of %s (PostgreSQL %d, system %s) replaces the cluster's data (system %s).",
+		dir.path, name, dir.major, dir.SystemID, c.Initialize.SystemID)
+}
+
+func refusePlan(hint, format string, args ...any) (upgradePlan, error) {
+	return upgradePlan{}, &hintedError{fmt.Errorf(format, args...), hint}
+}

@@ -1,0 +1,160 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+// TestMajorUpgrade plays docs/major-upgrade.md on the embedded etcd, with all that an upgrade has to
+// carry along: strict synchronous mode, failsafe mode, config_dir, slots and an archive.
+func TestMajorUpgrade(t *testing.T) {
+	for _, versions := range majorUpgrades(t) {
+		t.Run(versions.String(), func(t *testing.T) {
+			u := startUpgradeCluster(t, versions, testcluster.EmbedEtcdStore, true)
+			u.query(u.leader, "select pg_create_logical_replication_slot('own', 'pgoutput')")
+			u.query(u.leader, "select pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) "+
+				"from pg_replication_slots where slot_type = 'logical'")
+			u.stopAndUpgrade()
+			u.play(u.leader, stepAdopt)
+			u.restartAgents(u.leader)
+			u.awaitLeader(u.leader)
+			u.expect(u.leader, "t", "select current_setting('synchronous_standby_names') <> ''")
+			u.restartAgents(u.standbys...)
+			u.checkUpgraded()
+
+			slots := "select string_agg(slot_name, ' ' order by slot_name) from pg_replication_slots " +
+				"where slot_name not like 'node%'"
+			if versions.old.major >= 17 {
+				u.awaitQuery(u.leader, "backup changes own", slots)
+			} else {
+				u.awaitQuery(u.leader, "backup changes", slots)
+			}
+			segment := u.query(u.leader, "select pg_walfile_name(pg_switch_wal())")
+			eventually(t, segment+" is in the new archive", func() (bool, string) {
+				_, err := os.Stat(filepath.Join(u.archive(versions.new), segment))
+				return err == nil, fmt.Sprint(err)
+			})
+			u.awaitSyncKey("a standby is synchronous", func(v string) bool { return strings.Contains(v, `by":"node`) })
+			u.ctl("switchover", "--force")
+			u.writeAndAwait(u.awaitHealthy(), "after_switchover", u.Nodes...)
+		})
+	}
+}
+
+// TestMajorUpgradeOnOtherStores plays the page on Consul and ZooKeeper.
+func TestMajorUpgradeOnOtherStores(t *testing.T) {
+	versions := majorUpgrades(t)[0]
+	for _, kind := range []testcluster.Kind{testcluster.ConsulStore, testcluster.ZooKeeperStore} {
+		t.Run(string(kind), func(t *testing.T) {
+			u := startUpgradeCluster(t, versions, kind, false)
+			u.stopAndUpgrade()
+			u.play(u.leader, stepAdopt)
+			u.restartAgents(u.leader)
+			u.restartAgents(u.standbys...)
+			u.checkUpgraded()
+		})
+	}
+}
+
+// TestMajorUpgradeMistakes: the command refuses what could lose data, and a member that has missed
+// the upgrade neither leads nor loses its data.
+func TestMajorUpgradeMistakes(t *testing.T) {
+	u := startUpgradeCluster(t, majorUpgrades(t)[0], testcluster.EtcdStore, false)
+	present, away := u.standbys[0], u.standbys[1]
+	u.play(u.leader, stepCheck)
+	u.play(u.leader, stepStopLeader)
+	u.refuses(u.leader, "has the cluster's present data")
+	u.configure(u.new, u.leader)
+	u.refuses(u.leader, "is not the upgrade of the cluster's data") // only initdb has run
+	u.play(u.leader, stepUpgrade)
+	u.refuses(u.leader, "not all servers are stopped")
+
+	u.play(present, stepStopStandby)
+	u.mustDo(away.Stop) // in maintenance mode its server goes on
+	u.refuses(u.leader, "no agent answers for "+away.Name)
+	u.succeeds(u.leader, "now has the data", "--assume-stopped", away.Name) // untrue, so that it comes back running
+	u.succeeds(u.leader, "nothing to do")
+	u.refuses(present, "is for one member only")
+
+	// Nobody leads, and the members with old data are asked to.
+	u.must(away.Start())
+	u.awaitCtlOutput("from before the major upgrade", "explain", away.Name)
+	u.ctl("resume")
+	eventually(t, "the old standby is stopped", func() (bool, string) {
+		_, runs := away.Postmaster()
+		return !runs, "it runs"
+	})
+	u.awaitCtlOutput("from before the major upgrade", "explain", present.Name)
+	u.checkCtlFails("", "failover", "--candidate", present.Name, "--force")
+	u.checkRefused(present, "/restart", map[string]any{}, http.StatusServiceUnavailable, "before the major upgrade")
+
+	// The first starts fail. That must not cost the unlogged tables.
+	autoConf := filepath.Join(u.leader.DataDir, "postgresql.auto.conf")
+	u.shell(u.leader, "echo 'no_such_parameter = 1' >> "+autoConf)
+	u.restartAgents(u.leader)
+	u.awaitCtlOutput("failed 3 times", "explain", u.leader.Name)
+	u.shell(u.leader, "sed -i /no_such_parameter/d "+autoConf)
+	u.awaitLeader(u.leader)
+
+	u.checkRefused(away, "/reinitialize", map[string]any{}, http.StatusServiceUnavailable, "before the major upgrade")
+	u.succeeds(u.leader, "nothing to do")
+	u.refuses(present, u.leader.Name+" holds the leader key", "--rollback")
+	u.configure(u.new, u.standbys...)
+	u.restartAgents(u.standbys...)
+	u.checkUpgraded()
+}
+
+// TestMajorUpgradeWayBack takes the three ways back of the page, one after the other.
+func TestMajorUpgradeWayBack(t *testing.T) {
+	u := startUpgradeCluster(t, majorUpgrades(t)[0], testcluster.EmbedEtcdStore, true)
+
+	u.stopAndUpgrade()
+	u.configure(u.old, u.Nodes...)
+	u.play(u.leader, "Before adopt-upgrade")
+	u.awaitLeader(u.leader)
+	u.awaitCtlOutput("Leader", "list")
+	u.ctl("resume")
+	u.checkData(u.old, "100")
+	u.removeNewVersion()
+
+	u.stopAndUpgrade()
+	u.play(u.leader, stepAdopt)
+	u.configure(u.old, u.Nodes...)
+	u.play(u.leader, "After adopt-upgrade, before the first start")
+	u.checkData(u.old, "100")
+	u.removeNewVersion()
+
+	u.stopAndUpgrade()
+	u.play(u.leader, stepAdopt)
+	u.restartAgents(u.leader)
+	u.restartAgents(u.standbys...)
+	u.checkUpgraded()
+	u.query(u.leader, "insert into kept values (0)")
+	u.ctl("pause", "--wait")
+	for _, n := range append([]*testcluster.Node{u.leader}, u.standbys...) {
+		u.shell(n, "$NEW_BIN/pg_ctl stop -D $NEW_DATA")
+	}
+	u.configure(u.old, u.Nodes...)
+	u.shell(u.leader, "mv $OLD_DATA/global/pg_control.old $OLD_DATA/global/pg_control") // against the page
+	upgraded := u.leader
+	eventually(t, "the linked directory is refused", func() (bool, string) {
+		out, code := u.adoptUpgrade(upgraded, "--rollback")
+		return code == 1 && strings.Contains(out, "the new version was started"), out
+	})
+	u.shell(upgraded, "mv $OLD_DATA $OLD_DATA.unusable")
+	u.awaitNoLeaderKey()
+	if out := u.play(u.standbys[0], "After the first start"); strings.Contains(out, "may also lack") {
+		t.Errorf("a standby that has all WAL is doubted:\n%s", out)
+	}
+	u.restartAgents(u.standbys[0], u.standbys[1], upgraded)
+	u.leader = u.awaitHealthy()
+	u.checkData(u.old, "0")
+}
