@@ -163,6 +163,12 @@ RELEASE ?= 732c243 c1d8c39
 test-upgrade: packages-test tools $(RELEASE:%=bin/release/%/tanist)
 	CI=true TANIST_RELEASE=$(subst $() ,:,$(RELEASE:%=$(CURDIR)/bin/release/%)) $(GOTEST) -count=1 -v -run TestUpgrade ./e2e
 
+# Plays docs/major-upgrade.md from each version to the next, oldest first: make test-major-upgrade PG_BINS=DIR15:DIR17:DIR18
+.PHONY: test-major-upgrade
+test-major-upgrade: packages-test tools
+	@test -n "$(PG_BINS)" || { echo "name the bin folders of two or more versions: make test-major-upgrade PG_BINS=DIR:DIR" >&2; exit 2; }
+	CI=true UPGRADE_BINS="$(PG_BINS)" $(GOTEST) -count=1 -v -run TestMajorUpgrade ./e2e
+
 # Moves a cluster of Patroni 4.1 to tanist and back, and plays the same scenarios on both. docs/patroni.md says what DIR is.
 # make test-patroni PATRONI=DIR PG_BINS=DIR:DIR
 .PHONY: test-patroni

@@ -70,10 +70,6 @@ func startUpgradeCluster(t *testing.T, versions versionPair, kind testcluster.Ki
 	dynamic := map[string]any{"loop_wait": 2}
 	if rich {
 		dynamic["synchronous_mode"], dynamic["synchronous_mode_strict"], dynamic["failsafe_mode"] = true, true, true
-		dynamic["slots"] = map[string]any{
-			"backup":  map[string]any{"type": "physical"},
-			"changes": map[string]any{"type": "logical", "database": "postgres", "plugin": "pgoutput"},
-		}
 		dynamic["postgresql"] = map[string]any{
 			"use_pg_rewind": true, "parameters": map[string]any{"wal_level": "logical", "archive_mode": "on"},
 		}
@@ -83,7 +79,7 @@ func startUpgradeCluster(t *testing.T, versions versionPair, kind testcluster.Ki
 	u.configure(u.old, u.Nodes...)
 	u.must(u.StartAll())
 	first := u.awaitHealthy()
-	eventually(t, "a switchover", func() (bool, string) { // it is refused until the slots are copied
+	eventually(t, "a switchover", func() (bool, string) { // it is refused until a standby is synchronous
 		out, code, err := u.Ctl(t.Context(), "switchover", "--force", "--leader", first.Name)
 		return code == 0 && err == nil, out
 	})
@@ -93,6 +89,11 @@ func startUpgradeCluster(t *testing.T, versions versionPair, kind testcluster.Ki
 	u.query(u.leader, "alter system set lock_timeout = '77s'")
 	u.query(u.leader, "create table kept as select generate_series(1, 1000) n")
 	u.query(u.leader, "create unlogged table unlogged_rows as select generate_series(1, 100) n")
+	if rich {
+		u.ctl("edit-config", "--force", "-s", "slots.backup={type: physical}",
+			"-s", "slots.changes={type: logical, database: postgres, plugin: pgoutput}")
+		u.awaitQuery(u.leader, "1", "select count(confirmed_flush_lsn) from pg_replication_slots")
+	}
 	u.awaitHealthy()
 	return u
 }

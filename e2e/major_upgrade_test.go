@@ -31,7 +31,7 @@ func TestMajorUpgrade(t *testing.T) {
 			u.checkUpgraded()
 
 			slots := "select string_agg(slot_name, ' ' order by slot_name) from pg_replication_slots " +
-				"where slot_name not like 'node%'"
+				"where slot_name not like 'n_'"
 			if versions.old.major >= 17 {
 				u.awaitQuery(u.leader, "backup changes own", slots)
 			} else {
@@ -42,8 +42,8 @@ func TestMajorUpgrade(t *testing.T) {
 				_, err := os.Stat(filepath.Join(u.archive(versions.new), segment))
 				return err == nil, fmt.Sprint(err)
 			})
-			u.awaitSyncKey("a standby is synchronous", func(v string) bool { return strings.Contains(v, `by":"node`) })
-			u.ctl("switchover", "--force")
+			u.awaitSyncKey("a standby is synchronous", func(v string) bool { return strings.Contains(v, `by":"n`) })
+			u.ctl("switchover", "--force", "--allow-slot-loss") // these slots have no consumers
 			u.writeAndAwait(u.awaitHealthy(), "after_switchover", u.Nodes...)
 		})
 	}

@@ -60,11 +60,9 @@ func TestDocumentedCommandsParseAndAreTested(t *testing.T) {
 
 // testedElsewhere names the tests of commands that no script runs.
 var testedElsewhere = map[string]string{
-	"tanistctl adopt":                    "TestAdopt",
-	"tanistctl adopt-upgrade":            "TestAdoptUpgrade",
-	"tanistctl adopt-upgrade --rollback": "TestAdoptUpgrade",
-	"tanistctl etcd members":             "TestEtcdMembers",
-	"tanistctl etcd remove":              "TestEtcdMembers",
+	"tanistctl adopt":        "TestAdopt",
+	"tanistctl etcd members": "TestEtcdMembers",
+	"tanistctl etcd remove":  "TestEtcdMembers",
 }
 
 // commandsInScripts collects the results of parseCommandLine for each command that the scripts run.

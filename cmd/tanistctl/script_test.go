@@ -32,6 +32,7 @@ var rewrite = flag.Bool("rewrite", false, "update the expected output in the scr
 //
 //	put [-session] KEY VALUE              write a key of cluster demo
 //	get KEY                               print a key
+//	lose request|reply                    lose that part of the next write to the store
 //	member NAME [FIELD=JSON]...           start a member and write its key
 //	answer NAME METHOD PATH CODE [BODY]   what it answers
 //	then NAME METHOD PATH CODE [BODY]     what it answers after that, once it was asked
@@ -61,6 +62,7 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"put":       in((*scriptEnv).putKey),
 			"get":       in((*scriptEnv).getKey),
+			"lose":      in((*scriptEnv).loseNextWrite),
 			"member":    in((*scriptEnv).startMember),
 			"answer":    in((*scriptEnv).setResponse),
 			"then":      in((*scriptEnv).appendResponse),
@@ -145,6 +147,19 @@ func (w *scriptEnv) getKey(ts *testscript.TestScript, args []string) {
 	for _, e := range snap.Entries {
 		fmt.Fprintln(ts.Stdout(), string(e.Value))
 	}
+}
+
+func (w *scriptEnv) loseNextWrite(ts *testscript.TestScript, args []string) {
+	fate, ok := map[string]memory.Fate{"request": memory.RequestLost, "reply": memory.ReplyLost}[args[0]]
+	if !ok {
+		ts.Fatalf("usage: lose request|reply")
+	}
+	w.backend.Inject(func(op memory.Op) (next memory.Fate) {
+		if op.Kind == "apply" {
+			next, fate = fate, memory.Served
+		}
+		return next
+	})
 }
 
 func (w *scriptEnv) startMember(ts *testscript.TestScript, args []string) {

@@ -14,6 +14,7 @@ var clientTests = []test{
 	{name: "client/term-of-a-leader", run: testTerm},
 	{name: "client/changed-ttl", run: testChangedTTL},
 	{name: "client/takeover-after-restart", run: testTakeover},
+	{name: "client/major-upgrade", run: testUpgrade},
 	{name: "client/hints", run: testClientHints},
 }
 
