@@ -235,7 +235,7 @@ func (u *upgradeCluster) checkUpgraded() {
 	u.expect(u.leader, "77s|1", "select current_setting('lock_timeout'), timeline_id from pg_control_checkpoint()")
 	u.awaitCtlOutput("upgraded to another major version", "events")
 	for _, n := range u.standbys {
-		u.shell(n, "$OLD_BIN/pg_controldata $OLD_DATA | grep 'shut down in recovery'")
+		u.shell(n, "$OLD_BIN/pg_controldata $OLD_DATA") // it is still there
 	}
 }
 

@@ -3,10 +3,12 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,7 +28,7 @@ func TestMajorUpgrade(t *testing.T) {
 			u.play(u.leader, stepAdopt)
 			u.restartAgents(u.leader)
 			u.awaitLeader(u.leader)
-			u.expect(u.leader, "t", "select current_setting('synchronous_standby_names') <> ''")
+			u.expect(u.leader, "true", "select current_setting('synchronous_standby_names') <> ''")
 			u.restartAgents(u.standbys...)
 			u.checkUpgraded()
 
@@ -64,6 +66,26 @@ func TestMajorUpgradeOnOtherStores(t *testing.T) {
 	}
 }
 
+// TestMajorUpgradeWithoutAgents: on a separate store the agents may be stopped instead of paused.
+func TestMajorUpgradeWithoutAgents(t *testing.T) {
+	u := startUpgradeCluster(t, majorUpgrades(t)[0], testcluster.EtcdStore, false)
+	u.play(u.leader, stepCheck)
+	for _, n := range append(slices.Clone(u.standbys), u.leader) {
+		u.mustDo(n.Stop)
+	}
+	u.play(u.leader, stepUpgrade)
+	u.configure(u.new, u.Nodes...)
+
+	// An agent that is started too early leaves the directory as it is.
+	u.must(u.leader.Start())
+	u.mustDo(func(ctx context.Context) error { return u.leader.WaitLog(ctx, "run tanistctl adopt-upgrade") })
+	u.mustDo(func(ctx context.Context) error { _, err := u.leader.Exit(ctx); return err })
+
+	u.succeeds(u.leader, "now has the data")
+	u.must(u.StartAll())
+	u.checkUpgraded()
+}
+
 // TestMajorUpgradeMistakes: the command refuses what could lose data, and a member that has missed
 // the upgrade neither leads nor loses its data.
 func TestMajorUpgradeMistakes(t *testing.T) {
@@ -71,10 +93,13 @@ func TestMajorUpgradeMistakes(t *testing.T) {
 	present, away := u.standbys[0], u.standbys[1]
 	u.play(u.leader, stepCheck)
 	u.play(u.leader, stepStopLeader)
+	u.restartAgents(u.leader) // a start as a standby would empty the unlogged tables
+	u.awaitCtlOutput("the server is down, and stays down", "explain", u.leader.Name)
 	u.refuses(u.leader, "has the cluster's present data")
 	u.configure(u.new, u.leader)
 	u.refuses(u.leader, "is not the upgrade of the cluster's data") // only initdb has run
 	u.play(u.leader, stepUpgrade)
+	u.awaitCtlOutput("pg_upgrade --link has disabled", "explain", u.leader.Name)
 	u.refuses(u.leader, "not all servers are stopped")
 
 	u.play(present, stepStopStandby)
@@ -84,17 +109,25 @@ func TestMajorUpgradeMistakes(t *testing.T) {
 	u.succeeds(u.leader, "nothing to do")
 	u.refuses(present, "is for one member only")
 
-	// Nobody leads, and the members with old data are asked to.
+	// Nobody leads. One member with old data comes back as a primary, and the other is asked to lead.
+	u.shell(away, "$OLD_BIN/pg_ctl promote -D $OLD_DATA")
 	u.must(away.Start())
 	u.awaitCtlOutput("from before the major upgrade", "explain", away.Name)
+	if code := away.HealthStatus(t.Context(), "/primary"); code != http.StatusServiceUnavailable {
+		t.Errorf("/primary of an old primary: %d", code)
+	}
 	u.ctl("resume")
-	eventually(t, "the old standby is stopped", func() (bool, string) {
+	eventually(t, "the old primary is stopped", func() (bool, string) {
 		_, runs := away.Postmaster()
 		return !runs, "it runs"
 	})
 	u.awaitCtlOutput("from before the major upgrade", "explain", present.Name)
 	u.checkCtlFails("", "failover", "--candidate", present.Name, "--force")
 	u.checkRefused(present, "/restart", map[string]any{}, http.StatusServiceUnavailable, "before the major upgrade")
+
+	if kv, err := u.Store.Get(t.Context(), u.Key("tanist")); kv != nil || err != nil {
+		t.Fatalf("a member has acquired the leader key: %v, %v", kv, err)
+	}
 
 	// The first starts fail. That must not cost the unlogged tables.
 	autoConf := filepath.Join(u.leader.DataDir, "postgresql.auto.conf")

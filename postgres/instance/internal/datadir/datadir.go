@@ -66,6 +66,9 @@ func (d *Dir) checkCluster() (c postgres.DataDir, problem string) {
 				"(hint: postgresql.bin_dir)", d.Path, v, d.Major)
 	}
 	switch _, err := os.Lstat(d.ControlPath()); {
+	case errors.Is(err, fs.ErrNotExist) && disk.Exists(d.ControlPath()+".old"):
+		return postgres.DataDirForeign, fmt.Sprintf("pg_upgrade --link has disabled %s "+
+			"(hint: docs/major-upgrade.md has the next steps, and the way back)", d.Path)
 	case errors.Is(err, fs.ErrNotExist):
 		return postgres.DataDirForeign, fmt.Sprintf("%s has no global/pg_control: it is not a complete cluster "+
 			"(hint: an interrupted "+
