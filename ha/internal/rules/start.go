@@ -102,6 +102,34 @@ func memberWithOurSlotName(v *state.View) *dcs.Member {
 	return nil
 }
 
+// startFormerData keeps a member out of the cluster if its data directory is from before a major
+// upgrade, or of an upgrade that was rolled back. Its server is stopped, except in maintenance
+// mode, and its data stay as they are. The agent keeps running: it may hold a vote in the embedded
+// etcd.
+func startFormerData(now time.Time, v *state.View) Verdict {
+	u := currentUpgrade(v)
+	if u == nil || !v.HasData() || v.LocalSystemID() != u.Former.SystemID {
+		return pass("no major upgrade has replaced the data directory")
+	}
+	why := "the data directory is from before the major upgrade"
+	if u.Rollback {
+		why = "the data directory is of a major upgrade that was rolled back"
+	}
+	advice := why + ", and stays untouched (hint: set bin_dir and data_dir as on " + u.Member +
+		", and restart the agent; an empty data directory is cloned)"
+	switch c, t := nextOrderCommand(v), v.Task; {
+	case c != nil:
+		return act("refused: "+why, state.Reply{Command: c.ID, Refused: advice})
+	case t != nil && t.Cancelled == "" && t.Task.Kind != postgres.TaskStop:
+		return act(why, state.CancelTask{Task: t.ID, Cause: why})
+	case t != nil:
+		return wait("%s: waiting for %s to end", why, t.Task.Kind)
+	case v.IsRunning() && !v.IsPaused():
+		return act(why+": stopping the server", fastStop(now, v, state.WhyRejoin)).asFailure()
+	}
+	return wait("%s", advice).asFailureIf(v.IsRunning())
+}
+
 // startOtherCluster ends a node whose data directory belongs to another cluster, and leaves the
 // server as it is. If this node bootstrapped it but another node was faster, it was never opened
 // and is moved aside.

@@ -1,8 +1,6 @@
 package rules
 
 import (
-	"time"
-
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -17,55 +15,6 @@ func currentUpgrade(v *state.View) *dcs.Upgrade {
 		return u
 	}
 	return nil
-}
-
-// startFormerData keeps a member out of the cluster if its data directory is from before a major
-// upgrade, or of an upgrade that was rolled back. Its server is stopped, except in maintenance
-// mode, and its data stay as they are. The agent keeps running: it may hold a vote in the embedded
-// etcd.
-func startFormerData(now time.Time, v *state.View) Verdict {
-	u := currentUpgrade(v)
-	if u == nil || !v.HasData() || v.LocalSystemID() != u.Former.SystemID {
-		return pass("no major upgrade has replaced the data directory")
-	}
-	why := "the data directory is from before the major upgrade"
-	if u.Rollback {
-		why = "the data directory is of a major upgrade that was rolled back"
-	}
-	advice := why + ", and stays untouched (hint: set bin_dir and data_dir as on " + u.Member +
-		", and restart the agent; an empty data directory is cloned)"
-	switch c, t := nextOrderCommand(v), v.Task; {
-	case c != nil:
-		return act("refused: "+why, state.Reply{Command: c.ID, Refused: advice})
-	case t != nil && t.Cancelled == "" && t.Task.Kind != postgres.TaskStop:
-		return act(why, state.CancelTask{Task: t.ID, Cause: why})
-	case t != nil:
-		return wait("%s: waiting for %s to end", why, t.Task.Kind)
-	case v.IsRunning() && !v.IsPaused():
-		return act(why+": stopping the server", fastStop(now, v, state.WhyRejoin)).asFailure()
-	}
-	return wait("%s", advice).asFailureIf(v.IsRunning())
-}
-
-// vacantUpgraded asks for the leader key before the server is started, if an operator has made this
-// data directory the cluster's with tanistctl adopt-upgrade. The server then starts as the primary,
-// and keeps its unlogged tables (safety 17.3). While this node may not lead, its server stays down.
-func vacantUpgraded(now time.Time, v *state.View) Verdict {
-	if !awaitsFirstStart(v) {
-		return pass("this is not the first start after a major upgrade")
-	}
-	for _, bar := range []checkFunc{
-		vacantNotAllowed, vacantUnfit, vacantFenceRefused, vacantWatchdog,
-		vacantPromised, vacantNotInFailsafe, vacantFailsafeStart, vacantSession,
-	} {
-		if d := bar(now, v); d.matched {
-			return d
-		}
-	}
-	if v.Store.Urgent {
-		return act("is the leader key still free?", state.LoadCluster{})
-	}
-	return act(upgradeCause(v)+": asking for the leader key", resumeAcquire(v))
 }
 
 // awaitsFirstStart reports whether our server is the one that the record of an upgrade names, and

@@ -62,6 +62,27 @@ func vacantHandedOver(now time.Time, v *state.View) Verdict {
 	return wait("we have handed over: waiting for the new leader").until(end)
 }
 
+// vacantUpgraded asks for the leader key before the server is started, if an operator has made this
+// data directory the cluster's with tanistctl adopt-upgrade. The server then starts as the primary,
+// and keeps its unlogged tables (safety 17.3). While this node may not lead, its server stays down.
+func vacantUpgraded(now time.Time, v *state.View) Verdict {
+	if !awaitsFirstStart(v) {
+		return pass("this is not the first start after a major upgrade")
+	}
+	for _, bar := range []checkFunc{
+		vacantNotAllowed, vacantUnfit, vacantFenceRefused, vacantWatchdog,
+		vacantPromised, vacantNotInFailsafe, vacantFailsafeStart, vacantSession,
+	} {
+		if d := bar(now, v); d.matched {
+			return d
+		}
+	}
+	if v.Store.Urgent {
+		return act("is the leader key still free?", state.LoadCluster{})
+	}
+	return act(upgradeCause(v)+": asking for the leader key", resumeAcquire(v))
+}
+
 // vacantResume asks for the leader key before the server is started, if this node led last, shut
 // down cleanly, and is alone. The server then starts as the primary, and keeps its unlogged tables
 // (safety 3.7).
