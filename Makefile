@@ -31,6 +31,24 @@ TOOLS := $(patsubst internal/tools/%/go.mod,bin/tools/%,$(wildcard internal/tool
 build:
 	$(GOBUILD) -o bin/ ./cmd/tanist ./cmd/tanistctl
 
+# The files of a release in out/dist: packages, archives and checksums. Only some: make dist DIST='-only linux/amd64'
+.PHONY: dist test-dist packages-dist
+dist: bin/nfpm
+	rm -rf out/dist
+	$(GORUN) ./packaging $(DIST)
+
+bin/nfpm: packaging/nfpm/go.mod packaging/nfpm/go.sum
+	$(GO) build -C packaging/nfpm -ldflags='-s -w' -o $(CURDIR)/$@ tool
+
+# Installs, upgrades and removes those files on new Debian machines under systemd, and runs the image's layout under runc. It needs root, and downloads
+# Debian once. The tests get namespaces of their own, so nothing outlives them. Some of them: make test-dist RUN=TestContainer
+test-dist: dist out/_debian-root
+	TANIST_DIST=$(CURDIR)/out/dist $(GOTEST) -count=1 -v -run '$(RUN)' -exec 'unshare --net --mount --pid --mount-proc --kill-child' ./packaging
+
+# The underscore keeps the go command out of it.
+out/_debian-root: scripts/debian-root | packages-dist
+	scripts/debian-root $@
+
 # All tests, with real servers; installs what they need. .ci/run calls this. What every job needs is compiled before they part: two that compile at the
 # same time do not see each other's results.
 test: packages-test vet
@@ -226,6 +244,9 @@ bin/tools/%: internal/tools/%/go.mod internal/tools/%/go.sum
 
 packages-test:
 	@scripts/install-packages test
+
+packages-dist:
+	@scripts/install-packages dist
 
 packages-demo:
 	@scripts/install-packages demo

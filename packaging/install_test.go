@@ -1,0 +1,289 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestInstall follows the README on three new machines, loses the leader, upgrades the package
+// under a writing client, and removes it.
+func TestInstall(t *testing.T) {
+	dir := distDir(t)
+	t.Run("embedded etcd", func(t *testing.T) {
+		hosts := bootMachines(t, "node1", "node2", "node3")
+		followReadme(t, hosts, func(command string) string { return command })
+		operate(t, dir, hosts)
+	})
+	t.Run("external etcd", func(t *testing.T) {
+		all := bootMachines(t, "node1", "node2", "node3", "store")
+		hosts, store := all[:3], all[3]
+		url := "http://" + store.address + ":2379"
+		store.write("/etc/default/etcd", "ETCD_LISTEN_CLIENT_URLS="+url+"\nETCD_ADVERTISE_CLIENT_URLS="+url+"\n")
+		store.run("systemctl start etcd")
+		followReadme(t, hosts, func(command string) string {
+			command = regexp.MustCompile(`--members \S+`).ReplaceAllString(command, "--store etcd3://"+store.address)
+			return regexp.MustCompile(`--name node(\d)`).ReplaceAllString(command, "$0 --address 10.0.0.$1")
+		})
+		operate(t, dir, hosts)
+	})
+}
+
+// bootMachines starts Debian under systemd. Only node3 has Patroni's package.
+func bootMachines(t *testing.T, names ...string) []*host {
+	hosts := newHosts(t, names...)
+	for _, h := range hosts {
+		h.process = process{
+			args: []string{"/sbin/init"},
+			env:  []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin", "container=runc", "DEBIAN_FRONTEND=noninteractive"},
+			// None of them changes the kernel's clock, modules or devices.
+			capabilities: strings.Fields("CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID " +
+				"CAP_SETUID CAP_SETPCAP CAP_SYS_ADMIN CAP_SYS_CHROOT CAP_SYS_PTRACE CAP_AUDIT_WRITE"),
+			mounts: []mount{{"/run", "tmpfs", "tmpfs", []string{"mode=755"}}, {"/sys/fs/cgroup", "cgroup", "cgroup", nil}},
+		}
+		h.write("/etc/machine-id", fmt.Sprintf("%x\n", rand.Text()[:16]))
+		h.write("/etc/needrestart/conf.d/automatic.conf", "$nrconf{restart} = 'a';\n") // as on Ubuntu
+		shell(t, `chroot "$1" systemctl --quiet disable etcd`, h.root)
+		h.boot()
+		if h.name != "node3" {
+			h.run("dpkg --purge patroni")
+		}
+		h.run("if command -v go; then exit 1; fi")
+	}
+	return hosts
+}
+
+func (h *host) boot() {
+	h.start()
+	eventually(h.t, h.name+" has booted", func() error {
+		_, err := output(h.command("systemctl is-active basic.target"))
+		return err
+	})
+}
+
+// confirm runs a command of the manual, and answers its questions with yes.
+func (h *host) confirm(command string) string {
+	h.t.Helper()
+	return h.run("exec < <(yes)\n" + command)
+}
+
+// download puts a file of a release into the folder in which commands run, in place of any other.
+func (h *host) download(dir, pattern string) {
+	shell(h.t, `rm -f "$2"/tanist[_-]*; cp "$1" "$2"`, find(h.t, dir, pattern), h.root+"/srv")
+}
+
+// commandsOf returns the commands in a section of a page.
+func commandsOf(t *testing.T, page, heading string) []string {
+	_, section, _ := strings.Cut(readFile(t, "../"+page), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	section = regexp.MustCompile("(?s)```.*?```").ReplaceAllString(strings.NewReplacer("\\\n", "", " |\n", " |").Replace(section), "")
+	var commands []string
+	for _, m := range regexp.MustCompile(`(?m)^    (\S.*)$`).FindAllStringSubmatch(section, -1) {
+		commands = append(commands, m[1])
+	}
+	if len(commands) == 0 {
+		t.Fatalf("%s has no commands under %q", page, heading)
+	}
+	return commands
+}
+
+var overSSH = regexp.MustCompile(`^(.*)\| +ssh node(\d) (.*)$`)
+
+// followReadme installs the package and runs each command of "Three nodes" where its comment says.
+func followReadme(t *testing.T, hosts []*host, adapt func(string) string) {
+	for _, h := range hosts {
+		h.download(earlierDir(t), nativeDeb)
+		h.confirm(commandsOf(t, "README.md", "Install")[0])
+		if state := h.run("systemctl show -P ActiveState -P UnitFileState tanist | xargs"); state != "inactive disabled" {
+			t.Errorf("after the installation the service is %s", state)
+		}
+		h.run("systemd-analyze verify --man=no tanist.service")
+	}
+	hosts[2].run("dpkg --verify patroni && test -e /etc/patroni/dcs.yml")
+	var where []*host
+	for _, command := range commandsOf(t, "README.md", "Three nodes") {
+		switch {
+		case command == "# on node1":
+			where = hosts[:1]
+		case command == "# on all three":
+			where = hosts
+		case strings.HasPrefix(command, "# on any"):
+			where = hosts[2:]
+			awaitCluster(t, hosts...)
+		case strings.HasPrefix(command, "#"):
+			t.Fatalf("the test does not know where %q is", command)
+		case overSSH.MatchString(command): // the machines have no keys for each other
+			m := overSSH.FindStringSubmatch(command)
+			text, err := output(where[0].command(adapt(m[1])))
+			must(t, err)
+			remote := hosts[m[2][0]-'1'].command("cat | " + m[3])
+			remote.Stdin = bytes.NewReader(text)
+			mustRun(t, remote)
+		default:
+			for _, h := range where {
+				t.Logf("%s: %s\n%s", h.name, command, h.run(adapt(command)))
+			}
+		}
+	}
+}
+
+// operate takes a running cluster through a failover, an upgrade and a removal.
+func operate(t *testing.T, dir string, hosts []*host) {
+	lost := awaitCluster(t, hosts...)
+	addRow(lost, 1, hosts...)
+	lost.powerOff()
+	rest := without(hosts, lost)
+	leader := awaitCluster(t, rest...)
+	addRow(leader, 2, rest...)
+	lost.boot()
+	awaitCluster(t, hosts...)
+	addRow(leader, 3, hosts...)
+	t.Logf("%s was lost, %s took over, and %[1]s streams again after its boot", lost.name, leader.name)
+
+	upgrade(t, dir, leader, hosts)
+
+	const kept = "md5sum /etc/patroni/patroni.yml /var/lib/postgresql/batman/PG_VERSION"
+	before := leader.run(kept)
+	leader.run("apt-get -y purge tanist; test ! -e /usr/bin/tanist")
+	if after := leader.run(kept); after != before {
+		t.Errorf("the purge changed\n%s\nto\n%s", before, after)
+	}
+	wantIn(t, leader.run("/usr/lib/postgresql/*/bin/pg_controldata /var/lib/postgresql/batman"), " shut down")
+	rest = without(hosts, leader)
+	addRow(awaitCluster(t, rest...), 4, rest...)
+}
+
+// identity tells a host's agent and server from those after a restart.
+func (h *host) identity() string {
+	return "agent " + h.run("systemctl show -P MainPID tanist") + ", postmaster " +
+		h.sql("select split_part(pg_read_file('postmaster.pid'), E'\\n', 1), pg_postmaster_start_time()")
+}
+
+func (h *host) runningVersion() string {
+	return h.run("/proc/$(systemctl show -P MainPID tanist)/exe --version")
+}
+
+// upgrade follows the manual, while a client commits on one connection.
+func upgrade(t *testing.T, dir string, leader *host, hosts []*host) {
+	commands := commandsOf(t, "docs/install.md", "Upgrade")
+	before := map[*host]string{}
+	stopWriting := startWriter(leader)
+	for _, h := range hosts {
+		before[h] = h.identity()
+		h.download(dir, nativeDeb)
+		said := h.confirm(commands[0])
+		// needrestart has seen the old program, and only suggests the restart.
+		wantIn(t, said, "tanistctl reexec", "being deferred", "systemctl restart tanist.service")
+		wantIn(t, h.runningVersion(), versionIn(t, earlierDir(t)))
+	}
+	eventually(t, "list says that the programs were replaced", func() error {
+		_, err := output(leader.command("tanistctl list 2>&1 | grep replaced"))
+		return err
+	})
+	for _, command := range commands[1:] {
+		t.Logf("%s\n%s", command, leader.confirm(command))
+	}
+	// Longer than the authority that the old program had, after which its guard would stop the server.
+	leader.sql("select pg_sleep(31)")
+	commits, longest := stopWriting()
+	if now := awaitCluster(t, hosts...); now != leader {
+		t.Fatalf("%s led, and now %s does", leader.name, now.name)
+	}
+	must(t, leader.answers("select count(*) from written", fmt.Sprint(commits)))
+	for _, h := range hosts {
+		if after := h.identity(); after != before[h] {
+			t.Errorf("%s had %s, and has %s", h.name, before[h], after)
+		}
+		if running, installed := h.runningVersion(), h.run("tanist --version"); running != installed {
+			t.Errorf("%s runs %s, and has %s", h.name, running, installed)
+		}
+		wantIn(t, h.runningVersion(), versionIn(t, dir))
+	}
+	t.Logf("upgrade: %d commits, none failed, the slowest took %v; %s", commits, longest, before[leader])
+}
+
+// startWriter commits 20 rows a second in one session. The first error fails the test.
+func startWriter(h *host) (stop func() (commits int, longest time.Duration)) {
+	h.sql("create table written (n int)")
+	psql := h.command(h.psql() + " 2>&1")
+	in, err := psql.StdinPipe()
+	must(h.t, err)
+	out, err := psql.StdoutPipe()
+	must(h.t, err)
+	must(h.t, psql.Start())
+	ctx, cancel := context.WithCancel(h.t.Context())
+	var commits int
+	var longest time.Duration
+	done := make(chan error, 1)
+	go func() {
+		defer close(done)
+		answers := bufio.NewReader(out)
+		for ticks := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-ticks {
+			began := time.Now()
+			_, _ = io.WriteString(in, "insert into written values (1) returning n;\n") // the answer shows a failure
+			if answer, err := answers.ReadString('\n'); answer != "1\n" {
+				done <- fmt.Errorf("after %d commits: %q, %v", commits, answer, err)
+				return
+			}
+			commits, longest = commits+1, max(longest, time.Since(began))
+		}
+	}()
+	return func() (int, time.Duration) {
+		cancel()
+		must(h.t, <-done)
+		must(h.t, in.Close())
+		must(h.t, psql.Wait())
+		return commits, longest.Round(time.Millisecond)
+	}
+}
+
+// The rpm's scripts get other arguments than the deb's, and run in another order.
+func TestRPM(t *testing.T) {
+	dir := distDir(t)
+	h := bootMachines(t, "node1")[0]
+	const rpm = "rpm --force-debian --nodeps " // Debian's packages are not in rpm's database
+	h.download(earlierDir(t), nativeRPM)
+	h.run(rpm + "--install *.rpm; rpm --verify --nodeps tanist; if systemctl is-active tanist; then exit 1; fi")
+	h.startAlone()
+	before := h.identity()
+	h.download(dir, nativeRPM)
+	wantIn(t, h.run(rpm+"--upgrade *.rpm"), "tanistctl reexec")
+	h.run("tanistctl reexec --force")
+	wantIn(t, h.runningVersion(), versionIn(t, dir))
+	if after := h.identity(); after != before {
+		t.Errorf("it had %s, and has %s", before, after)
+	}
+	h.run(rpm + "--erase tanist; test ! -e /usr/bin/tanist; test -s /etc/patroni/patroni.yml")
+	wantIn(t, h.run("/usr/lib/postgresql/*/bin/pg_controldata /var/lib/postgresql/batman"), " shut down")
+}
+
+// An agent from the archive runs as a service. The package warns of it, and does not stop it.
+func TestArchiveBesideThePackage(t *testing.T) {
+	dir := distDir(t)
+	h := bootMachines(t, "node1")[0]
+	h.download(dir, nativeTar)
+	for _, command := range commandsOf(t, "docs/install.md", "From an archive") {
+		h.run(command)
+	}
+	h.startAlone()
+	before := h.identity()
+	h.download(dir, nativeDeb)
+	wantIn(t, h.run("dpkg --install *.deb; dpkg --purge tanist"), "/usr/local/bin/tanist hides")
+	if after := h.identity(); after != before {
+		t.Errorf("it had %s, and has %s", before, after)
+	}
+}
+
+// startAlone starts a cluster of one.
+func (h *host) startAlone() {
+	h.run(`tanist --generate-sample-config /etc/patroni/patroni.yml --scope batman --members node1=10.0.0.1
+		systemctl disable --now postgresql; systemctl stop 'postgresql@*'; systemctl enable --now tanist`)
+	awaitCluster(h.t, h)
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// maintainer is no person, and no mailbox: Debian's format requires an address.
+const maintainer = "The tanist project <tanist-ha@users.noreply.github.com>"
+
+var rpmArch = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
+
+// writePackages lays the files out as nfpm.yaml expects them, and lets nFPM make the deb and the
+// rpm.
+func (b *builder) writePackages(p platform, files tree) error {
+	staged := tree{"changelog.gz": compress(files[docDir+"/CHANGELOG.md"]), "changelog.Debian.gz": b.debianChangelog()}
+	for name, data := range files {
+		staged["usr/"+name] = data
+	}
+	const unit = "usr/lib/systemd/system/tanist.service"
+	staged[unit] = bytes.ReplaceAll(staged[unit], []byte("/usr/local/bin/"), []byte("/usr/bin/"))
+	delete(staged, "usr/"+docDir+"/LICENSE") // each format has its own place for it
+	for _, s := range []source{{"LICENSE", "."}, {"packaging/package/*", "."}} {
+		if err := staged.copy(s); err != nil {
+			return err
+		}
+	}
+	dir := filepath.Join(b.work, "package", p.arch())
+	if err := staged.write(dir, b.date); err != nil {
+		return fmt.Errorf("lay out the package: %w", err)
+	}
+	for _, name := range []string{
+		"tanist_" + b.version + "_" + p.arch() + ".deb", "tanist-" + b.version + "." + rpmArch[p.arch()] + ".rpm",
+	} {
+		nfpm := exec.Command(b.nfpm, "package", "--target", filepath.Join(b.out, name))
+		nfpm.Dir = dir
+		nfpm.Env = []string{
+			"VERSION=" + b.version, "ARCH=" + p.arch(), "MAINTAINER=" + maintainer, "TZ=UTC",
+			fmt.Sprint("SOURCE_DATE_EPOCH=", b.date.Unix()),
+		}
+		if _, err := output(nfpm); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *builder) debianChangelog() []byte {
+	return compress(fmt.Appendf(nil, "tanist (%s-1) stable; urgency=medium\n\n  * See changelog.gz.\n\n -- %s  %s\n",
+		strings.Replace(b.version, "-", "~", 1), maintainer, b.date.Format(time.RFC1123Z)))
+}
+
+// write makes the files in dir, with modes and times that depend on neither umask nor clock.
+func (t tree) write(dir string, date time.Time) error {
+	for name, data := range t {
+		name = filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, data, 0o644)); err != nil {
+			return err
+		}
+	}
+	return filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		mode := modeOf(name)
+		if entry.IsDir() {
+			mode = 0o755
+		}
+		return errors.Join(os.Chmod(name, mode), os.Chtimes(name, date, date))
+	})
+}
