@@ -274,6 +274,11 @@ func TestArchiveBesideThePackage(t *testing.T) {
 	}
 	h.startAlone()
 	before := h.identity()
+	h.run("echo 'tags: {reloaded: true}' >>/etc/patroni/patroni.yml; systemctl reload tanist")
+	eventually(t, "the agent has read its file", func() error {
+		_, err := output(h.command("tanistctl list | grep reloaded"))
+		return err
+	})
 	h.download(dir, nativeDeb)
 	wantIn(t, h.run("dpkg --install *.deb; dpkg --purge tanist"), "/usr/local/bin/tanist hides")
 	if after := h.identity(); after != before {
