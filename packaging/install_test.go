@@ -183,10 +183,12 @@ func upgrade(t *testing.T, dir string, leader *host, hosts []*host) {
 		wantIn(t, said, "tanistctl reexec", "being deferred", "systemctl restart tanist.service")
 		wantIn(t, h.runningVersion(), versionIn(t, earlierDir(t)))
 	}
-	eventually(t, "list says that the programs were replaced", func() error {
-		_, err := output(leader.command("tanistctl list 2>&1 | grep replaced"))
-		return err
-	})
+	for _, h := range hosts {
+		eventually(t, "list says that the program was replaced", func() error {
+			_, err := output(leader.command("tanistctl list 2>&1 | grep program-replaced | grep " + h.name))
+			return err
+		})
+	}
 	for _, command := range commands[1:] {
 		t.Logf("%s\n%s", command, leader.confirm(command))
 	}
