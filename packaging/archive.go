@@ -30,11 +30,12 @@ func (b *builder) writeTar(to io.Writer, top string, files tree) error {
 	compressed := gzip.NewWriter(to)
 	w := tar.NewWriter(compressed)
 	for _, name := range files.names() {
-		header := tar.Header{Name: top + name, Size: int64(len(files[name])), Mode: int64(modeOf(name)), ModTime: b.date}
+		data := files[name]
+		header := tar.Header{Name: top + name, Size: int64(len(data)), Mode: int64(modeOf(name)), ModTime: b.date}
 		if err := w.WriteHeader(&header); err != nil {
 			return err
 		}
-		if _, err := w.Write(files[name]); err != nil {
+		if _, err := w.Write(data); err != nil {
 			return err
 		}
 	}

@@ -42,11 +42,15 @@ func bootMachines(t *testing.T, names ...string) []*host {
 	for _, h := range hosts {
 		h.process = process{
 			args: []string{"/sbin/init"},
-			env:  []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin", "container=runc", "DEBIAN_FRONTEND=noninteractive"},
+			env: []string{
+				"PATH=/usr/local/bin:/usr/sbin:/usr/bin", "container=runc", "DEBIAN_FRONTEND=noninteractive",
+			},
 			// None of them changes the kernel's clock, modules or devices.
 			capabilities: strings.Fields("CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID " +
 				"CAP_SETUID CAP_SETPCAP CAP_SYS_ADMIN CAP_SYS_CHROOT CAP_SYS_PTRACE CAP_AUDIT_WRITE"),
-			mounts: []mount{{"/run", "tmpfs", "tmpfs", []string{"mode=755"}}, {"/sys/fs/cgroup", "cgroup", "cgroup", nil}},
+			mounts: []mount{
+				{"/run", "tmpfs", "tmpfs", []string{"mode=755"}}, {"/sys/fs/cgroup", "cgroup", "cgroup", nil},
+			},
 		}
 		h.write("/etc/machine-id", fmt.Sprintf("%x\n", rand.Text()[:16]))
 		h.write("/etc/needrestart/conf.d/automatic.conf", "$nrconf{restart} = 'a';\n") // as on Ubuntu
@@ -83,7 +87,8 @@ func (h *host) download(dir, pattern string) {
 func commandsOf(t *testing.T, page, heading string) []string {
 	_, section, _ := strings.Cut(readFile(t, "../"+page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	section = regexp.MustCompile("(?s)```.*?```").ReplaceAllString(strings.NewReplacer("\\\n", "", " |\n", " |").Replace(section), "")
+	section = regexp.MustCompile("(?s)```.*?```").ReplaceAllString(section, "")
+	section = strings.NewReplacer("\\\n", "", " |\n", " |").Replace(section) // continued lines
 	var commands []string
 	for _, m := range regexp.MustCompile(`(?m)^    (\S.*)$`).FindAllStringSubmatch(section, -1) {
 		commands = append(commands, m[1])
@@ -101,7 +106,8 @@ func followReadme(t *testing.T, hosts []*host, adapt func(string) string) {
 	for _, h := range hosts {
 		h.download(earlierDir(t), nativeDeb)
 		h.confirm(commandsOf(t, "README.md", "Install")[0])
-		if state := h.run("systemctl show -P ActiveState -P UnitFileState tanist | xargs"); state != "inactive disabled" {
+		state := h.run("systemctl show -P ActiveState -P UnitFileState tanist | xargs")
+		if state != "inactive disabled" {
 			t.Errorf("after the installation the service is %s", state)
 		}
 		h.run("systemd-analyze verify --man=no tanist.service")
@@ -192,7 +198,7 @@ func upgrade(t *testing.T, dir string, leader *host, hosts []*host) {
 	for _, command := range commands[1:] {
 		t.Logf("%s\n%s", command, leader.confirm(command))
 	}
-	// Longer than the authority that the old program had, after which its guard would stop the server.
+	// Outlast the old program's authority: a guard that was not taken over stops the server then.
 	leader.sql("select pg_sleep(31)")
 	commits, longest := stopWriting()
 	if now := awaitCluster(t, hosts...); now != leader {

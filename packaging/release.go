@@ -69,7 +69,8 @@ func versionOfCheckout(date time.Time) (string, error) {
 func git(args ...string) (string, error) {
 	out, err := output(exec.Command("git", args...))
 	if err != nil {
-		return "", fmt.Errorf("%w\nwithout git: SOURCE_DATE_EPOCH=SECONDS make dist DIST='-version %s'", err, version.Release)
+		const hint = "without git: SOURCE_DATE_EPOCH=SECONDS make dist DIST='-version " + version.Release + "'"
+		return "", fmt.Errorf("%w\n%s", err, hint)
 	}
 	return strings.TrimSpace(string(out)), nil
 }

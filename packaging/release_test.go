@@ -47,7 +47,8 @@ func TestSampleFile(t *testing.T) {
 	if _, err := load(sample); err == nil {
 		t.Error("it is accepted without passwords")
 	}
-	if warnings, err := load(strings.ReplaceAll(sample, "password: #", "password: x #")); err != nil || len(warnings) > 0 {
+	warnings, err := load(strings.ReplaceAll(sample, "password: #", "password: x #"))
+	if err != nil || len(warnings) > 0 {
 		t.Errorf("with passwords: %v, %v", warnings, err)
 	}
 }
