@@ -193,7 +193,7 @@ func (s scrape) addTanistMetrics(release string) {
 	}
 }
 
-// addAlertMetrics adds what lets an alert tell a fault from a setting, without knowing the settings.
+// addAlertMetrics adds what lets an alert tell a fault from what the settings intend.
 func (s scrape) addAlertMetrics() {
 	st := s.st
 	blocked := 0.0

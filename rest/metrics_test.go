@@ -219,8 +219,14 @@ func TestMetricsForAlerts(t *testing.T) {
 			with(replica(), func(st *ha.Status) { st.Settings.Tags.NoStream = true }),
 			map[string]string{"tanist_stream_expected": "0"},
 		},
-		"standby leader":   {with(replica(), leadsStandbyCluster("db")), map[string]string{"tanist_stream_expected": "1"}},
-		"only the archive": {with(replica(), leadsStandbyCluster("")), map[string]string{"tanist_stream_expected": "0"}},
+		"standby leader": {
+			with(replica(), leadsStandbyCluster("db")),
+			map[string]string{"tanist_stream_expected": "1"},
+		},
+		"only the archive": {
+			with(replica(), leadsStandbyCluster("")),
+			map[string]string{"tanist_stream_expected": "0"},
+		},
 		"findings of one kind": {
 			with(primary(), func(st *ha.Status) {
 				st.Findings = []finding.Finding{

@@ -40,7 +40,8 @@ func (v *View) LineageVerdict() postgres.Verdict {
 		}
 	}
 	if r := &v.Rejoin; r.Lineage == nil && r.Tries > 0 && r.Problem != "" {
-		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: "asking the leader failed: " + r.Problem}
+		why := "asking the leader failed: " + r.Problem
+		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: why}
 	}
 	if v.Rejoin.Lineage == nil {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: "the leader was not asked yet"}

@@ -1,4 +1,4 @@
-// Package monitoring reads the alert rules and the dashboard in contrib/monitoring, for their tests.
+// Package monitoring reads the alert rules and the dashboard in contrib/monitoring for tests.
 package monitoring
 
 import (
