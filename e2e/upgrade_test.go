@@ -4,8 +4,10 @@ package e2e
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
@@ -92,9 +94,17 @@ func (u *upgrade) takeOver(leader *testcluster.Node) {
 	pid, _ := leader.Postmaster()
 	guard := u.awaitGuard(leader)
 	u.must(leader.Install(u.present))
+	out, code, err := u.Run(u.t.Context(), u.present.Tanistctl(), "-c", leader.ConfigFile, "reexec", "--force",
+		"-r", "leader")
+	if err != nil || code != 1 || !strings.Contains(out, "--kill-who=main") {
+		u.t.Errorf("reexec of an agent without the command: exit %d, %v\n%s", code, err, out)
+	}
 	u.mustDo(leader.KillAgent)
 	u.must(leader.Start())
 	u.awaitGuard(leader, guard)
+	u.must(leader.Install(u.release))
+	u.checkRefused(leader, "/reexec", nil, http.StatusServiceUnavailable, "older than 0.3.0")
+	u.must(leader.Install(u.present))
 	u.checkUndisturbed(pid)
 	u.awaitHealthy()
 }

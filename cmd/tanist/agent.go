@@ -25,6 +25,8 @@ type service struct {
 	record *flight.Recorder  // nil without --flight-record
 	agent  atomic.Pointer[patroni.Agent]
 
+	isStopping atomic.Bool // a signal has asked for the shutdown
+
 	program  installedProgram
 	environ  []string
 	reexecMu sync.Mutex // held while a move to another program is prepared

@@ -42,6 +42,9 @@ func (s *service) reexec(ctx context.Context, accept func(release string)) error
 	ctx, cancel := context.WithTimeout(ctx, max(2*a.Node().Status().Settings.LoopWait, 5*time.Second))
 	defer cancel()
 	return a.Suspend(ctx, away, func() error {
+		if s.isStopping.Load() { // the new program would not know of the signal
+			return errors.New("the agent is shutting down")
+		}
 		if !s.program.isStill(next) {
 			return errors.New(s.program.path + " has changed during its check (hint: try again)")
 		}

@@ -21,21 +21,20 @@ func catchSignals() (signals chan os.Signal, release func()) {
 // SIGINT. At a second SIGTERM or SIGINT it exits at once and leaves PostgreSQL as it is. It returns
 // when ctx ends.
 func (s *service) handleSignals(ctx context.Context, signals <-chan os.Signal) {
-	isStopping := false
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case sig := <-signals:
 			switch {
-			case isStopping && sig != syscall.SIGHUP:
+			case s.isStopping.Load() && sig != syscall.SIGHUP:
 				s.log.Error("asked to end a second time: exiting immediately, PostgreSQL is left as it is")
 				os.Exit(1)
-			case isStopping:
+			case s.isStopping.Load():
 			case sig == syscall.SIGHUP:
 				_ = s.reload() // it is in the log
 			default:
-				isStopping = true
+				s.isStopping.Store(true)
 				s.log.Info("asked to end; a second signal exits immediately", "signal", sig.String())
 				notifySystemd(stoppingState)
 				s.stop(errShutdownRequested)
