@@ -35,8 +35,7 @@ func Operations() []Operation {
 		{"stop", "the leader's agent is stopped in order, and started later", turns{(*setup).orderlyStop}},
 		{"crash", "the leader's postmaster is killed", turns{(*setup).crash}},
 		{"lost-host", "the leader's host vanishes, and comes back after the failover", turns{(*setup).loseHost}},
-		{"restart-agents", "each agent is killed, and takes its server over", turns{(*setup).restartAgents}},
-		{"reexec", "the leader's agent moves to a replaced program", turns{(*setup).reexec}},
+		{"restart-agents", "each agent is killed; the leader's also runs reexec", turns{(*setup).restartAgents}},
 		{"restart", "the leader's server is restarted in place", turns{(*setup).restartLeader}},
 		{"rolling-restart", "max_connections is raised, and all restart in turn", turns{(*setup).rollingRestart}},
 		{"reinit", "a standby gets a new copy", turns{(*setup).reinit}},
@@ -200,7 +199,7 @@ func (s *setup) restartAgents(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return s.reexec(ctx) // not an operation of its own, whose checks would take longer than it does
 }
 
 // restartAgent kills the agent alone, and waits until the next one has taken the server over.
