@@ -151,6 +151,6 @@ func TestSetupReexecFirstProcess(t *testing.T) {
 	default:
 	}
 	if lost, now := rows.lost(n), c.query(n, identity); now != before || len(lost)+len(rows.failed) > 0 {
-		t.Errorf("start and timeline were %s, are %s; lost rows: %v; failed commits: %v", before, now, lost, rows.failed)
+		t.Errorf("start and timeline were %s, are %s; lost: %v; failed: %v", before, now, lost, rows.failed)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// acceptTimeout bounds the write of the last response of a process: the node is suspended meanwhile.
+// acceptTimeout bounds the last response of a process, as the node is suspended meanwhile.
 const acceptTimeout = 100 * time.Millisecond
 
 // postReexec moves the agent to the installed program.
