@@ -90,11 +90,11 @@ type Task struct {
 	// marked as used. For a lineage it is the one that End lies on, for a clone the leader's: a
 	// source on an older one is not copied.
 	Timeline Timeline `json:",omitempty"`
-	// End is where the WAL of a server that is to be promoted is known to end, 0: unknown. If
-	// pg_wal holds the history of a timeline that begins beyond it, that server targets a timeline
-	// which it has not reached: PostgreSQL would promote it with a history that contradicts its
-	// WAL. The promotion is refused then, and so is the next one before a restart; the files are
-	// removed, so that a restart fixes it.
+	// End is where the WAL of a server that is to be promoted was last seen to end, 0: unknown. If
+	// pg_wal holds the history of a timeline that begins beyond it, and none of its WAL, the server
+	// targets a timeline which it has not reached: PostgreSQL would promote it with a history that
+	// contradicts its WAL. The promotion is refused then, and so is the next one before a restart;
+	// the files are removed, so that a restart fixes it.
 	//
 	// For a lineage it is where the WAL of a running standby without a stream ends; 0: do not check
 	// whether the upstream has the WAL that follows.

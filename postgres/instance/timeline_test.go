@@ -123,6 +123,25 @@ func TestPromotionBeforeItsTimeline(t *testing.T) {
 	}
 }
 
+// TestPromotionAfterUnseenSwitch promotes a standby that has followed its upstream through two
+// timeline switches since it was observed, as a standby leader may. It keeps its history.
+func TestPromotionAfterUnseenSwitch(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	b := standbyOf(t, a, "b")
+	b.awaitStreaming()
+	observed := b.observe().SQL.Position().LSN
+	for range 2 {
+		a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+		a.mustRun(postgres.Task{Kind: postgres.TaskStart})
+		a.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	}
+	b.eventually("streaming on timeline 3", streamsOn(3))
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 4, End: observed})
+	if o := b.observe(); o.SQL == nil || o.SQL.Timeline != 4 || len(o.History) != 3 {
+		t.Errorf("after the promotion: %+v, history %v", o.SQL, o.History)
+	}
+}
+
 // standbysWithoutPrimary returns two standbys whose primary is lost. The second has all the WAL,
 // and so does the first unless ahead is set. all reports whether an observation shows all the WAL.
 func standbysWithoutPrimary(t *testing.T, ahead bool) (first, second *node, all func(postgres.Observation) bool) {

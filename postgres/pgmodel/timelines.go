@@ -92,7 +92,8 @@ func (s *Server) updateTimeline() {
 // real executor does.
 func (s *Server) checkReached(end postgres.LSN) error {
 	for t, h := range s.historyFiles {
-		if end != 0 && len(h) > 0 && h[len(h)-1].LSN > end {
+		_, passed := s.history.SwitchPoint(t)
+		if end != 0 && len(h) > 0 && h[len(h)-1].LSN > end && t != s.tl && !passed {
 			delete(s.historyFiles, t)
 			s.unpromotablePID = s.pid
 		}

@@ -70,8 +70,18 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 // writeTimeLineHistory) would adopt that history, and append a switch that lies before the last
 // one. CheckReached removes those files, so that a restart targets the local WAL. The first result
 // says why a restart is needed.
+//
+// A server that streams may have passed end since it was observed. So a timeline counts as reached
+// if it, or one that descends from it, has WAL here.
 func (d *Dir) CheckReached(end postgres.LSN) (restartReason, err error) {
+	reached, err := d.reachedTimelines()
+	if err != nil {
+		return nil, err
+	}
 	for t, skipped := range d.historyFiles() {
+		if reached[t] {
+			continue
+		}
 		raw, err := os.ReadFile(d.HistoryPath(t))
 		if err != nil {
 			return restartReason, fmt.Errorf("read the history of timeline %d: %w", t, err)
@@ -87,6 +97,28 @@ func (d *Dir) CheckReached(end postgres.LSN) (restartReason, err error) {
 		}
 	}
 	return restartReason, nil
+}
+
+// reachedTimelines returns the timelines that have a file in pg_wal, and their ancestors.
+func (d *Dir) reachedTimelines() (map[postgres.Timeline]bool, error) {
+	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
+	if err != nil {
+		return nil, fmt.Errorf("look for the timelines that have WAL: %w", err)
+	}
+	const smallestSegment = 1 << 20 // its names include those of all larger sizes
+	reached := map[postgres.Timeline]bool{}
+	for _, e := range entries {
+		t, _, err := postgres.ParseWALFileName(e.Name(), smallestSegment)
+		if err != nil || reached[t] {
+			continue
+		}
+		reached[t] = true
+		history, _ := d.historyOf(t) // PostgreSQL reports an unreadable one itself
+		for _, sw := range history {
+			reached[sw.Parent] = true
+		}
+	}
+	return reached, nil
 }
 
 // DropUnreached runs before a standby starts. It removes the history files of upcoming timelines
