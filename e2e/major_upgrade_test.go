@@ -121,7 +121,7 @@ func TestMajorUpgradeMistakes(t *testing.T) {
 		_, runs := away.Postmaster()
 		return !runs, "it runs"
 	})
-	u.awaitCtlOutput("from before the major upgrade", "explain", present.Name)
+	u.awaitCtlOutput("the data directory of "+present.Name+" is from before the major upgrade", "list")
 	u.checkCtlFails("", "failover", "--candidate", present.Name, "--force")
 	u.checkRefused(present, "/restart", map[string]any{}, http.StatusServiceUnavailable, "before the major upgrade")
 

@@ -22,6 +22,7 @@ var catalog = slices.Concat(
 	slotsEntries,
 	doctorEntries,
 	storeEntries,
+	upgradeEntries,
 )
 
 // Catalog lists the kinds that this release reports, sorted by name.

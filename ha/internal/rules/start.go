@@ -107,15 +107,12 @@ func memberWithOurSlotName(v *state.View) *dcs.Member {
 // mode, and its data stay as they are. The agent keeps running: it may hold a vote in the embedded
 // etcd.
 func startFormerData(now time.Time, v *state.View) Verdict {
-	u := currentUpgrade(v)
-	if u == nil || !v.HasData() || v.LocalSystemID() != u.Former.SystemID {
+	origin := formerDataOrigin(v)
+	if origin == "" {
 		return pass("no major upgrade has replaced the data directory")
 	}
-	why := "the data directory is from before the major upgrade"
-	if u.Rollback {
-		why = "the data directory is of a major upgrade that was rolled back"
-	}
-	advice := why + ", and stays untouched (hint: set bin_dir and data_dir as on " + u.Member +
+	why := "the data directory is " + origin
+	advice := why + ", and stays untouched (hint: set bin_dir and data_dir as on " + currentUpgrade(v).Member +
 		", and restart the agent; an empty data directory is cloned)"
 	switch c, t := nextOrderCommand(v), v.Task; {
 	case c != nil:

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -15,6 +16,26 @@ func currentUpgrade(v *state.View) *dcs.Upgrade {
 		return u
 	}
 	return nil
+}
+
+// formerDataOrigin says where our data directory is from, if the last upgrade has replaced it. It
+// is empty otherwise.
+func formerDataOrigin(v *state.View) string {
+	switch u := currentUpgrade(v); {
+	case u == nil || !v.HasData() || v.LocalSystemID() != u.Former.SystemID:
+		return ""
+	case u.Rollback:
+		return "of a major upgrade that was rolled back"
+	}
+	return "from before the major upgrade"
+}
+
+func upgradeFindings(v *state.View) []finding.Finding {
+	origin, me := formerDataOrigin(v), v.Self.Name
+	if origin == "" {
+		return nil
+	}
+	return []finding.Finding{finding.Newf(finding.FormerData, me, "the data directory of %s is %s", me, origin)}
 }
 
 // awaitsFirstStart reports whether our server is the one that the record of an upgrade names, and
