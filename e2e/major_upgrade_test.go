@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestMajorUpgrade plays docs/major-upgrade.md on the embedded etcd, with all that an upgrade has to
-// carry along: strict synchronous mode, failsafe mode, config_dir, slots and an archive.
+// TestMajorUpgrade plays docs/major-upgrade.md on the embedded etcd, with all that an upgrade must
+// keep: strict synchronous mode, failsafe mode, config_dir, slots and an archive.
 func TestMajorUpgrade(t *testing.T) {
 	for _, versions := range majorUpgrades(t) {
 		t.Run(versions.String(), func(t *testing.T) {
@@ -109,7 +109,7 @@ func TestMajorUpgradeMistakes(t *testing.T) {
 	u.succeeds(u.leader, "nothing to do")
 	u.refuses(present, "is for one member only")
 
-	// Nobody leads. One member with old data comes back as a primary, and the other is asked to lead.
+	// Nobody leads. One member with old data comes back as a primary, the other is asked to lead.
 	u.shell(away, "$OLD_BIN/pg_ctl promote -D $OLD_DATA")
 	u.must(away.Start())
 	u.awaitCtlOutput("from before the major upgrade", "explain", away.Name)

@@ -56,7 +56,7 @@ func planUpgrade(c *dcs.Cluster, name string, dir dataDir, rollback bool) (upgra
 func planForward(c *dcs.Cluster, last *dcs.Upgrade, name string, dir dataDir) (upgradePlan, error) {
 	former, leader := formerCluster(c), lastLeader(*c)
 	if last != nil && !last.Rollback && !c.LedSinceUpgrade() {
-		// pg_upgrade was repeated. The first result was never used, and the way back stays the same.
+		// pg_upgrade was repeated. The first result was never used, and the way back stays.
 		former, leader = last.Former, last.Member
 	}
 	switch {

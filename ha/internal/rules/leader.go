@@ -299,8 +299,8 @@ func renewFirst(now time.Time, v *state.View) Verdict {
 
 // leaderStart starts a server that is down while we hold the key. It starts as the primary only
 // with the fence armed (safety 5.3), and only if it was the primary under this same key, which no
-// other member can have held since, or if vacant.resume or vacant.upgraded took the key. Otherwise it
-// starts as a standby and is then promoted.
+// other member can have held since, or if vacant.resume or vacant.upgraded took the key. Otherwise
+// it starts as a standby and is then promoted.
 func leaderStart(now time.Time, v *state.View) Verdict {
 	if v.IsRunning() {
 		return pass("the server runs")
