@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/doctor"
@@ -79,6 +81,7 @@ func TestDoctor(t *testing.T) {
 	}
 	p := startPatient(t)
 	p.awaitSound()
+	p.checkServersQuiet()
 	t.Logf("the sound cluster:\n%s", p.doctorText("--all"))
 	for _, b := range causes.BrokenSetups() {
 		ok := t.Run(b.Name, func(t *testing.T) {
@@ -98,6 +101,28 @@ func TestDoctor(t *testing.T) {
 		})
 		if !ok {
 			t.Fatal("the cluster may still be broken")
+		}
+	}
+	p.must(p.Store.Freeze(0))
+	began := time.Now()
+	if d, code, out := p.diagnose(); code != 2 || d.Findings[0].Kind != finding.StoreSlow {
+		t.Errorf("with a store that hangs, doctor exits with %d:\n%s", code, out)
+	}
+	t.Logf("with a store that hangs, doctor takes %s", time.Since(began))
+}
+
+// checkServersQuiet checks that the checks of a sound cluster leave no complaint in a server's log.
+func (p *patient) checkServersQuiet() {
+	complaint := regexp.MustCompile(`.*(SSL|startup packet|from client|ERROR).*`)
+	for _, n := range p.Nodes {
+		logs, _ := filepath.Glob(filepath.Join(n.Dir, "*data*.log")) // the pattern is well formed
+		if len(logs) != 1 {
+			p.t.Fatalf("the logs of the server of %s: %v", n.Name, logs)
+		}
+		text, err := os.ReadFile(logs[0])
+		p.must(err)
+		if line := complaint.Find(text); line != nil {
+			p.t.Errorf("the server of %s has logged: %s", n.Name, line)
 		}
 	}
 }
@@ -180,6 +205,7 @@ func (c *cluster) awaitChecks(want ...doctor.Check) {
 		}), out
 	})
 	if testing.Verbose() {
-		c.t.Log(c.doctorText())
+		began := time.Now()
+		c.t.Log(c.doctorText(), "after", time.Since(began))
 	}
 }

@@ -3,8 +3,11 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
@@ -143,6 +146,22 @@ func (d deniedFunctions) Error() string { return "the role may not call " + stri
 func (m *Member) logIn(ctx context.Context, c contact, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	err := m.logInOnce(ctx, c)
+	// All members log in at the same time, and may take the last WAL senders from each other.
+	for range 3 {
+		if answer, ok := errors.AsType[*postgres.ServerError](err); !ok || answer.Code != postgres.CodeTooManyConnections {
+			break
+		}
+		select {
+		case <-time.After(rand.N(timeout / 8)):
+			err = m.logInOnce(ctx, c)
+		case <-ctx.Done():
+		}
+	}
+	return err
+}
+
+func (m *Member) logInOnce(ctx context.Context, c contact) error {
 	if c.name == ReplicationLogin {
 		return m.Server.LogInForReplication(ctx, c.host, c.port)
 	}
@@ -206,11 +225,17 @@ func explainRejection(name Name, answer *postgres.ServerError, section string) (
 	return "", ""
 }
 
-// describe returns the innermost part of a driver's error, without the port of our end, which would
-// make a finding change with each attempt.
+// describe returns the innermost part of a driver's error. It leaves out the time and the port of our
+// end, which would make a finding change with each attempt.
 func describe(err error) string {
 	if answer, ok := errors.AsType[*postgres.ServerError](err); ok {
 		return answer.Message
+	}
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		return "its certificate has expired, or is not valid yet"
+	}
+	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return "its certificate is rejected: " + rejected.Err.Error()
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Source != nil {
 		return op.Op + ": " + op.Err.Error()
