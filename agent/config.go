@@ -47,8 +47,8 @@ type Config struct {
 	// Watchdog is the device that resets the machine as a last resort. It is opened when the
 	// settings ask for one, and only by a leader.
 	Watchdog watchdog.Config
-	// CertificateFiles names further PEM files whose expiry the agent watches, by their use, such as
-	// "store". It knows those of PostgreSQL, of its roles and of Server.TLS. It may be nil.
+	// CertificateFiles names further PEM files whose expiry the agent watches, by their use, such
+	// as "store". It knows those of PostgreSQL, of its roles and of Server.TLS. It may be nil.
 	CertificateFiles func() map[string]string
 	// OwnServer means that the caller serves Agent.Handler at Node.APIURL.
 	OwnServer bool

@@ -182,7 +182,8 @@ var breakages = map[string]func(p *patient) (mend func()){
 		return func() { p.query(p.hit, "select pg_wal_replay_resume()::text") }
 	},
 	"nobody-may-lead": func(p *patient) func() {
-		first, second := p.configure(p.Nodes[1], "tags.nofailover", true), p.configure(p.Nodes[2], "tags.nofailover", true)
+		first := p.configure(p.Nodes[1], "tags.nofailover", true)
+		second := p.configure(p.Nodes[2], "tags.nofailover", true)
 		return func() {
 			first()
 			second()

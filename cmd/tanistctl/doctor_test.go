@@ -44,7 +44,8 @@ func TestDoctorExitCodes(t *testing.T) {
 			cfg: &config.Config{}, newClient: newRESTClient,
 			connect: func(context.Context, *config.Config) (store, error) { return unreadableStore{err: c.store}, nil },
 		}
-		if code := a.run(t.Context(), strings.Fields(c.line)); code != c.code || !strings.Contains(out.String(), c.says) {
+		code := a.run(t.Context(), strings.Fields(c.line))
+		if code != c.code || !strings.Contains(out.String(), c.says) {
 			t.Errorf("%s: exit status %d, want %d and %q:\n%s", c.line, code, c.code, c.says, out.String())
 		}
 	}

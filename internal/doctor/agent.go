@@ -19,7 +19,8 @@ func (m *Member) checkStore(ctx context.Context, st *ha.Status) Check {
 		began := time.Now()
 		_, err := m.Load(ctx)
 		if err != nil && attempt == 0 {
-			return check.judged("", finding.Newf(finding.StoreSlow, st.Name, "%s cannot read the store: %v", st.Name, err))
+			return check.judged("", finding.Newf(finding.StoreSlow, st.Name,
+				"%s cannot read the store: %v", st.Name, err))
 		}
 		if err == nil {
 			took = time.Since(began).Round(100 * time.Microsecond)

@@ -37,7 +37,7 @@ const (
 	useServerFile = "postgresql-file"
 )
 
-// checkCertificates reads all certificates of the member. The server's are unknown while it is down.
+// checkCertificates reads the member's certificates. The server's are unknown while it is down.
 func (m *Member) checkCertificates(ctx context.Context) (Check, []Certificate) {
 	st := m.Node.Status()
 	files := m.certificateFiles()

@@ -98,10 +98,12 @@ func checkCandidates(c dcs.Cluster, s ha.Settings, prospects []handover.Candidat
 			able = append(able, p.Name)
 		}
 	}
-	check, f := Check{Name: Candidate}, finding.Finding{}
+	check := Check{Name: Candidate}
+	var f finding.Finding
 	switch {
 	case s.Paused:
-		f = finding.New(finding.NoCandidate, "", "nobody would take over: maintenance mode is on (hint: tanistctl resume)")
+		f = finding.New(finding.NoCandidate, "",
+			"nobody would take over: maintenance mode is on (hint: tanistctl resume)")
 	case c.Leader == nil:
 		f = finding.New(finding.NoCandidate, "", "the cluster has no leader (hint: tanistctl explain says why)")
 	case len(able) == 0:
@@ -169,8 +171,8 @@ func versionsDiffer(members map[string][]string) finding.Finding {
 // noticeableSkew is far more than a synchronized clock is wrong.
 const noticeableSkew = 2 * time.Second
 
-// checkClocks compares the members' wall clocks with each other, not with ours. Leases do not depend
-// on them, but a scheduled switchover is dropped if it is more than loop_wait late.
+// checkClocks compares the members' wall clocks with each other, not with ours. Leases do not
+// depend on them, but a scheduled switchover is dropped if it is about a loop_wait late.
 func checkClocks(replies []Reply, s ha.Settings) Check {
 	check := Check{Name: Clocks}
 	// A member's clock is ahead of ours by something between least and most.

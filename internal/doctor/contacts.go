@@ -149,7 +149,8 @@ func (m *Member) logIn(ctx context.Context, c contact, timeout time.Duration) er
 	err := m.logInOnce(ctx, c)
 	// All members log in at the same time, and may take the last WAL senders from each other.
 	for range 3 {
-		if answer, ok := errors.AsType[*postgres.ServerError](err); !ok || answer.Code != postgres.CodeTooManyConnections {
+		answer, ok := errors.AsType[*postgres.ServerError](err)
+		if !ok || answer.Code != postgres.CodeTooManyConnections {
 			break
 		}
 		select {
@@ -225,8 +226,8 @@ func explainRejection(name Name, answer *postgres.ServerError, section string) (
 	return "", ""
 }
 
-// describe returns the innermost part of a driver's error. It leaves out the time and the port of our
-// end, which would make a finding change with each attempt.
+// describe returns the innermost part of a driver's error. It leaves out the time and the port of
+// our end, which would make a finding change with each attempt.
 func describe(err error) string {
 	if answer, ok := errors.AsType[*postgres.ServerError](err); ok {
 		return answer.Message

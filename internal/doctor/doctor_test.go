@@ -58,7 +58,7 @@ func newMember() (*Member, *fakeNode, *fakeServer) {
 var (
 	wrongPassword = &postgres.ServerError{Code: postgres.CodeInvalidPassword, Message: "password authentication failed"}
 	starting      = &postgres.ServerError{Code: postgres.CodeCannotConnectNow, Message: "starting up"}
-	refused       = errors.New("dial error: connection refused")
+	errRefused    = errors.New("dial error: connection refused")
 )
 
 func TestLoginFailsOnlyIfThePeerRuns(t *testing.T) {
@@ -72,9 +72,9 @@ func TestLoginFailsOnlyIfThePeerRuns(t *testing.T) {
 		"rejected":           {wrongPassword, nil, Failed},
 		"starting":           {starting, runs, Unknown},
 		"full":               {&postgres.ServerError{Code: postgres.CodeTooManyConnections}, runs, Unknown},
-		"host is lost":       {refused, nil, Unknown},
-		"server has stopped": {refused, resttest.Peers{"b": {State: dcs.StateRunning}}, Unknown},
-		"firewall":           {refused, runs, Failed},
+		"host is lost":       {errRefused, nil, Unknown},
+		"server has stopped": {errRefused, resttest.Peers{"b": {State: dcs.StateRunning}}, Unknown},
+		"firewall":           {errRefused, runs, Failed},
 		"slow":               {context.DeadlineExceeded, runs, Unknown},
 	} {
 		m, _, server := newMember()
@@ -176,7 +176,8 @@ func TestClocks(t *testing.T) {
 	now := time.Now()
 	reply := func(name string, ahead, roundTrip time.Duration) Reply {
 		at := now.Add(ahead + roundTrip/2)
-		return Reply{Member: running(name), Report: Report{Began: at, Ended: at}, sent: now, received: now.Add(roundTrip)}
+		report := Report{Began: at, Ended: at}
+		return Reply{Member: running(name), Report: report, sent: now, received: now.Add(roundTrip)}
 	}
 	const fast = 10 * time.Millisecond
 	for name, c := range map[string]struct {

@@ -49,7 +49,9 @@ func standbysOf(c dcs.Cluster) []dcs.Member {
 	return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool { return m.Name == c.LeaderName() })
 }
 
-func diagnose(c dcs.Cluster, replies []Reply, prospects []handover.CandidateStatus, standing []finding.Finding) Diagnosis {
+func diagnose(
+	c dcs.Cluster, replies []Reply, prospects []handover.CandidateStatus, standing []finding.Finding,
+) Diagnosis {
 	settings := settingsOf(c)
 	d := Diagnosis{Certificates: []Certificate{}}
 	var candidate Check
@@ -129,7 +131,9 @@ func withMissingPeers(r Reply, replies []Reply) []Check {
 func merge(fresh, standing []finding.Finding, checks []Check) []finding.Finding {
 	all := append([]finding.Finding{}, fresh...)
 	for _, s := range standing {
-		same := slices.IndexFunc(all, func(f finding.Finding) bool { return f.Kind == s.Kind && f.Message == s.Message })
+		same := slices.IndexFunc(all, func(f finding.Finding) bool {
+			return f.Kind == s.Kind && f.Message == s.Message
+		})
 		if same >= 0 {
 			all[same].Since = cmp.Or(all[same].Since, s.Since)
 		} else if !wasRepeated(s, checks) && !isRestated(s, fresh) {
@@ -157,7 +161,8 @@ func isRestated(s finding.Finding, fresh []finding.Finding) bool {
 func wasRepeated(f finding.Finding, checks []Check) bool {
 	name, isSelfChecked := selfChecks[f.Kind]
 	own := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Member != f.Member || c.Name != name })
-	return isSelfChecked && len(own) > 0 && !slices.ContainsFunc(own, func(c Check) bool { return c.Outcome == Unknown })
+	return isSelfChecked && len(own) > 0 &&
+		!slices.ContainsFunc(own, func(c Check) bool { return c.Outcome == Unknown })
 }
 
 func statusOf(findings []finding.Finding, checks []Check) Status {
@@ -181,7 +186,8 @@ func compared(c dcs.Cluster, check Check, r Reply, replies []Reply) Check {
 		return Reply{isSilent: true}
 	}
 	if check.Name == PeerAPI && check.Detail == fmt.Sprintf(peerSilent, check.Peer) && !replyOf(check.Peer).isSilent {
-		cut := contact{name: PeerAPI, from: check.Member, to: check.Peer, peer: &dcs.Member{}, isNeeded: mayLead(&r.Member)}
+		peer := replyOf(check.Peer).Member
+		cut := contact{name: PeerAPI, from: check.Member, to: check.Peer, peer: &peer, isNeeded: mayLead(&r.Member)}
 		return cut.failed("it gets no answer, although that agent runs",
 			"check the firewall between them, and restapi.connect_address of the other member")
 	}

@@ -9,11 +9,11 @@ import (
 )
 
 // A switchover to a member that nobody can follow would leave the cluster without a standby, and in
-// strict mode without commits. It is refused on proof only: the leader was rejected just now, and no
-// other member has got in. Elections and failovers never ask.
+// strict mode without commits. It is refused on proof only: the leader was rejected just now, and
+// no other member has got in. Elections and failovers never ask.
 
-// Unfollowable says for those candidates of a switchover that nobody could follow why that is so, as
-// a phrase that follows the name. Other members are asked only if the leader is rejected.
+// Unfollowable says for those candidates of a switchover that nobody could follow why that is so,
+// as a phrase that follows the name. Other members are asked only if the leader is rejected.
 func (m *Member) Unfollowable(ctx context.Context, c dcs.Cluster, candidates []string) map[string]string {
 	st := m.Node.Status()
 	others := slices.DeleteFunc(slices.Clone(c.Members), func(o dcs.Member) bool { return o.Name == st.Name })
@@ -42,7 +42,8 @@ func unfollowable(leader string, checks []Check) map[string]string {
 	why := map[string]string{}
 	for _, c := range checks {
 		admits := func(o Check) bool { return o.Name == ReplicationLogin && o.Peer == c.Peer && o.Outcome == Passed }
-		if c.Name == ReplicationLogin && c.Member == leader && c.Outcome == Failed && !slices.ContainsFunc(checks, admits) {
+		if c.Name == ReplicationLogin && c.Member == leader && c.Outcome == Failed &&
+			!slices.ContainsFunc(checks, admits) {
 			why[c.Peer] = "would have no standby, as no member can log in to it for replication: " + c.Detail +
 				" (tanistctl doctor says more; failover goes ahead all the same)"
 		}

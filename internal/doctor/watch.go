@@ -91,7 +91,9 @@ func (w *watcher) watchCertificates(ctx context.Context, now time.Time) {
 		}
 	}
 	w.m.Node.SetFindings("certificates", findings...)
-	isUrgent := slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Kind != finding.CertificateExpires })
+	isUrgent := slices.ContainsFunc(findings, func(f finding.Finding) bool {
+		return f.Kind != finding.CertificateExpires
+	})
 	if check.Outcome != Unknown && !isUrgent {
 		w.certificatesDue = now.Add(restAfterPass)
 	}

@@ -53,7 +53,7 @@ func (d *LocalConn) ProbePostmaster(ctx context.Context) (refusal string) {
 	return strings.Trim(string(text), "\x00\n")
 }
 
-// ServedCertificates returns the chain that the server shows to clients, or nil if it offers no TLS.
+// ServedCertificates returns the chain that the server shows to clients, or nil without TLS.
 // It may be older than the file: the server reads that only at a start or reload.
 func (d *LocalConn) ServedCertificates(ctx context.Context) ([]*x509.Certificate, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", HostPort(d.localHosts()[0], d.localPort()))
