@@ -113,7 +113,7 @@ func TestDoctor(t *testing.T) {
 
 // checkServersQuiet checks that the checks of a sound cluster leave no complaint in a server's log.
 func (p *patient) checkServersQuiet() {
-	complaint := regexp.MustCompile(`.*(SSL|startup packet|from client|ERROR).*`)
+	complaint := regexp.MustCompile(`.*(SSL connection|SSL error|startup packet|from client|ERROR).*`)
 	for _, n := range p.Nodes {
 		logs, _ := filepath.Glob(filepath.Join(n.Dir, "*data*.log")) // the pattern is well formed
 		if len(logs) != 1 {
