@@ -81,7 +81,6 @@ func TestDoctor(t *testing.T) {
 	}
 	p := startPatient(t)
 	p.awaitSound()
-	p.checkServersQuiet()
 	t.Logf("the sound cluster:\n%s", p.doctorText("--all"))
 	for _, b := range causes.BrokenSetups() {
 		ok := t.Run(b.Name, func(t *testing.T) {
@@ -89,6 +88,9 @@ func TestDoctor(t *testing.T) {
 			breakIt := breakages[b.Name]
 			if breakIt == nil {
 				t.Fatal("nothing plays this row of the table")
+			}
+			if b.Name == "server-certificate-expired" { // the first one that makes handshakes fail
+				p.checkServersQuiet()
 			}
 			mend := breakIt(p)
 			p.awaitCause(b)
@@ -111,7 +113,7 @@ func TestDoctor(t *testing.T) {
 	t.Logf("with a store that hangs, doctor takes %s", time.Since(began))
 }
 
-// checkServersQuiet checks that the checks of a sound cluster leave no complaint in a server's log.
+// checkServersQuiet checks that the agents' probes leave no complaint in a server's log.
 func (p *patient) checkServersQuiet() {
 	complaint := regexp.MustCompile(`.*(SSL connection|SSL error|startup packet|from client|ERROR).*`)
 	for _, n := range p.Nodes {

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sslRequest is the first message of a client that wants TLS. The response is one byte, and a
-// client that disconnects after it is not logged.
+// sslRequest is the first message of a client that wants TLS. The response is one byte. A
+// client that disconnects after a no, or after the handshake, is not logged.
 var sslRequest = []byte{0, 0, 0, 8, 4, 210, 22, 47}
 
 // ProbePostmaster connects like a new client, and waits for a response until ctx ends. It returns
@@ -46,7 +46,13 @@ func (d *LocalConn) ProbePostmaster(ctx context.Context) (refusal string) {
 	if _, err := conn.Write(sslRequest); err != nil {
 		return ""
 	}
-	if _, err := io.ReadFull(conn, answer); err != nil || answer[0] != 'E' {
+	if _, err := io.ReadFull(conn, answer); err != nil || answer[0] != 'E' && answer[0] != 'S' {
+		return ""
+	}
+	if answer[0] == 'S' {
+		ctx, cancel := context.WithTimeout(ctx, ShortTimeout)
+		defer cancel()
+		_, _ = finishHandshake(ctx, conn) // only for the server's log: it has answered already
 		return ""
 	}
 	text, _ := io.ReadAll(io.LimitReader(conn, 1000))
@@ -72,6 +78,11 @@ func (d *LocalConn) ServedCertificates(ctx context.Context) ([]*x509.Certificate
 	case answer[0] == 'N':
 		return nil, nil
 	}
+	return finishHandshake(ctx, conn)
+}
+
+// finishHandshake returns the server's certificates, and closes the connection.
+func finishHandshake(ctx context.Context, conn net.Conn) ([]*x509.Certificate, error) {
 	// Nothing is sent over this connection, and an invalid certificate is what we look for.
 	client := tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
 	defer client.Close() // the server logs a connection that ends without close_notify
