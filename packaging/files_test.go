@@ -51,7 +51,7 @@ func TestArchives(t *testing.T) {
 }
 
 func TestLintian(t *testing.T) {
-	t.Log(shell(t, `lintian --allow-root --fail-on error --show-overrides "$1"/*.deb`, distDir(t)))
+	t.Log(shell(t, `lintian --allow-root --fail-on error "$1"/*.deb`, distDir(t)))
 }
 
 // installed lists what both kinds of package must have.
