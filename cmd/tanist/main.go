@@ -8,9 +8,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/tanist-ha/tanist/ha/guard"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 func main() {
@@ -32,17 +34,12 @@ func main() {
 
 // printError writes each of joined errors on a line of its own, and its hint, if it has one, below
 // it.
-func printError(w *os.File, err error) {
-	var joined interface{ Unwrap() []error }
-	if errors.As(err, &joined) {
-		for _, e := range joined.Unwrap() {
-			printError(w, e)
+func printError(w io.Writer, err error) {
+	for _, err := range document.Errors(err) {
+		fmt.Fprintf(w, "tanist: %v\n", err)
+		var advice interface{ Hint() string }
+		if errors.As(err, &advice) && advice.Hint() != "" {
+			fmt.Fprintf(w, "        %s\n", advice.Hint())
 		}
-		return
-	}
-	fmt.Fprintf(w, "tanist: %v\n", err)
-	var advice interface{ Hint() string }
-	if errors.As(err, &advice) && advice.Hint() != "" {
-		fmt.Fprintf(w, "        %s\n", advice.Hint())
 	}
 }

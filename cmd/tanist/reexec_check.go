@@ -71,7 +71,7 @@ func checkReexec(ctx context.Context, from config.Options, out io.Writer) error 
 	}
 	c, err := readCluster(ctx, cfg)
 	if err != nil {
-		return errors.New("the store does not answer: " + err.Error()) // printError would show only its causes
+		return fmt.Errorf("the store does not answer: %w", err)
 	}
 	isOurs := func(m dcs.Member) bool {
 		return m.Name == cfg.Name && m.Data.APIURL == cfg.APIURL() && m.Data.ConnURL == cfg.ConnURL()

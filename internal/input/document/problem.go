@@ -3,6 +3,7 @@ package document
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -78,12 +79,13 @@ func JoinProblems(problems []Error) error {
 	return errors.Join(errs...)
 }
 
-// Errors lists the parts of joined errors, so that each can be printed on a line of its own.
+// Errors lists the parts of joined errors, so that each can be printed on a line of its own. An
+// error that adds words of its own to its causes stays whole.
 func Errors(errs ...error) (all []error) {
 	for _, err := range errs {
-		var list interface{ Unwrap() []error }
-		if errors.As(err, &list) {
-			all = append(all, list.Unwrap()...)
+		list, ok := err.(interface{ Unwrap() []error })
+		if ok && err.Error() == fmt.Sprint(errors.Join(list.Unwrap()...)) {
+			all = append(all, Errors(list.Unwrap()...)...)
 		} else if err != nil {
 			all = append(all, err)
 		}

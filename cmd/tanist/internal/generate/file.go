@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// SchemaURL is where editors find the JSON schema of the file.
-const SchemaURL = "https://raw.githubusercontent.com/tanist-ha/tanist/main/config/schema.json"
+// schemaURL is where editors find the JSON schema of the file.
+const schemaURL = "https://raw.githubusercontent.com/tanist-ha/tanist/main/config/schema.json"
 
 // File is a generated configuration.
 type File struct {
@@ -162,7 +162,7 @@ func (f *File) YAML() ([]byte, error) {
 			mapping.Content[indexOf(mapping, key)].HeadComment = comment
 		}
 	}
-	b := bytes.NewBufferString("# yaml-language-server: $schema=" + SchemaURL + "\n" +
+	b := bytes.NewBufferString("# yaml-language-server: $schema=" + schemaURL + "\n" +
 		"# Derive the file of a further member: tanist --generate-config --from THIS_FILE --name NAME\n")
 	e := yaml.NewEncoder(b)
 	e.SetIndent(2)
