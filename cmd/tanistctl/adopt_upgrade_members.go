@@ -5,9 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
+	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -28,7 +33,8 @@ func (a *app) checkServersStopped(ctx context.Context, c *dcs.Cluster, assumed [
 			running = append(running, fmt.Sprintf("%s (%s)", name, answer.State))
 		case answer.Reachable && answer.FailsafeActive:
 			running = append(running, "a leader that "+name+" has accepted in failsafe mode")
-		case answer.Reachable, name == a.cfg.Name, slices.Contains(assumed, name), leftWithServerDown(c, name):
+		case answer.Reachable, slices.Contains(assumed, name), leftWithServerDown(c, name):
+		case name == a.cfg.Name && isPortClosed(ctx, a.cfg.PostgreSQL):
 		default:
 			unknown = append(unknown, name)
 		}
@@ -46,6 +52,25 @@ func (a *app) checkServersStopped(ctx context.Context, c *dcs.Cluster, assumed [
 		}
 	}
 	return nil
+}
+
+// isPortClosed reports whether nothing listens on this machine's port for PostgreSQL. The data
+// directory cannot show that: the server may run on the one of the other version.
+func isPortClosed(ctx context.Context, pg config.PostgreSQL) bool {
+	dialer := net.Dialer{Timeout: 2 * time.Second}
+	for _, host := range pg.ListenHosts {
+		if host == "*" {
+			host = "" // this machine
+		}
+		conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(pg.ListenPort)))
+		if err == nil {
+			_ = conn.Close() // nothing was sent
+		}
+		if !errors.Is(err, syscall.ECONNREFUSED) {
+			return false
+		}
+	}
+	return len(pg.ListenHosts) > 0
 }
 
 // isDown reports whether a member in this state has no server, and is not about to start one.

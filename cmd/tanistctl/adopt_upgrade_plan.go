@@ -33,6 +33,9 @@ func planUpgrade(c *dcs.Cluster, name string, dir dataDir, rollback bool) (upgra
 	case isCurrent:
 		return refusePlan("set postgresql.bin_dir and postgresql.data_dir to the other version first",
 			"%s (PostgreSQL %d) has the cluster's present data", dir.path, dir.major)
+	case isFormer && last.Rollback:
+		return refusePlan("run pg_upgrade again, into a new directory",
+			"%s is of an upgrade that was rolled back", dir.path)
 	case isFormer && !rollback:
 		return refusePlan("the command is for one member only, and has run on "+last.Member+
 			"; to return to these data, add --rollback",
@@ -87,11 +90,9 @@ func planRollback(c *dcs.Cluster, name string, dir dataDir) (upgradePlan, error)
 	wasPrimary := name == last.Member && dir.State == postgres.ControlShutDown
 	timeline := postgres.Timeline(last.Former.Timeline)
 	switch {
-	case last.Rollback:
-		return refusePlan("run pg_upgrade again, into a new directory",
-			"%s is of an upgrade that was rolled back", dir.path)
 	case wasPrimary && led && dir.Timeline <= timeline: // a restored backup is on a later one
-		return refusePlan("roll back on a standby, or restore a backup of the old version",
+		return refusePlan("first move this directory away, or it could lead after the rollback; "+
+			"then roll back on a standby, or restore a backup of the old version",
 			"the new version was started, and has changed the files that %s shares with it", dir.path)
 	case wasPrimary && !led && dir.Timeline >= timeline && uint64(dir.Checkpoint) >= last.Former.Optime:
 		plan.record.Checkpoint = uint64(dir.Checkpoint)
