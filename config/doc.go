@@ -55,5 +55,7 @@
 //   - tanist: {handover_timeout: N}, in the dynamic configuration: how many seconds (1 to 3600, 5
 //     by default) a standby may take to receive the end of the WAL of a leader that is stopped
 //     cleanly.
+//   - tanist: {drain_timeout: N}, in the dynamic configuration: how many seconds (0 to 20, 2 by
+//     default) a planned stop of the primary waits for routers (package route).
 //   - bootstrap.users is honoured, which Patroni 4 dropped.
 package config

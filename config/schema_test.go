@@ -70,7 +70,9 @@ func TestSchemaAcceptsTheSamples(t *testing.T) {
 			if filepath.Ext(file) == ".md" {
 				samples = nil
 				for _, m := range block.FindAllSubmatch(text, -1) {
-					samples = append(samples, append(bytes.Clone(m[1]), m[2]...))
+					if !bytes.HasPrefix(m[1], []byte("# example: pgbouncer\n")) { // not an agent's file
+						samples = append(samples, append(bytes.Clone(m[1]), m[2]...))
+					}
 				}
 			}
 			for _, sample := range samples {

@@ -136,3 +136,6 @@ type Request = state.Request
 
 // PromptPeer is PollPeer that also tells a standby that commits wait for its stalled stream.
 type PromptPeer = state.PromptPeer
+
+// EndDrain lets a stop go on that waits for routers.
+type EndDrain = state.EndDrain

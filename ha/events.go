@@ -22,6 +22,8 @@ type (
 	ClockJumped = state.ClockJumped
 	// FindingsChanged gives the findings for the member key.
 	FindingsChanged = state.FindingsChanged
+	// RoutersChanged gives the Count of routers that a planned stop waits for, and some Names.
+	RoutersChanged = state.RoutersChanged
 	// ShutdownAsked says that the agent should end.
 	ShutdownAsked = state.ShutdownAsked
 	// SettingsChanged brings settings that were read again from the local file.

@@ -158,7 +158,9 @@ func awaitsQuickResponse(v *state.View) bool {
 // isNoteworthy reports whether the actions change something that operators want to read about.
 func isNoteworthy(do []Action) bool {
 	for _, a := range do {
-		switch a.(type) {
+		switch a := a.(type) {
+		case EndDrain:
+			return a.Late
 		case RunTask, CancelTask, KillServer, AcquireKey, ReleaseKey, ClaimInitialize, DropInitialize,
 			ClearFailover, EndHandover, SetOrder, ScheduleRestart, Quit:
 			return true

@@ -52,6 +52,7 @@ type Node struct {
 	patroniLog      rules.PatroniLog
 	cached          cachedConfig
 	findings        nodeFindings
+	routers         routers
 	// loggedHarmless are the current notices about harmless keys, which were logged.
 	loggedHarmless []string
 
@@ -99,6 +100,7 @@ func NewNode(cfg Config) (*Node, error) {
 	}
 	n.findings.publisher.Member = cfg.Name
 	n.betweenEvents = make(chan func())
+	n.routers.changed, n.routers.drained = make(chan struct{}, 1), make(chan uint64, 1)
 	n.commands.waiting = map[uint64]chan Answer{}
 	n.machine = NewMachine(cfg.self(), settings, raw, cfg.Rules)
 	n.store = StoreLane{Store: cfg.Store, Parse: cfg.Parse, Raw: raw}
@@ -191,6 +193,8 @@ func (n *Node) loop(ctx, root context.Context) error {
 				e = Hinted{Hint: h}
 			case loss := <-lost:
 				e = FenceLost{Loss: loss}
+			case <-n.routers.changed:
+				e = n.routers.event()
 			case f := <-n.betweenEvents:
 				f()
 				release()
@@ -281,6 +285,9 @@ func (n *Node) begin(root context.Context, r Request) {
 		if n.runningTask.id == a.Task {
 			n.runningTask.cancel(errors.New(a.Cause))
 		}
+		return
+	case EndDrain:
+		n.routers.endDrain(a.Task)
 		return
 	case GiveUpRequest:
 		if n.storeRequest.id == a.Request {

@@ -102,8 +102,7 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 	case RunTask:
 		task := a.Task
 		task.Asked = r.Sent
-		onPhase := func(p postgres.Phase) { n.send(n.events, TaskPhase{ID: r.ID, Phase: p}) }
-		out, err := n.cfg.Postgres.Run(ctx, task, onPhase)
+		out, err := n.cfg.Postgres.Run(ctx, task, func(p postgres.Phase) { n.reportPhase(ctx, r.ID, p) })
 		return TaskDone{ID: r.ID, Outcome: out, Fault: faultOf(err)}
 	case PollPeer:
 		return PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: n.poll(ctx, a)}
@@ -133,6 +132,14 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 		return FenceDisarmed{ID: r.ID, Fault: faultOf(n.cfg.Fence.Disarm(ctx, a.Running))}
 	}
 	return n.store.Do(ctx, r)
+}
+
+// reportPhase passes on a milestone of a task. At a drain it holds the task until the rules end it.
+func (n *Node) reportPhase(ctx context.Context, task uint64, p postgres.Phase) {
+	n.send(n.events, TaskPhase{ID: task, Phase: p})
+	if p.Name == postgres.PhaseDrain {
+		n.routers.awaitDrain(ctx, task)
+	}
 }
 
 // configure hands settings to the server, and reports whether that was reloaded, if it can tell.

@@ -110,6 +110,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 	}
 	if v.Task != nil {
 		s.Task, s.Progress = string(v.Task.Task.Kind), v.Task.Text
+		s.Draining = !v.Task.DrainAt.IsZero()
 	}
 	s.Busy, s.ScheduledRestart = actionsInProgress(v), v.Scheduled
 	s.RuleCounts = maps.Clone(m.counts)

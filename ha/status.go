@@ -26,6 +26,7 @@ type Status struct {
 	Authority    Authority
 	EarlyCommits []string // clients whose commits do not wait for a synchronous standby
 	Accepting    bool     // the server was last known to accept writes of ordinary clients
+	Draining     bool     // a planned stop is next: routers should hold new transactions
 	Settings     Settings
 	Fence        string             // "unfenced", or what guards the server and until when
 	Watchdog     string             // the watchdog, and whether it is armed; empty if none

@@ -133,6 +133,8 @@ type Task struct {
 	OwnArchive string `json:",omitempty"`
 	// Sender is the process id of the WAL sender to end. Receivers names its member.
 	Sender int `json:",omitempty"`
+	// Drain makes a stop report PhaseDrain as its last step before the signal.
+	Drain bool `json:",omitempty"`
 }
 
 // Upstream is a server to clone, stream or rewind from.
@@ -181,6 +183,9 @@ const (
 	PhaseShutDown PhaseName = "shut down"
 	PhaseStarting PhaseName = "starting" // the postmaster runs and does not accept yet
 	PhaseReady    PhaseName = "ready"    // promote, start: clients may write or read
+	// PhaseDrain (stop) means that only the signal is left. The call that reports it returns when
+	// routers have finished their transactions, or the task is cancelled.
+	PhaseDrain PhaseName = "drain"
 )
 
 // Outcome is what a finished task reports besides success.

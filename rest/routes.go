@@ -100,6 +100,12 @@ func routeTable() []route {
 				"`{\"checks\":[{\"name\":…, \"peer\":…, \"outcome\":…, \"findings\":…}, …], …}`. " +
 				"`?only=replication` tries only its logins for replication, and `?only=access` nothing.",
 			(*Handler).getDoctor},
+		{"GET", "route", false,
+			"A stream of JSON lines for [routers](applications.md#writing-a-router), at once, at each change " +
+				"and every second: `{\"state\":…, \"timeline\":…, \"conn_url\":…}`. " +
+				"The state is `primary`, `draining` or `none`. With `?drain=NAME`, which is guarded like a POST, " +
+				"a planned stop of the primary waits until the request is closed, or for `tanist.drain_timeout`.",
+			(*Handler).getRoute},
 		{"GET", "events", false,
 			"The last changed decisions, newest last.",
 			(*Handler).getEvents},

@@ -13,7 +13,7 @@ var (
 	events = typesByName[ha.Event](
 		ha.Tick{}, ha.Hinted{}, ha.Exited{}, ha.Disturbed{}, ha.FenceLost{}, ha.ClockJumped{},
 		ha.ShutdownAsked{}, ha.SettingsChanged{}, ha.Commanded{}, ha.CommandDropped{}, ha.Begun{},
-		ha.FindingsChanged{},
+		ha.FindingsChanged{}, ha.RoutersChanged{},
 		ha.Loaded{}, ha.SessionKept{}, ha.Acquired{}, ha.Renewed{}, ha.Released{}, ha.Claimed{}, ha.Wrote{},
 		ha.Observed{}, ha.TaskPhase{}, ha.TaskDone{}, ha.Configured{}, ha.SlotsEnsured{},
 		ha.PeerAnswered{}, ha.FailsafeAnswered{}, ha.FenceArmed{}, ha.FenceDisarmed{},
@@ -24,7 +24,7 @@ var (
 		ha.ClaimInitialize{}, ha.WriteInitialize{}, ha.DropInitialize{}, ha.GiveUpRequest{},
 		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.WriteSync{}, ha.WriteEvent{},
 		ha.RunTask{}, ha.CancelTask{}, ha.KillServer{}, ha.Observe{}, ha.Configure{}, ha.EnsureSlots{},
-		ha.PollPeer{}, ha.AwaitPeer{}, ha.PromptPeer{}, ha.AskFailsafe{},
+		ha.PollPeer{}, ha.AwaitPeer{}, ha.PromptPeer{}, ha.AskFailsafe{}, ha.EndDrain{},
 		ha.ArmFence{}, ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
 		ha.EndHandover{}, ha.ForgetClaim{}, ha.SetSyncNames{}, ha.SetOrder{}, ha.ScheduleRestart{},
 		ha.Reply{}, ha.Quit{},

@@ -50,6 +50,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.operatorsFault(n)
 	case restarted:
 		return w.restartedFault(n)
+	case routed:
+		return w.routedFault(n)
 	case Branches:
 		return w.branchFault()
 	case Late, Touches:

@@ -13,6 +13,9 @@ var stopMutants = []mutant{
 			"follow.archive": alwaysPass,
 		})}
 	}},
+	{"a drain waits for a router that never answers", func(t *testing.T) Options {
+		return Options{Profile: routed, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{"drain.late": alwaysPass})}
+	}},
 	{"an agent does not end while the store is away", func(t *testing.T) Options {
 		return Options{Profile: Lingering, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
 			"handover.expired": alwaysPass,

@@ -87,6 +87,7 @@ type agent struct {
 	}
 	taskID uint64 // the request id of the running task; 0 if none
 	job    *pgmodel.Job
+	routes agentRoutes
 
 	replyHandlers   map[uint64]func(ha.Reply) // by command id
 	pendingCommands map[uint64]ha.Command     // operators' commands without a reply yet
@@ -219,6 +220,7 @@ func (a *agent) step(e ha.Event) {
 	}
 	w.logDecision(a, before)
 	w.checkWait(a)
+	w.playRouters(a)
 	if a.machine.Overruns() != overruns {
 		w.violate("%s does not come to rest after %T: %v: %s",
 			a.n.name, e, a.machine.Chain(), a.machine.Brief().Reason.Text)
@@ -307,11 +309,14 @@ func (a *agent) startRequest(r ha.Request) {
 		if a.taskID == x.Task {
 			a.job.Cancel()
 		}
+	case ha.EndDrain:
+		a.endDrain(x)
 	case ha.GiveUpRequest:
 		if a.hungRequest.id == x.Request {
 			a.hungRequest.end()
 		}
 	case ha.RunTask:
+		w.checkWhoDrains(a, x)
 		a.runTask(r, x.Task)
 	case ha.Quit:
 		a.quit(x)

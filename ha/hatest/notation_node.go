@@ -252,7 +252,7 @@ func parseClaim(s *situationBuilder, w *wordScanner) {
 }
 
 // parseTask: KIND [with NAME] [why WHY] [since TIME] [by TIME] [as-primary] [phase NAME] [says
-// TEXT] [cancelled TIME].
+// TEXT] [cancelled TIME] [draining TIME].
 func parseTask(s *situationBuilder, w *wordScanner) {
 	t := &ha.TaskView{ID: 7, Task: postgres.Task{Kind: postgres.TaskKind(w.next())}, Since: s.now.Add(-time.Second)}
 	for w.hasMore() {
@@ -271,6 +271,8 @@ func parseTask(s *situationBuilder, w *wordScanner) {
 			if t.Phase = postgres.PhaseName(w.next()); t.Phase == "shut" {
 				t.Phase = postgres.PhaseShutDown
 			}
+		case "draining":
+			t.Task.Drain, t.DrainAt = true, w.time()
 		case "says":
 			t.Text = w.restOfLine()
 		case "cancelled":
@@ -284,6 +286,13 @@ func parseTask(s *situationBuilder, w *wordScanner) {
 	}
 	s.v.Task = t
 	s.v.Lanes[ha.LanePostgres] = ha.Flight{ID: t.ID, Since: t.Since, Name: string(t.Task.Kind)}
+}
+
+// parseRouters: NAME...
+func parseRouters(s *situationBuilder, w *wordScanner) {
+	for r := &s.v.Routers; w.hasMore(); r.Count++ {
+		r.Names = append(r.Names, w.next())
+	}
 }
 
 // parseLast is the task that ended last: KIND [why WHY] [at TIME] [as-primary] [failed TEXT |

@@ -107,6 +107,9 @@ func (o *Options) setDefaults() {
 	if o.Config == "" && o.Profile == restarted {
 		o.Config = restartedConfig(o.Seed)
 	}
+	if o.Config == "" && o.Profile == routed {
+		o.Config = routedConfig(o.Seed)
+	}
 	if o.Config == "" && o.Profile == Failsafe {
 		o.Config = failsafeConfig(o.Seed)
 	}

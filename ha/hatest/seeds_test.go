@@ -39,7 +39,7 @@ func TestSeeds(t *testing.T) {
 var profiles = []Profile{
 	Combined, StandbyCluster, Everything, Planned, Founding, Odd, Late, Branches, Stuck, Lingering, Freezes,
 	Failsafe, Watched, Wiped, Terms, Touches, Stale, Elections, Cached, Namesakes, Resized, Backends,
-	Operators, Synchronous, Mixed, restarted,
+	Operators, Synchronous, Mixed, restarted, routed,
 }
 
 // seedsForProfile is how many seeds a profile gets. Combined and StandbyCluster have the ordinary

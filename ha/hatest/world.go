@@ -121,6 +121,7 @@ func (w *World) parseSettings(raw []byte) (ha.Settings, error) {
 		Tanist    struct {
 			PauseUntil time.Time       `json:"pause_until"`
 			Members    map[string]bool `json:"paused_members"`
+			Drain      float64         `json:"drain_timeout"`
 		} `json:"tanist"`
 	}{TTL: 30, LoopWait: 10, Retry: 10, Lag: 1 << 20, StartTime: 300}
 	if err := json.Unmarshal(raw, &c); raw != nil && err != nil {
@@ -141,6 +142,7 @@ func (w *World) parseSettings(raw []byte) (ha.Settings, error) {
 		PausedUntil:          c.Tanist.PauseUntil,
 		PrimaryRaceBackoff:   2 * time.Second,
 		HandoverTimeout:      5 * time.Second,
+		DrainTimeout:         d(c.Tanist.Drain),
 		StandbyCluster:       c.Standby.Host != "",
 		Standby:              c.Standby,
 		CheckTimeline:        c.Timeline,

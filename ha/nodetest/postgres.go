@@ -46,6 +46,9 @@ func (p postgresPort) Run(ctx context.Context, t postgres.Task, report func(post
 		progress := running.progress()
 		for _, phase := range progress.phases {
 			report(phase) // without the lock, as it may block
+			if phase.Name == postgres.PhaseDrain && ctx.Err() == nil {
+				network.update(func() { running.At(network.clock.Now(), running.afterDrain) })
+			}
 		}
 		if progress.result != nil {
 			return progress.result.outcome, progress.result.err
@@ -90,6 +93,8 @@ type task struct {
 	phases    []postgres.Phase // reached, and not yet reported to the node
 	result    *taskResult      // nil until the task has ended
 	isAborted bool             // the host lost power
+	// afterDrain goes on with a stop, once the report of its drain has returned.
+	afterDrain func()
 }
 
 type taskResult struct {
@@ -136,6 +141,11 @@ func (t *task) Guard(int) bool { return true }
 func (t *task) Reached(phase postgres.Phase) {
 	t.phases = append(t.phases, phase)
 	t.network.wakeTasks()
+}
+
+func (t *task) Drain(next func()) {
+	t.afterDrain = next
+	t.Reached(postgres.Phase{Name: postgres.PhaseDrain})
 }
 
 func (t *task) Done(outcome postgres.Outcome, err error) {

@@ -23,7 +23,7 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 			r.ID.PID)
 	}
 	if t.Stop != postgres.StopImmediate {
-		if err := i.beforeStop(ctx, t); err != nil {
+		if err := i.beforeStop(ctx, t, phase); err != nil {
 			return postgres.Outcome{}, err
 		}
 	}
@@ -36,8 +36,9 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 }
 
 // beforeStop runs the steps that can still be cancelled: a checkpoint while clients work (to
-// shorten the shutdown checkpoint), the filling of the last WAL segment, and the user's script.
-func (i *Instance) beforeStop(ctx context.Context, t postgres.Task) error {
+// shorten the shutdown checkpoint), the filling of the last WAL segment, the user's script, and the
+// drain. That comes last, because clients are held from then on.
+func (i *Instance) beforeStop(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	if t.Checkpoint {
 		if err := i.checkpointBeforeStop(ctx); err != nil && ctx.Err() == nil {
 			i.log.Warn("the checkpoint before the stop failed", "error", err)
@@ -50,6 +51,9 @@ func (i *Instance) beforeStop(ctx context.Context, t postgres.Task) error {
 		if err := i.programs.Script(ctx, s.BeforeStop, nil, nil); err != nil && ctx.Err() == nil {
 			i.log.Warn("before_stop failed; stopping the server anyway", "error", err)
 		}
+	}
+	if t.Drain && ctx.Err() == nil {
+		phase(postgres.Phase{Name: postgres.PhaseDrain})
 	}
 	return context.Cause(ctx)
 }

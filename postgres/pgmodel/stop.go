@@ -55,7 +55,7 @@ func (j *Job) signal(pid int) {
 		least = 20*time.Millisecond + j.s.Faults.Checkpoint/4
 	}
 	signalled := false
-	j.after(least, 4*least, func() { signalled = true; j.onSignalled(pid) })
+	j.after(least, 4*least, func() { j.awaitRouters(func() { signalled = true; j.onSignalled(pid) }) })
 	if j.task.Checkpoint {
 		j.onPostmasterExit(func() {
 			// It died during the checkpoint. The end of a signalled server is handled in
@@ -65,6 +65,15 @@ func (j *Job) signal(pid int) {
 			}
 		})
 	}
+}
+
+// awaitRouters runs next after the drain, if the task has one and the caller has routers.
+func (j *Job) awaitRouters(next func()) {
+	if c, ok := j.caller.(interface{ Drain(next func()) }); ok && j.task.Drain {
+		c.Drain(next)
+		return
+	}
+	next()
 }
 
 // onSignalled disconnects the clients. The rest of the stop happens even if the caller dies.

@@ -92,6 +92,8 @@ func whyRedundant(now time.Time, v *state.View, a state.Action) string {
 		redundant = v.Lanes[state.LaneStore].ID != a.Request || v.Lanes[state.LaneStore].Given
 	case state.KillServer:
 		redundant = v.Killed.Equal(now)
+	case state.EndDrain:
+		redundant = v.Task == nil || v.Task.ID != a.Task || v.Task.Drained
 	case state.EndHandover:
 		redundant = v.Handover == nil
 	case state.ForgetClaim:

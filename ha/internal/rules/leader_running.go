@@ -123,7 +123,7 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 	good, why := goodCandidate(now, v, f)
 	if good != "" {
 		return act("switchover: demote, to hand over to "+good,
-			state.RunTask{Task: handOverStop(now, v, f.Candidate, true), Why: state.WhySwitchover})
+			state.RunTask{Task: withDrain(v, handOverStop(now, v, f.Candidate, true)), Why: state.WhySwitchover})
 	}
 	return act("no good candidate answers: clearing the request: "+why,
 		state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})

@@ -227,7 +227,7 @@ func orderStop(now time.Time, v *state.View) Verdict {
 	}
 	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}
 	return act("stopping the server to restart it",
-		state.RunTask{Task: withStopLimits(now, v, stop), Why: state.WhyRestart})
+		state.RunTask{Task: withDrain(v, withStopLimits(now, v, stop)), Why: state.WhyRestart})
 }
 
 // orderMakeRoom cancels a task that blocks a forced reinitialization.

@@ -82,7 +82,7 @@ func remoteDemote(now time.Time, v *state.View) Verdict {
 	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}
 	stop.ArchiveEnd = v.FollowsArchiveOnly()
 	return act("demoting to a standby cluster",
-		state.RunTask{Task: withStopLimits(now, v, stop), Why: state.WhyStandby})
+		state.RunTask{Task: withDrain(v, withStopLimits(now, v, stop)), Why: state.WhyStandby})
 }
 
 // A standby cluster replicates the primary of another cluster. The holder of its leader key streams

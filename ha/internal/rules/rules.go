@@ -32,6 +32,13 @@ func Standard() []Section {
 			Paused:  allExcept("pulse.sweep", "pulse.failsafe", "pulse.fence"),
 		},
 		{
+			Name:    "drain",
+			Applies: drainApplies,
+			Rules:   drainRules,
+			Beside:  true,
+			Paused:  allRules,
+		},
+		{
 			Name:    "pause",
 			Applies: pauseApplies,
 			Rules:   pauseRules,

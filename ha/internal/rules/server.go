@@ -30,8 +30,8 @@ func whyNoSQL(v *state.View) string {
 // 12).
 func IsAcceptingWrites(v *state.View) bool {
 	if t := v.Task; t != nil {
-		// A stop that checkpoints first serves clients until it signals the server.
-		stopping := t.Task.Kind == postgres.TaskStop && (!t.Task.Checkpoint || t.Phase != "")
+		// A stop that checkpoints or drains first serves clients until it signals the server.
+		stopping := t.Task.Kind == postgres.TaskStop && (!t.Task.Checkpoint && !t.Task.Drain || t.Phase != "")
 		if stopping || t.Task.Kind == postgres.TaskPromote {
 			return false
 		}

@@ -24,6 +24,7 @@ func DefaultSettings() Settings {
 		PrimaryStartTimeout:  5 * time.Minute,
 		PrimaryRaceBackoff:   2 * time.Second,
 		HandoverTimeout:      5 * time.Second,
+		DrainTimeout:         defaultDrainTimeout,
 		Slots:                SlotSettings{TTL: 30 * time.Minute},
 		Sync:                 SyncSettings{Mode: synchronous.Off, Count: 1, MaxLag: -1},
 		Tags:                 Tags{FailoverPriority: 1, SyncPriority: 1},
@@ -50,3 +51,5 @@ func WithDefaults(s Settings) Settings {
 	s.HandoverTimeout = cmp.Or(s.HandoverTimeout, d.HandoverTimeout)
 	return s
 }
+
+const defaultDrainTimeout = 2 * time.Second

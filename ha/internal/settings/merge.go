@@ -149,6 +149,9 @@ func tanistSection(s Settings) map[string]any {
 		}
 		own["paused_members"] = members
 	}
+	if s.DrainTimeout != defaultDrainTimeout { // zero is a value here
+		own["drain_timeout"] = wholeSeconds(s.DrainTimeout)
+	}
 	setTimeouts(own, map[string]time.Duration{
 		"catch_up_timeout": s.Sync.CatchUp,
 		"minimum_ttl":      s.MinimumTTL,

@@ -124,6 +124,7 @@ func (sr *settingsReader) readFailover(s *document.Section) {
 	startKey := document.Alias(s, "primary_start_timeout", "master_start_timeout")
 	sr.result.PrimaryStartTimeout = inSeconds(s.Integer(startKey, 300, 0, document.MaxSeconds, "s"))
 	sr.result.HandoverTimeout = inSeconds(s.Sub("tanist").Integer("handover_timeout", 5, 1, 3600, "s"))
+	sr.result.DrainTimeout = inSeconds(s.Sub("tanist").Integer("drain_timeout", 2, 0, 20, "s"))
 	sr.result.PrimaryRaceBackoff = inSeconds(s.Integer("primary_race_backoff", 2, 0, document.MaxSeconds, "s"))
 	sr.result.Slots = sr.readSlots(s)
 }

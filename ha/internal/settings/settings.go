@@ -37,7 +37,9 @@ type Settings struct {
 	// immediately. Zero means no limit.
 	PrimaryStopTimeout time.Duration
 	// HandoverTimeout is how long a standby may take to receive the last WAL of a stopped leader.
-	HandoverTimeout     time.Duration
+	HandoverTimeout time.Duration
+	// DrainTimeout is how long a planned stop of a primary waits for routers. Zero: not at all.
+	DrainTimeout        time.Duration
 	MaxTimelinesHistory int // lines kept in /history; 0: all
 
 	Tags     Tags

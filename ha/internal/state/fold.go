@@ -82,6 +82,8 @@ func (e Commanded) fold(now time.Time, v *View) {
 
 func (e FindingsChanged) fold(_ time.Time, v *View) { v.Findings = e.Findings }
 
+func (e RoutersChanged) fold(_ time.Time, v *View) { v.Routers = e }
+
 func (e CommandDropped) fold(_ time.Time, v *View) { v.dropCommand(e.ID) }
 
 // foldActionEnded frees a lane, and records whether its action has failed.

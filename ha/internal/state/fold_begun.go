@@ -179,3 +179,11 @@ func (a PromptPeer) foldBegin(now time.Time, v *View, id uint64) {
 	PollPeer(a).foldBegin(now, v, id)
 	v.updatePeer(a.Member.Name, func(p *PeerView) { p.Prompted = now })
 }
+
+func (a EndDrain) foldBegin(_ time.Time, v *View, _ uint64) {
+	if v.Task != nil && v.Task.ID == a.Task {
+		t := *v.Task
+		t.Drained, t.Text = true, ""
+		v.Task = &t
+	}
+}

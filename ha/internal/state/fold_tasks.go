@@ -78,9 +78,14 @@ func (e TaskPhase) fold(now time.Time, v *View) {
 		return
 	}
 	t := *v.Task
-	if e.Phase.Name == postgres.PhaseProgress {
+	switch e.Phase.Name {
+	case postgres.PhaseProgress:
 		t.Text = e.Phase.Text
-	} else {
+	case postgres.PhaseDrain: // Phase stays empty, as clients still work
+		if t.DrainAt = now; v.Routers.Count > 0 {
+			t.Text = "routers finish their transactions"
+		}
+	default:
 		t.Phase, t.PhaseAt = e.Phase.Name, now
 		v.Local.Stale = true
 	}

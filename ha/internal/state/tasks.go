@@ -17,6 +17,8 @@ type TaskView struct {
 	Text        string    // the last progress report
 	Cancelled   string    // why the task was cancelled; empty if it was not
 	CancelledAt time.Time
+	DrainAt     time.Time `json:",omitzero"`  // when a stop began to wait for routers
+	Drained     bool      `json:",omitempty"` // that wait is over
 }
 
 // TaskResult is how the last task ended.

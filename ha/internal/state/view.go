@@ -91,6 +91,8 @@ type View struct {
 	GaveUpAt uint64 `json:",omitempty"`
 	// Findings go into our member key. No decision depends on them.
 	Findings []finding.Finding `json:",omitempty"`
+	// Routers are those that a planned stop of the primary waits for.
+	Routers RoutersChanged `json:",omitzero"`
 }
 
 // Self is the identity of the node, which does not change while it runs.

@@ -108,6 +108,8 @@ func whyForbidden(dir, imported string) string {
 	switch {
 	case targetIsRoot, isWithin("internal", target), isWithin(dir, target):
 		return ""
+	case target == "route" && isWithin("route", dir):
+		return "" // the hook for a pool builds on the client
 	case isWithin("cmd", target), isWithin("examples", target):
 		return "nothing imports a command or an example"
 	case strings.Contains(target, "/internal/"):

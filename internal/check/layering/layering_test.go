@@ -25,6 +25,7 @@ var impureFiles = []string{
 	"cache.go",    // writes the cached configuration beside the loop
 	"findings.go", // takes findings from other goroutines
 	"suspend.go",  // ends the loop from another goroutine
+	"routers.go",  // takes routers from other goroutines
 }
 
 // root is where the module begins.

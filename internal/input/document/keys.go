@@ -66,7 +66,7 @@ func CheckDynamicKeys(dcs *Section) {
 	warnAlias(dcs, "primary_stop_timeout", "master_stop_timeout")
 	own := dcs.Sub("tanist")
 	for _, k := range []string{
-		"minimum_ttl", "handover_timeout", "catch_up_timeout", "pause_until", "paused_members",
+		"minimum_ttl", "handover_timeout", "drain_timeout", "catch_up_timeout", "pause_until", "paused_members",
 		"synchronous_per", "demand_synchronous_commit", "keep_diverged", "slots_budget",
 	} {
 		own.Known[k] = true

@@ -1,0 +1,56 @@
+package rules
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// drainRules end the wait for routers, which is the last step before a planned stop of a primary.
+// No safety point depends on it: a demotion cancels the stop that waits, and never waits itself.
+var drainRules = []Rule{
+	{"drain.done", drainDone},
+	{"drain.late", reportsFailure(drainLate)},
+}
+
+func drainApplies(_ time.Time, v *state.View) (bool, string) {
+	t := v.Task
+	return t != nil && !t.DrainAt.IsZero() && !t.Drained && t.Cancelled == "", "no stop waits for routers"
+}
+
+// drainDone lets the stop go on when every router has finished its transactions, or the server has
+// ended.
+func drainDone(_ time.Time, v *state.View) Verdict {
+	if v.Routers.Count > 0 && v.IsRunning() {
+		return pass("routers finish their transactions")
+	}
+	return act("no router has transactions here", state.EndDrain{Task: v.Task.ID})
+}
+
+// drainLate lets the stop go on after drain_timeout, and names the routers that are late. A stop
+// with a deadline gives them at most a quarter of its time.
+func drainLate(now time.Time, v *state.View) Verdict {
+	t, limit := v.Task, v.Settings.DrainTimeout
+	if !t.Task.By.IsZero() {
+		limit = min(limit, t.Task.By.Sub(t.DrainAt)/4)
+	}
+	if v.Before(now, t.DrainAt.Add(limit)) {
+		return pass("the routers still have time")
+	}
+	late := strings.Join(v.Routers.Names, ", ")
+	if more := v.Routers.Count - len(v.Routers.Names); more > 0 {
+		late += fmt.Sprintf(" and %d more", more)
+	}
+	return act("stopping the server although routers have not finished within tanist.drain_timeout: "+late,
+		state.EndDrain{Task: t.ID, Late: true})
+}
+
+// withDrain makes a planned stop of a primary wait for routers. They can still come during a
+// checkpoint. A stop without one takes no more routers once it has begun.
+func withDrain(v *state.View, t postgres.Task) postgres.Task {
+	t.Drain = v.Settings.DrainTimeout > 0 && v.MayWrite() && (t.Checkpoint || v.Routers.Count > 0)
+	return t
+}

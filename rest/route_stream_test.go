@@ -1,0 +1,106 @@
+package rest
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/rest/resttest"
+)
+
+// routedNode reports each router that comes and goes.
+type routedNode struct {
+	*resttest.Node
+	routers chan string
+}
+
+func (n routedNode) AddRouter(name string) func() {
+	n.routers <- "+" + name
+	return func() { n.routers <- "-" + name }
+}
+
+func TestRouteStream(t *testing.T) {
+	leader := with(primary(), func(st *ha.Status) { st.Member.ConnURL = "postgres://n1:5432/postgres" })
+	node := routedNode{resttest.NewNode(now, replica()), make(chan string, 2)}
+	server := httptest.NewServer(newHandler(t, testConfig(node, resttest.NewStore(leader.Cluster))))
+	defer server.Close()
+	response, err := server.Client().Get(server.URL + "/route?drain=east")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	lines, last := bufio.NewScanner(response.Body), ""
+	want := func(line string, registrations int) {
+		t.Helper()
+		for lines.Scan() && lines.Text() == last && last != line { // a repetition
+		}
+		if last = lines.Text(); last != line || len(node.routers) != registrations {
+			t.Fatalf("got %s and %d registrations, want %s and %d", last, len(node.routers), line, registrations)
+		}
+	}
+	const tail = `","timeline":2,"conn_url":"postgres://n1:5432/postgres"}`
+	leader.Observed.SQL.Timeline = 2
+	want(`{"state":"none"}`, 0)
+	node.Publish(leader)
+	want(`{"state":"primary`+tail, 1)
+	node.Publish(with(leader, func(st *ha.Status) { st.Draining = true }))
+	want(`{"state":"draining`+tail, 1)
+	node.Advance(time.Hour) // the authority ends, and nothing is published
+	want(`{"state":"none"}`, 1)
+	response.Body.Close()
+	if got := <-node.routers + <-node.routers; got != "+east-east" {
+		t.Errorf("registrations: %s", got)
+	}
+}
+
+func TestRouteRefusals(t *testing.T) {
+	guarded := testConfig(resttest.NewNode(now, primary()), resttest.NewStore(primary().Cluster))
+	guarded.Access = Access{Username: "u", Password: "p"}
+	if w := send(newHandler(t, guarded), "GET", "/route?drain=a", ""); w.Code != http.StatusUnauthorized {
+		t.Errorf("without the password: %d", w.Code)
+	}
+	for name, code := range map[string]int{"": 400, "a%0Ab": 400, strings.Repeat("a", 101): 400, "a": 501} {
+		if w := send(handlerFor(t, primary()), "GET", "/route?drain="+name, ""); w.Code != code {
+			t.Errorf("drain=%s: %d, want %d", name, w.Code, code)
+		}
+	}
+}
+
+// TestManyRouteStreams checks that streams whose readers have stopped reading cost bounded memory,
+// and do not hold up the shutdown.
+func TestManyRouteStreams(t *testing.T) {
+	const streams, allowance = 2000, 100 << 10
+	inUse := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapInuse + m.StackInuse)
+	}
+	s, before := serve(t, handlerFor(t, primary()), TLS{}), inUse()
+	for range streams {
+		c := dial(t, s, nil)
+		defer c.Close()
+		if _, err := io.WriteString(c, "GET /route HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	each := (inUse() - before) / streams
+	if t.Logf("%d bytes for each stream", each); each > allowance {
+		t.Errorf("want at most %d", allowance)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), writeTimeout/2)
+	defer cancel()
+	if err := s.Shutdown(ctx); err != nil {
+		t.Error(err)
+	}
+}
