@@ -38,7 +38,7 @@ var (
 	toolSources  = []source{{"LICENSE", docDir}, {"docs/tanistctl.md", docDir + "/docs"}}
 	agentSources = []source{
 		{"*.md", docDir}, {"docs/*.md", docDir + "/docs"}, {"docs/decisions/*.md", docDir + "/docs/decisions"},
-		{"systemd/tanist.service", "lib/systemd/system"},
+		{"systemd/*.service", "lib/systemd/system"},
 		{"packaging/patroni.sample.yml", "share/tanist"}, {"config/schema.json", "share/tanist"},
 		{"contrib/monitoring/*", "share/tanist/monitoring"},
 	}

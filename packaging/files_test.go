@@ -57,6 +57,7 @@ func TestLintian(t *testing.T) {
 // installed lists what both kinds of package must have.
 var installed = []string{
 	"/usr/bin/tanist", "/usr/bin/tanistctl", "/usr/lib/systemd/system/tanist.service",
+	"/usr/lib/systemd/system/tanist-pgbouncer.service",
 	"/usr/share/man/man1/tanist.1.gz", "/usr/share/man/man1/tanistctl.1.gz",
 	"/usr/share/bash-completion/completions/tanistctl", "/usr/share/fish/vendor_completions.d/tanistctl.fish",
 	"/_tanistctl", "/usr/share/tanist/patroni.sample.yml", "/usr/share/tanist/schema.json",

@@ -110,7 +110,7 @@ func followReadme(t *testing.T, hosts []*host, adapt func(string) string) {
 		if state != "inactive disabled" {
 			t.Errorf("after the installation the service is %s", state)
 		}
-		h.run("systemd-analyze verify --man=no tanist.service")
+		h.run("systemd-analyze verify --man=no tanist.service tanist-pgbouncer.service")
 	}
 	hosts[2].run("dpkg --verify patroni && test -e /etc/patroni/dcs.yml")
 	var where []*host

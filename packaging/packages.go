@@ -24,8 +24,10 @@ func (b *builder) writePackages(p platform, files tree) error {
 	for name, data := range files {
 		staged["usr/"+name] = data
 	}
-	const unit = "usr/lib/systemd/system/tanist.service"
-	staged[unit] = bytes.ReplaceAll(staged[unit], []byte("/usr/local/bin/"), []byte("/usr/bin/"))
+	for _, name := range []string{"tanist.service", "tanist-pgbouncer.service"} {
+		unit := "usr/lib/systemd/system/" + name
+		staged[unit] = bytes.ReplaceAll(staged[unit], []byte("/usr/local/bin/"), []byte("/usr/bin/"))
+	}
 	delete(staged, "usr/"+docDir+"/LICENSE") // each format has its own place for it
 	for _, s := range []source{{"LICENSE", "."}, {"packaging/package/*", "."}} {
 		if err := staged.copy(s); err != nil {

@@ -77,7 +77,7 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 	root.Flags().StringVar(&flags.record, "flight-record", "",
 		"append the agent's inputs and decisions to this file, as JSON lines")
 	generating.addTo(root)
-	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ))
+	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ), routeCommand())
 	root.AddCommand(manpage.Command("tanistctl"))
 	return root
 }

@@ -32,7 +32,11 @@ func TestExamplesOfThePages(t *testing.T) {
 				continue
 			}
 			seen[name] = true
-			t.Run(name, func(t *testing.T) { checkExample(t, m[1]) })
+			check := checkExample
+			if name == "pgbouncer" {
+				check = checkPgBouncerExample
+			}
+			t.Run(name, func(t *testing.T) { check(t, m[1]) })
 		}
 	}
 	for _, name := range []string{"node1", "witness", "secure"} {
@@ -65,6 +69,18 @@ func TestProxyExample(t *testing.T) {
 	out, err := exec.Command(program, "-c", "-f", file).CombinedOutput()
 	if err != nil || strings.Contains(string(out), "WARNING") {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func checkPgBouncerExample(t *testing.T, text string) {
+	file := filepath.Join(t.TempDir(), "tanist.yml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := rootCommand(t.Output(), t.Output(), nil)
+	cmd.SetArgs([]string{"route", "pgbouncer", "--validate-config", file})
+	if err := cmd.Execute(); err != nil {
+		t.Error(err)
 	}
 }
 
