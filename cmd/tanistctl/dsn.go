@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -41,16 +42,27 @@ func (t target) matchingMembers(scope string, c dcs.Cluster) ([]dcs.Member, erro
 
 func (a *app) dsnCommand() *cobra.Command {
 	var t target
+	var all bool
 	cmd := &cobra.Command{
 		Use:   "dsn [OPTIONS] [CLUSTER]",
 		Short: "Print the address of a member's PostgreSQL, for a connection string",
 		Example: `  tanistctl dsn
-  psql "$(tanistctl dsn batman -r replica) dbname=app"`,
+  psql "$(tanistctl dsn batman -r replica) dbname=app"
+  psql "$(tanistctl dsn --all) dbname=app"`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.dsn(cmd.Context(), args, t) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case !all:
+				return a.dsn(cmd.Context(), args, t)
+			case t != target{}:
+				return refuse("--all cannot be combined with --role or --member")
+			}
+			return a.dsnOfAll(cmd.Context(), args)
+		},
 	}
 	t.addFlags(a, cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "all members, so that libpq finds the primary among them")
 	return cmd
 }
 
@@ -70,6 +82,31 @@ func (a *app) dsn(ctx context.Context, args []string, t target) error {
 		}
 	}
 	return refuse("Can not find a suitable member")
+}
+
+// dsnOfAll prints a string that stays right after a change of leader. Without connect_timeout, a
+// lost host would hold up each connection for minutes.
+func (a *app) dsnOfAll(ctx context.Context, args []string) error {
+	_, c, err := a.loadFromArgs(ctx, args)
+	if err != nil {
+		return err
+	}
+	var hosts, ports []string
+	for _, m := range c.Members {
+		at, err := addressOf(m)
+		if err != nil {
+			return err
+		}
+		hosts, ports = append(hosts, at["host"]), append(ports, at["port"])
+	}
+	if len(hosts) == 0 {
+		return refuse("Can not find a suitable member")
+	}
+	fmt.Fprintln(a.out, postgres.Conninfo{
+		"host": strings.Join(hosts, ","), "port": strings.Join(ports, ","),
+		"target_session_attrs": "read-write", "connect_timeout": "2",
+	}.Format())
+	return nil
 }
 
 // addressOf returns the host and port of a member's PostgreSQL.
