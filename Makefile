@@ -150,6 +150,18 @@ explain: packages-test build
 bench-calm: packages-test build
 	$(GORUN) ./bench calm $(BENCH)
 
+# Errors and holds of pgbench behind two PgBouncers, and of pgx, in planned stops: make bench-route BENCH='-switchovers 20 -restarts 2 -stops 2'
+.PHONY: bench-route test-route packages-route
+bench-route: packages-route
+	$(GORUN) ./bench route $(BENCH)
+
+# A real PgBouncer and pgx under writing clients, through planned stops and faults. It needs root. PGBOUNCER=PROGRAM names another PgBouncer.
+test-route: packages-route
+	CI=true THOROUGH=1 $(GOTEST) -count=1 -v -run TestRoute ./e2e
+
+packages-route:
+	@scripts/install-packages route
+
 # What a cluster in steady state asks of its store, on each store: BENCH='-store etcd -members 3' is one of them.
 bench-dcs: packages-test tools build
 	$(GORUN) ./bench dcs $(BENCH)

@@ -24,6 +24,7 @@ import (
 	"github.com/tanist-ha/tanist/bench/faults/check"
 	"github.com/tanist-ha/tanist/bench/footprint"
 	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/route"
 	"github.com/tanist-ha/tanist/bench/setups"
 	"github.com/tanist-ha/tanist/bench/sick"
 )
@@ -37,6 +38,7 @@ var commands = []cli.Command{
 	{Name: "failover", Run: failover.Run, Summary: "measure write outages and lost rows for each kind of failure"},
 	{Name: "faults", Run: faults.Run, Summary: "inject random faults and check the guarantees"},
 	{Name: "footprint", Run: footprint.Run, Summary: "measure memory, CPU and start-up times of an idle cluster"},
+	{Name: "route", Run: route.Run, Summary: "count the errors and measure the hold of pools in planned stops"},
 	{Name: "setups", Run: setups.Run, Summary: "run operations on every pair of configuration traits"},
 	{Name: "sick", Run: sick.Run, Summary: "check the handling of servers that run but are unhealthy"},
 }
