@@ -20,7 +20,8 @@ type Event struct {
 	Vacant time.Duration `json:"vacant_ns,omitempty"`
 	// Promoted is the time from acquiring the leader key to accepting writes.
 	Promoted time.Duration `json:"promote_ns,omitempty"`
-	// Unwritable is the whole time without a writable primary, or 0 if it is unknown.
+	// Unwritable is the time from the end of writes to that of the promotion, or 0 if it is
+	// unknown. Commits may then still wait for a synchronous standby.
 	Unwritable time.Duration `json:"unwritable_ns,omitempty"`
 	// Estimated means that Unwritable counts from the former leader's last sign of life.
 	Estimated bool `json:"estimated,omitempty"`

@@ -48,7 +48,7 @@ func TestStatusPage(t *testing.T) {
 	tab.Await(".card.gone", second.Name)
 	tab.Await(".change:first-child .cause", second.Name+" let its leader key expire")
 	tab.Await(".change:first-child .phases", "detection")
-	tab.Await(".change:first-child .outage", "without a writable primary")
+	tab.Await(".change:first-child .outage", "without a primary")
 	screenshots(tab, "real-after-failover")
 
 	c.must(second.Start())

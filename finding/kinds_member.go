@@ -4,6 +4,7 @@ package finding
 const (
 	MemberGone       Kind = "member-gone"
 	MemberPaused     Kind = "member-paused"
+	NameShared       Kind = "name-shared"
 	LockedOut        Kind = "locked-out"
 	NotFollowing     Kind = "not-following"
 	ClosedAfterCrash Kind = "closed-after-crash"
@@ -32,6 +33,12 @@ var memberEntries = []Entry{
 		MemberPaused, Warning,
 		"A member has been paused for over an hour, and is not elected.",
 		"tanistctl resume --member NAME",
+	},
+	{
+		NameShared, Critical,
+		"Two agents with different addresses write the same member key. It ends ten minutes after the other " +
+			"one was last seen to write.",
+		"stop one of the two, or give it another name",
 	},
 	{
 		LockedOut, Warning,
@@ -66,8 +73,8 @@ var memberEntries = []Entry{
 	},
 	{
 		WALNotArchived, Warning,
-		"The archive lacks WAL of a former primary. If the files are lost, this stays until the agent is " +
-			"restarted.",
+		"The archive lacks WAL of a former primary. If the files are lost, the gap stays, and the agent cannot " +
+			"see a new base backup: this is then an info after a week, and ends when the agent is restarted.",
 		"if the files wait in a folder, repair the archive and keep that machine; otherwise take a new base " +
 			"backup",
 	},

@@ -70,6 +70,8 @@ type nodeFindings struct {
 	tracker     findings.Tracker
 	announcer   findings.Announcer
 	publisher   findings.Publisher
+	namesake    findings.Namesake
+	lostWAL     findings.LostWAL
 	pausedSince time.Time // when this run first saw its member paused; zero: it is not
 }
 
@@ -77,7 +79,8 @@ type nodeFindings struct {
 func (n *Node) updateFindings(now time.Time) []finding.Finding {
 	v := &n.machine.view
 	n.findings.tracker.Update(now, slices.Concat(
-		rules.Findings(now, v),
+		n.findings.lostWAL.Fade(now, &v.Local, rules.Findings(now, v)),
+		n.findings.namesake.Findings(now, v),
 		keyfindings.OfCluster(now, &v.Store.Cluster, v.Settings.Postgres.UseSlots),
 		n.absent.findings(now, &v.Store.Cluster),
 		n.memberPauseFindings(now),

@@ -138,3 +138,22 @@ func TestDutyOfHealthyStandby(t *testing.T) {
 		}
 	}
 }
+
+// Another agent that writes our member key is reported, until it has not done so for a while.
+func TestNamesakeIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, key := startWithKey(t)
+		time.Sleep(time.Minute)
+		n.store.Put("/service/main/members/a", []byte(`{"tanist":"1","api_url":"http://other/patroni"}`))
+		n.store.Put("/service/main/news", []byte("a")) // as each agent announces a new key
+		time.Sleep(time.Minute)
+		if f := findKind(key().Data.TanistFindings, finding.NameShared); !strings.Contains(f.Message, "http://other") {
+			t.Errorf("the key has %+v, and the status %+v", f, n.Status().Findings)
+		}
+		time.Sleep(10 * time.Minute)
+		if f := findKind(n.Status().Findings, finding.NameShared); f.Kind != "" {
+			t.Errorf("it has not ended: %+v", f)
+		}
+		n.shutDown()
+	})
+}

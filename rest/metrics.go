@@ -244,7 +244,8 @@ func (s scrape) addLeaderChange() {
 		epochSeconds(last.At))
 	outage := overview.OutageOf(last)
 	s.addSample(gaugeType, "tanist_leader_change_seconds",
-		"Seconds without a writable primary in the last change of leader: measured, at most, or at least.",
+		"Seconds from the end of writes to that of the promotion, in the last change of leader: "+
+			"measured, at most, or at least.",
 		outage.Length.Seconds(), "precision", string(outage.Precision))
 	for phase, length := range map[string]time.Duration{"election": last.Vacant, "promotion": last.Promoted} {
 		s.addSample(gaugeType, "tanist_leader_change_phase_seconds",
@@ -253,8 +254,7 @@ func (s scrape) addLeaderChange() {
 	}
 }
 
-// addCertificates names each certificate by its use. Its path is only for those who pass the guard
-// of GET /doctor.
+// addCertificates names each certificate by its use, which is unique in a member.
 func (s scrape) addCertificates(all []doctor.Certificate) {
 	for _, c := range all {
 		s.addSample(gaugeType, "tanist_certificate_expiry_timestamp_seconds",

@@ -34,6 +34,9 @@ import (
 type Config struct {
 	From config.Options // read by New, and again by Reload
 	File *config.Config // the result of config.LoadAgent for From, if the caller already has it
+	// Warnings are those that came with File. The caller logs them; those that matter become a
+	// finding.
+	Warnings []config.Warning
 	// Change can modify the configuration from the file before the agent is created, for example to
 	// add rules or hooks. It may be nil. If a reload finds a changed section restapi, that section
 	// replaces the modified one.
@@ -71,13 +74,14 @@ func New(ctx context.Context, c Config) (*Agent, error) {
 		for _, w := range warnings {
 			a.log.Warn(w.String(), "event", "config-warning")
 		}
-		a.cfg = cfg
+		a.cfg, c.Warnings = cfg, warnings
 	}
 	a.live = newLiveConfig(c.From, a.cfg)
 	if err := a.assemble(ctx, c); err != nil {
 		a.closeStore()
 		return nil, err
 	}
+	a.Node().SetFindings("warnings", fileFindings(a.cfg.Name, c.Warnings)...)
 	return a, nil
 }
 
@@ -201,6 +205,7 @@ func (a *Agent) Reload() error {
 		return err
 	}
 	a.node.Node().SetFindings("file")
+	a.node.Node().SetFindings("warnings", fileFindings(a.cfg.Name, warnings)...)
 	wire.Reload(a.store, next)
 	a.catalog.reload(next.Consul)
 	err = errors.Join(a.node.Reload(settings, passwords(next.PostgreSQL.Authentication)), a.reloadREST(next))

@@ -69,7 +69,7 @@ func runAgent(ctx context.Context, from config.Options, flags agentFlags, stderr
 	for _, w := range warnings {
 		s.log.Warn(w.String(), "event", "config-warning")
 	}
-	if err = s.run(ctx, from, cfg, flags, signals); err != nil {
+	if err = s.run(ctx, patroni.Config{From: from, File: cfg, Warnings: warnings}, flags, signals); err != nil {
 		s.logFatal(err)
 	}
 	return err
@@ -86,9 +86,7 @@ func (s *service) logFatal(err error) {
 }
 
 // run creates the agent and waits until it stops.
-func (s *service) run(
-	ctx context.Context, from config.Options, cfg *config.Config, flags agentFlags, signals <-chan os.Signal,
-) error {
+func (s *service) run(ctx context.Context, cfg patroni.Config, flags agentFlags, signals <-chan os.Signal) error {
 	if err := s.openRecord(flags.record); err != nil {
 		return err
 	}
@@ -100,13 +98,8 @@ func (s *service) run(
 	defer work.Wait()
 	defer end()
 	work.Go(func() { s.handleSignals(services, signals) })
-	a, err := patroni.New(ctx, patroni.Config{
-		From:     from,
-		File:     cfg,
-		Unfenced: flags.unfenced,
-		Logger:   s.log,
-		Change:   s.extendConfig,
-	})
+	cfg.Unfenced, cfg.Logger, cfg.Change = flags.unfenced, s.log, s.extendConfig
+	a, err := patroni.New(ctx, cfg)
 	switch guardErr := (*agent.GuardError)(nil); {
 	case err != nil && errors.Is(context.Cause(ctx), errShutdownRequested): // stopped during startup
 		return nil

@@ -13,10 +13,11 @@ func (a *app) eventsCommand() *cobra.Command {
 		Short: "List the changes of leader: when, why, and how long each took",
 		Long: "Lists the latest changes of leader, as each new leader recorded them in the store. " +
 			"No member needs to be running.\n" +
-			"\"Without Writes\" is the whole time without a writable primary. " +
-			"If the former leader was lost, it counts from\n" +
-			"its last sign of life, and says \"at most\". " +
-			"\"Without Leader\" and \"Promotion\" are the last two parts of that time.",
+			"\"Without Writes\" is the time from when the former leader stopped accepting writes " +
+			"to the end of the promotion.\n" +
+			"If the former leader was lost, it counts from its last sign of life, and says \"at most\".\n" +
+			"\"Without Leader\" and \"Promotion\" are the last two parts of that time.\n" +
+			"It leaves out how long commits then wait for a synchronous standby, as they do in strict mode.",
 		Example:           `  tanistctl events batman`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),

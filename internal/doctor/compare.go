@@ -88,14 +88,15 @@ func compareArchive(check Check, _ dcs.Cluster, standby, leader Reply) Check {
 }
 
 // checkCandidates finds the members that an election would accept if the leader failed now.
-func checkCandidates(c dcs.Cluster, s ha.Settings, prospects []handover.CandidateStatus) (Check, []string) {
+func checkCandidates(c dcs.Cluster, s ha.Settings, answers map[string]ha.PeerAnswer) (Check, []string) {
 	able := []string{}
 	var reasons []string
-	for _, p := range prospects {
-		if why := cmp.Or(p.Why, whyPassedOver(c, s, p)); why != "" {
-			reasons = append(reasons, p.Name+" "+why)
+	objections := handover.Objections(c, &s, answers)
+	for _, name := range slices.Sorted(maps.Keys(objections)) {
+		if why := objections[name]; why != "" {
+			reasons = append(reasons, name+" "+why)
 		} else {
-			able = append(able, p.Name)
+			able = append(able, name)
 		}
 	}
 	check := Check{Name: Candidate}
@@ -113,17 +114,6 @@ func checkCandidates(c dcs.Cluster, s ha.Settings, prospects []handover.Candidat
 		return check.judged(strings.Join(reasons, "; ")), able
 	}
 	return check.judged("", f), []string{}
-}
-
-func whyPassedOver(c dcs.Cluster, s ha.Settings, p handover.CandidateStatus) string {
-	isSynchronous := s.Sync.On() && !s.StandbyCluster && c.Sync != nil && c.Sync.Leader != ""
-	switch lag := int64(c.Status.Optime) - int64(p.Answer.Position.LSN); {
-	case isSynchronous && !handover.InSync(c, p.Name):
-		return "is not a synchronous standby"
-	case lag > s.MaximumLagOnFailover:
-		return fmt.Sprintf("is %d bytes behind, more than maximum_lag_on_failover", lag)
-	}
-	return ""
 }
 
 func checkVersions(replies []Reply) Check {

@@ -236,3 +236,32 @@ func TestDecisiveCertificate(t *testing.T) {
 		t.Error("a bundle ends with an authority that was replaced")
 	}
 }
+
+func TestCandidatesAreThoseOfAnElection(t *testing.T) {
+	standby := func(timeline postgres.Timeline, age time.Duration) ha.PeerAnswer {
+		at := postgres.Position{Timeline: timeline, LSN: 1}
+		return ha.PeerAnswer{Reachable: true, InRecovery: true, Position: at, Age: age}
+	}
+	quorum := &dcs.Sync{Leader: "a", Standby: "b,c", Quorum: 1}
+	for name, tc := range map[string]struct {
+		sync *dcs.Sync
+		c    ha.PeerAnswer
+		want string
+	}{
+		"sound":             {quorum, standby(2, 0), "b c"},
+		"a vote is missing": {quorum, ha.PeerAnswer{}, ""},
+		"a voter hangs":     {quorum, standby(2, time.Minute), ""},
+		"an older timeline": {nil, standby(1, 0), "b"},
+	} {
+		c := dcs.Cluster{Leader: &dcs.Leader{Name: "a"}, Sync: tc.sync}
+		c.Members = []dcs.Member{running("a"), running("b"), running("c")}
+		s := ha.DefaultSettings()
+		s.CheckTimeline = true
+		check, able := checkCandidates(c, s, map[string]ha.PeerAnswer{
+			"a": {Reachable: true, Position: postgres.Position{Timeline: 2, LSN: 1}}, "b": standby(2, 0), "c": tc.c,
+		})
+		if strings.Join(able, " ") != tc.want || (check.Outcome == Failed) != (tc.want == "") {
+			t.Errorf("%s: %v, %+v", name, able, check)
+		}
+	}
+}

@@ -10,7 +10,6 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/cluster/handover"
 )
 
 // Diagnosis is the result for a whole cluster.
@@ -37,25 +36,23 @@ const (
 // Examine asks all members of c. standing are the findings that the cluster shows without being
 // asked. It returns within a few seconds.
 func Examine(ctx context.Context, peers ha.Peers, get Get, c dcs.Cluster, standing []finding.Finding) Diagnosis {
-	var prospects []handover.CandidateStatus
+	answers := map[string]ha.PeerAnswer{}
 	var polled sync.WaitGroup
-	polled.Go(func() { prospects = handover.PollCandidates(ctx, peers, c, standbysOf(c)) })
+	polled.Go(func() {
+		for i, answer := range peers.Poll(ctx, c.Members) {
+			answers[c.Members[i].Name] = answer
+		}
+	})
 	replies := Ask(ctx, get, c.Members, Everything)
 	polled.Wait()
-	return diagnose(c, replies, prospects, standing)
+	return diagnose(c, replies, answers, standing)
 }
 
-func standbysOf(c dcs.Cluster) []dcs.Member {
-	return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool { return m.Name == c.LeaderName() })
-}
-
-func diagnose(
-	c dcs.Cluster, replies []Reply, prospects []handover.CandidateStatus, standing []finding.Finding,
-) Diagnosis {
+func diagnose(c dcs.Cluster, replies []Reply, answers map[string]ha.PeerAnswer, standing []finding.Finding) Diagnosis {
 	settings := settingsOf(c)
 	d := Diagnosis{Certificates: []Certificate{}}
 	var candidate Check
-	candidate, d.Candidates = checkCandidates(c, settings, prospects)
+	candidate, d.Candidates = checkCandidates(c, settings, answers)
 	d.Checks = []Check{candidate, checkVersions(replies), checkClocks(replies, settings)}
 	for _, r := range replies {
 		d.Checks = append(d.Checks, checkAgent(c, r))

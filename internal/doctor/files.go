@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -130,7 +131,7 @@ func (m *Member) checkPrograms(st *ha.Status, s serverSettings) Check {
 				continue
 			}
 			f := finding.Newf(finding.ProgramMissing, st.Name,
-				"%s cannot run %s, which %s needs", st.Name, program, setting)
+				"%s cannot run %s, which %s needs", st.Name, redact.Text(program), setting)
 			if setting == "pre_promote" {
 				f.Severity, f.Message = finding.Critical, f.Message+": it could not be promoted"
 			}

@@ -37,16 +37,16 @@ func OfCluster(now time.Time, c *dcs.Cluster, usesSlots bool) (all []finding.Fin
 	}
 	for _, d := range c.Left {
 		if !IsMember(c, d.Name) && now.Sub(d.At) < gonePeriod {
-			all = append(all, departed(d))
+			all = append(all, departed(now, d))
 		}
 	}
 	return all
 }
 
 // departed describes a member whose agent has recorded its own end.
-func departed(d dcs.Departure) finding.Finding {
+func departed(now time.Time, d dcs.Departure) finding.Finding {
 	f := finding.Newf(finding.MemberGone, d.Name, "%s is gone: %s", d.Name, DescribeDeparture(d))
-	if f.Since = d.At; strings.Contains(d.Why, "the agent has shut down") {
+	if f.Since = d.At; strings.Contains(d.Why, "the agent has shut down") || now.Sub(d.At) >= goneWarningPeriod {
 		f.Severity = finding.Info
 	}
 	return f

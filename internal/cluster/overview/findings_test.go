@@ -66,3 +66,13 @@ func TestFindings(t *testing.T) {
 		}
 	}
 }
+
+func TestDepartureFades(t *testing.T) {
+	at := time.Unix(1e6, 0)
+	c := dcs.Cluster{Left: []dcs.Departure{{Name: "x", At: at, Why: "its disk has failed"}}}
+	for hours, want := range map[time.Duration]finding.Severity{23: finding.Warning, 24: finding.Info} {
+		if got := FindingsAt(at.Add(hours*time.Hour), c); len(got) != 1 || got[0].Severity != want {
+			t.Errorf("after %d hours: %+v", hours, got)
+		}
+	}
+}

@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Outage is the whole time for which a change of leader left a cluster without a writable primary.
+// Outage is the time from when a leader stopped accepting writes to the end of the next promotion.
 type Outage struct {
 	Length    time.Duration
 	Precision Precision

@@ -233,7 +233,7 @@ function changeRow(c) {
       ` · timeline ${c.timeline}`),
     el("p.cause", sentence(c.cause)),
     c.phases.length > 0 && [
-      el("p.small.outage", el("b", capitalized(precision + duration(total(c)))), " without a writable primary"),
+      el("p.small.outage", el("b", capitalized(precision + duration(total(c)))), " without a primary"),
       el("div.bar", c.phases.map(p => el("span." + p.name, { style: { flexGrow: 1000 * p.seconds / total(c) } }))),
       el("p.row.small.muted.phases", c.phases.map(p =>
         el("span." + p.name, el("span.dot"), `${p.name} ${duration(p.seconds)}`))),
@@ -250,6 +250,8 @@ function drawLists() {
   const earlier = rows.splice(recentChanges);
   update(byID("changes"), heading("Changes of leader", changes.length),
     rows.length > 0 ? el("ol", rows) : el("p.empty", "None is recorded."),
+    changes.some(c => c.phases.length > 0) && el("p.small.muted",
+      "Each time ends with the promotion. Commits may then still have waited for a synchronous standby."),
     earlier.length > 0 && el("details", el("summary", `${earlier.length} earlier`), el("ol", earlier)));
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 	"github.com/tanist-ha/tanist/postgres"
@@ -71,14 +72,10 @@ func ReportOf(s Snapshot) Report {
 	return r
 }
 
-// maxObservationAge is the age above which an answer does not describe its server any more. Each
-// poll asks for a new observation, and gets the last one if the server hangs.
-const maxObservationAge = 10 * time.Second
-
 func withoutOldPositions(answers map[string]ha.PeerAnswer) map[string]ha.PeerAnswer {
 	answers = maps.Clone(answers)
 	for name, a := range answers {
-		if a.Age > maxObservationAge && a.Position.LSN != 0 {
+		if a.Age > handover.MaxObservationAge && a.Position.LSN != 0 {
 			a.Problem = fmt.Sprintf("its server has not responded for %v", a.Age.Round(time.Second))
 			a.State, a.Says, a.Position, a.Receivers = stateHangs, "", postgres.Position{}, nil
 			answers[name] = a

@@ -1,0 +1,54 @@
+package patroni
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/finding"
+)
+
+var (
+	// withoutEffect matches the warnings that something in the file is not in force. The others
+	// are advice, or about what stock files have.
+	withoutEffect = regexp.MustCompile(
+		`does nothing|not used|no effect here|has no value|written a second time|matches no client`)
+	// harmlessKey matches the log's keys, and those that only found a cluster: what reaches the
+	// store from there is reported as part of the dynamic configuration.
+	harmlessKey = regexp.MustCompile(`^(log|bootstrap)\b`)
+	plainKey    = regexp.MustCompile(`^[\w.-]+$`)
+)
+
+// fileFindings has one finding if the warnings about a member's file matter. It names only their
+// places: findings are public, and a warning may quote a value.
+func fileFindings(member string, warnings []config.Warning) []finding.Finding {
+	var places []string
+	for _, w := range warnings {
+		matters := withoutEffect.MatchString(w.What) && !harmlessKey.MatchString(w.Key) &&
+			!strings.HasSuffix(w.What, "the agent sets it")
+		if place := placeOf(w); matters && !slices.Contains(places, place) {
+			places = append(places, place)
+		}
+	}
+	if len(places) == 0 {
+		return nil
+	}
+	return []finding.Finding{finding.Newf(finding.ConfigIgnored, member,
+		"the local configuration of %s has settings without effect: %s "+
+			"(hint: tanist --validate-config FILE says why; correct them, and run tanistctl reload)",
+		member, strings.Join(places, ", "))}
+}
+
+// placeOf leaves out a key that may be a part of a badly quoted password.
+func placeOf(w config.Warning) string {
+	key := w.Key
+	if !plainKey.MatchString(key) || strings.Contains(key, ".auth") {
+		key = "a key"
+	}
+	if w.Line == 0 {
+		return key
+	}
+	return fmt.Sprintf("%s in line %d", key, w.Line)
+}
