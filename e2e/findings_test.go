@@ -36,11 +36,11 @@ func TestFindingsOfLostLeader(t *testing.T) {
 
 	c.ctl("switchover", "--candidate", next.Name, "--force")
 	c.checkReplication(c.awaitHealthy(), "before_the_loss")
-	await(true, next.Name+`\t`+first.Name+`\t[\d.]+m?s\t`, "events", "-f", "tsv")
+	await(true, next.Name+`\t`+first.Name+`\t.*\t[\d.]+m?s\n`, "events", "-f", "tsv")
 
 	c.mustDo(next.KillHost)
 	c.awaitNewLeader(next)
-	await(true, next.Name+`\tat most ([3-9]|\d\d)[\d.]*s\t`, "events", "-f", "tsv") // the ttl is 5 s
+	await(true, next.Name+`\t.*\tat most ([3-9]|\d\d)[\d.]*s\n`, "events", "-f", "tsv") // the ttl is 5 s
 	await(true, `Warning: `+next.Name+` is gone.*\[member-gone, since 2`, "list")
 
 	c.must(next.Start())

@@ -78,9 +78,13 @@ type nodeFindings struct {
 // updateFindings assembles all findings of this node.
 func (n *Node) updateFindings(now time.Time) []finding.Finding {
 	v := &n.machine.view
+	filesWait := v.Local.Obs.KeptAside != "" || v.Local.Obs.Unarchived > 0
+	own := n.findings.lostWAL.Fade(now, v.Local.ArchiveProblem, filesWait, rules.Findings(now, v))
+	if v.Store.Known {
+		own = append(own, n.findings.namesake.Findings(now, v.Store.Cluster.Members, v.StoreChanged())...)
+	}
 	n.findings.tracker.Update(now, slices.Concat(
-		n.findings.lostWAL.Fade(now, &v.Local, rules.Findings(now, v)),
-		n.findings.namesake.Findings(now, v),
+		own,
 		keyfindings.OfCluster(now, &v.Store.Cluster, v.Settings.Postgres.UseSlots),
 		n.absent.findings(now, &v.Store.Cluster),
 		n.memberPauseFindings(now),

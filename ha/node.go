@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/findings"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -99,6 +100,7 @@ func NewNode(cfg Config) (*Node, error) {
 		decisionLog: decisionLog{log: cfg.Logger},
 	}
 	n.findings.publisher.Member = cfg.Name
+	n.findings.namesake = findings.Namesake{Member: cfg.Name, APIURL: cfg.APIURL}
 	n.betweenEvents = make(chan func())
 	n.routers.changed, n.routers.drained = make(chan struct{}, 1), make(chan uint64, 1)
 	n.commands.waiting = map[uint64]chan Answer{}

@@ -26,7 +26,7 @@ func (a *app) eventsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return table.Events(c.Events).Print(a.out, string(format))
+			return table.Events(c.Events, string(format)).Print(a.out, string(format))
 		},
 	}
 	format.addFlag(cmd, "f")

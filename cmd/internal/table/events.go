@@ -1,6 +1,7 @@
 package table
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -8,19 +9,22 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
-// Events is the table of a cluster's changes of leader.
-func Events(events []dcs.Event) Table {
+// Events is the table of a cluster's changes of leader, for the given format.
+func Events(events []dcs.Event, format string) Table {
 	t := Table{
-		columns: []string{
-			"Time", "TL", "New Leader", "Before", "Without Writes", "Without Leader", "Promotion", "Rule", "Cause",
-		},
+		columns:    []string{"Time", "TL", "New Leader", "Before", "Without Leader", "Promotion", "Rule", "Cause"},
 		alignRight: map[string]bool{"TL": true, "Without Writes": true, "Without Leader": true, "Promotion": true},
 	}
+	at := len(t.columns) // programs count the columns, so a new one comes last
+	if ForPeople(format) {
+		at = slices.Index(t.columns, "Without Leader")
+	}
+	t.columns = slices.Insert(t.columns, at, "Without Writes")
 	for _, e := range events {
-		t.rows = append(t.rows, []any{
-			isotime.Seconds(e.At), e.Timeline, e.Leader, e.Former, overview.OutageOf(e).String(),
+		t.rows = append(t.rows, slices.Insert([]any{
+			isotime.Seconds(e.At), e.Timeline, e.Leader, e.Former,
 			formatDuration(e.Vacant), formatDuration(e.Promoted), e.Rule, e.Cause,
-		})
+		}, at, any(overview.OutageOf(e).String())))
 	}
 	return t
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
 // lostWALPeriod is how long lost WAL is a warning. The gap in the archive stays for ever, and only
@@ -18,11 +17,12 @@ type LostWAL struct {
 }
 
 // Fade makes that finding in all an info once it is old, unless other files still wait.
-func (l *LostWAL) Fade(now time.Time, local *state.LocalView, all []finding.Finding) []finding.Finding {
-	if local.ArchiveProblem != l.problem {
-		l.problem, l.since = local.ArchiveProblem, now
+// problem describes the last loss, and is empty if there was none.
+func (l *LostWAL) Fade(now time.Time, problem string, filesWait bool, all []finding.Finding) []finding.Finding {
+	if problem != l.problem {
+		l.problem, l.since = problem, now
 	}
-	if l.problem == "" || now.Sub(l.since) < lostWALPeriod || local.Obs.KeptAside != "" || local.Obs.Unarchived > 0 {
+	if l.problem == "" || now.Sub(l.since) < lostWALPeriod || filesWait {
 		return all
 	}
 	for i := range all {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
 func TestLostWALFades(t *testing.T) {
@@ -23,9 +22,8 @@ func TestLostWALFades(t *testing.T) {
 		{0, "7 files", "", finding.Warning}, // another gap
 	} {
 		now = now.Add(step.after)
-		local := state.LocalView{ArchiveProblem: step.problem}
-		local.Obs.KeptAside = step.keptAside
-		got := lost.Fade(now, &local, []finding.Finding{finding.New(finding.WALNotArchived, "a", step.problem)})
+		all := []finding.Finding{finding.New(finding.WALNotArchived, "a", step.problem)}
+		got := lost.Fade(now, step.problem, step.keptAside != "", all)
 		if got[0].Severity != step.want {
 			t.Errorf("step %d: %s, want %s", i, got[0].Severity, step.want)
 		}

@@ -5,28 +5,22 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
 func TestKeyOfEarlierRunIsNoNamesake(t *testing.T) {
-	var n Namesake
-	var v state.View
-	v.Self.Name, v.Self.APIURL = "a", "http://new"
-	now := time.Unix(1e9, 0)
-	n.Findings(now, &v) // before the first read
+	n, now, isReplaced := Namesake{Member: "a", APIURL: "http://new"}, time.Unix(1e9, 0), false
 	read := func(when, apiURL string, version dcs.Version, want int) {
 		key := dcs.Member{Name: "a", Meta: dcs.Meta{Version: version}, Data: dcs.MemberData{APIURL: apiURL}}
-		v.Store.Known, v.Store.Cluster.Members = true, []dcs.Member{key}
-		if got := n.Findings(now, &v); len(got) != want {
+		if got := n.Findings(now, []dcs.Member{key}, isReplaced); len(got) != want {
 			t.Errorf("%s: %v", when, got)
 		}
 	}
 	read("the first read", "http://old", 5, 0)
 	read("the same key again", "http://old", 5, 0)
 	read("our write", "http://new", 6, 0)
-	v.Changed.Since = now
+	isReplaced = true
 	read("a restored store", "http://old", 5, 0)
-	v.Changed.Since = time.Time{}
+	isReplaced = false
 	read("that store has a leader", "http://old", 5, 0)
 	read("the other agent writes", "http://old", 7, 1)
 }
