@@ -90,10 +90,13 @@ func (a *app) checkUpgrade(ctx context.Context, o upgradeOptions) (dcs.Cluster, 
 		return c, upgradePlan{}, err
 	}
 	plan, err := planUpgrade(&c, a.cfg.Name, dir, o.rollback)
-	if err == nil && !plan.done {
-		err = a.checkServersStopped(ctx, &c, o.stopped)
+	if err != nil || plan.done {
+		return c, plan, err
 	}
-	return c, plan, err
+	if err := checkAgentsKnowUpgrades(&c); err != nil {
+		return c, plan, err
+	}
+	return c, plan, a.checkServersStopped(ctx, &c, o.stopped)
 }
 
 // confirmUpgrade asks the operator, and then checks everything again: the answer may take long.

@@ -17,6 +17,19 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
+// checkAgentsKnowUpgrades fails if an agent runs that could let old data lead (safety 17.4).
+func checkAgentsKnowUpgrades(c *dcs.Cluster) error {
+	for _, m := range c.Members {
+		if m.Data.Tanist == "" || isBeforeRelease030(m.Data.Tanist) {
+			return &hintedError{
+				errors.New("the agent of " + m.Name + " is not tanist 0.3.0 or newer"),
+				"upgrade that agent first, or stop it",
+			}
+		}
+	}
+	return nil
+}
+
 // checkServersStopped fails unless the server of each member is known to be down (safety 17.1).
 // assumed names those for which the operator vouches.
 func (a *app) checkServersStopped(ctx context.Context, c *dcs.Cluster, assumed []string) error {

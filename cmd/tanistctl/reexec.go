@@ -88,7 +88,7 @@ func (a *app) reexecMember(ctx context.Context, scope, name string) (string, err
 	release, err := client.Operator(url).Reexec(ctx, url)
 	var no *restclient.Refusal
 	switch {
-	case errors.As(err, &no) && no.Code == http.StatusNotImplemented && predatesReexec(before.status.Tanist):
+	case errors.As(err, &no) && no.Code == http.StatusNotImplemented && isBeforeRelease030(before.status.Tanist):
 		return "", errNoReexec
 	case err != nil:
 		return "", err
@@ -101,8 +101,8 @@ func (a *app) reexecMember(ctx context.Context, scope, name string) (string, err
 		name, now.status.Tanist, now.status.Role), err
 }
 
-// predatesReexec reports whether a release is one of those without POST /reexec.
-func predatesReexec(release string) bool { return release == "0.1.0" || release == "0.2.0" }
+// isBeforeRelease030 reports whether a release lacks POST /reexec and the key /upgrade.
+func isBeforeRelease030(release string) bool { return release == "0.1.0" || release == "0.2.0" }
 
 // agentState is what a move must preserve.
 type agentState struct {
