@@ -38,7 +38,7 @@ var syncMutants = []mutant{
 		})},
 	{"a crashed primary never opens", withoutRules(Synchronous, "sync.open", "leader.catch-up-failed")},
 	{"a standby counts what it has replayed, not what it has flushed", func(*testing.T) Options {
-		return Options{Profile: Synchronous, Mutant: Mutant{Event: replayedOnly}}
+		return Options{Profile: restarted, Mutant: Mutant{Event: replayedOnly}}
 	}},
 }
 

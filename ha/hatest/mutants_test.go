@@ -86,7 +86,6 @@ var firstSeedToTry = map[string]uint64{
 	"the sync key is not passed on before a promotion":                     274,
 	"a restarted agent clears the names":                                   103,
 	"a crashed primary opens when its time is over":                        13,
-	"a standby counts what it has replayed, not what it has flushed":       119,
 }
 
 // TestMutants looks for a seed that catches each mutant, and shows that the unchanged code passes

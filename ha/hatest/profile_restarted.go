@@ -4,7 +4,8 @@ import "time"
 
 // restarted is the profile in which one standby alone has the last rows of a lost leader, and is
 // restarted just before the election. It starts slowly, or reports a lower bound for a while.
-// Replication is asynchronous for even seeds, and by quorum for odd ones (safety 3.2).
+// Replication is asynchronous for even seeds, and by quorum for odd ones (safety 3.2). In one seed
+// of eight that standby is not restarted, but has replayed less than the others.
 const restarted Profile = "restarted"
 
 func restartedConfig(seed uint64) string {
@@ -28,6 +29,10 @@ func (w *World) restartedFault(ahead *node) time.Duration {
 			n.slowUntil = w.clock.Now.Add(behind + time.Second)
 		}
 	}
+	lagsInReplay := w.opts.Seed%8 == 4
+	if lagsInReplay {
+		ahead.server.Faults.Unapplied = 100
+	}
 	w.clock.After(behind, func() {
 		if !w.faultsActive {
 			return
@@ -35,6 +40,10 @@ func (w *World) restartedFault(ahead *node) time.Duration {
 		leader.killHost()
 		w.restartAgent(leader, 90*time.Second)
 		w.restartedStandby = &standbySnapshot{ahead.name, ahead.server.Log()}
+		if lagsInReplay {
+			w.clock.After(time.Minute, func() { w.checkElectedDespiteReplayLag(ahead) })
+			return
+		}
 		w.clock.After(w.randDuration(10*time.Second, 19*time.Second), func() { w.restartSlowly(ahead) })
 	})
 	return behind + 150*time.Second
@@ -54,6 +63,14 @@ func (w *World) restartSlowly(n *node) {
 	w.logf("%s postmaster killed: it starts in %s, and replays for %s", n.name, f.Slow, f.Reread)
 	n.crash()
 	w.clock.After(15*time.Second, func() { f.Slow, f.Reread = 0, 0 })
+}
+
+// checkElectedDespiteReplayLag checks that the election did not wait for the lost leader's return.
+func (w *World) checkElectedDespiteReplayLag(ahead *node) {
+	ahead.server.Faults.Unapplied = 0
+	if w.faultsActive && w.writableNode() == nil && !w.isIneligible(ahead.name) {
+		w.violate("nobody was elected, although %s has flushed the most WAL: %s", ahead.name, w.describeNodes())
+	}
 }
 
 // checkHasRestartedRows checks that the winner of such an election has all rows of the restarted
