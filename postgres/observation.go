@@ -1,10 +1,6 @@
 package postgres
 
-import (
-	"time"
-
-	"github.com/tanist-ha/tanist/finding"
-)
+import "time"
 
 // Observation is one time-limited snapshot of the local server: the data directory, the process,
 // and one SQL round trip. A part that could not be seen is nil (a typed absence), never a zero
@@ -74,10 +70,6 @@ type Observation struct {
 
 	// Ails lists the health problems of the server and its disks. The server may still be running.
 	Ails []Ailment `json:",omitempty"`
-
-	// Findings are further facts for the operator. The node publishes them under its own name, for
-	// as long as observations have them. No decision depends on them.
-	Findings []finding.Finding `json:",omitempty"`
 
 	// Unarchived is the number of WAL files that wait for the archive while the server is down or a
 	// standby. A primary archives them itself.

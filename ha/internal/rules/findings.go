@@ -44,10 +44,6 @@ func healthFindings(v *state.View) (all []finding.Finding) {
 	if problem := v.Local.Obs.Problem; problem != "" {
 		all = append(all, finding.New(finding.DataUnusable, me, problem))
 	}
-	for _, f := range v.Local.Obs.Findings {
-		f.Member = me
-		all = append(all, f)
-	}
 	return all
 }
 

@@ -55,7 +55,7 @@ var roots = map[string][]string{
 	},
 	"ha/synchronous":            {"dcs", "postgres"},
 	"dcs":                       {"finding"},
-	"postgres":                  {"finding"},
+	"postgres":                  nil,
 	"finding":                   nil,
 	"internal/input/document":   {"postgres", "internal/output/redact", "internal/input/shellwords"},
 	"internal/output/isotime":   nil,

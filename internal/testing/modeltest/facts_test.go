@@ -130,12 +130,12 @@ var facts = map[string]fact{
 	"SQL.SyncSettled":             exact,
 	"SQL.CommitsWait":             exact,
 	"SQL.UpstreamChanged":         testedBy("TestOutsideChangesAreDetected"),
+	"SQL.ReplayedAt":              testedBy("TestTimeOfLastReplayedCommit"),
 	"SQL.ServerVersion": stated(fact{format: func(v reflect.Value, _ *postgres.Observation) string {
 		return fmt.Sprint(v.Int() / 10000)
 	}}),
 	// These are shown to people, or become Ails.
 	"SQL.LatestEnd":            unread,
-	"SQL.ReplayedAt":           unread,
 	"SQL.Health.Clients":       unread,
 	"SQL.Health.Room":          unread,
 	"SQL.Health.ArchiveFailed": unread,
