@@ -12,7 +12,7 @@ func TestTimeOfLastReplayedCommit(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	before := time.Now()
-	a.sql("create table committed ()")
+	a.sql("create table public.committed ()")
 	after := time.Now()
 	o := b.eventually("the commit is replayed", func(o postgres.Observation) bool {
 		return o.SQL != nil && o.SQL.ReplayedAt != nil && o.SQL.ReplayedAt.After(before)
