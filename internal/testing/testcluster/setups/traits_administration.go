@@ -157,11 +157,10 @@ func applyPausedReplay(s *setup) {
 			return nil
 		}
 	}
-	// It comes first: a paused standby cannot follow a new leader, and other traits wait for
-	// commits.
+	// Other traits wait for the replay, so it is paused after their steps and resumed before them.
+	s.eachOperation(onStandbys("select pg_wal_replay_pause()"), nil)
 	s.around = slices.Insert(s.around, 0, aroundOperation{
-		before: onStandbys("select pg_wal_replay_pause()"),
-		after:  onStandbys("select pg_wal_replay_resume() where pg_is_in_recovery()"),
+		after: onStandbys("select pg_wal_replay_resume() where pg_is_in_recovery()"),
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -56,7 +57,10 @@ func (s *setup) hasSynchronousStandby(ctx context.Context) error {
 	if err := s.readKey(ctx, "sync", &sync); err != nil {
 		return err
 	}
-	if sync.Leader != s.turn.leader.Name || sync.Standbys == "" {
+	// A standby with nofailover may be listed first. Until another one follows, nobody could lead.
+	listed := strings.Split(sync.Standbys, ",")
+	canSucceed := func(m *member) bool { return m.mayLead() && slices.Contains(listed, m.Name) }
+	if sync.Leader != s.turn.leader.Name || !slices.ContainsFunc(s.members, canSucceed) {
 		return fmt.Errorf("/sync is %+v", sync)
 	}
 	return nil
