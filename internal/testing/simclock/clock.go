@@ -35,7 +35,7 @@ func (c *Clock) At(t time.Time, do func()) {
 		t = c.Now
 	}
 	c.seq++
-	c.push(event{int64(t.Sub(Epoch)), c.seq, c.storeCallback(do)})
+	c.push(event{sinceEpoch(t), c.seq, c.storeCallback(do)})
 }
 
 // After schedules do for d from now.
@@ -43,7 +43,7 @@ func (c *Clock) After(d time.Duration, do func()) { c.At(c.Now.Add(d), do) }
 
 // Step runs the next event. If there is none up to end, it sets Now to end and returns false.
 func (c *Clock) Step(end time.Time) bool {
-	if len(c.queue) == 0 || c.queue[0].at > int64(end.Sub(Epoch)) {
+	if len(c.queue) == 0 || c.queue[0].at > sinceEpoch(end) {
 		c.Now = end
 		return false
 	}
@@ -103,3 +103,6 @@ func (c *Clock) pop() event {
 	}
 	return first
 }
+
+// sinceEpoch is t.Sub(Epoch) in nanoseconds, without its costly check for an overflow.
+func sinceEpoch(t time.Time) int64 { return t.UnixNano() - Epoch.UnixNano() }
