@@ -1,6 +1,9 @@
 package instance
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -70,5 +73,40 @@ func clientOf(t *testing.T, n *node) func(statement string) string {
 			values = append(values, *r[0])
 		}
 		return strings.Join(values, "; ")
+	}
+}
+
+// TestCopyOfASlotWithoutItsWAL gives a new standby the file of an older slot, as Patroni does.
+func TestCopyOfASlotWithoutItsWAL(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.Settings.Controlled["wal_level"] = "logical"
+	a := newPrimary(t, cfg)
+	a.sql("SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')::text")
+	state, err := os.ReadFile(filepath.Join(a.cfg.DataDir, "pg_replslot", "cdc", "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg = testConfig(t, a.cfg.BinDir, "b")
+	cfg.Settings.Controlled["wal_level"] = "logical"
+	b := newNode(t, cfg)
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	if err := b.slots.Install(map[string][]byte{"cdc": state}, 0); err != nil {
+		t.Fatal(err)
+	}
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	sql := b.awaitStreaming().SQL
+	if sql.Slot("cdc") == nil {
+		t.Fatal("the standby has not loaded the copy")
+	}
+
+	advance := postgres.SlotOrder{Advance: map[string]postgres.LSN{"cdc": sql.Replayed}}
+	if err := errors.Join(a.KeepSlots(t.Context(), advance), b.KeepSlots(t.Context(), advance)); err != nil {
+		t.Error(err)
+	}
+	if s := b.observe().SQL.Slot("cdc"); s != nil {
+		t.Errorf("the unusable copy is still there: %+v", s)
+	}
+	if a.observe().SQL.Slot("cdc") == nil {
+		t.Error("the primary has lost its slot")
 	}
 }

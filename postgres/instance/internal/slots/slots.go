@@ -214,9 +214,8 @@ func (o *changeBatch) advance(to map[string]postgres.LSN, physical bool) {
 			err := o.conn.Exec(o.ctx, advanceSlot(name, "restart_lsn", to[name]))
 			o.addError("advance slot "+name, unlessInUse(err))
 		default:
-			statement := advanceSlot(name, "confirmed_flush_lsn", to[name])
 			o.addError("advance slot "+name, o.inBackground(o.ctx, name, func(ctx context.Context) error {
-				return unlessInUse(o.execIn(ctx, database, statement))
+				return o.advanceLogical(ctx, name, database, to[name])
 			}))
 		}
 	}
