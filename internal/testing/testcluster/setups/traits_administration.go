@@ -115,6 +115,9 @@ func (held *heldSessions) end(context.Context) error {
 // behind.
 // Report: https://github.com/patroni/patroni/issues/2254
 func applyRunningBackup(s *setup) {
+	// The start of a backup ends the WAL segment. Until its padding has arrived, a standby lags by
+	// more than maximum_lag_on_failover, and a switchover to it is refused.
+	defer s.eachOperation(s.awaitStreaming, nil)
 	if s.postgres.Major >= 15 {
 		held := newHeldSessions(s)
 		s.eachOperation(func(ctx context.Context) error {
