@@ -50,7 +50,11 @@ func (s *setup) awaitHealed(ctx context.Context) error {
 		if err := s.awaitChecks(ctx, Healed); err != nil {
 			return err
 		}
-		return s.awaitStreaming(ctx) // a standby may have been restarted for a copy of a slot
+		// A standby may have been restarted meanwhile for a copy of a slot, and have left /sync.
+		if err := s.awaitStreaming(ctx); err != nil || !s.synchronous {
+			return err
+		}
+		return s.await(ctx, "a synchronous standby again", s.hasSynchronousStandby)
 	})
 }
 
