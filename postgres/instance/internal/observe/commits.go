@@ -52,8 +52,10 @@ func (e *Observer) refreshEarlyCommits(ctx context.Context, r *process.Run, f *p
 	now := &earlyCommitSources{postmaster: r.ID, at: time.Now()}
 	for _, query := range []string{commitsQuery, configuredQuery} {
 		rows, err := e.conn.Query(ctx, query)
-		switch {
-		case sqlresult.Code(err) == postgres.CodeInsufficientPrivilege:
+		switch code := sqlresult.Code(err); {
+		case code == postgres.CodeAdminShutdown, code == postgres.CodeCrashShutdown:
+			return // the server is stopping, which the next observation reports
+		case code == postgres.CodeInsufficientPrivilege:
 			e.Log.Debug("could not check which commits do not wait for synchronous standbys", "error", err)
 		case err != nil:
 			e.Log.Warn("cannot determine which commits do not wait for synchronous standbys", "error", err)
