@@ -22,22 +22,37 @@ func (z *ZooKeeper) EndSession(ctx context.Context, session string) error {
 	if err != nil {
 		return err
 	}
-	_, err = tryEachServer(ctx, z.Addresses(), func(ctx context.Context, address string) (struct{}, error) {
+	// The owner may reconnect and take the session back before it is closed. The server then closes
+	// our connection without a reply, so only its refusal of the session shows that it has ended.
+	closed, err := z.tryCloseSession(ctx, id, false)
+	for err == nil && !closed {
+		closed, err = z.tryCloseSession(ctx, id, true)
+	}
+	return err
+}
+
+var errSessionRefused = errors.New("the session is not given to us")
+
+func (z *ZooKeeper) tryCloseSession(ctx context.Context, id uint64, again bool) (closed bool, err error) {
+	return tryEachServer(ctx, z.Addresses(), func(ctx context.Context, address string) (bool, error) {
 		conn, err := z.dial(ctx, "tcp", address)
 		if err != nil {
-			return struct{}{}, err
+			return false, err
 		}
 		defer conn.Close()
 		if end, ok := ctx.Deadline(); ok {
 			_ = conn.SetDeadline(end)
 		}
-		return struct{}{}, closeSession(conn, id)
+		closed, err := closeSession(conn, id)
+		if again && errors.Is(err, errSessionRefused) {
+			return true, nil
+		}
+		return closed, err
 	})
-	return err
 }
 
-// closeSession takes a session over and closes it.
-func closeSession(conn net.Conn, id uint64) error {
+// closeSession takes a session over and closes it. It reports whether the server confirmed that.
+func closeSession(conn net.Conn, id uint64) (bool, error) {
 	password := sessionPassword(id)
 	request := binary.BigEndian.AppendUint32(nil, 0)                                            // protocol version
 	request = binary.BigEndian.AppendUint64(request, 0)                                         // last zxid seen
@@ -46,10 +61,10 @@ func closeSession(conn net.Conn, id uint64) error {
 	request = append(binary.BigEndian.AppendUint32(request, uint32(len(password))), password...)
 	reply, err := zooKeeperRoundTrip(conn, request)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if len(reply) < 16 || binary.BigEndian.Uint32(reply[4:]) == 0 || binary.BigEndian.Uint64(reply[8:]) != id {
-		return fmt.Errorf("the session %#x is not given to us: %x", id, reply)
+		return false, fmt.Errorf("%w: %#x: %x", errSessionRefused, id, reply)
 	}
 	const opClose = -11
 	request = binary.BigEndian.AppendUint32(nil, 1) // number of the request
@@ -57,10 +72,10 @@ func closeSession(conn net.Conn, id uint64) error {
 	if err == nil && (len(reply) < 16 || binary.BigEndian.Uint32(reply[12:]) != 0) {
 		err = fmt.Errorf("the session %#x is not closed: %x", id, reply)
 	}
-	if errors.Is(err, io.EOF) { // the server closes the connection too
-		return nil
+	if errors.Is(err, io.EOF) {
+		return false, nil
 	}
-	return err
+	return err == nil, err
 }
 
 // zooKeeperRoundTrip sends one message and reads one.
