@@ -56,6 +56,16 @@ test: packages-test vet
 	TESTTOOLS=building $(GORUN) ./internal/testing/quickinitdb $(MAKE) -j5 tools test-clusters test-servers test-sim lint
 	$(EVIDENCE) check $(RECORD) docs/evidence.md
 
+# The tests that need a real kube-apiserver; .ci/run calls this too. KUBE_APISERVER=PATH names one, or else micromamba installs conda-forge's.
+.PHONY: test-kubernetes
+KUBERNETES := $(CURDIR)/bin/kubernetes/bin/kube-apiserver
+APISERVER := $(abspath $(or $(KUBE_APISERVER),$(KUBERNETES)))
+test-kubernetes: packages-test $(APISERVER)
+	CI=true KUBE_APISERVER=$(APISERVER) $(GOTEST) -count=1 -p 1 ./internal/testing/kubetest $(addprefix ./,$(wildcard dcs/kubernetes))
+
+$(KUBERNETES):
+	scripts/install-kubernetes $(CURDIR)/bin/kubernetes
+
 # The end-to-end tests alone.
 test-clusters:
 	CI=true $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -p 2 $(CLUSTERS)

@@ -1,4 +1,4 @@
-// Package launcher knows how to run etcd, Consul and ZooKeeper for tests and benchmarks: where each
+// Package launcher knows how to run the servers of stores for tests and benchmarks: where each
 // program is installed, how to configure it, its command line, and how to tell that it is ready.
 //
 // It starts no process itself, because its two users supervise processes differently. Package
