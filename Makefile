@@ -156,7 +156,7 @@ explain: packages-test build
 	@mkdir -p out
 	$(GORUN) ./bench explain -json out/explain.jsonl $(BENCH)
 
-# A healthy cluster under pgbench and busy loops, in which nothing may happen: make bench-calm BENCH='-for 1h'
+# A healthy cluster under pgbench and busy loops, in which nothing may happen: make bench-calm BENCH='-for 1h -busy 4 -short-ttl -store embedetcd'
 bench-calm: packages-test build
 	$(GORUN) ./bench calm $(BENCH)
 

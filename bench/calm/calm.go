@@ -3,11 +3,12 @@
 // Package calm runs a healthy cluster under load and expects that nothing happens: no fence, no
 // demotion, no restart, no change of leader, no failed transaction.
 //
-//	go run ./bench calm [-for 1h] [-clients 16] [-rate N] [-busy 2]
+//	go run ./bench calm [-for 1h] [-clients 16] [-rate N] [-busy 2] [-short-ttl] [-store S]
 //
-// The cluster has three nodes with real PostgreSQL and etcd, and default settings. pgbench writes
-// on the primary while busy loops occupy the machine's cores. The benchmark prints the load and the
-// members' counters once a minute. As there is no fault, the first event means exit code 1.
+// The cluster has three nodes with real PostgreSQL and etcd, and default settings or the profile
+// with a short ttl. pgbench writes on the primary while busy loops occupy the machine's cores. Once
+// a minute the benchmark prints the load, the members' counters, and how close the leader has come
+// to a demotion. As there is no fault, the first event means exit code 1.
 package calm
 
 import (
@@ -32,6 +33,7 @@ type load struct {
 	clients, rate   int
 	busyLoops, nice int
 	pgBin           string
+	shortTTL        bool
 }
 
 // Run runs the benchmark with the given command-line arguments.
@@ -43,21 +45,34 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.IntVar(&l.rate, "rate", 0, "transactions a second (0: as many as it can)")
 	flags.IntVar(&l.busyLoops, "busy", 2, "busy loops beside it")
 	flags.IntVar(&l.nice, "nice", 0, "niceness of the busy loops")
+	flags.BoolVar(&l.shortTTL, "short-ttl", false, "use the profile with a short ttl, on three members of etcd")
+	store := flags.String("store", "etcd", "etcd or embedetcd")
 	harness.PGBinVar(flags, &l.pgBin)
 	if err := cli.Parse(flags, args); err != nil {
 		return err
+	}
+	kind, err := harness.ParseEtcd(*store)
+	if err != nil {
+		return cli.WithCode(2, err)
+	}
+	o := testcluster.Options{Scope: "calm", Kind: kind}
+	if l.shortTTL {
+		o = harness.WithShortTTL(o)
 	}
 	env, err := harness.Prepare(ctx, l.pgBin)
 	if err != nil {
 		return err
 	}
 	defer env.Close()
-	c, err := env.NewCluster(ctx, testcluster.Options{Scope: "calm"})
+	c, err := env.NewCluster(ctx, o)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return l.run(ctx, c, out)
+	if err := l.run(ctx, c, out); err != nil {
+		return errors.Join(err, harness.KeepLogs(c, "calm", errOut))
+	}
+	return nil
 }
 
 // run starts the cluster and the load, and watches the cluster.
@@ -70,6 +85,11 @@ func (l load) run(ctx context.Context, c *testcluster.Cluster, out io.Writer) er
 	leader, err := c.WaitHealthy(starting)
 	if err != nil {
 		return err
+	}
+	if l.shortTTL {
+		if err := c.WaitTTL(starting, harness.ShortTTL); err != nil {
+			return err
+		}
 	}
 	if text, code, err := c.Run(ctx, leader.Pgbench("-i", "-s", "10", "--quiet")...); err != nil || code != 0 {
 		return fmt.Errorf("prepare pgbench: exit code %d, %w: %s", code, err, text)
@@ -93,9 +113,9 @@ func (l load) run(ctx context.Context, c *testcluster.Cluster, out io.Writer) er
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s leads; pgbench with %d clients for %s, %d busy loops\n",
-		leader.Name, l.clients, l.duration, l.busyLoops)
-	if err := watch(ctx, c, before, done, out); err != nil {
+	fmt.Fprintf(out, "%s leads; store %s; pgbench with %d clients for %s, %d busy loops\n",
+		leader.Name, c.Kind, l.clients, l.duration, l.busyLoops)
+	if err := watch(ctx, c, leader, before, done, out); err != nil {
 		return err
 	}
 	return checkPgbenchReport(log, out)
@@ -103,10 +123,13 @@ func (l load) run(ctx context.Context, c *testcluster.Cluster, out io.Writer) er
 
 // watch compares the state with the initial one every minute, until the load has ended.
 func watch(
-	ctx context.Context, c *testcluster.Cluster, before clusterState, done <-chan struct{}, out io.Writer,
+	ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node, before clusterState,
+	done <-chan struct{}, out io.Writer,
 ) error {
-	tick := time.NewTicker(time.Minute)
+	tick, sample := time.NewTicker(time.Minute), time.NewTicker(sampleInterval)
 	defer tick.Stop()
+	defer sample.Stop()
+	var m margin
 	for {
 		ended := false
 		select {
@@ -114,6 +137,9 @@ func watch(
 			return context.Cause(ctx)
 		case <-done:
 			ended = true
+		case <-sample.C:
+			m.sample(ctx, leader)
+			continue
 		case <-tick.C:
 		}
 		now, err := observe(ctx, c)
@@ -121,8 +147,8 @@ func watch(
 			return err
 		}
 		load, _ := os.ReadFile("/proc/loadavg")
-		fmt.Fprintf(out, "%s  load %s  %s\n",
-			time.Now().Format(time.TimeOnly), strings.Join(strings.Fields(string(load))[:3], " "), now)
+		fmt.Fprintf(out, "%s  load %s  %s; %s\n",
+			time.Now().Format(time.TimeOnly), strings.Join(strings.Fields(string(load))[:3], " "), now, m)
 		if now != before {
 			return fmt.Errorf("something happened without a fault: before %s, now %s", before, now)
 		}

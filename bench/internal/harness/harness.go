@@ -9,6 +9,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -88,6 +89,28 @@ func ShortTimeouts(ttl int) map[string]any {
 	return map[string]any{"ttl": ttl, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": ttl}}
 }
 
+// ShortTTL is the ttl of the profile for one site that docs/short-ttl.md describes.
+const ShortTTL = 3 * time.Second
+
+// WithShortTTL returns o with that profile, on an etcd of three members.
+func WithShortTTL(o testcluster.Options) testcluster.Options {
+	ttl := int(ShortTTL.Seconds())
+	o.Servers, o.Election = 3, 500*time.Millisecond
+	o.Dynamic = map[string]any{
+		"ttl": ttl, "loop_wait": 1, "retry_timeout": 1, "failsafe_mode": true,
+		"tanist": map[string]any{"minimum_ttl": ttl},
+	}
+	return o
+}
+
+// ParseEtcd is ParseStore for a benchmark that runs only on etcd, separate or embedded.
+func ParseEtcd(name string) (testcluster.Kind, error) {
+	if kind := testcluster.Kind(name); kind == testcluster.EtcdStore || kind == testcluster.EmbedEtcdStore {
+		return kind, nil
+	}
+	return "", fmt.Errorf("this benchmark does not run on the store %q (hint: etcd or embedetcd)", name)
+}
+
 // ParseStore returns the kind of store with the given name.
 func ParseStore(name string) (testcluster.Kind, error) {
 	if !slices.Contains(testcluster.Kinds, testcluster.Kind(name)) {
@@ -121,6 +144,16 @@ func SaveLogs(c *testcluster.Cluster, dir string) error {
 			os.WriteFile(filepath.Join(dir, n.Name+"-postgres.log"), server, 0o644))
 	}
 	return errors.Join(errs...)
+}
+
+// KeepLogs saves the logs of a benchmark that has failed in a new folder below out, and names it.
+func KeepLogs(c *testcluster.Cluster, benchmark string, errOut io.Writer) error {
+	dir := filepath.Join("out", benchmark, filepath.Base(c.Dir))
+	if err := SaveLogs(c, dir); err != nil {
+		return fmt.Errorf("save the logs: %w", err)
+	}
+	fmt.Fprintf(errOut, "the members' logs are in %s\n", dir)
+	return nil
 }
 
 // Sleep waits for d. If ctx ends first, it returns the cause.

@@ -29,6 +29,8 @@ type Options struct {
 	Kind    Kind          // of the store; default EtcdStore
 	Servers int           // of the store; default 1. An embedded etcd has one per node.
 	Tick    time.Duration // ZooKeeper's tickTime; default 500 ms
+	// Election is etcd's election timeout, with ten heartbeats in it; default 1 s.
+	Election time.Duration
 	// ServersOf returns the store servers that a node, counted from 0, uses. If nil, it uses all.
 	ServersOf func(node int) []int
 	// EtcdTLS issues etcd's certificate. If nil, etcd serves plain HTTP.

@@ -52,7 +52,7 @@ func (e *EmbedEtcd) Section(n *Node, _ []string) (string, map[string]any) {
 	for at, peer := range e.peers {
 		members[fmt.Sprintf("n%d", at+1)] = peer
 	}
-	return "embedetcd", map[string]any{
+	section := map[string]any{
 		"name":            fmt.Sprintf("n%d", i+1),
 		"data_dir":        e.dataDir(n),
 		"client_listen":   e.addresses[i],
@@ -60,6 +60,10 @@ func (e *EmbedEtcd) Section(n *Node, _ []string) (string, map[string]any) {
 		"peer_listen":     e.peers[i],
 		"initial_cluster": members,
 	}
+	if ms := e.c.Election.Milliseconds(); ms > 0 {
+		section["election_timeout"], section["heartbeat_interval"] = ms, ms/10
+	}
+	return "embedetcd", section
 }
 
 func (e *EmbedEtcd) dataDir(n *Node) string { return filepath.Join(n.Dir, "etcd") }

@@ -4,6 +4,7 @@ package testcluster
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/testing/launcher"
@@ -28,8 +29,13 @@ func (c *Cluster) newEtcd() (*Etcd, error) {
 	if e.etcdGateway, err = newEtcdGateway(files, c.Dial); err != nil {
 		return nil, err
 	}
+	var args []string
+	if ms := int(c.Election.Milliseconds()); ms > 0 {
+		args = []string{"--election-timeout", strconv.Itoa(ms), "--heartbeat-interval", strconv.Itoa(ms / 10)}
+	}
 	members, err := launcher.PrepareEtcd(c.storeHost(), launcher.EtcdOptions{
 		Members: c.Servers,
+		Args:    args,
 		TLS:     (*launcher.TLSFiles)(files),
 		Client:  e.http,
 	})
