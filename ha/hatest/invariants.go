@@ -207,6 +207,10 @@ func (w *World) checkPrimaryEnd() {
 		w.needsOperator = "two branches have acknowledged rows, one of them made by hand"
 		return
 	}
+	if leader == nil && w.lostNewestCopyAtPromotion() {
+		w.needsOperator = "the cluster was promoted while its leader was copied, and all others lag too far"
+		return
+	}
 	if leader == nil {
 		w.violate("nobody is writable three minutes after the last fault: %s", w.describeNodes())
 		return

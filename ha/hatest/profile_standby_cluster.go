@@ -130,6 +130,23 @@ func (w *World) checkStandbyEnd() {
 	}
 }
 
+// lostNewestCopyAtPromotion reports whether the source went away while the standby leader was
+// rewound or cloned from it, and maximum_lag_on_failover rules out all other members.
+func (w *World) lostNewestCopyAtPromotion() bool {
+	unfinished := 0
+	for _, n := range w.nodes {
+		switch {
+		case w.source == nil || n.agent == nil:
+			return false
+		case n.agent.machine.View().Local.Obs.DataDir == postgres.DataDirUnfinished:
+			unfinished++
+		case n.agent.machine.Brief().Reason.Rule != "vacant.lagging":
+			return false
+		}
+	}
+	return unfinished == 1
+}
+
 // copiedLostBranch reports whether a standby was cloned or rewound from a branch that its leader
 // has left since. Such a copy never becomes consistent, and its agent asks for a reinit (A10).
 func (n *node) copiedLostBranch(leader *node) bool {

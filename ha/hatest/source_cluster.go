@@ -93,13 +93,10 @@ func (s *source) failOver() {
 	s.promote()
 }
 
-// promote makes the server at the source's address a primary. Its timeline has a number that the
-// simulated cluster has not used: two clusters share no reservation (C9).
+// promote makes the server at the source's address a primary. It takes the number after the last
+// one that either cluster has written. It cannot see what the simulated cluster has reserved (C9).
 func (s *source) promote() {
 	last := s.primary.server.Position().Timeline
-	if c, err := s.w.cluster(); err == nil {
-		last = max(last, postgres.Timeline(c.Reserved.Timeline))
-	}
 	for _, n := range s.w.nodes {
 		last = max(last, n.server.Position().Timeline)
 	}

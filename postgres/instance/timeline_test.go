@@ -135,7 +135,11 @@ func TestPromotionAfterUnseenSwitch(t *testing.T) {
 		a.mustRun(postgres.Task{Kind: postgres.TaskStart})
 		a.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	}
-	b.eventually("streaming on timeline 3", streamsOn(3))
+	// The stream begins before any WAL of its timeline is here.
+	end := a.observe().SQL.Flush
+	b.eventually("the WAL of timeline 3", func(o postgres.Observation) bool {
+		return streamsOn(3)(o) && o.SQL.Replayed >= end
+	})
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 4, End: observed})
 	if o := b.observe(); o.SQL == nil || o.SQL.Timeline != 4 || len(o.History) != 3 {
 		t.Errorf("after the promotion: %+v, history %v", o.SQL, o.History)

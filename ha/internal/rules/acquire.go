@@ -45,8 +45,7 @@ func sessionTooOld(now time.Time, v *state.View) bool {
 // nextTimeline is the timeline that our promotion would take: above every one that a leader has
 // reserved or any member reports.
 func nextTimeline(v *state.View) postgres.Timeline {
-	self, _ := state.LocalPosition(&v.Local)
-	newest := max(self.Timeline, v.Newest, state.NewestTimeline(&v.Store.Cluster))
+	newest := max(localNewestTimeline(v), v.Newest, state.NewestTimeline(&v.Store.Cluster))
 	for _, p := range v.Peers {
 		newest = max(newest, p.Answer.Position.Timeline)
 	}
@@ -59,11 +58,24 @@ func nextTimeline(v *state.View) postgres.Timeline {
 	return newest + 1
 }
 
-// timelineGap is how many timelines a promotion skips when the store has lost its reservations. It
-// makes a clash with the timeline of an absent member unlikely. It differs by node and by store,
-// and exceeds what a cluster uses in any short time.
+// localNewestTimeline is the newest timeline of our server, or 0 if that is unknown. A standby may
+// have the history of a timeline that it has not reached, or never will.
+func localNewestTimeline(v *state.View) postgres.Timeline {
+	self, _ := state.LocalPosition(&v.Local)
+	if t := v.Local.Obs.Target; t != nil {
+		return max(self.Timeline, t.Timeline)
+	}
+	return self.Timeline
+}
+
+// minTimelineGap exceeds the number of timelines that a cluster uses in any short time.
+const minTimelineGap = 8
+
+// timelineGap is how many timelines a reservation skips where others may be in use unseen: the
+// store has lost its reservations, or the WAL comes from another cluster. It differs by node and by
+// store, which makes a clash of two such reservations unlikely.
 func timelineGap(v *state.View) postgres.Timeline {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(v.Self.Name + "/" + v.Store.Cluster.StoreID))
-	return postgres.Timeline(8 + h.Sum32()%32)
+	return postgres.Timeline(minTimelineGap + h.Sum32()%32)
 }

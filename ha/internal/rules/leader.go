@@ -436,9 +436,8 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 		}
 		return wait("%s: the promotion waits for that", why).until(end)
 	}
-	self, _ := state.LocalPosition(&v.Local)
 	reserved := max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
-	if reserved <= max(self.Timeline, v.Lease.Spent) {
+	if reserved <= max(localNewestTimeline(v), v.Lease.Spent) {
 		return reserveTimeline(now, v)
 	}
 	return act("promoted self to leader by acquiring session lock",
@@ -463,10 +462,11 @@ func walEndForPromotion(v *state.View) postgres.LSN {
 
 // reserveTimeline reserves a timeline for a promotion that has none (C9).
 //
-// The remote primary may since have reached the timeline that a standby leader reserved with its
-// key. So when its cluster is promoted, the leader reserves another one with a renewal. An election
-// could choose a different member than the one that the other site streams from. A leader whose
-// server ran as a standby during an outage of the store also reserves a timeline this way.
+// The remote primary may have reached the timeline that a standby leader reserved, if the store did
+// not answer remote.reserve. When its cluster is promoted, the leader then reserves another one
+// with a renewal. An election could choose a different member than the one that the other site
+// streams from. A leader whose server ran as a standby during an outage of the store also reserves
+// a timeline this way.
 func reserveTimeline(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Store.Urgent:

@@ -17,6 +17,7 @@ var remoteRules = []Rule{
 	{"remote.doubt", remoteDoubt},
 	{"remote.system-id", remoteSystemID},
 	{"remote.config", inParallel(state.LaneStore, remoteConfig)},
+	{"remote.reserve", inParallel(state.LaneStore, remoteReserve)},
 	{"remote.start-failed", remoteStartFailed},
 	{"remote.request", remoteRequest},
 	{"remote.demote", remoteDemote},
@@ -40,6 +41,21 @@ func remoteSystemID(now time.Time, v *state.View) Verdict { return leaderSystemI
 
 // remoteConfig writes the dynamic configuration where it is missing.
 func remoteConfig(now time.Time, v *state.View) Verdict { return leaderConfig(now, v) }
+
+// remoteReserve keeps the reserved timeline well above the remote primary's. That cluster cannot
+// see the reservation, and may take the next numbers just before this one is promoted (C9).
+func remoteReserve(now time.Time, v *state.View) Verdict {
+	seen := localNewestTimeline(v)
+	switch {
+	case seen == 0 || postgres.Timeline(v.Store.Cluster.Reserved.Timeline) >= seen+minTimelineGap:
+		return pass("the reserved timeline is well above ours")
+	case v.Store.Urgent || v.StoreChanged() || !v.Lease.RenewFailed.IsZero():
+		return pass("the store is read, or the key renewed, first")
+	}
+	r := renewAction(now, v)
+	r.Request.Timeline = uint32(seen + timelineGap(v))
+	return act("reserving a timeline above those that the remote cluster takes next", r)
+}
 
 // remoteStartFailed leaves the leader key to others when the server cannot be started: its WAL may
 // have diverged from the remote primary's.
@@ -90,14 +106,15 @@ func remoteDemote(now time.Time, v *state.View) Verdict {
 
 // switchesStandbyLeader reports whether a standby cluster is in a switchover whose last leader
 // still streams from the remote primary. WAL then keeps arriving, so the candidate may always be a
-// little behind. Nothing is lost by that: it gets the rest from the remote primary.
+// little behind. Nothing is lost by that: it gets the rest from the remote primary. The candidate
+// of a failover may lack WAL in any case, so its last leader only has to be there.
 func switchesStandbyLeader(v *state.View) bool {
 	f := v.Store.Cluster.Failover
-	if !v.Settings.StandbyCluster || f == nil || f.Leader == "" || f.Leader != v.Vacancy.LastName {
+	if !v.Settings.StandbyCluster || f == nil || f.Leader != "" && f.Leader != v.Vacancy.LastName {
 		return false
 	}
-	last := state.FindMember(&v.Store.Cluster, f.Leader)
-	return last != nil && last.Data.ReplicationState == "streaming"
+	last := state.FindMember(&v.Store.Cluster, v.Vacancy.LastName)
+	return last != nil && (f.Leader == "" || last.Data.ReplicationState == "streaming")
 }
 
 // archiveOnlyRestoreCommand is the restore_command of a standby cluster that names no server to

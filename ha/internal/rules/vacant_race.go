@@ -108,10 +108,10 @@ func lastLeaderMayBeGuarded(l *state.Vacancy) bool {
 // vacantBehind keeps a node out of the election while a member that may lead has more WAL, or a
 // newer timeline. If an operator asked for a failover to this node, that member has W to take over.
 // The request may be older than the vacancy, and that member may be waiting for this node, or lag
-// too far itself. The candidate of a switchover in a standby cluster need not be the furthest.
+// too far itself. The candidate that a standby leader makes way for need not be the furthest.
 func vacantBehind(now time.Time, v *state.View) Verdict {
 	if switchesStandbyLeader(v) && isRequestedCandidate(now, v) {
-		return pass("we are the candidate of a switchover, and the remote primary has all WAL")
+		return pass("we are the named candidate, and the remote primary has all WAL")
 	}
 	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(now, v, v.Vacancy.Since, self)
