@@ -165,6 +165,8 @@ func TestRemoteArchiveSwap(t *testing.T) {
 	c.awaitTable(n, "before")
 	c.ctl("promote-cluster", "--force")
 	c.writeAndAwait(c.awaitHealthy(), "later")
+	// The source was on timeline 1, and could have taken the next numbers unseen.
+	c.awaitQuery(n, "true", "select (left(pg_walfile_name(pg_current_wal_lsn()), 8) > '00000008')::text")
 	c.archiveNow(n)
 	main.awaitQuery(old, "before later", tableNamesQuery)
 }
