@@ -141,6 +141,7 @@ func TestPromotionAfterUnseenSwitch(t *testing.T) {
 		return streamsOn(3)(o) && o.SQL.Replayed >= end
 	})
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 4, End: observed})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint}) // the history is that of the last checkpoint
 	if o := b.observe(); o.SQL == nil || o.SQL.Timeline != 4 || len(o.History) != 3 {
 		t.Errorf("after the promotion: %+v, history %v", o.SQL, o.History)
 	}
