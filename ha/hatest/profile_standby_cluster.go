@@ -144,7 +144,7 @@ func (w *World) lostNewestCopyAtPromotion() bool {
 			return false
 		}
 	}
-	return unfinished == 1
+	return unfinished > 0 && unfinished < len(w.nodes)
 }
 
 // copiedLostBranch reports whether a standby was cloned or rewound from a branch that its leader

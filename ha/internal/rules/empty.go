@@ -12,6 +12,7 @@ import (
 // emptyRules fill an empty data directory: by bootstrapping a cluster, or by cloning.
 var emptyRules = []Rule{
 	{"empty.remains", emptyRemains},
+	{"empty.standby-leader", emptyStandbyLeader},
 	{"empty.give-up-key", emptyGiveUpKey},
 	{"empty.claim", emptyClaim},
 	{"empty.initialize-stale", emptyInitializeStale},
@@ -32,6 +33,26 @@ func emptyRemains(now time.Time, v *state.View) Verdict {
 		return pass("no server runs on the data directory")
 	}
 	return act("a server runs on an unfinished data directory: stopping it", immediateStop(state.WhyFound))
+}
+
+// emptyStandbyLeader keeps the key of a standby leader that has lost its data to a divergence, and
+// copies the remote primary once. The other members have probably diverged too. As leaders they
+// would discard their data in turn, until this cluster has no copy left.
+func emptyStandbyLeader(now time.Time, v *state.View) Verdict {
+	endedUnderKey := func(kind postgres.TaskKind) bool {
+		l := v.LastResult(kind)
+		return l != nil && l.At.After(v.Lease.Since)
+	}
+	switch clone := v.LastResult(postgres.TaskClone); {
+	case !v.IsStandbyLeader() || v.RemotePrimary() == nil:
+		return pass("we do not lead a standby cluster that names its primary")
+	case !endedUnderKey(postgres.TaskRewind) && !endedUnderKey(postgres.TaskWipe):
+		return pass("the data were not lost to a divergence")
+	case endedUnderKey(postgres.TaskClone) && clone.Fault != nil:
+		return pass("the copy has failed")
+	}
+	return act("the other members keep their data until the remote primary is copied again",
+		state.RunTask{Task: cloneTask(v, v.RemotePrimary()), Why: state.WhyRejoin})
 }
 
 // emptyGiveUpKey releases a leader key that we hold while the data directory is empty.

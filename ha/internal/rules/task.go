@@ -21,8 +21,9 @@ func taskApplies(_ time.Time, v *state.View) (bool, string) {
 }
 
 // taskPointless cancels work that has lost its purpose: a clone or rewind whose source has gone
-// while another member leads, and a start as primary that takes longer than primary_start_timeout
-// while another member could lead.
+// while another member leads, the clone of a standby leader when a member with data has to lead,
+// and a start as primary that takes longer than primary_start_timeout while another member could
+// lead.
 func taskPointless(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
@@ -34,6 +35,9 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archiveTimeout)):
 		return act(state.ArchiveTooSlow+": this member rejoins without archiving it",
 			state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow}).asFailure()
+	case t.Task.Kind == postgres.TaskClone && t.Why == state.WhyRejoin && v.HoldsKey() && needsOtherLeader(now, v):
+		return act("the cluster is promoted, or another leader is requested: ending the copy",
+			state.CancelTask{Task: t.ID, Cause: "another member has to lead"})
 	case t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskRewind:
 		up, l := t.Task.Upstream, v.OtherLeader()
 		fromOtherMember := up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName
@@ -53,6 +57,13 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 		}
 	}
 	return pass("the task is still needed")
+}
+
+// needsOtherLeader reports whether a standby leader without data has to make way: its cluster is
+// promoted, or an operator has asked for another leader.
+func needsOtherLeader(now time.Time, v *state.View) bool {
+	f := v.Store.Cluster.Failover
+	return !v.Settings.StandbyCluster || v.RequestDue(now, f) && f.Candidate != v.Self.Name
 }
 
 // taskOldLeader cancels the start of a copy that was never consistent, has accepted no connections
