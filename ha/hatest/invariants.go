@@ -225,7 +225,8 @@ func (w *World) checkPrimaryEnd() {
 		if n != leader && !n.isRemoved && n.server.ReplayPaused() {
 			w.violate("the replay of %s is paused three minutes after the last fault: %s", n.name, w.describeNodes())
 		}
-		if n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server) && !n.needsReinit(leader.server) {
+		asksForReinit := n.needsReinit(leader.server) || w.source != nil && n.copiedLostBranch(leader)
+		if n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server) && !asksForReinit {
 			w.violate("%s does not stream from %s three minutes after the last fault: %s",
 				n.name, leader.name, w.describeNodes())
 		}
