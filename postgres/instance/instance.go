@@ -20,9 +20,10 @@ type Instance struct {
 	cfg Config
 	log *slog.Logger
 
-	life        *background.Group // ends with Close
-	taskMu      sync.Mutex        // held while a task runs
-	needsReload atomic.Bool       // the next Configure reloads the server even if no file changes
+	life          *background.Group // ends with Close
+	taskMu        sync.Mutex        // held while a task runs
+	needsReload   atomic.Bool       // the next Configure reloads the server even if no file changes
+	watchesStream atomic.Bool       // see watchStream
 	// an adopted server may not have loaded the files that an earlier agent wrote
 	needsAdoptedConfigCheck atomic.Bool
 }
@@ -82,6 +83,7 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 		backlog = later
 	}
 	o.KeptAside, o.Ails = backlog, append(o.Ails, problems...)
+	i.watchStream(o)
 	return o
 }
 

@@ -65,14 +65,22 @@ func (i *Instance) wakeUntilStreaming(ctx context.Context, conn postgres.Conn) e
 		if err != nil || pid == 0 {
 			return err
 		}
-		startup, err := i.openChild(pid)
-		if err == nil {
-			err = startup.Signal(unix.SIGHUP)
-			startup.Close()
+		if err := i.wakeStartup(pid); err != nil {
+			return err
 		}
-		if err != nil {
-			return fmt.Errorf("wake the startup process: %w", err)
-		}
+	}
+	return nil
+}
+
+// wakeStartup ends a sleep of the startup process. Only a reload and a promotion do that.
+func (i *Instance) wakeStartup(pid int) error {
+	startup, err := i.openChild(pid)
+	if err == nil {
+		err = startup.Signal(unix.SIGHUP)
+		startup.Close()
+	}
+	if err != nil {
+		return fmt.Errorf("wake the startup process: %w", err)
 	}
 	return nil
 }

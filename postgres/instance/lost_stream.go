@@ -1,0 +1,165 @@
+package instance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+)
+
+// A standby that loses its stream tries again at once, is refused by a primary that restarts, and
+// then sleeps for wal_retrieve_retry_interval. Synchronous commits wait for that sleep. A shorter
+// interval would run restore_command more often, as each attempt begins with the archive. So the
+// agent waits for the upstream itself, and ends the sleep once, when the attempt can succeed
+// (docs/decisions/rules.md#how-soon-does-a-standby-stream-again-after-a-crash-of-the-primary).
+
+const (
+	// The pause between two probes of the upstream is an eighth of the time waited so far, within
+	// these limits: the upstream logs each refusal.
+	shortestProbePause = 20 * time.Millisecond
+	longestProbePause  = 2 * time.Second
+	// lostStreamPatience is how long the agent helps. PostgreSQL keeps trying by itself.
+	lostStreamPatience = time.Minute
+)
+
+// watchStream starts to watch the WAL receiver, if o shows one and none is watched.
+func (i *Instance) watchStream(o postgres.Observation) {
+	if o.SQL == nil || o.SQL.Receiver == nil {
+		return
+	}
+	r := i.server.Running()
+	if r == nil || !i.watchesStream.CompareAndSwap(false, true) {
+		return
+	}
+	i.life.Go(func(ctx context.Context) {
+		defer i.watchesStream.Store(false)
+		receiver := findChildByTitle(r, i.conf.ClusterName(), "walreceiver")
+		for {
+			err := i.awaitChildExit(ctx, receiver)
+			if err == nil {
+				receiver, err = i.resumeStream(ctx, r)
+			}
+			if err != nil { // the rules report a standby that does not stream
+				i.log.Debug("the standby is left to connect by itself", "reason", err)
+				return
+			}
+		}
+	})
+}
+
+// awaitChildExit returns when a process of the server has ended. A pid of 0 counts as ended.
+func (i *Instance) awaitChildExit(ctx context.Context, pid int) error {
+	if pid == 0 {
+		return nil
+	}
+	h, err := i.openChild(pid)
+	if errors.Is(err, unix.ESRCH) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	return h.Wait(ctx)
+}
+
+// resumeStream helps a standby that has lost its WAL receiver. It returns the pid of the next one.
+func (i *Instance) resumeStream(ctx context.Context, r *process.Run) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, lostStreamPatience)
+	defer cancel()
+	for lost := time.Now(); ; {
+		pause := proc.Backoff{Next: min(max(time.Since(lost)/8, shortestProbePause), longestProbePause)}
+		if !pause.Wait(ctx, r.Ended) {
+			return 0, errors.New("the server has ended, or its upstream has not returned")
+		}
+		ready, err := i.upstreamIsReady(ctx)
+		if err != nil {
+			return 0, err
+		}
+		if ready {
+			return i.wakeOnce(ctx, r)
+		}
+	}
+}
+
+// upstreamIsReady reports whether the WAL receiver would be admitted now. An error means that
+// waiting does not help. It reads the settings each time, as the upstream may change meanwhile.
+func (i *Instance) upstreamIsReady(ctx context.Context) (bool, error) {
+	_, stream := i.conf.Current()
+	to, err := postgres.ParseConninfo(stream.Conninfo)
+	if err != nil {
+		return false, fmt.Errorf("read primary_conninfo: %w", err)
+	}
+	u := postgres.Upstream{Host: to["host"], Primary: to["target_session_attrs"] == "primary"}
+	if u.Port, err = strconv.Atoi(to["port"]); err != nil || u.Host == "" {
+		return false, errors.New("the server has no upstream")
+	}
+	conn, err := i.openUpstream(ctx, &u)
+	if err != nil {
+		if sqlresult.Code(err) == "" || isServerRestarting(err) {
+			return false, nil
+		}
+		return false, fmt.Errorf("connect to the upstream: %w", err)
+	}
+	defer sqlresult.Close(conn)
+	standby, err := inHotStandby(ctx, conn)
+	return err == nil && !(standby && u.Primary), nil
+}
+
+// receiverQuery selects the startup process if it sleeps before its next attempt, the WAL receiver,
+// whether that has lasted for a second, and the end of the received WAL.
+const receiverQuery = `SELECT (SELECT pid FROM pg_stat_activity
+  WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'),
+ r.pid, (SELECT backend_start < now() - interval '1 s' FROM pg_stat_activity a WHERE a.pid = r.pid),
+ pg_last_wal_receive_lsn()
+FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver r ON true`
+
+// wakeOnce ends the sleep of the startup process, and returns the pid of a WAL receiver that works.
+// A signal before the sleep would be used up by the wait for the refused receiver. A receiver that
+// fails at once does not count, or each failure would lead to the next attempt.
+func (i *Instance) wakeOnce(ctx context.Context, r *process.Run) (int, error) {
+	conn, err := i.localConn.Connect(ctx, session.ShortTimeout)
+	if err != nil {
+		return 0, fmt.Errorf("connect: %w", err)
+	}
+	defer sqlresult.Close(conn)
+	var first postgres.LSN
+	woken := false
+	for poll := (proc.Backoff{Next: shortestProbePause, Limit: 500 * time.Millisecond}); ; {
+		rows, err := conn.Query(ctx, receiverQuery)
+		if err != nil {
+			return 0, fmt.Errorf("query the WAL receiver: %w", err)
+		}
+		row := &sqlresult.Row{Cols: rows[0]}
+		sleeper, receiver, lasted, received := row.Int(), row.Int(), row.Bool(), row.LSN()
+		if first == 0 {
+			first = received
+		}
+		switch {
+		case row.Err != nil:
+			return 0, row.Err
+		case lasted || received > first:
+			// If it has ended again, the pid is 0.
+			return receiver, nil
+		case sleeper != 0 && woken:
+			return 0, errors.New("the attempt to stream has failed")
+		case sleeper != 0:
+			if err := i.wakeStartup(sleeper); err != nil {
+				return 0, err
+			}
+			woken = true
+		}
+		if !poll.Wait(ctx, r.Ended) {
+			return 0, errors.New("the server has ended, or has not tried to stream")
+		}
+	}
+}
