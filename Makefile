@@ -109,6 +109,11 @@ demo: packages-demo
 	@scripts/patiently "still compiling" $(MAKE) --no-print-directory build
 	bin/tanist demo $(DEMO)
 
+# The comparisons of docs/benchmarks.md and the README as Markdown, in one run that goes on where it was interrupted: make figures PATRONI=DIR
+.PHONY: figures
+figures: packages-test tools
+	$(GORUN) ./bench figures -patroni "$(PATRONI)" $(BENCH)
+
 # Memory, CPU and requests of an idle cluster; start-up times; size of the binaries.
 bench: packages-test build
 	$(GORUN) ./bench footprint $(BENCH)

@@ -22,6 +22,7 @@ import (
 	"github.com/tanist-ha/tanist/bench/failover"
 	"github.com/tanist-ha/tanist/bench/faults"
 	"github.com/tanist-ha/tanist/bench/faults/check"
+	"github.com/tanist-ha/tanist/bench/figures"
 	"github.com/tanist-ha/tanist/bench/footprint"
 	"github.com/tanist-ha/tanist/bench/internal/cli"
 	"github.com/tanist-ha/tanist/bench/route"
@@ -37,6 +38,7 @@ var commands = []cli.Command{
 	{Name: "explain", Run: explain.Run, Summary: "check that tanistctl names the cause of each fault"},
 	{Name: "failover", Run: failover.Run, Summary: "measure write outages and lost rows for each kind of failure"},
 	{Name: "faults", Run: faults.Run, Summary: "inject random faults and check the guarantees"},
+	{Name: "figures", Run: figures.Run, Summary: "measure the tables of docs/benchmarks.md, beside Patroni"},
 	{Name: "footprint", Run: footprint.Run, Summary: "measure memory, CPU and start-up times of an idle cluster"},
 	{Name: "route", Run: route.Run, Summary: "count the errors and measure the hold of pools in planned stops"},
 	{Name: "setups", Run: setups.Run, Summary: "run operations on every pair of configuration traits"},

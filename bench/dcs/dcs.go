@@ -4,6 +4,7 @@
 // store and at several sizes.
 //
 //	go run ./bench dcs [-store etcd,embedetcd] [-members 3,7,15] [-window 3m] [-json rows.jsonl]
+//		[-patroni DIR]
 //
 // Every member is a real agent with a real PostgreSQL server (1 MB of shared buffers), at the
 // default ttl 30 and loop_wait 10. Two windows are measured for each size. The idle window begins
@@ -18,6 +19,9 @@
 // each server counts them. An embedded etcd has one member per agent, and is measured at three
 // members only, because it uses the same client as etcd.
 //
+// Each window also gives the memory and CPU time of an agent with its helper processes, as the mean
+// of all members. With -patroni DIR, Patroni is measured instead of tanist.
+//
 // Then the wake-up latency of each store is measured: the time from one client's request to change
 // a key until the hint reaches the channel on which another client's loop waits.
 //
@@ -26,6 +30,7 @@ package dcs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -46,6 +51,7 @@ type options struct {
 	window      time.Duration
 	wakeupCount int
 	pgBin       string
+	patroni     string // folder of Patroni's package; empty to measure tanist
 }
 
 func parseOptions(args []string, errOut io.Writer) (o options, rows string, err error) {
@@ -53,13 +59,14 @@ func parseOptions(args []string, errOut io.Writer) (o options, rows string, err 
 	stores := flags.String("store", "", "comma separated kinds of stores (default: all)")
 	sizes := flags.String("members", "3,7,15", "comma separated sizes of the cluster")
 	flags.DurationVar(&o.window, "window", 3*time.Minute, "how long each steady state is watched")
-	flags.IntVar(&o.wakeupCount, "wakeups", 300, "how many changes are timed")
+	flags.IntVar(&o.wakeupCount, "wakeups", 300, "how many changes are timed; 0 for none")
+	harness.PatroniVar(flags, &o.patroni)
 	flags.StringVar(&rows, "json", "", "file for the raw results, one JSON object per line (default: standard error)")
 	harness.PGBinVar(flags, &o.pgBin)
 	if err := cli.Parse(flags, args); err != nil {
 		return o, "", err
 	}
-	o.stores = testcluster.Kinds
+	o.stores = slices.Clone(testcluster.Kinds)
 	if *stores != "" {
 		o.stores = nil
 		for name := range strings.SplitSeq(*stores, ",") {
@@ -68,6 +75,13 @@ func parseOptions(args []string, errOut io.Writer) (o options, rows string, err 
 				return o, "", err
 			}
 			o.stores = append(o.stores, kind)
+		}
+	}
+	if o.patroni != "" {
+		o.wakeupCount = 0 // they are those of our store clients
+		o.stores = slices.DeleteFunc(o.stores, func(k testcluster.Kind) bool { return k == testcluster.EmbedEtcdStore })
+		if len(o.stores) == 0 {
+			return o, "", errors.New("there is no embedded etcd in Patroni")
 		}
 	}
 	for text := range strings.SplitSeq(*sizes, ",") {
@@ -97,15 +111,18 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	defer env.Close()
-	var results []result
+	if err := env.UsePatroni(o.patroni); err != nil {
+		return err
+	}
+	var results []Result
 	var wakeups []wakeup
 	for _, kind := range o.stores {
-		b := &bench{options: o, kind: kind, env: env, errOut: errOut, report: func(r result) error {
+		b := &bench{options: o, kind: kind, env: env, errOut: errOut, report: func(r Result) error {
 			results = append(results, r)
 			return rows.Encode(r)
 		}}
 		var w wakeup
-		if w, err = b.run(ctx); err == nil {
+		if w, err = b.run(ctx); err == nil && w.Changes > 0 {
 			wakeups = append(wakeups, w)
 			err = rows.Encode(w)
 		}

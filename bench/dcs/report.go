@@ -11,19 +11,20 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// Goals on etcd, and what Patroni 4.1.4 was measured to need there.
+// Goals on etcd.
 var (
 	idleLeaderGoal, idleStandbyGoal = 12.0, 6.0
-	busyMemberGoal                  = 14.0 // Patroni's
+	busyMemberGoal                  = 14.0
 	sentKBGoal                      = map[int]float64{3: 20, 7: 50, 15: 110}
-	patroniSentKB                   = map[int]float64{3: 21, 7: 111, 15: 501}
 )
 
 // tolerance allows for one extra request at the edge of a window of a few minutes.
 const tolerance = 1.05
 
-// missedGoals lists the goals that a result misses. Only etcd has goals.
-func missedGoals(r result, all []result) []string {
+func (r Result) hasGoals() bool { return r.Store == testcluster.EtcdStore && !r.Patroni }
+
+// missedGoals lists the goals that a result misses. Only tanist on etcd has goals.
+func missedGoals(r Result, all []Result) []string {
 	var m []string
 	over := func(what string, value, goal float64) {
 		if value > goal*tolerance {
@@ -33,7 +34,7 @@ func missedGoals(r result, all []result) []string {
 	if !r.Steady {
 		m = append(m, "another leader")
 	}
-	if r.Store != testcluster.EtcdStore {
+	if !r.hasGoals() {
 		return m
 	}
 	if !r.Writer {
@@ -54,31 +55,31 @@ func missedGoals(r result, all []result) []string {
 	return m
 }
 
-func printResults(out io.Writer, all []result) {
+func printResults(out io.Writer, all []Result) {
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw,
-		"store\tmembers\tload\tleader req/min\tstandby req/min\tper member\tkB sent/min\tkB received/min\tPatroni kB sent\tverdict")
+		"store\tmembers\tload\tleader req/min\tstandby req/min\tper member\tkB sent/min\tkB received/min\tagent MB\tCPU s/min\tverdict")
 	for _, r := range all {
-		load, patroni, verdict := "idle", "", "PASS"
+		load, verdict := "idle", "PASS"
 		if r.Writer {
 			load = "writer"
-			if kb, ok := patroniSentKB[r.Members]; ok && r.Store == testcluster.EtcdStore {
-				patroni = fmt.Sprint(kb)
-			}
 		}
 		if m := missedGoals(r, all); len(m) > 0 {
 			verdict = "MISSED: " + strings.Join(m, ", ")
-		} else if r.Store != testcluster.EtcdStore {
+		} else if !r.hasGoals() {
 			verdict = ""
 		}
-		fmt.Fprintf(tw, "%s\t%d\t%s\t%.1f\t%.1f\t%.1f\t%.1f\t%.1f\t%s\t%s\n",
+		fmt.Fprintf(tw, "%s\t%d\t%s\t%.1f\t%.1f\t%.1f\t%.1f\t%.1f\t%.1f\t%.3f\t%s\n",
 			r.Store, r.Members, load, r.Leader, r.Standby, r.Member,
-			r.Sent, r.Received, patroni, verdict)
+			r.Sent, r.Received, r.Resident, r.CPU, verdict)
 	}
 	_ = tw.Flush()
 }
 
 func printWakeups(out io.Writer, all []wakeup) {
+	if len(all) == 0 {
+		return
+	}
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "\nstore\tchanges\tasked for to hint, p50 ms\tp99 ms\tmost ms\tthe change itself, p50 ms")
 	for _, w := range all {

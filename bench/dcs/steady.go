@@ -13,13 +13,15 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/usage"
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// result is one steady state, as a line of JSON. Rates are per minute.
-type result struct {
+// Result is one steady state, as a line of JSON. Rates are per minute.
+type Result struct {
 	Store    testcluster.Kind   `json:"store"`
+	Patroni  bool               `json:"patroni,omitempty"`
 	Members  int                `json:"members"`
 	Writer   bool               `json:"writer"`
 	Seconds  float64            `json:"seconds"`
@@ -30,6 +32,11 @@ type result struct {
 	Received float64            `json:"received_kb"`
 	Methods  map[string]float64 `json:"requests_by_method,omitempty"` // of all members
 	Steady   bool               `json:"steady"`                       // the leader did not change
+
+	// These are of an agent with its helper processes, as the mean of all members.
+	Resident  float64 `json:"resident_mb"`
+	Anonymous float64 `json:"anonymous_mb"`
+	CPU       float64 `json:"cpu_s"`
 }
 
 // bench measures one kind of store, on one cluster that grows.
@@ -38,7 +45,7 @@ type bench struct {
 	kind    testcluster.Kind
 	env     *harness.Env
 	errOut  io.Writer
-	report  func(result) error
+	report  func(Result) error
 	proxies []*faultproxy.Proxy // in front of servers that count no bytes
 }
 
@@ -97,6 +104,9 @@ func (b *bench) run(ctx context.Context) (w wakeup, err error) {
 			}
 		}
 	}
+	if b.wakeupCount == 0 {
+		return w, nil
+	}
 	return b.measureWakeups(ctx, c)
 }
 
@@ -124,6 +134,9 @@ func (b *bench) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]
 		return nil, err
 	}
 	testcluster.Set(cfg, "postgresql.parameters.shared_buffers", "1MB")
+	if b.patroni != "" && b.kind == testcluster.EtcdStore {
+		testcluster.Set(cfg, "etcd3.use_proxies", true) // or it would also use the other servers
+	}
 	if !b.needsCountingProxy() {
 		return cfg, nil
 	}
@@ -170,64 +183,85 @@ func (b *bench) measureWindow(ctx context.Context, c *testcluster.Cluster, size 
 	if err := harness.Sleep(ctx, settleTime); err != nil {
 		return err
 	}
-	before, err := b.readTraffic(ctx, c)
+	before, err := b.read(ctx, c, size)
 	if err != nil {
 		return err
 	}
-	began := time.Now()
 	if err := harness.Sleep(ctx, b.window); err != nil {
 		return err
 	}
-	after, err := b.readTraffic(ctx, c)
+	after, err := b.read(ctx, c, size)
 	if err != nil {
 		return err
 	}
-	took := time.Since(began)
 	now, err := c.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	r := b.result(before, after, took, size, slices.Index(c.Nodes, leader))
+	r := b.result(before, after, slices.Index(c.Nodes, leader))
 	r.Writer, r.Steady = writer, now == leader
 	return b.report(r)
 }
 
-// readTraffic reads the counters of every store server and proxy.
-func (b *bench) readTraffic(ctx context.Context, c *testcluster.Cluster) ([]testcluster.Traffic, error) {
-	var all []testcluster.Traffic
+// reading holds the counters at one moment.
+type reading struct {
+	at      time.Time
+	servers []testcluster.Traffic
+	agents  []usage.Node
+}
+
+// read reads the counters of every store server and proxy, and of the first size agents.
+func (b *bench) read(ctx context.Context, c *testcluster.Cluster, size int) (reading, error) {
+	all := reading{at: time.Now()}
 	for i := range c.Store.Servers() {
 		t, err := c.Store.Traffic(ctx, i)
 		if err != nil {
-			return nil, err
+			return all, err
 		}
 		if b.needsCountingProxy() {
 			from, to := b.proxies[i].Bytes()
 			t.Received, t.Sent = float64(from), float64(to)
 		}
-		all = append(all, t)
+		all.servers = append(all.servers, t)
+	}
+	for _, n := range c.Nodes[:size] {
+		used, err := usage.Read(n)
+		if err != nil {
+			return all, err
+		}
+		all.agents = append(all.agents, used)
 	}
 	return all, nil
 }
 
 // result computes the rates between two readings. The leader has a store server of its own.
-func (b *bench) result(before, after []testcluster.Traffic, took time.Duration, size, leader int) result {
-	r := result{Store: b.kind, Members: size, Seconds: took.Seconds(), Methods: map[string]float64{}}
+func (b *bench) result(before, after reading, leader int) Result {
+	took, size := after.at.Sub(before.at), len(after.agents)
+	r := Result{
+		Store: b.kind, Patroni: b.patroni != "", Members: size, Seconds: took.Seconds(), Methods: map[string]float64{},
+	}
 	var total float64
-	for i := range after {
-		d := (after[i].Requests - before[i].Requests) / took.Minutes()
+	for i, now := range after.servers {
+		was := before.servers[i]
+		d := (now.Requests - was.Requests) / took.Minutes()
 		total += d
 		if i == leader {
 			r.Leader = d
 		}
-		r.Sent += (after[i].Sent - before[i].Sent) / 1e3 / took.Minutes()
-		r.Received += (after[i].Received - before[i].Received) / 1e3 / took.Minutes()
-		for name, n := range after[i].ByMethod {
-			if d := n - before[i].ByMethod[name]; d > 0 {
+		r.Sent += (now.Sent - was.Sent) / 1e3 / took.Minutes()
+		r.Received += (now.Received - was.Received) / 1e3 / took.Minutes()
+		for name, n := range now.ByMethod {
+			if d := n - was.ByMethod[name]; d > 0 {
 				r.Methods[name] += d / took.Minutes()
 			}
 		}
 	}
 	r.Standby, r.Member = (total-r.Leader)/float64(size-1), total/float64(size)
+	for i, now := range after.agents {
+		r.Resident += now.Resident() / float64(size)
+		r.Anonymous += now.Anonymous() / float64(size)
+		r.CPU += (now.CPU() - before.agents[i].CPU()).Seconds() / took.Minutes() / float64(size)
+	}
 	return r
 }
 

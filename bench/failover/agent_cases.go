@@ -43,7 +43,6 @@ func agentTrials(low bool) []trial {
 				name: "agent-dead" + m.name, title: "leader's agent killed for good" + m.title,
 				repetitions: 3, lowTimeouts: low,
 				inject: agentGone(freeze, m), agentGone: true, goals: goals{lossless: true},
-				patroniResult: "two servers 10 to 24 s, 3,900 to 5,900 rows lost",
 			}
 			if freeze {
 				t.name, t.title = "agent-frozen"+m.name, "leader's agent frozen for ttl + 15 s"+m.title

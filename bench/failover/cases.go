@@ -25,12 +25,36 @@ type scenario struct {
 	ttl       time.Duration
 	load      float64 // of the machine, before the fault
 
+	// phase is this repetition's place among all, between 0 and 1. See spreadOverLoop.
+	phase float64
+
 	faultAt    time.Duration // when the fault began
 	returnedAt time.Duration // when the store or the leader's agent returned, if it was away
 }
 
 // markFault records the time of the fault.
 func (s *scenario) markFault() { s.faultAt = s.w.Since() }
+
+// spreadOverLoop delays a fault whose outage depends on when in the agent's loop it happens. Each
+// repetition begins at about the same point of the loop, so without the delay all would be equally
+// lucky or unlucky.
+func (s *scenario) spreadOverLoop(ctx context.Context) error {
+	loopWait := 10 * time.Second
+	if s.b.lowTimeouts {
+		loopWait = time.Second
+	}
+	return harness.Sleep(ctx, time.Duration(s.phase*float64(loopWait)))
+}
+
+// awaitCommit waits for the next commit. It sends nothing, while the other waits poll servers and
+// agents, which would take CPU time from their recovery.
+func (s *scenario) awaitCommit(ctx context.Context) error {
+	now := s.w.Since() + 10*time.Millisecond // a commit from before the fault may still be on its way
+	if err := harness.Poll(ctx, 20*time.Millisecond, func() bool { return s.w.Newest() > now }); err != nil {
+		return fmt.Errorf("wait for a commit: %w", err)
+	}
+	return nil
+}
 
 // goals are the targets of a trial. A zero value sets no goal. Only safety goals affect the exit
 // code.
@@ -45,20 +69,19 @@ type goals struct {
 
 // trial is one kind of failure. The command line calls it a case.
 type trial struct {
-	name, title   string
-	repetitions   int
-	lowTimeouts   bool // the lowest timeouts
-	proxy         bool // also through HAProxy
-	localClient   bool // with a client on the leader's own host
-	cutsLinks     bool // cuts links between hosts
-	sync          bool // in synchronous mode, also without -sync
-	strict        bool // with synchronous_mode_strict
-	archive       bool // with archive_mode
-	agentGone     bool // the leader's agent stops working while its server runs
-	goals         goals
-	patroniResult string // what Patroni 4.1.4 needs on a machine of two cores
-	inject        func(ctx context.Context, s *scenario) error
-	baseline      func(ctx context.Context, s *scenario) error // the same without an agent; nil if impossible
+	name, title string
+	repetitions int
+	lowTimeouts bool // the lowest timeouts
+	proxy       bool // also through HAProxy
+	localClient bool // with a client on the leader's own host
+	cutsLinks   bool // cuts links between hosts
+	sync        bool // in synchronous mode, also without -sync
+	strict      bool // with synchronous_mode_strict
+	archive     bool // with archive_mode
+	agentGone   bool // the leader's agent stops working while its server runs
+	goals       goals
+	inject      func(ctx context.Context, s *scenario) error
+	baseline    func(ctx context.Context, s *scenario) error // the same without an agent; nil if impossible
 }
 
 // noOutage is the limit for the goal "none". On a busy machine with two cores, a client would not
@@ -90,17 +113,17 @@ func allTrials(low time.Duration) []trial {
 		{
 			name: "switchover", title: "planned switchover", repetitions: 10,
 			inject: switchover, baseline: baselineSwitchover,
-			patroniResult: "2.4 s", goals: goals{baselineRatio: 1.5, lossless: true},
+			goals: goals{baselineRatio: 1.5, lossless: true},
 		},
 		{
 			name: "stop", title: "leader's agent stopped in order", repetitions: 10,
 			inject: orderlyStop, baseline: baselineSwitchover,
-			patroniResult: "2.4 s", goals: goals{baselineRatio: 1.5, lossless: true},
+			goals: goals{baselineRatio: 1.5, lossless: true},
 		},
 		{
 			name: "postmaster", title: "leader's postmaster killed", repetitions: 10,
 			inject: killPostmaster, baseline: baselineRestart,
-			patroniResult: "6 to 14 s", goals: goals{baselineRatio: 1.5, lossless: true},
+			goals: goals{baselineRatio: 1.5, lossless: true},
 		},
 		{
 			name: "agent", title: "leader's agent killed, back after 3 s", repetitions: 10,
@@ -109,13 +132,13 @@ func allTrials(low time.Duration) []trial {
 		},
 		{
 			name: "host-killed", title: "leader's host killed, ttl 30", repetitions: 5,
-			inject:        killHost,
-			patroniResult: "23 to 29 s", goals: goals{median: 29 * time.Second},
+			inject: killHost,
+			goals:  goals{median: 29 * time.Second},
 		},
 		{
 			name: "host-cut", title: "leader's host cut off, ttl 30", repetitions: 5,
 			localClient: true, inject: cutHost,
-			patroniResult: "23 to 29 s", goals: goals{median: 29 * time.Second},
+			goals: goals{median: 29 * time.Second},
 		},
 		{
 			name: "dcs-10s", title: "store away for 10 s", repetitions: 5,
@@ -124,19 +147,19 @@ func allTrials(low time.Duration) []trial {
 		},
 		{
 			name: "dcs-30s", title: "store away for 30 s", repetitions: 5,
-			inject:        storeAway(30 * time.Second),
-			patroniResult: "14 to 28 s", goals: goals{lossless: true, maxResumeTime: 2 * time.Second, fenced: true},
+			inject: storeAway(30 * time.Second),
+			goals:  goals{lossless: true, maxResumeTime: 2 * time.Second, fenced: true},
 		},
 	}, linkTrials(), agentTrials(false), []trial{
 		{
 			name: "host-killed-low", title: "leader's host killed, ttl 5", repetitions: 5,
 			lowTimeouts: true, inject: killHost,
-			patroniResult: "20 s", goals: goals{median: low + time.Second},
+			goals: goals{median: low + time.Second},
 		},
 		{
 			name: "host-cut-low", title: "leader's host cut off, ttl 5", repetitions: 5,
 			lowTimeouts: true, localClient: true, inject: cutHost,
-			patroniResult: "20 s", goals: goals{median: low + time.Second},
+			goals: goals{median: low + time.Second},
 		},
 	}, agentTrials(true))
 }
@@ -158,6 +181,11 @@ func orderlyStop(ctx context.Context, s *scenario) error {
 }
 
 func killPostmaster(ctx context.Context, s *scenario) error {
+	if s.b.side == sidePatroni { // it notices in its next loop, and tanist at once
+		if err := s.spreadOverLoop(ctx); err != nil {
+			return err
+		}
+	}
 	s.markFault()
 	if err := s.leader.KillPostmaster(); err != nil {
 		return err
@@ -166,6 +194,9 @@ func killPostmaster(ctx context.Context, s *scenario) error {
 }
 
 func killHost(ctx context.Context, s *scenario) error {
+	if err := s.spreadOverLoop(ctx); err != nil {
+		return err
+	}
 	s.markFault()
 	if err := s.leader.KillHost(ctx); err != nil {
 		return err
@@ -175,6 +206,9 @@ func killHost(ctx context.Context, s *scenario) error {
 
 // restartOldLeader waits for a new leader, and then starts the old one.
 func restartOldLeader(ctx context.Context, s *scenario) error {
+	if err := s.awaitCommit(ctx); err != nil {
+		return err
+	}
 	if _, err := s.c.WaitLeader(ctx, s.leader); err != nil {
 		return err
 	}
@@ -187,6 +221,9 @@ func restartOldLeader(ctx context.Context, s *scenario) error {
 // cutHost keeps the host away until its old authority has certainly ended, so that two primaries
 // would be seen.
 func cutHost(ctx context.Context, s *scenario) error {
+	if err := s.spreadOverLoop(ctx); err != nil {
+		return err
+	}
 	s.markFault()
 	if err := s.leader.Partition(); err != nil {
 		return err
@@ -242,6 +279,9 @@ func storeAway(d time.Duration) func(context.Context, *scenario) error {
 // waitRecovered waits until all standbys stream again, and a little longer to record writes after
 // the event.
 func waitRecovered(ctx context.Context, s *scenario) error {
+	if err := s.awaitCommit(ctx); err != nil {
+		return err
+	}
 	leader, err := s.b.waitHealthy(ctx)
 	if err != nil {
 		return err

@@ -5,7 +5,7 @@
 // numbered rows.
 //
 //	go run ./bench failover [-store consul] [-case switchover,stop] [-n 3] [-json rows.jsonl]
-//		[-list] [-against DIR] [-patroni DIR] [-sabotage no-guard]
+//		[-list] [-against DIR] [-patroni DIR] [-alone] [-sabotage no-guard]
 //
 // On each server, a persistent connection commits a row every 10 ms, and a new connection does so
 // every 2 s. One more client knows all hosts, and GET /primary is polled on each node. Their share
@@ -27,6 +27,9 @@
 // the baseline's outage in the same round. With -patroni DIR the cases also run with Patroni, on a
 // third cluster with the same configuration. DIR contains the package patroni, and the packages it
 // imports unless Python finds them elsewhere.
+//
+// For those cases the steps of the outage are printed too, from the logs of agents and servers, and
+// beside those of the baseline. They show where the time goes.
 //
 // With -sync, commits wait for a standby on all clusters. With -pgbench N, the throughput of
 // pgbench is compared in the same way.
@@ -87,6 +90,7 @@ type options struct {
 	agentArgs []string // the arguments that implement sabotage
 	against   string   // folder of the programs to compare with; empty if none
 	patroni   string   // folder of Patroni's package to compare with; empty if none
+	alone     bool     // only one cluster runs: Patroni's if that is given, else ours
 	together  bool     // both versions of a repetition run at the same time
 	slower    int      // factor for the clients' interval between two rows
 	sync      bool     // synchronous_mode is on
@@ -111,6 +115,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	flags.StringVar(&o.against, "against", "", "folder with tanist and tanistctl of another version, to compare with")
 	flags.StringVar(&o.patroni, "patroni", "",
 		"folder with Patroni's package, to run the same cases with it on a cluster beside ours")
+	flags.BoolVar(&o.alone, "alone", false, "run one cluster only: that of -patroni if it is given, else ours")
 	flags.BoolVar(&o.together, "together", false,
 		"with -against: run both versions of a repetition at the same time, for cases that wait for a TTL")
 	flags.IntVar(&o.slower, "slower", 2,
@@ -126,6 +131,9 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	}
 	if o.pgbench > 0 && o.against+o.sabotage != "" {
 		return o, errors.New("-pgbench needs the cluster without agents: leave -against and -sabotage out")
+	}
+	if o.alone && (o.against != "" || o.pgbench > 0) {
+		return o, errors.New("-alone compares nothing: leave -against and -pgbench out")
 	}
 	if o.together && o.against == "" {
 		return o, errors.New("-together needs -against")
@@ -176,6 +184,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 	}
 	safe := printVerdicts(out, verdicts)
 	printBaselineTable(out, chosen, results)
+	printSteps(out, chosen, results)
 	printLoad(out, results)
 	if o.sabotage != "" && !reportSabotage(out, verdicts) {
 		return 3, err
@@ -281,9 +290,7 @@ func (o options) startCluster(
 		how.ServersOf = testcluster.OneEach
 	}
 	if o.sync && who != sideBaseline {
-		// Use the baseline's value. After a crash, commits wait until the standby reconnects.
-		parameters := map[string]any{"wal_retrieve_retry_interval": 100}
-		how.Dynamic = map[string]any{"synchronous_mode": true, "postgresql": map[string]any{"parameters": parameters}}
+		how.Dynamic = map[string]any{"synchronous_mode": true}
 	}
 	c, err := testcluster.New(ctx, how)
 	if err != nil {

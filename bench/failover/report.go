@@ -150,7 +150,7 @@ func (v *verdict) checkSafetyGoals(t trial, results []result) {
 func printVerdicts(w io.Writer, verdicts []verdict) (safe bool) {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw,
-		"case\tn\twrite outage: median\tmin\tmax\tlost\ttwo servers\t/primary 200 in vain (max)\tgoal\tPatroni\t")
+		"case\tn\twrite outage: median\tmin\tmax\tlost\ttwo servers\t/primary 200 in vain (max)\tgoal\t")
 	safe = true
 	for _, v := range verdicts {
 		mark := ""
@@ -160,11 +160,11 @@ func printVerdicts(w io.Writer, verdicts []verdict) (safe bool) {
 		if len(v.violations) > 0 {
 			mark, safe = "UNSAFE", false
 		}
-		fmt.Fprintf(tw, "%s\t%d\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\n",
+		fmt.Fprintf(tw, "%s\t%d\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n",
 			v.trial.title, v.n,
 			formatSeconds(v.outage.Median), formatSeconds(v.outage.Min), formatSeconds(v.outage.Max),
 			v.lost, formatSeconds(v.twoServers), formatSeconds(v.falseHealth.Max),
-			v.trial.goals.text(), v.trial.patroniResult, mark)
+			v.trial.goals.text(), mark)
 	}
 	_ = tw.Flush()
 	for _, v := range verdicts {

@@ -39,6 +39,7 @@ type result struct {
 	LastOld *float64 `json:"last_old_s,omitempty"`
 	// Load is the share of the machine that clients and cluster used before the fault.
 	Load   float64        `json:"load"`
+	Steps  steps          `json:"steps_s,omitempty"` // of the longest outage, in cases that have a baseline
 	Took   float64        `json:"repetition_s"`
 	Errors map[string]int `json:"client_errors,omitempty"`
 	Failed string         `json:"failed,omitempty"` // the cluster did not heal, or a step failed
@@ -99,7 +100,7 @@ func (b *bench) runRepetition(ctx context.Context, t trial, i int) (result, erro
 	if err != nil {
 		return r, err
 	}
-	s.target = s.leader
+	s.target, s.phase = s.leader, (float64(i)-0.5)/float64(t.repetitions)
 	if b.side == sideBaseline {
 		err = t.baseline(ctx, s)
 	} else {
@@ -115,6 +116,11 @@ func (b *bench) runRepetition(ctx context.Context, t trial, i int) (result, erro
 		r.Failed = err.Error()
 	}
 	r.Load = s.load
+	if t.baseline != nil && r.Failed == "" {
+		if r.Steps, err = s.readSteps(end); err != nil {
+			return r, fmt.Errorf("read the logs: %w", err)
+		}
+	}
 	r.Took = time.Since(began).Seconds()
 	return r, nil
 }
@@ -302,12 +308,11 @@ func runAll(
 	ctx context.Context, benches []*bench, all []trial, n int, together bool, report func(*bench, result) error,
 ) error {
 	for _, t := range all {
-		count := t.repetitions
 		if n > 0 {
-			count = n
+			t.repetitions = n
 		}
 		on := benchesFor(benches, t)
-		for i := 1; i <= count; i++ {
+		for i := 1; i <= t.repetitions; i++ {
 			results, err := repeatOnEach(ctx, on, t, i, together)
 			if err != nil {
 				return fmt.Errorf("%s, repetition %d: %w", t.name, i, err)

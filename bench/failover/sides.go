@@ -65,8 +65,11 @@ func (o options) startSides(ctx context.Context, env *harness.Env, errOut io.Wri
 		if err := add(sidePatroni, others); err != nil {
 			return benches, fmt.Errorf("with Patroni of %s: %w", o.patroni, err)
 		}
+		if o.alone {
+			return benches, nil
+		}
 	}
-	if o.against == "" && o.sabotage == "" {
+	if o.against == "" && o.sabotage == "" && !o.alone {
 		if err := add(sideBaseline, env.Programs); err != nil {
 			return benches, fmt.Errorf("PostgreSQL without agents: %w", err)
 		}

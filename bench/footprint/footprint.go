@@ -3,7 +3,7 @@
 // Package footprint measures what an idle cluster of three nodes costs, and how long it takes to
 // start.
 //
-//	go run ./bench footprint [-idle 10m] [-json out.jsonl]
+//	go run ./bench footprint [-idle 10m] [-patroni DIR] [-json out.jsonl]
 //
 // For the leader and for a standby it reports the agent's resident and proportional memory (RSS and
 // PSS, from /proc/PID/smaps_rollup), the PSS including the guard and its spare, CPU seconds per
@@ -14,7 +14,7 @@
 // It also reports the size of the stripped agent, the time from an agent's start to its first REST
 // response, the time from three empty nodes to three streaming members, and the wall time of
 // `tanistctl list`. Missed goals are marked MISSED. The exit code only says whether everything
-// could be measured.
+// could be measured. With -patroni DIR, Patroni is measured instead.
 package footprint
 
 import (
@@ -32,12 +32,11 @@ import (
 
 // figure is one line of the result.
 type figure struct {
-	Name    string  `json:"name"`
-	Value   float64 `json:"value"`
-	Unit    string  `json:"unit"`
-	Goal    float64 `json:"goal,omitempty"` // 0 if there is none
-	Patroni string  `json:"patroni,omitempty"`
-	Detail  string  `json:"detail,omitempty"`
+	Name   string  `json:"name"`
+	Value  float64 `json:"value"`
+	Unit   string  `json:"unit"`
+	Goal   float64 `json:"goal,omitempty"` // 0 if there is none
+	Detail string  `json:"detail,omitempty"`
 }
 
 func (f figure) missesGoal() bool { return f.Goal > 0 && f.Value > f.Goal }
@@ -49,7 +48,8 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		"how long the cluster idles before memory, CPU and requests are taken")
 	rows := flags.String("json", "", "file for the figures, one JSON object per line")
 	repeat := flags.Int("n", 5, "repetitions of what is timed")
-	var pgBin string
+	var pgBin, patroni string
+	harness.PatroniVar(flags, &patroni)
 	harness.PGBinVar(flags, &pgBin)
 	if err := cli.Parse(flags, args); err != nil {
 		return err
@@ -59,7 +59,10 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	defer env.Close()
-	m := &meter{env: env, idle: *idle, repetitions: max(1, *repeat), errOut: errOut}
+	if err := env.UsePatroni(patroni); err != nil {
+		return err
+	}
+	m := &meter{env: env, isPatroni: patroni != "", idle: *idle, repetitions: max(1, *repeat), errOut: errOut}
 	err = m.measureAll(ctx)
 	printFigures(out, m.figures)
 	if err == nil {
@@ -70,7 +73,7 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 
 func printFigures(out io.Writer, figures []figure) {
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "what\tvalue\tgoal\tPatroni\t\t")
+	fmt.Fprintln(tw, "what\tvalue\tgoal\t\t")
 	for _, f := range figures {
 		goal, mark := "", ""
 		if f.Goal > 0 {
@@ -79,7 +82,7 @@ func printFigures(out io.Writer, figures []figure) {
 		if f.missesGoal() {
 			mark = "MISSED"
 		}
-		fmt.Fprintf(tw, "%s\t%.3g %s\t%s\t%s\t%s\t%s\n", f.Name, f.Value, f.Unit, goal, f.Patroni, mark, f.Detail)
+		fmt.Fprintf(tw, "%s\t%.3g %s\t%s\t%s\t%s\n", f.Name, f.Value, f.Unit, goal, mark, f.Detail)
 	}
 	_ = tw.Flush()
 }

@@ -21,13 +21,19 @@ import (
 // meter takes the measurements in sequence, and collects the figures.
 type meter struct {
 	env         *harness.Env
+	isPatroni   bool
 	idle        time.Duration
 	repetitions int
 	errOut      io.Writer
 	figures     []figure
 }
 
-func (m *meter) add(f figure) { m.figures = append(m.figures, f) }
+func (m *meter) add(f figure) {
+	if m.isPatroni {
+		f.Goal = 0
+	}
+	m.figures = append(m.figures, f)
+}
 
 func (m *meter) measureAll(ctx context.Context) error {
 	if err := m.measureBinarySize(); err != nil {
@@ -49,11 +55,23 @@ func (m *meter) measureAll(ctx context.Context) error {
 
 func (m *meter) newCluster(ctx context.Context) (*testcluster.Cluster, error) {
 	return m.env.NewCluster(ctx, testcluster.Options{
-		Scope: "bench", Layout: harness.Layout(), Servers: 3, ServersOf: testcluster.OneEach,
+		Scope: "bench", Layout: harness.Layout(), Servers: 3, ServersOf: testcluster.OneEach, Config: m.config,
 	})
 }
 
+// config keeps each agent on its own etcd member. Patroni would discover the others.
+func (m *meter) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+	cfg, err := testcluster.BaseConfig(c, n)
+	if err == nil && m.isPatroni {
+		testcluster.Set(cfg, "etcd3.use_proxies", true)
+	}
+	return cfg, err
+}
+
 func (m *meter) measureBinarySize() error {
+	if m.isPatroni { // its program is a script
+		return nil
+	}
 	info, err := os.Stat(m.env.Programs.Tanist())
 	if err != nil {
 		return err
@@ -78,7 +96,7 @@ func (m *meter) measureBootstraps(ctx context.Context) (*testcluster.Cluster, er
 		}
 		took = append(took, d)
 		if i == m.repetitions-1 {
-			m.add(medianFigure("three empty nodes to three streaming members", "s", 1, 4, "3.5 to 25 s", took))
+			m.add(medianFigure("three empty nodes to three streaming members", "s", 1, 4, took))
 			return c, nil
 		}
 		if err := c.Close(); err != nil {
@@ -131,26 +149,27 @@ func (m *meter) measureIdle(ctx context.Context, c *testcluster.Cluster) error {
 	}{{"leader", at, 12}, {"standby", standby, 6}} {
 		a, b := before.nodes[role.node], after.nodes[role.node]
 		minutes := after.at.Sub(before.at).Minutes()
-		m.add(figure{Name: role.name + ": RSS", Value: b.rss, Unit: "MB", Patroni: "52 MB"})
-		m.add(figure{Name: role.name + ": PSS", Value: b.pss, Unit: "MB", Goal: 24, Patroni: "36 MB"})
+		m.add(figure{Name: role.name + ": RSS", Value: b.Agent.RSS, Unit: "MB"})
+		m.add(figure{Name: role.name + ": PSS", Value: b.Agent.PSS, Unit: "MB", Goal: 24})
 		m.add(figure{
-			Name: role.name + ": PSS, agent and guards together", Value: b.pss + b.guardPSS, Unit: "MB", Goal: 28,
+			Name:  role.name + ": PSS, agent and guards together",
+			Value: b.Agent.PSS + b.Helpers.PSS, Unit: "MB", Goal: 28,
 			Detail: fmt.Sprintf("%d guard processes, %.3g MB, of that %.3g MB shared with nobody; "+
 				"if the agent shared with nobody either, %.3g MB",
-				b.guardCount, b.guardPSS, b.guardPrivate, b.rss+b.guardPrivate),
+				b.Helpers.Processes, b.Helpers.PSS, b.Helpers.Private, b.Resident()),
 		})
 		m.add(figure{
 			Name:  role.name + ": CPU per minute of the guards",
-			Value: (b.guardCPU - a.guardCPU) / minutes, Unit: "s",
+			Value: (b.Helpers.CPU - a.Helpers.CPU).Seconds() / minutes, Unit: "s",
 		})
 		m.add(figure{
 			Name:  role.name + ": CPU per minute",
-			Value: (b.cpu - a.cpu) / minutes, Unit: "s", Goal: 0.03, Patroni: "0.02 s",
+			Value: (b.CPU() - a.CPU()).Seconds() / minutes, Unit: "s", Goal: 0.03,
 		})
 		m.add(figure{
 			Name:  role.name + ": store requests per minute",
-			Value: (b.requests - a.requests) / minutes, Goal: role.requests, Patroni: "6",
-			Detail: formatMethodRates(a.methods, b.methods, minutes),
+			Value: (b.served.Requests - a.served.Requests) / minutes, Goal: role.requests,
+			Detail: formatMethodRates(a.served.ByMethod, b.served.ByMethod, minutes),
 		})
 	}
 	return nil
@@ -167,7 +186,7 @@ func (m *meter) measureList(ctx context.Context, c *testcluster.Cluster) error {
 			return fmt.Errorf("tanistctl list: exit %d, %v: %s", code, err, out)
 		}
 	}
-	m.add(medianFigure("tanistctl list", "ms", 1000, 50, "360 ms", took))
+	m.add(medianFigure("tanistctl list", "ms", 1000, 50, took))
 	return nil
 }
 
@@ -193,14 +212,14 @@ func (m *meter) measureFirstResponse(ctx context.Context, c *testcluster.Cluster
 		}
 		took = append(took, time.Since(began))
 	}
-	m.add(medianFigure("agent's start to its first REST answer", "ms", 1000, 50, "", took))
+	m.add(medianFigure("agent's start to its first REST answer", "ms", 1000, 50, took))
 	return nil
 }
 
 // medianFigure reports the median of repeated measurements, with their range as the detail.
-func medianFigure(name, unit string, scale, goal float64, patroni string, all []time.Duration) figure {
+func medianFigure(name, unit string, scale, goal float64, all []time.Duration) figure {
 	quantile := func(q float64) float64 { return stats.Quantile(all, q).Seconds() * scale }
-	return figure{Name: name, Value: quantile(0.5), Unit: unit, Goal: goal, Patroni: patroni,
+	return figure{Name: name, Value: quantile(0.5), Unit: unit, Goal: goal,
 		Detail: fmt.Sprintf("median of %d, %.3g to %.3g", len(all), quantile(0), quantile(1))}
 }
 

@@ -56,6 +56,19 @@ func (e *Env) Patroni(dir string) (testcluster.Programs, error) {
 	return e.track(e.Programs.Patroni(dir))
 }
 
+// PatroniVar defines the flag -patroni, whose value is meant for [Env.UsePatroni].
+func PatroniVar(flags *flag.FlagSet, dir *string) {
+	flags.StringVar(dir, "patroni", "", "folder with Patroni's package, to measure it instead of tanist")
+}
+
+// UsePatroni makes the clusters of e run the Patroni in dir. If dir is empty, it does nothing.
+func (e *Env) UsePatroni(dir string) (err error) {
+	if dir != "" {
+		e.Programs, err = e.Patroni(dir)
+	}
+	return err
+}
+
 func (e *Env) track(p testcluster.Programs, err error) (testcluster.Programs, error) {
 	e.temporary = append(e.temporary, p)
 	return p, err
