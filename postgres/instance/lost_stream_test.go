@@ -9,8 +9,8 @@ import (
 )
 
 // TestStandbyIsWokenWhenItsPrimaryReturns crashes the primary of a standby that would sleep for an
-// hour. The standby streams again after one more visit to the archive: the one that PostgreSQL would
-// have made after its sleep.
+// hour. The standby streams again after one more visit to the archive: the one that PostgreSQL
+// would have made after its sleep.
 func TestStandbyIsWokenWhenItsPrimaryReturns(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	cfg := testConfig(t, a.cfg.BinDir, "b")
