@@ -17,13 +17,9 @@ func TestStrayHistory(t *testing.T) {
 	}
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
 	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
-	for _, history := range []string{
-		"1\t0/1000000\tbranched before\n", "1\t0/1000000\tbranched before\n2\t0/1000060\tand again\n",
-	} {
-		mustWrite(t, b.data.HistoryPath(3), history)
-		_, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
-		wantError(t, err, "timeline 3 is not a child of this server's history", "must be reinitialized")
-	}
+	mustWrite(t, b.data.HistoryPath(3), "1\t0/1000000\tbranched before\n")
+	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	wantError(t, err, "timeline 3 is not a child of this server's history", "must be reinitialized")
 	control, err := b.data.ReadControl(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -38,8 +34,12 @@ func TestStrayHistory(t *testing.T) {
 		t.Errorf("with an archive that the operator has named in a file of his own: %v", err)
 	}
 	mustWrite(t, base, string(own))
-	mustWrite(t, b.data.HistoryPath(3), "1\t0/1000000\tbranched before\n2\tF/0\tlater\n")
-	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	// A timeline that has left the server's own is no obstacle, before its checkpoint or after it.
+	for _, fork := range []string{"0/1000060", "F/0"} {
+		mustWrite(t, b.data.HistoryPath(3), "1\t0/1000000\tbranched before\n2\t"+fork+"\tand again\n")
+		b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+		b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	}
 }
 
 // TestRewindWithMissingWAL rewinds a server from a primary that was cloned after the two diverged,

@@ -147,10 +147,10 @@ func (i *Instance) prepareAsStandby(ctx context.Context, u *postgres.Upstream, c
 	if err := i.data.Remove("recovery.signal"); err != nil {
 		return err
 	}
-	if err := i.data.CheckTargetTimeline(control, func() bool { return i.conf.MayRestore(ctx) }); err != nil {
+	if err := i.data.DropUnreached(control); err != nil {
 		return err
 	}
-	return i.data.DropUnreached(control)
+	return i.data.CheckTargetTimeline(control, func() bool { return i.conf.MayRestore(ctx) })
 }
 
 // applyConfiguredSettings gives the configured settings to a server that was started with English

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -19,6 +20,7 @@ func (s *Server) chooseTargetTimeline() error {
 		checkpoint = *s.backup
 	}
 	s.target = s.newestTimelineAfter(s.target)
+	s.dropPassedFork()
 	if at := s.timelineAt(checkpoint.LSN); at != checkpoint.Timeline {
 		return fmt.Errorf("requested timeline %d is not a child of this server's history", s.target)
 	}
@@ -34,6 +36,21 @@ func (s *Server) chooseTargetTimeline() error {
 	s.updateTimeline()
 	s.dropUnreached()
 	return nil
+}
+
+// dropPassedFork removes the histories of timelines that left ours before our data did, and of
+// which nothing is here. The real executor does so before PostgreSQL could refuse them.
+func (s *Server) dropPassedFork() {
+	reached := max(s.controlTL, s.minRecovery.Timeline)
+	fork, child := s.historyFiles[s.target].SwitchPoint(reached)
+	passed := s.checkpoint >= fork || s.minRecovery.LSN > fork
+	if !child || !passed || slices.ContainsFunc(s.wal, func(r Record) bool { return r.tl > reached }) {
+		return
+	}
+	maps.DeleteFunc(s.historyFiles, func(t postgres.Timeline, _ postgres.History) bool {
+		return t > reached && t <= s.target
+	})
+	s.target = reached
 }
 
 // dropUnreached removes the histories of timelines of which nothing is here, as the real executor
