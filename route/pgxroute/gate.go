@@ -57,16 +57,25 @@ func (g *gate) Hold(ctx context.Context) error {
 func (g *gate) isIdle() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	idle := true
-	for c, isInUse := range g.conns {
-		select {
-		case <-c.closed: // the pool does not report the end of a hijacked connection
-			delete(g.conns, c)
-		default:
-			idle = idle && !isInUse
+	g.forgetClosed()
+	for _, isInUse := range g.conns {
+		if isInUse {
+			return false
 		}
 	}
-	return idle
+	return true
+}
+
+// forgetClosed is needed because the pool does not report the end of a hijacked connection. The
+// caller holds mu.
+func (g *gate) forgetClosed() {
+	for c := range g.conns {
+		select {
+		case <-c.closed:
+			delete(g.conns, c)
+		default:
+		}
+	}
 }
 
 // Use implements route.Pool. It closes all connections to another address, also idle ones: the pool
@@ -115,6 +124,7 @@ func (g *gate) whenOpen(ctx context.Context, f func()) error {
 // admit begins a new connection, which is in use.
 func (g *gate) admit(ctx context.Context) (c *connection, err error) {
 	err = g.whenOpen(ctx, func() {
+		g.forgetClosed()
 		c = &connection{address: g.address, generation: g.generation, sockets: g.sockets}
 		g.conns[c] = true
 	})

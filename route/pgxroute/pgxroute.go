@@ -25,10 +25,15 @@ import (
 //
 // The primary's address replaces the host and port of the connection string. Those are used only if
 // no member names a primary within cfg.HoldTimeout of the start. The TLS settings are those of the
-// string's first host, and certificates are verified against the primary's host.
+// string's first host, and certificates are verified against the primary's host. So that must not
+// be a Unix socket, which is the default: pgx ignores sslmode for it.
 func Configure(ctx context.Context, pool *pgxpool.Config, cfg route.Config) error {
 	if err := cfg.Validate(); err != nil {
 		return fmt.Errorf("follow the primary: %w", err)
+	}
+	if network, _ := pgconn.NetworkAddress(pool.ConnConfig.Host, pool.ConnConfig.Port); network == "unix" {
+		return fmt.Errorf("follow the primary: the connection string's host is the socket in %s, for which pgx "+
+			"ignores sslmode (hint: add host= with the address of any member)", pool.ConnConfig.Host)
 	}
 	g := newGate()
 	g.hookConnect(pool)

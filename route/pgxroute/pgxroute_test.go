@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/tanist-ha/tanist/route"
 )
 
 func must(t *testing.T, err error) {
@@ -86,6 +89,30 @@ func TestFailedAttempt(t *testing.T) {
 	defer pool.Close()
 	if err := pool.Ping(t.Context()); !errors.Is(err, refused) || seen != "127.0.0.2" || !g.isIdle() {
 		t.Errorf("error %v, host %s, idle %v", err, seen, g.isIdle())
+	}
+}
+
+// With a socket as its host, the pool would reach the primary without the TLS that it asks for.
+func TestSocketIsRefused(t *testing.T) {
+	cfg, err := pgxpool.ParseConfig("host=" + t.TempDir() + " sslmode=verify-full")
+	must(t, err)
+	err = Configure(t.Context(), cfg, route.Config{Members: []string{"http://127.0.0.1:1"}})
+	if err == nil || !strings.Contains(err.Error(), "ignores sslmode") {
+		t.Errorf("got %v; the pool's TLS settings are %v", err, cfg.ConnConfig.TLSConfig)
+	}
+}
+
+func TestHijackedConnectionIsForgotten(t *testing.T) {
+	g, closed := newGate(), make(chan struct{})
+	must(t, g.Use(t.Context(), "a:1"))
+	close(closed)
+	for range 3 {
+		c, err := g.admit(t.Context())
+		must(t, err)
+		g.setClosed(c, closed)
+	}
+	if len(g.conns) > 1 {
+		t.Errorf("the gate keeps %d closed connections", len(g.conns))
 	}
 }
 
