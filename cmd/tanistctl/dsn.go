@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
+	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,26 +45,31 @@ func (t target) matchingMembers(scope string, c dcs.Cluster) ([]dcs.Member, erro
 func (a *app) dsnCommand() *cobra.Command {
 	var t target
 	var all bool
+	var jdbc string
 	cmd := &cobra.Command{
 		Use:   "dsn [OPTIONS] [CLUSTER]",
 		Short: "Print the address of a member's PostgreSQL, for a connection string",
 		Example: `  tanistctl dsn
   psql "$(tanistctl dsn batman -r replica) dbname=app"
-  psql "$(tanistctl dsn --all) dbname=app"`,
+  psql "$(tanistctl dsn --all) dbname=app"
+  tanistctl dsn --all --jdbc app`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
+			case cmd.Flags().Changed("jdbc") && (!all || jdbc == ""):
+				return refuse("--jdbc needs --all and the name of a database, as in: --all --jdbc app")
 			case !all:
 				return a.dsn(cmd.Context(), args, t)
 			case t != target{}:
 				return refuse("--all cannot be combined with --role or --member")
 			}
-			return a.dsnOfAll(cmd.Context(), args)
+			return a.dsnOfAll(cmd.Context(), args, jdbc)
 		},
 	}
 	t.addFlags(a, cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "all members, so that libpq finds the primary among them")
+	cmd.Flags().StringVar(&jdbc, "jdbc", "", "with --all: print a URL for JDBC, with this `DATABASE`")
 	return cmd
 }
 
@@ -85,22 +92,28 @@ func (a *app) dsn(ctx context.Context, args []string, t target) error {
 }
 
 // dsnOfAll prints a string that stays right after a change of leader. Without connect_timeout, a
-// lost host would hold up each connection for minutes.
-func (a *app) dsnOfAll(ctx context.Context, args []string) error {
+// lost host would hold up each connection for minutes. With jdbcDatabase it prints a URL.
+func (a *app) dsnOfAll(ctx context.Context, args []string, jdbcDatabase string) error {
 	_, c, err := a.loadFromArgs(ctx, args)
 	if err != nil {
 		return err
 	}
-	var hosts, ports []string
+	var hosts, ports, addresses []string
 	for _, m := range c.Members {
 		at, err := addressOf(m)
 		if err != nil {
 			return err
 		}
 		hosts, ports = append(hosts, at["host"]), append(ports, at["port"])
+		addresses = append(addresses, net.JoinHostPort(at["host"], at["port"]))
 	}
 	if len(hosts) == 0 {
 		return refuse("Can not find a suitable member")
+	}
+	if jdbcDatabase != "" { // the driver decodes the name like a value of a query
+		fmt.Fprintf(a.out, "jdbc:postgresql://%s/%s?targetServerType=primary&connectTimeout=2\n",
+			strings.Join(addresses, ","), url.QueryEscape(jdbcDatabase))
+		return nil
 	}
 	fmt.Fprintln(a.out, postgres.Conninfo{
 		"host": strings.Join(hosts, ","), "port": strings.Join(ports, ","),
