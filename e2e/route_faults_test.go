@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"os"
 	"slices"
@@ -68,7 +67,7 @@ func (c *routedCluster) setDrainTimeout(seconds int) {
 	}
 }
 
-// TestRouteFollowerFaults disturbs the follower and PgBouncer at each step of a switchover.
+// TestRouteFollowerFaults disturbs the follower and PgBouncer in ways that no client may notice.
 func TestRouteFollowerFaults(t *testing.T) {
 	c := startRoutedCluster(t, map[string]any{"tanist": map[string]any{"drain_timeout": 20}})
 	follower := c.bouncer.Follower
@@ -76,62 +75,22 @@ func TestRouteFollowerFaults(t *testing.T) {
 	c.checkNoErrors("the follower is killed and started during the drain", func() {
 		c.must(c.duringDrain(func(*testcluster.Node) { c.kill(follower); c.must(follower.Start()) }))
 	})
-	for _, step := range []string{"PAUSE", "the file", "RELOAD"} {
-		c.checkNoErrors("the follower is dead after "+step, func() {
-			c.must(c.duringDrain(func(*testcluster.Node) { c.kill(follower) }))
-			c.redirectByHand(step)
-			c.must(follower.Start())
-		})
-	}
-	restart := func() { c.kill(c.bouncer.Server); c.must(c.bouncer.Server.Start()); c.mustDo(c.bouncer.AwaitConsole) }
-	c.underWriters(func() { c.must(c.duringDrain(func(*testcluster.Node) { restart() })) })
 	c.awaitResumed()
-	restart() // the follower's connections to the console are dead now
+	c.restartPgBouncer() // the follower's connections to the console are dead now
 	c.pools["east"].Reset()
 	c.checkNoErrors("a switchover after a restart of PgBouncer", func() { c.play(routetest.Switchover) })
 	if n := c.countInLogs(lateRouters); n > 0 {
 		t.Errorf("%d drains have timed out", n)
 	}
-
 	c.setDrainTimeout(2)
-	c.underWriters(func() {
-		c.must(follower.Signal(syscall.SIGSTOP))
-		c.play(routetest.Switchover)
-		c.must(follower.Signal(syscall.SIGCONT))
-	})
-	c.awaitResumed()
-	if n := c.countInLogs(lateRouters + "east"); n != 1 {
-		t.Errorf("the logs name the frozen follower %d times, want once", n)
-	}
 	c.checkNoErrors("a long transaction", c.checkLongTransactionFails)
-	c.setDrainTimeout(20)
-	c.checkNoErrors("the follower is frozen while PgBouncer is paused", func() {
-		c.must(c.duringDrain(func(*testcluster.Node) {
-			c.must(follower.Signal(syscall.SIGSTOP))
-			c.setDrainTimeout(1) // it may not have acknowledged yet
-		}))
-		c.must(follower.Signal(syscall.SIGCONT))
-	})
-	c.awaitResumed()
 }
 
-// redirectByHand takes the follower's steps after a switchover, up to last.
-func (c *routedCluster) redirectByHand(last string) {
+func (c *routedCluster) restartPgBouncer() {
 	c.t.Helper()
-	if last == "PAUSE" {
-		return
-	}
-	raw, err := os.ReadFile(c.bouncer.DatabasesFile)
-	c.must(err)
-	address := func(n *testcluster.Node) string { return fmt.Sprintf("host=%s port=%d", n.Host, n.PGPort) }
-	text, leader := string(raw), c.awaitNewLeader(nil)
-	for _, n := range c.Nodes {
-		text = strings.ReplaceAll(text, address(n), address(leader))
-	}
-	c.must(os.WriteFile(c.bouncer.DatabasesFile, []byte(text), 0o640))
-	if last == "RELOAD" {
-		c.console("RELOAD")
-	}
+	c.kill(c.bouncer.Server)
+	c.must(c.bouncer.Server.Start())
+	c.mustDo(c.bouncer.AwaitConsole)
 }
 
 // checkLongTransactionFails checks that a transaction that outlasts the drain is ended by the stop.

@@ -30,11 +30,25 @@ type routedCluster struct {
 	pools   map[string]*pgxpool.Pool
 }
 
-func startRoutedCluster(t *testing.T, dynamic map[string]any) *routedCluster {
+func skipUnlessRouteTests(t *testing.T) {
 	t.Helper()
 	if os.Getenv("THOROUGH") == "" {
-		t.Skip("needs PgBouncer, and takes minutes: make test-route")
+		t.Skip("needs PgBouncer and other clients, and takes minutes: make test-route")
 	}
+}
+
+// mustHave is must, but a program that is not installed is reported as such.
+func (c *cluster) mustHave(err error) {
+	c.t.Helper()
+	if missing, ok := errors.AsType[*testcluster.MissingError](err); ok {
+		pgtest.Missing(c.t, missing.Error())
+	}
+	c.must(err)
+}
+
+func startRoutedCluster(t *testing.T, dynamic map[string]any) *routedCluster {
+	t.Helper()
+	skipUnlessRouteTests(t)
 	c := &routedCluster{cluster: startCluster(t, testcluster.Options{Dynamic: dynamic})}
 	c.query(c.awaitHealthy(), routetest.CreateTable)
 	c.bouncer = c.startPgBouncer("east")
@@ -50,10 +64,7 @@ func (c *cluster) startPgBouncer(name string) *routetest.PgBouncer {
 	ctx, cancel := c.ctx()
 	defer cancel()
 	b, err := routetest.StartPgBouncer(ctx, c.Cluster, name, "")
-	if missing := new(testcluster.MissingError); errors.As(err, &missing) {
-		pgtest.Missing(c.t, missing.Error())
-	}
-	c.must(err)
+	c.mustHave(err)
 	c.t.Cleanup(func() {
 		if c.t.Failed() {
 			c.t.Logf("log of PgBouncer %s:\n%s\nof its follower:\n%s", name, b.Server.Log(), b.Follower.Log())
@@ -115,8 +126,8 @@ func (c *cluster) countInLogs(text string) (count int) {
 	return count
 }
 
-// TestRoutePlannedStops plays the recipes of docs/applications.md. The drain may take longer than
-// by default, because the machine may be busy.
+// TestRoutePlannedStops plays each kind of planned stop under warned pools. The drain may take
+// longer than by default, because the machine may be busy.
 func TestRoutePlannedStops(t *testing.T) {
 	c := startRoutedCluster(t, map[string]any{"tanist": map[string]any{"drain_timeout": 10}})
 	c.pools["west"] = c.poolOf(c.startPgBouncer("west"), "second-app")

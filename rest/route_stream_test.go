@@ -73,6 +73,36 @@ func TestRouteRefusals(t *testing.T) {
 	}
 }
 
+// TestBlockedRouteStream sends a line that no socket's buffer can take, to a router that does not
+// read. That must not hold up the shutdown.
+func TestBlockedRouteStream(t *testing.T) {
+	leader := with(primary(), func(st *ha.Status) { st.Member.ConnURL = strings.Repeat("a", 8<<20) })
+	node := routedNode{resttest.NewNode(now, leader), make(chan string, 2)}
+	s := serve(t, newHandler(t, testConfig(node, resttest.NewStore(leader.Cluster))), TLS{})
+	openStream(t, s, "/route?drain=east")
+	ctx, cancel := context.WithTimeout(t.Context(), writeTimeout/2)
+	defer cancel()
+	if err := s.Shutdown(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if got := <-node.routers + <-node.routers; got != "+east-east" {
+		t.Errorf("registrations: %s", got)
+	}
+}
+
+// openStream reads one byte of the answer, and no more.
+func openStream(t *testing.T, s *Server, path string) {
+	t.Helper()
+	c := dial(t, s, nil)
+	t.Cleanup(func() { _ = c.Close() })
+	if _, err := io.WriteString(c, "GET "+path+" HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestManyRouteStreams checks that streams whose readers have stopped reading cost bounded memory,
 // and do not hold up the shutdown.
 func TestManyRouteStreams(t *testing.T) {
@@ -85,14 +115,7 @@ func TestManyRouteStreams(t *testing.T) {
 	}
 	s, before := serve(t, handlerFor(t, primary()), TLS{}), inUse()
 	for range streams {
-		c := dial(t, s, nil)
-		defer c.Close()
-		if _, err := io.WriteString(c, "GET /route HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.Read(make([]byte, 1)); err != nil {
-			t.Fatal(err)
-		}
+		openStream(t, s, "/route")
 	}
 	each := (inUse() - before) / streams
 	if t.Logf("%d bytes for each stream", each); each > allowance {

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package routetest puts pools and writing clients in front of a test cluster of the layout
-// Loopback, and plays planned stops. The end-to-end tests and `bench route` share it.
+// Package routetest puts pools and writing clients in front of a test cluster, and plays planned
+// stops. A pgx pool needs the layout Loopback. The end-to-end tests and `bench route` share it.
 package routetest
 
 import (
@@ -30,6 +30,8 @@ type PgBouncer struct {
 	Port             int
 	// IniFile and FollowerFile are the two configurations. The follower writes DatabasesFile.
 	IniFile, FollowerFile, DatabasesFile string
+
+	dial pgconn.DialFunc
 }
 
 const iniText = `[pgbouncer]
@@ -67,14 +69,25 @@ func Members(c *testcluster.Cluster) (urls []string) {
 	return urls
 }
 
-// StartPgBouncer starts the program that PGBOUNCER names, or the system's, with further settings.
-// It returns when the follower has pointed it at the primary.
-func StartPgBouncer(ctx context.Context, c *testcluster.Cluster, name, settings string) (*PgBouncer, error) {
+// FindPgBouncer returns the program that PGBOUNCER names, or the system's.
+func FindPgBouncer() (string, error) {
 	program, err := exec.LookPath(cmp.Or(os.Getenv("PGBOUNCER"), "/usr/sbin/pgbouncer"))
 	if err != nil {
-		return nil, &testcluster.MissingError{Program: "pgbouncer", Hint: "install pgbouncer, or set PGBOUNCER"}
+		return "", &testcluster.MissingError{Program: "pgbouncer", Hint: "install pgbouncer, or set PGBOUNCER"}
 	}
-	b, err := writeFiles(c, name, settings)
+	return program, nil
+}
+
+// StartPgBouncer starts PgBouncer with further settings, and its follower with further lines in its
+// file. It returns when the follower has pointed it at the primary.
+func StartPgBouncer(
+	ctx context.Context, c *testcluster.Cluster, name, settings string, followerLines ...string,
+) (*PgBouncer, error) {
+	program, err := FindPgBouncer()
+	if err != nil {
+		return nil, err
+	}
+	b, err := writeFiles(c, name, settings, followerLines)
 	if err != nil {
 		return nil, err
 	}
@@ -95,12 +108,12 @@ func StartPgBouncer(ctx context.Context, c *testcluster.Cluster, name, settings 
 	return b, b.AwaitResumedOn(ctx, leader)
 }
 
-func writeFiles(c *testcluster.Cluster, name, settings string) (*PgBouncer, error) {
+func writeFiles(c *testcluster.Cluster, name, settings string, followerLines []string) (*PgBouncer, error) {
 	dir, err := c.MakeDir(name)
 	if err != nil {
 		return nil, err
 	}
-	b := &PgBouncer{Host: c.Address}
+	b := &PgBouncer{Host: c.Address, dial: c.Dial}
 	if b.Port, err = c.FreePort(); err != nil {
 		return nil, err
 	}
@@ -112,7 +125,8 @@ func writeFiles(c *testcluster.Cluster, name, settings string) (*PgBouncer, erro
 	write("users.txt", `"postgres" "`+testcluster.SuperuserPassword+"\"\n")
 	b.DatabasesFile = write("databases.ini", "")
 	b.IniFile = write("pgbouncer.ini", fmt.Sprintf(iniText, b.Host, b.Port, dir, settings))
-	b.FollowerFile = write("tanist.yml", fmt.Sprintf(followerText, strings.Join(Members(c), ", "), name, dir, b.Port))
+	follower := fmt.Sprintf(followerText, strings.Join(Members(c), ", "), name, dir, b.Port)
+	b.FollowerFile = write("tanist.yml", follower+strings.Join(followerLines, "\n"))
 	return b, err
 }
 
@@ -127,13 +141,18 @@ func (b *PgBouncer) Pool(ctx context.Context, database string) (*pgxpool.Pool, e
 	if err != nil {
 		return nil, err
 	}
-	cfg.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec
+	cfg.ConnConfig.DefaultQueryExecMode, cfg.ConnConfig.DialFunc = pgx.QueryExecModeExec, b.dial
 	return pgxpool.NewWithConfig(ctx, cfg)
 }
 
 // Console runs a command on the admin console, and returns the rows by column.
 func (b *PgBouncer) Console(ctx context.Context, command string) (rows []map[string]string, err error) {
-	conn, err := pgconn.Connect(ctx, b.Conninfo("pgbouncer"))
+	cfg, err := pgconn.ParseConfig(b.Conninfo("pgbouncer"))
+	if err != nil {
+		return nil, err
+	}
+	cfg.DialFunc = b.dial
+	conn, err := pgconn.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
