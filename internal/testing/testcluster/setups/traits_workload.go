@@ -24,6 +24,7 @@ func workloadTraits() []Trait {
 			excludes: map[string]string{"standby-cluster": "no member of a standby cluster can read one"},
 		},
 		{Name: "alter-system", About: "settings by ALTER SYSTEM, one of which overrides ours", apply: applyAlterSystem},
+		pgBouncerTrait(),
 	}
 }
 

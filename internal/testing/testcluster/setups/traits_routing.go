@@ -1,0 +1,98 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/tanist-ha/tanist/internal/testing/routetest"
+)
+
+func pgBouncerTrait() Trait {
+	return Trait{
+		Name:     "pgbouncer",
+		About:    "clients write through a PgBouncer that follows the primary, and only a crash may fail them",
+		excludes: map[string]string{"standby-cluster": "it has no primary to follow"},
+		needs: func(Machine) error {
+			_, err := routetest.FindPgBouncer()
+			return err
+		},
+		apply: func(s *setup) {
+			s.set("tanist.drain_timeout", 10) // the machine may be busy
+			r := &routedClients{s: s}
+			s.eachOperation(r.begin, r.end)
+			s.check(Answered, "no error through PgBouncer", func(context.Context) error { return r.failure })
+		},
+	}
+}
+
+// routedClients write through a PgBouncer during each operation.
+type routedClients struct {
+	s       *setup
+	bouncer *routetest.PgBouncer
+	pool    *pgxpool.Pool
+	writers *routetest.Writers
+	failure error // of the last operation
+}
+
+// begin starts PgBouncer before the first operation that it sees: a predecessor warns no router.
+func (r *routedClients) begin(ctx context.Context) error {
+	waiting, cancel := r.s.withTimeout(ctx)
+	defer cancel()
+	if r.bouncer == nil {
+		if err := r.startPgBouncer(waiting); err != nil {
+			return err
+		}
+	}
+	r.pool.Reset() // a crash may have broken idle connections
+	r.writers = routetest.StartWriters(ctx, r.pool, 2, 100*time.Millisecond)
+	return r.writers.AwaitCommit(waiting)
+}
+
+func (r *routedClients) startPgBouncer(ctx context.Context) (err error) {
+	s, settings, restapi := r.s, "", ""
+	if m := s.turn.leader; m.Scheme == "https" {
+		files, err := s.Authority.IssueCommonName("postgres")
+		if err != nil {
+			return err
+		}
+		settings = fmt.Sprintf("server_tls_sslmode = verify-ca\nserver_tls_ca_file = %s\n"+
+			"server_tls_cert_file = %s\nserver_tls_key_file = %s", files.CA, files.Cert, files.Key)
+		restapi = fmt.Sprintf("restapi: {cacert: %s, certfile: %s, keyfile: %s}", files.CA, files.Cert, files.Key)
+	}
+	if err := s.primary().exec(ctx, routetest.CreateTable); err != nil {
+		return err
+	}
+	if err := s.awaitStreaming(ctx); err != nil { // now no failover may lose the table
+		return err
+	}
+	if r.bouncer, err = routetest.StartPgBouncer(ctx, s.Cluster, "pgbouncer", settings, restapi); err != nil {
+		return err
+	}
+	if r.pool, err = r.bouncer.Pool(context.WithoutCancel(ctx), "postgres"); err == nil {
+		s.cleanUp = append(s.cleanUp, r.pool.Close)
+	}
+	return err
+}
+
+func (r *routedClients) end(ctx context.Context) error {
+	ctx, cancel := r.s.withTimeout(ctx)
+	defer cancel()
+	if err := r.bouncer.AwaitResumedOn(ctx, r.s.turn.leader.Node); err != nil {
+		return err
+	}
+	if err := r.writers.AwaitCommit(ctx); err != nil {
+		return err
+	}
+	r.writers.Stop()
+	r.failure = nil
+	if _, errs := r.writers.Results(); !r.s.turn.crashed && r.s.turn.lostHost == nil {
+		r.failure = errors.Join(errs...)
+	}
+	return nil
+}
