@@ -170,8 +170,16 @@ bench-calm: packages-test build
 bench-route: packages-route
 	$(GORUN) ./bench route $(BENCH)
 
-# A real PgBouncer and pgx under writing clients, through planned stops and faults. It needs root. PGBOUNCER=PROGRAM names another PgBouncer.
-test-route: packages-route
+# The table of docs/applications.md: what each recipe costs at a switchover and at a lost host. It needs root.
+.PHONY: bench-recipes packages-recipes
+bench-recipes: packages-recipes
+	$(GORUN) ./bench recipes $(BENCH)
+
+packages-recipes: packages-route
+	@scripts/install-packages recipes
+
+# The recipes of docs/applications.md under writing clients, through planned stops and faults. It needs root. PGBOUNCER=PROGRAM names another PgBouncer.
+test-route: packages-recipes
 	CI=true THOROUGH=1 $(GOTEST) -count=1 -v -run TestRoute ./e2e
 
 packages-route:
@@ -244,7 +252,7 @@ test-members: packages-test
 # Operations on clusters with the traits of real set-ups, until every pair of traits has met every operation. It goes on
 # where it was interrupted, and prints each failure as a command: make setups TRAITS=tls,quorum OPERATIONS=join,crash
 # More traits by PG_BINS=DIR:DIR, PATRONI=DIR and PGBACKREST=PROGRAM. BENCH=-list shows them and the plan.
-setups: packages-test tools $(RELEASE:%=bin/release/%/tanist)
+setups: packages-test packages-route tools $(RELEASE:%=bin/release/%/tanist)
 	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./bench setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
 		-patroni '$(PATRONI)' -releases '$(subst $() ,:,$(RELEASE:%=bin/release/%))' $(BENCH)
 

@@ -313,6 +313,15 @@ func (n *Node) HasAddress(address string) (found bool, err error) {
 	return found, err
 }
 
+// RemoveAddress takes an address of the hosts' network from the host, as a reboot would. It needs
+// the layout Namespaces.
+func (n *Node) RemoveAddress(address string) error {
+	if n.ns == nil {
+		return errors.New("remove an address: the cluster has no namespaces")
+	}
+	return n.ns.ip("address delete " + address + "/24 dev eth0")
+}
+
 // DialInside connects to address from within the host, even during a Partition.
 func (n *Node) DialInside(ctx context.Context, network, address string) (net.Conn, error) {
 	return n.hostNetwork().dial(ctx, network, address)

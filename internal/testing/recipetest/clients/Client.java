@@ -1,0 +1,34 @@
+// Writes through JDBC. Arguments: URL CLIENTS PAUSE_MS. See ../clients.go.
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.concurrent.locks.LockSupport;
+
+public class Client {
+    public static void main(String[] args) {
+        long pauseNanos = Long.parseLong(args[2]) * 1_000_000;
+        for (int i = 0; i < Integer.parseInt(args[1]); i++) {
+            int client = i;
+            new Thread(() -> write(client, args[0], pauseNanos)).start();
+        }
+    }
+
+    static void write(int client, String url, long pauseNanos) {
+        while (true) {
+            try (Connection conn = DriverManager.getConnection(url); Statement insert = conn.createStatement()) {
+                while (true) {
+                    insert.execute("INSERT INTO written DEFAULT VALUES");
+                    report(client, "ok", pauseNanos);
+                }
+            } catch (SQLException e) {
+                report(client, "failed: " + e.toString().replace('\n', ' '), pauseNanos);
+            }
+        }
+    }
+
+    static void report(int client, String result, long pauseNanos) {
+        System.out.println(client + " " + System.currentTimeMillis() + " " + result);
+        LockSupport.parkNanos(pauseNanos);
+    }
+}
