@@ -27,8 +27,8 @@
 // seconds of unacknowledged data and six of idleness (by the kernel, at no cost to this process),
 // and a frozen process by the deadline of the request that it does not answer. Connections are made
 // two endpoints at a time, attempts start at most 500 ms apart, however long an outage has lasted,
-// and names are resolved again at each attempt. An unresponsive endpoint loses its watches:
-// their channels close, and the caller watches again, elsewhere.
+// and names are resolved again at each attempt. An endpoint that is unresponsive, or that requests
+// have left, loses its watches: their channels close, and the caller watches again, elsewhere.
 //
 // # Sessions, confirmation and old answers
 //

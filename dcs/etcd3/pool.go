@@ -38,7 +38,7 @@ type pool struct {
 	order        []*endpoint
 	retired      []*endpoint                 // dropped from order, but requests may still use them
 	inUse        *endpoint                   // the last that responded, nil if none has
-	unresponsive map[*endpoint]chan struct{} // closed and replaced when the endpoint times out
+	unresponsive map[*endpoint]chan struct{} // closed and replaced to end the endpoint's watches
 }
 
 func newPool(cfg Config) (*pool, error) {
@@ -89,12 +89,14 @@ func (p *pool) close() error {
 	return errors.Join(errs...)
 }
 
-// prefer makes ep the endpoint in use.
+// prefer makes ep the endpoint in use. The watches of the former one end: without requests, nobody
+// would notice in time that it is lost.
 func (p *pool) prefer(ep *endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if was := p.inUse; was != nil && was != ep {
 		p.logger.Info("etcd endpoint changed", "from", was.name, "to", ep.name)
+		p.endWatches(was)
 	}
 	p.inUse = ep
 	if i := slices.Index(p.order, ep); i > 0 {
@@ -124,11 +126,16 @@ func (p *pool) markUnresponsive(ep *endpoint) {
 	p.moveToBack(ep)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.endWatches(ep)
+}
+
+// endWatches ends the watches on ep. The caller holds mu.
+func (p *pool) endWatches(ep *endpoint) {
 	close(p.unresponsive[ep])
 	p.unresponsive[ep] = make(chan struct{})
 }
 
-// unresponsiveSignal returns a channel that is closed when ep is marked unresponsive.
+// unresponsiveSignal returns a channel that is closed when the watches on ep must end.
 func (p *pool) unresponsiveSignal(ep *endpoint) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()

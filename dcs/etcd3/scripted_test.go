@@ -16,6 +16,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // scriptedServer speaks etcd's protocol with responses set by the test, which a real etcd gives
@@ -23,6 +25,7 @@ import (
 type scriptedServer struct {
 	pb.UnimplementedKVServer
 	pb.UnimplementedLeaseServer
+	pb.UnimplementedWatchServer
 
 	mu             sync.Mutex
 	keepAliveTerms []uint64      // raft terms of the next keepalives; the last one is repeated
@@ -83,6 +86,18 @@ func (s *scriptedServer) Txn(_ context.Context, r *pb.TxnRequest) (*pb.TxnRespon
 	return &pb.TxnResponse{Header: h, Succeeded: !a.conflict}, nil
 }
 
+// Watch confirms a watch, and then says nothing.
+func (s *scriptedServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
+	for {
+		if _, err := stream.Recv(); err != nil {
+			return err
+		}
+		if err := stream.Send(&pb.WatchResponse{Header: &pb.ResponseHeader{}, Created: true}); err != nil {
+			return err
+		}
+	}
+}
+
 // serve runs s, and returns its address.
 func (s *scriptedServer) serve(t *testing.T) string {
 	t.Helper()
@@ -93,6 +108,7 @@ func (s *scriptedServer) serve(t *testing.T) string {
 	server := grpc.NewServer()
 	pb.RegisterKVServer(server, s)
 	pb.RegisterLeaseServer(server, s)
+	pb.RegisterWatchServer(server, s)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -210,5 +226,25 @@ func TestLeaseOfAnotherStore(t *testing.T) {
 				t.Errorf("requests (-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+// TestWatchEndsWhenRequestsMoveOn: only requests notice that a member is lost. A watch that stayed
+// on a member that they have left would be silent when the leader key expires.
+func TestWatchEndsWhenRequestsMoveOn(t *testing.T) {
+	first := &scriptedServer{txns: []txnResponse{{err: rpctypes.ErrGRPCNoLeader}}}
+	second := servertest.Proxy(t, (&scriptedServer{txns: []txnResponse{{term: 5}}}).serve(t))
+	second.Set(faultproxy.Cut)
+	b := open(t, etcd3.Config{Endpoints: []string{first.serve(t), second.Addr()}, InOrder: true})
+	hints, err := b.Watch(t.Context(), "/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	second.Set(faultproxy.Pass)
+	put(t, b, "/k", "v", nil)
+	select {
+	case <-hints:
+	case <-within(t, limit).Done():
+		t.Fatal("the watch has stayed on the first member")
 	}
 }

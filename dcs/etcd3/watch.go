@@ -38,7 +38,7 @@ type watchStream struct {
 
 // Watch establishes a watch on one endpoint and returns when etcd has confirmed it, which counts as
 // one request. It ends, and its channel with it, when ctx or the connection ends, when that member
-// loses its leader or stops responding, and when etcd cancels it.
+// loses its leader or stops responding, when requests move to another, and when etcd cancels it.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
 	first, last := prefixRange(prefix)
 	return b.watch(ctx, []*pb.WatchCreateRequest{{Key: first, RangeEnd: last}})
