@@ -61,17 +61,19 @@ func TestReexec(t *testing.T) {
 		out := c.ctl("list")
 		return strings.Count(out, "program-replaced") == 3, out
 	})
-	c.reexec(2, "-r", "replica")
-	etcd := c.Store.(*testcluster.EmbedEtcd)
-	c.mustDo(func(ctx context.Context) error {
-		return etcd.MoveLeader(ctx, etcd.Addresses()[slices.Index(c.Nodes, leader)])
+	etcd, standby := c.Store.(*testcluster.EmbedEtcd), (slices.Index(c.Nodes, leader)+1)%len(c.Nodes)
+	eventually(t, "a standby's host leads etcd", func() (bool, string) { // the primary's agent moves it, too
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		err := etcd.MoveLeader(ctx, etcd.Addresses()[standby])
+		return err == nil, fmt.Sprint(err)
 	})
-	logged := len(leader.Log())
+	c.reexec(2, "-r", "replica")
 	c.reexec(1)
 	if out := c.ctl("list"); strings.Contains(out, "program-replaced") {
 		t.Errorf("after the move:\n%s", out)
 	}
-	if !strings.Contains(leader.Log()[logged:], "transferring etcd leadership") {
+	if !strings.Contains(c.Nodes[standby].Log(), "transferring etcd leadership before a restart") {
 		t.Error("the leader of etcd has left without a successor")
 	}
 	devices[leader].awaitWrites(c, "both programs have kept the watchdog alive, and none has stopped it", 0,

@@ -1,12 +1,21 @@
 package finding
 
-// StoreAtRisk is the kind about the embedded etcd. [Catalog] describes it.
-const StoreAtRisk Kind = "store-at-risk"
+// The kinds about the embedded etcd. [Catalog] describes them.
+const (
+	StoreAtRisk       Kind = "store-at-risk"
+	StoreElectionSlow Kind = "store-election-slow"
+)
 
 var storeEntries = []Entry{
 	{
 		StoreAtRisk, Critical,
 		"The embedded etcd would lose its majority together with the leader's host, so nobody could be elected.",
 		"start the agents and witnesses that are down; tanistctl etcd members lists them",
+	},
+	{
+		StoreElectionSlow, Warning,
+		"An election in the embedded etcd may outlast the leader's authority, so the loss of a standby's host " +
+			"may stop the primary.",
+		"raise ttl, or lower embedetcd.election_timeout and heartbeat_interval on all members and restart them",
 	},
 }

@@ -165,6 +165,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.embeddedEtcd != nil {
 		work.Go(func() { a.embeddedEtcd.Run(services) })
 		work.Go(func() { a.embeddedEtcd.WatchMajority(services, a.Node()) })
+		work.Go(func() { a.embeddedEtcd.AvoidLeadership(services, a.Node()) })
 	}
 	if a.catalog != nil {
 		work.Go(func() { a.catalog.run(services) })

@@ -61,6 +61,8 @@ type Member struct {
 	SizeBytes  int64  // size of its database
 	InUseBytes int64  // SizeBytes without the free space
 	Version    string // its etcd version
+	// AppliedIndex is the last entry of etcd's log that it has applied.
+	AppliedIndex uint64
 }
 
 // Open prepares connections to the client addresses endpoints. Nothing is sent yet.
@@ -169,7 +171,7 @@ func (m *Member) queryStatus(ctx context.Context, files *TLS) {
 	}
 	m.SizeBytes, m.InUseBytes, m.Version = st.DbSize, st.DbSizeInUse, st.Version
 	m.Leader, m.Healthy = st.Leader == m.ID, st.Leader != 0
-	m.Problem = strings.Join(st.Errors, "; ")
+	m.Problem, m.AppliedIndex = strings.Join(st.Errors, "; "), st.RaftAppliedIndex
 }
 
 // Look fills in the health of each of members, querying them in parallel.

@@ -1,6 +1,7 @@
 package etcdmember
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -16,7 +17,8 @@ const (
 )
 
 // WatchMajority gives node a finding while it leads, and etcd would have no majority without this
-// host. It returns when ctx ends.
+// host. It gives it another while etcd's elections are too slow for its ttl. It returns when ctx
+// ends.
 func (m *Member) WatchMajority(ctx context.Context, node *ha.Node) {
 	ticker := time.NewTicker(majorityInterval)
 	defer ticker.Stop()
@@ -32,20 +34,31 @@ func (m *Member) WatchMajority(ctx context.Context, node *ha.Node) {
 			node.SetFindings("embedetcd", found...)
 		}
 		wasAtRisk = len(found) > 0
+		if st := node.Status(); st != nil {
+			node.SetFindings("embedetcd-election", judgeElection(st, m.config.Election)...)
+		}
 	}
 }
 
 func (m *Member) checkMajority(ctx context.Context, node *ha.Node) []finding.Finding {
-	m.mu.Lock()
-	server := m.server
-	m.mu.Unlock()
-	st := node.Status()
+	server, st := m.currentServer(), node.Status()
 	if server == nil || st == nil || !st.Leads(node.Now()) || len(st.Cluster.Members) < 2 {
 		return nil // without a standby there is no failover to lose
 	}
 	ctx, cancel := context.WithTimeout(ctx, majorityTimeout)
 	defer cancel()
 	return judgeMajority(st.Name, server.Others(ctx))
+}
+
+// judgeElection finds whether the leader's authority may end during an election in etcd. That takes
+// up to two election timeouts, and may begin just before a renewal.
+func judgeElection(st *ha.Status, election time.Duration) []finding.Finding {
+	election, ttl := cmp.Or(election, time.Second), st.Settings.TTL
+	if ttl == 0 || ttl >= 5*election {
+		return nil
+	}
+	return []finding.Finding{finding.Newf(finding.StoreElectionSlow, st.Name,
+		"ttl is %s, which is less than five times embedetcd.election_timeout of %s (%s)", ttl, st.Name, election)}
 }
 
 // judgeMajority finds whether the other members of etcd are a majority without that of leader.

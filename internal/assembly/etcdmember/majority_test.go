@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/ha"
 )
 
 func TestMajorityWithoutTheLeader(t *testing.T) {
@@ -25,6 +27,22 @@ func TestMajorityWithoutTheLeader(t *testing.T) {
 		found := judgeMajority("n1", tc.others)
 		if (len(found) == 0) != (tc.want == "") || !strings.Contains(fmt.Sprint(found), tc.want) {
 			t.Errorf("%s: %v, want %q", name, found, tc.want)
+		}
+	}
+}
+
+func TestElectionTooSlowForTTL(t *testing.T) {
+	for _, tc := range []struct {
+		ttl, election time.Duration
+		want          int
+	}{
+		{3 * time.Second, 0, 1},
+		{3 * time.Second, 500 * time.Millisecond, 0},
+		{5 * time.Second, 0, 0},
+		{5 * time.Second, 2 * time.Second, 1},
+	} {
+		if found := judgeElection(&ha.Status{Settings: ha.Settings{TTL: tc.ttl}}, tc.election); len(found) != tc.want {
+			t.Errorf("ttl %s, election timeout %s: %v", tc.ttl, tc.election, found)
 		}
 	}
 }

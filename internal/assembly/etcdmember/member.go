@@ -119,11 +119,16 @@ func (m *Member) setServer(member *embedetcd.Server) {
 	}
 }
 
+// currentServer returns nil if none is running.
+func (m *Member) currentServer() *embedetcd.Server {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.server
+}
+
 // PrepareRestart is embedetcd.Server.PrepareRestart. A member that does not run needs none.
 func (m *Member) PrepareRestart(ctx context.Context) error {
-	m.mu.Lock()
-	s := m.server
-	m.mu.Unlock()
+	s := m.currentServer()
 	if s == nil {
 		return nil
 	}
@@ -136,8 +141,6 @@ func (m *Member) Started() <-chan struct{} { return m.started }
 // IsHealthy is false if the server runs but does not respond. A member that is waiting for the
 // others needs no restart, and counts as well.
 func (m *Member) IsHealthy(ctx context.Context) bool {
-	m.mu.Lock()
-	s := m.server
-	m.mu.Unlock()
+	s := m.currentServer()
 	return s == nil || s.Alive(ctx)
 }

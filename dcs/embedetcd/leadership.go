@@ -1,0 +1,69 @@
+package embedetcd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+)
+
+// Successor finds a member that should lead etcd if the cluster is to survive the loss of this
+// member's host without an election: the first to answer of those that are up to date. There is
+// none if this member does not lead, or if the others that answer before ctx ends are no majority,
+// as etcd would then stop with this host, whoever leads.
+func (s *Server) Successor(ctx context.Context) (successor members.Member, ok bool) {
+	var voters []members.Member
+	for _, m := range s.otherMembers() {
+		if !m.Learner {
+			voters = append(voters, m)
+		}
+	}
+	majority := (len(voters)+1)/2 + 1
+	if !s.Leads() || len(voters) < majority {
+		return members.Member{}, false
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	applied := s.etcd.Server.AppliedIndex()
+	answers := make(chan members.Member, len(voters))
+	for i := range voters {
+		go func() {
+			members.Look(ctx, voters[i:i+1], s.cfg.ClientTLS)
+			answers <- voters[i]
+		}()
+	}
+	healthy := 0
+	for range voters {
+		m := <-answers
+		if m.Healthy {
+			healthy++
+		}
+		if !ok && canLead(m, applied, s.quota()) {
+			successor, ok = m, true
+		}
+		if ok && healthy >= majority {
+			return successor, true
+		}
+	}
+	return members.Member{}, false
+}
+
+// canLead reports whether m can take the leadership at once, and will keep it. etcd takes no writes
+// while it waits for a successor that is behind. One that has to defragment its file hands the
+// leadership on, and would never get to that if it always came back.
+func canLead(m members.Member, applied uint64, quota int64) bool {
+	return m.Healthy && m.Problem == "" && m.AppliedIndex >= applied &&
+		!isWorthDefragmenting(m.SizeBytes, m.InUseBytes, quota, false)
+}
+
+// TransferLeadership makes successor the leader of etcd. It does nothing if this member does not
+// lead. The transfer takes a round trip, and restarts the time of every lease.
+func (s *Server) TransferLeadership(ctx context.Context, successor members.Member) error {
+	if !s.Leads() {
+		return nil
+	}
+	if err := s.etcd.Server.MoveLeader(ctx, uint64(s.etcd.Server.MemberID()), successor.ID); err != nil {
+		return fmt.Errorf("transfer the leadership of the embedded etcd to %s: %w", successor.Name, err)
+	}
+	return nil
+}
