@@ -165,7 +165,7 @@ explain: packages-test build
 bench-calm: packages-test build
 	$(GORUN) ./bench calm $(BENCH)
 
-# Errors and holds of pgbench behind two PgBouncers, and of pgx, in planned stops: make bench-route BENCH='-switchovers 20 -restarts 2 -stops 2'
+# Errors and holds of pgbench behind two PgBouncers, and of pgx, in planned stops, and the outage when a host is lost (as root): make bench-route BENCH='-only lost -lost 5'
 .PHONY: bench-route test-route packages-route
 bench-route: packages-route
 	$(GORUN) ./bench route $(BENCH)

@@ -40,7 +40,7 @@ func startPgx(ctx context.Context, c *testcluster.Cluster, o options) (func() ([
 	if err != nil {
 		return nil, err
 	}
-	w := routetest.StartWriters(ctx, pool, o.clients, time.Duration(o.clients)*time.Second/time.Duration(o.rate))
+	w := routetest.StartWriters(ctx, pool, o.clients, o.interval())
 	starting, cancel := harness.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	return func() ([]poolResult, error) {
@@ -138,12 +138,12 @@ func readCommits(file string) (commits []time.Time, err error) {
 // probeInterval is the resolution of the server's outage.
 const probeInterval = 10 * time.Millisecond
 
-// startProbe writes to whichever server accepts it. stop returns the times of its commits.
-func startProbe(ctx context.Context, c *testcluster.Cluster) (stop func() []time.Time) {
+// startProbe writes to whichever of nodes accepts it. stop returns the times of its commits.
+func startProbe(ctx context.Context, c *testcluster.Cluster, nodes []*testcluster.Node) (stop func() []time.Time) {
 	ctx, cancel := context.WithCancel(ctx)
 	var probes sync.WaitGroup
-	commits := make([][]time.Time, len(c.Nodes))
-	for i, n := range c.Nodes {
+	commits := make([][]time.Time, len(nodes))
+	for i, n := range nodes {
 		probes.Go(func() {
 			for harness.Sleep(ctx, probeInterval) == nil {
 				commits[i] = append(commits[i], probeServer(ctx, c, n)...)

@@ -1,8 +1,11 @@
 //go:build linux
 
-// Package route measures what clients of a warned pool see of planned stops.
+// Package route measures what clients of a warned pool see of planned stops and lost hosts.
 //
 //	go run ./bench route [-switchovers 200] [-restarts 20] [-stops 20] [-through pgx] [-prepared]
+//	                     [-lost 30] [-lost-standbys 10] [-store etcd,embedetcd] [-only planned|lost]
+//
+// # Planned stops
 //
 // The cluster has three nodes with real PostgreSQL and etcd, and default settings. Its clients are
 // either one pgbench behind each of two PgBouncers, or a pgx pool. None of them retries. For each
@@ -11,6 +14,18 @@
 //
 // The exit code is 1 if a transaction fails, if a committed row is missing, or if the median of
 // hold minus outage exceeds -allow.
+//
+// # Lost hosts
+//
+// They need root. The cluster has the profile of docs/short-ttl.md, and clients without a timeout
+// write through a PgBouncer. Each host has a member of etcd. A lost one is silent: its packets
+// vanish, and a separate etcd's member is frozen. The leader of a separate etcd is put on a
+// standby's host; the embedded etcd's has to get there by itself. The promotion is the first commit
+// of a probe that is connected to the standbys.
+//
+// The exit code is 1 if the slowest client's outage exceeds ttl + 1 s in the median or ttl + 2.5 s
+// at worst, if a client commits later than 0.5 s after the promotion, or if the loss of a standby's
+// host that leads etcd demotes the primary or costs an error.
 package route
 
 import (
@@ -28,20 +43,32 @@ import (
 	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 const (
 	// stepTimeout bounds one operation with its recovery.
 	stepTimeout = 3 * time.Minute
-	// quietTime is how long clients write between two operations.
-	quietTime = time.Second
+	// startTime is how long clients write before the first operation.
+	startTime = time.Second
+	// quietTime is how long clients write between two operations, which keeps their holds apart.
+	quietTime = 100 * time.Millisecond
 )
 
 type options struct {
 	switchovers, restarts, stops int
+	lost, lostStandbys           int
 	clients, rate                int
 	prepared                     bool
 	allow                        time.Duration
+	through                      []string
+	stores                       []testcluster.Kind
+	pgBin                        string
+}
+
+// interval is the time between two transactions of one client.
+func (o options) interval() time.Duration {
+	return time.Duration(o.clients) * time.Second / time.Duration(o.rate)
 }
 
 // series is one kind of operation, and when each was played.
@@ -54,41 +81,70 @@ type series struct {
 
 // Run runs the benchmark with the given command-line arguments.
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
-	var o options
-	var pgBin string
-	flags := cli.NewFlagSet("route", errOut)
-	flags.IntVar(&o.switchovers, "switchovers", 200, "switchovers for each kind of client")
-	flags.IntVar(&o.restarts, "restarts", 20, "rolling restarts")
-	flags.IntVar(&o.stops, "stops", 20, "orderly stops of the leader's agent")
-	flags.IntVar(&o.clients, "clients", 8, "clients of each pool")
-	flags.IntVar(&o.rate, "rate", 400, "transactions a second of each pool")
-	flags.BoolVar(&o.prepared, "prepared", false, "pgbench prepares its statements: needs PgBouncer 1.21 (PGBOUNCER)")
-	flags.DurationVar(&o.allow, "allow", 250*time.Millisecond, "how much longer than the outage the median hold may be")
-	through := flags.String("through", "pgbouncer,pgx", "the kinds of clients")
-	harness.PGBinVar(flags, &pgBin)
-	if err := cli.Parse(flags, args); err != nil {
+	o, err := parseOptions(args, errOut)
+	if err != nil {
 		return err
 	}
-	kinds := strings.Split(*through, ",")
-	if o.clients < 1 || o.rate < 1 || slices.ContainsFunc(kinds, func(k string) bool { return loads[k] == nil }) {
-		return cli.WithCode(2, errors.New("-clients and -rate must be positive, and -through pgbouncer, pgx or both"))
-	}
-	env, err := harness.Prepare(ctx, pgBin)
+	env, err := harness.Prepare(ctx, o.pgBin)
 	if err != nil {
 		return err
 	}
 	defer env.Close()
 	var errs []error
-	for _, kind := range kinds {
-		if err := o.measure(ctx, env, kind, out); err != nil {
+	for _, kind := range o.through {
+		if err := o.measure(ctx, env, kind, out, errOut); err != nil {
 			errs = append(errs, fmt.Errorf("through %s: %w", kind, err))
+		}
+	}
+	for _, store := range o.stores {
+		if err := o.measureLostHosts(ctx, env, store, out, errOut); err != nil {
+			errs = append(errs, fmt.Errorf("on %s: %w", store, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
+func parseOptions(args []string, errOut io.Writer) (o options, err error) {
+	flags := cli.NewFlagSet("route", errOut)
+	flags.IntVar(&o.switchovers, "switchovers", 200, "switchovers for each kind of client")
+	flags.IntVar(&o.restarts, "restarts", 20, "rolling restarts")
+	flags.IntVar(&o.stops, "stops", 20, "orderly stops of the leader's agent")
+	flags.IntVar(&o.lost, "lost", 30, "losses of the primary's host, on each store")
+	flags.IntVar(&o.lostStandbys, "lost-standbys", 10, "losses of a standby's host that leads etcd, on each store")
+	flags.IntVar(&o.clients, "clients", 8, "clients of each pool")
+	flags.IntVar(&o.rate, "rate", 400, "transactions a second of each pool")
+	flags.BoolVar(&o.prepared, "prepared", false, "pgbench prepares its statements: needs PgBouncer 1.21 (PGBOUNCER)")
+	flags.DurationVar(&o.allow, "allow", 250*time.Millisecond, "how much longer than the outage the median hold may be")
+	through := flags.String("through", "pgbouncer,pgx", "the kinds of clients in planned stops")
+	stores := flags.String("store", "etcd,embedetcd", "the stores for lost hosts")
+	only := flags.String("only", "", "play only one part: planned or lost")
+	harness.PGBinVar(flags, &o.pgBin)
+	if err := cli.Parse(flags, args); err != nil {
+		return o, err
+	}
+	o.through = strings.Split(*through, ",")
+	for name := range strings.SplitSeq(*stores, ",") {
+		store, err := harness.ParseEtcd(name)
+		if err != nil {
+			return o, cli.WithCode(2, err)
+		}
+		o.stores = append(o.stores, store)
+	}
+	switch {
+	case o.clients < 1 || o.rate < 1 || slices.ContainsFunc(o.through, func(k string) bool { return loads[k] == nil }):
+		return o, cli.WithCode(2, errors.New("-clients and -rate must be positive, and -through pgbouncer, pgx or both"))
+	case *only == "planned":
+		o.stores = nil
+	case *only == "lost":
+		o.through = nil
+	case *only != "":
+		return o, cli.WithCode(2, fmt.Errorf("there is no part %q (hint: -only planned, or -only lost)", *only))
+	}
+	return o, nil
+}
+
 // measure plays all operations on a new cluster under one kind of client.
-func (o options) measure(ctx context.Context, env *harness.Env, kind string, out io.Writer) error {
+func (o options) measure(ctx context.Context, env *harness.Env, kind string, out, errOut io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c, err := env.NewCluster(ctx, testcluster.Options{Scope: "route"})
@@ -96,12 +152,22 @@ func (o options) measure(ctx context.Context, env *harness.Env, kind string, out
 		return err
 	}
 	defer c.Close()
+	if err := o.playStops(ctx, c, kind, out); err != nil {
+		return errors.Join(err, harness.KeepLogs(c, "route", errOut))
+	}
+	return nil
+}
+
+func (o options) playStops(ctx context.Context, c *testcluster.Cluster, kind string, out io.Writer) error {
 	if err := prepare(ctx, c); err != nil {
 		return err
 	}
-	stopProbe := startProbe(ctx, c)
+	stopProbe := startProbe(ctx, c, c.Nodes)
 	stopLoad, err := loads[kind](ctx, c, o)
 	if err != nil {
+		return err
+	}
+	if err := harness.Sleep(ctx, startTime); err != nil {
 		return err
 	}
 	all := []*series{
@@ -111,10 +177,11 @@ func (o options) measure(ctx context.Context, env *harness.Env, kind string, out
 	}
 	for _, s := range all {
 		for i := range s.count {
+			began := time.Now()
 			if err := s.playOne(ctx, c); err != nil {
 				return fmt.Errorf("%s %d: %w", s.name, i+1, err)
 			}
-			fmt.Fprintf(out, "%s: %s %d of %d\n", kind, s.name, i+1, s.count)
+			fmt.Fprintf(out, "%s: %s %d of %d, in %.1f s\n", kind, s.name, i+1, s.count, time.Since(began).Seconds())
 		}
 	}
 	pools, err := stopLoad()
@@ -131,21 +198,20 @@ func prepare(ctx context.Context, c *testcluster.Cluster) error {
 		return err
 	}
 	leader, err := c.WaitHealthy(ctx)
-	if err == nil {
-		_, err = c.SQL(ctx, leader, routetest.CreateTable)
+	for _, table := range []string{routetest.CreateTable, writers.DDL} {
+		if err == nil {
+			_, err = c.SQL(ctx, leader, table)
+		}
 	}
 	return err
 }
 
-// playOne plays the operation between two quiet times.
+// playOne plays the operation, and waits until the cluster has recovered from it.
 func (s *series) playOne(ctx context.Context, c *testcluster.Cluster) error {
 	ctx, cancel := harness.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	leader, err := c.WaitHealthy(ctx)
+	leader, err := c.WaitLeader(ctx)
 	if err != nil {
-		return err
-	}
-	if err := harness.Sleep(ctx, quietTime/2); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -153,10 +219,11 @@ func (s *series) playOne(ctx context.Context, c *testcluster.Cluster) error {
 		return err
 	}
 	s.windows = append(s.windows, [2]time.Time{began, time.Now()})
-	if _, err := c.WaitHealthy(ctx); err != nil {
+	if err := harness.Sleep(ctx, quietTime); err != nil {
 		return err
 	}
-	return harness.Sleep(ctx, quietTime/2)
+	_, err = c.WaitHealthy(ctx)
+	return err
 }
 
 // longestGap is the longest time between two commits that overlaps the window. If the commits end

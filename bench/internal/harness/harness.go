@@ -162,10 +162,16 @@ func SaveLogs(c *testcluster.Cluster, dir string) error {
 // KeepLogs saves the logs of a benchmark that has failed in a new folder below out, and names it.
 func KeepLogs(c *testcluster.Cluster, benchmark string, errOut io.Writer) error {
 	dir := filepath.Join("out", benchmark, filepath.Base(c.Dir))
-	if err := SaveLogs(c, dir); err != nil {
+	err := SaveLogs(c, dir)
+	others, _ := filepath.Glob(filepath.Join(c.Dir, "*.log")) // the pattern is well formed
+	for _, file := range others {
+		text, failure := os.ReadFile(file)
+		err = errors.Join(err, failure, os.WriteFile(filepath.Join(dir, filepath.Base(file)), text, 0o644))
+	}
+	if err != nil {
 		return fmt.Errorf("save the logs: %w", err)
 	}
-	fmt.Fprintf(errOut, "the members' logs are in %s\n", dir)
+	fmt.Fprintf(errOut, "the logs are in %s\n", dir)
 	return nil
 }
 
