@@ -69,6 +69,7 @@ func TestReexec(t *testing.T) {
 		return err == nil, fmt.Sprint(err)
 	})
 	c.reexec(2, "-r", "replica")
+	logged := len(leader.Log())
 	c.reexec(1)
 	if out := c.ctl("list"); strings.Contains(out, "program-replaced") {
 		t.Errorf("after the move:\n%s", out)
@@ -81,7 +82,24 @@ func TestReexec(t *testing.T) {
 	eventually(t, "systemd was told of each start and each move", func() (bool, string) {
 		return systemd.count("READY=1") == 6 && systemd.count("RELOADING=1") == 3, systemd.all()
 	})
+	c.checkEtcdLeadershipLeaves(etcd, leader, logged)
 	run.checkUndisturbed()
+}
+
+// checkEtcdLeadershipLeaves gives etcd's leadership to the primary's host, whose agent hands it on.
+// It reads that agent's log from the offset logged.
+func (c *cluster) checkEtcdLeadershipLeaves(etcd *testcluster.EmbedEtcd, primary *testcluster.Node, logged int) {
+	c.t.Helper()
+	own := slices.Index(c.Nodes, primary)
+	eventually(c.t, "the primary's agent hands etcd's leadership on", func() (bool, string) {
+		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
+		defer cancel()
+		if !strings.Contains(primary.Log()[logged:], "away from the primary's host") {
+			return false, fmt.Sprint("it has not tried; ", etcd.MoveLeader(ctx, etcd.Addresses()[own]))
+		}
+		leads, err := etcd.Leader(ctx)
+		return err == nil && leads != own, fmt.Sprint(leads, err)
+	})
 }
 
 // checkReexecRefusals tries the refusals that come at once. It leaves file and program usable.

@@ -10,16 +10,18 @@
 // The cluster has three nodes with real PostgreSQL and etcd, and default settings. Its clients are
 // either one pgbench behind each of two PgBouncers, or a pgx pool. None of them retries. For each
 // operation, the hold is the longest time without a commit, in the slower of the PgBouncers. The
-// server's outage is the same for a probe that is connected to every server, and is not warned.
+// server's outage is the same for a probe that is connected to every server, and is not warned. So
+// a hold is the outage, plus the drain before it, plus the time that the agent needs to see the end
+// of the promotion and the pool needs to log in.
 //
 // The exit code is 1 if a transaction fails, if a committed row is missing, or if the median of
 // hold minus outage exceeds -allow.
 //
 // # Lost hosts
 //
-// They need root. The cluster has the profile of docs/short-ttl.md, and clients without a timeout
-// write through a PgBouncer. Each host has a member of etcd. A lost one is silent: its packets
-// vanish, and a separate etcd's member is frozen. The leader of a separate etcd is put on a
+// They need root. The cluster has the short ttl of docs/configuration.md, and clients without a
+// timeout write through a PgBouncer. Each host has a member of etcd. A lost one is silent: its
+// packets vanish, and a separate etcd's member is frozen. The leader of a separate etcd is put on a
 // standby's host; the embedded etcd's has to get there by itself. The promotion is the first commit
 // of a probe that is connected to the standbys.
 //
@@ -77,6 +79,8 @@ type series struct {
 	count   int
 	play    routetest.Operation
 	windows [][2]time.Time
+	// awaitReady waits until the next one can begin, and returns the leader.
+	awaitReady func(context.Context) (*testcluster.Node, error)
 }
 
 // Run runs the benchmark with the given command-line arguments.
@@ -171,9 +175,10 @@ func (o options) playStops(ctx context.Context, c *testcluster.Cluster, kind str
 		return err
 	}
 	all := []*series{
-		{name: "switchover", count: o.switchovers, play: routetest.Switchover},
-		{name: "rolling restart", count: o.restarts, play: routetest.RollingRestart},
-		{name: "orderly stop", count: o.stops, play: routetest.OrderlyStop},
+		// The candidate is not the last leader, so that one's member key need not be awaited.
+		{name: "switchover", count: o.switchovers, play: routetest.Switchover, awaitReady: c.WaitStreaming},
+		{name: "rolling restart", count: o.restarts, play: routetest.RollingRestart, awaitReady: c.WaitHealthy},
+		{name: "orderly stop", count: o.stops, play: routetest.OrderlyStop, awaitReady: c.WaitHealthy},
 	}
 	for _, s := range all {
 		for i := range s.count {
@@ -183,6 +188,12 @@ func (o options) playStops(ctx context.Context, c *testcluster.Cluster, kind str
 			}
 			fmt.Fprintf(out, "%s: %s %d of %d, in %.1f s\n", kind, s.name, i+1, s.count, time.Since(began).Seconds())
 		}
+	}
+	// The last hold must end before the clients do.
+	ending, cancel := harness.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	if _, err := c.WaitHealthy(ending); err != nil {
+		return err
 	}
 	pools, err := stopLoad()
 	if err != nil {
@@ -206,11 +217,11 @@ func prepare(ctx context.Context, c *testcluster.Cluster) error {
 	return err
 }
 
-// playOne plays the operation, and waits until the cluster has recovered from it.
+// playOne waits until the cluster is ready, plays the operation, and lets clients write.
 func (s *series) playOne(ctx context.Context, c *testcluster.Cluster) error {
 	ctx, cancel := harness.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	leader, err := c.WaitLeader(ctx)
+	leader, err := s.awaitReady(ctx)
 	if err != nil {
 		return err
 	}
@@ -219,11 +230,7 @@ func (s *series) playOne(ctx context.Context, c *testcluster.Cluster) error {
 		return err
 	}
 	s.windows = append(s.windows, [2]time.Time{began, time.Now()})
-	if err := harness.Sleep(ctx, quietTime); err != nil {
-		return err
-	}
-	_, err = c.WaitHealthy(ctx)
-	return err
+	return harness.Sleep(ctx, quietTime)
 }
 
 // longestGap is the longest time between two commits that overlaps the window. If the commits end
