@@ -128,6 +128,13 @@ type Operable interface {
 	DeleteCommand(key string) string
 }
 
+// Remover is an optional interface for a Backend that keeps a cluster in objects of its own, which
+// deleting the keys would leave behind.
+type Remover interface {
+	// RemoveCluster deletes everything of the cluster whose folder is prefix.
+	RemoveCluster(ctx context.Context, prefix string) error
+}
+
 // Session is a lease on keys: they are deleted with it. It ends when it was not kept alive for TTL,
 // when it is closed, and, on some stores, early.
 type Session interface {

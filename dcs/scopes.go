@@ -102,6 +102,9 @@ const deleteBatchSize = 32
 // Remove deletes all keys of the cluster, also those of other tools. Clusters whose scope continues
 // this one after a slash are not touched. After an error some of the keys may be gone.
 func (c *Client) Remove(ctx context.Context) error {
+	if r, ok := c.backend.(Remover); ok {
+		return c.wrapError("delete", "", r.RemoveCluster(ctx, c.prefix), "")
+	}
 	all, err := c.backend.Read(ctx, c.prefix)
 	if err != nil {
 		return c.wrapError("read", "", err, "")

@@ -5,7 +5,7 @@ import "strings"
 // StoreError is what a failed request to a store returns. errors.Is finds both the class that
 // callers branch on and the cause.
 type StoreError struct {
-	Store  string // "etcd", "consul" or "zookeeper"
+	Store  string // "etcd", "consul", "zookeeper" or "kubernetes"
 	Op     string // the request: "read", "apply", "keepalive", ...
 	Server string // the server that was contacted; empty if none was tried or reachable
 	Class  error  // ErrConflict, ErrUnknown, ErrSettled, ErrUnavailable or ErrSessionLost

@@ -38,6 +38,8 @@ type Harness struct {
 	// Patience is the timeout, on top of TTLs, for an event that a correct store must produce. The
 	// default is 30 seconds.
 	Patience time.Duration
+	// LargeValue is the size of the largest value that the suite writes. The default is 512 KiB.
+	LargeValue int
 	// NoLeakCheck disables the check for leaked goroutines. Set it if the store runs in this
 	// process, or if several suites run concurrently.
 	NoLeakCheck bool

@@ -2,6 +2,7 @@ package dcstest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -89,10 +90,10 @@ func testSorted(t *testing.T, s *suite) {
 
 func testLargeValue(t *testing.T, s *suite) {
 	b := s.open(t)
-	big := bytes.Repeat([]byte("tanist! "), 64<<10) // 512 KiB
+	big := bytes.Repeat([]byte("tanist! "), cmp.Or(s.LargeValue, 512<<10)/8)
 	s.put(t, b, "big", string(big), nil)
 	if e := s.get(t, b, "big"); e == nil || !bytes.Equal(e.Value, big) {
-		t.Fatal("512 KiB did not come back as written")
+		t.Fatalf("%d bytes did not come back as written", len(big))
 	}
 }
 
