@@ -63,9 +63,7 @@ func TestReexec(t *testing.T) {
 	})
 	etcd, standby := c.Store.(*testcluster.EmbedEtcd), (slices.Index(c.Nodes, leader)+1)%len(c.Nodes)
 	eventually(t, "a standby's host leads etcd", func() (bool, string) { // the primary's agent moves it, too
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
-		err := etcd.MoveLeader(ctx, etcd.Addresses()[standby])
+		err := etcd.MoveLeader(t.Context(), etcd.Addresses()[standby])
 		return err == nil, fmt.Sprint(err)
 	})
 	c.reexec(2, "-r", "replica")

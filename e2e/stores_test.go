@@ -149,11 +149,14 @@ func (st *storeTest) storeLeaderKilled() {
 	s.recoverAndCheck()
 }
 
-func (st *storeTest) storeLeader() int {
-	ctx, cancel := st.ctx()
-	defer cancel()
-	i, err := st.Store.Leader(ctx)
-	st.must(err)
+func (st *storeTest) storeLeader() (i int) {
+	eventually(st.t, "a server leads the store", func() (bool, string) { // an agent may be moving it
+		ctx, cancel := st.ctx()
+		defer cancel()
+		var err error
+		i, err = st.Store.Leader(ctx)
+		return err == nil, fmt.Sprint(err)
+	})
 	return i
 }
 

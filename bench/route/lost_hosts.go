@@ -216,8 +216,6 @@ func (s *site) awaitEtcdLeaderElsewhere(ctx context.Context, primary *testcluste
 
 func (s *site) moveEtcdLeader(ctx context.Context, to *testcluster.Node) error {
 	return testcluster.Await(ctx, "etcd's leadership moves to "+to.Name, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // another transfer may overtake this one
-		defer cancel()
 		return s.etcd.MoveLeader(ctx, s.etcd.Addresses()[slices.Index(s.Nodes, to)])
 	})
 }

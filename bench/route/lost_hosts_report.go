@@ -76,7 +76,7 @@ func reportLosses(out io.Writer, kind testcluster.Kind, primaries, standbys []lo
 		fmt.Fprintf(table, "%s\tstandby that leads etcd\t%d\t%.3f s\t%.3f s\t-\t-\t%d\t%d\n", kind, len(standbys),
 			median.outage.Seconds(), worst.outage.Seconds(), worst.errors, worst.lostRows)
 		if worst.errors > 0 || worst.lostRows > 0 {
-			errs = append(errs, fmt.Errorf("lost standbys have cost %d errors and %d rows", worst.errors, worst.lostRows))
+			errs = append(errs, fmt.Errorf("lost standbys cost %d errors and %d rows", worst.errors, worst.lostRows))
 		}
 	}
 	return errors.Join(append(errs, table.Flush())...)

@@ -3,7 +3,7 @@
 // Package route measures what clients of a warned pool see of planned stops and lost hosts.
 //
 //	go run ./bench route [-switchovers 200] [-restarts 20] [-stops 20] [-through pgx] [-prepared]
-//	                     [-lost 30] [-lost-standbys 10] [-store etcd,embedetcd] [-only planned|lost]
+//	    [-lost 30] [-lost-standbys 10] [-store etcd,embedetcd] [-only planned|lost]
 //
 // # Planned stops
 //
@@ -136,7 +136,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	}
 	switch {
 	case o.clients < 1 || o.rate < 1 || slices.ContainsFunc(o.through, func(k string) bool { return loads[k] == nil }):
-		return o, cli.WithCode(2, errors.New("-clients and -rate must be positive, and -through pgbouncer, pgx or both"))
+		return o, cli.WithCode(2, errors.New("-clients and -rate must be positive, -through pgbouncer, pgx or both"))
 	case *only == "planned":
 		o.stores = nil
 	case *only == "lost":

@@ -14,7 +14,14 @@ import (
 // each step asks all members.
 func TestTransferLeadership(t *testing.T) {
 	t.Parallel()
-	configs, servers := bootstrapCluster(t, 3)
+	configs, err := embedetcd.Local(3, t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range configs {
+		configs[i].Heartbeat, configs[i].Election = 50*time.Millisecond, 500*time.Millisecond
+	}
+	servers := startAll(t, configs)
 	ctx := within(t, testTimeout)
 	transfer := func(from *embedetcd.Server) bool {
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)

@@ -133,7 +133,10 @@ func (g etcdGateway) status(ctx context.Context) (id, leader string, err error) 
 }
 
 // MoveLeader transfers etcd's leadership to the member at address, which need not belong to a node.
+// It fails after some seconds if an agent's own transfer overtakes it, so callers should retry.
 func (g etcdGateway) MoveLeader(ctx context.Context, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
 	id, leader, err := g.forMember(address).status(ctx)
 	if err != nil || id == leader {
 		return err
