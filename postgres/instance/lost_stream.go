@@ -25,7 +25,7 @@ import (
 const (
 	// The pause between two probes of the upstream is an eighth of the time waited so far, within
 	// these limits: the upstream logs each refusal.
-	shortestProbePause = 20 * time.Millisecond
+	shortestProbePause = 10 * time.Millisecond
 	longestProbePause  = 2 * time.Second
 	// lostStreamPatience is how long the agent helps. PostgreSQL keeps trying by itself.
 	lostStreamPatience = time.Minute
@@ -133,7 +133,7 @@ func (i *Instance) wakeOnce(ctx context.Context, r *process.Run) (int, error) {
 	}
 	defer sqlresult.Close(conn)
 	var first postgres.LSN
-	woken := false
+	var woken time.Time
 	for poll := (proc.Backoff{Next: shortestProbePause, Limit: 500 * time.Millisecond}); ; {
 		rows, err := conn.Query(ctx, receiverQuery)
 		if err != nil {
@@ -150,13 +150,13 @@ func (i *Instance) wakeOnce(ctx context.Context, r *process.Run) (int, error) {
 		case lasted || received > first:
 			// If it has ended again, the pid is 0.
 			return receiver, nil
-		case sleeper != 0 && woken:
-			return 0, errors.New("the attempt to stream has failed")
-		case sleeper != 0:
+		case sleeper != 0 && woken.IsZero():
 			if err := i.wakeStartup(sleeper); err != nil {
 				return 0, err
 			}
-			woken = true
+			woken = time.Now()
+		case sleeper != 0 && time.Since(woken) > wakeDuration:
+			return 0, errors.New("the attempt to stream has failed")
 		}
 		if !poll.Wait(ctx, r.Ended) {
 			return 0, errors.New("the server has ended, or has not tried to stream")
