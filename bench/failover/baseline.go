@@ -17,6 +17,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
+// baselineRetry replaces the agent, which wakes a standby when its primary is back.
+const baselineRetry = "wal_retrieve_retry_interval = 100"
+
 // stopAgentsOnly stops the agents in maintenance mode, so their servers keep running with the same
 // settings. From then on only the functions in this file manage the servers. They add no delay,
 // which makes them the baseline for the agents.
@@ -30,6 +33,11 @@ func stopAgentsOnly(ctx context.Context, c *testcluster.Cluster) error {
 		}
 		if _, ok := n.Postmaster(); !ok {
 			return errors.New("the server of " + n.Name + " has ended with its agent")
+		}
+		for _, sql := range []string{"alter system set " + baselineRetry, "select pg_reload_conf()"} {
+			if _, err := c.SQL(ctx, n, sql); err != nil {
+				return fmt.Errorf("%s: %w", sql, err)
+			}
 		}
 	}
 	_, err := c.WaitStreaming(ctx)
@@ -100,8 +108,8 @@ func startupProcess(ctx context.Context, conn *pgx.Conn) (*os.Process, error) {
 func followPrimary(n, primary *testcluster.Node) error {
 	// These settings override those that the agent left behind.
 	text := fmt.Sprintf("primary_conninfo = 'host=%s port=%d user=replicator application_name=%s'\n"+
-		"primary_slot_name = ''\nwal_retrieve_retry_interval = 100\n",
-		primary.Host, primary.PGPort, n.Name)
+		"primary_slot_name = ''\n%s\n",
+		primary.Host, primary.PGPort, n.Name, baselineRetry)
 	if err := os.WriteFile(filepath.Join(n.DataDir, "postgresql.auto.conf"), []byte(text), 0o600); err != nil {
 		return err
 	}
