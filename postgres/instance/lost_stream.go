@@ -76,43 +76,64 @@ func (i *Instance) awaitChildExit(ctx context.Context, pid int) error {
 func (i *Instance) resumeStream(ctx context.Context, r *process.Run) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, lostStreamPatience)
 	defer cancel()
+	var local postgres.Conn
 	for lost := time.Now(); ; {
 		pause := proc.Backoff{Next: min(max(time.Since(lost)/8, shortestProbePause), longestProbePause)}
 		if !pause.Wait(ctx, r.Ended) {
 			return 0, errors.New("the server has ended, or its upstream has not returned")
 		}
-		ready, err := i.upstreamIsReady(ctx)
+		state, err := i.probeUpstream(ctx)
 		if err != nil {
 			return 0, err
 		}
-		if ready {
-			return i.wakeOnce(ctx, r)
+		if state != upstreamAway && local == nil { // while the upstream starts, commits wait anyway
+			if local, err = i.localConn.Connect(ctx, session.ShortTimeout); err != nil {
+				return 0, fmt.Errorf("connect: %w", err)
+			}
+			defer sqlresult.Close(local)
+		}
+		if state == upstreamReady {
+			return i.wakeOnce(ctx, r, local)
 		}
 	}
 }
 
-// upstreamIsReady reports whether the WAL receiver would be admitted now. An error means that
-// waiting does not help. It reads the settings each time, as the upstream may change meanwhile.
-func (i *Instance) upstreamIsReady(ctx context.Context) (bool, error) {
+// upstreamState says how a WAL receiver would fare now.
+type upstreamState int
+
+const (
+	upstreamAway     upstreamState = iota // it does not answer, or is not yet the primary
+	upstreamStarting                      // it answers, but admits nobody
+	upstreamReady
+)
+
+// probeUpstream logs in as the WAL receiver does. An error means that waiting does not help. It
+// reads the settings each time, as the upstream may change meanwhile.
+func (i *Instance) probeUpstream(ctx context.Context) (upstreamState, error) {
 	_, stream := i.conf.Current()
 	to, err := postgres.ParseConninfo(stream.Conninfo)
 	if err != nil {
-		return false, fmt.Errorf("read primary_conninfo: %w", err)
+		return upstreamAway, fmt.Errorf("read primary_conninfo: %w", err)
 	}
 	u := postgres.Upstream{Host: to["host"], Primary: to["target_session_attrs"] == "primary"}
 	if u.Port, err = strconv.Atoi(to["port"]); err != nil || u.Host == "" {
-		return false, errors.New("the server has no upstream")
+		return upstreamAway, errors.New("the server has no upstream")
 	}
 	conn, err := i.openUpstream(ctx, &u)
-	if err != nil {
-		if sqlresult.Code(err) == "" || isServerRestarting(err) {
-			return false, nil
-		}
-		return false, fmt.Errorf("connect to the upstream: %w", err)
+	switch {
+	case err == nil:
+	case sqlresult.Code(err) == "":
+		return upstreamAway, nil
+	case isServerRestarting(err):
+		return upstreamStarting, nil
+	default:
+		return upstreamAway, fmt.Errorf("connect to the upstream: %w", err)
 	}
 	defer sqlresult.Close(conn)
-	standby, err := inHotStandby(ctx, conn)
-	return err == nil && !(standby && u.Primary), nil
+	if standby, err := inHotStandby(ctx, conn); err == nil && (!standby || !u.Primary) {
+		return upstreamReady, nil
+	}
+	return upstreamAway, nil
 }
 
 // receiverQuery selects the startup process if it sleeps before its next attempt, the WAL receiver,
@@ -126,12 +147,7 @@ FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver r ON true`
 // wakeOnce ends the sleep of the startup process, and returns the pid of a WAL receiver that works.
 // A signal before the sleep would be used up by the wait for the refused receiver. A receiver that
 // fails at once does not count, or each failure would lead to the next attempt.
-func (i *Instance) wakeOnce(ctx context.Context, r *process.Run) (int, error) {
-	conn, err := i.localConn.Connect(ctx, session.ShortTimeout)
-	if err != nil {
-		return 0, fmt.Errorf("connect: %w", err)
-	}
-	defer sqlresult.Close(conn)
+func (i *Instance) wakeOnce(ctx context.Context, r *process.Run, conn postgres.Conn) (int, error) {
 	var first postgres.LSN
 	var woken time.Time
 	for poll := (proc.Backoff{Next: shortestProbePause, Limit: 500 * time.Millisecond}); ; {
