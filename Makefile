@@ -26,6 +26,13 @@ SEEDS ?= 20000
 # Servers of other projects that tests run, each built from a module of its own: bin/tools/NAME from internal/tools/NAME.
 TOOLS := $(patsubst internal/tools/%/go.mod,bin/tools/%,$(wildcard internal/tools/*/go.mod))
 
+# The benchmarks and the set-ups can use Kubernetes once `make test-kubernetes` has installed it. `make test` never does.
+KUBERNETES := $(CURDIR)/bin/kubernetes/bin/kube-apiserver
+APISERVER := $(abspath $(or $(KUBE_APISERVER),$(KUBERNETES)))
+test-kubernetes faults-kubernetes: override export KUBE_APISERVER := $(APISERVER)
+bench-dcs bench-failover setups test-dist: override export KUBE_APISERVER := $(if $(KUBE_APISERVER),$(APISERVER),$(wildcard $(KUBERNETES)))
+test-clusters test-servers: override export KUBE_APISERVER :=
+
 .PHONY: build test test-clusters test-servers test-sim check vet lint demo bench bench-calm bench-failover bench-dcs faults explain faults-synchronous sick points divergences chaos sim explore test-majors test-upgrade test-setups setups tools packages-test packages-demo clean
 
 build:
@@ -54,14 +61,24 @@ out/_debian-root: scripts/debian-root | packages-dist
 test: packages-test vet
 	@mkdir -p $(dir $(RECORD)) && rm -f $(RECORD) $(TOOLS:=.failed)
 	TESTTOOLS=building $(GORUN) ./internal/testing/quickinitdb $(MAKE) -j5 tools test-clusters test-servers test-sim lint
-	$(EVIDENCE) check $(RECORD) docs/evidence.md
+	$(EVIDENCE) check $(RECORD) 'docs/evidence.md#-Kubernetes'
 
 # The tests that need a real kube-apiserver; .ci/run calls this too. KUBE_APISERVER=PATH names one, or else micromamba installs conda-forge's.
-.PHONY: test-kubernetes
-KUBERNETES := $(CURDIR)/bin/kubernetes/bin/kube-apiserver
-APISERVER := $(abspath $(or $(KUBE_APISERVER),$(KUBERNETES)))
+# THOROUGH=1 adds longer ones, and PATRONI=DIR a migration from Patroni and back.
+.PHONY: test-kubernetes faults-kubernetes
+test-kubernetes: record := out/kubernetes.json
 test-kubernetes: packages-test $(APISERVER)
-	CI=true KUBE_APISERVER=$(APISERVER) $(GOTEST) -count=1 -p 1 ./internal/testing/kubetest $(addprefix ./,$(wildcard dcs/kubernetes))
+	@mkdir -p $(dir $(record)) && rm -f $(record)
+	CI=true $(EVIDENCE) run $(record) -timeout 30m -count=1 -p 1 ./internal/testing/kubetest ./dcs/kubernetes/...
+	CI=true PATRONI="$(abspath $(PATRONI))" $(EVIDENCE) run $(record) -timeout 60m -count=1 -p 1 -run 'TestKubernetes|TestManifests' ./packaging ./e2e
+	$(EVIDENCE) check $(record) 'docs/evidence.md#Kubernetes'
+
+# The random faults of `make faults` and those of Kubernetes itself, FAULTS on each kind of objects: make faults-kubernetes FAULTS=75
+faults-kubernetes: packages-test build $(APISERVER)
+	@mkdir -p out/faults
+	for store in kubernetes kubernetes-endpoints; do \
+		$(GORUN) ./bench faults -store $$store -faults $(FAULTS) -seed $(SEED) -json out/faults/$$store-$(SEED).jsonl -logs out/faults/$$store $(BENCH) || exit; \
+	done
 
 $(KUBERNETES):
 	scripts/install-kubernetes $(CURDIR)/bin/kubernetes

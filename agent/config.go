@@ -24,8 +24,8 @@ type Config struct {
 	Name  string // of the node, unique in its cluster
 	Scope string // name of the cluster
 	Host  string // address of this machine, as the other nodes and clients reach it
-	// Store is the store backend: etcd3.New, consul.New, zookeeper.New. The caller owns it and
-	// closes it after Run.
+	// Store is the store backend: etcd3.New, consul.New, zookeeper.New, kubernetes.New. The caller
+	// owns it and closes it after Run.
 	Store dcs.Backend
 	// Namespace is the folder of all clusters in the store. Empty means dcs.DefaultNamespace, and
 	// "/" means no folder (dcs.RootNamespace).

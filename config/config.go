@@ -20,10 +20,11 @@ type Config struct {
 
 	RestAPI    RestAPI
 	Ctl        Ctl
-	Etcd3      *Etcd3     // from etcd3: or etcd:; nil if neither is there
-	Consul     *Consul    // nil if the section is not there
-	ZooKeeper  *ZooKeeper // nil if neither zookeeper nor exhibitor is there
-	EmbedEtcd  *EmbedEtcd // nil if the agent runs no etcd of its own
+	Etcd3      *Etcd3      // from etcd3: or etcd:; nil if neither is there
+	Consul     *Consul     // nil if the section is not there
+	ZooKeeper  *ZooKeeper  // nil if neither zookeeper nor exhibitor is there
+	EmbedEtcd  *EmbedEtcd  // nil if the agent runs no etcd of its own
+	Kubernetes *Kubernetes // nil if the section is not there
 	Log        Log
 	Bootstrap  Bootstrap
 	PostgreSQL PostgreSQL
@@ -188,7 +189,7 @@ func (p PostgreSQL) Program(name string) string {
 
 // HasStore reports whether a store is named that this release can use.
 func (c *Config) HasStore() bool {
-	return c.Etcd3 != nil || c.Consul != nil || c.ZooKeeper != nil || c.EmbedEtcd != nil
+	return c.Etcd3 != nil || c.Consul != nil || c.ZooKeeper != nil || c.EmbedEtcd != nil || c.Kubernetes != nil
 }
 
 // ConnURL is published as conn_url: postgres://HOST:PORT/DATABASE, without credentials.

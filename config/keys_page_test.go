@@ -198,6 +198,9 @@ func loadWithKey(t *testing.T, k describedKey, value any) (*Config, []Warning) {
 	if slices.Contains([]string{"etcd3", "zookeeper", "exhibitor", "embedetcd"}, path[0]) {
 		file[path[0]] = map[string]any{"hosts": "store"}
 	}
+	if path[0] == "kubernetes" {
+		file[path[0]] = map[string]any{"labels": map[string]any{}}
+	}
 	if path[0] == "consul" {
 		file[path[0]] = map[string]any{"host": "store"}
 	}

@@ -165,8 +165,7 @@ func TestBadInput(t *testing.T) {
 		{"parameters", "postgresql:\n  parameters:\n    work_mem: [1]\n    \"a b\": 1\n", []string{
 			"p.yml:3: postgresql.parameters.work_mem: must be one value, and is a list; write a list as one text: 'a, b'",
 			"p.yml:4: postgresql.parameters.a b: is not the name of a parameter"}},
-		{"stores we do not have", "kubernetes: {labels: {a: b}}\nraft: {}\ncitus: {group: 0}\n", []string{
-			"p.yml:1: kubernetes: Kubernetes objects as a store are not supported; use etcd3 or embedetcd",
+		{"stores we do not have", "scope: a\nraft: {}\ncitus: {group: 0}\n", []string{
 			"p.yml:2: raft: Patroni's raft is deprecated there and not supported here; use embedetcd, an etcd inside the agent, or etcd3",
 			"p.yml:3: citus: Citus is not supported; remove the section, or stay with Patroni for Citus clusters"}},
 		{

@@ -33,6 +33,7 @@ func (c *Config) RestartNeeded(next *Config) []string {
 		{"consul", c.Consul.withoutReloadable(), next.Consul.withoutReloadable()},
 		{"zookeeper", c.ZooKeeper, next.ZooKeeper},
 		{"embedetcd", c.EmbedEtcd, next.EmbedEtcd},
+		{"kubernetes", c.Kubernetes, next.Kubernetes},
 		{"watchdog.device", c.Watchdog.Device, next.Watchdog.Device},
 		{"watchdog.driver", c.Watchdog.Driver, next.Watchdog.Driver},
 		{"log.type", log[0].Type, log[1].Type},

@@ -124,7 +124,8 @@ func TestSchemaRejectsMistakes(t *testing.T) {
 		"watchdog: {mode: off}":                                     true,
 		"log: {level: debug, mode: 0640}":                           true,
 		"tags: {nofailover: true, region: seoul}":                   true,
-		"kubernetes: {namespace: a}":                                false,
+		"kubernetes: {labels: {a: b}, ports: [{port: 1}]}":          true,
+		"raft: {data_dir: a}":                                       false,
 	} {
 		if err := check([]byte(text)); (err == nil) != valid {
 			t.Errorf("%s: the schema says %v", text, err)

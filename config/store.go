@@ -5,7 +5,6 @@ import "github.com/tanist-ha/tanist/internal/input/document"
 // refusedStores maps the sections of Patroni that this release does not support to an error and a
 // hint.
 var refusedStores = map[string][2]string{
-	"kubernetes": {"Kubernetes objects as a store are not supported", "use etcd3 or embedetcd"},
 	"raft": {
 		"Patroni's raft is deprecated there and not supported here",
 		"use embedetcd, an etcd inside the agent, or etcd3",
@@ -24,6 +23,7 @@ var storeReaders = []struct {
 	{"zookeeper", func(c *Config, s *document.Section, _ environ) { c.ZooKeeper = readZooKeeper(s) }},
 	{"exhibitor", func(c *Config, s *document.Section, _ environ) { c.ZooKeeper = readExhibitor(s) }},
 	{"embedetcd", func(c *Config, s *document.Section, _ environ) { c.EmbedEtcd = readEmbedEtcd(s, c) }},
+	{"kubernetes", (*Config).readKubernetes},
 }
 
 // readStores reads the section of the store. At most one may be present.

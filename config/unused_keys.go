@@ -16,6 +16,7 @@ var patroniTuningKeys = []string{
 	"thread_pool_size", "thread_stack_size", "restapi.thread_pool_size", "restapi.request_queue_size",
 	"log.traceback_level", "log.max_queue_size", "log.deduplicate_heartbeat_logs",
 	"postgresql.pg_ctl_timeout", "postgresql.bin_name.pg_ctl", "postgresql.bin_name.pg_isready",
+	"kubernetes.retriable_http_codes",
 }
 
 // reportUnusedKeys reports the keys of the local file that have no effect.

@@ -20,7 +20,7 @@ func TestEachKeyHasAnEffectOrIsReported(t *testing.T) {
 		"Log.Deduplicate":          "log: {deduplicate_heartbeat_logs: true}",
 	}
 	used := usedSelectors(t, "../agent/patroni", "../internal/assembly/etcdmember", "../cmd/tanist",
-		"../cmd/tanistctl", "../internal/assembly/wire", ".")
+		"../cmd/tanistctl", "../internal/assembly/wire", "kubeconfig", ".")
 	for _, field := range fieldPaths(reflect.TypeFor[Config](), "") {
 		name := field[strings.LastIndexByte(field, '.')+1:]
 		if used[name] == (named[field] != "") {

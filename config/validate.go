@@ -128,6 +128,7 @@ func (c *Config) checkRequired(r *document.Reader) {
 		r.Fail(keyPath("name"), "this name is reserved", "choose another")
 	}
 	c.checkNames(r)
+	c.checkKubernetesNames(r)
 	if !c.hasStoreSection() {
 		r.Fail(nil, "no store is configured",
 			"write an etcd3 section with hosts, or embedetcd for an etcd inside the agent")
@@ -273,6 +274,9 @@ func (c *Config) checkFiles(r *document.Reader) {
 	}
 	if e := c.EmbedEtcd; e != nil {
 		files["embedetcd.cacert"], files["embedetcd.cert"], files["embedetcd.key"] = e.CACert, e.Cert, e.Key
+	}
+	if k := c.Kubernetes; k != nil && k.Service != "" {
+		files["kubernetes.cacert"] = k.CACert
 	}
 	for _, key := range document.SortedKeys(files) {
 		name := files[key]

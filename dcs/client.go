@@ -56,6 +56,8 @@ type Client struct {
 	keepalivesSinceCheck int     // keepalives since the last successful leader check
 	versionAtCheck       Version // the store's version at that check
 
+	pod atomic.Pointer[string] // the uid of this node's pod, once it is known; see InPod
+
 	formerLocationChecked atomic.Bool // no keys of this cluster are elsewhere, see checkFormerLocation
 	lastLoad              loadSummary // what Load saw last
 	decoder               decoder
@@ -164,9 +166,13 @@ func (c *Client) Load(ctx context.Context) (Cluster, error) {
 	if err := c.checkFormerLocation(ctx, snap); err != nil {
 		return Cluster{}, err
 	}
+	if err := c.learnPod(ctx); err != nil {
+		return Cluster{}, c.wrapError("read the pod of", keyMembers+c.name, err, "")
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cluster := c.decoder.decode(c.prefix, snap)
+	cluster.Pod = c.podUID()
 	c.recordLoad(&cluster, snap)
 	c.hints.setMemberWatch(c.needsMemberWatch(&cluster))
 	return cluster, nil

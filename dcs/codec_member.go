@@ -72,6 +72,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 		TanistHeir:       f.str("tanist_heir"),
 		TanistCopy:       f.str("tanist_copy"),
 		TanistWroteUntil: f.number("tanist_wrote_until"),
+		TanistPod:        f.str("tanist_pod"),
 		TanistCause:      f.str("tanist_cause"),
 	}
 	if m.Role == "master" { // before Patroni 4

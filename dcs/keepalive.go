@@ -22,7 +22,7 @@ func (c *Client) KeepAlive(ctx context.Context, r KeepAlive) (Alive, error) {
 	if c.name == "" || r.TTL <= 0 {
 		return Alive{}, fmt.Errorf("keepalive: name %q and ttl %s: both are needed", c.name, r.TTL)
 	}
-	data, err := encodeMember(r.Member)
+	data, err := c.encodeOwnMember(r.Member)
 	if err != nil {
 		return Alive{}, err
 	}
@@ -200,7 +200,7 @@ func (c *Client) hasKeysOfEarlierRun() bool {
 // again. It needs a session: KeepAlive comes first. Like KeepAlive it leaves the key alone that an
 // earlier run left as leader.
 func (c *Client) PutMember(ctx context.Context, m MemberData) error {
-	data, err := encodeMember(m)
+	data, err := c.encodeOwnMember(m)
 	if err != nil {
 		return err
 	}

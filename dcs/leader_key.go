@@ -18,7 +18,7 @@ import (
 // A zero in Expect stands for a key that is absent or, in the last Load, empty. With Takeover,
 // Expect is not compared: the key's incarnation proves that no other node has led.
 func (c *Client) Acquire(ctx context.Context, r Acquire) (Held, error) {
-	data, err := encodeMember(r.Member)
+	data, err := c.encodeOwnMember(r.Member)
 	if err != nil {
 		return Held{}, err
 	}
@@ -161,7 +161,7 @@ func (c *Client) leaderKeyCond(l Meta) Cond {
 // transaction, so that no node sees the leader key gone while our member key still shows a primary.
 // It returns ErrConflict if the key was no longer ours.
 func (c *Client) Release(ctx context.Context, r Release) error {
-	data, err := encodeMember(r.Member)
+	data, err := c.encodeOwnMember(r.Member)
 	if err != nil {
 		return err
 	}

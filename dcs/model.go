@@ -26,6 +26,7 @@ type Cluster struct {
 	Reserved        Reserved
 	FailsafeVersion Version
 	Upgrade         *Upgrade `json:",omitempty"` // nil: absent or garbage
+	Pod             string   `json:",omitempty"` // uid of the pod of the member that has read this; see InPod
 	Problems        []string // sentences about keys that could not be understood, for people
 }
 
@@ -173,6 +174,8 @@ type MemberData struct {
 	// TanistHeir is the successor for which the member released the leader key. The successor has
 	// all of the member's WAL.
 	TanistHeir string `json:"tanist_heir,omitempty"`
+	// TanistPod is the uid of the member's pod, if the store is Kubernetes. The Client sets it.
+	TanistPod string `json:"tanist_pod,omitempty"`
 	// TanistFindings are the member's most urgent findings. Releases before 0.3.0 publish none.
 	TanistFindings []finding.Finding `json:"tanist_findings,omitempty"`
 }

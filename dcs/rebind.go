@@ -20,7 +20,7 @@ type rebindAttempt struct {
 // the resulting leader key. If no such session can be opened, the current one stays in use: a
 // changed setting must not cost the leadership.
 func (c *Client) rebind(ctx context.Context, r Renew, lead Meta) (Meta, error) {
-	data, err := encodeMember(r.Member)
+	data, err := c.encodeOwnMember(r.Member)
 	if err != nil {
 		return Meta{}, err
 	}

@@ -63,7 +63,7 @@ func (c *Client) Renew(ctx context.Context, r Renew) (Held, error) {
 // addMemberWrite adds the write of the member key to tx, if it is requested and needed. Call
 // onCommit after tx succeeded.
 func (c *Client) addMemberWrite(r Renew, tx *Txn) (onCommit func(), err error) {
-	data, err := encodeMember(r.Member)
+	data, err := c.encodeOwnMember(r.Member)
 	if err != nil || !r.Publish || c.isMemberStored(data) {
 		return func() {}, err
 	}

@@ -28,7 +28,7 @@ type mistake struct {
 }
 
 var mistakes = []mistake{
-	{name: "kubernetes", exit: true, message: `tanist\.yml:\d+: kubernetes: `,
+	{name: "kubernetes", exit: true, message: `tanist\.yml:\d+: kubernetes\.labels: is missing`,
 		apply: func(_ *cluster, _ *testcluster.Node, cfg map[string]any) {
 			cfg["kubernetes"] = map[string]any{"namespace": "default"}
 			delete(cfg, "etcd3")

@@ -13,6 +13,7 @@ const (
 	LeaderNotMember       Kind = "leader-not-member"
 	StoreKeyInvalid       Kind = "store-key-invalid"
 	StoreReplaced         Kind = "store-replaced"
+	APIServerFails        Kind = "api-server-fails"
 	EarlyCommits          Kind = "early-commits"
 	SyncNamesOverridden   Kind = "sync-names-overridden"
 	StandbyNotSynchronous Kind = "standby-not-synchronous"
@@ -74,6 +75,12 @@ var clusterEntries = []Entry{
 		StoreReplaced, Warning,
 		"The store was wiped, restored or replaced, and has no leader yet.",
 		"wait for the last leader to restore the keys; tanistctl explain says what each member waits for",
+	},
+	{
+		APIServerFails, Critical,
+		"The API server of Kubernetes is away, too slow, or refuses a member. Nobody is elected without it, " +
+			"and the leader stops taking writes unless failsafe mode is on.",
+		"repair what the message names; stop no member until then",
 	},
 	{
 		EarlyCommits, Warning,

@@ -16,6 +16,7 @@ type host struct {
 	t             *testing.T
 	name, address string
 	id            string // of its container and its network namespace
+	bridge        string
 	dir, root     string
 	process       process
 	running       *exec.Cmd
@@ -45,7 +46,7 @@ func newHosts(t *testing.T, names ...string) []*host {
 	var hosts []*host
 	for i, name := range names {
 		h := &host{t: t, name: name, address: fmt.Sprint("10.0.0.", i+1), id: "tanist-" + rand.Text()[:8]}
-		h.dir = filepath.Join(scratch, h.id)
+		h.bridge, h.dir = bridge, filepath.Join(scratch, h.id)
 		h.root = h.dir + "/root"
 		shell(t, `mkdir -p "$1"/{upper,work,root}; chmod 755 "$1"/upper
 			mount -t overlay overlay -o "lowerdir=$2,upperdir=$1/upper,workdir=$1/work" "$1/root"`, h.dir, debian)

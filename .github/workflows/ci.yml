@@ -25,7 +25,7 @@ jobs:
           go-version-file: go.mod
           cache: false # the tests run as root, which has its own caches
       - name: Install the API server of Kubernetes
-        run: '"$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/kubernetes" --override-channels --channel conda-forge kubernetes-server=1.34.3'
+        run: '"$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/kubernetes" --override-channels --channel conda-forge kubernetes-server=1.34.3 kustomize=5'
       # Tests with network namespaces or small file systems are skipped without root.
       - name: Run all tests and checks
         run: sudo -H env "PATH=$PATH" "KUBE_APISERVER=$RUNNER_TEMP/kubernetes/bin/kube-apiserver" .ci/run

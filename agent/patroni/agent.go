@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"sync"
 
 	"github.com/tanist-ha/tanist/agent"
@@ -43,6 +44,9 @@ type Config struct {
 	Change   func(*agent.Config)
 	Unfenced bool         // run without a guard
 	Logger   *slog.Logger // the default is slog.Default
+	// Kubernetes finds the API server for the section kubernetes: set it to kubeconfig.Connect. It
+	// is nil by default, so that a program without that store does not link client-go.
+	Kubernetes func(*config.Kubernetes, *slog.Logger) (client *http.Client, server string, err error)
 }
 
 // Agent is an agent that is configured by a file.
@@ -92,7 +96,7 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 			return err
 		}
 	}
-	if a.store, err = wire.Backend(a.cfg, a.log); err != nil {
+	if a.store, err = wire.MemberBackend(a.cfg, c.Kubernetes, a.log); err != nil {
 		return err
 	}
 	if err := a.waitForV2Check(ctx); err != nil {
@@ -166,6 +170,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		work.Go(func() { a.embeddedEtcd.Run(services) })
 		work.Go(func() { a.embeddedEtcd.WatchMajority(services, a.Node()) })
 		work.Go(func() { a.embeddedEtcd.AvoidLeadership(services, a.Node()) })
+	}
+	if a.cfg.Kubernetes != nil {
+		work.Go(func() { a.watchAPIServer(services) })
 	}
 	if a.catalog != nil {
 		work.Go(func() { a.catalog.run(services) })

@@ -19,6 +19,9 @@
 // each server counts them. An embedded etcd has one member per agent, and is measured at three
 // members only, because it uses the same client as etcd.
 //
+// On Kubernetes (-store kubernetes,kubernetes-endpoints), requests are those that the API servers
+// have finished, and proxies count the bytes.
+//
 // Each window also gives the memory and CPU time of an agent with its helper processes, as the mean
 // of all members. With -patroni DIR, Patroni is measured instead of tanist.
 //
@@ -56,7 +59,7 @@ type options struct {
 
 func parseOptions(args []string, errOut io.Writer) (o options, rows string, err error) {
 	flags := cli.NewFlagSet("dcs", errOut)
-	stores := flags.String("store", "", "comma separated kinds of stores (default: all)")
+	stores := flags.String("store", "", "comma separated kinds of stores (default: all but Kubernetes)")
 	sizes := flags.String("members", "3,7,15", "comma separated sizes of the cluster")
 	flags.DurationVar(&o.window, "window", 3*time.Minute, "how long each steady state is watched")
 	flags.IntVar(&o.wakeupCount, "wakeups", 300, "how many changes are timed; 0 for none")

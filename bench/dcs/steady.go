@@ -158,7 +158,7 @@ func (b *bench) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]
 
 // needsCountingProxy reports whether the store's servers do not count bytes themselves.
 func (b *bench) needsCountingProxy() bool {
-	return b.kind == testcluster.ConsulStore || b.kind == testcluster.ZooKeeperStore
+	return b.kind == testcluster.ConsulStore || b.kind == testcluster.ZooKeeperStore || b.kind.IsKubernetes()
 }
 
 // settleTime is how long a cluster is left alone before a window begins: three loops.

@@ -12,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
@@ -64,12 +65,12 @@ const emptyScope = "wakeups"
 
 // openBackend connects to the store as the node's agent does, but for the keys of emptyScope.
 func openBackend(n *testcluster.Node) (dcs.Backend, error) {
-	cfg, _, err := config.Load(config.Options{Path: n.ConfigFile})
+	cfg, _, err := config.Load(config.Options{Path: n.ConfigFile, Environ: []string{"KUBECONFIG=" + n.Kubeconfig()}})
 	if err != nil {
 		return nil, err
 	}
 	cfg.Scope = emptyScope
-	return wire.Backend(cfg, nil)
+	return wire.ToolBackend(cfg, kubeconfig.Connect, nil)
 }
 
 // measureChange makes one change, at a random point of the store's internal cycles.

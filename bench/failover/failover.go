@@ -110,7 +110,8 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	harness.PGBinVar(flags, &o.pgBin)
 	flags.BoolVar(&o.verbose, "v", false, "print the agents' logs when a repetition fails")
 	store := flags.String("store", string(testcluster.EtcdStore),
-		fmt.Sprintf("kind of the store, one of %v; three servers, or one etcd", testcluster.Kinds))
+		fmt.Sprintf("kind of the store, one of %v; three servers, or one etcd or API server",
+			slices.Concat(testcluster.Kinds, testcluster.KubernetesKinds)))
 	flags.StringVar(&o.sabotage, "sabotage", "", "no-guard: run the agents unfenced, to see that the benchmark sees it")
 	flags.StringVar(&o.against, "against", "", "folder with tanist and tanistctl of another version, to compare with")
 	flags.StringVar(&o.patroni, "patroni", "",
@@ -283,7 +284,7 @@ func (o options) startCluster(
 		Programs: programs, PGBin: o.pgBin, AgentArgs: o.agentArgs,
 		Layout: harness.Layout(), Scope: "bench", Keep: o.keep, Kind: o.store,
 	}
-	if o.store != testcluster.EtcdStore {
+	if o.store != testcluster.EtcdStore && !o.store.IsKubernetes() {
 		how.Servers = 3
 	}
 	if o.store == testcluster.ConsulStore { // each node has the agent of its host

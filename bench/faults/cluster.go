@@ -24,6 +24,8 @@ type cluster struct {
 	ledger   ledger
 	consumer *consumer  // nil if the cluster has none
 	startMu  sync.Mutex // two faults may restart the same agent
+
+	objectsDeleted int // on Kubernetes
 }
 
 // roundTimeout bounds a round. It is generous, for a loaded machine.
@@ -34,6 +36,9 @@ func startCluster(ctx context.Context, o options, r round) (*cluster, error) {
 	how := testcluster.Options{
 		Scope: "faults", Layout: harness.Layout(), Keep: o.keep, Servers: 3,
 		AgentArgs: o.agentArgs, Dynamic: harness.ShortTimeouts(5),
+	}
+	if how.Kind = o.store; o.store.IsKubernetes() {
+		how.Servers, how.APIProxies = 2, true
 	}
 	consumed := o.modeOfRound(r.N).name != asynchronous
 	if consumed {
@@ -66,6 +71,11 @@ func startCluster(ctx context.Context, o options, r round) (*cluster, error) {
 func (s *cluster) bootstrap(ctx context.Context) error {
 	ctx, cancel := harness.WithTimeout(ctx, roundTimeout)
 	defer cancel()
+	if k := s.c.Kubernetes; k != nil {
+		if err := k.StartControllers(ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.c.StartAll(); err != nil {
 		return err
 	}

@@ -7,12 +7,13 @@
 //	make faults-synchronous FAULTS=300
 //	go run ./bench faults [-faults 500] [-seed 7] [-mode synchronous] [-kind host-cut,switchover]
 //		[-rounds 31-60] [-json rounds.jsonl] [-acks FOLDER] [-list] [-sabotage no-guard]
+//		[-store kubernetes]
 //
 // A round is one fault, or two that overlap. It begins when the cluster is healthy, and ends when
 // all members stream again and a row is written. The next round uses the same cluster. A new
 // cluster starts every 30 rounds, and every second cluster has an archive. Before a third of the
 // rounds, the agents are restarted. The table in kinds.go lists the kinds of faults and what each
-// may lose.
+// may lose, and kubernetes.go those that are added on that store.
 //
 // Clients keep writing numbered rows to every server. A ledger records each acknowledged row with
 // its server and timeline. After each round the benchmark checks that:
@@ -53,6 +54,7 @@ import (
 
 	"github.com/tanist-ha/tanist/bench/internal/cli"
 	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // Run runs the benchmark with the given command-line arguments.
@@ -67,6 +69,7 @@ type options struct {
 	first, last int // rounds; last 0: no end
 	limit       time.Duration
 	kinds       []kind
+	store       testcluster.Kind
 	slower      int
 	modes       []replicationMode
 	file, logs  string
@@ -118,6 +121,8 @@ func parseOptions(args []string, errOut io.Writer) (o *options, list bool, err e
 	flags.IntVar(&o.faults, "faults", 100, "number of faults")
 	flags.Uint64Var(&o.seed, "seed", 1, "what faults these are")
 	names := flags.String("kind", "", "comma separated names of the kinds to play (default: all)")
+	store := flags.String("store", string(testcluster.EtcdStore),
+		"etcd, kubernetes or kubernetes-endpoints; the last two have more kinds of faults")
 	rounds := flags.String("rounds", "", "play only these rounds of the run, such as 31-60")
 	flags.DurationVar(&o.limit, "for", 0, "begin no round after so long (default: no limit)")
 	flags.StringVar(&o.file, "json", "",
@@ -145,13 +150,21 @@ func parseOptions(args []string, errOut io.Writer) (o *options, list bool, err e
 	if o.modes, err = selectModes(*mode); err != nil {
 		return nil, false, err
 	}
-	o.kinds, err = selectKinds(*names)
+	available := kinds
+	switch o.store = testcluster.Kind(*store); {
+	case o.store.IsKubernetes():
+		available = slices.Concat(kinds, kubernetesKinds)
+	case o.store != testcluster.EtcdStore:
+		return nil, false, fmt.Errorf("this benchmark does not run on the store %q (hint: etcd or one of %v)",
+			*store, testcluster.KubernetesKinds)
+	}
+	o.kinds, err = selectKinds(available, *names)
 	return o, list, err
 }
 
 // selectKinds finds kinds by name. Kinds that need root are skipped for other users, and naming one
 // is an error.
-func selectKinds(names string) ([]kind, error) {
+func selectKinds(kinds []kind, names string) ([]kind, error) {
 	able := slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return k.needsRoot && os.Getuid() != 0 })
 	if names == "" {
 		return able, nil

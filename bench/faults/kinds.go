@@ -19,9 +19,11 @@ type kind struct {
 	// lossAllowedBy is the sentence of docs/guarantees.md that allows the loss of acknowledged
 	// rows. It is empty if none may be lost.
 	lossAllowedBy string
-	needsRoot     bool // needs network namespaces
-	begin         action
-	end           action // nil if there is nothing to undo
+	// harmlessFor is the duration up to which the fault, if alone, must not stop the primary.
+	harmlessFor time.Duration
+	needsRoot   bool // needs network namespaces
+	begin       action
+	end         action // nil if there is nothing to undo
 }
 
 // component is the part of a cluster that a fault hits.
@@ -182,7 +184,8 @@ var kinds = []kind{
 
 // kindOf finds a kind by its name; the plan has no other names.
 func kindOf(name string) kind {
-	return kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })]
+	all := slices.Concat(kinds, kubernetesKinds)
+	return all[slices.IndexFunc(all, func(k kind) bool { return k.name == name })]
 }
 
 // canShareRound reports whether a round may have both kinds. Two faults of the store would act as

@@ -76,6 +76,7 @@ func (s *cluster) runRound(ctx context.Context, o options, r round) (rec record,
 		return rec, false
 	}
 	began := w.Since()
+	postmaster, _ := s.leader.Postmaster()
 	hits, err := s.injectAll(ctx, w, r.Faults)
 	if err != nil {
 		rec.addViolation("%v", err)
@@ -90,6 +91,7 @@ func (s *cluster) runRound(ctx context.Context, o options, r round) (rec record,
 		rec.addViolation("not healed: %v", err)
 		return rec, false
 	}
+	rec.checkHarmless(s, hits, postmaster)
 	if m.name == asynchronous {
 		s.ledger.log.writeLine(asynchronous)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/agent/patroni"
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/ha/flight"
 	"github.com/tanist-ha/tanist/internal/version"
 )
@@ -69,7 +70,8 @@ func runAgent(ctx context.Context, from config.Options, flags agentFlags, stderr
 	for _, w := range warnings {
 		s.log.Warn(w.String(), "event", "config-warning")
 	}
-	if err = s.run(ctx, patroni.Config{From: from, File: cfg, Warnings: warnings}, flags, signals); err != nil {
+	member := patroni.Config{From: from, File: cfg, Warnings: warnings, Kubernetes: kubeconfig.Connect}
+	if err = s.run(ctx, member, flags, signals); err != nil {
 		s.logFatal(err)
 	}
 	return err

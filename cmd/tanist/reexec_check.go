@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
@@ -91,7 +92,7 @@ func checkReexec(ctx context.Context, from config.Options, out io.Writer) error 
 
 // readCluster reads the cluster from the store that cfg names.
 func readCluster(ctx context.Context, cfg *config.Config) (dcs.Cluster, error) {
-	store, err := wire.Backend(cfg, slog.New(slog.DiscardHandler))
+	store, err := wire.ToolBackend(cfg, kubeconfig.Connect, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return dcs.Cluster{}, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/shadow"
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
@@ -39,7 +40,7 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 		return err
 	}
 	defer s.closeRecord()
-	store, err := wire.Backend(cfg, log)
+	store, err := wire.ToolBackend(cfg, kubeconfig.Connect, log)
 	if err != nil {
 		return err
 	}

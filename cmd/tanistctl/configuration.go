@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
@@ -178,7 +179,7 @@ func (s clusterStore) Close() error { return s.backend.Close() }
 
 // connect opens the store of cfg. The only request it sends is the check of the v2 keyspace.
 func connect(ctx context.Context, cfg *config.Config) (store, error) {
-	backend, err := wire.Backend(cfg, nil)
+	backend, err := wire.ToolBackend(cfg, kubeconfig.Connect, nil)
 	if err != nil {
 		return nil, err
 	}

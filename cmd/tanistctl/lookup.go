@@ -59,6 +59,9 @@ func (a *app) unknownClusterError(ctx context.Context, scope string) error {
 		hint = fmt.Sprintf("%s is a member of cluster %s", scope, member)
 	}
 	namespace := cmp.Or(a.cfg.Namespace, dcs.DefaultNamespace)
+	if k := a.cfg.Kubernetes; k != nil {
+		namespace = k.Namespace + " that has all of kubernetes.labels"
+	}
 	return &hintedError{fmt.Errorf("there is no cluster %s in namespace %s", scope, namespace), hint}
 }
 

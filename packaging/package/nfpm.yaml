@@ -12,7 +12,8 @@ license: Apache-2.0
 description: |-
   high availability for PostgreSQL
   An agent beside each server keeps exactly one writable primary per cluster,
-  through etcd, Consul, ZooKeeper, or an etcd inside the agents. Configuration,
+  through etcd, Consul, ZooKeeper, Kubernetes, or an etcd inside the agents.
+  Configuration,
   REST API and commands are those of Patroni.
 
 contents:

@@ -14,6 +14,7 @@ var patientKinds = []finding.Kind{
 	finding.SlotBeingCreated, finding.WALNotArchived, finding.LeaderNotMember, finding.PatroniMembers,
 	finding.CopyRunning, finding.CopyFailed, finding.DataUnusable, finding.LockedOut, finding.ConfigNotApplied,
 	finding.StoreReplaced, finding.ClockJumped, finding.RestartPending, finding.MemberGone, finding.ReplayPaused,
+	finding.APIServerFails,
 }
 
 const patience = time.Minute

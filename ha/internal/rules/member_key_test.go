@@ -19,6 +19,9 @@ func TestSameMember(t *testing.T) {
 	}
 	positions := map[string]bool{"XLogLocation": true, "ReceiveLSN": true, "ReplayLSN": true}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[dcs.MemberData]()) {
+		if field.Name == "TanistPod" {
+			continue // the store's client sets it, and it never changes
+		}
 		b := a
 		setNonZero(t, reflect.ValueOf(&b).Elem().FieldByIndex(field.Index))
 		if sameMember(&a, &b, false) {

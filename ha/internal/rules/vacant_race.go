@@ -56,11 +56,13 @@ func vacantPoll(now time.Time, v *state.View) Verdict {
 
 // vacantPrimaryAlive keeps a node out of the election while some member answers as writable. If the
 // store has lost /failsafe, it also does so while a member has accepted a leader by failsafe mode:
-// this node may not know that leader.
+// this node may not know that leader. So it does on Kubernetes, where the leader may be the pod
+// that this one has replaced, which does not ask its own name.
 func vacantPrimaryAlive(now time.Time, v *state.View) Verdict {
 	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(now, v, v.Vacancy.Since, self)
-	if r.writable == "" && r.promised != "" && (len(v.Store.Cluster.Failsafe) == 0 || v.StoreChanged()) {
+	mayNotBeAsked := len(v.Store.Cluster.Failsafe) == 0 || v.StoreChanged() || v.Store.Cluster.Pod != ""
+	if r.writable == "" && r.promised != "" && mayNotBeAsked {
 		return r.waitFor("%s has accepted a leader by failsafe mode, which may still be writable", r.promised)
 	}
 	if r.writable == "" {

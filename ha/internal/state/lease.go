@@ -93,7 +93,7 @@ func (v *View) IsKeyFromEarlierRun() bool {
 		return false
 	}
 	m := FindMember(&v.Store.Cluster, v.Self.Name)
-	return m != nil && m.Meta.Session == l.Meta.Session &&
+	return m != nil && m.Meta.Session == l.Meta.Session && m.Data.TanistPod == v.Store.Cluster.Pod &&
 		m.Data.APIURL == v.Self.APIURL && m.Data.ConnURL == v.Self.ConnURL && v.NameChecked()
 }
 

@@ -13,12 +13,12 @@ import (
 
 // ErrNoStore says that the configuration names no store.
 var ErrNoStore = errors.New(
-	"can not find suitable configuration of distributed configuration store; available: etcd3, consul, zookeeper, exhibitor, embedetcd",
+	"can not find suitable configuration of distributed configuration store; available: etcd3, consul, zookeeper, exhibitor, embedetcd, kubernetes",
 )
 
 // Backend opens the store that cfg names, or fails with ErrNoStore. Nothing is sent before the
 // first request: an unreachable store must not keep the agent from starting, especially if
-// PostgreSQL is already running.
+// PostgreSQL is already running. For Kubernetes, see MemberBackend and ToolBackend.
 func Backend(cfg *config.Config, logger *slog.Logger) (dcs.Backend, error) {
 	switch {
 	case cfg.Etcd3 != nil, cfg.EmbedEtcd != nil:

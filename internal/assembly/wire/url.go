@@ -45,7 +45,7 @@ func Override(cfg *config.Config, text string) error {
 	if host == "" {
 		host = "localhost"
 	}
-	cfg.EmbedEtcd, cfg.Etcd3, cfg.Consul, cfg.ZooKeeper = nil, nil, nil, nil
+	cfg.EmbedEtcd, cfg.Etcd3, cfg.Consul, cfg.ZooKeeper, cfg.Kubernetes = nil, nil, nil, nil, nil
 	at := config.HostPort{Host: host, Port: port}
 	switch scheme {
 	case "consul":

@@ -32,11 +32,12 @@ func check(record string, documents []string, out io.Writer) error {
 	var wrong []string
 	named, admitted := 0, 0
 	for _, d := range documents {
-		text, err := os.ReadFile(d)
+		file, heading, _ := strings.Cut(d, "#")
+		text, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
-		n, a, w := checkText(string(text), results)
+		n, a, w := checkText(selectSection(string(text), heading), results)
 		named, admitted = named+n, admitted+a
 		for _, sentence := range w {
 			wrong = append(wrong, d+": "+sentence)
@@ -56,6 +57,22 @@ func check(record string, documents []string, out io.Writer) error {
 		fmt.Fprintln(out, "evidence: skipped:", name)
 	}
 	return nil
+}
+
+// selectSection empties the lines outside a section, or inside it if heading begins with a minus.
+// Without a heading it keeps all.
+func selectSection(text, heading string) string {
+	name, except := strings.CutPrefix(heading, "-")
+	lines, inside := strings.Split(text, "\n"), false
+	for i, line := range lines {
+		if title, ok := strings.CutPrefix(line, "## "); ok {
+			inside = title == name
+		}
+		if heading != "" && inside == except {
+			lines[i] = ""
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // skippedTests lists the tests that were skipped, so that a partial run does not look complete.

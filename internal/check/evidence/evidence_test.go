@@ -144,3 +144,12 @@ func TestFailureMessagesAreRepeatedAfterLongOutput(t *testing.T) {
 		t.Errorf("printed:\n%s", got)
 	}
 }
+
+func TestSelectSection(t *testing.T) {
+	const text = "top\n## A\na\n## B\nb"
+	for heading, want := range map[string]string{"": text, "A": "\n## A\na\n\n", "-A": "top\n\n\n## B\nb"} {
+		if got := selectSection(text, heading); got != want {
+			t.Errorf("%q: %q, want %q", heading, got, want)
+		}
+	}
+}

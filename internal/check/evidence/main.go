@@ -8,6 +8,7 @@
 //	evidence check RECORD DOCUMENT...
 //
 // fails unless every test that the documents name has run, has passed, and has skipped nothing.
+// DOCUMENT#HEADING is only that section of a document, and DOCUMENT#-HEADING all others.
 //
 // `make test` does both. check.go describes how a document names a test.
 package main

@@ -93,6 +93,8 @@ func whyForbidden(dir, imported string) string {
 		return ""
 	}
 	switch {
+	case isKubernetesLibrary(imported) && dir != kubeconfigPackage:
+		return "only " + kubeconfigPackage + " imports the libraries of Kubernetes"
 	case !ours:
 		return ""
 	case dir == agentPackage && isWithin("dcs", target) && target != "dcs":
@@ -101,6 +103,8 @@ func whyForbidden(dir, imported string) string {
 		return "the package agent reads no configuration files: its caller does"
 	case target == fileAgentPackage && !isWithin("cmd", dir) && !isWithin("examples", dir):
 		return "only a command links all stores and the reader of files"
+	case target == kubeconfigPackage && !isWithin("cmd", dir) && !isWithin("bench", dir):
+		return "only a command links client-go"
 	case mayCombineAdapters(dir):
 		return ""
 	}
@@ -124,7 +128,8 @@ func whyForbidden(dir, imported string) string {
 func mayCombineAdapters(dir string) bool {
 	return dir == agentPackage || dir == fileAgentPackage ||
 		isWithin("cmd", dir) || isWithin("bench", dir) || isWithin("examples", dir) ||
-		strings.HasSuffix(path.Base(dir), "test") || slices.Contains(wiringPackages, dir)
+		strings.HasSuffix(path.Base(dir), "test") || slices.Contains(wiringPackages, dir) ||
+		dir == "internal/testing/testcluster"
 }
 
 // agentPackage is the one importable package that puts adapters together. It links no store and no
@@ -134,8 +139,15 @@ const agentPackage = "agent"
 // fileAgentPackage runs an agent by a configuration file. It links all stores.
 const fileAgentPackage = "agent/patroni"
 
-// wiringPackages lists the internal packages that serve the commands only.
-var wiringPackages = []string{"internal/assembly/wire", "internal/assembly/etcdmember"}
+// kubeconfigPackage links client-go.
+const kubeconfigPackage = "config/kubeconfig"
+
+// wiringPackages lists the packages that serve the commands only.
+var wiringPackages = []string{"internal/assembly/wire", "internal/assembly/etcdmember", kubeconfigPackage}
+
+func isKubernetesLibrary(imported string) bool {
+	return isWithin("k8s.io", imported) || isWithin("sigs.k8s.io", imported)
+}
 
 // isWithin reports whether dir is parent or lies below it.
 func isWithin(parent, dir string) bool { return dir == parent || strings.HasPrefix(dir, parent+"/") }

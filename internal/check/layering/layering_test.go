@@ -145,6 +145,13 @@ func TestCheckImports(t *testing.T) {
 			Package{"agent", []string{m + "agent/patroni"}},
 			"only a command links all stores and the reader of files",
 		},
+		"agent/patroni may not link client-go": {
+			Package{"agent/patroni", []string{m + "config/kubeconfig"}}, "only a command links client-go",
+		},
+		"a store may not link client-go": {
+			Package{"dcs/kubernetes", []string{"k8s.io/client-go/rest"}},
+			"only config/kubeconfig imports the libraries of Kubernetes",
+		},
 		"an example combines adapters":   {Package{"examples/agent", []string{m + "dcs/memory", m + "rest"}}, ""},
 		"a benchmark combines adapters":  {Package{"bench/dcs", []string{m + "dcs/memory", m + "config"}}, ""},
 		"test support combines adapters": {Package{"ha/hatest", []string{m + "dcs/memory", m + "ha"}}, ""},

@@ -15,6 +15,7 @@ func TestWhatAnImporterLinks(t *testing.T) {
 	}{
 		{"ha", nil},
 		{"dcs", nil},
+		{"dcs/kubernetes", []string{"golang.org/x/sys"}},
 		{"postgres", nil},
 		{"agent", []string{
 			"github.com/jackc/pgpassfile", "github.com/jackc/pgservicefile", "github.com/jackc/pgx/v5",

@@ -25,7 +25,7 @@ var secretKeyParts = []string{"passw", "secret", "token", "credential"}
 var harmlessKeys = []string{"sslmode", "sslnegotiation", "gssencmode", "channel_binding"}
 
 // storeSections are the sections of the stores that package config reads.
-var storeSections = []string{"etcd3", "etcd", "consul", "zookeeper", "exhibitor", "embedetcd"}
+var storeSections = []string{"etcd3", "etcd", "consul", "zookeeper", "exhibitor", "embedetcd", "kubernetes"}
 
 // MayBeSecret reports whether the value at path may be a secret. No message ever quotes such a
 // value.

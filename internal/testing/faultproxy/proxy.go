@@ -33,7 +33,7 @@ const (
 // Proxy forwards connections to one target. Its methods may be called at any time from any
 // goroutine.
 type Proxy struct {
-	target       string
+	dial         func() (net.Conn, error)
 	listener     net.Listener
 	wg           sync.WaitGroup
 	accepted     atomic.Int64
@@ -61,10 +61,15 @@ func Listen(target string) (*Proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Proxy{target: target, listener: l, links: map[*link]struct{}{}}
+	return Serve(l, func() (net.Conn, error) { return net.Dial("tcp", target) }), nil
+}
+
+// Serve starts a proxy that forwards each connection of l to one from dial.
+func Serve(l net.Listener, dial func() (net.Conn, error)) *Proxy {
+	p := &Proxy{dial: dial, listener: l, links: map[*link]struct{}{}}
 	p.wg.Add(1)
 	go p.accept()
-	return p, nil
+	return p
 }
 
 // Addr is where clients connect (host:port).
@@ -157,7 +162,7 @@ func (p *Proxy) serve(client net.Conn) {
 	if p.currentMode() == Cut {
 		return
 	}
-	server, err := net.Dial("tcp", p.target)
+	server, err := p.dial()
 	if err != nil {
 		return
 	}

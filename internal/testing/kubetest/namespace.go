@@ -111,12 +111,23 @@ func (ns *Namespace) Grant(ctx context.Context, rules []Rule) error {
 // Token returns a new token of the service account, valid for a day. If pod is not nil, the token
 // ends with that pod, like the one that a kubelet mounts.
 func (ns *Namespace) Token(ctx context.Context, pod *Pod) (string, error) {
+	if pod == nil {
+		return ns.TokenOf(ctx, "default", Bound{})
+	}
+	return ns.TokenOf(ctx, "default", Bound{"Pod", pod.Name, pod.UID})
+}
+
+// Bound names the object with which a token ends. The zero value names none.
+type Bound struct{ Kind, Name, UID string }
+
+// TokenOf is Token for any service account and object.
+func (ns *Namespace) TokenOf(ctx context.Context, account string, to Bound) (string, error) {
 	spec := Object{"expirationSeconds": 24 * 60 * 60}
-	if pod != nil {
-		spec["boundObjectRef"] = Object{"apiVersion": "v1", "kind": "Pod", "name": pod.Name, "uid": pod.UID}
+	if to.Kind != "" {
+		spec["boundObjectRef"] = Object{"apiVersion": "v1", "kind": to.Kind, "name": to.Name, "uid": to.UID}
 	}
 	var reply struct{ Status struct{ Token string } }
-	err := ns.Admin.Do(ctx, http.MethodPost, ns.Path("serviceaccounts", "default/token"), Object{"spec": spec}, &reply)
+	err := ns.Admin.Do(ctx, http.MethodPost, ns.Path("serviceaccounts", account+"/token"), Object{"spec": spec}, &reply)
 	return reply.Status.Token, err
 }
 

@@ -51,7 +51,15 @@ func Require(t testing.TB) string {
 // Start runs a server for t alone. That takes seconds.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	s, err := start(Require(t), t.TempDir())
+	return StartAt(t, "127.0.0.1")
+}
+
+// StartAt is Start on another address, for a test that has a network namespace of its own.
+func StartAt(t testing.TB, ip string) *Server {
+	t.Helper()
+	host := launcher.Localhost(t.TempDir())
+	host.IP = ip
+	s, err := start(Require(t), host)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +98,7 @@ func Shared(t testing.TB) *Server {
 	}
 	shared.once.Do(func() {
 		if shared.dir, shared.err = os.MkdirTemp("", "kubetest-"); shared.err == nil {
-			shared.server, shared.err = start(program, shared.dir)
+			shared.server, shared.err = start(program, launcher.Localhost(shared.dir))
 		}
 	})
 	if shared.err != nil {
@@ -99,8 +107,8 @@ func Shared(t testing.TB) *Server {
 	return shared.server
 }
 
-func start(program, dir string) (*Server, error) {
-	plane, err := launcher.PrepareKubernetes(launcher.Localhost(dir), program, 1)
+func start(program string, host launcher.Host) (*Server, error) {
+	plane, err := launcher.PrepareKubernetes(host, program, 1)
 	if err != nil {
 		return nil, err
 	}

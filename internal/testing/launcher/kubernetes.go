@@ -25,8 +25,9 @@ type Kubernetes struct {
 	APIServers        []Server
 	ControllerManager Server // for Endpoints, their slices and garbage collection; always "ready"
 
-	CA         string // file of the authority that signed the API servers' certificate
-	AdminToken string
+	CA          string // file of the authority that signed the API servers' certificate
+	Certificate testcert.Files
+	AdminToken  string
 
 	host  Host
 	roots *x509.CertPool
@@ -95,16 +96,16 @@ func (k *Kubernetes) Transport() *http.Transport {
 	}
 }
 
-// Kubeconfig is the text of a file with one context, "test", for the API server at address. The
-// file of a token is read again when it changes.
-func (k *Kubernetes) Kubeconfig(address, namespace, tokenFile string) string {
+// Kubeconfig is the text of a file with one context, "test", for the API server at address. Patroni
+// reads the token, and client-go prefers its file.
+func (k *Kubernetes) Kubeconfig(address, namespace, token, tokenFile string) string {
 	return fmt.Sprintf(`apiVersion: v1
 kind: Config
 current-context: test
 contexts: [{name: test, context: {cluster: test, user: test, namespace: %q}}]
 clusters: [{name: test, cluster: {server: %q, certificate-authority: %q}}]
-users: [{name: test, user: {tokenFile: %q}}]
-`, namespace, "https://"+address, k.CA, tokenFile)
+users: [{name: test, user: {token: %q, tokenFile: %q}}]
+`, namespace, "https://"+address, k.CA, token, tokenFile)
 }
 
 // writeCredentials returns the API server's options that name the files.
@@ -131,7 +132,7 @@ func (k *Kubernetes) writeCredentials() (args []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	k.CA, k.roots = ca.File, x509.NewCertPool()
+	k.CA, k.Certificate, k.roots = ca.File, server, x509.NewCertPool()
 	k.roots.AppendCertsFromPEM(pem)
 	tokens := filepath.Join(h.Dir, "kube-tokens.csv")
 	return []string{
@@ -163,7 +164,7 @@ func (k *Kubernetes) prepareControllerManager(program string) error {
 	if err := h.writeFile(token, []byte(k.AdminToken)); err != nil {
 		return err
 	}
-	return h.writeFile(kubeconfig, []byte(k.Kubeconfig(k.APIServers[0].Address, "default", token)))
+	return h.writeFile(kubeconfig, []byte(k.Kubeconfig(k.APIServers[0].Address, "default", k.AdminToken, token)))
 }
 
 func (k *Kubernetes) checkReady(ctx context.Context, address string) error {

@@ -33,6 +33,8 @@ type Options struct {
 	Election time.Duration
 	// ServersOf returns the store servers that a node, counted from 0, uses. If nil, it uses all.
 	ServersOf func(node int) []int
+	// APIProxies puts a proxy before each API server of Kubernetes, for Kubernetes.SetFault.
+	APIProxies bool
 	// EtcdTLS issues etcd's certificate. If nil, etcd serves plain HTTP.
 	EtcdTLS func(a *Authority, address string) (server *TLSFiles, err error)
 
@@ -56,12 +58,13 @@ type Options struct {
 // Cluster is a set of hosts, a store, and the network between them.
 type Cluster struct {
 	Options
-	Dir       string
-	Nodes     []*Node
-	Store     Store
-	Etcd      *Etcd      // the store, if it is of that kind
-	Authority *Authority // for tests with TLS
-	Address   string     // of the harness, the store and HAProxy
+	Dir        string
+	Nodes      []*Node
+	Store      Store
+	Etcd       *Etcd       // the store, if it is of that kind
+	Kubernetes *Kubernetes // likewise
+	Authority  *Authority  // for tests with TLS
+	Address    string      // of the harness, the store and HAProxy
 
 	hub              *namespace  // nil on loopback
 	baseSpec         processSpec // the settings that all processes share

@@ -99,7 +99,11 @@ func (n *Node) Start() error {
 	}
 	o.args = append([]string{n.Program(), n.ConfigFile}, n.c.AgentArgs...)
 	o.dir, o.logFile, o.ns, o.caps = n.Dir, n.LogFile, n.hostNetwork(), n.c.Capabilities
-	o.env, o.volumes = append(append([]string{}, o.env...), n.envMarker()), n.volumes
+	ofPod, err := n.podEnvironment()
+	if err != nil {
+		return err
+	}
+	o.env, o.volumes = slices.Concat(o.env, ofPod, []string{n.envMarker()}), n.volumes
 	agent, err := startProcess(o)
 	if err != nil {
 		return err

@@ -102,6 +102,10 @@ func (c *Cluster) newStore() (Store, error) {
 		return c.newConsul()
 	case ZooKeeperStore:
 		return c.newZooKeeper()
+	case ConfigMapsStore, EndpointsStore:
+		var err error
+		c.Kubernetes, err = c.newKubernetes()
+		return c.Kubernetes, err
 	}
 	return nil, fmt.Errorf("there is no store %q", c.Kind)
 }

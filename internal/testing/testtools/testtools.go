@@ -67,7 +67,17 @@ func Install(name, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return InstallFile(source, dir)
+}
+
+// InstallFile is Install for any program.
+func InstallFile(source, dir string) (string, error) {
+	name := filepath.Base(source)
 	target := filepath.Join(dir, name)
+	source, err := filepath.EvalSymlinks(source)
+	if err != nil {
+		return "", fmt.Errorf("install %s: %w", name, err)
+	}
 	if err := os.Link(source, target); err == nil || errors.Is(err, fs.ErrExist) {
 		return target, nil
 	}

@@ -16,6 +16,7 @@ func platformTraits() []Trait {
 	for _, kind := range testcluster.Kinds {
 		all = append(all, storeTrait(kind))
 	}
+	all = append(all, kubernetesTraits()...)
 	for major := oldestMajor; major <= newestMajor; major++ {
 		all = append(all, versionTrait(major))
 	}

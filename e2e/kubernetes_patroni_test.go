@@ -1,0 +1,108 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testing/kubetest"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+// TestKubernetesPatroni changes the image of a StatefulSet from Patroni to tanist and back, in
+// synchronous mode, under a writing client. In each mixed state, a leader of each program is killed.
+// patronictl is used on both programs, which also shows that awaitLayout describes Patroni.
+func TestKubernetesPatroni(t *testing.T) {
+	kubetest.Require(t)
+	patroni, tanist := patroniPrograms(t), builtPrograms(t)
+	for _, kind := range testcluster.KubernetesKinds {
+		t.Run(string(kind), func(t *testing.T) {
+			r := &rollout{kubeCluster: startKubeCluster(t, testcluster.Options{
+				Programs: patroni, Kind: kind, Dynamic: map[string]any{
+					"ttl": 20, "loop_wait": 2, "retry_timeout": 5, "failsafe_mode": true,
+					"synchronous_mode": true, "synchronous_node_count": 2,
+				},
+			})}
+			r.ledger = r.startLedger(r.awaitHealthy())
+			r.awaitWorking("Patroni runs all members")
+			r.checkTool(tanist.Tanistctl(), "4MB")
+			r.update("tanist", tanist)
+			r.checkTool(patroni.Tanistctl(), "5MB")
+			r.update("Patroni", patroni)
+			r.checkTool(patroni.Tanistctl(), "6MB")
+			r.checkNothingLost()
+			r.checkRemove(patroni.Tanistctl())
+		})
+	}
+}
+
+// rollout is a cluster whose pods are replaced.
+type rollout struct {
+	*kubeCluster
+	ledger *ledger
+}
+
+// update replaces the pods from the last to the first, as a StatefulSet does, whichever leads.
+func (r *rollout) update(name string, to testcluster.Programs) {
+	for i, n := range slices.Backward(r.Nodes) {
+		r.mustDo(n.Stop)
+		r.mustDo(func(ctx context.Context) error { return r.Kubernetes.ReplacePod(ctx, n) })
+		r.must(n.Install(to))
+		r.must(n.Start())
+		r.awaitWorking(name + " runs " + n.Name)
+		if i > 0 {
+			r.killAsLeader(n)
+			r.killAsLeader(r.Nodes[0])
+			r.handOver(r.Nodes[i-1]) // so that the next step replaces a leader
+		}
+	}
+}
+
+func (r *rollout) handOver(to *testcluster.Node) {
+	if leader := r.awaitHealthy(); leader != to {
+		r.mustDo(func(ctx context.Context) error { return r.Switchover(ctx, leader, to) })
+		r.awaitWorking(leader.Name + " has handed over to " + to.Name)
+	}
+}
+
+func (r *rollout) killAsLeader(n *testcluster.Node) {
+	r.handOver(n)
+	r.mustDo(n.KillHost)
+	next := r.awaitNewLeader(n)
+	r.must(n.Start())
+	r.awaitWorking(n.Name + " was killed, and " + next.Name + " has taken over")
+}
+
+// awaitWorking waits until both standbys are synchronous, and rows are written.
+func (r *rollout) awaitWorking(after string) {
+	r.t.Helper()
+	r.t.Log(after)
+	leader := r.awaitHealthy()
+	var standbys []string
+	for _, n := range r.Nodes {
+		if n != leader {
+			standbys = append(standbys, n.Name)
+		}
+	}
+	r.await("/sync names both standbys", func() error {
+		return r.checkAnnotations(r.Kubernetes.Objects()[2], map[string]string{
+			"leader": leader.Name, "sync_standby": strings.Join(standbys, ",") + "|" + standbys[1] + "," + standbys[0],
+		})
+	})
+	r.awaitLayout(leader)
+	r.ledger.awaitProgress()
+}
+
+func (r *rollout) checkNothingLost() {
+	r.ledger.finish()
+	r.writeAndAwait(r.awaitHealthy(), "the_end", r.Nodes...)
+	for _, n := range r.Nodes {
+		if lost := r.ledger.lost(n); len(lost) > 0 {
+			r.t.Errorf("%s lacks the acknowledged rows %v", n.Name, lost)
+		}
+	}
+	r.t.Logf("%d rows were acknowledged", len(r.ledger.acked))
+}
