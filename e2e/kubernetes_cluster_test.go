@@ -41,8 +41,8 @@ func startKubeCluster(t *testing.T, o testcluster.Options) *kubeCluster {
 	return c
 }
 
-// run runs a subtest on the cluster, and ends the test if it fails.
-func (c *kubeCluster) run(t *testing.T, name string, f func(*kubeCluster)) {
+// step runs a subtest on the cluster, and ends the test if it fails.
+func (c *kubeCluster) step(t *testing.T, name string, f func(*kubeCluster)) {
 	if !t.Run(name, func(t *testing.T) { f(&kubeCluster{&cluster{c.Cluster, t}, c.ns}) }) {
 		t.FailNow()
 	}
@@ -166,7 +166,13 @@ func (c *kubeCluster) checkTool(tool, workMem string) {
 	leader := c.awaitHealthy()
 	next := c.standby(leader)
 	ctl := func(args ...string) string {
-		return c.cluster.run(append([]string{tool, "-c", leader.ConfigFile}, args...)...)
+		ctx, cancel := c.ctx()
+		defer cancel()
+		out, code, err := c.Run(ctx, append([]string{tool, "-c", leader.ConfigFile}, args...)...)
+		if err != nil || code != 0 {
+			c.t.Fatalf("%v: exit %d, %v\n%s", args, code, err, out)
+		}
+		return out
 	}
 	c.await("list shows all members", func() error {
 		if out := ctl("list"); strings.Count(out, " streaming ") != 2 || !strings.Contains(out, "Leader") {
@@ -201,10 +207,13 @@ func (c *kubeCluster) checkTool(tool, workMem string) {
 func (c *kubeCluster) checkRemove(tool string) {
 	c.t.Helper()
 	leader := c.awaitHealthy()
-	for _, n := range append(slices.DeleteFunc(slices.Clone(c.Nodes), func(n *testcluster.Node) bool { return n == leader }), leader) {
-		c.mustDo(n.Stop)
+	for _, n := range c.Nodes {
+		if n != leader {
+			c.mustDo(n.Stop)
+		}
 	}
-	c.cluster.run("sh", "-c", `printf '%s\nYes I am aware\n' "$3" | "$1" -c "$2" remove "$3"`,
+	c.mustDo(leader.Stop)
+	c.run("sh", "-c", `printf '%s\nYes I am aware\n' "$3" | "$1" -c "$2" remove "$3"`,
 		"sh", tool, leader.ConfigFile, c.Scope)
 	for _, name := range c.Kubernetes.Objects() {
 		if _, err := c.ns.Meta(c.t.Context(), c.ns.Objects, name); kubetest.Status(err) != http.StatusNotFound {

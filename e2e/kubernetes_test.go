@@ -31,12 +31,12 @@ func kubeSettings(failsafe bool) map[string]any {
 func TestKubernetes(t *testing.T) {
 	eachKubernetesKind(t, testcluster.EndpointsStore, func(t *testing.T, kind testcluster.Kind) {
 		c := startKubeCluster(t, testcluster.Options{Kind: kind, Dynamic: kubeSettings(false)})
-		c.run(t, "layout", func(c *kubeCluster) { c.awaitLayout(c.awaitHealthy()) })
-		c.run(t, "tanistctl", func(c *kubeCluster) { c.checkTool(c.Programs.Tanistctl(), "5MB") })
-		c.run(t, "the same pod takes over", samePodTakesOver)
-		c.run(t, "a replaced pod waits", replacedPodWaits)
-		c.run(t, "the leader dies", leaderOfPodsDies)
-		c.run(t, "remove", func(c *kubeCluster) { c.checkRemove(c.Programs.Tanistctl()) })
+		c.step(t, "layout", func(c *kubeCluster) { c.awaitLayout(c.awaitHealthy()) })
+		c.step(t, "tanistctl", func(c *kubeCluster) { c.checkTool(c.Programs.Tanistctl(), "5MB") })
+		c.step(t, "the same pod takes over", samePodTakesOver)
+		c.step(t, "a replaced pod waits", replacedPodWaits)
+		c.step(t, "the leader dies", leaderOfPodsDies)
+		c.step(t, "remove", func(c *kubeCluster) { c.checkRemove(c.Programs.Tanistctl()) })
 	})
 }
 
@@ -140,7 +140,7 @@ func TestKubernetesOutages(t *testing.T) {
 	eachKubernetesKind(t, testcluster.ConfigMapsStore, func(t *testing.T, kind testcluster.Kind) {
 		c := startKubeCluster(t, testcluster.Options{Kind: kind, Dynamic: kubeSettings(true), APIProxies: true})
 		for _, o := range c.outages() {
-			c.run(t, o.name, func(c *kubeCluster) {
+			c.step(t, o.name, func(c *kubeCluster) {
 				if o.thorough && !isThorough() {
 					c.t.Skip("set THOROUGH=1")
 				}
@@ -159,7 +159,7 @@ func TestKubernetesBudget(t *testing.T) {
 	t.Parallel()
 	c := startKubeCluster(t, testcluster.Options{Kind: testcluster.ConfigMapsStore, APIProxies: true})
 	for _, o := range c.outages() {
-		c.run(t, o.name, func(c *kubeCluster) {
+		c.step(t, o.name, func(c *kubeCluster) {
 			leader := c.awaitHealthy()
 			pid, _ := leader.Postmaster()
 			// The worst moment is just before a renewal, which comes every ten seconds.
