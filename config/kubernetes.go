@@ -180,7 +180,8 @@ func readKubernetesPorts(s *document.Section) []KubernetesPort {
 	var ports []KubernetesPort
 	names := map[string]bool{}
 	for i, item := range list {
-		e := &document.Section{Reader: s.Reader, Path: append(s.At("ports"), document.Item(i)), Known: map[string]bool{}}
+		path := append(s.At("ports"), document.Item(i))
+		e := &document.Section{Reader: s.Reader, Path: path, Known: map[string]bool{}}
 		var ok bool
 		if e.Values, ok = item.(map[string]any); !ok {
 			s.Reader.Fail(e.Path, "must be a mapping", hint)

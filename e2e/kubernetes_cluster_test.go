@@ -105,7 +105,8 @@ func (c *kubeCluster) checkPod(n *testcluster.Node, role string) error {
 	// Crunchy's operator searches the text.
 	for _, text := range []string{`"role":"` + role + `"`, `"state":"running"`, n.PGAddress(), n.RESTAddress()} {
 		if !strings.Contains(status, text) || !json.Valid([]byte(status)) || pod.Labels["role"] != role {
-			return fmt.Errorf("%s has the labels %v and the status %s; want %s, %s", n.Name, pod.Labels, status, role, text)
+			return fmt.Errorf("%s has the labels %v and the status %s; want %s, %s",
+				n.Name, pod.Labels, status, role, text)
 		}
 	}
 	return nil

@@ -13,8 +13,8 @@ import (
 )
 
 // TestKubernetesPatroni changes the image of a StatefulSet from Patroni to tanist and back, in
-// synchronous mode, under a writing client. In each mixed state, a leader of each program is killed.
-// patronictl is used on both programs, which also shows that awaitLayout describes Patroni.
+// synchronous mode, under a writing client. In each mixed state, a leader of each program is
+// killed. Each tool is used on the other's members, and awaitLayout must hold for both programs.
 func TestKubernetesPatroni(t *testing.T) {
 	kubetest.Require(t)
 	patroni, tanist := patroniPrograms(t), builtPrograms(t)

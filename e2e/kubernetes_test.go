@@ -86,10 +86,10 @@ func replacedPodWaits(c *kubeCluster) {
 	c.must(old.Start())
 	leader := c.awaitNewLeader(nil)
 	// The record is renewed before the annotation, by less than retry_timeout.
-	if waited := time.Since(renewed); waited < kubeTTL-3*time.Second || strings.Contains(old.Log()[before:], takeoverLine) {
-		c.t.Fatalf("%s leads %v after the last renewal of the deleted pod", leader.Name, waited)
-	} else {
-		c.t.Logf("%s leads %v after the last renewal of the deleted pod", leader.Name, waited.Round(time.Millisecond))
+	waited := time.Since(renewed).Round(time.Millisecond)
+	c.t.Logf("%s leads %v after the last renewal of the deleted pod", leader.Name, waited)
+	if waited < kubeTTL-3*time.Second || strings.Contains(old.Log()[before:], takeoverLine) {
+		c.t.Fatal("the leader key of the deleted pod was not left to expire")
 	}
 	c.awaitLayout(c.awaitHealthy())
 }
@@ -122,15 +122,22 @@ func (c *kubeCluster) outages() []apiOutage {
 			begin: func(ctx context.Context) error { return c.ns.Grant(ctx, nil) },
 			end:   func(ctx context.Context) error { return c.ns.Grant(ctx, kubetest.LeastRights(c.ns.Objects)) },
 		},
-		{name: "slow", words: "did not answer in time", begin: fault(testcluster.SlowAnswers(kubeTTL)), end: fault(nil)},
+		{
+			name: "slow", words: "did not answer in time",
+			begin: fault(testcluster.SlowAnswers(kubeTTL)), end: fault(nil),
+		},
 		{
 			name: "away", words: "cannot be reached",
 			begin: func(ctx context.Context) error { return k.Kill(ctx) }, end: k.Start,
 		},
-		{name: "overloaded", words: "refuses with 429", begin: fault(testcluster.TooManyRequests), end: fault(nil), thorough: true},
+		{
+			name: "overloaded", words: "refuses with 429", thorough: true,
+			begin: fault(testcluster.TooManyRequests), end: fault(nil),
+		},
 		{
 			name: "frozen", words: "the API server", thorough: true,
-			begin: func(context.Context) error { return k.Freeze() }, end: func(context.Context) error { return k.Thaw() },
+			begin: func(context.Context) error { return k.Freeze() },
+			end:   func(context.Context) error { return k.Thaw() },
 		},
 	}
 }
@@ -150,7 +157,7 @@ func TestKubernetesOutages(t *testing.T) {
 	})
 }
 
-// TestKubernetesBudget lets it fail for five seconds, at the default timeouts without failsafe mode.
+// TestKubernetesBudget lets it fail for five seconds, at the default settings.
 func TestKubernetesBudget(t *testing.T) {
 	if !isThorough() {
 		t.Skip("starts a cluster of its own: set THOROUGH=1")
@@ -213,7 +220,9 @@ func (c *kubeCluster) outlast(o apiOutage, duration time.Duration) {
 	c.mustDo(o.end)
 	c.awaitRenewal()
 	for _, n := range c.Nodes {
-		c.awaitAnswer(n, "/patroni", func(body string) bool { return !strings.Contains(body, string(finding.APIServerFails)) })
+		c.awaitAnswer(n, "/patroni", func(body string) bool {
+			return !strings.Contains(body, string(finding.APIServerFails))
+		})
 	}
 	c.checkStillLeads(leader, pid)
 	c.awaitLayout(leader)

@@ -49,9 +49,11 @@ func TestManifests(t *testing.T) {
 	labels := maps.Clone(k.Labels)
 	labels[k.ScopeLabel] = cfg.Scope
 	if !maps.Equal(labels, d.template.Metadata.Labels) || k.Namespace != d.Name || cfg.Name != pod.Name {
-		t.Errorf("the agent %s looks for %v in %s, and its pod has %v", cfg.Name, labels, k.Namespace, d.template.Metadata)
+		t.Errorf("the agent %s looks for %v in %s, and its pod has %v",
+			cfg.Name, labels, k.Namespace, d.template.Metadata)
 	}
-	for name, role := range map[string]string{"postgres": k.LeaderLabelValue, "postgres-replicas": k.FollowerLabelValue} {
+	roles := map[string]string{"postgres": k.LeaderLabelValue, "postgres-replicas": k.FollowerLabelValue}
+	for name, role := range roles {
 		var service struct {
 			Spec struct{ Selector map[string]string }
 		}
@@ -179,9 +181,9 @@ func (d *deployment) environment(pod *kubetest.Pod) (environ []string) {
 	for name, value := range d.template.Metadata.Labels {
 		fields["metadata.labels['"+name+"']"] = value
 	}
-	earlier := map[string]string{}
+	earlier, reference := map[string]string{}, regexp.MustCompile(`\$\(\w+\)`)
 	for _, e := range d.template.Spec.Containers[0].Env {
-		value := regexp.MustCompile(`\$\(\w+\)`).ReplaceAllStringFunc(e.Value, func(ref string) string { return earlier[ref] })
+		value := reference.ReplaceAllStringFunc(e.Value, func(ref string) string { return earlier[ref] })
 		if key := e.ValueFrom.SecretKeyRef.Key; key != "" {
 			value = "secret-of-" + key
 		}

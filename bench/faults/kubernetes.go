@@ -50,7 +50,8 @@ var kubernetesKinds = []kind{
 		recovery:    "the agent reads the new one", begin: rotateToken, end: nothingToUndo,
 	},
 	{
-		name: "controllers-restarted", component: stores, harmlessFor: longFault.to, durations: []durationRange{longFault},
+		name: "controllers-restarted", component: stores, harmlessFor: longFault.to,
+		durations:   []durationRange{longFault},
 		description: "the controller manager is restarted, and deletes Endpoints that have no Service",
 		recovery:    "it runs", begin: restartControllers, end: nothingToUndo,
 	},

@@ -45,7 +45,7 @@ func (a *app) configuration() (*config.Config, error) {
 	// The tool uses what it can read. Mistakes in sections that only the agent needs are left for
 	// the agent to report.
 	cfg, _, problems := config.Load(config.Options{Path: path, Environ: environ})
-	if path == "" && url == "" && (cfg == nil || !cfg.HasStore()) {
+	if path == "" && url == "" && (cfg == nil || !hasWholeStore(cfg)) {
 		if path, err = a.installedConfig(); err != nil {
 			return nil, err
 		}
@@ -66,7 +66,7 @@ func (a *app) configuration() (*config.Config, error) {
 			cfg.Consul.Token = config.Secret(strings.TrimSpace(token))
 		}
 	}
-	if !cfg.HasStore() {
+	if !hasWholeStore(cfg) {
 		if problems == nil {
 			problems = errNoConfig
 		}
@@ -75,6 +75,12 @@ func (a *app) configuration() (*config.Config, error) {
 	cfg.Ctl.Insecure = cfg.Ctl.Insecure || a.insecure
 	a.cfg = cfg
 	return cfg, nil
+}
+
+// hasWholeStore is HasStore, but Kubernetes also needs its labels. A pod's variables often have
+// only a part of that section, and members would not see an object that the tool made without them.
+func hasWholeStore(cfg *config.Config) bool {
+	return cfg.HasStore() && (cfg.Kubernetes == nil || cfg.Kubernetes.Labels != nil)
 }
 
 // configPath finds the configuration file, or returns "" if there is none. A file that was named

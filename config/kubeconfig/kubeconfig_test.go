@@ -142,7 +142,8 @@ func TestBypass(t *testing.T) {
 	port := func(s *server) int { return s.Listener.Addr().(*net.TCPAddr).Port }
 	service.endpoints.Store(new(fmt.Sprintf(`{"subsets": [`+subset+`,`+subset+`]}`, port(a), port(b))))
 	ask := asker(t, k, dir, io.Discard)
-	if first, second := ask(), ask(); min(first, second) != "200 a t HTTP/2.0" || max(first, second) != "200 b t HTTP/2.0" {
+	first, second := ask(), ask()
+	if min(first, second) != "200 a t HTTP/2.0" || max(first, second) != "200 b t HTTP/2.0" {
 		t.Fatalf("two connections: %s, %s", first, second)
 	}
 	service.endpoints.Store(new("garbage"))

@@ -126,7 +126,8 @@ func ParseEtcd(name string) (testcluster.Kind, error) {
 
 // ParseStore returns the kind of store with the given name.
 func ParseStore(name string) (testcluster.Kind, error) {
-	if all := slices.Concat(testcluster.Kinds, testcluster.KubernetesKinds); !slices.Contains(all, testcluster.Kind(name)) {
+	all := slices.Concat(testcluster.Kinds, testcluster.KubernetesKinds)
+	if !slices.Contains(all, testcluster.Kind(name)) {
 		return "", fmt.Errorf("there is no store %q (hint: %v)", name, all)
 	}
 	return testcluster.Kind(name), nil

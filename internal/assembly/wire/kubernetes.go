@@ -32,7 +32,9 @@ func ToolBackend(cfg *config.Config, connect Connect, logger *slog.Logger) (dcs.
 	return openKubernetes(&k, cfg.Scope, "", connect, logger)
 }
 
-func openKubernetes(k *config.Kubernetes, scope, pod string, connect Connect, logger *slog.Logger) (dcs.Backend, error) {
+func openKubernetes(
+	k *config.Kubernetes, scope, pod string, connect Connect, logger *slog.Logger,
+) (dcs.Backend, error) {
 	if connect == nil {
 		return nil, errors.New("this program has no client for Kubernetes " +
 			"(hint: set patroni.Config.Kubernetes to kubeconfig.Connect)")

@@ -221,7 +221,8 @@ func (k *Kubernetes) writeKubeconfig(dir, server, token string) error {
 		file: token, filepath.Join(dir, "kubeconfig"): k.plane.Kubeconfig(server, KubernetesNamespace, token, file),
 	} {
 		// A kubelet renames too, so that no reader sees a part.
-		if err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o644), os.Rename(path+".new", path)); err != nil {
+		err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o644), os.Rename(path+".new", path))
+		if err != nil {
 			return fmt.Errorf("write the credentials for Kubernetes: %w", err)
 		}
 	}

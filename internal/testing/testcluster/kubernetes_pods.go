@@ -66,7 +66,8 @@ func (k *Kubernetes) ReplacePod(ctx context.Context, n *Node) error {
 	if err := yaml.Unmarshal(text, &file); err != nil {
 		return err
 	}
-	if err := k.Namespace.Delete(ctx, kubetest.Pods, n.Name); err != nil && kubetest.Status(err) != http.StatusNotFound {
+	err = k.Namespace.Delete(ctx, kubetest.Pods, n.Name)
+	if err != nil && kubetest.Status(err) != http.StatusNotFound {
 		return err
 	}
 	labels := map[string]string{"application": "tanist", "cluster-name": file.Scope}
