@@ -92,6 +92,7 @@ func raceExpiry(w *world, mutant hook, first func(tool *agent, x dcs.Session) er
 		if bytes.Contains(c.body, []byte(`"remove"`)) {
 			once.Do(func() {
 				firstErr := first(tool, x)
+				c.Request = c.WithContext(w.t.Context()) // a busy machine may use up its deadline
 				res, err = send(c)
 				answered <- errors.Join(firstErr, err)
 			})

@@ -90,6 +90,13 @@ func (p *patch) growth() (n int) {
 	return n
 }
 
+func (p *patch) largestValue() (n int) {
+	for _, text := range p.set {
+		n = max(n, len(text))
+	}
+	return n
+}
+
 func (p *patch) operations(r api.Resource) []api.Operation {
 	at := "/data/"
 	if r == api.Endpoints {

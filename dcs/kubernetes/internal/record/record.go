@@ -148,16 +148,16 @@ func (r *Record) Apply(ctx context.Context, tx dcs.Txn, renewed string) (*State,
 	})
 }
 
-// reserve is the room that only writes under a session may use, so that members can join and lead
-// when the history has filled the record.
-const reserve = 64 << 10
+// reserve is the room for writes under a session, and for small values such as /sync. Members must
+// be able to join and lead when the history has filled the record.
+const reserve, smallValue = 64 << 10, 4 << 10
 
 func (r *Record) checkRoom(p *patch) error {
 	limit := 1<<20 - reserve
 	if r.Resource == api.Endpoints {
 		limit = 256<<10 - reserve
 	}
-	if size := p.on.size() + p.growth(); p.growth() > 0 && size > limit {
+	if size := p.on.size() + p.growth(); p.growth() > 0 && p.largestValue() > smallValue && size > limit {
 		return api.Failure("patch "+string(r.Resource)+"/"+r.Name, dcs.ErrUnavailable,
 			fmt.Errorf("it would have %d bytes, and there is room for %d", size, limit),
 			"max_timelines_history limits the history")
