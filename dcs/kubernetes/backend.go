@@ -31,6 +31,7 @@ type Backend struct {
 var (
 	_ dcs.Backend      = (*Backend)(nil)
 	_ dcs.QuietWatcher = (*Backend)(nil)
+	_ dcs.InPod        = (*Backend)(nil)
 	_ dcs.Remover      = (*Backend)(nil)
 )
 
@@ -198,8 +199,8 @@ func (b *Backend) RemoveCluster(ctx context.Context, prefix string) error {
 	return c.Remove(ctx)
 }
 
-// PodUID returns the uid of the pod Config.Name. The first answer stays, also when another pod gets
-// that name. It is empty for a tool.
+// PodUID implements dcs.InPod, for the pod Config.Name. The first answer stays, also when another
+// pod gets that name. It is empty for a tool.
 func (b *Backend) PodUID(ctx context.Context) (string, error) {
 	if b.cfg.Name == "" {
 		return "", nil

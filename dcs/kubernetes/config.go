@@ -25,8 +25,8 @@ type Config struct {
 	Namespace string
 	// Scope is the member's cluster. A tool may leave it empty, and reaches all clusters.
 	Scope string
-	// Name is that of the member and its pod. It is empty for a tool, which ends no sessions, writes
-	// no pod, and changes nothing when it reads.
+	// Name is that of the member and its pod. It is empty for a tool, which ends no sessions,
+	// writes no pod, and changes nothing when it reads.
 	Name string
 	// Labels select the pods and objects, together with ScopeLabel. New objects get them.
 	Labels map[string]string
@@ -125,7 +125,7 @@ func (c Config) checkLabels() (errs []error) {
 		switch {
 		case hasPrefix && (!dnsName.MatchString(prefix) || !labelValue.MatchString(rest)),
 			!hasPrefix && !labelValue.MatchString(name):
-			errs = append(errs, invalid(setting, name, "not a label's name: after an optional domain and '/', "+labelRule))
+			errs = append(errs, invalid(setting, name, "not a label's name: after any 'domain/', "+labelRule))
 		case value != "" && !labelValue.MatchString(value):
 			errs = append(errs, invalid(setting, value, "not a label's value: "+labelRule))
 		case changes && (selects || name == c.ScopeLabel):

@@ -46,11 +46,11 @@ func TestRequestsThatCannotBeAtomicAreRefused(t *testing.T) {
 	}
 	defer b.Close()
 	for want, tx := range map[string]dcs.Txn{
-		"below /service/SCOPE/":  {Do: []dcs.Write{{Key: "/other/demo/leader"}}},
-		"of one cluster":         {Do: []dcs.Write{{Key: folder + "a"}, {Key: "/service/other/a"}}},
-		"written twice":          {Do: []dcs.Write{{Key: folder + "a"}, {Key: folder + "a"}}},
-		"objects of their own":   {Do: []dcs.Write{{Key: folder + "config"}, {Key: folder + "sync"}}},
-		"with other keys or a s": {If: []dcs.Cond{{Key: folder + "leader"}}, Do: []dcs.Write{{Key: folder + "failover"}}},
+		"/service/SCOPE/": {Do: []dcs.Write{{Key: "/other/demo/leader"}}},
+		"of one cluster":  {Do: []dcs.Write{{Key: folder + "a"}, {Key: "/service/other/a"}}},
+		"written twice":   {Do: []dcs.Write{{Key: folder + "a"}, {Key: folder + "a"}}},
+		"of their own":    {Do: []dcs.Write{{Key: folder + "config"}, {Key: folder + "sync"}}},
+		"with other keys": {If: []dcs.Cond{{Key: folder + "leader"}}, Do: []dcs.Write{{Key: folder + "failover"}}},
 	} {
 		if _, err := b.Apply(t.Context(), tx); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)

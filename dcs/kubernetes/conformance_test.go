@@ -23,7 +23,8 @@ func TestConformance(t *testing.T) {
 				t.Cleanup(client.HTTP.CloseIdleConnections)
 				b, err := kubernetes.New(kubernetes.Config{
 					Client: client.HTTP, URL: client.URL, Namespace: ns.Name, Name: "a",
-					Scope: fmt.Sprintf("%.8x", sha256.Sum256([]byte(t.Name()))), UseEndpoints: kind == kubetest.Endpoints,
+					Scope:        fmt.Sprintf("%.8x", sha256.Sum256([]byte(t.Name()))),
+					UseEndpoints: kind == kubetest.Endpoints,
 				})
 				if err != nil {
 					t.Fatal(err)

@@ -70,7 +70,8 @@ var (
 	}, false, false}
 	release = step{"release", prepareLeader, func(ctx context.Context, a *agent, _ dcs.Cluster) error {
 		return a.Release(ctx, dcs.Release{
-			Leader: a.held.Leader, Member: a.data, Status: &dcs.Status{Optime: 9}, Sync: &dcs.Sync{Leader: "a", Standby: "last"},
+			Leader: a.held.Leader, Member: a.data, Status: &dcs.Status{Optime: 9},
+			Sync: &dcs.Sync{Leader: "a", Standby: "last"},
 		})
 	}, false, false}
 

@@ -154,7 +154,9 @@ func checkOutage(w *world, _ hook) error {
 	tool.bind("k", ttl)
 	observer.has("k")
 	outage := func() {
-		observer.link.set(func(call, sender) (*http.Response, error) { return reply(http.StatusServiceUnavailable, "") })
+		observer.link.set(func(call, sender) (*http.Response, error) {
+			return reply(http.StatusServiceUnavailable, "")
+		})
 		if err := observer.put("probe", nil); !errors.Is(err, dcs.ErrUnknown) {
 			w.t.Fatalf("a write that gets 503: %v", err)
 		}

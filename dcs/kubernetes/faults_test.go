@@ -57,7 +57,8 @@ func TestRefusals(t *testing.T) {
 		}, dcs.ErrUnavailable, []string{"refuses with 401", "token"}},
 		{"429", answer(429, "Too many requests, please try again later."), dcs.ErrUnavailable,
 			[]string{"refuses with 429", "overloaded"}},
-		{"504", answer(504, `{"kind":"Status","message":"Timeout"}`), dcs.ErrUnknown, []string{"fails with 504", "Timeout"}},
+		{"504", answer(504, `{"kind":"Status","message":"Timeout"}`), dcs.ErrUnknown,
+			[]string{"fails with 504", "Timeout"}},
 		{"a proxy's 404", answer(404, "no such page"), dcs.ErrUnavailable, []string{"404", "no such page"}},
 		{"a web server", answer(200, "{}"), dcs.ErrUnknown, []string{"not that of an API server"}},
 		{"away", func(call, sender) (*http.Response, error) {
@@ -206,7 +207,8 @@ func TestEachObjectDeleted(t *testing.T) {
 					[]any{"a", "b", before.Failsafe, before.Status, object == "config"})
 				a.load()
 				gate := w.annotations(w.gate)
-				w.expectEqual("mirrors", []string{gate["leader"], gate["failsafe"], w.annotations("demo-sync")["sync_standby"]},
+				w.expectEqual("mirrors",
+					[]string{gate["leader"], gate["failsafe"], w.annotations("demo-sync")["sync_standby"]},
 					[]string{"a", `{"a":"http://a/patroni"}`, "b"})
 				w.expectSubsets(w.pod("a"), defaultPort)
 			})

@@ -34,7 +34,8 @@ func (w *world) expectObject(name string, want map[string]string) {
 	delete(m.Annotations, "tanist")
 	if name != w.gate { // there it would keep the address out of the EndpointSlice
 		const keep = "control-plane.alpha.kubernetes.io/leader"
-		w.expectEqual(name+" survives a controller manager", m.Annotations[keep] != "", w.ns.Objects == kubetest.Endpoints)
+		w.expectEqual(name+" survives a controller manager",
+			m.Annotations[keep] != "", w.ns.Objects == kubetest.Endpoints)
 		delete(m.Annotations, keep)
 	}
 	for key, value := range m.Annotations {
@@ -108,7 +109,8 @@ func TestObjectsAreThoseOfPatroni(t *testing.T) {
 		w.expectObject("demo-failover", map[string]string{
 			"leader": "a", "member": "b", "scheduled_at": "2026-03-01T12:00:00+00:00",
 		})
-		w.expectEqual("the Service", w.meta(kubetest.Services, "demo-config").UID != "", w.ns.Objects == kubetest.Endpoints)
+		w.expectEqual("the Service",
+			w.meta(kubetest.Services, "demo-config").UID != "", w.ns.Objects == kubetest.Endpoints)
 
 		w.must(a.ClearFailover(ctx, a.load().Failover.Version))
 		w.expectObject("demo-failover", nil)
@@ -147,7 +149,9 @@ func TestRenewalIsTwoRequests(t *testing.T) {
 func TestKeysOfPatroniAreReadAndAdopted(t *testing.T) {
 	onBothKinds(t, func(t *testing.T, w *world) {
 		p, tool := w.patroni(), w.start("")
-		p.write("demo-config", kubetest.Object{"initialize": systemID, "config": `{"ttl":30}`, "history": `[[1,80,"x"]]`})
+		p.write("demo-config", kubetest.Object{
+			"initialize": systemID, "config": `{"ttl":30}`, "history": `[[1,80,"x"]]`,
+		})
 		p.lead("a")
 		p.write(w.gate, kubetest.Object{
 			"optime": "90", "slots": `{"a":80}`, "retain_slots": `["a", "p"]`, "failsafe": `{"p":"http://p/patroni"}`,
@@ -158,7 +162,10 @@ func TestKeysOfPatroniAreReadAndAdopted(t *testing.T) {
 		check := func(c dcs.Cluster, leader string, optime uint64) {
 			t.Helper()
 			w.expectEqual("keys",
-				[]any{c.LeaderName(), c.Initialize.SystemID, string(c.Config.Raw), c.History, c.Status, c.Failsafe, syncStandby(c)},
+				[]any{
+					c.LeaderName(), c.Initialize.SystemID, string(c.Config.Raw), c.History,
+					c.Status, c.Failsafe, syncStandby(c),
+				},
 				[]any{
 					leader, systemID, `{"ttl":30}`, dcs.History{{Timeline: 1, LSN: 80, Reason: "x"}},
 					dcs.Status{Optime: optime, Slots: map[string]uint64{"a": 80}, RetainSlots: []string{"a", "p"}},
@@ -166,7 +173,8 @@ func TestKeysOfPatroniAreReadAndAdopted(t *testing.T) {
 				})
 		}
 		check(first, "p", 90)
-		if m := first.Members; len(m) != 1 || m[0].Data.Role != dcs.RolePrimary || m[0].Meta.Session == first.Leader.Meta.Session {
+		if m := first.Members; len(m) != 1 || m[0].Data.Role != dcs.RolePrimary ||
+			m[0].Meta.Session == first.Leader.Meta.Session {
 			t.Errorf("members %+v, leader %+v", m, first.Leader)
 		}
 		p.take()
@@ -226,10 +234,13 @@ func TestMajorUpgrade(t *testing.T) {
 				c.LedSinceUpgrade() || c.Upgrade.Version <= before.Version {
 				t.Errorf("after the upgrade: %+v", c)
 			}
-			w.expectObject("demo-config", map[string]string{"initialize": newID, "config": `{"ttl":30}`, "history": "[]"})
+			w.expectObject("demo-config", map[string]string{
+				"initialize": newID, "config": `{"ttl":30}`, "history": "[]",
+			})
 			w.expectObject("demo-sync", map[string]string{"leader": "a", "quorum": "0"})
 			gate := w.annotations(w.gate)
-			w.expectEqual("the gate", []string{gate["leader"], gate["optime"], gate["failsafe"]}, []string{"", "", `{"a":"url"}`})
+			w.expectEqual("the gate", []string{gate["leader"], gate["optime"], gate["failsafe"]},
+				[]string{"", "", `{"a":"url"}`})
 			w.must(a.acquire(ctx, a.load()))
 			if c := tool.load(); !c.LedSinceUpgrade() {
 				t.Error("the acquire does not show")

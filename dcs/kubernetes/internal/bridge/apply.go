@@ -143,7 +143,7 @@ func (b *Bridge) applyDirect(ctx context.Context, tx dcs.Txn) (dcs.Applied, erro
 			continue
 		}
 		if err == nil && s.record.UID != "" {
-			// A snapshot has the record's version, by which callers tell whether it shows this write.
+			// Callers tell by the record's version whether a snapshot shows this write.
 			b.warn("cannot raise the version of "+b.names.record, b.record.Touch(ctx))
 		}
 		return dcs.Applied{Version: o.Version()}, err

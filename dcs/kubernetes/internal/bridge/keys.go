@@ -22,7 +22,8 @@ type view struct {
 func (v view) set(name string, from *api.Object, value []byte, session string) {
 	key := v.prefix + name
 	if delete(v.keys, key); value != nil {
-		v.keys[key] = dcs.Entry{Key: key, Value: value, Session: session, Version: from.Version(), Created: from.Version()}
+		at := from.Version()
+		v.keys[key] = dcs.Entry{Key: key, Value: value, Session: session, Version: at, Created: at}
 		v.outside[key] = true
 	}
 }

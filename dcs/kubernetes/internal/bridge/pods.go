@@ -33,7 +33,7 @@ func (b *Bridge) checkPods() {
 	}
 }
 
-// maintainPods keeps labels and status up to date. They grant nothing, so no renewal waits for them.
+// maintainPods keeps labels and status up to date. They grant nothing, so no renewal waits.
 func (b *Bridge) maintainPods(ctx context.Context) {
 	for {
 		select {

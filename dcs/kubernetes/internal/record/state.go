@@ -41,7 +41,7 @@ type State struct {
 	managed bool // the server tracks who wrote which entry, which doubles the size
 }
 
-// Decode reads a record. o is nil if there is none. Entries that it does not understand are ignored.
+// Decode reads a record. o is nil if there is none. It ignores entries that it does not know.
 func Decode(r api.Resource, o *api.Object) *State {
 	s := &State{UID: o.UID(), Version: o.Version(), Keys: map[string]dcs.Entry{}, TTLs: map[string]time.Duration{}}
 	if o == nil {
