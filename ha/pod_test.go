@@ -1,6 +1,7 @@
 package ha_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/tanist-ha/tanist/ha"
@@ -40,6 +41,31 @@ peer b standby lsn 0/90 nofailover failsafe-active`
 		}
 		if got := ha.Decide(s.Now, &s.View).Reason; string(got.Rule) != c.rule {
 			t.Errorf("keys of pod %q, read by pod %q: %+v, want %s", c.writer, c.reader, got, c.rule)
+		}
+	}
+}
+
+// The old pod may ask to be accepted after its replacement has acquired the key under their name.
+func TestFailsafeRefusesReplacedPod(t *testing.T) {
+	const situation = `me b
+local standby lsn 0/90 streaming
+leader a
+member a primary running
+failsafe on key a,b
+command failsafe a`
+	for asking, refused := range map[string]bool{"new": false, "old": true, "": false} {
+		s, err := hatest.ParseSituation(situation)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range s.View.Store.Cluster.Members {
+			s.View.Store.Cluster.Members[i].Data.TanistPod = "new"
+		}
+		s.View.Commands[0].Command = ha.Failsafe{Ask: ha.FailsafeAsk{Name: "a", Pod: asking}}
+		d := ha.Decide(s.Now, &s.View)
+		i := slices.IndexFunc(d.Do, func(a ha.Action) bool { _, ok := a.(ha.Reply); return ok })
+		if i < 0 || (d.Do[i].(ha.Reply).Refused != "") != refused {
+			t.Errorf("pod %q asks: %+v, want refused %v", asking, d.Do, refused)
 		}
 	}
 }

@@ -101,6 +101,7 @@ func failsafeRequest(now time.Time, v *state.View) state.FailsafeAsk {
 		ConnURL: v.Self.ConnURL,
 		APIURL:  v.Self.APIURL,
 		Slots:   map[string]uint64{},
+		Pod:     v.Store.Cluster.Pod,
 	}
 	if s := leaderStatus(now, v); s != nil {
 		a.Slots = s.Slots
@@ -126,9 +127,10 @@ func nextFailsafeRound(v *state.View) time.Time {
 	return at
 }
 
-// failsafeRefusal says why we do not accept the named leader. It is empty if we accept it.
-func failsafeRefusal(now time.Time, v *state.View, name string) string {
-	l, p := v.Store.Cluster.Leader, &v.Failsafe.Promise
+// failsafeRefusal says why we do not accept the leader that asks. It is empty if we accept it.
+func failsafeRefusal(now time.Time, v *state.View, ask state.FailsafeAsk) string {
+	name, l, p := ask.Name, v.Store.Cluster.Leader, &v.Failsafe.Promise
+	holder := v.LeaderMember()
 	switch {
 	case name == "" || name == v.Self.Name:
 		return "the name is missing, or mine"
@@ -138,6 +140,8 @@ func failsafeRefusal(now time.Time, v *state.View, name string) string {
 		return "I have asked for the leader key myself"
 	case l != nil && l.Name != name:
 		return "The leader key is held by " + l.Name
+	case holder != nil && ask.Pod != "" && holder.Data.TanistPod != ask.Pod:
+		return "The leader key is held by another pod of that name"
 	case l == nil && p.To != name && v.Before(now, p.Until):
 		return "I have accepted " + p.To
 	}

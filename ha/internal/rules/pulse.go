@@ -313,7 +313,7 @@ func pulsePromise(now time.Time, v *state.View) Verdict {
 			return act("failsafe_mode is off here",
 				state.Reply{Command: c.ID, Off: true, Refused: "failsafe_mode is off"})
 		}
-		if why := failsafeRefusal(now, v, cmd.Ask.Name); why != "" {
+		if why := failsafeRefusal(now, v, cmd.Ask); why != "" {
 			return act("not accepted as leader by failsafe mode: "+cmd.Ask.Name,
 				state.Reply{Command: c.ID, Refused: why})
 		}

@@ -14,6 +14,8 @@ type FailsafeAsk struct {
 	ConnURL string            `json:"conn_url"`
 	APIURL  string            `json:"api_url"`
 	Slots   map[string]uint64 `json:"slots"` // positions of its replication slots
+	// Pod is the uid of the leader's pod, if the store is Kubernetes.
+	Pod string `json:"tanist_pod,omitempty"`
 }
 
 // FailsafeAnswer is one member's response to a [FailsafeAsk], or the lack of one.

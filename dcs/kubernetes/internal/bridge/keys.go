@@ -58,7 +58,8 @@ func (b *Bridge) view(s state, pods map[string]*api.Object) view {
 		v.set(keyLeader, s.gate, []byte(a[lockLeader]), "lock-"+a[lockLeader]+"-"+a[lockAcquireTime])
 	}
 	for name, pod := range pods {
-		if _, ok := b.key(s, keyMembers+name); !ok && runsPatroni(pod) {
+		// The key of the last agent stays, as nobody ends its session. It must not hide a new pod.
+		if e, ok := b.key(s, keyMembers+name); runsPatroni(pod) && (!ok || isOfAnotherPod(e, pod)) {
 			// With the record's uid, the member counts as registered in a new one (safety 2.7).
 			session := fmt.Sprintf("pod-%.8s-%.8s", pod.UID(), s.record.UID)
 			v.set(keyMembers+name, pod, []byte(pod.Annotations()[podStatus]), session)
@@ -87,6 +88,23 @@ func runsPatroni(pod *api.Object) bool {
 	}
 	status := pod.Annotations()[podStatus]
 	return status != "" && (json.Unmarshal([]byte(status), &data) != nil || data.Tanist == "")
+}
+
+// isOfAnotherPod reports whether a member key was written in a pod that pod has replaced.
+func isOfAnotherPod(member dcs.Entry, pod *api.Object) bool {
+	var data struct {
+		Pod string `json:"tanist_pod"`
+	}
+	return json.Unmarshal(member.Value, &data) == nil && data.Pod != "" && data.Pod != pod.UID()
+}
+
+// saysPrimary reports whether the pod's status is that of a primary.
+func saysPrimary(pod *api.Object) bool {
+	var data struct {
+		Role dcs.Role `json:"role"`
+	}
+	err := json.Unmarshal([]byte(pod.Annotations()[podStatus]), &data)
+	return err == nil && (data.Role == dcs.RolePrimary || data.Role == "master")
 }
 
 // keys is the view, with versions that change only with the values. Patroni writes its leader

@@ -158,6 +158,10 @@ func (b *Bridge) leftovers(s state, pods map[string]*api.Object) map[string]stri
 		case name == b.Pod:
 		case status != "" && !isAlive && !runsPatroni(pod):
 			found[name] = ""
+		case runsPatroni(pod) && saysPrimary(pod):
+			// Its member would never expire, and each election would wait for that primary. A
+			// Patroni that lives writes its status again.
+			found[name] = ""
 		case b.Roles.showLeader(pod.Metadata.Labels):
 			found[name] = status
 		}
