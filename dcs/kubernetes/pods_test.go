@@ -79,7 +79,7 @@ func TestOnePodHasTheLabelAfterTheLeadersDeath(t *testing.T) {
 		w.must(b.acquire(t.Context(), b.load()))
 		w.awaitPod("b", primary, "running")
 		w.awaitPod("a", nil, "")
-		w.awaitPod("p", nil, "http://p/patroni")
+		w.awaitPod("p", nil, "") // or each election would wait for that primary
 		w.expectSubsets(w.pod("b"), defaultPort)
 	})
 }
@@ -119,6 +119,21 @@ func TestReplacedPodIsNotOurs(t *testing.T) {
 	uid, err := a.backend.PodUID(ctx)
 	w.must(err)
 	w.expectEqual("uid", uid, old.UID)
+}
+
+// On the way back to Patroni, nobody ends the session of the last agent.
+func TestLeftKeyHidesNoPatroni(t *testing.T) {
+	w := newWorld(t, kubetest.ConfigMaps)
+	last := w.start("p")
+	last.load() // learns its pod
+	last.publish(dcs.RoleReplica, dcs.StateStopping)
+	last.kill()
+	w.must(w.ns.Delete(t.Context(), kubetest.Pods, "p"))
+	delete(w.pods, "p")
+	w.patroni().register("replica")
+	if m := w.start("").load().Members; len(m) != 1 || m[0].Data.Tanist != "" || m[0].Data.State != dcs.StateRunning {
+		t.Errorf("members: %+v", m)
+	}
 }
 
 // countPodWrites counts those that were answered from now on.
