@@ -124,7 +124,7 @@ func TestReplacedPodIsNotOurs(t *testing.T) {
 // On the way back to Patroni, nobody ends the session of the last agent.
 func TestLeftKeyHidesNoPatroni(t *testing.T) {
 	w := newWorld(t, kubetest.ConfigMaps)
-	last := w.start("p")
+	last := w.join("p")
 	last.load() // learns its pod
 	last.publish(dcs.RoleReplica, dcs.StateStopping)
 	last.kill()
