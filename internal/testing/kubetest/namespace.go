@@ -93,6 +93,7 @@ func (ns *Namespace) Grant(ctx context.Context, rules []Rule) error {
 	if err := ns.Admin.Do(ctx, http.MethodPatch, ns.rbacPath("roles/member"), Object{"rules": rules}, nil); err != nil {
 		return err
 	}
+	const reviews = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 	question := Object{"spec": Object{
 		"user":               "system:serviceaccount:" + ns.Name + ":default",
 		"resourceAttributes": Object{"namespace": ns.Name, "group": "kubetest", "resource": "marks", "verb": mark},
@@ -101,7 +102,7 @@ func (ns *Namespace) Grant(ctx context.Context, rules []Rule) error {
 	defer ticker.Stop()
 	for ; ; <-ticker.C {
 		var review struct{ Status struct{ Allowed bool } }
-		err := ns.Admin.Do(ctx, http.MethodPost, "/apis/authorization.k8s.io/v1/subjectaccessreviews", question, &review)
+		err := ns.Admin.Do(ctx, http.MethodPost, reviews, question, &review)
 		if err != nil || review.Status.Allowed {
 			return err
 		}
