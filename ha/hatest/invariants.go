@@ -110,7 +110,7 @@ func (w *World) onPromoted(n *node) {
 	a := n.agent
 	// If the agent is gone, it is not known which peers it polled. In synchronous mode, a standby
 	// that is ahead may have rows that were never acknowledged.
-	if a == nil || w.hasProfile(Synchronous) {
+	if a == nil || w.isSynchronous() {
 		return
 	}
 	for _, e := range a.standbysAtDecision {

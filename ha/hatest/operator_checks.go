@@ -11,7 +11,7 @@ import (
 // checkOperatorIntent checks that an action respects the pauses, tags and schedules that operators
 // have set. It skips embedders' stories, whose rules may decide otherwise.
 func (w *World) checkOperatorIntent(a *agent, action ha.Action) {
-	if !w.hasProfile(Operators) && !w.hasProfile(Synchronous) &&
+	if !w.hasProfile(Operators) && !w.isSynchronous() &&
 		!w.hasProfile(Combined) && !w.hasProfile(StandbyCluster) {
 		return
 	}

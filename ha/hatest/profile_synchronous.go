@@ -196,7 +196,7 @@ type waitingCommit struct {
 }
 
 func (w *World) addWaitingCommit(n *node, row int) {
-	if w.hasProfile(Synchronous) {
+	if w.isSynchronous() {
 		commit := waitingCommit{row, n.server.Position().LSN, n, n.server.PID(), w.clock.Now}
 		w.waitingCommits = append(w.waitingCommits, commit)
 	}
@@ -214,7 +214,7 @@ func (n *node) observe() postgres.Observation {
 // acknowledgeCommits acknowledges the commits that have reached enough standbys. Without /sync
 // nothing is guaranteed, not even for rows that were acknowledged before.
 func (w *World) acknowledgeCommits() {
-	if !w.hasProfile(Synchronous) {
+	if !w.isSynchronous() {
 		return
 	}
 	key := w.syncKey()
@@ -293,7 +293,7 @@ func (w *World) checkSyncKeyRestored(a *agent, e ha.Event) {
 	}
 	_, acquired := e.(ha.Acquired)
 	_, released := e.(ha.Released)
-	if !w.hasProfile(Synchronous) || !acquired && !released {
+	if !w.isSynchronous() || !acquired && !released {
 		return
 	}
 	o := a.n.server.Observe()
@@ -325,4 +325,9 @@ func (w *World) checkNoCommitWaits() {
 		w.violate("a commit on %s has waited for %.0f s, with the faults over: %s",
 			oldest.node.name, w.clock.Now.Sub(oldest.at).Seconds(), w.describeNodes())
 	}
+}
+
+// isSynchronous reports whether commits may wait for standbys in this run.
+func (w *World) isSynchronous() bool {
+	return w.hasProfile(Synchronous) || w.opts.Profile == routed && strings.Contains(w.opts.Config, "synchronous_mode")
 }
