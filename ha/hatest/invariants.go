@@ -160,6 +160,7 @@ func (w *World) snapshotStandbys(a *agent) {
 // areDisconnected reports whether two nodes cannot talk, or could not a moment ago.
 func (w *World) areDisconnected(a, b *node) bool {
 	return a.cut[b.name] || b.cut[a.name] || a.storeCut || b.storeCut ||
+		w.clock.Now.Before(a.deposedReplyUntil) || // it loses its session as if it were cut off
 		w.clock.Now.Before(a.pausedUntil) || w.clock.Now.Before(b.pausedUntil)
 }
 
