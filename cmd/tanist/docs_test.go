@@ -33,8 +33,11 @@ func TestExamplesOfThePages(t *testing.T) {
 			}
 			seen[name] = true
 			check := checkExample
-			if name == "pgbouncer" {
+			switch name {
+			case "pgbouncer":
 				check = checkPgBouncerExample
+			case "workstation":
+				check = checkWorkstationExample
 			}
 			t.Run(name, func(t *testing.T) { check(t, m[1]) })
 		}
@@ -81,6 +84,17 @@ func checkPgBouncerExample(t *testing.T, text string) {
 	cmd.SetArgs([]string{"route", "pgbouncer", "--validate-config", file})
 	if err := cmd.Execute(); err != nil {
 		t.Error(err)
+	}
+}
+
+// checkWorkstationExample checks a file for tanistctl alone, which describes no member.
+func checkWorkstationExample(t *testing.T, text string) {
+	file := filepath.Join(t.TempDir(), "tanistctl.yml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, warnings, err := config.Load(config.Options{Path: file}); err != nil || len(warnings) > 0 {
+		t.Errorf("%v, %v", warnings, err)
 	}
 }
 
