@@ -57,8 +57,8 @@ func missedGoals(r Result, all []Result) []string {
 
 func printResults(out io.Writer, all []Result) {
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw,
-		"store\tmembers\tload\tleader req/min\tstandby req/min\tper member\tkB sent/min\tkB received/min\tagent MB\tCPU s/min\tverdict")
+	fmt.Fprintln(tw, "store\tmembers\tload\tleader req/min\tstandby req/min\tper member\t"+
+		"kB sent/min\tkB received/min\tagent MB\tCPU s/min\tverdict")
 	for _, r := range all {
 		load, verdict := "idle", "PASS"
 		if r.Writer {

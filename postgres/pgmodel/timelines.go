@@ -47,10 +47,7 @@ func (s *Server) dropPassedFork() {
 	if !child || !passed || slices.ContainsFunc(s.wal, func(r Record) bool { return r.tl > reached }) {
 		return
 	}
-	maps.DeleteFunc(s.historyFiles, func(t postgres.Timeline, _ postgres.History) bool {
-		return t > reached && t <= s.target
-	})
-	s.target = reached
+	s.lowerTarget(reached)
 }
 
 // dropUnreached removes the histories of timelines of which nothing is here, as the real executor
@@ -60,6 +57,11 @@ func (s *Server) dropUnreached() {
 	if reached >= s.target {
 		return
 	}
+	s.lowerTarget(reached)
+}
+
+// lowerTarget makes reached the target, and removes the histories that led beyond it.
+func (s *Server) lowerTarget(reached postgres.Timeline) {
 	maps.DeleteFunc(s.historyFiles, func(t postgres.Timeline, _ postgres.History) bool {
 		return t > reached && t <= s.target
 	})

@@ -481,7 +481,8 @@ func followStuck(now time.Time, v *state.View) Verdict {
 	case v.IsStandby() && leaderLacksNeededWAL(v) && !v.Settings.Postgres.RemoveOnDiverged:
 		return waitAndObserve(now, v, time.Second,
 			"the leader no longer has the WAL that this standby needs; run: "+reinitCommand(v))
-	case v.IsStandby() && leaderLacksNeededWAL(v) && v.Rejoin.Lineage != nil: // no wipe without its answer
+	case v.IsStandby() && leaderLacksNeededWAL(v) && v.Rejoin.Lineage != nil:
+		// The wipe needs the leader's answer. Without one, the server would only start again.
 		return act("the leader no longer has the WAL that this standby needs: stopping the server to reinitialize it",
 			fastStop(now, v, state.WhyRejoin))
 	case !isStalledForLong(now, v):

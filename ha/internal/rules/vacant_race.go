@@ -113,7 +113,7 @@ func lastLeaderMayBeGuarded(l *state.Vacancy) bool {
 // too far itself. The candidate that a standby leader makes way for need not be the furthest.
 func vacantBehind(now time.Time, v *state.View) Verdict {
 	if switchesStandbyLeader(v) && isRequestedCandidate(now, v) {
-		return pass("we are the named candidate, and the remote primary has all WAL")
+		return pass("the last standby leader has made way for this node")
 	}
 	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(now, v, v.Vacancy.Since, self)

@@ -13,7 +13,8 @@ import (
 
 // ErrNoStore says that the configuration names no store.
 var ErrNoStore = errors.New(
-	"can not find suitable configuration of distributed configuration store; available: etcd3, consul, zookeeper, exhibitor, embedetcd, kubernetes",
+	"can not find suitable configuration of distributed configuration store; " +
+		"available: etcd3, consul, zookeeper, exhibitor, embedetcd, kubernetes",
 )
 
 // Backend opens the store that cfg names, or fails with ErrNoStore. Nothing is sent before the
