@@ -174,6 +174,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 		return 2, err
 	}
 	defer rows.Close()
+	ticks := readCPUTicks()
 	results, err := measureAll(ctx, o, chosen, rows, out, errOut)
 	var verdicts []verdict
 	var comparisons []comparison
@@ -187,6 +188,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 	printBaselineTable(out, chosen, results)
 	printSteps(out, chosen, results)
 	printLoad(out, results)
+	printStolen(out, ticks)
 	if o.sabotage != "" && !reportSabotage(out, verdicts) {
 		return 3, err
 	}
