@@ -23,7 +23,7 @@ func TestKubernetesPatroni(t *testing.T) {
 			r := &rollout{kubeCluster: startKubeCluster(t, testcluster.Options{
 				Programs: patroni, Kind: kind, Dynamic: map[string]any{
 					"ttl": 20, "loop_wait": 2, "retry_timeout": 5, "failsafe_mode": true,
-					"synchronous_mode": true, "synchronous_node_count": 2,
+					"synchronous_mode": true, "synchronous_node_count": 2, // see rollout.setCopies
 				},
 			})}
 			r.ledger = r.startLedger(r.awaitHealthy())
@@ -70,10 +70,39 @@ func (r *rollout) handOver(to *testcluster.Node) {
 
 func (r *rollout) killAsLeader(n *testcluster.Node) {
 	r.handOver(n)
+	r.setCopies(1)
+	synchronous := r.awaitOnlySynchronous(n)
 	r.mustDo(n.KillHost)
 	next := r.awaitNewLeader(n)
+	if next != synchronous {
+		r.t.Fatalf("%s has taken over from %s, but /sync named only %s", next.Name, n.Name, synchronous.Name)
+	}
 	r.must(n.Start())
+	r.awaitHealthy()
+	r.setCopies(2)
 	r.awaitWorking(n.Name + " was killed, and " + next.Name + " has taken over")
+}
+
+// setCopies sets synchronous_node_count. With two, either standby may be the candidate of a
+// switchover. With one, an election has to heed /sync, whichever program wrote it.
+func (r *rollout) setCopies(n int) {
+	r.mustDo(func(ctx context.Context) error {
+		return r.PatchConfig(ctx, map[string]any{"synchronous_node_count": n})
+	})
+}
+
+// awaitOnlySynchronous returns the standby that /sync names, once it names only one.
+func (r *rollout) awaitOnlySynchronous(leader *testcluster.Node) (standby *testcluster.Node) {
+	r.await("/sync names one standby", func() (err error) {
+		for _, standby = range r.Nodes {
+			want := map[string]string{"leader": leader.Name, "sync_standby": standby.Name}
+			if err = r.checkAnnotations(r.Kubernetes.Objects()[2], want); err == nil {
+				break
+			}
+		}
+		return err
+	})
+	return standby
 }
 
 // awaitWorking waits until both standbys are synchronous, and rows are written.
