@@ -30,7 +30,7 @@ func (c Connector) Connect(ctx context.Context, p postgres.ConnectParams) (postg
 		return nil, err
 	}
 	life, end := context.WithCancel(context.Background())
-	config.DialFunc = c.dialer(life)
+	config.DialFunc = reuseDeclined(c.dialer(life))
 	if c.Dial != nil {
 		config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 	}

@@ -96,6 +96,7 @@ func TestDriver(t *testing.T) {
 		c := pgtest.Init(t, binDir)
 		c.Start(t)
 		t.Run("sql", func(t *testing.T) { testSQL(t, c) })
+		t.Run("declined TLS", func(t *testing.T) { testDeclinedTLS(t, c) })
 		t.Run("unix socket", func(t *testing.T) {
 			p := params(c)
 			p.Conninfo["host"] = c.SocketDir
