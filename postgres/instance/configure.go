@@ -97,16 +97,16 @@ func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 	if err := r.Signal(unix.SIGHUP); err != nil {
 		return err
 	}
-	return i.awaitReload(ctx, r, before)
+	return awaitReload(ctx, r, i.localConn.Query, before)
 }
 
 // awaitReload waits until the load time differs from before. It also returns if the agent is locked
 // out, which proves that the server has loaded a new pg_hba.conf.
-func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before string) error {
+func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, before string) error {
 	poll := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	var lastErr error
 	for poll.Wait(ctx, r.Ended) {
-		now, err := configLoadTime(ctx, i.localConn.Query)
+		now, err := configLoadTime(ctx, query)
 		if err == nil && now != before {
 			return nil
 		}
@@ -121,7 +121,9 @@ func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before strin
 	return fmt.Errorf("reload: the server has not read its configuration: %w", context.Cause(ctx))
 }
 
-// configLoadTime queries when the postmaster read its configuration. It needs a new connection.
+// configLoadTime queries when the configuration was read: by the postmaster, if the session is new.
+// An older session reads it on the postmaster's signal. From then on, the postmaster accepts no
+// connection before it has loaded pg_hba.conf too.
 func configLoadTime(ctx context.Context, query conf.QueryFunc) (string, error) {
 	rows, err := query(ctx, "SELECT extract(epoch FROM pg_conf_load_time())")
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // A standby that loses its stream tries again at once, is refused by a primary that restarts, and
@@ -76,64 +75,47 @@ func (i *Instance) awaitChildExit(ctx context.Context, pid int) error {
 func (i *Instance) resumeStream(ctx context.Context, r *process.Run) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, lostStreamPatience)
 	defer cancel()
-	var local postgres.Conn
 	for lost := time.Now(); ; {
 		pause := proc.Backoff{Next: min(max(time.Since(lost)/8, shortestProbePause), longestProbePause)}
 		if !pause.Wait(ctx, r.Ended) {
 			return 0, errors.New("the server has ended, or its upstream has not returned")
 		}
-		state, err := i.probeUpstream(ctx)
+		ready, err := i.probeUpstream(ctx)
 		if err != nil {
 			return 0, err
 		}
-		if state != upstreamAway && local == nil { // while the upstream starts, commits wait anyway
-			if local, err = i.localConn.Connect(ctx, session.ShortTimeout); err != nil {
-				return 0, fmt.Errorf("connect: %w", err)
-			}
-			defer sqlresult.Close(local)
-		}
-		if state == upstreamReady {
-			return i.wakeOnce(ctx, r, local)
+		if ready {
+			return i.wakeOnce(ctx, r)
 		}
 	}
 }
 
-// upstreamState says how a WAL receiver would fare now.
-type upstreamState int
-
-const (
-	upstreamAway     upstreamState = iota // it does not answer, or is not yet the primary
-	upstreamStarting                      // it answers, but admits nobody
-	upstreamReady
-)
-
 // probeUpstream logs in as the WAL receiver does. An error means that waiting does not help. It
 // reads the settings each time, as the upstream may change meanwhile.
-func (i *Instance) probeUpstream(ctx context.Context) (upstreamState, error) {
+func (i *Instance) probeUpstream(ctx context.Context) (ready bool, err error) {
 	_, stream := i.conf.Current()
 	to, err := postgres.ParseConninfo(stream.Conninfo)
 	if err != nil {
-		return upstreamAway, fmt.Errorf("read primary_conninfo: %w", err)
+		return false, fmt.Errorf("read primary_conninfo: %w", err)
 	}
 	u := postgres.Upstream{Host: to["host"], Primary: to["target_session_attrs"] == "primary"}
 	if u.Port, err = strconv.Atoi(to["port"]); err != nil || u.Host == "" {
-		return upstreamAway, errors.New("the server has no upstream")
+		return false, errors.New("the server has no upstream")
 	}
 	conn, err := i.openUpstream(ctx, &u)
 	switch {
 	case err == nil:
-	case sqlresult.Code(err) == "":
-		return upstreamAway, nil
-	case isServerRestarting(err):
-		return upstreamStarting, nil
+	case sqlresult.Code(err) == "" || isServerRestarting(err):
+		return false, nil
 	default:
-		return upstreamAway, fmt.Errorf("connect to the upstream: %w", err)
+		return false, fmt.Errorf("connect to the upstream: %w", err)
 	}
 	defer sqlresult.Close(conn)
-	if standby, err := inHotStandby(ctx, conn); err == nil && (!standby || !u.Primary) {
-		return upstreamReady, nil
+	if !u.Primary {
+		return true, nil
 	}
-	return upstreamAway, nil
+	standby, err := inHotStandby(ctx, conn)
+	return err == nil && !standby, nil
 }
 
 // receiverQuery selects the startup process if it sleeps before its next attempt, the WAL receiver,
@@ -147,11 +129,12 @@ FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver r ON true`
 // wakeOnce ends the sleep of the startup process, and returns the pid of a WAL receiver that works.
 // A signal before the sleep would be used up by the wait for the refused receiver. A receiver that
 // fails at once does not count, or each failure would lead to the next attempt.
-func (i *Instance) wakeOnce(ctx context.Context, r *process.Run, conn postgres.Conn) (int, error) {
+func (i *Instance) wakeOnce(ctx context.Context, r *process.Run) (int, error) {
 	var first postgres.LSN
 	var woken time.Time
+	query := i.observer.Borrow(r)
 	for poll := (proc.Backoff{Next: shortestProbePause, Limit: 500 * time.Millisecond}); ; {
-		rows, err := conn.Query(ctx, receiverQuery)
+		rows, err := query(ctx, receiverQuery)
 		if err != nil {
 			return 0, fmt.Errorf("query the WAL receiver: %w", err)
 		}

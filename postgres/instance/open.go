@@ -8,9 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // open carries out TaskOpen. It puts the real pg_hba.conf in place and waits until the server has
@@ -23,12 +21,8 @@ func (i *Instance) open(ctx context.Context) error {
 	if !i.conf.Closed() {
 		return nil
 	}
-	conn, err := i.localConn.Connect(ctx, session.ShortTimeout) // one connection for both queries: clients are waiting
-	if err != nil {
-		return err
-	}
-	defer sqlresult.Close(conn)
-	before, err := configLoadTime(ctx, conn.Query)
+	query := i.observer.Borrow(r) // clients are waiting
+	before, err := configLoadTime(ctx, query)
 	if err != nil {
 		return err
 	}
@@ -40,7 +34,7 @@ func (i *Instance) open(ctx context.Context) error {
 	if err := i.conf.BeginOpening(); err != nil {
 		return err
 	}
-	if problem, err := conf.HBAProblem(ctx, conn.Query); err == nil && problem != "" {
+	if problem, err := conf.HBAProblem(ctx, query); err == nil && problem != "" {
 		// the server would keep the rules that it has
 		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), closeAgain())
 	}
@@ -52,7 +46,7 @@ func (i *Instance) open(ctx context.Context) error {
 		return err
 	}
 	i.conf.EndOpening()
-	if err := i.awaitReload(ctx, r, before); err != nil {
+	if err := awaitReload(ctx, r, query, before); err != nil {
 		return err
 	}
 	i.conf.DropSaved()

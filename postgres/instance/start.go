@@ -27,12 +27,12 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	defer end.Close()
 	s, _ := i.conf.Current()
 	from, isFallback := i.conf.Startable(s)
-	i.prepareAccessRules(t)
 	i.conf.MakeStatsFolder(ctx)
 	l := process.Launch{
-		Args:  i.conf.ServerArguments(from, control, !t.AsPrimary),
-		Kills: kills,
-		Locks: i.conf.SocketLocks(ctx),
+		Args:    i.conf.ServerArguments(from, control, !t.AsPrimary),
+		Kills:   kills,
+		Locks:   i.conf.SocketLocks(ctx),
+		Prepare: func() { i.prepareAccessRules(t) },
 	}
 	if t.AsPrimary {
 		l.Launcher = i.cfg.Launcher

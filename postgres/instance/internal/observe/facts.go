@@ -18,7 +18,12 @@ import (
 // The last column writes a small record while commits wait for a standby. A standby that has just
 // become synchronous releases them only after it receives something, and waiting sessions write
 // nothing.
-const factsQuery = `SELECT rec.y,
+//
+// The WITH clause stands in for the view of the same name, which would be planned and read anew for
+// each use. That is a third of what the first observation of a server costs.
+const factsQuery = `WITH pg_stat_activity AS MATERIALIZED
+ (SELECT pid, backend_type, wait_event FROM pg_stat_get_activity(NULL))
+SELECT rec.y,
  CASE WHEN NOT rec.y THEN ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::bigint END,
  CASE WHEN NOT rec.y THEN pg_current_wal_flush_lsn() END,
  pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(),
@@ -42,7 +47,8 @@ const factsQuery = `SELECT rec.y,
  (SELECT bool_and(coalesce(a.wait_event ~ ` + idleEvents + `, false)) FROM pg_stat_activity a
   WHERE a.backend_type = 'checkpointer' AND NOT (` + commitsWait +
 	` AND current_setting('synchronous_standby_names') <> '')
-   OR a.pid IN (SELECT pid FROM pg_stat_replication WHERE state = 'streaming' AND sync_priority > 0)) IS NOT FALSE,
+   OR a.pid IN (SELECT pid FROM pg_stat_get_wal_senders() WHERE state = 'streaming' AND sync_priority > 0))
+  IS NOT FALSE,
  (SELECT max(pid) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
  json_build_object('Clients', (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'),
   'Room', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
@@ -109,18 +115,23 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 			}
 			return facts, nil
 		}
-		if !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && session.EndedByServer(err) {
-			// Notify now, and not after this observation: a server that reinitializes may be slow
-			// to respond.
-			e.notifySessionLost()
-		}
 		if sqlresult.Code(err) != postgres.CodeQueryCanceled {
-			e.closeConn()
+			e.dropBroken(ctx, err)
 		}
 		if !again || ctx.Err() != nil {
 			return nil, fmt.Errorf("query: %w", err)
 		}
 	}
+}
+
+// dropBroken closes the persistent connection, on which a query has failed with err. e.mu is held.
+func (e *Observer) dropBroken(ctx context.Context, err error) {
+	if !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && session.EndedByServer(err) {
+		// Notify now, and not after this observation: a server that reinitializes may be slow to
+		// respond.
+		e.notifySessionLost()
+	}
+	e.closeConn()
 }
 
 // query runs factsQuery on the current connection. A reused one responds quickly or is dead, so it
