@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"context"
 	"os"
 	"testing"
 
@@ -78,4 +79,24 @@ func TestCrashedPrimaryComesBackClosed(t *testing.T) {
 			t.Errorf("after %s: closed %v, a client gets %q", next, n.observe().Held, login())
 		}
 	}
+}
+
+// TestOpeningUsesAnOlderSession: that session shows neither a cancellation nor a lockout by itself.
+func TestOpeningUsesAnOlderSession(t *testing.T) {
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
+	n.eventually("it answers", func(o postgres.Observation) bool { return o.SQL != nil })
+
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := n.Run(cancelled, postgres.Task{Kind: postgres.TaskOpen}, nil); err == nil || !n.observe().Held {
+		t.Fatalf("a cancelled task has opened the server: error %v", err)
+	}
+
+	s, _ := n.conf.Current()
+	s.HBA = []string{"local all all reject", "host all all all reject"}
+	n.conf.Set(s)
+	n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
+	n.eventually("the lockout is reported", func(o postgres.Observation) bool { return o.LockedOut != "" })
 }

@@ -38,6 +38,9 @@ func (i *Instance) open(ctx context.Context) error {
 		// the server would keep the rules that it has
 		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), closeAgain())
 	}
+	if ctx.Err() != nil { // the file may be unchecked
+		return errors.Join(context.Cause(ctx), closeAgain())
+	}
 	if err := i.conf.EnableArchiving(); err != nil {
 		return errors.Join(err, closeAgain())
 	}
@@ -51,6 +54,7 @@ func (i *Instance) open(ctx context.Context) error {
 	}
 	i.conf.DropSaved()
 	i.conf.BackUpConf()
+	i.localConn.CheckLogin() // the real rules may exclude the agent, whose session is older
 	i.log.Info("opened the server for clients", "hba", filepath.Base(i.conf.HBAPath()))
 	return nil
 }

@@ -27,12 +27,12 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	defer end.Close()
 	s, _ := i.conf.Current()
 	from, isFallback := i.conf.Startable(s)
+	i.prepareAccessRules(t) // before the process exists: from then on, Configure writes these files too
 	i.conf.MakeStatsFolder(ctx)
 	l := process.Launch{
-		Args:    i.conf.ServerArguments(from, control, !t.AsPrimary),
-		Kills:   kills,
-		Locks:   i.conf.SocketLocks(ctx),
-		Prepare: func() { i.prepareAccessRules(t) },
+		Args:  i.conf.ServerArguments(from, control, !t.AsPrimary),
+		Kills: kills,
+		Locks: i.conf.SocketLocks(ctx),
 	}
 	if t.AsPrimary {
 		l.Launcher = i.cfg.Launcher

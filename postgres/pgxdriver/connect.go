@@ -30,7 +30,10 @@ func (c Connector) Connect(ctx context.Context, p postgres.ConnectParams) (postg
 		return nil, err
 	}
 	life, end := context.WithCancel(context.Background())
-	config.DialFunc = reuseDeclined(c.dialer(life))
+	var declined declinedSockets
+	defer declined.close()
+	config.DialFunc = declined.dialer(c.dialer(life))
+	config.LookupFunc = withoutDuplicates(config.LookupFunc)
 	if c.Dial != nil {
 		config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 	}

@@ -12,29 +12,43 @@ import (
 // that clients wait for. A new session costs a process, a login and cold caches: about 15 ms.
 func (e *Observer) Borrow(r *process.Run) conf.QueryFunc {
 	return func(ctx context.Context, query string) ([][]*string, error) {
-		if rows, asked, err := e.queryKept(ctx, r, query); asked {
-			return rows, err
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
 		}
-		return e.LocalConn.Query(ctx, query)
+		// The query outlives ctx: cancelling it would end the session, which looks like a crash.
+		done := make(chan *keptResult, 1)
+		e.Life.Go(func(life context.Context) { done <- e.queryKept(life, r, query) })
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case result := <-done:
+			if result == nil {
+				return e.LocalConn.Query(ctx, query)
+			}
+			return result.rows, result.err
+		}
 	}
 }
 
-// queryKept sends a query over the persistent connection. asked is false if there is no working one.
-func (e *Observer) queryKept(
-	ctx context.Context, r *process.Run, query string,
-) (rows [][]*string, asked bool, err error) {
+// keptResult is the server's answer on the persistent connection.
+type keptResult struct {
+	rows [][]*string
+	err  error
+}
+
+// queryKept sends a query over the persistent connection. It returns nil if there is none that works.
+func (e *Observer) queryKept(ctx context.Context, r *process.Run, query string) *keptResult {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.conn == nil || e.postmaster != r.ID || ctx.Err() != nil {
-		return nil, false, nil
+	if e.conn == nil || e.postmaster != r.ID {
+		return nil
 	}
-	// A cancelled query would end the session, which looks like the crash of a backend.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), session.ShortTimeout)
+	ctx, cancel := context.WithTimeout(ctx, session.ShortTimeout)
 	defer cancel()
-	rows, err = e.conn.Query(ctx, query)
-	if err == nil || !session.EndedByServer(err) {
-		return rows, true, err
+	rows, err := e.conn.Query(ctx, query)
+	if err != nil && session.EndedByServer(err) {
+		e.dropBroken(ctx, err)
+		return nil
 	}
-	e.dropBroken(ctx, err)
-	return nil, false, nil
+	return &keptResult{rows, err}
 }

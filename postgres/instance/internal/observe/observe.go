@@ -141,6 +141,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.Postmaster = &postgres.Postmaster{PID: r.ID.PID, Start: r.ID.Start}
 	o.PromotionAsked = d.promotionRequested == r.ID
 	facts, older, err := e.requestFacts(ctx, r, d.status)
+	o.Held = o.Held || e.Conf.Held() // it may have been closed and started meanwhile
 	switch {
 	case err == nil:
 		o.SQL, o.Older, o.Accepting = facts, older, postgres.AcceptingYes

@@ -27,9 +27,6 @@ type Launch struct {
 	// Recovers means that the server is ready only when its recovery has ended, and not while it
 	// recovers without accepting connections (hot_standby off).
 	Recovers bool
-	// Prepare, if set, has returned before PostgreSQL runs. With a launcher, it overlaps the start of
-	// the process that waits for the guard.
-	Prepare func()
 }
 
 // Start starts the postmaster and returns when it accepts connections. If ctx ends before, or Kill
@@ -53,7 +50,7 @@ func (k *Supervisor) Start(ctx context.Context, l Launch, phase func(postgres.Ph
 		return nil, errors.Join(errors.New("the server was killed while it was being started"), k.abandon(r))
 	}
 	phase(postgres.Phase{Name: postgres.PhaseStarting})
-	backoff := proc.Backoff{Next: 2 * time.Millisecond, Limit: 2 * time.Millisecond}
+	backoff := proc.Backoff{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
 	for began := time.Now(); ; {
 		if time.Since(began) > time.Second {
 			backoff.Limit = 20 * time.Millisecond // a long recovery
@@ -99,15 +96,9 @@ func (k *Supervisor) spawn(ctx context.Context, l Launch, log *os.File) (*Run, e
 		return nil, err
 	}
 	defer g.close()
-	if l.Prepare != nil && g == nil {
-		l.Prepare()
-	}
 	r, err := k.fork(l, g, null, log)
 	if err != nil {
 		return nil, err
-	}
-	if l.Prepare != nil && g != nil {
-		l.Prepare()
 	}
 	if err := g.open(ctx, k, l.Kills, r); err != nil {
 		return nil, err

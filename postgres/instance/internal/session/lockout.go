@@ -102,6 +102,11 @@ func (d *LocalConn) RetryLoginIfDue() {
 		!d.lockout.CompareAndSwap(l, &lockout{l.reason, now.Add(l.backoff), min(2*l.backoff, maxLoginRetry)}) {
 		return
 	}
+	d.CheckLogin()
+}
+
+// CheckLogin logs in once, in the background. LockoutReason then has the result.
+func (d *LocalConn) CheckLogin() {
 	d.Life.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, ShortTimeout)
 		defer cancel()
