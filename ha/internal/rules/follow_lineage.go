@@ -14,7 +14,7 @@ import (
 // step.
 func needsLineageCheck(now time.Time, v *state.View) bool {
 	if v.IsRunning() {
-		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) {
+		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) || v.IsLineageOutdated() {
 			return v.LineageVerdict().Divergence == postgres.DivergenceUnknown
 		}
 		silent := v.Local.NotStreaming

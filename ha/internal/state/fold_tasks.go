@@ -213,7 +213,8 @@ func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
 
 func foldLineage(now time.Time, v *View, asked postgres.LSN, e TaskDone) {
 	r := &v.Rejoin
-	r.At, r.LocalAt = now, v.Local.Sent
+	own, _, _ := postgres.StandingOf(v.Local.Obs)
+	r.At, r.LocalAt, r.Timeline = now, v.Local.Sent, own.Position.Timeline
 	if r.Lineage = e.Outcome.Lineage; r.Lineage != nil && r.Lineage.InRecovery && v.Settings.StandbyCluster &&
 		!isPastTimelineSwitch(v, r.Lineage) {
 		l := *r.Lineage // it follows the same WAL as we do, and may be behind us

@@ -26,6 +26,16 @@ type Rejoin struct {
 	Rewinds  int          // failed rewinds in a row
 	Rewound  int          // rewinds against this leader that succeeded
 	Bypass   bypass       `json:",omitzero"`
+	// Timeline is ours when the leader last answered; 0 if unknown.
+	Timeline postgres.Timeline `json:",omitempty"`
+}
+
+// IsLineageOutdated reports whether we have passed the leader's timeline since it told us that one.
+// It may have moved on too, under the same key: by another promotion, or by following its source.
+func (v *View) IsLineageOutdated() bool {
+	s, _, known := postgres.StandingOf(v.Local.Obs)
+	r := &v.Rejoin
+	return known && r.Lineage != nil && s.Position.Timeline > max(r.Lineage.Timeline, r.Timeline)
 }
 
 // LineageVerdict compares our WAL with the leader's, as far as known.
@@ -48,6 +58,10 @@ func (v *View) LineageVerdict() postgres.Verdict {
 	}
 	s, why, ok := postgres.StandingOf(v.Local.Obs)
 	if !ok {
+		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: why}
+	}
+	if v.IsLineageOutdated() {
+		const why = "this server has entered another timeline since the leader was asked"
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: why}
 	}
 	return postgres.Diverged(s, *v.Rejoin.Lineage)
