@@ -36,7 +36,7 @@ type keptResult struct {
 	err  error
 }
 
-// queryKept sends a query over the persistent connection. It returns nil if there is none that works.
+// queryKept sends a query over the persistent connection. It returns nil if none works.
 func (e *Observer) queryKept(ctx context.Context, r *process.Run, query string) *keptResult {
 	e.mu.Lock()
 	defer e.mu.Unlock()
