@@ -43,6 +43,21 @@ func (w *World) standbyClusterFault(n *node) time.Duration {
 	return w.randDuration(500*time.Millisecond, 25*time.Second)
 }
 
+// loseAllCopies empties the data directory of each member of a standby cluster, after the other
+// faults of one history in 16. Only a new copy of the source helps then. Those faults alone hardly
+// ever lead there.
+func (w *World) loseAllCopies() {
+	if !w.followsSource() || w.opts.Seed%16 != 0 || !w.isBootstrapped() || w.writableNode() != nil {
+		return
+	}
+	w.logf("all members lose their data")
+	for _, n := range w.nodes {
+		n.killHost()
+		n.server.Run(sourceTaskCaller{w, func(error) { w.restartAgent(n, time.Second) }},
+			postgres.Task{Kind: postgres.TaskWipe, Rename: true})
+	}
+}
+
 // isBootstrapped reports whether a member has led. Before that, a promotion would bootstrap an
 // unrelated cluster.
 func (w *World) isBootstrapped() bool {

@@ -198,6 +198,7 @@ func (w *World) play() {
 	w.runUntil(end)
 	w.faultsActive = false
 	w.endFaults()
+	w.loseAllCopies()
 	w.runUntil(end.Add(w.opts.Calm))
 	if w.violation == "" && w.needsOperator == "" {
 		w.checkEnd()
