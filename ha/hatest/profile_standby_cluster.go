@@ -43,9 +43,8 @@ func (w *World) standbyClusterFault(n *node) time.Duration {
 	return w.randDuration(500*time.Millisecond, 25*time.Second)
 }
 
-// loseAllCopies empties the data directory of each member of a standby cluster, after the other
-// faults of one history in 16. Only a new copy of the source helps then. Those faults alone hardly
-// ever lead there.
+// loseAllCopies ends one history in 16 by emptying all data directories of a standby cluster. Only
+// a new copy of the source helps then, which the random faults hardly ever make necessary.
 func (w *World) loseAllCopies() {
 	if !w.followsSource() || w.opts.Seed%16 != 0 || !w.isBootstrapped() || w.writableNode() != nil {
 		return

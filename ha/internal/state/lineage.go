@@ -30,8 +30,9 @@ type Rejoin struct {
 	Timeline postgres.Timeline `json:",omitempty"`
 }
 
-// IsLineageOutdated reports whether we have passed the leader's timeline since it told us that one.
-// It may have moved on too, under the same key: by another promotion, or by following its source.
+// IsLineageOutdated reports whether our timeline has risen above the leader's since the leader was
+// asked. The leader may have moved on too, under the same key: it was promoted again, or has
+// followed its source.
 func (v *View) IsLineageOutdated() bool {
 	s, _, known := postgres.StandingOf(v.Local.Obs)
 	r := &v.Rejoin
