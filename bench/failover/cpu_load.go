@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/bench/internal/stats"
+	"github.com/tanist-ha/tanist/bench/internal/usage"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
@@ -62,4 +63,16 @@ func printLoad(w io.Writer, results map[string][]result) {
 		goal = fmt.Sprintf(" (MISSED: less than %.0f %%)", 100*maxCPUShare)
 	}
 	fmt.Fprintf(w, "\nclients, and what a healthy cluster does for them: %.0f %% of the machine%s\n", 100*load, goal)
+}
+
+// printStolen prints how much CPU time the hypervisor has withheld since from. A virtual machine
+// can look idle and still be slow, which raises a ratio whose reference waits for a timer.
+func printStolen(w io.Writer, from usage.Machine) {
+	now, err := usage.ReadMachine()
+	needed, stolen := now.All-now.Idle-(from.All-from.Idle), now.Stolen-from.Stolen
+	if err != nil {
+		fmt.Fprintln(w, "the CPU time that the hypervisor withheld is unknown:", err)
+	} else if stolen > 0 {
+		fmt.Fprintf(w, "the hypervisor withheld %d %% of the CPU time that was needed\n", int(100*stolen/needed))
+	}
 }

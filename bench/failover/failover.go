@@ -68,6 +68,7 @@ import (
 	"github.com/tanist-ha/tanist/bench/internal/cli"
 	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/bench/internal/jsonl"
+	"github.com/tanist-ha/tanist/bench/internal/usage"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -174,7 +175,10 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 		return 2, err
 	}
 	defer rows.Close()
-	ticks := readCPUTicks()
+	ticks, err := usage.ReadMachine()
+	if err != nil {
+		return 2, err
+	}
 	results, err := measureAll(ctx, o, chosen, rows, out, errOut)
 	var verdicts []verdict
 	var comparisons []comparison

@@ -9,12 +9,11 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/usage"
 )
 
 // startInterval separates the starts of parts that run side by side. Starting a cluster takes
@@ -82,7 +81,7 @@ func (r *runner) run(ctx context.Context, p part) error {
 		return err
 	}
 	defer report.Close()
-	before, err := readMachineTime()
+	before, err := usage.ReadMachine()
 	if err != nil {
 		return err
 	}
@@ -92,37 +91,15 @@ func (r *runner) run(ctx context.Context, p part) error {
 		r.progress.Println(p.name, "FAILED")
 		return fmt.Errorf("%s: %w (hint: its report is %s)", p.name, err, report.Name())
 	}
-	after, err := readMachineTime()
+	after, err := usage.ReadMachine()
 	if err != nil {
 		return err
 	}
 	note := fmt.Sprintf("%s took %s, and the machine was %.0f %% busy", p.name,
-		time.Since(began).Round(time.Second), 100*(1-(after.idle-before.idle)/(after.all-before.all)))
+		time.Since(began).Round(time.Second), 100*(1-(after.Idle-before.Idle)/(after.All-before.All)))
 	r.progress.Println(note)
 	if _, err := fmt.Fprintf(report, "\n%s\n", note); err != nil {
 		return err
 	}
 	return os.Rename(unfinished, r.resultFile(p))
-}
-
-// machineTime is the time of all cores since the boot, in ticks.
-type machineTime struct{ all, idle float64 }
-
-func readMachineTime() (t machineTime, err error) {
-	text, err := os.ReadFile("/proc/stat")
-	if err != nil {
-		return t, err
-	}
-	const idle, ioWait, steal = 4, 5, 8 // columns of the first line; later ones repeat earlier ones
-	for i, field := range strings.Fields(string(text))[1 : steal+1] {
-		ticks, err := strconv.ParseFloat(field, 64)
-		if err != nil {
-			return t, fmt.Errorf("read /proc/stat: %w", err)
-		}
-		t.all += ticks
-		if column := i + 1; column == idle || column == ioWait {
-			t.idle += ticks
-		}
-	}
-	return t, nil
 }
