@@ -34,6 +34,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/bootclock"
+	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/ha/watchdog"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres/instance"
@@ -89,6 +90,9 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	}
 	server := cfg.Postgres
 	server.Now, server.Launcher = a.clock.Now, a.fence.launcher
+	if server.IsSynchronous == nil {
+		server.IsSynchronous = a.isSynchronous
+	}
 	if a.postgres, err = instance.New(server); err != nil {
 		return err
 	}
@@ -128,6 +132,12 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	serve.Handler = a.handler
 	a.server, err = rest.Listen(ctx, serve)
 	return err
+}
+
+// isSynchronous reports whether /sync names this member. The server asks only while the node runs.
+func (a *Agent) isSynchronous() bool {
+	s := a.node.Status()
+	return synchronous.KeyOf(s.Cluster.Sync).Lists(s.Name)
 }
 
 // Node returns the node, which makes the decisions and reports the state: Status, Wait, Explain.

@@ -72,6 +72,9 @@ type Config struct {
 	// is nil, the node's fence is used if it implements Launcher. Other servers become writable by
 	// a promotion or by TaskOpen, and the guard is notified before that.
 	Launcher Launcher
+	// IsSynchronous reports whether this member is a synchronous standby, which probes a lost
+	// primary more often than others. Nil means that it is. Package agent looks into /sync.
+	IsSynchronous func() bool
 }
 
 // Credentials name a role and how it logs in.

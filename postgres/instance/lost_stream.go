@@ -23,8 +23,10 @@ import (
 
 const (
 	// The pause between two probes of the upstream is an eighth of the time waited so far, within
-	// these limits: the upstream logs each refusal.
-	shortestProbePause = 10 * time.Millisecond
+	// these limits: the upstream forks a process for each refusal, and logs it. Only a standby that
+	// commits wait for is in a hurry.
+	urgentProbePause   = 10 * time.Millisecond
+	shortestProbePause = 250 * time.Millisecond
 	longestProbePause  = 2 * time.Second
 	// lostStreamPatience is how long the agent helps. PostgreSQL keeps trying by itself.
 	lostStreamPatience = time.Minute
@@ -76,7 +78,7 @@ func (i *Instance) resumeStream(ctx context.Context, r *process.Run) (int, error
 	ctx, cancel := context.WithTimeout(ctx, lostStreamPatience)
 	defer cancel()
 	for lost := time.Now(); ; {
-		pause := proc.Backoff{Next: min(max(time.Since(lost)/8, shortestProbePause), longestProbePause)}
+		pause := proc.Backoff{Next: i.probePause(time.Since(lost))}
 		if !pause.Wait(ctx, r.Ended) {
 			return 0, errors.New("the server has ended, or its upstream has not returned")
 		}
@@ -88,6 +90,15 @@ func (i *Instance) resumeStream(ctx context.Context, r *process.Run) (int, error
 			return i.wakeOnce(ctx, r)
 		}
 	}
+}
+
+// probePause is the time until the next probe of an upstream that was lost so long ago.
+func (i *Instance) probePause(waited time.Duration) time.Duration {
+	least := shortestProbePause
+	if i.cfg.IsSynchronous == nil || i.cfg.IsSynchronous() {
+		least = urgentProbePause
+	}
+	return min(max(waited/8, least), longestProbePause)
 }
 
 // probeUpstream logs in as the WAL receiver does. An error means that waiting does not help. It
@@ -133,7 +144,7 @@ func (i *Instance) wakeOnce(ctx context.Context, r *process.Run) (int, error) {
 	var first postgres.LSN
 	var woken time.Time
 	query := i.observer.Borrow(r)
-	for poll := (proc.Backoff{Next: shortestProbePause, Limit: 500 * time.Millisecond}); ; {
+	for poll := (proc.Backoff{Next: urgentProbePause, Limit: 500 * time.Millisecond}); ; {
 		rows, err := query(ctx, receiverQuery)
 		if err != nil {
 			return 0, fmt.Errorf("query the WAL receiver: %w", err)

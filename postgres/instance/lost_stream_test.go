@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -44,6 +45,24 @@ func TestStandbyIsWokenWhenItsPrimaryReturns(t *testing.T) {
 		})
 		if more := failedAttempts() - before; more != 0 {
 			t.Errorf("crash %d: the standby was woken %d times in vain", crash, more)
+		}
+	}
+}
+
+func TestOnlyASynchronousStandbyProbesOften(t *testing.T) {
+	for _, c := range []struct {
+		isSynchronous func() bool
+		waited, want  time.Duration
+	}{
+		{nil, 0, urgentProbePause},
+		{func() bool { return true }, 0, urgentProbePause},
+		{func() bool { return true }, 800 * time.Millisecond, 100 * time.Millisecond},
+		{func() bool { return false }, 800 * time.Millisecond, shortestProbePause},
+		{func() bool { return false }, time.Minute, longestProbePause},
+	} {
+		i := &Instance{cfg: Config{IsSynchronous: c.isSynchronous}}
+		if got := i.probePause(c.waited); got != c.want {
+			t.Errorf("after %v: a pause of %v, want %v", c.waited, got, c.want)
 		}
 	}
 }
