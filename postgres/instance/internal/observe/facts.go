@@ -88,16 +88,9 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 	}
 	for again := e.conn != nil; ; again = false {
 		if e.conn == nil {
-			conn, err := e.LocalConn.Connect(ctx, session.ShortTimeout)
-			if err != nil {
-				return nil, session.WrapLoginError(err)
+			if err := e.connect(ctx, r); err != nil {
+				return nil, err
 			}
-			notify, stopWatch, err := e.watchBackend(ctx, r, conn)
-			if err != nil {
-				sqlresult.Close(conn)
-				return nil, fmt.Errorf("connect: %w", err)
-			}
-			e.conn, e.notifySessionLost, e.stopWatch = conn, notify, stopWatch
 		}
 		e.checkpointer.probe(r.ID)
 		rows, err := e.query(ctx, again)
@@ -107,8 +100,11 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 				e.closeConn()
 				return nil, err
 			}
-			// Skip these while the server is about to be opened: clients are waiting.
-			if facts.InRecovery || !e.Conf.Held() || time.Since(facts.StartedAt) > time.Second {
+			if e.Conf.Held() {
+				e.wasHeld = r.ID
+			}
+			// Skip these while clients wait for the server to be opened, and while they log in.
+			if facts.InRecovery || e.wasHeld != r.ID || time.Since(facts.StartedAt) > time.Second {
 				e.refreshPendingRestart(ctx, r)
 				e.refreshEarlyCommits(ctx, r, facts)
 				e.refreshArchiver(ctx)
@@ -122,6 +118,28 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 			return nil, fmt.Errorf("query: %w", err)
 		}
 	}
+}
+
+// connect opens the persistent connection. e.mu is held.
+func (e *Observer) connect(ctx context.Context, r *process.Run) error {
+	if e.Server.IsStopping(r) { // the stop may have ended the last session during this observation
+		if f, err := e.Server.ReadPidFile(); err == nil && f != nil {
+			if err := e.shutdownRefusal(r, f.Status); err != nil {
+				return err
+			}
+		}
+	}
+	conn, err := e.LocalConn.Connect(ctx, session.ShortTimeout)
+	if err != nil {
+		return session.WrapLoginError(err)
+	}
+	notify, stopWatch, err := e.watchBackend(ctx, r, conn)
+	if err != nil {
+		sqlresult.Close(conn)
+		return fmt.Errorf("connect: %w", err)
+	}
+	e.conn, e.notifySessionLost, e.stopWatch = conn, notify, stopWatch
+	return nil
 }
 
 // dropBroken closes the persistent connection, on which a query has failed with err. e.mu is held.

@@ -34,6 +34,7 @@ type Observer struct {
 	stopWatch         func()              // stops watching that backend
 	postmaster        postgres.Postmaster // the server that conn belongs to
 	prepared          bool                // factsQuery is prepared on conn
+	wasHeld           postgres.Postmaster // the last server that was seen closed after a crash
 	timelineCache     timelineCache
 	scan              walScan
 

@@ -30,13 +30,8 @@ const requestTimeout = 10 * time.Second
 func (e *Observer) requestFacts(
 	ctx context.Context, r *process.Run, status string,
 ) (facts *postgres.SQLFacts, older time.Duration, err error) {
-	// A refused connection would fork a process that the shutdown has to wait for.
-	if status == process.StatusStopping && e.Server.IsStopping(r) {
-		return nil, 0, &postgres.ServerError{
-			Severity: "FATAL",
-			Code:     postgres.CodeCannotConnectNow,
-			Message:  "the database system is shutting down",
-		}
+	if err := e.shutdownRefusal(r, status); err != nil {
+		return nil, 0, err
 	}
 	began := time.Now()
 	a := e.currentRequest(r)
@@ -45,6 +40,19 @@ func (e *Observer) requestFacts(
 		return a.facts, max(began.Sub(a.since), 0), a.err
 	case <-ctx.Done():
 		return nil, 0, fmt.Errorf("no answer yet: %w", ctx.Err())
+	}
+}
+
+// shutdownRefusal is what a server that the agent shuts down would answer to a login, or nil for
+// any other. A real login would fork a process that the shutdown has to wait for.
+func (e *Observer) shutdownRefusal(r *process.Run, status string) error {
+	if status != process.StatusStopping || !e.Server.IsStopping(r) {
+		return nil
+	}
+	return &postgres.ServerError{
+		Severity: "FATAL",
+		Code:     postgres.CodeCannotConnectNow,
+		Message:  "the database system is shutting down",
 	}
 }
 

@@ -80,8 +80,11 @@ func (k *Supervisor) awaitStop(
 	reported := false
 	rest := postCheckpointWait{k: k, r: r, request: l.request}
 	// Poll quickly: the cluster has no leader until the end of the WAL is seen.
-	backoff := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond}
-	for backoff.Wait(ctx, r.Ended) {
+	backoff := proc.Backoff{Next: time.Millisecond, Limit: time.Millisecond}
+	for began := time.Now(); backoff.Wait(ctx, r.Ended); {
+		if reported || time.Since(began) > time.Second {
+			backoff.Limit = 4 * time.Millisecond
+		}
 		if !reported && control != nil {
 			reported = k.reportShutDown(ctx, control, phase)
 		}

@@ -23,8 +23,8 @@ func (k *Supervisor) Sweep(ctx context.Context, last *PidFile) error {
 	if last == nil {
 		last, _ = k.ReadPidFile() // left by a crash
 	}
-	backoff := proc.Backoff{Next: time.Millisecond, Limit: 50 * time.Millisecond}
-	for {
+	backoff := proc.Backoff{Next: time.Millisecond, Limit: rescanInterval}
+	for began := time.Now(); ; {
 		left, err := k.Orphans()
 		if err != nil && !backoff.Wait(ctx, nil) {
 			return fmt.Errorf("sweep: look for processes of the last postmaster: %w", err)
@@ -45,7 +45,7 @@ func (k *Supervisor) Sweep(ctx context.Context, last *PidFile) error {
 		if len(left) == 0 && attached == 0 {
 			return nil
 		}
-		if !backoff.Wait(ctx, nil) {
+		if k.awaitOrphans(ctx, left, last, time.Since(began)); ctx.Err() != nil {
 			if len(left) == 0 {
 				return fmt.Errorf("sweep: %d processes still use the shared memory segment %d "+
 					"of the last postmaster: %w",
@@ -53,6 +53,24 @@ func (k *Supervisor) Sweep(ctx context.Context, last *PidFile) error {
 			}
 			return fmt.Errorf("sweep: processes of the last postmaster cannot be terminated: %s: %w",
 				proc.Describe(left), context.Cause(ctx))
+		}
+	}
+}
+
+// rescanInterval is the longest time between two scans of a sweep.
+const rescanInterval = 50 * time.Millisecond
+
+// awaitOrphans waits until killed processes seem gone, or the next scan is due. It only looks at
+// those: a scan of all processes takes the CPU time that they need to exit.
+func (k *Supervisor) awaitOrphans(ctx context.Context, pids []int, last *PidFile, waited time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, rescanInterval)
+	defer cancel()
+	dir := k.Data.Real()
+	remains := func(pid int) bool { return proc.WorksIn(pid, dir) }
+	pause := max(waited/8, time.Millisecond)
+	for poll := (proc.Backoff{Next: pause, Limit: pause}); poll.Wait(ctx, nil); {
+		if sharedMemoryUsers(last) == 0 && !slices.ContainsFunc(pids, remains) {
+			return
 		}
 	}
 }
