@@ -2,6 +2,8 @@ package instance
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"testing"
 
@@ -9,6 +11,8 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
@@ -99,4 +103,51 @@ func TestOpeningUsesAnOlderSession(t *testing.T) {
 	n.conf.Set(s)
 	n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
 	n.eventually("the lockout is reported", func(o postgres.Observation) bool { return o.LockedOut != "" })
+}
+
+// TestOpeningEndsBetweenTheAccessFiles: pg_ident.conf is restored, and pg_hba.conf is still closed.
+// A reload of that pair would lock the agent out of a server that only it can open.
+func TestOpeningEndsBetweenTheAccessFiles(t *testing.T) {
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.cfg.Settings.HBA = nil // the rules come back from the saved file, which the test takes away
+	n.conf.Set(n.cfg.Settings)
+	ident, open, away := n.cfg.DataDir+"/pg_ident.conf", n.conf.HBAPath()+conf.OpenSuffix, n.cfg.DataDir+".open"
+	for _, c := range []struct{ agentDies, isLink bool }{{true, false}, {false, false}, {true, true}} {
+		if target := n.cfg.DataDir + ".ident"; c.isLink {
+			must(errors.Join(os.Rename(ident, target), os.Symlink(target, ident)))
+		}
+		n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+		n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
+		must(os.Rename(open, away))
+		var err error
+		if c.agentDies {
+			err = n.conf.BeginOpening()
+		} else {
+			_, err = n.tryRun(postgres.Task{Kind: postgres.TaskOpen})
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			t.Fatalf("%+v: the opening did not end before pg_hba.conf: %v", c, err)
+		}
+		must(os.Rename(away, open))
+		if c.agentDies {
+			n.detach()
+			n = newNode(t, n.cfg)
+		}
+
+		n.ReloadNext()
+		must(n.Configure(t.Context(), n.cfg.Settings))
+		if _, err := n.localConn.Query(t.Context(), "SELECT 1"); err != nil || !n.observe().Held {
+			t.Fatalf("%+v: closed: %v; the agent's login: %v", c, n.observe().Held, err)
+		}
+		n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
+		if n.observe().Held || disk.Exists(n.conf.HBAPath()+".shut") {
+			t.Errorf("%+v: something is left of the closed start", c)
+		}
+	}
 }

@@ -62,6 +62,8 @@ func (i *Instance) checkAdoptedConfig(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("query the server's configuration load time: %w", err)
 	}
+	i.adoptedCheckMu.Lock()
+	defer i.adoptedCheckMu.Unlock()
 	if !i.needsAdoptedConfigCheck.CompareAndSwap(true, false) { // this agent is opening the server
 		return nil
 	}

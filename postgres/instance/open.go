@@ -5,11 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
+
+// loginCheckDelay lets the clients that have waited for the opening log in before the agent does.
+const loginCheckDelay = 250 * time.Millisecond
 
 // open carries out TaskOpen. It puts the real pg_hba.conf in place and waits until the server has
 // loaded it.
@@ -30,9 +35,11 @@ func (i *Instance) open(ctx context.Context) error {
 	if i.conf.Held() {
 		closeAgain = i.conf.Hold
 	}
+	i.adoptedCheckMu.Lock()
 	i.needsAdoptedConfigCheck.Store(false)
+	i.adoptedCheckMu.Unlock()
 	if err := i.conf.BeginOpening(); err != nil {
-		return err
+		return errors.Join(err, closeAgain())
 	}
 	if problem, err := conf.HBAProblem(ctx, query); err == nil && problem != "" {
 		// the server would keep the rules that it has
@@ -54,7 +61,11 @@ func (i *Instance) open(ctx context.Context) error {
 	}
 	i.conf.DropSaved()
 	i.conf.BackUpConf()
-	i.localConn.CheckLogin() // the real rules may exclude the agent, whose session is older
+	i.life.Go(func(ctx context.Context) {
+		if (&proc.Backoff{Next: loginCheckDelay}).Wait(ctx, r.Ended) {
+			i.localConn.CheckLogin() // the real rules may exclude the agent, whose session is older
+		}
+	})
 	i.log.Info("opened the server for clients", "hba", filepath.Base(i.conf.HBAPath()))
 	return nil
 }

@@ -58,10 +58,10 @@ func (cf *Files) Hold() error {
 		"# The rules for everybody are in " + cf.HBAPath() + OpenSuffix,
 		`local all "` + cf.Superuser + `" peer map=` + identMap,
 	}
-	if err := cf.copyAccessFile(cf.identPath(), cf.identPath()+OpenSuffix, []byte(ident)); err != nil {
-		return err
-	}
-	if err := cf.copyAccessFile(cf.HBAPath(), cf.HBAPath()+OpenSuffix, open); err != nil {
+	if err := disk.Together(
+		func() error { return cf.copyAccessFile(cf.identPath(), cf.identPath()+OpenSuffix, []byte(ident)) },
+		func() error { return cf.copyAccessFile(cf.HBAPath(), cf.HBAPath()+OpenSuffix, open) },
+	); err != nil {
 		return err
 	}
 	if err := disk.Write(cf.identPath(), []byte(ident+"\n"+entry), cf.Data.FileMode()); err != nil {

@@ -18,8 +18,11 @@ const closedCopySuffix = ".shut"
 // BeginOpening is OpenAccess for a server that runs. Until EndOpening the files record that it may
 // not have reloaded them yet.
 func (cf *Files) BeginOpening() error {
-	if err := disk.Copy(cf.HBAPath(), cf.HBAPath()+closedCopySuffix, cf.Data.FileMode()); err != nil {
-		return err
+	// A second name needs no fsync: it only matters while this server runs.
+	if closed := cf.HBAPath() + closedCopySuffix; os.Link(cf.HBAPath(), closed) != nil {
+		if err := disk.Copy(cf.HBAPath(), closed, cf.Data.FileMode()); err != nil {
+			return err
+		}
 	}
 	s, _ := cf.Current()
 	return cf.OpenAccess(s)
@@ -34,12 +37,16 @@ func (cf *Files) EndOpening() { _ = os.Remove(cf.HBAPath() + closedCopySuffix) }
 func (cf *Files) NeedsReload(loaded time.Time) (bool, error) {
 	newer := func(path string) bool {
 		info, err := os.Stat(path)
-		return err == nil && info.ModTime().After(loaded)
+		link, linkErr := os.Lstat(path) // a link that was put back has an old target
+		return err == nil && info.ModTime().After(loaded) || linkErr == nil && link.ModTime().After(loaded)
 	}
 	if disk.Exists(cf.HBAPath()+closedCopySuffix) && newer(cf.HBAPath()) {
 		return false, cf.undoOpening()
 	}
 	cf.EndOpening()
+	if cf.Closed() && newer(cf.identPath()) { // it died between the two files
+		return newer(cf.Path(".conf")), cf.CloseAgain()
+	}
 	return newer(cf.Path(".conf")) || newer(cf.HBAPath()) || newer(cf.identPath()), nil
 }
 

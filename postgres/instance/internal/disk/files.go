@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 )
 
 // Write replaces a file so that a crash leaves the old content or the new: temporary file, fsync,
@@ -40,6 +41,18 @@ func WriteIfChanged(path string, content []byte, mode fs.FileMode) (bool, error)
 		return false, nil
 	}
 	return true, Write(path, content, mode)
+}
+
+// Together runs writes whose order does not matter side by side, so that they share their waits
+// for the disk.
+func Together(writes ...func() error) error {
+	errs := make([]error, len(writes))
+	var all sync.WaitGroup
+	for n, write := range writes {
+		all.Go(func() { errs[n] = write() })
+	}
+	all.Wait()
+	return errors.Join(errs...)
 }
 
 // SyncFolder makes the names in a folder durable.
