@@ -3,7 +3,7 @@
 // Package figures measures the comparisons of docs/benchmarks.md and the README in one run, and
 // prints them as Markdown.
 //
-//	go run ./bench figures -patroni DIR [-rounds 10] [-slow-rounds 5] [-window 2m] [-only REGEXP]
+//	go run ./bench figures -patroni DIR [-rounds 20] [-slow-rounds 5] [-window 2m] [-only REGEXP]
 //
 // The run consists of parts, each of which is a run of the benchmark failover or dcs. Parts that
 // measure tenths of a second come first, one after the other. Parts that mostly wait then run side
@@ -50,7 +50,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni's package (required)")
 	harness.PGBinVar(flags, &o.pgBin)
 	flags.StringVar(&o.dir, "dir", "", "folder of the results (default: out/figures/CHECKSUM of the agent)")
-	flags.IntVar(&o.rounds, "rounds", 10, "rounds of each case that is compared with PostgreSQL alone")
+	flags.IntVar(&o.rounds, "rounds", 20, "rounds of each case that is compared with PostgreSQL alone")
 	flags.IntVar(&o.slowRounds, "slow-rounds", 5, "rounds of the other cases")
 	flags.DurationVar(&o.window, "window", 2*time.Minute, "how long memory, CPU time and traffic are watched")
 	only := flags.String("only", "", "run only the parts whose names match this regular expression")

@@ -14,7 +14,7 @@ import (
 // TestTablesOfAnInterruptedRun: finished parts are shown and not run again, and nothing stands in
 // for the others.
 func TestTablesOfAnInterruptedRun(t *testing.T) {
-	o, err := parseOptions([]string{"-patroni", "DIR", "-dir", t.TempDir()}, io.Discard)
+	o, err := parseOptions([]string{"-patroni", "DIR", "-rounds", "10", "-dir", t.TempDir()}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
