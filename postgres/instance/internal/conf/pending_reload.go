@@ -44,10 +44,11 @@ func (cf *Files) NeedsReload(loaded time.Time) (bool, error) {
 		return false, cf.undoOpening()
 	}
 	cf.EndOpening()
-	if cf.Closed() && newer(cf.identPath()) { // it died between the two files
-		return newer(cf.Path(".conf")), cf.CloseAgain()
+	changed := newer(cf.Path(".conf")) || newer(cf.HBAPath())
+	if cf.Closed() && newer(cf.identPath()) { // an opening has restored only pg_ident.conf
+		return changed, cf.CloseAgain()
 	}
-	return newer(cf.Path(".conf")) || newer(cf.HBAPath()) || newer(cf.identPath()), nil
+	return changed || newer(cf.identPath()), nil
 }
 
 func (cf *Files) undoOpening() error {
