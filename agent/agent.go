@@ -134,7 +134,7 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	return err
 }
 
-// isSynchronous reports whether /sync names this member. The server asks only while the node runs.
+// isSynchronous reports whether /sync names this member. Call it only once a.node is set.
 func (a *Agent) isSynchronous() bool {
 	s := a.node.Status()
 	return synchronous.KeyOf(s.Cluster.Sync).Lists(s.Name)

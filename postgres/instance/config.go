@@ -73,7 +73,7 @@ type Config struct {
 	// a promotion or by TaskOpen, and the guard is notified before that.
 	Launcher Launcher
 	// IsSynchronous reports whether this member is a synchronous standby, which probes a lost
-	// primary more often than others. Nil means that it is. Package agent looks into /sync.
+	// primary more often than others. Nil counts as yes. Package agent answers from /sync.
 	IsSynchronous func() bool
 }
 

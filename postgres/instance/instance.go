@@ -26,7 +26,7 @@ type Instance struct {
 	watchesStream atomic.Bool       // see watchStream
 	// an adopted server may not have loaded the files that an earlier agent wrote
 	needsAdoptedConfigCheck atomic.Bool
-	adoptedCheckMu          sync.Mutex // that check may close the access files, so no opening begins meanwhile
+	adoptedCheckMu          sync.Mutex // keeps an opening from beginning during that check
 }
 
 // New makes an Instance and adopts the server if it runs. It fails as root, without the PostgreSQL

@@ -23,11 +23,11 @@ import (
 
 const (
 	// The pause between two probes of the upstream is an eighth of the time waited so far, within
-	// these limits: the upstream forks a process for each refusal, and logs it. Only a standby that
-	// commits wait for is in a hurry.
-	urgentProbePause   = 10 * time.Millisecond
-	shortestProbePause = 250 * time.Millisecond
-	longestProbePause  = 2 * time.Second
+	// these limits: the upstream forks a process for each refusal, and logs it. The lower limit is
+	// urgent for a synchronous standby, as commits wait for it, and relaxed for the others.
+	urgentProbePause  = 10 * time.Millisecond
+	relaxedProbePause = 250 * time.Millisecond
+	longestProbePause = 2 * time.Second
 	// lostStreamPatience is how long the agent helps. PostgreSQL keeps trying by itself.
 	lostStreamPatience = time.Minute
 )
@@ -94,7 +94,7 @@ func (i *Instance) resumeStream(ctx context.Context, r *process.Run) (int, error
 
 // probePause is the time until the next probe of an upstream that was lost so long ago.
 func (i *Instance) probePause(waited time.Duration) time.Duration {
-	least := shortestProbePause
+	least := relaxedProbePause
 	if i.cfg.IsSynchronous == nil || i.cfg.IsSynchronous() {
 		least = urgentProbePause
 	}

@@ -57,7 +57,7 @@ func TestOnlyASynchronousStandbyProbesOften(t *testing.T) {
 		{nil, 0, urgentProbePause},
 		{func() bool { return true }, 0, urgentProbePause},
 		{func() bool { return true }, 800 * time.Millisecond, 100 * time.Millisecond},
-		{func() bool { return false }, 800 * time.Millisecond, shortestProbePause},
+		{func() bool { return false }, 800 * time.Millisecond, relaxedProbePause},
 		{func() bool { return false }, time.Minute, longestProbePause},
 	} {
 		i := &Instance{cfg: Config{IsSynchronous: c.isSynchronous}}

@@ -18,7 +18,7 @@ const closedCopySuffix = ".shut"
 // BeginOpening is OpenAccess for a server that runs. Until EndOpening the files record that it may
 // not have reloaded them yet.
 func (cf *Files) BeginOpening() error {
-	// A second name needs no fsync: it only matters while this server runs.
+	// A hard link saves the fsync of a copy. The file only matters while this server runs.
 	if closed := cf.HBAPath() + closedCopySuffix; os.Link(cf.HBAPath(), closed) != nil {
 		if err := disk.Copy(cf.HBAPath(), closed, cf.Data.FileMode()); err != nil {
 			return err
@@ -37,7 +37,7 @@ func (cf *Files) EndOpening() { _ = os.Remove(cf.HBAPath() + closedCopySuffix) }
 func (cf *Files) NeedsReload(loaded time.Time) (bool, error) {
 	newer := func(path string) bool {
 		info, err := os.Stat(path)
-		link, linkErr := os.Lstat(path) // a link that was put back has an old target
+		link, linkErr := os.Lstat(path) // a restored symbolic link is newer than its target
 		return err == nil && info.ModTime().After(loaded) || linkErr == nil && link.ModTime().After(loaded)
 	}
 	if disk.Exists(cf.HBAPath()+closedCopySuffix) && newer(cf.HBAPath()) {

@@ -103,7 +103,7 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 			if e.Conf.Held() {
 				e.wasHeld = r.ID
 			}
-			// Skip these while clients wait for the server to be opened, and while they log in.
+			// Skip these in the first second of a primary that started closed: clients are waiting.
 			if facts.InRecovery || e.wasHeld != r.ID || time.Since(facts.StartedAt) > time.Second {
 				e.refreshPendingRestart(ctx, r)
 				e.refreshEarlyCommits(ctx, r, facts)
