@@ -14,6 +14,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/resume"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -102,7 +103,7 @@ func leftWithServerDown(c *dcs.Cluster, name string) bool {
 // mentionedMembers lists all members that any key names, with their REST addresses where known. The
 // member key of an agent that has died is gone, while its server may run.
 func mentionedMembers(c *dcs.Cluster) []dcs.Member {
-	urls := map[string]string{lastLeader(*c): ""}
+	urls := map[string]string{resume.LastLeader(*c): ""}
 	for _, d := range c.Left {
 		urls[d.Name] = ""
 	}

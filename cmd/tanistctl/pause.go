@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/resume"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -102,14 +103,9 @@ func (a *app) resume(ctx context.Context, args []string, wait, force bool) error
 	if !overview.ModeOf(c.Config).Paused {
 		return refuse("Cluster is not paused")
 	}
-	if last := lastLeader(c); !force && !hasConfirmedPause(c, last) {
-		who := last + ", the last leader,"
-		if last == "" {
-			who = "there is no leader, and the last leader"
-		}
+	if err := resume.Check(c); err != nil && !force {
 		return &hintedError{
-			fmt.Errorf("%s has not confirmed the pause: "+
-				"its server may still accept writes when another member takes its place", who),
+			err,
 			"it does so within a loop_wait if its agent runs; " +
 				"if the agent is permanently gone, make sure that its server is down and use --force",
 		}
@@ -126,28 +122,6 @@ func (a *app) loadWithOperator(
 		op, err = a.operator(c)
 	}
 	return scope, c, op, err
-}
-
-// lastLeader returns the current or most recent leader, or "" if it is unknown.
-func lastLeader(c dcs.Cluster) string {
-	if leader := leaderOf(c); leader != "" {
-		return leader
-	}
-	var last dcs.HistoryLine
-	if n := len(c.History); n > 0 {
-		last = c.History[n-1]
-	}
-	// The history lacks the first leader and the leaders of a standby cluster. The events lack
-	// leaders run by Patroni.
-	if n := len(c.Events); n > 0 && c.Events[n-1].Timeline > last.Timeline {
-		return c.Events[n-1].Leader
-	}
-	return last.Leader
-}
-
-// hasConfirmedPause reports whether a member's key shows that it honours the pause.
-func hasConfirmedPause(c dcs.Cluster, name string) bool {
-	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name && m.Data.Pause })
 }
 
 // pauseChange describes a pause or a resume: the wanted state and the words for messages.
