@@ -2,6 +2,7 @@ package finding
 
 // Kinds about the configuration, the store and synchronous mode. [Catalog] describes each.
 const (
+	NoWrites              Kind = "no-writes"
 	ConfigIgnored         Kind = "config-ignored"
 	ConfigOverridden      Kind = "config-overridden"
 	ConfigRefused         Kind = "config-refused"
@@ -21,6 +22,12 @@ const (
 )
 
 var clusterEntries = []Entry{
+	{
+		NoWrites, Critical,
+		"For a ttl, no member has led, or the leader's server has taken no writes or no new sessions. The " +
+			"message quotes the rule that waits. Maintenance mode and standby clusters are exempt.",
+		"tanistctl explain says what each member waits for",
+	},
 	{
 		ConfigIgnored, Warning,
 		"A setting is unknown, invalid or not supported, or cannot work as it is written.",

@@ -84,6 +84,7 @@ func (n *Node) updateFindings(now time.Time) []finding.Finding {
 		own = append(own, n.findings.namesake.Findings(now, v.Store.Cluster.Members, v.StoreChanged())...)
 	}
 	n.findings.tracker.Update(now, slices.Concat(
+		rules.NoWrites(now, v, n.machine.lastLogged()),
 		own,
 		keyfindings.OfCluster(now, &v.Store.Cluster, v.Settings.Postgres.UseSlots),
 		n.absent.findings(now, &v.Store.Cluster),

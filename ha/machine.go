@@ -71,12 +71,22 @@ func (m *Machine) Chain() []RuleID { return m.chain }
 // History lists the last changed decisions, oldest first.
 func (m *Machine) History() []HistoryItem { return m.history }
 
+// lastLogged is the last changed decision. The current one may be a step of a chain of polls.
+func (m *Machine) lastLogged() Reason {
+	if len(m.history) == 0 {
+		return m.last.Reason
+	}
+	item := m.history[len(m.history)-1]
+	return Reason{Rule: item.Rule, Text: item.Sentence}
+}
+
 // Step folds e and decides until there is nothing to begin. The requests are in the order in which
 // they were decided; each must end in exactly one event that carries its id. next is when to step
 // again (with a Tick) if nothing happens.
 func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Time) {
 	m.view.WroteUntil = rules.WroteUntil(now, &m.view)
 	m.view.Apply(now, e)
+	defer func() { m.view.Unwritable = rules.UnwritableSince(now, &m.view) }() // a begun task counts
 	m.chain = m.chain[:0]
 	for range MaxSteps {
 		if m.view.Done {

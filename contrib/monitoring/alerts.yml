@@ -16,7 +16,7 @@ groups:
         expr: |
           group by (scope) (tanist:member:known)
           unless on (scope) (
-            tanist_accepting == 1
+            (tanist_accepting == 1 unless on (job, instance) tanist_findings{kind="no-writes"})
             or (patroni_primary == 1 unless tanist_accepting)
             or patroni_standby_leader == 1
             or tanist_commits_blocked_seconds > 0
@@ -25,8 +25,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No member of {{ $labels.scope }} that answers is a writable primary or a standby leader."
-          remedy: "`tanistctl explain` has the reason of each member. In maintenance mode nobody is elected: run `tanistctl failover --candidate NAME`, or `tanistctl resume`."
+          summary: "No member of {{ $labels.scope }} that answers is a primary on which new clients can write, or a standby leader."
+          remedy: "`tanistctl list` shows the finding `no-writes` with the rule that waits. In maintenance mode nobody is elected: run `tanistctl failover --candidate NAME`, or `tanistctl resume`."
 
       - alert: TanistTwoPrimaries
         expr: count by (scope) (group by (scope, name) (patroni_primary == 1)) > 1
@@ -73,7 +73,7 @@ groups:
 
       # The kinds that are left out here and in TanistFinding have an alert of their own.
       - alert: TanistCriticalFinding
-        expr: group by (scope, member, kind) (tanist_findings{severity="critical", kind!="commits-blocked"})
+        expr: group by (scope, member, kind) (tanist_findings{severity="critical", kind!~"commits-blocked|no-writes"})
         for: 1m
         labels:
           severity: critical

@@ -63,6 +63,21 @@ tests:
         exp_samples:
           - {value: 1, labels: 'ALERTS{alertname="TanistMemberMissing",alertstate="firing",severity="warning",job="tanist",instance="a:8008"}'}
 
+  - name: a primary on which new sessions fail, and a member that is cut off from a sound one
+    interval: 1m
+    input_series:
+      - {series: 'patroni_version{job="tanist",instance="a:8008",scope="demo",name="a"}', values: 1x5}
+      - {series: 'tanist_accepting{job="tanist",instance="a:8008",scope="demo",name="a"}', values: 1x5}
+      - {series: 'tanist_findings{job="tanist",instance="a:8008",scope="demo",name="a",member="a",kind="no-writes",severity="critical"}', values: 1x5}
+      - {series: 'patroni_version{job="tanist",instance="b:8008",scope="other",name="b"}', values: 1x5}
+      - {series: 'tanist_accepting{job="tanist",instance="b:8008",scope="other",name="b"}', values: 1x5}
+      - {series: 'tanist_findings{job="tanist",instance="c:8008",scope="other",name="c",member="c",kind="no-writes",severity="critical"}', values: 1x5}
+    promql_expr_test:
+      - eval_time: 1m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertname="TanistNoWritablePrimary",alertstate="firing",severity="critical",scope="demo"}'}
+
   - name: a primary that admits nobody
     interval: 1m
     input_series:

@@ -58,8 +58,10 @@ func findSame(all []finding.Finding, f finding.Finding) (finding.Finding, bool) 
 // figure matches sizes, counts, times and WAL file names, but not the digits in a name like node1.
 var figure = regexp.MustCompile(`(^|[\s(])\d[^\s,;)]*`)
 
-// isSame reports whether two findings have the same cause: at most their figures differ.
+// isSame reports whether two findings have the same cause: at most their figures differ, or the
+// step that they quote.
 func isSame(a, b finding.Finding) bool {
-	return a.Kind == b.Kind && a.Member == b.Member && (a.Message == b.Message || a.Kind == finding.CopyRunning ||
+	quotesStep := a.Kind == finding.CopyRunning || a.Kind == finding.NoWrites
+	return a.Kind == b.Kind && a.Member == b.Member && (a.Message == b.Message || quotesStep ||
 		figure.ReplaceAllString(a.Message, "$1#") == figure.ReplaceAllString(b.Message, "$1#"))
 }

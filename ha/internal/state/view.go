@@ -87,6 +87,9 @@ type View struct {
 	CommitsBlocked time.Time `json:",omitzero"`
 	// WroteUntil is when our server last accepted writes. It is zero once another member leads.
 	WroteUntil time.Time `json:",omitzero"`
+	// Unwritable is since when this node has known no primary on which a new client could write. It
+	// is zero if there is one, or none is expected.
+	Unwritable time.Time `json:",omitzero"`
 	// GaveUpAt is WroteUntil as of GaveUp, in the form of the member key.
 	GaveUpAt uint64 `json:",omitempty"`
 	// Findings go into our member key. No decision depends on them.

@@ -25,10 +25,29 @@ func FindingsAt(now time.Time, c dcs.Cluster) []finding.Finding {
 	all = slices.DeleteFunc(all, func(f finding.Finding) bool { // a report may be older than the return
 		return f.Kind == finding.MemberGone && keyfindings.IsMember(&c, f.Member)
 	})
+	if leaderTakesNoWrites(&c) || leaderRunsAsPrimary(&c) { // the leader knows best
+		all = slices.DeleteFunc(all, func(f finding.Finding) bool {
+			return f.Kind == finding.NoWrites && f.Member != c.LeaderName()
+		})
+	}
 	ofConfig, usesSlots := configFindings(c.Config)
 	all = merge(slices.Concat(all, ofConfig, keyfindings.OfCluster(now, &c, usesSlots)), len(c.Members))
 	finding.Sort(all)
 	return all
+}
+
+// leaderTakesNoWrites reports whether the leader has published the finding no-writes.
+func leaderTakesNoWrites(c *dcs.Cluster) bool {
+	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool {
+		return m.Name == c.LeaderName() && slices.ContainsFunc(m.Data.TanistFindings,
+			func(f finding.Finding) bool { return f.Kind == finding.NoWrites })
+	})
+}
+
+func leaderRunsAsPrimary(c *dcs.Cluster) bool {
+	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool {
+		return m.Name == c.LeaderName() && m.Data.Role == dcs.RolePrimary && m.Data.State == dcs.StateRunning
+	})
 }
 
 // memberFindings are those that a member has published, and those in the older fields of its key.

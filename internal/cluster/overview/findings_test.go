@@ -76,3 +76,32 @@ func TestDepartureFades(t *testing.T) {
 		}
 	}
 }
+
+func TestNoWritesIsShownOnce(t *testing.T) {
+	member := func(name string, role dcs.Role, reports bool) dcs.Member {
+		m := dcs.Member{Name: name, Data: dcs.MemberData{Role: role, State: dcs.StateRunning}}
+		if reports {
+			m.Data.TanistFindings = []finding.Finding{finding.New(finding.NoWrites, name, "it waits")}
+		}
+		return m
+	}
+	for name, c := range map[string]struct {
+		leader       dcs.Member
+		state, shown string
+	}{
+		"the leader reports it":         {member("a", dcs.RolePromoted, true), "no writes", "a"},
+		"a leader that cannot report":   {member("a", dcs.RolePromoted, false), "running", "b"},
+		"the standby's report is stale": {member("a", dcs.RolePrimary, false), "running", ""},
+	} {
+		cluster := dcs.Cluster{
+			Leader: &dcs.Leader{Name: "a"}, Members: []dcs.Member{c.leader, member("b", dcs.RoleReplica, true)},
+		}
+		shown := ""
+		for _, f := range Findings(cluster) {
+			shown += f.Member
+		}
+		if state := Of("", cluster).Members[0].State; state != c.state || shown != c.shown {
+			t.Errorf("%s: the leader's state is %q, and the findings are about %q", name, state, shown)
+		}
+	}
+}

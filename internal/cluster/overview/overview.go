@@ -137,6 +137,9 @@ func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
 	if out.Role != "leader" && d.ReplicationState != "" {
 		out.State = d.ReplicationState
 	}
+	if leads && d.State == dcs.StateRunning && leaderTakesNoWrites(&c) {
+		out.State = "no writes"
+	}
 	if u, err := url.Parse(d.ConnURL); err == nil {
 		out.Host = u.Hostname()
 		out.Port, _ = strconv.Atoi(u.Port()) // absent: 0

@@ -34,6 +34,9 @@ func TestVerdict(t *testing.T) {
 		"leader in recovery": {
 			three().answer("n1", func(a *ha.PeerAnswer) { a.Writable = false }), Critical, "is not ready",
 		},
+		"no writes": {
+			healthy("n1").finds("n1", finding.NoWrites, finding.Critical, "it waits"), Critical, "no writes it waits",
+		},
 		"standby cluster": {
 			three().config(`{"standby_cluster":{"host":"far"}}`).
 				answer("n1", func(a *ha.PeerAnswer) { a.Writable, a.InRecovery = false, true }),

@@ -30,7 +30,7 @@ const namesShown = 3
 
 // verdictOf puts what is wrong now before what would go wrong in a failover. findings are sorted.
 func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict {
-	if v, ok := currentTrouble(s, members); ok {
+	if v, ok := currentTrouble(s, members, findings); ok {
 		return v
 	}
 	leader := s.Cluster.LeaderName()
@@ -86,8 +86,9 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 }
 
 // currentTrouble is the verdict on a cluster that has no store, or no working leader.
-func currentTrouble(s Snapshot, members []Member) (v Verdict, found bool) {
+func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v Verdict, found bool) {
 	leader, mode := s.Cluster.LeaderName(), overview.ModeOf(s.Cluster.Config)
+	noWrites, hasLasted := firstOfKind(findings, finding.NoWrites)
 	switch answer := s.Answers[leader]; {
 	case s.StoreProblem != "":
 		return verdict(
@@ -95,6 +96,8 @@ func currentTrouble(s Snapshot, members []Member) (v Verdict, found bool) {
 			"Nobody is elected without the store. The error is: "+s.StoreProblem,
 			"Open /ui of another member. If it says the same, repair the store; if not, this member's connection to it",
 		), true
+	case hasLasted && noWrites.Member == leader:
+		return verdict(Critical, "The leader takes no writes", noWrites.Message, noWrites.Remedy), true
 	case leader == "":
 		v.Headline, v.Detail = "No member leads", "The leader key is free"
 	case keyOf(s.Cluster, leader) == nil:
