@@ -92,6 +92,9 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 	if err != nil {
 		return nil, err
 	}
+	if err := i.data.CheckWhole(control); err != nil {
+		return nil, err
+	}
 	if err := i.data.DropSkipped(); err != nil {
 		return nil, err
 	}

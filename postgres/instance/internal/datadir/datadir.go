@@ -24,14 +24,14 @@ func (d *Dir) Condition() (c postgres.DataDir, problem string) {
 
 // Inspect is like Condition, and also reports which task left the directory unfinished.
 func (d *Dir) Inspect() (c postgres.DataDir, unfinished postgres.TaskKind, problem string) {
-	empty, err := isEmpty(d.Path)
+	names, err := contents(d.Path)
 	switch {
 	case errors.Is(err, syscall.ENOTDIR):
 		return postgres.DataDirForeign, "", fmt.Sprintf("%s is not a directory", d.Path)
 	case err != nil:
 		return postgres.DataDirUnreadable, "", fmt.Sprintf("the data directory cannot be read: %v "+
 			"(hint: it must belong to the user that runs the agent)", err)
-	case empty:
+	case len(names) == 0:
 		return postgres.DataDirEmpty, "", ""
 	}
 	if problem := d.foreignOwner(); problem != "" {
@@ -41,6 +41,8 @@ func (d *Dir) Inspect() (c postgres.DataDir, unfinished postgres.TaskKind, probl
 	switch {
 	case err != nil:
 		return postgres.DataDirUnreadable, "", err.Error()
+	case areAllHidden(names) && (m == nil || m.Whole || !d.filling.Load() && !d.markerMatches(m)):
+		return postgres.DataDirForeign, "", d.hiddenContentsMessage(names)
 	case m != nil && !m.Whole && !d.filling.Load() && !d.markerMatches(m):
 		return postgres.DataDirForeign, "", d.mismatchMessage(m)
 	case m != nil && !m.Whole:
@@ -91,24 +93,6 @@ func (d *Dir) foreignOwner() string {
 			d.Path, st.Uid, os.Geteuid())
 	}
 	return ""
-}
-
-// isEmpty reports whether a directory is absent or holds nothing but hidden files and a file
-// system's lost+found.
-func isEmpty(dir string) (bool, error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return true, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") && e.Name() != "lost+found" {
-			return false, nil
-		}
-	}
-	return true, nil
 }
 
 // FileMode is the mode for files that belong to the cluster: readable by the group if the data

@@ -93,8 +93,8 @@ func (s *dirIdentity) matchesFolder(now *dirIdentity) bool {
 
 // markerMatches reports whether the marker describes the current contents of the data directory.
 func (d *Dir) markerMatches(m *Marker) bool {
-	if empty, err := isEmpty(d.Path); err == nil && empty {
-		return true
+	if names, err := contents(d.Path); err == nil && areAllHidden(names) {
+		return d.createdAll(m, names)
 	}
 	now := d.currentIdentity()
 	_, err := os.Lstat(d.ControlPath())
@@ -109,6 +109,17 @@ func (d *Dir) markerMatches(m *Marker) bool {
 		return now.Version == m.Of.Version || d.createdDuringWork(now.Version, m.Of.Since)
 	}
 	return m.Of.matchesFolder(&now)
+}
+
+// createdAll reports whether the work has created all these entries of the data directory.
+func (d *Dir) createdAll(m *Marker, names []string) bool {
+	for _, name := range names {
+		f, err := identify(filepath.Join(d.Path, name))
+		if err != nil || m.Of == nil || !d.createdDuringWork(f, m.Of.Since) {
+			return false
+		}
+	}
+	return true
 }
 
 // heartbeatSlack is how long the work may have continued after the marker's last heartbeat.

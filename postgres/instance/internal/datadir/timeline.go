@@ -99,13 +99,15 @@ func (d *Dir) CheckReached(end postgres.LSN) (restartReason, err error) {
 	return restartReason, nil
 }
 
+// smallestSegment is the size of WAL segments whose names include those of all larger sizes.
+const smallestSegment = 1 << 20
+
 // reachedTimelines returns the timelines that have a file in pg_wal, and their ancestors.
 func (d *Dir) reachedTimelines() (map[postgres.Timeline]bool, error) {
 	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
 	if err != nil {
 		return nil, fmt.Errorf("look for the timelines that have WAL: %w", err)
 	}
-	const smallestSegment = 1 << 20 // its names include those of all larger sizes
 	reached := map[postgres.Timeline]bool{}
 	for _, e := range entries {
 		t, _, err := postgres.ParseWALFileName(e.Name(), smallestSegment)

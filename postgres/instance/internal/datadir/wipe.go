@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -143,7 +144,7 @@ func removeContents(dir string, ours func(name string) bool) (left []string, err
 	var errs []error
 	for _, e := range entries {
 		switch {
-		case e.Name() == "lost+found":
+		case slices.Contains(fileSystemEntries, e.Name()):
 		case ours(e.Name()):
 			errs = append(errs, os.RemoveAll(filepath.Join(dir, e.Name())))
 		default:

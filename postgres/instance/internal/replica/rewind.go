@@ -23,6 +23,9 @@ func (c *Copier) Recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := c.Data.CheckWhole(control); err != nil {
+		return err
+	}
 	isShutDown := control.State == postgres.ControlShutDown || control.State == postgres.ControlShutDownInRecovery
 	if err := c.Data.CheckConsistent(control); err != nil || isShutDown {
 		return err

@@ -1,0 +1,88 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+)
+
+// A volume that is not mounted looks like an empty folder, and PostgreSQL starts on it. Recovery
+// creates the files of a tablespace anew, with only the pages that the WAL touches. A vacuum then
+// truncates those tables on the standbys too. A standby without its pg_wal reads the archive, and
+// lacks the commits that it has confirmed since.
+
+// CheckWhole refuses a data directory that lacks a tablespace or its WAL. No server may run on it:
+// one that drops a tablespace removes the folder before the link.
+func (d *Dir) CheckWhole(c *postgres.Control) error {
+	if err := errors.Join(d.checkTablespaces(c), d.checkWAL()); err != nil {
+		return fmt.Errorf("the data directory is incomplete: %w", err)
+	}
+	return nil
+}
+
+func (d *Dir) checkTablespaces(c *postgres.Control) error {
+	links := filepath.Join(d.Path, "pg_tblspc")
+	if disk.Exists(filepath.Join(d.Path, "tablespace_map")) && d.IsRestored() {
+		return nil // PostgreSQL makes the links anew from that file
+	}
+	entries, err := os.ReadDir(links)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // PostgreSQL reports that itself
+		return fmt.Errorf("list the tablespaces: %w", err)
+	}
+	for _, e := range entries {
+		if _, err := strconv.ParseUint(e.Name(), 10, 32); err != nil {
+			continue
+		}
+		link := filepath.Join(links, e.Name())
+		folder := filepath.Join(link, d.TablespacePrefix()+strconv.FormatUint(uint64(c.CatalogVersion), 10))
+		if _, err := os.Stat(folder); err != nil {
+			return fmt.Errorf("the tablespace in %s is missing: %w (hint: is its volume mounted? "+
+				"If it is lost, reinitialize this member. Only if it held no tables: mkdir -m 0700 %s)",
+				linkTarget(link), err, folder)
+		}
+	}
+	return nil
+}
+
+func (d *Dir) checkWAL() error {
+	if d.IsRestored() {
+		return nil // its WAL may all be in the archive
+	}
+	folder := filepath.Join(d.Path, "pg_wal")
+	entries, err := os.ReadDir(folder)
+	if err == nil && !slices.ContainsFunc(entries, isSegment) {
+		err = errors.New("there is no WAL segment")
+	}
+	if err != nil {
+		return fmt.Errorf("the WAL in %s is missing: %w "+
+			"(hint: is its volume mounted? If pg_wal is lost, reinitialize this member)", linkTarget(folder), err)
+	}
+	return nil
+}
+
+func isSegment(e fs.DirEntry) bool {
+	_, _, err := postgres.ParseWALFileName(e.Name(), smallestSegment)
+	return err == nil
+}
+
+// linkTarget is where a link points, or the path itself if it is no link.
+func linkTarget(path string) string {
+	if to, err := os.Readlink(path); err == nil {
+		return to
+	}
+	return path
+}
+
+// IsRestored reports whether the data are a backup that no server has started on. The result of
+// pg_rewind has a label too, and so has a primary that crashed during an exclusive backup.
+func (d *Dir) IsRestored() bool {
+	l, _ := d.readBackupLabel() // PostgreSQL does not start with an unreadable one
+	return d.RestoredByHand() || l != nil && l.method != "pg_rewind" && l.method != "pg_start_backup"
+}
