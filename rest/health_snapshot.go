@@ -123,6 +123,8 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		TanistStart:          st.StartID,
 		TanistWatchdog:       st.Watchdog,
 		TanistLeads:          st.Leads(h.Node.Now()),
+		TanistLeaving:        st.ShuttingDown,
+		TanistNoStore:        st.StoreProblem != "",
 		TanistReason:         statusReason(st),
 		TanistCause:          st.GaveUp,
 		TanistTask:           st.Task,

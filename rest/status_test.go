@@ -70,6 +70,12 @@ func TestPatroniDocument(t *testing.T) {
 				`"patroni":{"version":"4.1.4","scope":"demo","name":"n1"},` +
 				`"tanist":"0.1.0","tanist_start":"start-of-n1","tanist_leads":true}`,
 		},
+		"shutting down, and without the store": {
+			ha.Status{Name: "n1", Scope: "demo", ShuttingDown: true, StoreProblem: "timeout"},
+			`{"state":"","role":"","dcs_last_seen":0,"patroni":{"version":"4.1.4","scope":"demo","name":"n1"},` +
+				`"tanist":"0.1.0","tanist_reason":"DCS is not accessible: timeout",` +
+				`"tanist_leaving":true,"tanist_no_store":true}`,
+		},
 		"not started": {
 			ha.Status{Name: "n1", Scope: "demo"},
 			`{"state":"","role":"","dcs_last_seen":0,"patroni":{"version":"4.1.4","scope":"demo","name":"n1"},"tanist":"0.1.0"}`,

@@ -90,6 +90,8 @@ func parseVacant(s *situationBuilder, w *wordScanner) {
 			s.lastLeader = w.next()
 		case "moved":
 			s.v.Vacancy.Moved = w.time()
+		case "handed-over":
+			s.v.Vacancy.HandedOver = true
 		case "ended":
 			s.v.Vacancy.Ended = true
 		default:
@@ -187,6 +189,12 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			a.Tags.NoFailover = true
 		case "no-watchdog":
 			a.WatchdogFailed = true
+		case "leaving":
+			a.Leaving = true
+		case "no-store":
+			a.NoStore = true
+		case "answering": // TIME: since when
+			p.Answering = w.time()
 		case "unfit":
 			a.Unfit = "its disk is full"
 		case "calls-itself":

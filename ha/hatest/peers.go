@@ -63,6 +63,7 @@ func (n *node) statusReply() (p ha.PeerAnswer) {
 	}
 	v := n.agent.machine.View()
 	p.WatchdogFailed = v.StandsAside(n.agent.now())
+	p.Leaving, p.NoStore = !n.isPatroni && !v.Shutdown.IsZero(), !n.isPatroni && v.Store.Problem != ""
 	p.Leads = (v.Lease.State == ha.LeaseHeld || v.Lease.State == ha.LeasePromised) && v.Lease.Auth.Holds(n.agent.now())
 	p.FailsafeActive = p.Leads && v.Lease.Auth.ByFailsafe || n.agent.now().Before(v.Failsafe.Promise.Until)
 	if o.Control != nil {

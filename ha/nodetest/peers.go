@@ -104,6 +104,8 @@ func peerAnswer(name string, node ha.Asker, o postgres.Observation) ha.PeerAnswe
 		Says:           status.Reason.Text,
 		GaveUp:         status.GaveUp,
 		Leads:          status.Leads(node.Now()),
+		Leaving:        status.ShuttingDown,
+		NoStore:        status.StoreProblem != "",
 		WatchdogFailed: status.NoWatchdog,
 		LowerBound:     wal == restapi.WALLowerBound,
 		NoData:         wal == restapi.WALNone,

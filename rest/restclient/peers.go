@@ -104,6 +104,8 @@ type peerStatus struct {
 	Tanist         string `json:"tanist"`
 	Start          string `json:"tanist_start"`
 	Leads          bool   `json:"tanist_leads"`
+	Leaving        bool   `json:"tanist_leaving"`
+	NoStore        bool   `json:"tanist_no_store"`
 	FailsafeActive bool   `json:"failsafe_mode_is_active"`
 	Patroni        struct {
 		Scope string `json:"scope"`
@@ -144,6 +146,8 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		Scope:          s.Patroni.Scope,
 		SelfName:       s.Patroni.Name,
 		Leads:          s.Leads,
+		Leaving:        s.Leaving,
+		NoStore:        s.NoStore,
 		LogicalSlots:   s.LogicalSlots,
 		FailsafeActive: s.FailsafeActive,
 		Says:           s.Reason,

@@ -109,6 +109,13 @@ func TestPollReadsAnswers(t *testing.T) {
 				Position: postgres.Position{Timeline: 2, LSN: 96}, LowerBound: true,
 			},
 		},
+		"shutting down, and without the store": {
+			`{"role":"replica","xlog":{"received_location":96},"tanist_wal":"exact","tanist_leaving":true,"tanist_no_store":true}`,
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", InRecovery: true, Position: postgres.Position{LSN: 96},
+				Leaving: true, NoStore: true,
+			},
+		},
 		"leader whose server was stopped": {
 			`{"state":"stopped","role":"demoted","patroni":{"version":"4.1.4","scope":"demo","name":"m"},"tanist":"0.1.0","tanist_leads":true}`,
 			ha.PeerAnswer{

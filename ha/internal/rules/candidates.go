@@ -13,6 +13,7 @@ import (
 func whyMemberBarred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerAnswer) string {
 	f := state.CandidateFactsOf(v.ElectionCandidate(m, a))
 	f.Unasked = leftOutOfFailsafe(now, v, m.Name)
+	f.NoStore = false // that may be over in a moment: precedenceEnd says how long it is waited for
 	return f.Objection()
 }
 
@@ -74,8 +75,13 @@ func handoverCandidates(v *state.View, named string) []dcs.Member {
 	return c
 }
 
-// hasCandidates reports whether any candidate may still answer.
-func hasCandidates(v *state.View, named string) bool { return len(handoverCandidates(v, named)) > 0 }
+// hasCandidates reports whether any candidate of our hand-over may still take the leader key.
+func hasCandidates(v *state.View, named string) bool {
+	return slices.ContainsFunc(handoverCandidates(v, named), func(m dcs.Member) bool {
+		p := v.Peers[m.Name]
+		return !p.Answer.Leaving || p.At.Before(v.Handover.EndAt)
+	})
+}
 
 // electableStandby returns a member that recently replied as a standby that may lead, or nil. In
 // quorum mode, enough of them must reply to elect one without this node's vote.

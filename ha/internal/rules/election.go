@@ -21,8 +21,10 @@ type race struct {
 	promised      string            // a member that replies that failsafe mode is active
 	ahead         string            // a member that may lead and has more WAL
 	aheadPosition postgres.Position // the position of ahead
+	aheadEnd      time.Time         // the end of the wait for ahead; zero if it has none
 	tied          string            // a member that may lead, with equal WAL and a higher priority
 	tiedPriority  int               // the failover_priority of tied
+	tiedEnd       time.Time         // the end of the wait for tied
 	lastPollAt    time.Time         // when the newest reply that counts was requested
 	repolls       []state.Action    // repeated polls of unreachable or undecided members
 
@@ -134,15 +136,25 @@ func assessMember(now time.Time, v *state.View, r *race, since time.Time,
 	if !state.HasExactPositionSince(&p, since) {
 		assessUndecidedMember(now, v, r, m, barred)
 	}
-	if barred {
+	if !barred && a.Position.LSN != 0 && order >= 0 {
+		assessRival(now, v, r, m, self)
+	}
+}
+
+// assessRival adds a member to r that may lead, and has at least as much WAL as we do.
+func assessRival(now time.Time, v *state.View, r *race, m *dcs.Member, self postgres.Position) {
+	theirs := v.Peers[m.Name].Answer.Position
+	isAhead := comparePositions(theirs, self) > 0
+	isPreferred := state.FailoverPriority(m) > v.Settings.Tags.FailoverPriority && m.Name != v.Vacancy.LastName
+	if !isAhead && !isPreferred {
 		return
 	}
-	switch {
-	case a.Position.LSN == 0, isCutOffLeader(now, v, m.Name):
-	case order > 0:
-		r.ahead, r.aheadPosition = m.Name, a.Position
-	case order == 0 && state.FailoverPriority(m) > v.Settings.Tags.FailoverPriority && m.Name != v.Vacancy.LastName:
-		r.tied, r.tiedPriority = m.Name, state.FailoverPriority(m)
+	switch end := precedenceEnd(now, v, m.Name, self); {
+	case !end.IsZero() && !v.Before(now, end):
+	case isAhead && (r.ahead == "" || endsNoEarlier(end, r.aheadEnd)):
+		r.ahead, r.aheadPosition, r.aheadEnd = m.Name, theirs, end
+	case !isAhead && (r.tied == "" || endsNoEarlier(end, r.tiedEnd)):
+		r.tied, r.tiedPriority, r.tiedEnd = m.Name, state.FailoverPriority(m), end
 	}
 }
 
@@ -157,20 +169,6 @@ func diskProblemWaitEnd(now time.Time, v *state.View) time.Time {
 // the member counts for as long as it is there.
 func awaitsMemberWithDiskProblem(now time.Time, v *state.View) bool {
 	return !isFailoverCandidate(now, v) && (diskProblem(v) != "" || v.Before(now, diskProblemWaitEnd(now, v)))
-}
-
-// isCutOffLeader reports whether a member is the last leader, and has been absent from the store
-// for so long that no node waits for it. It may reply with more WAL, but it cannot take the leader
-// key. In synchronous mode that WAL holds no acknowledged commit, so the wait is short.
-func isCutOffLeader(now time.Time, v *state.View, name string) bool {
-	if name != v.Vacancy.LastName || state.FindMember(&v.Store.Cluster, name) != nil {
-		return false
-	}
-	grace := v.LongestTTL(now)
-	if v.SyncKey().Leader == name {
-		grace = announceTimeout(v)
-	}
-	return !v.Before(now, v.Vacancy.Since.Add(grace))
 }
 
 // confirmsNotWritable reports whether the member has replied that it neither writes nor is about
@@ -220,12 +218,16 @@ func wasReleasedForUs(now time.Time, v *state.View) bool {
 }
 
 // isHandoverComplete reports whether the key was released for us and we have all WAL that the last
-// leader reported. Any leader in between that we missed would have reserved a timeline that we do
-// not have.
+// leader reported.
 func isHandoverComplete(now time.Time, v *state.View) bool {
+	return wasReleasedForUs(now, v) && hasReportedWAL(v)
+}
+
+// hasReportedWAL reports whether we have all WAL that the last leader reported. Any leader in
+// between that we missed would have reserved a timeline that we do not have.
+func hasReportedWAL(v *state.View) bool {
 	self, known := state.LocalPosition(&v.Local)
-	return wasReleasedForUs(now, v) && known && lagBehindLastLeader(v) <= 0 &&
-		self.Timeline >= postgres.Timeline(v.Store.Cluster.Reserved.Timeline)
+	return known && lagBehindLastLeader(v) <= 0 && self.Timeline >= postgres.Timeline(v.Store.Cluster.Reserved.Timeline)
 }
 
 // needsObservationAfterHandover reports whether the key was released for us, and our position was
@@ -354,7 +356,9 @@ func electionVotes(now time.Time, v *state.View, self postgres.Position) []synch
 		if a := &p.Answer; state.HasExactPositionSince(&p, quiet) && a.Position.Timeline != 0 &&
 			!p.AskedAt.Before(quiet) && v.Before(now, p.At.Add(maxReplyAge)) {
 			ahead := comparePositions(a.Position, self) > 0
-			votes = append(votes, synchronous.Answer{Name: name, Ahead: ahead, Never: a.Tags.NoFailover})
+			// vacant.behind has already waited for it, for as long as it may lead.
+			never := a.Tags.NoFailover || addsNoAcknowledgedCommit(v, name, self)
+			votes = append(votes, synchronous.Answer{Name: name, Ahead: ahead, Never: never})
 		}
 	}
 	return votes

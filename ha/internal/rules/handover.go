@@ -180,15 +180,16 @@ func handoverGiveUp(now time.Time, v *state.View) Verdict {
 // missing. The other members wait a while for this node (vacant.left-behind).
 func handoverReleaseShort(now time.Time, v *state.View) Verdict {
 	h := v.Handover
+	lacksWAL := h.Best != 0 && h.Best < h.End
 	switch {
 	case h.Why != state.WhyShutdown || v.Lease.State != state.LeaseHeld:
 		return pass("the agent is not shutting down")
 	case hasCandidates(v, "") && v.Before(now, handoverDeadline(v)):
 		return pass("there is time left")
 	case v.Task != nil && !v.IsFinishingShutdown():
-		return wait("no standby has all WAL; waiting for the server to stop").asFailureIf(h.Best != 0)
+		return wait("no standby has all WAL; waiting for the server to stop").asFailureIf(lacksWAL)
 	}
-	if h.Best == 0 {
+	if !lacksWAL {
 		return act("no standby to hand over to: releasing the leader key, because the agent is shutting down",
 			Release(v, dcs.StateStopped))
 	}
@@ -240,10 +241,12 @@ func formatMissingWAL(h *state.Handover) string {
 // up to a whole segment has to travel.
 const handoverGrace = time.Minute
 
-// possibleSuccessors names the members that may lead after a planned stop.
-func possibleSuccessors(v *state.View, named string) (names []string) {
+// possibleSuccessors names the members that may lead after a planned stop. An old answer excludes
+// none: it may be from the member's last shutdown.
+func possibleSuccessors(now time.Time, v *state.View, named string) (names []string) {
 	for _, m := range handoverCandidates(v, named) {
-		if p := v.Peers[m.Name]; !p.Answer.Reachable || v.Candidate(&m, &p.Answer).Barred() == "" {
+		p := v.Peers[m.Name]
+		if !p.Answer.Reachable || !v.Before(now, p.At.Add(maxReplyAge)) || v.Candidate(&m, &p.Answer).Barred() == "" {
 			names = append(names, m.Name)
 		}
 	}
@@ -255,7 +258,7 @@ func possibleSuccessors(v *state.View, named string) (names []string) {
 func handOverStop(now time.Time, v *state.View, named string, checkpoint bool) postgres.Task {
 	t := withStopLimits(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: checkpoint})
 	if v.HoldsKey() {
-		t.Heirs, t.Grace = possibleSuccessors(v, named), handoverGrace
+		t.Heirs, t.Grace = possibleSuccessors(now, v, named), handoverGrace
 	}
 	return t
 }
@@ -275,7 +278,7 @@ func handoverDeadline(v *state.View) time.Time {
 func awaitsSyncSuccessor(now time.Time, v *state.View) bool {
 	h, key := v.Handover, v.SyncKey()
 	return h.Reached != "" && !key.Lists(h.Reached) &&
-		slices.ContainsFunc(possibleSuccessors(v, h.Candidate), key.Lists) &&
+		slices.ContainsFunc(possibleSuccessors(now, v, h.Candidate), key.Lists) &&
 		v.Before(now, handoverDeadline(v))
 }
 

@@ -14,7 +14,7 @@ func withStopLimits(now time.Time, v *state.View, t postgres.Task) postgres.Task
 	// Only follow.archive archives what is kept aside, and it does not run in these cases.
 	t.KeepAside = v.Shutdown.IsZero() && !v.Settings.Paused && !MemberPaused(v)
 	if t.By.IsZero() && v.HoldsKey() {
-		t.Heirs = possibleSuccessors(v, "")
+		t.Heirs = possibleSuccessors(now, v, "")
 	}
 	if limit := v.Settings.PrimaryStopTimeout; limit > 0 && t.By.IsZero() && v.HoldsKey() && v.Settings.Sync.On() {
 		t.By = now.Add(limit + limit/2) // the stop turns immediate after two thirds of that

@@ -110,7 +110,9 @@ func lastLeaderMayBeGuarded(l *state.Vacancy) bool {
 // vacantBehind keeps a node out of the election while a member that may lead has more WAL, or a
 // newer timeline. If an operator asked for a failover to this node, that member has W to take over.
 // The request may be older than the vacancy, and that member may be waiting for this node, or lag
-// too far itself. The candidate that a standby leader makes way for need not be the furthest.
+// too far itself. The candidate that a standby leader makes way for need not be the furthest. The
+// wait also has a limit if the member is cut off from the store, or /sync proves that it has no
+// further acknowledged commit (safety 3.2).
 func vacantBehind(now time.Time, v *state.View) Verdict {
 	if switchesStandbyLeader(v) && isRequestedCandidate(now, v) {
 		return pass("the last standby leader has made way for this node")
@@ -124,13 +126,15 @@ func vacantBehind(now time.Time, v *state.View) Verdict {
 	d := r.waitFor("Wal position of %s is ahead of my wal position: it has %s, this node %s",
 		r.ahead, r.aheadPosition, self)
 	if isFailoverCandidate(now, v) {
-		return d.until(end)
+		return d.until(earliest(end, r.aheadEnd))
 	}
-	return d
+	return d.until(r.aheadEnd)
 }
 
 // vacantAsynchronous excludes from the election a node that may lack commits which a synchronous
-// leader has acknowledged. Only an operator who names it can let it lead anyway.
+// leader has acknowledged. Only an operator who names it can let it lead anyway. A node that has
+// all WAL of a leader that handed over lacks none: it leads if the successor has not done so within
+// handover_timeout.
 func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	key := v.SyncKey()
 	if key.Leader == "" || v.IsPrimary() || isFailoverCandidate(now, v) {
@@ -140,6 +144,13 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	may, why := key.Race(v.Self.Name, electionVotes(now, v, self))
 	if may {
 		return pass(why)
+	}
+	if v.Vacancy.HandedOver && !v.Vacancy.Unseen && hasReportedWAL(v) {
+		if end := v.Vacancy.Since.Add(v.Settings.HandoverTimeout); v.Before(now, end) {
+			return wait("this node has all WAL of %s, but a synchronous standby goes first",
+				v.Vacancy.LastName).until(end)
+		}
+		return pass("this node has all WAL of the last leader, whose successor has not taken over")
 	}
 	r := assessRace(now, v, v.Vacancy.Since, self)
 	if name := pendingVoter(v, key); name != "" {
@@ -151,7 +162,8 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 }
 
 // vacantPriority lets a member with as much WAL and a higher failover_priority go first, unless an
-// operator named this node.
+// operator named this node. That member gets twice W, or 5 s at most if it is cut off from the
+// store.
 func vacantPriority(now time.Time, v *state.View) Verdict {
 	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(now, v, v.Vacancy.Since, self)
@@ -161,7 +173,7 @@ func vacantPriority(now time.Time, v *state.View) Verdict {
 	case isRequestedCandidate(now, v):
 		return pass("an operator named this node")
 	}
-	return r.waitFor("%s", priorityLine(r.tied, r.tiedPriority, v.Settings.Tags.FailoverPriority))
+	return r.waitFor("%s", priorityLine(r.tied, r.tiedPriority, v.Settings.Tags.FailoverPriority)).until(r.tiedEnd)
 }
 
 // vacantListedFirst lets a member of /failsafe with as much WAL go before a node that is not

@@ -43,6 +43,8 @@ type CandidateFacts struct {
 	Never          bool   // its tags forbid it to lead
 	NoWatchdog     string // why it cannot arm a required watchdog; known only for this node
 	standsAside    bool   // it reports that its watchdog, guard or pre_promote has failed
+	isLeaving      bool   // its agent is shutting down
+	NoStore        bool   // it does not reach the store, where the leader key is
 	Unfit          string // why its server could not be promoted
 	Unasked        bool   // it is not in /failsafe, so a leader without a store would not contact it
 	hasForeignData bool   // its data belongs to another cluster
@@ -59,6 +61,10 @@ func (f *CandidateFacts) Objection() string {
 		return "must have a watchdog and cannot arm it: " + f.NoWatchdog
 	case f.standsAside:
 		return "stands aside: its watchdog, guard or pre_promote has failed"
+	case f.isLeaving:
+		return "is shutting down"
+	case f.NoStore:
+		return "does not reach the store"
 	case f.Unfit != "":
 		return "cannot be promoted: " + f.Unfit
 	case f.Unasked:
@@ -79,7 +85,7 @@ func CandidateFactsOf(c Candidate) CandidateFacts {
 	}
 	if a := c.Answer; a != nil {
 		f.Never, f.standsAside = f.Never || a.Tags.NoFailover, a.WatchdogFailed
-		f.Unfit = a.Unfit
+		f.Unfit, f.isLeaving, f.NoStore = a.Unfit, a.Leaving, a.NoStore
 		f.hasForeignData = a.SystemID != "" && c.SystemID != "" && a.SystemID != c.SystemID
 	}
 	return f

@@ -277,8 +277,10 @@ func foldVacancy(now time.Time, v *View, missed bool) {
 	if v.Vacancy.Since.IsZero() {
 		v.Vacancy.Since, v.Vacancy.Moved = now, time.Time{}
 	}
+	v.Vacancy.Known = withMembers(c.Members, v.Vacancy.Known)
 	if m := FindMember(c, v.Vacancy.LastName); m != nil {
 		v.Vacancy.Last = m
+		v.Vacancy.HandedOver = v.Vacancy.HandedOver || m.Data.TanistHeir != ""
 		v.Vacancy.Ended = v.Vacancy.Ended || m.Data.Role == dcs.RoleDemoted && m.Data.State == dcs.StateStopped
 	}
 	if d := v.DepartedMember(v.Vacancy.LastName); d != nil { // an agent that exits deletes its member key

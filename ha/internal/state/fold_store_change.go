@@ -51,7 +51,7 @@ func foldStoreChanged(now time.Time, v *View, is *dcs.Cluster) bool {
 			Founded: was.Initialize != nil && dcs.ValidSystemID(was.Initialize.SystemID)}
 		c.addLeader(v.Vacancy.LastName)
 	} else {
-		c.addMembers(was.Members)
+		c.Known = withMembers(c.Known, was.Members)
 	}
 	if len(was.Failsafe) > 0 && c.Failsafe == nil {
 		c.Failsafe = was.Failsafe
@@ -75,15 +75,15 @@ func (c *StoreChange) addLeader(name string) {
 	}
 }
 
-// addMembers adds members that were not known before.
-func (c *StoreChange) addMembers(members []dcs.Member) {
-	known := slices.Clone(c.Known)
-	for _, m := range members {
+// withMembers returns a copy of known with those of more whose names it lacks.
+func withMembers(known, more []dcs.Member) []dcs.Member {
+	known = slices.Clone(known)
+	for _, m := range more {
 		if !slices.ContainsFunc(known, func(k dcs.Member) bool { return k.Name == m.Name }) {
 			known = append(known, m)
 		}
 	}
-	c.Known = known
+	return known
 }
 
 // foldStoreSettled ends the store change when the new store has a leader. was is the leader key of

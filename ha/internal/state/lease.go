@@ -100,7 +100,7 @@ func (v *View) IsKeyFromEarlierRun() bool {
 // Vacancy is what we remember about the absence of a leader.
 type Vacancy struct {
 	Since    time.Time    // when we first saw no leader key; zero while there is a leader
-	Known    []dcs.Member // the members when there last was a leader
+	Known    []dcs.Member // the members when there last was a leader, and all that were seen since
 	Last     *dcs.Member  // the last leader's member key as last read; nil if unknown
 	LastSeen time.Time    // when a read last showed a leader key
 	LastName string       // the name in that leader key
@@ -109,6 +109,9 @@ type Vacancy struct {
 	Unseen bool      `json:",omitempty"`
 	Ended  bool      // the last leader reported a clean stop of its server when it released the key
 	Moved  time.Time // when our own position was last seen to grow during the vacancy
+	// HandedOver means that the last leader released the key for a successor. /status has the end
+	// of its WAL then.
+	HandedOver bool `json:",omitempty"`
 }
 
 // Succession is how this node became leader. It is kept until it is written to the store.

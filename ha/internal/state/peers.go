@@ -50,6 +50,11 @@ type PeerAnswer struct {
 	// FailsafeActive says that it leads by failsafe mode, or has accepted a leader that does.
 	FailsafeActive bool `json:",omitempty"`
 
+	// Leaving says that its agent is shutting down.
+	Leaving bool `json:",omitempty"`
+	// NoStore says that its last request did not reach the store.
+	NoStore bool `json:",omitempty"`
+
 	// Received is how far a standby has received WAL; 0: unknown. Position may be further.
 	Received postgres.LSN `json:",omitempty"`
 
@@ -83,6 +88,7 @@ type PeerView struct {
 	CloneFailed time.Time  // when a clone from this member last failed
 	Seen        time.Time  `json:",omitzero"` // when its server was observed, if before the poll
 	Steady      time.Time  `json:",omitzero"` // since when its responses have had the same position
+	Answering   time.Time  `json:",omitzero"` // since when it has responded to polls without a gap
 	Undecided   time.Time  `json:",omitzero"` // since when it has responded without an exact position
 	Prompted    time.Time  `json:",omitzero"` // when we last told it that its stream has stalled
 	SenderEnded time.Time  `json:",omitzero"` // when we last ended a WAL sender that it had abandoned
@@ -110,8 +116,12 @@ func (p *PeerView) recordAnswer(now time.Time, e *PeerAnswered) {
 	if seen := now.Add(-a.Age); seen.Before(e.Sent) {
 		p.Seen = seen
 	}
-	if p.Steady.IsZero() || a.Position != p.Answer.Position || now.Sub(p.At) > UnreachableAnswerMaxAge {
+	hasGap := now.Sub(p.At) > UnreachableAnswerMaxAge
+	if p.Steady.IsZero() || a.Position != p.Answer.Position || hasGap {
 		p.Steady = now
+	}
+	if !p.Answer.Reachable || p.Answer.StartID != a.StartID || hasGap {
+		p.Answering = now
 	}
 	p.Asking, p.At, p.AskedAt, p.Answer = 0, now, e.Sent, *a
 	switch {

@@ -62,6 +62,11 @@ type Status struct {
 	TanistWAL      WALState           `json:"tanist_wal,omitempty"`      // what XLog proves
 	TanistTimeline uint32             `json:"tanist_timeline,omitempty"` // the timeline, if Timeline is omitted
 
+	// TanistLeaving and TanistNoStore say that the agent would not take the leader key: it is
+	// shutting down, or its last request did not reach the store.
+	TanistLeaving bool `json:"tanist_leaving,omitempty"`
+	TanistNoStore bool `json:"tanist_no_store,omitempty"`
+
 	TanistDelayed       bool   `json:"tanist_delayed,omitempty"`        // its replay is delayed on purpose
 	TanistCloneFailures int    `json:"tanist_clone_failures,omitempty"` // how many clones have failed in a row
 	TanistCloneProblem  string `json:"tanist_clone_problem,omitempty"`  // why the last clone failed
