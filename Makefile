@@ -64,7 +64,7 @@ test: packages-test vet
 	$(EVIDENCE) check $(RECORD) 'docs/evidence.md#-Kubernetes'
 
 # The tests that need a real kube-apiserver; .ci/run calls this too. KUBE_APISERVER=PATH names one, or else micromamba installs conda-forge's.
-# THOROUGH=1 adds longer ones, and PATRONI=DIR a migration from Patroni and back.
+# TIER=all adds longer ones, and PATRONI=DIR a migration from Patroni and back.
 .PHONY: test-kubernetes faults-kubernetes
 test-kubernetes: record := out/kubernetes.json
 test-kubernetes: packages-test $(APISERVER)
@@ -197,7 +197,7 @@ packages-recipes: packages-route
 
 # The recipes of docs/applications.md under writing clients, through planned stops and faults. It needs root. PGBOUNCER=PROGRAM names another PgBouncer.
 test-route: packages-recipes
-	CI=true THOROUGH=1 $(GOTEST) -count=1 -v -run TestRoute ./e2e
+	CI=true TIER=all $(GOTEST) -count=1 -v -run TestRoute ./e2e
 
 packages-route:
 	@scripts/install-packages route
@@ -208,7 +208,7 @@ bench-dcs: packages-test tools build
 
 # The scenarios of the guard, those that measure what no promise is made about, and the whole story on each store.
 chaos: packages-test tools
-	CI=true CHAOS=1 $(GOTEST) -timeout 0 -count=1 -v -run 'Guard|Failsafe|TestStores|TestRenewals' ./e2e/
+	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run 'Guard|Failsafe|TestStores|TestRenewals' ./e2e/
 
 # More seeds of the simulator than `make test` runs, 3.4 times SEEDS in all: make sim SEEDS=100000. It goes on where it
 # was interrupted, as long as the code is the same; SIM_RECORD=FILE names the record of another version to go on with.
@@ -226,7 +226,7 @@ explore:
 # The tests that run PostgreSQL, on other majors too: make test-majors PG_BINS=/usr/lib/postgresql/17/bin:/usr/lib/postgresql/18/bin
 test-majors: packages-test tools
 	@test -n "$(PG_BINS)" || { echo "name the bin folders of the other versions: make test-majors PG_BINS=DIR:DIR" >&2; exit 2; }
-	CI=true THOROUGH=1 PG_BINS="$(PG_BINS)" $(GOTEST) -count=1 ./postgres/... ./internal/... ./cmd/... ./e2e/...
+	CI=true TIER=all PG_BINS="$(PG_BINS)" $(GOTEST) -count=1 ./postgres/... ./internal/... ./cmd/... ./e2e/...
 
 # Upgrades a cluster of each earlier release on each store, one member at a time. Of one release: make test-upgrade RELEASE=c1d8c39
 RELEASE ?= 732c243 c1d8c39
@@ -249,22 +249,22 @@ test-patroni: packages-test
 # Breaks a cluster in 25 ways, and doctor must name each cause; also beside release 0.2.0 and, with PATRONI=DIR, Patroni. It needs root.
 .PHONY: test-doctor
 test-doctor: packages-test bin/release/c1d8c39/tanist
-	CI=true DOCTOR=1 PATRONI="$(abspath $(PATRONI))" TANIST_RELEASE=$(CURDIR)/bin/release/c1d8c39 $(GOTEST) -count=1 -v -run TestDoctor ./e2e
+	CI=true TIER=all PATRONI="$(abspath $(PATRONI))" TANIST_RELEASE=$(CURDIR)/bin/release/c1d8c39 $(GOTEST) -count=1 -v -run TestDoctor ./e2e
 
 # The status page in headless Chromium, on a real cluster and on made-up ones. SCREENSHOTS=DIR keeps pictures of them.
 .PHONY: test-ui
 test-ui:
 	@scripts/install-packages ui
-	CI=true BROWSER_TESTS=1 SCREENSHOTS="$(abspath $(SCREENSHOTS))" $(GOTEST) -p 1 -count=1 -v -run 'TestBrowser|TestStatusPage' ./rest/internal/statuspage ./e2e
+	CI=true TIER=all SCREENSHOTS="$(abspath $(SCREENSHOTS))" $(GOTEST) -p 1 -count=1 -v -run 'TestBrowser|TestStatusPage' ./rest/internal/statuspage ./e2e
 
 # The end-to-end tests of set-ups that `make test` has no time for. On another major: make test-setups PG_BINS=DIR
 test-setups: packages-test tools
-	CI=true THOROUGH=1 $(GOTEST) -timeout 0 -count=1 -v -run TestSetup ./e2e
+	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run TestSetup ./e2e
 
 # Plays the procedures of docs/members.md, with the page's commands. It needs root.
 .PHONY: test-members
 test-members: packages-test
-	CI=true THOROUGH=1 $(GOTEST) -timeout 0 -count=1 -v -run TestMembersPage ./e2e
+	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run TestMembersPage ./e2e
 
 # Operations on clusters with the traits of real set-ups, until every pair of traits has met every operation. It goes on
 # where it was interrupted, and prints each failure as a command: make setups TRAITS=tls,quorum OPERATIONS=join,crash
@@ -277,7 +277,7 @@ setups: packages-test packages-route tools $(RELEASE:%=bin/release/%/tanist)
 .PHONY: test-monitoring
 test-monitoring: packages-test
 	@scripts/install-packages monitoring
-	CI=true MONITORING=1 $(GOTEST) -count=1 -v -run TestMonitoring ./e2e
+	CI=true TIER=all $(GOTEST) -count=1 -v -run TestMonitoring ./e2e
 
 # The programs of an earlier release, from the history: make bin/release/c1d8c39/tanist bench-failover BENCH='-against bin/release/c1d8c39'
 bin/release/%/tanist:

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestSetupCascadeAfterReinit replaces the upstream of a cascading standby by a copy that lacks the
 // WAL that this standby needs. The standby gets it from the leader, and returns without a restart.
 func TestSetupCascadeAfterReinit(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 3})
 	leader := c.awaitHealthy()
 	relay, last := c.standbys(leader)

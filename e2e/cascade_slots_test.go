@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // TestSetupCascadeSlots loses a leader whose only successor streams from a standby that never
 // leads. The consumer of a logical slot continues on that successor.
 func TestSetupCascadeSlots(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startCluster(t, testcluster.Options{PGBin: binDir, Nodes: 3, Config: withArchive})
 		relay := c.awaitHealthy()

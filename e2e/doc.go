@@ -5,6 +5,6 @@
 // the servers as user postgres, and some tests need root for network namespaces. Tests that mostly
 // wait call t.Parallel, so that one runs for each processor. A new test should do the same.
 //
-// PG_BINS=DIR:DIR runs the life cycle on other major versions. THOROUGH=1 adds the tests and phases
+// PG_BINS=DIR:DIR runs the life cycle on other major versions. TIER=all adds the tests and phases
 // that `make test` has no time for.
 package e2e

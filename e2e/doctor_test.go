@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/testing/causes"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // diagnose runs doctor, and returns its result, its exit status and its output.
@@ -76,9 +77,7 @@ func TestSwitchoverToMemberThatAdmitsNobody(t *testing.T) {
 
 // TestDoctor breaks a cluster in each way of the table in package causes, and mends it again.
 func TestDoctor(t *testing.T) {
-	if os.Getenv("DOCTOR") == "" {
-		t.Skip("takes minutes: only in make test-doctor")
-	}
+	tier.NeedAll(t)
 	p := startPatient(t)
 	p.awaitSound()
 	t.Logf("the sound cluster:\n%s", p.doctorText("--all"))
@@ -164,9 +163,7 @@ func (p *patient) checkAgentsNotice(b causes.Broken, mend func()) {
 
 // TestDoctorAmongOthers has members that make no checks, and then loses one of them.
 func TestDoctorAmongOthers(t *testing.T) {
-	if os.Getenv("DOCTOR") == "" {
-		t.Skip("needs an earlier release: only in make test-doctor")
-	}
+	tier.NeedAll(t)
 	check := func(t *testing.T, other testcluster.Programs, reason string) {
 		c := newCluster(t, testcluster.Options{Layout: testcluster.Namespaces})
 		stranger := c.Nodes[2]

@@ -9,14 +9,13 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestSetupFailingArchive has two members in strict synchronous mode and asynchronous pgBackRest,
 // whose repository goes away before a switchover.
 func TestSetupFailingArchive(t *testing.T) {
-	if !isThorough() {
-		t.Skip("takes a minute: set THOROUGH=1")
-	}
+	tier.NeedAll(t)
 	t.Parallel()
 	dynamic := map[string]any{"ttl": 20, "loop_wait": 1, "synchronous_mode": true, "synchronous_mode_strict": true}
 	c := newCluster(t, testcluster.Options{Nodes: 2, Dynamic: dynamic})
@@ -63,9 +62,7 @@ func TestSetupFailingArchive(t *testing.T) {
 
 // TestSetupDemotionWithoutArchive demotes a cluster whose archive_command is empty.
 func TestSetupDemotionWithoutArchive(t *testing.T) {
-	if !isThorough() {
-		t.Skip("starts a cluster of its own: set THOROUGH=1")
-	}
+	tier.NeedAll(t)
 	t.Parallel()
 	dynamic := map[string]any{"postgresql": map[string]any{"parameters": map[string]any{"archive_mode": "on"}}}
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: dynamic})

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestFailsafe cuts a cluster in failsafe mode off from the store for longer than ttl. The leader
@@ -44,7 +44,7 @@ func TestFailsafe(t *testing.T) {
 			return
 		}
 	}
-	if isThorough() {
+	if tier.IsAll() {
 		t.Run("only an unlisted member runs", func(t *testing.T) { unlistedMemberAlone(f.startRun(t)) })
 	}
 }
@@ -179,9 +179,7 @@ func (s *faultRun) awaitDemotion(member *testcluster.Node, reconnect func()) {
 
 // TestFailsafeAtTheDefaultTTL has store outages that last longer than a ttl of 30 s.
 func TestFailsafeAtTheDefaultTTL(t *testing.T) {
-	if os.Getenv("CHAOS") == "" {
-		t.Skip("takes minutes: make chaos")
-	}
+	tier.NeedAll(t)
 	f := startFaultCluster(t, testcluster.Options{})
 	f.mustDo(func(ctx context.Context) error {
 		return f.PatchConfig(ctx, map[string]any{

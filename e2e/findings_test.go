@@ -8,13 +8,12 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestFindingsOfLostLeader follows list, explain and events through a switchover and a lost host.
 func TestFindingsOfLostLeader(t *testing.T) {
-	if !isThorough() {
-		t.Skip("starts a cluster of its own: set THOROUGH=1")
-	}
+	tier.NeedAll(t)
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 3, Dynamic: shortTimeouts()})
 	await := func(want bool, pattern string, args ...string) {

@@ -5,7 +5,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // scenario is one way in which an agent or its guard fails while the server keeps running.
@@ -193,9 +193,7 @@ func agentFrozen(s *faultRun) {
 // die together while the server runs. Only a hardware watchdog covers it. The cluster must still
 // recover.
 func TestGuardWhenBothDie(t *testing.T) {
-	if os.Getenv("CHAOS") == "" {
-		t.Skip("measures an assumption: make chaos")
-	}
+	tier.NeedAll(t)
 	f := startFaultCluster(t, testcluster.Options{})
 	s := f.startRun(t)
 	signalGuards(s, s.leader, syscall.SIGSTOP)
@@ -212,9 +210,7 @@ func TestGuardWhenBothDie(t *testing.T) {
 // after its authority has ended. Agent, guard and server then resume together, and the server
 // serves its connected clients until the guard has read the clock.
 func TestGuardOfAFrozenMachine(t *testing.T) {
-	if os.Getenv("CHAOS") == "" {
-		t.Skip("measures an assumption: make chaos")
-	}
+	tier.NeedAll(t)
 	f := startFaultCluster(t, testcluster.Options{})
 	const long = ttl + 15*time.Second
 	for range 3 {

@@ -5,7 +5,6 @@ package e2e
 import (
 	"context"
 	"encoding/json"
-	"os"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestGuardAndTheServer tests the guard with servers that do not shut down properly.
@@ -28,7 +28,7 @@ func TestGuardAndTheServer(t *testing.T) {
 		{"postmaster stopped at T_fast", stoppedPostmaster},
 	}
 	// This one waits out a ttl of 30 s. The tests of package guard cover it without a cluster.
-	if os.Getenv("CHAOS") != "" {
+	if tier.IsAll() {
 		all = append(all, scenario{"checkpoint of 10 s at T_fast", slowCheckpoint})
 	}
 	for _, sc := range all {

@@ -10,13 +10,12 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 func startHandoverCluster(t *testing.T, o testcluster.Options) *cluster {
 	t.Helper()
-	if !isThorough() {
-		t.Skip("switches over on a cluster of its own: set THOROUGH")
-	}
+	tier.NeedAll(t)
 	return startCluster(t, o)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/kubetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // kubeTTL leaves an agent on a busy machine the time to start.
@@ -27,7 +28,7 @@ func kubeSettings(failsafe bool) map[string]any {
 	}
 }
 
-// TestKubernetes plays a cluster's life: on Endpoints, and with THOROUGH=1 on ConfigMaps too.
+// TestKubernetes plays a cluster's life: on Endpoints, and with TIER=all on ConfigMaps too.
 func TestKubernetes(t *testing.T) {
 	eachKubernetesKind(t, testcluster.EndpointsStore, func(t *testing.T, kind testcluster.Kind) {
 		c := startKubeCluster(t, testcluster.Options{Kind: kind, Dynamic: kubeSettings(false)})
@@ -45,8 +46,8 @@ func eachKubernetesKind(t *testing.T, quick testcluster.Kind, f func(*testing.T,
 	t.Parallel()
 	for _, kind := range testcluster.KubernetesKinds {
 		t.Run(string(kind), func(t *testing.T) {
-			if kind != quick && !isThorough() {
-				t.Skip("the other kind of objects was tested: set THOROUGH=1")
+			if kind != quick {
+				tier.NeedAll(t)
 			}
 			f(t, kind)
 		})
@@ -108,7 +109,7 @@ func leaderOfPodsDies(c *kubeCluster) {
 type apiOutage struct {
 	name, words string
 	begin, end  func(context.Context) error
-	thorough    bool
+	isSlow      bool
 }
 
 func (c *kubeCluster) outages() []apiOutage {
@@ -131,11 +132,11 @@ func (c *kubeCluster) outages() []apiOutage {
 			begin: func(ctx context.Context) error { return k.Kill(ctx) }, end: k.Start,
 		},
 		{
-			name: "overloaded", words: "refuses with 429", thorough: true,
+			name: "overloaded", words: "refuses with 429", isSlow: true,
 			begin: fault(testcluster.TooManyRequests), end: fault(nil),
 		},
 		{
-			name: "frozen", words: "the API server", thorough: true,
+			name: "frozen", words: "the API server", isSlow: true,
 			begin: func(context.Context) error { return k.Freeze() },
 			end:   func(context.Context) error { return k.Thaw() },
 		},
@@ -148,8 +149,8 @@ func TestKubernetesOutages(t *testing.T) {
 		c := startKubeCluster(t, testcluster.Options{Kind: kind, Dynamic: kubeSettings(true), APIProxies: true})
 		for _, o := range c.outages() {
 			c.step(t, o.name, func(c *kubeCluster) {
-				if o.thorough && !isThorough() {
-					c.t.Skip("set THOROUGH=1")
+				if o.isSlow {
+					tier.NeedAll(c.t)
 				}
 				c.outlast(o, kubeTTL+time.Second)
 			})
@@ -159,9 +160,7 @@ func TestKubernetesOutages(t *testing.T) {
 
 // TestKubernetesBudget lets it fail for five seconds, at the default settings.
 func TestKubernetesBudget(t *testing.T) {
-	if !isThorough() {
-		t.Skip("starts a cluster of its own: set THOROUGH=1")
-	}
+	tier.NeedAll(t)
 	kubetest.Require(t)
 	t.Parallel()
 	c := startKubeCluster(t, testcluster.Options{Kind: testcluster.ConfigMapsStore, APIProxies: true})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/causes"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -34,7 +35,7 @@ func TestLifeCycle(t *testing.T) {
 			{"host lost, divergence, rewind", rewinds},
 			{"second agent of one name", refusesDuplicateName},
 		}, operatorPhases)
-		if isThorough() {
+		if tier.IsAll() {
 			phases = append(phases, crashPhases...)
 		}
 		c.runPhases(phases)

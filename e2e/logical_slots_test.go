@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // TestSetupLogicalSlots follows a slot that its consumer has made, as Debezium and Patroni do.
 func TestSetupLogicalSlots(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startCluster(t, testcluster.Options{PGBin: binDir, Nodes: 2, Config: withArchive})
 		c.runPhases([]phase{

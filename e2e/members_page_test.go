@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -29,9 +30,7 @@ type membersPage struct {
 
 func newMembersPage(t *testing.T, store testcluster.Kind, hosts int) *membersPage {
 	t.Helper()
-	if !isThorough() {
-		t.Skip("plays a procedure of the manual: make test-members")
-	}
+	tier.NeedAll(t)
 	text, err := os.ReadFile("../docs/members.md")
 	if err != nil {
 		t.Fatal(err)

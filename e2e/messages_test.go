@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // awaitLogLine waits for a line of the node's log that matches pattern.
@@ -41,7 +42,8 @@ func (c *cluster) awaitComparisons(node *testcluster.Node, n int) {
 
 // TestSetupMessages breaks one thing after the other, and reads what the members say about it.
 func TestSetupMessages(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	config := func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 		cfg, err := testcluster.BaseConfig(c, n)
 		testcluster.Set(cfg, "postgresql.parameters.archive_mode", "on")
@@ -95,7 +97,8 @@ func TestSetupMessages(t *testing.T) {
 
 // TestSetupStoreCertificateName: the log has the cause at a level that is looked at.
 func TestSetupStoreCertificateName(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	c := newCluster(t, testcluster.Options{Nodes: 1})
 	files, err := c.Authority.Issue("etcd") // without its address
 	c.must(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
@@ -19,9 +20,7 @@ import (
 // PG_OLDER_MINOR names the programs of an older release of the same major version. Without it, the
 // servers start on a copy of the installed program, which the upgrade deletes as a package would.
 func TestSetupMinorUpgrade(t *testing.T) {
-	if !isThorough() {
-		t.Skip("starts a cluster of its own: set THOROUGH=1, or run make test-setups")
-	}
+	tier.NeedAll(t)
 	installed, older := pgtest.BinDir(t), os.Getenv("PG_OLDER_MINOR")
 	binDir := func(n *testcluster.Node) string { return filepath.Join(n.Dir, "programs") }
 	settings := reexecSettings()

@@ -18,17 +18,11 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/monitoring"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
-func needPrometheus(t *testing.T) {
-	t.Helper()
-	if os.Getenv("MONITORING") == "" {
-		t.Skip("needs Prometheus: runs in make test-monitoring")
-	}
-}
-
 func TestMonitoringRules(t *testing.T) {
-	needPrometheus(t)
+	tier.NeedAll(t)
 	promtool := exec.CommandContext(t.Context(), "promtool", "test", "rules", "testdata/alerts_test.yml")
 	out, err := promtool.CombinedOutput()
 	if err != nil {
@@ -39,7 +33,7 @@ func TestMonitoringRules(t *testing.T) {
 
 // TestMonitoringOfACluster runs the rules as they are shipped, so it waits for their minutes.
 func TestMonitoringOfACluster(t *testing.T) {
-	needPrometheus(t)
+	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Config: monitoredConfig, Dynamic: map[string]any{
 		"ttl": 20, "loop_wait": 2, "retry_timeout": 8, "synchronous_mode": true, "synchronous_mode_strict": true,
 	}})

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"os"
 	"testing"
 )
 
@@ -26,6 +25,3 @@ func (c *cluster) runPhases(phases []phase) {
 		}
 	}
 }
-
-// isThorough reports whether this run has time for the tests that `make test` leaves out.
-func isThorough() bool { return os.Getenv("THOROUGH") != "" }

@@ -11,19 +11,13 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
-
-func needThoroughReexec(t *testing.T) {
-	t.Helper()
-	if !isThorough() {
-		t.Skip("starts clusters of its own: set THOROUGH=1, or run make test-setups")
-	}
-}
 
 // TestSetupReexecStores moves all agents on each other kind of store, and on an embedded etcd that
 // has no majority meanwhile.
 func TestSetupReexecStores(t *testing.T) {
-	needThoroughReexec(t)
+	tier.NeedAll(t)
 	for name, o := range map[string]testcluster.Options{
 		"etcd":                 {Kind: testcluster.EtcdStore, Nodes: 2},
 		"consul":               {Kind: testcluster.ConsulStore, Nodes: 2},
@@ -45,7 +39,7 @@ func TestSetupReexecStores(t *testing.T) {
 // TestSetupReexecRefusals tries the refusals that come after a wait, and a move in maintenance
 // mode. No commit fails meanwhile.
 func TestSetupReexecRefusals(t *testing.T) {
-	needThoroughReexec(t)
+	tier.NeedAll(t)
 	f := startFaultCluster(t, testcluster.Options{Nodes: 2, Dynamic: reexecSettings()})
 	leader := f.awaitHealthy()
 	standby := f.standby(leader)
@@ -106,7 +100,7 @@ func (c *cluster) checkReexecRefused(n *testcluster.Node, reasons ...string) {
 
 // An agent stays while the embedded etcd needs it in place of a member that is down.
 func TestSetupReexecEtcdMajority(t *testing.T) {
-	needThoroughReexec(t)
+	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Kind: testcluster.EmbedEtcdStore, Dynamic: reexecSettings()})
 	leader := c.awaitHealthy()
 	down := c.standby(leader)
@@ -118,7 +112,7 @@ func TestSetupReexecEtcdMajority(t *testing.T) {
 // The first process of a container ends with its agent, and the kernel then kills the server. Here
 // it has a process namespace of its own, and survives two moves.
 func TestSetupReexecFirstProcess(t *testing.T) {
-	needThoroughReexec(t)
+	tier.NeedAll(t)
 	c := newCluster(t, testcluster.Options{Nodes: 1, Dynamic: reexecSettings()})
 	n := c.Nodes[0]
 	unshare, err := exec.LookPath("unshare")

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestRemoteArchiveRewind rewinds a member of a standby cluster that knows no primary: the only
 // source is the standby leader.
 func TestRemoteArchiveRewind(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	main := startCluster(t, testcluster.Options{Nodes: 1, Config: withArchive})
 	source := main.awaitHealthy()
 	remote := map[string]any{"restore_command": main.restoreCommand(), "create_replica_methods": []any{"backup"}}
@@ -41,7 +43,8 @@ func TestRemoteArchiveRewind(t *testing.T) {
 // first one the copy. The WAL that its rewind needs is in its own archive only, not in the one that
 // standby_cluster names.
 func TestRemoteFailback(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	main := startCluster(t, testcluster.Options{Nodes: 1, Config: withArchive})
 	old := main.awaitHealthy()
 	main.patchConfig(old, parameters(map[string]any{"wal_keep_size": "16MB"}))

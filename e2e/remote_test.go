@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // newStandbyCluster creates a standby cluster without starting its agents. Its method "backup"
@@ -34,7 +35,8 @@ func newStandbyCluster(t *testing.T, nodes int, remote map[string]any, backup st
 // TestRemoteHosts lists both members of the other cluster, its standby first. The copy follows the
 // primary, and leaves no slot elsewhere.
 func TestRemoteHosts(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	main := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts(),
 		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 			n.PGPort = c.Nodes[0].PGPort
@@ -57,7 +59,8 @@ func TestRemoteHosts(t *testing.T) {
 // TestRemoteWithoutAgent copies a server that no agent runs, and whose configuration is outside of
 // its data directory, as on Debian. Then an agent takes that server over while it runs.
 func TestRemoteWithoutAgent(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	main := newCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})
 	source := main.Nodes[0]
 	etc := main.startByHand(source)
@@ -130,7 +133,8 @@ func startArchivePair(t *testing.T) (main, c *cluster) {
 // TestRemoteArchiveForked promotes before it demotes. The former primary says that it has diverged,
 // and its advice works.
 func TestRemoteArchiveForked(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	t.Run("short", func(t *testing.T) { forkArchive(t, 1) })
 	t.Run("past the checkpoint", func(t *testing.T) { forkArchive(t, 4) })
 }
@@ -138,7 +142,8 @@ func TestRemoteArchiveForked(t *testing.T) {
 // forkArchive lets the promoted cluster archive the given number of files. The former primary
 // prefers them to its own WAL, even for its last checkpoint.
 func forkArchive(t *testing.T, files int) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	main, c := startArchivePair(t)
 	old, n := main.Nodes[0], c.Nodes[0]
 	c.ctl("promote-cluster", "--force")
@@ -157,7 +162,8 @@ func forkArchive(t *testing.T, files int) {
 
 // TestRemoteArchiveSwap exchanges the roles of the two clusters.
 func TestRemoteArchiveSwap(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	main, c := startArchivePair(t)
 	old, n := main.Nodes[0], c.Nodes[0]
 	main.writeAndAwait(old, "before")

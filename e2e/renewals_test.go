@@ -3,20 +3,18 @@
 package e2e
 
 import (
-	"os"
 	"testing"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestRenewals checks that a primary keeps leading as long as it can renew: with the shortest
 // session that the store grants, and through outages that end before the authority does. ZooKeeper
 // runs with its default tick here, and a renewal always takes one tick (safety 2.3, 2.4 and 4).
 func TestRenewals(t *testing.T) {
-	if os.Getenv("CHAOS") == "" {
-		t.Skip("left to make chaos")
-	}
+	tier.NeedAll(t)
 	for _, tc := range []struct {
 		name   string
 		kind   testcluster.Kind

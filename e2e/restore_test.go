@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // run runs a program as the cluster's user, which must succeed.
@@ -45,7 +46,8 @@ func (c *cluster) archiveNow(n *testcluster.Node) {
 // TestRestore bootstraps clusters from the backup of a standby. After that backup max_connections
 // was raised.
 func TestRestore(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	source := startCluster(t, testcluster.Options{Nodes: 2, Config: withArchive})
 	leader := source.awaitHealthy()
 	source.checkReplication(leader, "in_the_backup")

@@ -18,12 +18,13 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/recipetest"
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestRouteRecipes follows each recipe of docs/applications.md. Every client must find the next
 // primary after a switchover and after the loss of a host.
 func TestRouteRecipes(t *testing.T) {
-	skipUnlessRouteTests(t)
+	tier.NeedAll(t)
 	o, err := recipetest.ClusterOptions(t.Context(), map[string]any{
 		"ttl": 10, "loop_wait": 1, "retry_timeout": 4, "tanist": map[string]any{"minimum_ttl": 5, "drain_timeout": 10},
 	})
@@ -58,7 +59,7 @@ const promotionGate = "no-promotion"
 
 // TestRouteHAProxy checks what the manual says about its HAProxy file and the README's.
 func TestRouteHAProxy(t *testing.T) {
-	skipUnlessRouteTests(t)
+	tier.NeedAll(t)
 	for page, hasTLS := range map[string]bool{recipetest.Readme: false, recipetest.Manual: true} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Config: behindHAProxy(hasTLS)})

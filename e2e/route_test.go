@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -30,13 +30,6 @@ type routedCluster struct {
 	pools   map[string]*pgxpool.Pool
 }
 
-func skipUnlessRouteTests(t *testing.T) {
-	t.Helper()
-	if os.Getenv("THOROUGH") == "" {
-		t.Skip("needs PgBouncer and other clients, and takes minutes: make test-route")
-	}
-}
-
 // mustHave is must, but a program that is not installed is reported as such.
 func (c *cluster) mustHave(err error) {
 	c.t.Helper()
@@ -48,7 +41,7 @@ func (c *cluster) mustHave(err error) {
 
 func startRoutedCluster(t *testing.T, dynamic map[string]any) *routedCluster {
 	t.Helper()
-	skipUnlessRouteTests(t)
+	tier.NeedAll(t)
 	c := &routedCluster{cluster: startCluster(t, testcluster.Options{Dynamic: dynamic})}
 	c.query(c.awaitHealthy(), routetest.CreateTable)
 	c.bouncer = c.startPgBouncer("east")

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -80,7 +81,7 @@ var samples = []sample{
 // `make test` only the first.
 func TestSamples(t *testing.T) {
 	tried := samples
-	if !isThorough() {
+	if !tier.IsAll() {
 		tried = samples[:1]
 	}
 	for _, s := range tried {

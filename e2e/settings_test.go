@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestSettings runs a pair that replicates with client certificates, which pg_ident maps to the
 // role.
 func TestSettings(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts(), Config: withClientCertificates})
 	c.runPhases([]phase{
 		{"list shows how far a clone is", showsProgress},

@@ -11,22 +11,16 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
-
-func skipUnlessThorough(t *testing.T) {
-	t.Helper()
-	if !isThorough() {
-		t.Skip("waits for a failover with the default ttl: set THOROUGH=1")
-	}
-}
 
 // TestSetupOnPremises runs a user's file in its own layout: the parent of the data directory
 // belongs to root, and the archive is named by a relative path. The file puts the sockets into the
 // data directory, where pg_rewind fails at them: a former leader is then cloned, and rewound only
 // with sockets elsewhere.
 func TestSetupOnPremises(t *testing.T) {
-	skipUnlessThorough(t)
+	tier.NeedAll(t)
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to own the parent of the data directory")
 	}
@@ -114,7 +108,7 @@ func (c *cluster) loseAndRejoinLeader(old *testcluster.Node, lose func()) (leade
 // TestSetupOfTheReadme runs the README's file, with other addresses and paths, through the loss and
 // return of its leader.
 func TestSetupOfTheReadme(t *testing.T) {
-	skipUnlessThorough(t)
+	tier.NeedAll(t)
 	readme, err := os.ReadFile("../README.md")
 	if err != nil {
 		t.Fatal(err)

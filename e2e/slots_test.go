@@ -9,17 +9,9 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
-
-// thoroughOnly skips a test that `make test` has no time for, and otherwise runs it in parallel.
-func thoroughOnly(t *testing.T) {
-	t.Helper()
-	if !isThorough() {
-		t.Skip("runs in make test-majors")
-	}
-	t.Parallel()
-}
 
 // awaitQuery waits until a query on n returns this one value.
 func (c *cluster) awaitQuery(n *testcluster.Node, want, sql string) {
@@ -60,7 +52,8 @@ func (c *cluster) nextWALFile(n *testcluster.Node) {
 
 // TestSlots follows replication slots through changes of the leader and of the configuration.
 func TestSlots(t *testing.T) {
-	thoroughOnly(t)
+	tier.NeedAll(t)
+	t.Parallel()
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startCluster(t, testcluster.Options{PGBin: binDir, Nodes: 2, Config: withArchive})
 		c.patchConfig(c.awaitHealthy(), parameters(map[string]any{

@@ -5,13 +5,13 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // storeTTL is the leader's session in these tests. It is long enough for each store to elect a new
@@ -34,8 +34,8 @@ func TestStores(t *testing.T) {
 			st := startStoreTest(t, kind)
 			for _, p := range st.phases() {
 				ok := t.Run(p.name, func(t *testing.T) {
-					if p.long && os.Getenv("CHAOS") == "" {
-						t.Skip("only in make chaos, as it takes minutes")
+					if p.long {
+						tier.NeedAll(t)
 					}
 					sub := *st.cluster
 					sub.t = t

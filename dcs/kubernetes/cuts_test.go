@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"testing"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/testing/kubetest"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // step is a call of the member "a" that needs several requests.
@@ -295,10 +295,9 @@ func cutEverywhere(w *world, s step, f fault, m move, mutant hook) (trials int, 
 }
 
 // TestCutAfterEachRequest shows that there are never two leaders, and that no stale /sync elects
-// one. THOROUGH=1 runs each fault with each rival on both kinds. Otherwise they take turns.
+// one. TIER=all runs each fault with each rival on both kinds. Otherwise they take turns.
 func TestCutAfterEachRequest(t *testing.T) {
 	kubetest.Shared(t)
-	isThorough := os.Getenv("THOROUGH") != ""
 	for i, s := range steps {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -307,7 +306,7 @@ func TestCutAfterEachRequest(t *testing.T) {
 				w := newWorld(t, kind)
 				for j := range len(moves) * len(faults) {
 					m, f := j/len(faults), j%len(faults)
-					if !isThorough && (f != (i+m)%len(faults) || k != (i+m/2)%2) {
+					if !tier.IsAll() && (f != (i+m)%len(faults) || k != (i+m/2)%2) {
 						continue
 					}
 					trials, broken := cutEverywhere(w, s, faults[f], moves[m], unchanged)

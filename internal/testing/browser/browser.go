@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // timeout bounds each wait. It is a safety net on a loaded machine, not a measure of speed.
@@ -35,9 +37,7 @@ type object = map[string]any
 // Require skips the test unless BROWSER_TESTS is set.
 func Require(t testing.TB) {
 	t.Helper()
-	if os.Getenv("BROWSER_TESTS") == "" {
-		t.Skip("needs Chromium: make test-ui")
-	}
+	tier.NeedAll(t)
 }
 
 // Start starts the chromium on PATH with an empty profile. The end of the test stops it, and fails

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
@@ -43,8 +44,8 @@ func TestStates(t *testing.T) {
 			}
 		})
 		for name, steps := range scenarios {
-			if name != "primary" && os.Getenv("THOROUGH") == "" {
-				t.Logf("the story %q needs THOROUGH=1", name) // a skipped part would void the evidence
+			if name != "primary" && !tier.IsAll() {
+				t.Logf("the story %q needs TIER=all", name) // a skipped part would void the evidence
 				continue
 			}
 			t.Run(name, func(t *testing.T) {
