@@ -17,6 +17,7 @@ const (
 	APIServerFails        Kind = "api-server-fails"
 	EarlyCommits          Kind = "early-commits"
 	SyncNamesOverridden   Kind = "sync-names-overridden"
+	SyncNotManaged        Kind = "sync-not-managed"
 	StandbyNotSynchronous Kind = "standby-not-synchronous"
 	StandbyStalled        Kind = "standby-stalled"
 )
@@ -98,6 +99,11 @@ var clusterEntries = []Entry{
 		SyncNamesOverridden, Critical,
 		"The server does not use the agent's synchronous_standby_names.",
 		"remove the other value, and reload the server",
+	},
+	{
+		SyncNotManaged, Critical,
+		"The agent cannot see the standbys. If a synchronous one is lost, commits wait.",
+		"let the agent log in: end sessions, or correct pg_hba.conf; synchronous_mode=off works without a login",
 	},
 	{
 		StandbyNotSynchronous, Warning,

@@ -135,6 +135,9 @@ type Task struct {
 	Sender int `json:",omitempty"`
 	// Drain makes a stop report PhaseDrain as its last step before the signal.
 	Drain bool `json:",omitempty"`
+	// Synchronous (start as primary) says that elections rely on commits waiting for standbys. If
+	// the server's files would not make them wait, it starts as with Closed, or not at all.
+	Synchronous bool `json:",omitempty"`
 }
 
 // Upstream is a server to clone, stream or rewind from.

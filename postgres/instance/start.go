@@ -28,6 +28,12 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	s, _ := i.conf.Current()
 	from, isFallback := i.conf.Startable(s)
 	i.prepareAccessRules(t) // before the process exists: from then on, Configure writes these files too
+	if t.Synchronous {
+		if err := i.closeUnlessSynchronous(ctx, s); err != nil {
+			i.conf.StartFailed(s, isFallback, err.Error())
+			return err
+		}
+	}
 	i.conf.MakeStatsFolder(ctx)
 	l := process.Launch{
 		Args:  i.conf.ServerArguments(from, control, !t.AsPrimary),
@@ -83,6 +89,30 @@ func (i *Instance) prepareAccessRules(t postgres.Task) {
 		i.log.Warn("pg_hba.conf could not be prepared for the start", "closed", t.Closed, "error", err)
 	}
 	i.conf.LoadAccessState()
+}
+
+// closeUnlessSynchronous keeps clients out of the next server if its commits would not wait for the
+// standbys of s. The files may have been replaced while the server was down, and a reload comes too
+// late for the first clients.
+func (i *Instance) closeUnlessSynchronous(ctx context.Context, s postgres.Settings) error {
+	const name = "synchronous_standby_names"
+	if i.conf.Closed() {
+		return nil
+	}
+	names, err := i.conf.QuerySetting(ctx, name)
+	if err != nil {
+		return fmt.Errorf("check %s: %w", name, err)
+	}
+	if names != "" && (!s.OwnSyncNames || names == s.Parameters[name]) {
+		return nil
+	}
+	defer i.conf.LoadAccessState()
+	if err := i.conf.Hold(); err != nil {
+		return fmt.Errorf("the files set %s to %q, which /sync does not rely on, and the server cannot start closed "+
+			"(hint: correct that setting, or switch synchronous_mode off): %w", name, names, err)
+	}
+	i.log.Warn("starting the server closed to clients: its files do not name the synchronous standbys", name, names)
+	return nil
 }
 
 // prepareStart checks that the server may be started as t requests, and writes the files that

@@ -334,6 +334,7 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 		Slots:     v.WantedMemberSlots(now),
 		Closed:    mayHoldUnreplicatedCommits(v),
 	}
+	t.Synchronous = v.SyncKey().Copies() > 0
 	return act(why, state.RunTask{Task: t, Why: state.WhyCrash})
 }
 

@@ -100,7 +100,10 @@ func leaderRequestSync(now time.Time, v *state.View) Verdict {
 	if m == nil {
 		return pass("no asynchronous standby is named")
 	}
-	why, end := v.SyncJoinProblem(m, v.SyncTarget().Active), syncJoinDeadline(v, f)
+	why, end := "is not known to stream: "+whyNoSQL(v), syncJoinDeadline(v, f)
+	if sql := v.Local.Obs.SQL; sql != nil {
+		why = v.SyncJoinProblem(m, v.SyncTarget(sql).Active)
+	}
 	hopeless := state.SyncMember(&v.Settings.Sync, m).Never || !v.Peers[m.Name].Answer.Reachable
 	if !hopeless && v.Before(now, end) {
 		return wait("a switchover is requested: making %s a synchronous standby first", m.Name).until(end)

@@ -133,7 +133,8 @@ func (p *PatroniLog) stateLines(v *state.View) (lines []LogLine) {
 	if l := v.LastTask; l != nil && l.Why == state.WhyDemote && l.Fault == nil && p.demotedBy == "authority.lost" {
 		lines = append(lines, LogLine{slog.LevelInfo, "demoted self because failed to update leader lock in DCS"})
 	}
-	if s := v.Settings.Sync; s.On() && s.Strict && CommitsBlocked(v) != "" && len(v.SyncTarget().Active) == 0 {
+	s, sql := &v.Settings.Sync, v.Local.Obs.SQL
+	if s.On() && s.Strict && CommitsBlocked(v) != "" && sql != nil && len(v.SyncTarget(sql).Active) == 0 {
 		lines = append(lines, LogLine{slog.LevelWarn, "No active replication connections from Patroni members " +
 			"and synchronous_mode_strict is requested. Commits will be delayed."})
 	}

@@ -31,6 +31,10 @@ func pulseConfigure(now time.Time, v *state.View) Verdict {
 			return act("copies of logical slots in the cascade have changed: setting hot_standby_feedback",
 				state.Configure{Settings: serverSettings(v)})
 		}
+		if v.IsStandby() && syncsSlotsItself(v) && !v.Configured.SyncSlots {
+			return act("the server has copies of logical slots: keeping them up to date",
+				state.Configure{Settings: serverSettings(v)})
+		}
 		return configureStandbySlots(v)
 	}
 	return act("the settings changed", state.Configure{Settings: serverSettings(v)})

@@ -123,6 +123,10 @@ func serverSettings(v *state.View) postgres.Settings {
 			s.Roles[postgres.RoleReplica] = s.Roles[postgres.RoleStandbyLeader]
 		}
 	}
+	if _, set := s.Parameters["restart_after_crash"]; !set && v.Settings.Sync.On() && !v.Settings.Paused {
+		// After a backend's crash PostgreSQL would come back open. The agent restarts it closed.
+		s.Parameters = settings.WithParameter(s.Parameters, "restart_after_crash", "off")
+	}
 	if !v.Sync.Managed {
 		// Only the store knows the mode for certain. And while /sync exists, these names keep its
 		// promise.
@@ -130,9 +134,5 @@ func serverSettings(v *state.View) postgres.Settings {
 		return s
 	}
 	s.Parameters, s.OwnSyncNames = settings.WithParameter(s.Parameters, "synchronous_standby_names", v.Sync.Value), true
-	if _, set := s.Parameters["restart_after_crash"]; !set && v.Settings.Sync.On() && !v.Settings.Paused {
-		// After a backend's crash PostgreSQL would come back open. The agent restarts it closed.
-		s.Parameters["restart_after_crash"] = "off"
-	}
 	return s
 }

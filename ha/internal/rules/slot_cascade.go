@@ -17,9 +17,12 @@ import (
 // need.
 
 // syncsSlotsItself reports whether our standby keeps copies of logical slots and, by its tags,
-// streams from the leader.
+// streams from the leader. A server that cannot be asked may have copies that the configuration no
+// longer names, so their synchronization stays on.
 func syncsSlotsItself(v *state.View) bool {
-	return v.Settings.Tags.ReplicateFrom == "" && v.CopiesSlots()
+	mayHaveCopies := v.Local.Obs.SQL == nil && v.Configured.SyncSlots &&
+		v.HasLogicalWALLevel() && !v.Settings.Tags.NoStream
+	return v.Settings.Tags.ReplicateFrom == "" && (v.CopiesSlots() || mayHaveCopies)
 }
 
 // relaysFeedback reports whether our standby needs hot_standby_feedback for copies in a cascade:

@@ -41,12 +41,12 @@ func syncPromote(now time.Time, v *state.View) Verdict {
 
 // nextSyncPreparation is the next step before a promotion. It passes when nothing is left to do.
 func nextSyncPreparation(v *state.View) Verdict {
-	s := syncState(v)
-	key, names := synchronous.BeforePromotion(s.Key, v.Self.Name, v.SyncTarget())
+	before := synchronous.KeyOf(v.Store.Cluster.Sync)
+	key, names := synchronous.BeforePromotion(before, v.Self.Name, v.SyncWish())
 	switch {
-	case !key.Equal(s.Key) && key.Leader == "":
+	case !key.Equal(before) && key.Leader == "":
 		return syncStep(v, synchronous.Step{Do: synchronous.DeleteKey, Why: "replication is asynchronous from now on"})
-	case !key.Equal(s.Key):
+	case !key.Equal(before):
 		return syncStep(v, synchronous.Step{Do: synchronous.WriteKey, Key: key, Why: v.Self.Name + " is about to lead"})
 	case v.Settings.Sync.On() && (!v.Sync.Managed || v.Sync.Value != formatSyncNames(v, names)):
 		why := fmt.Sprintf("synchronous standbys after the promotion: %d of %s",
@@ -96,7 +96,8 @@ func syncPreparationDeadline(now time.Time, v *state.View) time.Time {
 }
 
 // syncKeep takes the next step while the server accepts writes: standbys have come or gone, or the
-// settings have changed.
+// settings have changed. While the server refuses the agent, /sync and synchronous_standby_names
+// stay as they are, unless synchronous mode is switched off.
 func syncKeep(now time.Time, v *state.View) Verdict {
 	if !v.IsPrimary() || !isObservationCurrent(v) || v.Local.Stale {
 		return pass("the server is not a primary, or must be checked first")
@@ -107,7 +108,7 @@ func syncKeep(now time.Time, v *state.View) Verdict {
 	if name := reconnectingStandby(now, v); name != "" {
 		return pass(name + " is about to reconnect")
 	}
-	d := syncStep(v, synchronous.Next(syncState(v), v.SyncTarget()))
+	d := syncStep(v, nextSyncStep(v))
 	if d.matched && v.Store.Urgent {
 		return act("reading /sync", state.LoadCluster{})
 	}
@@ -117,11 +118,12 @@ func syncKeep(now time.Time, v *state.View) Verdict {
 // returningStandbys names the synchronous standbys that get time to reconnect to a server that was
 // just started. They need a second to notice that it runs, and would otherwise be dropped at once.
 func returningStandbys(now time.Time, v *state.View) synchronous.Names {
-	l := v.LastResult(postgres.TaskStart)
-	if l == nil || !l.Task.AsPrimary || !v.Settings.Sync.On() || !v.Before(now, l.At.Add(v.Settings.HandoverTimeout)) {
+	l, sql := v.LastResult(postgres.TaskStart), v.Local.Obs.SQL
+	if l == nil || !l.Task.AsPrimary || !v.Settings.Sync.On() || sql == nil ||
+		!v.Before(now, l.At.Add(v.Settings.HandoverTimeout)) {
 		return nil
 	}
-	return synchronous.KeyOf(v.Store.Cluster.Sync).Voters.Without(v.SyncTarget().Active...)
+	return synchronous.KeyOf(v.Store.Cluster.Sync).Voters.Without(v.SyncTarget(sql).Active...)
 }
 
 // syncLook observes the server often while standbys have to catch up, and once a second at other
@@ -145,7 +147,7 @@ func syncObserveInterval(v *state.View) time.Duration {
 	interval := max(v.Local.Sent.Sub(since)/8, awaitPollInterval)
 	applying := v.SyncPhase().IsApplying()
 	if interval < time.Second && (applying || v.Local.Obs.Held ||
-		v.IsPrimary() && synchronous.Next(syncState(v), v.SyncTarget()).Do == synchronous.Wait) {
+		v.IsPrimary() && nextSyncStep(v).Do == synchronous.Wait) {
 		return interval
 	}
 	return time.Second
@@ -214,20 +216,35 @@ func syncPrompt(now time.Time, v *state.View) Verdict {
 // Package synchronous plans the next step, and explains why no acknowledged commit is lost. The
 // functions below collect its inputs and turn its steps into actions.
 
-// syncState is the input of the planner in package synchronous.
-func syncState(v *state.View) synchronous.State {
+// nextSyncStep is the next step on a primary. Without SQL facts nothing is known about its
+// standbys, so there is none. Only the end of synchronous mode does not depend on them.
+func nextSyncStep(v *state.View) synchronous.Step {
+	const off = "replication is asynchronous"
+	switch sql := v.Local.Obs.SQL; {
+	case sql != nil:
+		return synchronous.Next(syncState(v, sql), v.SyncTarget(sql))
+	case v.Settings.Sync.On():
+		return synchronous.Step{Why: "the synchronous standbys stay as they are: " + whyNoSQL(v)}
+	case synchronous.KeyOf(v.Store.Cluster.Sync).Leader != "":
+		return synchronous.Step{Do: synchronous.DeleteKey, Why: off}
+	case v.Sync.Managed:
+		return synchronous.Step{Do: synchronous.SetNames, Names: v.SyncWish().Own, Why: off}
+	}
+	return synchronous.Step{Why: off}
+}
+
+// syncState is the input of the planner in package synchronous. sql must not be nil.
+func syncState(v *state.View, sql *postgres.SQLFacts) synchronous.State {
 	phase := v.SyncPhase()
 	s := synchronous.State{
 		Leader:  v.Self.Name,
 		Key:     synchronous.KeyOf(v.Store.Cluster.Sync),
 		InForce: phase == state.SyncUnmanaged || phase == state.SyncInForce,
 	}
-	if sql := v.Local.Obs.SQL; sql != nil {
-		s.Names, _ = postgres.ParseSyncNames(sql.SynchronousStandbyNames) // the server accepted it
-		s.Confirmed = synchronous.Confirmed(v.MemberSenders(), v.Sync.At)
-		if v.Settings.Sync.On() {
-			s.Names = syncNamesToMembers(v, s.Names, s.Key.Voters)
-		}
+	s.Names, _ = postgres.ParseSyncNames(sql.SynchronousStandbyNames) // the server accepted it
+	s.Confirmed = synchronous.Confirmed(v.MemberSenders(), v.Sync.At)
+	if v.Settings.Sync.On() {
+		s.Names = syncNamesToMembers(v, s.Names, s.Key.Voters)
 	}
 	if !s.InForce && v.Sync.Told.IsZero() && s.Key.Copies() <= 0 {
 		// Nothing relies on the value that was found, so it may be replaced at once. It may name

@@ -43,7 +43,11 @@ func onlyRecoveredSinceCrash(v *state.View) bool {
 // syncStandbysCaughtUp reports whether as many standbys as /sync promises, and at least one, have
 // all WAL that the server had when it was started.
 func syncStandbysCaughtUp(v *state.View) bool {
-	s := syncState(v)
+	sql := v.Local.Obs.SQL
+	if sql == nil {
+		return false
+	}
+	s := syncState(v, sql)
 	return s.InForce && len(s.Confirmed.Both(s.Key.Voters)) >= max(s.Key.Copies(), 1)
 }
 

@@ -95,9 +95,22 @@ func EarlyCommitters(v *state.View) []string {
 	return v.Local.Obs.EarlyCommits
 }
 
-// syncFindings report early commits, and a synchronous_standby_names that was overridden.
+// isSyncUnmanaged reports whether the primary has refused the agent for more than a moment, so that
+// no synchronous standby is added or replaced.
+func isSyncUnmanaged(v *state.View) bool {
+	l := &v.Local
+	return v.Settings.Sync.On() && v.HoldsKey() && v.IsPrimary() && !l.Silent.IsZero() &&
+		l.Sent.Sub(l.Silent) >= blockedCommitsGrace
+}
+
+// syncFindings report early commits, and a synchronous_standby_names that was overridden or cannot
+// be managed.
 func syncFindings(v *state.View) (all []finding.Finding) {
 	sql := v.Local.Obs.SQL
+	if isSyncUnmanaged(v) {
+		all = append(all, finding.New(finding.SyncNotManaged, v.Self.Name,
+			"no synchronous standby is added or replaced, because the primary refuses its agent's connections"))
+	}
 	if sql != nil && v.SyncPhase().WasOverridden() && sql.SynchronousStandbyNames != v.Sync.Value {
 		all = append(all, finding.Newf(finding.SyncNamesOverridden, v.Self.Name,
 			"the server uses synchronous_standby_names = %q instead of the agent's %q: somebody has overridden it",

@@ -76,7 +76,7 @@ func (p *fakeSyncPrimary) run(d time.Duration) {
 		p.now = p.now.Add(100 * time.Millisecond)
 		seen := postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: p.facts()}
 		p.v = state.Fold(p.now, p.v, state.Observed{Sent: p.now, Observation: seen})
-		d := syncStep(&p.v, synchronous.Next(syncState(&p.v), p.v.SyncTarget()))
+		d := syncStep(&p.v, nextSyncStep(&p.v))
 		if ChangesSync(&p.v, d.Do) {
 			p.steps = append(p.steps, d)
 		}

@@ -77,7 +77,7 @@ func (s *observedPrimary) observe(names string, b postgres.LSN) {
 
 // nextStep returns the next step, and carries it out if it writes /sync.
 func (s *observedPrimary) nextStep() synchronous.Do {
-	step := synchronous.Next(syncState(&s.v), s.v.SyncTarget())
+	step := nextSyncStep(&s.v)
 	if step.Do == synchronous.WriteKey {
 		s.v.Store.Cluster.Sync = step.Key.Sync()
 	}
@@ -156,7 +156,7 @@ func TestSynchronousPerReadsTheTags(t *testing.T) {
 	}
 	for per, want := range map[string]string{"": "b", "dc": "c"} {
 		v.Settings.Sync.Per = per
-		if got := v.SyncTarget().Chosen.String(); got != want {
+		if got := v.SyncTarget(v.Local.Obs.SQL).Chosen.String(); got != want {
 			t.Errorf("synchronous_per %q: chosen %q, want %q", per, got, want)
 		}
 	}

@@ -88,7 +88,7 @@ func (a Configure) foldBegin(_ time.Time, v *View, _ uint64) {
 		c.Version++ // so that it is tried again if it fails
 	}
 	c.StandbySlots, c.KeptStandbySlots = a.Settings.StandbySlots, a.Settings.KeepStandbySlots
-	c.Feedback = a.Settings.Feedback
+	c.Feedback, c.SyncSlots = a.Settings.Feedback, a.Settings.SyncSlots
 	c.Sent, c.Leading = c.Version, v.IsStandbyLeader()
 }
 

@@ -97,6 +97,7 @@ type ConfiguredView struct {
 	StandbySlots     string `json:",omitempty"` // synchronized_standby_slots as it was sent last
 	KeptStandbySlots bool   `json:",omitempty"` // StandbySlots was left as the files had it
 	Feedback         bool   `json:",omitempty"` // Settings.Feedback as it was sent last
+	SyncSlots        bool   `json:",omitempty"` // Settings.SyncSlots as it was sent last
 }
 
 // IsRunning reports whether a postmaster runs on our data directory.

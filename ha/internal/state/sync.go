@@ -22,17 +22,23 @@ func (v *View) SyncKey() synchronous.Key {
 	return synchronous.KeyOf(s)
 }
 
-// SyncTarget is the wanted state of synchronous replication, by the settings and the standbys that
-// stream.
-func (v *View) SyncTarget() synchronous.Wish {
+// SyncWish is the wanted state of synchronous replication, as far as the settings decide it. It
+// chooses no standby.
+func (v *View) SyncWish() synchronous.Wish {
 	s := &v.Settings.Sync
 	w := synchronous.Wish{Mode: cmp.Or(s.Mode, synchronous.Off), Strict: s.Strict, Count: max(s.Count, 1)}
 	// a closed server keeps its last standbys in /sync: they may have to take over
 	w.Strict = w.Strict || v.Local.Obs.Held
 	// An invalid value is ignored: the server has refused it too.
 	w.Own, _ = postgres.ParseSyncNames(v.Settings.Postgres.Parameters["synchronous_standby_names"])
-	sql := v.Local.Obs.SQL
-	if w.Mode == synchronous.Off || sql == nil {
+	return w
+}
+
+// SyncTarget is SyncWish with the standbys that stream. sql are the facts of the last observation,
+// and must not be nil: a server that cannot be asked may well have standbys.
+func (v *View) SyncTarget(sql *postgres.SQLFacts) synchronous.Wish {
+	s, w := &v.Settings.Sync, v.SyncWish()
+	if w.Mode == synchronous.Off {
 		return w
 	}
 	p := synchronous.Policy{

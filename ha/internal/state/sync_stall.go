@@ -74,7 +74,7 @@ func IsSynchronousSender(s postgres.Sender) bool { return s.SyncPriority > 0 && 
 // IsOvertaken reports whether an eligible standby has the WAL that this one lacks, and still moves.
 // If all are cut off, the list stays: those in /sync are the only ones that could take over.
 func (v *View) IsOvertaken(p StandbyProgress) bool {
-	active := v.SyncTarget().Active
+	active := v.SyncTarget(v.Local.Obs.SQL).Active
 	for name, other := range v.Standbys {
 		eligible := active.Has(name) || !other.Stalled.IsZero() // one on probation is better than none
 		if eligible && other.Flush >= p.Lacks && (other.Since.IsZero() || other.Since.Equal(v.Local.Sent)) {

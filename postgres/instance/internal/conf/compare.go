@@ -64,7 +64,8 @@ func (cf *Files) Parameters(ctx context.Context) ([]postgres.Parameter, error) {
 
 func (cf *Files) comparison(ctx context.Context) comparison {
 	s, follows := cf.Current()
-	c := comparison{given: cf.parameters(s), written: map[string]*settingLines{}, standby: cf.isStandby()}
+	kept, _ := cf.withKeptValues(s) // without the file, the value is shown as not configured
+	c := comparison{given: cf.parameters(kept), written: map[string]*settingLines{}, standby: cf.isStandby()}
 	configured := []map[string]string{s.Parameters, s.Controlled}
 	if c.standby {
 		maps.Copy(c.given, cf.recoverySection(s, follows))

@@ -85,11 +85,6 @@ func (cf *Files) parameters(s postgres.Settings) map[string]string {
 		delete(p, n)
 	}
 	p["listen_addresses"], p["port"], p["cluster_name"] = cf.Listen, strconv.Itoa(cf.Port), cf.ClusterName()
-	if s.KeepSyncNames {
-		if written, ours := cf.readConf(); ours && written[syncNames] != "" {
-			p[syncNames] = written[syncNames]
-		}
-	}
 	if cf.useEnglishMessages.Load() {
 		p["lc_messages"] = "C"
 	}
@@ -181,6 +176,10 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 		return false, err
 	}
 	if err := cf.prepareBaseConf(); err != nil {
+		return false, err
+	}
+	s, err := cf.withKeptValues(s)
+	if err != nil {
 		return false, err
 	}
 	if err := cf.disableArchivingInAutoConf(); err != nil {
@@ -293,17 +292,21 @@ func (cf *Files) readConf() (written map[string]string, ours bool) {
 }
 
 func readSettings(path string) (written map[string]string, ours bool) {
-	written = map[string]string{}
 	raw, err := os.ReadFile(path)
 	if err != nil {
-		return written, false
+		return map[string]string{}, false
 	}
-	for line := range strings.Lines(string(raw)) {
+	return parseSettings(string(raw)), strings.HasPrefix(string(raw), agentMark)
+}
+
+func parseSettings(text string) map[string]string {
+	written := map[string]string{}
+	for line := range strings.Lines(text) {
 		if name, value, ok := strings.Cut(line, "="); ok {
 			written[strings.TrimSpace(name)] = unquoteConf(value)
 		}
 	}
-	return written, strings.HasPrefix(string(raw), agentMark)
+	return written
 }
 
 func unquoteConf(v string) string {

@@ -22,8 +22,23 @@ type startSettings struct {
 	HBA, Ident                           []string
 }
 
+// alwaysCurrent are the parameters that decide when a commit is safe. An earlier value would hold
+// until the reload, and none of them can keep a server from starting. So they take no part in the
+// fallback, whether the agent or the user has set them.
+var alwaysCurrent = []string{syncNames, "synchronous_commit", standbySlots, "restart_after_crash", "archive_command"}
+
+func withoutAlwaysCurrent(parameters map[string]string) map[string]string {
+	rest := map[string]string{}
+	for name, value := range parameters {
+		if !slices.Contains(alwaysCurrent, name) {
+			rest[name] = value
+		}
+	}
+	return rest
+}
+
 func startSettingsOf(s postgres.Settings) startSettings {
-	return startSettings{s.Parameters, s.Controlled, s.RecoveryConf, s.HBA, s.Ident}
+	return startSettings{withoutAlwaysCurrent(s.Parameters), s.Controlled, s.RecoveryConf, s.HBA, s.Ident}
 }
 
 // startFallback records a start that failed after the settings had changed.
@@ -70,7 +85,13 @@ func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, isFallb
 	if b == nil || !reflect.DeepEqual(b.wanted, startSettingsOf(s)) {
 		return s, false
 	}
-	s.Parameters, s.Controlled, s.RecoveryConf = b.before.Parameters, b.before.Controlled, b.before.RecoveryConf
+	parameters, current := maps.Clone(b.before.Parameters), cf.usableSettings(s).Parameters
+	for _, name := range alwaysCurrent {
+		if value, set := current[name]; set {
+			parameters[name] = value
+		}
+	}
+	s.Parameters, s.Controlled, s.RecoveryConf = parameters, b.before.Controlled, b.before.RecoveryConf
 	s.HBA, s.Ident = b.before.HBA, b.before.Ident
 	return s, true
 }
@@ -89,6 +110,7 @@ func (cf *Files) StartFailed(s postgres.Settings, isFallback bool, why string) {
 	if err != nil || json.Unmarshal(raw, &before) != nil {
 		return // no earlier start succeeded
 	}
+	before.Parameters = withoutAlwaysCurrent(before.Parameters) // earlier releases have saved them
 	if changed := startSettingsOf(cf.usableSettings(s)).changes(before); len(changed) > 0 {
 		cf.fallback.Store(&startFallback{wanted: startSettingsOf(s), before: before, changed: changed, why: why})
 	}
