@@ -8,6 +8,7 @@ const (
 	DiskHangs        Kind = "disk-hangs"
 	ServerHangs      Kind = "server-hangs"
 	NoNewSessions    Kind = "no-new-sessions"
+	SessionsFail     Kind = "sessions-fail"
 	ConnectionsFull  Kind = "connections-full"
 	ArchiveFails     Kind = "archive-fails"
 	ChecksumFailures Kind = "checksum-failures"
@@ -48,8 +49,13 @@ var serverEntries = []Entry{
 	},
 	{
 		NoNewSessions, Critical,
-		"The server cannot start a process for a new client.",
-		"check the machine's memory and its limit of processes",
+		"The server lacks a process or other resource for a new client, or logins hang.",
+		"check the machine's memory and its limits; for logins that hang, look for locks on system catalogs",
+	},
+	{
+		SessionsFail, Critical,
+		"A system error or an internal error ends each new session. Open sessions may still work.",
+		"restart the server; if files in /dev/shm were removed, set RemoveIPC=no in logind.conf",
 	},
 	{
 		ConnectionsFull, Critical,

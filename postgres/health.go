@@ -16,7 +16,8 @@ const (
 	DiskFails       AilmentKind = "disk-fails"        // a write fails for another reason
 	DiskHangs       AilmentKind = "disk-hangs"        // a write hangs
 	ServerHangs     AilmentKind = "server-hangs"      // the postmaster answers no new client
-	NoNewSessions   AilmentKind = "no-new-sessions"   // it cannot start a process for a new client
+	NoNewSessions   AilmentKind = "no-new-sessions"   // it lacks a process or other resource for a new client
+	SessionsFail    AilmentKind = "sessions-fail"     // a defect of this server ends each new session
 	ConnectionsFull AilmentKind = "connections-full"  // ordinary clients are refused
 	ArchiveFails    AilmentKind = "archive-fails"     // WAL is not archived and accumulates
 	ChecksumFailed  AilmentKind = "checksum-failures" // pages on the disk are damaged

@@ -29,6 +29,9 @@ type Observation struct {
 	// LockedOut is why the agent's last new session was refused, for each route; "" if it was not
 	// refused. An existing session may still work.
 	LockedOut string `json:",omitempty"`
+	// LoginAge is how long ago the agent last opened a new session. It is 0 if that is unknown, or
+	// if a later attempt has failed.
+	LoginAge time.Duration `json:",omitempty"`
 	// Closed means that the cluster was bootstrapped and never opened, so no ordinary client can
 	// log in. It also applies to a stopped server.
 	Closed bool `json:",omitempty"`

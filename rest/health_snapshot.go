@@ -131,6 +131,7 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		TanistProgress:       st.Progress,
 		ScheduledRestart:     scheduledRestart(st.Member.ScheduledRestart),
 		TanistAils:           st.Ails,
+		TanistLoginAge:       obs.LoginAge.Seconds(),
 		TanistFindings:       st.Findings,
 		TanistDelayed:        st.Delayed,
 		TanistCloneFailures:  st.CloneFailures,

@@ -183,6 +183,8 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			p.Sent, p.Prompted = p.AskedAt, p.AskedAt
 		case "sender-ended":
 			p.SenderEnded = w.time()
+		case "logged-in": // TIME: when its agent last opened a new session
+			a.LoginAge = p.AskedAt.Sub(w.time())
 		case "not-streaming":
 			a.NotStreaming = true
 		case "nofailover":

@@ -112,6 +112,7 @@ type peerStatus struct {
 		Name  string `json:"name"`
 	} `json:"patroni"`
 	Age            float64            `json:"tanist_age"`
+	LoginAge       float64            `json:"tanist_login_age"`
 	HealthProblems []postgres.Ailment `json:"tanist_ails"`
 	Reason         string             `json:"tanist_reason"`
 	Cause          string             `json:"tanist_cause"`
@@ -155,6 +156,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		WatchdogFailed: s.WatchdogFailed,
 		SystemID:       s.SystemID,
 		Age:            time.Duration(s.Age * float64(time.Second)),
+		LoginAge:       time.Duration(s.LoginAge * float64(time.Second)),
 		Receivers:      s.receivers(),
 	}
 	for _, a := range s.HealthProblems {

@@ -70,9 +70,9 @@ func diskProblem(v *state.View) string {
 
 // healthGracePeriod is how long a leader may be disabled before the agent acts. A transient
 // problem, such as a query that fills the disk and then fails, must not stop the server. A hung
-// server or disk gets as long as an unreachable host.
+// server or disk gets as long as an unreachable host, and so do failing sessions.
 func healthGracePeriod(v *state.View, a *postgres.Ailment) time.Duration {
-	if a.Kind == postgres.DiskHangs || a.Kind == postgres.ServerHangs {
+	if a.Kind == postgres.DiskHangs || a.Kind == postgres.ServerHangs || a.Kind == postgres.SessionsFail {
 		return v.Settings.TTL
 	}
 	return v.Settings.LoopWait

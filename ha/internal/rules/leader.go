@@ -111,15 +111,11 @@ func leaderCatchUpFailed(now time.Time, v *state.View) Verdict {
 	return act(why+": stopping the server, so that "+successor+" can lead", immediateStop(state.WhyCatchUp))
 }
 
-// healthStopInterval is the minimum time between two stops for the same health problem: a server
-// that is stopped again and again serves no clients. It does not apply to a hung disk, with which
-// the server serves none anyway.
-const healthStopInterval = 10 * time.Minute
-
 // leaderSick handles a leader whose server runs and cannot work. If its disk is full or read-only,
 // it hands over cleanly to a standby that can lead. If the postmaster hangs, and SQL gets no answer
 // for just as long, the server is restarted. If the disk hangs, the server is stopped, or the
-// leader key is left to expire. If no other member could lead, nothing changes.
+// leader key is left to expire. If a defect ends each new session, it hands over to a standby that
+// admits them. If no other member could lead, nothing changes.
 func leaderSick(now time.Time, v *state.View) Verdict {
 	a := lastingHealthProblem(now, v)
 	if a == nil {
@@ -133,7 +129,7 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 		return pass(a.Cause + ", and the server is down: starting it here first")
 	case !v.MayWrite():
 		return pass("the server cannot write yet")
-	case a.Kind != postgres.DiskHangs && v.Before(now, v.Local.StoppedFor[a.Kind].Add(healthStopInterval)):
+	case !mayStopAgain(now, v, a.Kind):
 		return pass(a.Cause + ", and the server was recently stopped for the same kind of problem")
 	case a.Kind == postgres.ServerHangs && (silent.IsZero() || v.Before(now, silent.Add(healthGracePeriod(v, a)))):
 		return pass(a.Cause + ", but it has answered SQL lately: clients may work")
@@ -143,10 +139,7 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 		return act(a.Cause+": restarting the server", stopHungServer(now, v, a))
 	}
 	polls, waiting := candidatePolls(now, v)
-	able := electableStandby(now, v) != nil
-	if a.Kind != postgres.DiskHangs { // with a hung disk no standby gets the end of our WAL anyway
-		able = hasStreamingCandidate(now, v)
-	}
+	successor, able := sickLeaderSuccessor(now, v, a.Kind)
 	switch {
 	case v.Store.Sent.Before(v.Local.Incapable) && v.Store.Problem == "":
 		return act(a.Cause+": reading the current members", state.LoadCluster{})
@@ -159,8 +152,23 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 	case a.Kind == postgres.DiskHangs:
 		return act(a.Cause+": stopping the server and leaving the leader key to others", stopHungServer(now, v, a))
 	}
-	return act(a.Cause+": demote, to hand over",
-		state.RunTask{Task: handOverStop(now, v, "", false), Why: state.WhySwitchover, Ailment: a.Cause})
+	return act(a.Cause+": demote, to hand over", state.RunTask{
+		Task: handOverStop(now, v, successor, false), Why: state.WhySwitchover, Ailment: a.Cause, Successor: successor,
+	})
+}
+
+// sickLeaderSuccessor reports whether another member could lead instead. It names one only if not
+// every candidate will do.
+func sickLeaderSuccessor(now time.Time, v *state.View, kind postgres.AilmentKind) (name string, exists bool) {
+	switch kind {
+	case postgres.DiskHangs: // no standby gets the end of our WAL anyway
+		return "", electableStandby(now, v) != nil
+	case postgres.SessionsFail:
+		name = admittingCandidate(now, v)
+		return name, name != ""
+	default:
+		return "", hasStreamingCandidate(now, v)
+	}
 }
 
 // stopHungServer is the task that stops a hung server.

@@ -25,6 +25,7 @@ var runningLeaderRules = []Rule{
 	{"leader.checkpoint", leaderCheckpoint},
 	{"leader.catch-up", leaderCatchUp},
 	{"leader.failsafe", leaderFailsafe},
+	{"leader.no-sessions", reportsFailure(leaderNoSessions)},
 	{"leader.idle", leaderIdle},
 }
 
@@ -239,6 +240,23 @@ func leaderFailsafe(now time.Time, v *state.View) Verdict {
 		return pass("our authority rests on the leader key")
 	}
 	return wait("continue to run as a leader because failsafe mode is enabled and all members are accessible")
+}
+
+// leaderNoSessions says why a primary keeps running although new sessions fail.
+func leaderNoSessions(now time.Time, v *state.View) Verdict {
+	const text = "new sessions fail, and the server keeps running for the open ones: "
+	a := newSessionsProblem(v)
+	switch {
+	case a == nil:
+		return pass("new sessions work")
+	case a.Kind != postgres.SessionsFail:
+		return wait(text + "the cause may be the load, which another leader would get too")
+	case !mayStopAgain(now, v, a.Kind):
+		return wait(text + "this member has handed over for that before (hint: tanistctl restart)")
+	case lastingHealthProblem(now, v) == nil:
+		return wait(text + "the failure may pass").until(v.Local.Incapable.Add(healthGracePeriod(v, a)))
+	}
+	return wait(text + "no standby that could take over reports that it admits them (hint: tanistctl restart)")
 }
 
 // leaderIdle is the normal state of a leader.

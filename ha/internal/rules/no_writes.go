@@ -38,7 +38,7 @@ func knowsWritablePrimary(now time.Time, v *state.View) bool {
 		return newSessionsProblem(v) == nil
 	case v.Leads():
 		return false
-	case now.Before(v.Failsafe.Promise.Until):
+	case v.Before(now, v.Failsafe.Promise.Until):
 		return true // a leader asks to be accepted only while it may write
 	case !v.Store.Known || v.Store.Problem != "":
 		// Our upstream is a primary, or a standby that keeps this clock too.
@@ -51,7 +51,7 @@ func knowsWritablePrimary(now time.Time, v *state.View) bool {
 // newSessionsProblem returns the health problem that keeps all new clients out, or nil.
 func newSessionsProblem(v *state.View) *postgres.Ailment {
 	for i, a := range v.Local.Obs.Ails {
-		if a.Kind == postgres.NoNewSessions || a.Kind == postgres.ServerHangs {
+		if a.Kind == postgres.NoNewSessions || a.Kind == postgres.SessionsFail || a.Kind == postgres.ServerHangs {
 			return &v.Local.Obs.Ails[i]
 		}
 	}
@@ -65,7 +65,7 @@ func NoWrites(now time.Time, v *state.View, last Reason) []finding.Finding {
 	// A standby reads changed member keys late, and the leader's may have changed long ago.
 	mayBeOutdated := !v.Leads() && v.OtherLeader() != nil && s.Problem == "" &&
 		(s.Stale || s.Drifted) && s.Sent.Before(due)
-	if v.Unwritable.IsZero() || now.Before(due) || mayBeOutdated {
+	if v.Unwritable.IsZero() || v.Before(now, due) || mayBeOutdated {
 		return nil
 	}
 	me, what := v.Self.Name, "no member takes writes"

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"maps"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -42,6 +43,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldUnresponsive(now, v)
 	foldInexactPosition(now, v)
 	foldDisablingProblem(now, v)
+	foldWorkingSessions(v)
 	l.Outdated = outdatedReason(now, v)
 	FoldSyncObserved(now, v)
 	foldStandbyProgress(v)
@@ -153,6 +155,26 @@ func foldDisablingProblem(now time.Time, v *View) {
 		l.Incapable = time.Time{}
 	case l.Incapable.IsZero():
 		l.Incapable = now
+	}
+}
+
+// HealthStopInterval is the minimum time between two stops for the same health problem: a server
+// that is stopped again and again serves no clients. It does not apply to a hung disk, with which
+// the server serves none anyway.
+const HealthStopInterval = 10 * time.Minute
+
+// foldWorkingSessions forgets a stop for failing sessions when a login shows that their cause has
+// not come back with the leadership.
+func foldWorkingSessions(v *View) {
+	l := &v.Local
+	stopped, found := l.StoppedFor[postgres.SessionsFail]
+	if !found || l.Obs.LoginAge == 0 || !v.IsPrimary() || !v.Leads() {
+		return
+	}
+	login := l.Sent.Add(-l.Obs.LoginAge)
+	if login.After(stopped.Add(HealthStopInterval)) && login.After(v.Lease.Since.Add(v.Settings.TTL)) {
+		l.StoppedFor = maps.Clone(l.StoppedFor)
+		delete(l.StoppedFor, postgres.SessionsFail)
 	}
 }
 

@@ -59,7 +59,7 @@ func foldHandoverBegun(now time.Time, v *View, a RunTask) {
 	if f := v.Store.Cluster.Failover; a.Why == WhySwitchover && v.RequestDue(now, f) {
 		h.Candidate, h.Request = f.Candidate, f.Version
 	} else {
-		h.Ailment = a.Ailment
+		h.Ailment, h.Candidate = a.Ailment, a.Successor
 	}
 	// The server comes back as a standby, even in maintenance mode.
 	if !v.Pause.Since.IsZero() && a.Why == WhySwitchover {

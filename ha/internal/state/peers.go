@@ -55,6 +55,9 @@ type PeerAnswer struct {
 	// NoStore says that its last request did not reach the store.
 	NoStore bool `json:",omitempty"`
 
+	// LoginAge is that of the observation that the answer rests on; 0: no login is known to work.
+	LoginAge time.Duration `json:",omitempty"`
+
 	// Received is how far a standby has received WAL; 0: unknown. Position may be further.
 	Received postgres.LSN `json:",omitempty"`
 

@@ -184,7 +184,7 @@ func LocalPosition(l *LocalView) (postgres.Position, bool) {
 // nil.
 func (v *View) DisablingProblem() *postgres.Ailment {
 	for i, a := range v.Local.Obs.Ails {
-		if a.Kind.Disk() || a.Kind == postgres.ServerHangs {
+		if a.Kind.Disk() || a.Kind == postgres.ServerHangs || a.Kind == postgres.SessionsFail {
 			return &v.Local.Obs.Ails[i]
 		}
 	}

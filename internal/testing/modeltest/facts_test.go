@@ -80,6 +80,7 @@ var facts = map[string]fact{
 	"Problem":        testedBy("TestServersManagedByOtherTools"),
 	"LogRoom":        stated(nonZero),
 	"EarlyCommits":   testedBy("TestSynchronous"),
+	"LoginAge":       testedBy("TestFailingSessionsAreObserved"),
 	"Older":          testedBy("TestSlowLogin"),
 	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),
 	"LeftOut":        testedBy("TestAnyConfiguration"),

@@ -20,10 +20,11 @@ type Checkup struct {
 	LocalConn *session.LocalConn
 	Life      *background.Group
 
-	disk, login periodicProbe
-	isDiskFull  bool // owned by the disk probe
-	oldestMu    sync.Mutex
-	oldest      oldestUnarchived
+	disk, postmaster, login periodicProbe
+
+	isDiskFull bool // owned by the disk probe
+	oldestMu   sync.Mutex
+	oldest     oldestUnarchived
 }
 
 const (
@@ -31,30 +32,23 @@ const (
 	// confirm a write.
 	hangThreshold = 10 * time.Second
 	// The intervals between two probes of each kind. A server may log every connection.
-	diskProbeInterval, loginProbeInterval = time.Second, 5 * time.Second
+	diskProbeInterval, postmasterProbeInterval = time.Second, 5 * time.Second
 )
 
 // Begin starts the probes that are due. running says whether a server is running.
 func (c *Checkup) Begin(running bool) {
 	c.disk.begin(c.Life, diskProbeInterval, c.probeDisks)
 	if running {
-		c.login.begin(c.Life, loginProbeInterval, c.probePostmaster)
+		c.postmaster.begin(c.Life, postmasterProbeInterval, c.probePostmaster)
 	}
 }
 
-// Results returns the problems that the last probes found, and reports probes that hang.
-func (c *Checkup) Results(running bool) []postgres.Ailment {
-	all := c.disk.results(postgres.Ailment{
+// Disks returns the problems that the last probe of the disks found, or that it hangs.
+func (c *Checkup) Disks() []postgres.Ailment {
+	return c.disk.results(postgres.Ailment{
 		Kind:  postgres.DiskHangs,
 		Cause: "a write to the disk of the data directory hangs",
 	})
-	if running {
-		all = append(all, c.login.results(postgres.Ailment{
-			Kind:  postgres.ServerHangs,
-			Cause: "the postmaster does not answer new clients",
-		})...)
-	}
-	return all
 }
 
 // periodicProbe is the state of one kind of probe.

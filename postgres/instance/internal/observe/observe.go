@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -128,7 +129,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)
 	if r == nil {
-		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Results(false)
+		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Disks()
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.cancelRequest()
 		// Do not wait for the lock: the cancelled request may still hold it, and this observation
@@ -154,14 +155,17 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 		o.Accepting = session.AcceptingDespite(err, d.status)
 		o.Refused = o.Accepting == postgres.AcceptingYes && session.Refused(err)
 	}
-	if o.LockedOut = e.LocalConn.LockoutReason(); o.LockedOut != "" {
-		if o.SQL != nil {
-			e.LocalConn.RetryLoginIfDue() // without a session, each observation tries to log in anyway
-		}
+	o.LockedOut = e.LocalConn.LockoutReason()
+	switch {
+	case o.SQL == nil: // without a session, each observation tries to log in anyway
+	case o.LockedOut != "":
+		e.LocalConn.RetryLoginIfDue()
+	case !e.Server.IsStopping(r):
+		e.checkup.BeginLogin(r.ID)
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
-	o.Ails = append(e.checkup.Results(true), e.healthProblems(facts, d.unarchived)...)
-	o.Ails = append(o.Ails, d.restoreFails(o.SQL)...)
+	o.LoginAge, o.Ails = e.checkup.Logins(r.ID)
+	o.Ails = slices.Concat(e.checkup.Disks(), o.Ails, e.healthProblems(facts, d.unarchived), d.restoreFails(o.SQL))
 	o.Forked = e.forked(o, d.target)
 	return o
 }

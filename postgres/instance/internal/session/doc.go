@@ -26,6 +26,7 @@ type LocalConn struct {
 	Log  *slog.Logger
 
 	lastRoute atomic.Pointer[verifiedRoute] // the route of the last successful login
+	lastLogin atomic.Pointer[Login]
 	lockout   atomic.Pointer[lockout]
 }
 

@@ -14,7 +14,9 @@ import (
 // Connect opens a superuser connection to the local server, over the first route that works.
 // statement is the statement timeout, or 0 for none.
 func (d *LocalConn) Connect(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
+	record := d.beginLogin()
 	conn, err := d.tryRoutes(ctx, statement)
+	record(err)
 	d.recordLogin(err)
 	return conn, err
 }

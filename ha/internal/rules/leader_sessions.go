@@ -1,0 +1,41 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A hand-over ends the sessions that still work. So a primary on which new sessions fail hands over
+// only to a standby that is known to admit them.
+
+// admittingCandidate returns the best standby that could take over at once, and has admitted a
+// session since ours began to fail. Patroni and releases before 0.4.0 report no login.
+func admittingCandidate(now time.Time, v *state.View) (best string) {
+	switchover := &dcs.Failover{Leader: v.Self.Name}
+	for _, m := range handoverCandidates(v, "") {
+		p := v.Peers[m.Name]
+		admits := p.Answer.LoginAge > 0 && p.AskedAt.Add(-p.Answer.Age-p.Answer.LoginAge).After(v.Local.Incapable)
+		if admits && !p.Answer.NotStreaming && whyCannotTakeOver(now, v, switchover, &m) == "" &&
+			(best == "" || v.IsBetterSuccessor(m.Name, best)) {
+			best = m.Name
+		}
+	}
+	return best
+}
+
+// mayStopAgain reports whether the server may be stopped for a health problem once more. A cause of
+// failing sessions may follow the leader, so they must have worked here meanwhile.
+func mayStopAgain(now time.Time, v *state.View, kind postgres.AilmentKind) bool {
+	last, wasStopped := v.Local.StoppedFor[kind]
+	switch kind {
+	case postgres.DiskHangs:
+		return true
+	case postgres.SessionsFail:
+		return !wasStopped
+	default:
+		return !v.Before(now, last.Add(state.HealthStopInterval))
+	}
+}
