@@ -116,6 +116,9 @@ func (c Config) withDefaults() (Config, error) {
 			return c, err
 		}
 	}
+	if client, ok := n.Peers.(*restclient.Client); ok {
+		n.Peers = client.ForCluster(c.Scope)
+	}
 	return c, nil
 }
 

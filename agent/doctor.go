@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -27,8 +28,8 @@ func (a *Agent) newDoctor(cfg Config) *doctor.Member {
 	}
 	a.apiTLS.Store(&cfg.Server.TLS)
 	if client, ok := cfg.Node.Peers.(*restclient.Client); ok {
-		m.Get = func(ctx context.Context, apiURL, target string) (int, []byte, error) {
-			answer, err := client.Do(ctx, http.MethodGet, apiURL, target, nil)
+		m.Get = func(ctx context.Context, to dcs.Member, target string) (int, []byte, error) {
+			answer, err := client.ForMember(to.Name).Do(ctx, http.MethodGet, to.Data.APIURL, target, nil)
 			return answer.Code, answer.Body, err
 		}
 	}

@@ -73,6 +73,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 		TanistCopy:       f.str("tanist_copy"),
 		TanistWroteUntil: f.number("tanist_wrote_until"),
 		TanistPod:        f.str("tanist_pod"),
+		TanistDirID:      f.str("tanist_dir_id"),
 		TanistCause:      f.str("tanist_cause"),
 	}
 	if m.Role == "master" { // before Patroni 4

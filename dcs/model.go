@@ -176,6 +176,9 @@ type MemberData struct {
 	TanistHeir string `json:"tanist_heir,omitempty"`
 	// TanistPod is the uid of the member's pod, if the store is Kubernetes. The Client sets it.
 	TanistPod string `json:"tanist_pod,omitempty"`
+	// TanistDirID identifies the member's data directory on its machine, until the next boot.
+	// Releases before 0.4.0 publish none.
+	TanistDirID string `json:"tanist_dir_id,omitempty"`
 	// TanistFindings are the member's most urgent findings. Releases before 0.3.0 publish none.
 	TanistFindings []finding.Finding `json:"tanist_findings,omitempty"`
 }

@@ -36,7 +36,7 @@ var memberEntries = []Entry{
 	},
 	{
 		NameShared, Critical,
-		"Two agents with different addresses write the same member key. It ends ten minutes after the other " +
+		"Two agents write the same member key. It ends ten minutes after the other " +
 			"one was last seen to write.",
 		"stop one of the two, or give it another name",
 	},

@@ -80,6 +80,7 @@ func (n *Node) updateFindings(now time.Time) []finding.Finding {
 	v := &n.machine.view
 	filesWait := v.Local.Obs.KeptAside != "" || v.Local.Obs.Unarchived > 0
 	own := n.findings.lostWAL.Fade(now, v.Local.ArchiveProblem, filesWait, rules.Findings(now, v))
+	n.findings.namesake.AddOwnDir(v.Local.Obs.DirID)
 	if v.Store.Known {
 		own = append(own, n.findings.namesake.Findings(now, v.Store.Cluster.Members, v.StoreChanged())...)
 	}

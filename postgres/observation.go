@@ -7,6 +7,9 @@ import "time"
 // value that looks like a fact.
 type Observation struct {
 	DataDir DataDir
+	// DirID identifies the data directory on this machine, until its next boot. A copy has another,
+	// also in a clone of the machine. It is empty if unknown.
+	DirID string `json:",omitempty"`
 	// Unfinished is the task that left the directory unfinished: bootstrap, clone, rewind or wipe.
 	Unfinished TaskKind    `json:",omitempty"`
 	Problem    string      `json:",omitempty"` // why DataDir is foreign or unreadable, for people

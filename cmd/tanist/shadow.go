@@ -68,7 +68,7 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 		APIURL:    cfg.APIURL(),
 		Release:   version.Release,
 		Store:     store,
-		Members:   members,
+		Members:   members.ForCluster(cfg.Scope),
 		Server:    newServerObserver(cfg),
 		Clock:     clock,
 		Parse:     cfg.Dynamic,

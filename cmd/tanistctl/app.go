@@ -46,6 +46,7 @@ type app struct {
 	insecure           bool      // -k
 	cfg                *config.Config
 	stores             map[string]store // by scope, closed when the command ends
+	lastRead           string           // the scope of the cluster whose members the command asks
 }
 
 // store is the part of one cluster's store that every command needs.
@@ -185,6 +186,7 @@ func (a *app) load(ctx context.Context, scope string) (dcs.Cluster, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+	a.lastRead = scope
 	c, err := s.Load(ctx)
 	if former := (*dcs.FormerError)(nil); errors.As(err, &former) {
 		return c, former

@@ -16,13 +16,17 @@ func newRESTClient(cfg *config.Config) (*restclient.Client, error) {
 	return restclient.New(wire.RESTClient(cfg, cfg.Ctl.Insecure))
 }
 
-// restClient returns a client for the members' REST APIs.
+// restClient returns a client for the REST APIs of the cluster that was read last.
 func (a *app) restClient() (*restclient.Client, error) {
 	cfg, err := a.configuration()
 	if err != nil {
 		return nil, err
 	}
-	return a.newClient(cfg)
+	client, err := a.newClient(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return client.ForCluster(a.lastRead), nil
 }
 
 // operator returns an Operator for the whole cluster. It tries the members in turn, leader first.

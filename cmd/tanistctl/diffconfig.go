@@ -130,7 +130,7 @@ func (a *app) fetchSettings(ctx context.Context, members []dcs.Member) ([]settin
 func settingsOf(ctx context.Context, client *restclient.Client, m dcs.Member) (t settingsReply) {
 	if m.Data.Tanist == "" {
 		t.err = errors.New("it is run by Patroni")
-	} else if t.settings, t.err = client.Settings(ctx, m.Data.APIURL); t.err == nil {
+	} else if t.settings, t.err = client.ForMember(m.Name).Settings(ctx, m.Data.APIURL); t.err == nil {
 		return t
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Data.PendingRestartReason)) {

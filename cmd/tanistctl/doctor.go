@@ -121,8 +121,8 @@ func (a *app) examine(ctx context.Context, scope string) (doctor.Diagnosis, erro
 }
 
 func getWith(client *restclient.Client) doctor.Get {
-	return func(ctx context.Context, apiURL, target string) (int, []byte, error) {
-		answer, err := client.Do(ctx, http.MethodGet, apiURL, target, nil)
+	return func(ctx context.Context, to dcs.Member, target string) (int, []byte, error) {
+		answer, err := client.ForMember(to.Name).Do(ctx, http.MethodGet, to.Data.APIURL, target, nil)
 		return answer.Code, answer.Body, err
 	}
 }

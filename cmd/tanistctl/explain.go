@@ -226,7 +226,7 @@ func (a *app) fetchExplanations(ctx context.Context, scope string, c dcs.Cluster
 }
 
 func fetchExplanation(ctx context.Context, client *restclient.Client, m dcs.Member) (e ha.Explanation, problem string) {
-	answer, err := client.Do(ctx, http.MethodGet, m.Data.APIURL, "/explain?absent=ask", nil)
+	answer, err := client.ForMember(m.Name).Do(ctx, http.MethodGet, m.Data.APIURL, "/explain?absent=ask", nil)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return e, fmt.Sprintf("no answer within %v", memberTimeout)

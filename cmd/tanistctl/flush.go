@@ -49,7 +49,7 @@ func (a *app) flushCommand() *cobra.Command {
 }
 
 func (a *app) flushRestarts(ctx context.Context, args []string, want selection) error {
-	_, members, op, err := a.loadAndConfirmMembers(ctx, args, want)
+	_, members, client, err := a.loadAndConfirmMembers(ctx, args, want)
 	if err != nil {
 		return err
 	}
@@ -57,6 +57,7 @@ func (a *app) flushRestarts(ctx context.Context, args []string, want selection) 
 		if len(m.Data.ScheduledRestart) == 0 {
 			return "No scheduled restart for member " + m.Name, nil
 		}
+		op := client.ForMember(m.Name).Operator()
 		return "Success: flush scheduled restart for member " + m.Name, op.CancelRestart(ctx, m.Data.APIURL)
 	})
 }

@@ -77,6 +77,7 @@ func (a *app) reexecMember(ctx context.Context, scope, name string) (string, err
 	if err != nil {
 		return "", err
 	}
+	client = client.ForMember(name)
 	before, err := a.lookAtAgent(ctx, client, scope, name)
 	if err != nil {
 		return "", err

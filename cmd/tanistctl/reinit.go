@@ -62,9 +62,9 @@ func (a *app) reinit(ctx context.Context, args []string, want selection, fromLea
 	failed := false
 	var begun []*runningCopy
 	for _, m := range members {
-		before, _ := statusOf(ctx, client, m.Data.APIURL) // an unreachable member fails below
+		before, _ := statusOf(ctx, client.ForMember(m.Name), m.Data.APIURL) // an unreachable member fails below
 		req := restclient.ReinitializeRequest{Force: want.force, FromLeader: fromLeader}
-		if err := a.reinitOne(ctx, client.Operator(), m, req); err != nil {
+		if err := a.reinitOne(ctx, client.ForMember(m.Name).Operator(), m, req); err != nil {
 			a.reportFailure("reinitialize", m.Name, err)
 			failed = true
 			continue
@@ -167,7 +167,7 @@ func (a *app) awaitCopies(ctx context.Context, client *restclient.Client, left [
 	for {
 		var still []*runningCopy
 		for _, c := range left {
-			now, err := statusOf(ctx, client, c.member.Data.APIURL)
+			now, err := statusOf(ctx, client.ForMember(c.member.Name), c.member.Data.APIURL)
 			works := now.ReplicationState != "" || isLeader(now) || now.TanistDelayed
 			if err == nil && hasRestarted(c.before, now) && works {
 				fmt.Fprintf(a.out, "Reinitialize is completed on: %s\n", c.member.Name)

@@ -29,12 +29,12 @@ func (a *app) reloadCommand() *cobra.Command {
 }
 
 func (a *app) reload(ctx context.Context, args []string, want selection) error {
-	c, members, op, err := a.loadAndConfirmMembers(ctx, args, want)
+	c, members, client, err := a.loadAndConfirmMembers(ctx, args, want)
 	if err != nil {
 		return err
 	}
 	return a.forEachMember(ctx, members, "reload", func(m dcs.Member) (string, error) {
-		changed, err := op.Reload(ctx, m.Data.APIURL)
+		changed, err := client.ForMember(m.Name).Operator().Reload(ctx, m.Data.APIURL)
 		if !changed {
 			return "No changes to apply on member " + m.Name, err
 		}

@@ -112,7 +112,7 @@ func (a *app) restart(ctx context.Context, args []string, r restartOptions) erro
 	if r.rolling {
 		return a.restartRolling(ctx, scope, phases, r)
 	}
-	return a.restartEach(ctx, c, members, r)
+	return a.restartEach(ctx, members, r)
 }
 
 // resolveRestartTime determines the time and the timeout of the restart.
@@ -176,13 +176,13 @@ func (a *app) resolvePGVersion(ctx context.Context, r *restartOptions) (err erro
 }
 
 // restartEach sends the request to the members one by one, and continues after a failure.
-func (a *app) restartEach(ctx context.Context, c dcs.Cluster, members []dcs.Member, r restartOptions) error {
-	op, err := a.operator(c)
+func (a *app) restartEach(ctx context.Context, members []dcs.Member, r restartOptions) error {
+	client, err := a.restClient()
 	if err != nil {
 		return err
 	}
 	return a.forEachMember(ctx, members, "restart", func(m dcs.Member) (string, error) {
-		later := !r.request.At.IsZero()
+		op, later := client.ForMember(m.Name).Operator(), !r.request.At.IsZero()
 		if later && r.force && len(m.Data.ScheduledRestart) > 0 {
 			if err := op.CancelRestart(ctx, m.Data.APIURL); err != nil {
 				a.reportFailure("flush scheduled restart", m.Name, err)

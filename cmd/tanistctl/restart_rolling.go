@@ -90,7 +90,7 @@ const defaultRestartTimeout = 5 * time.Minute
 // rollingRestart is the state of a rolling restart.
 type rollingRestart struct {
 	*app
-	client       *restclient.Client
+	client       *restclient.Client // for the member whose turn it is
 	scope        string
 	options      restartOptions
 	timeout      time.Duration
@@ -121,6 +121,7 @@ func (t *rollingRestart) restartMember(ctx context.Context, c dcs.Cluster, name 
 		return "", errors.New("it is no longer a member")
 	}
 	url := c.Members[at].Data.APIURL
+	t.client = t.client.ForMember(name)
 	before, err := statusOf(ctx, t.client, url)
 	if err != nil {
 		return "", err

@@ -182,7 +182,9 @@ func (w *scriptEnv) startMember(ts *testscript.TestScript, args []string) {
 func (m *fakeMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body) // a failed read shows as an empty body
 	m.mu.Lock()
-	m.requests = append(m.requests, strings.TrimRight(fmt.Sprintf("%s %s %s", r.Method, r.URL, body), " "))
+	if r.URL.Path != "/health" { // it precedes each command, and asks who is there
+		m.requests = append(m.requests, strings.TrimRight(fmt.Sprintf("%s %s %s", r.Method, r.URL, body), " "))
+	}
 	a := fakeResponse{http.StatusNotImplemented, "Server does not support this operation"}
 	what := r.Method + " " + r.URL.Path
 	if all := m.responses[what]; len(all) > 0 {

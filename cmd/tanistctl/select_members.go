@@ -100,7 +100,7 @@ func (a *app) selectMembers(scope string, c dcs.Cluster, names []string, want se
 // for confirmation.
 func (a *app) loadAndConfirmMembers(
 	ctx context.Context, args []string, want selection,
-) (dcs.Cluster, []dcs.Member, *restclient.Operator, error) {
+) (dcs.Cluster, []dcs.Member, *restclient.Client, error) {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
 		return c, nil, nil, err
@@ -112,8 +112,8 @@ func (a *app) loadAndConfirmMembers(
 	if err := a.confirmMembers(ctx, members, want); err != nil {
 		return c, nil, nil, err
 	}
-	op, err := a.operator(c)
-	return c, members, op, err
+	client, err := a.restClient()
+	return c, members, client, err
 }
 
 // forEachMember calls do for one member after the other and prints each result or failure. It

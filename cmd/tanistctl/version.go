@@ -64,7 +64,7 @@ func (a *app) version(ctx context.Context, args []string) error {
 
 // versionsOf returns a line with the versions that a member reports.
 func versionsOf(ctx context.Context, client *restclient.Client, m dcs.Member) string {
-	s, err := client.Status(ctx, m.Data.APIURL)
+	s, err := client.ForMember(m.Name).Status(ctx, m.Data.APIURL)
 	if err != nil {
 		return fmt.Sprintf("%s: failed to get version: %v", m.Name, err)
 	}

@@ -45,7 +45,7 @@ func askMember(ctx context.Context, get Get, m dcs.Member, only Selection) Reply
 		target += "?only=" + string(only)
 	}
 	r := Reply{Member: m, sent: time.Now()}
-	code, body, err := get(ctx, m.Data.APIURL, target)
+	code, body, err := get(ctx, m, target)
 	r.received = time.Now()
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):

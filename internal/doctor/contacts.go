@@ -19,6 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/postgres"
@@ -259,8 +260,11 @@ func (m *Member) checkPeerAPI(ctx context.Context, c contact) Check {
 	if c.isFailsafe {
 		target = "/doctor?only=" + string(Access)
 	}
-	code, body, err := m.Get(ctx, c.peer.Data.APIURL, target)
+	code, body, err := m.Get(ctx, *c.peer, target)
+	stranger, isStranger := errors.AsType[*identity.StrangerError](err)
 	switch {
+	case isStranger:
+		return c.failed(stranger.Error(), "restapi.connect_address of the other member must lead to that member alone")
 	case err != nil && isTLSError(err):
 		return c.failed(describe(innermost(err)), "")
 	case err != nil:

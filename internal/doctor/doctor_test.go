@@ -159,7 +159,7 @@ func TestMembersWithoutReportAreUnknown(t *testing.T) {
 		"status 401":          {running("guarded"), 401, nil},
 		"does not answer":     {running("dead"), 0, context.DeadlineExceeded},
 	} {
-		get := func(context.Context, string, string) (int, []byte, error) {
+		get := func(context.Context, dcs.Member, string) (int, []byte, error) {
 			return c.code, []byte(`{"state":"running","server_version":150018}`), c.err
 		}
 		check := checkAgent(dcs.Cluster{}, askMember(t.Context(), get, c.member, Everything))

@@ -49,7 +49,7 @@ type Node interface {
 }
 
 // Get sends GET target to a member's REST API. Any response, also a refusal, is no error.
-type Get func(ctx context.Context, apiURL, target string) (code int, body []byte, err error)
+type Get func(ctx context.Context, to dcs.Member, target string) (code int, body []byte, err error)
 
 // Member makes the checks of one member. Its exported fields are set before its first use.
 type Member struct {

@@ -49,6 +49,10 @@ func New(cfg Config) (*Instance, error) {
 	if err := i.data.Lock(); err != nil {
 		return nil, err
 	}
+	if err := datadir.CheckBootID(); err != nil {
+		i.log.Warn("a clone of this machine could take this member's leader key over", "error", err,
+			"hint", "let the agent read /proc/sys; systemd's ProcSubset=pid hides it")
+	}
 	i.server.SweepTools()
 	i.loadStateFromDisk()
 	i.server.Running()

@@ -107,6 +107,7 @@ func (s *Server) PowerOff() {
 	s.hasOrphans = false
 	s.Kill()
 	s.links.poweredOff = true
+	s.boots++
 }
 
 // Interrupt is what SIGINT does: the clients end, and the server ends after its checkpoint.

@@ -2,6 +2,7 @@ package pgmodel
 
 import (
 	"errors"
+	"strconv"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -12,6 +13,7 @@ func (s *Server) Observe() postgres.Observation {
 	if s.sysid == "" { // a base backup brings pg_control last
 		return o
 	}
+	o.DirID = s.host.Name() + "/" + strconv.Itoa(s.boots)
 	o.Control = &postgres.Control{
 		SystemID:            s.sysid,
 		State:               s.state,

@@ -14,6 +14,7 @@ type Server struct {
 
 	host                Host
 	set                 *Set
+	boots               int // how often its machine has lost power
 	promoteRequestedPID int // pid of the last postmaster that was asked to promote, as recorded in a file
 
 	// What a restart finds.

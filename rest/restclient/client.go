@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
@@ -36,7 +37,10 @@ type Options struct {
 const defaultPollTimeout = 2 * time.Second
 
 // Client sends requests to members. It is safe for concurrent use.
-type Client struct{ state atomic.Pointer[clientState] }
+type Client struct {
+	state *atomic.Pointer[clientState]
+	to    identity.Agent // whom its requests are for; zero for whoever answers
+}
 
 // clientState is an HTTP client with the options that it was built from.
 type clientState struct {
@@ -47,7 +51,7 @@ type clientState struct {
 
 // New reads the certificates and returns a client.
 func New(opt Options) (*Client, error) {
-	c := &Client{}
+	c := &Client{state: new(atomic.Pointer[clientState])}
 	if err := c.Change(opt); err != nil {
 		return nil, err
 	}
@@ -162,6 +166,16 @@ const maxResponseBytes = 16 << 20
 // replaces /patroni at the end of apiURL, so the API may be mounted under a prefix. body is JSON,
 // or nil. Any response, including a refusal, is an Answer and not an error.
 func (c *Client) Do(ctx context.Context, method, apiURL, target string, body []byte) (Answer, error) {
+	state := c.state.Load()
+	a, err := c.sendToAddressee(ctx, state.http, method, apiURL, target, body)
+	if err != nil && c.reloadCACert(state, err) {
+		return c.Do(ctx, method, apiURL, target, body) // the handshake has failed, so nothing was sent
+	}
+	return a, err
+}
+
+// send sends one request to whoever answers at apiURL.
+func (c *Client) send(ctx context.Context, via *http.Client, method, apiURL, target string, body []byte) (Answer, error) {
 	u, err := resolveURL(apiURL, target)
 	if err != nil {
 		return Answer{}, err
@@ -173,14 +187,10 @@ func (c *Client) Do(ctx context.Context, method, apiURL, target string, body []b
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	state := c.state.Load()
-	if state.opt.Username != "" {
-		req.SetBasicAuth(state.opt.Username, state.opt.Password)
+	if opt := &c.state.Load().opt; opt.Username != "" {
+		req.SetBasicAuth(opt.Username, opt.Password)
 	}
-	resp, err := state.http.Do(req)
-	if err != nil && c.reloadCACert(state, err) {
-		return c.Do(ctx, method, apiURL, target, body) // the handshake has failed, so nothing was sent
-	}
+	resp, err := via.Do(req)
 	if err != nil {
 		return Answer{}, err // names method and address already
 	}

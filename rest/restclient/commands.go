@@ -96,7 +96,7 @@ const aliveTimeout = 3 * time.Second
 func (c *Client) Alive(ctx context.Context, apiURL string) (startID string, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, aliveTimeout)
 	defer cancel()
-	a, err := c.Do(ctx, http.MethodGet, apiURL, "/liveness", nil)
+	a, err := c.ForCluster("").ForMember("").Do(ctx, http.MethodGet, apiURL, "/liveness", nil)
 	return a.StartID, err == nil
 }
 

@@ -8,6 +8,9 @@
 // connection that a partition has cut would make a member look dead for as long as TCP takes to
 // notice.
 //
+// An address may have been given to another agent. So a client checks who answers, as far as it
+// knows whom it asks: see [Client.ForCluster].
+//
 // TLS follows Patroni's rules. With Insecure, as agents ask each other, certificates of servers are
 // not verified, unless the client has a certificate itself: then the chain is verified, but not the
 // host name. Without Insecure, as tools ask, chain and name are verified.

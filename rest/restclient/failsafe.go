@@ -30,7 +30,7 @@ func (c *Client) Failsafe(ctx context.Context, members map[string]string, ask ha
 		all.Go(func() {
 			a := ha.FailsafeAnswer{Name: name, Problem: fmt.Sprint(err)}
 			if err == nil {
-				a = c.failsafe(ctx, name, apiURL, body)
+				a = c.ForMember(name).failsafe(ctx, name, apiURL, body)
 			}
 			mu.Lock()
 			defer mu.Unlock()

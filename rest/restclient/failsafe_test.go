@@ -16,6 +16,9 @@ import (
 func TestFailsafeAnswers(t *testing.T) {
 	answering := func(code int, body string, headers ...string) string {
 		return serveFunc(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/health" {
+				return
+			}
 			var asked map[string]any
 			raw, _ := io.ReadAll(r.Body)
 			err := json.Unmarshal(raw, &asked)

@@ -11,8 +11,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
@@ -77,7 +79,7 @@ func (c *Client) Operator(apiURLs ...string) *Operator {
 	}
 	transport.DialContext = reach.RejectGreeting(dialer.DialContext)
 	state.http = &http.Client{Transport: transport, CheckRedirect: noRedirect}
-	own := &Client{}
+	own := &Client{state: new(atomic.Pointer[clientState]), to: c.to}
 	own.state.Store(&state)
 	return &Operator{client: own, apiURLs: apiURLs, maxSilence: defaultMaxSilence}
 }
@@ -139,7 +141,7 @@ func (o *Operator) callFirstReachable(
 	var errs []error
 	for _, apiURL := range o.apiURLs {
 		a, err := o.callWhileAlive(ctx, apiURL, func(ctx context.Context) (Answer, error) { return ask(ctx, apiURL) })
-		if err == nil || !isDialError(err) {
+		if err == nil || !wasNotSent(err) {
 			return a, err
 		}
 		errs = append(errs, err)
@@ -147,10 +149,11 @@ func (o *Operator) callFirstReachable(
 	return Answer{}, errors.Join(errs...)
 }
 
-// isDialError reports whether the connection failed, so that the request cannot have arrived.
-func isDialError(err error) bool {
+// wasNotSent reports whether the connection failed, or another agent answered.
+func wasNotSent(err error) bool {
 	var failed *net.OpError
-	return errors.As(err, &failed) && failed.Op == "dial"
+	_, isStranger := errors.AsType[*identity.StrangerError](err)
+	return isStranger || errors.As(err, &failed) && failed.Op == "dial"
 }
 
 // messageOrRefusal returns the body of a successful response, or else a Refusal.

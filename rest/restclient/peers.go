@@ -63,7 +63,7 @@ func (c *Client) poll(ctx context.Context, m dcs.Member, query string) ha.PeerAn
 	ctx, cancel := context.WithTimeout(ctx, c.state.Load().opt.PollTimeout)
 	defer cancel()
 	ctx, reached := traceConnection(ctx)
-	answer, err := c.fetchPeerStatus(ctx, m.Data.APIURL, query)
+	answer, err := c.ForMember(m.Name).fetchPeerStatus(ctx, m.Data.APIURL, query)
 	answer.Name = m.Name
 	if err != nil {
 		answer.Problem, answer.Silence = err.Error(), classifyFailure(err, reached.Load())

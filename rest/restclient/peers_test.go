@@ -27,9 +27,9 @@ func TestPollReadsAnswers(t *testing.T) {
 		want ha.PeerAnswer
 	}{
 		"primary of Patroni": {
-			`{"state": "running", "postmaster_start_time": "2026-07-20 08:15:02.118211+00:00", "role": "primary", "server_version": 170005, "xlog": {"location": 100663296}, "timeline": 4, "dcs_last_seen": 1784535302, "database_system_identifier": "7543210987654321001", "patroni": {"version": "4.1.4", "scope": "demo", "name": "n1"}}`,
+			`{"state": "running", "postmaster_start_time": "2026-07-20 08:15:02.118211+00:00", "role": "primary", "server_version": 170005, "xlog": {"location": 100663296}, "timeline": 4, "dcs_last_seen": 1784535302, "database_system_identifier": "7543210987654321001", "patroni": {"version": "4.1.4", "scope": "demo", "name": "m"}}`,
 			ha.PeerAnswer{
-				Reachable: true, Scope: "demo", SelfName: "n1", Role: "primary", State: "running",
+				Reachable: true, Scope: "demo", SelfName: "m", Role: "primary", State: "running",
 				Writable: true, Position: postgres.Position{Timeline: 4, LSN: 0x6000000},
 				SystemID: "7543210987654321001",
 			},

@@ -24,3 +24,16 @@ func TestKeyOfEarlierRunIsNoNamesake(t *testing.T) {
 	read("that store has a leader", "http://old", 5, 0)
 	read("the other agent writes", "http://old", 7, 1)
 }
+
+func TestCloneOfTheMachineIsNamesake(t *testing.T) {
+	n := Namesake{Member: "a", APIURL: "http://a"}
+	n.AddOwnDir("before reinit")
+	n.AddOwnDir("ours")
+	for i, dirID := range []string{"before the boot", "before reinit", "ours", "", "the clone's"} {
+		key := dcs.Member{Name: "a", Data: dcs.MemberData{APIURL: "http://a", TanistDirID: dirID}}
+		key.Meta.Version = dcs.Version(i + 1)
+		if got := n.Findings(time.Unix(1e9, 0), []dcs.Member{key}, false); (len(got) > 0) != (dirID == "the clone's") {
+			t.Errorf("%s: %v", dirID, got)
+		}
+	}
+}

@@ -55,6 +55,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 	}
 	addServerStatus(v, &m)
 	m.TanistFindings = v.Findings
+	m.TanistDirID = cmp.Or(v.Local.Obs.DirID, v.Store.Member.TanistDirID) // the disk may hang
 	m.ScheduledRestart = marshalScheduledRestart(v.Scheduled)
 	for name, change := range v.Local.Obs.PendingRestart {
 		if m.PendingRestartReason == nil {

@@ -179,8 +179,9 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 
 // startTakeOver re-binds the leader key that an earlier run of this agent left, so that a crash of
 // the agent alone causes no failover. A name is no proof: the old session must also be on our
-// member key with our own addresses and pod, nobody else may answer under our name, and the data
-// directory must be the cluster's (safety 1.6). Otherwise the key is left to expire.
+// member key with our own addresses, pod and data directory, nobody else may answer under our name,
+// and the data must be the cluster's (safety 1.6). Otherwise the key is left to expire, as after a
+// boot of the machine.
 func startTakeOver(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.TookOver || v.HoldsKey():

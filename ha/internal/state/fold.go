@@ -178,6 +178,7 @@ func foldMixed(now time.Time, v *View) {
 
 // fold records a member's response, or the lack of one.
 func (e PeerAnswered) fold(now time.Time, v *View) {
+	e.Answer = v.withoutStranger(e.Answer)
 	before := v.Peers[e.Answer.Name]
 	v.updatePeer(e.Answer.Name, func(p *PeerView) {
 		p.recordAnswer(now, &e)

@@ -212,6 +212,10 @@ func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
 }
 
 func foldLineage(now time.Time, v *View, asked postgres.LSN, e TaskDone) {
+	if why := v.whyNotLeadersServer(e.Outcome.Lineage); why != "" {
+		e.Outcome.Lineage, e.Fault = nil, &Fault{Kind: FaultOther, Text: why}
+		v.Store.Stale, v.Store.Urgent = true, true // the leader may have published it since
+	}
 	r := &v.Rejoin
 	own, _, _ := postgres.StandingOf(v.Local.Obs)
 	r.At, r.LocalAt, r.Timeline = now, v.Local.Sent, own.Position.Timeline

@@ -87,13 +87,17 @@ func (v *View) shortestTTL(now time.Time) time.Duration {
 }
 
 // IsKeyFromEarlierRun reports whether the leader key was left by an earlier run of this node.
+// That run has ended for certain only if it used this very data directory, which we have locked. A
+// clone of its machine has the same addresses, and may reach only itself there (safety 1.6).
 func (v *View) IsKeyFromEarlierRun() bool {
 	l := v.OtherLeader()
 	if l == nil || l.Name != v.Self.Name || l.Meta.Session == "" {
 		return false
 	}
 	m := FindMember(&v.Store.Cluster, v.Self.Name)
+	here := v.Local.Obs.DirID // empty while the disk does not answer, and then nothing is taken over
 	return m != nil && m.Meta.Session == l.Meta.Session && m.Data.TanistPod == v.Store.Cluster.Pod &&
+		(m.Data.TanistDirID == "" || here == "" || m.Data.TanistDirID == here) &&
 		m.Data.APIURL == v.Self.APIURL && m.Data.ConnURL == v.Self.ConnURL && v.NameChecked()
 }
 

@@ -71,10 +71,7 @@ func (v *View) NameChecked() bool {
 	m := FindMember(&v.Store.Cluster, v.Self.Name)
 	p := v.Peers[v.Self.Name]
 	a := &p.Answer
-	// Another agent may now have the address that was ours.
-	isOtherNode := a.Scope != "" && (a.Scope != v.Self.Scope || a.SelfName != v.Self.Name)
-	return m == nil || m.Data.APIURL == "" ||
-		!p.At.IsZero() && (!a.Reachable || a.StartID == v.Self.StartID || isOtherNode)
+	return m == nil || m.Data.APIURL == "" || !p.At.IsZero() && (!a.Reachable || a.StartID == v.Self.StartID)
 }
 
 // ReplicateFrom returns a member's tag replicatefrom; empty if it has none.

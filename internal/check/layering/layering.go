@@ -48,6 +48,7 @@ var roots = map[string][]string{
 	"internal/cluster/keyfindings": {"dcs", "postgres", "finding", "internal/input/document"},
 	"ha/internal/state": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags", "finding",
+		"internal/cluster/identity",
 	},
 	"ha/internal/settings": {
 		"dcs", "postgres", "ha/synchronous",
@@ -62,6 +63,7 @@ var roots = map[string][]string{
 	"internal/cluster/tags":     {"internal/input/document"},
 	"internal/output/redact":    nil,
 	"internal/cluster/slotloss": nil,
+	"internal/cluster/identity": nil,
 	"internal/version":          nil,
 	"internal/input/shellwords": nil,
 }

@@ -71,6 +71,7 @@ var facts = map[string]fact{
 	"PendingRestart":  exact,
 	"Lacks":           exact,
 	"NeverConsistent": exact,
+	"DirID":           partial(nonZero),
 	"SQLError":        nonZero,
 	"LockedOut":       nonZero,
 	"Unarchived":      nonZero,

@@ -97,6 +97,7 @@ func (e *Observer) closeConn() {
 // diskFacts is the part of an observation that comes from files.
 type diskFacts struct {
 	dataDir         postgres.DataDir
+	dirID           string
 	problem         string
 	control         *postgres.Control
 	history         postgres.History
@@ -121,7 +122,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	d := e.observeDisk(ctx)
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
-	o.Held = e.Conf.Held()
+	o.Held, o.DirID = e.Conf.Held(), d.dirID
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
@@ -253,7 +254,10 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 		d.history, _ = e.Data.ReadHistory(control.Timeline)    // absent: then empty
 		d.neverConsistent, _ = e.Data.NeverConsistent(control) // PostgreSQL reports an unreadable label itself
 	}
-	if d.promotionRequested, err = e.Data.PromotionRequested(); err != nil {
+	if d.dirID, err = e.Data.ID(); err == nil {
+		d.promotionRequested, err = e.Data.PromotionRequested()
+	}
+	if err != nil {
 		return diskFacts{
 			dataDir: postgres.DataDirUnreadable,
 			problem: "the data directory cannot be read: " + err.Error(),
