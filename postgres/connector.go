@@ -30,7 +30,8 @@ type ConnectParams struct {
 }
 
 // Conn is one connection. It is for one goroutine at a time. After a context ended in the middle of
-// a request the connection is closed, as its state is unknown, and later requests fail.
+// a request the connection is closed, as its state is unknown, and later requests fail. On a
+// connection that was closed or lost before, they should fail with net.ErrClosed.
 type Conn interface {
 	// Query sends sql as one simple query and returns the rows of its last statement as text; nil
 	// is NULL. Several statements separated by semicolons run in one transaction unless they say

@@ -157,7 +157,7 @@ func (c *catalog) update(ctx context.Context, s *ha.Status) bool {
 		err = c.remove(limited, ours)
 	}
 	if err != nil {
-		if ours && !c.isFailureLogged {
+		if ours && !c.isFailureLogged && !errors.Is(ctx.Err(), context.Canceled) {
 			c.agent.log.Warn("this member's entry in the Consul catalog is out of date; retrying",
 				"every", catalogRetryInterval, "error", err)
 		}

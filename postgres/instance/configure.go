@@ -1,7 +1,9 @@
 package instance
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -89,7 +91,7 @@ func (i *Instance) ReloadNext() {
 
 // reload sends SIGHUP and waits until the postmaster has read its files. Only a new session shows
 // that, because it inherits the postmaster's load time. If the server cannot be queried, reload
-// does not wait.
+// does not wait. Nor does it once the agent stops the server: the next start reads the files.
 func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 	before, err := configLoadTime(ctx, i.localConn.Query)
 	if err != nil {
@@ -99,7 +101,10 @@ func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 	if err := r.Signal(unix.SIGHUP); err != nil {
 		return err
 	}
-	return awaitReload(ctx, r, i.localConn.Query, before)
+	if err := awaitReload(ctx, r, i.localConn.Query, before); err != nil && !r.StopRequested() {
+		return err
+	}
+	return nil
 }
 
 // awaitReload waits until the load time differs from before. It also returns if the agent is locked
@@ -107,7 +112,7 @@ func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, before string) error {
 	poll := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	var lastErr error
-	for poll.Wait(ctx, r.Ended) {
+	for poll.Wait(ctx, r.Ended) && !r.StopRequested() {
 		now, err := configLoadTime(ctx, query)
 		if err == nil && now != before {
 			return nil
@@ -120,7 +125,8 @@ func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, befo
 	if lastErr != nil {
 		return fmt.Errorf("reload: %w", lastErr)
 	}
-	return fmt.Errorf("reload: the server has not read its configuration: %w", context.Cause(ctx))
+	return fmt.Errorf("reload: the server has not read its configuration: %w",
+		cmp.Or(context.Cause(ctx), errors.New("it was stopped")))
 }
 
 // configLoadTime queries when the configuration was read: by the postmaster, if the session is new.

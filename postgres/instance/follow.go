@@ -102,8 +102,8 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 		return postgres.Outcome{}, err
 	}
 	if err := i.ensureUpstreamSlot(ctx, conn, u); err != nil {
-		i.log.Warn("the replication slot of this member could not be created on its upstream",
-			"upstream", u.Name, "slot", u.Slot, "error", err)
+		session.LogFailure(ctx, i.log, "the replication slot of this member could not be created on its upstream", err,
+			"upstream", u.Name, "slot", u.Slot)
 	}
 	if !l.InRecovery {
 		i.conf.NoteLeader(l.Timeline)

@@ -15,6 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // promote carries out TaskPromote as pg_ctl does: it writes a file, sends a signal, and polls
@@ -189,7 +190,7 @@ func (i *Instance) afterPromotion(ctx context.Context, r *process.Run, t postgre
 		ctx, cancel := context.WithTimeout(ctx, slotCreationTimeout)
 		defer cancel()
 		if err := i.slots.Create(ctx, t.Slots); err != nil {
-			i.log.Warn("replication slots could not be created after the promotion", "error", err)
+			session.LogFailure(ctx, i.log, "replication slots could not be created after the promotion", err)
 		}
 	}
 	i.conf.SetStream(conf.Stream{})

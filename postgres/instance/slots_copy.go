@@ -15,6 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
 )
 
@@ -28,10 +29,14 @@ func (i *Instance) copySlots(ctx context.Context, control *postgres.Control, t p
 		return
 	}
 	states, err := i.fetchSlots(ctx, control, t)
+	if err != nil {
+		session.LogFailure(ctx, i.log, "logical replication slots could not be copied from the leader", err,
+			"slots", t.Copy)
+	}
 	s, _ := i.conf.Current()
 	limit, _ := strconv.Atoi(s.Controlled["max_replication_slots"]) // 0 if it is not set
-	if err := errors.Join(err, i.slots.Install(states, limit)); err != nil {
-		i.log.Warn("logical replication slots could not be copied from the leader", "slots", t.Copy, "error", err)
+	if err := i.slots.Install(states, limit); err != nil {
+		i.log.Warn("copies of logical replication slots could not be installed", "slots", t.Copy, "error", err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // start carries out TaskStart.
@@ -66,7 +67,8 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	i.afterSuccessfulStart()
 	if len(t.Slots) > 0 {
 		if err := i.slots.Create(ctx, t.Slots); err != nil {
-			i.log.Warn("replication slots could not be created after the start", "pid", r.ID.PID, "error", err)
+			session.LogFailure(ctx, i.log, "replication slots could not be created after the start", err,
+				"pid", r.ID.PID)
 		}
 	}
 	return nil

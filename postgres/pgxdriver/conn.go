@@ -3,6 +3,7 @@ package pgxdriver
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -22,6 +23,9 @@ func (c *conn) Query(ctx context.Context, sql string) ([][]*string, error) {
 		return nil, errZeroByte
 	}
 	results, err := c.pg.Exec(ctx, sql).ReadAll()
+	if errors.Is(err, pgconn.ErrConnClosed) {
+		return nil, net.ErrClosed
+	}
 	if err != nil {
 		return nil, serverError(err)
 	}

@@ -37,7 +37,7 @@ func (k *Keeper) Keep(ctx context.Context, up *postgres.Lineage) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, keepTimeout, fmt.Errorf("it takes longer than %s", keepTimeout))
 	defer cancel()
-	if err := k.keep(ctx, *up, s.KeepDiverged); err != nil {
+	if err := k.keep(ctx, *up, s.KeepDiverged); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		k.Log.Warn("discarding WAL that the leader does not have; no copy is kept", "error", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // earlyCommitSources is a snapshot of the roles, databases, sessions and configuration whose
@@ -53,12 +54,10 @@ func (e *Observer) refreshEarlyCommits(ctx context.Context, r *process.Run, f *p
 	for _, query := range []string{commitsQuery, configuredQuery} {
 		rows, err := e.conn.Query(ctx, query)
 		switch code := sqlresult.Code(err); {
-		case code == postgres.CodeAdminShutdown, code == postgres.CodeCrashShutdown:
-			return // the server is stopping, which the next observation reports
 		case code == postgres.CodeInsufficientPrivilege:
 			e.Log.Debug("could not check which commits do not wait for synchronous standbys", "error", err)
 		case err != nil:
-			e.Log.Warn("cannot determine which commits do not wait for synchronous standbys", "error", err)
+			session.LogFailure(ctx, e.Log, "cannot determine which commits do not wait for synchronous standbys", err)
 			if last != nil && last.postmaster == r.ID {
 				now.sources = last.sources // a failed query must not clear the alert
 			}

@@ -232,6 +232,9 @@ func (r *Run) Signal(sig unix.Signal) error {
 	return err
 }
 
+// StopRequested reports whether the agent has signalled r to stop.
+func (r *Run) StopRequested() bool { return r.stopRequested.Load() }
+
 // AwaitEnd waits for the end of r.
 func (r *Run) AwaitEnd(ctx context.Context) error {
 	select {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // KeepLocal saves the files that the next copy must not take from its source. A failure is only
@@ -20,7 +21,8 @@ func (c *Copier) KeepLocal(ctx context.Context) {
 	}
 	files, err := c.tlsFiles(ctx)
 	if err != nil {
-		c.Log.Warn("could not read the TLS settings: certificates in the data directory are not kept", "error", err)
+		session.LogFailure(ctx, c.Log,
+			"could not read the TLS settings: certificates in the data directory are not kept", err)
 	}
 	if err := c.Data.SaveLocal(slices.Concat(files, c.Data.OwnLinks(), c.Conf.SavedLinks())); err != nil {
 		c.Log.Warn("could not keep this member's certificates, links and the location of its pg_wal", "error", err)
