@@ -27,6 +27,8 @@ func parseFailsafe(s *situationBuilder, w *wordScanner) {
 			f.Doubt, f.DoubtAt = map[string]string{name: apiURL(name)}, s.now.Add(-time.Second)
 		case "promise":
 			f.Promise = ha.Promise{To: w.next(), Until: w.time()}
+		case "address": // the accepted leader has sent that of its server
+			f.Promise.ConnURL = connURL(f.Promise.To)
 		case "slot": // NAME LSN: a replication slot there
 			f.Promise.Slots = map[string]uint64{w.next(): uint64(w.lsn())}
 		case "asking":

@@ -104,7 +104,7 @@ func failsafeRequest(now time.Time, v *state.View) state.FailsafeAsk {
 		Pod:     v.Store.Cluster.Pod,
 	}
 	if s := leaderStatus(now, v); s != nil {
-		a.Slots = s.Slots
+		a.Slots, a.LSN, a.Timeline = s.Slots, s.Optime, uint32(v.Local.Obs.SQL.Timeline)
 	}
 	return a
 }

@@ -84,6 +84,8 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 		return pass("the server runs, and streams from the right member")
 	case state.IsRunningLeader(m) && m.Data.State == dcs.StateRunning && m.Data.Role != dcs.RolePromoted:
 		return pass("the leader runs")
+	case v.AcceptedLeader() != nil && v.Store.Problem != "":
+		return pass("the leader continues by failsafe mode, and cannot update its member key")
 	}
 	asked := v.Rejoin.Since.Add(unreadyLeaderGrace)
 	if v.IsStandby() && !v.Rejoin.Since.IsZero() && !v.Before(now, asked) {

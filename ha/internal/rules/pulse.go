@@ -321,7 +321,7 @@ func pulsePromise(now time.Time, v *state.View) Verdict {
 			return act("not accepted as leader by failsafe mode: "+cmd.Ask.Name,
 				state.Reply{Command: c.ID, Refused: why})
 		}
-		promise := &state.Promise{To: cmd.Ask.Name, Until: now.Add(v.LongestTTL(now)), Slots: cmd.Ask.Slots}
+		promise := promiseTo(now, v, &cmd.Ask)
 		return act("accepted as leader by failsafe mode: "+cmd.Ask.Name, state.Reply{Command: c.ID, Promise: promise})
 	}
 	return pass("no leader asks to be accepted")

@@ -61,7 +61,9 @@ func Standard() []Section {
 			Name:    "start",
 			Applies: always,
 			Rules:   startRules,
-			Paused:  allExcept("start.other-cluster", "start.dismiss", "start.stopped-outside", "start.read-only"),
+			Paused: allExcept(
+				"start.accepted", "start.other-cluster", "start.dismiss", "start.stopped-outside", "start.read-only",
+			),
 		},
 		{
 			Name:    "order",

@@ -60,8 +60,8 @@ func IsRoleChangeInProgress(v *state.View) bool {
 
 // Duty says which role and upstream our server should have.
 func Duty(v *state.View) state.Duty {
-	switch l := v.Store.Cluster.Leader; {
-	case !v.Store.Known:
+	switch leader := v.LeaderName(); {
+	case !v.Store.Known && leader == "":
 		return state.Duty{Why: "the store was not read yet"}
 	case MemberPaused(v) && !v.IsRunning():
 		return state.Duty{Why: "this member is paused"}
@@ -75,25 +75,25 @@ func Duty(v *state.View) state.Duty {
 		}
 	case v.Leads() || v.Lease.State == state.LeaseDoubt:
 		return state.Duty{Role: dcs.RolePrimary, Why: "the leader key is ours"}
-	case l == nil:
+	case leader == "":
 		return state.Duty{Role: dcs.RoleReplica, Why: "there is no leader"}
 	case v.LineageVerdict().Divergence != postgres.DivergenceNone:
 		// It may run, for readers and elections, but must not stream until its WAL was compared.
 		return state.Duty{Role: dcs.RoleReplica, Why: v.LineageVerdict().Reason}
 	case v.Upstream() == nil:
-		return state.Duty{Role: dcs.RoleReplica, Why: "the leader " + l.Name + " publishes no address"}
+		return state.Duty{Role: dcs.RoleReplica, Why: "the leader " + leader + " publishes no address"}
 	default:
-		return state.Duty{Role: dcs.RoleReplica, Upstream: v.Upstream(), Why: l.Name + " leads"}
+		return state.Duty{Role: dcs.RoleReplica, Upstream: v.Upstream(), Why: leader + " leads"}
 	}
 }
 
 // ShownDuty is Duty for people. A standby that already has the right upstream is not compared with
 // the leader while it streams, and that does not take its upstream away.
 func ShownDuty(v *state.View) state.Duty {
-	d, l := Duty(v), v.OtherLeader()
-	isSettled := v.IsStandby() && l != nil && v.Upstream() != nil && !v.NeedsNewUpstream()
+	d, follows := Duty(v), v.OtherLeader() != nil || v.AcceptedLeader() != nil
+	isSettled := v.IsStandby() && follows && v.Upstream() != nil && !v.NeedsNewUpstream()
 	if isSettled && d.Role == dcs.RoleReplica && v.LineageVerdict().Divergence == postgres.DivergenceUnknown {
-		d.Upstream, d.Why = v.Upstream(), l.Name+" leads"
+		d.Upstream, d.Why = v.Upstream(), v.LeaderName()+" leads"
 	}
 	return d
 }

@@ -12,6 +12,7 @@ import (
 // wrong.
 var startRules = []Rule{
 	{"start.unobserved", startUnobserved},
+	{"start.accepted", startAccepted},
 	{"start.store-unknown", startStoreUnknown},
 	{"start.name-taken", reportsFailure(startNameTaken)},
 	{"start.slot-taken", reportsFailure(startSlotTaken)},
@@ -38,8 +39,19 @@ func startUnobserved(now time.Time, v *state.View) Verdict {
 	return pass("the server was observed")
 }
 
+// startAccepted is vacant.accepted for an agent that was started during an outage of the store.
+func startAccepted(now time.Time, v *state.View) Verdict {
+	if v.Store.Known || v.AcceptedLeader() == nil || !v.HasData() || v.Task != nil || MemberPaused(v) {
+		return pass("the store was read, no leader was accepted, or the server is left alone")
+	}
+	if d := startStoppedOutside(now, v); d.matched {
+		return d
+	}
+	return followAcceptedLeader(now, v)
+}
+
 // startStoreUnknown waits for the first read of the store; a server that runs as a standby
-// continues, one that is down stays down.
+// continues, one that is down stays down. Only start.accepted starts it.
 func startStoreUnknown(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Store.Known:

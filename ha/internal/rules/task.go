@@ -29,7 +29,7 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 	switch {
 	case t.Cancelled != "":
 		return pass("the task is ending")
-	case t.Task.Kind == postgres.TaskArchive && v.IsVacant():
+	case t.Task.Kind == postgres.TaskArchive && v.LeaderName() == "":
 		return act("there is no leader, and this node may be needed: archiving waits",
 			state.CancelTask{Task: t.ID, Cause: "nobody leads"})
 	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archiveTimeout)):

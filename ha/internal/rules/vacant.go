@@ -18,6 +18,7 @@ var vacantRules = []Rule{
 	{"vacant.handed-over", vacantHandedOver},
 	{"vacant.upgraded", vacantUpgraded},
 	{"vacant.resume", vacantResume},
+	{"vacant.accepted", vacantAccepted},
 	{"vacant.down", vacantDown},
 	{"vacant.not-ready", vacantNotReady},
 	{"vacant.starved", vacantStarved},
@@ -101,6 +102,11 @@ func vacantResume(now time.Time, v *state.View) Verdict {
 	}
 	return act("nobody has led since our clean shutdown: asking for the leader key", resumeAcquire(v))
 }
+
+// vacantAccepted makes the server stream from a leader that this node has accepted by failsafe
+// mode, and starts it if it is down. Synchronous commits may be waiting for it. Nothing is rewound
+// or discarded until the store shows that leader again.
+func vacantAccepted(now time.Time, v *state.View) Verdict { return followAcceptedLeader(now, v) }
 
 // vacantDown starts the server as a standby without an upstream: only a running server can report
 // its position and be promoted at once.

@@ -16,6 +16,10 @@ type FailsafeAsk struct {
 	Slots   map[string]uint64 `json:"slots"` // positions of its replication slots
 	// Pod is the uid of the leader's pod, if the store is Kubernetes.
 	Pod string `json:"tanist_pod,omitempty"`
+	// LSN and Timeline are how far its WAL reaches, which it cannot write to /status. Patroni and
+	// releases before 0.4.0 send none.
+	LSN      uint64 `json:"tanist_lsn,omitempty"`
+	Timeline uint32 `json:"tanist_timeline,omitempty"`
 }
 
 // FailsafeAnswer is one member's response to a [FailsafeAsk], or the lack of one.
@@ -53,6 +57,10 @@ type Promise struct {
 	To    string
 	Until time.Time
 	Slots map[string]uint64 `json:",omitempty"` // positions of the replication slots there, for ours to follow
+	// ConnURL is the address of its server. It is empty once the promise is over, or the store
+	// shows a newer leader key.
+	ConnURL  string            `json:",omitempty"`
+	Position postgres.Position `json:",omitzero"` // how far its WAL reached; zero if it did not say
 }
 
 // Leads reports whether there is authority to lose: the store last showed the leader key as ours,

@@ -29,6 +29,7 @@ func (v *View) Apply(now time.Time, e Event) {
 	if v.Lease.State == LeaseHeld {
 		v.Adopted = false
 	}
+	foldAcceptedLeader(now, v)
 	foldGuarded(now, v)
 	foldPause(now, v)
 }

@@ -136,10 +136,10 @@ func (a SetOrder) foldBegin(_ time.Time, v *View, _ uint64) { v.Order = a.Order 
 
 func (a ScheduleRestart) foldBegin(_ time.Time, v *View, _ uint64) { v.Scheduled = a.Restart }
 
-func (a Reply) foldBegin(_ time.Time, v *View, _ uint64) {
+func (a Reply) foldBegin(now time.Time, v *View, _ uint64) {
 	v.dropCommand(a.Command)
 	if a.Promise != nil {
-		v.Failsafe.Promise = *a.Promise
+		foldPromiseMade(now, v, a.Promise)
 	}
 }
 

@@ -23,7 +23,7 @@ const cascadeStallLimit = 10 * time.Second
 func foldBypass(now time.Time, v *View, before *postgres.SQLFacts) {
 	b, l := &v.Rejoin.Bypass, &v.Local
 	from := v.Settings.Tags.ReplicateFrom
-	if from == "" || v.Store.Cluster.Leader == nil || v.Store.Cluster.Leader.Name == from {
+	if from == "" || v.LeaderName() == "" || v.LeaderName() == from {
 		*b = bypass{}
 		return
 	}

@@ -131,3 +131,28 @@ func (e FailsafeAnswered) fold(now time.Time, v *View) {
 		f.Failed, f.Problem = time.Time{}, ""
 	}
 }
+
+// foldPromiseMade records a promise. Without a leader key, nothing else shows that the last
+// comparison of our WAL was with another leader.
+func foldPromiseMade(now time.Time, v *View, p *Promise) {
+	if v.Store.Cluster.Leader == nil && v.LeaderName() != p.To {
+		v.Rejoin = Rejoin{Since: now}
+	}
+	v.Failsafe.Promise = *p
+}
+
+// foldAcceptedLeader forgets the accepted leader when the promise is over. Its position counts in
+// place of an older one in /status, until the store shows a newer timeline.
+func foldAcceptedLeader(now time.Time, v *View) {
+	p, c := &v.Failsafe.Promise, &v.Store.Cluster
+	if !now.Before(p.Until) {
+		p.ConnURL = ""
+	}
+	newest := c.Reserved.Timeline
+	if n := len(c.History); n > 0 {
+		newest = max(newest, c.History[n-1].Timeline+1)
+	}
+	if p.Position.Timeline >= postgres.Timeline(newest) {
+		c.Status.Optime = max(c.Status.Optime, uint64(p.Position.LSN))
+	}
+}

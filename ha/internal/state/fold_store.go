@@ -161,6 +161,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 		v.Rejoin = Rejoin{Leader: leaderIncarnation(&e.Cluster), Since: now}
 		if e.Cluster.Leader != nil {
 			s.Outage = Outage{} // the store has served this leader
+			v.Failsafe.Promise.ConnURL = ""
 		}
 		v.Failsafe.Reached = nil
 		v.Failsafe.Promise.Slots = nil // the next leader's WAL may differ at these positions

@@ -39,13 +39,13 @@ func outdatedReason(now time.Time, v *View) string {
 	if v.Local.Obs.Held {
 		return "it is closed to clients after a crash, until it follows a leader"
 	}
-	silent, m := v.Local.NotStreaming, v.LeaderMember()
+	silent, m := v.Local.NotStreaming, v.FollowedLeader()
 	switch {
 	case silent.IsZero():
 		return ""
 	case v.Local.Astray != "":
 		return "it has diverged from the leader: " + v.Local.Astray
-	case v.OtherLeader() == nil || !IsRunningLeader(m) || m.Data.State != dcs.StateRunning:
+	case v.OtherLeader() == nil && v.AcceptedLeader() == nil || !IsRunningLeader(m) || m.Data.State != dcs.StateRunning:
 		return ""
 	case v.Local.Obs.SQL.Restores && (v.Settings.Tags.NoStream || !v.NeedsNewUpstream()):
 		// it reads the archive, and gets an upstream only if its WAL fits

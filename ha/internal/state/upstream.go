@@ -71,8 +71,8 @@ func catchesUpFromArchive(m *dcs.Member) bool {
 }
 
 func streamsFromLeader(v *View) bool {
-	leader, upstream := v.Store.Cluster.Leader, v.Local.Upstream
-	return leader != nil && upstream != nil && upstream.Name == leader.Name && isStreaming(v.Local.Obs.SQL)
+	upstream := v.Local.Upstream
+	return upstream != nil && upstream.Name == v.LeaderName() && isStreaming(v.Local.Obs.SQL)
 }
 
 // cascadeUpstreamOf is the running standby that a member streams from by its tag replicatefrom
@@ -115,7 +115,7 @@ func (v *View) LeaderUpstream() *postgres.Upstream {
 	if v.IsStandbyLeader() {
 		return v.RemotePrimary()
 	}
-	return v.UpstreamOf(v.LeaderMember())
+	return v.UpstreamOf(v.FollowedLeader())
 }
 
 // UpstreamOf returns the server of m as an upstream. It is nil if m is nil, is this node, or has no

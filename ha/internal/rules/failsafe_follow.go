@@ -1,0 +1,44 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// promiseTo is our promise to a leader that we accept, with what its request says about it.
+func promiseTo(now time.Time, v *state.View, ask *state.FailsafeAsk) *state.Promise {
+	return &state.Promise{
+		To:       ask.Name,
+		Until:    now.Add(v.LongestTTL(now)),
+		Slots:    ask.Slots,
+		ConnURL:  ask.ConnURL,
+		Position: postgres.Position{Timeline: postgres.Timeline(ask.Timeline), LSN: postgres.LSN(ask.LSN)},
+	}
+}
+
+// followAcceptedLeader takes those steps of the section follow that discard nothing. It passes if
+// no leader is accepted, or our server needs none of them.
+func followAcceptedLeader(now time.Time, v *state.View) Verdict {
+	leader := v.AcceptedLeader()
+	if leader == nil || !v.Before(now, v.Failsafe.Promise.Until) || v.Vacancy.HandedOver || v.MayWrite() {
+		return pass("no leader continues by failsafe mode")
+	}
+	steps := []checkFunc{followLineage, followUnrelated, followArchive, followIncomplete, followStart, followUpstream}
+	switch d, isDiverged := hasDiverged(v); {
+	case v.IsRunning() && (!v.NeedsNewUpstream() || v.Local.NotStreaming.IsZero()):
+		steps = []checkFunc{followReconnect}
+	case isDiverged && v.IsRunning():
+		return wait("this standby diverged from %s, and cannot stream until that leader reaches the store again: %s",
+			leader.Name, d.Reason).asFailure()
+	case isDiverged:
+		steps = []checkFunc{followIncomplete, followStart}
+	}
+	for _, step := range steps {
+		if d := step(now, v); d.matched {
+			return d
+		}
+	}
+	return pass("the standby follows the accepted leader")
+}
