@@ -126,7 +126,8 @@
 // Each action belongs to a [Lane], and a lane does one thing at a time: store, postgres (the one
 // task that runs on the server), observe, fence, watchdog, configure, slots, and one for each peer.
 // So a base backup of an hour never delays the renewal of the leader key, and two writes to the
-// store never overtake each other. [KillServer] and [CancelTask] wait for nothing.
+// store never overtake each other. [KillServer] and [CancelTask] wait for nothing. A checkpoint
+// ([RunCheckpoint]) occupies no lane: the next task cancels it.
 //
 // A rule only names the action. While its lane is busy, or during the backoff after a failure, the
 // rulebook reports in the rule's place that the node waits, for what, and since when. The rules of

@@ -51,9 +51,14 @@ failover leader a candidate b scheduled`
 	}
 	assertDecision(t, situation(t, leading, at(5*time.Second)),
 		"leader.idle: no action. I am (a), the leader with the lock\n  next +5.00s")
-	assertDecision(t, situation(t, leading, at(-time.Second)), "leader.request: switchover: demote, to hand over to b")
-	assertDecision(t, situation(t, leading, at(-16*time.Second)),
-		"leader.request-odd: the time of the scheduled switchover has passed")
+	assertDecision(t, situation(t, leading, at(-time.Second)), "leader.request: a switchover is requested")
+	const tooLate = "the time of the scheduled switchover has passed"
+	assertDecision(t, situation(t, leading, at(-16*time.Second)), "leader.request-odd: "+tooLate)
+	// Its own checkpoint does not make it late, unless maintenance mode begins meanwhile.
+	preparing := leading + "\ncheckpoint request"
+	assertDecision(t, situation(t, preparing, at(-time.Hour)), "leader.preparing: a switchover is requested")
+	assertDecision(t, situation(t, strings.Replace(preparing, "fence armed", "#", 1)+"\npause", at(-time.Hour)),
+		"leader.request-odd: PAUSE: "+tooLate)
 
 	const vacant = `
 me c

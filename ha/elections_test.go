@@ -135,9 +135,9 @@ func TestSynchronousStandbyIsPreferredSuccessor(t *testing.T) {
 		leader   string
 	}{
 		"a shutdown":                       {[]string{"pause b 2s", "stop a"}, "b"},
-		"a switchover":                     {[]string{"switchover a", "advance 100ms", "pause b 3s"}, "b"},
+		"a switchover":                     {[]string{"switchover a", "advance 250ms", "pause b 3s"}, "b"},
 		"a shutdown, and it is too late":   {[]string{"pause b 20s", "stop a"}, "c"},
-		"a switchover, and it is too late": {[]string{"switchover a", "advance 100ms", "pause b 20s"}, "a"},
+		"a switchover, and it is too late": {[]string{"switchover a", "advance 250ms", "pause b 20s"}, "a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t, `"synchronous_mode":"on"`, "b")

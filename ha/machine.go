@@ -171,7 +171,7 @@ func isNoteworthy(do []Action) bool {
 		switch a := a.(type) {
 		case EndDrain:
 			return a.Late
-		case RunTask, CancelTask, KillServer, AcquireKey, ReleaseKey, ClaimInitialize, DropInitialize,
+		case RunTask, RunCheckpoint, CancelTask, KillServer, AcquireKey, ReleaseKey, ClaimInitialize, DropInitialize,
 			ClearFailover, EndHandover, SetOrder, ScheduleRestart, Quit:
 			return true
 		}

@@ -126,6 +126,9 @@ func actionsInProgress(v *state.View) []string {
 			names = append(names, f.Name)
 		}
 	}
+	if v.Checkpoint.ID != 0 {
+		names = append(names, v.Checkpoint.Action.Name())
+	}
 	lanes := len(names)
 	for name, p := range v.Peers {
 		if p.Asking != 0 {

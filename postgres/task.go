@@ -45,7 +45,7 @@ const (
 	// TaskWipe moves a failed or diverged data directory out of the way, or empties it.
 	TaskWipe TaskKind = "wipe"
 	// TaskCheckpoint runs CHECKPOINT: after a promotion, so that pg_control shows the new timeline
-	// for members that rewind.
+	// for members that rewind, and before a planned stop. The node cancels it before another task.
 	TaskCheckpoint TaskKind = "checkpoint"
 	// TaskArchive archives what a server that is down has left to archive, as far as it belongs to
 	// Lineage: it runs archive_command until nothing is left, or the task is cancelled.
@@ -64,9 +64,12 @@ type Task struct {
 	AsPrimary bool      `json:",omitempty"` // start: writable
 	// Closed (start) admits only standbys and the agent until TaskOpen or TaskFollow, if the agent
 	// manages pg_hba.conf.
-	Closed     bool     `json:",omitempty"`
-	Stop       StopMode `json:",omitempty"`
-	Checkpoint bool     `json:",omitempty"` // stop: checkpoint first, while clients still work
+	Closed bool     `json:",omitempty"`
+	Stop   StopMode `json:",omitempty"`
+	// Checkpoint (stop) runs a checkpoint first, while clients still work.
+	//
+	// Deprecated: the node runs TaskCheckpoint before the stop, so that its rules go on meanwhile.
+	Checkpoint bool `json:",omitempty"`
 	// Leftovers (stop) ends only the orphans of a dead postmaster. The task fails if a server was
 	// started in the meantime.
 	Leftovers bool `json:",omitempty"`

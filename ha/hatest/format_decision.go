@@ -141,7 +141,6 @@ func formatTask(now time.Time, a ha.RunTask) string {
 		}
 	}
 	word(t.Stop != "", "%s", t.Stop)
-	word(t.Checkpoint, "after a checkpoint")
 	word(a.Successor != "", "for %s", a.Successor)
 	word(t.AsPrimary, "as primary")
 	word(t.Closed, "closed")

@@ -58,6 +58,7 @@ type taskCaller struct {
 // runTask begins a task on the agent's server.
 func (a *agent) runTask(r ha.Request, t postgres.Task) {
 	t.By = a.toWorldTime(t.By)
+	a.interruptCheckpoint()
 	a.taskID = r.ID
 	a.job = a.n.server.Run(taskCaller{a, r.ID}, t)
 }

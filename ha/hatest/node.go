@@ -89,6 +89,8 @@ type agent struct {
 	job    *pgmodel.Job
 	routes agentRoutes
 
+	checkpointJob *pgmodel.Job // the last one; nil before the first
+
 	replyHandlers   map[uint64]func(ha.Reply) // by command id
 	pendingCommands map[uint64]ha.Command     // operators' commands without a reply yet
 
@@ -318,6 +320,8 @@ func (a *agent) startRequest(r ha.Request) {
 	case ha.RunTask:
 		w.checkWhoDrains(a, x)
 		a.runTask(r, x.Task)
+	case ha.RunCheckpoint:
+		a.runCheckpoint(r)
 	case ha.Quit:
 		a.quit(x)
 	case ha.Reply:

@@ -27,8 +27,8 @@ import (
 // store, session, lease, claim, initialize, config, leader, member, vacant, changed, known, peer,
 // failover, failed-request, history, reserved, optime, local, upstream, slot, absent, task, last,
 // handover, rejoin, fence, failsafe, watchdog, pause, busy, shutdown, command, order, scheduled,
-// sync, sync-before, sender, upgrade, routers, and the single words adopted, took-over, killed,
-// problem, promote-failures, succeeds, unpublished.
+// sync, sync-before, sender, upgrade, routers, checkpoint, and the single words adopted, took-over,
+// killed, problem, promote-failures, succeeds, unpublished.
 type Situation struct {
 	Now  time.Time
 	View ha.View
@@ -68,6 +68,7 @@ func ParseSituation(text string) (*Situation, error) {
 // lineParsers maps the first word of a line, its noun, to the function that parses the rest.
 var lineParsers = map[string]func(*situationBuilder, *wordScanner){
 	"me":               parseMe,
+	"checkpoint":       parseCheckpoint,
 	"routers":          parseRouters,
 	"tags":             parseTags,
 	"settings":         parseSettings,

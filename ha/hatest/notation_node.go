@@ -267,6 +267,8 @@ func parseTask(s *situationBuilder, w *wordScanner) {
 			t.Task.By = w.time()
 		case "as-primary":
 			t.Task.AsPrimary = true
+		case "fast":
+			t.Task.Stop = postgres.StopFast
 		case "phase":
 			if t.Phase = postgres.PhaseName(w.next()); t.Phase == "shut" {
 				t.Phase = postgres.PhaseShutDown

@@ -40,9 +40,11 @@ func (w *World) freezeFault(n *node) time.Duration {
 	case 7:
 		f := &n.server.Faults
 		f.Checkpoint = w.randDuration(time.Second, 30*time.Second)
-		f.LastCheckpoint = f.Checkpoint
+		f.BeforeStop, f.LastCheckpoint = f.Checkpoint, f.Checkpoint
 		w.logf("%s checkpoints take %s", n.name, f.Checkpoint)
-		w.clock.After(w.randDuration(10*time.Second, 60*time.Second), func() { f.Checkpoint, f.LastCheckpoint = 0, 0 })
+		w.clock.After(w.randDuration(10*time.Second, 60*time.Second), func() {
+			f.Checkpoint, f.BeforeStop, f.LastCheckpoint = 0, 0, 0
+		})
 		w.cutStore(n, w.randDuration(10*time.Second, 50*time.Second))
 	case 8, 9:
 		w.logf("%s postmaster killed", n.name)

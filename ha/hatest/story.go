@@ -99,6 +99,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	promote NODE          an operator promotes the server by hand
 //	fail starts|stops|promotes|pre_promotes|rewinds|configures NODE COUNT
 //	slow NODE TIME        starts, stops and clones take that much longer
+//	checkpoints NODE TIME a checkpoint takes up to that much longer
 //	config JSON           an operator writes the dynamic configuration
 //	restart NODE and reinitialize NODE: what an operator asks of one node
 //	tag NODE NAME VALUE   gives it a tag: one of the user's own, nofailover, failover_priority
@@ -134,10 +135,11 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 			n.startAgent()
 		}
 	}),
-	"stop":    nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.stopAgent(n) }),
-	"promote": nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.server.PromoteByHand()) }),
-	"pause":   nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
-	"slow":    nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
+	"stop":        nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.stopAgent(n) }),
+	"promote":     nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.server.PromoteByHand()) }),
+	"pause":       nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
+	"slow":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
+	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
 	"tag": nodeCommand(func(_ *Story, w *wordScanner, n *node) {
 		if n.tags == nil {
 			n.tags = map[string]any{}

@@ -173,3 +173,15 @@ func (i *Instance) wakeOnce(ctx context.Context, r *process.Run) (int, error) {
 		}
 	}
 }
+
+// isServerRestarting reports whether a request failed because the server currently accepts none. A
+// request in progress is cut off without an error message.
+func isServerRestarting(err error) bool {
+	switch sqlresult.Code(err) {
+	case postgres.CodeCannotConnectNow, postgres.CodeCrashShutdown:
+		return true
+	case "":
+		return err != nil && sqlresult.IsConnectionLost(err)
+	}
+	return false
+}

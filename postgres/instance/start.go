@@ -65,7 +65,9 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	end.Archive(ctx)
 	phase(postgres.Phase{Name: postgres.PhaseReady})
 	i.afterSuccessfulStart()
-	if len(t.Slots) > 0 {
+	if len(t.Slots) > 0 { // clients work by now, and no rule runs until the task ends
+		ctx, cancel := context.WithTimeout(ctx, slotCreationTimeout)
+		defer cancel()
 		if err := i.slots.Create(ctx, t.Slots); err != nil {
 			session.LogFailure(ctx, i.log, "replication slots could not be created after the start", err,
 				"pid", r.ID.PID)

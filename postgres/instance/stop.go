@@ -39,8 +39,8 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 // shorten the shutdown checkpoint), the filling of the last WAL segment, the user's script, and the
 // drain. That comes last, because clients are held from then on.
 func (i *Instance) beforeStop(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
-	if t.Checkpoint {
-		if err := i.checkpointBeforeStop(ctx); err != nil && ctx.Err() == nil {
+	if t.Checkpoint { //nolint:staticcheck // callers of earlier releases set it
+		if err := i.checkpoint(ctx); err != nil && ctx.Err() == nil {
 			i.log.Warn("the checkpoint before the stop failed", "error", err)
 		}
 	}

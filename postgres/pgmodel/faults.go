@@ -19,8 +19,9 @@ type Faults struct {
 	Hang bool
 
 	Slow           time.Duration // added to each start, stop, clone and rewind
-	Checkpoint     time.Duration // duration of the checkpoint at the start of a stop
-	LastCheckpoint time.Duration // duration of the checkpoint at its end
+	Checkpoint     time.Duration // duration of a checkpoint on request
+	BeforeStop     time.Duration // duration of the user's script at the start of a planned stop
+	LastCheckpoint time.Duration // duration of the checkpoint at the end of a stop
 	LatePromote    time.Duration // how long the startup process takes to act on a promotion request
 	// Unapplied is how many of its newest records a standby has flushed but not replayed. A
 	// promotion replays them.

@@ -1,8 +1,6 @@
 package pgmodel
 
 import (
-	"slices"
-
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -47,11 +45,6 @@ func (s *Server) drain() {
 			o.streamFrom(s)
 		}
 	}
-}
-
-// hasStreamingStandby reports whether any standby streams from the server.
-func (s *Server) hasStreamingStandby() bool {
-	return slices.ContainsFunc(s.set.servers, func(o *Server) bool { return o.StreamsFrom(s) })
 }
 
 // streamFrom is what the WAL receiver gets now: all that the upstream has, if PostgreSQL lets it

@@ -48,23 +48,13 @@ func (j *Job) stop() {
 	j.signal(pid)
 }
 
-// signal tells the postmaster to stop, after a checkpoint if that was asked for.
+// signal tells the postmaster to stop, after the user's script.
 func (j *Job) signal(pid int) {
 	least := time.Millisecond
-	if j.task.Checkpoint {
-		least = 20*time.Millisecond + j.s.Faults.Checkpoint/4
+	if j.task.By.IsZero() {
+		least += j.s.Faults.BeforeStop / 4
 	}
-	signalled := false
-	j.after(least, 4*least, func() { j.awaitRouters(func() { signalled = true; j.onSignalled(pid) }) })
-	if j.task.Checkpoint {
-		j.onPostmasterExit(func() {
-			// It died during the checkpoint. The end of a signalled server is handled in
-			// onSignalled.
-			if !signalled {
-				j.onSignalled(pid)
-			}
-		})
-	}
+	j.after(least, 4*least, func() { j.awaitRouters(func() { j.onSignalled(pid) }) })
 }
 
 // awaitRouters runs next after the drain, if the task has one and the caller has routers.
@@ -83,10 +73,7 @@ func (j *Job) onSignalled(pid int) {
 	case j.isDone:
 		return
 	case s.pid != pid:
-		j.done(postgres.Outcome{}) // it died while it made its checkpoint
-		return
-	case j.task.Checkpoint && j.waitsForCrashRestart():
-		j.after(20*time.Millisecond, 200*time.Millisecond, func() { j.onSignalled(pid) })
+		j.done(postgres.Outcome{}) // it died before the signal
 		return
 	case !s.ready:
 		s.Kill() // a server that starts ends at once
@@ -131,24 +118,6 @@ func (j *Job) drain(pid int, end postgres.LSN) {
 			s.exitAfterArchiving(pid)
 		}
 	})
-}
-
-// waitsForCrashRestart reports whether the checkpoint before a stop has to wait, first for the
-// server's crash restart, and then for a standby to stream from it again.
-func (j *Job) waitsForCrashRestart() bool {
-	s, now := j.s, j.s.host.Now()
-	switch {
-	case s.inCrashRestart && j.restartDeadline.IsZero():
-		j.restartDeadline = now.Add(10 * time.Second)
-	case s.inCrashRestart:
-	case j.restartDeadline.IsZero() || s.hasStreamingStandby():
-		return false
-	default:
-		if soon := s.readyAt.Add(3 * time.Second); soon.Before(j.restartDeadline) {
-			j.restartDeadline = soon
-		}
-	}
-	return now.Before(j.restartDeadline)
 }
 
 // afterHungClient wraps f so that it waits while a hung client blocks the shutdown checkpoint.

@@ -15,9 +15,6 @@ type Job struct {
 	task   postgres.Task
 	isDone bool
 	cancel func() // nil once it is too late to cancel
-	// restartDeadline is until when the checkpoint before a stop waits for a crash restart and for
-	// the standbys to reconnect. It is zero if the job does not wait.
-	restartDeadline time.Time
 }
 
 // Run begins a task.
@@ -53,7 +50,7 @@ func (s *Server) Run(by Caller, t postgres.Task) *Job {
 	case postgres.TaskArchive:
 		j.archive()
 	case postgres.TaskCheckpoint:
-		j.after(10*time.Millisecond, 300*time.Millisecond, func() { j.finish(postgres.Outcome{}, s.checkpointNow()) })
+		j.checkpoint()
 	}
 	return j
 }
@@ -126,6 +123,14 @@ func (j *Job) source() *Server {
 		return nil
 	}
 	return up
+}
+
+func (j *Job) checkpoint() {
+	s := j.s
+	j.onPostmasterExit(func() { j.fail(errors.New("the server closed the connection")) })
+	j.after(10*time.Millisecond+s.Faults.Checkpoint/4, 300*time.Millisecond+s.Faults.Checkpoint, func() {
+		j.finish(postgres.Outcome{}, s.checkpointNow())
+	})
 }
 
 func (j *Job) bootstrap() {

@@ -144,8 +144,8 @@ func stopDeadline(now time.Time, v *state.View) time.Time {
 }
 
 // demote stops the server by the given time. It first cancels any running task. That includes a
-// stop for a hand-over, whose checkpoint and before_stop script run while clients still work, and
-// may take minutes.
+// stop for a hand-over, whose before_stop script runs while clients still work, and may take
+// minutes.
 func demote(now time.Time, v *state.View, by time.Time, why string) Verdict {
 	t := v.Task
 	switch {

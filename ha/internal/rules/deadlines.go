@@ -16,6 +16,7 @@ const (
 	awaitTimeout   = 1500 * time.Millisecond
 	fenceTimeout   = time.Second
 	slotsTimeout   = 5 * time.Second
+	reloadTimeout  = 30 * time.Second
 )
 
 // Deadline is when an action times out. It is zero for an action without a timeout.
@@ -45,9 +46,12 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 		if a.Task.Kind == postgres.TaskLineage || state.TouchesOnlyConnections(a.Task.Kind) {
 			return now.Add(slotsTimeout)
 		}
+		if a.Task.Kind == postgres.TaskFollow || a.Task.Kind == postgres.TaskOpen {
+			return now.Add(reloadTimeout) // no election and no hand-over takes place meanwhile
+		}
 		return time.Time{}
 	case state.Configure:
-		return now.Add(6 * slotsTimeout)
+		return now.Add(reloadTimeout)
 	}
 	if state.LaneOf(a) == state.LaneStore {
 		return now.Add(storeTimeout(now, v, a))

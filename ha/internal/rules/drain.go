@@ -48,9 +48,9 @@ func drainLate(now time.Time, v *state.View) Verdict {
 		state.EndDrain{Task: t.ID, Late: true})
 }
 
-// withDrain makes a planned stop of a primary wait for routers. They can still come during a
-// checkpoint. A stop without one takes no more routers once it has begun.
+// withDrain makes a stop that was not prepared wait for the routers of a primary. It takes no more
+// routers once it has begun.
 func withDrain(v *state.View, t postgres.Task) postgres.Task {
-	t.Drain = v.Settings.DrainTimeout > 0 && v.MayWrite() && (t.Checkpoint || v.Routers.Count > 0)
+	t.Drain = v.Settings.DrainTimeout > 0 && v.MayWrite() && v.Routers.Count > 0
 	return t
 }

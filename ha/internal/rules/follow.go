@@ -517,6 +517,8 @@ func followSlots(now time.Time, v *state.View) Verdict {
 	switch {
 	case len(v.CopiesNeedingRestart()) == 0:
 		return pass("no copy of a logical slot is missing")
+	case hasOrder(v, state.OrderRestart):
+		return pass("the server is about to be restarted")
 	case !v.Local.NotStreaming.IsZero() || !v.LeaderReady():
 		return pass("cannot copy logical slots yet: the standby does not stream")
 	case v.Store.Problem != "":

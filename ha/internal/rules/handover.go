@@ -255,8 +255,8 @@ func possibleSuccessors(now time.Time, v *state.View, named string) (names []str
 
 // handOverStop is the task that stops a leader so that another member can lead: the named one, or
 // any if named is empty.
-func handOverStop(now time.Time, v *state.View, named string, checkpoint bool) postgres.Task {
-	t := withStopLimits(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: checkpoint})
+func handOverStop(now time.Time, v *state.View, named string) postgres.Task {
+	t := withStopLimits(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
 	if v.HoldsKey() {
 		t.Heirs, t.Grace = possibleSuccessors(now, v, named), handoverGrace
 	}

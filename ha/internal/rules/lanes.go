@@ -26,7 +26,10 @@ func waitAndObserve(now time.Time, v *state.View, interval time.Duration, why st
 // is true if the reason is a failure that deserves a warning.
 func whyBlocked(now time.Time, v *state.View, do []state.Action) (why string, failed bool) {
 	for _, a := range do {
+		_, isCheckpoint := a.(state.RunCheckpoint)
 		switch lane := state.LaneOf(a); {
+		case isCheckpoint && !v.IsLaneFree(state.LanePostgres):
+			why = describeBusyLane(v, state.LanePostgres)
 		case lane == state.LaneNow:
 			why = whyRedundant(now, v, a)
 		case lane == state.LanePeer:
@@ -88,6 +91,8 @@ func whyRedundant(now time.Time, v *state.View, a state.Action) string {
 	switch a := a.(type) {
 	case state.CancelTask:
 		redundant = v.Task == nil || v.Task.ID != a.Task || v.Task.Cancelled != ""
+	case state.RunCheckpoint:
+		redundant = v.Checkpoint.ID != 0 && v.Checkpoint.Action == a
 	case state.GiveUpRequest:
 		redundant = v.Lanes[state.LaneStore].ID != a.Request || v.Lanes[state.LaneStore].Given
 	case state.KillServer:

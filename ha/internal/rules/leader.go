@@ -153,7 +153,7 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 		return act(a.Cause+": stopping the server and leaving the leader key to others", stopHungServer(now, v, a))
 	}
 	return act(a.Cause+": demote, to hand over", state.RunTask{
-		Task: handOverStop(now, v, successor, false), Why: state.WhySwitchover, Ailment: a.Cause, Successor: successor,
+		Task: handOverStop(now, v, successor), Why: state.WhySwitchover, Ailment: a.Cause, Successor: successor,
 	})
 }
 

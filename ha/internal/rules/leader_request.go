@@ -14,6 +14,7 @@ import (
 // whyRequestInvalid says why a request must not be carried out. Both results are empty if it is
 // valid, or not due yet.
 func whyRequestInvalid(now time.Time, v *state.View, f *dcs.Failover) (text, why string) {
+	isUnderWay := wasAccepted(v, f) && v.Pause.Since.IsZero() // its checkpoint may take long
 	switch {
 	case f.Candidate == v.Self.Name:
 		return "the request is done: we lead", "done"
@@ -23,7 +24,7 @@ func whyRequestInvalid(now time.Time, v *state.View, f *dcs.Failover) (text, why
 		return "", ""
 	case f.Candidate == "" && !v.Pause.Since.IsZero():
 		return "in maintenance mode a switchover needs a named candidate", "no candidate is named"
-	case f.ScheduledAt != nil && !v.Before(now, f.ScheduledAt.Add(v.Settings.LoopWait*3/2)):
+	case f.ScheduledAt != nil && !isUnderWay && !v.Before(now, f.ScheduledAt.Add(v.Settings.LoopWait*3/2)):
 		text = "the time of the scheduled switchover has passed: " + isotime.Seconds(*f.ScheduledAt)
 		return text, "its time has passed"
 	case f.Candidate != "" && state.FindMember(&v.Store.Cluster, f.Candidate) == nil:
@@ -58,8 +59,11 @@ func disconnectedCandidate(now time.Time, v *state.View, f *dcs.Failover) string
 	return found
 }
 
-// requestDueSince is the earliest time at which a request could be carried out.
+// requestDueSince is the earliest time at which the next step of a request could be carried out.
 func requestDueSince(v *state.View, f *dcs.Failover) time.Time {
+	if at := preparedAt(v, f); !at.IsZero() {
+		return at
+	}
 	if f.ScheduledAt != nil && f.ScheduledAt.After(v.RequestSeen) {
 		return *f.ScheduledAt
 	}
@@ -102,7 +106,7 @@ func whyCannotTakeOver(now time.Time, v *state.View, f *dcs.Failover, m *dcs.Mem
 	switch {
 	case !p.Answer.Reachable:
 		return "does not answer: " + p.Answer.Problem
-	case !v.Before(now, p.At.Add(maxCandidateReplyAge)):
+	case !v.Before(now, p.At.Add(maxCandidateReplyAge)) || p.At.Before(preparedAt(v, f)):
 		return "has not answered lately"
 	case !p.Answer.InRecovery:
 		return "is not a standby"

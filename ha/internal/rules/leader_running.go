@@ -23,6 +23,7 @@ var runningLeaderRules = []Rule{
 	{"leader.history", inParallel(state.LaneStore, leaderHistory)},
 	{"leader.event", inParallel(state.LaneStore, leaderEvent)},
 	{"leader.checkpoint", leaderCheckpoint},
+	{"leader.preparing", leaderPreparing},
 	{"leader.catch-up", leaderCatchUp},
 	{"leader.failsafe", leaderFailsafe},
 	{"leader.no-sessions", reportsFailure(leaderNoSessions)},
@@ -52,11 +53,12 @@ func leaderRequestOdd(now time.Time, v *state.View) Verdict {
 	return act(text, state.ClearFailover{Version: f.Version, Why: why})
 }
 
-// leaderRequestPoll polls the candidates before the server is stopped for them.
+// leaderRequestPoll polls the candidates before the checkpoint, and again before the server is
+// stopped for them.
 func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
-	if !v.RequestDue(now, f) || v.Store.Urgent {
-		return pass("no switchover is due")
+	if !v.RequestDue(now, f) || v.Store.Urgent || isPreparing(v, f) {
+		return pass("no switchover is due, or its checkpoint runs")
 	}
 	var polls []state.Action
 	waiting, disconnected := "", disconnectedCandidate(now, v, f)
@@ -68,7 +70,7 @@ func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 		case m.Name == disconnected && !v.Before(now, p.At.Add(state.RetryInterval)),
 			isReplyStaleAfterSyncJoin(now, v, f, &m):
 			polls = append(polls, state.PollPeer{Member: m})
-		case !v.Before(now, p.At.Add(maxCandidateReplyAge)) || p.At.IsZero(),
+		case !v.Before(now, p.At.Add(maxCandidateReplyAge)) || p.At.IsZero() || p.At.Before(preparedAt(v, f)),
 			p.AskedAt.Before(v.RequestSeen) && whyCannotTakeOver(now, v, f, &m) != "":
 			// A reply from before the request, such as one from the election that made us leader,
 			// must not refuse the request.
@@ -94,8 +96,8 @@ func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 // request is cleared if the candidate cannot become one, or has not within twice handover_timeout.
 func leaderRequestSync(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
-	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() {
-		return pass("no switchover is due")
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() || isPreparing(v, f) {
+		return pass("no switchover is due, or its checkpoint runs")
 	}
 	m := v.AsynchronousCandidate(f)
 	if m == nil {
@@ -117,20 +119,23 @@ func leaderRequestSync(now time.Time, v *state.View) Verdict {
 	return act("clearing the request: "+why, state.ClearFailover{Version: f.Version, Why: why})
 }
 
-// leaderRequest stops the server to hand over, if a candidate is suitable; otherwise the request is
-// cleared.
+// leaderRequest runs a checkpoint and then stops the server to hand over, if a candidate is
+// suitable; otherwise the request is cleared.
 func leaderRequest(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
-	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() {
-		return pass("no switchover is due")
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() || isPreparing(v, f) {
+		return pass("no switchover is due, or its checkpoint runs")
 	}
 	good, why := goodCandidate(now, v, f)
-	if good != "" {
-		return act("switchover: demote, to hand over to "+good,
-			state.RunTask{Task: withDrain(v, handOverStop(now, v, f.Candidate, true)), Why: state.WhySwitchover})
+	if good == "" {
+		return act("no good candidate answers: clearing the request: "+why,
+			state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
 	}
-	return act("no good candidate answers: clearing the request: "+why,
-		state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
+	if d := prepareStop(now, v, "a switchover is requested", f.Version); d.matched {
+		return d
+	}
+	return preparedStop(v, "switchover: demote, to hand over to "+good,
+		handOverStop(now, v, f.Candidate), state.WhySwitchover)
 }
 
 // leaderConfig writes the dynamic configuration if it is missing: bootstrap.dcs for a new cluster,
@@ -208,16 +213,30 @@ func timelineHistory(now time.Time, v *state.View) dcs.History {
 }
 
 // leaderCheckpoint runs a checkpoint after a promotion, so that pg_control shows the new timeline.
-// Members that have to rewind wait for it.
+// Members that have to rewind wait for it. All other rules run meanwhile.
 func leaderCheckpoint(now time.Time, v *state.View) Verdict {
-	l := v.LastResult(postgres.TaskCheckpoint)
-	switch {
+	switch c := &v.Checkpoint; {
 	case !needsPromotionCheckpoint(v):
 		return pass("the control file shows our timeline")
-	case l != nil && v.Before(now, l.At.Add(time.Second)):
+	case c.ID != 0:
+		return pass("a checkpoint is in progress")
+	case v.Local.Sent.Before(c.Ended) || v.Before(now, c.Ended.Add(time.Second)):
 		return pass("a checkpoint was made a moment ago")
+	case c.Fault != nil:
+		return act("checkpoint after promotion; the last one failed: "+c.Fault.Text, state.RunCheckpoint{}).asFailure()
 	}
-	return act("checkpoint after promotion", state.RunTask{Task: postgres.Task{Kind: postgres.TaskCheckpoint}})
+	return act("checkpoint after promotion", state.RunCheckpoint{})
+}
+
+// leaderPreparing is the state of a leader during the checkpoint before a switchover or a restart.
+func leaderPreparing(now time.Time, v *state.View) Verdict {
+	switch f := v.Store.Cluster.Failover; {
+	case isPreparing(v, f):
+		return prepareStop(now, v, "a switchover is requested", f.Version)
+	case v.Checkpoint.ID != 0 && v.Checkpoint.Action.BeforeStop && hasOrder(v, state.OrderRestart):
+		return prepareStop(now, v, "a restart is requested", 0)
+	}
+	return pass("no stop is being prepared")
 }
 
 // leaderCatchUp keeps a primary closed after a crash until a synchronous standby has all of its

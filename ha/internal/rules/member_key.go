@@ -199,7 +199,7 @@ func State(v *state.View) dcs.State {
 			switch t.Phase {
 			case postgres.PhaseShutDown:
 				return dcs.StateStopped
-			case "": // it is checkpointing, and others must know that clients still write
+			case "": // others must know that clients still write
 			default:
 				return dcs.StateStopping
 			}

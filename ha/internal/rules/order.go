@@ -34,7 +34,7 @@ func orderApplies(_ time.Time, v *state.View) (bool, string) {
 }
 
 // orderFailed cancels a request if the server did not stop or start, or its data directory could
-// not be emptied.
+// not be emptied. A standby that is elected before its restart is not restarted.
 func orderFailed(now time.Time, v *state.View) Verdict {
 	o, why := v.Order, ""
 	if o == nil {
@@ -47,6 +47,10 @@ func orderFailed(now time.Time, v *state.View) Verdict {
 	}
 	if v.Local.StartFailures > 0 && v.Local.StartFailed.After(o.Since) {
 		why = v.Local.StartProblem
+	}
+	if pm := v.Local.Obs.Postmaster; o.What == state.OrderRestart && pm != nil && *pm == o.Before &&
+		v.HoldsKey() && v.IsStandby() && v.Lease.Since.After(o.Since) && v.Task == nil {
+		why = "this member was elected meanwhile, and its server was not restarted"
 	}
 	if why == "" {
 		return pass("nothing has gone wrong")
@@ -215,7 +219,8 @@ func beginRestart(now time.Time, v *state.View, o state.Order, why string) Verdi
 }
 
 // orderStop stops the server for a restart. A synchronous standby is first removed from the
-// synchronous set.
+// synchronous set. During the checkpoint before the stop, a leader does all its duties, and a
+// standby takes part in an election.
 func orderStop(now time.Time, v *state.View) Verdict {
 	pm := v.Local.Obs.Postmaster
 	if !hasOrder(v, state.OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
@@ -225,9 +230,14 @@ func orderStop(now time.Time, v *state.View) Verdict {
 		return wait("a restart is requested: " +
 			"waiting until the leader no longer needs this synchronous standby").until(until)
 	}
-	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}
-	return act("stopping the server to restart it",
-		state.RunTask{Task: withDrain(v, withStopLimits(now, v, stop)), Why: state.WhyRestart})
+	isNeeded := v.Leads() || v.Lease.State == state.LeaseDoubt || v.IsVacant() && v.Pause.Since.IsZero()
+	switch d := prepareStop(now, v, "a restart is requested", 0); {
+	case isNeeded && d.matched && v.Checkpoint.ID != 0 && len(d.Do) == 0:
+		return pass(d.Text)
+	case d.matched:
+		return d
+	}
+	return preparedStop(v, "stopping the server to restart it", fastStop(now, v, state.WhyRestart).Task, state.WhyRestart)
 }
 
 // orderMakeRoom cancels a task that blocks a forced reinitialization.
@@ -375,9 +385,7 @@ func blockingWork(v *state.View) string {
 		return string(v.Handover.Why)
 	case t == nil || state.TouchesOnlyConnections(t.Task.Kind):
 		return ""
-	case t.Task.Kind == postgres.TaskCheckpoint,
-		t.Task.Kind == postgres.TaskLineage,
-		t.Task.Kind == postgres.TaskFollow:
+	case t.Task.Kind == postgres.TaskLineage, t.Task.Kind == postgres.TaskFollow:
 		return ""
 	default:
 		return string(t.Task.Kind)

@@ -95,10 +95,13 @@ func remoteDemote(now time.Time, v *state.View) Verdict {
 	if !v.IsPrimary() {
 		return pass("the server is not a primary")
 	}
-	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}
+	const why = "demoting to a standby cluster"
+	if d := prepareStop(now, v, why, 0); d.matched {
+		return d
+	}
+	stop := fastStop(now, v, state.WhyStandby).Task
 	stop.ArchiveEnd = v.FollowsArchiveOnly()
-	return act("demoting to a standby cluster",
-		state.RunTask{Task: withDrain(v, withStopLimits(now, v, stop)), Why: state.WhyStandby})
+	return preparedStop(v, why, stop, state.WhyStandby)
 }
 
 // A standby cluster replicates the primary of another cluster. The holder of its leader key streams

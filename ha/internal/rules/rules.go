@@ -46,6 +46,12 @@ func Standard() []Section {
 			Paused:  allRules,
 		},
 		{
+			Name:    "busy",
+			Applies: busyApplies,
+			Rules:   busyRules,
+			Beside:  true,
+		},
+		{
 			Name:    "handover",
 			Applies: handoverApplies,
 			Rules:   handoverRules,

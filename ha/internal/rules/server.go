@@ -30,8 +30,7 @@ func whyNoSQL(v *state.View) string {
 // 12).
 func IsAcceptingWrites(v *state.View) bool {
 	if t := v.Task; t != nil {
-		// A stop that checkpoints or drains first serves clients until it signals the server.
-		stopping := t.Task.Kind == postgres.TaskStop && (!t.Task.Checkpoint && !t.Task.Drain || t.Phase != "")
+		stopping := t.Task.Kind == postgres.TaskStop && !servesUntilSignal(t)
 		if stopping || t.Task.Kind == postgres.TaskPromote {
 			return false
 		}
@@ -54,8 +53,7 @@ func observedBeforeTask(v *state.View) bool {
 
 // IsRoleChangeInProgress reports whether a running task changes what the callbacks report.
 func IsRoleChangeInProgress(v *state.View) bool {
-	return v.Task != nil && v.Task.Task.Kind != postgres.TaskCheckpoint && v.Task.Task.Kind != postgres.TaskLineage &&
-		!state.TouchesOnlyConnections(v.Task.Task.Kind)
+	return v.Task != nil && v.Task.Task.Kind != postgres.TaskLineage && !state.TouchesOnlyConnections(v.Task.Task.Kind)
 }
 
 // Duty says which role and upstream our server should have.

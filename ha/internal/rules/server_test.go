@@ -16,16 +16,17 @@ func TestAcceptingDuringAStop(t *testing.T) {
 	}}}
 	for _, tc := range []struct {
 		name  string
-		task  postgres.Task
+		kind  postgres.TaskKind
+		why   state.Why
 		phase postgres.PhaseName
 		want  bool
 	}{
-		{"checkpoint", postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}, "", true},
-		{"told to stop", postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}, postgres.PhaseSignalled, false},
-		{"demotion", postgres.Task{Kind: postgres.TaskStop}, "", false},
-		{"promotion", postgres.Task{Kind: postgres.TaskPromote}, "", false},
+		{"before_stop", postgres.TaskStop, state.WhySwitchover, "", true},
+		{"told to stop", postgres.TaskStop, state.WhySwitchover, postgres.PhaseSignalled, false},
+		{"demotion", postgres.TaskStop, state.WhyDemote, "", false},
+		{"promotion", postgres.TaskPromote, "", "", false},
 	} {
-		v.Task = &state.TaskView{Task: tc.task, Phase: tc.phase}
+		v.Task = &state.TaskView{Task: postgres.Task{Kind: tc.kind}, Why: tc.why, Phase: tc.phase}
 		if got := IsAcceptingWrites(v); got != tc.want {
 			t.Errorf("%s: accepting %v, want %v", tc.name, got, tc.want)
 		}

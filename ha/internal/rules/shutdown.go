@@ -75,7 +75,7 @@ func shutdownStop(now time.Time, v *state.View) Verdict {
 		return wait("shutting down: waiting until the leader no longer needs this synchronous standby").until(until)
 	}
 	return act("shutting down: stopping the server",
-		state.RunTask{Task: withDrain(v, handOverStop(now, v, "", false)), Why: state.WhyShutdown})
+		state.RunTask{Task: withDrain(v, handOverStop(now, v, "")), Why: state.WhyShutdown})
 }
 
 // shutdownRelease gives up a leader key that is still ours although the server is down.

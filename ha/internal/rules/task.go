@@ -22,7 +22,7 @@ func taskApplies(_ time.Time, v *state.View) (bool, string) {
 
 // taskPointless cancels work that has lost its purpose: a clone or rewind whose source has gone
 // while another member leads, the clone of a standby leader when a member with data has to lead,
-// and a start as primary that takes longer than primary_start_timeout while another member could
+// and a leader's start that takes longer than primary_start_timeout while another member could
 // lead.
 func taskPointless(now time.Time, v *state.View) Verdict {
 	t := v.Task
@@ -45,7 +45,7 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 			return act("the source of the copy has gone: "+up.Name,
 				state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
 		}
-	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary && v.HoldsKey() &&
+	case t.Task.Kind == postgres.TaskStart && v.HoldsKey() && (t.Task.AsPrimary || !v.Settings.StandbyCluster) &&
 		!v.Before(now, t.Since.Add(primaryStartTimeout(v))):
 		polls, _ := candidatePolls(now, v)
 		switch {

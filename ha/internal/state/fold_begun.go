@@ -62,6 +62,7 @@ func (a RunTask) foldBegin(now time.Time, v *View, id uint64) {
 	if a.Task.Kind == postgres.TaskClone || a.Task.Kind == postgres.TaskRewind {
 		v.Configured.Copied = CopyAttempt{} // the copies are lost with the data, so count anew
 	}
+	foldCheckpointInterrupted(v, a.Task.Kind)
 	foldUnarchived(v, a.Task)
 	foldLeaderAsStandby(v, a.Task)
 	v.Task = &TaskView{ID: id, Task: a.Task, Why: a.Why, Since: now}

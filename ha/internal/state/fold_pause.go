@@ -64,5 +64,5 @@ func isInTransition(v *View) bool {
 		return false
 	}
 	kind := t.Task.Kind
-	return kind != postgres.TaskCheckpoint && kind != postgres.TaskLineage && kind != postgres.TaskFollow
+	return kind != postgres.TaskLineage && kind != postgres.TaskFollow
 }

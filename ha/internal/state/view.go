@@ -31,6 +31,8 @@ type View struct {
 	LastTask   *TaskResult   // how the last task ended; nil if none has
 	// Results is how the last task of each kind ended.
 	Results map[postgres.TaskKind]*TaskResult `json:",omitempty"`
+	// Checkpoint runs beside the rules, unlike a task.
+	Checkpoint CheckpointView `json:",omitzero"`
 
 	Handover      *Handover   // our hand-over of the leader key; nil if none
 	FailedRequest dcs.Version // the last /failover that could not be carried out

@@ -1,0 +1,70 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// busyRules are the duties of a leader that cannot wait for the end of a task. The sections below
+// wait for it, and it may take an hour.
+var busyRules = []Rule{
+	{"busy.sync", inParallel(state.LaneStore, busySync)},
+	{"busy.look", inParallel(state.LaneObserve, busyLook)},
+	{"busy.disk", inParallel(state.LanePeer, busyDisk)},
+	{"busy.hung", reportsFailure(busyHung)},
+}
+
+func busyApplies(_ time.Time, v *state.View) (bool, string) {
+	return v.HoldsKey() && v.Task != nil, "we do not lead, or no task runs"
+}
+
+// servesDuringStop reports whether clients of a synchronous primary still commit, although its stop
+// has begun. After the signal the standbys are disconnected, and have to stay in /sync.
+func servesDuringStop(now time.Time, v *state.View) bool {
+	t := v.Task
+	isSynchronous, _ := syncApplies(now, v)
+	return isSynchronous && t.Task.Stop == postgres.StopFast && t.Phase == "" && t.Why != state.WhyDemote &&
+		!v.StoreChanged() && !v.StoreHasOtherCluster()
+}
+
+// busySync is sync.keep until a planned stop signals the server, as while before_stop runs.
+func busySync(now time.Time, v *state.View) Verdict {
+	if !servesDuringStop(now, v) {
+		return pass("no stop lets clients work")
+	}
+	return syncKeep(now, v)
+}
+
+// busyLook is sync.look during the same time.
+func busyLook(now time.Time, v *state.View) Verdict {
+	if !servesDuringStop(now, v) {
+		return pass("no stop lets clients work")
+	}
+	return syncLook(now, v)
+}
+
+// busyDisk asks the standbys when the disk hangs, and the task with it. If one of them could lead,
+// the leader key is left to expire, as by leader.sick.
+func busyDisk(now time.Time, v *state.View) Verdict {
+	if a := lastingHealthProblem(now, v); a != nil && a.Kind == postgres.DiskHangs {
+		if polls, _ := candidatePolls(now, v); len(polls) > 0 {
+			return act(a.Cause+": looking for a candidate", polls...)
+		}
+	}
+	return pass("the disk answers, or the standbys were asked")
+}
+
+// busyHung kills a server whose postmaster has hung for a ttl while it is to be promoted. The
+// promotion needs the postmaster, and no client can write yet.
+func busyHung(now time.Time, v *state.View) Verdict {
+	kind, a := v.Task.Task.Kind, lastingHealthProblem(now, v)
+	switch {
+	case kind != postgres.TaskPromote || a == nil || a.Kind != postgres.ServerHangs:
+		return pass("no promotion waits for a postmaster that hangs")
+	case !v.IsRunning() || v.Before(now, v.Killed.Add(time.Second)):
+		return pass("the server was killed a moment ago")
+	}
+	return act(a.Cause+": killing the server", state.KillServer{Cause: a.Cause})
+}

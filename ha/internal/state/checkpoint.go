@@ -1,0 +1,36 @@
+package state
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// A checkpoint may take an hour, and changes nothing for clients. So it is no task: all rules run
+// meanwhile, and nothing waits for it on a lane. The next task or checkpoint interrupts it.
+
+// RunCheckpoint makes the server write its changed pages.
+type RunCheckpoint struct {
+	BeforeStop bool        `json:",omitempty"` // it shortens the shutdown checkpoint of a planned stop
+	Request    dcs.Version `json:",omitempty"` // the /failover that this stop is for, if any
+}
+
+func (RunCheckpoint) lane() Lane { return LaneNow }
+
+// Name implements Action.
+func (RunCheckpoint) Name() string { return "checkpoint" }
+
+// Checkpointed ends RunCheckpoint.
+type Checkpointed struct {
+	ID    uint64
+	Fault *Fault `json:",omitempty"`
+}
+
+// CheckpointView is the last checkpoint that this node has asked the running server for.
+type CheckpointView struct {
+	Action RunCheckpoint `json:",omitzero"`
+	ID     uint64        `json:",omitempty"` // 0 if it is not in progress
+	Since  time.Time     `json:",omitzero"`
+	Ended  time.Time     `json:",omitzero"` // zero while it runs, and if it was interrupted
+	Fault  *Fault        `json:",omitempty"`
+}
