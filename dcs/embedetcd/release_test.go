@@ -3,27 +3,26 @@ package embedetcd_test
 import (
 	"archive/tar"
 	"compress/gzip"
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/dcs/internal/storetest"
 )
 
 // TestDataOfAnEarlierRelease opens the directory of a member of each earlier format, and reads the
 // keys that a cluster of that release has left there. Format 1 is of the first release: one node,
 // killed while it led, after a restart; a second member key and a request for a switchover were put
 // by hand. Format 2 is of 0.2.0: two nodes in synchronous and failsafe mode, with a permanent slot,
-// killed after two switchovers and with a third one scheduled.
+// killed after two switchovers and with a third one scheduled. Format 3 is the same of 0.3.0, with
+// a logical slot too.
 func TestDataOfAnEarlierRelease(t *testing.T) {
-	for _, name := range []string{"release-1", "release-2"} {
+	for _, name := range []string{"release-1", "release-2", "release-3"} {
 		t.Run(name, func(t *testing.T) { openReleased(t, "testdata/"+name) })
 	}
 }
@@ -43,30 +42,7 @@ func openReleased(t *testing.T, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := json.MarshalIndent(map[string]any{
-		"initialize": c.Initialize.SystemID, "leader": c.Leader.Name, "members": memberDataByName(c.Members),
-		"config": c.Config.Raw, "status": c.Status,
-		"history": c.History, "failover": c.Failover, "problems": c.Problems,
-		"sync": c.Sync, "failsafe": c.Failsafe, "events": c.Events, "reserved": c.Reserved,
-	}, "", "  ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, err := os.ReadFile(name + ".json")
-	if err != nil {
-		t.Error(err)
-	}
-	if diff := cmp.Diff(string(want), string(got)+"\n"); diff != "" {
-		t.Errorf("the cluster as it is read (-want +got):\n%s", diff)
-	}
-}
-
-func memberDataByName(members []dcs.Member) map[string]dcs.MemberData {
-	all := map[string]dcs.MemberData{}
-	for _, m := range members {
-		all[m.Name] = m.Data
-	}
-	return all
+	storetest.CheckStored(t, c, name+".json")
 }
 
 // unpack writes the files of an archive below dir.

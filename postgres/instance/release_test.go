@@ -14,15 +14,17 @@ import (
 // earlier format has left after a promotion.
 func TestDirectoryOfAnEarlierRelease(t *testing.T) {
 	t.Run("format 1", func(t *testing.T) { takeOverReleased(t, "testdata/release-1") })
-	t.Run("format 2", func(t *testing.T) {
-		n := takeOverReleased(t, "testdata/release-2")
-		if forMember, _ := n.slots.CreatedHere("n2"); !forMember {
-			t.Error("the slot of member n2 is not known as ours")
-		}
-		if _, forName := n.slots.CreatedHere("backup"); !forName {
-			t.Error("the permanent slot is not known as ours")
-		}
-	})
+	for _, format := range []string{"2", "3"} {
+		t.Run("format "+format, func(t *testing.T) {
+			n := takeOverReleased(t, "testdata/release-"+format)
+			if forMember, _ := n.slots.CreatedHere("n2"); !forMember {
+				t.Error("the slot of member n2 is not known as ours")
+			}
+			if _, forName := n.slots.CreatedHere("backup"); !forName {
+				t.Error("the permanent slot is not known as ours")
+			}
+		})
+	}
 }
 
 // takeOverReleased starts a server with the files of a folder. Those that are called beside.SUFFIX
