@@ -182,7 +182,7 @@ func TestDoctorAmongOthers(t *testing.T) {
 	}
 	t.Run("Patroni", func(t *testing.T) { check(t, patroniPrograms(t), "run by Patroni") })
 	t.Run("release", func(t *testing.T) {
-		release, err := builtPrograms(t).Replace(os.Getenv("TANIST_RELEASE"))
+		release, err := builtPrograms(t).Replace(releaseDir(t, "c1d8c39"))
 		if err != nil {
 			t.Fatal(err)
 		}

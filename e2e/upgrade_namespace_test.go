@@ -4,9 +4,6 @@ package e2e
 
 import (
 	"context"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -17,13 +14,9 @@ import (
 // read as service. The first upgraded member refuses to lead a second cluster at the root. It joins
 // the others once its file names their namespace.
 func TestUpgradeNamespace(t *testing.T) {
-	dirs := filepath.SplitList(os.Getenv("TANIST_RELEASE"))
-	at := slices.IndexFunc(dirs, func(dir string) bool { return filepath.Base(dir) == "732c243" })
-	if at < 0 {
-		t.Skip("only in make test-upgrade with release 732c243: later ones keep these keys at the root")
-	}
+	dir := releaseDir(t, "732c243")
 	present := builtPrograms(t)
-	release, err := present.Replace(dirs[at])
+	release, err := present.Replace(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

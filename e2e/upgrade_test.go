@@ -7,22 +7,43 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/kubetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestUpgrade upgrades a cluster of each earlier release, one member at a time under load, and goes
-// back with one of them. TANIST_RELEASE lists the folders with their programs, as DIR:DIR.
+// back with one of them.
 func TestUpgrade(t *testing.T) {
-	dirs := filepath.SplitList(os.Getenv("TANIST_RELEASE"))
-	if len(dirs) == 0 {
-		t.Skip("only in make test-upgrade, which builds the earlier releases")
-	}
-	for _, dir := range dirs {
+	for _, dir := range releaseDirs(t) {
 		t.Run(filepath.Base(dir), func(t *testing.T) { upgradeFrom(t, dir) })
 	}
+}
+
+// releaseDirs are the folders with the programs of earlier releases, each named by its commit.
+// TANIST_RELEASE lists them as DIR:DIR.
+func releaseDirs(t *testing.T) []string {
+	t.Helper()
+	dirs := filepath.SplitList(os.Getenv("TANIST_RELEASE"))
+	if len(dirs) == 0 {
+		t.Skip("needs the earlier releases, which make test-upgrade builds")
+	}
+	return dirs
+}
+
+// releaseDir is the folder of one release.
+func releaseDir(t *testing.T, commit string) string {
+	t.Helper()
+	for _, dir := range releaseDirs(t) {
+		if filepath.Base(dir) == commit {
+			return dir
+		}
+	}
+	t.Skip("needs the release " + commit)
+	return ""
 }
 
 func upgradeFrom(t *testing.T, dir string) {
@@ -32,27 +53,39 @@ func upgradeFrom(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(release.Remove)
-	for _, kind := range testcluster.Kinds {
+	// Kubernetes and reexec came with 0.3.0.
+	isEarly := slices.Contains([]string{"732c243", "c1d8c39"}, filepath.Base(dir))
+	kinds := testcluster.Kinds
+	if !isEarly {
+		kinds = slices.Concat(kinds, testcluster.KubernetesKinds)
+	}
+	for _, kind := range kinds {
 		t.Run(string(kind), func(t *testing.T) {
-			o := testcluster.Options{
-				Programs: release, Kind: kind, Servers: 3,
-				Dynamic: map[string]any{"loop_wait": 2, "retry_timeout": 5},
-			}
-			if kind == testcluster.ConsulStore {
-				o.ServersOf = testcluster.OneEach
-			}
-			f := &faultCluster{cluster: startCluster(t, o)}
-			s := f.startRun(t)
-			(&upgrade{s, release, present}).play()
+			s := (&faultCluster{cluster: startRelease(t, release, kind)}).startRun(t)
+			(&upgrade{s, release, present, !isEarly}).play()
 			s.recoverAndCheck()
 		})
 	}
+}
+
+func startRelease(t *testing.T, release testcluster.Programs, kind testcluster.Kind) *cluster {
+	o := testcluster.Options{Programs: release, Kind: kind, Dynamic: map[string]any{"loop_wait": 2, "retry_timeout": 5}}
+	if slices.Contains(testcluster.KubernetesKinds, kind) {
+		kubetest.Require(t)
+		return startKubeCluster(t, o).cluster
+	}
+	o.Servers = 3
+	if kind == testcluster.ConsulStore {
+		o.ServersOf = testcluster.OneEach
+	}
+	return startCluster(t, o)
 }
 
 // upgrade is a faultRun in which members change their programs.
 type upgrade struct {
 	*faultRun
 	release, present testcluster.Programs
+	hasReexec        bool // the release has
 }
 
 func (u *upgrade) play() {
@@ -66,6 +99,9 @@ func (u *upgrade) play() {
 		if n != first && n != old {
 			u.replacePrograms(n, u.present)
 		}
+	}
+	if u.hasReexec {
+		u.reexecThereAndBack(old)
 	}
 	u.takeOver(old)
 	u.handOver("members of the present release", old, first)
@@ -88,23 +124,49 @@ func (u *upgrade) handOver(what string, from, to *testcluster.Node) {
 	}
 }
 
+// reexecThereAndBack moves the leader's agent to the present program and back, beside its server.
+func (u *upgrade) reexecThereAndBack(leader *testcluster.Node) {
+	u.t.Helper()
+	pid, _ := leader.Postmaster()
+	for _, to := range []testcluster.Programs{u.present, u.release} {
+		guard := u.awaitGuard(leader)
+		u.must(leader.Install(to))
+		if out, code := u.reexecLeader(leader); code != 0 || !strings.Contains(out, "Success") {
+			u.t.Fatalf("reexec: exit %d\n%s", code, out)
+		}
+		u.awaitGuard(leader, guard)
+		u.awaitHealthy()
+		u.checkUndisturbed(pid)
+	}
+}
+
+func (u *upgrade) reexecLeader(leader *testcluster.Node) (out string, code int) {
+	u.t.Helper()
+	out, code, err := u.Run(u.t.Context(), u.present.Tanistctl(), "-c", leader.ConfigFile, "reexec", "--force",
+		"-r", "leader")
+	u.must(err)
+	return out, code
+}
+
 // takeOver replaces the leader's agent alone: the present one takes the server and its guard over.
 func (u *upgrade) takeOver(leader *testcluster.Node) {
 	u.t.Helper()
 	pid, _ := leader.Postmaster()
 	guard := u.awaitGuard(leader)
 	u.must(leader.Install(u.present))
-	out, code, err := u.Run(u.t.Context(), u.present.Tanistctl(), "-c", leader.ConfigFile, "reexec", "--force",
-		"-r", "leader")
-	if err != nil || code != 1 || !strings.Contains(out, "--kill-who=main") {
-		u.t.Errorf("reexec of an agent without the command: exit %d, %v\n%s", code, err, out)
+	if !u.hasReexec {
+		if out, code := u.reexecLeader(leader); code != 1 || !strings.Contains(out, "--kill-who=main") {
+			u.t.Errorf("reexec of an agent without the command: exit %d\n%s", code, out)
+		}
 	}
 	u.mustDo(leader.KillAgent)
 	u.must(leader.Start())
 	u.awaitGuard(leader, guard)
-	u.must(leader.Install(u.release))
-	u.checkRefused(leader, "/reexec", nil, http.StatusServiceUnavailable, "older than 0.3.0")
-	u.must(leader.Install(u.present))
+	if !u.hasReexec {
+		u.must(leader.Install(u.release))
+		u.checkRefused(leader, "/reexec", nil, http.StatusServiceUnavailable, "older than 0.3.0")
+		u.must(leader.Install(u.present))
+	}
 	u.checkUndisturbed(pid)
 	u.awaitHealthy()
 }
