@@ -13,6 +13,8 @@ GORUN := $(GO) run
 # Runs tests as `go test`, and remembers which have passed: docs/evidence.md is held to it.
 EVIDENCE := $(GORUN) ./internal/check/evidence
 RECORD := out/tests.json
+# Where the campaigns keep their records.
+OUT ?= out
 
 # What `make test` runs side by side. The simulator computes: under the race detector it would take most of the time that there is. The end-to-end
 # tests wait, and run the product in processes of its own, where a race detector in the test sees nothing. The others run under it, those that take
@@ -23,13 +25,20 @@ SERVERS = ./postgres/instance ./ha/guard ./dcs/embedetcd ./dcs/zookeeper ./dcs/e
 	$$($(GO) list ./... | grep -v -e /ha/hatest -e /e2e -e /bench -e /internal/testing/testcluster)
 SEEDS ?= 20000
 
+# The one switch for how much is tested: quick, regular or all (internal/testing/tier). THOROUGH=1 is the former name of all.
+export TIER ?= $(if $(THOROUGH),all,regular)
+
+# The commits of 0.1.0, 0.2.0 and 0.3.0.
+RELEASE ?= 732c243 c1d8c39 858ce62f
+RELEASE_DIRS = $(subst $() ,:,$(RELEASE:%=$(CURDIR)/bin/release/%))
+
 # Servers of other projects that tests run, each built from a module of its own: bin/tools/NAME from internal/tools/NAME.
 TOOLS := $(patsubst internal/tools/%/go.mod,bin/tools/%,$(wildcard internal/tools/*/go.mod))
 
 # The benchmarks and the set-ups can use Kubernetes once `make test-kubernetes` has installed it. `make test` never does.
 KUBERNETES := $(CURDIR)/bin/kubernetes/bin/kube-apiserver
 APISERVER := $(abspath $(or $(KUBE_APISERVER),$(KUBERNETES)))
-test-kubernetes faults-kubernetes: override export KUBE_APISERVER := $(APISERVER)
+test-kubernetes test-upgrade faults-kubernetes: override export KUBE_APISERVER := $(APISERVER)
 bench-dcs bench-failover setups test-dist: override export KUBE_APISERVER := $(if $(KUBE_APISERVER),$(APISERVER),$(wildcard $(KUBERNETES)))
 test-clusters test-servers: override export KUBE_APISERVER :=
 
@@ -56,12 +65,21 @@ test-dist: dist out/_debian-root
 out/_debian-root: scripts/debian-root | packages-dist
 	scripts/debian-root $@
 
-# All tests, with real servers; installs what they need. .ci/run calls this. What every job needs is compiled before they part: two that compile at the
-# same time do not see each other's results.
-test: packages-test vet
+.PHONY: test-quick test-regular test-all
+test: test-$(TIER)
+
+# The tests that start no server.
+test-quick:
+	$(GOTEST) -short ./...
+
+# What each commit must pass, with real servers; installs what they need. .ci/run calls this. What every job needs is compiled before they part: two that
+# compile at the same time do not see each other's results.
+test-regular: packages-test vet
 	@mkdir -p $(dir $(RECORD)) && rm -f $(RECORD) $(TOOLS:=.failed)
 	TESTTOOLS=building $(GORUN) ./internal/testing/quickinitdb $(MAKE) -j5 tools test-clusters test-servers test-sim lint
 	$(EVIDENCE) check $(RECORD) 'docs/evidence.md#-Kubernetes'
+
+include scripts/test-all.mk
 
 # The tests that need a real kube-apiserver; .ci/run calls this too. KUBE_APISERVER=PATH names one, or else micromamba installs conda-forge's.
 # TIER=all adds longer ones, and PATRONI=DIR a migration from Patroni and back.
@@ -75,9 +93,9 @@ test-kubernetes: packages-test $(APISERVER)
 
 # The random faults of `make faults` and those of Kubernetes itself, FAULTS on each kind of objects: make faults-kubernetes FAULTS=75
 faults-kubernetes: packages-test build $(APISERVER)
-	@mkdir -p out/faults
+	@mkdir -p $(OUT)/faults
 	for store in kubernetes kubernetes-endpoints; do \
-		$(GORUN) ./bench faults -store $$store -faults $(FAULTS) -seed $(SEED) -json out/faults/$$store-$(SEED).jsonl -logs out/faults/$$store $(BENCH) || exit; \
+		$(GORUN) ./bench faults -store $$store -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/$$store-$(SEED).jsonl -logs $(OUT)/faults/$$store $(BENCH) || exit; \
 	done
 
 $(KUBERNETES):
@@ -146,14 +164,14 @@ bench-failover: packages-test build
 FAULTS ?= 500
 SEED ?= 1
 faults: packages-test build
-	@mkdir -p out/faults
-	$(GORUN) ./bench faults -faults $(FAULTS) -seed $(SEED) -json out/faults/seed-$(SEED).jsonl $(BENCH)
+	@mkdir -p $(OUT)/faults
+	$(GORUN) ./bench faults -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/seed-$(SEED).jsonl $(BENCH)
 
 # The same with synchronous replication, in all its modes: nothing may be lost at all. Another program checks what the clients wrote down.
 faults-synchronous: packages-test build
-	@mkdir -p out/faults
-	$(GORUN) ./bench faults -mode synchronous -faults $(FAULTS) -seed $(SEED) -json out/faults/synchronous-$(SEED).jsonl -acks out/faults/acks-$(SEED) $(BENCH); \
-	code=$$?; $(GORUN) ./bench check out/faults/acks-$(SEED)/*.log && exit $$code
+	@mkdir -p $(OUT)/faults
+	$(GORUN) ./bench faults -mode synchronous -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/synchronous-$(SEED).jsonl -acks $(OUT)/faults/acks-$(SEED) $(BENCH); \
+	code=$$?; $(GORUN) ./bench check $(OUT)/faults/acks-$(SEED)/*.log && exit $$code
 
 # Servers that run but are unhealthy: full, read-only and hanging disks, a postmaster that hangs, an archive that fails ... It prints what is seen of each, after
 # how long, and what is done. It needs root. BENCH='-only disk-full,server-hangs' plays some of them.
@@ -170,13 +188,13 @@ points: packages-test
 # and pg_basebackup alone. It needs root, and goes on where it was interrupted. make divergences DIVERGENCES=20 SEED=7
 DIVERGENCES ?= 100
 divergences: packages-test
-	@mkdir -p out/divergences
-	$(GORUN) ./bench divergences -n $(DIVERGENCES) -seed $(SEED) -json out/divergences/seed-$(SEED).jsonl $(BENCH)
+	@mkdir -p $(OUT)/divergences
+	$(GORUN) ./bench divergences -n $(DIVERGENCES) -seed $(SEED) -json $(OUT)/divergences/seed-$(SEED).jsonl $(BENCH)
 
 # 30 faults on real processes, and whether `tanistctl events` and `explain` name their causes; it goes on where it was interrupted, and needs root.
 explain: packages-test build
-	@mkdir -p out
-	$(GORUN) ./bench explain -json out/explain.jsonl $(BENCH)
+	@mkdir -p $(OUT)
+	$(GORUN) ./bench explain -json $(OUT)/explain.jsonl $(BENCH)
 
 # A healthy cluster under pgbench and busy loops, in which nothing may happen: make bench-calm BENCH='-for 1h -busy 4 -short-ttl -store embedetcd'
 bench-calm: packages-test build
@@ -229,9 +247,8 @@ test-majors: packages-test tools
 	CI=true TIER=all PG_BINS="$(PG_BINS)" $(GOTEST) -count=1 ./postgres/... ./internal/... ./cmd/... ./e2e/...
 
 # Upgrades a cluster of each earlier release on each store, one member at a time. Of one release: make test-upgrade RELEASE=c1d8c39
-RELEASE ?= 732c243 c1d8c39
-test-upgrade: packages-test tools $(RELEASE:%=bin/release/%/tanist)
-	CI=true TANIST_RELEASE=$(subst $() ,:,$(RELEASE:%=$(CURDIR)/bin/release/%)) $(GOTEST) -count=1 -v -run TestUpgrade ./e2e
+test-upgrade: packages-test tools $(APISERVER) $(RELEASE:%=bin/release/%/tanist)
+	CI=true TANIST_RELEASE=$(RELEASE_DIRS) $(GOTEST) -timeout 0 -count=1 -v -run TestUpgrade ./e2e
 
 # Plays docs/major-upgrade.md from each version to the next, oldest first: make test-major-upgrade PG_BINS=DIR15:DIR17:DIR18
 .PHONY: test-major-upgrade

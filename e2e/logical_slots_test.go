@@ -7,13 +7,11 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
-	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // TestSetupLogicalSlots follows a slot that its consumer has made, as Debezium and Patroni do.
 func TestSetupLogicalSlots(t *testing.T) {
-	tier.NeedAll(t)
 	t.Parallel()
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startCluster(t, testcluster.Options{PGBin: binDir, Nodes: 2, Config: withArchive})
@@ -41,9 +39,10 @@ func switchoverWouldLoseSlot(c *cluster) {
 	leader := c.awaitHealthy()
 	n := c.standby(leader)
 	c.writeAndAwait(leader, "not_consumed")
+	c.query(leader, "select pg_switch_wal()::text")
 	c.query(leader, "checkpoint")
 	c.writeAndAwait(leader, "checkpointed", n)
-	c.query(n, "checkpoint") // no new copy begins while the consumer is behind this point
+	c.query(n, "checkpoint") // no new copy begins while the consumer needs an earlier segment
 	c.setTags(n, map[string]any{"nofailover": true})
 	c.awaitQuery(n, "0", countSlot("feed"))
 	c.setTags(n, nil)

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,9 +20,7 @@ import (
 // the repository has the data.
 func TestPgBackRest(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
-	}
+	needTraits(t, machineWith(t, pgtest.BinDir(t)), []string{"pgbackrest"})
 	c := newCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
 	b := newBackupRepo(c)
 	old := c.Nodes[0]
@@ -89,13 +88,8 @@ type backupRepo struct {
 
 func newBackupRepo(c *cluster) *backupRepo {
 	c.t.Helper()
-	program := os.Getenv("PGBACKREST") // from another distribution, like the servers of PG_BINS
-	if program == "" {
-		var err error
-		if program, err = exec.LookPath("pgbackrest"); err != nil {
-			pgtest.Missing(c.t, "pgbackrest (hint: install the package of that name)")
-		}
-	}
+	program, err := exec.LookPath(cmp.Or(os.Getenv("PGBACKREST"), "pgbackrest"))
+	c.must(err)
 	repository, err := c.Nodes[0].MakeDir("repository", 0o755)
 	c.must(err)
 	return &backupRepo{cluster: c, program: program, repository: repository}

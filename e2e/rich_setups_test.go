@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,11 +28,7 @@ var richSetups = map[string]struct{ traits, operations string }{
 
 func TestRichSetups(t *testing.T) {
 	t.Parallel()
-	m := setups.Machine{Programs: builtPrograms(t), PgBackRest: os.Getenv("PGBACKREST"), Timeout: waitTimeout}
-	var err error
-	if m.Postgres, err = setups.PostgresIn([]string{pgtest.BinDir(t)}); err != nil {
-		t.Fatal(err)
-	}
+	m := machineWith(t, pgtest.BinDir(t))
 	for name, rich := range richSetups {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,13 +50,26 @@ func TestRichSetups(t *testing.T) {
 	}
 }
 
+// machineWith describes this machine, with one version of PostgreSQL.
+func machineWith(t *testing.T, binDir string) setups.Machine {
+	m := setups.Machine{Programs: builtPrograms(t), PgBackRest: os.Getenv("PGBACKREST"), Timeout: waitTimeout}
+	var err error
+	if m.Postgres, err = setups.PostgresIn([]string{binDir}); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
 func needTraits(t *testing.T, m setups.Machine, names []string) {
 	traits, err := setups.TraitsNamed(names)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, trait := range traits {
-		if err := trait.Missing(m); err != nil {
+		switch err := trait.Missing(m); {
+		case errors.Is(err, setups.ErrOldPgBackRest):
+			t.Skip(err)
+		case err != nil:
 			pgtest.Missing(t, trait.Name+": "+err.Error())
 		}
 	}

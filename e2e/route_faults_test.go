@@ -14,6 +14,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // duringDrain begins a switchover, and calls fault when PgBouncer is paused. A router of the test
@@ -69,6 +70,7 @@ func (c *routedCluster) setDrainTimeout(seconds int) {
 
 // TestRouteFollowerFaults disturbs the follower and PgBouncer in ways that no client may notice.
 func TestRouteFollowerFaults(t *testing.T) {
+	tier.NeedAll(t)
 	c := startRoutedCluster(t, map[string]any{"tanist": map[string]any{"drain_timeout": 20}})
 	follower := c.bouncer.Follower
 	c.checkFollowerRefusals()
@@ -121,6 +123,7 @@ func (c *routedCluster) checkFollowerRefusals() {
 
 // TestRouteClusterFaults ends drains in other ways than by a hand-over, and loses a host.
 func TestRouteClusterFaults(t *testing.T) {
+	tier.NeedAll(t)
 	c := startRoutedCluster(t, map[string]any{
 		"ttl": 10, "loop_wait": 1, "retry_timeout": 4, "tanist": map[string]any{"minimum_ttl": 5, "drain_timeout": 20},
 	})

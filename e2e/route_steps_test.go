@@ -21,6 +21,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // followerStep is a point in the follower's work during a switchover.
@@ -55,6 +56,7 @@ type routerFault struct {
 // a switchover. No stop may wait for longer than drain_timeout, and PgBouncer must end up resumed
 // on the leader.
 func TestRouteFaultsAtEachStep(t *testing.T) {
+	tier.NeedAll(t)
 	c := startRoutedCluster(t, nil)
 	tap, follower := c.tapConsole(), c.bouncer.Follower
 	signal := func(s syscall.Signal) func() { return func() { c.must(follower.Signal(s)) } }

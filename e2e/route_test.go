@@ -41,7 +41,6 @@ func (c *cluster) mustHave(err error) {
 
 func startRoutedCluster(t *testing.T, dynamic map[string]any) *routedCluster {
 	t.Helper()
-	tier.NeedAll(t)
 	c := &routedCluster{cluster: startCluster(t, testcluster.Options{Dynamic: dynamic})}
 	c.query(c.awaitHealthy(), routetest.CreateTable)
 	c.bouncer = c.startPgBouncer("east")
@@ -119,10 +118,22 @@ func (c *cluster) countInLogs(text string) (count int) {
 	return count
 }
 
-// TestRoutePlannedStops plays each kind of planned stop under warned pools. The drain may take
-// longer than by default, because the machine may be busy.
+// patientDrain lets the drain take longer than by default, because the machine may be busy.
+func patientDrain() map[string]any {
+	return map[string]any{"tanist": map[string]any{"drain_timeout": 10}}
+}
+
+// TestRouteSwitchover switches over while clients write through PgBouncer and pgx.
+func TestRouteSwitchover(t *testing.T) {
+	t.Parallel()
+	c := startRoutedCluster(t, patientDrain())
+	c.checkNoErrors("a switchover", func() { c.play(routetest.Switchover) })
+}
+
+// TestRoutePlannedStops plays each kind of planned stop under warned pools.
 func TestRoutePlannedStops(t *testing.T) {
-	c := startRoutedCluster(t, map[string]any{"tanist": map[string]any{"drain_timeout": 10}})
+	tier.NeedAll(t)
+	c := startRoutedCluster(t, patientDrain())
 	c.pools["west"] = c.poolOf(c.startPgBouncer("west"), "second-app")
 	example := c.startPgxExample()
 	session, err := c.poolOf(c.bouncer, "sessions").Acquire(t.Context())

@@ -108,7 +108,7 @@ func (c *cluster) loseAndRejoinLeader(old *testcluster.Node, lose func()) (leade
 // TestSetupOfTheReadme runs the README's file, with other addresses and paths, through the loss and
 // return of its leader.
 func TestSetupOfTheReadme(t *testing.T) {
-	tier.NeedAll(t)
+	t.Parallel()
 	readme, err := os.ReadFile("../README.md")
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -152,19 +152,12 @@ func evidenceProblem(results map[string]result, name string) string {
 // readRecord returns the results, keyed by the last element of the package's path and the test's
 // name.
 func readRecord(name string) (map[string]map[string]result, error) {
-	f, err := os.Open(name)
+	events, err := readEvents(name)
 	if err != nil {
-		return nil, fmt.Errorf("open the record of the tests (make test writes it): %w", err)
+		return nil, err
 	}
-	defer f.Close()
 	results := map[string]map[string]result{}
-	lines := bufio.NewScanner(f)
-	lines.Buffer(nil, 1<<20)
-	for lines.Scan() {
-		var e event
-		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
+	for _, e := range events {
 		if e.Test == "" {
 			continue
 		}
@@ -184,7 +177,23 @@ func readRecord(name string) (map[string]map[string]result, error) {
 		}
 		results[short][e.Test] = r
 	}
-	return results, lines.Err()
+	return results, nil
+}
+
+func readEvents(record string) ([]event, error) {
+	text, err := os.ReadFile(record)
+	if err != nil {
+		return nil, fmt.Errorf("open the record of the tests (make test writes it): %w", err)
+	}
+	var events []event
+	for line := range bytes.Lines(text) {
+		var e event
+		if err := json.Unmarshal(line, &e); err != nil {
+			return nil, fmt.Errorf("%s: %w", record, err)
+		}
+		events = append(events, e)
+	}
+	return events, nil
 }
 
 // topLevelTest returns the name of the test function, without subtests.

@@ -5,6 +5,7 @@ package setups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -58,6 +59,9 @@ var oldestPgBackRest = map[int]string{14: "2.35", 15: "2.41", 16: "2.46", 17: "2
 
 func (m Machine) pgBackRest() string { return cmp.Or(m.PgBackRest, "pgbackrest") }
 
+// ErrOldPgBackRest says that pgBackRest is installed, but older than a server of the machine.
+var ErrOldPgBackRest = errors.New("pgBackRest is too old")
+
 func needsPgBackRest(m Machine) error {
 	out, err := exec.Command(m.pgBackRest(), "version").Output()
 	if err != nil {
@@ -66,8 +70,8 @@ func needsPgBackRest(m Machine) error {
 	version := strings.TrimSpace(strings.TrimPrefix(string(out), "pgBackRest"))
 	for _, p := range m.Postgres {
 		if version < oldestPgBackRest[p.Major] {
-			return fmt.Errorf("pgBackRest %s does not know PostgreSQL %d (hint: set PGBACKREST to a newer one)",
-				version, p.Major)
+			return fmt.Errorf("%w: %s does not know PostgreSQL %d (hint: set PGBACKREST to a newer one)",
+				ErrOldPgBackRest, version, p.Major)
 		}
 	}
 	return nil

@@ -1,0 +1,27 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test-all:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # the earlier releases are built from the history
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache: false # the tests run as root, which has its own caches
+      - name: Install micromamba
+        run: '"$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba'
+      - name: Run all tests
+        run: sudo -H env "PATH=$PATH:$RUNNER_TEMP/mamba/bin" make test-all
