@@ -29,8 +29,19 @@ type FormerCluster struct {
 
 // LedSinceUpgrade reports whether the leader key was acquired after c.Upgrade was written. Each
 // acquire writes the reservation, and each leader of Patroni that was promoted writes the history.
+//
+// It goes by the values of the keys: a copy of the store gives them versions in any order. The way
+// back writes a reservation itself, so only that of the very same transaction shows no acquire.
 func (c *Cluster) LedSinceUpgrade() bool {
-	return c.Upgrade != nil && max(c.Reserved.Version, c.HistoryVersion) > c.Upgrade.Version
+	switch u := c.Upgrade; {
+	case u == nil:
+		return false
+	case len(c.History) > 0:
+		return true
+	case u.Rollback:
+		return c.Reserved.Version != u.Version
+	}
+	return c.Reserved.Timeline != 0
 }
 
 // decodeUpgrade reads /upgrade. An invalid value counts as absent.

@@ -27,8 +27,8 @@ import (
 // store, session, lease, claim, initialize, config, leader, member, vacant, changed, known, peer,
 // failover, failed-request, history, reserved, optime, local, upstream, slot, absent, task, last,
 // handover, rejoin, fence, failsafe, watchdog, pause, busy, shutdown, command, order, scheduled,
-// sync, sync-before, sender, upgrade, routers, checkpoint, and the single words adopted, took-over,
-// killed, problem, promote-failures, succeeds, unpublished.
+// sync, sync-before, sender, upgrade, older-config, routers, checkpoint, and the single words
+// adopted, took-over, killed, problem, promote-failures, succeeds, unpublished.
 type Situation struct {
 	Now  time.Time
 	View ha.View
@@ -89,6 +89,7 @@ var lineParsers = map[string]func(*situationBuilder, *wordScanner){
 	"history":          parseHistory,
 	"reserved":         parseReserved,
 	"upgrade":          parseUpgrade,
+	"older-config":     parseOlderConfig,
 	"optime":           parseOptime,
 	"local":            parseLocal,
 	"upstream":         parseUpstream,

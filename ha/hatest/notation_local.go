@@ -238,6 +238,8 @@ func parseRejoin(s *situationBuilder, w *wordScanner) {
 			r.Lineage.SystemID = w.next()
 		case "switches":
 			r.Lineage.History = w.switches()
+		case "ours": // our timeline when the leader answered
+			r.Timeline = w.timeline()
 		case "asked":
 			r.At = w.time()
 		case "since":

@@ -18,6 +18,7 @@ var followRules = []Rule{
 	{"follow.recover", followRecover},
 	{"follow.lineage", followLineage},
 	{"follow.unrelated", reportsFailure(followUnrelated)},
+	{"follow.unrecorded", reportsFailure(followUnrecorded)},
 	{"follow.stop-to-rewind", reportsFailure(followStopToRewind)},
 	{"follow.archive", followArchive},
 	{"follow.rewind", followRewind},
@@ -166,6 +167,9 @@ func nextRewindAttempt(r *state.Rejoin) time.Time {
 
 // canRepair reports whether a diverged data directory may be rewound or replaced.
 func canRepair(now time.Time, v *state.View, d postgres.Verdict) (rewind, clone bool) {
+	if unrecordedPromotion(v) != 0 {
+		return false, false
+	}
 	c, s, r := v.Local.Obs.Control, &v.Settings.Postgres, &v.Rejoin
 	rewindable := s.UsePgRewind && c != nil && (c.Checksums || c.WALLogHints)
 	rewind = d.Divergence == postgres.DivergenceRewind && rewindable && r.Rewound < maxRewinds &&
@@ -177,6 +181,24 @@ func canRepair(now time.Time, v *state.View, d postgres.Verdict) (rewind, clone 
 // reinitCommand is the command line that reinitializes this member.
 func reinitCommand(v *state.View) string {
 	return fmt.Sprintf("tanistctl reinit %s %s", v.Self.Scope, v.Self.Name)
+}
+
+// followUnrecorded keeps the data of a member of a standby cluster that were written after a
+// promotion of which the store knows nothing. The store may be older than that promotion, and then
+// nobody has demoted the cluster. The server runs without an upstream until an operator decides
+// (safety 2.9).
+func followUnrecorded(_ time.Time, v *state.View) Verdict {
+	timeline := unrecordedPromotion(v)
+	if timeline == 0 || !v.IsRunning() {
+		return pass("the store knows how our data came about, or the server is down")
+	}
+	discard := reinitCommand(v)
+	if v.IsStandbyLeader() {
+		discard = "stop this agent, and empty its data directory"
+	}
+	return wait("this server has timeline %d of a promoted cluster, which neither its source nor the store knows: "+
+		"the store may be restored from an older backup; to keep the rows: tanistctl promote-cluster %s; "+
+		"to discard them: %s", timeline, v.Self.Scope, discard)
 }
 
 // followStopToRewind stops a running standby whose WAL diverged.

@@ -18,6 +18,7 @@ var pulseRules = []Rule{
 	{"pulse.fence", inParallel(state.LaneFence, pulseFence)},
 	{"pulse.session", inParallel(state.LaneStore, pulseSession)},
 	{"pulse.load", inParallel(state.LaneStore, pulseLoad)},
+	{"pulse.older-config", inParallel(state.LaneStore, reportsFailure(pulseOlderConfig))},
 	{"pulse.publish", inParallel(state.LaneStore, pulsePublish)},
 	{"pulse.slots", inParallel(state.LaneSlots, pulseSlots)},
 	{"pulse.answer", pulseAnswer},
@@ -218,6 +219,23 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 		return pass("only members' positions have changed")
 	}
 	return act("the store has changed", state.LoadCluster{})
+}
+
+// pulseOlderConfig writes our dynamic configuration back if a restored store has one from before
+// the cluster was promoted or demoted (safety 2.9). The leader does that, or any member while there
+// is none. If another member leads for twice W and leaves the older one there, it counts here too.
+func pulseOlderConfig(now time.Time, v *state.View) Verdict {
+	o := v.OlderConfig
+	const why = "the store was restored: its /config is from before the cluster was promoted or demoted"
+	switch {
+	case o.Settings == nil || v.Store.Urgent:
+		return pass("/config is not known to be older than ours")
+	case v.OtherLeader() == nil:
+		return act(why+"; writing ours back", state.WriteConfig{Prev: o.Version, Raw: v.ConfigRaw})
+	case v.Before(now, o.End(now, v)):
+		return pass(why + ", and is not in force here")
+	}
+	return act(why+", and the leader goes by it", state.LoadCluster{})
 }
 
 // pulsePublish writes our member key: at once when a field that affects the decisions of others has

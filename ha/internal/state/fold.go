@@ -36,8 +36,6 @@ func (v *View) Apply(now time.Time, e Event) {
 
 func (Tick) fold(time.Time, *View) {}
 
-func (e SettingsChanged) fold(now time.Time, v *View) { FoldSettings(now, v, e.Settings) }
-
 func (e Configured) fold(now time.Time, v *View) {
 	c := &v.Configured
 	if e.Fault != nil {

@@ -135,17 +135,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	s.Known, s.Cluster, s.Sent, s.At = true, e.Cluster, e.Sent, now
 	FoldSlots(now, v, &before)
 	s.Seen = max(s.Seen, e.Cluster.Version)
-	if e.Settings != nil {
-		FoldSettings(now, v, *e.Settings)
-		v.ConfigRefused = ""
-	}
-	if e.Refused != "" {
-		v.ConfigRefused = e.Refused
-	}
-	// An invalid configuration must not replace the last good one.
-	if e.Cluster.Config != nil && v.ConfigRefused == "" {
-		v.ConfigRaw = e.Cluster.Config.Raw
-	}
+	foldConfig(now, v, &before, &e)
 	v.Newest = max(v.Newest, NewestTimeline(&e.Cluster))
 	foldMixed(now, v)
 	if m := FindMember(&e.Cluster, v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {

@@ -96,6 +96,8 @@ type View struct {
 	GaveUpAt uint64 `json:",omitempty"`
 	// Findings go into our member key. No decision depends on them.
 	Findings []finding.Finding `json:",omitempty"`
+	// OlderConfig is a /config of a restored store that is not in force.
+	OlderConfig OlderConfig `json:",omitzero"`
 	// Routers are those that a planned stop of the primary waits for.
 	Routers RoutersChanged `json:",omitzero"`
 }
