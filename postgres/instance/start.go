@@ -126,7 +126,7 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 	if err != nil {
 		return nil, err
 	}
-	if err := i.data.CheckWhole(control); err != nil {
+	if err := i.data.CheckWhole(control, true); err != nil {
 		return nil, err
 	}
 	if err := i.data.DropSkipped(); err != nil {

@@ -20,8 +20,12 @@ import (
 
 // CheckWhole refuses a data directory that lacks a tablespace or its WAL. No server may run on it:
 // one that drops a tablespace removes the folder before the link.
-func (d *Dir) CheckWhole(c *postgres.Control) error {
-	if err := errors.Join(d.checkTablespaces(c), d.checkWAL()); err != nil {
+func (d *Dir) CheckWhole(c *postgres.Control, needsWAL bool) error {
+	err := d.checkTablespaces(c)
+	if err == nil && needsWAL {
+		err = d.checkWAL()
+	}
+	if err != nil {
 		return fmt.Errorf("the data directory is incomplete: %w", err)
 	}
 	return nil

@@ -23,10 +23,11 @@ func (c *Copier) Recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Data.CheckWhole(control); err != nil {
+	isShutDown := control.State == postgres.ControlShutDown || control.State == postgres.ControlShutDownInRecovery
+	// pg_rewind alone can do without local WAL: it reads the archive, and copies the leader's.
+	if err := c.Data.CheckWhole(control, !isShutDown); err != nil {
 		return err
 	}
-	isShutDown := control.State == postgres.ControlShutDown || control.State == postgres.ControlShutDownInRecovery
 	if err := c.Data.CheckConsistent(control); err != nil || isShutDown {
 		return err
 	}
