@@ -12,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/watchdog"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 	"github.com/tanist-ha/tanist/rest"
@@ -72,7 +73,7 @@ func (c Config) withDefaults() (Config, error) {
 	if err := c.validate(); err != nil {
 		return c, fmt.Errorf("agent: %w", err)
 	}
-	log := cmp.Or(c.Logger, c.Node.Logger, slog.Default())
+	log := logqueue.Wrap(cmp.Or(c.Logger, c.Node.Logger, slog.Default()))
 	settings := ha.DefaultSettings()
 	settings.Postgres.HBA = DefaultHBA()
 	if c.Settings != nil {

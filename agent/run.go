@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/postgres/instance"
 )
 
@@ -127,6 +128,7 @@ func (a *Agent) recordDeparture(ctx context.Context, runErr error) {
 // it when it returns.
 func (a *Agent) Close() (err error) {
 	a.closeOnce.Do(func() {
+		defer logqueue.Flush(a.log)
 		if a.server != nil {
 			cancelled, cancel := context.WithCancel(context.Background())
 			cancel()

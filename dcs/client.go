@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // Options identifies the cluster and the node of a client.
@@ -79,10 +81,7 @@ type loadSummary struct {
 // NewClient returns a client for one node of one cluster. It makes no request. The caller owns the
 // backend: Close does not close it.
 func NewClient(b Backend, o Options) *Client {
-	log := o.Logger
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log := logqueue.Wrap(o.Logger)
 	c := &Client{
 		backend:         b,
 		unscopedBackend: b,

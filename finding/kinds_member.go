@@ -19,6 +19,7 @@ const (
 	NoAddress        Kind = "no-address"
 	ClockJumped      Kind = "clock-jumped"
 	Unhealthy        Kind = "unhealthy"
+	LogBlocked       Kind = "log-blocked"
 	MoreFindings     Kind = "more-findings"
 )
 
@@ -113,6 +114,11 @@ var memberEntries = []Entry{
 		Unhealthy, Warning,
 		"A member of a release before 0.3.0 reports a problem of its server or its disks.",
 		"read its agent's log",
+	},
+	{
+		LogBlocked, Warning,
+		"The agent's log has been behind for 5 s, or cannot be written. The agent continues without it.",
+		"check what reads its standard error, or the disk of log.dir",
 	},
 	{
 		MoreFindings, Info,

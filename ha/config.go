@@ -47,7 +47,7 @@ type Config struct {
 	Parse    Parse
 	Cache    Cache        // nil: none
 	Recorder Recorder     // nil: none
-	Logger   *slog.Logger // nil: no logging
+	Logger   *slog.Logger // nil: no logging; if it blocks, lines are queued or dropped
 	Rules    *Rulebook    // nil: the standard rules
 
 	// ShutdownTimeout bounds the clean shutdown after Run's context has ended; 0: as long as the

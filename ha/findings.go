@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/findings"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // SetFindings replaces the findings that one source outside the node has about this member, such as
@@ -90,6 +91,7 @@ func (n *Node) updateFindings(now time.Time) []finding.Finding {
 		keyfindings.OfCluster(now, &v.Store.Cluster, v.Settings.Postgres.UseSlots),
 		n.absent.findings(now, &v.Store.Cluster),
 		n.memberPauseFindings(now),
+		n.logBacklogFindings(),
 		n.findings.raised.list(),
 	))
 	return n.findings.tracker.Current()
@@ -112,6 +114,19 @@ func (n *Node) memberPauseFindings(now time.Time) []finding.Finding {
 		return []finding.Finding{f}
 	}
 	return nil
+}
+
+// logBlockedAfter is how long the log may be behind before that is a finding.
+const logBlockedAfter = 5 * time.Second
+
+// logBacklogFindings say what the log itself cannot say.
+func (n *Node) logBacklogFindings() []finding.Finding {
+	behind, dropped := logqueue.Backlog(n.cfg.Logger)
+	if behind < logBlockedAfter && dropped == 0 {
+		return nil
+	}
+	return []finding.Finding{finding.Newf(finding.LogBlocked, n.cfg.Name,
+		"the log of %s blocks or fails; %d lines are dropped so far", n.cfg.Name, dropped)}
 }
 
 // logFindings logs each finding once when it begins, and once when it ends.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/findings"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
@@ -76,7 +76,7 @@ func NewNode(cfg Config) (*Node, error) {
 	if cfg.StartID == "" {
 		cfg.StartID = rand.Text()
 	}
-	cfg.Version, cfg.Logger = cmp.Or(cfg.Version, PatroniVersion), cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Version, cfg.Logger = cmp.Or(cfg.Version, PatroniVersion), logqueue.Wrap(cfg.Logger)
 	cfg.Release = cmp.Or(cfg.Release, version.Release)
 	cfg.warnOnScopeMismatch()
 	if p, ok := cfg.Postgres.(Guardable); ok {
@@ -144,6 +144,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.hasRun.Swap(true) {
 		return errors.New("run the node: it is already running, or has run; create a new one")
 	}
+	defer logqueue.Flush(n.cfg.Logger)
 	defer n.startRoleCallbacks()()
 	root, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(ErrStopped)

@@ -14,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -115,7 +116,7 @@ func NewHandler(cfg Config) (*Handler, error) {
 		return nil, err
 	}
 	cfg.Release = cmp.Or(cfg.Release, version.Release)
-	cfg.Version, cfg.Logger = cmp.Or(cfg.Version, ha.PatroniVersion), cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Version, cfg.Logger = cmp.Or(cfg.Version, ha.PatroniVersion), logqueue.Wrap(cfg.Logger)
 	if cfg.Patch == nil {
 		cfg.Patch = document.Patch
 	}

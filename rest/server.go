@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -12,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // ServerConfig configures a Server.
@@ -51,7 +52,7 @@ func Listen(ctx context.Context, cfg ServerConfig) (*Server, error) {
 	if cfg.Handler == nil {
 		return nil, errors.New("rest server: Handler is nil")
 	}
-	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	if err := cfg.TLS.validate(); err != nil {
 		return nil, err
 	}

@@ -21,6 +21,7 @@ import (
 	"unicode"
 
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // Config says which cluster to follow. Only Members is required.
@@ -87,7 +88,7 @@ func Follow(ctx context.Context, cfg Config, pool Pool) error {
 	host, _ := os.Hostname() // it is only for the log
 	cfg.Name = cmp.Or(cfg.Name, host, "router")
 	cfg.HoldTimeout = cmp.Or(cfg.HoldTimeout, 30*time.Second)
-	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	client := &http.Client{
 		// No proxy: it could keep a request open that we have closed, or buffer the lines.
 		Transport:     &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true},

@@ -27,6 +27,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/watchdog"
 	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -69,7 +70,7 @@ type Agent struct {
 // any other machine, with one exception: if Patroni may keep the same cluster in the etcd v2
 // keyspace, it waits until that is ruled out or ctx ends. Call Run or Close afterwards.
 func New(ctx context.Context, c Config) (*Agent, error) {
-	a := &Agent{cfg: c.File, log: cmp.Or(c.Logger, slog.Default())}
+	a := &Agent{cfg: c.File, log: logqueue.Wrap(cmp.Or(c.Logger, slog.Default()))}
 	if a.cfg == nil {
 		cfg, warnings, err := config.LoadAgent(c.From, config.Checks{Programs: true, Files: true})
 		if err != nil {

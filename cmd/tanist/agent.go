@@ -59,13 +59,11 @@ func runAgent(ctx context.Context, from config.Options, flags agentFlags, stderr
 		return err
 	}
 	reapInheritedChildren()
-	var output io.Closer
-	if s.log, s.level, output, err = newLogger(cfg.Log, stderr); err != nil {
+	var endLog func()
+	if s.log, s.level, endLog, err = newLogger(cfg.Log, stderr); err != nil {
 		return err
 	}
-	if output != nil {
-		defer output.Close()
-	}
+	defer endLog()
 	s.log.Info("tanist "+version.Release, "name", cfg.Name, "scope", cfg.Scope, "pid", os.Getpid(), "event", "start")
 	for _, w := range warnings {
 		s.log.Warn(w.String(), "event", "config-warning")

@@ -9,21 +9,22 @@ import (
 
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
-// newLogger creates the logger that the log section describes. file is nil if lines go to stderr.
-func newLogger(cfg config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, file io.Closer, err error) {
+// newLogger creates the logger that the log section describes. Call end before the exit.
+func newLogger(cfg config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, end func(), err error) {
 	level = new(slog.LevelVar)
 	level.Set(logging.Level(cfg.Level))
-	out := stderr
+	out, closeFile := stderr, func() error { return nil }
 	if cfg.Dir != "" {
 		f, err := logging.OpenFile(cfg.Dir, cfg.FileSize, cfg.FileNum, fs.FileMode(cfg.Mode))
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		out, file = f, f
+		out, closeFile = f, f.Close
 	}
-	log = logging.New(logging.Options{
+	log = logqueue.Wrap(logging.New(logging.Options{
 		Output:       out,
 		Level:        level,
 		JSON:         cfg.Type == "json",
@@ -31,8 +32,12 @@ func newLogger(cfg config.Log, stderr io.Writer) (log *slog.Logger, level *slog.
 		Fields:       parseLogFields(cfg.FormatFields),
 		DateFormat:   cfg.DateFormat,
 		StaticFields: cfg.StaticFields,
-	})
-	return log, level, file, nil
+	}))
+	return log, level, func() {
+		if logqueue.Flush(log) { // otherwise Close would wait for the write
+			_ = closeFile() // each write has reported its own error
+		}
+	}, nil
 }
 
 // parseLogFields parses a list of field names. An item {NAME: KEY} logs the field under another

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/tanist-ha/tanist/ha/guard"
 	"github.com/tanist-ha/tanist/internal/input/document"
@@ -27,10 +28,15 @@ func main() {
 	}
 	err := rootCommand(os.Stdout, os.Stderr, os.Environ()).ExecuteContext(context.Background())
 	if err != nil {
+		time.AfterFunc(printTimeout, func() { os.Exit(1) })
 		printError(os.Stderr, err)
 		os.Exit(1)
 	}
 }
+
+// printTimeout keeps a standard error that nobody reads from holding up the exit, and with it the
+// agent's restart.
+const printTimeout = 2 * time.Second
 
 // printError writes each of joined errors on a line of its own, and its hint, if it has one, below
 // it.

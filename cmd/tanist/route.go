@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/pgbouncer"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/route"
 )
@@ -54,7 +55,8 @@ func routeCommand() *cobra.Command {
 func followWithPgBouncer(ctx context.Context, cfg *pgbouncer.Config, stderr io.Writer) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer stop()
-	log := logging.New(logging.Options{Output: stderr, Level: new(slog.LevelVar)})
+	log := logqueue.Wrap(logging.New(logging.Options{Output: stderr, Level: new(slog.LevelVar)}))
+	defer logqueue.Flush(log)
 	pool, err := pgbouncer.Open(ctx, cfg, log)
 	if err != nil {
 		return err

@@ -31,10 +31,11 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 		return err
 	}
 	cfg.Log.Dir = "" // the agent writes there
-	log, _, _, err := newLogger(cfg.Log, stderr)
+	log, _, endLog, err := newLogger(cfg.Log, stderr)
 	if err != nil {
 		return err
 	}
+	defer endLog()
 	s := &service{log: log}
 	if err := s.openRecord(record); err != nil {
 		return err

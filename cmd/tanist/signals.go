@@ -14,7 +14,11 @@ import (
 func catchSignals() (signals chan os.Signal, release func()) {
 	signals = make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
-	return signals, func() { signal.Stop(signals) }
+	// Otherwise a line for a log whose reader has gone would end the process. Ignoring the signal
+	// would pass that on to the programs that the agent starts.
+	brokenPipes := make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE)
+	return signals, func() { signal.Stop(signals); signal.Stop(brokenPipes) }
 }
 
 // handleSignals reloads the configuration at SIGHUP, and shuts the agent down cleanly at SIGTERM or

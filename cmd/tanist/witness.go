@@ -80,13 +80,11 @@ func runWitness(ctx context.Context, from config.Options, checks config.Checks, 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	w := &witness{from: from, stop: stop}
-	var output io.Closer
-	if w.log, w.level, output, err = newLogger(cfg.Log, stderr); err != nil {
+	var endLog func()
+	if w.log, w.level, endLog, err = newLogger(cfg.Log, stderr); err != nil {
 		return err
 	}
-	if output != nil {
-		defer output.Close()
-	}
+	defer endLog()
 	w.log.Info("tanist "+version.Release+", a witness",
 		"name", cfg.EmbedEtcd.Name, "scope", cfg.Scope, "pid", os.Getpid(), "event", "start")
 	for _, warning := range warnings {

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/transport"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
@@ -41,7 +42,7 @@ const (
 // Connect returns a client that authenticates its requests, and the URL of the API server. It sends
 // nothing. The file of a token is read again each minute, and after a refusal. log may be nil.
 func Connect(k *config.Kubernetes, log *slog.Logger) (client *http.Client, server string, err error) {
-	return connect(k, serviceAccountDir, cmp.Or(log, slog.New(slog.DiscardHandler)))
+	return connect(k, serviceAccountDir, logqueue.Wrap(log))
 }
 
 func connect(k *config.Kubernetes, accountDir string, log *slog.Logger) (*http.Client, string, error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/url"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // Backend is a dcs.Backend on Consul. It is safe for concurrent use.
@@ -43,9 +43,7 @@ func New(cfg Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	b := &Backend{
 		cfg:   cfg,
 		base:  base,

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
@@ -105,12 +106,7 @@ func (c Config) token() string {
 	return c.Token
 }
 
-func (c Config) logger() *slog.Logger {
-	if c.Logger == nil {
-		return slog.New(slog.DiscardHandler)
-	}
-	return c.Logger
-}
+func (c Config) logger() *slog.Logger { return logqueue.Wrap(c.Logger) }
 
 // peers are the members of the initial cluster.
 func (c Config) peers() []Peer {

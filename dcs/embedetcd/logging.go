@@ -12,6 +12,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // newLogger returns the logger for etcd. Once hasEnded reports true, all entries are logged at
@@ -19,9 +21,7 @@ import (
 // end the goroutine instead of the process. Removal from the cluster, which etcd merely logs, also
 // calls onFatal.
 func newLogger(to *slog.Logger, onFatal func(string), hasEnded func() bool) *zap.Logger {
-	if to == nil {
-		to = slog.New(slog.DiscardHandler)
-	}
+	to = logqueue.Wrap(to)
 	hook := fatalHook(onFatal)
 	core := &zapToSlog{to: to, onFatal: onFatal, hasEnded: hasEnded, warnings: new(warningFilter)}
 	return zap.New(core, zap.WithFatalHook(hook), zap.WithPanicHook(hook))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // Backend is a dcs.Backend on etcd v3. It is safe for concurrent use.
@@ -36,9 +36,7 @@ func New(cfg Config) (*Backend, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	p, err := newPool(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: prepare connections: %w", err)

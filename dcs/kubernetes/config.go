@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // Config says where the API server is, and has the settings of Patroni's section "kubernetes" that
@@ -70,7 +72,7 @@ func (c Config) withDefaults() Config {
 	for i := range c.Ports {
 		c.Ports[i].Port = cmp.Or(c.Ports[i].Port, 5432)
 	}
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Logger = logqueue.Wrap(c.Logger)
 	return c
 }
 

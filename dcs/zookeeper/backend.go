@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"path"
 	"strings"
 	"sync"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // guardName is the node in the folder that transactions use to detect each other. Patroni ignores
@@ -53,9 +53,7 @@ func New(cfg Config) (*Backend, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // Options say what a Recorder keeps. The zero value keeps the newest entries in memory and writes
@@ -59,10 +60,7 @@ func Open(o Options) (*Recorder, error) {
 	if o.MaxBytes <= 0 {
 		o.MaxBytes = 32 << 20
 	}
-	r := &Recorder{opts: o, log: o.Logger}
-	if r.log == nil {
-		r.log = slog.New(slog.DiscardHandler)
-	}
+	r := &Recorder{opts: o, log: logqueue.Wrap(o.Logger)}
 	if o.File == "" {
 		return r, nil
 	}

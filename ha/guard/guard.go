@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -66,9 +67,7 @@ func New(c Config) (*Guard, error) {
 	if c.Executable == "" {
 		c.Executable = selfExecutable
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = logqueue.Wrap(c.Logger)
 	g := &Guard{
 		cfg:             c,
 		log:             c.Logger,

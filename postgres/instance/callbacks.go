@@ -2,13 +2,17 @@ package instance
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"os/exec"
 	"sync"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
@@ -38,9 +42,7 @@ type commandRunner struct {
 
 // NewCallbacks makes a runner for the cluster scope. A nil log disables logging.
 func NewCallbacks(scope string, log *slog.Logger) *Callbacks {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = logqueue.Wrap(log)
 	return &Callbacks{scope: scope, log: log, changes: commandRunner{log: log}, reloads: commandRunner{log: log}}
 }
 
@@ -89,7 +91,11 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 	log := c.log.With("command", redact.Text(argv[0]), "action", argv[len(argv)-3])
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = program.Environment()
-	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr // files: no goroutine waits for grandchildren that keep them open
+	if isBlocked(os.Stderr) {
+		log.Warn("the output of a callback is dropped, as standard error blocks")
+	} else {
+		cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr // files: no goroutine waits for grandchildren that keep them open
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.mu.Lock()
 	if c.closed || c.latest != order {
@@ -121,6 +127,20 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 		return
 	}
 	log.Debug("callback ended")
+}
+
+// isBlocked reports whether a write to f would wait for over 100 ms. A callback may move the
+// service address, so it must not wait for the log.
+func isBlocked(f *os.File) bool {
+	ready := -1
+	if raw, err := f.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { // it fails only for a closed file, which does not block
+			for err = unix.EINTR; errors.Is(err, unix.EINTR); {
+				ready, err = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 100)
+			}
+		})
+	}
+	return ready == 0
 }
 
 // killRunning ends the running command with its children. c.mu is held.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -34,8 +35,8 @@ type Config struct {
 	// or /var/tmp.
 	StateDir string
 	// LogFile takes what PostgreSQL writes to standard error; StateDir/NAME.log unless set.
-	// "inherit" passes the agent's own standard error on: the server must be able to write there
-	// after the agent's death.
+	// "inherit" passes the agent's own standard error on. Unless that is a regular file, this
+	// program is started once more, as a relay that keeps a blocked log from stalling the server.
 	LogFile string
 
 	ListenAddresses string // comma separated, or "*"
@@ -115,7 +116,7 @@ type BootstrapMethod struct {
 var forbiddenInitDBOptions = []string{"pgdata", "nosync", "no-sync", "pwfile", "sync-only", "version"}
 
 func (c *Config) setDefaults() {
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Logger = logqueue.Wrap(c.Logger)
 	set := func(field *string, value string) {
 		if *field == "" {
 			*field = value

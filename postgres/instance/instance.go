@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
@@ -65,6 +66,7 @@ func (i *Instance) Close() error {
 	i.life.End()
 	i.observer.Close()
 	i.life.Wait()
+	logqueue.Flush(i.log)
 	return i.data.Unlock()
 }
 

@@ -102,7 +102,8 @@ func TestCheckImports(t *testing.T) {
 			"internal/input/document, internal/cluster/slotloss, internal/version, " +
 			"internal/output/isotime, internal/cluster/tags, " +
 			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding, " +
-			"internal/cluster/keyfindings"
+			"internal/cluster/keyfindings, " +
+			"internal/output/logqueue"
 	)
 	for name, tc := range map[string]struct {
 		pkg Package
@@ -111,7 +112,8 @@ func TestCheckImports(t *testing.T) {
 		"ha may import the other roots": {Package{"ha", []string{"fmt", m + "dcs", m + "postgres"}}, ""},
 		"dcs may not import postgres": {
 			Package{"dcs", []string{m + "postgres"}},
-			"a root imports only the standard library, finding",
+			"a root imports only the standard library, finding, " +
+				"internal/output/logqueue",
 		},
 		"ha may not import an adapter": {Package{"ha", []string{m + "rest"}}, haImports},
 		"a root may not import a library": {

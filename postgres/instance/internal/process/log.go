@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/tanist-ha/tanist/postgres/instance/internal/logrelay"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
@@ -14,7 +15,7 @@ import (
 type serverLog struct {
 	file   *os.File
 	offset int64 // where this run's lines begin
-	shared bool  // the agent's own standard error: not ours to close or read
+	shared bool  // it leads to the agent's own standard error, and cannot be read
 }
 
 // logLimit is the size beyond which the log is put aside before a start.
@@ -22,7 +23,7 @@ const logLimit = 64 << 20
 
 func (k *Supervisor) openServerLog() (*serverLog, error) {
 	if k.LogFile == "inherit" {
-		return &serverLog{file: os.Stderr, shared: true}, nil
+		return k.openSharedLog(), nil
 	}
 	if info, err := os.Stat(k.LogFile); err == nil && info.Size() > logLimit {
 		if err := os.Rename(k.LogFile, k.LogFile+".1"); err != nil {
@@ -33,7 +34,7 @@ func (k *Supervisor) openServerLog() (*serverLog, error) {
 	if err != nil {
 		// A log problem must not keep the server down. Use the agent's stderr instead.
 		k.Log.Warn("the server's log could not be opened", "file", k.LogFile, "error", err)
-		return &serverLog{file: os.Stderr, shared: true}, nil
+		return k.openSharedLog(), nil
 	}
 	end, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -42,6 +43,21 @@ func (k *Supervisor) openServerLog() (*serverLog, error) {
 	}
 	k.logBegin.Store(end)
 	return &serverLog{file: f, offset: end}, nil
+}
+
+// openSharedLog passes the agent's standard error on, through a relay unless it is a regular file.
+func (k *Supervisor) openSharedLog() *serverLog {
+	if info, err := os.Stderr.Stat(); err != nil || info.Mode().IsRegular() {
+		return &serverLog{file: os.Stderr, shared: true}
+	}
+	relayed, err := logrelay.Start(os.Stderr, func(err error) {
+		k.Log.Error("the server's log is lost until its next start", "error", err)
+	})
+	if err != nil {
+		k.Log.Warn("the server will wait whenever the log blocks", "error", err)
+		relayed = os.Stderr
+	}
+	return &serverLog{file: relayed, shared: true}
 }
 
 // exitReason returns the last log lines of a server that we started and that exited by itself. It
@@ -65,7 +81,7 @@ func (k *Supervisor) exitReason(r *Run) string {
 }
 
 func (l *serverLog) close() {
-	if !l.shared {
+	if l.file != os.Stderr {
 		_ = l.file.Close()
 	}
 }
