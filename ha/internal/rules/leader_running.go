@@ -181,6 +181,9 @@ func leaderEvent(now time.Time, v *state.View) Verdict {
 	if v.Succession.Asked.IsZero() || !v.IsPrimary() || !IsAcceptingWrites(v) || v.Store.Urgent {
 		return pass("the change of leader is recorded, or there is none to record yet")
 	}
+	if v.Local.Obs.SQL == nil {
+		return pass("the timeline is not known while the server refuses our login")
+	}
 	if awaitsFormerLeaderReply(v) {
 		return pass("waiting for the former leader's status, which is part of the cause")
 	}
