@@ -217,9 +217,11 @@ func vacantTimeline(now time.Time, v *state.View) Verdict {
 }
 
 // vacantLagging excludes from the election a standby that is further behind the leader's last known
-// position than maximum_lag_on_failover, unless an operator named it.
+// position than maximum_lag_on_failover, unless an operator named it in a failover. A switchover
+// accepts no loss, so its candidate is no exception, unless it gets the rest from a remote primary.
 func vacantLagging(now time.Time, v *state.View) Verdict {
-	if isRequestedCandidate(now, v) || v.IsPrimary() || lagBehindLastLeader(v) <= v.Settings.MaximumLagOnFailover {
+	mayLag := isFailoverCandidate(now, v) || switchesStandbyLeader(v) && isRequestedCandidate(now, v)
+	if mayLag || v.IsPrimary() || lagBehindLastLeader(v) <= v.Settings.MaximumLagOnFailover {
 		return pass("we are not too far behind the leader's last known position")
 	}
 	return wait("this node lacks %d bytes of what the leader had, more than maximum_lag_on_failover",
