@@ -12,10 +12,16 @@ import (
 
 // nextFault injects one fault, and schedules the next.
 func (w *World) nextFault() {
-	if !w.faultsActive {
-		return
+	switch {
+	case !w.healedAt.IsZero():
+	case w.hold.isOn || w.opts.Profile == lasting:
+		w.clock.After(5*time.Second, w.nextFault)
+	case w.drawsAny() && !w.failsafe.wantsCleanOutage && w.rng.IntN(8) == 0:
+		w.drawFault([][]sharedFault{conditions, incidents}[w.rng.IntN(2)])
+		w.clock.After(w.randDuration(0, 10*time.Second), w.nextFault)
+	default:
+		w.clock.After(w.profileFault(w.randNode()), w.nextFault)
 	}
-	w.clock.After(w.profileFault(w.nodes[w.rng.IntN(len(w.nodes))]), w.nextFault)
 }
 
 // profileFault plays one fault of the run's profile, and returns the time until the next.
@@ -107,7 +113,7 @@ func (w *World) cutAll(n *node, d time.Duration) {
 	for _, o := range w.nodes {
 		if o != n {
 			n.cut[o.name], o.cut[n.name] = true, true
-			w.clock.After(d, func() { n.cut[o.name], o.cut[n.name], n.reconnectedAt = false, false, w.clock.Now })
+			w.endFaultAfter(d, func() { n.cut[o.name], o.cut[n.name], n.reconnectedAt = false, false, w.clock.Now })
 		}
 	}
 }
@@ -147,8 +153,8 @@ func (w *World) ordinaryFault(n *node) {
 		n.server.Faults.Promotes = w.rng.IntN(3)
 		n.server.Faults.Rewinds = w.rng.IntN(3)
 	case 10:
-		n.server.Faults.Slow = w.randDuration(0, 3*time.Second)
-		w.clock.After(w.randDuration(time.Second, 60*time.Second), func() { n.server.Faults.Slow = 0 })
+		n.server.Faults.Slow = max(n.server.Faults.Slow, w.randDuration(0, 3*time.Second))
+		w.endFaultAfter(w.randDuration(time.Second, 60*time.Second), n.endSlowTasks)
 	case 11:
 		w.requestHandover(n)
 	case 12:
@@ -169,13 +175,13 @@ func (w *World) plannedFault(n *node) {
 }
 
 // restartAgent starts the agent of n again in a while.
-func (w *World) restartAgent(n *node, d time.Duration) {
-	w.clock.After(d, func() {
-		if n.agent == nil && !n.isRemoved {
-			n.lastFaultAt = w.clock.Now
-			n.startAgent()
-		}
-	})
+func (w *World) restartAgent(n *node, d time.Duration) { w.endFaultAfter(d, n.startAgentIfDown) }
+
+func (n *node) startAgentIfDown() {
+	if n.agent == nil && !n.isRemoved {
+		n.lastFaultAt = n.w.clock.Now
+		n.startAgent()
+	}
 }
 
 func (w *World) pauseAgent(n *node, d time.Duration) {
@@ -193,7 +199,7 @@ func (w *World) pauseAgent(n *node, d time.Duration) {
 func (w *World) cutStore(n *node, d time.Duration) {
 	w.logf("%s cut off from the store for %s", n.name, d)
 	n.storeCut = true
-	w.clock.After(d, func() { n.storeCut, n.lastFaultAt, n.storeCutEndedAt = false, w.clock.Now, w.clock.Now })
+	w.endFaultAfter(d, func() { n.storeCut, n.lastFaultAt, n.storeCutEndedAt = false, w.clock.Now, w.clock.Now })
 }
 
 // cutPeers cuts links of n to some other nodes, perhaps in one direction only.
@@ -206,7 +212,7 @@ func (w *World) cutPeers(n *node, d time.Duration) {
 		w.logf("%s to %s cut %v, back %v, for %s", n.name, o.name, one, other, d)
 		o.lastFaultAt = w.clock.Now
 		n.cut[o.name], o.cut[n.name] = one, other
-		w.clock.After(d, func() {
+		w.endFaultAfter(d, func() {
 			n.cut[o.name], o.cut[n.name] = false, false
 			n.lastFaultAt, o.lastFaultAt = w.clock.Now, w.clock.Now
 		})
@@ -218,7 +224,7 @@ func (w *World) isolate(n *node, d time.Duration) {
 	for _, o := range w.nodes {
 		if o != n {
 			n.cut[o.name], o.cut[n.name] = true, true
-			w.clock.After(d, func() { n.cut[o.name], o.cut[n.name] = false, false; n.lastFaultAt = w.clock.Now })
+			w.endFaultAfter(d, func() { n.cut[o.name], o.cut[n.name] = false, false; n.lastFaultAt = w.clock.Now })
 		}
 	}
 }
@@ -226,7 +232,7 @@ func (w *World) isolate(n *node, d time.Duration) {
 func (w *World) storeOutage(d time.Duration) {
 	w.logf("the store is away for %s", d)
 	w.storeDown = true
-	w.clock.After(d, func() { w.storeDown = false; w.markAllFaulted() })
+	w.endFaultAfter(d, func() { w.storeDown = false; w.markAllFaulted() })
 }
 
 func (w *World) loseMessages(d time.Duration) {
@@ -253,7 +259,6 @@ func (w *World) requestHandover(n *node) {
 	}
 	if w.opts.Profile != Planned && w.opts.Profile != Backends && w.rng.IntN(3) == 0 {
 		f = dcs.Failover{Candidate: n.name}
-		w.manualFailoverUntil = w.clock.Now.Add(time.Minute)
 	}
 	if f.Candidate == c.Leader.Name {
 		return
@@ -262,6 +267,7 @@ func (w *World) requestHandover(n *node) {
 	if c.Failover != nil {
 		prev = c.Failover.Version
 	}
+	w.noteFailoverRequest(f)
 	w.logf("operator: leader %q candidate %q", f.Leader, f.Candidate)
 	_ = w.admin.PutFailover(context.Background(), prev, f)
 }
@@ -273,6 +279,7 @@ func (w *World) stopAgent(n *node) {
 	}
 	w.logf("%s agent asked to end", n.name)
 	w.expectExit(n.agent, w.clock.Now)
+	n.agent.isExiting = true
 	n.agent.deliver(ha.ShutdownAsked{})
 }
 
@@ -289,6 +296,7 @@ func (w *World) endSession() {
 				return leads && (n.agent == nil || n.storeCut || w.clock.Now.Before(n.pausedUntil))
 			}
 			if slices.ContainsFunc(w.nodes, cannotNotice) || w.isLossy || w.storeDown || w.storeRefuses {
+				w.exempt(exemptEndedSession)
 				return
 			}
 		}
@@ -307,6 +315,9 @@ func (w *World) endSession() {
 func (w *World) endFaults() {
 	w.logf("faults end")
 	w.healedAt = w.clock.Now
+	for _, n := range w.nodes {
+		w.calmAt = laterOf(laterOf(w.calmAt, w.healedAt), n.slowWorkUntil())
+	}
 	w.storeDown, w.isLossy = false, false
 	w.removeDuplicateNode()
 	w.endUnusualFaults()
@@ -314,6 +325,8 @@ func (w *World) endFaults() {
 	w.resumeMembers()
 	w.markAllFaulted()
 	for _, n := range w.nodes {
+		n.endSlowTasks()
+		n.refuseAgent(false)
 		n.storeCut, n.guardStartFailures, n.server.Faults = false, 0, pgmodel.Faults{}
 		for _, g := range n.guards {
 			g.frozenUntil = w.clock.Now

@@ -201,7 +201,7 @@ func (g *guard) fire(now time.Time) {
 	if now.Before(g.newestFast) {
 		w.violate("the guard of %s fires although it was told of a later end: nobody has done anything wrong", g.n.name)
 	}
-	if g.n.inMaintenance() && g.n.agent.machine.View().Order == nil && !g.couldNotBeDismissed() {
+	if g.n.inMaintenance() && !(g.couldNotBeDismissed() && w.exempt(exemptGuardInMaintenance)) {
 		w.violate("the guard of %s ends its server in maintenance mode", g.n.name)
 	}
 	g.fired = true
@@ -452,11 +452,14 @@ func (n *node) inMaintenance() bool {
 }
 
 // couldNotBeDismissed reports whether the agent had no chance to dismiss this guard in maintenance
-// mode: it was frozen, or it is a new one that has not taken the leader key over. The guard then
-// still acts (C18).
+// mode: it was frozen, carries out an order, or is a new one that has not taken the leader key
+// over. The guard then still acts (C18).
 func (g *guard) couldNotBeDismissed() bool {
 	n := g.n
 	v := n.agent.machine.View()
+	if v.Order != nil {
+		return true
+	}
 	if g.owner != n.agent {
 		return v.Lease.State != ha.LeaseHeld || n.agent.now().Sub(v.Lease.Since) < time.Second || n.wasJustFrozen()
 	}

@@ -2,7 +2,6 @@ package hatest
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +27,8 @@ func (w *World) checkInvariants() {
 			n.hasRivalPrimary = n.hasRivalPrimary && (n.frozen || !n.server.Observe().Standby)
 			continue
 		}
-		if first != nil && !mayBothWrite(first, n) {
+		w.noteWritable(n)
+		if first != nil && !w.mayBothWrite(first, n) {
 			w.violate("two servers acknowledge commits: %s and %s", first.name, n.name)
 		}
 		first = n
@@ -43,6 +43,20 @@ func (w *World) checkInvariants() {
 	}
 	w.checkFailsafe(first)
 	w.checkWriteOutage(first)
+}
+
+// noteWritable follows the WAL of a primary, and checks the rows of one that has just been started.
+func (w *World) noteWritable(n *node) {
+	s := n.server
+	if s.PID() != n.checkedPID && s.PID() != 0 {
+		n.checkedPID = s.PID()
+		w.checkLostRows(n)
+	}
+	at := s.Position()
+	if at.Timeline != w.leaderEnd.Timeline {
+		w.leaderHistory = s.History()
+	}
+	w.leaderEnd = at
 }
 
 // faultAftermath is how long after the last fault its effects may still show.
@@ -80,96 +94,11 @@ func (w *World) checkRelease(a *agent, e ha.Event) {
 	}
 }
 
-// rowSettleTime is how long before the decision to lead a row must have been acknowledged to count.
-// A peer's reply may be two seconds old when it is used, and says nothing about later rows.
-const rowSettleTime = 3 * time.Second
-
-// onPromoted checks a server that has just been promoted: no reachable standby may hold an
-// acknowledged row that it lacks, and none may be on a newer timeline, unless an operator named it
-// in a failover.
-func (w *World) onPromoted(n *node) {
-	s, at := n.server, n.server.Position()
-	w.logf("%s promoted: timeline %d at %s", n.name, at.Timeline, at.LSN)
-	if n.agent != nil {
-		n.agent.clusterAtAcquire = nil
-	}
-	w.freezeAtPromotion(n)
-	w.checkGuaranteedRows(n)
-	w.checkHasRestartedRows(n)
-	w.allowLeftBehindRows(n)
-	w.detectDuplicateTimeline(n)
-	if n.hasRivalPrimary {
-		return
-	}
-	if c, err := w.cluster(); err == nil && c.Failover != nil && c.Failover.Leader == "" {
-		return
-	}
-	if w.clock.Now.Before(w.manualFailoverUntil) {
-		return
-	}
-	a := n.agent
-	// If the agent is gone, it is not known which peers it polled. In synchronous mode, a standby
-	// that is ahead may have rows that were never acknowledged.
-	if a == nil || w.isSynchronous() {
-		return
-	}
-	for _, e := range a.standbysAtDecision {
-		for _, r := range e.log {
-			if r.Row > 0 && a.decidedToLeadAt.Sub(w.rows[r.Row-1].at) > rowSettleTime && !s.Has(r) && !s.LeftBehind(r) {
-				w.violate("%s was promoted and lacks row %d, acknowledged %.1f s ago, "+
-					"which %s had when it decided to lead",
-					n.name, r.Row, w.clock.Now.Sub(w.rows[r.Row-1].at).Seconds(), e.name)
-				return
-			}
-		}
-	}
-}
-
-// standbySnapshot is a standby that a node must poll before it leads, with its WAL at that moment.
-type standbySnapshot struct {
-	name string
-	log  []pgmodel.Record
-}
-
-// snapshotStandbys records which standbys a node must have polled before it requests the leader
-// key. It leaves out those that were just cut off, frozen or hit by a fault, and those that may not
-// lead. It also leaves out agents that share a name: the member key leads to only one (A11).
-func (w *World) snapshotStandbys(a *agent) {
-	a.decidedToLeadAt, a.standbysAtDecision = w.clock.Now, nil
-	c, err := w.cluster()
-	for _, n := range w.nodes {
-		since, standby := n.server.StandbySince()
-		if n.memberName == a.n.memberName || n.agent == nil || n.noFailover {
-			continue
-		}
-		if v := n.agent.machine.View(); v.Settings.Tags.NoFailover || v.StandsAside(n.agent.now()) || !standby {
-			continue
-		}
-		notInFailsafeKey := err == nil && len(c.Failsafe) > 0 && c.Failsafe[n.memberName] == ""
-		justStarted := w.clock.Now.Sub(since) < rowSettleTime
-		if w.hasRunningNamesake(n) {
-			continue
-		}
-		if w.areDisconnected(n, a.n) || !w.hadNoRecentFault(n, a.n) || justStarted || notInFailsafeKey {
-			continue
-		}
-		a.standbysAtDecision = append(a.standbysAtDecision, standbySnapshot{n.name, n.server.Log()})
-	}
-}
-
 // areDisconnected reports whether two nodes cannot talk, or could not a moment ago.
 func (w *World) areDisconnected(a, b *node) bool {
 	return a.cut[b.name] || b.cut[a.name] || a.storeCut || b.storeCut ||
 		w.clock.Now.Before(a.deposedReplyUntil) || // it loses its session as if it were cut off
 		w.clock.Now.Before(a.pausedUntil) || w.clock.Now.Before(b.pausedUntil)
-}
-
-// hadNoRecentFault reports whether nothing has happened to either node for a while, so that they
-// must have known of each other.
-func (w *World) hadNoRecentFault(a, b *node) bool {
-	recent := func(t time.Time) bool { return w.clock.Now.Sub(t) <= 10*time.Second }
-	faults := []time.Time{a.lastFaultAt, b.lastFaultAt, a.reconnectedAt, b.reconnectedAt}
-	return !w.isLossy && !slices.ContainsFunc(faults, recent)
 }
 
 // needsReinit reports whether a standby waits to be reinitialized (A10) because up lacks WAL that
@@ -180,6 +109,12 @@ func (n *node) needsReinit(up *pgmodel.Server) bool {
 	}
 	rewindLacksWAL := strings.Contains(n.agent.machine.View().Rejoin.Problem, "is not there any more")
 	return n.server.Unserved(up) || rewindLacksWAL
+}
+
+// awaitsReinit reports whether a standby of up may be left to an operator at the end.
+func (w *World) awaitsReinit(n *node, up *pgmodel.Server, leader *node) bool {
+	n.isLeftToOperator = n.needsReinit(up) || w.source != nil && n.copiedLostBranch(leader)
+	return n.isLeftToOperator && w.exempt(exemptReinit)
 }
 
 // checkEnd checks what must hold after three minutes without faults.
@@ -205,11 +140,12 @@ func (w *World) checkPrimaryEnd() {
 		}
 	}
 	if leader == nil && w.hasConflictingBranches() {
-		w.needsOperator = "two branches have acknowledged rows, one of them made by hand"
+		w.leaveToOperator(exemptConflictingBranches, "two branches have acknowledged rows, one of them made by hand")
 		return
 	}
 	if leader == nil && w.lostNewestCopyAtPromotion() {
-		w.needsOperator = "the cluster was promoted while its leader was copied, and all others lag too far"
+		w.leaveToOperator(exemptNewestCopyLost,
+			"the cluster was promoted while its leader was copied, and all others lag too far")
 		return
 	}
 	if leader == nil {
@@ -226,15 +162,14 @@ func (w *World) checkPrimaryEnd() {
 		if n != leader && !n.isRemoved && n.server.ReplayPaused() {
 			w.violate("the replay of %s is paused three minutes after the last fault: %s", n.name, w.describeNodes())
 		}
-		asksForReinit := n.needsReinit(leader.server) || w.source != nil && n.copiedLostBranch(leader)
-		if n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server) && !asksForReinit {
+		if n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server) && !w.awaitsReinit(n, leader.server, leader) {
 			w.violate("%s does not stream from %s three minutes after the last fault: %s",
 				n.name, leader.name, w.describeNodes())
 		}
 	}
 	if w.opts.Profile == Planned || w.opts.Profile == Backends {
 		for _, r := range w.rows {
-			if w.clock.Now.Sub(r.at) > rowSettleTime && !r.leftBehind && !leader.server.HasRow(r.row) {
+			if w.clock.Now.Sub(r.at) > rowSettleTime && !r.leftBehind && !leader.server.Has(r.record) {
 				w.violate("row %d, acknowledged by %s, is lost although only planned acts happened", r.row, r.node.name)
 				return
 			}

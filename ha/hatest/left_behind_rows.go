@@ -37,7 +37,7 @@ func (w *World) recordEarlyExit(a *agent, e ha.Event) {
 
 // mayLead reports whether n is a running standby that would take part in an election.
 func (n *node) mayLead() bool {
-	if _, standby := n.server.StandbySince(); !standby || n.agent == nil || n.noFailover {
+	if _, standby := n.server.StandbySince(); !standby || n.agent == nil || n.noFailover || n.server.Faults.DiskFull {
 		return false
 	}
 	v := n.agent.machine.View()
@@ -52,14 +52,14 @@ func (w *World) allowLeftBehindRows(n *node) {
 	}
 	v, back := a.machine.View(), x.node.agent
 	returned := back != nil && back.machine.View().Shutdown.IsZero() &&
-		a.decidedToLeadAt.Sub(back.machine.View().Self.Started) > rowSettleTime
+		n.election.at.Sub(back.machine.View().Self.Started) > rowSettleTime
 	lacks := int64(x.end) - int64(n.server.Position().LSN)
-	if returned || a.decidedToLeadAt.Sub(x.at) < v.Settings.TTL || lacks > v.Settings.MaximumLagOnFailover {
+	if returned || n.election.at.Sub(x.at) < v.Settings.TTL || lacks > v.Settings.MaximumLagOnFailover {
 		return
 	}
 	for _, r := range x.log {
 		if r.Row > 0 && !n.server.Has(r) && !w.rows[r.Row-1].leftBehind {
-			w.rows[r.Row-1].leftBehind, a.mustReportLoss = true, true
+			w.rows[r.Row-1].leftBehind, a.mustReportLoss = true, w.exempt(exemptLeftBehind)
 		}
 	}
 }

@@ -23,7 +23,8 @@ type manualPromotion struct {
 func (w *World) detectDuplicateTimeline(n *node) {
 	for _, p := range w.manualPromotions {
 		if p.n != n && p.at == n.server.Position() && !w.couldKnowOf(n, p) {
-			w.needsOperator = p.n.name + " was promoted by hand, and " + n.name + " at the same position"
+			w.leaveToOperator(exemptDuplicateTimeline,
+				p.n.name+" was promoted by hand, and "+n.name+" at the same position")
 		}
 	}
 }
@@ -59,7 +60,7 @@ func (w *World) hasConflictingBranches() bool {
 // hand. Only one of the two branches survives, so nothing is promised for such rows (A5).
 func (w *World) isOnContestedBranch(n *node, key *dcs.Sync) bool {
 	rival := func(o *node) bool { return o != n && o.hasRivalPrimary }
-	return n.hasRivalPrimary && (key.Leader != n.memberName || slices.ContainsFunc(w.nodes, rival))
+	return n.hasRivalPrimary && (key == nil || key.Leader != n.memberName || slices.ContainsFunc(w.nodes, rival))
 }
 
 // stopByHand simulates an operator who runs pg_ctl stop on the host.

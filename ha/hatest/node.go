@@ -57,6 +57,17 @@ type node struct {
 	isRemoved       bool           // removed permanently
 	replicateFrom   string         // the node to stream from; empty for the leader
 	tags            map[string]any // of the user's own
+
+	election         election
+	namedUntil       time.Time     // a failover by an operator lets it lose rows until then
+	taggedUntil      time.Time     // when its settings last changed while it was tagged nofailover
+	checkedPID       int           // the last postmaster whose rows were checked
+	refusesAgent     bool          // its server refuses the logins of its agent
+	managedSyncNames string        // what its agent last set while it had the store and could log in
+	slowWorkEndsAt   time.Time     // see slowWorkUntil
+	snapshot         *pgmodel.Copy // of its disk; nil if none
+	addressHeir      *node         // who answers at its address while it is down; nil if nobody
+	isLeftToOperator bool          // at the end
 }
 
 // agent is one run of the agent: it starts with an empty view.
@@ -76,12 +87,13 @@ type agent struct {
 	afterArm func()
 	cache    *dcs.Cluster // for the mutant that believes it
 
-	waits              map[ha.RuleID]ruleWait
-	lastIdleAt         time.Time         // when it last had nothing to do or to wait for
-	decidedToLeadAt    time.Time         // when it last decided to request the leader key
-	standbysAtDecision []standbySnapshot // the standbys that it had to poll for that decision
-	clusterAtAcquire   *dcs.Cluster      // the store when it acquired the key for a standby; nil otherwise
-	hungRequest        struct {          // the store request that gets no reply
+	waits            map[ha.RuleID]ruleWait
+	lastIdleAt       time.Time       // when it last had nothing to do or to wait for
+	polls            map[string]poll // by member
+	hasReadStore     bool
+	isExiting        bool         // it was asked to end
+	clusterAtAcquire *dcs.Cluster // the store when it acquired the key for a standby; nil otherwise
+	hungRequest      struct {     // the store request that gets no reply
 		id  uint64
 		end func()
 	}
@@ -108,6 +120,7 @@ func (n *node) startAgent() {
 	w := n.w
 	w.agentCount++
 	a := &agent{n: n, id: w.agentCount, waits: map[ha.RuleID]ruleWait{}, backend: w.store.Backend()}
+	a.polls, n.addressHeir = map[string]poll{}, nil
 	a.client = dcs.NewClient(a.backend, dcs.Options{Scope: "sim", Name: n.memberName})
 	a.lane = ha.StoreLane{Store: a.client, Parse: n.parseSettings}
 	self := ha.Self{
@@ -222,6 +235,7 @@ func (a *agent) step(e ha.Event) {
 	}
 	w.logDecision(a, before)
 	w.checkWait(a)
+	w.checkUnknownKeepsProtection(a, e, requests)
 	w.playRouters(a)
 	if a.machine.Overruns() != overruns {
 		w.violate("%s does not come to rest after %T: %v: %s",
@@ -229,7 +243,7 @@ func (a *agent) step(e ha.Event) {
 	}
 	for _, r := range requests {
 		if x, ok := r.Action.(ha.AcquireKey); ok && x.Request.Takeover == nil {
-			w.snapshotStandbys(a)
+			w.recordElection(a)
 			w.checkOwnPosition(a)
 		}
 		w.checkOperatorIntent(a, r.Action)
@@ -345,7 +359,9 @@ func (a *agent) configure(r ha.Request, x ha.Configure) {
 		if adopted := names == a.n.server.SyncNames() && slices.Contains(a.n.manualSyncNames, names); !adopted {
 			a.n.agentSyncNames = names
 		}
-		a.n.server.SetSyncNames(names)
+		if a.n.server.SetSyncNames(names); a.n.w.managesStandbys(a.n) {
+			a.n.managedSyncNames = names
+		}
 	}
 	a.n.w.clock.After(time.Millisecond, func() { a.deliver(done) })
 }
@@ -364,7 +380,12 @@ func (a *agent) quit(x ha.Quit) {
 	if n.w.opts.Profile == scripted {
 		return // a story says when it starts again
 	}
-	n.w.clock.After(n.w.randDuration(time.Second, 20*time.Second), func() {
+	back := n.w.randDuration(time.Second, 20*time.Second)
+	if a.isExiting {
+		n.w.restartAgent(n, back)
+		return
+	}
+	n.w.clock.After(back, func() { // its supervisor does that, also in a hold
 		if n.agent == nil && !n.isRemoved {
 			n.startAgent()
 		}
@@ -393,6 +414,8 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 				return w.applyRefusal(op, fate)
 			})
 			ev := w.stripTanistFields(a, w.serveFromCache(a, a.lane.Do(context.Background(), r)))
+			a.hasReadStore = a.hasReadStore || fate == memory.Served
+			w.noteHolder(a, r)
 			w.checkRelease(a, ev)
 			w.recordEarlyExit(a, ev)
 			w.checkSyncKeyRestored(a, ev)
@@ -416,6 +439,16 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 		}
 		answer(once(r))
 	})
+}
+
+// noteHolder records who has the leader key after a request for it, whatever became of the reply.
+func (w *World) noteHolder(a *agent, r ha.Request) {
+	if _, ok := r.Action.(ha.AcquireKey); !ok {
+		return
+	}
+	if c, err := w.cluster(); err == nil && c.Leader != nil && c.Leader.Name == a.n.memberName {
+		w.lastHolder, w.lastAcquireAt = a.n, w.clock.Now
+	}
 }
 
 // checkStepsPerInstant detects decisions that loop without any time passing.

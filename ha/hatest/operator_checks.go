@@ -11,7 +11,8 @@ import (
 // checkOperatorIntent checks that an action respects the pauses, tags and schedules that operators
 // have set. It skips embedders' stories, whose rules may decide otherwise.
 func (w *World) checkOperatorIntent(a *agent, action ha.Action) {
-	if !w.hasProfile(Operators) && !w.isSynchronous() &&
+	hasOwnRules := w.opts.Rules != nil || w.opts.Profile == scripted
+	if hasOwnRules && !w.hasProfile(Operators) && !w.isSynchronous() &&
 		!w.hasProfile(Combined) && !w.hasProfile(StandbyCluster) {
 		return
 	}
@@ -40,20 +41,22 @@ func (w *World) checkOperatorIntent(a *agent, action ha.Action) {
 // it.
 func (w *World) checkPauseRespected(a *agent, t ha.RunTask) {
 	v := a.machine.View()
-	// A bootstrap that was under way is completed or undone (safety 9.1).
-	if v.Order != nil || a.hadOrder || v.Handover != nil || t.Why == ha.WhyFound {
-		return
-	}
 	changesServer := slices.Contains([]postgres.TaskKind{
 		postgres.TaskStart, postgres.TaskPromote, postgres.TaskRewind,
 		postgres.TaskClone, postgres.TaskWipe, postgres.TaskRecover,
 	}, t.Task.Kind)
 	stops := t.Task.Kind == postgres.TaskStop && t.Why != ha.WhyCrash
+	// A hand-over or a bootstrap that was under way is completed or undone (safety 9.1).
+	isAskedFor := v.Order != nil || a.hadOrder || v.Handover != nil || t.Why == ha.WhyFound
 	switch {
-	case (changesServer || stops) && !v.Pause.Since.IsZero() && v.Store.Cluster.Failover == nil:
-		w.violate("%s runs the task %s in maintenance mode", a.n.name, t.Task.Kind)
+	case (changesServer || stops) && !v.Pause.Since.IsZero():
+		if !(isAskedFor || v.Store.Cluster.Failover != nil) || !w.exempt(exemptWorkInMaintenance) {
+			w.violate("%s runs the task %s in maintenance mode", a.n.name, t.Task.Kind)
+		}
 	case changesServer && slices.Contains(v.Settings.PausedMembers, a.n.memberName) && v.Lease.State == ha.LeaseNone:
-		w.violate("%s is paused, and runs the task %s", a.n.name, t.Task.Kind)
+		if !isAskedFor || !w.exempt(exemptWorkInMaintenance) {
+			w.violate("%s is paused, and runs the task %s", a.n.name, t.Task.Kind)
+		}
 	}
 }
 

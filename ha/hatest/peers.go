@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
 // pollPeer requests the status of another node's agent, at the address in its member key.
@@ -16,21 +17,31 @@ func (w *World) pollPeer(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN)
 	name, host := m.Name, hostOf(m)
 	latency := w.randDuration(300*time.Microsecond, 5*time.Millisecond)
 	lost := w.isLossy && w.rng.IntN(40) == 0
+	last := a.polls[name]
+	last.isOpen = true
+	a.polls[name] = last
+	var log []pgmodel.Record
 	reply := func(answer ha.PeerAnswer) {
+		a.polls[name] = poll{at: w.clock.Now, answer: answer, log: log}
 		a.deliver(ha.PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: answer, LSN: lsn})
 	}
 	var request func()
 	request = func() {
-		to := w.node(host)
+		to := w.nodeAt(host)
+		if to == otherCluster {
+			reply(otherClusterReply(name))
+			return
+		}
 		if to == nil || to.agent == nil {
 			reply(ha.PeerAnswer{Name: name, Problem: "connection refused"})
 			return
 		}
-		if lost || a.n.cut[host] || to.cut[a.n.name] || w.clock.Now.Before(to.pausedUntil) {
+		if lost || a.n.cut[to.name] || to.cut[a.n.name] || w.clock.Now.Before(to.pausedUntil) {
 			w.clock.At(r.Deadline, func() { reply(ha.PeerAnswer{Name: name, Problem: "timeout"}) })
 			return
 		}
 		answer := to.statusReply()
+		answer.Name, log = name, to.server.Log()
 		// To reply, the peer observed its server, and so learns that it can connect again.
 		if to.agent.machine.View().Local.Obs.SQL == nil && answer.Position.LSN != 0 {
 			to.agent.deliver(ha.Commanded{Command: ha.Look{}})
@@ -42,6 +53,26 @@ func (w *World) pollPeer(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN)
 		w.clock.After(latency, func() { reply(answer) })
 	}
 	w.clock.After(latency, request)
+}
+
+// otherCluster stands for the primary of another cluster, at an address that was a member's.
+var otherCluster = &node{name: "another cluster"}
+
+func otherClusterReply(asked string) ha.PeerAnswer {
+	return ha.PeerAnswer{
+		Name: asked, Scope: "other", SelfName: asked, StartID: "other-1", SystemID: "7100000000000000001",
+		Reachable: true, Role: dcs.RolePrimary, State: dcs.StateRunning, Writable: true, Leads: true,
+		Position: postgres.Position{Timeline: 1, LSN: 0x3000000},
+	}
+}
+
+// nodeAt is the node that answers at the address of a host, or nil.
+func (w *World) nodeAt(host string) *node {
+	n := w.node(host)
+	if n != nil && n.addressHeir != nil {
+		return n.addressHeir
+	}
+	return n
 }
 
 // hostOf is the host of a member's address.
@@ -56,6 +87,8 @@ func (n *node) statusReply() (p ha.PeerAnswer) {
 	defer n.addPositionQuality(&p, o)
 	p = ha.PeerAnswer{
 		Name:      n.memberName,
+		Scope:     "sim",
+		SelfName:  n.memberName,
 		Reachable: true,
 		StartID:   fmt.Sprintf("%s-%d", n.name, n.agent.id),
 		Role:      dcs.RoleReplica,
@@ -66,6 +99,9 @@ func (n *node) statusReply() (p ha.PeerAnswer) {
 	p.Leaving, p.NoStore = !n.isPatroni && !v.Shutdown.IsZero(), !n.isPatroni && v.Store.Problem != ""
 	p.Leads = (v.Lease.State == ha.LeaseHeld || v.Lease.State == ha.LeasePromised) && v.Lease.Auth.Holds(n.agent.now())
 	p.FailsafeActive = p.Leads && v.Lease.Auth.ByFailsafe || n.agent.now().Before(v.Failsafe.Promise.Until)
+	if n.server.Faults.DiskFull {
+		p.Unfit = "its disk is full"
+	}
 	if o.Control != nil {
 		p.SystemID = o.Control.SystemID
 	}

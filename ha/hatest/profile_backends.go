@@ -48,8 +48,13 @@ func (w *World) killBackend(n *node) {
 // rejectAgentLogins makes the server reject the agent's logins, and only those, for d.
 func (w *World) rejectAgentLogins(n *node, d time.Duration) {
 	w.logf("%s lets its agent in no more for %s", n.name, d)
-	n.server.Refuse(true)
-	w.clock.After(d, func() { n.server.Refuse(false); n.lastFaultAt = w.clock.Now })
+	n.refuseAgent(true)
+	w.endFaultAfter(d, func() { n.refuseAgent(false); n.lastFaultAt = w.clock.Now })
+}
+
+func (n *node) refuseAgent(yes bool) {
+	n.refusesAgent = yes
+	n.server.Refuse(yes)
 }
 
 // maxWriteOutage is how long clients may wait for a writable server in the profile Backends.

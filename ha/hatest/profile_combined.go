@@ -61,14 +61,26 @@ func drawMix(seed uint64, config string) (mix []feature, _ string) {
 	for len(mix) < 2 {
 		mix = slices.DeleteFunc(features(), func(f feature) bool { return rng.IntN(f.oneIn) != 0 })
 	}
-	raw := editJSON([]byte(config), func(doc map[string]any) {
+	return mix, configOfMix(rng, mix, config)
+}
+
+// drawModes is drawMix for the profile lasting, which has the modes without their own faults.
+func drawModes(seed uint64, config string) (mix []feature, _ string) {
+	rng := rand.New(rand.NewPCG(seed, 0x6d_6978))
+	mix = slices.DeleteFunc(features(), func(f feature) bool {
+		return f.name != Synchronous && f.name != Failsafe || rng.IntN(5) < 2
+	})
+	return mix, configOfMix(rng, mix, config)
+}
+
+func configOfMix(rng *rand.Rand, mix []feature, config string) string {
+	return string(editJSON([]byte(config), func(doc map[string]any) {
 		for _, f := range mix {
 			if f.config != nil {
 				f.config(rng, doc)
 			}
 		}
-	})
-	return mix, string(raw)
+	}))
 }
 
 // hasProfile reports whether p is the run's profile, or a feature of its mix.
@@ -100,7 +112,7 @@ func (w *World) priorityFault(n *node) time.Duration {
 func (w *World) supervise() {
 	w.clock.After(5*time.Second, w.supervise)
 	w.setClusterRole()
-	if !w.faultsActive {
+	if !w.healedAt.IsZero() {
 		w.endMaintenance()
 		w.resumeMembers()
 	}

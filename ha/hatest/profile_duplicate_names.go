@@ -52,6 +52,13 @@ func (w *World) removeDuplicateNode() {
 	second.isRemoved = true
 }
 
+// hasFaultyNamesake reports whether both hosts with the same name run an agent, or both a server:
+// the member key and the WAL sender may then be the wrong one's.
+func (w *World) hasFaultyNamesake() bool {
+	one, other := w.nodes[0], w.nodes[len(w.nodes)-1]
+	return one.server.PID() != 0 && other.server.PID() != 0 || w.hasRunningNamesake(one) && one.agent != nil
+}
+
 // hasRunningNamesake reports whether another agent runs under the name of n.
 func (w *World) hasRunningNamesake(n *node) bool {
 	return slices.ContainsFunc(w.nodes, func(other *node) bool {

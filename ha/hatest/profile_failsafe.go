@@ -263,7 +263,7 @@ const minTTLForSlowReplies = 10 * time.Second
 // isReadyForFailsafe reports whether nothing has failed for so long that failsafe mode must work.
 func (w *World) isReadyForFailsafe(p *node) bool {
 	c, err := w.cluster()
-	if err != nil || w.storeDown || w.isLossy || w.storeRefuses {
+	if err != nil || w.storeDown || w.isLossy || w.storeRefuses || w.hold.openFaults > 0 {
 		return false
 	}
 	if c.Leader == nil || c.Leader.Name != p.name || len(c.Failsafe) != len(w.nodes) {
@@ -315,5 +315,6 @@ func (w *World) checkFailsafe(writable *node) {
 // fell into a clean outage. Then the store was not the only thing that failed.
 func (w *World) isOutageDisturbed() bool {
 	f := &w.failsafe
-	return w.hasProfile(Combined) && (f.disturbed || f.expectedPrimary.frozen || f.expectedPrimary.inMaintenance())
+	return w.hasProfile(Combined) && (f.disturbed || f.expectedPrimary.frozen || f.expectedPrimary.inMaintenance()) &&
+		w.exempt(exemptDisturbedOutage)
 }

@@ -42,16 +42,14 @@ func (w *World) freezeFault(n *node) time.Duration {
 		f.Checkpoint = w.randDuration(time.Second, 30*time.Second)
 		f.BeforeStop, f.LastCheckpoint = f.Checkpoint, f.Checkpoint
 		w.logf("%s checkpoints take %s", n.name, f.Checkpoint)
-		w.clock.After(w.randDuration(10*time.Second, 60*time.Second), func() {
-			f.Checkpoint, f.BeforeStop, f.LastCheckpoint = 0, 0, 0
-		})
+		w.endFaultAfter(w.randDuration(10*time.Second, 60*time.Second), func() { f.Checkpoint = 0; n.endSlowTasks() })
 		w.cutStore(n, w.randDuration(10*time.Second, 50*time.Second))
 	case 8, 9:
 		w.logf("%s postmaster killed", n.name)
 		n.crash()
 	case 10:
 		n.server.Faults.LatePromote = w.randDuration(time.Second, 60*time.Second)
-		w.clock.After(w.randDuration(20*time.Second, 60*time.Second), func() { n.server.Faults.LatePromote = 0 })
+		w.endFaultAfter(w.randDuration(20*time.Second, 60*time.Second), n.endSlowTasks)
 		w.requestHandover(n)
 	case 11:
 		if !n.isExemptFromFaults() {
@@ -122,7 +120,8 @@ func (n *node) isExemptFromFaults() bool {
 	if n.isUnguarded && n.server.PID() == 0 && !n.server.Orphaned() {
 		n.isUnguarded = false
 	}
-	return n.isUnguarded || n.writesUnderEndedSession() || n.isLeavingMaintenance()
+	return n.isUnguarded && n.w.exempt(exemptUnguarded) ||
+		n.writesUnderEndedSession() && n.w.exempt(exemptEndedSession) || n.isLeavingMaintenance()
 }
 
 // writesUnderEndedSession reports whether the node's server may still write under a session that
@@ -211,10 +210,10 @@ func (w *World) faultAtAction(a *agent, r ha.Request) {
 		w.restartAgent(n, w.randDuration(5*time.Second, 60*time.Second))
 		return
 	}
-	if !w.hasProfile(Freezes) || !w.faultsActive || n.isExemptFromFaults() || w.clock.Now.Before(n.pausedUntil) {
+	if !w.hasProfile(Freezes) || !w.faultsActive || w.clock.Now.Before(n.pausedUntil) {
 		return
 	}
-	if !isCriticalAction(r.Action) || w.rng.IntN(12) != 0 {
+	if !isCriticalAction(r.Action) || w.rng.IntN(12) != 0 || n.isExemptFromFaults() {
 		return
 	}
 	n.lastFaultAt = w.clock.Now

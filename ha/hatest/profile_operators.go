@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 )
 
@@ -17,8 +16,7 @@ import (
 // cascades, pause single members, and switch maintenance mode on and off. All of it comes at bad
 // moments: while one order is carried out the next is given, or something fails.
 //
-// They resume as tanistctl does: not while a server accepts writes whose agent has not confirmed
-// the pause (safety 9.4).
+// They resume by the check of tanistctl (safety 9.4).
 const Operators Profile = "operators"
 
 // operatorsFault plays one such operation, or an ordinary fault. Half of the time the next one
@@ -157,8 +155,8 @@ func (w *World) promoteByHand(n *node) {
 }
 
 // mayBothWrite reports whether two servers may take writes: an operator has promoted one of them by
-// hand, and only one does so under the leader key.
-func mayBothWrite(x, y *node) bool {
+// hand, only one does so under the leader key, and the agents could not yet stop the other.
+func (w *World) mayBothWrite(x, y *node) bool {
 	leads := func(n *node) bool {
 		if n.agent == nil {
 			return false
@@ -166,36 +164,12 @@ func mayBothWrite(x, y *node) bool {
 		v := n.agent.machine.View()
 		return v.Lease.State == ha.LeaseHeld && v.Lease.Auth.Holds(n.agent.now())
 	}
-	return (x.hasRivalPrimary || y.hasRivalPrimary) && !(leads(x) && leads(y))
-}
-
-// endMaintenance ends maintenance mode as soon as that is safe: either no server is writable, or
-// the last leader has confirmed the pause and will learn of its end.
-func (w *World) endMaintenance() {
-	c, err := w.cluster()
-	if err != nil || c.Config == nil || !w.configHasPause(c.Config.Raw) {
-		return
+	if w.settings().Paused || !w.reachesStore(x) || !w.reachesStore(y) {
+		w.rivalsUnmanagedAt = w.clock.Now
 	}
-	unaware := func(p *node) bool { return p.mayWrite() && (!confirmsPause(c, p.memberName) || !w.reachesStore(p)) }
-	if slices.ContainsFunc(w.nodes, unaware) {
-		w.clock.After(time.Second, w.endMaintenance)
-		return
-	}
-	if w.hasProfile(Combined) && w.rng.IntN(2) == 0 { // as Patroni's tools do: the end time stays
-		w.patchConfig(func(doc map[string]any) { delete(doc, "pause") })
-		return
-	}
-	w.patchConfig(removePause)
-}
-
-// mayWrite reports whether the server of n takes writes, or will when its host resumes.
-func (n *node) mayWrite() bool {
-	return n.server.Writable() ||
-		n.frozen && (n.server.Orphaned() || n.server.PID() != 0 && !n.server.Observe().Standby)
-}
-
-func confirmsPause(c dcs.Cluster, name string) bool {
-	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name && m.Data.Pause })
+	isRecent := w.clock.Now.Sub(w.rivalsUnmanagedAt) < w.longestTTL
+	return (x.hasRivalPrimary || y.hasRivalPrimary) && !(leads(x) && leads(y)) && isRecent &&
+		w.exempt(exemptSecondPrimary)
 }
 
 // reachesStore reports whether the agent of n runs and reliably reaches the store.
@@ -216,11 +190,8 @@ func (n *node) isLeavingMaintenance() bool {
 	if !n.server.Writable() || n.agent == nil || n.agent.machine.View().Pause.Ended.IsZero() && !n.inMaintenance() {
 		return false
 	}
-	c, err := w.cluster()
-	if err != nil || c.Config == nil || w.configHasPause(c.Config.Raw) {
-		return false
-	}
-	return !slices.ContainsFunc(n.guards, func(g *guard) bool { return !g.dead && g.armed && g.isTargetAlive() })
+	isGuarded := slices.ContainsFunc(n.guards, func(g *guard) bool { return !g.dead && g.armed && g.isTargetAlive() })
+	return !w.settings().Paused && !isGuarded && w.exempt(exemptResuming)
 }
 
 // configHasPause reports whether a dynamic configuration asks for maintenance mode.

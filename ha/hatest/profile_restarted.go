@@ -39,7 +39,7 @@ func (w *World) restartedFault(ahead *node) time.Duration {
 		}
 		leader.killHost()
 		w.restartAgent(leader, 90*time.Second)
-		w.restartedStandby = &standbySnapshot{ahead.name, ahead.server.Log()}
+		w.restartedStandby = &standbySnapshot{name: ahead.name, log: ahead.server.Log()}
 		if lagsInReplay {
 			w.clock.After(time.Minute, func() { w.checkElectedDespiteReplayLag(ahead) })
 			return
@@ -77,11 +77,11 @@ func (w *World) checkElectedDespiteReplayLag(ahead *node) {
 // standby.
 func (w *World) checkHasRestartedRows(n *node) {
 	e := w.restartedStandby
-	if w.restartedStandby = nil; e == nil || w.isIneligible(e.name) {
+	if w.restartedStandby = nil; e == nil {
 		return
 	}
 	for _, r := range e.log {
-		if r.Row > 0 && !n.server.Has(r) {
+		if r.Row > 0 && !n.server.Has(r) && !w.isIneligible(e.name) {
 			w.violate("%s was promoted and lacks row %d, which %s has had since before its restart",
 				n.name, r.Row, e.name)
 			return
@@ -93,5 +93,5 @@ func (w *World) checkHasRestartedRows(n *node) {
 // watchdog. Nobody waits for its WAL then (C7).
 func (w *World) isIneligible(name string) bool {
 	a := w.node(name).agent
-	return w.syncKey() == nil && a != nil && a.machine.View().StandsAside(a.now())
+	return w.syncKey() == nil && a != nil && a.machine.View().StandsAside(a.now()) && w.exempt(exemptMayNotLead)
 }

@@ -123,7 +123,8 @@ func (w *World) checkStaysStandby(a *agent, t postgres.Task) {
 // checkStandbyEnd is checkEnd for a standby cluster.
 func (w *World) checkStandbyEnd() {
 	if !slices.ContainsFunc(w.nodes, (*node).mayStart) {
-		w.needsOperator = "no member of the standby cluster can start, as all have left the source's timelines"
+		w.leaveToOperator(exemptStrayTimelines,
+			"no member of the standby cluster can start, as all have left the source's timelines")
 		return
 	}
 	c, err := w.cluster()
@@ -137,8 +138,7 @@ func (w *World) checkStandbyEnd() {
 		if n == leader {
 			up = source
 		}
-		if !n.needsReinit(up) && !n.copiedLostBranch(leader) &&
-			(!n.server.StreamsFrom(up) || !w.hasSettledWAL(n.server, source)) {
+		if (!n.server.StreamsFrom(up) || !w.hasSettledWAL(n.server, source)) && !w.awaitsReinit(n, up, leader) {
 			w.violate("%s does not follow the source three minutes after the last fault: %s", n.name, w.describeNodes())
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
@@ -186,105 +185,6 @@ func (n *node) usesManualSyncNames() bool {
 	return slices.Contains(n.manualSyncNames, names)
 }
 
-// waitingCommit is a commit whose client waits for the acknowledgement.
-type waitingCommit struct {
-	row  int
-	end  postgres.LSN
-	node *node
-	pid  int // of the postmaster
-	at   time.Time
-}
-
-func (w *World) addWaitingCommit(n *node, row int) {
-	if w.isSynchronous() {
-		commit := waitingCommit{row, n.server.Position().LSN, n, n.server.PID(), w.clock.Now}
-		w.waitingCommits = append(w.waitingCommits, commit)
-	}
-}
-
-// observe is what the agent sees of its server. The world knows whether commits wait there.
-func (n *node) observe() postgres.Observation {
-	o := n.server.Observe()
-	if o.SQL != nil {
-		o.SQL.CommitsWait = slices.ContainsFunc(n.w.waitingCommits, func(x waitingCommit) bool { return x.node == n })
-	}
-	return o
-}
-
-// acknowledgeCommits acknowledges the commits that have reached enough standbys. Without /sync
-// nothing is guaranteed, not even for rows that were acknowledged before.
-func (w *World) acknowledgeCommits() {
-	if !w.isSynchronous() {
-		return
-	}
-	key := w.syncKey()
-	if w.isOutdated(key) {
-		key = nil
-	}
-	if key == nil || w.guaranteedRows == nil || w.followsSource() {
-		w.guaranteedRows, w.unprotectedRows = map[int]bool{}, map[int]*node{}
-	}
-	promised := synchronous.KeyOf(key).Copies()
-	for row, by := range w.unprotectedRows {
-		// nobody else is elected from now on
-		if promised <= 0 && key != nil && key.Leader == by.memberName && by.server.Writable() {
-			w.guaranteedRows[row] = true
-			delete(w.unprotectedRows, row)
-		}
-	}
-	w.waitingCommits = slices.DeleteFunc(w.waitingCommits, func(x waitingCommit) bool {
-		switch s := x.node.server; {
-		case s.PID() != x.pid || !s.Writable():
-			return true // its client is disconnected
-		case !s.Acknowledges(x.end):
-			return false
-		}
-		switch {
-		case key == nil || w.isOnContestedBranch(x.node, key):
-		case x.node.usesManualSyncNames() && promised > 0:
-			w.unprotectedRows[x.row] = x.node
-		default:
-			w.guaranteedRows[x.row] = true
-		}
-		return true
-	})
-}
-
-// syncKey is /sync. It is needed for each commit, so it is read only after it has changed.
-func (w *World) syncKey() *dcs.Sync {
-	if !w.syncCached {
-		c, err := w.cluster()
-		w.sync, w.syncCached = c.Sync, err == nil
-	}
-	return w.sync
-}
-
-// checkGuaranteedRows checks that a promoted server has every row that was acknowledged.
-func (w *World) checkGuaranteedRows(n *node) {
-	clear(w.unprotectedRows)
-	if len(w.guaranteedRows) == 0 {
-		return
-	}
-	here := map[int]bool{}
-	for _, r := range n.server.Log() {
-		here[r.Row] = true
-	}
-	c, err := w.cluster()
-	isManualFailover := err == nil && c.Failover != nil && c.Failover.Leader == ""
-	forced := n.hasRivalPrimary || w.clock.Now.Before(w.manualFailoverUntil) || isManualFailover
-	for _, row := range slices.Sorted(maps.Keys(w.guaranteedRows)) {
-		if here[row] {
-			continue
-		}
-		if !forced {
-			w.violate("%s was promoted and lacks row %d, which %s had acknowledged %.1f s ago; /sync is %+v",
-				n.name, row, w.rows[row-1].node.name, w.clock.Now.Sub(w.rows[row-1].at).Seconds(), c.Sync)
-			return
-		}
-		delete(w.guaranteedRows, row)
-	}
-}
-
 // checkSyncKeyRestored checks that a leader that releases the key before its promotion leaves /sync
 // as it found it. Otherwise the other candidates could no longer lead.
 func (w *World) checkSyncKeyRestored(a *agent, e ha.Event) {
@@ -317,17 +217,8 @@ func (w *World) checkSyncKeyRestored(a *agent, e ha.Event) {
 	}
 }
 
-// checkNoCommitWaits checks that commits are acknowledged again once the faults are over. It skips
-// a single member, which has no standby.
-func (w *World) checkNoCommitWaits() {
-	if len(w.nodes) > 1 && len(w.waitingCommits) > 0 && w.clock.Now.Sub(w.waitingCommits[0].at) > time.Minute {
-		oldest := w.waitingCommits[0]
-		w.violate("a commit on %s has waited for %.0f s, with the faults over: %s",
-			oldest.node.name, w.clock.Now.Sub(oldest.at).Seconds(), w.describeNodes())
-	}
-}
-
 // isSynchronous reports whether commits may wait for standbys in this run.
 func (w *World) isSynchronous() bool {
-	return w.hasProfile(Synchronous) || w.opts.Profile == routed && strings.Contains(w.opts.Config, "synchronous_mode")
+	return w.hasProfile(Synchronous) ||
+		w.opts.Profile != scripted && strings.Contains(w.opts.Config, "synchronous_mode")
 }

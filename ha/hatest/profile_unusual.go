@@ -41,7 +41,7 @@ func (w *World) unusualFault(n *node) {
 	case 8:
 		n.server.Faults.Slow = w.randDuration(time.Second, 40*time.Second)
 		w.logf("%s is slow by %s", n.name, n.server.Faults.Slow)
-		w.clock.After(w.randDuration(time.Second, 60*time.Second), func() { n.server.Faults.Slow = 0 })
+		w.endFaultAfter(w.randDuration(time.Second, 60*time.Second), n.endSlowTasks)
 		n.server.Kill()
 	case 9:
 		w.toggleNoFailover(n)
@@ -68,6 +68,9 @@ func (w *World) changeUpstream(n *node) {
 
 // reload makes the node's own settings known to its agent.
 func (n *node) reload() {
+	if n.agent != nil && n.agent.machine.View().Settings.Tags.NoFailover {
+		n.taggedUntil = n.w.clock.Now
+	}
 	if n.agent != nil {
 		n.agent.deliver(ha.SettingsChanged{Settings: n.withLocalSettings(n.agent.machine.View().Settings)})
 	}
@@ -97,6 +100,7 @@ func (w *World) setTTL(ttl int) {
 // others know that it runs.
 func (w *World) corruptKey() {
 	w.markAllFaulted()
+	w.storeLostAt = w.clock.Now
 	if w.rng.IntN(2) == 0 {
 		key := []string{
 			"leader", "initialize", "config", "status", "history",

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,12 +17,22 @@ type runStats struct {
 	Seeds, Unfinished               uint64
 	Steps, Rows, Fenced, Violations int
 	Rules                           histogram
+	Exemptions                      exemptionCounts
 }
 
 func (x *runStats) add(y runStats) {
 	x.Seeds, x.Unfinished, x.Violations = x.Seeds+y.Seeds, x.Unfinished+y.Unfinished, x.Violations+y.Violations
 	x.Steps, x.Rows, x.Fenced = x.Steps+y.Steps, x.Rows+y.Rows, x.Fenced+y.Fenced
 	x.Rules.add(y.Rules)
+	x.Exemptions.add(y.Exemptions)
+}
+
+func newRunStats() runStats { return runStats{Rules: histogram{}, Exemptions: exemptionCounts{}} }
+
+// print lists the rules that fired, and the exemptions that were needed.
+func (x *runStats) print(w io.Writer) {
+	x.Rules.print(w)
+	x.Exemptions.print(w, x.Seeds)
 }
 
 // progressFile has the parts that passed, one a line, so that a long run can be interrupted.
@@ -95,9 +106,9 @@ func TestSecondRunSkipsPassedParts(t *testing.T) {
 		for part, violations := range map[string]int{"good": 0, "bad": 1} {
 			x, err := r.playUnlessPassed(part, func() runStats {
 				played++
-				return runStats{Seeds: 7, Violations: violations}
+				return runStats{Seeds: 7, Violations: violations, Exemptions: exemptionCounts{exemptReinit: 2}}
 			})
-			if err != nil || x.Seeds != 7 || x.Violations != violations {
+			if err != nil || x.Seeds != 7 || x.Violations != violations || x.Exemptions[exemptReinit] != 2 {
 				t.Fatalf("part %s: %+v, %v", part, x, err)
 			}
 		}

@@ -73,6 +73,8 @@ type Result struct {
 	Steps, Ops, Fenced int
 	Resets             int // of machines, by their watchdogs
 	Rows               int
+
+	exemptions map[exemption]bool // that the history has needed
 }
 
 // setDefaults fills in the options that are zero.
@@ -121,6 +123,9 @@ func (o *Options) setDefaults() {
 		if o.Profile == Everything && o.Seed/uint64(len(configs))%3 == 2 {
 			o.Config = strings.Replace(o.Config, "}", `,"failsafe_mode":true}`, 1)
 		}
+		if o.Seed%5 == 3 && o.Profile != Planned { // some seconds of writes; by default it is half an hour's
+			o.Config = strings.Replace(o.Config, "}", `,"maximum_lag_on_failover":4000}`, 1)
+		}
 	}
 }
 
@@ -131,6 +136,8 @@ func Run(o Options) Result {
 	switch o.Profile {
 	case Combined:
 		mix, o.Config = drawMix(o.Seed, o.Config)
+	case lasting:
+		mix, o.Config = drawModes(o.Seed, o.Config)
 	case StandbyCluster:
 		o.Config = string(editJSON([]byte(o.Config), followSource))
 	}
@@ -154,6 +161,7 @@ func Run(o Options) Result {
 		Fenced:      w.guardsFired,
 		Resets:      w.resets,
 		Rows:        len(w.rows),
+		exemptions:  w.exempted,
 	}
 }
 
@@ -166,7 +174,7 @@ func (o *Options) defaultNodes() int {
 	switch o.Profile {
 	case Namesakes:
 		return 4
-	case Operators, Synchronous, Mixed, Combined:
+	case Operators, Synchronous, Mixed, Combined, lasting:
 		// The length is a prime, so that each size meets each configuration.
 		sizes := [29]int{3, 3, 2, 3, 4, 3, 2, 5, 3, 2, 3, 3, 2, 6, 3, 2, 3, 4, 3, 2, 3, 3, 2, 7, 3, 2, 3, 2, 3}
 		return sizes[o.Seed%uint64(len(sizes))]
@@ -195,11 +203,18 @@ func (w *World) play() {
 		first /= 10
 	}
 	w.clock.After(first, w.nextFault)
+	w.scheduleHold()
+	if w.harmAllowed() == damages {
+		w.takeCopies()
+	}
 	w.runUntil(end)
+	for w.hold.isOn && w.violation == "" && w.needsOperator == "" {
+		w.runUntil(w.clock.Now.Add(time.Second))
+	}
 	w.faultsActive = false
 	w.endFaults()
 	w.loseAllCopies()
-	w.runUntil(end.Add(w.opts.Calm))
+	w.runUntil(w.calmAt.Add(w.opts.Calm))
 	if w.violation == "" && w.needsOperator == "" {
 		w.checkEnd()
 	}

@@ -23,23 +23,22 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
+	sum := newRunStats()
 	if *profileFlag != "" {
-		p := Profile(strings.TrimPrefix(*profileFlag, "everything"))
-		playProfile(t, p, *firstFlag, seedCount()).print(os.Stdout)
-		return
+		sum.add(playProfile(t, Profile(strings.TrimPrefix(*profileFlag, "everything")), *firstFlag, seedCount()))
+	} else {
+		for _, p := range profiles {
+			sum.add(playProfile(t, p, *firstFlag, seedsForProfile(p)))
+		}
 	}
-	rules := histogram{}
-	for _, p := range profiles {
-		rules.add(playProfile(t, p, *firstFlag, seedsForProfile(p)))
-	}
-	rules.print(os.Stdout)
+	sum.print(os.Stdout)
 }
 
 // profiles are all that are played.
 var profiles = []Profile{
 	Combined, StandbyCluster, Everything, Planned, Founding, Odd, Late, Branches, Stuck, Lingering, Freezes,
 	Failsafe, Watched, Wiped, Terms, Touches, Stale, Elections, Cached, Namesakes, Resized, Backends,
-	Operators, Synchronous, Mixed, restarted, routed,
+	Operators, Synchronous, Mixed, restarted, routed, lasting,
 }
 
 // seedsForProfile is how many seeds a profile gets. Combined and StandbyCluster have the ordinary
@@ -58,10 +57,10 @@ func seedsForProfile(p Profile) uint64 {
 const partSize = 50
 
 // playProfile runs n seeds of a profile in parts, fails for each violation, and says what was run.
-func playProfile(t *testing.T, p Profile, first, n uint64) histogram {
+func playProfile(t *testing.T, p Profile, first, n uint64) runStats {
 	t.Helper()
 	name := "profile " + cmp.Or(string(p), "everything")
-	sum, start := runStats{Rules: histogram{}}, time.Now()
+	sum, start := newRunStats(), time.Now()
 	for from := first; from < first+n && sum.Violations < 10; from += partSize {
 		size := min(partSize, first+n-from)
 		sum.add(playUnlessPassed(t, fmt.Sprintf("%s, %d seeds from %d", name, size, from), func() runStats {
@@ -73,14 +72,17 @@ func playProfile(t *testing.T, p Profile, first, n uint64) histogram {
 	}
 	fmt.Printf("%s: %d seeds from %d, %d steps, %d rows acknowledged, fenced %d times, %d violations, %.1f s\n",
 		name, sum.Seeds, first, sum.Steps, sum.Rows, sum.Fenced, sum.Violations, time.Since(start).Seconds())
-	return sum.Rules
+	return sum
 }
 
 func playPart(t *testing.T, name string, p Profile, first, n uint64) runStats {
 	t.Helper()
-	part := runStats{Rules: histogram{}}
+	part := newRunStats()
 	runSeeds(first, n, func(uint64) Options { return Options{Profile: p} }, func(seed uint64, r Result) bool {
 		part.add(runStats{Seeds: 1, Steps: r.Steps, Rows: r.Rows, Fenced: r.Fenced, Rules: r.Rules})
+		for e := range r.exemptions {
+			part.Exemptions[e]++
+		}
 		if r.NeedsPerson != "" {
 			fmt.Printf("%s: seed %d ends with work for an operator: %s\n", name, seed, r.NeedsPerson)
 			part.Unfinished++

@@ -58,8 +58,7 @@ func (s *source) write() {
 	s.standby.server.Receive()
 	s.primary.server.Receive() // it is a standby while the simulated cluster is demoted
 	if w := s.w; s.primary.server.Writable() {
-		w.rows = append(w.rows, ackedRow{row: len(w.rows) + 1, at: w.clock.Now})
-		s.primary.server.Write(len(w.rows))
+		w.rows[w.writeRow(s.primary.server, nil)-1].ackedAt = w.clock.Now
 	}
 }
 
@@ -78,7 +77,7 @@ func (s *source) cutOff(n *node) {
 	d := s.w.randDuration(time.Second, 50*time.Second)
 	s.w.logf("%s cut off from the source for %s", n.name, d)
 	n.cut[sourceHost] = true
-	s.w.clock.After(d, func() { n.cut[sourceHost] = false })
+	s.w.endFaultAfter(d, func() { n.cut[sourceHost] = false })
 }
 
 // failOver promotes the standby. The simulated cluster may have a row that is lost by that.

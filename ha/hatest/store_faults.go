@@ -58,7 +58,7 @@ func (w *World) wipeStore() {
 	if w.clock.Now.Before(w.wipedAt.Add(w.randDuration(30*time.Second, 3*time.Minute))) {
 		return
 	}
-	w.wipedAt = w.clock.Now
+	w.wipedAt, w.storeLostAt = w.clock.Now, w.clock.Now
 	w.logf("the store is wiped")
 	w.markAllFaulted()
 	w.store.Wipe()
@@ -71,6 +71,7 @@ func (w *World) backupOrRestore() {
 	for _, n := range w.nodes {
 		if !w.isEstablished || n.agent == nil || !n.agent.machine.View().Store.Known ||
 			w.clock.Now.Before(n.pausedUntil) {
+			w.exempt(exemptNewAgents)
 			return
 		}
 	}
@@ -82,7 +83,7 @@ func (w *World) backupOrRestore() {
 	w.markAllFaulted()
 	before := synchronous.KeyOf(w.syncKey())
 	w.store.Restore(w.backup)
-	w.backedUp, w.syncCached = false, false
+	w.backedUp, w.syncCached, w.settingsCache, w.storeLostAt = false, false, nil, w.clock.Now
 	if key := w.syncKey(); !before.Equal(synchronous.KeyOf(key)) {
 		w.outdatedSync = key
 	}
@@ -271,4 +272,5 @@ type storeFaultState struct {
 
 	outdatedSync *dcs.Sync // see isOutdated
 	wipedAt      time.Time // last time
+	storeLostAt  time.Time // when the store last lost keys, or went back to earlier ones
 }

@@ -278,10 +278,12 @@ func storyStore(s *Story, w *wordScanner) string {
 	case "down", "up":
 		s.w.storeDown = x == "down"
 	case "wipe":
+		s.w.storeLostAt = s.w.clock.Now
 		s.w.store.Wipe()
 	case "backup":
 		s.w.backup = s.w.store.Backup()
 	case "restore":
+		s.w.storeLostAt = s.w.clock.Now
 		s.w.store.Restore(s.w.backup)
 	default:
 		w.failUnknownWord(x)
@@ -307,9 +309,7 @@ func (s *Story) putFailover(f dcs.Failover) {
 	if c, err := s.w.cluster(); err == nil && c.Failover != nil {
 		prev = c.Failover.Version
 	}
-	if f.Leader == "" {
-		s.w.manualFailoverUntil = s.w.clock.Now.Add(time.Minute)
-	}
+	s.w.noteFailoverRequest(f)
 	_ = s.w.admin.PutFailover(context.Background(), prev, f)
 }
 

@@ -25,9 +25,9 @@ func TestSwitchoverToAsynchronousStandby(t *testing.T) {
 					s := beginSwitchover(t, mode)
 					s.play(step)
 					s.mustDo("kill "+what+" a", "advance 22s") // the ttl, and a moment
-					if s.writableName() == "" || s.w.violation != "" || len(s.w.guaranteedRows) == 0 {
+					if s.writableName() == "" || s.w.violation != "" || len(s.w.commits) == 0 {
 						t.Fatalf("%s killed at step %d: %q takes writes, %d rows were acknowledged; %s\n%s",
-							what, step, s.writableName(), len(s.w.guaranteedRows), s.w.violation,
+							what, step, s.writableName(), len(s.w.commits), s.w.violation,
 							lastLines(s.w.log.String()))
 					}
 				}

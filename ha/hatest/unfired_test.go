@@ -20,10 +20,10 @@ func TestUnfiredRules(t *testing.T) {
 	if seedCount() < coverageSeeds {
 		return
 	}
-	rules := playProfile(t, Combined, 1, coverageSeeds-partSize*uint64(len(profiles)-1))
+	rules := playProfile(t, Combined, 1, coverageSeeds-partSize*uint64(len(profiles)-1)).Rules
 	for _, p := range profiles {
 		if p != Combined {
-			rules.add(playProfile(t, p, 1, partSize))
+			rules.add(playProfile(t, p, 1, partSize).Rules)
 		}
 	}
 	for _, id := range ha.StandardRules().IDs() {

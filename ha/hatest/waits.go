@@ -1,9 +1,6 @@
 package hatest
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 // waitSlack is how far a wait may exceed its announced deadline: the node has to wake up, and an
 // observation or a poll may be in progress. A rule that decides again within that time still waits
@@ -57,7 +54,7 @@ func (w *World) checkAllIdle() {
 		if a == nil || w.clock.Now.Sub(a.lastIdleAt) < finalIdleWindow {
 			continue
 		}
-		if d := a.machine.Brief().Reason; !strings.Contains(d.Text, "tanistctl reinit") {
+		if d := a.machine.Brief().Reason; !n.isLeftToOperator {
 			w.violate("%s still waits three minutes after the last fault: %s: %s", n.name, d.Rule, d.Text)
 		}
 	}

@@ -202,7 +202,7 @@ func (d *watchdog) reset() {
 	n, w := d.n, d.n.w
 	w.logf("%s watchdog resets the machine", n.name)
 	w.resets++
-	if !d.isResetJustified() {
+	if !d.isResetJustified() || !w.exempt(exemptWatchdogReset) {
 		w.violate("the watchdog resets the machine of %s although nothing is wrong with it: %s",
 			n.name, w.describeNodes())
 	}
@@ -302,6 +302,13 @@ func (w *World) freezeAtPromotion(n *node) {
 	if w.opts.Profile == Watched && n.watchdog.rng.IntN(4) == 0 {
 		w.clock.After(time.Duration(n.watchdog.rng.IntN(5000))*time.Microsecond, func() { w.freezeAgentAndGuards(n) })
 	}
+}
+
+// isRequiredAndUnfit reports whether the node may not lead, as its device does not work or cannot
+// fire within the ttl.
+func (d *watchdog) isRequiredAndUnfit() bool {
+	isTooSlow := d.settings.SafetyMargin > 0 && d.n.w.settings().TTL <= 2*d.settings.SafetyMargin
+	return d.settings.Mode == ha.WatchdogRequired && (d.broken || d.failsIO || isTooSlow)
 }
 
 // repair makes all devices work, and the settings leave them time with any ttl.

@@ -35,26 +35,29 @@ type World struct {
 	source        *source   // of a standby cluster; nil if none
 
 	storeFaultState
-	config              []byte
-	servers             pgmodel.Set
-	storeDown           bool
-	storeRefuses        bool      // the store refuses every request
-	storeReadOnly       bool      // the store has no room, and refuses every write
-	faultsActive        bool      // faults happen now
-	healedAt            time.Time // when the faults ended; zero before that
-	isLossy             bool      // single messages are lost and late
-	guardCount          int       // guard processes started so far
-	agentCount          int
-	rows                []ackedRow // acknowledged rows, in order
-	manualFailoverUntil time.Time  // a failover by an operator may lose rows until then
-	failsafe            failsafeWorld
-	sync                *dcs.Sync // see syncKey
-	syncCached          bool
-	waitingCommits      []waitingCommit // that wait for a synchronous standby
-	guaranteedRows      map[int]bool    // rows that were acknowledged, and that no election may lose
-	// unprotectedRows were acknowledged while an operator had removed synchronous_standby_names and
-	// /sync still promised more copies.
-	unprotectedRows map[int]*node
+	config        []byte
+	lastConfig    []byte // the last valid one in the store
+	servers       pgmodel.Set
+	storeDown     bool
+	storeRefuses  bool      // the store refuses every request
+	storeReadOnly bool      // the store has no room, and refuses every write
+	faultsActive  bool      // faults happen now
+	healedAt      time.Time // when the faults ended; zero before that
+	calmAt        time.Time // when the slow work that they have left is over, too
+	isLossy       bool      // single messages are lost and late
+	guardCount    int       // guard processes started so far
+	agentCount    int
+	failsafe      failsafeWorld
+	sync          *dcs.Sync // see syncKey
+	syncCached    bool
+	settingsCache *ha.Settings // see settings
+
+	clients
+	leadership
+	hold         hold
+	exempted     map[exemption]bool
+	baseBackup   *pgmodel.Copy // the last one; nil if none
+	replacedDisk *node         // its data were replaced, and have not caught up; nil if none
 
 	steps, storeOps, guardsFired int
 	resets                       int
@@ -65,18 +68,22 @@ type World struct {
 	ruleCounts                   map[ha.RuleID]uint64
 	log                          strings.Builder
 	manualPromotions             []manualPromotion
+	rivalsUnmanagedAt            time.Time // see mayBothWrite
 	needsOperator                string
 	violation                    string
 	lastWritableAt               time.Time // when a server was last writable; see checkWriteOutage
 }
 
-// ackedRow is a row that a server acknowledged.
-type ackedRow struct {
-	row  int
-	at   time.Time
-	node *node // nil for the source of a standby cluster
-
-	leftBehind bool // it was lost as C7 allows
+// leadership is what the world knows of the last leader.
+type leadership struct {
+	lastHolder    *node // of the leader key; nil if none
+	lastAcquireAt time.Time
+	// The WAL of the last primary, as far as it reached.
+	leaderEnd     postgres.Position
+	leaderHistory postgres.History
+	unpublishedAt time.Time // when a primary last wrote whose position could not be published
+	// The largest that any configuration of the history has had.
+	longestTTL, longestLoopWait time.Duration
 }
 
 // epoch is when every simulated history begins.
@@ -84,11 +91,12 @@ var epoch = simclock.Epoch
 
 func newWorld(o Options) *World {
 	w := &World{opts: o, rng: rand.New(rand.NewPCG(o.Seed, 0x7461_6e69_7374)), ruleCounts: map[ha.RuleID]uint64{}}
-	w.clock.Now = epoch
+	w.clock.Now, w.exempted = epoch, map[exemption]bool{}
 	w.servers = pgmodel.Set{MaxConnections: 100, Unswept: o.Mutant.Guard == NoSweep, Broken: w.violate}
-	w.config = []byte(o.Config)
+	w.config, w.lastConfig = []byte(o.Config), []byte(o.Config)
 	w.store = memory.New(w.storeOptions())
 	w.admin = dcs.NewClient(w.store.Backend(), dcs.Options{Scope: "sim"})
+	w.settings()
 	for i := range o.Nodes {
 		n := &node{w: w, name: string(rune('a' + i)), cut: map[string]bool{}}
 		n.memberName, n.isPatroni = n.name, o.Profile == Mixed && i%2 == 1
@@ -153,6 +161,21 @@ func (w *World) parseSettings(raw []byte) (ha.Settings, error) {
 	}, nil
 }
 
+// settings are those of the store, or the last that it had.
+func (w *World) settings() ha.Settings {
+	if w.settingsCache == nil {
+		if c, err := w.cluster(); err == nil && c.Config != nil {
+			if _, err := w.parseSettings(c.Config.Raw); err == nil {
+				w.lastConfig = c.Config.Raw
+			}
+		}
+		s, _ := w.parseSettings(w.lastConfig) // it was parsed before
+		w.settingsCache = &s
+		w.longestTTL, w.longestLoopWait = max(w.longestTTL, s.TTL), max(w.longestLoopWait, s.LoopWait)
+	}
+	return *w.settingsCache
+}
+
 func (w *World) node(name string) *node {
 	for _, n := range w.nodes {
 		if n.name == name {
@@ -172,6 +195,10 @@ func (w *World) logf(format string, args ...any) {
 func (w *World) onStoreChange(hint dcs.Hint) {
 	hint.Key = strings.TrimPrefix(hint.Key, w.admin.Prefix())
 	w.syncCached = w.syncCached && hint.Key != "sync" && hint.Key != ""
+	if hint.Key == "config" || hint.Key == "" {
+		w.settingsCache = nil
+		w.clock.After(0, func() { w.settings() })
+	}
 	member := hint.Put && strings.HasPrefix(hint.Key, "members/")
 	for _, n := range w.nodes {
 		a := n.agent
@@ -234,23 +261,6 @@ func (w *World) replicate(n *node) {
 // randDuration draws a duration between lo and hi, inclusive.
 func (w *World) randDuration(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(w.rng.Int64N(int64(hi-lo)+1))
-}
-
-// writeRows lets a client commit a row on every server that takes it.
-func (w *World) writeRows() {
-	for _, n := range w.nodes {
-		if n.server.Writable() {
-			row := len(w.rows) + 1
-			n.server.Write(row)
-			w.rows = append(w.rows, ackedRow{row: row, at: w.clock.Now, node: n})
-			w.addWaitingCommit(n, row)
-		}
-	}
-	if w.source != nil {
-		w.source.write()
-	}
-	w.acknowledgeCommits()
-	w.clock.After(w.randDuration(20*time.Millisecond, 300*time.Millisecond), w.writeRows)
 }
 
 // saveAgentState keeps the counts and the dynamic configuration of an agent that ends.

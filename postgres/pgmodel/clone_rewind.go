@@ -28,7 +28,7 @@ func (s *Server) wipe() {
 
 // clone copies the upstream's data.
 func (s *Server) clone(up *Server) error {
-	if !up.acceptsConnections() || up.closed {
+	if !up.acceptsConnections() || up.closed || up.Faults.RefusesSessions {
 		return fmt.Errorf("clone from %s: connection refused", up.host.Name())
 	}
 	if up.inRecovery {

@@ -34,8 +34,17 @@ type Faults struct {
 	HungClient bool
 	Backlog    time.Duration // what the archiver still has to do when the server has shut down
 	// HungArchive is a restore_command that does not return. It holds up the start of a standby,
-	// and keeps one that has no stream from connecting.
+	// and a promotion, and keeps a standby that has no stream from connecting.
 	HungArchive bool
+	// HungCheckpoint keeps the command CHECKPOINT from returning. A shutdown checkpoint still ends.
+	HungCheckpoint bool
+	// StuckBackend is a backend that ignores a fast shutdown, which never reaches its checkpoint.
+	StuckBackend bool
+	// DiskFull makes starts, clones and rewinds fail. A promotion ends the server before it has
+	// removed standby.signal. A primary that runs still has room in its present WAL file.
+	DiskFull bool
+	// RefusesSessions makes each new session fail, also for replication. Those that exist work.
+	RefusesSessions bool
 }
 
 // CatchUp completes work that was delayed by faults that are over.

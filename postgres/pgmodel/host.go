@@ -51,6 +51,7 @@ type Set struct {
 	servers      []*Server
 	lastPID      int
 	lastRecordID int
+	foreign      *foreignBranch // in the archive; nil if none
 }
 
 // Add makes a server with an empty data directory.

@@ -10,6 +10,7 @@ import (
 // Observe is one observation of the server.
 func (s *Server) Observe() postgres.Observation {
 	o := postgres.Observation{DataDir: s.dir, Unfinished: s.unfinished}
+	s.observeDisk(&o)
 	if s.sysid == "" { // a base backup brings pg_control last
 		return o
 	}
@@ -65,7 +66,7 @@ func (s *Server) Observe() postgres.Observation {
 
 // lineage is what the server reports over the replication protocol.
 func (s *Server) lineage() (*postgres.Lineage, error) {
-	if !s.acceptsConnections() || s.closed {
+	if !s.acceptsConnections() || s.closed || s.Faults.RefusesSessions {
 		return nil, errors.New("connection refused")
 	}
 	return &postgres.Lineage{

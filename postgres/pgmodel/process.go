@@ -20,6 +20,9 @@ func (s *Server) start(asPrimary bool, up *postgres.Upstream) error {
 		s.set.Broken("%s is started on a data directory that is %s", s.host.Name(), s.dir)
 	}
 	s.dropSkipped()
+	if !asPrimary && up == nil {
+		s.followForeignTimeline()
+	}
 	s.pid, s.ready, s.stopping, s.streaming, s.onConsistent = s.set.newPID(), false, false, false, nil
 	s.standby, s.inRecovery = !asPrimary, true
 	s.loadMaxConnections(asPrimary)
@@ -72,16 +75,22 @@ func (s *Server) Kill() {
 		return
 	}
 	pid, gone := s.pid, s.onExit
-	s.pid, s.ready, s.stopping, s.streaming, s.inCrashRestart = 0, false, false, false, false
-	s.waitingRows, s.onExit, s.onConsistent = nil, nil, nil
 	if s.isArchiving {
 		s.unarchived, s.archiveAttempted = s.backlogEnds.Sub(s.host.Now()), false
 	}
-	s.blockedCheckpoint, s.isArchiving, s.endedAt, s.unconfirmed = nil, false, s.host.Now(), 0
+	s.forgetProcesses()
+	s.endedAt = s.host.Now()
 	s.host.Ended(pid)
 	for _, f := range gone {
 		s.host.Later(time.Millisecond, f)
 	}
+}
+
+// forgetProcesses clears what lasts only as long as the postmaster.
+func (s *Server) forgetProcesses() {
+	s.pid, s.ready, s.stopping, s.streaming, s.inCrashRestart = 0, false, false, false, false
+	s.waitingRows, s.onExit, s.onConsistent = nil, nil, nil
+	s.blockedCheckpoint, s.isArchiving, s.unconfirmed, s.awaitsBackend = nil, false, 0, false
 }
 
 // shutDown writes the checkpoint of a clean shutdown. WAL senders still drain afterwards.

@@ -90,7 +90,7 @@ func (s *Server) canConnectTo(up *Server, wasStreaming bool) bool {
 		return false
 	case up.pid == 0 || up.dir != postgres.DataDirReady || up.sysid != s.sysid || up.closed:
 		return false
-	case up.stopping:
+	case up.stopping || up.Faults.RefusesSessions:
 		return wasStreaming // a clean shutdown keeps serving the standbys that stream already
 	}
 	return up.ready

@@ -64,6 +64,7 @@ type Server struct {
 	// blockedCheckpoint completes the shutdown checkpoint, which waits for the WAL sender of a
 	// client that does not read. It is nil if nothing is blocked.
 	blockedCheckpoint func()
+	awaitsBackend     bool      // the shutdown waits for Faults.StuckBackend
 	isArchiving       bool      // it has shut down, and its archiver is still working
 	backlogEnds       time.Time // when the archiver is done
 	endedAt           time.Time
@@ -95,7 +96,7 @@ func (s *Server) Orphaned() bool { return s.hasOrphans }
 func (s *Server) Starting() bool { return !s.ready && !s.stopping }
 
 // Stopping reports whether the clients were ended, and only the rest of a clean shutdown is left.
-func (s *Server) Stopping() bool { return s.stopping }
+func (s *Server) Stopping() bool { return s.stopping && !s.awaitsBackend }
 
 // Parting reports whether a primary has written its last checkpoint, and only sends and archives
 // what is left.

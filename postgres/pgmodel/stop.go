@@ -95,6 +95,10 @@ func (j *Job) onSignalled(pid int) {
 // pg_control of a primary says "shutting down" meanwhile.
 func (s *Server) lastCheckpoint(done func()) {
 	pid := s.pid
+	if s.awaitsBackend = s.Faults.StuckBackend; s.awaitsBackend {
+		s.whenOver(&s.Faults.StuckBackend, func() { s.lastCheckpoint(done) })
+		return
+	}
 	if s.state == postgres.ControlInProduction && !s.inRecovery && !s.Faults.HungClient {
 		s.state = postgres.ControlShuttingDown
 	}

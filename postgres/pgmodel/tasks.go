@@ -129,7 +129,7 @@ func (j *Job) checkpoint() {
 	s := j.s
 	j.onPostmasterExit(func() { j.fail(errors.New("the server closed the connection")) })
 	j.after(10*time.Millisecond+s.Faults.Checkpoint/4, 300*time.Millisecond+s.Faults.Checkpoint, func() {
-		j.finish(postgres.Outcome{}, s.checkpointNow())
+		j.afterCheckpoint(func() { j.finish(postgres.Outcome{}, s.checkpointNow()) })
 	})
 }
 
@@ -162,6 +162,9 @@ func (j *Job) clone() {
 		j.fail(errors.New("the data directory holds a whole cluster, and is not overwritten"))
 		return
 	}
+	if j.failsOnFullDisk() {
+		return
+	}
 	s.wipe()
 	s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskClone
 	j.after(500*time.Millisecond, 5*time.Second+s.Faults.Slow, func() {
@@ -179,7 +182,7 @@ func (j *Job) start() {
 		j.fail(errors.New("a postmaster runs already"))
 		return
 	}
-	if j.injectFailure(&s.Faults.Starts, time.Second, "could not start") {
+	if j.injectFailure(&s.Faults.Starts, time.Second, "could not start") || j.failsOnFullDisk() {
 		return
 	}
 	s.Sweep()
@@ -269,6 +272,12 @@ func (j *Job) completePromotion(pid int) {
 	case s.limits.paused:
 		j.fail(errors.New("the replay is paused until a restart: max_connections is too small"))
 		return
+	case s.Faults.HungArchive:
+		s.whenOver(&s.Faults.HungArchive, func() { j.completePromotion(pid) })
+		return
+	case s.Faults.DiskFull:
+		s.Kill()
+		return
 	}
 	if err := s.promote(j.task.Timeline); err != nil {
 		j.fail(err)
@@ -331,7 +340,8 @@ func (j *Job) rewind() {
 		})
 		return
 	}
-	if j.injectFailure(&s.Faults.Rewinds, 500*time.Millisecond, "pg_rewind failed before it changed anything") {
+	if j.failsOnFullDisk() ||
+		j.injectFailure(&s.Faults.Rewinds, 500*time.Millisecond, "pg_rewind failed before it changed anything") {
 		return
 	}
 	j.after(100*time.Millisecond, 300*time.Millisecond, func() {
@@ -373,7 +383,7 @@ func (j *Job) copyForRewind(end postgres.LSN) {
 
 // primary is the upstream's server, if it can be reached and takes writes.
 func (j *Job) primary() *Server {
-	if up := j.source(); up != nil && up.pid != 0 && up.Writable() {
+	if up := j.source(); up != nil && up.pid != 0 && up.Writable() && !up.Faults.RefusesSessions {
 		return up
 	}
 	return nil

@@ -175,6 +175,7 @@ func (s *Server) promote(want postgres.Timeline) error {
 	s.minRecovery = postgres.Position{Timeline: s.tl, LSN: s.walEnd()}
 	s.state = postgres.ControlInProduction
 	s.logMaxConnections()
+	s.replaceForeignTimeline()
 	s.host.Promoted()
 	return nil
 }

@@ -1,0 +1,248 @@
+package hatest
+
+import (
+	"slices"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Whether a commit is due is read from hosts, links, servers and the store. An agent's view is never
+// asked: a rule that is wrong about the world would excuse itself.
+
+// whyNoCommitIsDue returns the exemption under which the cluster may go without commits now. It is
+// empty if a commit is due.
+func (w *World) whyNoCommitIsDue() exemption {
+	c, err := w.cluster()
+	s := w.settings()
+	switch {
+	case err != nil:
+		w.violate("the simulator cannot read its store: %v", err)
+		return ""
+	case s.Paused:
+		return exemptMaintenance
+	case w.opts.Profile == Namesakes && w.hasFaultyNamesake():
+		return exemptSharedName
+	}
+	d := duty{w, c, s}
+	if l := d.incumbent(); l != nil {
+		return d.whyIncumbentCannot(l)
+	}
+	if why := d.whyLeaderIsBusy(); why != "" {
+		return why
+	}
+	why := exemptNoCandidate
+	for _, n := range w.nodes {
+		if d.isCandidate(n) {
+			if why = d.whyCandidateCannot(n); why == "" {
+				break
+			}
+		}
+	}
+	return why
+}
+
+// duty is the world at one moment, for the question whether a commit is due.
+type duty struct {
+	*World
+	keys dcs.Cluster
+	set  ha.Settings
+}
+
+// incumbent is the node whose server runs as the primary under a living agent, or nil. Nobody
+// replaces it for lack of standbys.
+func (d duty) incumbent() *node {
+	for _, n := range d.nodes {
+		if o := n.server.Observe(); n.agent != nil && o.Accepting == postgres.AcceptingYes && !o.Standby && !o.Closed {
+			return n
+		}
+	}
+	return nil
+}
+
+func (d duty) whyIncumbentCannot(l *node) exemption {
+	switch {
+	case l.server.Faults.RefusesSessions:
+		return d.whyNoSuccessor(l)
+	case d.managesStandbys(l):
+		return d.whyNoStandby(l)
+	case l.server.Observe().Held || !d.hasItsStandbys(l):
+		return exemptFixedStandbys
+	}
+	return ""
+}
+
+// managesStandbys reports whether the agent of a leader can change its synchronous standbys.
+func (w *World) managesStandbys(l *node) bool { return w.reachesStore(l) && !l.refusesAgent }
+
+// hasItsStandbys reports whether the synchronous standbys that l had when it could last change
+// them are all there.
+func (d duty) hasItsStandbys(l *node) bool {
+	names, err := postgres.ParseSyncNames(l.managedSyncNames)
+	isLost := func(name string) bool { return !d.canStream(d.node(name), l) }
+	return err == nil && !slices.ContainsFunc(names.Names, isLost)
+}
+
+// whyNoSuccessor judges a primary that refuses new sessions.
+func (d duty) whyNoSuccessor(l *node) exemption {
+	key := synchronous.KeyOf(d.keys.Sync)
+	canTakeOver := func(n *node) bool {
+		return d.isCandidate(n) && n.server.StreamsFrom(l.server) && d.whyNoStandby(n) == "" &&
+			(key.Leader == "" || key.Lists(n.memberName))
+	}
+	if d.managesStandbys(l) && slices.ContainsFunc(d.nodes, canTakeOver) {
+		return ""
+	}
+	return exemptNoSuccessor
+}
+
+// whyLeaderIsBusy finds the work on the last leader's server that the others have to wait for.
+func (d duty) whyLeaderIsBusy() exemption {
+	l := d.lastHolder
+	if l == nil || l.agent == nil || l.server.PID() == 0 {
+		return ""
+	}
+	s, f := l.server, l.server.Faults
+	holdsKey := d.keys.Leader != nil && d.keys.Leader.Name == l.memberName
+	isPromoted := holdsKey && s.Observe().PromotionAsked
+	isAwaited := holdsKey || d.keys.Sync == nil // an asynchronous election waits for the last leader's position
+	switch {
+	case f.HungArchive && (holdsKey && s.Starting() || isPromoted && !d.hadSyncKey()):
+		return exemptOnlyArchive
+	case d.clock.Now.Before(l.slowWorkUntil()) && (isAwaited && s.Starting() || holdsKey && s.Stopping() || isPromoted):
+		return exemptSlowWork
+	}
+	return ""
+}
+
+// hadSyncKey reports whether /sync bound the last election.
+func (d duty) hadSyncKey() bool { return d.set.Sync.On() && d.syncAtLastCommit != nil }
+
+// isSound reports whether n has an agent, and a server that starts and answers without delay.
+func (d duty) isSound(n *node) bool {
+	f := n.server.Faults
+	isPaused := slices.Contains(d.set.PausedMembers, n.memberName)
+	waitsForArchive := f.HungArchive && n.server.Starting()
+	return n.agent != nil && !n.agent.isExiting && !isPaused && !n.refusesAgent &&
+		!f.DiskFull && !f.RefusesSessions && !waitsForArchive && !d.clock.Now.Before(n.slowWorkUntil())
+}
+
+// isCandidate reports whether n is sound, reaches the store, has data and may lead.
+func (d duty) isCandidate(n *node) bool {
+	o := n.server.Observe()
+	hasData := o.DataDir == postgres.DataDirReady && !o.NeverConsistent && n != d.replacedDisk
+	return d.isSound(n) && d.reachesStore(n) && hasData && !n.isBarred()
+}
+
+// isBarred reports whether tags, or the lack of a required watchdog, keep n from leading.
+func (n *node) isBarred() bool {
+	return n.withLocalSettings(ha.Settings{}).Tags.NoFailover || n.watchdog.isRequiredAndUnfit()
+}
+
+func (d duty) whyCandidateCannot(n *node) exemption {
+	isSilentInFailsafe := func(o *node) bool {
+		return o != n && d.keys.Failsafe[o.memberName] != "" && !d.reportsPosition(o, n)
+	}
+	switch {
+	case d.storeLostAt.After(d.lastAcquireAt) && slices.ContainsFunc(d.nodes, d.isMissing):
+		return exemptStoreChanged
+	case d.keys.Failsafe[n.memberName] == "" && slices.ContainsFunc(d.nodes, isSilentInFailsafe):
+		return exemptFailsafeSilent
+	case !d.isProven(n):
+		return exemptUnproven
+	case d.lags(n):
+		return exemptLagging
+	}
+	return d.whyNoStandby(n)
+}
+
+// isMissing reports whether a member cannot register in the store.
+func (d duty) isMissing(n *node) bool { return !n.isRemoved && !d.reachesStore(n) }
+
+// reportsPosition reports whether the agent of n tells another node where its WAL ends.
+func (d duty) reportsPosition(n, asker *node) bool {
+	_, runs := n.server.StandbySince()
+	return runs && n.agent != nil && !n.refusesAgent && n != d.replacedDisk && asker.Reaches(n.name)
+}
+
+// isProven reports whether /sync and the votes that n can get let it lead.
+func (d duty) isProven(n *node) bool {
+	key := synchronous.KeyOf(d.bindingSyncKey())
+	if key.Leader == "" || key.Leader == n.memberName {
+		return true
+	}
+	votes := 0
+	for _, o := range d.nodes {
+		if o != n && key.Lists(o.memberName) && d.reportsPosition(o, n) && !isAhead(o, n) {
+			votes++
+		}
+	}
+	return key.Lists(n.memberName) && votes >= key.Quorum
+}
+
+// bindingSyncKey is /sync. But a leader that has written it, and whose promotion has failed, owes
+// the others the earlier one.
+func (d duty) bindingSyncKey() *dcs.Sync {
+	if l := d.lastHolder; l != nil && l.agent != nil && l.agent.clusterAtAcquire != nil && d.reachesStore(l) &&
+		l.server.Faults.DiskFull {
+		return l.agent.clusterAtAcquire.Sync
+	}
+	return d.keys.Sync
+}
+
+func isAhead(x, y *node) bool {
+	a, b := x.server.Position(), y.server.Position()
+	return a.Timeline > b.Timeline || a.Timeline == b.Timeline && a.LSN > b.LSN
+}
+
+// lags reports whether n lacks more of the last leader's WAL than maximum_lag_on_failover, or its
+// timeline where check_timeline asks for that.
+func (d duty) lags(n *node) bool {
+	shared := n.server.Position()
+	if shared.Timeline < d.leaderEnd.Timeline {
+		if d.set.CheckTimeline {
+			return true
+		}
+		for _, sw := range d.leaderHistory {
+			if sw.Parent >= shared.Timeline {
+				shared.LSN = min(shared.LSN, sw.LSN)
+			}
+		}
+	}
+	return int64(max(uint64(d.leaderEnd.LSN), d.keys.Status.Optime))-int64(shared.LSN) > d.set.MaximumLagOnFailover
+}
+
+// whyNoStandby judges a primary, or one to be, that needs a standby for its commits.
+func (d duty) whyNoStandby(l *node) exemption {
+	o := l.server.Observe()
+	hasCrashed := !o.Standby && l.server.PID() == 0 || o.Held
+	if !d.set.Sync.On() || !d.set.Sync.Strict && !hasCrashed {
+		return ""
+	}
+	canBeChosen := func(n *node) bool { return d.reachesStore(n) && n.replicateFrom == "" && d.canStream(n, l) }
+	if slices.ContainsFunc(d.nodes, canBeChosen) {
+		return ""
+	}
+	return exemptNoStandby
+}
+
+// canStream reports whether the server of n streams from that of l, or its agent can make it.
+func (d duty) canStream(n, l *node) bool {
+	switch {
+	case n == nil || n == l || !n.Reaches(l.name):
+		return false
+	case n.server.StreamsFrom(l.server):
+		return true
+	case !d.isSound(n) || n.server.Faults.HungArchive || n.server.Unserved(l.server) || n.replicateFrom != "":
+		return false
+	}
+	log, o := n.server.Log(), n.server.Observe()
+	if o.DataDir == postgres.DataDirReady && len(log) > 0 && l.server.Has(log[len(log)-1]) && o.Standby {
+		return d.reachesStore(n) || d.set.Failsafe && n.agent.hasReadStore && !d.reachesStore(l)
+	}
+	// It needs a rewind or a clone.
+	f := l.server.Faults
+	return d.reachesStore(n) && d.reachesStore(l) && !l.server.Observe().Held && !f.HungCheckpoint
+}

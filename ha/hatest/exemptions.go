@@ -1,0 +1,128 @@
+package hatest
+
+// exemption names a case in which an invariant does not hold, or a fault is withheld, because
+// docs/guarantees.md promises nothing for it. A history records those that it has needed.
+type exemption string
+
+// exemptionTerms says where the documentation grants an exemption, and how far it reaches.
+type exemptionTerms struct{ source, limit string }
+
+// exemptions are all that exist.
+var exemptions = map[exemption]exemptionTerms{}
+
+func newExemption(name exemption, source, limit string) exemption {
+	exemptions[name] = exemptionTerms{source, limit}
+	return name
+}
+
+// Two servers accept writes.
+var exemptSecondPrimary = newExemption("primary-made-by-hand", "A5",
+	"until both agents have had the store for W after maintenance mode")
+
+// Acknowledged rows are lost.
+var (
+	exemptNamedCandidate = newExemption("loss-named-candidate", "C17",
+		"only the member that a failover names, for a minute or while the request stands")
+	exemptManualBranch = newExemption("loss-branch-made-by-hand", "A5",
+		"rows that either of the two branches lacks")
+	exemptSyncKeyLost = newExemption("loss-sync-key-lost", "C17",
+		"rows from before the store lost /sync, or brought back an earlier one")
+	exemptManualSyncNames = newExemption("loss-names-set-by-hand", "risk 3",
+		"commits that waited for those names, until /sync is corrected")
+	exemptAsynchronous = newExemption("loss-asynchronous", "risk 1",
+		"maximum_lag_on_failover, plus what each lost leader wrote in its last W + loop_wait")
+	exemptUnpublished = newExemption("loss-position-unpublished", "risk 1",
+		"the store lost /status or took no writes, or no agent could read the position")
+	exemptLeftBehind = newExemption("loss-leader-did-not-return", "C7",
+		"after W, maximum_lag_on_failover at most, and reported as an event")
+	exemptUnreachable = newExemption("loss-standby-unreachable", "risk 1",
+		"the winner's last poll of it had no answer")
+	exemptNoPosition = newExemption("loss-standby-without-position", "risk 1",
+		"its last answer had no exact position")
+	exemptUnknownStandby = newExemption("loss-standby-unknown", "C6",
+		"the winner has not read its member key yet, within 10 s of a fault")
+	exemptMayNotLead = newExemption("loss-standby-may-not-lead", "C6",
+		"its tags, disk, watchdog, /sync or /failsafe bar it, or it has no member key")
+	exemptNamesake = newExemption("loss-standby-shares-name", "A11", "while both agents run")
+)
+
+// No commit is acknowledged while faults last. A finding must say so.
+var (
+	exemptMaintenance = newExemption("no-writes-maintenance", "C18", "while the cluster is paused; needs no finding")
+	exemptNoCandidate = newExemption("no-writes-no-candidate", "C12",
+		"no member has an agent, the store, a sound server and the right to lead")
+	exemptLagging = newExemption("no-writes-candidates-lag", "risk 1",
+		"each candidate lacks more than maximum_lag_on_failover")
+	exemptUnproven = newExemption("no-writes-candidates-unproven", "C17",
+		"/sync and the votes within reach prove no candidate")
+	exemptNoStandby = newExemption("no-writes-no-standby", "safety 8",
+		"strict mode or a crash asks for a standby, and none can stream")
+	exemptFixedStandbys = newExemption("no-writes-standbys-fixed", "C17",
+		"a leader without the store or without SQL has lost a member of /sync")
+	exemptSlowWork = newExemption("no-writes-long-work", "C12",
+		"the last leader's server starts, is promoted, or writes its shutdown checkpoint")
+	exemptOnlyArchive = newExemption("no-writes-archive-hangs", "C12",
+		"restore_command holds up a start, or a promotion that /sync does not prove")
+	exemptFailsafeSilent = newExemption("no-writes-failsafe-member-silent", "C13",
+		"the candidates are not in /failsafe, and one of its members reports no position")
+	exemptStoreChanged = newExemption("no-writes-store-replaced", "safety 2.7",
+		"the store was wiped or restored, nobody has led since, and a member is missing")
+	exemptNoSuccessor = newExemption("no-writes-sessions-refused", "C12",
+		"no standby that admits sessions could take over in a switchover")
+	exemptSharedName = newExemption("no-writes-shared-name", "A11", "while both agents, or both servers, run")
+)
+
+// The history ends with work for an operator.
+var (
+	exemptDuplicateTimeline = newExemption("end-duplicate-timeline", "C9",
+		"a manual promotion that the winner could not know of")
+	exemptConflictingBranches = newExemption("end-conflicting-branches", "C9",
+		"the newest timeline was made by hand, and lags too far")
+	exemptNewestCopyLost = newExemption("end-newest-copy-lost", "A10",
+		"the cluster was promoted while its standby leader was copied")
+	exemptStrayTimelines = newExemption("end-no-member-starts", "timeline limits", "in a standby cluster")
+	exemptReinit         = newExemption("end-standby-needs-reinit", "A10",
+		"its upstream lacks WAL that it needs, and its agent names the command")
+	exemptForcedResume = newExemption("end-resume-forced", "C18",
+		"after the faults, if the check still refuses after a minute and no unknown primary runs")
+)
+
+// A healthy server is stopped.
+var (
+	exemptGuardInMaintenance = newExemption("stop-guard-in-maintenance", "C18",
+		"its agent was frozen or lacked the key until a second ago, or carries out an order")
+	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
+		"the agent was dead or frozen, the device failed, or backends outlived the postmaster")
+	exemptDisturbedOutage = newExemption("stop-outage-with-other-fault", "C13",
+		"another fault or maintenance mode fell into the outage of the store")
+	exemptWorkInMaintenance = newExemption("task-in-maintenance", "safety 9.1, 9.3",
+		"an operator asked for it, or it completes a hand-over or a bootstrap")
+)
+
+// A fault is withheld.
+var (
+	exemptEndedSession = newExemption("spared-session-ended-early", "A1",
+		"until the leader has noticed, and its server is down")
+	exemptUnguarded = newExemption("spared-guard-gone", "A4", "until a new guard is armed")
+	exemptResuming  = newExemption("spared-maintenance-ends", "C18", "until the primary's guard is armed again")
+	exemptNewAgents = newExemption("spared-restore-of-store", "A8", "while an agent is down, or has not read the store")
+	exemptLastCopy  = newExemption("spared-last-copy", "C17",
+		"no disk is replaced while it has the only sound copy, or another was just replaced")
+)
+
+// exempt records that the history needs an exemption. It returns false for the empty one.
+func (w *World) exempt(e exemption) bool {
+	if e != "" && !w.exempted[e] {
+		w.exempted[e] = true
+		if w.opts.Profile != scripted {
+			w.logf("exemption %s", e)
+		}
+	}
+	return e != ""
+}
+
+// leaveToOperator ends the history in a state that only a person can resolve.
+func (w *World) leaveToOperator(e exemption, state string) {
+	w.exempt(e)
+	w.needsOperator = state
+}

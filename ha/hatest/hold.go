@@ -1,0 +1,214 @@
+package hatest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A cluster that recovers when all faults have ended may still stand still under one that lasts. So
+// each history has a hold: the faults that are present stay, a few more come, and then nothing
+// changes until the cluster has acknowledged a commit, or has said that it cannot.
+
+// hold is the state of that.
+type hold struct {
+	isOn        bool     // the profile injects no faults
+	keepsFaults bool     // no fault ends
+	openFaults  int      // faults that have begun, and have not ended
+	overdueEnds []func() // of the faults that are kept
+
+	since     time.Time // when the last fault came
+	due       exemption // why no commit is due; empty if one is
+	dueSince  time.Time // when due last changed from or to empty
+	completed int
+}
+
+// endFaultAfter ends a fault after d, or after the hold if one is on then.
+func (w *World) endFaultAfter(d time.Duration, end func()) {
+	h := &w.hold
+	h.openFaults++
+	w.clock.After(d, func() {
+		if h.openFaults--; h.keepsFaults {
+			h.overdueEnds = append(h.overdueEnds, end)
+			return
+		}
+		end()
+	})
+}
+
+// scheduleHold plans the next hold of a history.
+func (w *World) scheduleHold() {
+	switch {
+	case w.opts.Profile == lasting:
+		w.clock.After(w.randDuration(10*time.Second, 20*time.Second), w.beginHold)
+	case w.hold.completed == 0:
+		w.clock.After(w.randDuration(w.opts.Faults/8, w.opts.Faults*7/8), w.beginHold)
+	}
+}
+
+// beginHold keeps the faults that are present. Half of the time it lets them end first: a cluster
+// with many faults owes nothing.
+func (w *World) beginHold() {
+	h := &w.hold
+	switch {
+	case !w.faultsActive:
+		return
+	case w.failsafe.expectedPrimary != nil: // no other fault may fall into a clean outage
+		w.clock.After(time.Second, w.beginHold)
+		return
+	}
+	h.isOn = true
+	if !w.drawsAny() || w.opts.Profile != lasting && w.rng.IntN(2) == 0 {
+		w.keepFaults(w.rng.IntN(2), w.rng.IntN(2))
+		return
+	}
+	w.awaitCalm(w.clock.Now.Add(time.Minute))
+}
+
+// awaitCalm waits until the present faults have ended, or until end.
+func (w *World) awaitCalm(end time.Time) {
+	if w.clock.Now.Before(end) && (w.hold.openFaults > 0 || w.writableNode() == nil) {
+		w.clock.After(5*time.Second, func() { w.awaitCalm(end) })
+		return
+	}
+	w.keepFaults(1+w.rng.IntN(2), w.rng.IntN(3))
+}
+
+// keepFaults adds some conditions, and then lets some incidents happen under them.
+func (w *World) keepFaults(conditionCount, incidentCount int) {
+	w.logf("faults are held")
+	w.hold.keepsFaults = true
+	for range conditionCount {
+		w.drawFault(conditions)
+	}
+	w.addIncidents(incidentCount)
+}
+
+// addIncidents plays incidents at once, or after the cluster has had time to react.
+func (w *World) addIncidents(count int) {
+	if count == 0 {
+		w.beginJudging()
+		return
+	}
+	w.clock.After(time.Duration(w.rng.IntN(4))*w.randDuration(0, w.longestTTL), func() {
+		w.drawFault(incidents)
+		w.addIncidents(count - 1)
+	})
+}
+
+// beginJudging stops new faults, and the failures that are counted in attempts.
+func (w *World) beginJudging() {
+	w.faultsActive = false
+	for _, n := range w.nodes {
+		f := &n.server.Faults
+		f.Starts, f.Stops, f.Promotes, f.PrePromotes, f.Rewinds, n.guardStartFailures = 0, 0, 0, 0, 0, 0
+	}
+	w.hold.since, w.hold.dueSince = w.clock.Now, w.clock.Now
+	w.judgeHold()
+}
+
+// reportTime is how long the cluster may take to say that it takes no writes. The leader key
+// expires, or a standby without the store gives up its dead stream, and the finding comes a ttl
+// later.
+func (w *World) reportTime() time.Duration {
+	return max(w.longestTTL, time.Minute) + w.longestTTL + 2*w.longestLoopWait + 10*time.Second
+}
+
+// recoveryTime is how long a commit that is due may take. Beyond the expiry of the key, it has room
+// for two waits of W in the election, and for a stop or a catch-up that runs into its limit.
+func (w *World) recoveryTime() time.Duration {
+	return 4*w.longestTTL + 3*w.settings().LoopWait + time.Minute
+}
+
+// judgeHold runs once a second, until the hold has its verdict.
+func (w *World) judgeHold() {
+	h, now := &w.hold, w.clock.Now
+	h.since = laterOf(h.since, w.lastChangeAt())
+	due := w.whyNoCommitIsDue()
+	if (due == "") != (h.due == "") {
+		h.dueSince = now
+	}
+	h.due = due
+	silence := now.Sub(laterOf(laterOf(h.since, h.dueSince), w.lastServedAt))
+	switch {
+	case w.followsSource():
+		w.endHold()
+	case w.lastServedAt.Sub(h.since) > w.longestTTL:
+		w.continueHold()
+	case due != "" && silence > w.longestTTL && w.isNoWritesReported(due):
+		w.exempt(due)
+		w.endHold()
+	case due != "" && silence > w.reportTime():
+		w.violate("no commit is acknowledged (%s), and no agent reports that: %s", due, w.describeNodes())
+		w.endHold()
+	case due == "" && silence > w.recoveryTime():
+		w.violate("a commit is due, and none was acknowledged for %.0f s while the faults last: %s",
+			silence.Seconds(), w.describeNodes())
+		w.endHold()
+	default:
+		w.clock.After(time.Second, w.judgeHold)
+	}
+}
+
+// lastChangeAt is when a fault last began or ended. Freezes and lost messages are not kept, so the
+// judge waits for their end.
+func (w *World) lastChangeAt() (last time.Time) {
+	for _, n := range w.nodes {
+		ends := []time.Time{last, n.lastFaultAt, n.pausedUntil, n.frozenUntil, n.slowUntil, n.deposedReplyUntil}
+		last = slices.MaxFunc(ends, time.Time.Compare)
+	}
+	if w.isLossy || w.storeRefuses || w.storeReadOnly || last.After(w.clock.Now) {
+		return w.clock.Now
+	}
+	return last
+}
+
+// isNoWritesReported reports whether some agent says that the cluster takes no writes, if one has
+// to.
+func (w *World) isNoWritesReported(why exemption) bool {
+	// An agent without data and without the store cannot know that there is a cluster.
+	runs := func(n *node) bool {
+		return n.agent != nil && !n.isPatroni && (n.agent.hasReadStore || n.server.Observe().DataDir == postgres.DataDirReady)
+	}
+	isPatroniLeading := w.lastHolder != nil && w.lastHolder.isPatroni && w.lastHolder.agent != nil // A7
+	if why == exemptMaintenance || isPatroniLeading || !w.isEstablished || !slices.ContainsFunc(w.nodes, runs) {
+		return true
+	}
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return runs(n) && n.agent.reportsNoWrites() })
+}
+
+// reportsNoWrites reports whether the agent has the finding no-writes or commits-blocked. A leader
+// that cannot log in does not see its commits, and can only say that it manages no standbys.
+func (a *agent) reportsNoWrites() bool {
+	v := (*state.View)(a.machine.View())
+	isUnmanaged := func(f finding.Finding) bool { return f.Kind == finding.SyncNotManaged }
+	return rules.CommitsBlocked(v) != "" || len(rules.NoWrites(a.now(), v, a.machine.Brief().Reason)) > 0 ||
+		a.n.refusesAgent && slices.ContainsFunc(rules.Findings(a.now(), v), isUnmanaged)
+}
+
+// continueHold follows a verdict that the cluster works. In the profile lasting it mostly has to
+// survive another incident under the same faults.
+func (w *World) continueHold() {
+	if w.opts.Profile != lasting || w.rng.IntN(4) == 0 || w.clock.Now.After(epoch.Add(w.opts.Faults)) {
+		w.endHold()
+		return
+	}
+	w.drawFault(incidents)
+	w.beginJudging()
+}
+
+// endHold lets the faults end, one after the other, and the profile go on.
+func (w *World) endHold() {
+	w.logf("faults are no longer held")
+	overdue := w.hold.overdueEnds
+	w.hold = hold{openFaults: w.hold.openFaults, completed: w.hold.completed + 1}
+	for _, end := range overdue {
+		w.endFaultAfter(w.randDuration(0, 5*time.Second), end)
+	}
+	w.faultsActive = true
+	w.scheduleHold()
+}

@@ -1,0 +1,207 @@
+package hatest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres/pgmodel"
+)
+
+// onPromoted checks a server that has just been promoted.
+func (w *World) onPromoted(n *node) {
+	at := n.server.Position()
+	w.logf("%s promoted: timeline %d at %s", n.name, at.Timeline, at.LSN)
+	if n.agent != nil {
+		n.agent.clusterAtAcquire = nil
+	}
+	w.freezeAtPromotion(n)
+	w.checkHasRestartedRows(n)
+	w.allowLeftBehindRows(n)
+	w.detectDuplicateTimeline(n)
+	w.checkMostRecentWAL(n)
+	w.checkLostRows(n)
+}
+
+// whyForced returns the exemption of a primary that an operator has chosen, or the empty one.
+func (w *World) whyForced(n *node) exemption {
+	c, err := w.cluster()
+	isNamed := err == nil && c.Failover != nil && c.Failover.Leader == "" && c.Failover.Candidate == n.memberName
+	switch {
+	case n.hasRivalPrimary:
+		return exemptManualBranch
+	case isNamed || w.clock.Now.Before(n.namedUntil) || n.election.wasNamed:
+		return exemptNamedCandidate
+	}
+	return ""
+}
+
+// noteFailoverRequest records which member an operator lets lead at the cost of rows.
+func (w *World) noteFailoverRequest(f dcs.Failover) {
+	for _, n := range w.nodes {
+		if f.Leader == "" && n.memberName == f.Candidate {
+			n.namedUntil = w.clock.Now.Add(time.Minute)
+		}
+	}
+}
+
+// checkLostRows judges the acknowledged rows that a new primary lacks, and forgets them.
+func (w *World) checkLostRows(n *node) {
+	var lost []commit
+	w.commits = slices.DeleteFunc(w.commits, func(c commit) bool {
+		isLost := !n.server.Has(w.rows[c.row-1].record)
+		if isLost && !w.exempt(c.exemption) {
+			lost = append(lost, c)
+		}
+		return isLost
+	})
+	if len(lost) == 0 || w.exempt(w.whyForced(n)) {
+		return
+	}
+	last := w.rows[lost[len(lost)-1].row-1]
+	switch i := slices.IndexFunc(lost, func(c commit) bool { return c.isGuaranteed }); {
+	case i >= 0:
+		r := w.rows[lost[i].row-1]
+		w.violate("%s is a primary and lacks row %d, which %s had acknowledged %.1f s ago; /sync is %+v",
+			n.name, r.row, r.node.name, w.clock.Now.Sub(r.ackedAt).Seconds(), w.syncKey())
+	case last.node == n && n.election.at.Before(last.at):
+		w.violate("%s is the primary again without an election, and lacks row %d, which it had acknowledged (C8)",
+			n.name, last.row)
+	default:
+		w.checkLossIsBounded(n, lost)
+	}
+}
+
+// lastPublishedRow is the newest of the lost rows whose position its leader must have published: it
+// has acknowledged commits for W and loop_wait after it.
+func (w *World) lastPublishedRow(lost []commit) writtenRow {
+	r, next, served := w.rows[lost[0].row-1], w.rows[lost[len(lost)-1].row-1], time.Duration(0)
+	for _, c := range slices.Backward(lost) {
+		x := w.rows[c.row-1]
+		if served += min(next.ackedAt.Sub(x.ackedAt), time.Second); x.end.Timeline != next.end.Timeline {
+			served = 0
+		}
+		if next = x; served > w.longestTTL+w.longestLoopWait {
+			return x
+		}
+	}
+	return r
+}
+
+// checkLossIsBounded compares an asynchronous loss with maximum_lag_on_failover. The members know
+// a leader's position only as it was last published, so its newest rows do not count.
+func (w *World) checkLossIsBounded(n *node, lost []commit) {
+	first, last := w.rows[lost[0].row-1], w.lastPublishedRow(lost)
+	bytes := int64(last.end.LSN) - int64(first.end.LSN)
+	switch {
+	case bytes <= n.election.maximumLag:
+		w.exempt(exemptAsynchronous)
+	case laterOf(w.unpublishedAt, w.storeLostAt).After(first.at):
+		w.exempt(exemptUnpublished)
+	default:
+		w.violate("%s is a primary and lacks %d bytes that %s had long acknowledged; maximum_lag_on_failover is %d",
+			n.name, bytes, last.node.name, n.election.maximumLag)
+	}
+}
+
+// election is a node's last decision to lead.
+type election struct {
+	at         time.Time
+	wasNamed   bool // by an operator's failover
+	maximumLag int64
+	standbys   []standbySnapshot // the others that ran
+}
+
+// standbySnapshot is a standby's WAL at one moment.
+type standbySnapshot struct {
+	name      string
+	log       []pgmodel.Record
+	exemption exemption // under which an election may pass it over
+}
+
+// poll is an agent's last poll of a member.
+type poll struct {
+	isOpen bool // it has no result yet
+	at     time.Time
+	answer ha.PeerAnswer
+	log    []pgmodel.Record // the member's WAL when it answered
+}
+
+// rowSettleTime is how long before the decision to lead a row must have been acknowledged to count.
+// A peer's reply may be two seconds old when it is used, and says nothing about later rows.
+const rowSettleTime = 3 * time.Second
+
+// recordElection records what the other standbys have when an agent requests the leader key.
+func (w *World) recordElection(a *agent) {
+	e := election{at: w.clock.Now, maximumLag: a.machine.View().Settings.MaximumLagOnFailover}
+	a.n.election = election{}
+	e.wasNamed = w.whyForced(a.n) == exemptNamedCandidate
+	for _, n := range w.nodes {
+		if _, isStandby := n.server.StandbySince(); !isStandby || n.memberName == a.n.memberName || n.agent == nil {
+			continue
+		}
+		s := standbySnapshot{n.name, n.server.Log(), w.whyPassedOver(n, a)}
+		if p := a.polls[n.memberName]; p.answer.Reachable && w.clock.Now.Sub(p.at) < rowSettleTime {
+			s.log = p.log
+		}
+		e.standbys = append(e.standbys, s)
+	}
+	a.n.election = e
+}
+
+// whyPassedOver returns the exemption under which a may lead although n has more WAL.
+func (w *World) whyPassedOver(n *node, a *agent) exemption {
+	c, err := w.cluster()
+	p, wasPolled := a.polls[n.memberName]
+	isUnlisted := len(c.Failsafe) > 0 && c.Failsafe[n.memberName] == "" ||
+		c.Sync != nil && !syncKeyOf(c.Sync).Lists(n.memberName)
+	isPaused := slices.Contains(w.settings().PausedMembers, n.memberName)
+	switch {
+	case err != nil:
+		w.violate("the simulator cannot read its store: %v", err)
+	case w.hasRunningNamesake(n):
+		return exemptNamesake
+	case wasPolled && (p.isOpen || !p.answer.Reachable):
+		return exemptUnreachable
+	case !hasMemberKey(&c, n) || isUnlisted || isPaused || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "" ||
+		w.clock.Now.Sub(n.taggedUntil) < rowSettleTime:
+		return exemptMayNotLead
+	case wasPolled && (p.answer.Position.LSN == 0 || p.answer.LowerBound):
+		return exemptNoPosition
+	case !hasMemberKey(&a.machine.View().Store.Cluster, n) && w.hadRecentFault(n, a.n):
+		return exemptUnknownStandby
+	}
+	return ""
+}
+
+func hasMemberKey(c *dcs.Cluster, n *node) bool {
+	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == n.memberName })
+}
+
+// hadRecentFault reports whether something has just happened to either node, so that they may not
+// know of each other.
+func (w *World) hadRecentFault(a, b *node) bool {
+	recent := func(t time.Time) bool { return w.clock.Now.Sub(t) <= 10*time.Second }
+	faults := []time.Time{a.lastFaultAt, b.lastFaultAt, a.pausedUntil, b.pausedUntil, a.deposedReplyUntil, b.deposedReplyUntil}
+	return w.isLossy || slices.ContainsFunc(faults, recent)
+}
+
+// checkMostRecentWAL checks that no other standby had an acknowledged row that the winner of an
+// election lacks (C6).
+func (w *World) checkMostRecentWAL(n *node) {
+	for _, e := range n.election.standbys {
+		i := slices.IndexFunc(e.log, func(r pgmodel.Record) bool {
+			if r.Row <= 0 || w.rows[r.Row-1].ackedAt.IsZero() {
+				return false
+			}
+			return n.election.at.Sub(w.rows[r.Row-1].ackedAt) > rowSettleTime && !n.server.Has(r) && !n.server.LeftBehind(r)
+		})
+		if i >= 0 && !w.exempt(w.whyForced(n)) && !w.exempt(e.exemption) {
+			r := w.rows[e.log[i].Row-1]
+			w.violate("%s was promoted and lacks row %d, acknowledged %.1f s ago, which %s had when it decided to lead",
+				n.name, r.row, w.clock.Now.Sub(r.ackedAt).Seconds(), e.name)
+		}
+	}
+	n.election.standbys = nil
+}

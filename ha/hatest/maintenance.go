@@ -1,0 +1,48 @@
+package hatest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/resume"
+)
+
+// endMaintenance ends maintenance mode as soon as tanistctl resume would.
+func (w *World) endMaintenance() {
+	c, err := w.cluster()
+	if err != nil || c.Config == nil || !w.configHasPause(c.Config.Raw) {
+		return
+	}
+	if w.storeDown || w.storeRefuses || !w.mayResume(c) {
+		w.clock.After(time.Second, w.endMaintenance)
+		return
+	}
+	if w.hasProfile(Combined) && w.rng.IntN(2) == 0 { // as Patroni's tools do: the end time stays
+		w.patchConfig(func(doc map[string]any) { delete(doc, "pause") })
+		return
+	}
+	w.patchConfig(removePause)
+}
+
+// forceResumeAfter is how long after the last fault the operator stops waiting for the check.
+const forceResumeAfter = time.Minute
+
+// mayResume is the check of tanistctl. The operator knows nothing else, and insists only when all
+// is calm and it still refuses.
+func (w *World) mayResume(c dcs.Cluster) bool {
+	if !isOn("resume") && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.mayWrite() && !w.reachesStore(n) }) {
+		return false
+	}
+	if resume.Check(c) == nil {
+		return true
+	}
+	isCalm := !w.healedAt.IsZero() && w.clock.Now.Sub(w.healedAt) > forceResumeAfter
+	return isCalm && w.exempt(exemptForcedResume)
+}
+
+// mayWrite reports whether the server of n takes writes, or will when its host resumes.
+func (n *node) mayWrite() bool {
+	return n.server.Writable() ||
+		n.frozen && (n.server.Orphaned() || n.server.PID() != 0 && !n.server.Observe().Standby)
+}
