@@ -54,7 +54,7 @@ func (i *Instance) fetchSlots(
 	}
 	ctx, cancel := context.WithTimeout(ctx, slotCopyTimeout)
 	defer cancel()
-	conn, err := i.roles.OpenRewind(ctx, source)
+	conn, err := i.roles.OpenSource(ctx, source)
 	if err != nil {
 		return nil, err
 	}

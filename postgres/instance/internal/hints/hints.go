@@ -100,6 +100,9 @@ var rewindHints = hints(
 	`could not open target file "([^"]+)": Permission denied`,
 	"pg_rewind has to write to each file of the data directory: "+
 		"make {file} writable for its owner, or keep it elsewhere",
+	`connection slots are reserved|too many clients already|too many connections for`,
+	"the source has no connection left, perhaps as its commits wait for this standby: "+
+		"let the superuser log in from this host, or keep a connection free for pg_rewind",
 	`permission denied for function pg_`,
 	"on the leader, grant the user of postgresql.authentication.rewind "+
 		"EXECUTE on pg_ls_dir(text, boolean, boolean), "+

@@ -15,6 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // Recover carries out TaskRecover. A server that shut down cleanly needs no recovery.
@@ -96,7 +97,7 @@ func (c *Copier) checkpointSource(ctx context.Context, u *postgres.Upstream) err
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkpointTimeout)
 	defer cancel()
-	conn, err := c.Roles.OpenRewind(ctx, u)
+	conn, err := c.Roles.OpenSource(ctx, u)
 	if err != nil {
 		return err
 	}
@@ -160,19 +161,16 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 	if err != nil {
 		return err
 	}
-	begun, progress := false, progressMeter{work: "rewind", phase: phase}
-	cmd := program.Command{
-		Path: c.Data.Programs.Path(program.Rewind), Args: c.rewindArguments(ctx, t),
-		Env: append(c.Roles.ToolEnvironment(), "PGOPTIONS="+c.Roles.RewindOptions()),
-		Dir: c.Data.Path, // restore_command may name files relative to it, as it does for the server
-		Line: func(line string) {
-			// The last line before the first change (PostgreSQL source, pg_rewind.c); LC_ALL=C
-			// keeps it English.
-			begun = begun || strings.Contains(strings.ToLower(line), "need to copy")
-			progress.read(line, time.Now())
-		},
+	begun, err := c.rewindAs(ctx, c.Roles.Rewind, t, phase)
+	if err != nil && !begun && c.Roles.RewindNeedsSuperuser(ctx, u) {
+		c.Log.Info("the source has connections left only for a superuser: pg_rewind logs in as that",
+			"upstream", u.Name, "role", c.Roles.Superuser.Username)
+		refused := err
+		if begun, err = c.rewindAs(ctx, c.Roles.Superuser, t, phase); err != nil && !begun {
+			err = fmt.Errorf("%w; as the superuser: %w", refused, err)
+		}
 	}
-	err = errors.Join(cmd.Run(ctx), c.Data.RestoreLocal(local))
+	err = errors.Join(err, c.Data.RestoreLocal(local))
 	if err != nil {
 		if advice := c.Hints.Rewind(err.Error()); advice != "" {
 			err = fmt.Errorf("%w (hint: %s)", err, advice)
@@ -208,6 +206,26 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 		"so this copy must be reinitialized: %w", u.Name, err))
 }
 
+// rewindAs runs pg_rewind once, and reports whether it has begun to change files.
+func (c *Copier) rewindAs(
+	ctx context.Context, as session.Role, t postgres.Task, phase func(postgres.Phase),
+) (begun bool, err error) {
+	progress := progressMeter{work: "rewind", phase: phase}
+	cmd := program.Command{
+		Path: c.Data.Programs.Path(program.Rewind), Args: c.rewindArguments(ctx, as, t),
+		Env: append(c.Roles.ToolEnvironment(), "PGOPTIONS="+c.Roles.RewindOptions(as)),
+		Dir: c.Data.Path, // restore_command may name files relative to it, as it does for the server
+		Line: func(line string) {
+			// The last line before the first change (PostgreSQL source, pg_rewind.c); LC_ALL=C
+			// keeps it English.
+			begun = begun || strings.Contains(strings.ToLower(line), "need to copy")
+			progress.read(line, time.Now())
+		},
+	}
+	err = cmd.Run(ctx)
+	return begun, err
+}
+
 // logRewindFailure logs why a rewind left data that cannot be started. The clone that follows would
 // not show the reason.
 func (c *Copier) logRewindFailure(err error) error {
@@ -215,8 +233,8 @@ func (c *Copier) logRewindFailure(err error) error {
 	return err
 }
 
-func (c *Copier) rewindArguments(ctx context.Context, t postgres.Task) []string {
-	source := c.Roles.ToolConninfo(c.Roles.Rewind, t.Upstream, c.Roles.Database)
+func (c *Copier) rewindArguments(ctx context.Context, as session.Role, t postgres.Task) []string {
+	source := c.Roles.ToolConninfo(as, t.Upstream, c.Roles.Database)
 	if !t.FromStandby {
 		source["target_session_attrs"] = "read-write"
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
@@ -162,25 +163,59 @@ func (r *Roles) WithCurrentPassword(c Role) Role {
 
 // OpenRewind connects to a database of u by the role that may read files there.
 func (r *Roles) OpenRewind(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
-	return r.Connector.Connect(ctx, postgres.ConnectParams{
-		Conninfo: r.WithCurrentPassword(r.Rewind).Conninfo(u.Host, u.Port, r.Database),
-		Session:  r.commonSettings(),
-	})
+	return r.openAs(ctx, r.Rewind, u)
 }
 
-// OpenAsAnyRole connects to a database of u as the first of our roles that is accepted. The
-// superuser may not be allowed to connect from here.
+// OpenSource is OpenRewind for work that also the superuser may do, if u is full.
+func (r *Roles) OpenSource(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
+	return r.openAsFirstOf(ctx, u, r.Rewind)
+}
+
+// OpenAsAnyRole connects to a database of u as the first of our roles that is accepted.
 func (r *Roles) OpenAsAnyRole(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
+	return r.openAsFirstOf(ctx, u, r.Replication, r.Rewind)
+}
+
+// openAsFirstOf tries the roles in turn. The superuser may not be allowed to connect from here, so
+// it is tried only if just its reserved connections are left.
+func (r *Roles) openAsFirstOf(ctx context.Context, u *postgres.Upstream, roles ...Role) (postgres.Conn, error) {
 	var errs []error
-	for _, c := range []Role{r.Replication, r.Rewind} {
-		conn, err := r.Connector.Connect(ctx, postgres.ConnectParams{
-			Conninfo: r.WithCurrentPassword(c).Conninfo(u.Host, u.Port, r.Database),
-			Session:  r.commonSettings(),
-		})
+	for _, c := range roles {
+		conn, err := r.openAs(ctx, c, u)
 		if err == nil {
 			return conn, nil
 		}
 		errs = append(errs, err)
 	}
-	return nil, errors.Join(errs...)
+	if !slices.ContainsFunc(errs, r.needsSuperuser) {
+		return nil, errors.Join(errs...)
+	}
+	conn, err := r.openAs(ctx, r.Superuser, u)
+	if err != nil {
+		return nil, errors.Join(append(errs, err)...)
+	}
+	return conn, nil
+}
+
+func (r *Roles) openAs(ctx context.Context, c Role, u *postgres.Upstream) (postgres.Conn, error) {
+	return r.Connector.Connect(ctx, postgres.ConnectParams{
+		Conninfo: r.WithCurrentPassword(c).Conninfo(u.Host, u.Port, r.Database),
+		Session:  r.commonSettings(),
+	})
+}
+
+// RewindNeedsSuperuser reports whether u refuses the role for pg_rewind because it is full. Commits
+// that wait for this very standby can keep it full for ever.
+func (r *Roles) RewindNeedsSuperuser(ctx context.Context, u *postgres.Upstream) bool {
+	conn, err := r.OpenRewind(ctx, u)
+	if err == nil {
+		sqlresult.Close(conn)
+	}
+	return r.needsSuperuser(err)
+}
+
+// needsSuperuser reports whether a login has failed for lack of connections, and the superuser is
+// another role: some are reserved for it.
+func (r *Roles) needsSuperuser(err error) bool {
+	return sqlresult.Code(err) == postgres.CodeTooManyConnections && r.Rewind.Username != r.Superuser.Username
 }

@@ -119,8 +119,8 @@ func (r *Roles) toolOptions() string { return pgOptions(r.commonSettings()) }
 
 // RewindOptions are those for pg_rewind, which may log in as the superuser, and to a database:
 // libraries and event triggers count there.
-func (r *Roles) RewindOptions() string {
-	if r.Rewind.Username == r.Superuser.Username && !r.noSuperuser.Load() {
+func (r *Roles) RewindOptions(as Role) string {
+	if as.Username == r.Superuser.Username && !r.noSuperuser.Load() {
 		return pgOptions(r.superuserSettings())
 	}
 	return r.toolOptions()
