@@ -38,7 +38,7 @@ type Observation struct {
 	// Closed means that the cluster was bootstrapped and never opened, so no ordinary client can
 	// log in. It also applies to a stopped server.
 	Closed bool `json:",omitempty"`
-	// Held means that ordinary clients are kept out until the synchronous standbys have caught up.
+	// Held means that ordinary clients are kept out, and standbys may stream: see Task.Closed.
 	Held           bool                 `json:",omitempty"`
 	PendingRestart map[string][2]string `json:",omitempty"` // setting: running value, wanted value
 	// Lacks are settings of a running standby that are smaller than those of the server whose WAL
@@ -54,6 +54,10 @@ type Observation struct {
 	// recovery has not reached consistency yet. If the end of its WAL is missing, it reaches
 	// consistency only when an upstream sends that WAL.
 	NeverConsistent bool `json:",omitempty"`
+
+	// FailoverSlots means that the data directory has logical slots with the flag failover from
+	// which a standby would decode. It is not looked for on an open standby.
+	FailoverSlots bool `json:",omitempty"`
 
 	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside
 	// describes.

@@ -37,6 +37,7 @@ func (w *World) checkInvariants() {
 		if a := n.agent; a != nil {
 			w.checkDemotion(a)
 		}
+		w.checkConsumer(n)
 		if n.unreplicatedRow != nil {
 			w.checkUnreplicatedRow(n)
 		}

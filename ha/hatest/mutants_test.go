@@ -94,7 +94,7 @@ func TestMutants(t *testing.T) {
 	if testing.Short() {
 		t.Skip("plays hundreds of histories")
 	}
-	allMutants := slices.Concat(mutants, fenceMutants, watchdogMutants, failsafeMutants,
+	allMutants := slices.Concat(mutants, lastingMutants, fenceMutants, watchdogMutants, failsafeMutants,
 		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {

@@ -38,6 +38,12 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 			l.Closed, l.Obs.Closed = true, true
 		case "held":
 			l.Obs.Held, l.Held = true, w.time()
+		case "for-consumers": // it is held only for them
+			l.HeldForConsumers, l.Held = true, time.Time{}
+		case "held-end": // LSN: where its WAL ended on timeline 1 when it was promoted
+			l.HeldEnd = postgres.Position{Timeline: 1, LSN: w.lsn()}
+		case "failover-slots":
+			l.Obs.FailoverSlots = true
 		case "disturbed":
 			l.Disturbed = w.time()
 		case "not-streaming":

@@ -44,6 +44,8 @@ type Set struct {
 	MaxConnections int // as configured: a server takes it when it starts
 	// Unswept is a deliberate defect: nobody ends the backends that a dead postmaster has left.
 	Unswept bool
+	// FailoverSlot gives each server a logical failover slot, unless it is a fresh copy.
+	FailoverSlot bool
 	// Broken is called for what no correct caller lets happen, and for contradictions in the model
 	// itself.
 	Broken func(format string, args ...any)

@@ -31,7 +31,7 @@ func (s *Server) Observe() postgres.Observation {
 	}
 	o.History = s.historyFiles[s.controlTL]
 	o.Standby, o.Closed, o.NeverConsistent = s.standby, s.closed, s.neverConsistent
-	o.Held = s.isHeld
+	o.Held, o.FailoverSlots = s.isHeld, s.set.FailoverSlot && !s.isFreshCopy
 	if newest := s.newestHistoryFile(); s.standby && newest > s.controlTL {
 		o.Target = &postgres.Lineage{Timeline: newest, History: s.historyFiles[newest]}
 	}

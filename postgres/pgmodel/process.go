@@ -23,6 +23,7 @@ func (s *Server) start(asPrimary bool, up *postgres.Upstream) error {
 	if !asPrimary && up == nil {
 		s.followForeignTimeline()
 	}
+	s.noteOwnWAL()
 	s.pid, s.ready, s.stopping, s.streaming, s.onConsistent = s.set.newPID(), false, false, false, nil
 	s.standby, s.inRecovery = !asPrimary, true
 	s.loadMaxConnections(asPrimary)

@@ -10,6 +10,7 @@ func (s *Server) follow(up *postgres.Upstream) {
 	s.links.up = nil
 	if up != nil {
 		s.upstream, s.slot, s.onlyPrimary = up.Host, up.Slot, up.Primary
+		s.hasOwnWAL = false
 	}
 }
 

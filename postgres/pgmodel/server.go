@@ -38,6 +38,7 @@ type Server struct {
 	upstream        string
 	slot            string // on upstream
 	sync            syncNames
+	hasOwnWAL       bool // it was a primary, and has had no upstream since
 	onlyPrimary     bool // target_session_attrs=primary
 
 	// The running postmaster.

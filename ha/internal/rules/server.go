@@ -99,12 +99,18 @@ func ShownDuty(v *state.View) state.Duty {
 // standbyStart is the task that starts the server as a standby, with the upstream that Duty names,
 // if any.
 func standbyStart(v *state.View, why state.Why) state.RunTask {
-	t := postgres.Task{Kind: postgres.TaskStart, Upstream: Duty(v).Upstream, Copy: v.SlotsToCopy()}
-	t.CopyFrom = slotCopySource(v, t.Upstream)
-	// it may be promoted again, with rows that only it has
-	t.Closed = t.Upstream == nil && mayHoldUnreplicatedCommits(v)
+	return standbyStartFrom(v, Duty(v).Upstream, why)
+}
+
+// standbyStartFrom is standbyStart with a given upstream, which may be nil.
+func standbyStartFrom(v *state.View, upstream *postgres.Upstream, why state.Why) state.RunTask {
+	t := postgres.Task{Kind: postgres.TaskStart, Upstream: upstream, Copy: v.SlotsToCopy()}
+	t.CopyFrom = slotCopySource(v, upstream)
 	t.ArchiveEnd = v.FollowsArchiveOnly() && v.Local.WasPrimary
-	return state.RunTask{Task: t, Why: why}
+	// Without an upstream it may have rows that only it has, and may be promoted again.
+	awaitsCatchUp := mayHoldUnreplicatedCommits(v)
+	t.Closed = upstream == nil && (awaitsCatchUp || mayOutrunNextLeader(v))
+	return state.RunTask{Task: t, Why: why, ForConsumers: t.Closed && !awaitsCatchUp}
 }
 
 // serverSettings are the settings to apply to the server: the cluster's, with our value of

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -77,4 +78,21 @@ func configureStandbySlots(v *state.View) Verdict {
 	}
 	return act("logical failover slots wait for "+cmp.Or(value, "no standby"),
 		state.Configure{Settings: serverSettings(v)})
+}
+
+// mayOutrunNextLeader reports whether a former primary that is started as a standby could send its
+// consumers what the next leader lacks. In recovery, a failover slot waits for no standby
+// (PostgreSQL source, StandbySlotsHaveCaughtup). Only pg_hba.conf can keep those consumers out, and
+// it cannot tell them from other clients.
+func mayOutrunNextLeader(v *state.View) bool {
+	o := &v.Local.Obs
+	if !o.FailoverSlots || o.Control == nil || v.Settings.StandbyCluster {
+		return false
+	}
+	wasStandby := o.Control.State == postgres.ControlArchiveRecovery ||
+		o.Control.State == postgres.ControlShutDownInRecovery
+	isOther := func(m dcs.Member) bool { return m.Name != v.Self.Name }
+	leadsAlone := v.HoldsKey() && !slices.ContainsFunc(v.Store.Cluster.Members, isOther) &&
+		len(v.SyncKey().Voters) == 0
+	return (!wasStandby || o.Held) && !leadsAlone
 }

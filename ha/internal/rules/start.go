@@ -245,7 +245,7 @@ func startStoppedOutside(now time.Time, v *state.View) Verdict {
 
 // startReadOnly starts the server of a leader that has lost the store as a standby without an
 // upstream, so that reads continue. That needs no authority; only the promotion waits for a
-// renewal.
+// renewal. A server with failover slots stays closed (safety 16).
 func startReadOnly(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.IsRunning() || v.Task != nil || !v.HasData():
@@ -255,9 +255,8 @@ func startReadOnly(now time.Time, v *state.View) Verdict {
 	case !lostStoreAsLeader(now, v):
 		return pass("we did not lead last, or may still get an answer from the store")
 	}
-	start := standbyStart(v, state.WhyCrash)
-	start.Task.Upstream, start.Task.Closed = nil, mayHoldUnreplicatedCommits(v)
-	return act("demoted self because DCS is not accessible and I was a leader: starting as a secondary", start)
+	return act("demoted self because DCS is not accessible and I was a leader: starting as a secondary",
+		standbyStartFrom(v, nil, state.WhyCrash))
 }
 
 // lostStoreAsLeader reports whether this node led last, as far as it knows, and has waited long

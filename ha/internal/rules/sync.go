@@ -154,15 +154,22 @@ func syncObserveInterval(v *state.View) time.Duration {
 }
 
 // syncOpen opens a crashed server to clients once the synchronous standbys have all its WAL.
-// Otherwise a client could read a row that the next crash loses.
+// Otherwise a client could read a row that the next crash loses. A server that was closed only to
+// keep logical consumers out opens as soon as it is a primary.
 func syncOpen(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Local.Obs.Held || !v.IsPrimary():
 		return pass("no server is kept closed")
+	case !v.AwaitsCatchUp():
+		return act("the server is a primary again: opening it to clients",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}})
 	case !v.Settings.Sync.On():
 		return act("synchronous mode was switched off: opening the server to clients",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyCrash})
-	case !syncStandbysCaughtUp(v):
+	case !syncStandbysCaughtUp(now, v):
+		if polls := heldVoterPolls(now, v); len(polls) > 0 {
+			return act("do the synchronous standbys have the WAL from before the promotion?", polls...)
+		}
 		return pass("the synchronous standbys have not caught up")
 	}
 	return act("the synchronous standbys have caught up: opening the server to clients",
@@ -290,13 +297,7 @@ func syncStep(v *state.View, s synchronous.Step) Verdict {
 // server has accepted a write. Members that could have led instead may then do so. It is nil if
 // /sync stays as it is.
 func syncKeyToRestore(v *state.View) *dcs.Sync {
-	o, server := &v.Local.Obs, v.Local.Dead
-	if v.IsRunning() {
-		server = *o.Postmaster
-	}
-	ended := !v.IsRunning() && o.Control != nil && o.Control.State == postgres.ControlShutDownInRecovery
-	asked := o.PromotionAsked || v.Local.PromotionAsked == server && server != postgres.Postmaster{}
-	if v.MayWrite() || !o.Standby || asked && !ended {
+	if v.MayWrite() || !v.Local.Obs.Standby || v.MayHavePromoted() {
 		return nil
 	}
 	return v.Lease.SyncBefore

@@ -25,7 +25,7 @@ func mayHoldUnreplicatedCommits(v *state.View) bool {
 	crashed := c != nil && !v.Local.Obs.Standby && c.State != postgres.ControlShutDown || onlyRecoveredSinceCrash(v)
 	// A voter counts too: it may have been promoted and have crashed at once.
 	eligible := k.Copies() > 0 && (k.Leader == v.Self.Name || k.Voters.Has(v.Self.Name))
-	return v.Settings.Sync.On() && (crashed && eligible || v.Local.Obs.Held)
+	return v.Settings.Sync.On() && (crashed && eligible || v.AwaitsCatchUp())
 }
 
 // onlyRecoveredSinceCrash reports whether a crashed primary has not run since the crash, except for
@@ -42,13 +42,43 @@ func onlyRecoveredSinceCrash(v *state.View) bool {
 
 // syncStandbysCaughtUp reports whether as many standbys as /sync promises, and at least one, have
 // all WAL that the server had when it was started.
-func syncStandbysCaughtUp(v *state.View) bool {
+func syncStandbysCaughtUp(now time.Time, v *state.View) bool {
 	sql := v.Local.Obs.SQL
 	if sql == nil {
 		return false
 	}
 	s := syncState(v, sql)
-	return s.InForce && len(s.Confirmed.Both(s.Key.Voters)) >= max(s.Key.Copies(), 1)
+	confirmed := s.Confirmed
+	for _, name := range s.Key.Voters {
+		if reportsHeldCommits(now, v, name, sql.Timeline) {
+			confirmed = confirmed.With(name)
+		}
+	}
+	return s.InForce && len(confirmed.Both(s.Key.Voters)) >= max(s.Key.Copies(), 1)
+}
+
+// reportsHeldCommits reports whether a member has lately answered that it has all WAL that our
+// closed server had before its promotion. It may be unable to stream, as with a full disk.
+func reportsHeldCommits(now time.Time, v *state.View, name string, current postgres.Timeline) bool {
+	p, end := v.Peers[name], v.Local.HeldEnd
+	has := p.Answer.Position
+	return end.LSN != 0 && state.HasExactPositionSince(&p, now.Add(-maxReplyAge)) &&
+		has.LSN >= end.LSN && (has.Timeline == end.Timeline || has.Timeline == current)
+}
+
+// heldVoterPolls asks the voters for their positions while a server that was promoted stays closed.
+// One that can stream has confirmed its WAL before that.
+func heldVoterPolls(now time.Time, v *state.View) (polls []state.Action) {
+	if v.Local.HeldEnd.LSN == 0 || v.Before(now, v.Local.Held.Add(time.Second)) {
+		return nil
+	}
+	for _, name := range v.SyncKey().Voters {
+		m, p := state.FindMember(&v.Store.Cluster, name), v.Peers[name]
+		if m != nil && p.Asking == 0 && !v.Before(now, p.At.Add(maxReplyAge)) {
+			polls = append(polls, state.PollPeer{Member: *m})
+		}
+	}
+	return polls
 }
 
 // catchUpDeadline is when a closed server stops just waiting for its standbys, and looks for one to

@@ -94,6 +94,8 @@ type (
 		Why  Why // what it is part of
 		// Ailment is the health problem that the server is stopped for, if any.
 		Ailment string `json:",omitempty"`
+		// ForConsumers says that a start is closed only to keep logical consumers out.
+		ForConsumers bool `json:",omitempty"`
 		// Successor is the only member that a hand-over for Ailment may go to; empty for any.
 		Successor string `json:",omitempty"`
 	}

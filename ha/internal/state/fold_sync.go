@@ -114,10 +114,18 @@ func foldSyncBefore(v *View) {
 // foldClosedPrimary records since when a primary has been closed to clients.
 func foldClosedPrimary(now time.Time, v *View) {
 	switch l := &v.Local; {
-	case !l.Obs.Held || !v.IsRunning():
+	case !v.AwaitsCatchUp() || !v.IsRunning():
 		l.Held = time.Time{}
 	case l.Held.IsZero() && v.IsPrimary():
 		l.Held = now
+	}
+}
+
+// foldHeldEnd records where the commits of a closed server end, when it is promoted or started.
+func foldHeldEnd(v *View, task postgres.TaskKind) {
+	v.Local.HeldEnd = postgres.Position{}
+	if sql := v.Local.Obs.SQL; task == postgres.TaskPromote && v.Local.Obs.Held && v.IsStandby() && !sql.LowerBound {
+		v.Local.HeldEnd = sql.Position()
 	}
 }
 

@@ -22,8 +22,10 @@ func FoldTaskBegun(now time.Time, v *View, a RunTask) {
 		if p := v.Local.Obs.Postmaster; a.Task.Kind == postgres.TaskPromote && p != nil {
 			v.Local.PromotionAsked = *p
 		}
+		foldHeldEnd(v, a.Task.Kind)
 		if a.Task.Kind == postgres.TaskStart {
-			v.Local.Started = time.Time{}
+			v.Local.Started, v.Local.HeldForConsumers = time.Time{}, a.ForConsumers
+			foldStartAfterPromotion(v)
 		}
 		if a.Task.Kind == postgres.TaskPromote || a.Task.AsPrimary {
 			v.Local.WasPrimary = true // it may be, from now on

@@ -62,6 +62,10 @@ type LocalView struct {
 	Incapable time.Time
 	// Held is since when a primary has been closed until its standbys catch up; zero if it is not.
 	Held time.Time `json:",omitzero"`
+	// HeldForConsumers means that the last start was closed only to keep logical consumers out.
+	HeldForConsumers bool `json:",omitempty"`
+	// HeldEnd is where the WAL of a closed server ended at its promotion; zero if that is unknown.
+	HeldEnd postgres.Position `json:",omitzero"`
 	// LowerBound is since when our position has been only a lower bound; zero if it is exact, or
 	// there is none.
 	LowerBound     time.Time `json:",omitzero"`
@@ -133,6 +137,10 @@ func (v *View) PromotionPending() bool {
 // IsClosedToClients reports whether ordinary clients are kept out: the cluster was bootstrapped,
 // and not opened yet.
 func (v *View) IsClosedToClients() bool { return v.Local.Closed || v.Local.Obs.Closed }
+
+// AwaitsCatchUp reports whether the server stays closed, also as a primary, until synchronous
+// standbys have its WAL. An agent that finds a closed server has to assume so.
+func (v *View) AwaitsCatchUp() bool { return v.Local.Obs.Held && !v.Local.HeldForConsumers }
 
 // IsPrimary reports whether the server is known to run, and not in recovery. If it refuses our
 // connection, its control file decides.

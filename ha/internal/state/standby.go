@@ -37,7 +37,7 @@ func outdatedReason(now time.Time, v *View) string {
 		return "its replay is paused until a restart: " + why
 	}
 	if v.Local.Obs.Held {
-		return "it is closed to clients after a crash, until it follows a leader"
+		return "it is a former primary, and closed to clients until it follows a leader"
 	}
 	silent, m := v.Local.NotStreaming, v.FollowedLeader()
 	switch {

@@ -28,7 +28,7 @@ func (v *View) SyncWish() synchronous.Wish {
 	s := &v.Settings.Sync
 	w := synchronous.Wish{Mode: cmp.Or(s.Mode, synchronous.Off), Strict: s.Strict, Count: max(s.Count, 1)}
 	// a closed server keeps its last standbys in /sync: they may have to take over
-	w.Strict = w.Strict || v.Local.Obs.Held
+	w.Strict = w.Strict || v.AwaitsCatchUp()
 	// An invalid value is ignored: the server has refused it too.
 	w.Own, _ = postgres.ParseSyncNames(v.Settings.Postgres.Parameters["synchronous_standby_names"])
 	return w

@@ -86,6 +86,7 @@ var facts = map[string]fact{
 	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),
 	"LeftOut":        testedBy("TestAnyConfiguration"),
 	"KeptAside":      testedBy("TestUnarchivedWALIsKeptAside"),
+	"FailoverSlots":  testedBy("TestFailoverSlotsAreObserved"),
 	"Forked":         testedBy("TestForkIsObserved"),
 	"Ails.Kind":      testedBy("TestPromotionNeedsTheWholeArchive"),
 	"Ails.Cause":     testedBy("TestPromotionNeedsTheWholeArchive"),

@@ -103,6 +103,7 @@ type diskFacts struct {
 	history         postgres.History
 	target          postgres.Lineage // of a standby
 	standby         bool
+	failoverSlots   bool   // see slots.HasFailoverSlots
 	neverConsistent bool   // see datadir.Dir.NeverConsistent
 	status          string // of postmaster.pid
 
@@ -122,7 +123,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	d := e.observeDisk(ctx)
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
-	o.Held, o.DirID = e.Conf.Held(), d.dirID
+	o.Held, o.DirID, o.FailoverSlots = e.Conf.Held(), d.dirID, d.failoverSlots
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
@@ -269,6 +270,9 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 	if d.standby {
 		d.target = e.Data.Target()
 		d.restoreFile, d.restoreError = e.Conf.RestoreError()
+	}
+	if d.control != nil && (d.control.State != postgres.ControlArchiveRecovery || e.Conf.Held()) {
+		d.failoverSlots = slots.HasFailoverSlots(e.Data)
 	}
 	if f, err := e.Server.ReadPidFile(); err == nil && f != nil {
 		d.status = f.Status

@@ -11,8 +11,10 @@ import (
 // The layout of a slot's state file in PostgreSQL 17 and 18 (ReplicationSlotOnDisk).
 const (
 	checksumAt   = 4
-	versionAt    = 8 // the checksum covers the file from here on
+	versionAt    = 8  // the checksum covers the file from here on
+	databaseAt   = 80 // zero for a physical slot
 	syncedAt     = 193
+	failoverAt   = 194
 	stateSize    = 200
 	stateVersion = 5
 )
