@@ -56,7 +56,7 @@ func (a *app) resumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume [OPTIONS] [CLUSTER]",
 		Short: "Switch maintenance mode off",
-		Long: "It is refused while the last leader has not confirmed the pause in its member key: " +
+		Long: "It is refused unless the last leader has confirmed the pause, and its agent answers: " +
 			"the others could take its place while its\nserver still accepts writes.",
 		Example:           `  tanistctl resume --wait`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
@@ -103,15 +103,30 @@ func (a *app) resume(ctx context.Context, args []string, wait, force bool) error
 	if !overview.ModeOf(c.Config).Paused {
 		return refuse("Cluster is not paused")
 	}
-	if err := resume.Check(c); err != nil && !force {
-		return &hintedError{
-			err,
-			"it does so within a loop_wait if its agent runs; " +
-				"if the agent is permanently gone, make sure that its server is down and use --force",
+	if !force {
+		if op, err = a.lastLeadersOperator(ctx, c); err != nil {
+			return err
 		}
 	}
 	change := pauseChange{action: "resume", paused: false, done: "resumed"}
 	return a.changePause(ctx, scope, c, wait, change, func() error { return op.Resume(ctx) })
+}
+
+// lastLeadersOperator returns an Operator for the last leader alone, if the pause may end.
+func (a *app) lastLeadersOperator(ctx context.Context, c dcs.Cluster) (*restclient.Operator, error) {
+	client, err := a.restClient()
+	if err != nil {
+		return nil, err
+	}
+	last, err := resume.Check(c, func(m dcs.Member) bool { return client.Poll(ctx, []dcs.Member{m})[0].Reachable })
+	if err != nil {
+		return nil, &hintedError{
+			err,
+			"an agent that runs confirms the pause within a loop_wait; " +
+				"if the agent is permanently gone, make sure that its server is down and use --force",
+		}
+	}
+	return client.ForMember(last.Name).Operator(last.Data.APIURL), nil
 }
 
 // loadWithOperator reads the command's cluster and returns an Operator for its members.

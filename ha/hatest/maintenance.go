@@ -1,7 +1,6 @@
 package hatest
 
 import (
-	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -31,18 +30,11 @@ const forceResumeAfter = time.Minute
 // mayResume is the check of tanistctl. The operator knows nothing else, and insists only when all
 // is calm and it still refuses.
 func (w *World) mayResume(c dcs.Cluster) bool {
-	if !isOn("resume") && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.mayWrite() && !w.reachesStore(n) }) {
-		return false
-	}
-	if resume.Check(c) == nil {
+	// The change goes through the agent that is asked, and fails if that cannot write it.
+	takesChange := func(m dcs.Member) bool { return w.reachesStore(w.node(hostOf(m))) }
+	if _, err := resume.Check(c, takesChange); err == nil {
 		return true
 	}
 	isCalm := !w.healedAt.IsZero() && w.clock.Now.Sub(w.healedAt) > forceResumeAfter
 	return isCalm && w.exempt(exemptForcedResume)
-}
-
-// mayWrite reports whether the server of n takes writes, or will when its host resumes.
-func (n *node) mayWrite() bool {
-	return n.server.Writable() ||
-		n.frozen && (n.server.Orphaned() || n.server.PID() != 0 && !n.server.Observe().Standby)
 }

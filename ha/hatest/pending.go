@@ -15,7 +15,6 @@ var pending = []string{
 	"hung-archive",
 	"refused-sessions",
 	"restored-backup",
-	"resume",
 	"stuck-backend",
 }
 

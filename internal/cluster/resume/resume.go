@@ -3,24 +3,31 @@
 package resume
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Check returns why ending maintenance mode now could give the cluster two primaries, or nil.
-func Check(c dcs.Cluster) error {
+// Check returns why ending maintenance mode now could give the cluster two primaries. Otherwise it
+// returns the last leader, whose agent has to guard its server again. Send the change to that agent
+// alone: it may end at any moment, and its response shows that it has acted.
+//
+// answers reports whether a member's agent responds. A member key outlives its agent by up to a ttl.
+func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
+	const risk = "its server may still accept writes when another member takes its place"
 	last := LastLeader(c)
-	if hasConfirmedPause(c, last) {
-		return nil
+	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == last && m.Data.Pause })
+	switch {
+	case last == "":
+		return dcs.Member{}, errors.New("there is no leader, and the last leader has not confirmed the pause: " + risk)
+	case at < 0:
+		return dcs.Member{}, fmt.Errorf("%s, the last leader, has not confirmed the pause: %s", last, risk)
+	case !answers(c.Members[at]):
+		return dcs.Member{}, fmt.Errorf("the agent of %s, the last leader, does not answer: %s", last, risk)
 	}
-	who := last + ", the last leader,"
-	if last == "" {
-		who = "there is no leader, and the last leader"
-	}
-	return fmt.Errorf("%s has not confirmed the pause: "+
-		"its server may still accept writes when another member takes its place", who)
+	return c.Members[at], nil
 }
 
 // LastLeader returns the current or most recent leader, or "" if it is unknown.
@@ -38,9 +45,4 @@ func LastLeader(c dcs.Cluster) string {
 		return c.Events[n-1].Leader
 	}
 	return last.Leader
-}
-
-// hasConfirmedPause reports whether a member's key shows that it honours the pause.
-func hasConfirmedPause(c dcs.Cluster, name string) bool {
-	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name && m.Data.Pause })
 }
