@@ -19,7 +19,7 @@ func (h *Handler) getDoctor(w http.ResponseWriter, r *http.Request) {
 	case h.Doctor == nil:
 		writeErrorPage(w, http.StatusNotImplemented, "this node makes no checks")
 	case !only.Valid():
-		writeErrorPage(w, http.StatusBadRequest, "only is neither replication nor access")
+		writeErrorPage(w, http.StatusBadRequest, "only is not one of replication, source and access")
 	default:
 		request := doctor.Request{Only: only, OpenAPI: h.policy.Load().access.isOpen(r)}
 		writeJSON(w, http.StatusOK, h.Doctor.Report(r.Context(), request))

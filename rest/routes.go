@@ -98,7 +98,8 @@ func routeTable() []route {
 		{"GET", "doctor", true,
 			"Makes this member's checks for `tanistctl doctor`, within 5 s: " +
 				"`{\"checks\":[{\"name\":…, \"peer\":…, \"outcome\":…, \"findings\":…}, …], …}`. " +
-				"`?only=replication` tries only its logins for replication, and `?only=access` nothing.",
+				"`?only=replication` tries only its logins for replication, and `?only=access` nothing. " +
+				"`?only=source` compares its WAL position with that of `standby_cluster.host`.",
 			(*Handler).getDoctor},
 		{"GET", "route", false,
 			"A stream of JSON lines for [routers](applications.md#writing-a-router), at once, at each change " +

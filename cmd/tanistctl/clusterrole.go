@@ -23,9 +23,10 @@ func (a *app) demoteClusterCommand() *cobra.Command {
 	var from standbySource
 	var force bool
 	cmd := &cobra.Command{
-		Use:               "demote-cluster [OPTIONS] [CLUSTER]",
-		Short:             "Make a cluster a copy of another one's primary",
-		Long:              "The cluster stops accepting writes. Rows that the remote primary lacks are rewound.",
+		Use:   "demote-cluster [OPTIONS] [CLUSTER]",
+		Short: "Make a cluster a copy of another one's primary",
+		Long: "The cluster stops accepting writes. Rows that the remote primary lacks are rewound.\n" +
+			"If the remote server is still a standby, the command waits until it has all WAL.",
 		Example:           `  tanistctl demote-cluster --host 10.2.0.10 --primary-slot-name seoul`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
@@ -113,10 +114,15 @@ func (a *app) changeClusterRole(ctx context.Context, args []string, from *standb
 	if err := a.awaitClusterRole(ctx, scope, role); err != nil {
 		return err
 	}
-	if from != nil && from.host == "" {
-		if err := a.awaitFinalWALArchived(ctx, scope, c); err != nil {
-			return err
-		}
+	switch {
+	case from == nil:
+	case from.host == "":
+		err = a.awaitFinalWALArchived(ctx, scope, c)
+	default:
+		err = a.awaitSourceCaughtUp(ctx, c)
+	}
+	if err != nil {
+		return err
 	}
 	fmt.Fprintf(a.out, "%s cluster is successfully %s\n", a.timestamp(), word)
 	return nil

@@ -37,10 +37,13 @@ const (
 	Everything  Selection = ""
 	Replication Selection = "replication" // the logins for replication
 	Access      Selection = "access"      // nothing: the caller learns that it may send commands
+	Source      Selection = "source"      // no check, but Report.Source
 )
 
 // Valid reports whether s is one of the selections.
-func (s Selection) Valid() bool { return s == Everything || s == Replication || s == Access }
+func (s Selection) Valid() bool {
+	return slices.Contains([]Selection{Everything, Replication, Access, Source}, s)
+}
 
 // Node is the part of an ha.Node that the checks use.
 type Node interface {
@@ -95,6 +98,8 @@ func (m *Member) Report(ctx context.Context, r Request) Report {
 	}
 	switch r.Only {
 	case Access:
+	case Source:
+		report.Source = m.askSource(ctx, st)
 	case Replication:
 		wanted := slices.DeleteFunc(contactsOf(st), func(c contact) bool { return c.name != ReplicationLogin })
 		report.Checks = append(report.Checks, m.contactAll(ctx, wanted)...)

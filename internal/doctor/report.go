@@ -16,6 +16,7 @@ type Report struct {
 	Ended         time.Time     `json:"ended"`
 	Certificates  []Certificate `json:"certificates,omitempty"`
 	Server        *ServerFacts  `json:"server,omitempty"` // nil: the server did not answer
+	Source        *SourceFacts  `json:"source,omitempty"` // only for the selection Source
 }
 
 // ServerFacts are what is compared between members.

@@ -45,6 +45,15 @@ func (s inspector) LogInForReplication(ctx context.Context, host string, port in
 	return err
 }
 
+func (s inspector) Lineage(ctx context.Context, host string, port int) (*postgres.Lineage, error) {
+	conn, err := s.i.openUpstream(ctx, &postgres.Upstream{Host: host, Port: port})
+	if err != nil {
+		return nil, err
+	}
+	defer sqlresult.Close(conn)
+	return readLineage(ctx, conn)
+}
+
 func (s inspector) LogInForRewind(ctx context.Context, host string, port int) (denied []string, err error) {
 	r := s.i.roles
 	conn, err := r.OpenRewind(ctx, &postgres.Upstream{Host: host, Port: port})

@@ -101,7 +101,22 @@ func remoteDemote(now time.Time, v *state.View) Verdict {
 	}
 	stop := fastStop(now, v, state.WhyStandby).Task
 	stop.ArchiveEnd = v.FollowsArchiveOnly()
-	return preparedStop(v, why, stop, state.WhyStandby)
+	return preparedStop(v, why, withOutsideReceivers(v, stop), state.WhyStandby)
+}
+
+// withOutsideReceivers lets a stop wait for every replication client as for the candidate of a
+// hand-over. One of them may be the cluster that is promoted next, and nothing tells which.
+func withOutsideReceivers(v *state.View, t postgres.Task) postgres.Task {
+	if v.Local.Obs.SQL == nil {
+		return t
+	}
+	for _, s := range v.Local.Obs.SQL.Senders {
+		isClient := func(name string) bool { return postgres.IsApplicationOf(s.Application, name) }
+		if !slices.ContainsFunc(t.Receivers, isClient) {
+			t.Receivers, t.Grace = append(t.Receivers, s.Application), handoverGrace
+		}
+	}
+	return t
 }
 
 // A standby cluster replicates the primary of another cluster. The holder of its leader key streams

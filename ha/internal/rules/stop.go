@@ -43,6 +43,9 @@ func awaitFinalArchiving(now time.Time, v *state.View) Verdict {
 		if v.IsVacant() && v.Vacancy.Since.After(since) {
 			since = v.Vacancy.Since
 		}
+		if t.Why == state.WhyStandby {
+			since = since.Add(t.Task.Grace) // see withOutsideReceivers
+		}
 		if soon := since.Add(v.Settings.HandoverTimeout); soon.Before(end) {
 			end, why = soon, "nobody else leads"
 		}

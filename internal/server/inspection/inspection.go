@@ -23,6 +23,8 @@ type Server interface {
 	ServedCertificates(ctx context.Context) ([]*x509.Certificate, error)
 	// LogInForReplication logs in to another server as a WAL receiver does, and leaves.
 	LogInForReplication(ctx context.Context, host string, port int) error
+	// Lineage logs in in the same way, and reads that server's role and position.
+	Lineage(ctx context.Context, host string, port int) (*postgres.Lineage, error)
 	// LogInForRewind logs in to another server as pg_rewind does. It returns the functions that
 	// pg_rewind needs and the role may not call.
 	LogInForRewind(ctx context.Context, host string, port int) (denied []string, err error)
