@@ -46,8 +46,9 @@ type Observation struct {
 	// and promotes it only after a restart.
 	Lacks   map[string][2]int `json:",omitempty"`
 	History History           `json:",omitempty"` // of Control's timeline, from its history file; empty on timeline 1
-	// Target has Timeline and History of the newest history file of a standby, if that is newer
-	// than Control's timeline: the control file follows a switch only at the next restartpoint.
+	// Target has Timeline and History of the newest history file of a standby or of a promoted
+	// server, if that is newer than Control's timeline: the control file follows a switch only at
+	// the next restartpoint or checkpoint.
 	Target *Lineage `json:",omitempty"`
 
 	// NeverConsistent means that the data directory is a copy (base backup or pg_rewind) whose

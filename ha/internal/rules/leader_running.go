@@ -162,13 +162,15 @@ func leaderResumed(_ time.Time, v *state.View) Verdict {
 		resumeConfigWrite(v))
 }
 
-// leaderHistory publishes the list of timeline switches after a promotion.
+// leaderHistory publishes the list of timeline switches after a promotion. It does not wait for the
+// checkpoint, which may take minutes: without the list, an election cannot tell how far a member on
+// an older timeline lags.
 func leaderHistory(now time.Time, v *state.View) Verdict {
-	c := v.Local.Obs.Control
-	if !v.IsPrimary() || c == nil || needsPromotionCheckpoint(v) || v.Store.Urgent {
+	switches, known := primaryHistory(v)
+	if !known || v.Store.Urgent {
 		return pass("not now")
 	}
-	h := timelineHistory(now, v)
+	h := timelineHistory(now, v, switches)
 	if slices.Equal(h, v.Store.Cluster.History) {
 		return pass("/history is up to date")
 	}
@@ -191,20 +193,32 @@ func leaderEvent(now time.Time, v *state.View) Verdict {
 		state.WriteEvent{Leader: v.Lease.Leader, Known: v.Store.Cluster.Events, Event: leaderChangeEvent(now, v)})
 }
 
+// primaryHistory lists the switches that led to the timeline of our primary.
+func primaryHistory(v *state.View) (switches postgres.History, known bool) {
+	switch o := &v.Local.Obs; {
+	case !v.IsPrimary() || o.Control == nil:
+		return nil, false
+	case o.Target != nil && o.Target.Timeline == o.Control.MinRecoveryTimeline:
+		return o.Target.History, len(o.Target.History) > 0
+	default:
+		return o.History, !needsPromotionCheckpoint(v)
+	}
+}
+
 // timelineHistory is what /history should hold: the switches that led to our timeline, with their
 // times and leaders where known.
-func timelineHistory(now time.Time, v *state.View) dcs.History {
+func timelineHistory(now time.Time, v *state.View, switches postgres.History) dcs.History {
 	var h dcs.History
 	old := map[[2]uint64]dcs.HistoryLine{}
 	for _, l := range v.Store.Cluster.History {
 		old[[2]uint64{uint64(l.Timeline), l.LSN}] = l
 	}
-	for i, s := range v.Local.Obs.History {
+	for i, s := range switches {
 		l := dcs.HistoryLine{Timeline: uint32(s.Parent), LSN: uint64(s.LSN), Reason: s.Reason}
 		if o, ok := old[[2]uint64{uint64(l.Timeline), l.LSN}]; ok {
 			l.Timestamp, l.Leader = o.Timestamp, o.Leader
 		}
-		if l.Leader == "" && i == len(v.Local.Obs.History)-1 {
+		if l.Leader == "" && i == len(switches)-1 {
 			l.Timestamp, l.Leader = now.UTC().Format("2006-01-02T15:04:05.000000+00:00"), v.Self.Name
 		}
 		h = append(h, l)

@@ -267,8 +267,11 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 	d.walFreeSpace = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
 	d.unarchived, d.overridden = e.Data.Unarchived(), e.Conf.Overridden()
 	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))
-	if d.standby {
+	if d.standby || d.control != nil && d.control.State == postgres.ControlInProduction &&
+		d.control.MinRecoveryTimeline > d.control.Timeline { // promoted since its last checkpoint
 		d.target = e.Data.Target()
+	}
+	if d.standby {
 		d.restoreFile, d.restoreError = e.Conf.RestoreError()
 	}
 	if d.control != nil && (d.control.State != postgres.ControlArchiveRecovery || e.Conf.Held()) {
