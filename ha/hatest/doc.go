@@ -19,6 +19,14 @@
 // long, the store is unreachable, operators ask for switchovers and failovers at bad moments. Then
 // there are three minutes in which nothing goes wrong.
 //
+// Most profiles also draw faults that last, and faults that replace data: tasks of minutes, a
+// backend, a checkpoint or a restore_command that hangs, a full disk, refused logins and sessions,
+// a restored backup, a disk snapshot, a foreign timeline in the archive, a reused address.
+//
+// Once in each history the faults are held: none ends, and after a few more none begins, until the
+// cluster has shown that it works, or has said that it cannot. In the profile "lasting" one such
+// hold follows the other.
+//
 // In the profile [Freezes] processes stop for a while, or for good, at the worst moments: agents
 // between a decision and its action, guards, whole machines. Guards are processes with a channel,
 // as real ones: messages wait while they are frozen, and they read before they fire.
@@ -37,7 +45,7 @@
 // is not hit while its server may continue under a session that the store has ended early (A1), or
 // while a new guard replaces one that was killed or frozen (A4). When a frozen machine resumes, its
 // guard acts before its server responds (A3). Nothing fails between the end of maintenance mode and
-// the return of the fence (safety 9.4).
+// the return of the fence (safety 9.4). No disk is replaced that has the only sound copy.
 //
 // # Invariants
 //
@@ -52,13 +60,22 @@
 //   - No node demotes because of a reply that the store never gave.
 //   - A promoted server has every row that was acknowledged a while ago and that a reachable
 //     standby had when the node decided to lead.
+//   - A new primary has every row that was acknowledged under /sync. Otherwise it lacks no more
+//     than maximum_lag_on_failover allows, and nothing if there was no election.
+//   - A leader that cannot log in changes neither /sync nor its synchronous standbys.
 //   - No event causes an endless chain of decisions.
 //   - In failsafe mode, the primary stays writable while only the store is unreachable.
 //   - No agent does what operators have forbidden or have scheduled for later.
 //   - A crashed synchronous primary shows no row that only it has.
 //
+// While faults are held, a commit that is due is acknowledged in time, and standbys stream if they
+// can. If no commit is due, an agent reports that the cluster takes no writes (safety 14.8).
+//
 // At the end there is one writable leader, and all other members stream from it. No node waits, and
 // every command has had its reply. After a run with planned operations only, no row is missing.
+//
+// Each exemption from an invariant has a name, a source in the guarantees and a limit
+// (exemptions.go). The log of a history names those that it needs.
 //
 // # Stories and situations
 //

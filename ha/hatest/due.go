@@ -44,6 +44,26 @@ func (w *World) whyNoCommitIsDue() exemption {
 	return why
 }
 
+// missingCopy says which copy of the primary's commits is due and missing. It is empty if none is.
+func (w *World) missingCopy() string {
+	c, err := w.cluster()
+	d := duty{w, c, w.settings()}
+	l := d.incumbent()
+	if err != nil || l == nil || d.set.Paused || d.set.StandbyCluster || w.opts.Profile == Namesakes {
+		return ""
+	}
+	for _, n := range w.nodes {
+		switch streams := n.server.StreamsFrom(l.server); {
+		case !d.canStream(n, l):
+		case !streams:
+			return n.name + " could stream from " + l.name + ", and does not"
+		case d.set.Sync.On() && syncKeyOf(c.Sync).Copies() <= 0 && d.managesStandbys(l) && d.canBeChosen(n, l):
+			return n.name + " streams from " + l.name + ", and no standby is synchronous"
+		}
+	}
+	return ""
+}
+
 // duty is the world at one moment, for the question whether a commit is due.
 type duty struct {
 	*World
@@ -221,11 +241,16 @@ func (d duty) whyNoStandby(l *node) exemption {
 	if !d.set.Sync.On() || !d.set.Sync.Strict && !hasCrashed {
 		return ""
 	}
-	canBeChosen := func(n *node) bool { return d.reachesStore(n) && n.replicateFrom == "" && d.canStream(n, l) }
-	if slices.ContainsFunc(d.nodes, canBeChosen) {
+	if slices.ContainsFunc(d.nodes, func(n *node) bool { return d.canBeChosen(n, l) }) {
 		return ""
 	}
 	return exemptNoStandby
+}
+
+// canBeChosen reports whether l could make n a synchronous standby. Its member key has to say that
+// its server runs.
+func (d duty) canBeChosen(n, l *node) bool {
+	return d.reachesStore(n) && !n.agent.isExiting && n.replicateFrom == "" && d.canStream(n, l)
 }
 
 // canStream reports whether the server of n streams from that of l, or its agent can make it.
@@ -235,6 +260,8 @@ func (d duty) canStream(n, l *node) bool {
 		return false
 	case n.server.StreamsFrom(l.server):
 		return true
+	case l.server.Faults.RefusesSessions:
+		return false
 	case !d.isSound(n) || n.server.Faults.HungArchive || n.server.Unserved(l.server) || n.replicateFrom != "":
 		return false
 	}

@@ -84,7 +84,7 @@ var (
 	exemptReinit         = newExemption("end-standby-needs-reinit", "A10",
 		"its upstream lacks WAL that it needs, and its agent names the command")
 	exemptForcedResume = newExemption("end-resume-forced", "C18",
-		"after the faults, if the check still refuses after a minute and no unknown primary runs")
+		"only if the check still refuses a minute after the last fault")
 )
 
 // A healthy server is stopped.

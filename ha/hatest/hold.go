@@ -138,7 +138,7 @@ func (w *World) judgeHold() {
 	case w.followsSource():
 		w.endHold()
 	case w.lastServedAt.Sub(h.since) > w.longestTTL:
-		w.continueHold()
+		w.judgeStandbys()
 	case due != "" && silence > w.longestTTL && w.isNoWritesReported(due):
 		w.exempt(due)
 		w.endHold()
@@ -188,6 +188,21 @@ func (a *agent) reportsNoWrites() bool {
 	isUnmanaged := func(f finding.Finding) bool { return f.Kind == finding.SyncNotManaged }
 	return rules.CommitsBlocked(v) != "" || len(rules.NoWrites(a.now(), v, a.machine.Brief().Reason)) > 0 ||
 		a.n.refusesAgent && slices.ContainsFunc(rules.Findings(a.now(), v), isUnmanaged)
+}
+
+// judgeStandbys follows the verdict that the cluster acknowledges commits: they must also get the
+// copies that they can.
+func (w *World) judgeStandbys() {
+	w.hold.since = laterOf(w.hold.since, w.lastChangeAt())
+	switch lack := w.missingCopy(); {
+	case lack == "":
+		w.continueHold()
+	case w.clock.Now.Sub(w.hold.since) > w.longestTTL+w.recoveryTime():
+		w.violate("%s while the faults last: %s", lack, w.describeNodes())
+		w.endHold()
+	default:
+		w.clock.After(time.Second, w.judgeStandbys)
+	}
 }
 
 // continueHold follows a verdict that the cluster works. In the profile lasting it mostly has to
