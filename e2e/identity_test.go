@@ -17,7 +17,8 @@ func TestCloneOfLeadersMachine(t *testing.T) {
 	c := newCluster(t, testcluster.Options{Nodes: 1, Layout: testcluster.Namespaces,
 		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 			cfg, err := testcluster.BaseConfig(c, n)
-			testcluster.Set(cfg, "restapi", map[string]any{"listen": "0.0.0.0:8008", "connect_address": "localhost:8008"})
+			testcluster.Set(cfg, "restapi.listen", "0.0.0.0:8008")
+			testcluster.Set(cfg, "restapi.connect_address", "localhost:8008")
 			testcluster.Set(cfg, "postgresql.connect_address", "localhost:5432")
 			return cfg, err
 		}})

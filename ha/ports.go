@@ -119,6 +119,7 @@ type Peers interface {
 	Await(ctx context.Context, m dcs.Member, lsn postgres.LSN) (PeerAnswer, error)
 	// Failsafe asks POST /failsafe of each in parallel, until ctx ends. members are names and their
 	// api_url. A member that does not answer, or answers anything but "Accepted", has not accepted.
+	// Neither has one at whose address another agent answers.
 	Failsafe(ctx context.Context, members map[string]string, ask FailsafeAsk) []FailsafeAnswer
 }
 
@@ -206,8 +207,9 @@ type FailsafeAnswer = state.FailsafeAnswer
 
 // PeerAnswer is one member's response to a poll, or the lack of one. An implementation of [Peers]
 // sets Name, and Reachable or else Problem. For a reachable member it also sets Role, State,
-// InRecovery, Writable, Position, Tags, SystemID and StartID. See [state.PeerAnswer] for all
-// fields.
+// InRecovery, Writable, Position, Tags, SystemID and StartID, and Scope and SelfName as the agent
+// reports them: with those the node recognizes a stranger at the member's address. See
+// [state.PeerAnswer] for all fields.
 type PeerAnswer = state.PeerAnswer
 
 // FenceLoss reports the end of a fence: its Cause, and whether it Fired, that is, stopped the

@@ -36,7 +36,7 @@ func TestRestoredConfigKeepsTheRole(t *testing.T) {
 		"our write fails for long":     {leader, []configRead{restored, {time.Hour, 1, true, 25, false}}, false},
 		"written back":                 {leader, []configRead{restored, {0, 3, false, 25, false}}, false},
 		"demoted after all":            {leader, []configRead{restored, {0, 3, true, 25, false}}, true},
-		"the leader's key is restored": {standby, []configRead{restored, {40 * time.Second, 1, true, 25, false}}, false},
+		"the leader's key is restored": {standby, []configRead{restored, {time.Second, 1, true, 25, false}}, false},
 		"the leader goes by it":        {standby, []configRead{restored, {time.Minute, 1, true, 60, false}}, true},
 		"we have missed a demotion":    {standby, []configRead{{0, 1, true, 60, false}}, true},
 		"promoted on another branch":   {demoted, []configRead{{0, 3, false, 60, false}}, false},

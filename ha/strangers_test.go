@@ -58,7 +58,8 @@ func TestStrangerCountsAsSilence(t *testing.T) {
 
 // A promoted copy of the cluster that has got the leader's address must not cost a standby its WAL.
 func TestNoRewindFromStranger(t *testing.T) {
-	const situation = "me b\nlocal standby tl 1 lsn 0/90\nupstream none\nleader a\nmember a primary running tl 2\nreserved 3"
+	const situation = "me b\nlocal standby tl 1 lsn 0/90\nupstream none\nleader a\n" +
+		"member a primary running tl 2\nreserved 3"
 	// On timeline 3 the leader was promoted again a moment ago.
 	for timeline, isLeader := range map[postgres.Timeline]bool{2: true, 3: true, 4: false} {
 		s := parseSituation(t, situation)
@@ -66,7 +67,8 @@ func TestNoRewindFromStranger(t *testing.T) {
 			SystemID: s.View.Store.Cluster.Initialize.SystemID, Timeline: timeline,
 			History: postgres.History{{Parent: 1, LSN: 0x50}},
 		}
-		v := ha.Fold(s.Now, s.View, ha.Begun{ID: 9, Action: ha.RunTask{Task: postgres.Task{Kind: postgres.TaskLineage}}})
+		ask := ha.RunTask{Task: postgres.Task{Kind: postgres.TaskLineage}}
+		v := ha.Fold(s.Now, s.View, ha.Begun{ID: 9, Action: ask})
 		v = ha.Fold(s.Now, v, ha.TaskDone{ID: 9, Outcome: postgres.Outcome{Lineage: lineage}})
 		if r := v.Rejoin; (r.Lineage != nil) != isLeader || (r.Problem == "") != isLeader {
 			t.Errorf("the server is on timeline %d: %+v, problem %q", timeline, r.Lineage, r.Problem)

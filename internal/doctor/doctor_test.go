@@ -12,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/server/inspection"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/resttest"
@@ -263,5 +264,16 @@ func TestCandidatesAreThoseOfAnElection(t *testing.T) {
 		if strings.Join(able, " ") != tc.want || (check.Outcome == Failed) != (tc.want == "") {
 			t.Errorf("%s: %v, %+v", name, able, check)
 		}
+	}
+}
+
+func TestStrangerAtPeersAddressIsFinding(t *testing.T) {
+	m, node, _ := newMember()
+	m.Get = func(_ context.Context, to dcs.Member, _ string) (int, []byte, error) {
+		return 0, nil, identity.Check(identity.Agent{Name: to.Name}, identity.Agent{Name: "a"})
+	}
+	check := m.checkPeerAPI(t.Context(), contactsOf(&node.status)[0])
+	if check.Outcome != Failed || !strings.Contains(check.Detail, "another agent answers") {
+		t.Errorf("%+v", check)
 	}
 }

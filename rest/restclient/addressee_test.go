@@ -63,7 +63,8 @@ func TestStrangerGetsNoRequest(t *testing.T) {
 		commands, _ := agent.received()
 		if polled.Reachable != c.isMember || promised.Accepted != c.isMember || isStranger == c.isMember ||
 			(len(commands) > 0) != c.isMember {
-			t.Errorf("%+v: polled %+v, promised %+v, reinitialized with %v, received %v", c, polled, promised, err, commands)
+			t.Errorf("%+v: polled %+v, promised %+v, reinitialized with %v, received %v",
+				c, polled, promised, err, commands)
 		}
 		if !c.isMember && !strings.Contains(promised.Problem, "another agent answers at its address") {
 			t.Errorf("%+v: the leader learns only: %s", c, promised.Problem)

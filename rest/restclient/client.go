@@ -175,7 +175,9 @@ func (c *Client) Do(ctx context.Context, method, apiURL, target string, body []b
 }
 
 // send sends one request to whoever answers at apiURL.
-func (c *Client) send(ctx context.Context, via *http.Client, method, apiURL, target string, body []byte) (Answer, error) {
+func (c *Client) send(
+	ctx context.Context, via *http.Client, method, apiURL, target string, body []byte,
+) (Answer, error) {
 	u, err := resolveURL(apiURL, target)
 	if err != nil {
 		return Answer{}, err

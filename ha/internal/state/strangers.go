@@ -16,7 +16,8 @@ func (v *View) withoutStranger(a PeerAnswer) PeerAnswer {
 	if u := v.Store.Cluster.Upgrade; u != nil && a.SystemID == u.Former.SystemID {
 		asked.SystemID = "" // a member that was not upgraded yet
 	}
-	if err := identity.Check(asked, identity.Agent{Scope: a.Scope, Name: a.SelfName, SystemID: a.SystemID}); err != nil {
+	answers := identity.Agent{Scope: a.Scope, Name: a.SelfName, SystemID: a.SystemID}
+	if err := identity.Check(asked, answers); err != nil {
 		return PeerAnswer{Name: a.Name, Problem: err.Error()}
 	}
 	return a

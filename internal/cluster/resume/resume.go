@@ -14,7 +14,7 @@ import (
 // returns the last leader, whose agent has to guard its server again. Send the change to that agent
 // alone: it may end at any moment, and its response shows that it has acted.
 //
-// answers reports whether a member's agent responds. A member key outlives its agent by up to a ttl.
+// answers reports whether a member's agent responds. A member key outlives its agent.
 func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
 	const risk = "its server may still accept writes when another member takes its place"
 	last := LastLeader(c)
