@@ -31,6 +31,9 @@ type membersPage struct {
 func newMembersPage(t *testing.T, store testcluster.Kind, hosts int) *membersPage {
 	t.Helper()
 	tier.NeedAll(t)
+	if !strings.HasPrefix(pgtest.BinDir(t), "/usr/lib/postgresql/") {
+		t.Skip("the page is for a distribution's packages, with their tools and their folder of sockets")
+	}
 	text, err := os.ReadFile("../docs/members.md")
 	if err != nil {
 		t.Fatal(err)

@@ -30,9 +30,6 @@ func TestMembersPageRunningServer(t *testing.T) {
 		if _, err := exec.LookPath("pg_createcluster"); err != nil {
 			pgtest.Missing(t, "pg_createcluster: install the package postgresql-common")
 		}
-		if p.PGBin != "/usr/lib/postgresql/"+major+"/bin" {
-			t.Skip("Debian's tools run only the servers of its packages")
-		}
 		etc := p.home + "/etc"
 		p.env = append(p.env, "PG_CLUSTER_CONF_ROOT="+etc)
 		p.replace = append(p.replace, "/etc/postgresql/17", etc+"/"+major, "17 main", major+" main")

@@ -6,7 +6,7 @@
 PG_OLDEST ?= /opt/tanist-tests/postgresql-14/bin
 PG_NEWEST ?= /opt/tanist-tests/postgresql-18/bin
 ALL_RECORD ?= out/all/$(shell { git rev-parse HEAD; git diff HEAD; git ls-files -oz --exclude-standard | xargs -0r cat; } | cksum | cut -d' ' -f1)
-PARTS ?= check newest oldest test-members test-dist explore points sick explain divergences faults faults-synchronous faults-kubernetes
+PARTS ?= check newest oldest packaged test-dist explore points sick explain divergences faults faults-synchronous faults-kubernetes
 SHORT_ROUNDS := WORLDS=20000 WALKS=1000 POINTS=20 DIVERGENCES=5 FAULTS=15
 
 test-all: packages-test packages-recipes tools $(APISERVER) $(PG_OLDEST)/postgres $(PG_NEWEST)/postgres $(RELEASE:%=bin/release/%/tanist)
@@ -22,7 +22,7 @@ test-all: packages-test packages-recipes tools $(APISERVER) $(PG_OLDEST)/postgre
 /opt/tanist-tests/postgresql-%/bin/postgres:
 	scripts/install-postgres $* /opt/tanist-tests/postgresql-$*
 
-.PHONY: newest oldest
+.PHONY: newest oldest packaged
 newest: bin := $(PG_NEWEST)
 newest: packages = $$($(GO) list ./...)
 oldest: bin := $(PG_OLDEST)
@@ -31,3 +31,8 @@ newest oldest:
 	CI=true PG_BINS=$(bin) UPGRADE_BINS=$(PG_OLDEST):$(PG_NEWEST) KUBE_APISERVER=$(APISERVER) TANIST_RELEASE=$(RELEASE_DIRS) PATRONI="$(abspath $(PATRONI))" \
 		$(EVIDENCE) resume $(ALL_RECORD)/$@.json $(packages) -- -timeout 4h -count=1
 	$(EVIDENCE) skips $(ALL_RECORD)/$@.json internal/check/evidence/skips.txt
+
+# The tests that need the distribution's own PostgreSQL.
+packaged:
+	CI=true PG_BINS= $(EVIDENCE) resume $(ALL_RECORD)/$@.json $$($(GO) list ./e2e) -- -timeout 1h -count=1 -run TestMembersPage
+	$(EVIDENCE) skips $(ALL_RECORD)/$@.json /dev/null
