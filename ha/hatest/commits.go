@@ -19,7 +19,8 @@ type writtenRow struct {
 	ackedAt time.Time // zero if its client got no acknowledgement
 	node    *node     // nil for the source of a standby cluster
 
-	leftBehind bool // it was lost as C7 allows
+	leftBehind  bool // it was lost as C7 allows
+	isContested bool // it was acknowledged beside a primary that was made by hand, or on that one
 }
 
 // commit is an acknowledged row that no failover has lost so far.
@@ -94,7 +95,7 @@ func (w *World) acknowledge(r *writtenRow, key *dcs.Sync) {
 	c := commit{row: r.row, isGuaranteed: key != nil}
 	switch {
 	case w.isOnContestedBranch(r.node, key):
-		c.exemption = exemptManualBranch
+		c.exemption, r.isContested = exemptManualBranch, true
 	case key != nil && r.node.usesManualSyncNames() && syncKeyOf(key).Copies() > 0:
 		c.exemption, w.hasManualCommits = exemptManualSyncNames, true
 	}

@@ -97,12 +97,11 @@ func (d duty) whyIncumbentCannot(l *node) exemption {
 // managesStandbys reports whether the agent of a leader can change its synchronous standbys.
 func (w *World) managesStandbys(l *node) bool { return w.reachesStore(l) && !l.refusesAgent }
 
-// hasItsStandbys reports whether the synchronous standbys that l had when it could last change
-// them are all there.
+// hasItsStandbys reports whether enough of the standbys that l waits for are there.
 func (d duty) hasItsStandbys(l *node) bool {
-	names, err := postgres.ParseSyncNames(l.managedSyncNames)
+	names, err := postgres.ParseSyncNames(l.server.WaitsFor())
 	isLost := func(name string) bool { return !d.canStream(d.node(name), l) }
-	return err == nil && !slices.ContainsFunc(names.Names, isLost)
+	return err == nil && len(slices.DeleteFunc(names.Names, isLost)) >= names.Num
 }
 
 // whyNoSuccessor judges a primary that refuses new sessions.
@@ -125,7 +124,7 @@ func (d duty) whyLeaderIsBusy() exemption {
 		return ""
 	}
 	s, f := l.server, l.server.Faults
-	holdsKey := d.keys.Leader != nil && d.keys.Leader.Name == l.memberName
+	holdsKey := d.keys.Leader != nil && d.keys.Leader.Name == l.memberName || d.set.Failsafe && !d.reachesStore(l)
 	isPromoted := holdsKey && s.Observe().PromotionAsked
 	isAwaited := holdsKey || d.keys.Sync == nil // an asynchronous election waits for the last leader's position
 	switch {
@@ -267,7 +266,10 @@ func (d duty) canStream(n, l *node) bool {
 	}
 	log, o := n.server.Log(), n.server.Observe()
 	if o.DataDir == postgres.DataDirReady && len(log) > 0 && l.server.Has(log[len(log)-1]) && o.Standby {
-		return d.reachesStore(n) || d.set.Failsafe && n.agent.hasReadStore && !d.reachesStore(l)
+		if !d.reachesStore(l) { // it is known as the leader only to those that accept it
+			return d.set.Failsafe && d.keys.Failsafe[n.memberName] != "" && n.agent.hasReadStore
+		}
+		return d.reachesStore(n)
 	}
 	// It needs a rewind or a clone.
 	f := l.server.Faults

@@ -46,6 +46,9 @@ var (
 	exemptNamesake = newExemption("loss-standby-shares-name", "A11", "while both agents run")
 )
 
+// The archive lacks WAL.
+var exemptUnarchived = newExemption("archive-hole-by-reinit", "C16", "an operator has asked to discard the data")
+
 // No commit is acknowledged while faults last. A finding must say so.
 var (
 	exemptMaintenance = newExemption("no-writes-maintenance", "C18", "while the cluster is paused; needs no finding")
@@ -58,7 +61,7 @@ var (
 	exemptNoStandby = newExemption("no-writes-no-standby", "safety 8",
 		"strict mode or a crash asks for a standby, and none can stream")
 	exemptFixedStandbys = newExemption("no-writes-standbys-fixed", "C17",
-		"a leader without the store or without SQL has lost a member of /sync")
+		"a leader without the store or without SQL lacks a standby that it waits for")
 	exemptSlowWork = newExemption("no-writes-long-work", "C12",
 		"the last leader's server starts, is promoted, or writes its shutdown checkpoint")
 	exemptOnlyArchive = newExemption("no-writes-archive-hangs", "C12",

@@ -70,6 +70,12 @@ func (c taskCaller) Guard(pid int) bool {
 	return c.a.n.w.opts.NoFence || c.a.n.isPatroni || c.a.fence.guard.attach(pid)
 }
 
+// DiscardsOnRequest reports whether a wipe may take WAL with it that is not archived.
+func (c taskCaller) DiscardsOnRequest() bool {
+	t := c.a.machine.View().Task
+	return t != nil && t.Why == ha.WhyReinitialize && c.a.n.w.exempt(exemptUnarchived)
+}
+
 func (c taskCaller) Reached(p postgres.Phase) {
 	c.a.n.w.clock.After(100*time.Microsecond, func() { c.a.deliver(ha.TaskPhase{ID: c.id, Phase: p}) })
 }

@@ -187,6 +187,9 @@ func (w *World) describeNodes() string {
 			d := n.agent.machine.Brief().Reason
 			b = fmt.Appendf(b, " %s: %s", d.Rule, d.Text)
 		}
+		if names := n.server.WaitsFor(); names != "" && n.server.Writable() {
+			b = fmt.Appendf(b, "; commits wait for %s", names)
+		}
 		b = append(b, "] "...)
 	}
 	return string(b)

@@ -197,8 +197,10 @@ func (w *World) checkMostRecentWAL(n *node) {
 			}
 			return n.election.at.Sub(w.rows[r.Row-1].ackedAt) > rowSettleTime && !n.server.Has(r) && !n.server.LeftBehind(r)
 		})
-		if i >= 0 && !w.exempt(w.whyForced(n)) && !w.exempt(e.exemption) {
-			r := w.rows[e.log[i].Row-1]
+		if i < 0 || w.exempt(w.whyForced(n)) || w.exempt(e.exemption) {
+			continue
+		}
+		if r := w.rows[e.log[i].Row-1]; !r.isContested || !w.exempt(exemptManualBranch) {
 			w.violate("%s was promoted and lacks row %d, acknowledged %.1f s ago, which %s had when it decided to lead",
 				n.name, r.row, w.clock.Now.Sub(r.ackedAt).Seconds(), e.name)
 		}

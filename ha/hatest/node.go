@@ -63,7 +63,6 @@ type node struct {
 	taggedUntil      time.Time     // when its settings last changed while it was tagged nofailover
 	checkedPID       int           // the last postmaster whose rows were checked
 	refusesAgent     bool          // its server refuses the logins of its agent
-	managedSyncNames string        // what its agent last set while it had the store and could log in
 	slowWorkEndsAt   time.Time     // see slowWorkUntil
 	snapshot         *pgmodel.Copy // of its disk; nil if none
 	addressHeir      *node         // who answers at its address while it is down; nil if nobody
@@ -359,9 +358,7 @@ func (a *agent) configure(r ha.Request, x ha.Configure) {
 		if adopted := names == a.n.server.SyncNames() && slices.Contains(a.n.manualSyncNames, names); !adopted {
 			a.n.agentSyncNames = names
 		}
-		if a.n.server.SetSyncNames(names); a.n.w.managesStandbys(a.n) {
-			a.n.managedSyncNames = names
-		}
+		a.n.server.SetSyncNames(names)
 	}
 	a.n.w.clock.After(time.Millisecond, func() { a.deliver(done) })
 }

@@ -235,7 +235,7 @@ func removePause(doc map[string]any) {
 // checkCommandsAnswered checks that every command has had its reply once the faults are over.
 func (w *World) checkCommandsAnswered() {
 	for _, n := range w.nodes {
-		if n.agent == nil {
+		if n.agent == nil || n.isLeftToOperator { // its start never ends, and a restart waits for it
 			continue
 		}
 		for _, id := range slices.Sorted(maps.Keys(n.agent.pendingCommands)) {

@@ -149,6 +149,9 @@ func (j *Job) bootstrap() {
 // wipe leaves an unfinished data directory until it ends, as a clone does. A rename is atomic.
 func (j *Job) wipe() {
 	s := j.s
+	if c, ok := j.caller.(interface{ DiscardsOnRequest() bool }); ok && s.unarchived > 0 && c.DiscardsOnRequest() {
+		s.unarchived = 0
+	}
 	s.checkArchiveAttempted(!j.task.Rename, "wiped")
 	if !j.task.Rename && s.dir == postgres.DataDirReady {
 		s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskWipe
