@@ -261,6 +261,8 @@ func (d duty) canStream(n, l *node) bool {
 		return true
 	case l.server.Faults.RefusesSessions:
 		return false
+	case n.server.Stopping() && n.server.Faults.Backlog > 0, n.server.Observe().Unarchived > 0:
+		return false // it archives first, for minutes at most (C16)
 	case !d.isSound(n) || n.server.Faults.HungArchive || n.server.Unserved(l.server) || n.replicateFrom != "":
 		return false
 	}

@@ -85,6 +85,7 @@ var firstSeedToTry = map[string]uint64{
 	"the sync key is not kept up":                                          19,
 	"the sync key is not passed on before a promotion":                     274,
 	"a restarted agent clears the names":                                   103,
+	"an accepted leader is not followed":                                   5,
 	"a crashed primary opens when its time is over":                        13,
 }
 

@@ -11,7 +11,6 @@ import (
 var pending = []string{
 	"disk-snapshot",
 	"foreign-timeline",
-	"full-disk",
 	"hung-archive",
 	"refused-sessions",
 	"restored-backup",

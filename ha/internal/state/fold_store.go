@@ -256,7 +256,7 @@ func foldVacancy(now time.Time, v *View, missed bool) {
 	switch {
 	case c.Leader != nil:
 		v.Vacancy = Vacancy{
-			Known:    c.Members,
+			Known:    withAbsentVoters(c, v.Vacancy.Known),
 			LastName: c.Leader.Name,
 			LastSeen: now,
 			Last:     FindMember(c, c.Leader.Name),

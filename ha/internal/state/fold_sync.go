@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -109,6 +110,17 @@ func foldSyncBefore(v *View) {
 	if !v.Local.Obs.Standby {
 		v.Lease.SyncBefore = nil
 	}
+}
+
+// withAbsentVoters returns the members, and those of known that only /sync still names. Such a
+// standby may lack just the store, and the next election may need its vote.
+func withAbsentVoters(c *dcs.Cluster, known []dcs.Member) []dcs.Member {
+	if c.Sync == nil {
+		return c.Members
+	}
+	key := synchronous.KeyOf(c.Sync)
+	voters := slices.DeleteFunc(slices.Clone(known), func(m dcs.Member) bool { return !key.Lists(m.Name) })
+	return withMembers(c.Members, voters)
 }
 
 // foldClosedPrimary records since when a primary has been closed to clients.

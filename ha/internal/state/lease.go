@@ -104,7 +104,7 @@ func (v *View) IsKeyFromEarlierRun() bool {
 // Vacancy is what we remember about the absence of a leader.
 type Vacancy struct {
 	Since    time.Time    // when we first saw no leader key; zero while there is a leader
-	Known    []dcs.Member // the members when there last was a leader, and all that were seen since
+	Known    []dcs.Member // the members and voters under the last leader, and all seen since
 	Last     *dcs.Member  // the last leader's member key as last read; nil if unknown
 	LastSeen time.Time    // when a read last showed a leader key
 	LastName string       // the name in that leader key
