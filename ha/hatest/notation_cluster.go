@@ -339,7 +339,10 @@ func parseOptime(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Status.Optime = uint64(w.lsn())
 }
 
-// parseLed: NAME: the leader of the last event in the store.
+// parseLed: NAME [TIMELINE]: the leader of the last event in the store.
 func parseLed(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Events = []dcs.Event{{Leader: w.next()}}
+	if w.hasMore() {
+		s.v.Store.Cluster.Events[0].Timeline = uint32(w.number())
+	}
 }

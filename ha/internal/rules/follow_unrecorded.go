@@ -9,8 +9,8 @@ import (
 )
 
 // unrecordedPromotion returns the timeline that the promotion of a standby cluster began in our
-// WAL, if we have diverged with it and /history lacks it; otherwise 0. Such a promotion skips
-// timelines, which one by hand does not.
+// WAL, if we have diverged with it, and the store knows neither it nor a later one; otherwise 0.
+// Such a promotion skips timelines, which one by hand does not.
 func unrecordedPromotion(v *state.View) postgres.Timeline {
 	if _, diverged := hasDiverged(v); !diverged || !v.Settings.StandbyCluster {
 		return 0
@@ -21,7 +21,8 @@ func unrecordedPromotion(v *state.View) postgres.Timeline {
 		inStore := func(l dcs.HistoryLine) bool { return l.Timeline == uint32(s.Parent) && l.LSN == uint64(s.LSN) }
 		point, inSource := v.Rejoin.Lineage.History.SwitchPoint(s.Parent)
 		switch {
-		case inSource && point == s.LSN, slices.ContainsFunc(v.Store.Cluster.History, inStore):
+		case inSource && point == s.LSN, slices.ContainsFunc(v.Store.Cluster.History, inStore),
+			lastPrimarysTimeline(&v.Store.Cluster) >= next:
 			return 0
 		case next > s.Parent+minTimelineGap:
 			return next
@@ -29,4 +30,13 @@ func unrecordedPromotion(v *state.View) postgres.Timeline {
 		next = s.Parent
 	}
 	return 0
+}
+
+// lastPrimarysTimeline is that of the last change of leader, or 0. Only primaries record one. A
+// failover may have left our branch, which /history then lacks.
+func lastPrimarysTimeline(c *dcs.Cluster) postgres.Timeline {
+	if len(c.Events) == 0 {
+		return 0
+	}
+	return postgres.Timeline(c.Events[len(c.Events)-1].Timeline)
 }
