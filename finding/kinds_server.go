@@ -19,6 +19,7 @@ const (
 	ArchiveForked    Kind = "archive-forked"
 	ArchiveBacklog   Kind = "archive-backlog"
 	RestoreFails     Kind = "restore-fails"
+	RestoreHangs     Kind = "restore-hangs"
 )
 
 var serverEntries = []Entry{
@@ -106,5 +107,10 @@ var serverEntries = []Entry{
 		RestoreFails, Warning,
 		"restore_command has an error, and no other source has the WAL.",
 		"repair restore_command; the server's log has its output",
+	},
+	{
+		RestoreHangs, Warning,
+		"restore_command has taken more than 10 s for one file. A start, a stream or a promotion waits for it.",
+		"repair the archive, and give the command a time limit",
 	},
 }

@@ -71,12 +71,16 @@ func TestRuleCoverage(t *testing.T) {
 	}
 }
 
-// A replication client that hangs must not hold up any clean stop.
+// A replication client or a backend that hangs must not hold up any clean stop.
 func TestEachFastStopIsBounded(t *testing.T) {
 	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
 		for _, a := range ha.Decide(s.Now, &s.View).Do {
 			if run, ok := a.(ha.RunTask); ok && run.Task.Stop == postgres.StopFast && run.Task.Patience == 0 {
 				t.Errorf("%s: the stop waits for replication clients without a limit", d.Pos)
+			}
+			if run, ok := a.(ha.RunTask); ok && run.Task.Stop == postgres.StopFast && run.Task.By.IsZero() &&
+				run.Task.StallTimeout+run.Task.StopTimeout == 0 {
+				t.Errorf("%s: the stop waits for backends without a limit", d.Pos)
 			}
 		}
 		return d.Expected

@@ -28,6 +28,7 @@ const (
 	ArchiveForked   AilmentKind = "archive-forked"    // a standby leader cannot follow its archive's newest timeline
 	ArchiveBacklog  AilmentKind = "archive-backlog"   // WAL that a former primary has kept aside is not archived
 	RestoreFails    AilmentKind = "restore-fails"     // restore_command has an error, and no other source has the WAL
+	RestoreHangs    AilmentKind = "restore-hangs"     // restore_command does not return
 )
 
 // Disk reports whether k is a disk problem. Such a server cannot be promoted and should not lead.

@@ -55,6 +55,9 @@ const (
 	TaskReconnect TaskKind = "reconnect"
 	// TaskEndSender ends the WAL sender Sender, if its flush position is still End.
 	TaskEndSender TaskKind = "end sender"
+	// TaskSkipArchive ends a standby's restore_command until it streams. It fails unless Upstream
+	// has the WAL of Timeline from End on.
+	TaskSkipArchive TaskKind = "skip-archive"
 )
 
 // Task is one operation on the server.
@@ -141,6 +144,15 @@ type Task struct {
 	// Synchronous (start as primary) says that elections rely on commits waiting for standbys. If
 	// the server's files would not make them wait, it starts as with Closed, or not at all.
 	Synchronous bool `json:",omitempty"`
+	// StopTimeout and StallTimeout make a fast stop immediate while clients or workers are left:
+	// that long after the signal, or when none of them has ended for that long. 0 is no limit.
+	// Neither applies to checkpoints.
+	StopTimeout  time.Duration `json:",omitempty"`
+	StallTimeout time.Duration `json:",omitempty"`
+	// SkipArchiveAfter lets a promotion go on without the archive, once restore_command has taken
+	// that long for one file. If it is 0 the promotion waits, as the archive may have commits that
+	// the server lacks.
+	SkipArchiveAfter time.Duration `json:",omitempty"`
 }
 
 // Upstream is a server to clone, stream or rewind from.

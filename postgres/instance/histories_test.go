@@ -83,7 +83,7 @@ func TestArchiveOutOfReach(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.eventually("restore_command hangs", func(postgres.Observation) bool {
-		return restoreCommandPID(b.server.Running(), b.cfg.Scope) != 0
+		return b.runningRestoreCommand(b.server.Running()) != nil
 	})
 	named := 0
 	_, err := b.Run(t.Context(), postgres.Task{Kind: postgres.TaskPromote, Timeline: 2}, func(p postgres.Phase) {

@@ -90,6 +90,7 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 		backlog = later
 	}
 	o.KeptAside, o.Ails = backlog, append(o.Ails, problems...)
+	o.Ails = append(o.Ails, i.restoreProblem(&o)...)
 	i.watchStream(o)
 	return o
 }

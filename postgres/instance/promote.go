@@ -56,7 +56,7 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 		return err
 	}
 	phase(postgres.Phase{Name: postgres.PhaseSignalled})
-	if err := i.awaitProduction(ctx, r, control, phase); err != nil {
+	if err := i.awaitProduction(ctx, r, t, control, phase); err != nil {
 		return errors.Join(err, i.data.DropSkipped())
 	}
 	phase(postgres.Phase{Name: postgres.PhaseReady})
@@ -155,26 +155,26 @@ func wakeStartupProcess(r *process.Run, scope string) {
 // then sleep for the rest of wal_retrieve_retry_interval, 5 s by default: the wake-up was spent on
 // the lost stream (seen with PostgreSQL 15). A reload wakes it again and changes nothing else.
 func (i *Instance) awaitProduction(
-	ctx context.Context, r *process.Run, control *os.File, phase func(postgres.Phase),
+	ctx context.Context, r *process.Run, t postgres.Task, control *os.File, phase func(postgres.Phase),
 ) error {
 	poll := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
 	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
-	archive := restoreWatcher{scope: i.conf.ClusterName(), log: i.log}
+	watch := promotionWatch{i: i, r: r, task: t, phase: phase, began: time.Now()}
 	for poll.Wait(ctx, r.Ended) {
 		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction {
 			return nil
 		}
+		watch.skipRestoreCommand()
 		if now := time.Now(); now.After(nextWake) {
 			wakeStartupProcess(r, i.conf.ClusterName())
 			pause = min(2*pause, time.Second)
 			nextWake = now.Add(pause)
-			archive.check(r, now, phase)
 			if pause == time.Second && i.observer.NeedsRestart(ctx, r) {
 				return errors.New("PostgreSQL cannot be promoted before a restart: " +
 					"settings are smaller than those of its last primary")
 			}
-			if pause == time.Second {
-				i.unblockReplay(ctx)
+			if err := watch.check(ctx, now); err != nil {
+				return err
 			}
 		}
 	}

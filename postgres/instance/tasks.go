@@ -60,6 +60,8 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 		err = i.reconnect(ctx, t)
 	case postgres.TaskEndSender:
 		err = i.endSender(ctx, t)
+	case postgres.TaskSkipArchive:
+		err = i.skipArchive(ctx, t)
 	default:
 		err = errors.New("unknown task")
 	}

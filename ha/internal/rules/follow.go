@@ -30,6 +30,7 @@ var followRules = []Rule{
 	{"follow.starved", followStarved},
 	{"follow.upstream", followUpstream},
 	{"follow.reconnect", followReconnect},
+	{"follow.archive-hangs", reportsFailure(followArchiveHangs)},
 	{"follow.stuck", reportsFailure(followStuck)},
 	{"follow.slots", followSlots},
 	{"follow.sync-names", followSyncNames},
@@ -494,6 +495,26 @@ func followReconnect(now time.Time, v *state.View) Verdict {
 	}
 	t := postgres.Task{Kind: postgres.TaskReconnect, Upstream: l.Upstream, End: l.Obs.SQL.Received}
 	return act("commits wait, and the stream from "+l.Upstream.Name+" is silent: reconnecting", state.RunTask{Task: t})
+}
+
+// followArchiveHangs ends a restore_command that keeps the standby from streaming, if its upstream
+// has the WAL that it lacks. PostgreSQL asks the archive first, and waits for it without a limit.
+func followArchiveHangs(now time.Time, v *state.View) Verdict {
+	u, last := v.Local.Upstream, v.LastResult(postgres.TaskSkipArchive)
+	switch {
+	case !v.IsStandby() || !restoreHangs(v) || observedBeforeTask(v):
+		return pass("no restore_command hangs")
+	case u == nil || u.NoStream:
+		return pass("the archive is the only source of WAL")
+	case last != nil && last.Fault != nil && v.Before(now, last.At.Add(v.Settings.LoopWait)):
+		return pass("the archive could not be skipped: " + last.Fault.Text)
+	}
+	s, why := v.Local.Obs.SQL, "restore_command hangs: ending it, to stream from "+u.Name
+	if last != nil && last.Fault != nil {
+		why += "; the last attempt failed: " + last.Fault.Text
+	}
+	t := postgres.Task{Kind: postgres.TaskSkipArchive, Upstream: u, Timeline: s.Timeline, End: s.Position().LSN}
+	return act(why, state.RunTask{Task: t})
 }
 
 // followStuck restarts a stalled standby whose WAL matches the leader's, twice at most. It may aim

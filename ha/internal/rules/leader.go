@@ -431,7 +431,8 @@ func leaderArm(now time.Time, v *state.View) Verdict {
 
 // leaderPromote promotes the server: the fence is armed, the authority was confirmed recently. In
 // synchronous mode it waits until commits will wait for the right standbys; if that does not happen
-// within W, it releases the leader key.
+// within W, it releases the leader key. A member that is proven to have every acknowledged commit
+// waits for a restore_command for handover_timeout at most.
 func leaderPromote(now time.Time, v *state.View) Verdict {
 	if v.IsPrimary() {
 		return pass("the server is a primary")
@@ -455,6 +456,8 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 			Slots:    v.WantedMemberSlots(now),
 			Timeline: reserved,
 			End:      walEndForPromotion(v),
+
+			SkipArchiveAfter: skipArchiveAfter(v),
 		}})
 }
 

@@ -7,8 +7,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
+// minStopStall is the least time without progress after which a fast stop turns immediate. That
+// costs a crash recovery and the unlogged tables, so a short ttl does not shorten it.
+const minStopStall = 30 * time.Second
+
 // withStopLimits completes the task of a fast stop. The stop waits for the WAL receivers of members
-// as long as a hand-over may, and for no other replication client.
+// as long as a hand-over may, and for no other replication client. It does not wait for ever for a
+// backend that does not end.
 func withStopLimits(now time.Time, v *state.View, t postgres.Task) postgres.Task {
 	t.Patience = v.Settings.HandoverTimeout
 	// Only follow.archive archives what is kept aside, and it does not run in these cases.
@@ -16,8 +21,12 @@ func withStopLimits(now time.Time, v *state.View, t postgres.Task) postgres.Task
 	if t.By.IsZero() && v.HoldsKey() {
 		t.Heirs = possibleSuccessors(now, v, "")
 	}
-	if limit := v.Settings.PrimaryStopTimeout; limit > 0 && t.By.IsZero() && v.HoldsKey() && v.Settings.Sync.On() {
-		t.By = now.Add(limit + limit/2) // the stop turns immediate after two thirds of that
+	switch limit := v.Settings.PrimaryStopTimeout; {
+	case !t.By.IsZero():
+	case limit > 0 && v.HoldsKey():
+		t.StopTimeout = limit
+	default:
+		t.StallTimeout = max(v.Settings.TTL, minStopStall)
 	}
 	for i := range v.Store.Cluster.Members {
 		if name := v.Store.Cluster.Members[i].Name; name != v.Self.Name {

@@ -16,6 +16,7 @@ import (
 func NewSuccession(now time.Time, v *state.View, rule state.RuleID) state.Succession {
 	s := state.Succession{Rule: rule, Former: v.Vacancy.LastName, Asked: now}
 	s.Cause, s.Silent = WhyVacant(now, v)
+	s.HasAllCommits = hasAllCommits(now, v)
 	s.OutageStart, s.Estimated = outageStart(v, s.Silent)
 	if sql := v.Local.Obs.SQL; sql != nil && !sql.LowerBound && v.SystemID() != "" {
 		s.LeftBehind = max(lagBehindLastLeader(v), 0)

@@ -162,18 +162,6 @@ func TestSynchronousPerReadsTheTags(t *testing.T) {
 	}
 }
 
-func TestPrimaryStopTimeout(t *testing.T) {
-	v, now := syncLeader(), time.Now()
-	v.Settings.PrimaryStopTimeout = 10 * time.Second
-	if left := withStopLimits(now, v, postgres.Task{}).By.Sub(now); left*2/3 != 10*time.Second {
-		t.Errorf("the immediate shutdown comes after %v", left*2/3)
-	}
-	v.Settings.Sync.Mode = synchronous.Off
-	if by := withStopLimits(now, v, postgres.Task{}).By; !by.IsZero() {
-		t.Errorf("an asynchronous primary has to stop by %v", by)
-	}
-}
-
 func TestRestartAfterCrash(t *testing.T) {
 	for want, change := range map[string]func(*settings.Settings){
 		"off": func(*settings.Settings) {},

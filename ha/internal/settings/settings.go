@@ -33,8 +33,8 @@ type Settings struct {
 	PrimaryStartTimeout time.Duration
 	// PrimaryRaceBackoff is the longest wait while WAL still arrives from a leader without a guard.
 	PrimaryRaceBackoff time.Duration
-	// PrimaryStopTimeout is how long a stop may take in synchronous mode before the server is ended
-	// immediately. Zero means no limit.
+	// PrimaryStopTimeout is how long the leader's clients and workers may take to end before its
+	// stop turns immediate. If it is zero, that happens only when none has ended for a while.
 	PrimaryStopTimeout time.Duration
 	// HandoverTimeout is how long a standby may take to receive the last WAL of a stopped leader.
 	HandoverTimeout time.Duration

@@ -134,4 +134,7 @@ type Succession struct {
 	OutageStart time.Time `json:",omitzero"`
 	// Estimated means that OutageStart is only its last sign of life.
 	Estimated bool `json:",omitempty"`
+	// HasAllCommits says that /sync or the last leader proved that our server has every
+	// acknowledged commit.
+	HasAllCommits bool `json:",omitempty"`
 }

@@ -104,6 +104,12 @@ func mayBeWALSender(title []byte) bool {
 	return ok
 }
 
+// IsClientOrWorker reports whether a title is certain to be that of a process which a fast shutdown
+// ends before its checkpoint.
+func IsClientOrWorker(title []byte) bool {
+	return HasTitle(title) && RoleOfTitle(title) == RoleServing && !mayBeWALSender(title)
+}
+
 // HasTitle reports whether a server process has set its title. One that still has the postmaster's
 // command line has not admitted its client: it is refusing it, or was signalled to exit with all
 // the others.

@@ -30,7 +30,8 @@ const (
 const recordErrors = `tanist_dir=$PWD; trap 's=$?; cd "$tanist_dir"; if [ $s -le 125 ]; then ` +
 	`! grep -qs "^%f " ` + restoreErrorFile + ` || rm ` + restoreErrorFile + `; ` +
 	`elif [ $s != 143 ]; then echo %f $s >` + restoreErrorFile + `; ` +
-	`[ -e ` + datadir.PromotionNote + ` -a -e ` + onlyArchiveFile + ` ] || s=1; fi; exit $s' EXIT; `
+	`[ -e ` + datadir.PromotionNote + ` -a -e ` + onlyArchiveFile + ` ] || s=1; fi; ` +
+	isCutShort + ` && s=1; exit $s' EXIT; `
 
 func (cf *Files) onlyArchivePath() string { return filepath.Join(cf.Data.Path, onlyArchiveFile) }
 

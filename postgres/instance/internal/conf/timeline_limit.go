@@ -119,10 +119,3 @@ func unwrapRestoreCommand(command string) string {
 	}
 	return command
 }
-
-// maskErrors keeps a standby alive while its archive is unreachable. PostgreSQL treats most
-// failures of restore_command as a missing file and retries later. But it exits on a status above
-// 125, such as 255 from ssh for an unreachable host, or that of a shell that cannot find the
-// program. All standbys would then exit when they lose their leader, and none could be promoted.
-// Status 143 (SIGTERM) is a request to stop, and is passed on.
-const maskErrors = "trap 's=$?; [ $s -le 125 ] || [ $s = 143 ] || exit 1' EXIT; "

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -233,4 +234,16 @@ func SeesAnotherFolder(pid int, dir string) bool {
 		dir = filepath.Dir(dir)
 	}
 	return SeesAnotherFile(pid, dir)
+}
+
+// clockTick is the unit of Process.Start on all architectures that Go supports (USER_HZ).
+const clockTick = 10 * time.Millisecond
+
+// Age is how long the process has run, or 0 if the clock cannot be read.
+func (p Process) Age() time.Duration {
+	var now unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) != nil {
+		return 0
+	}
+	return time.Duration(now.Nano()) - time.Duration(p.Start)*clockTick
 }

@@ -79,6 +79,7 @@ func (k *Supervisor) awaitStop(
 	k.stopping.Store(int64(r.ID.PID))
 	reported := false
 	rest := postCheckpointWait{k: k, r: r, request: l.request}
+	stall := newStallWatch(r, senders.task)
 	// Poll quickly: the cluster has no leader until the end of the WAL is seen.
 	backoff := proc.Backoff{Next: time.Millisecond, Limit: time.Millisecond}
 	for began := time.Now(); backoff.Wait(ctx, r.Ended); {
@@ -96,26 +97,38 @@ func (k *Supervisor) awaitStop(
 		if reported {
 			rest.poll(now, phase)
 		}
-		if !l.quit.IsZero() && now.After(l.quit) {
-			// A server that only finishes its checkpoint or drains its WAL senders serves no
-			// client, so let it finish.
-			if k.isOnlyFinishing(ctx, r) {
-				l.quit = now.Add(100 * time.Millisecond)
-			} else {
-				l.quit = time.Time{}
-				k.Log.Warn("fast shutdown took too long; switching to immediate shutdown", "pid", r.ID.PID)
-				_ = r.Signal(unix.SIGQUIT)
-			}
+		if stall != nil && !reported && stall.poll(now, senders.ended, phase) {
+			k.Log.Warn("fast shutdown has stalled; switching to immediate shutdown",
+				"pid", r.ID.PID, "cause", stall.describe(), "event", "stop-stalled")
+			stall, l.kill = nil, now.Add(immediateStopTimeout)
+			_ = r.Signal(unix.SIGQUIT) // it fails only if the server has ended
 		}
-		if !l.kill.IsZero() && now.After(l.kill) && !k.isOnlyFinishing(ctx, r) {
-			if err := k.Kill("the stop took too long"); err != nil {
-				return err
-			}
-			l.kill = time.Time{}
+		if err := k.escalate(ctx, r, &l, now); err != nil {
+			return err
 		}
 	}
 	if !reported && control != nil {
 		k.reportShutDown(ctx, control, phase)
+	}
+	return nil
+}
+
+// escalate sends the scheduled signals that are due.
+func (k *Supervisor) escalate(ctx context.Context, r *Run, l *stopSchedule, now time.Time) error {
+	if !l.quit.IsZero() && now.After(l.quit) {
+		// A server that only finishes its checkpoint or drains its WAL senders serves no client, so
+		// let it finish.
+		if k.isOnlyFinishing(ctx, r) {
+			l.quit = now.Add(100 * time.Millisecond)
+		} else {
+			l.quit = time.Time{}
+			k.Log.Warn("fast shutdown took too long; switching to immediate shutdown", "pid", r.ID.PID)
+			_ = r.Signal(unix.SIGQUIT)
+		}
+	}
+	if !l.kill.IsZero() && now.After(l.kill) && !k.isOnlyFinishing(ctx, r) {
+		l.kill = time.Time{}
+		return k.Kill("the stop took too long")
 	}
 	return nil
 }

@@ -1,0 +1,35 @@
+package rules
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// The archive is often lost together with the leader's host, and restore_command then hangs. A
+// member does without it only if another source is proven to have what it needs.
+
+// hasAllCommits reports whether this node, which is about to request the leader key, is proven to
+// have every acknowledged commit: the last leader has handed over to it, or the election by /sync
+// has chosen it. Neither says anything of the source of a standby cluster.
+func hasAllCommits(now time.Time, v *state.View) bool {
+	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
+	isHeir := last != nil && last.Data.TanistHeir == v.Self.Name && isHandoverComplete(now, v)
+	isForced := f != nil && f.Leader == "" && f.Candidate == v.Self.Name // no votes are counted
+	return !v.Settings.StandbyCluster && (isHeir || v.SyncKey().Voters.Has(v.Self.Name) && !isForced)
+}
+
+// skipArchiveAfter is how long a promotion waits for one file of the archive; 0 for ever.
+func skipArchiveAfter(v *state.View) time.Duration {
+	if v.Succession.HasAllCommits {
+		return v.Settings.HandoverTimeout
+	}
+	return 0
+}
+
+// restoreHangs reports whether our standby has waited too long for restore_command.
+func restoreHangs(v *state.View) bool {
+	return slices.ContainsFunc(v.Local.Obs.Ails, func(a postgres.Ailment) bool { return a.Kind == postgres.RestoreHangs })
+}

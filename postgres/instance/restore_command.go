@@ -1,0 +1,124 @@
+package instance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+)
+
+// PostgreSQL waits for restore_command without a timeout, and tries it before it streams and
+// before it ends a promotion. So a hung archive, such as an NFS mount whose server is down, stops
+// both. The rules say when the archive can be done without.
+
+// restoreHangsAfter is how long one file may take before that is a health problem. A remote archive
+// takes a second or two.
+const restoreHangsAfter = 10 * time.Second
+
+// restoreCommand is the shell that the startup process waits for.
+type restoreCommand struct{ shell proc.Process }
+
+// runningRestoreCommand returns the restore_command that r runs, or nil.
+func (i *Instance) runningRestoreCommand(r *process.Run) *restoreCommand {
+	if startup := startupProcess(r, i.conf.ClusterName()); startup != 0 {
+		for _, pid := range proc.Children(startup) {
+			if shell, err := proc.Read(pid); err == nil && !shell.Zombie() {
+				return &restoreCommand{shell}
+			}
+		}
+	}
+	return nil
+}
+
+// String names the program for people. If they kill it, PostgreSQL treats the file as missing.
+func (c *restoreCommand) String() string {
+	for _, program := range proc.Children(c.shell.PID) {
+		return fmt.Sprintf("restore_command, process %d "+
+			"(hint: does the archive answer? If it has nothing that this member lacks: kill -9 %[1]d)", program)
+	}
+	return fmt.Sprintf("restore_command, process %d (hint: does the archive answer?)", c.shell.PID)
+}
+
+// end makes the command report a missing file. It returns false if that cannot be done without
+// ending the server: the shell lacks our trap, or has not set it yet.
+func (c *restoreCommand) end() bool {
+	h, err := proc.Open(c.shell.PID)
+	if err != nil {
+		return false
+	}
+	defer h.Close()
+	isOurs := slices.ContainsFunc(proc.Arguments(h.PID), func(a string) bool {
+		return strings.HasPrefix(a, conf.EndOnSignal)
+	})
+	// Read after the arguments: until it is a shell, it has the handlers of the startup process.
+	now, err := proc.Read(h.PID)
+	if !isOurs || err != nil || now.Start != c.shell.Start || now.Catches&(1<<(unix.SIGUSR1-1)) == 0 ||
+		h.Signal(unix.SIGUSR1) != nil {
+		return false
+	}
+	for _, program := range proc.Children(h.PID) { // the trap runs when they have ended
+		proc.KillTree(program)
+		_ = unix.Kill(program, unix.SIGKILL) // it need not lead a process group
+	}
+	return true
+}
+
+// restoreProblem reports a restore_command that takes too long. A standby with a stream runs none.
+func (i *Instance) restoreProblem(o *postgres.Observation) []postgres.Ailment {
+	if !o.Standby || o.Postmaster == nil || o.SQL != nil && o.SQL.Receiver != nil {
+		return nil
+	}
+	if r := i.server.Running(); r != nil {
+		if c := i.runningRestoreCommand(r); c != nil && c.shell.Age() >= restoreHangsAfter {
+			return []postgres.Ailment{{Kind: postgres.RestoreHangs, Cause: "it waits for " + c.String()}}
+		}
+	}
+	return nil
+}
+
+// skipArchive carries out TaskSkipArchive. PostgreSQL asks the archive for several files before it
+// connects, and again after a switch of timelines.
+func (i *Instance) skipArchive(ctx context.Context, t postgres.Task) error {
+	r := i.server.Running()
+	if r == nil {
+		return errors.New("the server is not running")
+	}
+	switch out, err := i.lineage(ctx, t); {
+	case err != nil:
+		return err
+	case out.Lineage.Gone:
+		return fmt.Errorf("%s no longer has the WAL from %s on, so the archive is needed", t.Upstream.Name, t.End)
+	default:
+		return i.endRestoresUntilStreaming(ctx, r, out.Lineage.Timeline)
+	}
+}
+
+func (i *Instance) endRestoresUntilStreaming(ctx context.Context, r *process.Run, on postgres.Timeline) error {
+	query := i.observer.Borrow(r)
+	// A receiver for an earlier timeline ends at the switch.
+	streams := fmt.Sprintf("SELECT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' "+
+		"AND receive_start_tli >= %d)", on)
+	for poll := (proc.Backoff{Next: 20 * time.Millisecond, Limit: 20 * time.Millisecond}); poll.Wait(ctx, r.Ended); {
+		if c := i.runningRestoreCommand(r); c != nil {
+			if !c.end() && c.shell.Age() >= restoreHangsAfter {
+				return fmt.Errorf("the agent cannot end %s", c)
+			}
+			continue
+		}
+		rows, err := query(ctx, streams)
+		if err != nil || (&sqlresult.Row{Cols: rows[0]}).Bool() {
+			return err
+		}
+	}
+	return errors.Join(errors.New("the standby does not stream yet"), context.Cause(ctx))
+}
