@@ -60,6 +60,9 @@ type Observation struct {
 	// which a standby would decode. It is not looked for on an open standby.
 	FailoverSlots bool `json:",omitempty"`
 
+	// Stopping says that the postmaster has been told to shut down, by anybody.
+	Stopping bool `json:",omitempty"`
+
 	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside
 	// describes.
 	StoppedOutside bool `json:",omitempty"`

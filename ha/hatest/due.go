@@ -128,7 +128,7 @@ func (d duty) whyLeaderIsBusy() exemption {
 	isPromoted := holdsKey && s.Observe().PromotionAsked
 	isAwaited := holdsKey || d.keys.Sync == nil // an asynchronous election waits for the last leader's position
 	switch {
-	case f.HungArchive && (holdsKey && s.Starting() || isPromoted && !d.hadSyncKey()):
+	case f.HungArchive && (holdsKey && s.Starting() || isPromoted && !l.wasProvenBySync()):
 		return exemptOnlyArchive
 	case d.clock.Now.Before(l.slowWorkUntil()) && (isAwaited && s.Starting() || holdsKey && s.Stopping() || isPromoted):
 		return exemptSlowWork
@@ -136,8 +136,16 @@ func (d duty) whyLeaderIsBusy() exemption {
 	return ""
 }
 
-// hadSyncKey reports whether /sync bound the last election.
-func (d duty) hadSyncKey() bool { return d.set.Sync.On() && d.syncAtLastCommit != nil }
+// wasProvenBySync reports whether /sync showed that n has every commit, when its present agent
+// acquired the leader key.
+func (n *node) wasProvenBySync() bool {
+	c := n.agent.clusterAtAcquire
+	if c == nil {
+		return false
+	}
+	key := synchronous.KeyOf(c.Sync)
+	return key.Voters.Has(n.memberName) && (key.Quorum == 0 || !n.election.wasNamed)
+}
 
 // isSound reports whether n has an agent, and a server that starts and answers without delay.
 func (d duty) isSound(n *node) bool {
@@ -165,7 +173,7 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 		return o != n && d.keys.Failsafe[o.memberName] != "" && !d.reportsPosition(o, n)
 	}
 	switch {
-	case d.storeLostAt.After(d.lastAcquireAt) && slices.ContainsFunc(d.nodes, d.isMissing):
+	case (d.storeLostAt.After(d.lastAcquireAt) || n.missedLeadersOfNewStore()) && slices.ContainsFunc(d.nodes, d.isMissing):
 		return exemptStoreChanged
 	case d.keys.Failsafe[n.memberName] == "" && slices.ContainsFunc(d.nodes, isSilentInFailsafe):
 		return exemptFailsafeSilent
@@ -176,6 +184,10 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 	}
 	return d.whyNoStandby(n)
 }
+
+// missedLeadersOfNewStore reports whether the agent of n has found the store replaced, and has seen
+// no leader in it. It was cut off while there was one.
+func (n *node) missedLeadersOfNewStore() bool { return !n.agent.machine.View().Changed.Since.IsZero() }
 
 // isMissing reports whether a member cannot register in the store.
 func (d duty) isMissing(n *node) bool { return !n.isRemoved && !d.reachesStore(n) }
@@ -263,10 +275,13 @@ func (d duty) canStream(n, l *node) bool {
 		return false
 	case n.server.Stopping() && n.server.Faults.Backlog > 0, n.server.Observe().Unarchived > 0:
 		return false // it archives first, for minutes at most (C16)
-	case !d.isSound(n) || n.server.Faults.HungArchive || n.server.Unserved(l.server) || n.replicateFrom != "":
+	case !d.isSound(n) || n.server.Unserved(l.server) || n.replicateFrom != "":
 		return false
 	}
 	log, o := n.server.Log(), n.server.Observe()
+	if n.server.Faults.HungArchive && (o.SQL == nil || len(log) == 0 || !l.server.Has(log[len(log)-1])) {
+		return false // it needs a start, which waits for the archive
+	}
 	if o.DataDir == postgres.DataDirReady && len(log) > 0 && l.server.Has(log[len(log)-1]) && o.Standby {
 		if !d.reachesStore(l) { // it is known as the leader only to those that accept it
 			return d.set.Failsafe && d.keys.Failsafe[n.memberName] != "" && n.agent.hasReadStore

@@ -186,6 +186,8 @@ func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 		o.SQL, o.SQLError, o.Accepting = nil, "timeout", postgres.AcceptingNo
 	case "lower-bound": // TIME: since when it replays its own WAL, whose end is unknown
 		s.v.Local.LowerBound, o.SQL.LowerBound, o.SQL.Received = w.time(), true, 0
+	case "stopping":
+		o.Stopping = true
 	case "restores": // it has a restore_command
 		o.SQL.Restores = true
 	case "paused":

@@ -11,10 +11,8 @@ import (
 var pending = []string{
 	"disk-snapshot",
 	"foreign-timeline",
-	"hung-archive",
 	"refused-sessions",
 	"restored-backup",
-	"stuck-backend",
 }
 
 var switchedOn, switchedOff = strings.Split(os.Getenv("SIM_ON"), ","), strings.Split(os.Getenv("SIM_OFF"), ",")

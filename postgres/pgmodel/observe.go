@@ -43,7 +43,7 @@ func (s *Server) Observe() postgres.Observation {
 		return o
 	}
 	o.Postmaster = &postgres.Postmaster{PID: s.pid, Start: uint64(s.pid)}
-	o.PromotionAsked = s.promoteRequestedPID == s.pid
+	o.PromotionAsked, o.Stopping = s.promoteRequestedPID == s.pid, s.stopping
 	if !s.ready || s.stopping {
 		o.Accepting, o.SQLError = postgres.AcceptingStarting, "the database system is starting up or shutting down"
 		return o
@@ -62,6 +62,7 @@ func (s *Server) Observe() postgres.Observation {
 	s.observeLimits(&o)
 	s.observeSync(o.SQL)
 	o.SQL.Restores = s.inRecovery && s.Faults.HungArchive
+	s.observeRestore(&o)
 	return o
 }
 

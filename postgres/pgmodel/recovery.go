@@ -12,6 +12,8 @@ import (
 
 // recovery is the state of the startup process.
 type recovery struct {
+	archiveSkippedAt time.Time // when an agent last began to end restore_command
+
 	received   postgres.LSN // the receive position; 0 if no receiver was started yet
 	replayed   postgres.LSN // the replay has reached this, whatever Faults.Unapplied says
 	pausedAt   postgres.LSN // where PauseReplay has paused the replay; 0 if not paused
@@ -83,7 +85,7 @@ func (s *Server) repoint(up *postgres.Upstream) {
 // sees them.
 func (s *Server) startsReceiver(canConnect bool) bool {
 	r, now := &s.recovery, s.host.Now()
-	if s.upstream == "" || s.isReplayPaused() || s.Faults.HungArchive {
+	if s.upstream == "" || s.isReplayPaused() || s.waitsForArchive() {
 		return false
 	}
 	if s.replayPosition() < s.walEnd() {

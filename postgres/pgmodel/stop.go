@@ -89,6 +89,7 @@ func (j *Job) onSignalled(pid int) {
 		ended = postgres.Outcome{Clean: true, End: s.shutDown()}
 		j.drain(pid, ended.End)
 	})
+	j.endStalledStop(pid)
 }
 
 // lastCheckpoint calls done when the shutdown checkpoint is due to end, unless the server has died.

@@ -47,6 +47,8 @@ func (s *Server) Run(by Caller, t postgres.Task) *Job {
 		j.rewind()
 	case postgres.TaskWipe:
 		j.wipe()
+	case postgres.TaskSkipArchive:
+		j.skipArchive()
 	case postgres.TaskArchive:
 		j.archive()
 	case postgres.TaskCheckpoint:
@@ -275,8 +277,8 @@ func (j *Job) completePromotion(pid int) {
 	case s.limits.paused:
 		j.fail(errors.New("the replay is paused until a restart: max_connections is too small"))
 		return
-	case s.Faults.HungArchive:
-		s.whenOver(&s.Faults.HungArchive, func() { j.completePromotion(pid) })
+	case s.waitsForArchive():
+		j.awaitArchive(pid)
 		return
 	case s.Faults.DiskFull:
 		s.Kill()

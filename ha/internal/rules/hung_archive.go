@@ -17,8 +17,9 @@ import (
 func hasAllCommits(now time.Time, v *state.View) bool {
 	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
 	isHeir := last != nil && last.Data.TanistHeir == v.Self.Name && isHandoverComplete(now, v)
-	isForced := f != nil && f.Leader == "" && f.Candidate == v.Self.Name // no votes are counted
-	return !v.Settings.StandbyCluster && (isHeir || v.SyncKey().Voters.Has(v.Self.Name) && !isForced)
+	isForced, key := f != nil && f.Leader == "" && f.Candidate == v.Self.Name, v.SyncKey()
+	isVoter := key.Voters.Has(v.Self.Name) && (key.Quorum == 0 || !isForced) // nobody counts votes then
+	return !v.Settings.StandbyCluster && (isHeir || isVoter)
 }
 
 // skipArchiveAfter is how long a promotion waits for one file of the archive; 0 for ever.

@@ -24,6 +24,10 @@ func TestWhoMaySkipTheArchive(t *testing.T) {
 		"a forced failover": {func(v *state.View) {
 			voter(v)
 			v.Store.Cluster.Failover = &dcs.Failover{Candidate: "a"}
+		}, true},
+		"a forced failover in a quorum": {func(v *state.View) {
+			v.Store.Cluster.Sync = &dcs.Sync{Leader: "b", Standby: "a,c", Quorum: 1}
+			v.Store.Cluster.Failover = &dcs.Failover{Candidate: "a"}
 		}, false},
 	} {
 		v := syncLeader()

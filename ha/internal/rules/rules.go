@@ -68,7 +68,8 @@ func Standard() []Section {
 			Applies: always,
 			Rules:   startRules,
 			Paused: allExcept(
-				"start.accepted", "start.other-cluster", "start.dismiss", "start.stopped-outside", "start.read-only",
+				"start.accepted", "start.other-cluster", "start.dismiss", "start.found-stopping",
+				"start.stopped-outside", "start.read-only",
 			),
 		},
 		{

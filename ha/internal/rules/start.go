@@ -21,6 +21,7 @@ var startRules = []Rule{
 	{"start.data-unusable", reportsFailure(startDataUnusable)},
 	{"start.take-over", startTakeOver},
 	{"start.dismiss", startDismiss},
+	{"start.found-stopping", reportsFailure(startFoundStopping)},
 	{"start.stopped-outside", startStoppedOutside},
 	{"start.read-only", startReadOnly},
 }
@@ -231,6 +232,19 @@ func startDismiss(now time.Time, v *state.View) Verdict {
 
 // externalRestartGrace is how long an operator who has shut the server down gets to start it again.
 const externalRestartGrace = 2 * time.Second
+
+// startFoundStopping takes over a shutdown that no task watches and that does not end: an earlier
+// run of this agent has begun it, or the guard, or an operator. It then has the limits of any stop.
+func startFoundStopping(now time.Time, v *state.View) Verdict {
+	switch l := &v.Local; {
+	case !v.IsRunning() || !l.Obs.Stopping || l.Silent.IsZero() || v.Task != nil || MemberPaused(v):
+		return pass("the server is not shutting down by itself")
+	case v.Before(now, l.Silent.Add(minStopStall)):
+		return pass("the server is shutting down, and may still finish")
+	}
+	return act("the server has been shutting down for a long time: taking its stop over",
+		fastStop(now, v, state.WhyCrash))
+}
 
 // startStoppedOutside waits for a moment after the server was shut down outside the agent: pg_ctl
 // restart starts it again, and a second start would collide with that. The new server is adopted.

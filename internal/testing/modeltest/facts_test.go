@@ -65,6 +65,7 @@ var facts = map[string]fact{
 	"Standby":         exact,
 	"PromotionAsked":  exact,
 	"Accepting":       exact,
+	"Stopping":        exact,
 	"Refused":         exact,
 	"Closed":          exact,
 	"Held":            exact,

@@ -143,7 +143,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 		return o
 	}
 	o.Postmaster = &postgres.Postmaster{PID: r.ID.PID, Start: r.ID.Start}
-	o.PromotionAsked = d.promotionRequested == r.ID
+	o.PromotionAsked, o.Stopping = d.promotionRequested == r.ID, d.status == process.StatusStopping
 	facts, older, err := e.requestFacts(ctx, r, d.status)
 	o.Held = o.Held || e.Conf.Held() // it may have been closed and started meanwhile
 	switch {
