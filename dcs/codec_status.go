@@ -36,6 +36,8 @@ func decodeStatus(value []byte) (Status, []string) {
 	}
 	s := Status{Optime: f.number("optime"), Slots: f.slots("slots")}
 	f.read("retain_slots", &s.RetainSlots)
+	f.read("tanist_leader", &s.Leader)
+	f.read("tanist_timeline", &s.Timeline)
 	return s, f.problems()
 }
 

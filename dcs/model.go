@@ -210,6 +210,10 @@ type Status struct {
 	Optime      uint64            `json:"optime"`
 	Slots       map[string]uint64 `json:"slots,omitempty"`
 	RetainSlots []string          `json:"retain_slots,omitempty"`
+	// Leader is the member whose primary has flushed up to Optime, on Timeline. A standby leader,
+	// Patroni and releases before 0.4.0 write neither.
+	Leader   string `json:"tanist_leader,omitempty"`
+	Timeline uint32 `json:"tanist_timeline,omitempty"`
 }
 
 // Failover is a request: with Leader a switchover, without it a failover.

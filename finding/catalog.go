@@ -23,6 +23,7 @@ var catalog = slices.Concat(
 	doctorEntries,
 	storeEntries,
 	upgradeEntries,
+	dataEntries,
 )
 
 // Catalog lists the kinds that this release reports, sorted by name.

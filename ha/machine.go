@@ -182,7 +182,8 @@ func isNoteworthy(do []Action) bool {
 // addToHistory appends the last decision to the history, unless it repeats the last entry.
 func (m *Machine) addToHistory(now time.Time, isFailure bool) {
 	r := m.last.Reason
-	if rules.RepeatsComparison(&m.view, r.Rule, m.last.Do) || m.repeatsLastEntry(now, isFailure) {
+	if rules.RepeatsComparison(&m.view, r.Rule, m.last.Do) || rules.IsBookkeeping(&m.view, r.Rule, m.last.Do) ||
+		m.repeatsLastEntry(now, isFailure) {
 		return
 	}
 	m.historyTotal++

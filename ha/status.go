@@ -64,6 +64,10 @@ type Status struct {
 	// commits wait for. It is zero if it has enough.
 	CommitsBlockedSince time.Time
 
+	// Replaced says that /sync lists this member, and that its data may lack commits which it has
+	// confirmed. GET /patroni must then leave its position out, so that it is no vote.
+	Replaced bool
+
 	Delayed       bool   // the server is a standby with recovery_min_apply_delay, and has WAL left to replay
 	CloneFailures int    // how many copies into the data directory have failed in a row
 	CloneProblem  string // why the last copy failed

@@ -53,6 +53,9 @@ func NewBudget(a Authority, loopWait time.Duration) Budget { return state.NewBud
 // move it there, one step at a time.
 type Duty = state.Duty
 
+// DataView is whether the data directory may lack WAL that this member once had.
+type DataView = state.DataView
+
 // Elsewhere is a stream from an upstream that this agent did not configure.
 type Elsewhere = state.Elsewhere
 

@@ -63,6 +63,13 @@ type Observation struct {
 	// Stopping says that the postmaster has been told to shut down, by anybody.
 	Stopping bool `json:",omitempty"`
 
+	// Stored is how far the WAL in pg_wal reaches, while no server runs. It is zero if unknown.
+	Stored Position `json:",omitzero"`
+	// Restored means that the data directory is a backup or a clone on which no server has started.
+	Restored bool `json:",omitempty"`
+	// Replaced is the mark that TaskMark or a clone has left; nil if there is none.
+	Replaced *Replaced `json:",omitempty"`
+
 	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside
 	// describes.
 	StoppedOutside bool `json:",omitempty"`

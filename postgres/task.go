@@ -58,6 +58,8 @@ const (
 	// TaskSkipArchive ends a standby's restore_command until it streams. It fails unless Upstream
 	// has the WAL of Timeline from End on.
 	TaskSkipArchive TaskKind = "skip-archive"
+	// TaskMark puts the mark Replaced on the data directory, or removes the mark if that is nil.
+	TaskMark TaskKind = "mark"
 )
 
 // Task is one operation on the server.
@@ -134,6 +136,8 @@ type Task struct {
 	// CopyFrom is the primary that has the slots of Copy, for a standby that may stream from
 	// another standby. PostgreSQL copies nothing there, so failover slots are taken over too.
 	CopyFrom *Upstream `json:",omitempty"`
+	// Replaced is what TaskMark writes.
+	Replaced *Replaced `json:",omitempty"`
 	// OwnArchive is a restore_command that a rewind tries before that of the settings, which may
 	// read another cluster's archive.
 	OwnArchive string `json:",omitempty"`

@@ -45,7 +45,7 @@ func newHealth(st *ha.Status) *healthSnapshot {
 	if sql != nil {
 		v.replication = sql.Replication()
 	}
-	if v.standby {
+	if v.standby && !st.Replaced {
 		switch syncRole(st.Cluster, st.Name) {
 		case "sync_standby":
 			v.sync = true
@@ -147,6 +147,9 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		doc.PendingRestartReason[name] = dcs.PendingChange{OldValue: change[0], NewValue: change[1]}
 	}
 	doc.TanistWAL = restapi.WALStateOf(obs)
+	if st.Replaced {
+		doc.TanistWAL, doc.TanistReplaced = restapi.WALNone, true
+	}
 	if obs.Closed {
 		return doc // the cluster was never opened to clients: no writes, and no WAL to compare
 	}
@@ -201,7 +204,9 @@ func describeServer(doc *restapi.Status, v *healthSnapshot, sql postgres.SQLFact
 		doc.SyncStandby, doc.QuorumStandby = v.sync, v.quorum
 		doc.ReplicationState = sql.Replication()
 	}
-	doc.XLog = walPositions(sql)
+	if !v.st.Replaced { // every release, and Patroni, would count a position as a vote
+		doc.XLog = walPositions(sql)
+	}
 	for _, s := range sql.Senders {
 		row := restapi.Replication{
 			User:         s.User,

@@ -11,13 +11,10 @@ import (
 
 // dataLossWarning describes what a failover to the candidate may lose, as far as the members and
 // the store know. It returns "" if nothing is lost: a running leader hands over cleanly, and a
-// synchronous standby has all acknowledged commits.
+// synchronous standby has all acknowledged commits, unless its data were replaced.
 func (a *app) dataLossWarning(ctx context.Context, cluster dcs.Cluster, candidate string) (string, error) {
 	s := cluster.Sync
 	synchronous := s != nil && s.Leader != "" && overview.ModeOf(cluster.Config).Synchronous
-	if synchronous && !isAsyncCandidate(cluster, candidate) {
-		return "", nil
-	}
 	client, err := a.restClient()
 	if err != nil {
 		return "", err
@@ -25,7 +22,7 @@ func (a *app) dataLossWarning(ctx context.Context, cluster dcs.Cluster, candidat
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	known, has := postgres.LSN(cluster.Status.Optime), postgres.LSN(0)
-	exact := false
+	exact, isVoter := false, synchronous && !isAsyncCandidate(cluster, candidate)
 	for i, answer := range client.Poll(ctx, cluster.Members) {
 		m := &cluster.Members[i]
 		if m.Name == leaderOf(cluster) && answer.Writable {
@@ -36,9 +33,16 @@ func (a *app) dataLossWarning(ctx context.Context, cluster dcs.Cluster, candidat
 			position = postgres.LSN(m.Data.XLogLocation)
 		}
 		known = max(known, position)
+		if m.Name == candidate && answer.Replaced && cluster.Leader == nil {
+			return fmt.Sprintf("the data directory of %s was copied, restored or rolled back: "+
+				"the acknowledged rows that it lacks are lost", candidate), nil
+		}
 		if m.Name == candidate {
 			has, exact = position, answer.Position.LSN != 0 && !answer.LowerBound
 		}
+	}
+	if isVoter {
+		return "", nil
 	}
 	return formatDataLoss(candidate, has, known, exact, synchronous), nil
 }

@@ -157,6 +157,10 @@ func formatTask(now time.Time, a ha.RunTask) string {
 	for _, m := range t.Methods {
 		word(true, "by %s", m.Name)
 	}
+	if m := t.Replaced; m != nil {
+		word(true, "as replaced")
+		word(m.Until.LSN != 0, "until %s", m.Until)
+	}
 	word(t.Rename, "keeping the old directory")
 	word(t.Kind == postgres.TaskWipe && t.Lineage != nil, "keeping the log that the leader lacks")
 	word(!t.By.IsZero(), "by %s", formatRelative(now, t.By))

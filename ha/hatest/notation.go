@@ -27,7 +27,7 @@ import (
 // store, session, lease, claim, initialize, config, leader, member, vacant, changed, known, peer,
 // failover, failed-request, history, reserved, optime, local, upstream, slot, absent, task, last,
 // handover, rejoin, fence, failsafe, watchdog, pause, busy, shutdown, command, order, scheduled,
-// sync, sync-before, sender, upgrade, older-config, routers, checkpoint, and the single words
+// sync, sync-before, sender, upgrade, older-config, routers, checkpoint, data, and the single words
 // adopted, took-over, killed, problem, promote-failures, succeeds, unpublished.
 type Situation struct {
 	Now  time.Time
@@ -92,6 +92,7 @@ var lineParsers = map[string]func(*situationBuilder, *wordScanner){
 	"older-config":     parseOlderConfig,
 	"optime":           parseOptime,
 	"local":            parseLocal,
+	"data":             parseData,
 	"upstream":         parseUpstream,
 	"task":             parseTask,
 	"last":             parseLast,

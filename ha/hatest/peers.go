@@ -151,6 +151,9 @@ func (n *node) addPositionQuality(p *ha.PeerAnswer, o postgres.Observation) {
 	}
 	state := restapi.WALStateOf(o)
 	p.LowerBound, p.NoData = state == restapi.WALLowerBound, state == restapi.WALNone
+	if n.agent.machine.View().Data.Withheld {
+		p.Position, p.LowerBound, p.NoData, p.Replaced = postgres.Position{}, false, true, true
+	}
 	if !p.Leads {
 		p.GaveUp = n.agent.machine.View().GaveUp
 	}

@@ -113,7 +113,10 @@ func peerAnswer(name string, node ha.Asker, o postgres.Observation) ha.PeerAnswe
 	if o.Control != nil {
 		a.SystemID = o.Control.SystemID
 	}
-	if o.SQL == nil || o.Closed {
+	if status.Replaced {
+		a.NoData, a.Replaced = true, true
+	}
+	if o.SQL == nil || o.Closed || status.Replaced {
 		// Without a position, only the node's role tells whether the server may accept writes.
 		a.InRecovery = status.Role != dcs.RolePrimary && status.Role != dcs.RolePromoted
 		a.Writable = !a.InRecovery && o.Postmaster != nil

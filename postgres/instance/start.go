@@ -171,6 +171,9 @@ func (i *Instance) prepareAsStandby(ctx context.Context, u *postgres.Upstream, c
 	} else if err := i.roles.WritePassFile(u.Host, u.Port); err != nil {
 		return err
 	}
+	if err := i.data.MarkIfRestored(); err != nil {
+		return err
+	}
 	i.conf.LimitArchive(ctx, control, u)
 	if err := i.conf.NoteSource(u); err != nil {
 		return err

@@ -44,6 +44,7 @@ func (s *Server) clone(up *Server) error {
 		up.switchSegment() // at the end of a backup
 	}
 	s.copyFrom(up, start)
+	s.replaced, s.isRewound = &postgres.Replaced{}, false
 	s.state, s.oldestSegment = up.state, segmentStart(start.LSN) // it streams the WAL from there on
 	// A base backup brings only the history files of the timelines that it spans.
 	s.historyFiles = map[postgres.Timeline]postgres.History{}
@@ -122,6 +123,7 @@ func (s *Server) rewind(up *Server, copied postgres.LSN) error {
 		return errors.New("could not find previous WAL record: no such file")
 	}
 	s.copyFrom(up, start)
+	s.replaced, s.isRewound = nil, true
 	// it keeps the WAL that it read to find the checkpoint
 	s.oldestSegment = min(s.oldestSegment, segmentStart(start.LSN))
 	for s.walEnd() > copied {

@@ -39,7 +39,11 @@ func (s *Server) Observe() postgres.Observation {
 	if s.unarchived > 0 && (s.pid == 0 || s.inRecovery) {
 		o.Unarchived = 3
 	}
+	o.Replaced = s.replaced
 	if s.pid == 0 {
+		if s.dir == postgres.DataDirReady {
+			o.Stored, o.Restored = s.Position(), s.backup != nil && !s.isRewound
+		}
 		return o
 	}
 	o.Postmaster = &postgres.Postmaster{PID: s.pid, Start: uint64(s.pid)}

@@ -31,10 +31,12 @@ type Server struct {
 	controlTL       postgres.Timeline
 	minRecovery     postgres.Position // how far it has to replay at least before it is consistent
 	backup          *postgres.Position
-	oldestSegment   postgres.LSN // start of the oldest segment in pg_wal; earlier WAL is removed
-	isFreshCopy     bool         // a clone or rewind that has never run; it may only start as a standby
-	neverConsistent bool         // it is a copy that was never consistent
-	standby         bool         // standby.signal
+	oldestSegment   postgres.LSN       // start of the oldest segment in pg_wal; earlier WAL is removed
+	replaced        *postgres.Replaced // the mark of TaskMark
+	isRewound       bool               // backup is the label of pg_rewind
+	isFreshCopy     bool               // a clone or rewind that has never run; it may only start as a standby
+	neverConsistent bool               // it is a copy that was never consistent
+	standby         bool               // standby.signal
 	upstream        string
 	slot            string // on upstream
 	sync            syncNames

@@ -49,6 +49,8 @@ func (s *Server) Run(by Caller, t postgres.Task) *Job {
 		j.wipe()
 	case postgres.TaskSkipArchive:
 		j.skipArchive()
+	case postgres.TaskMark:
+		j.after(time.Millisecond, 10*time.Millisecond, func() { s.replaced = t.Replaced; j.done(postgres.Outcome{}) })
 	case postgres.TaskArchive:
 		j.archive()
 	case postgres.TaskCheckpoint:

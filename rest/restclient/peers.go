@@ -123,6 +123,7 @@ type peerStatus struct {
 	LogicalSlots       []string         `json:"tanist_logical_slots"`
 	WALState           restapi.WALState `json:"tanist_wal"`
 	LowerBoundTimeline uint32           `json:"tanist_timeline"`
+	Replaced           bool             `json:"tanist_replaced"`
 }
 
 // peerXLog is the position of a member; null counts as absent.
@@ -170,6 +171,9 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 	if s.XLog == nil {
 		answer.Problem = "its server does not answer, so it reported no position"
 		answer.InRecovery, answer.NoData = !mayWrite(s.Role), s.WALState == restapi.WALNone
+		if answer.Replaced = s.Replaced; s.Replaced {
+			answer.Problem = "its data directory was replaced, so it reported no position"
+		}
 	} else {
 		answer.InRecovery = s.XLog.Location == nil
 		// If a member other than tanist omits the replication state, it is unknown.

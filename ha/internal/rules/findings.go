@@ -17,7 +17,7 @@ func Findings(now time.Time, v *state.View) []finding.Finding {
 	return slices.Concat(
 		keyFindings(now, v), healthFindings(v), settingsFindings(v), nodeFindings(now, v),
 		watchdogFindings(now, v), pauseFindings(now, v), slotFindings(v), syncFindings(v), standbyFindings(v),
-		upgradeFindings(v),
+		upgradeFindings(v), dataFindings(v),
 	)
 }
 

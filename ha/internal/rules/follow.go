@@ -97,10 +97,11 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 }
 
 // followRecover runs crash recovery in single-user mode, so that the server's WAL can be compared.
-// It is tried once; a standby start does the same.
+// It is tried once; a standby start does the same. Data that were rolled back start as a standby:
+// the recovery would write WAL at positions that the leader has filled otherwise.
 func followRecover(now time.Time, v *state.View) Verdict {
 	c := v.Local.Obs.Control
-	if v.IsRunning() || c == nil || v.Rejoin.Recovered {
+	if v.IsRunning() || c == nil || v.Rejoin.Recovered || v.Data.Replaced != "" {
 		return pass("no crash recovery is needed")
 	}
 	crashed := c.State == postgres.ControlInProduction || c.State == postgres.ControlShuttingDown ||

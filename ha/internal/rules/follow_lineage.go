@@ -14,19 +14,21 @@ import (
 // step.
 func needsLineageCheck(now time.Time, v *state.View) bool {
 	if v.IsRunning() {
-		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) || v.IsLineageOutdated() {
+		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) || v.IsLineageOutdated() ||
+			v.IsStandby() && awaitsLeaderPosition(v) && v.LineageVerdict().Divergence == postgres.DivergenceUnknown {
 			return v.LineageVerdict().Divergence == postgres.DivergenceUnknown
 		}
 		silent := v.Local.NotStreaming
 		return v.IsStandby() && !silent.IsZero() && !isArchiveStandbyChecked(v) && !v.Before(now, nextLineageCheck(v))
 	}
-	if v.Local.Cloned {
-		return false
+	if v.Local.Cloned { // it needs no comparison, so one attempt to learn the leader's position will do
+		return awaitsLeaderPosition(v) && v.Rejoin.Lineage == nil && v.Rejoin.Tries == 0
 	}
 	if refusesTimelineHistory(v) && (v.Rejoin.Lineage == nil || v.Rejoin.Lineage.InRecovery) {
 		return true
 	}
-	if _, _, ok := postgres.StandingOf(v.Local.Obs); !ok && (v.Local.Obs.Standby || v.Rejoin.Recovered) {
+	needsNoRecovery := v.Local.Obs.Standby || v.Rejoin.Recovered || v.Data.Replaced != ""
+	if _, _, ok := postgres.StandingOf(v.Local.Obs); !ok && needsNoRecovery {
 		return false // its WAL has no comparable end until it is started without an upstream
 	}
 	return v.Rejoin.Lineage == nil || v.LineageVerdict().Divergence == postgres.DivergenceUnknown

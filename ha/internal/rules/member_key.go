@@ -236,7 +236,13 @@ func leaderStatus(now time.Time, v *state.View) *dcs.Status {
 	case s.InRecovery:
 		return nil
 	}
-	return &dcs.Status{Optime: uint64(s.Flush), Slots: slotPositions(v, v.Mixed, retained), RetainSlots: retained}
+	return &dcs.Status{
+		Optime:      uint64(s.Flush),
+		Slots:       slotPositions(v, v.Mixed, retained),
+		RetainSlots: retained,
+		Leader:      v.Self.Name,
+		Timeline:    uint32(s.Timeline),
+	}
 }
 
 // Release gives up the leader key, with the last status and a member key that says that nothing can
@@ -249,7 +255,7 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 	if h := v.Handover; h != nil && h.End != 0 {
 		r.Member.TanistHeir = h.Reached
 		// The slots stay as we last wrote them, which may be newer than our last read.
-		st := dcs.Status{Optime: uint64(h.End)}
+		st := dcs.Status{Optime: uint64(h.End), Leader: v.Self.Name, Timeline: uint32(h.Timeline)}
 		if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
 			st.Optime = uint64(c.Checkpoint)
 		}

@@ -66,10 +66,10 @@ func Standard() []Section {
 		{
 			Name:    "start",
 			Applies: always,
-			Rules:   startRules,
+			Rules:   slices.Concat(startRules, replacedDataRules, earlierRunRules),
 			Paused: allExcept(
-				"start.accepted", "start.other-cluster", "start.dismiss", "start.found-stopping",
-				"start.stopped-outside", "start.read-only",
+				"start.accepted", "start.other-cluster", "start.forked", "start.ask-members", "start.replaced",
+				"start.dismiss", "start.found-stopping", "start.stopped-outside", "start.read-only",
 			),
 		},
 		{

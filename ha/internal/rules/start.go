@@ -19,6 +19,10 @@ var startRules = []Rule{
 	{"start.former-data", startFormerData},
 	{"start.other-cluster", reportsFailure(startOtherCluster)},
 	{"start.data-unusable", reportsFailure(startDataUnusable)},
+}
+
+// earlierRunRules take up what an earlier run of the agent or of the server has left.
+var earlierRunRules = []Rule{
 	{"start.take-over", startTakeOver},
 	{"start.dismiss", startDismiss},
 	{"start.found-stopping", reportsFailure(startFoundStopping)},

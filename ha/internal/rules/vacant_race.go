@@ -132,13 +132,18 @@ func vacantBehind(now time.Time, v *state.View) Verdict {
 }
 
 // vacantAsynchronous excludes from the election a node that may lack commits which a synchronous
-// leader has acknowledged. Only an operator who names it can let it lead anyway. A node that has
+// leader has acknowledged, also one in /sync whose data were replaced. Only an operator who names
+// it can let it lead anyway. A node that has
 // all WAL of a leader that handed over lacks none: it leads if the successor has not done so within
 // handover_timeout.
 func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	key := v.SyncKey()
 	if key.Leader == "" || v.IsPrimary() || isFailoverCandidate(now, v) {
 		return pass("replication was asynchronous, or an operator named this node")
+	}
+	if v.Data.Withheld {
+		return wait("this node may not lead: %s, and may lack acknowledged commits; if no member has them, "+
+			"tanistctl failover --candidate %s lets it lead anyway, and they are lost", v.Data.Replaced, v.Self.Name)
 	}
 	self, _ := state.LocalPosition(&v.Local)
 	may, why := key.Race(v.Self.Name, electionVotes(now, v, self))

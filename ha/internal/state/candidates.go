@@ -49,6 +49,7 @@ type CandidateFacts struct {
 	Unasked        bool   // it is not in /failsafe, so a leader without a store would not contact it
 	hasForeignData bool   // its data belongs to another cluster
 	isAsynchronous bool   // it is not in /sync, and may lack acknowledged commits
+	isReplaced     bool   // it is in /sync, but with other data than it has now
 }
 
 // Objection is the one list of reasons why a member may not lead. Elections, hand-overs, the checks
@@ -73,6 +74,8 @@ func (f *CandidateFacts) Objection() string {
 		return "has the data of another cluster"
 	case f.isAsynchronous:
 		return "is not in /sync: it may lack acknowledged commits"
+	case f.isReplaced:
+		return "has a data directory that was replaced: it may lack acknowledged commits"
 	}
 	return ""
 }
@@ -86,6 +89,7 @@ func CandidateFactsOf(c Candidate) CandidateFacts {
 	if a := c.Answer; a != nil {
 		f.Never, f.standsAside = f.Never || a.Tags.NoFailover, a.WatchdogFailed
 		f.Unfit, f.isLeaving, f.NoStore = a.Unfit, a.Leaving, a.NoStore
+		f.isReplaced = a.Replaced && c.Sync.Leader != ""
 		f.hasForeignData = a.SystemID != "" && c.SystemID != "" && a.SystemID != c.SystemID
 	}
 	return f

@@ -33,6 +33,7 @@ func (v *View) Apply(now time.Time, e Event) {
 	foldFailedPromotion(v)
 	foldGuarded(now, v)
 	foldPause(now, v)
+	foldData(now, v)
 }
 
 func (Tick) fold(time.Time, *View) {}

@@ -47,6 +47,8 @@ type PeerAnswer struct {
 	Unverified bool `json:",omitempty"`
 	// NoData says that it has no position, and will have none without a leader to copy from.
 	NoData bool `json:",omitempty"`
+	// Replaced says that it withholds its position: it is in /sync, and its data were replaced.
+	Replaced bool `json:",omitempty"`
 	// FailsafeActive says that it leads by failsafe mode, or has accepted a leader that does.
 	FailsafeActive bool `json:",omitempty"`
 

@@ -48,5 +48,6 @@ const StartTooSlow = "primary_start_timeout"
 
 // TouchesOnlyConnections reports whether a task leaves the server's state and role as they are.
 func TouchesOnlyConnections(kind postgres.TaskKind) bool {
-	return kind == postgres.TaskReconnect || kind == postgres.TaskEndSender || kind == postgres.TaskSkipArchive
+	return kind == postgres.TaskReconnect || kind == postgres.TaskEndSender || kind == postgres.TaskSkipArchive ||
+		kind == postgres.TaskMark
 }

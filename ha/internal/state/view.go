@@ -51,6 +51,7 @@ type View struct {
 	Failsafe FailsafeView        // the members and promises of failsafe mode
 	Watchdog WatchdogView        // what the watchdog has acknowledged
 	Rejoin   Rejoin              // our WAL compared with the leader's
+	Data     DataView            `json:",omitzero"` // whether our data may lack WAL that we had
 	Lanes    [numLanes]Flight    // the action in progress on each lane
 	// Failed is when each action last failed, by its name. A success removes the entry.
 	Failed map[string]time.Time `json:",omitempty"`

@@ -107,7 +107,8 @@ func PollCandidates(ctx context.Context, peers ha.Peers, c dcs.Cluster, members 
 			why = "does not answer"
 		case why == "" && !answer.InRecovery:
 			why = "is not a standby"
-		case why == "" && answer.Position.LSN == 0:
+		case why == "" && answer.Position.LSN == 0 && (!answer.Replaced || c.Leader != nil):
+			// Without a leader, replaced data can lead only because an operator names them.
 			why = "reports no position"
 		}
 		out[i] = CandidateStatus{members[i].Name, why, answer}

@@ -92,6 +92,12 @@ var facts = map[string]fact{
 	"Ails.Kind":      testedBy("TestPromotionNeedsTheWholeArchive"),
 	"Ails.Cause":     testedBy("TestPromotionNeedsTheWholeArchive"),
 
+	"Restored":                exact,
+	"Stored.Timeline":         partial(exact), // a rewind may bring no WAL of the checkpoint in pg_control
+	"Stored.LSN":              partial(nonZero),
+	"Replaced.Until.Timeline": testedBy("TestMarkOfReplacedData"),
+	"Replaced.Until.LSN":      testedBy("TestMarkOfReplacedData"),
+
 	"Postmaster.PID":   nonZero,
 	"Postmaster.Start": nonZero,
 

@@ -113,6 +113,10 @@ type diskFacts struct {
 	walFreeSpace       *int64
 	overridden         []string // see conf.Files.Overridden
 
+	replaced *postgres.Replaced
+	restored bool              // read only while no server runs
+	stored   postgres.Position // likewise
+
 	restoreFile, restoreError string // see conf.Files.RestoreError
 }
 
@@ -124,6 +128,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
 	o.Held, o.DirID, o.FailoverSlots = e.Conf.Held(), d.dirID, d.failoverSlots
+	o.Replaced = d.replaced
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
@@ -131,6 +136,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)
 	if r == nil {
+		o.Restored, o.Stored = d.restored, d.stored
 		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Disks()
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.cancelRequest()
@@ -257,6 +263,9 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 	}
 	if d.dirID, err = e.Data.ID(); err == nil {
 		d.promotionRequested, err = e.Data.PromotionRequested()
+	}
+	if err == nil {
+		err = e.readOrigin(&d)
 	}
 	if err != nil {
 		return diskFacts{

@@ -134,6 +134,9 @@ func (c *Copier) finishClone(ctx context.Context) error {
 	if err := c.Data.Touch("standby.signal"); err != nil {
 		return err
 	}
+	if err := c.Data.MarkReplaced(&postgres.Replaced{}); err != nil {
+		return err
+	}
 	if err := c.Conf.AdoptCopy(); err != nil {
 		return err
 	}

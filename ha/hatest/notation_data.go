@@ -1,0 +1,43 @@
+package hatest
+
+import (
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// parseData: [stored N@LSN] [marked] [mark-until N@LSN] [replaced TIME] [until N@LSN] [withheld]
+// [forked]: what is known of the origin of our data. It follows the line for local.
+func parseData(s *situationBuilder, w *wordScanner) {
+	d, o := &s.v.Data, &s.v.Local.Obs
+	for w.hasMore() {
+		switch x := w.next(); x {
+		case "stored":
+			o.Stored = w.position()
+		case "marked":
+			o.Replaced = &postgres.Replaced{}
+		case "mark-until":
+			o.Replaced = &postgres.Replaced{Until: w.position()}
+		case "replaced":
+			*d = ha.DataView{Replaced: "the data directory was rolled back", Since: w.time()}
+		case "until":
+			d.Until = w.position()
+		case "withheld":
+			d.Withheld = true
+		case "forked":
+			d.Forked = true
+		default:
+			w.failUnknownWord(x)
+		}
+	}
+}
+
+// position reads N@LSN.
+func (w *wordScanner) position() postgres.Position {
+	one := &wordScanner{noun: w.noun, rest: []string{w.next()}}
+	switches := one.switches()
+	if w.fail(one.err); len(switches) == 0 {
+		w.failUnknownWord("in place of N@LSN")
+		return postgres.Position{}
+	}
+	return postgres.Position{Timeline: switches[0].Parent, LSN: switches[0].LSN}
+}

@@ -1,0 +1,136 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// replacedDataRules act on data that may lack WAL which this member once had (safety 19).
+var replacedDataRules = []Rule{
+	{"start.forked", reportsFailure(startForked)},
+	{"start.ask-members", startAskMembers},
+	{"start.replaced", reportsFailure(startReplaced)},
+	{"start.mark", startMark},
+}
+
+// startForked stops a primary that was started without the agent on an earlier state of the data
+// directory. It writes a second branch of its timeline, and lacks commits that it acknowledged.
+func startForked(now time.Time, v *state.View) Verdict {
+	if !v.Data.Forked || !v.MayWrite() {
+		return pass("no primary runs on data that were rolled back")
+	}
+	why := v.Data.Replaced + ": stopping it"
+	if d := demote(now, v, stopDeadline(now, v), why); d.matched {
+		return d
+	}
+	return wait("%s", why)
+}
+
+// startAskMembers asks the other members for their positions, once, before a server is started
+// under the leader key of an earlier run. If one has more of our timeline than we do, our disk was
+// rolled back. The store shows that only for what is older than a loop.
+func startAskMembers(now time.Time, v *state.View) Verdict {
+	if !v.IsDownAfterTakeOver() || v.Data.Replaced != "" || v.Local.Obs.Stored.LSN == 0 || v.Task != nil {
+		return pass("no server is about to be started under the key of an earlier run")
+	}
+	const why = "checking that no member has more of our WAL than the data directory"
+	var polls []state.Action
+	waiting := false
+	for _, m := range v.Store.Cluster.Members {
+		switch p := v.Peers[m.Name]; {
+		case m.Name == v.Self.Name || m.Data.APIURL == "":
+		case p.Asking != 0:
+			waiting = waiting || p.At.IsZero()
+		case p.At.IsZero():
+			polls = append(polls, state.PollPeer{Member: m})
+		}
+	}
+	switch {
+	case len(polls) > 0:
+		return act(why, polls...)
+	case waiting:
+		return wait("%s", why)
+	}
+	return pass("no member that answers has more of our WAL")
+}
+
+// startReplaced releases a leader key that was given to other data than we have now: the data
+// directory is a backup, or lacks WAL that this member had. The server then starts as a standby,
+// and there is an election.
+func startReplaced(now time.Time, v *state.View) Verdict {
+	switch d := &v.Data; {
+	case d.Replaced == "" || !v.HoldsKey() || v.MayWrite():
+		return pass("the data are those that led, or we do not hold the leader key")
+	case v.Lease.Timeline != 0 && v.Lease.Decided.After(d.Since):
+		return pass("these data have won an election")
+	case v.Local.Unswept || startDismiss(now, v).matched:
+		return wait("%s: leftover server processes are not killed yet", d.Replaced)
+	case v.IsRunning():
+		return act(d.Replaced+": releasing the leader key", Release(v, State(v)))
+	}
+	// Not "stopped": the others would wait for a leader that has shut down cleanly.
+	return act(v.Data.Replaced+": releasing the leader key", Release(v, dcs.StateCrashed))
+}
+
+// startMark marks a data directory that may lack WAL which this member had, before a server runs on
+// it. It adds the leader's position when that is known, and removes the mark when the server has
+// that much WAL, or leads.
+func startMark(now time.Time, v *state.View) Verdict {
+	d, t := &v.Data, postgres.Task{Kind: postgres.TaskMark}
+	why := "the data directory lacks nothing that this member had: removing its mark"
+	switch {
+	case isMarkCurrent(v):
+		return pass("the data directory has the mark that it needs, or needs none")
+	case v.Task != nil || !v.HasData():
+		return pass("not now")
+	case !v.IsRunning() && (v.IsPaused() || MemberPaused(v)):
+		return pass("an operator may be working on the data directory")
+	case d.Replaced != "":
+		t.Replaced, why = &postgres.Replaced{Until: d.Until}, d.Replaced+": marking it until it has the leader's WAL"
+	}
+	verdict := act(why, state.RunTask{Task: t})
+	// A failure holds up only a start, and not the reinitialization that makes room on a full disk.
+	verdict.parallel = t.Replaced == nil || v.IsRunning() ||
+		nextOrderCommand(v) != nil || hasOrder(v, state.OrderReinitialize)
+	return verdict
+}
+
+// isMarkCurrent reports whether the mark on the data directory says what we know.
+func isMarkCurrent(v *state.View) bool {
+	if mark := v.Local.Obs.Replaced; mark != nil {
+		return v.Data.Replaced != "" && mark.Until == v.Data.Until
+	}
+	return v.Data.Replaced == ""
+}
+
+// IsBookkeeping reports whether a decision only keeps the mark on the data directory up to date, as
+// after every clone. That the data need a mark is a change, and so is a failure.
+func IsBookkeeping(v *state.View, rule state.RuleID, do []state.Action) bool {
+	switch rule {
+	case "task.running":
+		return v.Task != nil && v.Task.Task.Kind == postgres.TaskMark
+	case "start.mark":
+		return len(do) > 0 && v.Local.Obs.Replaced != nil
+	}
+	return rule == "follow.lineage" && v.Local.Cloned
+}
+
+// awaitsLeaderPosition reports whether the mark on our data has no end yet.
+func awaitsLeaderPosition(v *state.View) bool { return v.Data.Replaced != "" && v.Data.Until.LSN == 0 }
+
+func dataFindings(v *state.View) (all []finding.Finding) {
+	me, l := v.Self.Name, v.LastResult(postgres.TaskMark)
+	if v.Data.Withheld {
+		all = append(all, finding.Newf(finding.DataReplaced, me,
+			"%s may lack commits that it has confirmed: %s", me, v.Data.Replaced))
+	}
+	if l != nil && l.Fault != nil && !isMarkCurrent(v) {
+		all = append(all, finding.Newf(finding.DiskFails, me,
+			"the mark on the data directory of %s cannot be changed: %s", me, l.Fault.Text))
+	}
+	return all
+}

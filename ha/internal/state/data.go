@@ -1,0 +1,33 @@
+package state
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// DataView is whether our data are still those that the cluster relies on.
+type DataView struct {
+	// Replaced says how it is known that the data may lack WAL which this member had. It is empty
+	// if nothing shows that.
+	Replaced string            `json:",omitempty"`
+	Since    time.Time         `json:",omitzero"` // since when Replaced has been set
+	Until    postgres.Position `json:",omitzero"` // what ends it; zero until a leader was asked
+	// Withheld means that our position must not count in an election: /sync says, or may say, that
+	// this member has commits which its data may lack.
+	Withheld bool `json:",omitempty"`
+	// Forked means that a primary was found running on such data. It has written its timeline a
+	// second time, so its position proves nothing any more.
+	Forked bool `json:",omitempty"`
+
+	Had      postgres.Position `json:",omitzero"`  // how far the WAL of this member is known to have reached
+	SystemID string            `json:",omitempty"` // of the cluster that Had belongs to
+	KeyRead  bool              `json:",omitempty"` // the member key of our earlier run was looked for
+}
+
+// IsDownAfterTakeOver reports whether we hold the key of an earlier run, and have not seen its
+// server run. The machine may have been booted from another state of its disk.
+func (v *View) IsDownAfterTakeOver() bool {
+	return v.HoldsKey() && v.TookOver && v.Lease.Timeline == 0 && v.Local.LastAlive.IsZero() &&
+		!v.Settings.StandbyCluster
+}

@@ -1,0 +1,139 @@
+package state
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+const system = "7000000000000000007"
+
+func at(t postgres.Timeline, l postgres.LSN) postgres.Position {
+	return postgres.Position{Timeline: t, LSN: l}
+}
+
+// crashedPrimary is the view of the member a, whose stopped server has WAL up to 100 on timeline 2.
+// Its last checkpoint is much older.
+func crashedPrimary() *View {
+	v := &View{Self: Self{Name: "a"}}
+	v.Store.Known, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: system}
+	v.Store.Cluster.Reserved.Timeline = 2
+	v.Local.Known = true
+	v.Local.Obs = postgres.Observation{
+		DataDir: postgres.DataDirReady,
+		Control: &postgres.Control{SystemID: system, State: postgres.ControlInProduction, Timeline: 2, Checkpoint: 10},
+		Stored:  at(2, 100),
+	}
+	return v
+}
+
+// run lets the server of v run at a position.
+func run(v *View, p postgres.Position, inRecovery bool) {
+	o := &v.Local.Obs
+	o.Postmaster, o.Stored, o.Restored, o.Standby = &postgres.Postmaster{PID: 1}, postgres.Position{}, false, inRecovery
+	o.SQL = &postgres.SQLFacts{InRecovery: inRecovery, Timeline: p.Timeline, Flush: p.LSN, Replayed: p.LSN}
+}
+
+func judge(v *View) bool {
+	v.Apply(time.Unix(1, 0), Tick{})
+	return v.Data.Replaced != ""
+}
+
+func TestEvidenceOfReplacedData(t *testing.T) {
+	type step func(*View)
+	status := func(leader string, p postgres.Position) step {
+		return func(v *View) {
+			v.Store.Cluster.Status = dcs.Status{Leader: leader, Timeline: uint32(p.Timeline), Optime: uint64(p.LSN)}
+		}
+	}
+	ownKey := func(v *View) {
+		v.Store.Cluster.Members = []dcs.Member{
+			{Name: "a", Meta: dcs.Meta{Version: 5}, Data: dcs.MemberData{Timeline: 2, XLogLocation: 101}},
+		}
+	}
+	answer := func(id string, p postgres.Position) step {
+		return func(v *View) {
+			v.Lease.State, v.TookOver = LeaseHeld, true
+			v.Peers = map[string]PeerView{"b": {Answer: PeerAnswer{SystemID: id, Position: p}}}
+		}
+	}
+	history := func(v *View) { v.Store.Cluster.History = dcs.History{{Timeline: 2, LSN: 101}} }
+	standby := func(v *View) { v.Local.Obs.Standby = true }
+	runs := func(v *View) { run(v, at(2, 100), false) }
+	ahead, judged := status("a", at(2, 101)), func(v *View) { judge(v) }
+	for name, c := range map[string]struct {
+		steps []step
+		want  bool
+	}{
+		"all that /status shows":        {[]step{status("a", at(2, 100))}, false},
+		"less than /status shows":       {[]step{ahead}, true},
+		"an earlier timeline":           {[]step{status("a", at(3, 50))}, true},
+		"/status of an earlier leader":  {[]step{status("b", at(1, 200))}, false},
+		"/status of an earlier release": {[]step{status("", at(0, 200))}, false},
+		"the end of the WAL is unknown": {[]step{ahead, func(v *View) { v.Local.Obs.Stored = at(0, 0) }}, false},
+		"the right disk is back":        {[]step{ahead, judged, func(v *View) { v.Local.Obs.Stored = at(2, 101) }}, false},
+		"a standby cluster":             {[]step{ahead, func(v *View) { v.Settings.StandbyCluster = true }}, false},
+		"a backup":                      {[]step{func(v *View) { v.Local.Obs.Restored = true }}, true},
+
+		"less than our member key shows": {[]step{standby, ownKey}, true},
+		"that key is replaced since":     {[]step{ownKey, judged, func(v *View) { v.Store.Cluster.Members = nil }}, true},
+		"that key predates an upgrade": {
+			[]step{ownKey, func(v *View) { v.Store.Cluster.Upgrade = &dcs.Upgrade{Version: 6} }}, false},
+		"less than this agent has seen": {
+			[]step{func(v *View) { run(v, at(2, 101), true) }, judged, func(v *View) { v.Local = crashedPrimary().Local }},
+			true},
+
+		"the next leader got more of our timeline": {[]step{history}, true},
+		"a standby merely lags":                    {[]step{history, standby}, false},
+		"a member has more of our timeline":        {[]step{answer(system, at(2, 101))}, true},
+		"a member has more of an earlier one":      {[]step{answer(system, at(1, 200))}, false},
+		"another cluster answers":                  {[]step{answer("other", at(2, 101))}, false},
+
+		"a primary runs on such data": {[]step{ahead, runs}, true},
+		"and has written past them":   {[]step{ahead, runs, judged, func(v *View) { run(v, at(2, 500), false) }}, true},
+		"in maintenance mode":         {[]step{ahead, runs, func(v *View) { v.Settings.Paused = true }}, false},
+		"a restore to a new timeline": {[]step{ahead, func(v *View) { run(v, at(3, 50), false) }}, false},
+	} {
+		v := crashedPrimary()
+		for _, s := range c.steps {
+			s(v)
+		}
+		if got := judge(v); got != c.want {
+			t.Errorf("%s: replaced: %v (%s)", name, got, v.Data.Replaced)
+		}
+	}
+}
+
+// A backup brings the mark of the standby that it was taken from. Only a position that the leader
+// reports after the restore ends the new one.
+func TestEndOfTheMark(t *testing.T) {
+	v := crashedPrimary()
+	o := &v.Local.Obs
+	leader := func(l postgres.LSN) *postgres.Lineage {
+		return &postgres.Lineage{SystemID: system, Timeline: 2, LSN: l, History: postgres.History{{Parent: 1, LSN: 5}}}
+	}
+	check := func(what string, withheld bool, until postgres.Position) {
+		t.Helper()
+		if judge(v); v.Data.Withheld != withheld || v.Data.Until != until {
+			t.Fatalf("%s: %+v", what, v.Data)
+		}
+	}
+	v.Store.Cluster.Sync = &dcs.Sync{Leader: "b", Standby: "a"}
+	o.Restored, o.Replaced, v.Rejoin.Lineage = true, &postgres.Replaced{Until: at(2, 50)}, leader(90)
+	check("restored", true, at(0, 0))
+	o.Replaced = &postgres.Replaced{}
+	run(v, at(2, 100), true)
+	check("started", true, at(0, 0))
+	run(v, at(3, 300), true)
+	v.Rejoin.Lineage, v.Rejoin.Timeline = leader(200), 3
+	check("on another branch", true, at(0, 0))
+	run(v, at(2, 100), true)
+	check("the leader was asked", true, at(2, 200))
+	o.Replaced, v.Rejoin.Lineage = &postgres.Replaced{Until: at(2, 200)}, nil
+	run(v, at(2, 199), true)
+	check("the leader is gone", true, at(2, 200))
+	run(v, at(2, 200), true)
+	check("caught up", false, at(0, 0))
+}

@@ -1,0 +1,18 @@
+package observe
+
+import "github.com/tanist-ha/tanist/postgres"
+
+// readOrigin reads what can show that the data directory was replaced.
+func (e *Observer) readOrigin(d *diskFacts) (err error) {
+	if d.replaced, err = e.Data.ReadReplaced(); err != nil {
+		return err
+	}
+	if d.control == nil || d.dataDir != postgres.DataDirReady || e.Server.Running() != nil {
+		return nil
+	}
+	d.restored = e.Data.IsRestored()
+	if d.stored, err = e.Data.Stored(d.control); err != nil {
+		e.Log.Debug("the end of the stopped server's WAL is not known", "error", err)
+	}
+	return nil
+}
