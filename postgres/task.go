@@ -136,6 +136,9 @@ type Task struct {
 	// CopyFrom is the primary that has the slots of Copy, for a standby that may stream from
 	// another standby. PostgreSQL copies nothing there, so failover slots are taken over too.
 	CopyFrom *Upstream `json:",omitempty"`
+	// Newest (start as a standby, follow) hides later timelines in the archive, unless the data are
+	// on one. With 0 a standby that does not stream sees them all.
+	Newest Timeline `json:",omitempty"`
 	// Replaced is what TaskMark writes.
 	Replaced *Replaced `json:",omitempty"`
 	// OwnArchive is a restore_command that a rewind tries before that of the settings, which may

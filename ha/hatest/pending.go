@@ -9,10 +9,7 @@ import (
 // pending lists the faults and judges that the rules do not survive yet. Delete a line to switch
 // one on, or try it with SIM_ON=name,name or SIM_ON=all. This file goes with its last line.
 var pending = []string{
-	"disk-snapshot",
-	"foreign-timeline",
 	"refused-sessions",
-	"restored-backup",
 }
 
 var switchedOn, switchedOff = strings.Split(os.Getenv("SIM_ON"), ","), strings.Split(os.Getenv("SIM_OFF"), ",")

@@ -51,7 +51,7 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 		return err
 	}
 	i.conf.SetStream(st)
-	i.conf.FollowArchive(t.Upstream)
+	i.conf.FollowArchive(t.Newest)
 	if err := i.conf.NoteSource(t.Upstream); err != nil {
 		return err
 	}
@@ -104,9 +104,6 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 	if err := i.ensureUpstreamSlot(ctx, conn, u); err != nil {
 		session.LogFailure(ctx, i.log, "the replication slot of this member could not be created on its upstream", err,
 			"upstream", u.Name, "slot", u.Slot)
-	}
-	if !l.InRecovery {
-		i.conf.NoteLeader(l.Timeline)
 	}
 	l.Gone = t.End != 0 && (i.isHistoryMissing(ctx, conn, t.Timeline, l.Timeline) || isWALRemoved(ctx, conn, t))
 	return postgres.Outcome{Lineage: l}, nil

@@ -139,7 +139,7 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 		i.log.Warn("this server once crashed during an exclusive backup, and will not become consistent as a standby",
 			"hint", "reinitialize this member with tanistctl reinit")
 	}
-	if err := i.prepareAsStandby(ctx, t.Upstream, control); err != nil {
+	if err := i.prepareAsStandby(ctx, t, control); err != nil {
 		return nil, err
 	}
 	i.copySlots(ctx, control, t)
@@ -161,9 +161,10 @@ func (i *Instance) prepareAsPrimary() error {
 	return i.data.Remove("standby.signal", "recovery.signal")
 }
 
-// prepareAsStandby writes the files of a standby of u, which may be nil. The signal file comes
+// prepareAsStandby writes the files of a standby, with or without an upstream. The signal file comes
 // first: if the agent is killed after that, the server must not come up writable by itself.
-func (i *Instance) prepareAsStandby(ctx context.Context, u *postgres.Upstream, control *postgres.Control) error {
+func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, control *postgres.Control) error {
+	u := t.Upstream
 	if u == nil {
 		if err := i.conf.CheckRestored(ctx); err != nil {
 			return err
@@ -174,7 +175,7 @@ func (i *Instance) prepareAsStandby(ctx context.Context, u *postgres.Upstream, c
 	if err := i.data.MarkIfRestored(); err != nil {
 		return err
 	}
-	i.conf.LimitArchive(ctx, control, u)
+	i.conf.LimitArchive(ctx, control, t)
 	if err := i.conf.NoteSource(u); err != nil {
 		return err
 	}

@@ -29,10 +29,13 @@ func (s *Server) ArchiveForeignTimeline() {
 // followForeignTimeline runs before a start as a standby. PostgreSQL asks the archive for the
 // history of the next timeline, and follows it unless its data have passed the fork. Its own WAL
 // after the fork is then never replayed.
-func (s *Server) followForeignTimeline() {
+func (s *Server) followForeignTimeline(newest postgres.Timeline) {
 	b := s.set.foreign
 	if b == nil || b.sysid != s.sysid || s.backup != nil || b.tl != s.newestTimelineAfter(s.controlTL)+1 {
 		return
+	}
+	if newest != 0 && b.tl > newest {
+		return // its history is hidden
 	}
 	fork := b.history[len(b.history)-1]
 	if fork.Parent != s.tl || s.checkpoint >= fork.LSN || s.minRecovery.LSN > fork.LSN {

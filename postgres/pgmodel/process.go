@@ -9,7 +9,7 @@ import (
 
 // start launches a postmaster, which accepts connections later. If its WAL cannot be replayed,
 // start returns an error and the caller has to end the postmaster.
-func (s *Server) start(asPrimary bool, up *postgres.Upstream) error {
+func (s *Server) start(asPrimary bool, up *postgres.Upstream, newest postgres.Timeline) error {
 	if s.isFreshCopy && asPrimary {
 		return errors.New("the data directory can only be started as a standby")
 	}
@@ -21,7 +21,7 @@ func (s *Server) start(asPrimary bool, up *postgres.Upstream) error {
 	}
 	s.dropSkipped()
 	if !asPrimary && up == nil {
-		s.followForeignTimeline()
+		s.followForeignTimeline(newest)
 	}
 	s.noteOwnWAL()
 	s.pid, s.ready, s.stopping, s.streaming, s.onConsistent = s.set.newPID(), false, false, false, nil

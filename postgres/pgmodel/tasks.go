@@ -195,7 +195,7 @@ func (j *Job) start() {
 	s.Sweep()
 	s.checkArchiveAttempted(j.task.Upstream != nil, "started as a standby")
 	s.isHeld = j.task.Closed || j.task.Synchronous && s.sync.written == ""
-	err := s.start(j.task.AsPrimary, j.task.Upstream)
+	err := s.start(j.task.AsPrimary, j.task.Upstream, j.task.Newest)
 	pid := s.pid
 	if pid == 0 {
 		j.fail(err)

@@ -455,7 +455,7 @@ func followUpstream(now time.Time, v *state.View) Verdict {
 		return act("following only the archive", state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})
 	case u == nil:
 		return wait("the leader publishes no address to stream from")
-	case !v.NeedsNewUpstream():
+	case !v.NeedsNewUpstream() && !needsHigherArchiveLimit(v):
 		return pass("the standby streams from the right member")
 	case v.LineageVerdict().Divergence != postgres.DivergenceNone:
 		return wait("not following %s until our WAL is compared with the leader's: %s",
@@ -463,13 +463,12 @@ func followUpstream(now time.Time, v *state.View) Verdict {
 	case v.IsPrimary():
 		return wait("a primary is being demoted")
 	case v.HasWrongUpstream():
-		return act("following "+u.Name+" again: "+wrongUpstreamCause(v),
-			state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
+		return act("following "+u.Name+" again: "+wrongUpstreamCause(v), followTask(v, u))
 	case v.Rejoin.Bypass.Active:
 		return act("following "+u.Name+" for a while, as "+v.Settings.Tags.ReplicateFrom+" sends no WAL",
-			state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
+			followTask(v, u))
 	}
-	return act("following "+u.Name, state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
+	return act("following "+u.Name, followTask(v, u))
 }
 
 // wrongUpstreamCause says which manual change gave the standby a wrong upstream.

@@ -12,30 +12,29 @@ import (
 // A standby targets the newest timeline for which it finds a history file. An archive may hold
 // dead-end files, from a promotion that never completed or from a test restore that archived to the
 // same place. PostgreSQL then refuses to start ("is not a child of this server's history"), even on
-// a fresh copy, or waits for WAL that no server writes. So timelines that the leader does not know
-// are hidden from its standbys. Newer ones arrive by streaming.
+// a fresh copy, waits for WAL that no server writes, or replays the test's in place of ours. So
+// timelines beyond a limit that the task names are hidden. Newer ones arrive by streaming.
 
 // knownHistories is what a standby may find in an archive.
 type knownHistories struct {
 	newest          postgres.Timeline // the last timeline whose history is visible; 0 for no limit
-	leaderTimeline  postgres.Timeline // the timeline of the last leader that was queried
 	failedOnFork    bool              // the last start failed: its target timeline does not descend from ours
 	isForkHidden    bool              // the server was started with such a timeline hidden
 	failedOnRestore bool              // the last start failed on a fatal exit status of restore_command
 	externalCommand string            // restore_command from the user's files; read only after such failures
 }
 
-// LimitArchive is called before a standby of u starts on the data of c. A standby without an
-// upstream replays the longest WAL available, unless that has failed.
-func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, u *postgres.Upstream) {
+// LimitArchive is called before t starts a standby on the data of c. Without an upstream and a
+// limit it replays the longest WAL available, unless that has failed.
+func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, t postgres.Task) {
 	cf.mu.Lock()
 	a := cf.histories
 	cf.mu.Unlock()
-	reached := max(c.Timeline, c.MinRecoveryTimeline)
+	reached, u := max(c.Timeline, c.MinRecoveryTimeline), t.Upstream
 	a.isForkHidden = a.failedOnFork && u == nil
 	switch {
-	case u != nil && !u.NoStream:
-		a.newest = max(reached, a.leaderTimeline)
+	case u != nil && !u.NoStream, t.Newest != 0 && !a.failedOnFork:
+		a.newest = max(reached, t.Newest)
 	case a.failedOnFork:
 		a.newest = reached
 	default:
@@ -69,22 +68,11 @@ func (cf *Files) HidesFork() bool {
 	return cf.histories.isForkHidden
 }
 
-// NoteLeader remembers the timeline of a leader.
-func (cf *Files) NoteLeader(t postgres.Timeline) {
+// FollowArchive hides the timelines after newest from a running standby; none if that is 0.
+func (cf *Files) FollowArchive(newest postgres.Timeline) {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
-	cf.histories.leaderTimeline = t
-}
-
-// FollowArchive limits what a running standby of u finds in the archive to the timelines that the
-// leader knows.
-func (cf *Files) FollowArchive(u *postgres.Upstream) {
-	cf.mu.Lock()
-	defer cf.mu.Unlock()
-	cf.histories.newest, cf.histories.isForkHidden = 0, false
-	if u != nil && !u.NoStream {
-		cf.histories.newest = cf.histories.leaderTimeline
-	}
+	cf.histories.newest, cf.histories.isForkHidden = newest, false
 }
 
 // command wraps restore_command for such a standby. A promotion must see every timeline number in
