@@ -70,6 +70,9 @@ type Observation struct {
 	// Replaced is the mark that TaskMark or a clone has left; nil if there is none.
 	Replaced *Replaced `json:",omitempty"`
 
+	// NameTaken means that TaskCheckName has once found a name of this cluster in its source.
+	NameTaken bool `json:",omitempty"`
+
 	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside
 	// describes.
 	StoppedOutside bool `json:",omitempty"`

@@ -60,6 +60,9 @@ const (
 	TaskSkipArchive TaskKind = "skip-archive"
 	// TaskMark puts the mark Replaced on the data directory, or removes the mark if that is nil.
 	TaskMark TaskKind = "mark"
+	// TaskCheckName checks whether Upstream, the primary of another cluster, has a member with one of
+	// the names in Receivers. If so, each observation reports NameTaken from then on.
+	TaskCheckName TaskKind = "check name"
 )
 
 // Task is one operation on the server.
@@ -102,7 +105,7 @@ type Task struct {
 	// pg_wal holds the history of a timeline that begins beyond it, and none of its WAL, the server
 	// targets a timeline which it has not reached: PostgreSQL would promote it with a history that
 	// contradicts its WAL. The promotion is refused then, and so is the next one before a restart;
-	// the files are removed, so that a restart fixes it.
+	// that restart removes the files.
 	//
 	// For a lineage it is where the WAL of a running standby without a stream ends; 0: do not check
 	// whether the upstream has the WAL that follows.
@@ -175,6 +178,8 @@ type Upstream struct {
 	// NoStream means that the standby follows this server but gets its WAL only from the archive
 	// (tag nostream). Clones, rewinds and lineages work as usual.
 	NoStream bool `json:",omitempty"`
+	// Application is the application_name to stream under, if it is not the member's name.
+	Application string `json:",omitempty"`
 }
 
 // StopMode is the shutdown mode that a stop tries first.

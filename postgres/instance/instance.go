@@ -28,6 +28,10 @@ type Instance struct {
 	// an adopted server may not have loaded the files that an earlier agent wrote
 	needsAdoptedConfigCheck atomic.Bool
 	adoptedCheckMu          sync.Mutex // keeps an opening from beginning during that check
+
+	// These belong to the task that runs.
+	refusedAt         postgres.LSN // Task.End of a promotion that CheckReached refused, until the next start
+	isAwaitedBySource bool         // see warnIfAwaited
 }
 
 // New makes an Instance and adopts the server if it runs. It fails as root, without the PostgreSQL

@@ -88,6 +88,9 @@ func (i *Instance) prepareTimeline(ctx context.Context, r *process.Run, t postgr
 		if r.RestartReason, err = i.data.CheckReached(t.End); err != nil {
 			return err
 		}
+		if r.RestartReason != nil {
+			i.refusedAt = t.End
+		}
 	}
 	if r.RestartReason != nil || t.Timeline == 0 {
 		return r.RestartReason

@@ -188,6 +188,12 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	if err := i.data.Remove("recovery.signal"); err != nil {
 		return err
 	}
+	if i.refusedAt != 0 {
+		if err := i.data.DropBeyond(i.refusedAt, control); err != nil {
+			return err
+		}
+		i.refusedAt = 0
+	}
 	if err := i.data.DropUnreached(control); err != nil {
 		return err
 	}

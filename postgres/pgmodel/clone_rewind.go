@@ -123,7 +123,7 @@ func (s *Server) rewind(up *Server, copied postgres.LSN) error {
 		return errors.New("could not find previous WAL record: no such file")
 	}
 	s.copyFrom(up, start)
-	s.replaced, s.isRewound = nil, true
+	s.replaced, s.isRewound, s.refusedAt = nil, true, 0
 	// it keeps the WAL that it read to find the checkpoint
 	s.oldestSegment = min(s.oldestSegment, segmentStart(start.LSN))
 	for s.walEnd() > copied {

@@ -20,6 +20,7 @@ func (s *Server) start(asPrimary bool, up *postgres.Upstream, newest postgres.Ti
 		s.set.Broken("%s is started on a data directory that is %s", s.host.Name(), s.dir)
 	}
 	s.dropSkipped()
+	s.dropBeyond()
 	if !asPrimary && up == nil {
 		s.followForeignTimeline(newest)
 	}

@@ -58,7 +58,8 @@ type Server struct {
 	// unpromotablePID is a postmaster that must not be promoted, because it targets a timeline that
 	// it has not reached.
 	unpromotablePID int
-	hasOrphans      bool // the postmaster is dead, and its backends keep serving clients
+	refusedAt       postgres.LSN // where its WAL ended then
+	hasOrphans      bool         // the postmaster is dead, and its backends keep serving clients
 	limits          connectionLimits
 	inCrashRestart  bool      // the postmaster has ended all backends, and the server recovers
 	retryAt         time.Time // when its WAL receiver connects again

@@ -110,18 +110,32 @@ func (s *Server) updateTimeline() {
 // checkReached refuses to promote a server that targets a timeline that it has not reached, as the
 // real executor does.
 func (s *Server) checkReached(end postgres.LSN) error {
-	for t, h := range s.historyFiles {
-		_, passed := s.history.SwitchPoint(t)
-		if end != 0 && len(h) > 0 && h[len(h)-1].LSN > end && t != s.tl && !passed {
-			delete(s.historyFiles, t)
-			s.unpromotablePID = s.pid
-		}
+	if len(s.historiesBeyond(end)) > 0 {
+		s.unpromotablePID, s.refusedAt = s.pid, end
 	}
 	if s.unpromotablePID != 0 && s.unpromotablePID == s.pid {
 		return errors.New(
 			"pg_wal has the history of a timeline that was not reached: the server has to be restarted first")
 	}
 	return nil
+}
+
+// historiesBeyond lists the timelines that begin after end, and were not reached.
+func (s *Server) historiesBeyond(end postgres.LSN) (beyond []postgres.Timeline) {
+	for t, h := range s.historyFiles {
+		if _, passed := s.history.SwitchPoint(t); end != 0 && len(h) > 0 && h[len(h)-1].LSN > end && t != s.tl && !passed {
+			beyond = append(beyond, t)
+		}
+	}
+	return beyond
+}
+
+// dropBeyond removes the histories for which the last promotion was refused, before a start.
+func (s *Server) dropBeyond() {
+	for _, t := range s.historiesBeyond(s.refusedAt) {
+		delete(s.historyFiles, t)
+	}
+	s.refusedAt = 0
 }
 
 // reserve makes the next promotion take the number want, by creating empty history files for the

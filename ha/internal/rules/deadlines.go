@@ -43,7 +43,7 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 	case state.EnsureSlots:
 		return now.Add(slotsTimeout)
 	case state.RunTask:
-		if a.Task.Kind == postgres.TaskLineage || state.TouchesOnlyConnections(a.Task.Kind) {
+		if a.Task.Kind == postgres.TaskLineage || state.LeavesServerAlone(a.Task.Kind) {
 			return now.Add(slotsTimeout)
 		}
 		if a.Task.Kind == postgres.TaskFollow || a.Task.Kind == postgres.TaskOpen {

@@ -383,7 +383,7 @@ func blockingWork(v *state.View) string {
 		return string(v.Order.What)
 	case v.Handover != nil:
 		return string(v.Handover.Why)
-	case t == nil || state.TouchesOnlyConnections(t.Task.Kind):
+	case t == nil || state.LeavesServerAlone(t.Task.Kind):
 		return ""
 	case t.Task.Kind == postgres.TaskLineage, t.Task.Kind == postgres.TaskFollow:
 		return ""

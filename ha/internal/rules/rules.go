@@ -129,7 +129,7 @@ func Standard() []Section {
 		{
 			Name:    "remote",
 			Applies: remoteApplies,
-			Rules:   remoteRules,
+			Rules:   slices.Concat(remoteRules, sourceNameRules),
 			Paused:  allExcept("remote.demote"),
 		},
 		{

@@ -53,7 +53,7 @@ func observedBeforeTask(v *state.View) bool {
 
 // IsRoleChangeInProgress reports whether a running task changes what the callbacks report.
 func IsRoleChangeInProgress(v *state.View) bool {
-	return v.Task != nil && v.Task.Task.Kind != postgres.TaskLineage && !state.TouchesOnlyConnections(v.Task.Task.Kind)
+	return v.Task != nil && v.Task.Task.Kind != postgres.TaskLineage && !state.LeavesServerAlone(v.Task.Task.Kind)
 }
 
 // Duty says which role and upstream our server should have.

@@ -107,12 +107,14 @@ func isMarkCurrent(v *state.View) bool {
 	return v.Data.Replaced == ""
 }
 
-// IsBookkeeping reports whether a decision only keeps the mark on the data directory up to date, as
-// after every clone. That the data need a mark is a change, and so is a failure.
+// IsBookkeeping reports whether a decision only checks our name in the source cluster, or keeps the
+// mark on the data directory up to date, as after every clone. That the data need a mark is a change.
 func IsBookkeeping(v *state.View, rule state.RuleID, do []state.Action) bool {
 	switch rule {
 	case "task.running":
-		return v.Task != nil && v.Task.Task.Kind == postgres.TaskMark
+		return v.Task != nil && (v.Task.Task.Kind == postgres.TaskMark || v.Task.Task.Kind == postgres.TaskCheckName)
+	case "remote.name":
+		return true
 	case "start.mark":
 		return len(do) > 0 && v.Local.Obs.Replaced != nil
 	}

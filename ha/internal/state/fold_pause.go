@@ -60,7 +60,7 @@ func isInTransition(v *View) bool {
 		return true
 	case t == nil:
 		return v.HasData() && !v.IsRunning()
-	case TouchesOnlyConnections(t.Task.Kind):
+	case LeavesServerAlone(t.Task.Kind):
 		return false
 	}
 	kind := t.Task.Kind

@@ -15,14 +15,22 @@ func (v *View) RemotePrimary() *postgres.Upstream {
 	if s.Host == "" {
 		return nil
 	}
-	return &postgres.Upstream{
+	u := &postgres.Upstream{
 		Name:    RemoteName,
 		Host:    s.Host,
 		Port:    s.Port,
 		Slot:    s.Slot,
 		Primary: strings.Contains(s.Host, ","),
 	}
+	if v.Local.Obs.NameTaken { // PostgreSQL would cut the suffix off a long name
+		name := v.Self.Name[:min(len(v.Self.Name), postgres.MaxApplicationName-len(nameSuffix))]
+		u.Application = strings.ToValidUTF8(name, "") + nameSuffix
+	}
+	return u
 }
+
+// nameSuffix tells a standby leader from a member of its source with the same name.
+const nameSuffix = "@standby"
 
 // FollowsArchiveOnly reports whether our server gets its WAL only from the archive of another
 // cluster: it leads a standby cluster that names no server to stream from.

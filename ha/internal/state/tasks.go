@@ -46,8 +46,8 @@ func (v *View) LastResult(kind postgres.TaskKind) *TaskResult {
 // is handed over.
 const StartTooSlow = "primary_start_timeout"
 
-// TouchesOnlyConnections reports whether a task leaves the server's state and role as they are.
-func TouchesOnlyConnections(kind postgres.TaskKind) bool {
+// LeavesServerAlone reports whether a task leaves the server's state and role as they are.
+func LeavesServerAlone(kind postgres.TaskKind) bool {
 	return kind == postgres.TaskReconnect || kind == postgres.TaskEndSender || kind == postgres.TaskSkipArchive ||
-		kind == postgres.TaskMark
+		kind == postgres.TaskMark || kind == postgres.TaskCheckName
 }

@@ -92,6 +92,7 @@ var facts = map[string]fact{
 	"Ails.Kind":      testedBy("TestPromotionNeedsTheWholeArchive"),
 	"Ails.Cause":     testedBy("TestPromotionNeedsTheWholeArchive"),
 
+	"NameTaken":               testedBy("TestNameInTheSourceCluster"),
 	"Restored":                exact,
 	"Stored.Timeline":         partial(exact), // a rewind may bring no WAL of the checkpoint in pg_control
 	"Stored.LSN":              partial(nonZero),

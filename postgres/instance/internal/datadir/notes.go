@@ -68,3 +68,13 @@ func (d *Dir) PromotionRequested() (p postgres.Postmaster, err error) {
 
 // RestoredByHand reports whether a manually restored backup here still needs recovery.
 func (d *Dir) RestoredByHand() bool { return disk.Exists(d.Path + "/recovery.signal") }
+
+// nameTakenSuffix names the note that the source cluster uses one of our names. The evidence ends
+// when that member's slot expires, and the note has to outlast it, and a new copy.
+const nameTakenSuffix = ".name-taken"
+
+// NoteNameTaken writes that note.
+func (d *Dir) NoteNameTaken() error { return disk.Write(d.Beside(nameTakenSuffix), nil, 0o600) }
+
+// IsNameTaken reports whether that note exists.
+func (d *Dir) IsNameTaken() bool { return disk.Exists(d.Beside(nameTakenSuffix)) }

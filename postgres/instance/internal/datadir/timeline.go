@@ -68,35 +68,62 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 // CheckReached refuses to promote a server that targets a timeline which it has not reached: it
 // fetched the history of a new leader, which died before sending its WAL. PostgreSQL (StartupXLOG,
 // writeTimeLineHistory) would adopt that history, and append a switch that lies before the last
-// one. CheckReached removes those files, so that a restart targets the local WAL. The first result
-// says why a restart is needed.
-//
-// A server that streams may have passed end since it was observed. So a timeline counts as reached
-// if it, or one that descends from it, has WAL here.
+// one. The first result says why a restart is needed, before which DropBeyond has to run. Until
+// then the files stay: the WAL of such a timeline may still arrive.
 func (d *Dir) CheckReached(end postgres.LSN) (restartReason, err error) {
+	beyond, err := d.historiesBeyond(end, 0)
+	for t, begin := range beyond {
+		restartReason = fmt.Errorf("its WAL ends at %s, and pg_wal has the history of timeline %d, "+
+			"which begins at %s: the server must be restarted first", end, t, begin)
+	}
+	return restartReason, err
+}
+
+// DropBeyond removes the history files that CheckReached still objects to, so that a start targets
+// the local WAL. No server may be running.
+func (d *Dir) DropBeyond(end postgres.LSN, c *postgres.Control) error {
+	beyond, err := d.historiesBeyond(end, max(c.Timeline, c.MinRecoveryTimeline))
+	for t := range beyond {
+		if err := d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))); err != nil {
+			return fmt.Errorf("remove the history of timeline %d, which was not reached: %w", t, err)
+		}
+	}
+	return err
+}
+
+// historiesBeyond returns the timelines in pg_wal that begin after end, and where. A server that
+// streams may have passed end since it was observed. So a timeline counts as reached if it, or one
+// that descends from it, has WAL here or is own.
+func (d *Dir) historiesBeyond(end postgres.LSN, own postgres.Timeline) (map[postgres.Timeline]postgres.LSN, error) {
 	reached, err := d.reachedTimelines()
 	if err != nil {
 		return nil, err
 	}
+	d.addAncestry(reached, own)
+	beyond := map[postgres.Timeline]postgres.LSN{}
 	for t, skipped := range d.historyFiles() {
-		if reached[t] {
+		if reached[t] || skipped {
 			continue
 		}
 		raw, err := os.ReadFile(d.HistoryPath(t))
 		if err != nil {
-			return restartReason, fmt.Errorf("read the history of timeline %d: %w", t, err)
+			return nil, fmt.Errorf("read the history of timeline %d: %w", t, err)
 		}
-		h, err := postgres.ParseHistory(string(raw))
-		if skipped || err != nil || len(h) == 0 || h[len(h)-1].LSN <= end {
-			continue // PostgreSQL rejects a malformed history itself
-		}
-		restartReason = fmt.Errorf("its WAL ends at %s, and pg_wal has the history of timeline %d, "+
-			"which begins at %s: the server must be restarted first", end, t, h[len(h)-1].LSN)
-		if err := d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))); err != nil {
-			return restartReason, fmt.Errorf("remove the history of timeline %d, which was not reached: %w", t, err)
+		// PostgreSQL rejects a malformed history itself.
+		if h, err := postgres.ParseHistory(string(raw)); err == nil && len(h) > 0 && h[len(h)-1].LSN > end {
+			beyond[t] = h[len(h)-1].LSN
 		}
 	}
-	return restartReason, nil
+	return beyond, nil
+}
+
+// addAncestry adds a timeline and its ancestors to a set.
+func (d *Dir) addAncestry(set map[postgres.Timeline]bool, t postgres.Timeline) {
+	set[t] = true
+	history, _ := d.historyOf(t) // PostgreSQL reports an unreadable one itself
+	for _, sw := range history {
+		set[sw.Parent] = true
+	}
 }
 
 // smallestSegment is the size of WAL segments whose names include those of all larger sizes.
@@ -110,14 +137,8 @@ func (d *Dir) reachedTimelines() (map[postgres.Timeline]bool, error) {
 	}
 	reached := map[postgres.Timeline]bool{}
 	for _, e := range entries {
-		t, _, err := postgres.ParseWALFileName(e.Name(), smallestSegment)
-		if err != nil || reached[t] {
-			continue
-		}
-		reached[t] = true
-		history, _ := d.historyOf(t) // PostgreSQL reports an unreadable one itself
-		for _, sw := range history {
-			reached[sw.Parent] = true
+		if t, _, err := postgres.ParseWALFileName(e.Name(), smallestSegment); err == nil && !reached[t] {
+			d.addAncestry(reached, t)
 		}
 	}
 	return reached, nil

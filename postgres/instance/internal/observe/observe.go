@@ -113,9 +113,10 @@ type diskFacts struct {
 	walFreeSpace       *int64
 	overridden         []string // see conf.Files.Overridden
 
-	replaced *postgres.Replaced
-	restored bool              // read only while no server runs
-	stored   postgres.Position // likewise
+	nameTaken bool
+	replaced  *postgres.Replaced
+	restored  bool              // read only while no server runs
+	stored    postgres.Position // likewise
 
 	restoreFile, restoreError string // see conf.Files.RestoreError
 }
@@ -128,7 +129,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
 	o.Held, o.DirID, o.FailoverSlots = e.Conf.Held(), d.dirID, d.failoverSlots
-	o.Replaced = d.replaced
+	o.Replaced, o.NameTaken = d.replaced, d.nameTaken
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
@@ -273,6 +274,7 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 			problem: "the data directory cannot be read: " + err.Error(),
 		}
 	}
+	d.nameTaken = e.Data.IsNameTaken()
 	d.walFreeSpace = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
 	d.unarchived, d.overridden = e.Data.Unarchived(), e.Conf.Overridden()
 	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))

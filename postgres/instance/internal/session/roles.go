@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,8 +68,9 @@ func (r *Roles) PrimaryConninfo(u *postgres.Upstream) string {
 		return ""
 	}
 	ci := postgres.Conninfo{
-		"host": u.Host, "port": strconv.Itoa(u.Port), "user": r.Replication.Username, "application_name": r.Name,
-		"sslmode": "prefer", "gssencmode": "prefer", "channel_binding": "prefer",
+		"host": u.Host, "port": strconv.Itoa(u.Port), "user": r.Replication.Username,
+		"application_name": cmp.Or(u.Application, r.Name),
+		"sslmode":          "prefer", "gssencmode": "prefer", "channel_binding": "prefer",
 	}
 	maps.Copy(ci, r.Replication.Options)
 	if r.WithCurrentPassword(r.Replication).Password != "" {

@@ -1,0 +1,90 @@
+package instance
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// TestRefusedPromotionKeepsTheHistory refuses the promotion of a standby that has the history of
+// its upstream's new timeline, and whose request for that timeline is on its way. The WAL arrives
+// afterwards, and is of no use without the history.
+func TestRefusedPromotionKeepsTheHistory(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	b := standbyOf(t, a, "b")
+	observed := b.observe().SQL.Position().LSN
+	link := newHoldingProxy(t, a.cfg.Port, " TIMELINE 2")
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	up := a.upstream()
+	up.Port, up.Primary = link.port, true
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
+	<-link.held
+
+	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3, End: observed})
+	wantError(t, err, "must be restarted first")
+	link.release()
+	a.sql("CREATE TABLE public.later AS SELECT 1 AS x")
+	end := a.observe().SQL.Flush
+	b.eventually("the WAL of timeline 2", func(o postgres.Observation) bool {
+		return o.SQL != nil && o.SQL.Replayed >= end
+	})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3, End: end})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+	if rows, h := b.sql("SELECT x FROM public.later"), b.observe().History; rows != "1" || len(h) != 2 {
+		t.Errorf("after the promotion: rows %q, history %v", rows, h)
+	}
+}
+
+// holdingProxy forwards connections, and holds back a request that contains a text.
+type holdingProxy struct {
+	port    int
+	held    chan struct{} // closed when such a request has arrived
+	release func()
+}
+
+func newHoldingProxy(t *testing.T, port int, text string) *holdingProxy {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := make(chan struct{})
+	p := &holdingProxy{l.Addr().(*net.TCPAddr).Port, make(chan struct{}), sync.OnceFunc(func() { close(released) })}
+	hold := sync.OnceFunc(func() { close(p.held); <-released })
+	var all sync.WaitGroup
+	t.Cleanup(func() { p.release(); _ = l.Close(); all.Wait() })
+	pump := func(to io.WriteCloser, from net.Conn, isRequest bool) {
+		defer to.Close()
+		go func() { <-t.Context().Done(); _ = from.Close() }()
+		for buf := make([]byte, 1<<16); ; {
+			n, err := from.Read(buf)
+			if isRequest && bytes.Contains(buf[:n], []byte(text)) {
+				hold()
+			}
+			if _, failed := to.Write(buf[:n]); err != nil || failed != nil {
+				return
+			}
+		}
+	}
+	all.Go(func() {
+		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+			server, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
+			if err != nil {
+				_ = client.Close()
+				continue
+			}
+			all.Go(func() { pump(server, client, true) })
+			all.Go(func() { pump(client, server, false) })
+		}
+	})
+	return p
+}
