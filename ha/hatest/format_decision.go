@@ -148,6 +148,7 @@ func formatTask(now time.Time, a ha.RunTask) string {
 	if t.Upstream != nil {
 		word(true, "with %s", t.Upstream.Name)
 		word(t.Upstream.Slot != "", "slot %s", t.Upstream.Slot)
+		word(t.Upstream.Application != "", "as %s", t.Upstream.Application)
 	}
 	word(len(t.Slots) > 0, "slots %s", strings.Join(t.Slots, " "))
 	word(len(t.Copy) > 0, "copying slots %s", strings.Join(t.Copy, " "))

@@ -96,7 +96,8 @@ func TestMutants(t *testing.T) {
 		t.Skip("plays hundreds of histories")
 	}
 	allMutants := slices.Concat(mutants, lastingMutants, fenceMutants, watchdogMutants, failsafeMutants,
-		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants, identityMutants, stallMutants)
+		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants, identityMutants, stallMutants,
+		dataMutants)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {
 			playUnlessPassed(t, fmt.Sprintf("mutant %s, %d seeds", m.name, seedCount()), func() runStats {

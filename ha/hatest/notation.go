@@ -128,13 +128,14 @@ var lineParsers = map[string]func(*situationBuilder, *wordScanner){
 
 // situationBuilder is a Situation while it is being parsed.
 type situationBuilder struct {
-	now         time.Time
-	v           ha.View
-	upstream    string // name of the server that ours is configured to stream from; "-": nobody
-	lastLeader  string // who led last
-	ownsClaim   bool   // the claim is ours
-	unpublished bool
-	forStart    bool // the fence guards the server that is about to be started
+	now             time.Time
+	v               ha.View
+	upstream        string // name of the server that ours is configured to stream from; "-": nobody
+	lastLeader      string // who led last
+	ownsClaim       bool   // the claim is ours
+	unpublished     bool
+	isNameUnchecked bool
+	forStart        bool // the fence guards the server that is about to be started
 }
 
 // SystemID is the cluster's in every situation that does not say otherwise.
@@ -189,6 +190,7 @@ func (s *situationBuilder) setLocalShutDown(at time.Time) {
 func (s *situationBuilder) finish() *Situation {
 	v := &s.v
 	c := &v.Store.Cluster
+	s.assumeNameChecked()
 	if s.lastLeader != "" {
 		v.Vacancy.LastName = s.lastLeader
 		v.Vacancy.Last = memberOf(c, s.lastLeader)

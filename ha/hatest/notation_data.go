@@ -6,7 +6,8 @@ import (
 )
 
 // parseData: [stored N@LSN] [marked] [mark-until N@LSN] [replaced TIME] [until N@LSN] [withheld]
-// [forked]: what is known of the origin of our data. It follows the line for local.
+// [forked] [name-taken] [name-unchecked]: what is known of our data directory. It follows the line
+// for local.
 func parseData(s *situationBuilder, w *wordScanner) {
 	d, o := &s.v.Data, &s.v.Local.Obs
 	for w.hasMore() {
@@ -21,6 +22,10 @@ func parseData(s *situationBuilder, w *wordScanner) {
 			*d = ha.DataView{Replaced: "the data directory was rolled back", Since: w.time()}
 		case "until":
 			d.Until = w.position()
+		case "name-taken":
+			o.NameTaken = true
+		case "name-unchecked":
+			s.isNameUnchecked = true
 		case "withheld":
 			d.Withheld = true
 		case "forked":
@@ -29,6 +34,17 @@ func parseData(s *situationBuilder, w *wordScanner) {
 			w.failUnknownWord(x)
 		}
 	}
+}
+
+// assumeNameChecked makes a standby leader one that has just looked at its source's names.
+func (s *situationBuilder) assumeNameChecked() {
+	if !s.v.Settings.StandbyCluster || s.isNameUnchecked {
+		return
+	}
+	if s.v.Results == nil {
+		s.v.Results = map[postgres.TaskKind]*ha.TaskResult{}
+	}
+	s.v.Results[postgres.TaskCheckName] = &ha.TaskResult{At: s.now}
 }
 
 // position reads N@LSN.

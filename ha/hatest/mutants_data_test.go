@@ -1,0 +1,41 @@
+package hatest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// dataMutants take a member's name for proof of its data.
+var dataMutants = []mutant{
+	{"replaced data get no mark", withChangedObservation(func(o *postgres.Observation) {
+		o.Restored, o.Replaced = false, nil
+	})},
+	{"the mark ends at the first start", withChangedObservation(func(o *postgres.Observation) {
+		if o.Postmaster != nil {
+			o.Replaced = nil
+		}
+	})},
+	{"the WAL of a stopped server is not compared with the store", withChangedObservation(func(o *postgres.Observation) {
+		o.Stored = postgres.Position{}
+	})},
+	{"replaced data keep the leader key", withoutRules(lasting, "start.replaced")},
+	{"a marked voter leads", withChangedView(lasting, func(_ time.Time, v *ha.View) { v.Data.Withheld = false },
+		"vacant.asynchronous")},
+	{"every timeline in the archive is followed", withChangedAction(lasting, "vacant.down",
+		func(_ *ha.View, a *ha.RunTask) { a.Task.Newest = 0 })},
+}
+
+// withChangedObservation is a mutant whose agents misread their servers.
+func withChangedObservation(change func(*postgres.Observation)) func(*testing.T) Options {
+	misread := func(_ time.Time, e ha.Event) ha.Event {
+		if o, ok := e.(ha.Observed); ok {
+			change(&o.Observation)
+			return o
+		}
+		return e
+	}
+	return func(*testing.T) Options { return Options{Profile: lasting, Mutant: Mutant{Event: misread}} }
+}

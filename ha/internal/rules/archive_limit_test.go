@@ -1,0 +1,52 @@
+package rules
+
+import (
+	"testing"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+func TestArchiveLimit(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(v *state.View, c *dcs.Cluster)
+		want   postgres.Timeline
+	}{
+		"no change of leader yet": {func(*state.View, *dcs.Cluster) {}, 1},
+		"a reservation":           {func(_ *state.View, c *dcs.Cluster) { c.Reserved.Timeline = 2 }, 1},
+		"a standby on another timeline": {func(_ *state.View, c *dcs.Cluster) {
+			c.Members = []dcs.Member{{Name: "b", Data: dcs.MemberData{Timeline: 2}}}
+		}, 1},
+		"/history": {func(_ *state.View, c *dcs.Cluster) { c.History = dcs.History{{Timeline: 2}} }, 3},
+		"/status":  {func(_ *state.View, c *dcs.Cluster) { c.Status.Timeline = 9 }, 9},
+		"/events from before and after an upgrade": {func(_ *state.View, c *dcs.Cluster) {
+			c.Events = []dcs.Event{{Timeline: 9}, {Timeline: 2}}
+		}, 2},
+		"the leader's answer": {func(v *state.View, _ *dcs.Cluster) {
+			v.Rejoin.Lineage = &postgres.Lineage{Timeline: 4, LSN: 1}
+		}, 4},
+		"a wiped store":     {func(_ *state.View, c *dcs.Cluster) { c.Initialize = nil }, 0},
+		"a standby cluster": {func(v *state.View, _ *dcs.Cluster) { v.Settings.StandbyCluster = true }, 0},
+	} {
+		var v state.View
+		v.Store.Known, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
+		c.change(&v, &v.Store.Cluster)
+		if got := standbyStart(&v, "").Task.Newest; got != c.want {
+			t.Errorf("%s: a start may follow timeline %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// A standby that never streams learns of the leader's next timeline only from the archive.
+func TestArchiveLimitRises(t *testing.T) {
+	var v state.View
+	v.Settings.Tags.NoStream, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
+	v.LastTask = &state.TaskResult{Task: standbyStart(&v, "").Task}
+	if needsHigherArchiveLimit(&v) {
+		t.Error("the limit is set again although nothing has changed")
+	}
+	if v.Store.Cluster.Status.Timeline = 2; !needsHigherArchiveLimit(&v) {
+		t.Error("the leader's new timeline stays hidden")
+	}
+}
