@@ -175,6 +175,14 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	if err := i.data.MarkIfRestored(); err != nil {
 		return err
 	}
+	if i.refusedAt != 0 {
+		if err := i.data.DropBeyond(i.refusedAt, control); err != nil {
+			return err
+		}
+		if i.refusedAt = 0; u == nil { // or the archive brings those files back
+			t.Newest = max(control.Timeline, control.MinRecoveryTimeline)
+		}
+	}
 	i.conf.LimitArchive(ctx, control, t)
 	if err := i.conf.NoteSource(u); err != nil {
 		return err
@@ -187,12 +195,6 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	}
 	if err := i.data.Remove("recovery.signal"); err != nil {
 		return err
-	}
-	if i.refusedAt != 0 {
-		if err := i.data.DropBeyond(i.refusedAt, control); err != nil {
-			return err
-		}
-		i.refusedAt = 0
 	}
 	if err := i.data.DropUnreached(control); err != nil {
 		return err

@@ -128,7 +128,7 @@ func dataFindings(v *state.View) (all []finding.Finding) {
 	me, l := v.Self.Name, v.LastResult(postgres.TaskMark)
 	if v.Data.Withheld {
 		all = append(all, finding.Newf(finding.DataReplaced, me,
-			"%s may lack commits that it has confirmed: %s", me, v.Data.Replaced))
+			"%s may lack commits that it has confirmed: its data directory was replaced", me))
 	}
 	if l != nil && l.Fault != nil && !isMarkCurrent(v) {
 		all = append(all, finding.Newf(finding.DiskFails, me,

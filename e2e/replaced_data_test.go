@@ -1,0 +1,143 @@
+//go:build linux
+
+package e2e
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
+)
+
+// startStrictPair starts two members with an archive, in strict synchronous mode.
+func startStrictPair(t *testing.T) (c *cluster, leader, standby *testcluster.Node) {
+	t.Helper()
+	tier.NeedAll(t)
+	c = startCluster(t, testcluster.Options{Nodes: 2, Config: withArchive})
+	leader = c.awaitHealthy()
+	c.patchConfig(leader, map[string]any{"ttl": 15, "synchronous_mode": true, "synchronous_mode_strict": true})
+	c.awaitSynchronousStandby(leader)
+	return c, leader, c.standby(leader)
+}
+
+// snapshot copies the data directory of a running server as it is at one moment.
+func (c *cluster) snapshot(n *testcluster.Node) string {
+	c.t.Helper()
+	dir, pids := filepath.Join(c.Dir, "snapshot"), n.Server()
+	signal := func(sig syscall.Signal) {
+		for _, pid := range pids {
+			_ = syscall.Kill(pid, sig) // a backend may have ended
+		}
+	}
+	signal(syscall.SIGSTOP)
+	defer signal(syscall.SIGCONT)
+	c.run("cp", "-a", n.DataDir, dir)
+	c.must(os.Remove(dir + "/postmaster.pid"))
+	return dir
+}
+
+// restoreInPlace replaces the contents of a data directory, whose host is down.
+func (c *cluster) restoreInPlace(n *testcluster.Node, from string) {
+	c.t.Helper()
+	c.run("find", n.DataDir, "-mindepth", "1", "-delete")
+	c.run("cp", "-a", from+"/.", n.DataDir)
+}
+
+// TestLeaderFromASnapshot rolls the leader's disk back, and starts its agent while the leader key
+// is still there. The standby has to lead, and the former leader catches up without a new copy.
+func TestLeaderFromASnapshot(t *testing.T) {
+	c, leader, standby := startStrictPair(t)
+	snapshot := c.snapshot(leader)
+	c.checkReplication(leader, "acknowledged")
+	c.mustDo(leader.KillHost)
+	c.restoreInPlace(leader, snapshot)
+	c.must(leader.Start())
+	c.awaitLogLine(leader, "was rolled back.*releasing the leader key")
+	if got := c.awaitHealthy(); got != standby {
+		t.Fatalf("%s leads", got.Name)
+	}
+	c.checkReplication(standby, "later")
+	c.awaitTables("acknowledged later")
+	if log := leader.Log(); strings.Contains(log, "pg_rewind from") || strings.Contains(log, "reinitializing") {
+		t.Error("the former leader has discarded data, although all of its WAL is the new leader's")
+	}
+}
+
+// TestVoterFromABackup loses both hosts, and restores the synchronous standby from a backup. It
+// waits for the leader. When that has lost its disk too, an operator can let the backup lead.
+func TestVoterFromABackup(t *testing.T) {
+	c, leader, standby := startStrictPair(t)
+	c.checkReplication(leader, "in_the_backup")
+	backup := c.baseBackup(leader)
+	restore := func(n *testcluster.Node) {
+		c.restoreInPlace(n, backup)
+		c.must(n.Start())
+		c.awaitLogLine(n, "may not lead: .*tanistctl failover --candidate "+n.Name)
+		if _, body, err := n.REST(t.Context(), http.MethodGet, "/patroni", nil); err != nil ||
+			strings.Contains(body, `"xlog"`) {
+			t.Fatalf("the restored member votes: %s (%v)", body, err)
+		}
+	}
+	c.checkReplication(leader, "acknowledged")
+	c.mustDo(leader.KillHost)
+	c.mustDo(standby.KillHost)
+	restore(standby)
+	c.must(leader.Start())
+	c.awaitTables("acknowledged in_the_backup")
+	c.awaitSynchronousStandby(leader)
+
+	c.mustDo(standby.Wipe)
+	c.mustDo(leader.KillHost)
+	restore(leader)
+	c.ctl("failover", c.Scope, "--candidate", leader.Name, "--force")
+	c.must(standby.Start())
+	c.checkReplication(c.awaitHealthy(), "goes_on")
+	c.awaitRow(standby, "in_the_backup")
+}
+
+// TestTimelineOfATestRestore leaves a foreign timeline in the archive, with the number that the
+// next promotion reserves. After a power cut the cluster comes back with its own rows.
+func TestTimelineOfATestRestore(t *testing.T) {
+	c, leader, standby := startStrictPair(t)
+	test := c.baseBackup(leader)
+	c.run("touch", test+"/recovery.signal")
+	options := "-c listen_addresses= -c synchronous_standby_names= -c hot_standby=off -k " + test +
+		" -c restore_command='" + c.restoreCommand() + "'"
+	c.run(c.PGBin+"/pg_ctl", "start", "-D", test, "-l", test+".log", "-o", options)
+	eventually(t, "the test restore archives its history", func() (bool, string) {
+		_, err := os.Stat(c.Dir + "/archive/00000002.history")
+		return err == nil, "not yet"
+	})
+	c.run(c.PGBin+"/pg_ctl", "stop", "-D", test)
+
+	c.checkReplication(leader, "acknowledged")
+	for _, n := range []*testcluster.Node{leader, standby} {
+		c.mustDo(n.KillHost)
+	}
+	c.must(standby.Start())
+	c.awaitNewLeader(leader)
+	c.must(leader.Start())
+	c.checkReplication(c.awaitHealthy(), "later")
+	c.awaitTables("acknowledged later")
+}
+
+// TestStandbyLeaderWithANamesake sets two sites up from one template. The second must not stream
+// under the name of the first one's synchronous standby.
+func TestStandbyLeaderWithANamesake(t *testing.T) {
+	first, leader, standby := startStrictPair(t)
+	second := newStandbyCluster(t, 2, map[string]any{"host": leader.Host, "port": leader.PGPort}, "")
+	for _, n := range second.Nodes {
+		if n.Name == standby.Name {
+			second.must(n.Start())
+		}
+	}
+	second.writeAndAwait(leader, "copied", second.awaitStandbyLeader(nil))
+	first.awaitQuery(leader, standby.Name+" sync, "+standby.Name+"@standby async",
+		"select string_agg(application_name || ' ' || sync_state, ', ' order by length(application_name)) "+
+			"from pg_stat_replication")
+}
