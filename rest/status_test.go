@@ -106,6 +106,18 @@ func TestLowerBoundHasNoTimeline(t *testing.T) {
 	}
 }
 
+// Every release, and Patroni, counts a position as a vote.
+func TestReplacedDataHaveNoPosition(t *testing.T) {
+	h := handlerFor(t, with(syncStandby("quorum"), func(st *ha.Status) { st.Replaced = true }))
+	body := send(h, "GET", "/patroni", "").Body.String()
+	if strings.Contains(body, `"xlog"`) || !strings.Contains(body, `"tanist_wal":"none","tanist_replaced":true`) {
+		t.Error(body)
+	}
+	if code := send(h, "GET", "/quorum", "").Code; code != 503 {
+		t.Errorf("/quorum answers %d", code)
+	}
+}
+
 // Positions decide an election, so the response must use a fresh observation.
 func TestPatroniUsesFreshObservation(t *testing.T) {
 	node := resttest.NewNode(now, replica())

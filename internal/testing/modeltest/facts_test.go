@@ -94,8 +94,8 @@ var facts = map[string]fact{
 
 	"NameTaken":               testedBy("TestNameInTheSourceCluster"),
 	"Restored":                exact,
-	"Stored.Timeline":         partial(exact), // a rewind may bring no WAL of the checkpoint in pg_control
-	"Stored.LSN":              partial(nonZero),
+	"Stored.Timeline":         testedBy("TestStoredWALOfACrashedServer"),
+	"Stored.LSN":              testedBy("TestStoredWALOfACrashedServer"),
 	"Replaced.Until.Timeline": testedBy("TestMarkOfReplacedData"),
 	"Replaced.Until.LSN":      testedBy("TestMarkOfReplacedData"),
 

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -206,7 +207,7 @@ func (r *walReader) open(at postgres.LSN) error {
 		return err
 	}
 	path := filepath.Join(r.dir, name)
-	f, err := os.Open(path)
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // whatever is there, an observation must end
 	if errors.Is(err, fs.ErrNotExist) {
 		// PostgreSQL deletes a segment before it gives that name to the copy from the archive.
 		if disk.Exists(filepath.Join(r.dir, "RECOVERYXLOG")) {
