@@ -2,6 +2,7 @@ package rules
 
 import (
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -48,5 +49,17 @@ func TestArchiveLimitRises(t *testing.T) {
 	}
 	if v.Store.Cluster.Status.Timeline = 2; !needsHigherArchiveLimit(&v) {
 		t.Error("the leader's new timeline stays hidden")
+	}
+}
+
+// A restored backup that an operator lets lead gets its rows from the archive alone.
+func TestReplacedVoterWaitsForTheArchive(t *testing.T) {
+	v := state.View{Self: state.Self{Name: "a"}}
+	v.Store.Cluster.Sync, v.Store.Cluster.Failover = &dcs.Sync{Leader: "b", Standby: "a"}, &dcs.Failover{Candidate: "a"}
+	if !hasAllCommits(time.Time{}, &v) {
+		t.Error("a voter may not skip an archive that hangs")
+	}
+	if v.Data.Replaced = "it was restored"; hasAllCommits(time.Time{}, &v) {
+		t.Error("a restored voter may skip an archive that hangs")
 	}
 }
