@@ -108,3 +108,18 @@ func hasStoppedCandidate(v *state.View) bool {
 		return m.Name != v.Self.Name && m.Data.State == dcs.StateStopped && v.Candidate(&m, nil).Barred() == ""
 	})
 }
+
+// releaseIfUnpromotable releases the leader key if our standby has answered no SQL for W, and
+// another member could lead.
+func releaseIfUnpromotable(now time.Time, v *state.View, why string) Verdict {
+	if v.MayWrite() || v.Local.Silent.IsZero() || v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))) {
+		return pass("the server may write, or may still answer")
+	}
+	if electableStandby(now, v) != nil || hasStoppedCandidate(v) {
+		return act(why+": releasing the leader key", Release(v, dcs.StateStartFailed))
+	}
+	if polls, _ := candidatePolls(now, v); len(polls) > 0 {
+		return act(why+": looking for a candidate", polls...)
+	}
+	return pass(why + ", but nobody else could lead")
+}

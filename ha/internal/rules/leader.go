@@ -352,24 +352,15 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 // stopped standby counts, as it does not start while a leader is not ready. The same holds in a
 // standby cluster.
 func leaderIncomplete(now time.Time, v *state.View) Verdict {
-	const why = "this copy was never consistent, and cannot be promoted"
-	switch {
-	case !v.HoldsKey() || !isIncompleteCopyStarting(v) || v.MayWrite():
+	if !v.HoldsKey() || !isIncompleteCopyStarting(v) {
 		return pass("no incomplete copy has to be promoted")
-	case v.Local.Silent.IsZero() || v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))):
-		return pass("the copy may still become consistent")
 	}
-	if electableStandby(now, v) != nil || hasStoppedCandidate(v) {
-		return act(why+": releasing the leader key", Release(v, dcs.StateStartFailed))
-	}
-	if polls, _ := candidatePolls(now, v); len(polls) > 0 {
-		return act(why+": looking for a candidate", polls...)
-	}
-	return pass(why + ", but nobody else could lead")
+	return releaseIfUnpromotable(now, v, "this copy was never consistent, and cannot be promoted")
 }
 
 // leaderNotReady waits for a server that runs but does not answer, or is restarting. Health checks
-// return 503 meanwhile.
+// return 503 meanwhile. A standby that rejects the agent for W cannot be promoted, so the key is
+// released if another one could lead.
 func leaderNotReady(now time.Time, v *state.View) Verdict {
 	switch {
 	case !isObservationCurrent(v):
@@ -378,6 +369,10 @@ func leaderNotReady(now time.Time, v *state.View) Verdict {
 		return pass("the server answers")
 	case v.IsPrimary():
 		return pass("clients can write, but " + whyNoSQL(v))
+	case v.Local.Obs.Refused:
+		if d := releaseIfUnpromotable(now, v, whyNoSQL(v)); d.matched {
+			return d
+		}
 	}
 	return waitAndObserve(now, v, 5*state.RetryInterval, whyNoSQL(v))
 }
