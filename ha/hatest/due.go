@@ -289,6 +289,9 @@ func (d duty) canStream(n, l *node) bool {
 		}
 		return d.reachesStore(n)
 	}
+	if n.server.Faults.StuckBackend && o.DataDir == postgres.DataDirReady {
+		return false // a rewind needs a clean stop
+	}
 	// It needs a rewind or a clone.
 	f := l.server.Faults
 	return d.reachesStore(n) && d.reachesStore(l) && !l.server.Observe().Held && !f.HungCheckpoint

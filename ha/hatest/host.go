@@ -59,7 +59,7 @@ type taskCaller struct {
 func (a *agent) runTask(r ha.Request, t postgres.Task) {
 	t.By = a.toWorldTime(t.By)
 	a.interruptCheckpoint()
-	a.taskID = r.ID
+	a.taskID, a.maySkipArchive = r.ID, t.SkipArchiveAfter > 0
 	a.job = a.n.server.Run(taskCaller{a, r.ID}, t)
 }
 

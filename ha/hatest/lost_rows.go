@@ -65,8 +65,8 @@ func (w *World) checkLostRows(n *node) {
 		r := w.rows[lost[i].row-1]
 		w.violate("%s is a primary and lacks row %d, which %s had acknowledged %.1f s ago; /sync is %+v",
 			n.name, r.row, r.node.name, w.clock.Now.Sub(r.ackedAt).Seconds(), w.syncKey())
-	case n.server.Faults.HungArchive:
-		w.violate("%s is promoted without its archive, which may have row %d", n.name, last.row)
+	case n.agent != nil && n.agent.maySkipArchive:
+		w.violate("%s could have been promoted without its archive, which may have row %d", n.name, last.row)
 	case last.node == n && n.election.at.Before(last.at):
 		w.violate("%s is the primary again without an election, and lacks row %d, which it had acknowledged (C8)",
 			n.name, last.row)

@@ -100,7 +100,8 @@ type agent struct {
 	job    *pgmodel.Job
 	routes agentRoutes
 
-	checkpointJob *pgmodel.Job // the last one; nil before the first
+	checkpointJob  *pgmodel.Job // the last one; nil before the first
+	maySkipArchive bool         // its last task is a promotion with that permission
 
 	replyHandlers   map[uint64]func(ha.Reply) // by command id
 	pendingCommands map[uint64]ha.Command     // operators' commands without a reply yet
