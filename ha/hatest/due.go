@@ -173,8 +173,9 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 	isSilentInFailsafe := func(o *node) bool {
 		return o != n && d.keys.Failsafe[o.memberName] != "" && !d.reportsPosition(o, n)
 	}
+	isNewStore := d.storeLostAt.After(d.lastAcquireAt) || n.missedLeadersOfNewStore()
 	switch {
-	case (d.storeLostAt.After(d.lastAcquireAt) || n.missedLeadersOfNewStore()) && slices.ContainsFunc(d.nodes, d.isMissing):
+	case isNewStore && slices.ContainsFunc(d.nodes, d.isMissing):
 		return exemptStoreChanged
 	case d.keys.Failsafe[n.memberName] == "" && slices.ContainsFunc(d.nodes, isSilentInFailsafe):
 		return exemptFailsafeSilent

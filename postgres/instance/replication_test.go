@@ -125,6 +125,7 @@ func stopUnderLoad(t *testing.T, n *node) postgres.LSN {
 	n.eventually("rows", func(postgres.Observation) bool {
 		return n.sql("SELECT count(*) > 100 FROM public.load") == "t"
 	})
+	//nolint:staticcheck // the released field keeps working
 	out := n.mustRun(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true})
 	clients.Wait()
 	diff := cmp.Diff([]postgres.PhaseName{postgres.PhaseSignalled, postgres.PhaseShutDown}, phaseNames(n.phases))

@@ -45,7 +45,7 @@ func TestCopyOfASlotAmongRunningTransactions(t *testing.T) {
 	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream(), Copy: []string{"cdc"}})
 	b.awaitStreaming()
 	second("COMMIT")
-	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
+	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop}).End
 	b.eventually("the end of the WAL", func(o postgres.Observation) bool {
 		return o.SQL != nil && o.SQL.Position().LSN >= end
 	})

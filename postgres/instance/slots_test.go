@@ -120,7 +120,7 @@ func TestNamedSlots(t *testing.T) {
 	keep(b, order) // a slot never goes back
 
 	a.sql("SELECT pg_logical_emit_message(false, 'x', 'x'), pg_switch_wal()")
-	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
+	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop}).End
 	b.eventually("the end of the WAL", func(o postgres.Observation) bool {
 		return o.SQL != nil && o.SQL.Position().LSN >= end
 	})
@@ -225,7 +225,7 @@ func TestLogicalSlots(t *testing.T) {
 	}
 
 	app(a, "INSERT INTO public.orders VALUES (3)")
-	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
+	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop}).End
 	b.eventually("the end of the WAL", func(o postgres.Observation) bool {
 		return o.SQL != nil && o.SQL.Position().LSN >= end
 	})

@@ -64,7 +64,8 @@ func TestStopWithABackendThatDoesNotEnd(t *testing.T) {
 	if err != nil || out.Clean {
 		t.Fatalf("%+v, %v", out, err)
 	}
-	if !slices.ContainsFunc(n.phases, func(p postgres.Phase) bool { return strings.Contains(p.Text, fmt.Sprint(pid)) }) {
+	namesIt := func(p postgres.Phase) bool { return strings.Contains(p.Text, fmt.Sprint(pid)) }
+	if !slices.ContainsFunc(n.phases, namesIt) {
 		t.Errorf("process %d is not named: %+v", pid, n.phases)
 	}
 	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
@@ -179,8 +180,8 @@ func TestHalfAFileInTheArchive(t *testing.T) {
 	b.awaitRows("1")
 }
 
-// TestPromotionBehindTheSlotSyncWorker: the primary falls silent while the worker waits for it. Only
-// PostgreSQL 17.8, 17.9, 18.2 and 18.3 would wait for ever.
+// TestPromotionBehindTheSlotSyncWorker: the primary falls silent while the worker waits for it.
+// Only PostgreSQL 17.8, 17.9, 18.2 and 18.3 would wait for ever.
 func TestPromotionBehindTheSlotSyncWorker(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"] = "logical"

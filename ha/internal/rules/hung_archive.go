@@ -32,5 +32,6 @@ func skipArchiveAfter(v *state.View) time.Duration {
 
 // restoreHangs reports whether our standby has waited too long for restore_command.
 func restoreHangs(v *state.View) bool {
-	return slices.ContainsFunc(v.Local.Obs.Ails, func(a postgres.Ailment) bool { return a.Kind == postgres.RestoreHangs })
+	hangs := func(a postgres.Ailment) bool { return a.Kind == postgres.RestoreHangs }
+	return slices.ContainsFunc(v.Local.Obs.Ails, hangs)
 }

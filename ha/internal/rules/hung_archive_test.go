@@ -18,7 +18,7 @@ func TestWhoMaySkipTheArchive(t *testing.T) {
 	}{
 		"asynchronous mode": {func(*state.View) {}, false},
 		"a voter":           {voter, true},
-		"outside /sync":     {func(v *state.View) { v.Store.Cluster.Sync = &dcs.Sync{Leader: "b", Standby: "c"} }, false},
+		"outside /sync":     {func(v *state.View) { voter(v); v.Store.Cluster.Sync.Standby = "c" }, false},
 		"its own /sync":     {func(v *state.View) { v.Store.Cluster.Sync = &dcs.Sync{Leader: "a"} }, false},
 		"a standby cluster": {func(v *state.View) { voter(v); v.Settings.StandbyCluster = true }, false},
 		"a forced failover": {func(v *state.View) {

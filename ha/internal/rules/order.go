@@ -237,7 +237,8 @@ func orderStop(now time.Time, v *state.View) Verdict {
 	case d.matched:
 		return d
 	}
-	return preparedStop(v, "stopping the server to restart it", fastStop(now, v, state.WhyRestart).Task, state.WhyRestart)
+	stop := fastStop(now, v, state.WhyRestart).Task
+	return preparedStop(v, "stopping the server to restart it", stop, state.WhyRestart)
 }
 
 // orderMakeRoom cancels a task that blocks a forced reinitialization.
