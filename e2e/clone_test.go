@@ -18,15 +18,7 @@ func TestDiskFullWhileCloning(t *testing.T) {
 	}
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
 	leader := c.awaitHealthy()
-	n, err := c.AddNode("n2")
-	c.must(err)
-	dir, err := n.MountTmpfs("disk", 12)
-	c.must(err)
-	n.DataDir = filepath.Join(dir, "data")
-	cfg, err := testcluster.BaseConfig(c.Cluster, n)
-	c.must(err)
-	c.must(n.WriteConfig(cfg))
-	c.must(n.Start())
+	n, _ := c.joinOnSmallDisk(12)
 	awaitMessage := func(why string) {
 		t.Helper()
 		eventually(t, "it says "+why, func() (bool, string) {
@@ -38,7 +30,7 @@ func TestDiskFullWhileCloning(t *testing.T) {
 		})
 	}
 	awaitMessage("there is not enough space for a copy of " + leader.Name)
-	_, err = n.MountTmpfs("disk", 30) // enough for the databases, but not for the WAL
+	_, err := n.MountTmpfs("disk", 30) // enough for the databases, but not for the WAL
 	c.must(err)
 	awaitMessage("No space left on device")
 	if !n.Running() {

@@ -21,15 +21,7 @@ func TestDiskFullAtPromote(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
 	old := c.awaitHealthy()
 	c.query(old, "create table kept as select generate_series(1, 1000) as i")
-	n, err := c.AddNode("n2")
-	c.must(err)
-	dir, err := n.MountTmpfs("disk", 200)
-	c.must(err)
-	n.DataDir = filepath.Join(dir, "data")
-	cfg, err := testcluster.BaseConfig(c.Cluster, n)
-	c.must(err)
-	c.must(n.WriteConfig(cfg))
-	c.must(n.Start())
+	n, dir := c.joinOnSmallDisk(200)
 	c.checkReplication(old, "before")
 
 	filler := filepath.Join(dir, "filler")
@@ -56,6 +48,21 @@ func TestDiskFullAtPromote(t *testing.T) {
 		t.Errorf("%s of 1000 rows are left", got)
 	}
 	c.checkNoStackTrace(n.Log())
+}
+
+// joinOnSmallDisk starts a second member on a file system of its own, which is mounted at dir.
+func (c *cluster) joinOnSmallDisk(megabytes int) (n *testcluster.Node, dir string) {
+	c.t.Helper()
+	n, err := c.AddNode("n2")
+	c.must(err)
+	dir, err = n.MountTmpfs("disk", megabytes)
+	c.must(err)
+	n.DataDir = filepath.Join(dir, "data")
+	cfg, err := testcluster.BaseConfig(c.Cluster, n)
+	c.must(err)
+	c.must(n.WriteConfig(cfg))
+	c.must(n.Start())
+	return n, dir
 }
 
 // fillDisk writes a file until its file system is full.
