@@ -112,10 +112,13 @@ func (d duty) whyNoSuccessor(l *node) exemption {
 		return d.isCandidate(n) && n.server.StreamsFrom(l.server) && d.whyNoStandby(n) == "" &&
 			(key.Leader == "" || key.Lists(n.memberName))
 	}
-	if d.managesStandbys(l) && slices.ContainsFunc(d.nodes, canTakeOver) {
-		return ""
+	switch {
+	case !d.managesStandbys(l) || !slices.ContainsFunc(d.nodes, canTakeOver):
+		return exemptNoSuccessor
+	case l.agent.hasStoppedForSessions:
+		return exemptHandedOverBefore
 	}
-	return exemptNoSuccessor
+	return ""
 }
 
 // whyLeaderIsBusy finds the work on the last leader's server that the others have to wait for.

@@ -72,6 +72,8 @@ var (
 		"the store was wiped or restored, the candidate has seen no leader since, and a member is missing")
 	exemptNoSuccessor = newExemption("no-writes-sessions-refused", "C12",
 		"no standby that admits sessions could take over in a switchover")
+	exemptHandedOverBefore = newExemption("no-writes-sessions-refused-again", "C14",
+		"the leader's agent has handed over for failing sessions before")
 	exemptSharedName = newExemption("no-writes-shared-name", "A11", "while both agents, or both servers, run")
 )
 

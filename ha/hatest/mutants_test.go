@@ -98,6 +98,9 @@ func TestMutants(t *testing.T) {
 	allMutants := slices.Concat(mutants, lastingMutants, fenceMutants, watchdogMutants, failsafeMutants,
 		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants, identityMutants, stallMutants,
 		dataMutants)
+	if isOn("refused-sessions") {
+		allMutants = append(allMutants, sessionMutants...)
+	}
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {
 			playUnlessPassed(t, fmt.Sprintf("mutant %s, %d seeds", m.name, seedCount()), func() runStats {

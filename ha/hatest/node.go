@@ -71,6 +71,8 @@ type node struct {
 
 // agent is one run of the agent: it starts with an empty view.
 type agent struct {
+	hasStoppedForSessions bool // it has handed over because new sessions failed
+
 	mustReportLoss bool // its promotion lost rows, and it has not reported that yet
 
 	n       *node
@@ -247,6 +249,7 @@ func (a *agent) step(e ha.Event) {
 			w.checkOwnPosition(a)
 		}
 		w.checkOperatorIntent(a, r.Action)
+		w.checkStopForSessions(a, r.Action)
 		w.checkLossIsReported(a, r.Action)
 		r.Deadline = a.toWorldTime(r.Deadline)
 		w.faultAtAction(a, r)

@@ -65,6 +65,8 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 			l.Elsewhere = ha.Elsewhere{From: "old:5432 without a slot", Since: w.time()}
 		case "silent-since":
 			l.Silent = w.time()
+		case "admitted": // TIME: when a new session last worked while it led
+			l.AdmittedAsLeader = w.time()
 		case "relieved":
 			l.StoppedFor = map[postgres.AilmentKind]time.Time{postgres.AilmentKind(w.next()): w.time()}
 		case "was-primary":

@@ -154,6 +154,7 @@ func (n *node) addPositionQuality(p *ha.PeerAnswer, o postgres.Observation) {
 	if n.agent.machine.View().Data.Withheld {
 		p.Position, p.LowerBound, p.NoData, p.Replaced = postgres.Position{}, false, true, true
 	}
+	p.LoginAge = o.LoginAge
 	if !p.Leads {
 		p.GaveUp = n.agent.machine.View().GaveUp
 	}

@@ -3,6 +3,7 @@ package pgmodel
 import (
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -56,6 +57,11 @@ func (s *Server) Observe() postgres.Observation {
 	if s.rejectsAgent {
 		o.Refused, o.SQLError, o.LockedOut = true, "no pg_hba.conf entry", "no pg_hba.conf entry"
 		return o
+	}
+	if s.Faults.RefusesSessions { // the agent's session is one of those that exist
+		o.Ails = append(o.Ails, postgres.Ailment{Kind: postgres.SessionsFail, Cause: "new sessions fail"})
+	} else {
+		o.LoginAge = time.Millisecond
 	}
 	o.SQL = &postgres.SQLFacts{InRecovery: s.inRecovery, Timeline: s.tl, ServerVersion: 150000, StartedAt: s.startedAt}
 	if s.inRecovery {

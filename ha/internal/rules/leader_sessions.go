@@ -26,16 +26,17 @@ func admittingCandidate(now time.Time, v *state.View) (best string) {
 	return best
 }
 
+// healthStopInterval is the minimum time between two stops for the same health problem: a server
+// that is stopped again and again serves no clients. It does not apply to a hung disk, with which
+// the server serves none anyway.
+const healthStopInterval = 10 * time.Minute
+
 // mayStopAgain reports whether the server may be stopped for a health problem once more. A cause of
-// failing sessions may follow the leader, so they must have worked here meanwhile.
+// failing sessions may follow the leader key, so they must have worked under it meanwhile.
 func mayStopAgain(now time.Time, v *state.View, kind postgres.AilmentKind) bool {
-	last, wasStopped := v.Local.StoppedFor[kind]
-	switch kind {
-	case postgres.DiskHangs:
-		return true
-	case postgres.SessionsFail:
-		return !wasStopped
-	default:
-		return !v.Before(now, last.Add(state.HealthStopInterval))
+	last := v.Local.StoppedFor[kind]
+	if kind == postgres.SessionsFail && v.Local.AdmittedAsLeader.Before(last) {
+		return false
 	}
+	return kind == postgres.DiskHangs || !v.Before(now, last.Add(healthStopInterval))
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -158,23 +157,13 @@ func foldDisablingProblem(now time.Time, v *View) {
 	}
 }
 
-// HealthStopInterval is the minimum time between two stops for the same health problem: a server
-// that is stopped again and again serves no clients. It does not apply to a hung disk, with which
-// the server serves none anyway.
-const HealthStopInterval = 10 * time.Minute
-
-// foldWorkingSessions forgets a stop for failing sessions when a login shows that their cause has
-// not come back with the leadership.
+// foldWorkingSessions records a login that shows that sessions work while we lead. One from around
+// the promotion does not.
 func foldWorkingSessions(v *View) {
 	l := &v.Local
-	stopped, found := l.StoppedFor[postgres.SessionsFail]
-	if !found || l.Obs.LoginAge == 0 || !v.IsPrimary() || !v.Leads() {
-		return
-	}
 	login := l.Sent.Add(-l.Obs.LoginAge)
-	if login.After(stopped.Add(HealthStopInterval)) && login.After(v.Lease.Since.Add(v.Settings.TTL)) {
-		l.StoppedFor = maps.Clone(l.StoppedFor)
-		delete(l.StoppedFor, postgres.SessionsFail)
+	if l.Obs.LoginAge > 0 && v.IsPrimary() && v.Leads() && login.After(v.Lease.Since.Add(v.Settings.TTL)) {
+		l.AdmittedAsLeader = login
 	}
 }
 

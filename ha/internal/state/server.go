@@ -78,6 +78,8 @@ type LocalView struct {
 	// Prompted is when the leader last reported that our stream has stalled.
 	Prompted time.Time `json:",omitzero"`
 
+	// AdmittedAsLeader is when a new session last worked while we led.
+	AdmittedAsLeader time.Time `json:",omitzero"`
 	// StoppedFor is when the server was last stopped for each kind of health problem.
 	StoppedFor map[postgres.AilmentKind]time.Time `json:",omitempty"`
 }
