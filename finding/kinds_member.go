@@ -14,6 +14,7 @@ const (
 	WALNotArchived   Kind = "wal-not-archived"
 	RestartPending   Kind = "restart-pending"
 	Unfenced         Kind = "unfenced"
+	GuardMayBeLate   Kind = "guard-may-be-late"
 	WatchdogFailed   Kind = "watchdog-failed"
 	WatchdogLimited  Kind = "watchdog-limited"
 	NoAddress        Kind = "no-address"
@@ -88,6 +89,13 @@ var memberEntries = []Entry{
 		Unfenced, Warning,
 		"No guard stops the server if its agent dies or hangs.",
 		"run the agent without --unfenced",
+	},
+	{
+		GuardMayBeLate, Warning,
+		"The ttl is below 20, and the guard has no real-time priority. On an overloaded machine it may stop " +
+			"the server after another member was promoted. From a ttl of 5 on, this is only an info.",
+		"allow the priority with LimitRTPRIO=1 in the unit, or --ulimit rtprio=1 for a container, and restart " +
+			"the agent; or raise ttl",
 	},
 	{
 		WatchdogFailed, Warning,

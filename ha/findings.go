@@ -92,6 +92,7 @@ func (n *Node) updateFindings(now time.Time) []finding.Finding {
 		n.absent.findings(now, &v.Store.Cluster),
 		n.memberPauseFindings(now),
 		n.logBacklogFindings(),
+		n.guardPriorityFindings(),
 		n.findings.raised.list(),
 	))
 	return n.findings.tracker.Current()
@@ -114,6 +115,26 @@ func (n *Node) memberPauseFindings(now time.Time) []finding.Finding {
 		return []finding.Finding{f}
 	}
 	return nil
+}
+
+// guardPriorityFindings say that the ttl leaves a guard without priority too little time (A14).
+func (n *Node) guardPriorityFindings() []finding.Finding {
+	const shortTTL, shortestTTL = 20 * time.Second, 5 * time.Second
+	ttl := n.machine.view.Settings.TTL
+	guard, ok := n.cfg.Fence.(interface{ PriorityError() error })
+	if !ok || ttl >= shortTTL {
+		return nil
+	}
+	err := guard.PriorityError()
+	if err == nil {
+		return nil
+	}
+	f := finding.Newf(finding.GuardMayBeLate, n.cfg.Name,
+		"with a ttl of %v, the guard may be late on an overloaded machine: %v", ttl, err)
+	if ttl >= shortestTTL {
+		f.Severity = finding.Info
+	}
+	return []finding.Finding{f}
 }
 
 // logBlockedAfter is how long the log may be behind before that is a finding.

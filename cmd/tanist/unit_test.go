@@ -23,7 +23,7 @@ func TestServiceUnit(t *testing.T) {
 	for _, setting := range []string{
 		"KillMode=process", "Restart=always", "StartLimitIntervalSec=0",
 		"TimeoutStopSec=infinity", "TimeoutStartSec=infinity",
-		"OOMPolicy=continue", "OOMScoreAdjust=-900", "ManagedOOMPreference=omit", "LimitMEMLOCK=64M",
+		"OOMPolicy=continue", "OOMScoreAdjust=-900", "ManagedOOMPreference=omit", "LimitMEMLOCK=64M", "LimitRTPRIO=1",
 	} {
 		if !strings.Contains(unit, "\n"+setting+"\n") || !strings.Contains(string(page), "`"+setting+"`") {
 			t.Errorf("%s is missing from the unit or from its page", setting)

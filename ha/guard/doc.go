@@ -34,8 +34,8 @@
 // # How a server is stopped
 //
 //	Fast  SIGINT: clients end, WAL senders drain, a checkpoint is taken
-//	Quit  SIGQUIT, unless only the checkpoint is left: that serves no client and may finish
-//	Kill  the postmaster is stopped, its children are killed, then itself; then the sweep
+//	Quit  SIGQUIT for each process, unless only the checkpoint is left: that may finish
+//	Kill  SIGKILL for each process; then the sweep
 //
 // A guard that has fired refuses every request, finishes its work, and exits. Lost reports this, as
 // it does the death of a guard. A guard that does not acknowledge in time counts as dead: another
@@ -55,6 +55,7 @@
 // with the agent. All of it is locked in memory, within the 8 MiB that an ordinary user may lock
 // (RLIMIT_MEMLOCK); where that is refused, Describe says "not locked in memory". It ignores every
 // signal that can be ignored, has its own session, works in "/" and opens nothing outside /proc.
+// It has real-time priority where RLIMIT_RTPRIO allows that; see [Guard.PriorityError].
 //
 // It cannot help if agent and guard are both killed while the server lives, or if the whole machine
 // is paused. Those cases need a hardware watchdog. It needs Linux, a server of the same user in the

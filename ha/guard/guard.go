@@ -48,6 +48,7 @@ type Guard struct {
 	armed         bool                // current has acknowledged an order and was not disarmed
 	noGuardReason string              // why current is nil
 	startedByUs   postgres.Postmaster // a server that this agent started, so no other guard has it
+	priorityError error               // see PriorityError
 	// spare is an idle guard, ready to replace one that dies or does not reply. It may be nil.
 	spare *process
 	// spareStarting is closed when the start of a spare succeeds or fails. It is nil if no spare is
@@ -102,6 +103,10 @@ func (g *Guard) start(ctx context.Context) (*process, error) {
 		return nil, err
 	}
 	g.goroutines.Go(func() { g.watch(p) })
+	err = raisePriority(p.pid)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.priorityError = err
 	return p, nil
 }
 

@@ -86,7 +86,7 @@ func configFindings(c *dcs.Config) (all []finding.Finding, usesSlots bool) {
 // sharedKinds usually have their cause in the dynamic configuration, which all members share.
 var sharedKinds = []finding.Kind{
 	finding.ConfigIgnored, finding.ConfigOverridden, finding.ConfigRefused, finding.ConfigNotApplied,
-	finding.TTLDiffers, finding.RestartPending, finding.StoreReplaced,
+	finding.TTLDiffers, finding.RestartPending, finding.StoreReplaced, finding.GuardMayBeLate,
 }
 
 // merge joins the findings that several members report alike. The result has the earliest Since.

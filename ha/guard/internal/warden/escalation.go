@@ -9,12 +9,7 @@ import (
 )
 
 // The escalation stops a server in steps, each at its deadline, and then sweeps up the remaining
-// processes. It never blocks for longer than stopTimeout, so the guard keeps replying (with
-// refusals) while it works.
-
-// stopTimeout limits the wait for SIGSTOP to take effect on a postmaster before its children are
-// killed. One that stays in the kernel that long neither starts nor reaps a child.
-const stopTimeout = 100 * time.Millisecond
+// processes. It never waits, so the guard keeps replying (with refusals) while it works.
 
 const (
 	minSweepInterval = time.Millisecond
@@ -53,7 +48,7 @@ func (w *warden) escalate(at time.Duration) {
 		return
 	case at >= w.quit && (w.step == StepNone || !w.observer.isOnlyFinishing()):
 		w.step = StepQuit
-		w.proc.signal(&w.target, unix.SIGQUIT)
+		w.proc.signalAll(&w.target, unix.SIGQUIT)
 		w.nextStepAt = w.kill
 		w.notifyAgent()
 		return
@@ -70,36 +65,29 @@ func (w *warden) escalate(at time.Duration) {
 	}
 }
 
-// killAll is T_kill: the postmaster is stopped, so that it neither starts nor reaps a child; its
-// children are killed, then itself.
+// killAll is T_kill.
 func (w *warden) killAll() {
-	t := &w.target
 	w.step = StepKill
-	w.proc.signal(t, unix.SIGSTOP)
-	if w.proc.awaitStop(t) {
-		for _, kid := range w.proc.children(t.pid) {
-			// A stopped parent reaps no child, so the pid cannot have been reused.
-			_ = unix.Kill(int(kid), w.proc.effectiveSignal(unix.SIGKILL))
-		}
-	}
-	w.proc.signal(t, unix.SIGKILL)
+	w.proc.signalAll(&w.target, unix.SIGKILL)
 	w.beginSweep(now())
 	w.notifyAgent()
 }
 
-func (p *procReader) awaitStop(t *target) bool {
-	for end := now() + stopTimeout; ; pause(time.Millisecond) {
-		s, errno := p.stat(t.pid)
-		if errno != 0 || s.start != t.start || s.isZombie() {
-			return false
-		}
-		if s.isStopped() {
-			return true
-		}
-		if now() > end || p.isDryRun {
-			return false
+// signalAll signals the children of the postmaster, and then itself. It waits for none of them: on
+// an overloaded machine the postmaster needs a second to get the CPU, even just to stop. A process
+// with SIGQUIT or SIGKILL pending runs no more of its ordinary code.
+func (p *procReader) signalAll(t *target, sig unix.Signal) {
+	// From now on it completes at most the system call that it is in. So it does not keep freeing
+	// the pids that are listed next. A child that it is just starting gets the signal from the
+	// postmaster, or from the sweep.
+	p.signal(t, unix.SIGSTOP)
+	if s, errno := p.stat(t.pid); errno == 0 && s.start == t.start {
+		for _, kid := range p.children(t.pid) {
+			_ = unix.Kill(int(kid), p.effectiveSignal(sig))
 		}
 	}
+	p.signal(t, sig)
+	p.signal(t, unix.SIGCONT)
 }
 
 // beginSweep starts the sweep. The postmaster died or was killed at t, or earlier.
@@ -118,7 +106,10 @@ func (w *warden) sweep(at time.Duration) {
 		w.finishSweep()
 		return
 	}
-	w.nextStepAt = at + w.sweepInterval
+	// Rest for as long as the scan took: with real-time priority, it keeps the CPU from the very
+	// processes that it waits for.
+	done := now()
+	w.nextStepAt = done + max(w.sweepInterval, done-at)
 	w.sweepInterval = min(2*w.sweepInterval, maxSweepInterval)
 }
 

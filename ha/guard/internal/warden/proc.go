@@ -33,8 +33,7 @@ type procStat struct {
 // flagExiting is PF_EXITING of the kernel.
 const flagExiting = 0x4
 
-func (s procStat) isZombie() bool  { return s.state == 'Z' || s.state == 'X' }
-func (s procStat) isStopped() bool { return s.state == 'T' || s.state == 't' }
+func (s procStat) isZombie() bool { return s.state == 'Z' || s.state == 'X' }
 
 // pathOf builds the zero-terminated path of a file of pid, and returns its first byte.
 func (p *procReader) pathOf(pid int, file string) *byte {

@@ -1,0 +1,48 @@
+//go:build linux
+
+package hangtest
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/ha/bootclock"
+	"github.com/tanist-ha/tanist/ha/guard"
+)
+
+// Each thread of a guard has real-time priority where this process may give it. Elsewhere the guard
+// says so.
+func TestPriority(t *testing.T) {
+	other, _ := startTarget(t)
+	isAllowed := unix.SchedSetAttr(other.PID, &unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1}, 0) == nil
+	clock, err := bootclock.New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, err := guard.New(guard.Config{Boottime: clock.Boottime})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.Close()
+	if err := g.PriorityError(); isAllowed != (err == nil) {
+		t.Errorf("allowed: %v; the guard says: %v", isAllowed, err)
+	}
+	var pid int
+	if _, err := fmt.Sscanf(g.Describe(), "guard %d", &pid); err != nil {
+		t.Fatal(err)
+	}
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	if err != nil || len(threads) < 2 {
+		t.Fatalf("%d threads, %v", len(threads), err)
+	}
+	for _, thread := range threads {
+		tid, _ := strconv.Atoi(thread.Name())
+		if attr, err := unix.SchedGetAttr(tid, 0); err != nil || (attr.Policy == unix.SCHED_RR) != isAllowed {
+			t.Errorf("thread %d has %+v, %v", tid, attr, err)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// raisePriority gives a guard the lowest real-time priority. Among hundreds of busy backends an
+// ordinary process waits for a second, and each backend that the guard signals competes with it.
+// All threads need it: the one that acts may wait for the others in Go's scheduler.
+func raisePriority(pid int) error {
+	attr := unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1}
+	// A new thread inherits the priority of the one that starts it, which may not have it yet.
+	for raised, again := map[string]bool{}, true; again; {
+		threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+		if err != nil {
+			return fmt.Errorf("list the guard's threads: %w", err)
+		}
+		again = false
+		for _, thread := range threads {
+			tid, err := strconv.Atoi(thread.Name())
+			if err != nil || raised[thread.Name()] {
+				continue
+			}
+			if err := unix.SchedSetAttr(tid, &attr, 0); err != nil && !errors.Is(err, unix.ESRCH) {
+				return fmt.Errorf("ask for real-time priority: %w", err)
+			}
+			raised[thread.Name()], again = true, true
+		}
+	}
+	return nil
+}
+
+// PriorityError says why the last guard process that was started has no real-time priority. It is
+// nil if it has. The node makes a finding of it if the ttl is short.
+func (g *Guard) PriorityError() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.priorityError
+}
