@@ -200,6 +200,11 @@ explain: packages-test build
 bench-calm: packages-test build
 	$(GORUN) ./bench calm $(BENCH)
 
+# The guard alone at ttl 3, against 500 busy backends (as root, on a machine that does nothing else): make bench-overload BENCH='-runs 5 -only unit'
+.PHONY: bench-overload
+bench-overload: packages-test bin/release/858ce62f/tanist
+	$(GORUN) ./bench overload $(BENCH)
+
 # Errors and holds of pgbench behind two PgBouncers, and of pgx, in planned stops, and the outage when a host is lost (as root): make bench-route BENCH='-only lost -lost 5'
 .PHONY: bench-route test-route packages-route
 bench-route: packages-route

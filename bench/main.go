@@ -25,6 +25,7 @@ import (
 	"github.com/tanist-ha/tanist/bench/figures"
 	"github.com/tanist-ha/tanist/bench/footprint"
 	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/overload"
 	"github.com/tanist-ha/tanist/bench/recipes"
 	"github.com/tanist-ha/tanist/bench/route"
 	"github.com/tanist-ha/tanist/bench/setups"
@@ -41,6 +42,7 @@ var commands = []cli.Command{
 	{Name: "faults", Run: faults.Run, Summary: "inject random faults and check the guarantees"},
 	{Name: "figures", Run: figures.Run, Summary: "measure the tables of docs/benchmarks.md, beside Patroni"},
 	{Name: "footprint", Run: footprint.Run, Summary: "measure memory, CPU and start-up times of an idle cluster"},
+	{Name: "overload", Run: overload.Run, Summary: "check that the guard stops an overloaded server in time"},
 	{Name: "recipes", Run: recipes.Run, Summary: "measure what each way to connect costs at a change of primary"},
 	{Name: "route", Run: route.Run, Summary: "count the errors and measure the hold of pools in planned stops"},
 	{Name: "setups", Run: setups.Run, Summary: "run operations on every pair of configuration traits"},
