@@ -49,6 +49,10 @@ func TestWhoReportsNoWrites(t *testing.T) {
 		"the leader's key has changed": {text: standby + stuck, change: func(now time.Time, v *ha.View) {
 			v.Store.Stale, v.Store.Sent = true, now.Add(-time.Second)
 		}},
+		"it changes after the report": {text: standby + stuck, want: nobody, change: func(now time.Time, v *ha.View) {
+			v.Store.Stale, v.Store.Sent = true, now.Add(-time.Second)
+			v.Findings = []finding.Finding{{Kind: finding.NoWrites}}
+		}},
 		"maintenance mode": {
 			text: leader + "local down", change: func(_ time.Time, v *ha.View) { v.Settings.Paused = true },
 		},
@@ -72,6 +76,16 @@ func TestWhoReportsNoWrites(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestNoWritesNamesTheLastFailure(t *testing.T) {
+	s := situation(t, "me a\nlocal standby\nvacant since -1s last a\nlast promote at -5s refused it has failed", nil)
+	v := (*state.View)(&s.View)
+	v.Unwritable = s.Now.Add(-time.Minute)
+	got := findKind(rules.NoWrites(s.Now, v, ha.Reason{Rule: "some.rule"}), finding.NoWrites).Message
+	if !strings.HasSuffix(got, `(rule some.rule); its last failure: "it has failed"`) {
+		t.Errorf("got %q", got)
 	}
 }
 
