@@ -170,15 +170,23 @@ func (w *World) lastChangeAt() (last time.Time) {
 // isNoWritesReported reports whether some agent says that the cluster takes no writes, if one has
 // to.
 func (w *World) isNoWritesReported(why exemption) bool {
-	// An agent without data and without the store cannot know that there is a cluster.
-	runs := func(n *node) bool {
-		return n.agent != nil && !n.isPatroni && (n.agent.hasReadStore || n.server.Observe().DataDir == postgres.DataDirReady)
-	}
 	isPatroniLeading := w.lastHolder != nil && w.lastHolder.isPatroni && w.lastHolder.agent != nil // A7
-	if why == exemptMaintenance || isPatroniLeading || !w.isEstablished || !slices.ContainsFunc(w.nodes, runs) {
+	if why == exemptMaintenance || isPatroniLeading || !w.isEstablished || 
+!slices.ContainsFunc(w.nodes, (*node).expectsWrites) {
 		return true
 	}
-	return slices.ContainsFunc(w.nodes, func(n *node) bool { return runs(n) && n.agent.reportsNoWrites() })
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.expectsWrites() && n.agent.reportsNoWrites() })
+}
+
+// expectsWrites reports whether n runs a tanist agent that can know that the cluster should take
+// writes. Without the store, one may know no cluster, or miss the end of a pause or its promotion.
+func (n *node) expectsWrites() bool {
+	if n.agent == nil || n.isPatroni {
+		return false
+	}
+	s := &n.agent.machine.View().Settings
+	knowsCluster := n.agent.hasReadStore || n.server.Observe().DataDir == postgres.DataDirReady
+	return n.w.reachesStore(n) || knowsCluster && !s.Paused && !s.StandbyCluster
 }
 
 // reportsNoWrites reports whether the agent has the finding no-writes or commits-blocked. A leader
