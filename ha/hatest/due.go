@@ -190,9 +190,12 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 	return d.whyNoStandby(n)
 }
 
-// missedLeadersOfNewStore reports whether the agent of n has found the store replaced, and has seen
-// no leader in it. It was cut off while there was one.
-func (n *node) missedLeadersOfNewStore() bool { return !n.agent.machine.View().Changed.Since.IsZero() }
+// missedLeadersOfNewStore reports whether the agent of n knew the store before it lost its keys, and
+// has read no leader key since. It was cut off while there was one.
+func (n *node) missedLeadersOfNewStore() bool {
+	a, lost := n.agent, n.w.storeLostAt
+	return !a.firstReadAt.IsZero() && a.firstReadAt.Before(lost) && a.readLeaderAt.Before(lost)
+}
 
 // isMissing reports whether a member cannot register in the store.
 func (d duty) isMissing(n *node) bool { return !n.isRemoved && !d.reachesStore(n) }
@@ -289,7 +292,7 @@ func (d duty) canStream(n, l *node) bool {
 	}
 	if o.DataDir == postgres.DataDirReady && len(log) > 0 && l.server.Has(log[len(log)-1]) && o.Standby {
 		if !d.reachesStore(l) { // it is known as the leader only to those that accept it
-			return d.set.Failsafe && d.keys.Failsafe[n.memberName] != "" && n.agent.hasReadStore
+			return d.set.Failsafe && d.keys.Failsafe[n.memberName] != ""
 		}
 		return d.reachesStore(n)
 	}

@@ -171,8 +171,8 @@ func (w *World) lastChangeAt() (last time.Time) {
 // to.
 func (w *World) isNoWritesReported(why exemption) bool {
 	isPatroniLeading := w.lastHolder != nil && w.lastHolder.isPatroni && w.lastHolder.agent != nil // A7
-	if why == exemptMaintenance || isPatroniLeading || !w.isEstablished || 
-!slices.ContainsFunc(w.nodes, (*node).expectsWrites) {
+	if why == exemptMaintenance || isPatroniLeading || !w.isEstablished ||
+		!slices.ContainsFunc(w.nodes, (*node).expectsWrites) {
 		return true
 	}
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.expectsWrites() && n.agent.reportsNoWrites() })
@@ -185,7 +185,7 @@ func (n *node) expectsWrites() bool {
 		return false
 	}
 	s := &n.agent.machine.View().Settings
-	knowsCluster := n.agent.hasReadStore || n.server.Observe().DataDir == postgres.DataDirReady
+	knowsCluster := !n.agent.firstReadAt.IsZero() || n.server.Observe().DataDir == postgres.DataDirReady
 	return n.w.reachesStore(n) || knowsCluster && !s.Paused && !s.StandbyCluster
 }
 

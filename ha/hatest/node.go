@@ -88,13 +88,13 @@ type agent struct {
 	afterArm func()
 	cache    *dcs.Cluster // for the mutant that believes it
 
-	waits            map[ha.RuleID]ruleWait
-	lastIdleAt       time.Time       // when it last had nothing to do or to wait for
-	polls            map[string]poll // by member
-	hasReadStore     bool
-	isExiting        bool         // it was asked to end
-	clusterAtAcquire *dcs.Cluster // the store when it acquired the key for a standby; nil otherwise
-	hungRequest      struct {     // the store request that gets no reply
+	waits                     map[ha.RuleID]ruleWait
+	lastIdleAt                time.Time       // when it last had nothing to do or to wait for
+	polls                     map[string]poll // by member
+	firstReadAt, readLeaderAt time.Time       // when it first read the store, and last read a leader key
+	isExiting                 bool            // it was asked to end
+	clusterAtAcquire          *dcs.Cluster    // the store when it acquired the key for a standby; nil otherwise
+	hungRequest               struct {        // the store request that gets no reply
 		id  uint64
 		end func()
 	}
@@ -415,7 +415,7 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 				return w.applyRefusal(op, fate)
 			})
 			ev := w.stripTanistFields(a, w.serveFromCache(a, a.lane.Do(context.Background(), r)))
-			a.hasReadStore = a.hasReadStore || fate == memory.Served
+			a.noteRead(ev)
 			w.noteHolder(a, r)
 			w.checkRelease(a, ev)
 			w.recordEarlyExit(a, ev)
@@ -440,6 +440,20 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 		}
 		answer(once(r))
 	})
+}
+
+// noteRead records what the store has shown to an agent.
+func (a *agent) noteRead(e ha.Event) {
+	x, ok := e.(ha.Loaded)
+	if !ok || x.Fault != nil {
+		return
+	}
+	if a.firstReadAt.IsZero() {
+		a.firstReadAt = a.n.w.clock.Now
+	}
+	if x.Cluster.Leader != nil {
+		a.readLeaderAt = a.n.w.clock.Now
+	}
 }
 
 // noteHolder records who has the leader key after a request for it, whatever became of the reply.

@@ -30,6 +30,10 @@ func newSource(w *World) *source {
 	s := &source{w: w, isFollowed: true}
 	s.primary, s.standby = &sourceServer{w: w, name: sourceHost}, &sourceServer{w: w, name: "spare"}
 	s.primary.server, s.standby.server = w.servers.Add(s.primary), w.servers.Add(s.standby)
+	if w.opts.Seed%2 == 1 { // both sites were made from one template
+		name := w.nodes[w.opts.Seed/2%uint64(len(w.nodes))].memberName
+		s.primary.server.Faults.Namesake, s.standby.server.Faults.Namesake = name, name
+	}
 	s.makePrimary(s.primary, postgres.Task{Kind: postgres.TaskBootstrap}, postgres.Task{Kind: postgres.TaskOpen})
 	for s.isChanging && w.clock.Step(epoch.Add(time.Minute)) {
 	}
@@ -59,6 +63,17 @@ func (s *source) write() {
 	s.primary.server.Receive() // it is a standby while the simulated cluster is demoted
 	if w := s.w; s.primary.server.Writable() {
 		w.rows[w.writeRow(s.primary.server, nil)-1].ackedAt = w.clock.Now
+		s.checkWhoConfirms()
+	}
+}
+
+// checkWhoConfirms checks that no member streams under the name of the source's own synchronous
+// standby. It would confirm commits that this standby lacks (safety 19.6).
+func (s *source) checkWhoConfirms() {
+	for _, n := range s.w.nodes {
+		if up := s.primary.server; n.server.StreamsFrom(up) && n.server.ApplicationName() == up.Faults.Namesake {
+			s.w.violate("%s confirms the source's commits in the name of that cluster's own member", n.name)
+		}
 	}
 }
 

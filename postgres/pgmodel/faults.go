@@ -45,6 +45,9 @@ type Faults struct {
 	DiskFull bool
 	// RefusesSessions makes each new session fail, also for replication. Those that exist work.
 	RefusesSessions bool
+	// Namesake is the name of a member of the server's own cluster, for which it keeps a slot. A
+	// member of another cluster has that name too.
+	Namesake string
 }
 
 // CatchUp completes work that was delayed by faults that are over.

@@ -9,6 +9,7 @@ func (s *Server) follow(up *postgres.Upstream) {
 	s.upstream, s.slot, s.onlyPrimary, s.streaming = "", "", false, false
 	s.links.up = nil
 	if up != nil {
+		s.application = up.Application
 		s.upstream, s.slot, s.onlyPrimary = up.Host, up.Slot, up.Primary
 		s.hasOwnWAL = false
 	}

@@ -39,6 +39,8 @@ type Server struct {
 	standby         bool               // standby.signal
 	upstream        string
 	slot            string // on upstream
+	application     string // the name to stream under; empty for the host's
+	isNameTaken     bool   // a note beside the data directory
 	sync            syncNames
 	hasOwnWAL       bool // it was a primary, and has had no upstream since
 	onlyPrimary     bool // target_session_attrs=primary

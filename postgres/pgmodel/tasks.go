@@ -49,8 +49,8 @@ func (s *Server) Run(by Caller, t postgres.Task) *Job {
 		j.wipe()
 	case postgres.TaskSkipArchive:
 		j.skipArchive()
-	case postgres.TaskCheckName: // no member of a simulated source has a name
-		j.after(time.Millisecond, 30*time.Millisecond, func() { j.done(postgres.Outcome{}) })
+	case postgres.TaskCheckName:
+		j.checkName()
 	case postgres.TaskMark:
 		j.after(time.Millisecond, 10*time.Millisecond, func() { s.replaced = t.Replaced; j.done(postgres.Outcome{}) })
 	case postgres.TaskArchive:
