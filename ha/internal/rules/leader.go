@@ -435,6 +435,9 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 	if d := renewFirst(now, v); d.matched {
 		return d
 	}
+	if abandonsPublishedWAL(now, v) && v.Lease.Auth.Sent.Before(v.Lease.Since) {
+		return act("the failover abandons WAL of the last leader: publishing our position first", renewAction(now, v))
+	}
 	if why, end := whySyncNotReady(v), syncPreparationDeadline(now, v); why != "" {
 		if !v.Before(now, end) {
 			return act(why+": releasing the leader key so that another member can try", Release(v, dcs.StateRunning))

@@ -233,6 +233,10 @@ func leaderStatus(now time.Time, v *state.View) *dcs.Status {
 			Slots:       slotPositions(v, false, retained),
 			RetainSlots: retained,
 		}
+	case abandonsPublishedWAL(now, v):
+		st := v.Store.Cluster.Status
+		st.Optime, st.Leader, st.Timeline = uint64(s.Position().LSN), "", 0
+		return &st
 	case s.InRecovery:
 		return nil
 	}
@@ -243,6 +247,15 @@ func leaderStatus(now time.Time, v *state.View) *dcs.Status {
 		Leader:      v.Self.Name,
 		Timeline:    uint32(s.Timeline),
 	}
+}
+
+// abandonsPublishedWAL reports whether an operator has this standby promoted although /status is
+// too far ahead of it. If that position stayed, and the new leader were lost before it published
+// its own, every member would seem to lag, and nobody would be elected.
+func abandonsPublishedWAL(now time.Time, v *state.View) bool {
+	s := v.Local.Obs.SQL
+	return v.IsStandby() && !s.LowerBound && isFailoverCandidate(now, v) &&
+		int64(v.Store.Cluster.Status.Optime)-int64(s.Position().LSN) > v.Settings.MaximumLagOnFailover
 }
 
 // Release gives up the leader key, with the last status and a member key that says that nothing can
