@@ -46,6 +46,10 @@ var (
 	exemptNamesake = newExemption("loss-standby-shares-name", "A11", "while both agents run")
 )
 
+// A logical consumer gets WAL that the next leader may lack.
+var exemptLoneLeader = newExemption("consumer-of-lone-leader", "safety 16",
+	"a cut-off leader knew no other member when it started as a standby")
+
 // The archive lacks WAL.
 var exemptUnarchived = newExemption("archive-hole-by-reinit", "C16", "an operator has asked to discard the data")
 

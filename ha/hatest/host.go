@@ -57,6 +57,9 @@ type taskCaller struct {
 
 // runTask begins a task on the agent's server.
 func (a *agent) runTask(r ha.Request, t postgres.Task) {
+	if t.Kind == postgres.TaskStart {
+		a.n.startedAlone = len(a.machine.View().Store.Cluster.Members) <= 1
+	}
 	t.By = a.toWorldTime(t.By)
 	a.interruptCheckpoint()
 	a.taskID, a.maySkipArchive = r.ID, t.SkipArchiveAfter > 0
