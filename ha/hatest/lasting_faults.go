@@ -52,13 +52,13 @@ var incidents = []sharedFault{
 	{"crash", interrupts, (*World).crashServer},
 	{"crash", interrupts, func(w *World, _ *node, d time.Duration) { w.crashServer(w.randNode(), d) }},
 	{"new-agent", interrupts, (*World).replaceAgent},
-	{"lost-host", interrupts, (*World).loseHost},
-	{"power-cut", interrupts, (*World).cutPower},
+	{"lost-host", interrupts, whileOneLags((*World).loseHost)},
+	{"power-cut", interrupts, whileOneLags((*World).cutPower)},
 	{"hand-over", delays, func(w *World, _ *node, _ time.Duration) { w.requestHandover(w.randNode()) }},
 	{"stopped-together", delays, (*World).stopAgentsTogether},
-	{"restored-backup", damages, (*World).restoreBackup},
+	{"restored-backup", damages, whileOneLags((*World).restoreBackup)},
 	{"disk-snapshot", damages, (*World).rollBackLeader},
-	{"reused-address", damages, (*World).reuseAddress},
+	{"reused-address", damages, whileOneLags((*World).reuseAddress)},
 }
 
 // harmAllowed is the worst fault that the run may draw.
@@ -100,6 +100,21 @@ func serverFault(text string, flag func(*pgmodel.Faults) *bool) func(*World, *no
 			*flag(&x.server.Faults), x.lastFaultAt = true, w.clock.Now
 			w.endFaultAfter(d, func() { *flag(&x.server.Faults), x.lastFaultAt = false, w.clock.Now })
 		}
+	}
+}
+
+// whileOneLags makes a fault that mostly comes when a standby has received nothing for a second. In
+// quorum mode it then lacks commits.
+func whileOneLags(inject func(*World, *node, time.Duration)) func(*World, *node, time.Duration) {
+	return func(w *World, n *node, d time.Duration) {
+		lag := w.randDuration(500*time.Millisecond, 1500*time.Millisecond)
+		w.randNode().slowUntil = w.clock.Now.Add(lag + time.Millisecond)
+		w.clock.After(lag, func() {
+			if w.healedAt.IsZero() && !slices.ContainsFunc(w.nodes, (*node).isExemptFromFaults) {
+				n.lastFaultAt = w.clock.Now
+				inject(w, n, d)
+			}
+		})
 	}
 }
 

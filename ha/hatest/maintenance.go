@@ -31,7 +31,9 @@ const forceResumeAfter = time.Minute
 // is calm and it still refuses.
 func (w *World) mayResume(c dcs.Cluster) bool {
 	// The change goes through the agent that is asked, and fails if that cannot write it.
-	takesChange := func(m dcs.Member) bool { return w.reachesStore(w.node(hostOf(m))) }
+	takesChange := func(m dcs.Member) bool {
+		return w.reachesStore(w.node(hostOf(m))) || w.opts.defect == resumesByMemberKey
+	}
 	if _, err := resume.Check(c, takesChange); err == nil {
 		return true
 	}

@@ -97,10 +97,7 @@ func TestMutants(t *testing.T) {
 	}
 	allMutants := slices.Concat(mutants, lastingMutants, fenceMutants, watchdogMutants, failsafeMutants,
 		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants, identityMutants, stallMutants,
-		dataMutants)
-	if isOn("refused-sessions") {
-		allMutants = append(allMutants, sessionMutants...)
-	}
+		dataMutants, holdMutants, sessionMutants)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {
 			playUnlessPassed(t, fmt.Sprintf("mutant %s, %d seeds", m.name, seedCount()), func() runStats {
@@ -137,7 +134,7 @@ func catchMutant(t *testing.T, m mutant) {
 		first, n = 1, caught
 	}
 	unchanged := func(uint64) Options {
-		return Options{Profile: o.Profile, SlowAnswers: o.SlowAnswers, Config: o.Config}
+		return Options{Profile: o.Profile, SlowAnswers: o.SlowAnswers, Config: o.Config, Nodes: o.Nodes}
 	}
 	runSeeds(first, n, unchanged, func(seed uint64, r Result) bool {
 		if r.Violation != "" {

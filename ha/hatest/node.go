@@ -66,7 +66,7 @@ type node struct {
 	slowWorkEndsAt   time.Time     // see slowWorkUntil
 	snapshot         *pgmodel.Copy // of its disk; nil if none
 	addressHeir      *node         // who answers at its address while it is down; nil if nobody
-	startedAlone bool // its agent knew no other member when it last started the server
+	startedAlone     bool          // its agent knew no other member when it last started the server
 	isLeftToOperator bool          // at the end
 }
 

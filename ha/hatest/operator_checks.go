@@ -12,7 +12,7 @@ import (
 // have set. It skips embedders' stories, whose rules may decide otherwise.
 func (w *World) checkOperatorIntent(a *agent, action ha.Action) {
 	hasOwnRules := w.opts.Rules != nil || w.opts.Profile == scripted
-	if hasOwnRules && !w.hasProfile(Operators) && !w.isSynchronous() &&
+	if hasOwnRules && w.opts.Profile != lasting && !w.hasProfile(Operators) && !w.isSynchronous() &&
 		!w.hasProfile(Combined) && !w.hasProfile(StandbyCluster) {
 		return
 	}
@@ -25,6 +25,7 @@ func (w *World) checkOperatorIntent(a *agent, action ha.Action) {
 	case ha.RunTask:
 		w.checkPauseRespected(a, x)
 		w.checkSchedule(a, x)
+		w.checkCandidateAnswered(a, x)
 		w.checkStaysStandby(a, x.Task)
 		switch {
 		case x.Task.Kind == postgres.TaskStart && x.Task.Upstream == nil:
@@ -75,6 +76,20 @@ func (w *World) checkSchedule(a *agent, t ha.RunTask) {
 			w.violate("%s switches over %s too early", a.n.name, f.ScheduledAt.Sub(a.now()))
 		}
 	}
+}
+
+// checkCandidateAnswered checks that a healthy primary is stopped for a switchover only if a standby
+// has just answered (C14). The checkpoint before it may have taken minutes.
+func (w *World) checkCandidateAnswered(a *agent, t ha.RunTask) {
+	if t.Why != ha.WhySwitchover || t.Task.Kind != postgres.TaskStop || t.Ailment != "" || !a.n.server.Writable() {
+		return
+	}
+	for _, p := range a.polls {
+		if p.answer.InRecovery && w.clock.Now.Sub(laterOf(p.at, a.n.pausedUntil)) < 10*time.Second {
+			return
+		}
+	}
+	w.violate("%s stops its server for a switchover, and no standby has answered lately", a.n.name)
 }
 
 // checkCommandDone checks a command that an agent has reported as done. pid is that of the

@@ -59,7 +59,17 @@ type Options struct {
 	// Record, if set, is given the flight record of every agent; run tells the runs of agents
 	// apart.
 	Record func(run string, e ha.RecordEntry)
+
+	defect defect
 }
+
+// defect is a mutant of a part that the simulator plays itself.
+type defect string
+
+const (
+	reportsMarkedPosition defect = "GET /patroni has the position of replaced data"
+	resumesByMemberKey    defect = "tanistctl resume does not ask the last leader's agent"
+)
 
 // Result is what a run has shown.
 type Result struct {
