@@ -22,43 +22,42 @@ const (
 
 // sharedFault is a fault that all profiles draw, now and then and in a hold.
 type sharedFault struct {
-	name   string
 	harm   harm
 	inject func(w *World, n *node, d time.Duration) // d is how long it lasts outside of a hold
 }
 
 // conditions are faults that last.
 var conditions = []sharedFault{
-	{"no-store", interrupts, (*World).cutStore},
-	{"no-store", interrupts, (*World).cutStoreForTwo},
-	{"no-peers", interrupts, (*World).cutAll},
-	{"preferred", delays, (*World).prefer},
-	{"refused-logins", delays, (*World).rejectAgentLogins},
-	{"long-tasks", delays, (*World).slowTasks},
-	{"hung-checkpoint", delays, serverFault("checkpoints hang",
+	{interrupts, (*World).cutStore},
+	{interrupts, (*World).cutStoreForTwo},
+	{interrupts, (*World).cutAll},
+	{delays, (*World).prefer},
+	{delays, (*World).rejectAgentLogins},
+	{delays, (*World).slowTasks},
+	{delays, serverFault("checkpoints hang",
 		func(f *pgmodel.Faults) *bool { return &f.HungCheckpoint })},
-	{"stuck-backend", interrupts, serverFault("has a backend that ignores a fast shutdown",
+	{interrupts, serverFault("has a backend that ignores a fast shutdown",
 		func(f *pgmodel.Faults) *bool { return &f.StuckBackend })},
-	{"hung-archive", interrupts, serverFault("restore_command hangs",
+	{interrupts, serverFault("restore_command hangs",
 		func(f *pgmodel.Faults) *bool { return &f.HungArchive })},
-	{"full-disk", interrupts, serverFault("disk is full", func(f *pgmodel.Faults) *bool { return &f.DiskFull })},
-	{"refused-sessions", interrupts, serverFault("refuses new sessions",
+	{interrupts, serverFault("disk is full", func(f *pgmodel.Faults) *bool { return &f.DiskFull })},
+	{interrupts, serverFault("refuses new sessions",
 		func(f *pgmodel.Faults) *bool { return &f.RefusesSessions })},
-	{"foreign-timeline", damages, (*World).archiveForeignTimeline},
+	{damages, (*World).archiveForeignTimeline},
 }
 
 // incidents are faults that happen at one moment, although a host may stay down afterwards.
 var incidents = []sharedFault{
-	{"crash", interrupts, (*World).crashServer},
-	{"crash", interrupts, func(w *World, _ *node, d time.Duration) { w.crashServer(w.randNode(), d) }},
-	{"new-agent", interrupts, (*World).replaceAgent},
-	{"lost-host", interrupts, whileOneLags((*World).loseHost)},
-	{"power-cut", interrupts, whileOneLags((*World).cutPower)},
-	{"hand-over", delays, func(w *World, _ *node, _ time.Duration) { w.requestHandover(w.randNode()) }},
-	{"stopped-together", delays, (*World).stopAgentsTogether},
-	{"restored-backup", damages, whileOneLags((*World).restoreBackup)},
-	{"disk-snapshot", damages, (*World).rollBackLeader},
-	{"reused-address", damages, whileOneLags((*World).reuseAddress)},
+	{interrupts, (*World).crashServer},
+	{interrupts, func(w *World, _ *node, d time.Duration) { w.crashServer(w.randNode(), d) }},
+	{interrupts, (*World).replaceAgent},
+	{interrupts, whileOneLags((*World).loseHost)},
+	{interrupts, whileOneLags((*World).cutPower)},
+	{delays, func(w *World, _ *node, _ time.Duration) { w.requestHandover(w.randNode()) }},
+	{delays, (*World).stopAgentsTogether},
+	{damages, whileOneLags((*World).restoreBackup)},
+	{damages, (*World).rollBackLeader},
+	{damages, whileOneLags((*World).reuseAddress)},
 }
 
 // harmAllowed is the worst fault that the run may draw.
@@ -80,9 +79,7 @@ func (w *World) randNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
 // drawFault injects one of the faults that the profile allows.
 func (w *World) drawFault(from []sharedFault) {
-	allowed := slices.DeleteFunc(slices.Clone(from), func(f sharedFault) bool {
-		return f.harm > w.harmAllowed() || !isOn(f.name)
-	})
+	allowed := slices.DeleteFunc(slices.Clone(from), func(f sharedFault) bool { return f.harm > w.harmAllowed() })
 	if len(allowed) == 0 || !w.isEstablished || slices.ContainsFunc(w.nodes, (*node).isExemptFromFaults) {
 		return
 	}
