@@ -28,7 +28,7 @@ func foldData(now time.Time, v *View) {
 		foldPrimaryData(v)
 	}
 	why := whyReplaced(v)
-	if why != "" && d.Replaced == "" {
+	if why != "" && d.Replaced == "" && !v.Settings.StandbyCluster {
 		v.Rejoin.Lineage = nil // the leader's position has to be a later one
 	}
 	until := leaderPosition(v)

@@ -137,3 +137,14 @@ func TestEndOfTheMark(t *testing.T) {
 	run(v, at(2, 200), true)
 	check("caught up", false, at(0, 0))
 }
+
+// A standby cluster uses no marks, so its new copies must not look newly replaced at each event.
+// The leader would be asked for ever, and the copy never started.
+func TestNewCopyInAStandbyClusterKeepsItsComparison(t *testing.T) {
+	v := crashedPrimary()
+	v.Settings.StandbyCluster, v.Local.Obs.Restored = true, true
+	v.Rejoin.Lineage = &postgres.Lineage{SystemID: system, Timeline: 2, InRecovery: true}
+	if judge(v) || v.Rejoin.Lineage == nil {
+		t.Errorf("replaced: %q, the leader's answer: %+v", v.Data.Replaced, v.Rejoin.Lineage)
+	}
+}
