@@ -28,7 +28,7 @@ func followAcceptedLeader(now time.Time, v *state.View) Verdict {
 	steps := []checkFunc{followLineage, followUnrelated, followArchive, followIncomplete, followStart, followUpstream}
 	switch d, isDiverged := hasDiverged(v); {
 	case v.IsRunning() && (!v.NeedsNewUpstream() || v.Local.NotStreaming.IsZero()):
-		steps = []checkFunc{followReconnect}
+		steps = []checkFunc{followArchiveHangs, followReconnect}
 	case isDiverged && v.IsRunning():
 		return wait("this standby diverged from %s, and cannot stream until that leader reaches the store again: %s",
 			leader.Name, d.Reason).asFailure()

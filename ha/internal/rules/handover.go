@@ -67,6 +67,9 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 	if v.Handover.End != 0 {
 		return pass("the server has written its last WAL record")
 	}
+	if v.IsFinishingShutdown() { // a standby has no last record, but may archive for long
+		return awaitFinalArchiving(now, v)
+	}
 	if t := v.Task; t != nil && t.Text != "" {
 		return wait("stopping the server to hand over: %s", t.Text)
 	}

@@ -220,7 +220,7 @@ func beginRestart(now time.Time, v *state.View, o state.Order, why string) Verdi
 
 // orderStop stops the server for a restart. A synchronous standby is first removed from the
 // synchronous set. During the checkpoint before the stop, a leader does all its duties, and a
-// standby takes part in an election.
+// standby takes part in an election and follows a new leader.
 func orderStop(now time.Time, v *state.View) Verdict {
 	pm := v.Local.Obs.Postmaster
 	if !hasOrder(v, state.OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
@@ -230,7 +230,9 @@ func orderStop(now time.Time, v *state.View) Verdict {
 		return wait("a restart is requested: " +
 			"waiting until the leader no longer needs this synchronous standby").until(until)
 	}
-	isNeeded := v.Leads() || v.Lease.State == state.LeaseDoubt || v.IsVacant() && v.Pause.Since.IsZero()
+	lacksStream := v.NeedsNewUpstream() || !v.Local.NotStreaming.IsZero()
+	isNeeded := v.Leads() || v.Lease.State == state.LeaseDoubt ||
+		(v.IsVacant() || lacksStream) && v.Pause.Since.IsZero()
 	switch d := prepareStop(now, v, "a restart is requested", 0); {
 	case isNeeded && d.matched && v.Checkpoint.ID != 0 && len(d.Do) == 0:
 		return pass(d.Text)
