@@ -19,8 +19,8 @@ type writtenRow struct {
 	ackedAt time.Time // zero if its client got no acknowledgement
 	node    *node     // nil for the source of a standby cluster
 
-	leftBehind  bool // it was lost as C7 allows
-	isContested bool // it was acknowledged beside a primary that was made by hand, or on that one
+	leftBehind bool      // it was lost as C7 allows
+	exemption  exemption // under which it was acknowledged
 }
 
 // commit is an acknowledged row that no failover has lost so far.
@@ -95,11 +95,12 @@ func (w *World) acknowledge(r *writtenRow, key *dcs.Sync) {
 	c := commit{row: r.row, isGuaranteed: key != nil}
 	switch {
 	case w.isOnContestedBranch(r.node, key):
-		c.exemption, r.isContested = exemptManualBranch, true
+		c.exemption = exemptManualBranch
 	case key != nil && r.node.usesManualSyncNames() && syncKeyOf(key).Copies() > 0:
 		c.exemption, w.hasManualCommits = exemptManualSyncNames, true
 	}
-	w.commits, w.syncAtLastCommit, r.ackedAt = append(w.commits, c), key, w.clock.Now
+	w.commits, w.syncAtLastCommit = append(w.commits, c), key
+	r.ackedAt, r.exemption = w.clock.Now, c.exemption
 	if !r.node.server.Faults.RefusesSessions {
 		w.lastServedAt = w.clock.Now
 	}

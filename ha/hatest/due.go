@@ -55,7 +55,7 @@ func (w *World) missingCopy() string {
 	for _, n := range w.nodes {
 		switch streams := n.server.StreamsFrom(l.server); {
 		case !d.canStream(n, l):
-		case !streams && (n.server.Faults.Backlog > 0 || n.server.Observe().Unarchived > 0): // it archives first (C16)
+		case !streams && (n.server.Parting() || n.server.Observe().Unarchived > 0): // it archives first (C16)
 		case !streams:
 			return n.name + " could stream from " + l.name + ", and does not"
 		case d.set.Sync.On() && syncKeyOf(c.Sync).Copies() <= 0 && d.managesStandbys(l) && d.canBeChosen(n, l):

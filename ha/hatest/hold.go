@@ -189,13 +189,13 @@ func (n *node) expectsWrites() bool {
 	return n.w.reachesStore(n) || knowsCluster && !s.Paused && !s.StandbyCluster
 }
 
-// reportsNoWrites reports whether the agent has the finding no-writes or commits-blocked. A leader
-// that cannot log in does not see its commits, and can only say that it manages no standbys.
+// reportsNoWrites reports whether the agent has the finding no-writes or commits-blocked. One that
+// cannot log in sees neither commits nor sessions, and can only say that it is locked out.
 func (a *agent) reportsNoWrites() bool {
 	v := (*state.View)(a.machine.View())
-	isUnmanaged := func(f finding.Finding) bool { return f.Kind == finding.SyncNotManaged }
+	isLockedOut := func(f finding.Finding) bool { return f.Kind == finding.LockedOut }
 	return rules.CommitsBlocked(v) != "" || len(rules.NoWrites(a.now(), v, a.machine.Brief().Reason)) > 0 ||
-		a.n.refusesAgent && slices.ContainsFunc(rules.Findings(a.now(), v), isUnmanaged)
+		a.n.server.Writable() && slices.ContainsFunc(rules.Findings(a.now(), v), isLockedOut)
 }
 
 // judgeStandbys follows the verdict that the cluster acknowledges commits: they must also get the

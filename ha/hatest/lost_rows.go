@@ -202,7 +202,7 @@ func (w *World) checkMostRecentWAL(n *node) {
 		if i < 0 || w.exempt(w.whyForced(n)) || w.exempt(e.exemption) {
 			continue
 		}
-		if r := w.rows[e.log[i].Row-1]; !r.isContested || !w.exempt(exemptManualBranch) {
+		if r := w.rows[e.log[i].Row-1]; !w.exempt(r.exemption) {
 			w.violate("%s was promoted and lacks row %d, acknowledged %.1f s ago, which %s had when it decided to lead",
 				n.name, r.row, w.clock.Now.Sub(r.ackedAt).Seconds(), e.name)
 		}

@@ -16,6 +16,7 @@ type manualPromotion struct {
 	n    *node
 	at   postgres.Position
 	when time.Time
+	seen time.Time // since when its agent has known of it, and has had the store; zero before that
 }
 
 // detectDuplicateTimeline ends the history if n was promoted to the same timeline and position as a
@@ -29,13 +30,23 @@ func (w *World) detectDuplicateTimeline(n *node) {
 	}
 }
 
+// noteSeenPromotions runs after each step of an agent.
+func (w *World) noteSeenPromotions(a *agent) {
+	for i, p := range w.manualPromotions {
+		v := a.machine.View()
+		if p.n == a.n && p.seen.IsZero() && v.Local.Sent.After(p.when) && v.Store.Problem == "" {
+			w.manualPromotions[i].seen = w.clock.Now
+		}
+	}
+}
+
 // couldKnowOf reports whether n has read about p, or whether the agent on p's node has observed p
 // and could publish it to n through the store.
 func (w *World) couldKnowOf(n *node, p manualPromotion) bool {
 	if n.agent == nil {
 		return false
 	}
-	couldPublish := p.n.agent != nil && !w.areDisconnected(n, p.n) && p.n.agent.machine.View().Local.Sent.After(p.when)
+	couldPublish := !p.seen.IsZero() && n.election.at.Sub(p.seen) > time.Second && !w.areDisconnected(n, p.n)
 	return slices.ContainsFunc(n.agent.machine.View().Store.Cluster.Members, func(m dcs.Member) bool {
 		timeline := max(uint64(m.Data.Timeline), m.Data.TanistTimeline)
 		return m.Name == p.n.memberName && (couldPublish || timeline >= uint64(p.at.Timeline))

@@ -240,6 +240,7 @@ func (a *agent) step(e ha.Event) {
 	w.checkWait(a)
 	w.checkUnknownKeepsProtection(a, e, requests)
 	w.playRouters(a)
+	w.noteSeenPromotions(a)
 	if a.machine.Overruns() != overruns {
 		w.violate("%s does not come to rest after %T: %v: %s",
 			a.n.name, e, a.machine.Chain(), a.machine.Brief().Reason.Text)

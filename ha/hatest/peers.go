@@ -22,7 +22,11 @@ func (w *World) pollPeer(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN)
 	a.polls[name] = last
 	var log []pgmodel.Record
 	reply := func(answer ha.PeerAnswer) {
-		a.polls[name] = poll{at: w.clock.Now, answer: answer, log: log}
+		p := poll{at: w.clock.Now, log: log}
+		if answer.Scope == "sim" && answer.SelfName == name { // else the member itself has not answered
+			p.answer = answer
+		}
+		a.polls[name] = p
 		a.deliver(ha.PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: answer, LSN: lsn})
 	}
 	var request func()

@@ -150,7 +150,8 @@ func (w *World) promoteByHand(n *node) {
 		x.hasRivalPrimary = x == n || x.server.Writable()
 	}
 	if n.server.PromoteByHand() == nil {
-		w.manualPromotions = append(w.manualPromotions, manualPromotion{n, n.server.Position(), w.clock.Now})
+		w.manualPromotions = append(w.manualPromotions,
+			manualPromotion{n: n, at: n.server.Position(), when: w.clock.Now})
 	}
 }
 

@@ -68,6 +68,10 @@ func (w *World) changeUpstream(n *node) {
 
 // reload makes the node's own settings known to its agent.
 func (n *node) reload() {
+	if a := n.agent; a != nil && n.w.clock.Now.Before(n.pausedUntil) {
+		a.at(n.pausedUntil, n.reload) // settings from now would undo what it reads first
+		return
+	}
 	if n.agent != nil && n.agent.machine.View().Settings.Tags.NoFailover {
 		n.taggedUntil = n.w.clock.Now
 	}
