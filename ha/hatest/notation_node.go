@@ -251,14 +251,16 @@ func parseClaim(s *situationBuilder, w *wordScanner) {
 	}
 }
 
-// parseTask: KIND [with NAME] [why WHY] [since TIME] [by TIME] [as-primary] [phase NAME] [says
-// TEXT] [cancelled TIME] [draining TIME].
+// parseTask: KIND [with NAME [primary-only]] [why WHY] [since TIME] [by TIME] [as-primary] [phase
+// NAME] [says TEXT] [cancelled TIME] [draining TIME].
 func parseTask(s *situationBuilder, w *wordScanner) {
 	t := &ha.TaskView{ID: 7, Task: postgres.Task{Kind: postgres.TaskKind(w.next())}, Since: s.now.Add(-time.Second)}
 	for w.hasMore() {
 		switch x := w.next(); x {
 		case "with":
 			t.Task.Upstream = &postgres.Upstream{Name: w.next()}
+		case "primary-only": // after with
+			t.Task.Upstream.Primary = true
 		case "why":
 			t.Why = ha.Why(w.next())
 		case "since":

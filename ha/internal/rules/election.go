@@ -251,13 +251,18 @@ func otherPrimary(v *state.View) *dcs.Member {
 // not count, however long it is.
 func lagBehindLastLeader(v *state.View) int64 {
 	self, _ := state.LocalPosition(&v.Local)
-	shared := uint64(self.LSN)
-	for _, h := range v.Store.Cluster.History {
+	c, shared := &v.Store.Cluster, uint64(self.LSN)
+	for _, h := range c.History {
 		if self.Timeline != 0 && h.Timeline >= uint32(self.Timeline) {
 			shared = min(shared, h.LSN)
 		}
 	}
-	return int64(v.Store.Cluster.Status.Optime) - int64(shared)
+	// An abandoned timeline has no line of its own. If it is older than the leader's and newer than
+	// that one's parent, the two have nothing in common after the last switch.
+	if n := len(c.History); n > 0 && self.Timeline != 0 && uint32(self.Timeline) < c.Status.Timeline {
+		shared = min(shared, c.History[n-1].LSN)
+	}
+	return int64(c.Status.Optime) - int64(shared)
 }
 
 // isRequestedCandidate reports whether an operator named this node as the candidate of a switchover

@@ -98,7 +98,7 @@ func startsWithOldUpstream(v *state.View) bool {
 	if _, _, known := postgres.StandingOf(v.Local.Obs); !known {
 		return false // it would restart without an upstream, and be cancelled before any progress
 	}
-	if t.Task.Upstream == nil {
+	if t.Task.Upstream == nil || t.Task.Upstream.Primary && !u.Primary { // it would wait for a primary
 		return true
 	}
 	c, from := v.Local.Obs.Control, t.Task.Upstream.Name
