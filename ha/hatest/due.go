@@ -239,18 +239,26 @@ func isAhead(x, y *node) bool {
 // lags reports whether n lacks more of the last leader's WAL than maximum_lag_on_failover, or its
 // timeline where check_timeline asks for that.
 func (d duty) lags(n *node) bool {
-	shared := n.server.Position()
-	if shared.Timeline < d.leaderEnd.Timeline {
-		if d.set.CheckTimeline {
-			return true
-		}
-		for _, sw := range d.leaderHistory {
-			if sw.Parent >= shared.Timeline {
-				shared.LSN = min(shared.LSN, sw.LSN)
-			}
+	if d.set.CheckTimeline && n.server.Position().Timeline < d.leaderEnd.Timeline {
+		return true
+	}
+	end := max(d.leaderEnd.LSN, postgres.LSN(d.keys.Status.Optime))
+	return int64(end)-int64(d.sharedWithLeader(n)) > d.set.MaximumLagOnFailover
+}
+
+// sharedWithLeader is how far the WAL of n is that of the last primary, at least.
+func (d duty) sharedWithLeader(n *node) postgres.LSN {
+	log := n.server.Log()
+	i := min(len(log), len(d.leaderLog)) - 1
+	if i < 0 || log[i] == d.leaderLog[i] {
+		return n.server.Position().LSN
+	}
+	for ; i >= 0; i-- {
+		if log[i] == d.leaderLog[i] && log[i].Row > 0 {
+			return d.rows[log[i].Row-1].end.LSN
 		}
 	}
-	return int64(max(uint64(d.leaderEnd.LSN), d.keys.Status.Optime))-int64(shared.LSN) > d.set.MaximumLagOnFailover
+	return 0
 }
 
 // whyNoStandby judges a primary, or one to be, that needs a standby for its commits.

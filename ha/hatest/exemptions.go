@@ -51,7 +51,8 @@ var exemptLoneLeader = newExemption("consumer-of-lone-leader", "safety 16",
 	"a cut-off leader knew no other member when it started as a standby")
 
 // The archive lacks WAL.
-var exemptUnarchived = newExemption("archive-hole-by-reinit", "C16", "an operator has asked to discard the data")
+var exemptUnarchived = newExemption("archive-hole", "C16",
+	"an operator has asked for a reinit, or a standby leader cannot reach its source")
 
 // No commit is acknowledged while faults last. A finding must say so.
 var (

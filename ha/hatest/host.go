@@ -73,10 +73,12 @@ func (c taskCaller) Guard(pid int) bool {
 	return c.a.n.w.opts.NoFence || c.a.n.isPatroni || c.a.fence.guard.attach(pid)
 }
 
-// DiscardsOnRequest reports whether a wipe may take WAL with it that is not archived.
-func (c taskCaller) DiscardsOnRequest() bool {
-	t := c.a.machine.View().Task
-	return t != nil && t.Why == ha.WhyReinitialize && c.a.n.w.exempt(exemptUnarchived)
+// MayLeaveUnarchived reports whether the task may lose WAL that is not archived (C16).
+func (c taskCaller) MayLeaveUnarchived() bool {
+	v := c.a.machine.View()
+	isReinit := v.Task != nil && v.Task.Why == ha.WhyReinitialize
+	lacksSource := v.Settings.StandbyCluster && v.Rejoin.Lineage == nil && v.Rejoin.Problem != ""
+	return (isReinit || lacksSource) && c.a.n.w.exempt(exemptUnarchived)
 }
 
 func (c taskCaller) Reached(p postgres.Phase) {

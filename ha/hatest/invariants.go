@@ -53,11 +53,10 @@ func (w *World) noteWritable(n *node) {
 		n.checkedPID = s.PID()
 		w.checkLostRows(n)
 	}
-	at := s.Position()
-	if at.Timeline != w.leaderEnd.Timeline {
-		w.leaderHistory = s.History()
+	if n.hasRivalPrimary && (w.settings().Paused || !w.reachesStore(n)) {
+		w.rivalsUnmanagedAt = w.clock.Now
 	}
-	w.leaderEnd = at
+	w.leaderEnd, w.leaderLog = s.Position(), s.Log()
 }
 
 // faultAftermath is how long after the last fault its effects may still show.

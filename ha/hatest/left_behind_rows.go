@@ -28,7 +28,7 @@ func (w *World) recordEarlyExit(a *agent, e ha.Event) {
 		return
 	}
 	for _, n := range w.nodes {
-		if n != a.n && n.mayLead() && n.server.Has(log[len(log)-1]) {
+		if n != a.n && n.mayLead() && !n.refusesAgent && n.server.Has(log[len(log)-1]) {
 			return
 		}
 	}

@@ -158,6 +158,9 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 	p, wasPolled := a.polls[n.memberName]
 	isUnlisted := len(c.Failsafe) > 0 && c.Failsafe[n.memberName] == "" ||
 		c.Sync != nil && !syncKeyOf(c.Sync).Lists(n.memberName)
+	isTagged := slices.ContainsFunc(c.Members, func(m dcs.Member) bool { // it may not have published a change
+		return m.Name == n.memberName && m.Data.Tags["nofailover"] == true
+	})
 	isPaused := slices.Contains(w.settings().PausedMembers, n.memberName)
 	switch {
 	case err != nil:
@@ -166,7 +169,7 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 		return exemptNamesake
 	case wasPolled && (p.isOpen || !p.answer.Reachable):
 		return exemptUnreachable
-	case !hasMemberKey(&c, n) || isUnlisted || isPaused || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "" ||
+	case !hasMemberKey(&c, n) || isUnlisted || isTagged || isPaused || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "" ||
 		w.clock.Now.Sub(n.taggedUntil) < rowSettleTime:
 		return exemptMayNotLead
 	case wasPolled && (p.answer.Position.LSN == 0 || p.answer.LowerBound):

@@ -37,6 +37,9 @@ func (w *World) mayResume(c dcs.Cluster) bool {
 	if _, err := resume.Check(c, takesChange); err == nil {
 		return true
 	}
-	isCalm := !w.healedAt.IsZero() && w.clock.Now.Sub(w.healedAt) > forceResumeAfter
-	return isCalm && w.exempt(exemptForcedResume)
+	if w.healedAt.IsZero() || w.clock.Now.Sub(w.healedAt) <= forceResumeAfter {
+		return false
+	}
+	w.calmAt = laterOf(w.calmAt, w.clock.Now) // the cluster gets all its time from now
+	return w.exempt(exemptForcedResume)
 }

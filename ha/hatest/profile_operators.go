@@ -165,9 +165,6 @@ func (w *World) mayBothWrite(x, y *node) bool {
 		v := n.agent.machine.View()
 		return v.Lease.State == ha.LeaseHeld && v.Lease.Auth.Holds(n.agent.now())
 	}
-	if w.settings().Paused || !w.reachesStore(x) || !w.reachesStore(y) {
-		w.rivalsUnmanagedAt = w.clock.Now
-	}
 	isRecent := w.clock.Now.Sub(w.rivalsUnmanagedAt) < w.longestTTL
 	return (x.hasRivalPrimary || y.hasRivalPrimary) && !(leads(x) && leads(y)) && isRecent &&
 		w.exempt(exemptSecondPrimary)

@@ -218,21 +218,26 @@ func (w *World) play() {
 		w.takeCopies()
 	}
 	w.runUntil(end)
-	for w.hold.isOn && w.violation == "" && w.needsOperator == "" {
+	for w.hold.isOn && !w.isOver() {
 		w.runUntil(w.clock.Now.Add(time.Second))
 	}
 	w.faultsActive = false
 	w.endFaults()
 	w.loseAllCopies()
-	w.runUntil(w.calmAt.Add(w.opts.Calm))
-	if w.violation == "" && w.needsOperator == "" {
+	for w.clock.Now.Before(w.calmAt.Add(w.opts.Calm)) && !w.isOver() { // a late operator moves it
+		w.runUntil(w.calmAt.Add(w.opts.Calm))
+	}
+	if !w.isOver() {
 		w.checkEnd()
 	}
 }
 
+// isOver reports whether the history has ended before its time.
+func (w *World) isOver() bool { return w.violation != "" || w.needsOperator != "" }
+
 // runUntil lets events happen up to a time, or to the first violation.
 func (w *World) runUntil(end time.Time) {
-	for w.violation == "" && w.needsOperator == "" && w.clock.Step(end) {
+	for !w.isOver() && w.clock.Step(end) {
 		w.checkInvariants()
 	}
 }

@@ -80,7 +80,7 @@ type leadership struct {
 	lastAcquireAt time.Time
 	// The WAL of the last primary, as far as it reached.
 	leaderEnd     postgres.Position
-	leaderHistory postgres.History
+	leaderLog     []pgmodel.Record
 	unpublishedAt time.Time // when a primary last wrote whose position could not be published
 	// The largest that any configuration of the history has had.
 	longestTTL, longestLoopWait time.Duration

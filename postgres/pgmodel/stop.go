@@ -187,8 +187,10 @@ func (j *Job) archive() {
 
 // checkArchiveAttempted checks that the caller has tried to archive a primary's remaining WAL
 // before an action that may lose it.
-func (s *Server) checkArchiveAttempted(lost bool, how string) {
-	if lost && s.unarchived > 0 && !s.archiveAttempted {
+func (j *Job) checkArchiveAttempted(lost bool, how string) {
+	s := j.s
+	c, canExcuse := j.caller.(interface{ MayLeaveUnarchived() bool })
+	if lost && s.unarchived > 0 && !s.archiveAttempted && !(canExcuse && c.MayLeaveUnarchived()) {
 		s.set.Broken("%s is %s, and nobody has tried to archive what it had left", s.host.Name(), how)
 	}
 	if lost {

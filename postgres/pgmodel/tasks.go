@@ -155,10 +155,7 @@ func (j *Job) bootstrap() {
 // wipe leaves an unfinished data directory until it ends, as a clone does. A rename is atomic.
 func (j *Job) wipe() {
 	s := j.s
-	if c, ok := j.caller.(interface{ DiscardsOnRequest() bool }); ok && s.unarchived > 0 && c.DiscardsOnRequest() {
-		s.unarchived = 0
-	}
-	s.checkArchiveAttempted(!j.task.Rename, "wiped")
+	j.checkArchiveAttempted(!j.task.Rename, "wiped")
 	if !j.task.Rename && s.dir == postgres.DataDirReady {
 		s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskWipe
 	}
@@ -195,7 +192,7 @@ func (j *Job) start() {
 		return
 	}
 	s.Sweep()
-	s.checkArchiveAttempted(j.task.Upstream != nil, "started as a standby")
+	j.checkArchiveAttempted(j.task.Upstream != nil, "started as a standby")
 	s.isHeld = j.task.Closed || j.task.Synchronous && s.sync.written == ""
 	err := s.start(j.task.AsPrimary, j.task.Upstream, j.task.Newest)
 	pid := s.pid
@@ -318,7 +315,7 @@ func (j *Job) follow() {
 			j.fail(errors.New("the server is not a running standby"))
 			return
 		}
-		j.s.checkArchiveAttempted(j.task.Upstream != nil, "given an upstream")
+		j.checkArchiveAttempted(j.task.Upstream != nil, "given an upstream")
 		j.s.repoint(j.task.Upstream)
 		j.s.isHeld = false
 		j.done(postgres.Outcome{})
@@ -365,7 +362,7 @@ func (j *Job) rewind() {
 			j.fail(errors.New("pg_rewind cannot connect to a primary"))
 			return
 		}
-		s.checkArchiveAttempted(true, "rewound")
+		j.checkArchiveAttempted(true, "rewound")
 		s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskRewind
 		j.copyForRewind(up.walEnd())
 	})

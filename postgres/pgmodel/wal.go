@@ -107,9 +107,6 @@ func (s *Server) Position() postgres.Position {
 	return postgres.Position{Timeline: s.tl, LSN: s.walEnd()}
 }
 
-// History lists the timeline switches that lead to the end of the WAL.
-func (s *Server) History() postgres.History { return s.history }
-
 // Checkpoint is where the latest checkpoint begins, as pg_control says.
 func (s *Server) Checkpoint() postgres.LSN { return s.checkpoint }
 
