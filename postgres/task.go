@@ -60,8 +60,8 @@ const (
 	TaskSkipArchive TaskKind = "skip-archive"
 	// TaskMark puts the mark Replaced on the data directory, or removes the mark if that is nil.
 	TaskMark TaskKind = "mark"
-	// TaskCheckName checks whether Upstream, the primary of another cluster, has a member with one of
-	// the names in Receivers. If so, each observation reports NameTaken from then on.
+	// TaskCheckName checks whether Upstream, the primary of another cluster, has a member with one
+	// of the names in Receivers. If so, each observation reports NameTaken from then on.
 	TaskCheckName TaskKind = "check name"
 )
 

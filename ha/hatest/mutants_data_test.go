@@ -11,14 +11,14 @@ import (
 // dataMutants take a member's name for proof of its data.
 var dataMutants = []mutant{
 	{"replaced data get no mark", withChangedObservation(func(o *postgres.Observation) {
-		o.Restored, o.Replaced = false, nil
+		o.Restored, o.Replaced, o.Stored = false, nil, postgres.Position{}
 	})},
 	{"the mark ends at the first start", withChangedObservation(func(o *postgres.Observation) {
 		if o.Postmaster != nil {
 			o.Replaced = nil
 		}
 	})},
-	{"the WAL of a stopped server is not compared with the store", withChangedObservation(func(o *postgres.Observation) {
+	{"a disk snapshot is not compared with the store", withChangedObservation(func(o *postgres.Observation) {
 		o.Stored = postgres.Position{}
 	})},
 	{"replaced data keep the leader key", withoutRules(lasting, "start.replaced")},

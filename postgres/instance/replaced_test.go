@@ -19,7 +19,9 @@ func TestStoredWALOfACrashedServer(t *testing.T) {
 		cfg.InitDB = append(cfg.InitDB, "--wal-segsize=1")
 		cfg.Settings.Parameters["wal_keep_size"], cfg.Settings.Parameters["autovacuum"] = "0", "off"
 		a := newPrimary(t, cfg)
-		message := func(size int) { a.sql(fmt.Sprintf("SELECT pg_logical_emit_message(true, 'x', repeat('x', %d))", size)) }
+		message := func(size int) {
+			a.sql(fmt.Sprintf("SELECT pg_logical_emit_message(true, 'x', repeat('x', %d))", size))
+		}
 		for name, write := range map[string]func(){
 			"a few records": func() { message(10) },
 			"asynchronous commits": func() {
@@ -35,7 +37,7 @@ func TestStoredWALOfACrashedServer(t *testing.T) {
 			end, err := a.data.WALEnd(t.Context(), postgres.Position{Timeline: 1, LSN: flushed.LSN})
 			pageEnd := end - end%postgres.WALPageSize + postgres.WALPageSize // if the next record has begun
 			if err != nil || o.Stored.Timeline != 1 || o.Stored.LSN != end && o.Stored.LSN != pageEnd {
-				t.Errorf("%s: flushed %s, the records end at %s (%v), and stored is %s", name, flushed, end, err, o.Stored)
+				t.Errorf("%s: flushed %s, records up to %s (%v), stored %s", name, flushed, end, err, o.Stored)
 			}
 			a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 		}

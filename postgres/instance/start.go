@@ -161,8 +161,8 @@ func (i *Instance) prepareAsPrimary() error {
 	return i.data.Remove("standby.signal", "recovery.signal")
 }
 
-// prepareAsStandby writes the files of a standby, with or without an upstream. The signal file comes
-// first: if the agent is killed after that, the server must not come up writable by itself.
+// prepareAsStandby writes the files of a standby, with or without an upstream. The signal file
+// comes first: if the agent is killed after that, the server must not come up writable by itself.
 func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, control *postgres.Control) error {
 	u := t.Upstream
 	if u == nil {

@@ -123,7 +123,8 @@ func (s *Server) checkReached(end postgres.LSN) error {
 // historiesBeyond lists the timelines that begin after end, and were not reached.
 func (s *Server) historiesBeyond(end postgres.LSN) (beyond []postgres.Timeline) {
 	for t, h := range s.historyFiles {
-		if _, passed := s.history.SwitchPoint(t); end != 0 && len(h) > 0 && h[len(h)-1].LSN > end && t != s.tl && !passed {
+		_, passed := s.history.SwitchPoint(t)
+		if end != 0 && len(h) > 0 && h[len(h)-1].LSN > end && t != s.tl && !passed {
 			beyond = append(beyond, t)
 		}
 	}

@@ -108,7 +108,7 @@ func isMarkCurrent(v *state.View) bool {
 }
 
 // IsBookkeeping reports whether a decision only checks our name in the source cluster, or keeps the
-// mark on the data directory up to date, as after every clone. That the data need a mark is a change.
+// mark on the data directory up to date, as after every clone. The first mark is a change.
 func IsBookkeeping(v *state.View, rule state.RuleID, do []state.Action) bool {
 	switch rule {
 	case "task.running":

@@ -33,7 +33,7 @@ func foldData(now time.Time, v *View) {
 	}
 	until := leaderPosition(v)
 	if why == "" && o.Replaced != nil && !v.IsPrimary() {
-		// Only here does the mark's own end count. Data that were just replaced may bring an old one.
+		// Only here does the mark's end count. Data that were just replaced may bring an old one.
 		if until = cmp.Or(o.Replaced.Until, until); !hasReached(v, until) {
 			why = "the data directory was copied, restored or rolled back"
 		}

@@ -59,6 +59,9 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 			v.Peers = map[string]PeerView{"b": {Answer: PeerAnswer{SystemID: id, Position: p}}}
 		}
 	}
+	stored := func(p postgres.Position) step { return func(v *View) { v.Local.Obs.Stored = p } }
+	noKey := func(v *View) { v.Store.Cluster.Members = nil }
+	crashes := func(v *View) { v.Local = crashedPrimary().Local }
 	history := func(v *View) { v.Store.Cluster.History = dcs.History{{Timeline: 2, LSN: 101}} }
 	standby := func(v *View) { v.Local.Obs.Standby = true }
 	runs := func(v *View) { run(v, at(2, 100), false) }
@@ -72,17 +75,17 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 		"an earlier timeline":           {[]step{status("a", at(3, 50))}, true},
 		"/status of an earlier leader":  {[]step{status("b", at(1, 200))}, false},
 		"/status of an earlier release": {[]step{status("", at(0, 200))}, false},
-		"the end of the WAL is unknown": {[]step{ahead, func(v *View) { v.Local.Obs.Stored = at(0, 0) }}, false},
-		"the right disk is back":        {[]step{ahead, judged, func(v *View) { v.Local.Obs.Stored = at(2, 101) }}, false},
+		"the end of the WAL is unknown": {[]step{ahead, stored(at(0, 0))}, false},
+		"the right disk is back":        {[]step{ahead, judged, stored(at(2, 101))}, false},
 		"a standby cluster":             {[]step{ahead, func(v *View) { v.Settings.StandbyCluster = true }}, false},
 		"a backup":                      {[]step{func(v *View) { v.Local.Obs.Restored = true }}, true},
 
 		"less than our member key shows": {[]step{standby, ownKey}, true},
-		"that key is replaced since":     {[]step{ownKey, judged, func(v *View) { v.Store.Cluster.Members = nil }}, true},
+		"that key is replaced since":     {[]step{ownKey, judged, noKey}, true},
 		"that key predates an upgrade": {
 			[]step{ownKey, func(v *View) { v.Store.Cluster.Upgrade = &dcs.Upgrade{Version: 6} }}, false},
 		"less than this agent has seen": {
-			[]step{func(v *View) { run(v, at(2, 101), true) }, judged, func(v *View) { v.Local = crashedPrimary().Local }},
+			[]step{func(v *View) { run(v, at(2, 101), true) }, judged, crashes},
 			true},
 
 		"the next leader got more of our timeline": {[]step{history}, true},

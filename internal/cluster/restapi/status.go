@@ -61,7 +61,7 @@ type Status struct {
 	TanistProgress string             `json:"tanist_progress,omitempty"` // the progress of that task
 	TanistWAL      WALState           `json:"tanist_wal,omitempty"`      // what XLog proves
 	TanistTimeline uint32             `json:"tanist_timeline,omitempty"` // the timeline, if Timeline is omitted
-	TanistReplaced bool               `json:"tanist_replaced,omitempty"` // XLog is omitted: the data were replaced
+	TanistReplaced bool               `json:"tanist_replaced,omitempty"` // no XLog: the data were replaced
 
 	// TanistLeaving and TanistNoStore say that the agent would not take the leader key: it is
 	// shutting down, or its last request did not reach the store.
