@@ -251,16 +251,16 @@ func otherPrimary(v *state.View) *dcs.Member {
 // not count, however long it is.
 func lagBehindLastLeader(v *state.View) int64 {
 	self, _ := state.LocalPosition(&v.Local)
-	c, shared := &v.Store.Cluster, uint64(self.LSN)
-	for _, h := range c.History {
-		if self.Timeline != 0 && h.Timeline >= uint32(self.Timeline) {
-			shared = min(shared, h.LSN)
+	c, ours, shared := &v.Store.Cluster, uint32(self.Timeline), uint64(self.LSN)
+	n := len(c.History)
+	if n > 0 && ours != 0 && (ours <= c.History[n-1].Timeline || ours < c.Status.Timeline) {
+		// A timeline that a failover has abandoned has no line. It shares nothing with the leader's
+		// after the last switch from an older one.
+		next := slices.IndexFunc(c.History, func(h dcs.HistoryLine) bool { return h.Timeline > ours })
+		if next < 0 {
+			next = n
 		}
-	}
-	// An abandoned timeline has no line of its own. If it is older than the leader's and newer than
-	// that one's parent, the two have nothing in common after the last switch.
-	if n := len(c.History); n > 0 && self.Timeline != 0 && uint32(self.Timeline) < c.Status.Timeline {
-		shared = min(shared, c.History[n-1].LSN)
+		shared = min(shared, c.History[max(next-1, 0)].LSN)
 	}
 	return int64(c.Status.Optime) - int64(shared)
 }
