@@ -186,6 +186,8 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 		return exemptUnproven
 	case d.lags(n):
 		return exemptLagging
+	case d.keys.Sync == nil && n.agent.readLeaderAt.IsZero() && slices.ContainsFunc(d.nodes, d.startsSlowly):
+		return exemptSlowWork // for a new agent, any member may be the last leader
 	}
 	return d.whyNoStandby(n)
 }
@@ -195,6 +197,10 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 func (n *node) missedLeadersOfNewStore() bool {
 	a, lost := n.agent, n.w.storeLostAt
 	return !a.firstReadAt.IsZero() && a.firstReadAt.Before(lost) && a.readLeaderAt.Before(lost)
+}
+
+func (d duty) startsSlowly(n *node) bool {
+	return n.server.PID() != 0 && n.server.Starting() && d.clock.Now.Before(n.slowWorkUntil())
 }
 
 // isMissing reports whether a member cannot register in the store.

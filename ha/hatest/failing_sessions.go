@@ -16,7 +16,11 @@ func (w *World) checkStopForSessions(a *agent, action ha.Action) {
 	isKnown := func(n *node) bool {
 		return w.clock.Now.Sub(laterOf(n.lastFaultAt, n.pausedUntil)) > w.longestLoopWait+w.settings().RetryTimeout
 	}
-	switch successor := w.node(stop.Successor); {
+	successor := w.node(stop.Successor)
+	if successor != nil && w.opts.Profile == Namesakes && successor.memberName == w.nodes[0].memberName {
+		successor = nil // the name does not say which of the two has answered
+	}
+	switch {
 	case !a.n.server.Faults.RefusesSessions && isKnown(a.n):
 		w.violate("%s hands over for failing sessions, and admits them", a.n.name)
 	case successor != nil && successor.server.Faults.RefusesSessions && isKnown(successor):

@@ -185,7 +185,8 @@ func (n *node) expectsWrites() bool {
 		return false
 	}
 	s := &n.agent.machine.View().Settings
-	knowsCluster := !n.agent.firstReadAt.IsZero() || n.server.Observe().DataDir == postgres.DataDirReady
+	o := n.server.Observe()
+	knowsCluster := !n.agent.readLeaderAt.IsZero() || o.DataDir == postgres.DataDirReady && !o.Closed
 	return n.w.reachesStore(n) || knowsCluster && !s.Paused && !s.StandbyCluster
 }
 
