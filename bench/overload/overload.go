@@ -6,16 +6,16 @@
 //	make bench-overload
 //	go run ./bench overload [-runs 30] [-only unit,no-priority] [-control DIR] [-capability]
 //
-// The guard is armed once, and no agent helps it. All backends commit without a pause, beside 27 to
-// 63 busy loops. Each run prints its margin: the time from the last acknowledgement to the end of
-// the authority. There are three series:
+// The guard is armed once, and no agent helps it. All backends keep committing, beside 27 to 63
+// busy loops. Each run prints two bounds of its margin, which is the time from the last
+// acknowledgement to the end of the authority. There are three series:
 //
 //	unit         this checkout's guard, with the limits of systemd/tanist.service
 //	no-priority  the same without real-time priority
 //	control      the guard and the budget of release 0.3.0, which has no priority
 //
 // It needs root to set the limits, and runs each series as the user postgres. The exit code is 1 if
-// a run of the first series is late, or if the control is never late: the load then proves nothing.
+// a run of the first series may be late, or if the control never is: the load then proves nothing.
 package overload
 
 import (

@@ -51,12 +51,15 @@ func (s *series) run(ctx context.Context, out io.Writer) error {
 	late, certainlyLate := 0, 0
 	for i := range s.Runs {
 		loops := fewestLoops + (mostLoops-fewestLoops)*i/max(s.Runs-1, 1)
-		r, err := s.runOnce(ctx, dir, loops)
+		work := []workload{waiting, waiting, computing}[i%3]
+		r, err := s.runOnce(ctx, dir, work, loops)
 		if err != nil {
 			return fmt.Errorf("run %d: %w", i+1, err)
 		}
-		fmt.Fprintf(out, "run %2d: margin %5d to %5d ms; %5d commits; %d busy loops, %d runnable, load average %.0f\n",
-			i+1, r.least.Milliseconds(), r.most.Milliseconds(), r.commits, loops, r.load.runnable, r.load.average)
+		fmt.Fprintf(out,
+			"run %2d: margin %5d to %5d ms; %5d commits; %9s, %d busy loops, %3d runnable, load average %.0f\n",
+			i+1, r.least.Milliseconds(), r.most.Milliseconds(), r.commits,
+			work.name, loops, r.load.runnable, r.load.average)
 		if margins = append(margins, r.least); r.least < 0 {
 			late++
 		}
@@ -65,16 +68,17 @@ func (s *series) run(ctx context.Context, out io.Writer) error {
 		}
 	}
 	slices.Sort(margins)
-	fmt.Fprintf(out, "%s: late in %d of %d runs, certainly in %d; margin at least %d ms, median %d ms\n",
-		s.Name, late, s.Runs, certainlyLate, margins[0].Milliseconds(), margins[len(margins)/2].Milliseconds())
-	if late > 0 {
+	fmt.Fprintf(out, "%s: of %d runs, %d were late, and %d more may have been; margin at least %d ms, median %d ms\n",
+		s.Name, s.Runs, certainlyLate, late-certainlyLate,
+		margins[0].Milliseconds(), margins[len(margins)/2].Milliseconds())
+	if certainlyLate > 0 || late > 0 && s.Name != "control" { // a doubt never helps to pass
 		return cli.WithCode(exitLate, nil)
 	}
 	return nil
 }
 
 // runOnce starts the server, and lets the guard end it.
-func (s *series) runOnce(ctx context.Context, dir string, loops int) (r result, err error) {
+func (s *series) runOnce(ctx context.Context, dir string, work workload, loops int) (r result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	server, err := startServer(ctx, s.PGBin, dir, s.Backends)
@@ -98,7 +102,7 @@ func (s *series) runOnce(ctx context.Context, dir string, loops int) (r result, 
 	order := ha.FenceOrder{
 		Postmaster: &server.postmaster, At: now, Fast: now.Add(s.Fast), Quit: now.Add(s.Quit), Kill: now.Add(s.Kill),
 	}
-	if err := errors.Join(g.Arm(ctx, order), server.sendWork(begin.Add(s.Fast-loadLead))); err != nil {
+	if err := errors.Join(g.Arm(ctx, order), server.sendWork(work, begin.Add(s.Fast-loadLead))); err != nil {
 		return r, err
 	}
 	endLoops, err := startLoops(loops)

@@ -32,12 +32,22 @@ import (
 // all its statements beforehand, and reads the answers when the server has ended. The kernel says
 // when the last one arrived.
 
-// schema has the statement: it computes for about a millisecond, writes a row, and returns the
-// time in microseconds. One line is one statement in single-user mode.
+// schema has the function that waits, computes, writes a row, and returns the time in microseconds.
+// One line is one statement in single-user mode.
 const schema = "CREATE TABLE rows (n bigint)\n" +
-	"CREATE FUNCTION work() RETURNS bigint LANGUAGE sql AS " +
-	"'INSERT INTO rows SELECT sum(n) FROM generate_series(1, 5000) n; " +
+	"CREATE FUNCTION work(seconds float8, steps int) RETURNS bigint LANGUAGE sql AS " +
+	"'SELECT pg_sleep(seconds * random()); INSERT INTO rows SELECT sum(n) FROM generate_series(1, steps) n; " +
 	"SELECT (extract(epoch FROM clock_timestamp()) * 1e6)::bigint'\n"
+
+// workload is what the backends do between their commits.
+type workload struct{ name, statement string }
+
+var (
+	// A signal wakes a backend that waits, which then takes the CPU from the sender.
+	waiting = workload{"waiting", "SELECT work(1, 1)"}
+	// Backends that compute make each other process wait for its turn.
+	computing = workload{"computing", "SELECT work(0, 5000)"}
+)
 
 // statementsPerClient are more than a backend gets done, and fit into the buffers of its socket.
 const statementsPerClient = 1000
@@ -100,7 +110,7 @@ func (s *server) connect(ctx context.Context, port int) error {
 	if err != nil {
 		return err
 	}
-	if _, err := conn.Exec(ctx, "SELECT work()").ReadAll(); err != nil {
+	if _, err := conn.Exec(ctx, "SELECT work(0, 1)").ReadAll(); err != nil {
 		return errors.Join(err, conn.Close(ctx))
 	}
 	taken, err := conn.Hijack()
@@ -118,11 +128,11 @@ func (s *server) connect(ctx context.Context, port int) error {
 	}), err)
 }
 
-// sendWork makes all backends commit without a pause from a time on.
-func (s *server) sendWork(from time.Time) error {
-	wait := pgproto3.Query{String: "DO $$BEGIN PERFORM pg_sleep_until('" + from.Format(time.RFC3339Nano) + "'); END$$"}
-	first, waitErr := wait.Encode(nil)
-	work, err := (&pgproto3.Query{String: "SELECT work()"}).Encode(nil)
+// sendWork makes all backends commit again and again from a time on.
+func (s *server) sendWork(w workload, from time.Time) error {
+	wait := "DO $$BEGIN PERFORM pg_sleep_until('" + from.Format(time.RFC3339Nano) + "'); END$$"
+	first, waitErr := (&pgproto3.Query{String: wait}).Encode(nil)
+	work, err := (&pgproto3.Query{String: w.statement}).Encode(nil)
 	all := append(first, bytes.Repeat(work, statementsPerClient)...)
 	for _, client := range s.clients {
 		if err == nil {
@@ -135,8 +145,8 @@ func (s *server) sendWork(from time.Time) error {
 // acknowledgements say how many commits were acknowledged, and when the last one was.
 type acknowledgements struct {
 	count int
-	// notBefore is the server's time before the last commit. notAfter is when the last byte arrived,
-	// which may be that of the error with which a backend ends.
+	// notBefore is the server's time before the last commit. notAfter is when the last byte
+	// arrived, which may be that of the error with which a backend ends.
 	notBefore, notAfter time.Time
 }
 

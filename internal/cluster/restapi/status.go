@@ -72,8 +72,8 @@ type Status struct {
 	TanistCloneFailures int    `json:"tanist_clone_failures,omitempty"` // how many clones have failed in a row
 	TanistCloneProblem  string `json:"tanist_clone_problem,omitempty"`  // why the last clone failed
 
-	// TanistLoginAge is how many seconds before the observation the agent last opened a new session.
-	// It is omitted if that is unknown, or if a later attempt has failed.
+	// TanistLoginAge is how many seconds before the observation the agent last opened a new
+	// session. It is omitted if that is unknown, or if a later attempt has failed.
 	TanistLoginAge float64 `json:"tanist_login_age,omitempty"`
 
 	// TanistFindings are what an operator should know about this member, the most urgent first.

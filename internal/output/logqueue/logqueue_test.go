@@ -70,8 +70,10 @@ func TestBlockedLog(t *testing.T) {
 		if took := time.Since(began); took != writeTimeout {
 			t.Errorf("the calls took %v", took)
 		}
-		if Flush(log) || Flush(log) || time.Since(began) != writeTimeout+flushTimeout {
-			t.Errorf("two flushes took until %v", time.Since(began))
+		for range 2 { // only the first one waits
+			if Flush(log) || time.Since(began) != writeTimeout+flushTimeout {
+				t.Errorf("a flush took until %v", time.Since(began))
+			}
 		}
 		if behind, dropped := Backlog(log); behind != flushTimeout || dropped != 7 {
 			t.Errorf("behind for %v, with %d dropped lines", behind, dropped)
