@@ -51,6 +51,7 @@ func (s *setup) undeserved(d doctor.Diagnosis) error {
 func (s *setup) allowBaseDiagnoses() {
 	s.allowDiagnosis(finding.WatchdogMissing) // a test must not reset the machine
 	s.allowDiagnosis(finding.DiskLow)         // the disk is the machine's
+	s.allowDiagnosis(finding.GuardMayBeLate)  // so are the limits
 	if !s.has("tls") && !s.has("tls-common-name") {
 		s.allowDiagnosis(finding.APIOpen) // only these traits protect the REST API
 	}
