@@ -44,7 +44,9 @@ func (c *cluster) awaitSound() {
 	c.t.Helper()
 	eventually(c.t, "doctor to find nothing", func() (bool, string) {
 		d, code, out := c.diagnose()
-		other := func(f finding.Finding) bool { return f.Kind != finding.WatchdogMissing }
+		other := func(f finding.Finding) bool { // these two depend on the machine
+			return f.Kind != finding.WatchdogMissing && f.Kind != finding.GuardMayBeLate
+		}
 		return code == 0 && !slices.ContainsFunc(d.Findings, other), out
 	})
 }
