@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 
@@ -90,4 +91,22 @@ func TestResumeNeedsLeadersAgent(t *testing.T) {
 	c.must(leader.Start())
 	c.awaitHealthCheck(leader, "/primary", http.StatusOK)
 	c.ctl("resume", "--wait")
+}
+
+// TestGuardIsArmedWhenResumeReturns kills the leader's agent right after its response.
+func TestGuardIsArmedWhenResumeReturns(t *testing.T) {
+	tier.NeedAll(t)
+	c := startCluster(t, testcluster.Options{Nodes: 1})
+	leader := c.awaitHealthy()
+	c.ctl("pause", "--wait")
+	c.awaitLogLine(leader, "PAUSE: no action")
+	code, reply, err := leader.REST(t.Context(), http.MethodPatch, "/config", map[string]any{"pause": nil})
+	if code != http.StatusOK {
+		t.Fatal(code, reply, err)
+	}
+	c.mustDo(leader.KillAgent)
+	eventually(t, "the guard stops the server", func() (bool, string) {
+		pid, runs := leader.Postmaster()
+		return !runs, fmt.Sprint("postmaster ", pid)
+	})
 }

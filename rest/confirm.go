@@ -20,11 +20,12 @@ func (h *Handler) refresh(r *http.Request) error {
 // node cannot read the store in time, it sends an error response and returns false.
 func (h *Handler) awaitInEffect(w http.ResponseWriter, r *http.Request) bool {
 	err := h.refresh(r)
-	if err == nil || errors.Is(err, ha.ErrStopped) { // a node that has stopped decides nothing
+	// A node that has stopped decides nothing. In maintenance mode it has left its server unguarded.
+	if err == nil || errors.Is(err, ha.ErrStopped) && !h.status().Settings.Paused {
 		return true
 	}
 	writeErrorPage(w, http.StatusServiceUnavailable,
-		"the change is in the store, but this member has not read it yet ("+err.Error()+"): repeat the request")
+		"the change is in the store, but not yet in effect on this member ("+err.Error()+"): repeat the request")
 	return false
 }
 

@@ -57,3 +57,17 @@ func TestConfigIsShownInEffect(t *testing.T) {
 		t.Errorf("%s after %d reads", w.Body, reads)
 	}
 }
+
+// An agent that has ended in maintenance mode guards nothing when that mode ends.
+func TestStoppedNodeConfirmsNoResume(t *testing.T) {
+	for paused, code := range map[bool]int{false: http.StatusOK, true: http.StatusServiceUnavailable} {
+		st := primary()
+		st.Settings.Paused = paused
+		node := resttest.NewNode(now, st)
+		node.OnSubmit = func(context.Context, ha.Command) (ha.Answer, error) { return ha.Answer{}, ha.ErrStopped }
+		h := newHandler(t, testConfig(node, resttest.NewStore(st.Cluster)))
+		if w := send(h, "PATCH", "/config", `{"pause":null}`); w.Code != code {
+			t.Errorf("paused %v: %d %s", paused, w.Code, w.Body)
+		}
+	}
+}

@@ -92,7 +92,7 @@ func (a *app) pause(ctx context.Context, args []string, lasts time.Duration, wai
 		done += " until " + isoTime(until)
 	}
 	change := pauseChange{action: "pause", paused: true, done: done}
-	return a.changePause(ctx, scope, c, wait, change, func() error { return op.Pause(ctx, until) })
+	return a.reportPauseChange(ctx, scope, c, wait, change, op.Pause(ctx, until))
 }
 
 func (a *app) resume(ctx context.Context, args []string, wait, force bool) error {
@@ -103,13 +103,24 @@ func (a *app) resume(ctx context.Context, args []string, wait, force bool) error
 	if !overview.ModeOf(c.Config).Paused {
 		return refuse("Cluster is not paused")
 	}
-	if !force {
-		if op, err = a.lastLeadersOperator(ctx, c); err != nil {
-			return err
+	change := pauseChange{action: "resume", paused: false, done: "resumed"}
+	if force {
+		return a.reportPauseChange(ctx, scope, c, wait, change, op.Resume(ctx))
+	}
+	if op, err = a.lastLeadersOperator(ctx, c); err != nil {
+		return err
+	}
+	if err = op.Resume(ctx); err != nil {
+		// The agent may have ended after its write, and before it has guarded its server.
+		if now, loadErr := a.load(ctx, scope); loadErr == nil && !overview.ModeOf(now.Config).Paused {
+			return &hintedError{
+				refuse("maintenance mode has ended, but %s has not confirmed that it guards its server: %v",
+					resume.LastLeader(c), err),
+				"unless its agent runs, stop that server or pause again at once: another member may take its place",
+			}
 		}
 	}
-	change := pauseChange{action: "resume", paused: false, done: "resumed"}
-	return a.changePause(ctx, scope, c, wait, change, func() error { return op.Resume(ctx) })
+	return a.reportPauseChange(ctx, scope, c, wait, change, err)
 }
 
 // lastLeadersOperator returns an Operator for the last leader alone, if the pause may end.
@@ -118,7 +129,10 @@ func (a *app) lastLeadersOperator(ctx context.Context, c dcs.Cluster) (*restclie
 	if err != nil {
 		return nil, err
 	}
-	last, err := resume.Check(c, func(m dcs.Member) bool { return client.Poll(ctx, []dcs.Member{m})[0].Reachable })
+	last, err := resume.Check(c, func(m dcs.Member) bool {
+		answer := client.Poll(ctx, []dcs.Member{m})[0]
+		return answer.Reachable && !answer.Leaving
+	})
 	if err != nil {
 		return nil, &hintedError{
 			err,
@@ -146,10 +160,11 @@ type pauseChange struct {
 	done   string
 }
 
-func (a *app) changePause(
-	ctx context.Context, scope string, c dcs.Cluster, wait bool, change pauseChange, send func() error,
+// reportPauseChange prints the outcome of a request that has ended with err.
+func (a *app) reportPauseChange(
+	ctx context.Context, scope string, c dcs.Cluster, wait bool, change pauseChange, err error,
 ) error {
-	switch err := send(); {
+	switch {
 	case err == nil:
 	case ctx.Err() != nil:
 		return errAborted

@@ -36,6 +36,7 @@ var rewrite = flag.Bool("rewrite", false, "update the expected output in the scr
 //	member NAME [FIELD=JSON]...           start a member and write its key
 //	answer NAME METHOD PATH CODE [BODY]   what it answers
 //	then NAME METHOD PATH CODE [BODY]     what it answers after that, once it was asked
+//	writes NAME KEY VALUE                 what it puts into the store when it gets a PATCH
 //	received NAME                         print what it was asked
 //	reply LINE...                         what is typed at the prompts of the next run
 //	tanistctl ARGS...                     run the tool, whatever its exit code
@@ -66,6 +67,7 @@ func TestScripts(t *testing.T) {
 			"member":    in((*scriptEnv).startMember),
 			"answer":    in((*scriptEnv).setResponse),
 			"then":      in((*scriptEnv).appendResponse),
+			"writes":    in((*scriptEnv).setWrite),
 			"received":  in((*scriptEnv).printRequests),
 			"reply":     in((*scriptEnv).setInput),
 			"tanistctl": in((*scriptEnv).run),
@@ -93,6 +95,7 @@ type fakeMember struct {
 	mu        sync.Mutex
 	responses map[string][]fakeResponse // by "METHOD /path"; the last one stays
 	requests  []string
+	onPatch   func()
 }
 
 type fakeResponse struct {
@@ -191,6 +194,9 @@ func (m *fakeMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a = all[0]
 		m.responses[what] = all[min(1, len(all)-1):]
 	}
+	if r.Method == http.MethodPatch && m.onPatch != nil {
+		m.onPatch()
+	}
 	m.mu.Unlock()
 	w.WriteHeader(a.code)
 	fmt.Fprint(w, a.body)
@@ -219,6 +225,13 @@ func (w *scriptEnv) appendResponse(ts *testscript.TestScript, args []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.responses[args[1]+" "+args[2]] = append(m.responses[args[1]+" "+args[2]], a)
+}
+
+func (w *scriptEnv) setWrite(ts *testscript.TestScript, args []string) {
+	m := w.members[args[0]]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.onPatch = func() { w.write(ts, args[1], args[2], false) }
 }
 
 func (w *scriptEnv) printRequests(ts *testscript.TestScript, args []string) {

@@ -412,13 +412,15 @@ func parseBusy(s *situationBuilder, w *wordScanner) {
 // parseShutdown: TIME: the agent was asked to end then.
 func parseShutdown(s *situationBuilder, w *wordScanner) { s.v.Shutdown = w.time() }
 
-// parseCommand: look | await LSN | failsafe NAME | restart [WORDS] | cancel-restart | reinitialize
-// [force] [from-leader], then [at TIME].
+// parseCommand: look | refresh | await LSN | failsafe NAME | restart [WORDS] | cancel-restart |
+// reinitialize [force] [from-leader], then [at TIME].
 func parseCommand(s *situationBuilder, w *wordScanner) {
 	c := ha.PendingCommand{ID: 5, At: s.now}
 	switch x := w.next(); x {
 	case "look":
 		c.Command = ha.Look{}
+	case "refresh":
+		c.Command = ha.Refresh{}
 	case "await":
 		c.Command = ha.Await{LSN: w.lsn()}
 	case "failsafe":

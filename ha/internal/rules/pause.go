@@ -112,6 +112,12 @@ func lastLeaderStopped(now time.Time, v *state.View, since time.Time) bool {
 		confirmsNotWritable(&p.Answer) && !p.AskedAt.Before(since)
 }
 
+// isUnguardedAfterPause reports whether maintenance mode is over, and our server may still write
+// without a fence. Until that ends, the end of the mode is not in effect here (safety 9.4).
+func isUnguardedAfterPause(v *state.View) bool {
+	return !v.Pause.Ended.IsZero() && v.MayWrite() && !v.IsGuarded()
+}
+
 // resumeConfigWrite writes the dynamic configuration without maintenance mode.
 func resumeConfigWrite(v *state.View) state.WriteConfig {
 	c := v.Store.Cluster.Config

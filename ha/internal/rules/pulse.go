@@ -303,7 +303,7 @@ func pulseAnswer(now time.Time, v *state.View) Verdict {
 			}
 			rest = act("a fresh observation is requested", state.Observe{})
 		case state.Refresh:
-			if !v.Store.Sent.Before(c.At) {
+			if !v.Store.Sent.Before(c.At) && !isUnguardedAfterPause(v) {
 				return act("a fresh read of the store was requested", state.Reply{Command: c.ID})
 			}
 		case state.Await:
