@@ -16,8 +16,9 @@ import (
 const sourceStallTimeout = 30 * time.Second
 
 // awaitSourceCaughtUp waits, after a demotion, while the other cluster still receives the WAL of
-// the leader in before. It fails if that cluster stays behind: its promotion would lose rows. One
-// that is a primary from the start gets nothing from here, and this cluster is rewound.
+// the leader in before. It fails unless that cluster is seen to have all of it: its promotion could
+// lose rows. One that is a primary from the start gets nothing from here, and this cluster is
+// rewound.
 func (a *app) awaitSourceCaughtUp(ctx context.Context, before dcs.Cluster) error {
 	client, err := a.restClient()
 	if err != nil {
@@ -25,20 +26,20 @@ func (a *app) awaitSourceCaughtUp(ctx context.Context, before dcs.Cluster) error
 	}
 	at := slices.IndexFunc(before.Members, func(m dcs.Member) bool { return m.Name == leaderOf(before) })
 	if at < 0 {
-		return a.warnOfUncheckedSource("the former leader has no member key")
+		return unknownSourceError("the former leader has no member key")
 	}
 	ticks := time.NewTicker(storePollInterval)
 	defer ticks.Stop()
 	var behind *doctor.SourceFacts // the last answer that showed progress
-	for advanced := time.Now(); ; {
+	for advanced, isFirst := time.Now(), true; ; isFirst = false {
 		f := sourceFacts(doctor.Ask(ctx, getWith(client), before.Members[at:at+1], doctor.Source)[0])
 		switch {
 		case ctx.Err() != nil:
 			return errAborted
-		case behind == nil && f.Problem != "":
-			return a.warnOfUncheckedSource(f.Problem)
-		case f.IsComplete(), behind == nil && f.IsPromoted:
+		case f.IsComplete(), isFirst && f.IsPromoted:
 			return nil
+		case f.IsPromoted && behind == nil:
+			return unknownSourceError("it was promoted before it could be asked")
 		case f.IsPromoted:
 			return refuse("the cluster is demoted, but the other one was promoted while it was still behind: "+
 				"rows between %s and %s may be lost", behind.Reached.LSN, behind.End.LSN)
@@ -49,7 +50,9 @@ func (a *app) awaitSourceCaughtUp(ctx context.Context, before dcs.Cluster) error
 			}
 			behind, advanced = f, time.Now()
 		case time.Since(advanced) >= cmp.Or(a.changeTimeout, sourceStallTimeout):
-			return sourceStallError(behind)
+			return sourceStallError(behind, f)
+		case isFirst && f.Problem != "":
+			fmt.Fprintf(a.out, "%s the other cluster cannot be asked, trying again: %s\n", a.timestamp(), f.Problem)
 		}
 		select {
 		case <-ctx.Done():
@@ -68,21 +71,24 @@ func sourceFacts(r doctor.Reply) *doctor.SourceFacts {
 	return r.Source
 }
 
-// warnOfUncheckedSource does not fail: an address that leads to a primary only has none yet.
-func (a *app) warnOfUncheckedSource(why string) error {
-	fmt.Fprintf(a.err, "Warning: it is unknown whether the other cluster has all WAL: %s\n"+
-		"Hint: before you promote it, compare the positions of both leaders: xlog in GET /patroni\n", why)
-	return nil
+func unknownSourceError(why string) error {
+	return &hintedError{
+		refuse("the cluster is demoted, but it is unknown whether the other one has all WAL: %s", why),
+		"before you promote it, compare the positions of both leaders: xlog in GET /patroni; " +
+			"where it can never be asked, as when its address leads to a primary only, use --no-wait",
+	}
 }
 
-// sourceStallError describes a wait that has ended without success. behind is nil if the demoted
-// server has never told where its WAL ends.
-func sourceStallError(behind *doctor.SourceFacts) error {
-	const hint = "do not promote the other cluster before it has caught up: it would lack rows; " +
-		"if it cannot stream from a standby, run promote-cluster here, let it catch up, and demote again"
+// sourceStallError describes a wait that has ended without success. behind is nil if no answer had
+// both positions.
+func sourceStallError(behind, last *doctor.SourceFacts) error {
 	if behind == nil {
-		return &hintedError{refuse("the cluster is demoted, but its server does not tell where its WAL ends"), hint}
+		return unknownSourceError(cmp.Or(last.Problem, "the demoted server does not tell where its WAL ends"))
 	}
-	return &hintedError{refuse("the cluster is demoted, but the other one receives no more WAL: it has %s, this one %s",
-		behind.Reached, behind.End), hint}
+	return &hintedError{
+		refuse("the cluster is demoted, but the other one receives no more WAL: it has %s, this one %s",
+			behind.Reached, behind.End),
+		"do not promote the other cluster before it has caught up: it would lack rows; " +
+			"if it cannot stream from a standby, run promote-cluster here, let it catch up, and demote again",
+	}
 }

@@ -17,6 +17,7 @@ import (
 type standbySource struct {
 	host, restore, slot string
 	port                int
+	isUnchecked         bool // nobody waits until it has all WAL
 }
 
 func (a *app) demoteClusterCommand() *cobra.Command {
@@ -26,7 +27,8 @@ func (a *app) demoteClusterCommand() *cobra.Command {
 		Use:   "demote-cluster [OPTIONS] [CLUSTER]",
 		Short: "Make a cluster a copy of another one's primary",
 		Long: "The cluster stops accepting writes. Rows that the remote primary lacks are rewound.\n" +
-			"If the remote server is still a standby, the command waits until it has all WAL.",
+			"If the remote server is still a standby, the command waits until it has all WAL, and fails if it\n" +
+			"cannot tell.",
 		Example:           `  tanistctl demote-cluster --host 10.2.0.10 --primary-slot-name seoul`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
@@ -42,6 +44,7 @@ func (a *app) demoteClusterCommand() *cobra.Command {
 	f.IntVar(&from.port, "port", 0, "port of the remote primary")
 	f.StringVar(&from.restore, "restore-command", "", "command that fetches its WAL from an archive")
 	f.StringVar(&from.slot, "primary-slot-name", "", "replication slot on the remote primary")
+	f.BoolVar(&from.isUnchecked, "no-wait", false, "do not check that the other cluster gets all WAL")
 	f.BoolVar(&force, "force", false, "do not ask for confirmation")
 	return cmd
 }
@@ -115,7 +118,7 @@ func (a *app) changeClusterRole(ctx context.Context, args []string, from *standb
 		return err
 	}
 	switch {
-	case from == nil:
+	case from == nil || from.isUnchecked:
 	case from.host == "":
 		err = a.awaitFinalWALArchived(ctx, scope, c)
 	default:
