@@ -14,13 +14,13 @@ import (
 // another cluster's agent answers, and a command is not sent to it. Both clients share their
 // options.
 func (c *Client) ForCluster(scope string) *Client {
-	return &Client{state: c.state, to: identity.Agent{Scope: scope, Name: c.to.Name}}
+	return &Client{shared: c.state(), to: identity.Agent{Scope: scope, Name: c.to.Name}}
 }
 
 // ForMember is like [Client.ForCluster], for one member. The methods of [ha.Peers] do not need it:
 // they know whom they ask.
 func (c *Client) ForMember(name string) *Client {
-	return &Client{state: c.state, to: identity.Agent{Scope: c.to.Scope, Name: name}}
+	return &Client{shared: c.state(), to: identity.Agent{Scope: c.to.Scope, Name: name}}
 }
 
 // sendToAddressee sends a request if the agent that c is for answers at apiURL. The check is the

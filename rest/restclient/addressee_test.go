@@ -85,3 +85,14 @@ func TestClusterCommandSkipsStranger(t *testing.T) {
 		t.Errorf("the member received %v over %v", commands, connections)
 	}
 }
+
+func TestZeroClientTakesOptions(t *testing.T) {
+	var client Client
+	forCluster := client.ForCluster("shop")
+	if err := client.Change(Options{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := forCluster.Status(t.Context(), serveAgent(t, "shop", "a").url); err != nil {
+		t.Error(err)
+	}
+}

@@ -2,6 +2,7 @@ package restclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -38,9 +39,12 @@ const defaultPollTimeout = 2 * time.Second
 
 // Client sends requests to members. It is safe for concurrent use.
 type Client struct {
-	state *atomic.Pointer[clientState]
-	to    identity.Agent // whom its requests are for; zero for whoever answers
+	own    atomic.Pointer[clientState]
+	shared *atomic.Pointer[clientState] // that of the client it was made from, if any
+	to     identity.Agent               // whom its requests are for; zero for whoever answers
 }
+
+func (c *Client) state() *atomic.Pointer[clientState] { return cmp.Or(c.shared, &c.own) }
 
 // clientState is an HTTP client with the options that it was built from.
 type clientState struct {
@@ -51,7 +55,7 @@ type clientState struct {
 
 // New reads the certificates and returns a client.
 func New(opt Options) (*Client, error) {
-	c := &Client{state: new(atomic.Pointer[clientState])}
+	c := &Client{}
 	if err := c.Change(opt); err != nil {
 		return nil, err
 	}
@@ -62,7 +66,7 @@ func New(opt Options) (*Client, error) {
 func (c *Client) Change(opt Options) error {
 	w, err := newClientState(opt)
 	if err == nil {
-		c.state.Store(w)
+		c.state().Store(w)
 	}
 	return err
 }
@@ -97,7 +101,7 @@ func (c *Client) reloadCACert(used *clientState, refusal error) bool {
 	}
 	w, err := newClientState(used.opt)
 	if err == nil { // else the file may be half written, and the refusal is reported
-		c.state.CompareAndSwap(used, w)
+		c.state().CompareAndSwap(used, w)
 	}
 	return err == nil
 }
@@ -166,7 +170,7 @@ const maxResponseBytes = 16 << 20
 // replaces /patroni at the end of apiURL, so the API may be mounted under a prefix. body is JSON,
 // or nil. Any response, including a refusal, is an Answer and not an error.
 func (c *Client) Do(ctx context.Context, method, apiURL, target string, body []byte) (Answer, error) {
-	state := c.state.Load()
+	state := c.state().Load()
 	a, err := c.sendToAddressee(ctx, state.http, method, apiURL, target, body)
 	if err != nil && c.reloadCACert(state, err) {
 		return c.Do(ctx, method, apiURL, target, body) // the handshake has failed, so nothing was sent
@@ -189,7 +193,7 @@ func (c *Client) send(
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	if opt := &c.state.Load().opt; opt.Username != "" {
+	if opt := &c.state().Load().opt; opt.Username != "" {
 		req.SetBasicAuth(opt.Username, opt.Password)
 	}
 	resp, err := via.Do(req)

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/cluster/identity"
@@ -68,7 +67,7 @@ const connectTimeout = 5 * time.Second
 // Operator returns an Operator for the cluster whose members publish these api_urls, the leader's
 // first. Commands for the whole cluster go to the first member that can be reached.
 func (c *Client) Operator(apiURLs ...string) *Operator {
-	state := *c.state.Load()
+	state := *c.state().Load()
 	transport := state.http.Transport.(*http.Transport).Clone()
 	// A response may take as long as a server needs to start. Keep-alives detect a dead host.
 	dialer := net.Dialer{
@@ -79,8 +78,8 @@ func (c *Client) Operator(apiURLs ...string) *Operator {
 	}
 	transport.DialContext = reach.RejectGreeting(dialer.DialContext)
 	state.http = &http.Client{Transport: transport, CheckRedirect: noRedirect}
-	own := &Client{state: new(atomic.Pointer[clientState]), to: c.to}
-	own.state.Store(&state)
+	own := &Client{to: c.to}
+	own.state().Store(&state)
 	return &Operator{client: own, apiURLs: apiURLs, maxSilence: defaultMaxSilence}
 }
 

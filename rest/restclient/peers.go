@@ -60,7 +60,7 @@ func (c *Client) Await(ctx context.Context, m dcs.Member, lsn postgres.LSN) (ha.
 
 // poll asks one member; query is added to its api_url.
 func (c *Client) poll(ctx context.Context, m dcs.Member, query string) ha.PeerAnswer {
-	ctx, cancel := context.WithTimeout(ctx, c.state.Load().opt.PollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.state().Load().opt.PollTimeout)
 	defer cancel()
 	ctx, reached := traceConnection(ctx)
 	answer, err := c.ForMember(m.Name).fetchPeerStatus(ctx, m.Data.APIURL, query)
