@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/cluster/identity"
 )
@@ -40,12 +41,22 @@ func (c *Client) sendToAddressee(
 	transport.DisableKeepAlives = false
 	defer transport.CloseIdleConnections()
 	via = &http.Client{Transport: transport, CheckRedirect: noRedirect}
-	// Unlike /patroni, a health check of tanist does not wait for the server.
-	if _, err := c.fetchStatus(ctx, via, apiURL, "/health"); err != nil {
-		return Answer{}, err
+	// Unlike /patroni, a health check of tanist does not wait for the server. Patroni's does.
+	checkCtx, cancel := context.WithTimeout(ctx, addresseeTimeout)
+	defer cancel()
+	if _, err := c.fetchStatus(checkCtx, via, apiURL, "/health"); err != nil {
+		return Answer{}, notSentError{err}
 	}
 	return c.send(ctx, via, method, apiURL, target, body)
 }
+
+// addresseeTimeout bounds the check of who answers. Tests shorten it.
+var addresseeTimeout = 10 * time.Second
+
+// notSentError is a failure of that check, so another member may get the request.
+type notSentError struct{ error }
+
+func (e notSentError) Unwrap() error { return e.error }
 
 // fetchStatus requests a status document, and fails if that is another agent's. A response that
 // names no agent, such as a proxy's, passes.

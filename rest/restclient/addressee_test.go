@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
@@ -94,5 +95,22 @@ func TestZeroClientTakesOptions(t *testing.T) {
 	}
 	if _, err := forCluster.Status(t.Context(), serveAgent(t, "shop", "a").url); err != nil {
 		t.Error(err)
+	}
+}
+
+// Patroni's health check waits for a server that hangs, while its agent is alive.
+func TestClusterCommandSkipsHangingHealthCheck(t *testing.T) {
+	defer func(d time.Duration) { addresseeTimeout = d }(addresseeTimeout)
+	addresseeTimeout = time.Second
+	leader := serveFunc(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/health" {
+			<-r.Context().Done()
+		}
+	})
+	standby := serveAgent(t, "shop", "b")
+	op := newClient(t, Options{}).ForCluster("shop").Operator(leader, standby.url)
+	_, err := op.Failover(t.Context(), HandoverRequest{Candidate: "b"})
+	if commands, _ := standby.received(); err != nil || len(commands) != 1 {
+		t.Errorf("%v; the standby received %v", err, commands)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
@@ -148,11 +147,10 @@ func (o *Operator) callFirstReachable(
 	return Answer{}, errors.Join(errs...)
 }
 
-// wasNotSent reports whether the connection failed, or another agent answered.
+// wasNotSent reports whether the connection failed, or the check of who answers.
 func wasNotSent(err error) bool {
 	var failed *net.OpError
-	_, isStranger := errors.AsType[*identity.StrangerError](err)
-	return isStranger || errors.As(err, &failed) && failed.Op == "dial"
+	return errors.As(err, new(notSentError)) || errors.As(err, &failed) && failed.Op == "dial"
 }
 
 // messageOrRefusal returns the body of a successful response, or else a Refusal.
