@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"slices"
+
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -59,6 +61,20 @@ func awaitsFirstStart(v *state.View) bool {
 		newest = max(newest, postgres.Timeline(c.History[n-1].Timeline)+1)
 	}
 	return o.Control.Checkpoint == postgres.LSN(u.Checkpoint) && o.Control.Timeline == newest
+}
+
+// hasRunSinceUpgrade reports whether our WAL goes on after the record of the upgrade. An operator
+// has started the server, or it has led, and the store was restored from a backup since.
+func hasRunSinceUpgrade(v *state.View) bool {
+	return v.Local.Obs.Control.Checkpoint != postgres.LSN(v.Store.Cluster.Upgrade.Checkpoint)
+}
+
+// otherServerRuns reports whether another member's server runs or starts. Those with data from
+// before an upgrade are stopped.
+func otherServerRuns(v *state.View) bool {
+	return slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
+		return m.Name != v.Self.Name && (m.Data.State == dcs.StateRunning || m.Data.State == dcs.StateStarting)
+	})
 }
 
 // upgradeCause says why there is no leader before the first start.

@@ -66,9 +66,17 @@ func vacantHandedOver(now time.Time, v *state.View) Verdict {
 // vacantUpgraded asks for the leader key before the server is started, if an operator has made this
 // data directory the cluster's with tanistctl adopt-upgrade. The server then starts as the primary,
 // and keeps its unlogged tables (safety 17.3). While this node may not lead, its server stays down.
+// A server that has run since that command goes into an election if another member's server runs.
 func vacantUpgraded(now time.Time, v *state.View) Verdict {
 	if !awaitsFirstStart(v) {
 		return pass("this is not the first start after a major upgrade")
+	}
+	switch end := v.Vacancy.Since.Add(announceTimeout(v)); {
+	case !hasRunSinceUpgrade(v):
+	case otherServerRuns(v):
+		return pass("the server has run since the upgrade, and so does another: the store may be restored")
+	case v.Before(now, end):
+		return wait("the server has run since the upgrade: waiting for other members to announce themselves").until(end)
 	}
 	for _, bar := range []checkFunc{
 		vacantNotAllowed, vacantUnfit, vacantFenceRefused, vacantWatchdog,
