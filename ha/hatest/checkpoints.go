@@ -13,7 +13,8 @@ type checkpointCaller struct{ taskCaller }
 // runCheckpoint begins a checkpoint on the agent's server, as the node does.
 func (a *agent) runCheckpoint(r ha.Request) {
 	a.interruptCheckpoint()
-	a.checkpointJob = a.n.server.Run(checkpointCaller{taskCaller{a, r.ID}}, postgres.Task{Kind: postgres.TaskCheckpoint})
+	caller := checkpointCaller{taskCaller{a, r.ID}}
+	a.checkpointJob = a.n.server.Run(caller, postgres.Task{Kind: postgres.TaskCheckpoint})
 }
 
 func (a *agent) interruptCheckpoint() {

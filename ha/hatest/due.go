@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Whether a commit is due is read from hosts, links, servers and the store. An agent's view is never
-// asked: a rule that is wrong about the world would excuse itself.
+// Whether a commit is due is read from hosts, links, servers and the store. An agent's view is
+// never asked: a rule that is wrong about the world would excuse itself.
 
 // whyNoCommitIsDue returns the exemption under which the cluster may go without commits now. It is
 // empty if a commit is due.
@@ -132,7 +132,7 @@ func (d duty) whyLeaderIsBusy() exemption {
 	isPromoted := holdsKey && s.Observe().PromotionAsked
 	isAwaited := holdsKey || d.keys.Sync == nil // an asynchronous election waits for the last leader's position
 	switch {
-	case f.HungArchive && (holdsKey && s.Starting() || isPromoted && !l.wasProvenBySync()):
+	case f.HungArchive && (isAwaited && s.Starting() || isPromoted && !l.wasProvenBySync()):
 		return exemptOnlyArchive
 	case d.clock.Now.Before(l.slowWorkUntil()) && (isAwaited && s.Starting() || holdsKey && s.Stopping() || isPromoted):
 		return exemptSlowWork
@@ -173,6 +173,7 @@ func (n *node) isBarred() bool {
 }
 
 func (d duty) whyCandidateCannot(n *node) exemption {
+	missedLastLeader := n.agent.readLeaderAt.Before(d.lastAcquireAt)
 	isSilentInFailsafe := func(o *node) bool {
 		return o != n && d.keys.Failsafe[o.memberName] != "" && !d.reportsPosition(o, n)
 	}
@@ -186,21 +187,22 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 		return exemptUnproven
 	case d.lags(n):
 		return exemptLagging
-	case d.keys.Sync == nil && n.agent.readLeaderAt.IsZero() && slices.ContainsFunc(d.nodes, d.startsSlowly):
-		return exemptSlowWork // for a new agent, any member may be the last leader
+	case d.keys.Sync == nil && missedLastLeader && slices.ContainsFunc(d.nodes, d.startsSlowly):
+		return exemptSlowWork // it takes another member for the last leader
 	}
 	return d.whyNoStandby(n)
 }
 
-// missedLeadersOfNewStore reports whether the agent of n knew the store before it lost its keys, and
-// has read no leader key since. It was cut off while there was one.
+// missedLeadersOfNewStore reports whether the agent of n knew the store before it lost its keys,
+// and has read no leader key since. It was cut off while there was one.
 func (n *node) missedLeadersOfNewStore() bool {
 	a, lost := n.agent, n.w.storeLostAt
 	return !a.firstReadAt.IsZero() && a.firstReadAt.Before(lost) && a.readLeaderAt.Before(lost)
 }
 
 func (d duty) startsSlowly(n *node) bool {
-	return n.server.PID() != 0 && n.server.Starting() && d.clock.Now.Before(n.slowWorkUntil())
+	return n.server.PID() != 0 && n.server.Starting() &&
+		(n.server.Faults.HungArchive || d.clock.Now.Before(n.slowWorkUntil()))
 }
 
 // isMissing reports whether a member cannot register in the store.

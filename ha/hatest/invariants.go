@@ -162,7 +162,8 @@ func (w *World) checkPrimaryEnd() {
 		if n != leader && !n.isRemoved && n.server.ReplayPaused() {
 			w.violate("the replay of %s is paused three minutes after the last fault: %s", n.name, w.describeNodes())
 		}
-		if n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server) && !w.awaitsReinit(n, leader.server, leader) {
+		lacksStream := n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server)
+		if lacksStream && !w.awaitsReinit(n, leader.server, leader) {
 			w.violate("%s does not stream from %s three minutes after the last fault: %s",
 				n.name, leader.name, w.describeNodes())
 		}

@@ -156,12 +156,6 @@ func (w *World) recordElection(a *agent) {
 func (w *World) whyPassedOver(n *node, a *agent) exemption {
 	c, err := w.cluster()
 	p, wasPolled := a.polls[n.memberName]
-	isUnlisted := len(c.Failsafe) > 0 && c.Failsafe[n.memberName] == "" ||
-		c.Sync != nil && !syncKeyOf(c.Sync).Lists(n.memberName)
-	isTagged := slices.ContainsFunc(c.Members, func(m dcs.Member) bool { // it may not have published a change
-		return m.Name == n.memberName && m.Data.Tags["nofailover"] == true
-	})
-	isPaused := slices.Contains(w.settings().PausedMembers, n.memberName)
 	switch {
 	case err != nil:
 		w.violate("the simulator cannot read its store: %v", err)
@@ -169,8 +163,7 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 		return exemptNamesake
 	case wasPolled && (p.isOpen || !p.answer.Reachable):
 		return exemptUnreachable
-	case !hasMemberKey(&c, n) || isUnlisted || isTagged || isPaused || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "" ||
-		w.clock.Now.Sub(n.taggedUntil) < rowSettleTime:
+	case w.keysBar(&c, n) || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
 		return exemptMayNotLead
 	case wasPolled && (p.answer.Position.LSN == 0 || p.answer.LowerBound):
 		return exemptNoPosition
@@ -178,6 +171,15 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 		return exemptUnknownStandby
 	}
 	return ""
+}
+
+// keysBar reports whether the store shows that n may not lead, or did a moment ago.
+func (w *World) keysBar(c *dcs.Cluster, n *node) bool {
+	isTagged := func(m dcs.Member) bool { return m.Name == n.memberName && m.Data.Tags["nofailover"] == true }
+	return !hasMemberKey(c, n) || slices.Contains(w.settings().PausedMembers, n.memberName) ||
+		slices.ContainsFunc(c.Members, isTagged) || w.clock.Now.Sub(n.taggedUntil) < rowSettleTime ||
+		len(c.Failsafe) > 0 && c.Failsafe[n.memberName] == "" ||
+		c.Sync != nil && !syncKeyOf(c.Sync).Lists(n.memberName)
 }
 
 func hasMemberKey(c *dcs.Cluster, n *node) bool {
@@ -188,7 +190,8 @@ func hasMemberKey(c *dcs.Cluster, n *node) bool {
 // know of each other.
 func (w *World) hadRecentFault(a, b *node) bool {
 	recent := func(t time.Time) bool { return w.clock.Now.Sub(t) <= 10*time.Second }
-	faults := []time.Time{a.lastFaultAt, b.lastFaultAt, a.pausedUntil, b.pausedUntil, a.deposedReplyUntil, b.deposedReplyUntil}
+	faults := []time.Time{a.lastFaultAt, a.pausedUntil, a.deposedReplyUntil}
+	faults = append(faults, b.lastFaultAt, b.pausedUntil, b.deposedReplyUntil)
 	return w.isLossy || slices.ContainsFunc(faults, recent)
 }
 
@@ -200,7 +203,8 @@ func (w *World) checkMostRecentWAL(n *node) {
 			if r.Row <= 0 || w.rows[r.Row-1].ackedAt.IsZero() {
 				return false
 			}
-			return n.election.at.Sub(w.rows[r.Row-1].ackedAt) > rowSettleTime && !n.server.Has(r) && !n.server.LeftBehind(r)
+			isSettled := n.election.at.Sub(w.rows[r.Row-1].ackedAt) > rowSettleTime
+			return isSettled && !n.server.Has(r) && !n.server.LeftBehind(r)
 		})
 		if i < 0 || w.exempt(w.whyForced(n)) || w.exempt(e.exemption) {
 			continue

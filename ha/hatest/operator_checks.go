@@ -78,8 +78,8 @@ func (w *World) checkSchedule(a *agent, t ha.RunTask) {
 	}
 }
 
-// checkCandidateAnswered checks that a healthy primary is stopped for a switchover only if a standby
-// has just answered (C14). The checkpoint before it may have taken minutes.
+// checkCandidateAnswered checks that a healthy primary is stopped for a switchover only if a
+// standby has just answered (C14). The checkpoint before it may have taken minutes.
 func (w *World) checkCandidateAnswered(a *agent, t ha.RunTask) {
 	if t.Why != ha.WhySwitchover || t.Task.Kind != postgres.TaskStop || t.Ailment != "" || !a.n.server.Writable() {
 		return
