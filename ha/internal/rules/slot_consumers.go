@@ -91,8 +91,11 @@ func mayOutrunNextLeader(v *state.View) bool {
 	}
 	wasStandby := o.Control.State == postgres.ControlArchiveRecovery ||
 		o.Control.State == postgres.ControlShutDownInRecovery
+	return (!wasStandby || o.Held) && !leadsAlone(v)
+}
+
+// leadsAlone reports whether we hold the leader key, and know no member that could lead next.
+func leadsAlone(v *state.View) bool {
 	isOther := func(m dcs.Member) bool { return m.Name != v.Self.Name }
-	leadsAlone := v.HoldsKey() && !slices.ContainsFunc(v.Store.Cluster.Members, isOther) &&
-		len(v.SyncKey().Voters) == 0
-	return (!wasStandby || o.Held) && !leadsAlone
+	return v.HoldsKey() && !slices.ContainsFunc(v.Store.Cluster.Members, isOther) && len(v.SyncKey().Voters) == 0
 }

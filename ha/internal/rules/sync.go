@@ -166,6 +166,10 @@ func syncOpen(now time.Time, v *state.View) Verdict {
 	case !v.Settings.Sync.On():
 		return act("synchronous mode was switched off: opening the server to clients",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyCrash})
+	case leadsAlone(v) && v.SyncKey().Leader == v.Self.Name && !v.StoreChanged():
+		// A crash would not have closed it. An earlier agent has, to keep consumers out.
+		return act("/sync names no standby, and there is no other member: opening the server to clients",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}})
 	case !syncStandbysCaughtUp(now, v):
 		if polls := heldVoterPolls(now, v); len(polls) > 0 {
 			return act("do the synchronous standbys have the WAL from before the promotion?", polls...)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -92,7 +93,9 @@ func taskIncomplete(now time.Time, v *state.View) Verdict { return leaderIncompl
 // compared again unless it is on the timeline that the copy was made from.
 func startsWithOldUpstream(v *state.View) bool {
 	t, u, l := v.Task, v.Upstream(), v.LeaderMember()
-	if t.Task.Kind != postgres.TaskStart || t.Task.AsPrimary || v.OtherLeader() == nil || u == nil || !v.LeaderReady() {
+	// A stream does not need the leader's checkpoint, which may take minutes.
+	serves := state.IsRunningLeader(l) && l.Data.State == dcs.StateRunning && l.Data.Role != dcs.RolePromoted
+	if t.Task.Kind != postgres.TaskStart || t.Task.AsPrimary || v.OtherLeader() == nil || u == nil || !serves {
 		return false
 	}
 	if _, _, known := postgres.StandingOf(v.Local.Obs); !known {
