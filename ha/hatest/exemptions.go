@@ -46,6 +46,10 @@ var (
 	exemptNamesake = newExemption("loss-standby-shares-name", "A11", "while both agents run")
 )
 
+// A client sees a row that only a crashed primary has.
+var exemptForgottenCrash = newExemption("row-shown-after-crash", "safety 8",
+	"the agent was restarted between the crash recovery and the rewind")
+
 // A logical consumer gets WAL that the next leader may lack.
 var exemptLoneLeader = newExemption("consumer-of-lone-leader", "safety 16",
 	"a cut-off leader knew no other member when it started as a standby")

@@ -53,6 +53,7 @@ type node struct {
 	// unreplicatedRow is the last row of its crashed primary. No client may see it before a standby
 	// has it.
 	unreplicatedRow *pgmodel.Record
+	recoveredBy     *agent         // that ran its crash recovery for a rewind; nil once it follows
 	config          []byte         // the dynamic configuration that its last agent has saved
 	isRemoved       bool           // removed permanently
 	replicateFrom   string         // the node to stream from; empty for the leader

@@ -31,7 +31,9 @@ func (w *World) checkOperatorIntent(a *agent, action ha.Action) {
 		case x.Task.Kind == postgres.TaskStart && x.Task.Upstream == nil:
 			w.recordUnreplicatedRow(n)
 		case x.Task.Kind == postgres.TaskStart || x.Task.Kind == postgres.TaskFollow:
-			n.unreplicatedRow = nil // it follows another leader
+			n.unreplicatedRow, n.recoveredBy = nil, nil // it follows another leader
+		case x.Task.Kind == postgres.TaskRecover:
+			n.recoveredBy = a
 		case x.Why == ha.WhyReinitialize && v.Lease.State == ha.LeaseHeld:
 			w.violate("%s throws its data away while it leads", n.name)
 		}

@@ -142,7 +142,10 @@ func (w *World) checkUnreplicatedRow(n *node) {
 	switch {
 	case shared || !n.server.Has(*n.unreplicatedRow) || n.agent != nil && !n.agent.machine.View().Settings.Sync.On():
 		n.unreplicatedRow = nil
-	case n.server.Writable() && !n.server.Orphaned():
+	case !n.server.Writable() || n.server.Orphaned():
+	case n.recoveredBy != nil && n.recoveredBy != n.agent && w.exempt(exemptForgottenCrash):
+		n.unreplicatedRow, n.recoveredBy = nil, nil
+	default:
 		w.violate("%s shows row %d after a crash, which no standby has", n.name, n.unreplicatedRow.Row)
 	}
 }
