@@ -1,43 +1,64 @@
 package ha
 
 import (
-	"context"
-	"errors"
+	"time"
 
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// For the port Postgres a checkpoint is a task, and only one task runs at a time. So whatever comes
-// next cancels the checkpoint, and waits for its call to return. The server finishes it anyway.
+// For the rules a checkpoint is no task. For whoever carries out the requests it is one, and only
+// one task runs at a time. So whatever comes next cancels it, and is requested when it has ended.
+// The server finishes the checkpoint anyway.
 
-// checkpointCall is the last call of Postgres.Run for a checkpoint. Run owns it.
-type checkpointCall struct {
-	cancel   context.CancelCauseFunc // nil before the first call
-	returned chan struct{}
-}
+const checkpointInterrupted = "other work on the server goes first"
 
-var errCheckpointInterrupted = errors.New("other work on the server goes first")
-
-// interrupt cancels the call. The result waits until it has returned.
-func (c checkpointCall) interrupt() (await func()) {
-	if c.cancel == nil {
-		return func() {}
+// request turns an action that has begun into what the machine's caller has to do now, if anything.
+func (m *Machine) request(now time.Time, id uint64, a Action) (Request, bool) {
+	call := &m.view.CheckpointCall
+	switch x := a.(type) {
+	case EndHandover, ForgetClaim, SetSyncNames, SetOrder, ScheduleRestart:
+		return Request{}, false // they concern the view alone
+	case RunCheckpoint:
+		if call.ID != 0 {
+			return m.cancelRequest(now, call.ID, checkpointInterrupted), true
+		}
+		call.ID, a = id, RunTask{Task: postgres.Task{Kind: postgres.TaskCheckpoint}}
+	case RunTask:
+		if call.ID != 0 {
+			call.Queued = &x
+			return m.cancelRequest(now, call.ID, checkpointInterrupted), true
+		}
+	case CancelTask:
+		if call.Queued != nil {
+			return Request{}, false // see afterCheckpoint
+		}
 	}
-	c.cancel(errCheckpointInterrupted)
-	return func() { <-c.returned }
+	return Request{ID: id, Action: a, Sent: now, Deadline: rules.Deadline(now, &m.view, a)}, true
 }
 
-// beginCheckpoint carries out RunCheckpoint. It ends with the node at the latest.
-func (n *Node) beginCheckpoint(root context.Context, r Request) {
-	awaitPrevious, returned := n.checkpoint.interrupt(), make(chan struct{})
-	ctx, cancel := context.WithCancelCause(root)
-	n.checkpoint = checkpointCall{cancel, returned}
-	n.taskGroup.Go(func() {
-		defer cancel(nil)
-		awaitPrevious()
-		task := postgres.Task{Kind: postgres.TaskCheckpoint, Asked: r.Sent}
-		_, err := n.cfg.Postgres.Run(ctx, task, func(postgres.Phase) {})
-		close(returned)
-		n.send(n.events, Checkpointed{ID: r.ID, Fault: faultOf(err)})
-	})
+func (m *Machine) cancelRequest(now time.Time, task uint64, cause string) Request {
+	m.nextID++
+	return Request{ID: m.nextID, Action: CancelTask{Task: task, Cause: cause}, Sent: now}
+}
+
+// afterCheckpoint requests what has waited for the checkpoint that e ends, if it ends one.
+func (m *Machine) afterCheckpoint(now time.Time, e Event) (requests []Request) {
+	v, call := &m.view, m.view.CheckpointCall
+	if done, ok := e.(TaskDone); !ok || call.ID == 0 || done.ID != call.ID {
+		return nil
+	}
+	v.CheckpointCall = state.CheckpointCall{}
+	switch {
+	case call.Queued != nil:
+		r, _ := m.request(now, v.Task.ID, *call.Queued)
+		if requests = append(requests, r); v.Task.Cancelled != "" {
+			requests = append(requests, m.cancelRequest(now, r.ID, v.Task.Cancelled))
+		}
+	case v.Checkpoint.ID != 0:
+		r, _ := m.request(now, v.Checkpoint.ID, v.Checkpoint.Action)
+		requests = append(requests, r)
+	}
+	return requests
 }

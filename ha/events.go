@@ -59,8 +59,6 @@ type (
 	TaskPhase = state.TaskPhase
 	// TaskDone ends RunTask.
 	TaskDone = state.TaskDone
-	// Checkpointed ends RunCheckpoint.
-	Checkpointed = state.Checkpointed
 	// Configured ends Configure.
 	Configured = state.Configured
 	// SlotsEnsured ends EnsureSlots.

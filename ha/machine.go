@@ -86,6 +86,7 @@ func (m *Machine) lastLogged() Reason {
 func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Time) {
 	m.view.WroteUntil = rules.WroteUntil(now, &m.view)
 	m.view.Apply(now, e)
+	requests = m.afterCheckpoint(now, e)
 	defer func() { m.view.Unwritable = rules.UnwritableSince(now, &m.view) }() // a begun task counts
 	m.chain = m.chain[:0]
 	for range MaxSteps {
@@ -138,13 +139,10 @@ func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 		return Request{}, false
 	}
 	m.nextID++
-	r := Request{ID: m.nextID, Action: a, Sent: now, Deadline: rules.Deadline(now, &m.view, a)}
-	m.view.Apply(now, Begun{ID: r.ID, Sent: now, Action: a})
-	switch a.(type) {
-	case EndHandover, ForgetClaim, SetSyncNames, SetOrder, ScheduleRestart:
-		return Request{}, false // they concern the view alone
-	}
-	return r, true
+	id := m.nextID
+	r, ok := m.request(now, id, a)
+	m.view.Apply(now, Begun{ID: id, Sent: now, Action: a})
+	return r, ok
 }
 
 // awaitsQuickResponse reports whether a request is in progress whose response is expected in a

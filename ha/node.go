@@ -41,7 +41,6 @@ type Node struct {
 		id     uint64
 		cancel context.CancelCauseFunc
 	}
-	checkpoint      checkpointCall
 	requestGroup    sync.WaitGroup // requests in progress, except the task
 	taskGroup       sync.WaitGroup // the task in progress, which cannot always be cancelled
 	hasRun          atomic.Bool    // Run was called
@@ -290,9 +289,6 @@ func (n *Node) begin(root context.Context, r Request) {
 			n.runningTask.cancel(errors.New(a.Cause))
 		}
 		return
-	case RunCheckpoint:
-		n.beginCheckpoint(root, r)
-		return
 	case EndDrain:
 		n.routers.endDrain(a.Task)
 		return
@@ -313,17 +309,16 @@ func (n *Node) begin(root context.Context, r Request) {
 		return // it is done
 	}
 	ctx, cancel := context.WithCancelCause(root)
-	group, awaitCheckpoint := &n.requestGroup, func() {}
+	group := &n.requestGroup
 	if _, ok := r.Action.(RunTask); ok {
 		n.runningTask.id, n.runningTask.cancel = r.ID, cancel
-		group, awaitCheckpoint = &n.taskGroup, n.checkpoint.interrupt()
+		group = &n.taskGroup
 	}
 	if state.LaneOf(r.Action) == LaneStore {
 		n.storeRequest.id, n.storeRequest.cancel = r.ID, cancel
 	}
 	group.Go(func() {
 		defer cancel(nil)
-		awaitCheckpoint()
 		if _, ok := r.Action.(ReleaseKey); ok {
 			n.awaitCallbacks(ctx)
 		}

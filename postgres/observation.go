@@ -6,6 +6,9 @@ import "time"
 // and one SQL round trip. A part that could not be seen is nil (a typed absence), never a zero
 // value that looks like a fact.
 type Observation struct {
+	// Revision says which tasks the implementation knows. It gets no others.
+	Revision Revision `json:",omitempty"`
+
 	DataDir DataDir
 	// DirID identifies the data directory on this machine, until its next boot. A copy has another,
 	// also in a clone of the machine. It is empty if unknown.

@@ -65,6 +65,14 @@ const (
 	TaskCheckName TaskKind = "check name"
 )
 
+// Revision counts the additions to the tasks, so that an implementation which was written for an
+// earlier release keeps working. Its zero value stands for the tasks of 0.3.0.
+type Revision int
+
+// Revision1 adds TaskSkipArchive, TaskMark, TaskCheckName, Task.StopTimeout and Task.StallTimeout,
+// and a deadline for TaskFollow and TaskOpen.
+const Revision1 Revision = 1
+
 // Task is one operation on the server.
 type Task struct {
 	Kind      TaskKind

@@ -17,7 +17,7 @@ var (
 		ha.Loaded{}, ha.SessionKept{}, ha.Acquired{}, ha.Renewed{}, ha.Released{}, ha.Claimed{}, ha.Wrote{},
 		ha.Observed{}, ha.TaskPhase{}, ha.TaskDone{}, ha.Configured{}, ha.SlotsEnsured{},
 		ha.PeerAnswered{}, ha.FailsafeAnswered{}, ha.FenceArmed{}, ha.FenceDisarmed{},
-		ha.WatchdogChecked{}, ha.WatchdogArmed{}, ha.WatchdogDisarmed{}, ha.Checkpointed{},
+		ha.WatchdogChecked{}, ha.WatchdogArmed{}, ha.WatchdogDisarmed{},
 	)
 	actions = typesByName[ha.Action](
 		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{},

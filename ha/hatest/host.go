@@ -61,7 +61,9 @@ func (a *agent) runTask(r ha.Request, t postgres.Task) {
 		a.n.startedAlone = len(a.machine.View().Store.Cluster.Members) <= 1
 	}
 	t.By = a.toWorldTime(t.By)
-	a.interruptCheckpoint()
+	if a.taskID != 0 {
+		a.n.w.violate("%s begins the task %s while another one runs", a.n.name, t.Kind)
+	}
 	a.taskID, a.maySkipArchive = r.ID, t.SkipArchiveAfter > 0
 	a.job = a.n.server.Run(taskCaller{a, r.ID}, t)
 }

@@ -104,8 +104,7 @@ type agent struct {
 	job    *pgmodel.Job
 	routes agentRoutes
 
-	checkpointJob  *pgmodel.Job // the last one; nil before the first
-	maySkipArchive bool         // its last task is a promotion with that permission
+	maySkipArchive bool // its last task is a promotion with that permission
 
 	replyHandlers   map[uint64]func(ha.Reply) // by command id
 	pendingCommands map[uint64]ha.Command     // operators' commands without a reply yet
@@ -340,8 +339,6 @@ func (a *agent) startRequest(r ha.Request) {
 	case ha.RunTask:
 		w.checkWhoDrains(a, x)
 		a.runTask(r, x.Task)
-	case ha.RunCheckpoint:
-		a.runCheckpoint(r)
 	case ha.Quit:
 		a.quit(x)
 	case ha.Reply:

@@ -182,7 +182,7 @@ func newSituationBuilder() *situationBuilder {
 // data.
 func (s *situationBuilder) setLocalShutDown(at time.Time) {
 	control := &postgres.Control{SystemID: SystemID, State: postgres.ControlShutDown, Timeline: 1, WALLogHints: true}
-	obs := postgres.Observation{DataDir: postgres.DataDirReady, Control: control}
+	obs := postgres.Observation{Revision: postgres.Revision1, DataDir: postgres.DataDirReady, Control: control}
 	s.v.Local = ha.LocalView{Known: true, Sent: at, At: at, Obs: obs}
 }
 

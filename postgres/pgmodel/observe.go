@@ -10,7 +10,7 @@ import (
 
 // Observe is one observation of the server.
 func (s *Server) Observe() postgres.Observation {
-	o := postgres.Observation{DataDir: s.dir, Unfinished: s.unfinished}
+	o := postgres.Observation{Revision: postgres.Revision1, DataDir: s.dir, Unfinished: s.unfinished}
 	o.NameTaken = s.isNameTaken
 	s.observeDisk(&o)
 	if s.sysid == "" { // a base backup brings pg_control last

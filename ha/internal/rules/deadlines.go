@@ -46,7 +46,7 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 		if a.Task.Kind == postgres.TaskLineage || state.LeavesServerAlone(a.Task.Kind) {
 			return now.Add(slotsTimeout)
 		}
-		if a.Task.Kind == postgres.TaskFollow || a.Task.Kind == postgres.TaskOpen {
+		if (a.Task.Kind == postgres.TaskFollow || a.Task.Kind == postgres.TaskOpen) && knowsRevision1(v) {
 			return now.Add(reloadTimeout) // no election and no hand-over takes place meanwhile
 		}
 		return time.Time{}

@@ -24,6 +24,8 @@ func remoteName(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.IsStandbyLeader() || v.RemotePrimary() == nil || !v.HasData() || v.Local.Obs.NameTaken:
 		return pass("we do not connect to another cluster under our name")
+	case !knowsRevision1(v):
+		return pass("the port Postgres cannot check names")
 	case !isNameCheckDue(now, v):
 		return pass("the source's members were looked at, or it does not answer")
 	}

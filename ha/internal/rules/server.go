@@ -51,9 +51,13 @@ func observedBeforeTask(v *state.View) bool {
 	return v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At)
 }
 
+// knowsRevision1 is false for a port Postgres that was written for 0.3.0 or earlier.
+func knowsRevision1(v *state.View) bool { return v.Local.Obs.Revision >= postgres.Revision1 }
+
 // IsRoleChangeInProgress reports whether a running task changes what the callbacks report.
 func IsRoleChangeInProgress(v *state.View) bool {
-	return v.Task != nil && v.Task.Task.Kind != postgres.TaskLineage && !state.LeavesServerAlone(v.Task.Task.Kind)
+	return v.Task != nil && v.Task.Task.Kind != postgres.TaskCheckpoint && v.Task.Task.Kind != postgres.TaskLineage &&
+		!state.LeavesServerAlone(v.Task.Task.Kind)
 }
 
 // Duty says which role and upstream our server should have.

@@ -85,7 +85,7 @@ func startMark(now time.Time, v *state.View) Verdict {
 	switch {
 	case isMarkCurrent(v):
 		return pass("the data directory has the mark that it needs, or needs none")
-	case v.Task != nil || !v.HasData():
+	case v.Task != nil || !v.HasData() || !knowsRevision1(v):
 		return pass("not now")
 	case !v.IsRunning() && (v.IsPaused() || MemberPaused(v)):
 		return pass("an operator may be working on the data directory")

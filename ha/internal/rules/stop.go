@@ -23,6 +23,10 @@ func withStopLimits(now time.Time, v *state.View, t postgres.Task) postgres.Task
 	}
 	switch limit := v.Settings.PrimaryStopTimeout; {
 	case !t.By.IsZero():
+	case !knowsRevision1(v):
+		if limit > 0 && v.HoldsKey() && v.Settings.Sync.On() {
+			t.By = now.Add(limit + limit/2) // the stop turns immediate after two thirds of that
+		}
 	case limit > 0 && v.HoldsKey():
 		t.StopTimeout = limit
 	default:

@@ -23,7 +23,7 @@ func TestStopLimits(t *testing.T) {
 	} {
 		for _, mode := range []synchronous.Mode{synchronous.Off, synchronous.Priority} {
 			v := syncLeader()
-			v.Settings.Sync.Mode, v.Lease.State = mode, tt.lease
+			v.Settings.Sync.Mode, v.Lease.State, v.Local.Obs.Revision = mode, tt.lease, postgres.Revision1
 			v.Settings.TTL, v.Settings.PrimaryStopTimeout = tt.ttl, tt.configured
 			got := withStopLimits(time.Now(), v, postgres.Task{})
 			if got.StopTimeout != tt.stop || got.StallTimeout != tt.stall || !got.By.IsZero() {

@@ -20,12 +20,6 @@ func (RunCheckpoint) lane() Lane { return LaneNow }
 // Name implements Action.
 func (RunCheckpoint) Name() string { return "checkpoint" }
 
-// Checkpointed ends RunCheckpoint.
-type Checkpointed struct {
-	ID    uint64
-	Fault *Fault `json:",omitempty"`
-}
-
 // CheckpointView is the last checkpoint that this node has asked the running server for.
 type CheckpointView struct {
 	Action RunCheckpoint `json:",omitzero"`
@@ -33,4 +27,10 @@ type CheckpointView struct {
 	Since  time.Time     `json:",omitzero"`
 	Ended  time.Time     `json:",omitzero"` // zero while it runs, and if it was interrupted
 	Fault  *Fault        `json:",omitempty"`
+}
+
+// CheckpointCall is the task that carries out a checkpoint. It outlasts one that was interrupted.
+type CheckpointCall struct {
+	ID     uint64   `json:",omitempty"` // 0 if it has ended
+	Queued *RunTask `json:",omitempty"` // View.Task, while it waits for that end
 }

@@ -10,9 +10,11 @@ func (a RunCheckpoint) foldBegin(now time.Time, v *View, id uint64) {
 	v.Checkpoint = CheckpointView{Action: a, ID: id, Since: now}
 }
 
-func (e Checkpointed) fold(now time.Time, v *View) {
-	if c := &v.Checkpoint; c.ID == e.ID {
-		c.ID, c.Ended, c.Fault, v.Local.Stale = 0, now, e.Fault, true
+// foldCheckpointEnded records e if it ends the checkpoint in progress.
+func foldCheckpointEnded(now time.Time, v *View, e Event) {
+	if done, ok := e.(TaskDone); ok && done.ID != 0 && done.ID == v.Checkpoint.ID {
+		c := &v.Checkpoint
+		c.ID, c.Ended, c.Fault, v.Local.Stale = 0, now, done.Fault, true
 	}
 }
 

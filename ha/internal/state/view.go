@@ -32,7 +32,8 @@ type View struct {
 	// Results is how the last task of each kind ended.
 	Results map[postgres.TaskKind]*TaskResult `json:",omitempty"`
 	// Checkpoint runs beside the rules, unlike a task.
-	Checkpoint CheckpointView `json:",omitzero"`
+	Checkpoint     CheckpointView `json:",omitzero"`
+	CheckpointCall CheckpointCall `json:",omitzero"`
 
 	Handover      *Handover   // our hand-over of the leader key; nil if none
 	FailedRequest dcs.Version // the last /failover that could not be carried out

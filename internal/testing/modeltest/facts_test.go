@@ -72,6 +72,7 @@ var facts = map[string]fact{
 	"PendingRestart":  exact,
 	"Lacks":           exact,
 	"NeverConsistent": exact,
+	"Revision":        exact,
 	"DirID":           partial(nonZero),
 	"SQLError":        nonZero,
 	"LockedOut":       nonZero,

@@ -124,7 +124,7 @@ type diskFacts struct {
 // Observe takes one observation, within the context's deadline. It never fails: what could not be
 // seen is absent.
 func (e *Observer) Observe(ctx context.Context) postgres.Observation {
-	var o postgres.Observation
+	o := postgres.Observation{Revision: postgres.Revision1}
 	d := e.observeDisk(ctx)
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
