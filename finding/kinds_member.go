@@ -45,7 +45,7 @@ var memberEntries = []Entry{
 	{
 		LockedOut, Warning,
 		"The server rejects new connections of its agent.",
-		"correct pg_hba.conf or the password before you restart the agent",
+		"correct pg_hba.conf or the password, or end sessions, before you restart the agent",
 	},
 	{
 		NotFollowing, Warning,
