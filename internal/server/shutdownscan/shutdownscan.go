@@ -20,18 +20,22 @@ import (
 const ScanInterval = 50 * time.Millisecond
 
 var (
-	titlePrefix             = []byte("postgres: ")
-	titleSeparator          = []byte(": ")
-	walSender               = []byte("walsender ")
-	streamingInfix          = []byte(" streaming ")
-	idleSuffix              = []byte(" idle")
-	logicalSenderSuffix     = []byte(" START_REPLICATION") // the activity of a logical WAL sender
-	ioWorker                = []byte("io worker ")
-	bareIOWorker            = []byte("io worker")       // with update_process_title off
-	statsCollector          = []byte("stats collector") // on 14, until the last checkpoint is done
-	shutdownCheckpointTitle = []byte("checkpointer performing shutdown checkpoint")
-	finisherTitles          = [...][]byte{[]byte("checkpointer"), []byte("archiver")}
-	archiverPrefixes        = [...][]byte{
+	titlePrefix          = []byte("postgres: ")
+	titleSeparator       = []byte(": ")
+	walSender            = []byte("walsender ")
+	streamingInfix       = []byte(" streaming ")
+	idleSuffix           = []byte(" idle")
+	logicalSenderSuffix  = []byte(" START_REPLICATION") // the activity of a logical WAL sender
+	ioWorker             = []byte("io worker ")
+	bareIOWorker         = []byte("io worker")       // with update_process_title off
+	statsCollector       = []byte("stats collector") // on 14, until the last checkpoint is done
+	checkpointer         = []byte("checkpointer")
+	finisherTitles       = [...][]byte{checkpointer, []byte("archiver")}
+	lastCheckpointTitles = [...][]byte{
+		[]byte("checkpointer performing shutdown checkpoint"),
+		[]byte("checkpointer performing shutdown restartpoint"), // of a standby
+	}
+	archiverPrefixes = [...][]byte{
 		[]byte("archiver archiving "), []byte("archiver last was "), []byte("archiver failed on "),
 	}
 	auxiliaryTitles = [...][]byte{[]byte("logger"), []byte("walsummarizer"), statsCollector, bareIOWorker}
@@ -69,8 +73,10 @@ func roleOfText(text []byte) Role {
 			return RoleAuxiliary
 		}
 	}
-	if bytes.Equal(text, shutdownCheckpointTitle) {
-		return RoleCheckpointing
+	for _, c := range lastCheckpointTitles {
+		if bytes.Equal(text, c) {
+			return RoleCheckpointing
+		}
 	}
 	for _, f := range finisherTitles {
 		if bytes.Equal(text, f) {
@@ -108,6 +114,11 @@ func mayBeWALSender(title []byte) bool {
 // ends before its checkpoint.
 func IsClientOrWorker(title []byte) bool {
 	return HasTitle(title) && RoleOfTitle(title) == RoleServing && !mayBeWALSender(title)
+}
+
+// IsCheckpointer reports whether a title is that of the checkpointer before its last checkpoint.
+func IsCheckpointer(title []byte) bool {
+	return RoleOfTitle(title) == RoleFinishing && bytes.HasSuffix(bytes.TrimRight(title, "\x00 "), checkpointer)
 }
 
 // HasTitle reports whether a server process has set its title. One that still has the postmaster's

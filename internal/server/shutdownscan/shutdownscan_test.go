@@ -14,6 +14,7 @@ func TestRoleOfTitle(t *testing.T) {
 		"postgres: checkpointer \x00\x00\x00":                             RoleFinishing,
 		"postgres: demo: checkpointer":                                    RoleFinishing,
 		"postgres: a: b: checkpointer":                                    RoleFinishing,
+		"postgres: checkpointer performing shutdown restartpoint":         RoleCheckpointing,
 		"postgres: checkpointer performing shutdown checkpoint":           RoleCheckpointing,
 		"postgres: demo: logger ":                                         RoleAuxiliary,
 		"postgres: demo: archiver archiving 000000010000000000000001":     RoleFinishing,

@@ -61,12 +61,18 @@ func Read(pid int) (Process, error) {
 }
 
 // Wakeups counts how often a process has slept and run again; 0: unknown.
-func Wakeups(pid int) uint64 {
-	raw, err := os.ReadFile(procPath(pid, "status"))
+func Wakeups(pid int) uint64 { return counter(pid, "status", "voluntary_ctxt_switches") }
+
+// Writes counts the system calls with which a process has written; 0: unknown.
+func Writes(pid int) uint64 { return counter(pid, "io", "syscw") }
+
+// counter reads a line other than the first from a file of the process.
+func counter(pid int, file, name string) uint64 {
+	raw, err := os.ReadFile(procPath(pid, file))
 	if err != nil {
 		return 0
 	}
-	_, rest, _ := strings.Cut(string(raw), "\nvoluntary_ctxt_switches:")
+	_, rest, _ := strings.Cut(string(raw), "\n"+name+":")
 	count, _, _ := strings.Cut(rest, "\n")
 	n, _ := strconv.ParseUint(strings.TrimSpace(count), 10, 64) // 0 where the kernel has no such line
 	return n

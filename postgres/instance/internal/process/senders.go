@@ -34,6 +34,7 @@ type senderDrain struct {
 	next       time.Time          // when to scan again
 	lastReport string             // the text of the last progress phase
 	ended      []int              // WAL senders that were told to end
+	writes     uint64             // of the checkpointer, at the last look
 
 	shutDown       bool                   // the last checkpoint is written
 	lastDisconnect time.Time              // when a sender other than the preferred one was last told to end
@@ -123,10 +124,26 @@ func (f *senderDrain) blockingSenders() []int {
 	for _, pid := range shutdownscan.BlockingSenders(before, now) {
 		pids = append(pids, int(pid))
 	}
-	if len(pids) > 0 && f.k.Data.WritesLastCheckpoint() { // they have more to send after it
-		return nil
+	if len(pids) > 0 && (f.k.Data.WritesLastCheckpoint() || f.finishesEarlierCheckpoint()) {
+		return nil // they have more to send after the last checkpoint
 	}
 	return pids
+}
+
+// finishesEarlierCheckpoint reports whether the checkpointer writes, or waits for its disk. It first
+// completes a checkpoint that was in progress at the signal, which may take minutes and shows in no
+// title or file. While it waits for the WAL senders it does neither.
+func (f *senderDrain) finishesEarlierCheckpoint() bool {
+	for _, pid := range proc.Children(f.r.ID.PID) {
+		if f.shutDown || !shutdownscan.IsCheckpointer(proc.CommandLine(pid)) {
+			continue
+		}
+		before := f.writes
+		f.writes = proc.Writes(pid)
+		p, err := proc.Read(pid)
+		return f.writes != before || err == nil && p.State == 'D'
+	}
+	return false
 }
 
 // reportWaiting reports which clients the stop waits for. While there are others, members are not
