@@ -120,6 +120,7 @@ const (
 	WhyDemote       = state.WhyDemote
 	WhySwitchover   = state.WhySwitchover
 	WhyShutdown     = state.WhyShutdown
+	WhyOutside      = state.WhyOutside
 	WhyCrash        = state.WhyCrash
 	WhyCatchUp      = state.WhyCatchUp
 	WhyRejoin       = state.WhyRejoin

@@ -42,6 +42,11 @@ func (i *Instance) runningRestoreCommand(r *process.Run) *restoreCommand {
 
 // String names the program for people. If they kill it, PostgreSQL treats the file as missing.
 func (c *restoreCommand) String() string {
+	// %p names such a file. The startup process runs only one other command, which may be a fence.
+	restores := func(a string) bool { return strings.Contains(a, "pg_wal/RECOVERY") }
+	if !slices.ContainsFunc(proc.Arguments(c.shell.PID), restores) {
+		return fmt.Sprintf("recovery_end_command, process %d", c.shell.PID)
+	}
 	for _, program := range proc.Children(c.shell.PID) {
 		return fmt.Sprintf("restore_command, process %d "+
 			"(hint: does the archive answer? If it has nothing that this member lacks: kill -9 %[1]d)", program)

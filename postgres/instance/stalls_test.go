@@ -158,6 +158,27 @@ func TestHungArchiveAsTheOnlySource(t *testing.T) {
 	}
 }
 
+// TestSlowRecoveryEndCommand: it may be a fence, so it is neither ended nor offered for a kill.
+func TestSlowRecoveryEndCommand(t *testing.T) {
+	tier.NeedAll(t)
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	cfg, done := testConfig(t, a.cfg.BinDir, "b"), filepath.Join(t.TempDir(), "done")
+	cfg.Settings.Parameters["recovery_end_command"] = "sleep 6 && touch " + done
+	b := newNode(t, cfg)
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	if err := b.promoteOrKill(postgres.Task{Timeline: 2, SkipArchiveAfter: time.Second}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(done); err != nil {
+		t.Error(err)
+	}
+	namesIt := func(p postgres.Phase) bool { return strings.HasPrefix(p.Text, "waiting for recovery_end_command") }
+	if !slices.ContainsFunc(b.phases, namesIt) {
+		t.Errorf("the command is not named: %+v", b.phases)
+	}
+}
+
 // TestHalfAFileInTheArchive: the primary was lost while it archived the standby's last segment.
 func TestHalfAFileInTheArchive(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))

@@ -247,7 +247,7 @@ func startFoundStopping(now time.Time, v *state.View) Verdict {
 		return pass("the server is shutting down, and may still finish")
 	}
 	return act("the server has been shutting down for a long time: taking its stop over",
-		fastStop(now, v, state.WhyCrash))
+		fastStop(now, v, state.WhyOutside))
 }
 
 // startStoppedOutside waits for a moment after the server was shut down outside the agent: pg_ctl

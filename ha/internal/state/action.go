@@ -199,6 +199,7 @@ const (
 	WhyShutdown     Why = "shutdown"   // the agent stops; hand over if we lead
 	WhyCrash        Why = "crash"      // the server ended by itself
 	WhyCatchUp      Why = "catch-up"   // no synchronous standby caught up after a crash: one must lead
+	WhyOutside      Why = "outside"    // somebody else has begun the shutdown
 	WhyRejoin       Why = "rejoin"
 	WhyFound        Why = "found"    // bootstrap a new cluster
 	WhySettings     Why = "settings" // a restart gives the server the settings that it needs

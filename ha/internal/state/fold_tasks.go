@@ -206,6 +206,9 @@ func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
 	if t.Why != WhyCrash { // else it was down already, and a crash stays one
 		v.Local.Crashed = time.Time{}
 	}
+	if t.Why == WhyOutside && e.Outcome.Clean { // pg_ctl restart may be about to start it
+		foldUnexpectedExit(now, v, true)
+	}
 	if h := v.Handover; h != nil && h.End == 0 && e.Outcome.Clean {
 		n := *h
 		n.End, n.EndAt = e.Outcome.End, now
