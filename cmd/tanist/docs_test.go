@@ -138,9 +138,13 @@ func checkExample(t *testing.T, text string) {
 
 // TestTargetsOfThePages checks that each `make` command in the documentation has a target.
 func TestTargetsOfThePages(t *testing.T) {
-	makefile, err := os.ReadFile("../../Makefile")
-	if err != nil {
-		t.Fatal(err)
+	var makefile []byte
+	for _, name := range []string{"../../Makefile", "../../scripts/test-all.mk"} {
+		part, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		makefile = append(makefile, part...)
 	}
 	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
 	for _, page := range append(pages, "../../README.md") {
