@@ -138,8 +138,8 @@ type Request = state.Request
 // PromptPeer is PollPeer that also tells a standby that commits wait for its stalled stream.
 type PromptPeer = state.PromptPeer
 
-// RunCheckpoint makes the server write its changed pages. It occupies no lane: the next [RunTask] or
-// RunCheckpoint cancels it. A [Machine] requests it as a RunTask with postgres.TaskCheckpoint.
+// RunCheckpoint makes the server write its changed pages. It occupies no lane: the next [RunTask]
+// or RunCheckpoint cancels it. A [Machine] requests it as a RunTask with postgres.TaskCheckpoint.
 type RunCheckpoint = state.RunCheckpoint
 
 // EndDrain lets a stop go on that waits for routers.

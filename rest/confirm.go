@@ -20,7 +20,7 @@ func (h *Handler) refresh(r *http.Request) error {
 // node cannot read the store in time, it sends an error response and returns false.
 func (h *Handler) awaitInEffect(w http.ResponseWriter, r *http.Request) bool {
 	err := h.refresh(r)
-	// A node that has stopped decides nothing. In maintenance mode it has left its server unguarded.
+	// A node that has stopped decides nothing. In maintenance mode its server is unguarded.
 	if err == nil || errors.Is(err, ha.ErrStopped) && !h.status().Settings.Paused {
 		return true
 	}

@@ -388,7 +388,8 @@ func blockingWork(v *state.View) string {
 		return string(v.Handover.Why)
 	case t == nil || state.LeavesServerAlone(t.Task.Kind):
 		return ""
-	case t.Task.Kind == postgres.TaskCheckpoint, t.Task.Kind == postgres.TaskLineage, t.Task.Kind == postgres.TaskFollow:
+	case t.Task.Kind == postgres.TaskCheckpoint, t.Task.Kind == postgres.TaskLineage,
+		t.Task.Kind == postgres.TaskFollow:
 		return ""
 	default:
 		return string(t.Task.Kind)

@@ -15,7 +15,8 @@ func TestStopThatWasTakenOverLeavesTimeForARestart(t *testing.T) {
 		clean, waits bool
 	}{{WhyOutside, true, true}, {WhyOutside, false, false}, {WhyRestart, true, false}} {
 		v := &View{}
-		v.Apply(now, Begun{ID: 1, Sent: now, Action: RunTask{Task: postgres.Task{Kind: postgres.TaskStop}, Why: tt.why}})
+		stop := RunTask{Task: postgres.Task{Kind: postgres.TaskStop}, Why: tt.why}
+		v.Apply(now, Begun{ID: 1, Sent: now, Action: stop})
 		v.Apply(now, TaskDone{ID: 1, Outcome: postgres.Outcome{Clean: tt.clean}})
 		if v.Local.Halted.Equal(now) != tt.waits {
 			t.Errorf("%+v: halted at %v", tt, v.Local.Halted)

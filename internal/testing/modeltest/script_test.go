@@ -39,7 +39,7 @@ func (o op) String() string {
 	if o.task.AsPrimary {
 		words = append(words, "as primary")
 	}
-	if o.task.Checkpoint {
+	if o.task.Checkpoint { //nolint:staticcheck // the released field keeps working
 		words = append(words, "after a checkpoint")
 	}
 	if o.task.Timeline != 0 {
@@ -78,7 +78,7 @@ func parseOp(line string) (op, error) {
 		case "primary":
 			o.task.AsPrimary = true
 		case "checkpoint":
-			o.task.Checkpoint = true
+			o.task.Checkpoint = true //nolint:staticcheck // the released field keeps working
 		case "as", "after", "a":
 		case "timeline", "from":
 			if i++; i == len(words) {
@@ -271,7 +271,7 @@ func (w *scriptGenerator) stopOrKill(name string) op {
 	case 1:
 		t.Stop = postgres.StopImmediate
 	case 2:
-		t.Checkpoint = true
+		t.Checkpoint = true //nolint:staticcheck // the released field keeps working
 	}
 	return op{server: name, task: t}
 }

@@ -130,9 +130,9 @@ func (f *senderDrain) blockingSenders() []int {
 	return pids
 }
 
-// finishesEarlierCheckpoint reports whether the checkpointer writes, or waits for its disk. It first
-// completes a checkpoint that was in progress at the signal, which may take minutes and shows in no
-// title or file. While it waits for the WAL senders it does neither.
+// finishesEarlierCheckpoint reports whether the checkpointer writes, or waits for its disk. It
+// first completes a checkpoint that was in progress at the signal. That may take minutes, and shows
+// in no title or file. While it waits for the WAL senders it does neither.
 func (f *senderDrain) finishesEarlierCheckpoint() bool {
 	for _, pid := range proc.Children(f.r.ID.PID) {
 		if f.shutDown || !shutdownscan.IsCheckpointer(proc.CommandLine(pid)) {
