@@ -37,6 +37,9 @@ func foundClaimLost(now time.Time, v *state.View) Verdict {
 		return pass("the right to bootstrap the cluster is ours")
 	case v.Initialize.Opened || (v.SystemID() != "" && v.SystemID() == v.LocalSystemID()):
 		return act("the cluster was bootstrapped here", state.ForgetClaim{})
+	case v.HasData() && (v.Store.Urgent || !v.IsLaneFree(state.LaneStore)):
+		// A write without a reply may have made these data the cluster's.
+		return act("is the right to bootstrap the cluster still ours?", state.LoadCluster{})
 	case v.IsRunning():
 		return act(why+": stopping the server", immediateStop(state.WhyFound))
 	case v.HasData():
@@ -57,6 +60,8 @@ func whyClaimLost(v *state.View) string {
 		return "somebody else leads"
 	case v.Initialize.Mine == nil:
 		return "the right to bootstrap the cluster is lost"
+	case v.SystemID() != "" && (v.NeedsData() || v.LocalSystemID() != "" && v.LocalSystemID() != v.SystemID()):
+		return "/initialize names another cluster"
 	}
 	if m := memberWithData(v); m != nil {
 		return m.Name + " has the data of a cluster that the store has forgotten"
