@@ -16,8 +16,12 @@ func newExemption(name exemption, source, limit string) exemption {
 }
 
 // Two servers accept writes.
-var exemptSecondPrimary = newExemption("primary-made-by-hand", "A5",
-	"until both agents have had the store for W after maintenance mode")
+var (
+	exemptSecondPrimary = newExemption("primary-made-by-hand", "A5",
+		"until both agents have had the store for W after maintenance mode")
+	exemptUnknownTTL = newExemption("primary-with-unknown-ttl", "A9",
+		"the store lost the leader key, and the winner has waited for the shorter ttl that it knew")
+)
 
 // Acknowledged rows are lost.
 var (

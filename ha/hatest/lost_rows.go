@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
@@ -112,6 +113,7 @@ type election struct {
 	at         time.Time
 	wasNamed   bool // by an operator's failover
 	maximumLag int64
+	longestTTL time.Duration     // that its agent knew of
 	standbys   []standbySnapshot // the others that ran
 }
 
@@ -137,6 +139,7 @@ const rowSettleTime = 3 * time.Second
 // recordElection records what the other standbys have when an agent requests the leader key.
 func (w *World) recordElection(a *agent) {
 	e := election{at: w.clock.Now, maximumLag: a.machine.View().Settings.MaximumLagOnFailover}
+	e.longestTTL = (*state.View)(a.machine.View()).LongestTTL(a.now())
 	a.n.election = election{}
 	e.wasNamed = w.whyForced(a.n) == exemptNamedCandidate
 	for _, n := range w.nodes {

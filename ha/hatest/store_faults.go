@@ -95,6 +95,23 @@ func (w *World) isOutdated(key *dcs.Sync) bool {
 	return key != nil && w.outdatedSync != nil && *key == *w.outdatedSync
 }
 
+// endsByUnknownTTL ends the history if x and y both write because the store has lost the key of the
+// one, and the other did not know how long that key was good for (A9). A story shows it.
+func (w *World) endsByUnknownTTL(x, y *node) bool {
+	if w.opts.Profile == scripted {
+		return false
+	}
+	if x.election.at.After(y.election.at) {
+		x, y = y, x
+	}
+	hasWaited := y.election.at.Sub(w.storeLostAt) >= y.election.longestTTL
+	if !hasWaited || x.election.at.After(w.storeLostAt) || w.clock.Now.Sub(w.storeLostAt) >= w.longestTTL {
+		return false
+	}
+	w.leaveToOperator(exemptUnknownTTL, y.name+" has missed a change of ttl, and the store has lost the key of "+x.name)
+	return true
+}
+
 // mayBootstrap reports whether a node may bootstrap a cluster. A node with an empty data directory
 // trusts an empty store, so operators remove the bootstrap section once the cluster exists (a
 // numbered assumption of the guarantees).
