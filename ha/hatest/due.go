@@ -23,7 +23,7 @@ func (w *World) whyNoCommitIsDue() exemption {
 		return ""
 	case s.Paused:
 		return exemptMaintenance
-	case w.opts.Profile == Namesakes && w.hasFaultyNamesake():
+	case w.hasFaultyNamesake():
 		return exemptSharedName
 	}
 	d := duty{w, c, s}
@@ -42,27 +42,6 @@ func (w *World) whyNoCommitIsDue() exemption {
 		}
 	}
 	return why
-}
-
-// missingCopy says which copy of the primary's commits is due and missing. It is empty if none is.
-func (w *World) missingCopy() string {
-	c, err := w.cluster()
-	d := duty{w, c, w.settings()}
-	l := d.incumbent()
-	if err != nil || l == nil || d.set.Paused || d.set.StandbyCluster || w.opts.Profile == Namesakes {
-		return ""
-	}
-	for _, n := range w.nodes {
-		switch streams := n.server.StreamsFrom(l.server); {
-		case !d.canStream(n, l):
-		case !streams && (n.server.Parting() || n.server.Observe().Unarchived > 0): // it archives first (C16)
-		case !streams:
-			return n.name + " could stream from " + l.name + ", and does not"
-		case d.set.Sync.On() && syncKeyOf(c.Sync).Copies() <= 0 && d.managesStandbys(l) && d.canBeChosen(n, l):
-			return n.name + " streams from " + l.name + ", and no standby is synchronous"
-		}
-	}
-	return ""
 }
 
 // duty is the world at one moment, for the question whether a commit is due.
@@ -280,42 +259,4 @@ func (d duty) whyNoStandby(l *node) exemption {
 		return ""
 	}
 	return exemptNoStandby
-}
-
-// canBeChosen reports whether l could make n a synchronous standby. Its member key has to say that
-// its server runs.
-func (d duty) canBeChosen(n, l *node) bool {
-	return d.reachesStore(n) && !n.agent.isExiting && n.replicateFrom == "" && d.canStream(n, l)
-}
-
-// canStream reports whether the server of n streams from that of l, or its agent can make it.
-func (d duty) canStream(n, l *node) bool {
-	switch {
-	case n == nil || n == l || !n.Reaches(l.name):
-		return false
-	case n.server.StreamsFrom(l.server):
-		return true
-	case l.server.Faults.RefusesSessions:
-		return false
-	case n.server.Stopping() && n.server.Faults.Backlog > 0, n.server.Observe().Unarchived > 0:
-		return false // it archives first, for minutes at most (C16)
-	case !d.isSound(n) || n.server.Unserved(l.server) || n.replicateFrom != "":
-		return false
-	}
-	log, o := n.server.Log(), n.server.Observe()
-	if n.server.Faults.HungArchive && (o.SQL == nil || len(log) == 0 || !l.server.Has(log[len(log)-1])) {
-		return false // it needs a start, which waits for the archive
-	}
-	if o.DataDir == postgres.DataDirReady && len(log) > 0 && l.server.Has(log[len(log)-1]) && o.Standby {
-		if !d.reachesStore(l) { // it is known as the leader only to those that accept it
-			return d.set.Failsafe && d.keys.Failsafe[n.memberName] != ""
-		}
-		return d.reachesStore(n)
-	}
-	if n.server.Faults.StuckBackend && o.DataDir == postgres.DataDirReady {
-		return false // a rewind needs a clean stop
-	}
-	// It needs a rewind or a clone.
-	f := l.server.Faults
-	return d.reachesStore(n) && d.reachesStore(l) && !l.server.Observe().Held && !f.HungCheckpoint
 }

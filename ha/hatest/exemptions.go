@@ -90,6 +90,38 @@ var (
 	exemptSharedName = newExemption("no-writes-shared-name", "A11", "while both agents, or both servers, run")
 )
 
+// No commit is acknowledged while faults last, and no finding says so.
+var (
+	exemptUnreportedByPatroni = newExemption("unreported-patroni-leads", "A7", "while its process runs")
+	exemptUnreportedUnknown   = newExemption("unreported-cluster-unknown", "C12",
+		"no agent runs, or none can know that the cluster should take writes and does not")
+)
+
+// A standby gets no WAL while faults last, or is not made synchronous.
+var (
+	exemptCopyInMaintenance = newExemption("no-copy-maintenance", "C18", "while the cluster is paused")
+	exemptCopyOfNamesake    = newExemption("no-copy-shared-name", "A11", "while both agents, or both servers, run")
+	exemptCopyUnreachable   = newExemption("no-copy-unreachable", "C12",
+		"the standby has no agent, or can open no connection to the primary")
+	exemptCopyUnsound = newExemption("no-copy-standby-unsound", "C12",
+		"it is paused, its agent exits, its disk is full, or its server is slow or refuses logins")
+	exemptCopyArchivesFirst = newExemption("no-copy-archives-first", "C16",
+		"a former primary, for five minutes in its stop and five after it")
+	exemptCopyArchiveHangs = newExemption("no-copy-archive-hangs", "safety 15",
+		"the standby needs a start, which waits for restore_command")
+	exemptCopyUnserved   = newExemption("no-copy-wal-removed", "A10", "a new copy needs WAL that the primary lacks")
+	exemptCopyStopStalls = newExemption("no-copy-stop-stalls", "safety 15",
+		"the standby needs a rewind, and none of its stops is clean")
+	exemptCopyWithoutStore = newExemption("no-copy-without-store", "safety 10",
+		"one of the two lacks the store; in failsafe mode only for a rewind, a clone or an unlisted member")
+	exemptCopySourceUnready = newExemption("no-copy-source-unready", "safety 8",
+		"a rewind or a clone needs a primary that is open, and completes a checkpoint")
+	exemptCopyCascades = newExemption("no-copy-cascade-blocked", "C12",
+		"its upstream sends nothing, and it starts, its archive hangs, or the leader lacks the store")
+	exemptCopyAsynchronous = newExemption("no-copy-synchronous", "risk 2",
+		"the leader lacks the store or SQL, or the standby cascades, exits or lacks the store")
+)
+
 // The history ends with work for an operator.
 var (
 	exemptDuplicateTimeline = newExemption("end-duplicate-timeline", "C9",

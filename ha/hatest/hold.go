@@ -124,6 +124,10 @@ func (w *World) recoveryTime() time.Duration {
 	return 4*w.longestTTL + 3*w.settings().LoopWait + time.Minute
 }
 
+// maxVerdictTime ends a hold in which a commit is due and not due in turns, which restarts both
+// other clocks. The history would never end.
+const maxVerdictTime = 20 * time.Minute
+
 // judgeHold runs once a second, until the hold has its verdict.
 func (w *World) judgeHold() {
 	h, now := &w.hold, w.clock.Now
@@ -149,6 +153,9 @@ func (w *World) judgeHold() {
 		w.violate("a commit is due, and none was acknowledged for %.0f s while the faults last: %s",
 			silence.Seconds(), w.describeNodes())
 		w.endHold()
+	case now.Sub(h.since) > maxVerdictTime:
+		w.violate("the cluster neither acknowledges commits nor comes to rest: %s", w.describeNodes())
+		w.endHold()
 	default:
 		w.clock.After(time.Second, w.judgeHold)
 	}
@@ -170,16 +177,20 @@ func (w *World) lastChangeAt() (last time.Time) {
 // isNoWritesReported reports whether some agent says that the cluster takes no writes, if one has
 // to.
 func (w *World) isNoWritesReported(why exemption) bool {
-	isPatroniLeading := w.lastHolder != nil && w.lastHolder.isPatroni && w.lastHolder.agent != nil // A7
-	if why == exemptMaintenance || isPatroniLeading || !w.isEstablished ||
-		!slices.ContainsFunc(w.nodes, (*node).expectsWrites) {
+	reports := func(n *node) bool { return n.expectsWrites() && n.agent.reportsNoWrites() }
+	switch l := w.lastHolder; {
+	case why == exemptMaintenance || slices.ContainsFunc(w.nodes, reports):
 		return true
+	case l != nil && l.isPatroni && l.agent != nil:
+		return w.exempt(exemptUnreportedByPatroni)
 	}
-	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.expectsWrites() && n.agent.reportsNoWrites() })
+	isExpected := w.isEstablished && slices.ContainsFunc(w.nodes, (*node).expectsWrites)
+	return !isExpected && w.exempt(exemptUnreportedUnknown)
 }
 
 // expectsWrites reports whether n runs a tanist agent that can know that the cluster should take
 // writes. Without the store, one may know no cluster, or miss the end of a pause or its promotion.
+// It also takes a stream for a sign of a primary, although its upstream may have no agent.
 func (n *node) expectsWrites() bool {
 	if n.agent == nil || n.isPatroni {
 		return false
@@ -187,7 +198,8 @@ func (n *node) expectsWrites() bool {
 	s := &n.agent.machine.View().Settings
 	o := n.server.Observe()
 	knowsCluster := !n.agent.readLeaderAt.IsZero() || o.DataDir == postgres.DataDirReady && !o.Closed
-	return n.w.reachesStore(n) || knowsCluster && !s.Paused && !s.StandbyCluster
+	streams := slices.ContainsFunc(n.w.nodes, func(up *node) bool { return n.server.StreamsFrom(up.server) })
+	return n.w.reachesStore(n) || knowsCluster && !streams && !s.Paused && !s.StandbyCluster
 }
 
 // reportsNoWrites reports whether the agent has the finding no-writes or commits-blocked. One that
@@ -203,8 +215,11 @@ func (a *agent) reportsNoWrites() bool {
 // copies that they can.
 func (w *World) judgeStandbys() {
 	w.hold.since = laterOf(w.hold.since, w.lastChangeAt())
-	switch lack := w.missingCopy(); {
+	switch lack, excused := w.missingCopy(); {
 	case lack == "":
+		for _, e := range excused {
+			w.exempt(e)
+		}
 		w.continueHold()
 	case w.clock.Now.Sub(w.hold.since) > w.longestTTL+w.recoveryTime():
 		w.violate("%s while the faults last: %s", lack, w.describeNodes())

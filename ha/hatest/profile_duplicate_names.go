@@ -55,6 +55,9 @@ func (w *World) removeDuplicateNode() {
 // hasFaultyNamesake reports whether both hosts with the same name run an agent, or both a server:
 // the member key and the WAL sender may then be the wrong one's.
 func (w *World) hasFaultyNamesake() bool {
+	if w.opts.Profile != Namesakes {
+		return false
+	}
 	one, other := w.nodes[0], w.nodes[len(w.nodes)-1]
 	return one.server.PID() != 0 && other.server.PID() != 0 || w.hasRunningNamesake(one) && one.agent != nil
 }

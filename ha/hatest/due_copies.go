@@ -1,0 +1,111 @@
+package hatest
+
+import (
+	"slices"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// While faults last, the commits of a primary must get the copies that they can (safety 14.8).
+
+// missingCopy says which copy of the primary's commits is due and missing. If none is, it returns
+// the exemptions of those that are missing.
+func (w *World) missingCopy() (lack string, excused []exemption) {
+	c, err := w.cluster()
+	d := duty{w, c, w.settings()}
+	l := d.incumbent()
+	switch {
+	case err != nil || l == nil || d.set.StandbyCluster: // no commits
+		return "", nil
+	case d.set.Paused:
+		return "", []exemption{exemptCopyInMaintenance}
+	case w.hasFaultyNamesake():
+		return "", []exemption{exemptCopyOfNamesake}
+	}
+	isAlone := d.set.Sync.On() && syncKeyOf(c.Sync).Copies() <= 0
+	for _, n := range w.nodes {
+		streams := d.streams(n)
+		switch {
+		case n == l || n.isRemoved:
+		case !streams && d.whyNoStream(n, l) != "":
+			excused = append(excused, d.whyNoStream(n, l))
+		case !streams:
+			return n.name + " could stream from " + l.name + ", and does not", nil
+		case !isAlone:
+		case d.managesStandbys(l) && d.canBeChosen(n, l):
+			return n.name + " streams from " + l.name + ", and no standby is synchronous", nil
+		default:
+			excused = append(excused, exemptCopyAsynchronous)
+		}
+	}
+	return "", excused
+}
+
+// streams reports whether n gets WAL from the primary, or from the member that its tag names.
+func (d duty) streams(n *node) bool {
+	return slices.ContainsFunc(d.nodes, func(up *node) bool {
+		return (up == d.incumbent() || up.name == n.replicateFrom) && n.server.StreamsFrom(up.server)
+	})
+}
+
+// canBeChosen reports whether l could make n a synchronous standby. Its member key has to say that
+// its server runs.
+func (d duty) canBeChosen(n, l *node) bool {
+	return d.reachesStore(n) && !n.agent.isExiting && n.replicateFrom == "" && d.canStream(n, l)
+}
+
+// canStream reports whether the server of n streams from that of l itself, or its agent will make
+// it.
+func (d duty) canStream(n, l *node) bool {
+	if n == nil || n == l || !n.Reaches(l.name) {
+		return false
+	}
+	return n.server.StreamsFrom(l.server) || n.replicateFrom == "" && d.whyNoStream(n, l) == ""
+}
+
+// whyNoStream returns the exemption under which the agent of n need not make its server stream from
+// that of l. It is empty if it has to.
+func (d duty) whyNoStream(n, l *node) exemption {
+	s, o, log := n.server, n.server.Observe(), n.server.Log()
+	hasData := o.DataDir == postgres.DataDirReady
+	isPrefix := len(log) > 0 && l.server.Has(log[len(log)-1])
+	switch {
+	case n.agent == nil || !n.Reaches(l.name) || l.server.Faults.RefusesSessions:
+		return exemptCopyUnreachable
+	case s.Parting(), s.Stopping() && s.Faults.Backlog > 0, o.Unarchived > 0:
+		return exemptCopyArchivesFirst
+	case s.Faults.HungArchive && (o.SQL == nil || !isPrefix):
+		return exemptCopyArchiveHangs
+	case !d.isSound(n):
+		return exemptCopyUnsound
+	case s.Unserved(l.server):
+		return exemptCopyUnserved
+	case d.isCascadeBlocked(n) && (s.Starting() || s.Faults.HungArchive || !d.reachesStore(l)):
+		return exemptCopyCascades
+	case hasData && isPrefix && o.Standby:
+		return d.whyLeaderIsUnknown(n, l)
+	case s.Faults.StuckBackend && hasData:
+		return exemptCopyStopStalls
+	case !d.reachesStore(n) || !d.reachesStore(l):
+		return exemptCopyWithoutStore
+	case l.server.Observe().Held || l.server.Faults.HungCheckpoint:
+		return exemptCopySourceUnready
+	}
+	return ""
+}
+
+// isCascadeBlocked reports whether n is to stream from another standby, which cannot serve it.
+func (d duty) isCascadeBlocked(n *node) bool {
+	up := d.node(n.replicateFrom)
+	return up != nil && up != d.incumbent() &&
+		(!n.Reaches(up.name) || up.server.Faults.RefusesSessions || !d.streams(up))
+}
+
+// whyLeaderIsUnknown is empty if n learns that l leads: from the store, or by failsafe mode.
+func (d duty) whyLeaderIsUnknown(n, l *node) exemption {
+	isAsked := d.set.Failsafe && d.keys.Failsafe[n.memberName] != ""
+	if d.reachesStore(l) && d.reachesStore(n) || !d.reachesStore(l) && isAsked {
+		return ""
+	}
+	return exemptCopyWithoutStore
+}
