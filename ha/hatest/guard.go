@@ -106,13 +106,14 @@ func laterOf(a, b time.Time) time.Time {
 }
 
 // disarm stops guarding the server, or the leftovers of a dead one. It returns false if the caller
-// considers the server down although it runs.
-func (g *guard) disarm(running *postgres.Postmaster) bool {
+// considers the server down although it runs. wasPaused says that the order was given in
+// maintenance mode: its agent may be dead by now.
+func (g *guard) disarm(running *postgres.Postmaster, wasPaused bool) bool {
 	s := g.n.server
 	if g.isTargetAlive() && (running == nil || running.PID != g.target) {
 		return false
 	}
-	if g.isTargetAlive() && s.Writable() && !g.n.inMaintenance() {
+	if g.isTargetAlive() && s.Writable() && !wasPaused {
 		g.n.w.violate("the fence of %s is dismissed while its server takes writes", g.n.name)
 	}
 	if g.target != 0 && !g.isTargetAlive() {
@@ -362,7 +363,7 @@ func (f *fence) dismissOthers(g *guard, pid int) {
 
 // disarm disarms the guard, and delivers the result.
 func (f *fence) disarm(r ha.Request) {
-	w, g := f.a.n.w, f.guard
+	w, g, isPaused := f.a.n.w, f.guard, f.a.n.inMaintenance()
 	answered := false
 	answer := func(done bool) {
 		if answered {
@@ -380,7 +381,7 @@ func (f *fence) disarm(r ha.Request) {
 			answer(true)
 			return
 		}
-		g.send(func() { answer(g.disarm(r.Action.(ha.DisarmFence).Running)) })
+		g.send(func() { answer(g.disarm(r.Action.(ha.DisarmFence).Running, isPaused)) })
 	})
 	f.a.at(r.Deadline, func() {
 		if !answered && g != nil {
