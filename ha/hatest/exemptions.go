@@ -51,8 +51,12 @@ var (
 )
 
 // A client sees a row that only a crashed primary has.
-var exemptForgottenCrash = newExemption("row-shown-after-crash", "safety 8",
-	"the agent was restarted between the crash recovery and the rewind")
+var (
+	exemptForgottenCrash = newExemption("row-shown-after-crash", "safety 8",
+		"the agent was restarted between the crash recovery and the rewind")
+	exemptClosedAlone = newExemption("row-shown-by-lone-leader", "safety 8",
+		"it has failover slots, /sync has lost its standbys, and no other member has a key")
+)
 
 // A logical consumer gets WAL that the next leader may lack.
 var exemptLoneLeader = newExemption("consumer-of-lone-leader", "safety 16",

@@ -54,6 +54,7 @@ type node struct {
 	// has it.
 	unreplicatedRow *pgmodel.Record
 	recoveredBy     *agent         // that ran its crash recovery for a rewind; nil once it follows
+	wasOpenedAlone  bool           // see mayBeClosedForConsumers
 	config          []byte         // the dynamic configuration that its last agent has saved
 	isRemoved       bool           // removed permanently
 	replicateFrom   string         // the node to stream from; empty for the leader

@@ -34,6 +34,8 @@ func (w *World) checkOperatorIntent(a *agent, action ha.Action) {
 			n.unreplicatedRow, n.recoveredBy = nil, nil // it follows another leader
 		case x.Task.Kind == postgres.TaskRecover:
 			n.recoveredBy = a
+		case x.Task.Kind == postgres.TaskOpen:
+			n.wasOpenedAlone = w.mayBeClosedForConsumers(a)
 		case x.Why == ha.WhyReinitialize && v.Lease.State == ha.LeaseHeld:
 			w.violate("%s throws its data away while it leads", n.name)
 		}

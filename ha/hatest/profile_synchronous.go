@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
@@ -129,7 +130,7 @@ func (w *World) recordUnreplicatedRow(n *node) {
 	}
 	for _, r := range slices.Backward(n.server.Log()) {
 		if r.Row > 0 {
-			n.unreplicatedRow = &r
+			n.unreplicatedRow, n.wasOpenedAlone = &r, false
 			return
 		}
 	}
@@ -145,9 +146,19 @@ func (w *World) checkUnreplicatedRow(n *node) {
 	case !n.server.Writable() || n.server.Orphaned():
 	case n.recoveredBy != nil && n.recoveredBy != n.agent && w.exempt(exemptForgottenCrash):
 		n.unreplicatedRow, n.recoveredBy = nil, nil
+	case n.wasOpenedAlone && w.exempt(exemptClosedAlone):
+		n.unreplicatedRow = nil
 	default:
 		w.violate("%s shows row %d after a crash, which no standby has", n.name, n.unreplicatedRow.Row)
 	}
+}
+
+// mayBeClosedForConsumers reports whether an agent knows of no standby to wait for, and cannot tell
+// why its server is closed.
+func (w *World) mayBeClosedForConsumers(a *agent) bool {
+	c := &a.machine.View().Store.Cluster
+	isOther := func(m dcs.Member) bool { return m.Name != a.n.memberName }
+	return w.servers.FailoverSlot && len(syncKeyOf(c.Sync).Voters) == 0 && !slices.ContainsFunc(c.Members, isOther)
 }
 
 // removeSyncNamesByHand simulates an operator who removes synchronous_standby_names while the

@@ -166,8 +166,8 @@ func syncOpen(now time.Time, v *state.View) Verdict {
 	case !v.Settings.Sync.On():
 		return act("synchronous mode was switched off: opening the server to clients",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyCrash})
-	case leadsAlone(v) && v.SyncKey().Leader == v.Self.Name && !v.StoreChanged():
-		// A crash would not have closed it. An earlier agent has, to keep consumers out.
+	case v.Local.Obs.FailoverSlots && leadsAlone(v) && v.SyncKey().Leader == v.Self.Name && !v.StoreChanged():
+		// An earlier agent has closed it to keep consumers out, unless /sync has lost its voters.
 		return act("/sync names no standby, and there is no other member: opening the server to clients",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}})
 	case !syncStandbysCaughtUp(now, v):
