@@ -64,7 +64,7 @@ var exemptLoneLeader = newExemption("consumer-of-lone-leader", "safety 16",
 
 // The archive lacks WAL.
 var exemptUnarchived = newExemption("archive-hole", "C16",
-	"an operator has asked for a reinit, or a standby leader cannot reach its source")
+	"an operator has asked for a reinit or for maintenance mode, or a standby leader cannot reach its source")
 
 // No commit is acknowledged while faults last. A finding must say so.
 var (

@@ -80,7 +80,7 @@ func (c taskCaller) MayLeaveUnarchived() bool {
 	v := c.a.machine.View()
 	isReinit := v.Task != nil && v.Task.Why == ha.WhyReinitialize
 	lacksSource := v.Settings.StandbyCluster && v.Rejoin.Lineage == nil && v.Rejoin.Problem != ""
-	return (isReinit || lacksSource) && c.a.n.w.exempt(exemptUnarchived)
+	return (isReinit || lacksSource || !v.Pause.Since.IsZero()) && c.a.n.w.exempt(exemptUnarchived)
 }
 
 func (c taskCaller) Reached(p postgres.Phase) {
