@@ -65,6 +65,7 @@
 //   - A leader that cannot log in changes neither /sync nor its synchronous standbys.
 //   - No event causes an endless chain of decisions.
 //   - In failsafe mode, the primary stays writable while only the store is unreachable.
+//   - No authority by failsafe mode outlasts a member's promise.
 //   - No agent does what operators have forbidden or have scheduled for later.
 //   - A crashed synchronous primary shows no row that only it has.
 //

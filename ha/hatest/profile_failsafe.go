@@ -38,6 +38,7 @@ type failsafeWorld struct {
 // sendFailsafeRound sends a failsafe request to each member. Each one replies or times out.
 func (w *World) sendFailsafeRound(a *agent, r ha.Request, x ha.AskFailsafe) {
 	var answers []ha.FailsafeAnswer
+	promises := map[string]time.Time{} // when they end, by member
 	missing := len(x.Members)
 	if missing == 0 {
 		w.clock.After(time.Millisecond, func() { a.deliver(ha.FailsafeAnswered{ID: r.ID, Sent: r.Sent}) })
@@ -54,11 +55,12 @@ func (w *World) sendFailsafeRound(a *agent, r ha.Request, x ha.AskFailsafe) {
 			answers = append(answers, answer)
 			if missing--; missing == 0 {
 				a.deliver(ha.FailsafeAnswered{ID: r.ID, Sent: r.Sent, Answers: answers})
+				w.checkPromisesCover(a, r, promises)
 			}
 		}
 		w.clock.At(r.Deadline, func() { onReply(ha.FailsafeAnswer{Problem: "timeout"}) })
 		w.clock.After(w.randDuration(300*time.Microsecond, 5*time.Millisecond), func() {
-			w.deliverFailsafeRequest(a, name, x.Ask, onReply)
+			w.deliverFailsafeRequest(a, name, x.Ask, promises, onReply)
 		})
 	}
 }
@@ -66,7 +68,7 @@ func (w *World) sendFailsafeRound(a *agent, r ha.Request, x ha.AskFailsafe) {
 // deliverFailsafeRequest delivers the request to a member and returns its reply. Either may be
 // lost.
 func (w *World) deliverFailsafeRequest(
-	a *agent, name string, ask ha.FailsafeAsk, onReply func(ha.FailsafeAnswer),
+	a *agent, name string, ask ha.FailsafeAsk, promises map[string]time.Time, onReply func(ha.FailsafeAnswer),
 ) {
 	replyDelay := w.randDuration(300*time.Microsecond, 5*time.Millisecond)
 	if w.hasProfile(Failsafe) && w.failsafe.expectedPrimary == nil && w.rng.IntN(8) == 0 {
@@ -91,7 +93,7 @@ func (w *World) deliverFailsafeRequest(
 	b.replyHandlers[id] = func(x ha.Reply) {
 		answer := ha.FailsafeAnswer{Accepted: x.Promise != nil, Problem: x.Refused}
 		if x.Promise != nil {
-			answer.Promise = x.Promise.Until.Sub(b.now())
+			answer.Promise, promises[name] = x.Promise.Until.Sub(b.now()), x.Promise.Until
 			w.logf("%s accepts %s", name, a.n.name)
 		}
 		w.clock.After(replyDelay, func() {
@@ -101,6 +103,20 @@ func (w *World) deliverFailsafeRequest(
 		})
 	}
 	b.deliver(ha.Commanded{ID: id, Command: ha.Failsafe{Ask: ask}})
+}
+
+// checkPromisesCover checks that the authority that a round has given ends no later than any of its
+// promises. A second or two beyond that would seldom show as two primaries: the margins hide it.
+func (w *World) checkPromisesCover(a *agent, round ha.Request, promises map[string]time.Time) {
+	auth := a.machine.View().Lease.Auth
+	if !auth.ByFailsafe || auth.Sent.Before(round.Sent) {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(promises)) {
+		if excess := auth.End().Sub(promises[name]); excess > 0 {
+			w.violate("the authority of %s outlasts the promise of %s by %s", a.n.name, name, excess)
+		}
+	}
 }
 
 // dispatchReply passes a reply to the handler that waits for it.
