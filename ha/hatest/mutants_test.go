@@ -1,8 +1,12 @@
 package hatest
 
 import (
+	"flag"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,41 +58,6 @@ var mutants = []mutant{
 	{"fence off", func(*testing.T) Options { return Options{NoFence: true} }},
 }
 
-// firstSeedToTry has, for each mutant that few seeds catch, a seed that once caught it. The search
-// starts there. If a rule changes and the seed no longer works, the search just takes longer.
-var firstSeedToTry = map[string]uint64{
-	"authority dated from the reply":                                       81,
-	"cluster opened before /initialize says which it is":                   22,
-	"a standby that needs a restart is left paused":                        11,
-	"a standby cluster without data is not copied again":                   16,
-	"guard armed after promote":                                            14,
-	"T grown on an unconfirmed renewal":                                    45,
-	"takeover with a new T":                                                132,
-	"stale task event believed":                                            27,
-	"session TTL taken from today's setting":                               326,
-	"watchdog activated after promotion":                                   71,
-	"watchdog kept alive without a confirmed renewal":                      11,
-	"failsafe promise not kept":                                            15,
-	"failsafe authority dated from the last reply":                         2108,
-	"one ZooKeeper write counts":                                           8,
-	"a ZooKeeper keepalive proves itself":                                  429,
-	"name taken for proof":                                                 13,
-	"wiped store ends the authority":                                       487,
-	"an agent does not end while the store is away":                        18,
-	"a scheduled switchover comes at once":                                 11,
-	"an order to reinitialize is not answered":                             13,
-	"a leader is elected in maintenance mode":                              55,
-	"an agent that ends stops its server in maintenance mode":              26,
-	"maintenance mode ends by itself over a leader that nobody would stop": 185,
-	"a voter leads without votes":                                          65,
-	"a standby enters the sync key before it has caught up":                20,
-	"the sync key is not kept up":                                          19,
-	"the sync key is not passed on before a promotion":                     274,
-	"a restarted agent clears the names":                                   103,
-	"an accepted leader is not followed":                                   5,
-	"a crashed primary opens when its time is over":                        13,
-}
-
 // TestMutants looks for a seed that catches each mutant, and shows that the unchanged code passes
 // it; in a long run, all that were tried.
 func TestMutants(t *testing.T) {
@@ -98,10 +67,11 @@ func TestMutants(t *testing.T) {
 	allMutants := slices.Concat(mutants, lastingMutants, fenceMutants, watchdogMutants, failsafeMutants,
 		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants, identityMutants, stallMutants,
 		dataMutants, holdMutants, sessionMutants)
+	seeds := readMutantSeeds(t)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {
 			playUnlessPassed(t, fmt.Sprintf("mutant %s, %d seeds", m.name, seedCount()), func() runStats {
-				catchMutant(t, m)
+				seeds[m.name] = catchMutant(t, m, max(seeds[m.name], 1))
 				if t.Failed() {
 					return runStats{Violations: 1}
 				}
@@ -109,12 +79,48 @@ func TestMutants(t *testing.T) {
 			})
 		})
 	}
+	if *rewriteMutantSeeds {
+		writeMutantSeeds(t, allMutants, seeds)
+	}
 }
 
-func catchMutant(t *testing.T, m mutant) {
+// mutantSeedsFile has, for each mutant, a seed that once caught it. The search starts there. If a
+// rule changes and the seed no longer works, the search just takes longer.
+const mutantSeedsFile = "testdata/mutant_seeds.txt"
+
+var rewriteMutantSeeds = flag.Bool("update", false, "write the seeds that catch the mutants to "+mutantSeedsFile)
+
+func readMutantSeeds(t *testing.T) map[string]uint64 {
+	t.Helper()
+	data, err := os.ReadFile(mutantSeedsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	seeds := map[string]uint64{}
+	for line := range strings.Lines(string(data)) {
+		number, name, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if seeds[name], err = strconv.ParseUint(number, 10, 64); err != nil {
+			t.Fatalf("%s: %q: want a seed and a mutant", mutantSeedsFile, line)
+		}
+	}
+	return seeds
+}
+
+func writeMutantSeeds(t *testing.T, all []mutant, seeds map[string]uint64) {
+	t.Helper()
+	var text []byte
+	for _, m := range all {
+		text = fmt.Appendf(text, "%4d %s\n", max(seeds[m.name], 1), m.name)
+	}
+	if err := os.WriteFile(mutantSeedsFile, text, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// catchMutant returns the first seed from the given one on that catches m.
+func catchMutant(t *testing.T, m mutant, from uint64) uint64 {
 	o := m.options(t)
-	tried, caught := uint64(0), uint64(0)
-	why, from := "", max(firstSeedToTry[m.name], 1)
+	tried, caught, why := uint64(0), uint64(0), ""
 	if seedCount() > defaultSeeds {
 		from = 1
 	}
@@ -128,7 +134,7 @@ func catchMutant(t *testing.T, m mutant) {
 	if caught == 0 {
 		t.Fatalf("not caught within %d seeds", tried)
 	}
-	fmt.Printf("mutant %q: caught by seed %d: %.160s\n", m.name, caught, why)
+	fmt.Printf("mutant %q: caught by seed %d, of %d tried: %.160s\n", m.name, caught, tried, why)
 	first, n := caught, uint64(1)
 	if seedCount() > defaultSeeds {
 		first, n = 1, caught
@@ -142,6 +148,7 @@ func catchMutant(t *testing.T, m mutant) {
 		}
 		return r.Violation != ""
 	})
+	return caught
 }
 
 // datedFromReply dates authority from the moment when its confirmation is processed (safety 1.2).
