@@ -124,11 +124,7 @@ func (w *World) ordinaryFault(n *node) {
 	n.lastFaultAt = w.clock.Now
 	switch w.rng.IntN(14) {
 	case 0:
-		back := w.randDuration(100*time.Millisecond, 50*time.Second)
-		if !n.isExemptFromFaults() {
-			n.killAgent()
-			w.restartAgent(n, back)
-		}
+		w.loseAgent(n, w.randDuration(100*time.Millisecond, 50*time.Second))
 	case 1:
 		w.pauseAgent(n, w.randDuration(time.Second, 60*time.Second))
 	case 2:
@@ -171,6 +167,15 @@ func (w *World) plannedFault(n *node) {
 		w.stopAgent(w.leaderOr(n))
 	default:
 		w.requestHandover(n)
+	}
+}
+
+// loseAgent kills the agent of n, unless that is exempt, and starts the next one after d.
+func (w *World) loseAgent(n *node, d time.Duration) {
+	if !n.isExemptFromFaults() {
+		n.lastFaultAt = w.clock.Now
+		n.killAgent()
+		w.restartAgent(n, d)
 	}
 }
 

@@ -54,6 +54,7 @@ var incidents = []sharedFault{
 	{interrupts, whileOneLags((*World).loseHost)},
 	{interrupts, whileOneLags((*World).cutPower)},
 	{delays, func(w *World, _ *node, _ time.Duration) { w.requestHandover(w.randNode()) }},
+	{interrupts, (*World).requestStalledHandover},
 	{delays, (*World).stopAgentsTogether},
 	{damages, whileOneLags((*World).restoreBackup)},
 	{damages, (*World).rollBackLeader},
@@ -93,11 +94,15 @@ func (w *World) drawFault(from []sharedFault) {
 func serverFault(text string, flag func(*pgmodel.Faults) *bool) func(*World, *node, time.Duration) {
 	return func(w *World, n *node, d time.Duration) {
 		for _, x := range w.thisOrMost(n) {
-			w.logf("%s %s for %s", x.name, text, d)
-			*flag(&x.server.Faults), x.lastFaultAt = true, w.clock.Now
-			w.endFaultAfter(d, func() { *flag(&x.server.Faults), x.lastFaultAt = false, w.clock.Now })
+			w.setServerFlag(x, flag(&x.server.Faults), text, d)
 		}
 	}
+}
+
+func (w *World) setServerFlag(n *node, flag *bool, text string, d time.Duration) {
+	w.logf("%s %s for %s", n.name, text, d)
+	*flag, n.lastFaultAt = true, w.clock.Now
+	w.endFaultAfter(d, func() { *flag, n.lastFaultAt = false, w.clock.Now })
 }
 
 // whileOneLags makes a fault that mostly comes when a standby has received nothing for a second. In
@@ -190,6 +195,20 @@ func (w *World) cutPower(_ *node, d time.Duration) {
 		n.killHost()
 		w.clock.After(w.randDuration(time.Second, d), n.startAgentIfDown)
 	}
+}
+
+// requestStalledHandover requests a hand-over from a primary whose checkpoint or stop hangs.
+func (w *World) requestStalledHandover(_ *node, d time.Duration) {
+	l := w.writableNode()
+	if l == nil {
+		return
+	}
+	stall, what := &l.server.Faults.HungCheckpoint, "checkpoints hang"
+	if w.rng.IntN(2) == 0 {
+		stall, what = &l.server.Faults.StuckBackend, "has a backend that ignores a fast shutdown"
+	}
+	w.setServerFlag(l, stall, what, d)
+	w.requestHandover(w.randNode())
 }
 
 // stopAgentsTogether shuts down the agents of a site, within a moment.

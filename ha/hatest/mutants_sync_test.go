@@ -13,8 +13,9 @@ import (
 // the planner.
 var syncMutants = []mutant{
 	{"a standby outside of the sync key is elected", withoutRules(Synchronous, "vacant.asynchronous")},
-	{"a voter leads without votes", withChangedView(Synchronous, noQuorum, "vacant.asynchronous")},
-	{"a standby enters the sync key before it has caught up", withChangedView(Synchronous, allCaughtUp, "sync.keep")},
+	{"a voter leads without votes", inQuorumMode(withChangedView(Synchronous, noQuorum, "vacant.asynchronous"))},
+	{"a standby enters the sync key before it has caught up",
+		inQuorumMode(withChangedView(Synchronous, allCaughtUp, "sync.keep"))},
 	{"the sync key is not kept up", withoutRules(Synchronous, "sync.keep")},
 	{"the sync key is not passed on before a promotion", func(t *testing.T) Options {
 		o := withChangedView(Synchronous, disableSyncMode, "leader.promote")(t)
@@ -26,9 +27,9 @@ var syncMutants = []mutant{
 			a.Request.Sync = nil
 		})},
 	{"a restarted agent clears the names",
-		withChangedAction(Synchronous, "pulse.configure", func(_ *ha.View, a *ha.Configure) {
+		inQuorumMode(withChangedAction(Synchronous, "pulse.configure", func(_ *ha.View, a *ha.Configure) {
 			a.Settings.KeepSyncNames = false
-		})},
+		}))},
 	{"a crashed primary comes back open",
 		withChangedAction(Synchronous, "leader.start", func(_ *ha.View, a *ha.RunTask) { a.Task.Closed = false })},
 	{"a crashed primary opens when a standby connects", withChangedView(Synchronous, allCaughtUp, "sync.open")},
@@ -40,6 +41,16 @@ var syncMutants = []mutant{
 	{"a standby counts what it has replayed, not what it has flushed", func(*testing.T) Options {
 		return Options{Profile: restarted, Mutant: Mutant{Event: replayedOnly}}
 	}},
+}
+
+// inQuorumMode starts all histories of a mutant in quorum mode, where a standby that lags is still
+// in /sync.
+func inQuorumMode(options func(*testing.T) Options) func(*testing.T) Options {
+	return func(t *testing.T) Options {
+		o := options(t)
+		o.Config = `{"ttl":30,"loop_wait":10,"retry_timeout":10,"synchronous_mode":"quorum"}`
+		return o
+	}
 }
 
 func disableSyncMode(_ time.Time, v *ha.View) { v.Settings.Sync = ha.SyncSettings{} }

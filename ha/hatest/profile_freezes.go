@@ -59,10 +59,22 @@ func (w *World) freezeFault(n *node) time.Duration {
 		return w.randDuration(time.Millisecond, 10*time.Second)
 	case 12:
 		w.ttlChangeFault()
+	case 13:
+		w.replaceIsolatedAgent(n)
 	default:
 		w.ordinaryFault(n)
 	}
 	return next
+}
+
+// replaceIsolatedAgent starts a new agent beside a server that runs on its old authority. It learns
+// nothing from the store, and no member hears from it.
+func (w *World) replaceIsolatedAgent(n *node) {
+	if !n.isExemptFromFaults() {
+		ttl := w.settings().TTL
+		w.isolate(n, 2*ttl)
+		w.loseAgent(n, w.randDuration(0, ttl*2/3))
+	}
 }
 
 // ttlChangeFault changes the ttl at a bad moment: the store opens no new session, or the leader's
@@ -72,7 +84,15 @@ func (w *World) ttlChangeFault() {
 	switch w.rng.IntN(3) {
 	case 0:
 		w.setRandomTTL()
-		w.refuseRequests(&w.storeReadOnly, "refuses every write", w.randDuration(5*time.Second, 40*time.Second))
+		d := w.randDuration(5*time.Second, 40*time.Second)
+		w.refuseRequests(&w.storeReadOnly, "refuses every write", d)
+		if l != nil && w.rng.IntN(2) == 0 { // its key is still under a session of the old ttl
+			w.clock.After(w.randDuration(0, d), func() {
+				if w.faultsActive {
+					w.loseAgent(l, w.randDuration(20*time.Second, 60*time.Second))
+				}
+			})
+		}
 	case 1:
 		w.setTTL(60)
 	case 2:

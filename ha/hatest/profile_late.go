@@ -20,17 +20,19 @@ func (w *World) replyDelay(r ha.Request) time.Duration {
 	return max(soon, w.randDuration(0, r.Deadline.Sub(w.clock.Now)-10*time.Millisecond))
 }
 
-// lateFault takes the store away, from one node or from all, or stops a node for a while.
+// lateFault takes the store away, from one node or from all, or stops or kills an agent.
 func (w *World) lateFault(n *node) {
 	n = w.leaderOr(n)
 	n.lastFaultAt = w.clock.Now
 	long := w.randDuration(2*time.Second, 60*time.Second)
-	switch w.rng.IntN(5) {
+	switch w.rng.IntN(8) {
 	case 0, 1, 2:
 		w.cutStore(n, long)
 	case 3:
 		w.storeOutage(long)
 	case 4:
 		w.pauseAgent(n, long)
+	default: // nobody waits for a dead agent's answer, so only its guard's deadline counts
+		w.loseAgent(n, long)
 	}
 }

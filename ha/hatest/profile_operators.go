@@ -66,8 +66,8 @@ func (w *World) operatorsFault(n *node) time.Duration {
 	return w.randDuration(5*time.Second, 40*time.Second)
 }
 
-// startMaintenance switches maintenance mode on, until it is resumed or expires. Most
-// of the time something is done meanwhile that looks like a failure.
+// startMaintenance switches maintenance mode on, until it is resumed or expires. Something is done
+// meanwhile that looks like a failure.
 func (w *World) startMaintenance() {
 	lasts := w.randDuration(time.Second, 3*time.Minute)
 	if w.rng.IntN(3) == 0 {
@@ -96,6 +96,8 @@ func (w *World) startMaintenance() {
 		during(func(time.Duration) { n.lastFaultAt = w.clock.Now; w.stopAgent(n) })
 	case 3:
 		during(func(time.Duration) { w.promoteByHand(n) })
+	case 4: // its server runs on without an agent, beyond the end of the mode
+		during(func(time.Duration) { w.loseAgent(n, lasts+w.randDuration(0, 2*time.Minute)) })
 	}
 }
 

@@ -20,7 +20,7 @@ func (w *World) wipedFault(n *node) {
 	n = w.leaderOr(n)
 	n.lastFaultAt = w.clock.Now
 	long := w.randDuration(2*time.Second, 50*time.Second)
-	switch w.rng.IntN(11) {
+	switch w.rng.IntN(12) {
 	case 0, 1:
 		w.wipeStore()
 	case 2:
@@ -47,7 +47,27 @@ func (w *World) wipedFault(n *node) {
 		w.cutPeers(n, long)
 	case 10:
 		w.requestHandover(n)
+	case 11:
+		w.restoreLeaderlessBackup()
 	}
+}
+
+// restoreLeaderlessBackup takes a backup when the leader key has expired in an outage, and restores
+// it while the next leader is isolated. No key in it then keeps the others from an election.
+func (w *World) restoreLeaderlessBackup() {
+	ttl := w.settings().TTL
+	w.storeOutage(ttl + 2*time.Second)
+	w.clock.After(ttl+time.Second, func() {
+		w.backedUp = false
+		w.backupOrRestore()
+	})
+	w.clock.After(ttl+w.randDuration(5*time.Second, 20*time.Second), func() {
+		if l := w.writableNode(); l != nil && w.backedUp && w.faultsActive && !l.isExemptFromFaults() {
+			l.lastFaultAt = w.clock.Now
+			w.isolate(l, 2*ttl)
+			w.backupOrRestore()
+		}
+	})
 }
 
 // wipeStore empties the store, while things go wrong.
