@@ -38,7 +38,7 @@ var (
 	exemptUnpublished = newExemption("loss-position-unpublished", "risk 1",
 		"the store lost /status or took no writes, or no agent could read the position")
 	exemptLeftBehind = newExemption("loss-leader-did-not-return", "C7",
-		"after W, maximum_lag_on_failover at most, and reported as an event")
+		"no member with that WAL took part for W; maximum_lag_on_failover at most, and reported as an event")
 	exemptUnreachable = newExemption("loss-standby-unreachable", "risk 1",
 		"the winner's last poll of it had no answer")
 	exemptNoPosition = newExemption("loss-standby-without-position", "risk 1",

@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -9,30 +10,38 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
-// Planned operations lose no row, with one exception (C7): the leader's agent exits while no
-// standby that may lead has all its WAL, and does not return within W.
+// Planned operations lose no row, with one exception (C7): for W after the leader has released its
+// key, no member that has all its WAL takes part in the election.
 
-// earlyExit is a leader that gave up its key in that state.
-type earlyExit struct {
-	node *node
-	log  []pgmodel.Record
-	end  postgres.LSN // where its shutdown checkpoint begins
-	at   time.Time
+// release is the state in which a leader gave up its key.
+type release struct {
+	log []pgmodel.Record
+	end postgres.LSN // where its shutdown checkpoint begins
+	at  time.Time
 }
 
-// recordEarlyExit records a release of the leader key by an agent that exits in that state.
-func (w *World) recordEarlyExit(a *agent, e ha.Event) {
+// recordRelease records a release of the leader key, unless the node lacks WAL of the one before.
+func (w *World) recordRelease(a *agent, e ha.Event) {
 	x, ok := e.(ha.Released)
-	log := a.n.server.Log()
-	if !ok || x.Fault != nil || w.opts.Profile != Planned || a.machine.View().Shutdown.IsZero() || len(log) == 0 {
+	s := a.n.server
+	if !ok || x.Fault != nil || w.opts.Profile != Planned || len(s.Log()) == 0 {
 		return
 	}
-	for _, n := range w.nodes {
-		if n != a.n && n.mayLead() && !n.refusesAgent && n.server.Has(log[len(log)-1]) {
-			return
-		}
+	if w.release == nil || w.release.isHeldBy(a.n) {
+		w.release = &release{s.Log(), s.Checkpoint(), w.clock.Now}
 	}
-	w.earlyExit = &earlyExit{a.n, log, a.n.server.Checkpoint(), w.clock.Now}
+}
+
+func (r *release) isHeldBy(n *node) bool { return n.server.Has(r.log[len(r.log)-1]) }
+
+// isReleasedWALOutOfReach reports whether each member that has all WAL of the last release is
+// absent, or cannot report its position, or could not a moment ago.
+func (w *World) isReleasedWALOutOfReach() bool {
+	recently := w.clock.Now.Add(-rowSettleTime)
+	return w.release != nil && !slices.ContainsFunc(w.nodes, func(n *node) bool {
+		isHindered := n.refusesAgent || n.lastFaultAt.After(recently) || n.slowWorkUntil().After(recently)
+		return w.release.isHeldBy(n) && n.agent != nil && !n.agent.isExiting && !isHindered
+	})
 }
 
 // mayLead reports whether n is a running standby that would take part in an election.
@@ -46,15 +55,12 @@ func (n *node) mayLead() bool {
 
 // allowLeftBehindRows notes the rows that a promotion may lose by that exception.
 func (w *World) allowLeftBehindRows(n *node) {
-	x, a := w.earlyExit, n.agent
-	if w.earlyExit = nil; x == nil || a == nil {
+	x, a := w.release, n.agent
+	if w.release = nil; x == nil || a == nil || !n.election.lacksReleasedWAL {
 		return
 	}
-	v, back := a.machine.View(), x.node.agent
-	returned := back != nil && back.machine.View().Shutdown.IsZero() &&
-		n.election.at.Sub(back.machine.View().Self.Started) > rowSettleTime
-	lacks := int64(x.end) - int64(n.server.Position().LSN)
-	if returned || n.election.at.Sub(x.at) < v.Settings.TTL || lacks > v.Settings.MaximumLagOnFailover {
+	s, lacks := a.machine.View().Settings, int64(x.end)-int64(n.server.Position().LSN)
+	if n.election.at.Sub(x.at) < s.TTL || lacks > s.MaximumLagOnFailover {
 		return
 	}
 	for _, r := range x.log {

@@ -115,6 +115,8 @@ type election struct {
 	maximumLag int64
 	longestTTL time.Duration     // that its agent knew of
 	standbys   []standbySnapshot // the others that ran
+
+	lacksReleasedWAL bool // and so do all others that take part
 }
 
 // standbySnapshot is a standby's WAL at one moment.
@@ -140,6 +142,7 @@ const rowSettleTime = 3 * time.Second
 func (w *World) recordElection(a *agent) {
 	e := election{at: w.clock.Now, maximumLag: a.machine.View().Settings.MaximumLagOnFailover}
 	e.longestTTL = (*state.View)(a.machine.View()).LongestTTL(a.now())
+	e.lacksReleasedWAL = w.isReleasedWALOutOfReach() && !w.release.isHeldBy(a.n)
 	a.n.election = election{}
 	e.wasNamed = w.whyForced(a.n) == exemptNamedCandidate
 	for _, n := range w.nodes {

@@ -419,7 +419,7 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 			a.noteRead(ev)
 			w.noteHolder(a, r)
 			w.checkRelease(a, ev)
-			w.recordEarlyExit(a, ev)
+			w.recordRelease(a, ev)
 			w.checkSyncKeyRestored(a, ev)
 			w.isolateAfterRelease(a.n, ev)
 			w.store.Tick()

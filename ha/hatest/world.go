@@ -20,7 +20,7 @@ import (
 
 // World is one simulated cluster.
 type World struct {
-	earlyExit        *earlyExit       // the last leader, if it exited while no standby had all its WAL
+	release          *release         // of the last leader, until the next promotion
 	restartedStandby *standbySnapshot // a standby whose rows the next leader must have; nil if none
 
 	opts  Options
