@@ -123,7 +123,7 @@ func (d duty) whyLeaderIsBusy() exemption {
 // acquired the leader key.
 func (n *node) wasProvenBySync() bool {
 	c := n.agent.clusterAtAcquire
-	if c == nil {
+	if c == nil || n.election.sawStoreChange {
 		return false
 	}
 	key := synchronous.KeyOf(c.Sync)

@@ -66,7 +66,7 @@ func (w *World) checkLostRows(n *node) {
 		r := w.rows[lost[i].row-1]
 		w.violate("%s is a primary and lacks row %d, which %s had acknowledged %.1f s ago; /sync is %+v",
 			n.name, r.row, r.node.name, w.clock.Now.Sub(r.ackedAt).Seconds(), w.syncKey())
-	case n.agent != nil && n.agent.maySkipArchive:
+	case n.agent != nil && n.agent.maySkipArchive && !w.trustedRestoredSyncKey(n, last.node):
 		w.violate("%s could have been promoted without its archive, which may have row %d", n.name, last.row)
 	case last.node == n && n.election.at.Before(last.at):
 		w.violate("%s is the primary again without an election, and lacks row %d, which it had acknowledged (C8)",
@@ -74,6 +74,13 @@ func (w *World) checkLostRows(n *node) {
 	default:
 		w.checkLossIsBounded(n, lost)
 	}
+}
+
+// trustedRestoredSyncKey reports whether the store lost /sync while former led, and n could not
+// know that when it was elected (A8).
+func (w *World) trustedRestoredSyncKey(n, former *node) bool {
+	return !n.election.sawStoreChange && former != nil && former.election.at.Before(w.storeLostAt) &&
+		w.exempt(exemptSyncKeyLost)
 }
 
 // lastPublishedRow is the newest of the lost rows whose position its leader must have published: it
@@ -117,6 +124,7 @@ type election struct {
 	standbys   []standbySnapshot // the others that ran
 
 	lacksReleasedWAL bool // and so do all others that take part
+	sawStoreChange   bool // its agent knew that the store was wiped or restored
 }
 
 // standbySnapshot is a standby's WAL at one moment.
@@ -141,7 +149,8 @@ const rowSettleTime = 3 * time.Second
 // recordElection records what the other standbys have when an agent requests the leader key.
 func (w *World) recordElection(a *agent) {
 	e := election{at: w.clock.Now, maximumLag: a.machine.View().Settings.MaximumLagOnFailover}
-	e.longestTTL = (*state.View)(a.machine.View()).LongestTTL(a.now())
+	v := (*state.View)(a.machine.View())
+	e.longestTTL, e.sawStoreChange = v.LongestTTL(a.now()), v.StoreChanged()
 	e.lacksReleasedWAL = w.isReleasedWALOutOfReach() && !w.release.isHeldBy(a.n)
 	a.n.election = election{}
 	e.wasNamed = w.whyForced(a.n) == exemptNamedCandidate

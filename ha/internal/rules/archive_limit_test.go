@@ -52,6 +52,15 @@ func TestArchiveLimitRises(t *testing.T) {
 	}
 }
 
+// The /sync of a restored store may be older than the commits that only the archive has.
+func TestVoterOfRestoredStoreWaitsForTheArchive(t *testing.T) {
+	v := state.View{Self: state.Self{Name: "a"}}
+	v.Store.Cluster.Sync, v.Changed.Since = &dcs.Sync{Leader: "b", Standby: "a"}, time.Unix(1, 0)
+	if hasAllCommits(time.Time{}, &v) {
+		t.Error("it may skip an archive that hangs")
+	}
+}
+
 // A restored backup that an operator lets lead gets its rows from the archive alone.
 func TestReplacedVoterWaitsForTheArchive(t *testing.T) {
 	v := state.View{Self: state.Self{Name: "a"}}

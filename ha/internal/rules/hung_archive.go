@@ -13,13 +13,14 @@ import (
 
 // hasAllCommits reports whether this node, which is about to request the leader key, is proven to
 // have every acknowledged commit: the last leader has handed over to it, or the election by /sync
-// has chosen it. Neither says anything of the source of a standby cluster.
+// has chosen it. Neither says anything of the source of a standby cluster, and a /sync that a
+// backup has brought back proves nothing.
 func hasAllCommits(now time.Time, v *state.View) bool {
 	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
 	isHeir := last != nil && last.Data.TanistHeir == v.Self.Name && isHandoverComplete(now, v)
 	isForced, key := f != nil && f.Leader == "" && f.Candidate == v.Self.Name, v.SyncKey()
 	isVoter := key.Voters.Has(v.Self.Name) && (key.Quorum == 0 || !isForced) // nobody counts votes then
-	return !v.Settings.StandbyCluster && (isHeir || isVoter && v.Data.Replaced == "")
+	return !v.Settings.StandbyCluster && (isHeir || isVoter && v.Data.Replaced == "" && !v.StoreChanged())
 }
 
 // skipArchiveAfter is how long a promotion waits for one file of the archive; 0 for ever.
