@@ -35,12 +35,14 @@ func (w *World) recordRelease(a *agent, e ha.Event) {
 func (r *release) isHeldBy(n *node) bool { return n.server.Has(r.log[len(r.log)-1]) }
 
 // isReleasedWALOutOfReach reports whether each member that has all WAL of the last release is
-// absent, or cannot report its position, or could not a moment ago.
+// absent, may not lead, or cannot report its position, or could not a moment ago.
 func (w *World) isReleasedWALOutOfReach() bool {
 	recently := w.clock.Now.Add(-rowSettleTime)
 	return w.release != nil && !slices.ContainsFunc(w.nodes, func(n *node) bool {
 		isHindered := n.refusesAgent || n.lastFaultAt.After(recently) || n.slowWorkUntil().After(recently)
-		return w.release.isHeldBy(n) && n.agent != nil && !n.agent.isExiting && !isHindered
+		_, isStandby := n.server.StandbySince()
+		isBarred := n.agent == nil || n.agent.isExiting || isStandby && !n.mayLead()
+		return w.release.isHeldBy(n) && !isBarred && !isHindered
 	})
 }
 
