@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
@@ -109,6 +110,9 @@ func (w *World) checkLossIsBounded(n *node, lost []commit) {
 		w.exempt(exemptAsynchronous)
 	case laterOf(w.unpublishedAt, w.storeLostAt).After(first.at):
 		w.exempt(exemptUnpublished)
+	case last.node != nil && n.election.published < last.node.endAtTakeover &&
+		int64(n.election.published)-int64(first.end.LSN) <= n.election.maximumLag:
+		w.exempt(exemptTakenOver)
 	default:
 		w.violate("%s is a primary and lacks %d bytes that %s had long acknowledged; maximum_lag_on_failover is %d",
 			n.name, bytes, last.node.name, n.election.maximumLag)
@@ -120,6 +124,7 @@ type election struct {
 	at         time.Time
 	wasNamed   bool // by an operator's failover
 	maximumLag int64
+	published  postgres.LSN      // the last leader's position in /status
 	longestTTL time.Duration     // that its agent knew of
 	standbys   []standbySnapshot // the others that ran
 
@@ -151,6 +156,9 @@ func (w *World) recordElection(a *agent) {
 	e := election{at: w.clock.Now, maximumLag: a.machine.View().Settings.MaximumLagOnFailover}
 	v := (*state.View)(a.machine.View())
 	e.longestTTL, e.sawStoreChange = v.LongestTTL(a.now()), v.StoreChanged()
+	if c, err := w.cluster(); err == nil {
+		e.published = postgres.LSN(c.Status.Optime)
+	}
 	e.lacksReleasedWAL = w.isReleasedWALOutOfReach() && !w.release.isHeldBy(a.n)
 	a.n.election = election{}
 	e.wasNamed = w.whyForced(a.n) == exemptNamedCandidate

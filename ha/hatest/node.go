@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
@@ -54,6 +55,7 @@ type node struct {
 	// has it.
 	unreplicatedRow *pgmodel.Record
 	recoveredBy     *agent         // that ran its crash recovery for a rewind; nil once it follows
+	endAtTakeover   postgres.LSN   // of its WAL, when an agent last took the leader key over
 	wasOpenedAlone  bool           // see mayBeClosedForConsumers
 	config          []byte         // the dynamic configuration that its last agent has saved
 	isRemoved       bool           // removed permanently
@@ -459,11 +461,15 @@ func (a *agent) noteRead(e ha.Event) {
 
 // noteHolder records who has the leader key after a request for it, whatever became of the reply.
 func (w *World) noteHolder(a *agent, r ha.Request) {
-	if _, ok := r.Action.(ha.AcquireKey); !ok {
+	x, ok := r.Action.(ha.AcquireKey)
+	if !ok {
 		return
 	}
 	if c, err := w.cluster(); err == nil && c.Leader != nil && c.Leader.Name == a.n.memberName {
 		w.lastHolder, w.lastAcquireAt = a.n, w.clock.Now
+		if x.Request.Takeover != nil {
+			a.n.endAtTakeover = a.n.server.Position().LSN
+		}
 	}
 }
 

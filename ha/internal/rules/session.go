@@ -12,7 +12,7 @@ func nextRenewal(v *state.View) time.Time {
 	switch at := v.ClockJump.At; {
 	case !v.Lease.RenewFailed.IsZero():
 		return v.Lease.RenewFailed.Add(state.RetryInterval)
-	case v.Lease.Unconfirmed && !v.Lease.Giving:
+	case (v.Lease.Unconfirmed || isStatusOutdatedAfterTakeover(v)) && !v.Lease.Giving:
 		return v.Lease.Since
 	case v.ClockJump.By > 0 && v.Lease.Auth.Sent.Before(at):
 		return at // the machine may have been frozen
@@ -22,6 +22,14 @@ func nextRenewal(v *state.View) time.Time {
 		return at
 	}
 	return regular
+}
+
+// isStatusOutdatedAfterTakeover reports whether /status is too old to bound the loss in a failover.
+// A takeover does not write it, and an agent that is restarted again and again never renews.
+func isStatusOutdatedAfterTakeover(v *state.View) bool {
+	l, sql := &v.Lease, v.Local.Obs.SQL
+	return v.TookOver && l.Timeline == 0 && l.Auth.Sent.Before(l.Since) && sql != nil && !sql.InRecovery &&
+		int64(sql.Position().LSN)-int64(v.Store.Cluster.Status.Optime) > v.Settings.MaximumLagOnFailover
 }
 
 // ttlChangeAllowedAt is when the leader key may move to a session with the current ttl. The guard's
