@@ -167,7 +167,7 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 	case d.lags(n):
 		return exemptLagging
 	case d.keys.Sync == nil && missedLastLeader && slices.ContainsFunc(d.nodes, d.startsSlowly):
-		return exemptSlowWork // it takes another member for the last leader
+		return exemptMayHaveLed
 	}
 	return d.whyNoStandby(n)
 }
@@ -179,9 +179,12 @@ func (n *node) missedLeadersOfNewStore() bool {
 	return !a.firstReadAt.IsZero() && a.firstReadAt.Before(lost) && a.readLeaderAt.Before(lost)
 }
 
+// startsSlowly reports whether the agent of n answers that its server starts, and will do so for
+// long. Without an upstream, an incomplete copy never finishes its start.
 func (d duty) startsSlowly(n *node) bool {
-	return n.server.PID() != 0 && n.server.Starting() &&
-		(n.server.Faults.HungArchive || d.clock.Now.Before(n.slowWorkUntil()))
+	s := n.server
+	return n.agent != nil && s.PID() != 0 && s.Starting() &&
+		(s.Faults.HungArchive || s.Observe().NeverConsistent || d.clock.Now.Before(n.slowWorkUntil()))
 }
 
 // isMissing reports whether a member cannot register in the store.

@@ -83,6 +83,8 @@ var (
 		"a leader without the store or without SQL lacks a standby that it waits for")
 	exemptSlowWork = newExemption("no-writes-long-work", "C12",
 		"the last leader's server starts, is promoted, or writes its shutdown checkpoint")
+	exemptMayHaveLed = newExemption("no-writes-last-leader-unknown", "safety 3.2",
+		"the candidate has not seen the last leader, and a member's start does not end; primary_start_timeout")
 	exemptOnlyArchive = newExemption("no-writes-archive-hangs", "C12",
 		"restore_command holds up a start, or a promotion that /sync does not prove")
 	exemptFailsafeSilent = newExemption("no-writes-failsafe-member-silent", "C13",

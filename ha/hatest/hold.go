@@ -189,17 +189,22 @@ func (w *World) isNoWritesReported(why exemption) bool {
 }
 
 // expectsWrites reports whether n runs a tanist agent that can know that the cluster should take
-// writes. Without the store, one may know no cluster, or miss the end of a pause or its promotion.
-// It also takes a stream for a sign of a primary, although its upstream may have no agent.
+// writes, and does not. If no store tells it, it may know no cluster, or miss the end of a pause or
+// its promotion. Without the store it takes a stream for a sign of a primary.
 func (n *node) expectsWrites() bool {
 	if n.agent == nil || n.isPatroni {
 		return false
 	}
-	s := &n.agent.machine.View().Settings
-	o := n.server.Observe()
-	knowsCluster := !n.agent.readLeaderAt.IsZero() || o.DataDir == postgres.DataDirReady && !o.Closed
-	streams := slices.ContainsFunc(n.w.nodes, func(up *node) bool { return n.server.StreamsFrom(up.server) })
-	return n.w.reachesStore(n) || knowsCluster && !streams && !s.Paused && !s.StandbyCluster
+	c, err := n.w.cluster()
+	switch hasStore := n.w.reachesStore(n); {
+	case hasStore && err == nil && c.Config != nil && c.Initialize != nil && c.Initialize.SystemID != "":
+		return true
+	case !hasStore && slices.ContainsFunc(n.w.nodes, func(up *node) bool { return n.server.StreamsFrom(up.server) }):
+		return false
+	}
+	v, o := (*state.View)(n.agent.machine.View()), n.server.Observe()
+	knowsCluster := v.SystemID() != "" || o.DataDir == postgres.DataDirReady && !o.Closed
+	return knowsCluster && !v.Settings.Paused && !v.Settings.StandbyCluster
 }
 
 // reportsNoWrites reports whether the agent has the finding no-writes or commits-blocked. One that
