@@ -233,7 +233,7 @@ bench-dcs: packages-test tools build
 chaos: packages-test tools
 	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run 'Guard|Failsafe|TestStores|TestRenewals' ./e2e/
 
-# More seeds of the simulator than `make test` runs, 3.4 times SEEDS in all: make sim SEEDS=100000. It goes on where it
+# More seeds of the simulator than `make test` runs, 3.5 times SEEDS in all: make sim SEEDS=100000. It goes on where it
 # was interrupted, as long as the code is the same; SIM_RECORD=FILE names the record of another version to go on with.
 SIM_RECORD ?= out/sim/$(shell GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 $(GO) list -test -export -f '{{.BuildID}}' $(SIM) | cksum | cut -d' ' -f1).jsonl
 sim:
