@@ -25,7 +25,7 @@ var stallMutants = []mutant{
 	{"a stop has no limit", withChangedAction(lasting, "leader.request", func(_ *ha.View, a *ha.RunTask) {
 		a.Task.StopTimeout, a.Task.StallTimeout = 0, 0
 	})},
-	{"a promotion never skips the archive", withSkipArchiveAfter(0)},
+	{"a promotion never skips the archive", inQuorumMode(withSkipArchiveAfter(0))},
 	{"a promotion always skips the archive", withSkipArchiveAfter(time.Second)},
 	{"a follower waits for a hung archive", withoutRules(lasting, "follow.archive-hangs")},
 }

@@ -124,13 +124,18 @@ func catchMutant(t *testing.T, m mutant, from uint64) uint64 {
 	if seedCount() > defaultSeeds {
 		from = 1
 	}
-	runSeeds(from, mutantSeeds(), func(uint64) Options { return o }, func(seed uint64, r Result) bool {
+	mutated := func(uint64) Options { return o }
+	note := func(seed uint64, r Result) bool {
 		tried++
 		if r.Violation != "" && (caught == 0 || seed < caught) {
 			caught, why = seed, r.Violation
 		}
 		return caught != 0
-	})
+	}
+	runSeeds(from, 1, mutated, note) // alone, as it mostly is enough
+	if caught == 0 {
+		runSeeds(from+1, mutantSeeds()-1, mutated, note)
+	}
 	if caught == 0 {
 		t.Fatalf("not caught within %d seeds", tried)
 	}

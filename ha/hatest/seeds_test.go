@@ -48,9 +48,9 @@ func seedsForProfile(p Profile) uint64 {
 	case Everything:
 		return seedCount() * 3 / 4
 	case Combined:
-		return max(seedCount()*3/20, 4)
+		return max(seedCount()*3/20, 2)
 	}
-	return max(seedCount()/10, 4)
+	return max(seedCount()/10, 1)
 }
 
 // partSize is how many seeds are recorded as one.

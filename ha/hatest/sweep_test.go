@@ -28,7 +28,8 @@ var (
 // defaultSeeds is the share of make test; make sim plays more.
 const defaultSeeds = 120
 
-// mutantSeeds is how many seeds a mutant has at most to be caught. Most need one or two.
+// mutantSeeds is how many seeds a mutant has at most to be caught. Most need a few; one that needs
+// a hundred calls for a profile or options that draw its situation more often.
 func mutantSeeds() uint64 { return max(seedCount(), 1000) }
 
 // TestMain lets the heap grow: a simulation makes little that lives long, and collecting it over
