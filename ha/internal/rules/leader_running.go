@@ -2,6 +2,7 @@ package rules
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -260,13 +261,14 @@ func leaderPreparing(now time.Time, v *state.View) Verdict {
 // WAL. Only an operator opens it without one.
 func leaderCatchUp(now time.Time, v *state.View) Verdict {
 	const closed = "the server crashed, and stays closed until the synchronous standbys have all its WAL"
+	voters := cmp.Or(v.SyncKey().Voters.String(), "there is none yet")
 	switch {
 	case v.Local.Held.IsZero():
 		return pass("the server is open")
 	case v.Before(now, catchUpDeadline(v)):
-		return wait("%s: %s", closed, v.SyncKey().Voters).until(catchUpDeadline(v))
+		return wait("%s: %s", closed, voters).until(catchUpDeadline(v))
 	}
-	return wait("%s: %s (%s)", closed, v.SyncKey().Voters, closedServerHint(v))
+	return wait("%s: %s (%s)", closed, voters, closedServerHint(v))
 }
 
 // leaderFailsafe is the state of a leader that all members have accepted while the store is
