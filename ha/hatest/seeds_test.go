@@ -111,6 +111,9 @@ func TestSameSeedSameHistory(t *testing.T) {
 
 // TestKnownSeeds plays the histories that found a bug once.
 func TestKnownSeeds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays about a hundred histories")
+	}
 	t.Parallel()
 	f, err := os.Open("testdata/seeds.txt")
 	if err != nil {
