@@ -126,6 +126,26 @@ func TestTimelineOfATestRestore(t *testing.T) {
 	c.awaitTables("acknowledged later")
 }
 
+// TestStandbyClusterPromotedWhileDown has a source that began a timeline meanwhile. No key of the
+// standby cluster records that timeline, and it must be replayed all the same.
+func TestStandbyClusterPromotedWhileDown(t *testing.T) {
+	tier.NeedAll(t)
+	main, c := startArchivePair(t)
+	source, n := main.Nodes[0], c.Nodes[0]
+	c.mustDo(n.Stop)
+	main.mustDo(source.KillHost)
+	main.run("touch", source.DataDir+"/standby.signal") // it has to be promoted
+	main.must(source.Start())
+	main.writeAndAwait(main.awaitHealthy(), "later")
+	main.awaitQuery(source, "00000002", "select left(pg_walfile_name(pg_current_wal_lsn()), 8)")
+	main.archiveNow(source)
+	main.mustDo(source.KillHost)
+	c.ctl("edit-config", c.Scope, "--force", "-s", "standby_cluster=null",
+		"-s", "postgresql.recovery_conf.restore_command="+main.restoreCommand())
+	c.must(n.Start())
+	c.awaitTables("later")
+}
+
 // TestStandbyLeaderWithANamesake sets two sites up from one template. The second must not stream
 // under the name of the first one's synchronous standby.
 func TestStandbyLeaderWithANamesake(t *testing.T) {

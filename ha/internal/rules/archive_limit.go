@@ -17,13 +17,15 @@ func archiveLimit(v *state.View) (newest postgres.Timeline) {
 	if l := v.Rejoin.Lineage; l != nil && !l.InRecovery && l.LSN != 0 {
 		newest = l.Timeline
 	}
-	if v.Settings.StandbyCluster || v.SystemID() == "" || v.StoreChanged() {
+	// Without a timeline in /status, the last leader may have been a standby leader. Its source's
+	// timelines are in no key, and the cluster must replay them before it is promoted.
+	if v.Settings.StandbyCluster || c.Status.Timeline == 0 || v.SystemID() == "" || v.StoreChanged() {
 		if u := v.Upstream(); u == nil || u.NoStream {
 			return 0
 		}
 		return newest // later ones arrive by streaming
 	}
-	newest = max(newest, 1, postgres.Timeline(c.Status.Timeline))
+	newest = max(newest, postgres.Timeline(c.Status.Timeline))
 	if m := v.LeaderMember(); state.RunsAsPrimary(m) {
 		newest = max(newest, postgres.Timeline(m.Data.Timeline))
 	}
@@ -41,12 +43,17 @@ func followTask(v *state.View, u *postgres.Upstream) state.RunTask {
 	return state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u, Newest: archiveLimit(v)}}
 }
 
-// needsHigherArchiveLimit reports whether a standby that never streams cannot see a timeline which
-// the leader has begun since. That happens under the same key if the leader is promoted again.
+// needsHigherArchiveLimit reports whether a standby that never streams may miss a timeline
+// because of the limit that it was given. Its upstream stays the same when the leader is promoted
+// again under the same key, and when the cluster becomes a standby cluster.
 func needsHigherArchiveLimit(v *state.View) bool {
 	given, follow := v.LastResult(postgres.TaskStart), v.LastResult(postgres.TaskFollow)
 	if given == nil || follow != nil && follow.At.After(given.At) {
 		given = follow
 	}
-	return v.Settings.Tags.NoStream && given != nil && given.Task.Newest != 0 && given.Task.Newest < archiveLimit(v)
+	if given == nil || given.Task.Newest == 0 || !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() {
+		return false
+	}
+	limit := archiveLimit(v)
+	return limit == 0 || limit > given.Task.Newest
 }

@@ -27,11 +27,15 @@ func TestArchiveLimit(t *testing.T) {
 		"the leader's answer": {func(v *state.View, _ *dcs.Cluster) {
 			v.Rejoin.Lineage = &postgres.Lineage{Timeline: 4, LSN: 1}
 		}, 4},
+		"a standby cluster that was promoted while it was down": {func(_ *state.View, c *dcs.Cluster) {
+			c.Status, c.History = dcs.Status{Optime: 100}, dcs.History{{Timeline: 2}}
+		}, 0},
 		"a wiped store":     {func(_ *state.View, c *dcs.Cluster) { c.Initialize = nil }, 0},
 		"a standby cluster": {func(v *state.View, _ *dcs.Cluster) { v.Settings.StandbyCluster = true }, 0},
 	} {
 		var v state.View
 		v.Store.Known, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
+		v.Store.Cluster.Status.Timeline = 1
 		c.change(&v, &v.Store.Cluster)
 		if got := standbyStart(&v, "").Task.Newest; got != c.want {
 			t.Errorf("%s: a start may follow timeline %d, want %d", name, got, c.want)
@@ -43,12 +47,20 @@ func TestArchiveLimit(t *testing.T) {
 func TestArchiveLimitRises(t *testing.T) {
 	var v state.View
 	v.Settings.Tags.NoStream, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
+	v.Store.Cluster.Status.Timeline = 1
 	v.LastTask = &state.TaskResult{Task: standbyStart(&v, "").Task}
 	if needsHigherArchiveLimit(&v) {
 		t.Error("the limit is set again although nothing has changed")
 	}
 	if v.Store.Cluster.Status.Timeline = 2; !needsHigherArchiveLimit(&v) {
 		t.Error("the leader's new timeline stays hidden")
+	}
+	if v.Settings.StandbyCluster = true; !needsHigherArchiveLimit(&v) {
+		t.Error("after a demotion, the timelines of the other cluster stay hidden")
+	}
+	v.Settings.Tags.NoStream, v.Lease.State = false, state.LeaseHeld
+	if !needsHigherArchiveLimit(&v) {
+		t.Error("they stay hidden from a standby leader that has only the archive")
 	}
 }
 

@@ -448,8 +448,8 @@ func standbyRestartingFirst(v *state.View) string {
 func followUpstream(now time.Time, v *state.View) Verdict {
 	u := v.Upstream()
 	switch {
-	case v.FollowsArchiveOnly() && (!v.IsStandby() ||
-		v.Local.UpstreamSet && v.Local.Upstream == nil && !v.HasWrongUpstream() && !v.Local.Obs.Held):
+	case v.FollowsArchiveOnly() && (!v.IsStandby() || v.Local.UpstreamSet && v.Local.Upstream == nil &&
+		!v.HasWrongUpstream() && !v.Local.Obs.Held && !needsHigherArchiveLimit(v)):
 		return pass("the standby reads only the archive")
 	case v.FollowsArchiveOnly(): // our former upstream may stream from us now
 		return act("following only the archive", state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})
