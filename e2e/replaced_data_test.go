@@ -68,6 +68,34 @@ func TestLeaderFromASnapshot(t *testing.T) {
 	}
 }
 
+// TestSnapshotStartedByHand lets a primary run on a snapshot before its agent starts. It is
+// stopped, and does not lead under the next agent either, until an operator names it.
+func TestSnapshotStartedByHand(t *testing.T) {
+	tier.NeedAll(t)
+	c := startCluster(t, testcluster.Options{Nodes: 1})
+	n := c.awaitHealthy()
+	c.patchConfig(n, map[string]any{"ttl": 15})
+	c.writeAndAwait(n, "kept")
+	snapshot := c.snapshot(n)
+	c.query(n, "create table lost as select generate_series(1, 5000)")
+	c.mustDo(n.Stop)
+	c.restoreInPlace(n, snapshot)
+	c.must(n.StartServer())
+	c.awaitRow(n, "kept")
+	c.must(n.Start())
+	const refusal = "may not lead: a primary has run on an earlier state"
+	c.awaitLogLine(n, refusal)
+	c.mustDo(n.Stop)
+	c.must(n.Start())
+	c.awaitCtlOutput(refusal, "explain", c.Scope, n.Name)
+	c.ctl("failover", c.Scope, "--candidate", n.Name, "--force")
+	c.awaitTables("kept")
+	eventually(t, "the mark is removed", func() (bool, string) {
+		_, err := os.Stat(n.DataDir + "/tanist.replaced")
+		return os.IsNotExist(err), "not yet"
+	})
+}
+
 // TestVoterFromABackup loses both hosts, and restores the synchronous standby from a backup. It
 // waits for the leader. When that has lost its disk too, an operator can let the backup lead.
 func TestVoterFromABackup(t *testing.T) {

@@ -65,7 +65,8 @@ type Status struct {
 	CommitsBlockedSince time.Time
 
 	// Replaced says that /sync lists this member, and that its data may lack commits which it has
-	// confirmed. GET /patroni must then leave its position out, so that it is no vote.
+	// confirmed, or that a primary has run on an earlier state of its data. GET /patroni must then
+	// leave its position out, so that it is no vote.
 	Replaced bool
 
 	Delayed       bool   // the server is a standby with recovery_min_apply_delay, and has WAL left to replay

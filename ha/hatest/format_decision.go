@@ -160,6 +160,7 @@ func formatTask(now time.Time, a ha.RunTask) string {
 	}
 	if m := t.Replaced; m != nil {
 		word(true, "as replaced")
+		word(m.Forked, "and forked")
 		word(m.Until.LSN != 0, "until %s", m.Until)
 	}
 	word(t.Rename, "keeping the old directory")

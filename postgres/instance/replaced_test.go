@@ -93,6 +93,8 @@ func TestMarkOfReplacedData(t *testing.T) {
 	check("its first start", false, &postgres.Replaced{})
 	b.mustRun(postgres.Task{Kind: postgres.TaskMark, Replaced: mark})
 	check("with an end", false, mark)
+	b.mustRun(postgres.Task{Kind: postgres.TaskMark, Replaced: &postgres.Replaced{Forked: true}})
+	check("forked", false, &postgres.Replaced{Forked: true})
 
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	b.sql("CREATE TABLE public.diverged ()")

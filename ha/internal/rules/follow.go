@@ -210,7 +210,7 @@ func followStopToRewind(now time.Time, v *state.View) Verdict {
 		return pass("nothing to stop")
 	}
 	if rewind, clone := canRepair(now, v, d); !rewind && !clone {
-		if failed := rewindProblem(v); failed != "" {
+		if failed := rewindProblem(v); failed != "" || state.IsForked(v) {
 			return wait("this standby diverged from the leader and cannot stream: %s%s; run: %s",
 				d.Reason, failed, reinitCommand(v))
 		}

@@ -20,7 +20,7 @@ var replacedDataRules = []Rule{
 // startForked stops a primary that was started without the agent on an earlier state of the data
 // directory. It writes a second branch of its timeline, and lacks commits that it acknowledged.
 func startForked(now time.Time, v *state.View) Verdict {
-	if !v.Data.Forked || !v.MayWrite() {
+	if !v.Data.Forked || !v.MayWrite() || hasWonElection(v) {
 		return pass("no primary runs on data that were rolled back")
 	}
 	why := v.Data.Replaced + ": stopping it"
@@ -65,7 +65,7 @@ func startReplaced(now time.Time, v *state.View) Verdict {
 	switch d := &v.Data; {
 	case d.Replaced == "" || !v.HoldsKey() || v.MayWrite():
 		return pass("the data are those that led, or we do not hold the leader key")
-	case v.Lease.Timeline != 0 && v.Lease.Decided.After(d.Since):
+	case hasWonElection(v):
 		return pass("these data have won an election")
 	case v.Local.Unswept || startDismiss(now, v).matched:
 		return wait("%s: leftover server processes are not killed yet", d.Replaced)
@@ -76,11 +76,16 @@ func startReplaced(now time.Time, v *state.View) Verdict {
 	return act(v.Data.Replaced+": releasing the leader key", Release(v, dcs.StateCrashed))
 }
 
+// hasWonElection reports whether we got the leader key after our data were replaced.
+func hasWonElection(v *state.View) bool {
+	return v.HoldsKey() && v.Lease.Timeline != 0 && v.Lease.Decided.After(v.Data.Since)
+}
+
 // startMark marks a data directory that may lack WAL which this member had, before a server runs on
 // it. It adds the leader's position when that is known, and removes the mark when the server has
 // that much WAL, or leads.
 func startMark(now time.Time, v *state.View) Verdict {
-	d, t := &v.Data, postgres.Task{Kind: postgres.TaskMark}
+	d, t := &v.Data, postgres.Task{Kind: postgres.TaskMark, Replaced: wantedMark(v)}
 	why := "the data directory lacks nothing that this member had: removing its mark"
 	switch {
 	case isMarkCurrent(v):
@@ -89,8 +94,10 @@ func startMark(now time.Time, v *state.View) Verdict {
 		return pass("not now")
 	case !v.IsRunning() && (v.IsPaused() || MemberPaused(v)):
 		return pass("an operator may be working on the data directory")
-	case d.Replaced != "":
-		t.Replaced, why = &postgres.Replaced{Until: d.Until}, d.Replaced+": marking it until it has the leader's WAL"
+	case t.Replaced != nil && t.Replaced.Forked:
+		why = d.Replaced + ": marking it until it is reinitialized"
+	case t.Replaced != nil:
+		why = d.Replaced + ": marking it until it has the leader's WAL"
 	}
 	verdict := act(why, state.RunTask{Task: t})
 	// A failure holds up only a start, and not the reinitialization that makes room on a full disk.
@@ -99,12 +106,20 @@ func startMark(now time.Time, v *state.View) Verdict {
 	return verdict
 }
 
-// isMarkCurrent reports whether the mark on the data directory says what we know.
-func isMarkCurrent(v *state.View) bool {
-	if mark := v.Local.Obs.Replaced; mark != nil {
-		return v.Data.Replaced != "" && mark.Until == v.Data.Until
+// wantedMark is the mark that says what we know of our data. It is nil if they need none.
+func wantedMark(v *state.View) *postgres.Replaced {
+	switch {
+	case v.Data.Replaced == "":
+		return nil
+	case state.IsForked(v):
+		return &postgres.Replaced{Forked: true}
 	}
-	return v.Data.Replaced == ""
+	return &postgres.Replaced{Until: v.Data.Until}
+}
+
+func isMarkCurrent(v *state.View) bool {
+	have, want := v.Local.Obs.Replaced, wantedMark(v)
+	return have == want || have != nil && want != nil && *have == *want
 }
 
 // IsBookkeeping reports whether a decision only checks our name in the source cluster, or keeps the
@@ -122,7 +137,9 @@ func IsBookkeeping(v *state.View, rule state.RuleID, do []state.Action) bool {
 }
 
 // awaitsLeaderPosition reports whether the mark on our data has no end yet.
-func awaitsLeaderPosition(v *state.View) bool { return v.Data.Replaced != "" && v.Data.Until.LSN == 0 }
+func awaitsLeaderPosition(v *state.View) bool {
+	return v.Data.Replaced != "" && v.Data.Until.LSN == 0 && !state.IsForked(v)
+}
 
 func dataFindings(v *state.View) (all []finding.Finding) {
 	me, l := v.Self.Name, v.LastResult(postgres.TaskMark)

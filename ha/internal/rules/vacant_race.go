@@ -138,7 +138,7 @@ func vacantBehind(now time.Time, v *state.View) Verdict {
 // handover_timeout.
 func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	key := v.SyncKey()
-	if key.Leader == "" || v.IsPrimary() || isFailoverCandidate(now, v) {
+	if key.Leader == "" && !state.IsForked(v) || v.IsPrimary() || isFailoverCandidate(now, v) {
 		return pass("replication was asynchronous, or an operator named this node")
 	}
 	if v.Data.Withheld {

@@ -14,10 +14,10 @@ type DataView struct {
 	Since    time.Time         `json:",omitzero"` // since when Replaced has been set
 	Until    postgres.Position `json:",omitzero"` // what ends it; zero until a leader was asked
 	// Withheld means that our position must not count in an election: /sync says, or may say, that
-	// this member has commits which its data may lack.
+	// this member has commits which its data may lack, or the data are forked.
 	Withheld bool `json:",omitempty"`
 	// Forked means that a primary was found running on such data. It has written its timeline a
-	// second time, so its position proves nothing any more.
+	// second time, so its position proves nothing any more. It ends when the mark says so too.
 	Forked bool `json:",omitempty"`
 
 	Had      postgres.Position `json:",omitzero"`  // how far the WAL of this member is known to have reached

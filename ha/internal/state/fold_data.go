@@ -26,6 +26,8 @@ func foldData(now time.Time, v *View) {
 		return
 	case v.IsPrimary():
 		foldPrimaryData(v)
+	case o.Replaced != nil && o.Replaced.Forked:
+		d.Forked = false // the mark has taken over
 	}
 	why := whyReplaced(v)
 	if why != "" && d.Replaced == "" && !v.Settings.StandbyCluster {
@@ -46,7 +48,8 @@ func foldData(now time.Time, v *View) {
 	default:
 		d.Replaced, d.Until = why, until
 	}
-	d.Withheld = d.Replaced != "" && !v.IsPrimary() && (!v.Store.Known || v.SyncKey().Lists(v.Self.Name))
+	d.Withheld = d.Replaced != "" && !v.IsPrimary() &&
+		(IsForked(v) || !v.Store.Known || v.SyncKey().Lists(v.Self.Name))
 }
 
 // leaderPosition is where the leader's WAL ended when it was last asked, if ours is a part of it.
@@ -68,7 +71,7 @@ func discardsWAL(kind postgres.TaskKind) bool {
 func whyReplaced(v *View) string {
 	o, d := &v.Local.Obs, &v.Data
 	switch {
-	case d.Forked:
+	case IsForked(v):
 		return "a primary has run on an earlier state of the data directory"
 	case v.IsRunning() || !v.HasData():
 		return ""
@@ -102,12 +105,21 @@ func ownTimelineEnd(v *View) (end postgres.Position) {
 	return end
 }
 
-// foldPrimaryData judges a primary that runs. One that leads, or that an operator runs in
-// maintenance mode, has the cluster's data by definition.
+// IsForked reports whether a primary has written a second branch of its timeline on our data.
+func IsForked(v *View) bool {
+	mark := v.Local.Obs.Replaced
+	return v.Data.Forked || mark != nil && mark.Forked && !isAcceptedPrimary(v)
+}
+
+// isAcceptedPrimary reports whether our primary leads, or an operator runs it in maintenance mode.
+// It then has the cluster's data by definition.
+func isAcceptedPrimary(v *View) bool { return v.IsPrimary() && (v.Leads() || v.Settings.Paused) }
+
+// foldPrimaryData judges a primary that runs.
 func foldPrimaryData(v *View) {
 	p, known := LocalPosition(&v.Local)
 	switch {
-	case v.Leads() || v.Settings.Paused:
+	case isAcceptedPrimary(v):
 		v.Data.Forked = false
 	case known && v.SystemID() == v.LocalSystemID() && isBefore(p, publishedAsLeader(v)):
 		v.Data.Forked = true

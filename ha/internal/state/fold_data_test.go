@@ -141,6 +141,23 @@ func TestEndOfTheMark(t *testing.T) {
 	check("caught up", false, at(0, 0))
 }
 
+// The mark keeps a fork known to the next agent, whatever position the server reaches.
+func TestMarkOfForkedData(t *testing.T) {
+	v := crashedPrimary()
+	v.Local.Obs.Replaced = &postgres.Replaced{Forked: true}
+	v.Rejoin.Lineage = &postgres.Lineage{SystemID: system, Timeline: 2, LSN: 200}
+	run(v, at(2, 300), true)
+	if !judge(v) || !v.Data.Withheld || v.LineageVerdict().Divergence != postgres.DivergenceClone {
+		t.Errorf("a new agent: %+v, %+v", v.Data, v.LineageVerdict())
+	}
+	v.Data.Forked = true
+	judge(v)
+	v.Local = crashedPrimary().Local
+	if v.Local.Obs.Stored = at(2, 300); judge(v) {
+		t.Fatalf("other data have inherited the verdict: %s", v.Data.Replaced)
+	}
+}
+
 // A standby cluster uses no marks, so its new copies must not look newly replaced at each event.
 // The leader would be asked for ever, and the copy never started.
 func TestNewCopyInAStandbyClusterKeepsItsComparison(t *testing.T) {

@@ -44,7 +44,7 @@ func (v *View) LineageVerdict() postgres.Verdict {
 	if v.Local.Cloned {
 		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "the server was cloned a moment ago"}
 	}
-	if v.Data.Forked { // no history shows where, so pg_rewind cannot undo it
+	if IsForked(v) { // no history shows where, so pg_rewind cannot undo it
 		return postgres.Verdict{Divergence: postgres.DivergenceClone, Reason: v.Data.Replaced}
 	}
 	if v.FollowsArchiveOnly() {

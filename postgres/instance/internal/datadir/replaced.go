@@ -16,6 +16,9 @@ import (
 // that the leader had.
 const replacedFile = "tanist.replaced"
 
+// forkedMark is the content of the mark on forked data. Any other mark holds a position.
+const forkedMark = "forked\n"
+
 // ReadReplaced returns the mark, or nil if there is none. One that cannot be parsed has no end.
 func (d *Dir) ReadReplaced() (*postgres.Replaced, error) {
 	raw, err := os.ReadFile(filepath.Join(d.Path, replacedFile))
@@ -24,6 +27,9 @@ func (d *Dir) ReadReplaced() (*postgres.Replaced, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if string(raw) == forkedMark {
+		return &postgres.Replaced{Forked: true}, nil
 	}
 	var until postgres.Position
 	var lsn string
@@ -42,6 +48,9 @@ func (d *Dir) MarkReplaced(m *postgres.Replaced) error {
 		return d.Remove(replacedFile)
 	}
 	content := fmt.Appendf(nil, "%d %s\n", m.Until.Timeline, m.Until.LSN)
+	if m.Forked {
+		content = []byte(forkedMark)
+	}
 	return disk.Write(filepath.Join(d.Path, replacedFile), content, d.FileMode())
 }
 
