@@ -5,7 +5,9 @@ package hangtest
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"strconv"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -44,5 +46,19 @@ func TestPriority(t *testing.T) {
 		if attr, err := unix.SchedGetAttr(tid, 0); err != nil || (attr.Policy == unix.SCHED_RR) != isAllowed {
 			t.Errorf("thread %d has %+v, %v", tid, attr, err)
 		}
+	}
+}
+
+// noScheduling is the sandbox that kills a process which asks for a priority.
+const noScheduling = "no scheduling"
+
+// An agent that may not have the priority does not ask for it, and so survives a hardened unit.
+func TestPriorityUnderAFilter(t *testing.T) {
+	needRoot(t)
+	p, _ := startTarget(t)
+	cmd := exec.Command("prlimit", "--rtprio=0", "setpriv", "--bounding-set=-sys_nice", copyTestBinary(t))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %d", armTargetEnv, p.PID, p.Start), sandboxEnv+"="+noScheduling)
+	if output, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(output), "not refused: <nil>") {
+		t.Errorf("the agent ended with %v, and said %q", err, output)
 	}
 }

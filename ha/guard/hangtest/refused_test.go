@@ -47,6 +47,11 @@ func agentMain(target string) {
 			panic(err)
 		}
 	}
+	if os.Getenv(sandboxEnv) == noScheduling {
+		if err := sysfault.Install(sysfault.Rule{Call: unix.SYS_SCHED_SETATTR}); err != nil {
+			panic(err)
+		}
+	}
 	var p postgres.Postmaster
 	if _, err := fmt.Sscan(target, &p.PID, &p.Start); err != nil {
 		panic(err)
