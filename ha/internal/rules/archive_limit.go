@@ -17,15 +17,16 @@ func archiveLimit(v *state.View) (newest postgres.Timeline) {
 	if l := v.Rejoin.Lineage; l != nil && !l.InRecovery && l.LSN != 0 {
 		newest = l.Timeline
 	}
-	// Without a timeline in /status, the last leader may have been a standby leader. Its source's
-	// timelines are in no key, and the cluster must replay them before it is promoted.
-	if v.Settings.StandbyCluster || c.Status.Timeline == 0 || v.SystemID() == "" || v.StoreChanged() {
+	// A standby leader publishes a position without a timeline. Its source's timelines are in no
+	// key, and the cluster must replay them before it is promoted.
+	mayHaveSource := v.Settings.StandbyCluster || c.Status.Optime != 0 && c.Status.Timeline == 0
+	if mayHaveSource || v.SystemID() == "" || v.StoreChanged() {
 		if u := v.Upstream(); u == nil || u.NoStream {
 			return 0
 		}
 		return newest // later ones arrive by streaming
 	}
-	newest = max(newest, postgres.Timeline(c.Status.Timeline))
+	newest = max(newest, 1, postgres.Timeline(c.Status.Timeline))
 	if m := v.LeaderMember(); state.RunsAsPrimary(m) {
 		newest = max(newest, postgres.Timeline(m.Data.Timeline))
 	}

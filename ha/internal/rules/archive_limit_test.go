@@ -35,7 +35,6 @@ func TestArchiveLimit(t *testing.T) {
 	} {
 		var v state.View
 		v.Store.Known, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
-		v.Store.Cluster.Status.Timeline = 1
 		c.change(&v, &v.Store.Cluster)
 		if got := standbyStart(&v, "").Task.Newest; got != c.want {
 			t.Errorf("%s: a start may follow timeline %d, want %d", name, got, c.want)
@@ -47,7 +46,6 @@ func TestArchiveLimit(t *testing.T) {
 func TestArchiveLimitRises(t *testing.T) {
 	var v state.View
 	v.Settings.Tags.NoStream, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
-	v.Store.Cluster.Status.Timeline = 1
 	v.LastTask = &state.TaskResult{Task: standbyStart(&v, "").Task}
 	if needsHigherArchiveLimit(&v) {
 		t.Error("the limit is set again although nothing has changed")
