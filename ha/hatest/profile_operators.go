@@ -148,6 +148,7 @@ func (w *World) promoteByHand(n *node) {
 		}
 	}
 	w.logf("%s promoted by hand", n.name)
+	w.rivalsUnmanagedAt = w.clock.Now // maintenance mode may have ended a moment ago
 	for _, x := range w.nodes {
 		x.hasRivalPrimary = x == n || x.server.Writable()
 	}
