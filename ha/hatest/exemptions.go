@@ -37,8 +37,8 @@ var (
 		"maximum_lag_on_failover, plus what each lost leader wrote in its last W + loop_wait")
 	exemptUnpublished = newExemption("loss-position-unpublished", "risk 1",
 		"the store lost /status or took no writes, or no agent could read the position")
-	exemptTakenOver = newExemption("loss-after-takeover", "risk 1",
-		"a restarted agent had not published its position; maximum_lag_on_failover from the one before")
+	exemptRestarted = newExemption("loss-after-restart", "risk 1",
+		"no position was published since a restart of agent or server; maximum_lag_on_failover from the one before")
 	exemptLeftBehind = newExemption("loss-leader-did-not-return", "C7",
 		"no member with that WAL took part for W; maximum_lag_on_failover at most, and reported as an event")
 	exemptUnreachable = newExemption("loss-standby-unreachable", "risk 1",

@@ -110,12 +110,22 @@ func (w *World) checkLossIsBounded(n *node, lost []commit) {
 		w.exempt(exemptAsynchronous)
 	case laterOf(w.unpublishedAt, w.storeLostAt).After(first.at):
 		w.exempt(exemptUnpublished)
-	case last.node != nil && n.election.published < last.node.endAtTakeover &&
+	case last.node != nil && n.election.published < last.node.unpublishedEnd &&
 		int64(n.election.published)-int64(first.end.LSN) <= n.election.maximumLag:
-		w.exempt(exemptTakenOver)
+		w.exempt(exemptRestarted)
 	default:
 		w.violate("%s is a primary and lacks %d bytes that %s had long acknowledged; maximum_lag_on_failover is %d",
 			n.name, bytes, last.node.name, n.election.maximumLag)
+	}
+}
+
+// noteUnpublishedEnd records the end of the WAL when a leader asks for more authority, and cannot
+// publish its position with that: it takes its key over, or its server does not answer yet.
+func (a *agent) noteUnpublishedEnd(action ha.Action) {
+	acquire, _ := action.(ha.AcquireKey)
+	_, renews := action.(ha.RenewKey)
+	if acquire.Request.Takeover != nil || renews && a.machine.View().Local.Obs.SQL == nil {
+		a.n.unpublishedEnd = a.n.server.Position().LSN
 	}
 }
 

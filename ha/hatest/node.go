@@ -55,7 +55,7 @@ type node struct {
 	// has it.
 	unreplicatedRow *pgmodel.Record
 	recoveredBy     *agent         // that ran its crash recovery for a rewind; nil once it follows
-	endAtTakeover   postgres.LSN   // of its WAL, when an agent last took the leader key over
+	unpublishedEnd  postgres.LSN   // see noteUnpublishedEnd
 	wasOpenedAlone  bool           // see mayBeClosedForConsumers
 	config          []byte         // the dynamic configuration that its last agent has saved
 	isRemoved       bool           // removed permanently
@@ -256,6 +256,7 @@ func (a *agent) step(e ha.Event) {
 		w.checkOperatorIntent(a, r.Action)
 		w.checkStopForSessions(a, r.Action)
 		w.checkLossIsReported(a, r.Action)
+		a.noteUnpublishedEnd(r.Action)
 		r.Deadline = a.toWorldTime(r.Deadline)
 		w.faultAtAction(a, r)
 		if !a.alive() {
@@ -461,15 +462,11 @@ func (a *agent) noteRead(e ha.Event) {
 
 // noteHolder records who has the leader key after a request for it, whatever became of the reply.
 func (w *World) noteHolder(a *agent, r ha.Request) {
-	x, ok := r.Action.(ha.AcquireKey)
-	if !ok {
+	if _, ok := r.Action.(ha.AcquireKey); !ok {
 		return
 	}
 	if c, err := w.cluster(); err == nil && c.Leader != nil && c.Leader.Name == a.n.memberName {
 		w.lastHolder, w.lastAcquireAt = a.n, w.clock.Now
-		if x.Request.Takeover != nil {
-			a.n.endAtTakeover = a.n.server.Position().LSN
-		}
 	}
 }
 
