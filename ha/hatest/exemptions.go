@@ -137,7 +137,7 @@ var (
 	exemptConflictingBranches = newExemption("end-conflicting-branches", "C9",
 		"the newest timeline was made by hand, and lags too far")
 	exemptNewestCopyLost = newExemption("end-newest-copy-lost", "A10",
-		"the cluster was promoted while its standby leader was copied")
+		"a standby leader lost the key or its source before its copy was consistent, and all others lag")
 	exemptStrayTimelines = newExemption("end-no-member-starts", "timeline limits", "in a standby cluster")
 	exemptReinit         = newExemption("end-standby-needs-reinit", "A10",
 		"its upstream lacks WAL that it needs, and its agent names the command")

@@ -119,9 +119,12 @@ func (w *World) awaitsReinit(n *node, up *pgmodel.Server, leader *node) bool {
 
 // checkEnd checks what must hold after three minutes without faults.
 func (w *World) checkEnd() {
-	if w.followsSource() {
+	switch {
+	case w.lostNewestCopy():
+		w.leaveToOperator(exemptNewestCopyLost, "the standby leader's copy is incomplete, and all others lag too far")
+	case w.followsSource():
 		w.checkStandbyEnd()
-	} else {
+	default:
 		w.checkPrimaryEnd()
 	}
 	if w.needsOperator == "" {
@@ -141,11 +144,6 @@ func (w *World) checkPrimaryEnd() {
 	}
 	if leader == nil && w.hasConflictingBranches() {
 		w.leaveToOperator(exemptConflictingBranches, "two branches have acknowledged rows, one of them made by hand")
-		return
-	}
-	if leader == nil && w.lostNewestCopyAtPromotion() {
-		w.leaveToOperator(exemptNewestCopyLost,
-			"the cluster was promoted while its leader was copied, and all others lag too far")
 		return
 	}
 	if leader == nil {

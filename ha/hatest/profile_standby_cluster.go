@@ -144,21 +144,30 @@ func (w *World) checkStandbyEnd() {
 	}
 }
 
-// lostNewestCopyAtPromotion reports whether the source went away while the standby leader was
-// rewound or cloned from it, and maximum_lag_on_failover rules out all other members.
-func (w *World) lostNewestCopyAtPromotion() bool {
-	unfinished := 0
+// lostNewestCopy reports whether a standby leader was rewound or cloned from the source, its copy
+// stays incomplete, and all other members, if there are any, lack too much to lead.
+func (w *World) lostNewestCopy() bool {
+	c, err := w.cluster()
+	if err != nil || w.source == nil || w.writableNode() != nil {
+		return false
+	}
+	best, hasIncomplete := (*node)(nil), false
 	for _, n := range w.nodes {
-		switch {
-		case w.source == nil || n.agent == nil:
+		switch o := n.server.Observe(); {
+		case n.agent == nil, o.DataDir != postgres.DataDirReady && w.followsSource(): // it can copy the source again
 			return false
-		case n.agent.machine.View().Local.Obs.DataDir == postgres.DataDirUnfinished:
-			unfinished++
-		case n.agent.machine.Brief().Reason.Rule != "vacant.lagging":
-			return false
+		case o.DataDir != postgres.DataDirReady || o.NeverConsistent:
+			hasIncomplete = true
+		case best == nil || isAhead(n, best):
+			best = n
 		}
 	}
-	return unfinished > 0 && unfinished < len(w.nodes)
+	if !hasIncomplete || best == nil || c.Leader != nil {
+		return hasIncomplete && len(w.nodes) == 1 && (c.Leader == nil || !w.followsSource())
+	}
+	rule := best.agent.machine.Brief().Reason.Rule
+	return rule == "vacant.lagging" || rule == "vacant.timeline" ||
+		int64(c.Status.Optime)-int64(best.server.Position().LSN) > w.settings().MaximumLagOnFailover
 }
 
 // copiedLostBranch reports whether a standby was cloned or rewound from a branch that its leader
