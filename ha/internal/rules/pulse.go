@@ -68,9 +68,16 @@ func streamResumedCheckAt(v *state.View) time.Time {
 
 // pulseSweep kills the leftover processes of a crashed server: its backends may continue answering
 // their clients. The guard does that, too, unless it is frozen or gone at that moment (safety 5.4).
+// In maintenance mode it acts only without the store: the leader key may then expire, and this node
+// answers that it does not write.
 func pulseSweep(now time.Time, v *state.View) Verdict {
-	if !v.Local.Unswept || v.IsRunning() {
+	switch {
+	case !v.Local.Unswept || v.IsRunning():
 		return pass("no server crashed, or its leftover processes are gone")
+	case v.IsPaused() && v.Store.Problem == "":
+		return pass("in maintenance mode they are killed before the leader key is released")
+	case v.IsPaused():
+		return killLeftoversAfterCrash()
 	}
 	return act("the server has crashed: killing leftover server processes", immediateStop(state.WhyCrash))
 }

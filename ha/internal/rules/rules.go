@@ -29,7 +29,7 @@ func Standard() []Section {
 			Applies: always,
 			Rules:   pulseRules,
 			Beside:  true,
-			Paused:  allExcept("pulse.sweep", "pulse.failsafe", "pulse.fence"),
+			Paused:  allExcept("pulse.failsafe", "pulse.fence"),
 		},
 		{
 			Name:    "drain",
