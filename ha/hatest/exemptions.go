@@ -64,6 +64,10 @@ var (
 var exemptLoneLeader = newExemption("consumer-of-lone-leader", "safety 16",
 	"a cut-off leader knew no other member when it started as a standby")
 
+// A standby leader confirms commits for a member of its source.
+var exemptSilentSource = newExemption("name-unchecked", "A13",
+	"the source did not answer before the stream; until the agent has led for two loop_wait and 10 s")
+
 // The archive lacks WAL.
 var exemptUnarchived = newExemption("archive-hole", "C16",
 	"an operator has asked for a reinit or for maintenance mode, or a standby leader cannot reach its source")

@@ -54,13 +54,17 @@ type node struct {
 	// unreplicatedRow is the last row of its crashed primary. No client may see it before a standby
 	// has it.
 	unreplicatedRow *pgmodel.Record
-	recoveredBy     *agent         // that ran its crash recovery for a rewind; nil once it follows
-	unpublishedEnd  postgres.LSN   // see noteUnpublishedEnd
-	wasOpenedAlone  bool           // see mayBeClosedForConsumers
-	config          []byte         // the dynamic configuration that its last agent has saved
-	isRemoved       bool           // removed permanently
-	replicateFrom   string         // the node to stream from; empty for the leader
-	tags            map[string]any // of the user's own
+	recoveredBy     *agent       // that ran its crash recovery for a rewind; nil once it follows
+	unpublishedEnd  postgres.LSN // see noteUnpublishedEnd
+	wasOpenedAlone  bool         // see mayBeClosedForConsumers
+
+	followsSilentSource bool      // see noteSilentSource
+	nameCheckDueSince   time.Time // since when it leads, and streams under a name of the source
+
+	config        []byte         // the dynamic configuration that its last agent has saved
+	isRemoved     bool           // removed permanently
+	replicateFrom string         // the node to stream from; empty for the leader
+	tags          map[string]any // of the user's own
 
 	election         election
 	namedUntil       time.Time     // a failover by an operator lets it lose rows until then
@@ -257,6 +261,7 @@ func (a *agent) step(e ha.Event) {
 		w.checkStopForSessions(a, r.Action)
 		w.checkLossIsReported(a, r.Action)
 		a.noteUnpublishedEnd(r.Action)
+		a.noteSilentSource(r.Action)
 		r.Deadline = a.toWorldTime(r.Deadline)
 		w.faultAtAction(a, r)
 		if !a.alive() {

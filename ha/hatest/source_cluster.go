@@ -3,6 +3,8 @@ package hatest
 import (
 	"time"
 
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
@@ -63,17 +65,37 @@ func (s *source) write() {
 	s.primary.server.Receive() // it is a standby while the simulated cluster is demoted
 	if w := s.w; s.primary.server.Writable() {
 		w.rows[w.writeRow(s.primary.server, nil)-1].ackedAt = w.clock.Now
-		s.checkWhoConfirms()
 	}
+	s.checkWhoConfirms()
 }
 
 // checkWhoConfirms checks that no member streams under the name of the source's own synchronous
 // standby. It would confirm commits that this standby lacks (safety 19.6).
 func (s *source) checkWhoConfirms() {
 	for _, n := range s.w.nodes {
-		if up := s.primary.server; n.server.StreamsFrom(up) && n.server.ApplicationName() == up.Faults.Namesake {
+		up, now := s.primary.server, s.w.clock.Now
+		confirms := up.Writable() && n.server.StreamsFrom(up) && n.server.ApplicationName() == up.Faults.Namesake
+		if !confirms || n.agent == nil || n.agent.machine.View().Lease.State != ha.LeaseHeld {
+			n.nameCheckDueSince = now
+		}
+		since := laterOf(n.nameCheckDueSince, laterOf(n.pausedUntil, n.slowWorkUntil()))
+		mayBeUnchecked := n.followsSilentSource && now.Sub(since) < 2*s.w.longestLoopWait+10*time.Second
+		if confirms && !(mayBeUnchecked && s.w.exempt(exemptSilentSource)) {
 			s.w.violate("%s confirms the source's commits in the name of that cluster's own member", n.name)
 		}
+	}
+}
+
+// noteSilentSource records whether a server is told to follow a source that could not be asked for
+// its members.
+func (a *agent) noteSilentSource(action ha.Action) {
+	x, _ := action.(ha.RunTask)
+	isFollowing := x.Task.Kind == postgres.TaskStart || x.Task.Kind == postgres.TaskFollow
+	if isFollowing && x.Task.Upstream != nil && x.Task.Upstream.Host == sourceHost {
+		v := (*state.View)(a.machine.View())
+		check := v.LastResult(postgres.TaskCheckName)
+		a.n.followsSilentSource = v.Rejoin.Lineage == nil && v.Rejoin.Problem != "" ||
+			check != nil && check.Fault != nil
 	}
 }
 
