@@ -1,6 +1,9 @@
 package rules
 
 import (
+	"slices"
+
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -20,7 +23,7 @@ func archiveLimit(v *state.View) (newest postgres.Timeline) {
 	// A standby leader publishes a position without a timeline. Its source's timelines are in no
 	// key, and the cluster must replay them before it is promoted.
 	mayHaveSource := v.Settings.StandbyCluster || c.Status.Optime != 0 && c.Status.Timeline == 0
-	if mayHaveSource || v.SystemID() == "" || v.StoreChanged() {
+	if mayHaveSource || v.SystemID() == "" || v.StoreChanged() || isFirstRestoredBackup(v) {
 		if u := v.Upstream(); u == nil || u.NoStream {
 			return 0
 		}
@@ -37,6 +40,13 @@ func archiveLimit(v *state.View) (newest postgres.Timeline) {
 		newest = max(newest, postgres.Timeline(c.Events[n-1].Timeline))
 	}
 	return newest
+}
+
+// isFirstRestoredBackup reports whether our data are a backup, and no member runs a server. After a
+// loss of everything the store may be a backup too, and lack the timelines with the latest rows.
+func isFirstRestoredBackup(v *state.View) bool {
+	runs := func(m dcs.Member) bool { return m.Name != v.Self.Name && m.Data.State == dcs.StateRunning }
+	return v.Local.Obs.Restored && v.OtherLeader() == nil && !slices.ContainsFunc(v.Store.Cluster.Members, runs)
 }
 
 // followTask points the running standby at u.

@@ -30,6 +30,11 @@ func TestArchiveLimit(t *testing.T) {
 		"a standby cluster that was promoted while it was down": {func(_ *state.View, c *dcs.Cluster) {
 			c.Status, c.History = dcs.Status{Optime: 100}, dcs.History{{Timeline: 2}}
 		}, 0},
+		"a backup after a loss of everything": {func(v *state.View, _ *dcs.Cluster) { v.Local.Obs.Restored = true }, 0},
+		"a backup beside a standby that runs": {func(v *state.View, c *dcs.Cluster) {
+			v.Local.Obs.Restored = true
+			c.Members = []dcs.Member{{Name: "b", Data: dcs.MemberData{State: dcs.StateRunning}}}
+		}, 1},
 		"a wiped store":     {func(_ *state.View, c *dcs.Cluster) { c.Initialize = nil }, 0},
 		"a standby cluster": {func(v *state.View, _ *dcs.Cluster) { v.Settings.StandbyCluster = true }, 0},
 	} {
