@@ -40,6 +40,7 @@ func (a AcquireKey) foldBegin(now time.Time, v *View, _ uint64) {
 	if a.Request.Takeover != nil {
 		foldTakeOver(now, v)
 	}
+	foldRequestUnanswered(v)
 	v.Store.Member, v.Store.MemberAt = a.Request.Member, now
 	if v.Lease.State == LeasePromised || (v.Lease.State == LeaseHeld && v.StoreChanged()) {
 		// The current lease stays, whatever the outcome of the request.
@@ -47,6 +48,19 @@ func (a AcquireKey) foldBegin(now time.Time, v *View, _ uint64) {
 		return
 	}
 	v.Lease = Lease{State: LeaseDoubt, Decided: now, Timeline: postgres.Timeline(a.Request.Timeline)}
+}
+
+// foldRequestUnanswered marks a request as failed when we ask for the leader key that we have
+// released for it. Its candidate may still look fit, and we would hand over again and again.
+func foldRequestUnanswered(v *View) {
+	f, released := v.Store.Cluster.Failover, v.Vacancy.Since
+	if v.Lease.Cause != "released" || v.Vacancy.LastName != v.Self.Name {
+		return
+	}
+	if v.RequestDue(released, f) && v.RequestSeen.Before(released) && f.Candidate != v.Self.Name &&
+		f.Version != v.FailedRequest {
+		v.FailedRequest, v.FailedWhy = f.Version, "no other member has taken the leader key"
+	}
 }
 
 func (a ReleaseKey) foldBegin(now time.Time, v *View, _ uint64) {
