@@ -57,10 +57,7 @@ type node struct {
 	recoveredBy     *agent       // that ran its crash recovery for a rewind; nil once it follows
 	unpublishedEnd  postgres.LSN // see noteUnpublishedEnd
 	wasOpenedAlone  bool         // see mayBeClosedForConsumers
-
-	followsSilentSource bool      // see noteSilentSource
-	nameCheckDueSince   time.Time // since when it leads, and streams under a name of the source
-
+	nameCheckState
 	config        []byte         // the dynamic configuration that its last agent has saved
 	isRemoved     bool           // removed permanently
 	replicateFrom string         // the node to stream from; empty for the leader

@@ -69,6 +69,12 @@ func (s *source) write() {
 	s.checkWhoConfirms()
 }
 
+// nameCheckState says whether a node can have compared its name with those of the source.
+type nameCheckState struct {
+	followsSilentSource bool      // see noteSilentSource
+	nameCheckDueSince   time.Time // since when it leads, and streams under a name of the source
+}
+
 // checkWhoConfirms checks that no member streams under the name of the source's own synchronous
 // standby. It would confirm commits that this standby lacks (safety 19.6).
 func (s *source) checkWhoConfirms() {
