@@ -98,6 +98,7 @@ type agent struct {
 	lastIdleAt                time.Time       // when it last had nothing to do or to wait for
 	polls                     map[string]poll // by member
 	firstReadAt, readLeaderAt time.Time       // when it first read the store, and last read a leader key
+	readNewStoreAt            time.Time       // its first read after the store last lost keys
 	isExiting                 bool            // it was asked to end
 	clusterAtAcquire          *dcs.Cluster    // the store when it acquired the key for a standby; nil otherwise
 	hungRequest               struct {        // the store request that gets no reply
@@ -456,6 +457,9 @@ func (a *agent) noteRead(e ha.Event) {
 	}
 	if a.firstReadAt.IsZero() {
 		a.firstReadAt = a.n.w.clock.Now
+	}
+	if a.readNewStoreAt.Before(a.n.w.storeLostAt) {
+		a.readNewStoreAt = a.n.w.clock.Now
 	}
 	if x.Cluster.Leader != nil {
 		a.readLeaderAt = a.n.w.clock.Now
