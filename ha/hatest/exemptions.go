@@ -19,6 +19,8 @@ func newExemption(name exemption, source, limit string) exemption {
 var (
 	exemptSecondPrimary = newExemption("primary-made-by-hand", "A5",
 		"until both agents have had the store for W after maintenance mode")
+	exemptLostPause = newExemption("primary-missed-end-of-pause", "C18",
+		"the store lost maintenance mode, and the unguarded primary has not read it since")
 	exemptUnknownTTL = newExemption("primary-with-unknown-ttl", "A9",
 		"the store lost the leader key, and the winner has waited for the shorter ttl that it knew")
 )

@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -81,6 +82,7 @@ func (w *World) wipeStore() {
 	w.wipedAt, w.storeLostAt = w.clock.Now, w.clock.Now
 	w.logf("the store is wiped")
 	w.markAllFaulted()
+	w.notePauseLost()
 	w.store.Wipe()
 }
 
@@ -102,6 +104,7 @@ func (w *World) backupOrRestore() {
 	w.logf("the store is restored from a backup")
 	w.markAllFaulted()
 	before := synchronous.KeyOf(w.syncKey())
+	w.notePauseLost()
 	w.store.Restore(w.backup)
 	w.backedUp, w.syncCached, w.settingsCache, w.storeLostAt = false, false, nil, w.clock.Now
 	if key := w.syncKey(); !before.Equal(synchronous.KeyOf(key)) {
@@ -129,6 +132,28 @@ func (w *World) endsByUnknownTTL(x, y *node) bool {
 		return false
 	}
 	w.leaveToOperator(exemptUnknownTTL, y.name+" has missed a change of ttl, and the store has lost the key of "+x.name)
+	return true
+}
+
+// notePauseLost runs before the store loses its keys, which may end maintenance mode unchecked.
+func (w *World) notePauseLost() {
+	if w.settings().Paused {
+		w.pauseLostAt = w.clock.Now
+	}
+}
+
+// endsByLostPause ends the history if x and y both write because the store has lost maintenance
+// mode, and the primary of that time has not read it since (C18).
+func (w *World) endsByLostPause(x, y *node) bool {
+	if x.election.at.After(y.election.at) {
+		x, y = y, x
+	}
+	isGuarded := slices.ContainsFunc(x.guards, func(g *guard) bool { return !g.dead && g.armed && g.isTargetAlive() })
+	hasRead := x.agent != nil && x.agent.machine.View().Store.Sent.After(w.pauseLostAt)
+	if isGuarded || hasRead || !x.election.at.Before(w.pauseLostAt) || y.election.at.Before(w.pauseLostAt) {
+		return false
+	}
+	w.leaveToOperator(exemptLostPause, "the store has lost maintenance mode while "+x.name+" was cut off")
 	return true
 }
 
@@ -310,4 +335,5 @@ type storeFaultState struct {
 	outdatedSync *dcs.Sync // see isOutdated
 	wipedAt      time.Time // last time
 	storeLostAt  time.Time // when the store last lost keys, or went back to earlier ones
+	pauseLostAt  time.Time // when that last happened in maintenance mode
 }
