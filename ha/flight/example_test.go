@@ -37,11 +37,11 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	for _, d := range ha.ReplayWith(without, entries) {
-		fmt.Printf("entry %d, after %s, %s differs\n", d.Entry, d.Event, d.What)
+	if all := ha.ReplayWith(without, entries); len(all) > 0 {
+		fmt.Printf("first in entry %d, after %s: %s differs\n", all[0].Entry, all[0].Event, all[0].What)
 	}
 	// Output:
 	// read without losses: true
 	// differences: 0
-	// entry 0, after Tick, rule differs
+	// first in entry 0, after Tick: rule differs
 }
