@@ -40,7 +40,7 @@ KUBERNETES := $(CURDIR)/bin/kubernetes/bin/kube-apiserver
 APISERVER := $(abspath $(or $(KUBE_APISERVER),$(KUBERNETES)))
 test-kubernetes test-upgrade faults-kubernetes: override export KUBE_APISERVER := $(APISERVER)
 bench-dcs bench-failover setups test-dist: override export KUBE_APISERVER := $(if $(KUBE_APISERVER),$(APISERVER),$(wildcard $(KUBERNETES)))
-test-clusters test-servers: override export KUBE_APISERVER :=
+test-quick test-clusters test-servers: override export KUBE_APISERVER :=
 
 .PHONY: build test test-clusters test-servers test-sim check vet lint demo bench bench-calm bench-failover bench-dcs faults explain faults-synchronous sick points divergences chaos sim explore test-majors test-upgrade test-setups setups tools packages-test packages-demo clean
 
