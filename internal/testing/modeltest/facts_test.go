@@ -99,6 +99,7 @@ var facts = map[string]fact{
 	"Stored.LSN":              testedBy("TestStoredWALOfACrashedServer"),
 	"Replaced.Until.Timeline": testedBy("TestMarkOfReplacedData"),
 	"Replaced.Until.LSN":      testedBy("TestMarkOfReplacedData"),
+	"Replaced.Forked":         testedBy("TestMarkOfReplacedData"),
 
 	"Postmaster.PID":   nonZero,
 	"Postmaster.Start": nonZero,
