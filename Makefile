@@ -68,9 +68,9 @@ out/_debian-root: scripts/debian-root | packages-dist
 .PHONY: test-quick test-regular test-all
 test: test-$(TIER)
 
-# The tests that start no server.
+# The tests that start no server. Some examples do, and an example cannot skip. Many tests wait, so more packages run than there are cores.
 test-quick:
-	$(GOTEST) -short ./...
+	$(GOTEST) -short -skip '^Example' -p 4 ./...
 
 # What each commit must pass, with real servers; installs what they need. .ci/run calls this. What every job needs is compiled before they part: two that
 # compile at the same time do not see each other's results.

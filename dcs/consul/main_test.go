@@ -81,6 +81,7 @@ var (
 // sharedConsul returns the shared server, emptied.
 func sharedConsul(t testing.TB) *servertest.Consul {
 	t.Helper()
+	servertest.SkipIfShort(t)
 	shared.once.Do(shared.start)
 	servertest.EndIfMissing(t, shared.err)
 	if shared.err != nil {

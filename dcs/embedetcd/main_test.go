@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/internal/storetest"
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestMain checks for leaked goroutines. It ignores two kinds that are etcd's own: those left by a
@@ -53,6 +54,7 @@ func bootstrapCluster(t testing.TB, n int) ([]embedetcd.Config, []*embedetcd.Ser
 // startAll runs members for t.
 func startAll(t testing.TB, configs []embedetcd.Config) []*embedetcd.Server {
 	t.Helper()
+	servertest.SkipIfShort(t)
 	servers, err := embedetcd.StartAll(within(t, testTimeout), configs)
 	if err != nil {
 		t.Fatal(err)

@@ -55,6 +55,7 @@ func firesInOrder(t *testing.T, gap time.Duration) bool {
 }
 
 func TestServerIsStoppedAtDeadline(t *testing.T) {
+	skipIfShort(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := pgtest.Init(t, binDir)
 		c.Start(t)

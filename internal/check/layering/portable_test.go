@@ -19,6 +19,9 @@ import (
 // The type checker finds in seconds what compiling for these systems (`make cross`) finds in
 // minutes: a name that only Linux has.
 func TestToolIsPortable(t *testing.T) {
+	if testing.Short() {
+		t.Skip("checks the types of all that the tool imports, twice")
+	}
 	for _, system := range []string{"darwin", "windows"} {
 		t.Run(system, func(t *testing.T) {
 			list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap", "./cmd/tanistctl")

@@ -38,6 +38,7 @@ type Consul struct {
 // skipped, or fails if CI is set.
 func StartConsul(t testing.TB, o ConsulOptions) []*Consul {
 	t.Helper()
+	SkipIfShort(t)
 	servers, err := prepareConsul(t.TempDir(), o)
 	endUnlessPrepared(t, err)
 	t.Cleanup(servers[0].http.CloseIdleConnections) // all have the same client

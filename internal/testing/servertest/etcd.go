@@ -34,6 +34,7 @@ type Etcd struct {
 // skipped, or fails if CI is set.
 func StartEtcd(t testing.TB, o EtcdOptions) []*Etcd {
 	t.Helper()
+	SkipIfShort(t)
 	client, err := o.TLS.HTTPClient()
 	if err != nil {
 		t.Fatal(err)

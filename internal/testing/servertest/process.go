@@ -85,11 +85,11 @@ func Start[S Server](t testing.TB, servers []S) {
 	}
 }
 
-// SkipIfShort skips a test that takes seconds, if -short is given.
+// SkipIfShort skips a test that starts a server or takes seconds, if -short is given.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("takes seconds")
+		t.Skip("starts a server, or takes seconds")
 	}
 }
 

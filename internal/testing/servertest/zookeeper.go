@@ -42,6 +42,7 @@ const zooKeeperTick = 200 * time.Millisecond
 // test is skipped, or fails if CI is set.
 func StartZooKeeper(t testing.TB, o ZooKeeperOptions) []*ZooKeeper {
 	t.Helper()
+	SkipIfShort(t)
 	options := launcher.ZooKeeperOptions{
 		Members: o.Members,
 		Tick:    cmp.Or(o.Tick, zooKeeperTick),
