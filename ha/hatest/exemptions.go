@@ -20,7 +20,7 @@ var (
 	exemptSecondPrimary = newExemption("primary-made-by-hand", "A5",
 		"until both agents have had the store for W after maintenance mode")
 	exemptLostPause = newExemption("primary-missed-end-of-pause", "C18",
-		"the store lost maintenance mode, and the unguarded primary has not read it since")
+		"the store lost maintenance mode, and a member did not know who led in it, or an operator named the winner")
 	exemptUnknownTTL = newExemption("primary-with-unknown-ttl", "A9",
 		"the store lost the leader key, and the winner has waited for the shorter ttl that it knew")
 )

@@ -70,8 +70,8 @@ func parseScheduled(s *situationBuilder, w *wordScanner) {
 	s.v.Scheduled = &ha.ScheduledRestart{Restart: parseRestart(w), Postmaster: pm}
 }
 
-// parsePause: [until TIME] [ended TIME] [new-agent]: maintenance mode is in force, or has ended;
-// this agent has had a fence, unless it is new.
+// parsePause: [until TIME] [ended TIME [lost LEADER]] [new-agent]: maintenance mode is in force, or
+// has ended, perhaps by a restore of the store; this agent has had a fence, unless it is new.
 func parsePause(s *situationBuilder, w *wordScanner) {
 	s.v.Settings.Paused, s.v.Pause = true, ha.PauseView{Read: s.now.Add(-time.Minute), Since: s.now.Add(-time.Minute)}
 	s.v.Store.Cluster.Config.Raw = []byte(`{"pause":true}`)
@@ -86,6 +86,8 @@ func parsePause(s *situationBuilder, w *wordScanner) {
 			s.v.Fence.Order.At = time.Time{}
 		case "ended":
 			s.v.Settings.Paused, s.v.Pause = false, ha.PauseView{Ended: w.time()}
+		case "lost":
+			s.v.Pause.Lost.Leader = w.next()
 		default:
 			w.failUnknownWord(x)
 		}

@@ -137,13 +137,23 @@ func (w *World) endsByUnknownTTL(x, y *node) bool {
 
 // notePauseLost runs before the store loses its keys, which may end maintenance mode unchecked.
 func (w *World) notePauseLost() {
-	if w.settings().Paused {
-		w.pauseLostAt = w.clock.Now
+	if !w.settings().Paused {
+		return
+	}
+	w.pauseLostAt, w.pausedLeaderOf = w.clock.Now, map[*agent]string{}
+	for _, n := range w.nodes {
+		if n.agent == nil || n.isPatroni {
+			continue
+		}
+		if v := n.agent.machine.View(); !v.Pause.Read.IsZero() && !v.Vacancy.Unseen {
+			w.pausedLeaderOf[n.agent] = v.Vacancy.LastName
+		}
 	}
 }
 
 // endsByLostPause ends the history if x and y both write because the store has lost maintenance
-// mode, and the primary of that time has not read it since (C18).
+// mode, and the primary of that time has not read it since. That takes an agent that did not know
+// of it, or an operator (C18).
 func (w *World) endsByLostPause(x, y *node) bool {
 	if x.election.at.After(y.election.at) {
 		x, y = y, x
@@ -151,6 +161,10 @@ func (w *World) endsByLostPause(x, y *node) bool {
 	isGuarded := slices.ContainsFunc(x.guards, func(g *guard) bool { return !g.dead && g.armed && g.isTargetAlive() })
 	hasRead := x.agent != nil && x.agent.machine.View().Store.Sent.After(w.pauseLostAt)
 	if isGuarded || hasRead || !x.election.at.Before(w.pauseLostAt) || y.election.at.Before(w.pauseLostAt) {
+		return false
+	}
+	isUnaware := func(n *node) bool { return n != x && w.pausedLeaderOf[n.agent] != x.memberName }
+	if !y.election.wasNamed && !slices.ContainsFunc(w.nodes, isUnaware) {
 		return false
 	}
 	w.leaveToOperator(exemptLostPause, "the store has lost maintenance mode while "+x.name+" was cut off")
@@ -336,4 +350,6 @@ type storeFaultState struct {
 	wipedAt      time.Time // last time
 	storeLostAt  time.Time // when the store last lost keys, or went back to earlier ones
 	pauseLostAt  time.Time // when that last happened in maintenance mode
+
+	pausedLeaderOf map[*agent]string // who led then, for each agent that knew of the mode
 }

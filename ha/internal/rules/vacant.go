@@ -35,6 +35,7 @@ var vacantRules = []Rule{
 	{"vacant.heir", vacantHeir},
 	{"vacant.lease-alive", vacantLeaseAlive},
 	{"vacant.store-changed", vacantStoreChanged},
+	{"vacant.pause-lost", reportsFailure(vacantPauseLost)},
 	{"vacant.handed-to-us", vacantHandedToUs},
 	{"vacant.not-founded", vacantNotFounded},
 	{"vacant.unproven", vacantUnproven},
@@ -501,6 +502,29 @@ func vacantResumed(now time.Time, v *state.View) Verdict {
 		return act("maintenance mode has just ended: does "+last.Name+" still write?", state.PollPeer{Member: *last})
 	}
 	return wait("maintenance mode has just ended, and %s may still write", last.Name).until(end)
+}
+
+// vacantPauseLost keeps a node out of the election when a restore of the store has ended
+// maintenance mode. The leader of that time has no guard, and may be cut off from the store. The
+// wait ends when that member answers that it does not write, or an operator names this node (safety
+// 9.4).
+func vacantPauseLost(now time.Time, v *state.View) Verdict {
+	last := v.Pause.Lost.Leader
+	m, p := lastKnownMember(v, last), v.Peers[last]
+	isAsked := !p.AskedAt.Before(v.Vacancy.Since) && !p.AskedAt.Before(v.Pause.Ended)
+	switch {
+	case last == "":
+		return pass("no restore of the store has ended maintenance mode")
+	case v.IsPrimary() || isFailoverCandidate(now, v):
+		return pass("the server is a primary already, or an operator named this node")
+	case isAsked && confirmsNotWritable(&p.Answer):
+		return pass(last + " answers that it is not writable")
+	case m != nil && p.Asking == 0 && (!isAsked || !v.Before(now, p.At.Add(time.Second))):
+		return act("a restore of the store has ended maintenance mode: does "+last+" still write?",
+			state.PollPeer{Member: *m})
+	}
+	return wait("a restore of the store has ended maintenance mode, and %s may still write without a guard "+
+		"(if its server is down: tanistctl failover --candidate %s)", last, v.Self.Name)
 }
 
 // vacantNewcomer makes a node that has seen no leader since its start wait for the other members to

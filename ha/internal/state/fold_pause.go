@@ -21,6 +21,36 @@ func foldPauseRead(now time.Time, v *View) {
 	}
 }
 
+// unguardedLeader names the other member whose server may run without a guard, as far as the last
+// read shows. It is empty if there is none, or it is unknown.
+func unguardedLeader(v *View) string {
+	l := &v.Vacancy
+	switch {
+	case v.Pause.Read.IsZero():
+		return v.Pause.Lost.Leader
+	case l.Ended || l.Unseen || l.LastName == v.Self.Name || v.Settings.StandbyCluster:
+		return ""
+	}
+	return l.LastName
+}
+
+// foldLostPause keeps track of a pause that a restore has ended. unguarded is the unguardedLeader
+// from before this read, as a restored leader key may name an earlier one. Such a key expires
+// within W while the store is up: one that is newer, or stays for twice as long, is a leader's.
+func foldLostPause(now time.Time, v *View, unguarded string, isRestored bool) {
+	p, c := &v.Pause, &v.Store.Cluster
+	if isRestored && unguarded != "" && p.Read.IsZero() {
+		p.Lost = LostPause{Leader: unguarded, Read: c.Version}
+	}
+	if p.Lost.Leader == "" || c.Leader == nil {
+		return
+	}
+	hasStayed := min(now.Sub(p.Ended), now.Sub(v.Changed.Since), now.Sub(v.Store.Away)) >= 2*v.LongestTTL(now)
+	if c.Leader.Meta.Created > p.Lost.Read || hasStayed {
+		p.Lost = LostPause{}
+	}
+}
+
 // writesUnderOtherLeader reports whether our server may take writes while another member leads.
 func writesUnderOtherLeader(v *View) bool {
 	return v.MayWrite() && !v.Leads() && v.OtherLeader() != nil && !v.IsKeyFromEarlierRun()

@@ -124,8 +124,10 @@ func (e Loaded) fold(now time.Time, v *View) {
 		v.RequestSeen = now
 	}
 	was, missed := s.Cluster.Leader, s.Known && hadLeaderBetween(&s.Cluster, &e.Cluster)
+	// A store may be empty first, and get the backup later.
+	unguarded, isRestored := unguardedLeader(v), v.StoreChanged() && s.Cluster.Config == nil
 	if foldStoreChanged(now, v, &e.Cluster) {
-		was, missed = nil, false
+		was, missed, isRestored = nil, false, true
 	}
 	syncEnded := s.Cluster.Sync != nil && e.Cluster.Sync == nil && !v.Sync.Managed
 	if (!s.Known || syncEnded) && !v.Settings.Sync.On() && !v.NeedsData() {
@@ -158,6 +160,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	}
 	foldClaimSeen(v)
 	foldPauseRead(now, v)
+	foldLostPause(now, v, unguarded, isRestored)
 }
 
 // foldClaimSeen compares /initialize in a linearizable read with our claim. An empty key that is

@@ -1,6 +1,10 @@
 package state
 
-import "time"
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
 
 // Maintenance mode (safety section 9): while the dynamic configuration says pause: true, tanist
 // promotes, starts and stops nothing by itself. Operators may, and the store may be down. No fence
@@ -12,6 +16,15 @@ type PauseView struct {
 	Read  time.Time `json:",omitzero"` // when a read first showed the request; zero if there is none
 	Since time.Time `json:",omitzero"` // since when it is in effect here; zero if it is not
 	Ended time.Time `json:",omitzero"` // when a read showed that the request was withdrawn
+	Lost  LostPause `json:",omitzero"`
+}
+
+// LostPause says that a restore of the store has ended maintenance mode, so nobody has checked that
+// the leader of that time guards its server again (safety 9.4). It is zero if that is not so, or
+// once the restored store has had a leader.
+type LostPause struct {
+	Leader string      // who led in maintenance mode
+	Read   dcs.Version // of the restored store when it was first read
 }
 
 // IsPaused reports whether maintenance mode is in force. What an operator has ordered, and what was
