@@ -104,7 +104,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		s.GaveUp = v.GaveUp
 	}
 	s.CommitsBlockedSince = v.CommitsBlocked
-	s.Replaced = v.Data.Withheld
+	s.Replaced, s.Unswept = v.Data.Withheld, v.Local.Unswept
 	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.HasApplyDelay(v)
 	if l := v.LastResult(postgres.TaskClone); l != nil && l.Fault != nil {
 		s.CloneFailures, s.CloneProblem = v.Local.CloneFailures, l.Fault.Text

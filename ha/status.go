@@ -69,6 +69,9 @@ type Status struct {
 	// leave its position out, so that it is no vote.
 	Replaced bool
 
+	// Unswept says that the primary has crashed, and that its leftover backends may still commit.
+	Unswept bool
+
 	Delayed       bool   // the server is a standby with recovery_min_apply_delay, and has WAL left to replay
 	CloneFailures int    // how many copies into the data directory have failed in a row
 	CloneProblem  string // why the last copy failed

@@ -123,6 +123,7 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		TanistStart:          st.StartID,
 		TanistWatchdog:       st.Watchdog,
 		TanistLeads:          st.Leads(h.Node.Now()),
+		TanistUnswept:        st.Unswept,
 		TanistLeaving:        st.ShuttingDown,
 		TanistNoStore:        st.StoreProblem != "",
 		TanistReason:         statusReason(st),

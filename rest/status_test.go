@@ -76,6 +76,11 @@ func TestPatroniDocument(t *testing.T) {
 				`"tanist":"0.1.0","tanist_reason":"DCS is not accessible: timeout",` +
 				`"tanist_leaving":true,"tanist_no_store":true}`,
 		},
+		"leftover backends": {
+			ha.Status{Name: "n1", Scope: "demo", Unswept: true},
+			`{"state":"","role":"","dcs_last_seen":0,"patroni":{"version":"4.1.4","scope":"demo","name":"n1"},` +
+				`"tanist":"0.1.0","tanist_unswept":true}`,
+		},
 		"not started": {
 			ha.Status{Name: "n1", Scope: "demo"},
 			`{"state":"","role":"","dcs_last_seen":0,"patroni":{"version":"4.1.4","scope":"demo","name":"n1"},"tanist":"0.1.0"}`,

@@ -139,7 +139,8 @@ func parseKnown(s *situationBuilder, w *wordScanner) {
 
 // parsePeer is what a member has answered: NAME standby | primary | down | silent | asking, then
 // [tl N] [lsn LSN] [leads] [asked TIME] [at TIME] [start-id ID] [calls-itself SCOPE/NAME]
-// [clone-failed TIME]. An answer was asked for half a second ago unless asked says otherwise.
+// [clone-failed TIME] [unswept]. An answer was asked for half a second ago unless asked says
+// otherwise.
 func parsePeer(s *situationBuilder, w *wordScanner) {
 	name := w.next()
 	p := s.parsePeerKind(name, w)
@@ -159,6 +160,8 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			a.StartID = w.next()
 		case "leads":
 			a.Leads = true
+		case "unswept":
+			a.Unswept = true
 		case "failsafe-active":
 			a.FailsafeActive = true
 		case "slots": // its logical slots, with commas, or none

@@ -102,6 +102,7 @@ func (n *node) statusReply() (p ha.PeerAnswer) {
 	p.WatchdogFailed = v.StandsAside(n.agent.now())
 	p.Leaving, p.NoStore = !n.isPatroni && !v.Shutdown.IsZero(), !n.isPatroni && v.Store.Problem != ""
 	p.Leads = (v.Lease.State == ha.LeaseHeld || v.Lease.State == ha.LeasePromised) && v.Lease.Auth.Holds(n.agent.now())
+	p.Unswept = !n.isPatroni && v.Local.Unswept
 	p.FailsafeActive = p.Leads && v.Lease.Auth.ByFailsafe || n.agent.now().Before(v.Failsafe.Promise.Until)
 	if n.server.Faults.DiskFull {
 		p.Unfit = "its disk is full"

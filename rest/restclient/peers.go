@@ -104,6 +104,7 @@ type peerStatus struct {
 	Tanist         string `json:"tanist"`
 	Start          string `json:"tanist_start"`
 	Leads          bool   `json:"tanist_leads"`
+	Unswept        bool   `json:"tanist_unswept"`
 	Leaving        bool   `json:"tanist_leaving"`
 	NoStore        bool   `json:"tanist_no_store"`
 	FailsafeActive bool   `json:"failsafe_mode_is_active"`
@@ -148,6 +149,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		Scope:          s.Patroni.Scope,
 		SelfName:       s.Patroni.Name,
 		Leads:          s.Leads,
+		Unswept:        s.Unswept,
 		Leaving:        s.Leaving,
 		NoStore:        s.NoStore,
 		LogicalSlots:   s.LogicalSlots,

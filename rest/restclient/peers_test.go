@@ -69,6 +69,13 @@ func TestPollReadsAnswers(t *testing.T) {
 				Problem: "its server does not answer, so it reported no position",
 			},
 		},
+		"crashed, with leftover backends": {
+			`{"state":"crashed","role":"demoted","tanist_unswept":true}`,
+			ha.PeerAnswer{
+				Reachable: true, Role: "demoted", State: "crashed", InRecovery: true, Unswept: true,
+				Problem: "its server does not answer, so it reported no position",
+			},
+		},
 		"demoted, stopping": {
 			`{"state":"stopping","role":"demoted"}`,
 			ha.PeerAnswer{

@@ -173,7 +173,9 @@ func awaitsMemberWithDiskProblem(now time.Time, v *state.View) bool {
 
 // confirmsNotWritable reports whether the member has replied that it neither writes nor is about
 // to. A leader that was stopped for a hand-over starts again if no member takes over.
-func confirmsNotWritable(a *state.PeerAnswer) bool { return a.Reachable && !a.Writable && !a.Leads }
+func confirmsNotWritable(a *state.PeerAnswer) bool {
+	return a.Reachable && !a.Writable && !a.Leads && !a.Unswept
+}
 
 // waitFor waits while a better candidate exists. Meanwhile it polls the unreachable members again:
 // one that has come back may also be ahead when the better candidate leaves.

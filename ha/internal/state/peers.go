@@ -26,6 +26,8 @@ type PeerAnswer struct {
 	Writable     bool // it is running and not in recovery
 	// Leads means that its agent has authority. The server may be down and about to start.
 	Leads bool `json:",omitempty"`
+	// Unswept means that its primary has crashed, and leftover backends may still commit.
+	Unswept bool `json:",omitempty"`
 	// Scope and SelfName are the cluster and the name that the agent reports; empty if it does not.
 	Scope          string            `json:",omitempty"`
 	SelfName       string            `json:",omitempty"`

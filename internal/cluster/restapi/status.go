@@ -52,6 +52,8 @@ type Status struct {
 	TanistWatchdog string `json:"tanist_watchdog,omitempty"`
 	// TanistLeads means that the agent may let its server write, even while the server is down.
 	TanistLeads bool `json:"tanist_leads,omitempty"`
+	// TanistUnswept means that the primary has crashed, and leftover backends may still commit.
+	TanistUnswept bool `json:"tanist_unswept,omitempty"`
 	// TanistAge is the age in seconds of the observation behind this response.
 	TanistAge      float64            `json:"tanist_age,omitempty"`
 	TanistCause    string             `json:"tanist_cause,omitempty"`    // why it last stopped leading
