@@ -9,6 +9,9 @@ import (
 )
 
 func TestGenerateFromARunningServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a PostgreSQL server")
+	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		server := pgtest.Init(t, binDir)
 		server.Configure(t, "wal_level = minimal", "max_wal_senders = 0", "wal_log_hints = off", "work_mem = 7MB",
