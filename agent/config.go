@@ -38,8 +38,9 @@ type Config struct {
 	// Postgres is the local server. It needs at least DataDir, Superuser and Replication. By
 	// default it listens on port 5432 of Host.
 	Postgres instance.Config
-	// Node holds further node options: rules, hooks, a flight record. Without BootstrapConfig it
-	// bootstraps the cluster with the defaults.
+	// Node holds further node options: rules, hooks, a flight record. A nil BootstrapConfig stands
+	// for "{}" here: the node may bootstrap the cluster, with Settings. That differs from
+	// ha.NewNode, where a node with nil never bootstraps one.
 	Node ha.Config
 	// REST configures the API, and Server its HTTP server. By default that listens on port 8008 of
 	// Host.

@@ -77,7 +77,8 @@ type (
 
 // Actions on peers, the fence, the watchdog and the node itself.
 type (
-	// PollPeer asks a member for its status.
+	// PollPeer asks a member for its status: PollPeer{Member: m}, with a dcs.Member. The answer
+	// arrives in the Peers of the [View].
 	PollPeer = state.PollPeer
 	// AwaitPeer asks a member to respond when it has received the WAL up to LSN.
 	AwaitPeer = state.AwaitPeer

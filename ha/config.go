@@ -29,7 +29,8 @@ type Config struct {
 	StartID string
 
 	// BootstrapConfig is the dynamic configuration that this node writes if it bootstraps the
-	// cluster (JSON of bootstrap.dcs). nil: this node never bootstraps one.
+	// cluster (JSON of bootstrap.dcs); "{}" leaves all to Parse. With nil, this node never
+	// bootstraps a cluster. That differs in agent.Config.Node, where nil stands for "{}".
 	BootstrapConfig []byte
 
 	Clock    Clock

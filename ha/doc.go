@@ -23,18 +23,19 @@
 //
 // # Layout
 //
-// This package has the node, its ports, the machine and the status. Three internal packages hold
-// the rest:
+// This package has the node, its ports, the machine and the status. The values that an embedder
+// fills in or reads are aliases of types in package [nodeapi], which shows their fields and
+// methods: the settings, the commands, and what the ports take and return.
+//
+//	go doc github.com/tanist-ha/tanist/ha/nodeapi.Settings
+//
+// The other aliases are the machine's own: its events, its actions and the parts of its view. They
+// are exported because flight records hold them. Three internal packages have the rest:
 //
 //   - [github.com/tanist-ha/tanist/ha/internal/settings] reads and merges the settings.
 //   - [github.com/tanist-ha/tanist/ha/internal/state] has the view, the events, the actions and the
 //     folds. It imports settings.
 //   - [github.com/tanist-ha/tanist/ha/internal/rules] has the standard rules. It imports both.
-//
-// Many types here are aliases of types in those packages. Their fields and methods are part of this
-// package's API, but go doc shows them only there:
-//
-//	go doc github.com/tanist-ha/tanist/ha/internal/state.PeerAnswer
 //
 // # Concepts
 //
@@ -64,38 +65,8 @@
 //
 // # Facts that a rule may read
 //
-// A custom rule may rely on these fields of [View]. It must not change them. Times are those of the
-// node's [Clock], so compare them with the rule's argument now.
-//
-//   - Self: the node's Name, Scope, addresses and start time (Started). Always known.
-//   - Settings: the [Settings] in force, with this node's Tags. Until the first read of the store
-//     they come from the cached or the bootstrap configuration.
-//   - Store.Known: the store was read at least once. Until then Store.Cluster is empty.
-//   - Store.Cluster: the keys of the cluster at the last read, such as Leader, Members (with their
-//     tags), Failover and Sync. Leader is nil if there is no leader key. The copy is as old as
-//     Store.Sent, and stays unchanged during an outage. Positions in member keys lag behind the
-//     servers.
-//   - Store.Problem: why the last request did not reach the store. Empty if it did.
-//   - Lease: our hold on the leader key. State is [LeaseHeld] if the store last showed the key as
-//     ours, even after our time has run out. Lease.Auth.Holds(now) reports whether we still have
-//     authority.
-//   - Local.Known: the server was observed at least once. Until then Local.Obs is empty.
-//   - Local.Obs: the last [postgres.Observation], begun at Local.Sent. Postmaster is nil if the
-//     server is down, and SQL is nil if it did not answer. Local.Stale means that something has
-//     happened since.
-//   - Task: the work in progress on the server, such as a start or a clone. Nil if there is none.
-//   - Peers: the last [PeerAnswer] of each member (Answer) and when it arrived (At), by name.
-//     Members are polled only when a rule needs it, mostly for an election or a hand-over, so an
-//     entry may be missing or hours old. Check At and Answer.Reachable.
-//   - Vacancy.Since: when this node first saw that there is no leader key. Zero while there is one,
-//     and before the first read. It differs from node to node.
-//   - Vacancy.LastName: the last leader that this node saw. Empty if it has seen none.
-//   - Pause.Since: since when maintenance mode is in effect here. Zero if it is not.
-//   - Shutdown: when the agent was told to end. Zero if it was not.
-//
-// The methods [View.Duty] and [View.StandsAside] derive more. All other fields are bookkeeping of
-// the standard rules. They are exported because flight records hold them, and a custom rule should
-// not depend on them. The folder examples/ownrule has a complete rule.
+// [View] lists the fields that a custom rule may rely on. The folder examples/ownrule has a
+// complete rule.
 //
 // # The loop
 //

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -200,30 +200,27 @@ type Prompter interface {
 }
 
 // FailsafeAsk is the body of POST /failsafe, with which a leader asks the others to accept it.
-type FailsafeAsk = state.FailsafeAsk
+type FailsafeAsk = nodeapi.FailsafeAsk
 
 // FailsafeAnswer is one member's response to a [FailsafeAsk], or the lack of one.
-type FailsafeAnswer = state.FailsafeAnswer
+type FailsafeAnswer = nodeapi.FailsafeAnswer
 
-// PeerAnswer is one member's response to a poll, or the lack of one. An implementation of [Peers]
-// sets Name, and Reachable or else Problem. For a reachable member it also sets Role, State,
-// InRecovery, Writable, Position, Tags, SystemID and StartID, and Scope and SelfName as the agent
-// reports them: with those the node recognizes a stranger at the member's address. See
-// [state.PeerAnswer] for all fields.
-type PeerAnswer = state.PeerAnswer
+// PeerAnswer is one member's response to a poll, or the lack of one. [nodeapi.PeerAnswer] says
+// which fields an implementation of [Peers] must set.
+type PeerAnswer = nodeapi.PeerAnswer
 
 // FenceLoss reports the end of a fence: its Cause, and whether it Fired, that is, stopped the
 // server.
-type FenceLoss = state.FenceLoss
+type FenceLoss = nodeapi.FenceLoss
 
 // FenceOrder gives a fence its deadlines for a Postmaster: a fast shutdown at Fast, an immediate
-// one at Quit, and SIGKILL at Kill. See [state.FenceOrder].
-type FenceOrder = state.FenceOrder
+// one at Quit, and SIGKILL at Kill. See [nodeapi.FenceOrder].
+type FenceOrder = nodeapi.FenceOrder
 
-// WatchdogOrder arms a watchdog with a Timeout, or keeps it alive. See [state.WatchdogOrder] for
+// WatchdogOrder arms a watchdog with a Timeout, or keeps it alive. See [nodeapi.WatchdogOrder] for
 // its limits.
-type WatchdogOrder = state.WatchdogOrder
+type WatchdogOrder = nodeapi.WatchdogOrder
 
 // WatchdogState is the state of a watchdog device: whether it is Running, its Timeout, and whether
 // it is Endless, that is, cannot be stopped.
-type WatchdogState = state.WatchdogState
+type WatchdogState = nodeapi.WatchdogState

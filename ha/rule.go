@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/rules"
-	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // Rule is one row of the rulebook.
@@ -22,10 +22,10 @@ type Rule struct {
 func Wait(why string, until time.Time) Verdict { return rules.Wait(why, until) }
 
 // RuleID is the stable name of a rule, for example "vacant.behind".
-type RuleID = state.RuleID
+type RuleID = nodeapi.RuleID
 
 // Reason is why a decision was made: the id of the Rule, and a sentence (Text).
-type Reason = rules.Reason
+type Reason = nodeapi.Reason
 
 // Verdict is the result of one rule. Make one with [Pass], [Wait] or [Act]. Text is the reason, Do
 // the actions to begin, Next the latest time to decide again, and Until the end of a wait. See

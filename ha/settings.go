@@ -3,6 +3,7 @@ package ha
 import (
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
@@ -36,23 +37,23 @@ func Always(s Settings) Parse { return settings.Always(s) }
 func Merge(base Settings, raw []byte) (Settings, error) { return settings.Merge(base, raw) }
 
 // PermanentSlot is a slot that the configuration names. It exists whether or not it is used. It has
-// a Name, and a Database and Plugin if it is logical. See [settings.PermanentSlot].
-type PermanentSlot = settings.PermanentSlot
+// a Name, and a Database and Plugin if it is logical. See [nodeapi.PermanentSlot].
+type PermanentSlot = nodeapi.PermanentSlot
 
 // SlotMatcher selects slots that are left alone: those that match its Name, Type, Database and
 // Plugin. An empty field matches anything.
-type SlotMatcher = settings.SlotMatcher
+type SlotMatcher = nodeapi.SlotMatcher
 
 // Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file
 // into Settings. A value that cannot be used is replaced by its default and is reported in
 // Settings.Notices; an error keeps everything that was in effect.
 //
 // TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
-type Parse = settings.Parse
+type Parse = nodeapi.Parse
 
 // StandbySettings name the primary of another cluster (Host, Port, Slot) and its archive
-// (RestoreCommand). See [settings.StandbySettings].
-type StandbySettings = settings.StandbySettings
+// (RestoreCommand). See [nodeapi.StandbySettings].
+type StandbySettings = nodeapi.StandbySettings
 
 // Settings is everything that may change while a node runs: the cluster's dynamic configuration,
 // merged with the local file. It is a value, whose maps and slices must not change after it was
@@ -66,30 +67,30 @@ type StandbySettings = settings.StandbySettings
 //   - Failsafe, Paused and StandbyCluster: the modes of the cluster.
 //   - Notices: the settings that were adjusted or are not honoured.
 //
-// See [settings.Settings] for all fields.
-type Settings = settings.Settings
+// See [nodeapi.Settings] for all fields.
+type Settings = nodeapi.Settings
 
 // WatchdogMode says what a node does about its watchdog.
-type WatchdogMode = settings.WatchdogMode
+type WatchdogMode = nodeapi.WatchdogMode
 
 // Modes of the watchdog.
 const (
-	WatchdogOff       = settings.WatchdogOff
-	WatchdogAutomatic = settings.WatchdogAutomatic
-	WatchdogRequired  = settings.WatchdogRequired
+	WatchdogOff       = nodeapi.WatchdogOff
+	WatchdogAutomatic = nodeapi.WatchdogAutomatic
+	WatchdogRequired  = nodeapi.WatchdogRequired
 )
 
 // WatchdogSettings say how the watchdog is used: its Mode, and the SafetyMargin by which it resets
 // the machine before the leader's session ends.
-type WatchdogSettings = settings.WatchdogSettings
+type WatchdogSettings = nodeapi.WatchdogSettings
 
 // Timeouts decide how fast a failure is noticed: TTL, LoopWait and RetryTimeout.
-type Timeouts = settings.Timeouts
+type Timeouts = nodeapi.Timeouts
 
 // Tags are the member's own tags. Patroni's are parsed into NoFailover, FailoverPriority,
 // NoLoadBalance, CloneFrom, NoSync, SyncPriority, NoStream and ReplicateFrom. All is the map that
-// is published, including custom tags. See [settings.Tags].
-type Tags = settings.Tags
+// is published, including custom tags. See [nodeapi.Tags].
+type Tags = nodeapi.Tags
 
 // RecoveryParameters are settings of standbys, which older files keep in recovery_conf.
 var RecoveryParameters = settings.RecoveryParameters
@@ -101,10 +102,10 @@ func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 }
 
 // SlotSettings say which replication slots exist (Permanent), which are left alone (Ignore), and
-// how long an absent member's slot is kept (TTL). See [settings.SlotSettings].
-type SlotSettings = settings.SlotSettings
+// how long an absent member's slot is kept (TTL). See [nodeapi.SlotSettings].
+type SlotSettings = nodeapi.SlotSettings
 
 // SyncSettings say how commits are replicated. Mode is synchronous_mode, Strict is
 // synchronous_mode_strict, Count is synchronous_node_count, and MaxLag is maximum_lag_on_syncnode.
-// The method On reports whether replication is synchronous. See [settings.SyncSettings].
-type SyncSettings = settings.SyncSettings
+// The method On reports whether replication is synchronous. See [nodeapi.SyncSettings].
+type SyncSettings = nodeapi.SyncSettings

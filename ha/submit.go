@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // Submit hands c to the node and waits for its answer, until ctx ends. It returns ErrStopped from a
@@ -92,7 +92,7 @@ func (n *Node) reply(now time.Time, r Reply) {
 // command fills.
 func Ask[R any](ctx context.Context, node Asker, c CommandFor[R]) (R, error) {
 	a, err := node.Submit(ctx, c)
-	return state.ReplyTo(c, a), err
+	return nodeapi.ReplyTo(c, a), err
 }
 
 // Reload makes s the settings, after the local file was read again. A node that has ended ignores

@@ -5,14 +5,44 @@ import (
 
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // View is what a node knows: facts with their times, no policy. [Fold] makes a new one of each
 // event. What it points to is never changed afterwards, so views can be kept and compared.
 //
-// The package comment lists the facts that a custom rule may read. All fields are described by
+// A custom rule may rely on these fields. It must not change them. Times are those of the node's
+// [Clock], so compare them with the rule's argument now.
 //
-//	go doc github.com/tanist-ha/tanist/ha/internal/state.View
+//   - Self: the node's identity ([Self]). Always known.
+//   - Settings: the [Settings] in force, with this node's Tags. Until the first read of the store
+//     they come from the cached or the bootstrap configuration.
+//   - Store.Known: the store was read at least once. Until then Store.Cluster is empty.
+//   - Store.Cluster: the keys of the cluster at the last read, such as Leader, Members (with their
+//     tags), Failover and Sync. Leader is nil if there is no leader key. The copy is as old as
+//     Store.Sent, and stays unchanged during an outage. Positions in member keys lag behind the
+//     servers.
+//   - Store.Problem: why the last request did not reach the store. Empty if it did.
+//   - Lease: our hold on the leader key. State is [LeaseHeld] if the store last showed the key as
+//     ours, even after our time has run out. Lease.Auth.Holds(now) reports whether we still have
+//     authority.
+//   - Local.Known: the server was observed at least once. Until then Local.Obs is empty.
+//   - Local.Obs: the last [postgres.Observation], begun at Local.Sent. Postmaster is nil if the
+//     server is down, and SQL is nil if it did not answer. Local.Stale means that something has
+//     happened since.
+//   - Task: the work in progress on the server, such as a start or a clone. Nil if there is none.
+//   - Peers: the last [PeerAnswer] of each member (Answer) and when it arrived (At), by name.
+//     Members are polled only when a rule needs it, mostly for an election or a hand-over, so an
+//     entry may be missing or hours old. Check At and Answer.Reachable.
+//   - Vacancy.Since: when this node first saw that there is no leader key. Zero while there is one,
+//     and before the first read. It differs from node to node.
+//   - Vacancy.LastName: the last leader that this node saw. Empty if it has seen none.
+//   - Pause.Since: since when maintenance mode is in effect here. Zero if it is not.
+//   - Shutdown: when the agent was told to end. Zero if it was not.
+//
+// The methods [View.Duty] and [View.StandsAside] derive more. All other fields are bookkeeping of
+// the standard rules. They are exported because flight records hold them, and a custom rule should
+// not depend on them.
 type View state.View // not an alias, which would export the helper methods of the standard rules
 
 func (v *View) state() *state.View { return (*state.View)(v) }
@@ -35,23 +65,23 @@ func (v *View) NoWatchdog(now time.Time) bool { return rules.LacksRequiredWatchd
 func (v *View) StandsAside(now time.Time) bool { return rules.YieldsLeaderKey(now, v.state()) }
 
 // Absent is a member whose key is gone from the store, as another member remembers it.
-type Absent = state.Absent
+type Absent = nodeapi.Absent
 
 // Authority is the right to let the local server acknowledge commits (safety section 1). The zero
 // value is none. It lasts from Sent for TTL. The method Holds reports whether it is in effect at a
-// time, and End returns when it ends. See [state.Authority].
-type Authority = state.Authority
+// time, and End returns when it ends. See [nodeapi.Authority].
+type Authority = nodeapi.Authority
 
 // Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence
 // sends SIGINT at Fast, SIGQUIT at Quit, and kills at Kill; nothing may acknowledge after End.
-type Budget = state.Budget
+type Budget = nodeapi.Budget
 
 // NewBudget computes the budget of a. At ttl 30 s, Rule is 25.6 s after a.Sent, Kill 29.6 s.
 func NewBudget(a Authority, loopWait time.Duration) Budget { return state.NewBudget(a, loopWait) }
 
 // Duty is what the server of a node should be now, by the cluster as it was read last. The rules
 // move it there, one step at a time.
-type Duty = state.Duty
+type Duty = nodeapi.Duty
 
 // DataView is whether the data directory may lack WAL that this member once had.
 type DataView = state.DataView
@@ -72,7 +102,7 @@ type Promise = state.Promise
 type StoreChange = state.StoreChange
 
 // ScheduledRestart is a restart for later. It is forgotten when the server is restarted before.
-type ScheduledRestart = state.ScheduledRestart
+type ScheduledRestart = nodeapi.ScheduledRestart
 
 // Order is work on the server that an operator has requested. The ordinary rules carry it out, task
 // by task, even in maintenance mode. It lasts until the server is back in its intended state.
@@ -111,8 +141,8 @@ type SyncView = state.SyncView
 type StandbyProgress = state.StandbyProgress
 
 // Self is the identity of the node: its Name, Scope, ConnURL, APIURL and start time (Started). See
-// [state.Self].
-type Self = state.Self
+// [nodeapi.Self].
+type Self = nodeapi.Self
 
 // Flight is an action in progress on a lane.
 type Flight = state.Flight

@@ -26,12 +26,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// receivers lists the types in the source of package state that have a method of that name.
-func receivers(t *testing.T, method string) []string {
+// receivers lists the types in the source of a package that have a method of that name.
+func receivers(t *testing.T, dir, method string) []string {
 	t.Helper()
-	files, err := filepath.Glob("../internal/state/*.go")
+	files, err := filepath.Glob(dir + "/*.go")
 	if err != nil || len(files) == 0 {
-		t.Fatal("the source of package state is not where it was", err)
+		t.Fatal("there is no source in", dir, err)
 	}
 	var names []string
 	for _, name := range files {
@@ -55,7 +55,11 @@ func receivers(t *testing.T, method string) []string {
 func TestEveryTypeIsKnown(t *testing.T) {
 	byMethod := map[string]map[string]reflect.Type{"fold": events, "lane": actions, "command": commands}
 	for method, known := range byMethod {
-		if diff := cmp.Diff(receivers(t, method), slices.Sorted(maps.Keys(known))); diff != "" {
+		dir := "../internal/state"
+		if method == "command" {
+			dir = "../nodeapi"
+		}
+		if diff := cmp.Diff(receivers(t, dir, method), slices.Sorted(maps.Keys(known))); diff != "" {
 			t.Errorf("types with the method %s (-), and those that can be recorded (+):\n%s", method, diff)
 		}
 	}

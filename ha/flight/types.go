@@ -8,7 +8,7 @@ import (
 )
 
 // The types that an entry can hold behind an interface, by the name under which they are written. A
-// test compares these lists with the source of package state.
+// test compares these lists with the source of the packages state and nodeapi.
 var (
 	events = typesByName[ha.Event](
 		ha.Tick{}, ha.Hinted{}, ha.Exited{}, ha.Disturbed{}, ha.FenceLost{}, ha.ClockJumped{},

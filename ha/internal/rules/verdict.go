@@ -2,11 +2,11 @@ package rules
 
 import (
 	"fmt"
-	"log/slog"
 	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // Verdict is the result of one rule.
@@ -94,11 +94,7 @@ func Wait(why string, until time.Time) Verdict {
 }
 
 // Reason is why a decision was made.
-type Reason struct {
-	Rule  state.RuleID
-	Text  string
-	Attrs []slog.Attr `json:"-"`
-}
+type Reason = nodeapi.Reason
 
 // ResolveVerdict reports whether a verdict is the decision. If not, the next rule is evaluated. It
 // rewrites a verdict whose actions cannot begin now, or whose wait is over, and records in v when

@@ -3,7 +3,6 @@ package settings
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/postgres"
@@ -166,33 +165,6 @@ func withoutEmpty(m map[string]any) map[string]any {
 		}
 	}
 	return m
-}
-
-// SlotSettings say which replication slots there are, and for how long.
-type SlotSettings struct {
-	// TTL is member_slots_ttl: how long the slot of an absent member is kept. Zero drops it at
-	// once.
-	TTL       time.Duration
-	Permanent []PermanentSlot // the key slots, sorted by name
-	Ignore    []SlotMatcher   // ignore_slots: the agent never drops these
-	// Budget is how many bytes of WAL the slots may retain before list warns. With zero, only the
-	// disk space counts.
-	Budget int64 `json:",omitempty"`
-}
-
-// PermanentSlot is a slot that the configuration names. It exists even while it has no consumer.
-type PermanentSlot struct {
-	postgres.NamedSlot
-	ClusterType string `json:",omitempty"` // "primary" or "standby": only in a cluster of that kind
-}
-
-// SlotMatcher selects slots that the agent leaves alone. A slot must match all fields, and an empty
-// field matches anything.
-type SlotMatcher struct {
-	Name     string `json:",omitempty"`
-	Type     string `json:",omitempty"` // "physical" or "logical"
-	Database string `json:",omitempty"`
-	Plugin   string `json:",omitempty"`
 }
 
 // Values of a slot's type and cluster_type in the configuration.

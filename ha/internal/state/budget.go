@@ -12,14 +12,6 @@ const RetryInterval = 100 * time.Millisecond
 // MaxPublishDelay is how long a step of a leader change may delay the write of the member key.
 const MaxPublishDelay = 5 * RetryInterval
 
-// Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence
-// sends SIGINT at Fast, SIGQUIT at Quit, and kills at Kill; nothing may acknowledge after End.
-type Budget struct {
-	Rule, Fast, Quit, Kill, End time.Time
-	Stop                        time.Duration // what a stop may take
-	Period                      time.Duration // between two renewals
-}
-
 // NewBudget computes the budget of a. At ttl 30 s, Rule is 25.6 s after a.Sent, Kill 29.6 s.
 func NewBudget(a Authority, loopWait time.Duration) Budget {
 	window := a.TTL
@@ -38,7 +30,7 @@ func NewBudget(a Authority, loopWait time.Duration) Budget {
 // requires. Where each one is slow by nature, two must fit before Rule. Half of the time stays free
 // for other requests, even if a loop is shorter than a renewal: a leader that only renews sees no
 // request, and can neither open its server nor hand over.
-func (b Budget) withStorePace(a Authority, p dcs.Pace) Budget {
+func withStorePace(b Budget, a Authority, p dcs.Pace) Budget {
 	if p.Takes > 0 {
 		timeout := RenewalTimeout(p)
 		longest := max(b.Rule.Sub(a.Sent)-2*(timeout+RetryInterval), timeout)
@@ -53,9 +45,6 @@ func (b Budget) withStorePace(a Authority, p dcs.Pace) Budget {
 // RenewalTimeout is the time that a renewal needs to succeed: what it takes by nature, plus a
 // quarter for the round trip.
 func RenewalTimeout(p dcs.Pace) time.Duration { return p.Takes + p.Takes/4 }
-
-// Order returns the deadlines of b that the fence enforces.
-func (b Budget) Order() FenceOrder { return FenceOrder{Fast: b.Fast, Quit: b.Quit, Kill: b.Kill} }
 
 // WatchdogBoundedAuthority is our authority, or as much of it as the watchdog leaves: the orderly
 // demotion has to come before the machine's reset.

@@ -8,9 +8,10 @@
 //
 // # Files
 //
-// view.go, event.go, action.go and commands.go declare those types. Only the files fold*.go record
-// events and the beginning of actions. Each other file has the types and derived facts of one
-// topic, such as lease.go, peers.go, slots*.go and sync*.go.
+// view.go, event.go and action.go declare those types. The commands, and the other types that an
+// embedder fills in or reads, are in package nodeapi (see aliases.go). Only the files fold*.go
+// record events and the beginning of actions. Each other file has the types and derived facts of
+// one topic, such as lease.go, peers.go, slots*.go and sync*.go.
 //
 // Outside of the folds and [Authority], compare a time with now only through [View.Before]. It also
 // schedules the next decision.

@@ -8,31 +8,6 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FailsafeAsk is the body of POST /failsafe, with which a leader asks the others to accept it.
-type FailsafeAsk struct {
-	Name    string            `json:"name"`
-	ConnURL string            `json:"conn_url"`
-	APIURL  string            `json:"api_url"`
-	Slots   map[string]uint64 `json:"slots"` // positions of its replication slots
-	// Pod is the uid of the leader's pod, if the store is Kubernetes.
-	Pod string `json:"tanist_pod,omitempty"`
-	// LSN and Timeline are how far its WAL reaches, which it cannot write to /status. Patroni and
-	// releases before 0.4.0 send none.
-	LSN      uint64 `json:"tanist_lsn,omitempty"`
-	Timeline uint32 `json:"tanist_timeline,omitempty"`
-}
-
-// FailsafeAnswer is one member's response to a [FailsafeAsk], or the lack of one.
-type FailsafeAnswer struct {
-	Name     string
-	Accepted bool
-	Problem  string `json:",omitempty"` // why it did not accept
-	// Promise is how long the member stays out of elections, counted from its response. It is 0 if
-	// not reported (Patroni).
-	Promise time.Duration `json:",omitempty"`
-	LSN     postgres.LSN  `json:",omitempty"` // its position; 0 if not reported
-}
-
 // FailsafeView is failsafe mode as this node sees it: the members to contact while it leads, and
 // its own promise to another leader.
 type FailsafeView struct {

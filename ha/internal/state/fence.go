@@ -6,19 +6,6 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FenceOrder gives a fence its deadlines.
-type FenceOrder struct {
-	Postmaster       *postgres.Postmaster // nil: the one that is about to be started
-	Fast, Quit, Kill time.Time            // when to end the server, gently first (Budget)
-	At               time.Time            // when the order was made
-}
-
-// FenceLoss is the end of a fence.
-type FenceLoss struct {
-	Cause string
-	Fired bool // it has stopped the server because its deadline passed
-}
-
 // FenceView is the state of the guard, by its acknowledgements.
 type FenceView struct {
 	Armed     bool

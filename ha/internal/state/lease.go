@@ -65,7 +65,7 @@ func (v *View) HoldsKey() bool { return v.Lease.State == LeaseHeld }
 // pace.
 func (v *View) Budget() Budget {
 	a := v.WatchdogBoundedAuthority()
-	return NewBudget(a, v.Settings.LoopWait).withStorePace(a, v.Session.Pace)
+	return withStorePace(NewBudget(a, v.Settings.LoopWait), a, v.Session.Pace)
 }
 
 // LongestTTL is the largest ttl in force during the last such ttl: no lease that another node was

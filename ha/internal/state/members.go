@@ -2,7 +2,6 @@ package state
 
 import (
 	"strings"
-	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
@@ -91,13 +90,3 @@ func TagIsTrue(x any) bool { return tags.True(x) }
 
 // JoinNames joins names with commas.
 func JoinNames(names []string) string { return strings.Join(names, ",") }
-
-// Absent is a member whose key is gone from the store, as another member remembers it.
-type Absent struct {
-	Name  string         `json:"name"`
-	Since time.Time      `json:"since"` // when its key was first missing
-	Last  dcs.MemberData `json:"last"`  // its key as it was read last
-	// Streams reports that its server is alive and streams from ours.
-	Streams bool   `json:"streams,omitempty"`
-	Answer  string `json:"answer,omitempty"` // how its agent responds; empty if it was not polled
-}

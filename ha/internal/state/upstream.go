@@ -8,27 +8,6 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Duty is what the server of a node should be now, by the cluster as it was read last. The rules
-// move it there, one step at a time.
-type Duty struct {
-	Role     dcs.Role           // RolePrimary or RoleReplica; empty to leave the server as it is
-	Upstream *postgres.Upstream // the server that a replica streams from; nil if none
-	Why      string
-}
-
-// String describes the duty in a few words.
-func (d Duty) String() string {
-	switch {
-	case d.Role == "":
-		return "left as it is: " + d.Why
-	case d.Role == dcs.RolePrimary:
-		return "a primary: " + d.Why
-	case d.Upstream == nil:
-		return "a standby without an upstream: " + d.Why
-	}
-	return "a standby of " + d.Upstream.Name + ": " + d.Why
-}
-
 // Upstream is the server that this standby should stream from once its WAL is known to be a prefix
 // of the leader's; nil if none is known.
 func (v *View) Upstream() *postgres.Upstream {

@@ -104,19 +104,6 @@ type View struct {
 	Routers RoutersChanged `json:",omitzero"`
 }
 
-// Self is the identity of the node, which does not change while it runs.
-type Self struct {
-	Name, Scope, Version, Release string
-	StartID                       string
-	ConnURL, APIURL, ProxyURL     string
-	Started                       time.Time
-	CanFound                      bool   // a bootstrap section exists
-	FoundConfig                   []byte // what is written to /config after bootstrapping
-	Fence                         string // the result of Fence.Describe
-	Fenced                        bool   // there is a fence
-	Watchdog                      string // the result of Watchdog.Describe; empty if there is none
-}
-
 // Flight is an action in progress on a lane.
 type Flight struct {
 	ID    uint64 // 0: the lane is free
@@ -131,6 +118,3 @@ type PendingCommand struct {
 	Command Command
 	At      time.Time
 }
-
-// RuleID is the stable name of a rule, for example "vacant.behind".
-type RuleID string

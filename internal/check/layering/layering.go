@@ -2,8 +2,8 @@
 // that the design allows, so that someone who imports ha, dcs or postgres links those and nothing
 // else:
 //
-//  1. The roots ha, ha/synchronous, dcs, postgres and the few internal packages that they share
-//     import the standard library and each other, as roots says.
+//  1. The roots ha, ha/nodeapi, ha/synchronous, dcs, postgres and the few internal packages that
+//     they share import the standard library and each other, as roots says.
 //  2. An adapter (every other importable package) imports the roots, internal packages and its own
 //     sub-packages, but never another adapter. Its parts, in its folder internal, may import each
 //     other. The packages agent and agent/patroni, commands, benchmarks, examples, test support
@@ -38,21 +38,22 @@ var roots = map[string][]string{
 		"internal/output/isotime", "internal/cluster/tags",
 		"ha/internal/rules", "ha/internal/state", "ha/internal/settings", "ha/internal/findings", "finding",
 		"internal/cluster/keyfindings",
-		"internal/output/logqueue",
+		"internal/output/logqueue", "ha/nodeapi",
 	},
+	"ha/nodeapi": {"dcs", "postgres", "ha/synchronous"},
 	"ha/internal/rules": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings", "internal/cluster/slotloss",
 		"internal/input/document", "internal/output/isotime", "internal/cluster/tags", "finding",
-		"internal/cluster/keyfindings",
+		"internal/cluster/keyfindings", "ha/nodeapi",
 	},
 	"ha/internal/findings":         {"dcs", "finding"},
 	"internal/cluster/keyfindings": {"dcs", "postgres", "finding", "internal/input/document"},
 	"ha/internal/state": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags", "finding",
-		"internal/cluster/identity",
+		"internal/cluster/identity", "ha/nodeapi",
 	},
 	"ha/internal/settings": {
-		"dcs", "postgres", "ha/synchronous",
+		"dcs", "postgres", "ha/synchronous", "ha/nodeapi",
 		"internal/input/document", "internal/output/isotime", "internal/cluster/tags",
 	},
 	"ha/synchronous":            {"dcs", "postgres"},

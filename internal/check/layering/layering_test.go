@@ -61,7 +61,8 @@ func TestModuleKeepsTheImportRules(t *testing.T) {
 func TestDecidingFilesArePure(t *testing.T) {
 	seen := 0
 	eachGoFile(t, func(dir, name string, file *ast.File, fset *token.FileSet) {
-		decides := isWithin("ha/internal", dir) || dir == "ha" && !slices.Contains(impureFiles, name)
+		decides := isWithin("ha/internal", dir) || dir == "ha/nodeapi" ||
+			dir == "ha" && !slices.Contains(impureFiles, name)
 		if !decides || strings.HasSuffix(name, "_test.go") {
 			return
 		}
@@ -103,7 +104,7 @@ func TestCheckImports(t *testing.T) {
 			"internal/output/isotime, internal/cluster/tags, " +
 			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding, " +
 			"internal/cluster/keyfindings, " +
-			"internal/output/logqueue"
+			"internal/output/logqueue, ha/nodeapi"
 	)
 	for name, tc := range map[string]struct {
 		pkg Package

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"go/importer"
 	"go/token"
-	"go/types"
 	"io"
 	"os"
 	"os/exec"
@@ -33,7 +32,8 @@ func Load(dir string) (*Module, error) {
 		return nil, err
 	}
 	importable := slices.DeleteFunc(strings.Fields(string(all)), privatePackages.MatchString)
-	out, err := goList(dir, append([]string{"-export", "-json=ImportPath,Name,Export,Module"}, importable...)...)
+	flags := []string{"-export", "-deps", "-json=ImportPath,Name,Export,Module"}
+	out, err := goList(dir, append(flags, importable...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -45,24 +45,34 @@ func Load(dir string) (*Module, error) {
 	for d := json.NewDecoder(bytes.NewReader(out)); ; {
 		var p struct {
 			ImportPath, Name, Export string
-			Module                   struct{ Path string }
+			Module                   struct {
+				Path string
+				Main bool
+			}
 		}
 		if err := d.Decode(&p); errors.Is(err, io.EOF) {
 			return m, nil
 		} else if err != nil {
 			return nil, err
 		}
+		if !p.Module.Main {
+			continue
+		}
 		files[p.ImportPath] = p.Export
 		pkg, err := compiled.Import(p.ImportPath)
 		if err != nil {
 			return nil, err
+		}
+		collectAliases(pkg, m.Aliases) // a released shape may name an internal type that has moved
+		if privatePackages.MatchString(p.ImportPath) {
+			continue
 		}
 		folder := strings.TrimPrefix(p.ImportPath, p.Module.Path+"/")
 		if other, taken := m.folders[p.Name]; taken {
 			return nil, fmt.Errorf("%s and %s have the same name", folder, other)
 		}
 		m.folders[p.Name] = folder
-		m.add(pkg)
+		m.Add(pkg)
 	}
 }
 
@@ -79,11 +89,6 @@ func goList(dir string, args ...string) ([]byte, error) {
 		return nil, fmt.Errorf("list the packages of %s: %w: %s", dir, err, &complaints)
 	}
 	return out, nil
-}
-
-func (m *Module) add(pkg *types.Package) {
-	m.Add(pkg)
-	collectAliases(pkg, m.Aliases)
 }
 
 // Where is the file that declares a name, or the folder that did.

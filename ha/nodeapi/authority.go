@@ -1,4 +1,4 @@
-package state
+package nodeapi
 
 import "time"
 
@@ -24,3 +24,14 @@ func (a Authority) End() time.Time { return a.Sent.Add(a.TTL) }
 func (a Authority) Holds(now time.Time) bool {
 	return a.ByPause || !a.Sent.IsZero() && now.Before(a.End())
 }
+
+// Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence
+// sends SIGINT at Fast, SIGQUIT at Quit, and kills at Kill; nothing may acknowledge after End.
+type Budget struct {
+	Rule, Fast, Quit, Kill, End time.Time
+	Stop                        time.Duration // what a stop may take
+	Period                      time.Duration // between two renewals
+}
+
+// Order returns the deadlines of b that the fence enforces.
+func (b Budget) Order() FenceOrder { return FenceOrder{Fast: b.Fast, Quit: b.Quit, Kill: b.Kill} }

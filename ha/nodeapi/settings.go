@@ -1,0 +1,164 @@
+package nodeapi
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Settings is everything that may change while a node runs: the cluster's dynamic configuration,
+// merged with the local file. It is a value: its maps and slices must not change after it has been
+// passed on. Start from ha.DefaultSettings.
+type Settings struct {
+	TTL          time.Duration // of the leader's session; at least 20 s unless MinimumTTL says less
+	LoopWait     time.Duration // heartbeat; at least 1 s
+	RetryTimeout time.Duration // timeout of one operation on the store; at least 3 s
+	// MinimumTTL is the lower limit of TTL, from tanist.minimum_ttl. Zero means 20 s. If it is set,
+	// LoopWait and RetryTimeout may be as low as 1 s.
+	MinimumTTL time.Duration
+	// WithPatroni holds the timeouts for a cluster that has Patroni members (safety 11.2): at least
+	// 20, 1 and 3 s, regardless of MinimumTTL.
+	WithPatroni Timeouts
+
+	// MaximumLagOnFailover is how many bytes a candidate may be behind the leader's last known
+	// position.
+	MaximumLagOnFailover int64
+	// CheckTimeline requires a candidate to be on the newest known timeline.
+	CheckTimeline bool
+	// PrimaryStartTimeout is how long a crashed primary may take to restart in place. With zero it
+	// hands over at once.
+	PrimaryStartTimeout time.Duration
+	// PrimaryRaceBackoff is the longest wait while WAL still arrives from a leader without a guard.
+	PrimaryRaceBackoff time.Duration
+	// PrimaryStopTimeout is how long the leader's clients and workers may take to end before its
+	// stop turns immediate. If it is zero, that happens only when none has ended for a while.
+	PrimaryStopTimeout time.Duration
+	// HandoverTimeout is how long a standby may take to receive the last WAL of a stopped leader.
+	HandoverTimeout time.Duration
+	// DrainTimeout is how long a planned stop of a primary waits for routers. Zero: not at all.
+	DrainTimeout        time.Duration
+	MaxTimelinesHistory int // lines kept in /history; 0: all
+
+	Tags     Tags
+	Postgres postgres.Settings
+	Watchdog WatchdogSettings
+	Slots    SlotSettings
+
+	// Notices describe settings that were adjusted or that this release does not honour. They are
+	// shown at each start, in list and in explain.
+	Notices        []string
+	StandbyCluster bool            // the cluster follows a remote primary, which Standby names
+	Standby        StandbySettings `json:",omitzero"`
+	Sync           SyncSettings    `json:",omitzero"`
+	// Failsafe is failsafe_mode: a leader that all members still accept continues while the store
+	// is unreachable.
+	Failsafe bool
+	// Fixed means that the dynamic configuration has no effect on this node, so its REST API
+	// refuses to change it.
+	Fixed  bool `json:",omitempty"`
+	Paused bool // maintenance mode is requested
+	// PausedUntil is the wall-clock time at which maintenance mode ends, or zero if it has no end.
+	PausedUntil time.Time `json:",omitzero"`
+	// PausedMembers are the members whose servers are left to their operators, sorted by name. They
+	// do not become leader, synchronous standby or a target for reads. A leader that is named here
+	// continues leading until it hands over.
+	PausedMembers []string `json:",omitempty"`
+}
+
+// WatchdogMode says what a node does about its watchdog.
+type WatchdogMode string
+
+// Modes of the watchdog.
+const (
+	WatchdogOff       WatchdogMode = ""          // the watchdog is not used
+	WatchdogAutomatic WatchdogMode = "automatic" // the watchdog is armed if possible
+	WatchdogRequired  WatchdogMode = "required"  // a node that cannot arm it does not lead
+)
+
+// WatchdogSettings say how the watchdog is used.
+type WatchdogSettings struct {
+	Mode WatchdogMode
+	// SafetyMargin is the minimum time between the reset of the machine and the end of the leader's
+	// session: the device's timeout is the ttl minus this. A negative value means half of the ttl.
+	SafetyMargin time.Duration
+}
+
+// Timeouts are the times that decide how fast a failure is noticed.
+type Timeouts struct{ TTL, LoopWait, RetryTimeout time.Duration }
+
+// Tags are the member's own tags.
+type Tags struct {
+	NoFailover       bool
+	FailoverPriority int // tie-break at equal positions; 1 unless set
+	NoLoadBalance    bool
+	CloneFrom        bool
+	NoSync           bool
+	SyncPriority     int // 1 unless set; 0 with NoSync
+	NoStream         bool
+	ReplicateFrom    string
+	All              map[string]any // as published, after filtering
+}
+
+// SyncSettings say how commits are replicated.
+type SyncSettings struct {
+	Mode   synchronous.Mode `json:",omitempty"` // synchronous_mode; "" is Off
+	Strict bool             `json:",omitempty"` // synchronous_mode_strict: without a standby, commits wait
+	Count  int              `json:",omitempty"` // synchronous_node_count
+	MaxLag int64            `json:",omitempty"` // maximum_lag_on_syncnode in bytes; no limit unless positive
+	Per    string           `json:",omitempty"` // the tag by which synchronous standbys are spread, such as a region
+	Demand bool             `json:",omitempty"` // a lowered synchronous_commit fails the leader's /health
+	// CatchUp is how long a primary that restarted after a crash waits for its standbys before it
+	// hands over to one. Zero means 30 s.
+	CatchUp time.Duration `json:",omitempty"`
+}
+
+// On reports whether commits are replicated synchronously.
+func (s SyncSettings) On() bool { return s.Mode != "" && s.Mode != synchronous.Off }
+
+// StandbySettings name the primary of another cluster, and its archive.
+type StandbySettings struct {
+	Host           string `json:",omitempty"` // or several, with commas between them
+	Port           int    `json:",omitempty"`
+	Slot           string `json:",omitempty"` // our replication slot on that server
+	RestoreCommand string `json:",omitempty"`
+	ArchiveCleanup string `json:",omitempty"`
+	ApplyDelay     string `json:",omitempty"` // recovery_min_apply_delay of the standby leader
+	// Methods clone that server, or its backup, for the standby leader. The default is
+	// pg_basebackup.
+	Methods []postgres.ReplicaMethod `json:",omitempty"`
+}
+
+// SlotSettings say which replication slots there are, and for how long.
+type SlotSettings struct {
+	// TTL is member_slots_ttl: how long the slot of an absent member is kept. Zero drops it at
+	// once.
+	TTL       time.Duration
+	Permanent []PermanentSlot // the key slots, sorted by name
+	Ignore    []SlotMatcher   // ignore_slots: the agent never drops these
+	// Budget is how many bytes of WAL the slots may retain before list warns. With zero, only the
+	// disk space counts.
+	Budget int64 `json:",omitempty"`
+}
+
+// PermanentSlot is a slot that the configuration names. It exists even while it has no consumer.
+type PermanentSlot struct {
+	postgres.NamedSlot
+	ClusterType string `json:",omitempty"` // "primary" or "standby": only in a cluster of that kind
+}
+
+// SlotMatcher selects slots that the agent leaves alone. A slot must match all fields, and an empty
+// field matches anything.
+type SlotMatcher struct {
+	Name     string `json:",omitempty"`
+	Type     string `json:",omitempty"` // "physical" or "logical"
+	Database string `json:",omitempty"`
+	Plugin   string `json:",omitempty"`
+}
+
+// Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file
+// into Settings. An invalid value is replaced by its default and reported in Settings.Notices.
+// After an error, the previous settings stay in effect.
+//
+// TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of ha.DefaultSettings.
+type Parse func(raw []byte) (Settings, error)
