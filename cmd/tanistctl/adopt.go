@@ -13,15 +13,6 @@ import (
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
 )
 
-// adopter is a store that may not see a cluster that Patroni keeps in the etcd v2 keyspace.
-type adopter interface {
-	store
-	// Legacy reports whether the cluster is in that keyspace, and what etcd replied.
-	Legacy(ctx context.Context) (etcd3.Legacy, string)
-	// SetInitialize writes the system identifier if the key is still as Load returned it.
-	SetInitialize(ctx context.Context, prev *dcs.Initialize, systemID string) error
-}
-
 func (a *app) adoptCommand() *cobra.Command {
 	var systemID string
 	cmd := &cobra.Command{
@@ -66,17 +57,15 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 		}
 		systemID = control.SystemID
 	}
-	s, err := a.store(ctx, scope)
+	target, err := a.keys(ctx, scope)
 	if err != nil {
 		return err
 	}
-	target, ok := s.(adopter)
-	if !ok {
-		return refuse("Only clusters on etcd can be adopted")
-	}
 	fmt.Fprintf(a.out,
 		"If Patroni still runs on any member of %s, there will be two primaries. Stop it everywhere first.\n", scope)
-	if _, reply := target.Legacy(ctx); reply != "" {
+	scoped := *a.cfg
+	scoped.Scope = scope
+	if _, reply := wire.Legacy(ctx, &scoped, a.stores[scope]); reply != "" {
 		fmt.Fprintf(a.out, "What etcd's version 2 says: %s\n", reply)
 	}
 	typed, err := a.prompt(ctx, fmt.Sprintf("To adopt system %s, type the name of the cluster", systemID), "")

@@ -10,11 +10,6 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// upgrader is a store in which a cluster's data can be replaced.
-type upgrader interface {
-	PutUpgrade(ctx context.Context, prev *dcs.Cluster, u dcs.Upgrade, apiURL string) error
-}
-
 type upgradeOptions struct {
 	rollback, force bool
 	stopped         []string
@@ -118,13 +113,12 @@ var errUpgradeConflict = &hintedError{
 
 // putUpgrade sends the transaction. If the reply is lost, a read shows whether it was applied.
 func (a *app) putUpgrade(ctx context.Context, prev *dcs.Cluster, u dcs.Upgrade) error {
-	s, err := a.store(ctx, a.cfg.Scope)
+	target, err := a.keys(ctx, a.cfg.Scope)
 	if err != nil {
 		return err
 	}
-	target, ok := s.(upgrader)
-	if !ok {
-		return errors.New("this store cannot be written to")
+	if _, err := target.Load(ctx); err != nil { // the transaction depends on what this client has read
+		return err
 	}
 	write, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/output/printable"
 	"github.com/tanist-ha/tanist/internal/version"
+	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -29,7 +29,7 @@ type app struct {
 	environ  []string
 	now      func() time.Time
 
-	connect   func(ctx context.Context, cfg *config.Config) (store, error)
+	connect   func(ctx context.Context, cfg *config.Config) (dcs.Backend, error)
 	newClient func(cfg *config.Config) (*restclient.Client, error)
 	// sql runs a statement on a member. See runSQL.
 	sql func(
@@ -45,18 +45,8 @@ type app struct {
 	configFile, dcsURL string    // -c, -d
 	insecure           bool      // -k
 	cfg                *config.Config
-	stores             map[string]store // by scope, closed when the command ends
-	lastRead           string           // the scope of the cluster whose members the command asks
-}
-
-// store is the part of one cluster's store that every command needs.
-type store interface {
-	// Load reads the whole cluster, linearizably.
-	Load(ctx context.Context) (dcs.Cluster, error)
-	// PutFailover requests a switchover or failover directly, not through a member. prev is the
-	// version of the request that Load returned, or 0 if there was none.
-	PutFailover(ctx context.Context, prev dcs.Version, f dcs.Failover) error
-	Close() error
+	stores             map[string]dcs.Backend // by scope, closed when the command ends
+	lastRead           string                 // the scope of the cluster whose members the command asks
 }
 
 // run carries out one command line and returns the exit code.
@@ -157,7 +147,7 @@ func (a *app) scope(args []string) (string, error) {
 }
 
 // store opens the store for one cluster, once per run.
-func (a *app) store(ctx context.Context, scope string) (store, error) {
+func (a *app) store(ctx context.Context, scope string) (dcs.Backend, error) {
 	if s := a.stores[scope]; s != nil {
 		return s, nil
 	}
@@ -172,32 +162,46 @@ func (a *app) store(ctx context.Context, scope string) (store, error) {
 		return nil, err
 	}
 	if a.stores == nil {
-		a.stores = map[string]store{}
+		a.stores = map[string]dcs.Backend{}
 	}
 	a.stores[scope] = s
 	return s, nil
 }
 
-// load reads one cluster.
-func (a *app) load(ctx context.Context, scope string) (dcs.Cluster, error) {
+// cluster returns the handle through which a command acts on a cluster.
+func (a *app) cluster(ctx context.Context, scope string) (*operate.Cluster, error) {
+	client, err := a.restClient()
+	if err != nil {
+		return nil, err
+	}
+	return a.clusterWith(ctx, scope, client)
+}
+
+func (a *app) clusterWith(ctx context.Context, scope string, client *restclient.Client) (*operate.Cluster, error) {
 	s, err := a.store(ctx, scope)
+	if err != nil {
+		return nil, err
+	}
+	a.lastRead = scope
+	return operate.New(s, operate.Options{Namespace: a.cfg.Namespace, Client: client, Now: a.now}).Cluster(scope), nil
+}
+
+// load reads one cluster. That needs none of the certificates for the members.
+func (a *app) load(ctx context.Context, scope string) (dcs.Cluster, error) {
+	cluster, err := a.clusterWith(ctx, scope, nil)
 	if err != nil {
 		return dcs.Cluster{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	a.lastRead = scope
-	c, err := s.Load(ctx)
-	if former := (*dcs.FormerError)(nil); errors.As(err, &former) {
-		return c, former
-	}
+	return cluster.Keys(ctx)
+}
+
+// keys returns a client for the keys of one cluster.
+func (a *app) keys(ctx context.Context, scope string) (*dcs.Client, error) {
+	s, err := a.store(ctx, scope)
 	if err != nil {
-		return c, &hintedError{
-			fmt.Errorf("read cluster %s: %w", scope, err),
-			"check that the store named in the configuration runs and can be reached from here",
-		}
+		return nil, err
 	}
-	return c, nil
+	return dcs.NewClient(s, dcs.Options{Namespace: a.cfg.Namespace, Scope: scope}), nil
 }
 
 // storeTimeout bounds one request to the store, as retry_timeout bounds the agent's.

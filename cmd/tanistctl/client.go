@@ -1,8 +1,6 @@
 package main
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/tanist-ha/tanist/config"
@@ -57,14 +55,4 @@ func leaderFirst(c dcs.Cluster) []dcs.Member {
 		return 0
 	})
 	return members
-}
-
-// reportFailure prints why a request to a member failed, in patronictl's words.
-func (a *app) reportFailure(action, member string, err error) {
-	if refused := (*restclient.Refusal)(nil); errors.As(err, &refused) {
-		fmt.Fprintf(a.out, "Failed: %s for member %s, status code=%d, (%s)\n",
-			action, member, refused.Code, refused.Reason)
-		return
-	}
-	fmt.Fprintf(a.out, "Failed: %s for member %s: %v\n", action, member, err)
 }

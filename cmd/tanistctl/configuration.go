@@ -15,7 +15,6 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
 	"github.com/tanist-ha/tanist/internal/input/bounded"
 )
@@ -169,22 +168,8 @@ func isFragment(path string) bool {
 	return err == nil && yaml.Unmarshal(text, &file) == nil && file.Scope.IsZero()
 }
 
-// clusterStore is the store of one cluster.
-type clusterStore struct {
-	*dcs.Client
-	cfg     *config.Config
-	backend dcs.Backend
-}
-
-// Legacy implements adopter.
-func (s clusterStore) Legacy(ctx context.Context) (etcd3.Legacy, string) {
-	return wire.Legacy(ctx, s.cfg, s.backend)
-}
-
-func (s clusterStore) Close() error { return s.backend.Close() }
-
 // connect opens the store of cfg. The only request it sends is the check of the v2 keyspace.
-func connect(ctx context.Context, cfg *config.Config) (store, error) {
+func connect(ctx context.Context, cfg *config.Config) (dcs.Backend, error) {
 	backend, err := wire.ToolBackend(cfg, kubeconfig.Connect, nil)
 	if err != nil {
 		return nil, err
@@ -192,6 +177,5 @@ func connect(ctx context.Context, cfg *config.Config) (store, error) {
 	if err := refuseLegacy(ctx, cfg, backend); err != nil {
 		return nil, errors.Join(err, backend.Close())
 	}
-	client := dcs.NewClient(backend, dcs.Options{Namespace: cfg.Namespace, Scope: cfg.Scope})
-	return clusterStore{client, cfg, backend}, nil
+	return backend, nil
 }

@@ -6,42 +6,38 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
 const doctorName = "doctor"
 
 // nagiosCodes are the exit codes of doctor. That for unknown also ends a doctor that could not run.
-var nagiosCodes = map[doctor.Status]int{
-	doctor.StatusOK: 0, doctor.StatusWarning: 1, doctor.StatusCritical: 2, doctor.StatusUnknown: 3,
+var nagiosCodes = map[operate.Status]int{
+	operate.StatusOK: 0, operate.StatusWarning: 1, operate.StatusCritical: 2, operate.StatusUnknown: 3,
 }
 
 // diagnosed ends a doctor that has printed its result.
-type diagnosed doctor.Status
+type diagnosed operate.Status
 
 func (d diagnosed) Error() string { return string(d) }
 
 // doctorExit is reportExit for the command doctor.
 func (a *app) doctorExit(ctx context.Context, err error) int {
 	if status, ok := errors.AsType[diagnosed](err); ok {
-		return nagiosCodes[doctor.Status(status)]
+		return nagiosCodes[operate.Status(status)]
 	}
 	if reportExit(ctx, a.err, err) == exitOK { // --help
 		return exitOK
 	}
-	return nagiosCodes[doctor.StatusUnknown]
+	return nagiosCodes[operate.StatusUnknown]
 }
-
-// doctorStoreTimeout leaves the members time to answer before Nagios gives up, after 10 s.
-const doctorStoreTimeout = 3500 * time.Millisecond
 
 func (a *app) doctorCommand() *cobra.Command {
 	format, all := table.Pretty, false
@@ -92,7 +88,7 @@ func (a *app) doctor(ctx context.Context, args []string, format string, all bool
 		enc.SetIndent("", "  ")
 		err = enc.Encode(struct {
 			Cluster string `json:"cluster"`
-			doctor.Diagnosis
+			operate.Diagnosis
 		}{scope, d})
 	} else {
 		err = printDiagnosis(a.out, scope, d, a.now(), all)
@@ -103,21 +99,16 @@ func (a *app) doctor(ctx context.Context, args []string, format string, all bool
 	return diagnosed(d.Status)
 }
 
-func (a *app) examine(ctx context.Context, scope string) (doctor.Diagnosis, error) {
-	client, err := a.restClient()
+func (a *app) examine(ctx context.Context, scope string) (operate.Diagnosis, error) {
+	cluster, err := a.cluster(ctx, scope)
 	if err != nil {
-		return doctor.Diagnosis{}, err
+		return operate.Diagnosis{}, err
 	}
-	short, cancel := context.WithTimeout(ctx, doctorStoreTimeout)
-	defer cancel()
-	c, err := a.loadExisting(short, scope)
-	switch {
-	case errors.Is(err, dcs.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return doctor.WithoutStore(err), nil
-	case err != nil:
-		return doctor.Diagnosis{}, err
+	d, err := cluster.Doctor(ctx)
+	if no, ok := errors.AsType[*operate.Refusal](err); ok && no.Kind == operate.UnknownCluster {
+		err = a.unknownClusterError(ctx, scope)
 	}
-	return doctor.Examine(ctx, client, getWith(client), c, overview.FindingsAt(a.now(), c)), nil
+	return d, err
 }
 
 func getWith(client *restclient.Client) doctor.Get {

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 // printDiagnosis writes the result for people. Nagios shows only the first line.
-func printDiagnosis(out io.Writer, scope string, d doctor.Diagnosis, now time.Time, all bool) error {
+func printDiagnosis(out io.Writer, scope string, d operate.Diagnosis, now time.Time, all bool) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s: cluster %s: %s\n", d.Status, scope, summary(d))
 	if len(d.Findings) > 0 {
@@ -34,12 +34,12 @@ func printDiagnosis(out io.Writer, scope string, d doctor.Diagnosis, now time.Ti
 	return w.Flush()
 }
 
-func summary(d doctor.Diagnosis) string {
+func summary(d operate.Diagnosis) string {
 	var text string
 	switch {
-	case d.Status == doctor.StatusCritical:
+	case d.Status == operate.StatusCritical:
 		text = d.Findings[0].Message
-	case d.Status == doctor.StatusOK:
+	case d.Status == operate.StatusOK:
 		text = "a failover to " + strings.Join(d.Candidates, " or ") + " would work"
 	default:
 		text = strings.Join(d.Candidates, " or ") + " could take over"
@@ -82,40 +82,41 @@ func printDoctorFindings(w io.Writer, all []finding.Finding) {
 }
 
 // printUnknownChecks has one line for the checks of a member that share a reason.
-func printUnknownChecks(w io.Writer, checks []doctor.Check) {
-	unknown := slices.DeleteFunc(slices.Clone(checks), func(c doctor.Check) bool { return c.Outcome != doctor.Unknown })
+func printUnknownChecks(w io.Writer, checks []operate.Check) {
+	isKnown := func(c operate.Check) bool { return c.Outcome != operate.CheckUnknown }
+	unknown := slices.DeleteFunc(slices.Clone(checks), isKnown)
 	if len(unknown) > 0 {
 		fmt.Fprintln(w, "\nUnknown:")
 	}
 	for i, c := range unknown {
-		same := func(o doctor.Check) bool { return o.Member == c.Member && o.Detail == c.Detail }
+		same := func(o operate.Check) bool { return o.Member == c.Member && o.Detail == c.Detail }
 		if slices.ContainsFunc(unknown[:i], same) {
 			continue
 		}
 		var names []string
 		for _, o := range unknown[i:] {
 			if same(o) {
-				names = append(names, string(o.Name))
+				names = append(names, o.Name)
 			}
 		}
 		fmt.Fprintf(w, "  %s: %s: %s\n", cmp.Or(c.Member, "the cluster"), strings.Join(names, ", "), c.Detail)
 	}
 }
 
-func checkName(c doctor.Check) string {
+func checkName(c operate.Check) string {
 	if c.Peer == "" {
-		return string(c.Name)
+		return c.Name
 	}
-	return string(c.Name) + " to " + c.Peer
+	return c.Name + " to " + c.Peer
 }
 
 // printCertificates shows each file of a member once, or with all for each of its uses.
-func printCertificates(w io.Writer, certs []doctor.Certificate, now time.Time, all bool) {
+func printCertificates(w io.Writer, certs []operate.Certificate, now time.Time, all bool) {
 	if len(certs) > 0 {
 		fmt.Fprintln(w, "\nCertificates:")
 	}
 	for i, c := range certs {
-		same := func(o doctor.Certificate) bool {
+		same := func(o operate.Certificate) bool {
 			return o.Member == c.Member && o.File == c.File && o.NotAfter.Equal(c.NotAfter)
 		}
 		if !all && slices.ContainsFunc(certs[:i], same) {

@@ -13,11 +13,13 @@ import (
 
 // unreadableStore fails each read with err, or is empty.
 type unreadableStore struct {
-	store
+	dcs.Backend
 	err error
 }
 
-func (s unreadableStore) Load(context.Context) (dcs.Cluster, error) { return dcs.Cluster{}, s.err }
+func (s unreadableStore) Read(context.Context, string) (dcs.Snapshot, error) {
+	return dcs.Snapshot{}, s.err
+}
 
 func (unreadableStore) Close() error { return nil }
 
@@ -42,7 +44,9 @@ func TestDoctorExitCodes(t *testing.T) {
 		a := &app{
 			in: bufio.NewReader(strings.NewReader("")), out: &out, err: &out, now: time.Now,
 			cfg: &config.Config{}, newClient: newRESTClient,
-			connect: func(context.Context, *config.Config) (store, error) { return unreadableStore{err: c.store}, nil },
+			connect: func(context.Context, *config.Config) (dcs.Backend, error) {
+				return unreadableStore{err: c.store}, nil
+			},
 		}
 		code := a.run(t.Context(), strings.Fields(c.line))
 		if code != c.code || !strings.Contains(out.String(), c.says) {

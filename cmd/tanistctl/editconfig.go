@@ -24,12 +24,6 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// configWriter is a store that can change the dynamic configuration.
-type configWriter interface {
-	// PutConfig replaces the configuration if its version is still prev.
-	PutConfig(ctx context.Context, prev dcs.Version, raw []byte) error
-}
-
 func (a *app) showConfigCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "show-config [CLUSTER]",
@@ -195,13 +189,9 @@ func (a *app) confirmEdit(ctx context.Context, e *editOptions) error {
 }
 
 func (a *app) writeConfig(ctx context.Context, scope string, c dcs.Cluster, next []byte) error {
-	s, err := a.store(ctx, scope)
+	w, err := a.keys(ctx, scope)
 	if err != nil {
 		return err
-	}
-	w, ok := s.(configWriter)
-	if !ok {
-		return errors.New("this store cannot be written to")
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

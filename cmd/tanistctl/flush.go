@@ -12,12 +12,6 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// failoverClearer is a store in which a switchover or failover request can be withdrawn.
-type failoverClearer interface {
-	// ClearFailover withdraws the request if its version is still prev.
-	ClearFailover(ctx context.Context, prev dcs.Version) error
-}
-
 func (a *app) flushCommand() *cobra.Command {
 	want := selection{action: "flush", role: anyRole}
 	cmd := &cobra.Command{
@@ -103,13 +97,9 @@ func (a *app) flushSwitchover(ctx context.Context, args []string) error {
 }
 
 func (a *app) clearFailover(ctx context.Context, scope string, prev dcs.Version) error {
-	s, err := a.store(ctx, scope)
+	store, err := a.keys(ctx, scope)
 	if err != nil {
 		return err
-	}
-	store, ok := s.(failoverClearer)
-	if !ok {
-		return errors.New("this store cannot be written to")
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

@@ -12,11 +12,6 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// clusterLister is a store that can list the clusters of its namespace.
-type clusterLister interface {
-	Clusters(ctx context.Context) ([]string, error)
-}
-
 // clusterExists reports whether the store has any state for the cluster.
 func clusterExists(c dcs.Cluster) bool {
 	return c.Initialize != nil || c.Config != nil || c.Leader != nil || c.Failover != nil || len(c.Members) > 0
@@ -67,12 +62,8 @@ func (a *app) unknownClusterError(ctx context.Context, scope string) error {
 
 // clusterNames lists the clusters of the namespace, or nothing if they cannot be read.
 func (a *app) clusterNames(ctx context.Context, scope string) []string {
-	s, err := a.store(ctx, scope)
+	l, err := a.keys(ctx, scope)
 	if err != nil {
-		return nil
-	}
-	l, ok := s.(clusterLister)
-	if !ok {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)

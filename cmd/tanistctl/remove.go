@@ -2,18 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 )
-
-// clusterRemover is a store from which a whole cluster can be removed.
-type clusterRemover interface {
-	Remove(ctx context.Context) error
-}
 
 func (a *app) removeCommand() *cobra.Command {
 	format := format(table.Pretty)
@@ -73,13 +67,9 @@ func (a *app) remove(ctx context.Context, scope, format string) error {
 			return refuse("%s", p.mismatch)
 		}
 	}
-	s, err := a.store(ctx, scope)
+	store, err := a.keys(ctx, scope)
 	if err != nil {
 		return err
-	}
-	store, ok := s.(clusterRemover)
-	if !ok {
-		return errors.New("this store cannot be written to")
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

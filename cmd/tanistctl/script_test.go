@@ -267,7 +267,7 @@ func fakeSQL(_ context.Context, to postgres.Conninfo, inRecovery, sql string) (q
 }
 
 // memoryStore is the store of a script, as the tool sees it.
-type memoryStore struct{ clusterStore }
+type memoryStore struct{ dcs.Backend }
 
 func (memoryStore) Close() error { return nil }
 
@@ -280,11 +280,8 @@ func (w *scriptEnv) run(ts *testscript.TestScript, args []string) {
 			"DCS_URL=etcd3://store",
 			"PATRONI_SCOPE=" + ts.Getenv("SCOPE"),
 		},
-		now: func() time.Time { return time.Date(2026, 8, 1, 2, 3, 4, 567_891_234, time.FixedZone("", 9*3600)) },
-		connect: func(_ context.Context, cfg *config.Config) (store, error) {
-			dcsClient := dcs.NewClient(w.backend, dcs.Options{Namespace: cfg.Namespace, Scope: cfg.Scope})
-			return memoryStore{clusterStore{dcsClient, cfg, w.backend}}, nil
-		},
+		now:            func() time.Time { return time.Date(2026, 8, 1, 2, 3, 4, 567_891_234, time.FixedZone("", 9*3600)) },
+		connect:        func(context.Context, *config.Config) (dcs.Backend, error) { return memoryStore{w.backend}, nil },
 		newClient:      newRESTClient,
 		sql:            fakeSQL,
 		changeTimeout:  time.Millisecond,

@@ -368,7 +368,7 @@ func (a *app) sendHandover(
 }
 
 func (a *app) writeFailover(ctx context.Context, c leaderChange, cluster dcs.Cluster, when *time.Time) error {
-	s, err := a.store(ctx, c.scope)
+	s, err := a.keys(ctx, c.scope)
 	if err != nil {
 		return err
 	}

@@ -106,6 +106,8 @@ func whyForbidden(dir, imported string) string {
 		return "the package agent links no store: its caller passes one"
 	case dir == agentPackage && target == "config":
 		return "the package agent reads no configuration files: its caller does"
+	case dir == operatePackage && target == "rest/restclient":
+		return "" // it commands the members
 	case target == fileAgentPackage && !isWithin("cmd", dir) && !isWithin("examples", dir):
 		return "only a command links all stores and the reader of files"
 	case target == kubeconfigPackage && !isWithin("cmd", dir) && !isWithin("bench", dir):
@@ -140,6 +142,9 @@ func mayCombineAdapters(dir string) bool {
 // agentPackage is the one importable package that puts adapters together. It links no store and no
 // reader of files: its caller does.
 const agentPackage = "agent"
+
+// operatePackage has the operations of tanistctl.
+const operatePackage = "operate"
 
 // fileAgentPackage runs an agent by a configuration file. It links all stores.
 const fileAgentPackage = "agent/patroni"

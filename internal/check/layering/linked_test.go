@@ -17,6 +17,7 @@ func TestWhatAnImporterLinks(t *testing.T) {
 		{"dcs", nil},
 		{"dcs/kubernetes", []string{"golang.org/x/sys"}},
 		{"postgres", nil},
+		{"operate", []string{"golang.org/x/sys"}},
 		{"agent", []string{
 			"github.com/jackc/pgpassfile", "github.com/jackc/pgservicefile", "github.com/jackc/pgx/v5",
 			"github.com/xdg-go/stringprep", "golang.org/x/sys", "golang.org/x/text",

@@ -1,0 +1,47 @@
+package operate
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/rest/restclient"
+)
+
+// Options say where the clusters are, and how their members are reached.
+type Options struct {
+	// Namespace is the folder of the clusters in the store. If empty, it is [dcs.DefaultNamespace].
+	Namespace string
+	// Client reaches the members' REST APIs, with the password and certificates that they ask for.
+	// If nil, a client without any is used.
+	Client *restclient.Client
+	// Now is the wall clock, which dates findings. If nil, it is [time.Now].
+	Now func() time.Time
+}
+
+// Fleet is the clusters of one namespace of a store.
+type Fleet struct {
+	store dcs.Backend
+	opt   Options
+}
+
+// New returns the fleet in store. It sends no request. The caller closes the store.
+func New(store dcs.Backend, o Options) *Fleet {
+	if o.Client == nil {
+		o.Client, _ = restclient.New(restclient.Options{}) // it fails only to read certificates
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	return &Fleet{store: store, opt: o}
+}
+
+// Cluster returns the handle for the cluster of that name, its scope. It sends no request: the
+// methods of a cluster that does not exist return a [*Refusal] of the kind [UnknownCluster].
+func (f *Fleet) Cluster(name string) *Cluster {
+	return &Cluster{
+		name:   name,
+		keys:   dcs.NewClient(f.store, dcs.Options{Namespace: f.opt.Namespace, Scope: name}),
+		client: f.opt.Client.ForCluster(name),
+		now:    f.opt.Now,
+	}
+}
