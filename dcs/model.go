@@ -38,6 +38,16 @@ func (c *Cluster) LeaderName() string {
 	return c.Leader.Name
 }
 
+// Member returns the member with that name, or nil. It points into c.Members.
+func (c *Cluster) Member(name string) *Member {
+	for i := range c.Members {
+		if c.Members[i].Name == name {
+			return &c.Members[i]
+		}
+	}
+	return nil
+}
+
 // APIURLs returns the addresses of the members' REST APIs, the leader's first.
 func (c *Cluster) APIURLs() (urls []string) {
 	for _, m := range c.Members {

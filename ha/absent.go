@@ -6,7 +6,6 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -27,10 +26,10 @@ func (a *absentMembers) update(s *StoreView, self string) {
 		return
 	}
 	left := slices.DeleteFunc(slices.Clone(a.gone), func(g Absent) bool {
-		return state.FindMember(&s.Cluster, g.Name) != nil
+		return s.Cluster.Member(g.Name) != nil
 	})
 	for _, m := range a.present {
-		if m.Name != self && state.FindMember(&s.Cluster, m.Name) == nil {
+		if m.Name != self && s.Cluster.Member(m.Name) == nil {
 			left = append(left, Absent{Name: m.Name, Since: s.At, Last: m.Data})
 		}
 	}

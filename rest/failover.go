@@ -152,7 +152,7 @@ const checksWriteTimeout = 30 * time.Second
 // candidate, and the leader might choose one that nobody could follow, it names the best other one.
 func (h *Handler) checkCandidates(ctx context.Context, c dcs.Cluster, req *leaderChange) finalResponse {
 	no := func(s string) finalResponse { return finalResponse{code: http.StatusPreconditionFailed, text: s} }
-	if req.leader != "" && leaderName(c) != req.leader {
+	if req.leader != "" && c.LeaderName() != req.leader {
 		return no("leader name does not match")
 	}
 	candidates, why := handover.Candidates(c, handover.Request{Action: req.action, Candidate: req.candidate})
@@ -182,13 +182,6 @@ func (h *Handler) checkCandidates(ctx context.Context, c dcs.Cluster, req *leade
 	encoded, _ := json.Marshal(reasons) // cannot fail for strings
 	refused.reasons = string(encoded)
 	return refused
-}
-
-func leaderName(c dcs.Cluster) string {
-	if c.Leader == nil {
-		return ""
-	}
-	return c.Leader.Name
 }
 
 // executeLeaderChange writes the request to the store and waits for its outcome.
@@ -239,7 +232,7 @@ func (h *Handler) putFailover(ctx context.Context, before dcs.Cluster, failover 
 	if f := c.Failover; f != nil && f.Leader == failover.Leader && f.Candidate == failover.Candidate {
 		return nil
 	}
-	if leaderName(c) != leaderName(before) {
+	if c.LeaderName() != before.LeaderName() {
 		return nil // it was there, and has been carried out
 	}
 	return err

@@ -43,7 +43,7 @@ func (h *Handler) awaitLeaderChange(
 		}
 		seen = seen || c.Failover != nil
 		last, ok := leaderChangeOutcome(before, c, req)
-		if !ok || leaderName(c) == leaderName(before) && !seen && (!known || c.Version < after.Version) {
+		if !ok || c.LeaderName() == before.LeaderName() && !seen && (!known || c.Version < after.Version) {
 			return false
 		}
 		end = last

@@ -80,7 +80,7 @@ func (h *Handler) takeSnapshot(ctx context.Context, last statuspage.Snapshot) st
 	}
 	s.Absent = slices.Clone(h.Node.Explain().Absent)
 	for _, m := range s.Self.Cluster.Members { // the node may not have seen yet that one is gone
-		if !slices.ContainsFunc(s.Cluster.Members, func(o dcs.Member) bool { return o.Name == m.Name }) {
+		if s.Cluster.Member(m.Name) == nil {
 			s.Absent = append(s.Absent, ha.Absent{Name: m.Name, Since: s.At, Last: m.Data})
 		}
 	}

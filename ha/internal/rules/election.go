@@ -52,7 +52,7 @@ func assessRace(now time.Time, v *state.View, since time.Time, self postgres.Pos
 	// Members whose keys have expired, as all do in a long outage of the store.
 	for i := range v.Vacancy.Known {
 		m := &v.Vacancy.Known[i]
-		if m.Name != v.Self.Name && m.Data.APIURL != "" && state.FindMember(c, m.Name) == nil {
+		if m.Name != v.Self.Name && m.Data.APIURL != "" && c.Member(m.Name) == nil {
 			assessMember(now, v, &r, since, m, absentMemberDeadline(now, v, m.Name), self)
 		}
 	}
@@ -72,7 +72,7 @@ func onlyInFailsafe(v *state.View) (members []dcs.Member) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		known := slices.ContainsFunc(v.Vacancy.Known, func(m dcs.Member) bool { return m.Name == name })
-		if !known && state.FindMember(&v.Store.Cluster, name) == nil {
+		if !known && v.Store.Cluster.Member(name) == nil {
 			members = append(members, failsafePeer(v, name, all[name]))
 		}
 	}
@@ -208,7 +208,7 @@ func comparePositions(a, b postgres.Position) int {
 // us: its member key names us, or an operator's request does.
 func wasReleasedForUs(now time.Time, v *state.View) bool {
 	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
-	if last == nil || last.Data.Role != dcs.RoleDemoted || state.FindMember(&v.Store.Cluster, last.Name) == nil {
+	if last == nil || last.Data.Role != dcs.RoleDemoted || v.Store.Cluster.Member(last.Name) == nil {
 		return false
 	}
 	if last.Data.TanistHeir == v.Self.Name { // even if it has published a newer state since

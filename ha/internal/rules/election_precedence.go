@@ -16,7 +16,7 @@ import (
 // wait has no limit.
 func precedenceEnd(now time.Time, v *state.View, name string, self postgres.Position) time.Time {
 	theirs, since := v.Peers[name].Answer.Position, precedenceStart(v, name)
-	isCutOff := state.FindMember(&v.Store.Cluster, name) == nil
+	isCutOff := v.Store.Cluster.Member(name) == nil
 	isDispensable := addsNoAcknowledgedCommit(v, name, self)
 	isTooFarAhead := int64(theirs.LSN)-int64(self.LSN) > v.Settings.MaximumLagOnFailover
 	switch {

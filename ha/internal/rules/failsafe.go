@@ -111,7 +111,7 @@ func failsafeRequest(now time.Time, v *state.View) state.FailsafeAsk {
 
 // failsafePeer returns a member of /failsafe, even if its member key has expired.
 func failsafePeer(v *state.View, name, apiURL string) dcs.Member {
-	if m := state.FindMember(&v.Store.Cluster, name); m != nil {
+	if m := v.Store.Cluster.Member(name); m != nil {
 		return *m
 	}
 	return dcs.Member{Name: name, Data: dcs.MemberData{APIURL: apiURL}}

@@ -27,7 +27,7 @@ func whyRequestInvalid(now time.Time, v *state.View, f *dcs.Failover) (text, why
 	case f.ScheduledAt != nil && !isUnderWay && !v.Before(now, f.ScheduledAt.Add(v.Settings.LoopWait*3/2)):
 		text = "the time of the scheduled switchover has passed: " + isotime.Seconds(*f.ScheduledAt)
 		return text, "its time has passed"
-	case f.Candidate != "" && state.FindMember(&v.Store.Cluster, f.Candidate) == nil:
+	case f.Candidate != "" && v.Store.Cluster.Member(f.Candidate) == nil:
 		return "the request names an unknown candidate: " + f.Candidate, "candidate does not exist"
 	case len(handoverCandidates(v, f.Candidate)) == 0:
 		return "nobody could take over", "no good candidates"

@@ -131,7 +131,7 @@ func switchesStandbyLeader(v *state.View) bool {
 	if !v.Settings.StandbyCluster || f == nil || f.Leader != "" && f.Leader != v.Vacancy.LastName {
 		return false
 	}
-	last := state.FindMember(&v.Store.Cluster, v.Vacancy.LastName)
+	last := v.Store.Cluster.Member(v.Vacancy.LastName)
 	return last != nil && (f.Leader == "" || last.Data.ReplicationState == "streaming")
 }
 

@@ -101,7 +101,7 @@ func sessionTTL(now time.Time, v *state.View) time.Duration {
 
 // publishedTTL is the session ttl that a member publishes in its key, or 0.
 func publishedTTL(v *state.View, name string) time.Duration {
-	m := state.FindMember(&v.Store.Cluster, name)
+	m := v.Store.Cluster.Member(name)
 	if m == nil {
 		return 0
 	}

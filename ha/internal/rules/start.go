@@ -71,7 +71,7 @@ func startStoreUnknown(now time.Time, v *state.View) Verdict {
 // name would share a member key. A server that is found writable here is stopped first: nobody
 // would guard it (safety 5.6).
 func startNameTaken(now time.Time, v *state.View) Verdict {
-	m := state.FindMember(&v.Store.Cluster, v.Self.Name)
+	m := v.Store.Cluster.Member(v.Self.Name)
 	switch {
 	case v.NameChecked():
 		return pass("nobody else answers under our name")

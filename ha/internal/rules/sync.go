@@ -215,7 +215,7 @@ func syncPrompt(now time.Time, v *state.View) Verdict {
 		return pass("no stalled standby holds up commits")
 	}
 	for _, s := range senders {
-		m, peer := state.FindMember(&v.Store.Cluster, s.Application), v.Peers[s.Application]
+		m, peer := v.Store.Cluster.Member(s.Application), v.Peers[s.Application]
 		stalled := m != nil && s.PID != 0 && state.IsStalled(v.Standbys[m.Name], v.Local.Sent)
 		if stalled && peer.Asking == 0 && !v.Before(now, peer.Sent.Add(promptInterval)) {
 			return act("commits wait, and the stream of "+m.Name+" stands still", state.PromptPeer{Member: *m})

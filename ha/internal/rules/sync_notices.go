@@ -81,7 +81,7 @@ func isAsyncFallbackExpected(v *state.View) bool {
 	expected := promotion != nil && v.Local.Sent.Sub(promotion.At) < blockedCommitsGrace
 	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has accepted this value
 	for _, name := range syncNamesToMembers(v, names, nil).Names {
-		m := state.FindMember(&v.Store.Cluster, name)
+		m := v.Store.Cluster.Member(name)
 		expected = expected || name == synchronous.Nobody || m != nil && state.SyncMember(&v.Settings.Sync, m).Never
 	}
 	return expected

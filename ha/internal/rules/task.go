@@ -42,7 +42,7 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 	case t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskRewind:
 		up, l := t.Task.Upstream, v.OtherLeader()
 		fromOtherMember := up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName
-		if fromOtherMember && state.FindMember(&v.Store.Cluster, up.Name) == nil {
+		if fromOtherMember && v.Store.Cluster.Member(up.Name) == nil {
 			return act("the source of the copy has gone: "+up.Name,
 				state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
 		}

@@ -383,7 +383,7 @@ func oldAndNewMemberNames(v *state.View) []string {
 
 // lastKnownMember returns a member as this store shows it, or else as the old one did, or nil.
 func lastKnownMember(v *state.View, name string) *dcs.Member {
-	if m := state.FindMember(&v.Store.Cluster, name); m != nil {
+	if m := v.Store.Cluster.Member(name); m != nil {
 		return m
 	}
 	for i := range v.Changed.Known {
@@ -402,7 +402,7 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 		!v.RequestDue(now, f) || f.Version == v.FailedRequest {
 		return pass("no other candidate is named")
 	}
-	m := state.FindMember(&v.Store.Cluster, f.Candidate)
+	m := v.Store.Cluster.Member(f.Candidate)
 	end := v.Vacancy.Since.Add(v.LongestTTL(now))
 	p := v.Peers[f.Candidate]
 	asked := !p.At.IsZero() && !p.AskedAt.Before(v.Vacancy.Since)
@@ -559,7 +559,7 @@ func vacantLeftBehind(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Vacancy.Ended || isFailoverCandidate(now, v) || v.IsPrimary() || lagBehindLastLeader(v) <= 0:
 		return pass("we lack no WAL of a leader that shut down cleanly")
-	case state.FindMember(&v.Store.Cluster, last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
+	case v.Store.Cluster.Member(last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
 		return pass(last + " does not come back")
 	}
 	why := fmt.Sprintf("%s has shut down cleanly with %d bytes of WAL that are not here: waiting for it to come back",

@@ -106,7 +106,7 @@ func missingMembers(v *state.View) []string {
 		if was.Name == v.Self.Name || was.Meta.Session == "" {
 			continue
 		}
-		is := state.FindMember(&v.Store.Cluster, was.Name)
+		is := v.Store.Cluster.Member(was.Name)
 		if is == nil || is.Meta.Session == "" || (is.Meta.Session == was.Meta.Session && !storeIsBack(v)) {
 			names = append(names, was.Name)
 		}

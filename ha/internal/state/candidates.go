@@ -125,14 +125,14 @@ func (v *View) IsBetterSuccessor(name, other string) bool {
 	if a, b := v.SlotsLostWith(name), v.SlotsLostWith(other); a != b {
 		return a < b
 	}
-	a, b := FindMember(&v.Store.Cluster, name), FindMember(&v.Store.Cluster, other)
+	a, b := v.Store.Cluster.Member(name), v.Store.Cluster.Member(other)
 	return a != nil && b != nil && FailoverPriority(a) > FailoverPriority(b)
 }
 
 // mayTakeOver reports whether a member that has all of our WAL may lead. Its key may have expired
 // meanwhile.
 func mayTakeOver(v *View, a *PeerAnswer) bool {
-	m := FindMember(&v.Store.Cluster, a.Name)
+	m := v.Store.Cluster.Member(a.Name)
 	if m == nil {
 		m = &dcs.Member{Name: a.Name}
 	}

@@ -78,7 +78,7 @@ func slotsOfFailsafeMembers(v *View) []string {
 	}
 	var names []string
 	for name := range v.WithoutSelf(v.Failsafe.Members) {
-		if FindMember(&v.Store.Cluster, name) == nil {
+		if v.Store.Cluster.Member(name) == nil {
 			names = append(names, postgres.SlotName(name))
 		}
 	}

@@ -42,7 +42,7 @@ func foldBypass(now time.Time, v *View, before *postgres.SQLFacts) {
 // canEndBypass reports whether the standby has caught up with its upstream, which then has the WAL
 // that follows. Each failure doubles the wait, as each try interrupts the stream.
 func canEndBypass(now time.Time, v *View) bool {
-	b, m := v.Rejoin.Bypass, FindMember(&v.Store.Cluster, v.Settings.Tags.ReplicateFrom)
+	b, m := v.Rejoin.Bypass, v.Store.Cluster.Member(v.Settings.Tags.ReplicateFrom)
 	return m != nil && streamsFromLeader(v) && uint64(v.Local.Obs.SQL.Position().LSN) >= m.Data.XLogLocation &&
 		now.Sub(b.Since) >= cascadeStallLimit<<min(b.Tries-1, 8)
 }

@@ -146,7 +146,7 @@ func foldPositionHad(v *View) {
 		d.Had = later(d.Had, p)
 	}
 	add(publishedAsLeader(v))
-	if m := FindMember(c, v.Self.Name); isFirstRead && m != nil && m.Data.XLogLocation != 0 &&
+	if m := c.Member(v.Self.Name); isFirstRead && m != nil && m.Data.XLogLocation != 0 &&
 		(c.Upgrade == nil || m.Meta.Version > c.Upgrade.Version) {
 		add(postgres.Position{Timeline: postgres.Timeline(m.Data.Timeline), LSN: postgres.LSN(m.Data.XLogLocation)})
 	}

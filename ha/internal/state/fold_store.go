@@ -25,7 +25,7 @@ func (e Hinted) fold(now time.Time, v *View) {
 	case key == "news":
 		v.Store.Stale = true
 		// A new member needs a slot.
-		newcomer := v.Lease.State == LeaseHeld && FindMember(&v.Store.Cluster, string(e.Hint.Value)) == nil
+		newcomer := v.Lease.State == LeaseHeld && v.Store.Cluster.Member(string(e.Hint.Value)) == nil
 		v.Store.Urgent = v.Store.Urgent || newcomer || v.memberUpdatesUrgent() || v.CountsOnStandbys()
 	case key == "events", strings.HasPrefix(key, "left/"):
 		v.Store.Stale = true
@@ -58,7 +58,7 @@ func (v *View) CountsOnStandbys() bool { return v.Lease.State == LeaseHeld && v.
 // deleted.
 func foldMemberHint(v *View, member string, put bool) {
 	s := &v.Store
-	l, known := s.Cluster.Leader, FindMember(&s.Cluster, member)
+	l, known := s.Cluster.Leader, s.Cluster.Member(member)
 	switch {
 	case member == v.Self.Name:
 		s.Stale, s.Drifted = s.Stale || !put, true // written by us, most of the time
@@ -140,7 +140,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	foldConfig(now, v, &before, &e)
 	v.Newest = max(v.Newest, NewestTimeline(&e.Cluster))
 	foldMixed(now, v)
-	if m := FindMember(&e.Cluster, v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {
+	if m := e.Cluster.Member(v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {
 		v.Store.MemberAt = time.Time{} // our member key was deleted
 	}
 	foldLeaderSeen(now, v)
@@ -262,7 +262,7 @@ func foldVacancy(now time.Time, v *View, missed bool) {
 			Known:    withAbsentVoters(c, v.Vacancy.Known),
 			LastName: c.Leader.Name,
 			LastSeen: now,
-			Last:     FindMember(c, c.Leader.Name),
+			Last:     c.Member(c.Leader.Name),
 		}
 		return
 	case missed && !v.Vacancy.Since.IsZero():
@@ -272,7 +272,7 @@ func foldVacancy(now time.Time, v *View, missed bool) {
 		v.Vacancy.Since, v.Vacancy.Moved = now, time.Time{}
 	}
 	v.Vacancy.Known = withMembers(c.Members, v.Vacancy.Known)
-	if m := FindMember(c, v.Vacancy.LastName); m != nil {
+	if m := c.Member(v.Vacancy.LastName); m != nil {
 		v.Vacancy.Last = m
 		v.Vacancy.HandedOver = v.Vacancy.HandedOver || m.Data.TanistHeir != ""
 		v.Vacancy.Ended = v.Vacancy.Ended || m.Data.Role == dcs.RoleDemoted && m.Data.State == dcs.StateStopped

@@ -94,7 +94,7 @@ func (v *View) IsKeyFromEarlierRun() bool {
 	if l == nil || l.Name != v.Self.Name || l.Meta.Session == "" {
 		return false
 	}
-	m := FindMember(&v.Store.Cluster, v.Self.Name)
+	m := v.Store.Cluster.Member(v.Self.Name)
 	here := v.Local.Obs.DirID // empty while the disk does not answer, and then nothing is taken over
 	return m != nil && m.Meta.Session == l.Meta.Session && m.Data.TanistPod == v.Store.Cluster.Pod &&
 		(m.Data.TanistDirID == "" || here == "" || m.Data.TanistDirID == here) &&

@@ -7,22 +7,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 )
 
-// FindMember returns the member with that name, or nil.
-func FindMember(c *dcs.Cluster, name string) *dcs.Member {
-	for i := range c.Members {
-		if c.Members[i].Name == name {
-			return &c.Members[i]
-		}
-	}
-	return nil
-}
-
 // LeaderMember is the member key of the leader; nil if it has none.
 func (v *View) LeaderMember() *dcs.Member {
 	if v.Store.Cluster.Leader == nil {
 		return nil
 	}
-	return FindMember(&v.Store.Cluster, v.Store.Cluster.Leader.Name)
+	return v.Store.Cluster.Member(v.Store.Cluster.Leader.Name)
 }
 
 // LeaderReady reports whether the leader's member key was last read as that of a running primary
@@ -55,7 +45,7 @@ func IsRunningLeader(m *dcs.Member) bool {
 // DepartedMember is the record that a member left when its agent shut down cleanly, or nil.
 func (v *View) DepartedMember(name string) *dcs.Departure {
 	for i := range v.Store.Cluster.Left {
-		if d := &v.Store.Cluster.Left[i]; d.Name == name && FindMember(&v.Store.Cluster, name) == nil {
+		if d := &v.Store.Cluster.Left[i]; d.Name == name && v.Store.Cluster.Member(name) == nil {
 			return d
 		}
 	}
@@ -67,7 +57,7 @@ func (v *View) NameChecked() bool {
 	if !v.Store.Known || v.Session.ID != "" {
 		return v.Session.ID != ""
 	}
-	m := FindMember(&v.Store.Cluster, v.Self.Name)
+	m := v.Store.Cluster.Member(v.Self.Name)
 	p := v.Peers[v.Self.Name]
 	a := &p.Answer
 	return m == nil || m.Data.APIURL == "" || !p.At.IsZero() && (!a.Reachable || a.StartID == v.Self.StartID)

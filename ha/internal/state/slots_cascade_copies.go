@@ -14,7 +14,7 @@ func (v *View) CopiesAllSlots() bool { return v.Settings.Tags.ReplicateFrom != "
 func (v *View) IntermediateStandbys(name, from string) []*dcs.Member {
 	var chain []*dcs.Member
 	c := &v.Store.Cluster
-	for m := FindMember(c, from); m != nil; m = FindMember(c, ReplicateFrom(m)) {
+	for m := c.Member(from); m != nil; m = c.Member(ReplicateFrom(m)) {
 		if m.Name == name || m == v.LeaderMember() || slices.Contains(chain, m) {
 			break
 		}

@@ -25,7 +25,7 @@ func SwitchoverCandidate(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate
 // switchoverObjection returns the reasons that apply to a switchover and not to an election.
 func switchoverObjection(c Candidate) string {
 	m := c.Member
-	leader := FindMember(c.Cluster, c.Cluster.LeaderName())
+	leader := c.Cluster.Member(c.Cluster.LeaderName())
 	sync := synchronous.KeyOf(c.Cluster.Sync)
 	mustJoinSync := sync.Leader != "" && !sync.Lists(m.Name) // the leader adds it first, if it can
 	switch {

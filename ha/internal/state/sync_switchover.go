@@ -18,7 +18,7 @@ func (v *View) AsynchronousCandidate(f *dcs.Failover) *dcs.Member {
 	if k := v.SyncKey(); f.Leader != v.Self.Name || k.Leader == "" || k.Voters.Has(f.Candidate) {
 		return nil
 	}
-	return FindMember(&v.Store.Cluster, f.Candidate)
+	return v.Store.Cluster.Member(f.Candidate)
 }
 
 // SyncJoinProblem says why commits must not be made to wait for a candidate, or is empty. active
@@ -58,7 +58,7 @@ func withSwitchoverCandidate(v *View, w synchronous.Wish) synchronous.Names {
 	if !v.IsPrimary() || !v.RequestDue(v.Now, f) || f.Leader != v.Self.Name {
 		return w.Chosen
 	}
-	m := FindMember(&v.Store.Cluster, f.Candidate)
+	m := v.Store.Cluster.Member(f.Candidate)
 	if m == nil || !w.Active.Has(m.Name) || v.AsynchronousCandidate(f) != nil && v.SyncJoinProblem(m, w.Active) != "" {
 		return w.Chosen
 	}

@@ -57,7 +57,7 @@ func streamsFromLeader(v *View) bool {
 // cascadeUpstreamOf is the running standby that a member streams from by its tag replicatefrom
 // (from), or nil.
 func (v *View) cascadeUpstreamOf(name, from string) *dcs.Member {
-	first := FindMember(&v.Store.Cluster, from)
+	first := v.Store.Cluster.Member(from)
 	if first == nil || first.Name == name || first.Data.State != dcs.StateRunning && first.Data.State != "streaming" {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (v *View) cascadeUpstreamOf(name, from string) *dcs.Member {
 		if from == name {
 			return nil
 		}
-		next = FindMember(&v.Store.Cluster, from)
+		next = v.Store.Cluster.Member(from)
 	}
 	return first
 }

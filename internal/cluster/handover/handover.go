@@ -38,7 +38,7 @@ func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	for _, m := range c.Members {
 		switch {
 		case req.Candidate != "" && m.Name != req.Candidate:
-		case req.Candidate == "" && (m.Name == leaderName(c) || m.Data.APIURL == ""):
+		case req.Candidate == "" && (m.Name == c.LeaderName() || m.Data.APIURL == ""):
 		case req.Candidate == "" && synchronous && !inSync(m.Name):
 		default:
 			out = append(out, m)
@@ -64,7 +64,7 @@ func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 // over, as far as the store shows. It is empty if the leader can. named holds the candidate, if
 // that is a member.
 func whyNotSynchronous(c dcs.Cluster, named []dcs.Member) string {
-	patroni := func(m dcs.Member) bool { return m.Name == leaderName(c) && m.Data.Tanist == "" }
+	patroni := func(m dcs.Member) bool { return m.Name == c.LeaderName() && m.Data.Tanist == "" }
 	switch {
 	case len(named) == 0:
 		return "is not a member"
@@ -81,13 +81,6 @@ func InSync(c dcs.Cluster, name string) bool {
 	return slices.ContainsFunc(overview.Of("", c).Members, func(m overview.Member) bool {
 		return m.Name == name && (m.Role == "sync_standby" || m.Role == "quorum_standby")
 	})
-}
-
-func leaderName(c dcs.Cluster) string {
-	if c.Leader == nil {
-		return ""
-	}
-	return c.Leader.Name
 }
 
 // CandidateStatus is what a member has reported about itself.

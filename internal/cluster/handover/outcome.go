@@ -26,10 +26,10 @@ func Outcome(before, after dcs.Cluster, req Request) (result Result, sentence st
 	if req.Action == Failover {
 		name, did, done = "Failover", "Failed", "failed"
 	}
-	switch now := leaderName(after); {
-	case now == leaderName(before) && after.Failover == nil:
+	switch now := after.LeaderName(); {
+	case now == before.LeaderName() && after.Failover == nil:
 		return Failed, name + " failed"
-	case now == leaderName(before) || !runsAsLeader(after):
+	case now == before.LeaderName() || !runsAsLeader(after):
 		return Pending, name + " status unknown"
 	case req.Candidate != "" && req.Candidate != now:
 		return Elsewhere, did + ` over to "` + now + insteadOf + req.Candidate + `"`
@@ -47,7 +47,7 @@ func WentElsewhere(sentence string) bool { return strings.Contains(sentence, ins
 func runsAsLeader(c dcs.Cluster) bool {
 	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool {
 		leads := m.Data.Role == dcs.RolePrimary || m.Data.Role == dcs.RoleStandbyLeader
-		return m.Name == leaderName(c) && leads && m.Data.State == dcs.StateRunning
+		return m.Name == c.LeaderName() && leads && m.Data.State == dcs.StateRunning
 	})
 }
 

@@ -53,8 +53,7 @@ func GoneFrom(c dcs.Cluster, others []ha.Explanation, named ...string) []Gone {
 	slices.Sort(names)
 	var out []Gone
 	for _, name := range slices.Compact(names) {
-		here := slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
-		if !here && (len(named) == 0 || slices.Contains(named, name)) {
+		if c.Member(name) == nil && (len(named) == 0 || slices.Contains(named, name)) {
 			out = append(out, describeGone(c, others, name))
 		}
 	}

@@ -36,7 +36,7 @@ func healthy(names ...string) *fixture {
 	})
 }
 
-func (f *fixture) key(name string) *dcs.MemberData { return &keyOf(f.Cluster, name).Data }
+func (f *fixture) key(name string) *dcs.MemberData { return &f.Cluster.Member(name).Data }
 
 func (f *fixture) answer(name string, edit func(a *ha.PeerAnswer)) *fixture {
 	a := f.Answers[name]

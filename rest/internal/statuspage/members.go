@@ -111,7 +111,7 @@ func firstOfKind(findings []finding.Finding, kind finding.Kind) (finding.Finding
 }
 
 func memberOf(s Snapshot, row overview.Member) Member {
-	key, answer := keyOf(s.Cluster, row.Name).Data, s.Answers[row.Name]
+	key, answer := s.Cluster.Member(row.Name).Data, s.Answers[row.Name]
 	m := Member{
 		Name: row.Name, Role: row.Role, State: row.State, Timeline: row.Timeline, Reason: answer.Says,
 		Agent: "tanist " + key.Tanist, Notes: notesOf(row),
@@ -139,13 +139,6 @@ func memberOf(s Snapshot, row overview.Member) Member {
 		m.Unreplayed = key.ReceiveLSN - key.ReplayLSN
 	}
 	return m
-}
-
-func keyOf(c dcs.Cluster, name string) *dcs.Member {
-	if i := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name }); i >= 0 {
-		return &c.Members[i]
-	}
-	return nil
 }
 
 // lagOf compares two positions of the same poll. Those in the store are up to a loop old.
@@ -181,7 +174,7 @@ func upstreamOf(s Snapshot, row overview.Member) (string, Link) {
 		})
 	}
 	wanted := s.Cluster.LeaderName()
-	if from, _ := row.Tags["replicatefrom"].(string); from != row.Name && keyOf(s.Cluster, from) != nil {
+	if from, _ := row.Tags["replicatefrom"].(string); from != row.Name && s.Cluster.Member(from) != nil {
 		wanted = from
 	}
 	// A WAL sender can outlive its receiver, so the standby's own answer counts first.
@@ -193,7 +186,7 @@ func upstreamOf(s Snapshot, row overview.Member) (string, Link) {
 		upstream = s.Cluster.Members[i].Name
 	}
 	switch {
-	case keyOf(s.Cluster, upstream) == nil, stopped && tags.True(row.Tags["nostream"]):
+	case s.Cluster.Member(upstream) == nil, stopped && tags.True(row.Tags["nostream"]):
 		return "", ""
 	case stopped:
 		return upstream, Broken

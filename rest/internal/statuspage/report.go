@@ -89,7 +89,7 @@ func withoutOldPositions(answers map[string]ha.PeerAnswer) map[string]ha.PeerAns
 func findingsOf(s Snapshot) []finding.Finding {
 	c := s.Cluster
 	c.Members = slices.Clone(c.Members)
-	if own := keyOf(c, s.Self.Name); own != nil && s.StoreProblem != "" {
+	if own := c.Member(s.Self.Name); own != nil && s.StoreProblem != "" {
 		own.Data.TanistFindings = s.Self.Findings
 	}
 	return append([]finding.Finding{}, overview.FindingsAt(s.At, c)...)

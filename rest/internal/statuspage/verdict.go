@@ -100,7 +100,7 @@ func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v
 		return verdict(Critical, "The leader takes no writes", noWrites.Message, noWrites.Remedy), true
 	case leader == "":
 		v.Headline, v.Detail = "No member leads", "The leader key is free"
-	case keyOf(s.Cluster, leader) == nil:
+	case s.Cluster.Member(leader) == nil:
 		v.Headline, v.Detail = "The leader is gone", "The leader key of "+leader+" has not expired yet"
 	case !answer.Reachable:
 		v.Headline, v.Detail = "The leader does not answer", leader+": "+answer.Account()
