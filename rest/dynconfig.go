@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/configchange"
 	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
 )
@@ -19,7 +21,7 @@ import (
 // order on all members. Tools that hash it rely on that. If the store is unreachable, it returns
 // the last known one.
 func (h *Handler) getConfig(w http.ResponseWriter, r *http.Request) {
-	c, err := h.load(r.Context())
+	c, err := h.loadWithConfig(r.Context())
 	if err != nil {
 		c = h.status().Cluster
 	}
@@ -43,7 +45,7 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	c, err := h.load(r.Context())
+	c, err := h.loadWithConfig(r.Context())
 	if err != nil {
 		writeErrorPage(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
 		return
@@ -78,6 +80,20 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 		h.Logger.Info("dynamic configuration patched", "keys", patchedKeys(patch), "client", r.RemoteAddr)
 		h.confirmConfig(w, r, merged)
 	}
+}
+
+// loadWithConfig reads the store. The first leader of a cluster serves clients a moment before it
+// has written /config, so that write is waited for, for retry_timeout at most.
+func (h *Handler) loadWithConfig(ctx context.Context) (dcs.Cluster, error) {
+	c, err := h.load(ctx)
+	if err != nil || c.Config != nil || c.Leader == nil {
+		return c, err
+	}
+	wait, cancel := h.storeContext(ctx)
+	defer cancel()
+	// After a timeout, too, the second read has the answer.
+	_, _ = h.Node.Wait(wait, func(st *ha.Status) bool { return st.Cluster.Config != nil })
+	return h.load(ctx)
 }
 
 // maxLoggedKeys bounds how many keys of a change are logged.

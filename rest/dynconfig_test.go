@@ -4,10 +4,13 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
@@ -185,5 +188,26 @@ func TestPatchValuesAreNotLogged(t *testing.T) {
 	got := log.String()
 	if strings.Contains(got, "S3cret") || !strings.Contains(got, `keys="postgresql.parameters.restore_command, ttl"`) {
 		t.Error(got)
+	}
+}
+
+// The first leader writes /config a moment after /primary has turned to 200.
+func TestConfigOfANewClusterIsAwaited(t *testing.T) {
+	for method, want := range map[string]string{"GET": `{"ttl":30}`, "PATCH": `{"ttl":20}`} {
+		synctest.Test(t, func(t *testing.T) {
+			st := primary()
+			st.Cluster.Config = nil
+			node, store := resttest.NewNode(now, st), resttest.NewStore(st.Cluster)
+			h := newHandler(t, testConfig(node, store))
+			answer := make(chan *httptest.ResponseRecorder, 1)
+			go func() { answer <- send(h, method, "/config", `{"ttl":20}`) }()
+			synctest.Wait()
+
+			c := store.Change(func(c *dcs.Cluster) { c.Config = &dcs.Config{Version: 90, Raw: []byte(`{"ttl":30}`)} })
+			node.Publish(with(st, func(st *ha.Status) { st.Cluster = c }))
+			if w := <-answer; w.Code != 200 || strings.TrimSpace(w.Body.String()) != want {
+				t.Errorf("%s: %d %s", method, w.Code, w.Body)
+			}
+		})
 	}
 }
