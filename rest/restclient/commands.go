@@ -9,10 +9,11 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/rest/restjson"
 )
 
-// Status is the answer of GET /patroni.
-type Status = restapi.Status
+// Status is the answer of GET /patroni. See [restjson.Status] for its fields.
+type Status = restjson.Status
 
 const startHeader = restapi.StartHeader
 
@@ -71,8 +72,8 @@ func (c *Client) Explain(ctx context.Context, apiURL string) (ha.Explanation, er
 }
 
 // Setting is a parameter of PostgreSQL: what is in force, what is configured, and where each is
-// from.
-type Setting = restapi.Setting
+// from. See [restjson.Setting] for its fields.
+type Setting = restjson.Setting
 
 // Settings asks a tanist member for the active and the configured settings of its server.
 func (c *Client) Settings(ctx context.Context, apiURL string) ([]Setting, error) {

@@ -2,8 +2,8 @@
 // that the design allows, so that someone who imports ha, dcs or postgres links those and nothing
 // else:
 //
-//  1. The roots ha, ha/nodeapi, ha/synchronous, dcs, postgres and the few internal packages that
-//     they share import the standard library and each other, as roots says.
+//  1. The roots ha, ha/nodeapi, ha/synchronous, dcs, postgres, rest/restjson and the few internal
+//     packages that they share import the standard library and each other, as roots says.
 //  2. An adapter (every other importable package) imports the roots, internal packages and its own
 //     sub-packages, but never another adapter. Its parts, in its folder internal, may import each
 //     other. The packages agent and agent/patroni, commands, benchmarks, examples, test support
@@ -58,6 +58,7 @@ var roots = map[string][]string{
 	},
 	"ha/synchronous":            {"dcs", "postgres"},
 	"dcs":                       {"finding", "internal/output/logqueue"},
+	"rest/restjson":             {"dcs", "postgres", "finding"},
 	"postgres":                  nil,
 	"finding":                   nil,
 	"internal/input/document":   {"postgres", "internal/output/redact", "internal/input/shellwords"},

@@ -5,6 +5,8 @@
 // marked "Deprecated:", and an alias is as good as the type itself. An interface that others can
 // implement gets no new method, and a comparable struct gets no field that is not comparable.
 //
+// It also finds exported names whose types go doc cannot show: see [InternalTypes].
+//
 // The API is kept as text, so that a person can read it and its diff; golang.org/x/exp/apidiff
 // compares export data, which is neither.
 package released

@@ -8,6 +8,7 @@ import (
 	"go/importer"
 	"go/token"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -20,8 +21,10 @@ import (
 type Module struct {
 	API
 	Aliases map[string]string // the new names of renamed types, by old name
-	fset    *token.FileSet
-	folders map[string]string // by package name
+	// Internal has the internal types that each exported name mentions: see InternalTypes.
+	Internal map[string][]string
+	fset     *token.FileSet
+	folders  map[string]string // by package name
 }
 
 // Load reads the importable packages of the module in dir. They are compiled with the flags of `go
@@ -37,7 +40,7 @@ func Load(dir string) (*Module, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Module{API{}, map[string]string{}, token.NewFileSet(), map[string]string{}}
+	m := &Module{API{}, map[string]string{}, map[string][]string{}, token.NewFileSet(), map[string]string{}}
 	files := map[string]string{}
 	compiled := importer.ForCompiler(m.fset, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(files[path])
@@ -73,6 +76,7 @@ func Load(dir string) (*Module, error) {
 		}
 		m.folders[p.Name] = folder
 		m.Add(pkg)
+		maps.Copy(m.Internal, InternalTypes(pkg))
 	}
 }
 

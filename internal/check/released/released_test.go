@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -16,6 +17,8 @@ var releasedFrom = flag.String("released.from", "",
 	"rewrite api.txt for the module in this folder: a checkout of the released commit")
 
 const apiFile = "api.txt"
+
+var loadCheckout = sync.OnceValues(func() (*Module, error) { return Load("../../..") })
 
 // TestAPI finds what would break the programs of others. Once the next release is out, its API
 // takes the place of this one (see the head of the file).
@@ -27,7 +30,7 @@ func TestAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	now, err := Load("../../..")
+	now, err := loadCheckout()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package restapi
+package restjson
 
 // Setting is a parameter of PostgreSQL in the response of GET /settings, with its active and its
 // configured value. A value that may hold a secret is not shown.
