@@ -6,6 +6,23 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
+// decidedActions are the actions that the agent's last step has decided, to be judged by what it
+// knew then. A task that waits for the end of a checkpoint is requested only in a later step, as
+// its first request. wasQueued is the task that waited before this step.
+func (a *agent) decidedActions(wasQueued *ha.RunTask, requests []ha.Request) (actions []ha.Action) {
+	queued := a.machine.View().CheckpointCall.Queued
+	if wasQueued != nil && queued != wasQueued {
+		requests = requests[1:]
+	}
+	for _, r := range requests {
+		actions = append(actions, r.Action)
+	}
+	if queued != nil && queued != wasQueued {
+		actions = append(actions, *queued)
+	}
+	return actions
+}
+
 // parseCheckpoint: [before-stop] [request] [ended TIME] [failed TEXT]: the last checkpoint, which
 // is in progress unless it has ended. With request it is for /failover, whose line comes first.
 func parseCheckpoint(s *situationBuilder, w *wordScanner) {

@@ -231,6 +231,7 @@ func (a *agent) step(e ha.Event) {
 	}
 	w.checkPunctual(a)
 	a.lastStepAt, a.hadOrder = a.now(), a.machine.View().Order != nil
+	wasQueued := a.machine.View().CheckpointCall.Queued
 	requests, next := a.machine.Step(a.lastStepAt, e)
 	a.rule = a.machine.Brief().Reason.Rule
 	if w.opts.Record != nil {
@@ -250,13 +251,16 @@ func (a *agent) step(e ha.Event) {
 		w.violate("%s does not come to rest after %T: %v: %s",
 			a.n.name, e, a.machine.Chain(), a.machine.Brief().Reason.Text)
 	}
+	for _, action := range a.decidedActions(wasQueued, requests) {
+		w.checkOperatorIntent(a, action)
+		w.checkStopForSessions(a, action)
+		w.checkWhoDrains(a, action)
+	}
 	for _, r := range requests {
 		if x, ok := r.Action.(ha.AcquireKey); ok && x.Request.Takeover == nil {
 			w.recordElection(a)
 			w.checkOwnPosition(a)
 		}
-		w.checkOperatorIntent(a, r.Action)
-		w.checkStopForSessions(a, r.Action)
 		w.checkLossIsReported(a, r.Action)
 		a.noteUnpublishedEnd(r.Action)
 		a.noteSilentSource(r.Action)
@@ -344,7 +348,6 @@ func (a *agent) startRequest(r ha.Request) {
 			a.hungRequest.end()
 		}
 	case ha.RunTask:
-		w.checkWhoDrains(a, x)
 		a.runTask(r, x.Task)
 	case ha.Quit:
 		a.quit(x)

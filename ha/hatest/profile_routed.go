@@ -122,7 +122,8 @@ func (a *agent) endDrain(x ha.EndDrain) {
 }
 
 // checkWhoDrains checks that planned stops of a primary wait for its routers, and no other task.
-func (w *World) checkWhoDrains(a *agent, x ha.RunTask) {
+func (w *World) checkWhoDrains(a *agent, action ha.Action) {
+	x, _ := action.(ha.RunTask)
 	isPlanned := x.Task.Kind == postgres.TaskStop && x.Ailment == "" &&
 		(x.Why == ha.WhySwitchover || x.Why == ha.WhyShutdown || x.Why == ha.WhyRestart || x.Why == ha.WhyStandby)
 	switch v := a.machine.View(); {
