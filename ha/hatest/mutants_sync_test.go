@@ -18,7 +18,7 @@ var syncMutants = []mutant{
 		inQuorumMode(withChangedView(Synchronous, allCaughtUp, "sync.keep"))},
 	{"the sync key is not kept up", withoutRules(Synchronous, "sync.keep")},
 	{"the sync key is not passed on before a promotion", func(t *testing.T) Options {
-		o := withChangedView(Synchronous, disableSyncMode, "leader.promote")(t)
+		o := withChangedView(Synchronous, disableSyncMode, "leader.arm", "leader.promote")(t)
 		o.Rules, _ = o.Rules.Replace("sync.promote", alwaysPass)
 		return o
 	}},

@@ -421,6 +421,9 @@ func leaderArm(now time.Time, v *state.View) Verdict {
 	if v.IsPrimary() || isFenceArmed(now, v) {
 		return pass("the fence is armed, or is not needed")
 	}
+	if !renewFirst(now, v).matched && preparePromotion(now, v).matched {
+		return pass("the promotion is not the next step")
+	}
 	return armFence(now, v)
 }
 
@@ -432,62 +435,18 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 	if v.IsPrimary() {
 		return pass("the server is a primary")
 	}
-	if d := renewFirst(now, v); d.matched {
+	if d := preparePromotion(now, v); d.matched {
 		return d
-	}
-	if abandonsPublishedWAL(now, v) && v.Lease.Auth.Sent.Before(v.Lease.Since) {
-		return act("the failover abandons WAL of the last leader: publishing our position first", renewAction(now, v))
-	}
-	if why, end := whySyncNotReady(v), syncPreparationDeadline(now, v); why != "" {
-		if !v.Before(now, end) {
-			return act(why+": releasing the leader key so that another member can try", Release(v, dcs.StateRunning))
-		}
-		return wait("%s: the promotion waits for that", why).until(end)
-	}
-	reserved := max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
-	if reserved <= max(localNewestTimeline(v), v.Lease.Spent) {
-		return reserveTimeline(now, v)
 	}
 	return act("promoted self to leader by acquiring session lock",
 		state.RunTask{Task: postgres.Task{
 			Kind:     postgres.TaskPromote,
 			Slots:    v.WantedMemberSlots(now),
-			Timeline: reserved,
+			Timeline: reservedTimeline(v),
 			End:      walEndForPromotion(v),
 
 			SkipArchiveAfter: skipArchiveAfter(v),
 		}})
-}
-
-// walEndForPromotion is where our WAL ends, for the check of history files before a promotion, or
-// zero if that is unknown. With a lower bound, the check would remove the history of a timeline
-// that is yet to be replayed.
-func walEndForPromotion(v *state.View) postgres.LSN {
-	s := v.Local.Obs.SQL
-	if s == nil || s.LowerBound && s.Received == 0 {
-		return 0
-	}
-	return s.Position().LSN
-}
-
-// reserveTimeline reserves a timeline for a promotion that has none (C9).
-//
-// The remote primary may have reached the timeline that a standby leader reserved, if the store did
-// not answer remote.reserve. When its cluster is promoted, the leader then reserves another one
-// with a renewal. An election could choose a different member than the one that the other site
-// streams from. A leader whose server ran as a standby during an outage of the store also reserves
-// a timeline this way.
-func reserveTimeline(now time.Time, v *state.View) Verdict {
-	switch {
-	case v.Store.Urgent:
-		return act("is a timeline reserved for the promotion?", state.LoadCluster{})
-	case v.Lease.Reserves > 0 && !v.StoreChanged():
-		r := renewAction(now, v)
-		r.Request.Timeline = uint32(nextTimeline(v))
-		return act("reserving a timeline for the promotion", r)
-	}
-	return act("no timeline above ours is reserved: releasing the leader key to acquire it again with one",
-		Release(v, dcs.StateRunning))
 }
 
 // leaderOpen opens a server to clients that was bootstrapped but never opened, because its agent
