@@ -77,7 +77,8 @@ func wipedSession(now time.Time, v *state.View) Verdict {
 	return act(v.Changed.Why+": opening or renewing a session in the store that answers now", keepSession(now, v))
 }
 
-// wipedAcquire creates the leader key in the new store.
+// wipedAcquire creates the leader key in the new store. If a backup has brought back a key with our
+// name, that has to expire first.
 func wipedAcquire(now time.Time, v *state.View) Verdict {
 	if v.Store.Urgent {
 		return act("does this store know a leader?", state.LoadCluster{})
@@ -87,8 +88,12 @@ func wipedAcquire(now time.Time, v *state.View) Verdict {
 	if i := v.Store.Cluster.Initialize; i != nil {
 		r.Expect.InitializeCreated = i.Entry.Created
 	}
-	if v.IsKeyFromEarlierRun() {
-		r.Takeover = v.Store.Cluster.Leader
+	switch l := v.Store.Cluster.Leader; {
+	case v.IsKeyFromEarlierRun():
+		r.Takeover = l
+	case l != nil:
+		return wait("%s, and has a leader key whose session cannot be renewed: "+
+			"still leading until our authority ends, or that key expires", v.Changed.Why).until(v.Budget().Rule)
 	}
 	who := "all members are present"
 	if len(missingMembers(v)) > 0 {
