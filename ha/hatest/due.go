@@ -173,13 +173,14 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 }
 
 // missedLeadersOfNewStore reports whether the agent of n knew the store before it lost its keys,
-// and has read no leader key since, or only one that a backup may have brought back: it was there
-// at the first read, and did not last for W.
+// and has read nothing since that a backup cannot have brought back: no new timeline, and no leader
+// key but one that was there at the first read, and did not last for W.
 func (n *node) missedLeadersOfNewStore() bool {
 	a, lost := n.agent, n.w.storeLostAt
 	mayBeRestored := n.w.lastAcquireAt.Before(a.readNewStoreAt) &&
 		a.readLeaderAt.Before(a.readNewStoreAt.Add(n.w.longestTTL))
-	return !a.firstReadAt.IsZero() && a.firstReadAt.Before(lost) && (a.readLeaderAt.Before(lost) || mayBeRestored)
+	return !a.firstReadAt.IsZero() && a.firstReadAt.Before(lost) && a.readTimelineAt.Before(lost) &&
+		(a.readLeaderAt.Before(lost) || mayBeRestored)
 }
 
 // startsSlowly reports whether the agent of n answers that its server starts, and will do so for

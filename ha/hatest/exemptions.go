@@ -96,7 +96,7 @@ var (
 	exemptFailsafeSilent = newExemption("no-writes-failsafe-member-silent", "C13",
 		"the candidates are not in /failsafe, and one of its members reports no position")
 	exemptStoreChanged = newExemption("no-writes-store-replaced", "safety 2.7",
-		"the store was wiped or restored, the candidate has seen no leader for W since, and a member is missing")
+		"the store was wiped or restored, nothing in it shows a later leader, and a member is missing")
 	exemptNoSuccessor = newExemption("no-writes-sessions-refused", "C12",
 		"no standby that admits sessions could take over in a switchover")
 	exemptHandedOverBefore = newExemption("no-writes-sessions-refused-again", "C14",

@@ -99,6 +99,8 @@ type agent struct {
 	polls                     map[string]poll // by member
 	firstReadAt, readLeaderAt time.Time       // when it first read the store, and last read a leader key
 	readNewStoreAt            time.Time       // its first read after the store last lost keys
+	readTimeline              uint32          // the highest reservation that it has read
+	readTimelineAt            time.Time       // when it first read that
 	isExiting                 bool            // it was asked to end
 	clusterAtAcquire          *dcs.Cluster    // the store when it acquired the key for a standby; nil otherwise
 	hungRequest               struct {        // the store request that gets no reply
@@ -466,6 +468,9 @@ func (a *agent) noteRead(e ha.Event) {
 	}
 	if x.Cluster.Leader != nil {
 		a.readLeaderAt = a.n.w.clock.Now
+	}
+	if t := x.Cluster.Reserved.Timeline; t > a.readTimeline {
+		a.readTimeline, a.readTimelineAt = t, a.n.w.clock.Now
 	}
 }
 

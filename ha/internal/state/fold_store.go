@@ -138,6 +138,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	FoldSlots(now, v, &before)
 	s.Seen = max(s.Seen, e.Cluster.Version)
 	foldConfig(now, v, &before, &e)
+	foldSucceeded(v)
 	v.Newest = max(v.Newest, NewestTimeline(&e.Cluster))
 	foldMixed(now, v)
 	if m := e.Cluster.Member(v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // describeStoreChange says how two reads show different stores. It is empty for the same store.
@@ -99,6 +100,17 @@ func foldStoreSettled(now time.Time, v *View, was *dcs.Leader) {
 	}
 	if l.Meta.Created > v.Changed.Read || !v.Before(now, v.Changed.Since.Add(v.LongestTTL(now))) {
 		v.Changed = StoreChange{}
+	}
+}
+
+// foldSucceeded forgets that we may have led last, if the new store has reserved a timeline above
+// all that we knew. Even as a backup it is then from after our time, and we are a standby like any
+// other. That we follow a primary would prove less: it may hold its key in another store.
+func foldSucceeded(v *View) {
+	reserved := postgres.Timeline(v.Store.Cluster.Reserved.Timeline)
+	if v.StoreChanged() && !v.StoreHasOtherCluster() && reserved > max(v.Newest, v.Lease.Timeline) {
+		isSelf := func(name string) bool { return name == v.Self.Name }
+		v.Changed.Leaders = slices.DeleteFunc(slices.Clone(v.Changed.Leaders), isSelf)
 	}
 }
 
