@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 func (a *app) adoptCommand() *cobra.Command {
@@ -51,13 +52,24 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 		return nil
 	}
 	if systemID == "" {
-		control, err := readControl(ctx, a.cfg.PostgreSQL)
-		if err != nil {
+		if systemID, err = dataDirectory(a.cfg.PostgreSQL).SystemID(ctx); err != nil {
 			return &hintedError{err, "run this where a member's data directory is, or give --system-identifier"}
 		}
-		systemID = control.SystemID
 	}
-	target, err := a.keys(ctx, scope)
+	target, err := a.clusterWith(ctx, scope, nil) // it asks no member
+	if err != nil {
+		return err
+	}
+	return target.Adopt(ctx, operate.AdoptOptions{
+		SystemID: systemID,
+		Confirm:  func() error { return a.confirmAdoption(ctx, scope, systemID) },
+		Progress: a.printUnstamped,
+	})
+}
+
+// confirmAdoption warns, and has the operator type the name of the cluster.
+func (a *app) confirmAdoption(ctx context.Context, scope, systemID string) error {
+	store, err := a.store(ctx, scope)
 	if err != nil {
 		return err
 	}
@@ -65,7 +77,7 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 		"If Patroni still runs on any member of %s, there will be two primaries. Stop it everywhere first.\n", scope)
 	scoped := *a.cfg
 	scoped.Scope = scope
-	if _, reply := wire.Legacy(ctx, &scoped, a.stores[scope]); reply != "" {
+	if _, reply := wire.Legacy(ctx, &scoped, store); reply != "" {
 		fmt.Fprintf(a.out, "What etcd's version 2 says: %s\n", reply)
 	}
 	typed, err := a.prompt(ctx, fmt.Sprintf("To adopt system %s, type the name of the cluster", systemID), "")
@@ -75,13 +87,11 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 	if typed != scope {
 		return refuse("Cluster names specified do not match")
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	if err := target.SetInitialize(ctx, cluster.Initialize, systemID); err != nil {
-		return err
-	}
-	fmt.Fprintf(a.out, "Cluster %s is adopted\n", scope)
 	return nil
+}
+
+func dataDirectory(pg config.PostgreSQL) operate.DataDirectory {
+	return operate.DataDirectory{Path: pg.DataDir, PgControlData: pg.Program("pg_controldata")}
 }
 
 // etcdV2CheckTimeout bounds the check of the v2 keyspace, which waits for each endpoint.

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 type upgradeOptions struct {
@@ -52,87 +55,36 @@ func (a *app) adoptUpgrade(ctx context.Context, o upgradeOptions) error {
 			"name the file of this machine's agent with -c",
 		}
 	}
-	c, plan, err := a.checkUpgrade(ctx, o)
+	cluster, err := a.existingCluster(ctx, nil)
 	if err != nil {
 		return err
 	}
-	if plan.done {
-		fmt.Fprintf(a.out, "Cluster %s has the data of this directory already: nothing to do\n", cfg.Scope)
-		return nil
-	}
-	fmt.Fprintln(a.out, plan.summary)
-	if !o.force {
-		if c, err = a.confirmUpgrade(ctx, o, plan); err != nil {
-			return err
-		}
-	}
-	if err := a.putUpgrade(ctx, &c, plan.record); err != nil {
+	err = cluster.AdoptUpgrade(ctx, operate.AdoptUpgradeOptions{
+		Member: cfg.Name, DataDirectory: dataDirectory(cfg.PostgreSQL),
+		Rollback: o.rollback, AssumeStopped: o.stopped,
+		ListenAddresses: listenAddresses(cfg.PostgreSQL), APIURL: cfg.APIURL(),
+		Confirm: a.confirmation(ctx, o.force, "Continue?"), Progress: a.printUnstamped,
+	})
+	switch no, ok := errors.AsType[*operate.Refusal](err); {
+	case ok && no.Kind == operate.AlreadyDone:
+		fmt.Fprintf(a.out, "%s: nothing to do\n", no.Reason)
+	case err != nil:
 		return err
+	default:
+		fmt.Fprintf(a.out, "Cluster %s now has the data of %s. Next: tanistctl resume, if the cluster is paused, "+
+			"and restart each agent whose file has changed, this one first\n", cfg.Scope, cfg.Name)
 	}
-	fmt.Fprintf(a.out, "Cluster %s now has the data of %s. Next: tanistctl resume, if the cluster is paused, "+
-		"and restart each agent whose file has changed, this one first\n", cfg.Scope, cfg.Name)
 	return nil
 }
 
-// checkUpgrade reads the data directory and the store, and asks the members.
-func (a *app) checkUpgrade(ctx context.Context, o upgradeOptions) (dcs.Cluster, upgradePlan, error) {
-	dir, err := readDataDir(ctx, a.cfg.PostgreSQL)
-	if err != nil {
-		return dcs.Cluster{}, upgradePlan{}, err
-	}
-	c, err := a.loadExisting(ctx, a.cfg.Scope)
-	if err != nil {
-		return c, upgradePlan{}, err
-	}
-	plan, err := planUpgrade(&c, a.cfg.Name, dir, o.rollback)
-	if err != nil || plan.done {
-		return c, plan, err
-	}
-	if err := checkAgentsKnowUpgrades(&c); err != nil {
-		return c, plan, err
-	}
-	return c, plan, a.checkServersStopped(ctx, &c, o.stopped)
-}
-
-// confirmUpgrade asks the operator, and then checks everything again: the answer may take long.
-func (a *app) confirmUpgrade(ctx context.Context, o upgradeOptions, shown upgradePlan) (dcs.Cluster, error) {
-	yes, err := a.confirm(ctx, "Continue?")
-	if err != nil || !yes {
-		return dcs.Cluster{}, errAborted
-	}
-	c, plan, err := a.checkUpgrade(ctx, o)
-	if err == nil && plan != shown {
-		err = errUpgradeConflict
-	}
-	return c, err
-}
-
-var errUpgradeConflict = &hintedError{
-	errors.New("the cluster has changed meanwhile"), "see tanistctl list, and repeat the command",
-}
-
-// putUpgrade sends the transaction. If the reply is lost, a read shows whether it was applied.
-func (a *app) putUpgrade(ctx context.Context, prev *dcs.Cluster, u dcs.Upgrade) error {
-	target, err := a.keys(ctx, a.cfg.Scope)
-	if err != nil {
-		return err
-	}
-	if _, err := target.Load(ctx); err != nil { // the transaction depends on what this client has read
-		return err
-	}
-	write, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	switch err = target.PutUpgrade(write, prev, u, a.cfg.APIURL()); {
-	case errors.Is(err, dcs.ErrConflict):
-		return errUpgradeConflict
-	case !errors.Is(err, dcs.ErrUnknown):
-		return err
-	}
-	c, readErr := a.load(ctx, a.cfg.Scope)
-	if readErr == nil && c.Upgrade != nil {
-		if u.Version = c.Upgrade.Version; *c.Upgrade == u {
-			return nil
+// listenAddresses are those on which this machine's server listens.
+func listenAddresses(pg config.PostgreSQL) []string {
+	var addresses []string
+	for _, host := range pg.ListenHosts {
+		if host == "*" {
+			host = "" // this machine
 		}
+		addresses = append(addresses, net.JoinHostPort(host, strconv.Itoa(pg.ListenPort)))
 	}
-	return &hintedError{errors.Join(err, readErr), "the store may still apply it: repeat the command, which is safe"}
+	return addresses
 }

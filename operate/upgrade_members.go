@@ -1,4 +1,4 @@
-package main
+package operate
 
 import (
 	"context"
@@ -7,12 +7,10 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/resume"
 	"github.com/tanist-ha/tanist/postgres"
@@ -22,61 +20,50 @@ import (
 func checkAgentsKnowUpgrades(c *dcs.Cluster) error {
 	for _, m := range c.Members {
 		if m.Data.Tanist == "" || isBeforeRelease030(m.Data.Tanist) {
-			return &hintedError{
-				errors.New("the agent of " + m.Name + " is not tanist 0.3.0 or newer"),
-				"upgrade that agent first, or stop it",
-			}
+			return refuse(Unsafe, "the agent of %s is not tanist 0.3.0 or newer", m.Name).
+				hinted("upgrade that agent first, or stop it")
 		}
 	}
 	return nil
 }
 
 // checkServersStopped fails unless the server of each member is known to be down (safety 17.1).
-// assumed names those for which the operator vouches.
-func (a *app) checkServersStopped(ctx context.Context, c *dcs.Cluster, assumed []string) error {
-	client, err := a.restClient()
-	if err != nil {
-		return err
-	}
-	members := mentionedMembers(c)
+func (c *Cluster) checkServersStopped(ctx context.Context, keys *dcs.Cluster, o AdoptUpgradeOptions) error {
+	members := mentionedMembers(keys)
 	var running, unknown []string
-	for i, answer := range client.Poll(ctx, members) {
+	for i, answer := range c.client.Poll(ctx, members) {
 		name := members[i].Name
 		switch {
 		case answer.Reachable && !isDown(answer.State):
 			running = append(running, fmt.Sprintf("%s (%s)", name, answer.State))
 		case answer.Reachable && answer.FailsafeActive:
 			running = append(running, "a leader that "+name+" has accepted in failsafe mode")
-		case answer.Reachable, slices.Contains(assumed, name), leftWithServerDown(c, name):
-		case name == a.cfg.Name && isPortClosed(ctx, a.cfg.PostgreSQL):
+		case answer.Reachable, slices.Contains(o.AssumeStopped, name), leftWithServerDown(keys, name):
+		case name == o.Member && isPortClosed(ctx, o.ListenAddresses):
 		default:
 			unknown = append(unknown, name)
 		}
 	}
 	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
 	case len(running) > 0:
-		return &hintedError{
-			errors.New("not all servers are stopped: " + strings.Join(running, ", ")),
-			"run tanistctl pause --wait, and stop them with pg_ctl",
-		}
+		return refuse(Unsafe, "not all servers are stopped: %s", strings.Join(running, ", ")).
+			hinted("run tanistctl pause --wait, and stop them with pg_ctl")
 	case len(unknown) > 0:
-		return &hintedError{
-			errors.New("no agent answers for " + strings.Join(unknown, ", ") + ": a server may run there without it"),
-			"make sure that none does, and add --assume-stopped " + strings.Join(unknown, ","),
-		}
+		return refuse(Unsafe, "no agent answers for %s: a server may run there without it",
+			strings.Join(unknown, ", ")).
+			hinted("make sure that none does, and add --assume-stopped " + strings.Join(unknown, ","))
 	}
 	return nil
 }
 
 // isPortClosed reports whether nothing listens on this machine's port for PostgreSQL. The data
 // directory cannot show that: the server may run on the one of the other version.
-func isPortClosed(ctx context.Context, pg config.PostgreSQL) bool {
+func isPortClosed(ctx context.Context, addresses []string) bool {
 	dialer := net.Dialer{Timeout: 2 * time.Second}
-	for _, host := range pg.ListenHosts {
-		if host == "*" {
-			host = "" // this machine
-		}
-		conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(pg.ListenPort)))
+	for _, address := range addresses {
+		conn, err := dialer.DialContext(ctx, "tcp", address)
 		if err == nil {
 			_ = conn.Close() // nothing was sent
 		}
@@ -84,7 +71,7 @@ func isPortClosed(ctx context.Context, pg config.PostgreSQL) bool {
 			return false
 		}
 	}
-	return len(pg.ListenHosts) > 0
+	return len(addresses) > 0
 }
 
 // isDown reports whether a member in this state has no server, and is not about to start one.
@@ -132,3 +119,5 @@ func mentionedMembers(c *dcs.Cluster) []dcs.Member {
 	}
 	return members
 }
+
+func isBeforeRelease030(release string) bool { return release == "0.1.0" || release == "0.2.0" }

@@ -1,11 +1,10 @@
-package main
+package operate
 
 import (
 	"net"
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 )
 
@@ -16,16 +15,16 @@ func TestOwnServerWithoutAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	pg := config.PostgreSQL{ListenHosts: []string{"127.0.0.1"}, ListenPort: server.Addr().(*net.TCPAddr).Port}
-	a := &app{cfg: &config.Config{Name: "n1", PostgreSQL: pg}, newClient: newRESTClient}
-	c := &dcs.Cluster{Sync: &dcs.Sync{Leader: "n1"}}
+	c := New(nil, Options{}).Cluster("demo")
+	o := AdoptUpgradeOptions{Member: "n1", ListenAddresses: []string{server.Addr().String()}}
+	keys := &dcs.Cluster{Sync: &dcs.Sync{Leader: "n1"}}
 
-	err = a.checkServersStopped(t.Context(), c, nil)
+	err = c.checkServersStopped(t.Context(), keys, o)
 	if err == nil || !strings.Contains(err.Error(), "no agent answers for n1") {
 		t.Errorf("while its port is open: %v", err)
 	}
 	server.Close()
-	if err := a.checkServersStopped(t.Context(), c, nil); err != nil {
+	if err := c.checkServersStopped(t.Context(), keys, o); err != nil {
 		t.Errorf("while its port is closed: %v", err)
 	}
 }

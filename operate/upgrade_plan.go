@@ -1,4 +1,4 @@
-package main
+package operate
 
 import (
 	"fmt"
@@ -8,18 +8,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// upgradePlan is what adopt-upgrade would do.
+// upgradePlan is what AdoptUpgrade would do.
 type upgradePlan struct {
-	done    bool // an earlier run has done it
 	record  dcs.Upgrade
 	summary string // for the operator
 }
 
 // planUpgrade decides whether the data directory of member name may become the cluster's (safety
 // 17.1).
-func planUpgrade(c *dcs.Cluster, name string, dir dataDir, rollback bool) (upgradePlan, error) {
+func planUpgrade(c *dcs.Cluster, scope, name string, dir dataDir, rollback bool) (upgradePlan, error) {
 	if c.Initialize == nil || !dcs.ValidSystemID(c.Initialize.SystemID) {
-		return refusePlan("start the agent: it enters its data directory into an empty store",
+		return refusePlan(WrongState, "start the agent: it enters its data directory into an empty store",
 			"the store has no system identifier to replace")
 	}
 	last := c.Upgrade
@@ -30,25 +29,25 @@ func planUpgrade(c *dcs.Cluster, name string, dir dataDir, rollback bool) (upgra
 	isFormer := last != nil && dir.SystemID == last.Former.SystemID
 	switch {
 	case isCurrent && last != nil && last.Member == name && last.Rollback == rollback:
-		return upgradePlan{done: true}, nil
+		return upgradePlan{}, refuse(AlreadyDone, "Cluster %s has the data of this directory already", scope)
 	case isCurrent:
-		return refusePlan("set postgresql.bin_dir and postgresql.data_dir to the other version first",
+		return refusePlan(WrongState, "set postgresql.bin_dir and postgresql.data_dir to the other version first",
 			"%s (PostgreSQL %d) has the cluster's present data", dir.path, dir.major)
 	case isFormer && last.Rollback:
-		return refusePlan("run pg_upgrade again, into a new directory",
+		return refusePlan(Unsafe, "run pg_upgrade again, into a new directory",
 			"%s is of an upgrade that was rolled back", dir.path)
 	case isFormer && !rollback:
-		return refusePlan("the command is for one member only, and has run on "+last.Member+
+		return refusePlan(Unsafe, "the command is for one member only, and has run on "+last.Member+
 			"; to return to these data, add --rollback",
 			"%s (PostgreSQL %d) has the cluster's former data", dir.path, dir.major)
 	case rollback && !isFormer:
-		return refusePlan("name the old directory in postgresql.data_dir",
+		return refusePlan(WrongState, "name the old directory in postgresql.data_dir",
 			"%s (system %s) is not from before the cluster's last upgrade", dir.path, dir.SystemID)
 	case c.Leader != nil && c.Leader.Name != name:
-		return refusePlan("pause the cluster and stop all servers; the key is released within loop_wait",
+		return refusePlan(Unsafe, "pause the cluster and stop all servers; the key is released within loop_wait",
 			"%s holds the leader key", c.Leader.Name)
 	case dir.inUse || dir.State != postgres.ControlShutDown && dir.State != postgres.ControlShutDownInRecovery:
-		return refusePlan("stop it with pg_ctl; after a crash, start it first",
+		return refusePlan(Unsafe, "stop it with pg_ctl; after a crash, start it first",
 			"the server of %s runs, or was not shut down cleanly", dir.path)
 	case rollback:
 		return planRollback(c, name, dir)
@@ -65,12 +64,12 @@ func planForward(c *dcs.Cluster, last *dcs.Upgrade, name string, dir dataDir) (u
 	}
 	switch {
 	case leader != "" && leader != name:
-		return refusePlan("run pg_upgrade and this command on "+leader,
+		return refusePlan(Unsafe, "run pg_upgrade and this command on "+leader,
 			"%s was the last leader: the data of %s may lack commits", leader, name)
 	case dir.State != postgres.ControlShutDown:
-		return refusePlan("name the directory that pg_upgrade has made", "%s is a standby's", dir.path)
+		return refusePlan(Unsafe, "name the directory that pg_upgrade has made", "%s is a standby's", dir.path)
 	case dir.Checkpoint <= postgres.LSN(former.Optime): // pg_upgrade continues after the old WAL
-		return refusePlan("has pg_upgrade run, on the last leader's data, and printed Upgrade Complete?",
+		return refusePlan(Unsafe, "has pg_upgrade run, on the last leader's data, and printed Upgrade Complete?",
 			"the WAL of %s ends at %s, and the cluster had reached %s: it is not the upgrade of the cluster's data",
 			dir.path, dir.Checkpoint, postgres.LSN(former.Optime))
 	}
@@ -92,7 +91,7 @@ func planRollback(c *dcs.Cluster, name string, dir dataDir) (upgradePlan, error)
 	timeline := postgres.Timeline(last.Former.Timeline)
 	switch {
 	case wasPrimary && led && dir.Timeline <= timeline: // a restored backup is on a later one
-		return refusePlan("first move this directory away, or it could lead after the rollback; "+
+		return refusePlan(Unsafe, "first move this directory away, or it could lead after the rollback; "+
 			"then roll back on a standby, or restore a backup of the old version",
 			"the new version was started, and has changed the files that %s shares with it", dir.path)
 	case wasPrimary && !led && dir.Timeline >= timeline && uint64(dir.Checkpoint) >= last.Former.Optime:
@@ -124,6 +123,6 @@ func describeReplacement(c *dcs.Cluster, name string, dir dataDir) string {
 		dir.path, name, dir.major, dir.SystemID, c.Initialize.SystemID)
 }
 
-func refusePlan(hint, format string, args ...any) (upgradePlan, error) {
-	return upgradePlan{}, &hintedError{fmt.Errorf(format, args...), hint}
+func refusePlan(kind RefusalKind, hint, format string, args ...any) (upgradePlan, error) {
+	return upgradePlan{}, refuse(kind, format, args...).hinted(hint)
 }

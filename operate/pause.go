@@ -1,0 +1,115 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/rest/restclient"
+)
+
+// PauseOptions are the options of [Cluster.Pause].
+type PauseOptions struct {
+	// Until is when maintenance mode ends by itself. If zero, it lasts until [Cluster.Resume].
+	Until time.Time
+	// NoWait returns as soon as the store has the change, which the members may not know yet.
+	NoWait   bool
+	Progress func(Progress)
+}
+
+// Pause switches maintenance mode on: there is no automatic failover, and the servers are left
+// alone. If the mode is on already, only its end changes; without Until that is [AlreadyDone].
+//
+// It returns when all members know. A [*MembersError] names those that have not confirmed it
+// within loop_wait: the mode is on nevertheless.
+func (c *Cluster) Pause(ctx context.Context, o PauseOptions) error {
+	keys, err := c.load(ctx)
+	if err == nil && !o.NoWait && !isPaused(keys) {
+		keys, err = c.awaitEarlierChange(ctx, keys, allKnowMode)
+	}
+	switch {
+	case err != nil:
+		return err
+	case isPaused(keys) && o.Until.IsZero():
+		return refuse(AlreadyDone, "Cluster is already paused")
+	}
+	if err := configError(ctx, c.operator(keys).Pause(ctx, o.Until)); err != nil || o.NoWait {
+		return err
+	}
+	return c.awaitMode(ctx, keys, true, o.Progress)
+}
+
+func isPaused(keys dcs.Cluster) bool { return overview.ModeOf(keys.Config).Paused }
+
+// confirmTimeout is how long a member may take to read a change, and to publish that it has.
+func confirmTimeout(keys dcs.Cluster) time.Duration { return settingsOf(keys).LoopWait + time.Second }
+
+// awaitEarlierChange lets the member keys catch up with the configuration, and returns the keys.
+// Otherwise a key from before the last change would seem to confirm the next one, which undoes it.
+// A member that does not catch up is no obstacle: it still is in the state that comes next.
+func (c *Cluster) awaitEarlierChange(
+	ctx context.Context, keys dcs.Cluster, caughtUp func(dcs.Cluster) bool,
+) (dcs.Cluster, error) {
+	if caughtUp(keys) {
+		return keys, nil
+	}
+	keys, _, err := c.awaitKeys(ctx, confirmTimeout(keys), caughtUp)
+	return keys, err
+}
+
+// allKnowMode reports whether all member keys agree with the configuration about the pause.
+func allKnowMode(keys dcs.Cluster) bool { return len(notInMode(keys, isPaused(keys))) == 0 }
+
+// notInMode returns the names of the agents whose keys do not say paused.
+func notInMode(keys dcs.Cluster, paused bool) []string {
+	return namesOf(slices.DeleteFunc(slices.Clone(keys.Members), func(m dcs.Member) bool {
+		return m.Data.Pause == paused || m.Data.APIURL == ""
+	}))
+}
+
+// awaitMode waits until all member keys show that maintenance mode is on, or off.
+func (c *Cluster) awaitMode(ctx context.Context, before dcs.Cluster, paused bool, report reporter) error {
+	action := "resume"
+	if paused {
+		action = "pause"
+	}
+	report.printf(Step, "", "'%s' request sent, waiting until it is recognized by all nodes", action)
+	keys, done, err := c.awaitKeys(ctx, confirmTimeout(before), func(keys dcs.Cluster) bool {
+		return len(notInMode(keys, paused)) == 0
+	})
+	if err != nil || done {
+		return err
+	}
+	late, failed := notInMode(keys, paused), map[string]error{}
+	report.printf(Step, "", "%s members didn't recognized pause state after %.0f seconds", // as in patronictl
+		strings.Join(late, ", "), settingsOf(before).LoopWait.Seconds())
+	for _, name := range late {
+		failed[name] = fmt.Errorf("it has not confirmed the %s", action)
+	}
+	return &MembersError{Failed: failed}
+}
+
+// configError describes the end of a request that changes the configuration through a member.
+func configError(ctx context.Context, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.As(err, new(*restclient.Refusal)):
+		return fromMember(err)
+	}
+	return &noAnswerError{err}
+}
+
+// noAnswerError says, in patronictl's words, that no member has answered a request.
+type noAnswerError struct{ cause error }
+
+func (e *noAnswerError) Error() string { return "Can not find accessible cluster member" }
+func (e *noAnswerError) Unwrap() error { return e.cause }
+func (e *noAnswerError) Hint() string  { return e.cause.Error() }
