@@ -43,7 +43,8 @@ type Config struct {
 	// ha.NewNode, where a node with nil never bootstraps one.
 	Node ha.Config
 	// REST configures the API, and Server its HTTP server. By default that listens on port 8008 of
-	// Host.
+	// Host, and anyone who reaches it may change the cluster. If REST.Access demands a login, give
+	// Node.Peers a restclient.Client that sends it: failsafe mode needs that.
 	REST   rest.Config
 	Server rest.ServerConfig
 	// Watchdog is the device that resets the machine as a last resort. It is opened when the

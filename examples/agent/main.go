@@ -1,9 +1,10 @@
 // Agent runs one member of a PostgreSQL cluster. It is configured by the environment variables
-// NAME, HOST, PGDATA, PGPASSWORD and ETCD. See docs/embedding.md.
+// NAME, HOST, PGDATA, PGPASSWORD, API_PASSWORD and ETCD. See docs/embedding.md.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -12,8 +13,11 @@ import (
 
 	"github.com/tanist-ha/tanist/agent"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/guard"
 	"github.com/tanist-ha/tanist/postgres/instance"
+	"github.com/tanist-ha/tanist/rest"
+	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
 func main() {
@@ -30,6 +34,17 @@ func run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 
+	// Whoever may change the cluster through the REST API can run programs on all members. So the
+	// API demands a login, and the members send it to each other.
+	access := rest.Access{Username: "admin", Password: os.Getenv("API_PASSWORD")}
+	if access.Password == "" {
+		return errors.New("API_PASSWORD is empty: give all members the same password")
+	}
+	peers, err := restclient.New(restclient.Options{Username: access.Username, Password: access.Password})
+	if err != nil {
+		return fmt.Errorf("create the REST client: %w", err)
+	}
+
 	store, err := etcd3.New(etcd3.Config{Endpoints: []string{os.Getenv("ETCD")}})
 	if err != nil {
 		return fmt.Errorf("create the etcd client: %w", err)
@@ -42,6 +57,8 @@ func run() error {
 		Scope: "main",
 		Host:  os.Getenv("HOST"),
 		Store: store,
+		REST:  rest.Config{Access: access},
+		Node:  ha.Config{Peers: peers},
 		Postgres: instance.Config{
 			DataDir:     os.Getenv("PGDATA"),
 			Superuser:   instance.Credentials{Password: password},

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	cryptorand "crypto/rand"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -61,12 +62,14 @@ func TestExample(t *testing.T) {
 	}
 
 	host, data := freeHost(t), filepath.Join(t.TempDir(), "data")
+	password := cryptorand.Text()
 	agent := exec.CommandContext(ctx, os.Args[0])
 	agent.Env = append(os.Environ(),
 		"NAME=a",
 		"HOST="+host,
 		"PGDATA="+data,
 		"PGPASSWORD=secret",
+		"API_PASSWORD="+password,
 		"ETCD="+endpoint,
 		"PATH="+bin+":"+os.Getenv("PATH"),
 	)
@@ -88,11 +91,50 @@ func TestExample(t *testing.T) {
 	if err != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("GET /primary: %+v, %v", resp, err)
 	}
+	checkOnlyTheLoginChangesSettings(t, "http://"+host+":8008/config", password, cluster)
 	_ = agent.Process.Signal(syscall.SIGTERM)
 	if err := agent.Wait(); err != nil || !isPrimary {
 		t.Errorf("became primary: %t, exit: %v\n%s", isPrimary, err, stderr)
 	}
 	if _, err := os.Stat(filepath.Join(data, "postmaster.pid")); err == nil {
 		t.Error("PostgreSQL is still running after a clean shutdown of its agent")
+	}
+}
+
+func checkOnlyTheLoginChangesSettings(t *testing.T, url, password string, cluster *dcs.Client) {
+	for _, tc := range []struct {
+		who, password string
+		want          int
+	}{
+		{"a stranger", "", http.StatusUnauthorized},
+		{"a wrong password", "guess", http.StatusUnauthorized},
+		{"the operator", password, http.StatusOK},
+	} {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPatch, url, strings.NewReader(`{"loop_wait":7}`))
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		if tc.password != "" {
+			req.SetBasicAuth("admin", tc.password)
+		}
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Errorf("PATCH /config by %s: %v", tc.who, err)
+			return
+		}
+		resp.Body.Close()
+		keys, err := cluster.Load(t.Context())
+		changed := err == nil && strings.Contains(string(keys.Config.Raw), "loop_wait")
+		if err != nil || resp.StatusCode != tc.want || changed != (tc.want == http.StatusOK) {
+			t.Errorf("PATCH /config by %s: %s; changed: %t, %v", tc.who, resp.Status, changed, err)
+		}
+	}
+}
+
+func TestNoStartWithoutAPassword(t *testing.T) {
+	t.Setenv("API_PASSWORD", "")
+	if err := run(); err == nil || !strings.Contains(err.Error(), "API_PASSWORD") {
+		t.Errorf("got the error %v, want one that names API_PASSWORD", err)
 	}
 }
