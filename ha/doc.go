@@ -171,7 +171,7 @@
 //  7. Only after Run has returned: close the Store (the member key disappears), then the REST API,
 //     then the others.
 //
-// The folder examples of this module has a harness that does all of this without a server.
+// The example of Network in package nodetest does all of this without a server.
 //
 // To inspect a node, call [Node.Status] (a snapshot that never changes), [Node.Wait] (the next one
 // that fits) and [Node.Explain] (why).
