@@ -72,3 +72,15 @@ func namesOf(members []dcs.Member) []string {
 	}
 	return names
 }
+
+// splitLeader separates the leader, if it is one of members, from the others.
+func splitLeader(keys dcs.Cluster, members []dcs.Member) (leader, others []dcs.Member) {
+	for _, m := range members {
+		if m.Name == keys.LeaderName() {
+			leader = append(leader, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return leader, others
+}

@@ -27,26 +27,11 @@ func (a *app) restClient() (*restclient.Client, error) {
 	return client.ForCluster(a.lastRead), nil
 }
 
-// operator returns an Operator for the whole cluster. It tries the members in turn, leader first.
-func (a *app) operator(c dcs.Cluster) (*restclient.Operator, error) {
-	client, err := a.restClient()
-	if err != nil {
-		return nil, err
-	}
-	var urls []string
-	for _, m := range leaderFirst(c) {
-		if m.Data.APIURL != "" {
-			urls = append(urls, m.Data.APIURL)
-		}
-	}
-	return client.Operator(urls...), nil
-}
-
 // leaderFirst lists the members of c with the leader first.
 func leaderFirst(c dcs.Cluster) []dcs.Member {
 	members := slices.Clone(c.Members)
 	slices.SortStableFunc(members, func(x, y dcs.Member) int {
-		switch leaderOf(c) {
+		switch c.LeaderName() {
 		case x.Name:
 			return -1
 		case y.Name:

@@ -5,15 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
-	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/operate"
-	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
 const doctorName = "doctor"
@@ -109,11 +105,4 @@ func (a *app) examine(ctx context.Context, scope string) (operate.Diagnosis, err
 		err = a.unknownClusterError(ctx, scope)
 	}
 	return d, err
-}
-
-func getWith(client *restclient.Client) doctor.Get {
-	return func(ctx context.Context, to dcs.Member, target string) (int, []byte, error) {
-		answer, err := client.ForMember(to.Name).Do(ctx, http.MethodGet, to.Data.APIURL, target, nil)
-		return answer.Code, answer.Body, err
-	}
 }

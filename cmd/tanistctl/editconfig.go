@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"slices"
@@ -19,9 +18,9 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/configchange"
-	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
 	"github.com/tanist-ha/tanist/internal/input/bounded"
 	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 func (a *app) showConfigCommand() *cobra.Command {
@@ -121,18 +120,18 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 	if err := a.reviewConfigChange(c.Config.Raw, next, before, e.quiet); err != nil {
 		return err
 	}
-	inForce, _ := a.cfg.Dynamic(c.Config.Raw) // an unusable configuration has no slots
-	if err := slotroom.CheckChange(c.Config.Raw, next, inForce, c.Members); err != nil {
-		return &hintedError{err, "nothing was changed"}
-	}
-	if err := a.confirmEdit(ctx, e); err != nil {
+	cluster, err := a.cluster(ctx, scope)
+	if err != nil {
 		return err
 	}
-	return a.writeConfig(ctx, scope, c, next)
+	return cluster.EditConfig(ctx, operate.EditConfigOptions{
+		Replace: next, Version: c.Config.Version,
+		Confirm: func() error { return a.confirmEdit(ctx, e) }, Progress: a.printUnmarked,
+	})
 }
 
-// reviewConfigChange prints the diff, rejects an invalid configuration, and warns of settings that
-// would have no effect.
+// reviewConfigChange prints the diff, rejects a configuration that is invalid beside the member's
+// own file, and warns of settings that would have no effect.
 func (a *app) reviewConfigChange(old, next []byte, before string, quiet bool) error {
 	after, err := asYAML(next)
 	if err != nil {
@@ -186,41 +185,6 @@ func (a *app) confirmEdit(ctx context.Context, e *editOptions) error {
 		return refuse("Use --force option to apply changes")
 	}
 	return a.confirmOrAbort(ctx, "Apply these changes?", errNotApplied.Error())
-}
-
-func (a *app) writeConfig(ctx context.Context, scope string, c dcs.Cluster, next []byte) error {
-	w, err := a.keys(ctx, scope)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	switch err := w.PutConfig(ctx, c.Config.Version, next); {
-	case errors.Is(err, dcs.ErrConflict):
-		return refuse("Config modification aborted due to concurrent changes")
-	case err != nil:
-		return &hintedError{
-			fmt.Errorf("write the dynamic configuration: %w", err),
-			"check with show-config whether it was applied before trying again",
-		}
-	}
-	a.notifyLeader(ctx, c)
-	fmt.Fprintln(a.out, "Configuration changed")
-	return nil
-}
-
-// notifyLeader returns once the leader uses the stored configuration, which it applies before it
-// responds to GET /config. An unreachable leader is not an error: its watch delivers the change a
-// moment later.
-func (a *app) notifyLeader(ctx context.Context, c dcs.Cluster) {
-	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == leaderOf(c) && m.Data.Tanist != "" })
-	client, err := a.restClient()
-	if at < 0 || err != nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-	defer cancel()
-	_, _ = client.Do(ctx, http.MethodGet, c.Members[at].Data.APIURL, "/config", nil)
 }
 
 // applyEdits returns the configuration after all changes: --replace, then --apply, then the single

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -43,69 +42,35 @@ func (a *app) flushCommand() *cobra.Command {
 }
 
 func (a *app) flushRestarts(ctx context.Context, args []string, want selection) error {
-	_, members, client, err := a.loadAndConfirmMembers(ctx, args, want)
+	cluster, names, err := a.loadAndConfirmMembers(ctx, args, want)
 	if err != nil {
 		return err
 	}
-	return a.forEachMember(ctx, members, "flush scheduled restart", func(m dcs.Member) (string, error) {
-		if len(m.Data.ScheduledRestart) == 0 {
-			return "No scheduled restart for member " + m.Name, nil
-		}
-		op := client.ForMember(m.Name).Operator()
-		return "Success: flush scheduled restart for member " + m.Name, op.CancelRestart(ctx, m.Data.APIURL)
-	})
+	return reported(cluster.CancelRestart(ctx, operate.MemberOptions{Members: names, Progress: a.printProgress}))
 }
 
-// flushSwitchover asks one member after the other to withdraw the scheduled switchover. If none
-// does, it deletes the request from the store itself.
 func (a *app) flushSwitchover(ctx context.Context, args []string) error {
-	scope, names, c, err := a.clusterAndMembers(ctx, args)
+	scope, names, _, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
 		return err
 	}
 	if len(names) > 0 {
 		return refuse("A switchover concerns the whole cluster: name no members")
 	}
-	if c.Failover == nil || c.Failover.ScheduledAt == nil {
-		fmt.Fprintln(a.out, "No pending scheduled switchover")
-		return nil
-	}
-	client, err := a.restClient()
+	cluster, err := a.cluster(ctx, scope)
 	if err != nil {
 		return err
 	}
-	for _, m := range leaderFirst(c) {
-		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-		err := client.Operator(m.Data.APIURL).CancelSwitchover(ctx)
-		cancel()
-		var refused *restclient.Refusal
-		switch {
-		case err == nil:
-			fmt.Fprintln(a.out, "Success: scheduled switchover deleted")
-			return nil
-		case !errors.As(err, &refused):
-			fmt.Fprintf(a.err, "Warning: member %s is not accessible: %v\n", m.Name, err)
-		case refused.Code == http.StatusNotFound || refused.Code == http.StatusConflict:
-			fmt.Fprintf(a.out, "Failed: %s\n", refused.Reason)
-			return errReported
-		default:
-			fmt.Fprintf(a.out, "Failed: member=%s, status_code=%d, (%s)\n", m.Name, refused.Code, refused.Reason)
+	err = cluster.CancelSwitchover(ctx, operate.CancelSwitchoverOptions{Progress: func(p operate.Progress) {
+		if no, ok := errors.AsType[*restclient.Refusal](p.Err); ok {
+			fmt.Fprintf(a.out, "Failed: member=%s, status_code=%d, (%s)\n", p.Member, no.Code, no.Reason)
+			return
 		}
+		a.printProgress(p)
+	}})
+	if no, ok := errors.AsType[*restclient.Refusal](err); ok {
+		fmt.Fprintf(a.out, "Failed: %s\n", no.Reason)
+		return errReported
 	}
-	fmt.Fprintf(a.out, "%s Could not find any accessible member of cluster %s\n", a.timestamp(), scope)
-	return a.clearFailover(ctx, scope, c.Failover.Version)
-}
-
-func (a *app) clearFailover(ctx context.Context, scope string, prev dcs.Version) error {
-	store, err := a.keys(ctx, scope)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	if err := store.ClearFailover(ctx, prev); err != nil {
-		return &hintedError{fmt.Errorf("withdraw the switchover: %w", err), "check with list whether it is still there"}
-	}
-	fmt.Fprintln(a.out, "Success: scheduled switchover deleted from the store")
-	return nil
+	return err
 }

@@ -35,6 +35,15 @@ func (a *app) printUnstamped(p operate.Progress) {
 	a.printProgress(p)
 }
 
+// printUnmarked is printProgress for the commands whose results do not begin with "Success".
+func (a *app) printUnmarked(p operate.Progress) {
+	if p.Kind == operate.Done {
+		fmt.Fprintln(a.out, p.Message)
+		return
+	}
+	a.printProgress(p)
+}
+
 // reportFailure prints why a request to a member failed, in patronictl's words.
 func (a *app) reportFailure(action, member string, err error) {
 	if refused, ok := errors.AsType[*restclient.Refusal](err); ok {

@@ -2,12 +2,10 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 func (a *app) reloadCommand() *cobra.Command {
@@ -29,26 +27,9 @@ func (a *app) reloadCommand() *cobra.Command {
 }
 
 func (a *app) reload(ctx context.Context, args []string, want selection) error {
-	c, members, client, err := a.loadAndConfirmMembers(ctx, args, want)
+	cluster, names, err := a.loadAndConfirmMembers(ctx, args, want)
 	if err != nil {
 		return err
 	}
-	return a.forEachMember(ctx, members, "reload", func(m dcs.Member) (string, error) {
-		changed, err := client.ForMember(m.Name).Operator().Reload(ctx, m.Data.APIURL)
-		if !changed {
-			return "No changes to apply on member " + m.Name, err
-		}
-		return fmt.Sprintf("Reload request received for member %s and will be processed within %.0f seconds",
-			m.Name, a.loopWait(c).Seconds()), err
-	})
-}
-
-// loopWait returns the cluster's loop_wait. Members see a change in the store within that time.
-func (a *app) loopWait(c dcs.Cluster) time.Duration {
-	if c.Config != nil && a.cfg != nil {
-		if s, err := a.cfg.Dynamic(c.Config.Raw); err == nil {
-			return s.LoopWait
-		}
-	}
-	return 10 * time.Second
+	return reported(cluster.Reload(ctx, operate.MemberOptions{Members: names, Progress: a.printUnmarked}))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 func (a *app) removeCommand() *cobra.Command {
@@ -51,7 +52,7 @@ func (a *app) remove(ctx context.Context, scope, format string) error {
 			mismatch: fmt.Sprintf("You did not exactly type %q", aware),
 		},
 	}
-	if leader := leaderOf(c); leader != "" {
+	if leader := c.LeaderName(); leader != "" {
 		confirmations = append(confirmations, confirmation{
 			question: "This cluster currently is healthy. Please specify the leader name to continue",
 			want:     leader,
@@ -67,17 +68,12 @@ func (a *app) remove(ctx context.Context, scope, format string) error {
 			return refuse("%s", p.mismatch)
 		}
 	}
-	store, err := a.keys(ctx, scope)
+	cluster, err := a.clusterWith(ctx, scope, nil)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	if err := store.Remove(ctx); err != nil {
-		return &hintedError{
-			fmt.Errorf("remove cluster %s: %w", scope, err),
-			"some of its keys may be gone: repeat the command",
-		}
+	if err := cluster.Remove(ctx, operate.RemoveOptions{Leader: c.LeaderName()}); err != nil {
+		return err
 	}
 	fmt.Fprintf(a.out, "Cluster %s is removed from the store\n", scope)
 	return nil

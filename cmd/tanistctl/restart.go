@@ -4,17 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/input/moment"
+	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -24,8 +26,8 @@ type restartOptions struct {
 	anyOne, rolling                 bool
 	scheduled                       string
 	timeout                         string
-	request                         restclient.RestartRequest // built from the options and the prompts
-	promptForTime, promptForVersion bool                      // set if no option gave the value
+	request                         operate.RestartOptions // built from the options and the prompts
+	promptForTime, promptForVersion bool                   // set if no option gave the value
 }
 
 func (a *app) restartCommand() *cobra.Command {
@@ -78,45 +80,75 @@ func (a *app) restart(ctx context.Context, args []string, r restartOptions) erro
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 {
-		if members = a.withoutPaused(c, members); len(members) == 0 {
-			return nil
-		}
-	}
-	if err := a.resolveRestartTime(ctx, &r, c); err != nil {
+	if err := a.resolveRestartTime(ctx, &r); err != nil {
 		return err
 	}
-	if r.request.Pending && r.request.At.IsZero() { // a scheduled restart checks this when it runs
-		members = slices.DeleteFunc(members, func(m dcs.Member) bool { return !m.Data.PendingRestart })
+	cluster, err := a.cluster(ctx, scope)
+	if err != nil {
+		return err
 	}
-	if len(members) == 0 {
-		fmt.Fprintln(a.out, "No member has settings that wait for a restart")
-		return nil
+	o := &r.request
+	o.Members, o.IncludePaused, o.Progress = nameList(members), len(names) > 0, a.restartPrinter(r.rolling)
+	o.Rolling, o.ReplaceScheduled = r.rolling, r.force
+	if o.Members, err = cluster.PlanRestart(ctx, *o); err != nil || len(o.Members) == 0 {
+		return err
 	}
 	if r.anyOne {
-		members = []dcs.Member{members[rand.IntN(len(members))]}
+		o.Members = []string{o.Members[rand.IntN(len(o.Members))]}
 	}
-	phases, why := planPhases(c, members)
-	if why != "" && !r.rolling {
-		why = "standbys apply a lowered value only after their leader runs with it: --rolling follows that order"
-	}
-	if why != "" && r.request.At.IsZero() {
-		fmt.Fprintln(a.out, "Notice: "+why)
-	}
-	if err := a.confirmRestart(ctx, r, members); err != nil {
+	if err := a.confirmRestart(ctx, r); err != nil {
 		return err
 	}
-	if err := a.resolvePGVersion(ctx, &r); err != nil {
-		return err
+	if r.promptForVersion {
+		const question = "Restart if the PostgreSQL version is less than provided (e.g. 9.5.2) "
+		if o.Below, err = a.prompt(ctx, question, ""); err != nil {
+			return err
+		}
 	}
-	if r.rolling {
-		return a.restartRolling(ctx, scope, phases, r)
+	err = cluster.Restart(ctx, *o)
+	if e, ok := errors.AsType[*operate.MembersError](err); ok && o.Rolling {
+		a.printRemaining(ctx, scope, *o, e)
 	}
-	return a.restartEach(ctx, members, r)
+	return reported(err)
+}
+
+// restartPrinter prints the reports of the plan and of the restart, and their notices only once.
+func (a *app) restartPrinter(isRolling bool) func(operate.Progress) {
+	shown := map[string]bool{}
+	return func(p operate.Progress) {
+		switch no, _ := errors.AsType[*restclient.Refusal](p.Err); {
+		case p.Kind == operate.Notice && shown[p.Message]:
+		case no != nil && no.Code == http.StatusConflict && !isRolling:
+			fmt.Fprintf(a.out, "Failed: another restart is already scheduled on member %s\n", p.Member)
+		default:
+			shown[p.Message] = true
+			a.printProgress(p)
+		}
+	}
+}
+
+// printRemaining prints the command that restarts the remaining members with the same options.
+func (a *app) printRemaining(ctx context.Context, scope string, o operate.RestartOptions, e *operate.MembersError) {
+	left := slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(e.NotTried), maps.Keys(e.Failed))))
+	command := "tanistctl restart " + scope + " " + strings.Join(left, " ") + " --rolling"
+	if o.Pending {
+		command += " --pending"
+	}
+	if o.Below != "" {
+		command += " --pg-version " + o.Below
+	}
+	if o.Timeout > 0 {
+		command += " --timeout " + strconv.FormatFloat(o.Timeout.Seconds(), 'f', -1, 64)
+	}
+	advice := "Fix the cause, then continue"
+	if ctx.Err() != nil {
+		advice = "Continue"
+	}
+	fmt.Fprintf(a.out, "Not restarted: %s. %s with: %s\n", strings.Join(left, ", "), advice, command)
 }
 
 // resolveRestartTime determines the time and the timeout of the restart.
-func (a *app) resolveRestartTime(ctx context.Context, r *restartOptions, c dcs.Cluster) (err error) {
+func (a *app) resolveRestartTime(ctx context.Context, r *restartOptions) (err error) {
 	if r.promptForTime {
 		example := a.now().Add(time.Hour).Format("2006-01-02T15:04")
 		question := "When should the restart take place (e.g. " + example + ") "
@@ -124,15 +156,8 @@ func (a *app) resolveRestartTime(ctx context.Context, r *restartOptions, c dcs.C
 			return err
 		}
 	}
-	when, err := parseTime(r.scheduled, a.now().Location())
-	if err != nil {
+	if r.request.At, err = parseTime(r.scheduled, a.now().Location()); err != nil {
 		return err
-	}
-	if when != nil {
-		if overview.ModeOf(c.Config).Paused {
-			return refuse("Can't schedule restart in the paused state")
-		}
-		r.request.At = *when
 	}
 	if d, parseErr := moment.ParseDuration(r.timeout); parseErr == nil && d > 0 {
 		r.request.Timeout = d
@@ -142,60 +167,22 @@ func (a *app) resolveRestartTime(ctx context.Context, r *restartOptions, c dcs.C
 	return err
 }
 
-func (a *app) confirmRestart(ctx context.Context, r restartOptions, members []dcs.Member) error {
+func (a *app) confirmRestart(ctx context.Context, r restartOptions) error {
+	names := strings.Join(r.request.Members, ", ")
 	switch {
 	case r.force:
 		return nil
 	case r.rolling:
-		question := fmt.Sprintf("Are you sure you want to restart members %s, one after the other?", namesOf(members))
+		question := fmt.Sprintf("Are you sure you want to restart members %s, one after the other?", names)
 		return a.confirmOrAbort(ctx, question, "Aborted restart")
 	case r.request.At.IsZero():
-		return a.confirmMembers(ctx, members, r.selection)
+		return a.confirmMembers(ctx, r.request.Members, r.selection)
 	case r.request.Pending:
 		const question = "The nodes needing a restart will be identified at the scheduled time, " +
 			"and might be different from the ones showing pending restart right now. Is this fine?"
 		return a.confirmOrAbort(ctx, question, "Aborted scheduled restart")
 	}
 	question := fmt.Sprintf("Are you sure you want to schedule restart of members %s at %s?",
-		namesOf(members), isoTime(r.request.At))
+		names, isoTime(r.request.At))
 	return a.confirmOrAbort(ctx, question, "Aborted scheduled restart")
-}
-
-// resolvePGVersion determines the PostgreSQL version below which servers are restarted.
-func (a *app) resolvePGVersion(ctx context.Context, r *restartOptions) (err error) {
-	if r.promptForVersion {
-		const question = "Restart if the PostgreSQL version is less than provided (e.g. 9.5.2) "
-		if r.request.Below, err = a.prompt(ctx, question, ""); err != nil {
-			return err
-		}
-	}
-	if r.request.Below != "" {
-		_, err = restapi.ParseRelease(r.request.Below)
-	}
-	return err
-}
-
-// restartEach sends the request to the members one by one, and continues after a failure.
-func (a *app) restartEach(ctx context.Context, members []dcs.Member, r restartOptions) error {
-	client, err := a.restClient()
-	if err != nil {
-		return err
-	}
-	return a.forEachMember(ctx, members, "restart", func(m dcs.Member) (string, error) {
-		op, later := client.ForMember(m.Name).Operator(), !r.request.At.IsZero()
-		if later && r.force && len(m.Data.ScheduledRestart) > 0 {
-			if err := op.CancelRestart(ctx, m.Data.APIURL); err != nil {
-				a.reportFailure("flush scheduled restart", m.Name, err)
-			}
-		}
-		err := op.Restart(ctx, m.Data.APIURL, r.request)
-		if refused := (*restclient.Refusal)(nil); errors.As(err, &refused) && refused.Code == http.StatusConflict {
-			fmt.Fprintf(a.out, "Failed: another restart is already scheduled on member %s\n", m.Name)
-			return "", errReported
-		}
-		if later {
-			return "Success: restart scheduled on member " + m.Name, err
-		}
-		return "Success: restart on member " + m.Name, err
-	})
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/rest/restclient"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 // role is the option -r, which selects members by role. It is a pflag.Value.
@@ -42,7 +41,7 @@ func (r *role) addFlag(cmd *cobra.Command, usage string) {
 // filter lists the members of c with that role. The leader key names the leader, and the leader's
 // member key shows whether it is a primary or a standby leader.
 func (r role) filter(c dcs.Cluster) []dcs.Member {
-	leader := leaderOf(c)
+	leader := c.LeaderName()
 	return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool {
 		leads := m.Name == leader
 		switch r {
@@ -100,61 +99,38 @@ func (a *app) selectMembers(scope string, c dcs.Cluster, names []string, want se
 // for confirmation.
 func (a *app) loadAndConfirmMembers(
 	ctx context.Context, args []string, want selection,
-) (dcs.Cluster, []dcs.Member, *restclient.Client, error) {
+) (*operate.Cluster, []string, error) {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
-		return c, nil, nil, err
+		return nil, nil, err
 	}
 	members, err := a.selectMembers(scope, c, names, want)
 	if err != nil {
-		return c, nil, nil, err
+		return nil, nil, err
 	}
-	if err := a.confirmMembers(ctx, members, want); err != nil {
-		return c, nil, nil, err
+	if err := a.confirmMembers(ctx, nameList(members), want); err != nil {
+		return nil, nil, err
 	}
-	client, err := a.restClient()
-	return c, members, client, err
-}
-
-// forEachMember calls do for one member after the other and prints each result or failure. It
-// continues after a failure.
-func (a *app) forEachMember(
-	ctx context.Context, members []dcs.Member, action string, do func(m dcs.Member) (done string, err error),
-) error {
-	failed := false
-	for _, m := range members {
-		done, err := do(m)
-		switch {
-		case ctx.Err() != nil:
-			return errAborted
-		case err == nil:
-			fmt.Fprintln(a.out, done)
-			continue
-		case !errors.Is(err, errReported):
-			a.reportFailure(action, m.Name, err)
-		}
-		failed = true
-	}
-	if failed {
-		return errReported
-	}
-	return nil
+	cluster, err := a.cluster(ctx, scope)
+	return cluster, nameList(members), err
 }
 
 // confirmMembers prompts for confirmation of the action on these members.
-func (a *app) confirmMembers(ctx context.Context, members []dcs.Member, want selection) error {
+func (a *app) confirmMembers(ctx context.Context, names []string, want selection) error {
 	if want.force {
 		return nil
 	}
-	question := fmt.Sprintf("Are you sure you want to %s members %s?", want.action, namesOf(members))
+	question := fmt.Sprintf("Are you sure you want to %s members %s?", want.action, strings.Join(names, ", "))
 	return a.confirmOrAbort(ctx, question, "Aborted "+want.action)
 }
 
 // namesOf joins the names of members with commas.
-func namesOf(members []dcs.Member) string {
+func namesOf(members []dcs.Member) string { return strings.Join(nameList(members), ", ") }
+
+func nameList(members []dcs.Member) []string {
 	names := make([]string, len(members))
 	for i, m := range members {
 		names[i] = m.Name
 	}
-	return strings.Join(names, ", ")
+	return names
 }

@@ -1,4 +1,4 @@
-package main
+package operate
 
 import (
 	"fmt"
@@ -25,7 +25,7 @@ type restartPhase struct {
 // planPhases returns the order in which the members are restarted, and the reason if it is not the
 // usual one.
 func planPhases(c dcs.Cluster, members []dcs.Member) (phases []restartPhase, why string) {
-	leader := leaderOf(c)
+	leader := c.LeaderName()
 	lowered, raised := sharedMemoryChanges(c, leader)
 	// In a standby cluster every member is a standby.
 	if len(lowered) == 0 || overview.ModeOf(c.Config).StandbyCluster {

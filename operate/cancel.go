@@ -1,0 +1,84 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/rest/restclient"
+)
+
+const cancelRestartWork = "flush scheduled restart"
+
+// CancelRestart withdraws the scheduled restarts of members; those without one are skipped. After a
+// failure on a member it goes on, and the error is a [*MembersError].
+func (c *Cluster) CancelRestart(ctx context.Context, o MemberOptions) error {
+	_, members, err := c.loadMembers(ctx, o.Members)
+	if err != nil {
+		return err
+	}
+	cancel := func(m dcs.Member) (result, error) {
+		if len(m.Data.ScheduledRestart) == 0 {
+			return result{Skipped, "No scheduled restart for member " + m.Name}, nil
+		}
+		return result{Done, cancelRestartWork + " for member " + m.Name},
+			c.operatorOf(m).CancelRestart(ctx, m.Data.APIURL)
+	}
+	return memberWork{name: cancelRestartWork, report: o.Progress, do: cancel}.run(ctx, members)
+}
+
+// CancelSwitchoverOptions are the options of [Cluster.CancelSwitchover].
+type CancelSwitchoverOptions struct {
+	Progress func(Progress)
+}
+
+// CancelSwitchover withdraws the scheduled switchover, if there is one. It asks one member after
+// the other. If none does it, it deletes the request from the store itself.
+func (c *Cluster) CancelSwitchover(ctx context.Context, o CancelSwitchoverOptions) error {
+	keys, err := c.load(ctx)
+	if err != nil {
+		return err
+	}
+	report := reporter(o.Progress)
+	if keys.Failover == nil || keys.Failover.ScheduledAt == nil {
+		report.printf(Skipped, "", "No pending scheduled switchover")
+		return nil
+	}
+	for _, m := range slices.Concat(splitLeader(keys, keys.Members)) {
+		if done, err := c.cancelSwitchoverOn(ctx, m, report); done || err != nil {
+			return err
+		}
+	}
+	report.printf(Step, "", "Could not find any accessible member of cluster %s", c.name)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if err := c.keys.ClearFailover(ctx, keys.Failover.Version); err != nil {
+		return withHint(fmt.Errorf("withdraw the switchover: %w", err), "check with list whether it is still there")
+	}
+	report.printf(Done, "", "scheduled switchover deleted from the store")
+	return nil
+}
+
+// cancelSwitchoverOn asks one member. Without a result, the next one may be asked.
+func (c *Cluster) cancelSwitchoverOn(ctx context.Context, m dcs.Member, report reporter) (done bool, err error) {
+	short, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	err = c.client.Operator(m.Data.APIURL).CancelSwitchover(short)
+	switch no, isAnswer := errors.AsType[*restclient.Refusal](err); {
+	case err == nil:
+		report.printf(Done, "", "scheduled switchover deleted")
+		return true, nil
+	case ctx.Err() != nil:
+		return false, ctx.Err()
+	case !isAnswer:
+		report.printf(Warning, m.Name, "member %s is not accessible: %v", m.Name, err)
+	case no.Code == http.StatusNotFound || no.Code == http.StatusConflict:
+		return false, fromMember(err)
+	default:
+		report.failed(m.Name, "flush scheduled switchover", err)
+	}
+	return false, nil
+}

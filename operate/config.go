@@ -1,0 +1,121 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/configchange"
+	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
+	"github.com/tanist-ha/tanist/internal/input/document"
+)
+
+// EditConfigOptions describe a change of the dynamic configuration, the settings that all members
+// share. Its documents are JSON objects.
+type EditConfigOptions struct {
+	// Replace, if not nil, takes the place of the whole configuration.
+	Replace []byte
+	// Patch, if not nil, is then merged into it. The value null removes a key:
+	//
+	//	{"postgresql": {"parameters": {"work_mem": "64MB", "log_statement": null}}}
+	Patch []byte
+	// Version, if not zero, is that of the configuration on which the change is based, from
+	// [Cluster.Keys]. The change is refused if somebody has written another one since.
+	Version dcs.Version
+
+	// Confirm, if not nil, is called after the checks. Its error ends the call, and nothing is
+	// changed.
+	Confirm  func() error
+	Progress func(Progress)
+}
+
+// EditConfig checks a change of the dynamic configuration and stores it. It returns when the leader
+// uses it. Some settings of PostgreSQL then wait for [Cluster.Restart]. A change that changes
+// nothing is reported as [Skipped].
+func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
+	keys, err := c.load(ctx)
+	switch {
+	case err != nil:
+		return err
+	case keys.Config == nil:
+		return refuse(WrongState, "cluster %s has no dynamic configuration yet", c.name)
+	case o.Version != 0 && o.Version != keys.Config.Version:
+		return concurrentConfigChange()
+	}
+	report := reporter(o.Progress)
+	next, err := o.apply(keys.Config.Raw)
+	if err == nil && document.Same(keys.Config.Raw, next) {
+		report.printf(Skipped, "", "Not changed")
+		return nil
+	}
+	if err == nil {
+		err = checkConfigChange(keys, next)
+	}
+	if err != nil {
+		return refuseFor(InvalidOptions, err).hinted("nothing was changed")
+	}
+	if err := confirm(o.Confirm); err != nil {
+		return err
+	}
+	if err := c.writeConfig(ctx, keys.Config.Version, next); err != nil {
+		return err
+	}
+	c.notifyLeader(ctx, keys)
+	report.printf(Done, "", "Configuration changed")
+	return nil
+}
+
+func (o EditConfigOptions) apply(raw []byte) (next []byte, err error) {
+	if next = raw; o.Replace != nil {
+		next = o.Replace
+	}
+	if o.Patch != nil {
+		next, _, err = document.Patch(next, o.Patch)
+	}
+	return next, err
+}
+
+// checkConfigChange refuses what members could not use.
+func checkConfigChange(keys dcs.Cluster, next []byte) error {
+	old := keys.Config.Raw
+	if err := configchange.Check(old, next); err != nil {
+		return err
+	}
+	if _, err := ha.Merge(ha.DefaultSettings(), next); err != nil {
+		return err
+	}
+	return slotroom.CheckChange(old, next, settingsOf(keys), keys.Members)
+}
+
+func (c *Cluster) writeConfig(ctx context.Context, prev dcs.Version, next []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	switch err := c.keys.PutConfig(ctx, prev, next); {
+	case errors.Is(err, dcs.ErrConflict):
+		return concurrentConfigChange()
+	case err != nil:
+		return withHint(fmt.Errorf("write the dynamic configuration: %w", err),
+			"check with show-config whether it was applied before trying again")
+	}
+	return nil
+}
+
+func concurrentConfigChange() *Refusal {
+	return refuse(Conflict, "Config modification aborted due to concurrent changes")
+}
+
+// notifyLeader returns once the leader uses the stored configuration, which it applies before it
+// responds to GET /config. An unreachable leader is not an error: its watch delivers the change a
+// moment later.
+func (c *Cluster) notifyLeader(ctx context.Context, keys dcs.Cluster) {
+	m, ok := memberNamed(keys, keys.LeaderName())
+	if !ok || m.Data.Tanist == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	_, _ = c.client.Do(ctx, http.MethodGet, m.Data.APIURL, "/config", nil)
+}

@@ -1,0 +1,226 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/rest/restclient"
+)
+
+const (
+	// defaultRestartTimeout is how long a member may take to stream again.
+	defaultRestartTimeout = 5 * time.Minute
+	// syncStandbyTimeout is how long a restarted standby may take to become synchronous again.
+	syncStandbyTimeout = time.Minute
+	// memberPollInterval is how often a restarting member is polled.
+	memberPollInterval = 500 * time.Millisecond
+)
+
+// rollingRestart is the state of a rolling restart.
+type rollingRestart struct {
+	*Cluster
+	options      RestartOptions
+	report       reporter
+	timeout      time.Duration
+	minReplayLSN uint64 // WAL position that a standby must replay before its restart, 0 for any
+}
+
+// restartRolling restarts the members one after the other, phase by phase. It stops at the first
+// member that does not come back.
+func (c *Cluster) restartRolling(ctx context.Context, keys dcs.Cluster, phases []restartPhase, o RestartOptions) error {
+	if err := checkSuccessor(keys, phases); err != nil { // before anything is restarted
+		return err
+	}
+	t := &rollingRestart{Cluster: c, options: o, report: o.Progress, timeout: cmp.Or(o.Timeout, defaultRestartTimeout)}
+	for len(phases) > 0 {
+		members := phases[0].members
+		if len(members) == 0 {
+			phases = phases[1:]
+			continue
+		}
+		keys, err := c.Keys(ctx) // the leader may have changed
+		if err != nil {
+			return &MembersError{NotTried: namesOf(remainingMembers(phases)), cause: err}
+		}
+		next := max(slices.IndexFunc(members, func(m dcs.Member) bool { return m.Name != keys.LeaderName() }), 0)
+		name := members[next].Name
+		r, err := t.restartMember(ctx, keys, name, phases[0].inPlace)
+		if err != nil {
+			return t.stop(ctx, phases, name, fromMember(err))
+		}
+		t.report.send(Progress{Kind: r.kind, Member: name, Message: r.message})
+		phases[0].members = slices.Concat(members[:next], members[next+1:])
+	}
+	return nil
+}
+
+// stop returns the error for a restart that ends at the member name.
+func (t *rollingRestart) stop(ctx context.Context, phases []restartPhase, name string, err error) error {
+	if ctx.Err() == nil {
+		t.report.failed(name, "restart", err)
+	}
+	others := slices.DeleteFunc(namesOf(remainingMembers(phases)), func(n string) bool { return n == name })
+	return &MembersError{Failed: map[string]error{name: err}, NotTried: others, cause: ctx.Err()}
+}
+
+// checkSuccessor fails if the leader has to hand over and no member can take its place.
+func checkSuccessor(keys dcs.Cluster, phases []restartPhase) (err error) {
+	leads := func(m dcs.Member) bool { return m.Name == keys.LeaderName() }
+	handsOver := func(p restartPhase) bool { return !p.inPlace && slices.ContainsFunc(p.members, leads) }
+	if slices.ContainsFunc(phases, handsOver) {
+		_, err = successor(keys)
+	}
+	return err
+}
+
+// successor is a member that may take the leader's place.
+func successor(keys dcs.Cluster) (string, error) {
+	if eligible := handover.Eligible(keys); len(eligible) > 0 {
+		return eligible[0], nil
+	}
+	return "", refuse(NoCandidate, "no other member may take the place of the leader %s, "+
+		"so writes would be unavailable: restart it without --rolling", keys.LeaderName())
+}
+
+// restartMember restarts the member and waits until it has its role again, or is a standby if it
+// handed over.
+func (t *rollingRestart) restartMember(
+	ctx context.Context, keys dcs.Cluster, name string, inPlace bool,
+) (result, error) {
+	m, ok := memberNamed(keys, name)
+	if !ok {
+		return result{}, errors.New("it is no longer a member")
+	}
+	before, err := t.statusOf(ctx, m)
+	if err != nil {
+		return result{}, err
+	}
+	if below, _ := restapi.ParseRelease(t.options.Below); below != 0 && before.ServerVersion >= int(below) {
+		const format = "No restart needed on member %s: it runs PostgreSQL %s or newer"
+		return result{Skipped, fmt.Sprintf(format, name, t.options.Below)}, nil
+	}
+	if name != keys.LeaderName() || inPlace {
+		return result{Done, "restart on member " + name}, t.restartInPlace(ctx, m, before)
+	}
+	if err := t.handOver(ctx, m); err != nil {
+		return result{}, err
+	}
+	done := result{Done, "restart on member " + name + ", which is a standby now"}
+	if before.Role == dcs.RoleStandbyLeader { // it hands over without a stop
+		return done, t.restartInPlace(ctx, m, before)
+	}
+	return done, t.awaitStandby(ctx, m, before)
+}
+
+// handOver lets another member take the place of the leader m. It first waits until /sync lists a
+// standby that may lead. A timeout is not an error there: the leader then refuses, and says why.
+func (t *rollingRestart) handOver(ctx context.Context, m dcs.Member) error {
+	keys, _, err := t.awaitKeys(ctx, min(t.timeout, syncStandbyTimeout), hasSynchronousSuccessor)
+	if err != nil {
+		return err
+	}
+	candidate, err := successor(keys)
+	if err != nil {
+		return err
+	}
+	if !overview.ModeOf(keys.Config).Paused {
+		candidate = "" // let the member with the most WAL win
+	}
+	message, err := t.operatorOf(m).Switchover(ctx, restclient.HandoverRequest{Leader: m.Name, Candidate: candidate})
+	if err != nil {
+		return fmt.Errorf("switchover before its restart: %w", err)
+	}
+	t.report.printf(Step, m.Name, "%s", message)
+	return nil
+}
+
+// hasSynchronousSuccessor is also true if the cluster needs none.
+func hasSynchronousSuccessor(keys dcs.Cluster) bool {
+	return keys.Sync == nil || keys.Sync.Leader == "" ||
+		slices.ContainsFunc(handover.Eligible(keys), synchronous.ParseNames(keys.Sync.Standby).Has)
+}
+
+// restartInPlace restarts the member without a change of role.
+func (t *rollingRestart) restartInPlace(ctx context.Context, m dcs.Member, before restclient.Status) error {
+	leads := before.Role == dcs.RolePrimary
+	if !leads && t.minReplayLSN > 0 {
+		caughtUp := func(now restclient.Status) bool {
+			leads = now.Role == dcs.RolePrimary
+			return leads || now.XLog != nil && now.XLog.Replayed >= t.minReplayLSN
+		}
+		const problem = "it has not applied what the leader has written since its restart"
+		if err := t.await(ctx, m, problem, caughtUp); err != nil {
+			return err
+		}
+		if leads {
+			return errors.New("it was elected meanwhile, so its restart would stop all writes")
+		}
+	}
+	req := restclient.RestartRequest{Timeout: t.options.Timeout}
+	if err := t.operatorOf(m).Restart(ctx, m.Data.APIURL, req); err != nil {
+		return err
+	}
+	if !leads {
+		return t.awaitStandby(ctx, m, before)
+	}
+	return t.await(ctx, m, "it has not come back", func(now restclient.Status) bool {
+		if !hasRestarted(before, now) || now.XLog == nil {
+			return false
+		}
+		if now.XLog.Location != nil { // else another member leads now, and this one follows it
+			t.minReplayLSN = *now.XLog.Location
+		}
+		return true
+	})
+}
+
+// awaitStandby waits until the member runs a new server process. If it was streaming or was the
+// primary, it must also stream. Exceptions are a member that was elected meanwhile, which has no
+// upstream, and a delayed standby, which may not stream for hours.
+func (t *rollingRestart) awaitStandby(ctx context.Context, m dcs.Member, before restclient.Status) error {
+	streams := before.ReplicationState == "streaming" || before.Role == dcs.RolePrimary
+	return t.await(ctx, m, "it has not come back", func(now restclient.Status) bool {
+		return hasRestarted(before, now) &&
+			(now.ReplicationState == "streaming" || !streams || isLeader(now) || now.TanistDelayed)
+	})
+}
+
+// await polls the member until wanted returns true. otherwise describes the problem on a timeout.
+func (t *rollingRestart) await(
+	ctx context.Context, m dcs.Member, otherwise string, wanted func(now restclient.Status) bool,
+) error {
+	var now restclient.Status
+	var problem error
+	done, err := poll(ctx, memberPollInterval, t.timeout, func() (bool, error) {
+		now, problem = t.statusOf(ctx, m)
+		return problem == nil && wanted(now), nil
+	})
+	if done || err != nil {
+		return err
+	}
+	if problem == nil {
+		problem = fmt.Errorf("it is %s, and replicates: %s", now.State, cmp.Or(now.ReplicationState, "not at all"))
+	}
+	return fmt.Errorf("%s within %s: %w", otherwise, t.timeout, problem)
+}
+
+// hasRestarted reports whether the member runs a different server process than before.
+func hasRestarted(before, now restclient.Status) bool {
+	return now.State == dcs.StateRunning &&
+		now.PostmasterStartTime != "" &&
+		now.PostmasterStartTime != before.PostmasterStartTime
+}
+
+// isLeader reports whether the member is a primary or a standby leader.
+func isLeader(s restclient.Status) bool {
+	return s.Role == dcs.RolePrimary || s.Role == dcs.RoleStandbyLeader
+}

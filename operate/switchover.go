@@ -1,0 +1,220 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/rest/restclient"
+)
+
+// HandoverOptions describe a switchover or a failover.
+type HandoverOptions struct {
+	// Leader is the leader that the caller expects; a switchover is refused if another member
+	// leads. It may be empty. A failover ignores it.
+	Leader string
+	// Candidate is the member to promote. A failover needs one. Without one, a switchover goes to
+	// the standby with the most WAL.
+	Candidate string
+	// At schedules a switchover. If zero, it takes place now.
+	At time.Time
+	// AllowSlotLoss lets a switchover go to a candidate that lacks logical slots of the leader.
+	AllowSlotLoss bool
+	// Timeout bounds the wait for the result if no member answers, so that the request has to go
+	// through the store. If zero, it is a minute, or six times loop_wait if that is more.
+	Timeout time.Duration
+
+	// Confirm, if not nil, is called after the checks and warnings. Its error ends the call, and
+	// nothing is changed.
+	Confirm  func() error
+	Progress func(Progress)
+}
+
+// ErrOtherLeader is wrapped by the error of a switchover or failover that has made another member
+// than the candidate the leader.
+var ErrOtherLeader = errors.New("does not lead")
+
+// Switchover hands the leader's role to another member, and loses no commit. It returns when that
+// member runs as the leader, or at once if the switchover is scheduled.
+func (c *Cluster) Switchover(ctx context.Context, o HandoverOptions) error {
+	return leaderChange{c, o, handover.Switchover}.run(ctx)
+}
+
+// Failover promotes the candidate, even if there is no leader, and returns when it runs as the
+// leader. What the candidate has not received is lost: that is reported as a [Warning] before
+// Confirm is called.
+func (c *Cluster) Failover(ctx context.Context, o HandoverOptions) error {
+	return leaderChange{c, o, handover.Failover}.run(ctx)
+}
+
+// leaderChange is one switchover or failover.
+type leaderChange struct {
+	*Cluster
+	HandoverOptions
+	action string
+}
+
+func (c leaderChange) report() reporter { return c.Progress }
+
+func (c leaderChange) run(ctx context.Context) error {
+	keys, err := c.loadAndCheck(ctx)
+	if err != nil {
+		return err
+	}
+	if c.Leader = ""; c.action == handover.Switchover {
+		c.Leader = keys.LeaderName()
+	}
+	c.warn(ctx, keys)
+	if c.Confirm != nil {
+		if err := c.Confirm(); err != nil {
+			return err
+		}
+		if keys, err = c.loadAndCheck(ctx); err != nil { // the answer may have taken long
+			return err
+		}
+	}
+	return c.request(ctx, keys)
+}
+
+func (c leaderChange) loadAndCheck(ctx context.Context) (dcs.Cluster, error) {
+	keys, err := c.load(ctx)
+	if err != nil {
+		return keys, err
+	}
+	return keys, cmp.Or(c.checkLeader(keys), c.checkCandidate(keys), c.checkTime(keys))
+}
+
+func (c leaderChange) checkLeader(keys dcs.Cluster) error {
+	switch leader := keys.LeaderName(); {
+	case c.action != handover.Switchover:
+	case leader == "":
+		return refuse(WrongState, "This cluster has no leader")
+	case c.Leader != "" && c.Leader != leader:
+		return refuse(WrongState, "Member %s is not the leader of cluster %s", c.Leader, c.name)
+	}
+	return nil
+}
+
+// checkCandidate checks that a member can be promoted, and that the named candidate is eligible.
+func (c leaderChange) checkCandidate(keys dcs.Cluster) error {
+	candidates := handover.Eligible(keys)
+	switch {
+	case len(candidates) == 0:
+		return refuse(NoCandidate, "No candidates found to %s to", c.action)
+	case c.Candidate == "" && c.action == handover.Failover:
+		return refuse(InvalidOptions, "Failover could be performed only to a specific candidate")
+	case c.Candidate == "" || slices.Contains(candidates, c.Candidate):
+		return nil
+	case c.Candidate == keys.LeaderName():
+		return refuse(AlreadyDone, "Member %s is already the leader of cluster %s", c.Candidate, c.name)
+	}
+	kind, hint := UnknownMember, "candidates are: "+strings.Join(candidates, ", ")
+	if m, ok := memberNamed(keys, c.Candidate); ok {
+		kind, hint = NoCandidate, m.Name+" "+ha.Candidate{Member: &m}.Barred()+"; "+hint
+	}
+	return refuse(kind, "Member %s does not exist in cluster %s or is tagged as nofailover", c.Candidate, c.name).
+		hinted(hint)
+}
+
+func (c leaderChange) checkTime(keys dcs.Cluster) error {
+	switch {
+	case c.At.IsZero():
+	case c.action == handover.Failover:
+		return refuse(InvalidOptions, "a failover cannot be scheduled")
+	case overview.ModeOf(keys.Config).Paused:
+		return refuse(WrongState, "Can't schedule switchover in the paused state")
+	}
+	return nil
+}
+
+// request sends the change to a member. If that does not respond, it writes the request to the
+// store, where the members find it.
+func (c leaderChange) request(ctx context.Context, keys dcs.Cluster) error {
+	message, err := c.send(ctx, keys)
+	_, isAnswer := errors.AsType[*restclient.Refusal](err)
+	switch {
+	case err == nil:
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case isAnswer:
+		return fromMember(err)
+	default:
+		c.report().printf(Warning, "", "%v", err)
+		c.report().printf(Step, "", "Could not %s using Patroni api, falling back to DCS", c.action)
+		if err := c.write(ctx, keys); err != nil || !c.At.IsZero() {
+			return err
+		}
+		if message, err = c.awaitOutcome(ctx, keys); err != nil {
+			return err
+		}
+	}
+	c.report().printf(Step, "", "%s", message)
+	if handover.WentElsewhere(message) {
+		return withHint(fmt.Errorf("%s %w", c.Candidate, ErrOtherLeader),
+			"tanistctl events and the log of that member say why")
+	}
+	return nil
+}
+
+// send sends the request to the leader, or to the candidate if there is none. It tries no other
+// member, because writing to the store has the same effect.
+func (c leaderChange) send(ctx context.Context, keys dcs.Cluster) (message string, err error) {
+	name := cmp.Or(keys.LeaderName(), c.Candidate)
+	m, ok := memberNamed(keys, name)
+	if !ok {
+		return "", fmt.Errorf("member %s has no key in the store, so its address is not known", name)
+	}
+	req := restclient.HandoverRequest{Leader: c.Leader, Candidate: c.Candidate, AllowSlotLoss: c.AllowSlotLoss}
+	if !c.At.IsZero() {
+		req.ScheduledAt = c.At.Format("2006-01-02T15:04:05-07:00")
+	}
+	op := c.client.Operator(m.Data.APIURL)
+	if c.action == handover.Switchover {
+		return op.Switchover(ctx, req)
+	}
+	return op.Failover(ctx, req)
+}
+
+func (c leaderChange) write(ctx context.Context, keys dcs.Cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	var prev dcs.Version
+	if keys.Failover != nil {
+		prev = keys.Failover.Version
+	}
+	request := dcs.Failover{Leader: c.Leader, Candidate: c.Candidate, AllowSlotLoss: c.AllowSlotLoss}
+	if !c.At.IsZero() {
+		request.ScheduledAt = &c.At
+	}
+	if err := c.keys.PutFailover(ctx, prev, request); err != nil {
+		return withHint(fmt.Errorf("write the %s request: %w", c.action, err),
+			"check with list whether it was carried out before asking again")
+	}
+	return nil
+}
+
+// awaitOutcome polls the store for the outcome of a request that was written there.
+func (c leaderChange) awaitOutcome(ctx context.Context, before dcs.Cluster) (message string, err error) {
+	result, limit := handover.Pending, cmp.Or(c.Timeout, 3*handover.Timeout(settingsOf(before).LoopWait))
+	_, _, err = c.awaitKeys(ctx, limit, func(now dcs.Cluster) bool {
+		result, message = handover.Outcome(before, now, handover.Request{Action: c.action, Candidate: c.Candidate})
+		return result != handover.Pending
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case result == handover.Pending:
+		return "", withHint(errors.New(message), "the request may still be carried out: check with list")
+	case result == handover.Failed:
+		return "", withHint(errors.New(message), "tanistctl explain and the log of the leader say why")
+	}
+	return message, nil
+}
