@@ -40,7 +40,7 @@ type Config struct {
 	Postgres instance.Config
 	// Node holds further node options: rules, hooks, a flight record. A nil BootstrapConfig stands
 	// for "{}" here: the node may bootstrap the cluster, with Settings. That differs from
-	// ha.NewNode, where a node with nil never bootstraps one.
+	// ha.NewNode, where a node with nil never bootstraps one. NeverBootstrap forbids it in both.
 	Node ha.Config
 	// REST configures the API, and Server its HTTP server. By default that listens on port 8008 of
 	// Host, and anyone who reaches it may change the cluster. If REST.Access demands a login, give

@@ -52,3 +52,16 @@ bootstrap:
 		t.Errorf("pg_basebackup alone: %+v", got)
 	}
 }
+
+func TestOnlyItsKeyForbidsTheBootstrap(t *testing.T) {
+	for section, never := range map[string]bool{
+		"":                                   false,
+		"bootstrap: {dcs: {ttl: 30}}":        false,
+		"bootstrap: {create_cluster: true}":  false,
+		"bootstrap: {create_cluster: false}": true,
+	} {
+		if got := mustLoad(t, minimal+section).Bootstrap.Never; got != never {
+			t.Errorf("%q: Never is %v", section, got)
+		}
+	}
+}

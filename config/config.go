@@ -119,6 +119,7 @@ type Bootstrap struct {
 	HBA           []string         // lines for pg_hba.conf, where postgresql.pg_hba has none
 	Users         []User
 	PostBootstrap string // command, run with a connection string as last argument
+	Never         bool   // create_cluster is false: without data, the member waits for a leader
 }
 
 // BootstrapMethod is a command that makes the data directory of a new cluster, as from a backup.

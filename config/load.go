@@ -398,6 +398,7 @@ func (c *Config) readBootstrap(s *document.Section) {
 	b := Bootstrap{
 		HBA:           s.Texts("pg_hba"),
 		PostBootstrap: s.Text("post_bootstrap", s.Text("post_init", "")),
+		Never:         !s.Boolean("create_cluster", true),
 	}
 	if wrong := document.QuotingProblem(b.PostBootstrap); wrong != "" {
 		s.Reader.Warn(s.At("post_bootstrap"), wrong, "")

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"net/http"
 	"os"
 	"os/exec"
@@ -97,9 +98,7 @@ func (p *membersPage) checkHealsItself(old *testcluster.Node) {
 func TestMembersPageAddAndRemove(t *testing.T) {
 	t.Run("external etcd", func(t *testing.T) {
 		p := newMembersPage(t, testcluster.EtcdStore, 4)
-		members := regexp.MustCompile(`--members \S+`)
-		p.text = members.ReplaceAllString(p.text, "--address 10.0.0.1 --store etcd3://"+p.Store.Addresses()[0])
-		p.text = regexp.MustCompile(`--name node([23])`).ReplaceAllString(p.text, "$0 --address 10.0.0.$1")
+		p.useExternalStore()
 		leader := p.createCluster()
 		p.addMember(leader)
 		p.removeMember(leader)
@@ -127,6 +126,29 @@ func TestMembersPageAddAndRemove(t *testing.T) {
 		p.shell(leader, "tanistctl switchover --force --candidate "+p.standby(leader).Name)
 		p.awaitQuery(p.awaitNewLeader(leader), "select count(*) from kept", "1")
 	})
+}
+
+// An external store is there before the first member, so only its file holds a derived one back.
+func TestMembersPageDerivedMemberWaits(t *testing.T) {
+	p := newMembersPage(t, testcluster.EtcdStore, 3)
+	p.useExternalStore()
+	p.env = append(p.env, "PATRONI_POSTGRESQL_DATA_DIR="+p.home+"/data", "PATRONI_POSTGRESQL_BIN_DIR="+p.PGBin)
+	p.playBlocks(p.blocks("A new cluster")[0])
+	first, derived := p.Nodes[0], p.Nodes[1]
+	p.must(derived.Start())
+	p.mustDo(func(ctx context.Context) error { return derived.WaitLog(ctx, "rule=empty.waiting") })
+	p.must(first.Start())
+	if leader := p.awaitNewLeader(nil); leader != first {
+		t.Fatalf("%s has created the cluster", leader.Name)
+	}
+	p.mustDo(func(ctx context.Context) error { return derived.WaitLog(ctx, "rule=empty.clone") })
+}
+
+// useExternalStore changes the page's commands as its text says.
+func (p *membersPage) useExternalStore() {
+	members := regexp.MustCompile(`--members \S+`)
+	p.text = members.ReplaceAllString(p.text, "--address 10.0.0.1 --store etcd3://"+p.Store.Addresses()[0])
+	p.text = regexp.MustCompile(`--name node([23])`).ReplaceAllString(p.text, "$0 --address 10.0.0.$1")
 }
 
 // createCluster plays "A new cluster", and returns the leader. It has a table with one row.

@@ -32,6 +32,8 @@ type Config struct {
 	// cluster (JSON of bootstrap.dcs); "{}" leaves all to Parse. With nil, this node never
 	// bootstraps a cluster. That differs in agent.Config.Node, where nil stands for "{}".
 	BootstrapConfig []byte
+	// NeverBootstrap makes a node without data wait for a leader, although it has a BootstrapConfig.
+	NeverBootstrap bool
 
 	Clock    Clock
 	Store    Store

@@ -129,7 +129,7 @@ func (c *Config) self() Self {
 		APIURL:   c.APIURL,
 		ProxyURL: c.ProxyURL,
 		Started:  c.Clock.Now(),
-		CanFound: c.BootstrapConfig != nil,
+		CanFound: c.BootstrapConfig != nil && !c.NeverBootstrap,
 		Fence:    c.Fence.Describe(),
 		Fenced:   c.Fence != Fence(Unfenced{}),
 	}

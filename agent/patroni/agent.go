@@ -144,6 +144,7 @@ func (a *Agent) agentConfig() (agent.Config, error) {
 			APIURL:          a.cfg.APIURL(),
 			ProxyURL:        a.cfg.ProxyURL(),
 			BootstrapConfig: a.cfg.Bootstrap.DCS,
+			NeverBootstrap:  a.cfg.Bootstrap.Never,
 			Peers:           a.peers,
 			Parse:           a.live.Parse,
 			Cache:           usableCache{a.cfg.Cache(), a.cfg},

@@ -64,7 +64,9 @@ func checkServerFile(t *testing.T, g generated, server *pgtest.Cluster) {
 		t.Errorf("the notes lack the SQL, or show the password:\n%s", g.notes)
 	}
 	// An empty member that starts first must not create another cluster.
-	mustGenerate(t, nil, "--generate-config", "--from", g.Path, "--name=node2").checkLacks(t, "bootstrap")
+	if second := mustGenerate(t, nil, "--generate-config", "--from", g.Path, "--name=node2"); !second.Bootstrap.Never {
+		t.Errorf("the derived member may create a cluster:\n%s", second.text)
+	}
 }
 
 // checkServerRoles checks that roles are created only on request, and never altered.

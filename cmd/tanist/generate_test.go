@@ -145,7 +145,12 @@ func TestGenerateFurtherMembers(t *testing.T) {
 		return g
 	}
 	want := strings.NewReplacer("name: node1", "name: node2", "node1: 10.0.0.1", "node1: 10.0.0.1",
-		"10.0.0.1", "10.0.0.2").Replace(first.text)
+		"10.0.0.1", "10.0.0.2", "- data-checksums\n",
+		"- data-checksums\n  # This member waits for the data of the first one.\n  create_cluster: false\n",
+	).Replace(first.text)
+	if first.Bootstrap.Never {
+		t.Error("the first member cannot create the cluster")
+	}
 	if got := derive(first, "--name=node2").text; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -14,7 +14,7 @@ type Self struct {
 	StartID                       string
 	ConnURL, APIURL, ProxyURL     string
 	Started                       time.Time
-	CanFound                      bool   // a bootstrap section exists
+	CanFound                      bool   // it may bootstrap a cluster
 	FoundConfig                   []byte // what is written to /config after bootstrapping
 	Fence                         string // the result of Fence.Describe
 	Fenced                        bool   // there is a fence

@@ -78,7 +78,7 @@ func emptyClaim(now time.Time, v *state.View) Verdict {
 	case memberWithData(v) != nil:
 		return pass("the store has forgotten a cluster whose data " + memberWithData(v).Name + " has")
 	case !v.Self.CanFound:
-		return pass("no bootstrap section: this node does not bootstrap clusters")
+		return pass("this node does not bootstrap clusters: its configuration forbids that")
 	case WhySelfBarred(now, v) != "":
 		return pass("this node does not bootstrap clusters: it " + WhySelfBarred(now, v))
 	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:

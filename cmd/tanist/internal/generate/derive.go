@@ -55,10 +55,8 @@ func Derive(o Further) (*File, error) {
 		f.remove("tags")
 		f.notef("the tags of %s are left out, as they describe that member", first.Name)
 	}
-	if n := f.get("bootstrap"); n != nil && len(n.Content) == 2 && f.get("bootstrap.dcs") != nil {
-		// The first member brings its data. This one must not create an empty cluster before it.
-		f.remove("bootstrap")
-	}
+	// The first member may bring its data, and an empty store does not prove that there are none.
+	f.set("bootstrap.create_cluster", false)
 	f.noteCertificates()
 	return f, f.check(config.LoadAgent)
 }

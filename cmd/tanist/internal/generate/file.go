@@ -151,6 +151,7 @@ var comments = map[string]string{
 	"embedetcd":              "The agents run the store themselves.",
 	"bootstrap":              "Read only when the cluster is created. Later, use `tanistctl edit-config`.",
 
+	"bootstrap.create_cluster":               "This member waits for the data of the first one.",
 	"bootstrap.dcs.postgresql.use_pg_rewind": "A lost leader that comes back becomes a standby.",
 }
 
