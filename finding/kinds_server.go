@@ -20,6 +20,7 @@ const (
 	ArchiveBacklog   Kind = "archive-backlog"
 	RestoreFails     Kind = "restore-fails"
 	RestoreHangs     Kind = "restore-hangs"
+	OutOfFiles       Kind = "out-of-files"
 )
 
 var serverEntries = []Entry{
@@ -112,5 +113,10 @@ var serverEntries = []Entry{
 		RestoreHangs, Warning,
 		"restore_command has taken more than 10 s for one file. A start, a stream or a promotion waits for it.",
 		"repair the archive, and give the command a time limit",
+	},
+	{
+		OutOfFiles, Critical,
+		"The agent cannot open another file or connection, so it may be unable to start or promote its server.",
+		"look for what holds them in /proc/PID/fd, and raise LimitNOFILE or the system's fs.file-max",
 	},
 }

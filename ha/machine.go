@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// MaxSteps bounds the chain of decisions that one event may cause. Reaching it is a bug in a rule;
-// a simulator run fails, a node in production pauses for a moment and continues (safety 14.4).
+// MaxSteps bounds the chain of decisions that one event may cause, beside one reply for each
+// command that waits. Reaching it is a bug in a rule; a simulator run fails, a node in production
+// pauses for a moment and continues (safety 14.4).
 const MaxSteps = 32
 
 // Machine is a node without threads, clock, disk or network: events go in, requests come out. A
@@ -89,7 +90,7 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 	requests = m.afterCheckpoint(now, e)
 	defer func() { m.view.Unwritable = rules.UnwritableSince(now, &m.view) }() // a begun task counts
 	m.chain = m.chain[:0]
-	for range MaxSteps {
+	for range MaxSteps + len(m.view.Commands) {
 		if m.view.Done {
 			return requests, time.Time{}
 		}

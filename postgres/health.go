@@ -29,6 +29,7 @@ const (
 	ArchiveBacklog  AilmentKind = "archive-backlog"   // WAL that a former primary has kept aside is not archived
 	RestoreFails    AilmentKind = "restore-fails"     // restore_command has an error, and no other source has the WAL
 	RestoreHangs    AilmentKind = "restore-hangs"     // restore_command does not return
+	OutOfFiles      AilmentKind = "out-of-files"      // the agent cannot open another file
 )
 
 // Disk reports whether k is a disk problem. Such a server cannot be promoted and should not lead.

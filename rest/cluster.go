@@ -9,7 +9,7 @@ import (
 
 // getCluster shows the cluster as the store holds it now.
 func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request) {
-	c, err := h.load(r.Context())
+	c, err := h.loadForReader(r.Context())
 	if err != nil {
 		writeErrorPage(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
 		return
@@ -18,7 +18,7 @@ func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) getHistory(w http.ResponseWriter, r *http.Request) {
-	c, err := h.load(r.Context())
+	c, err := h.loadForReader(r.Context())
 	if err != nil {
 		writeErrorPage(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
 		return

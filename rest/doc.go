@@ -13,6 +13,10 @@
 // status line and nothing else. It reads renewed certificates without a restart, and connections
 // that stay silent cost a little memory and do not delay others.
 //
+// A Server's connections take at most half of the files that the process may open; at that limit a
+// new one replaces the oldest. A Handler bounds its streams, and the requests that readers have in
+// the node or the store. In a server of its own, an embedder has to bound the connections.
+//
 // A health endpoint is a row of a table: paths, a predicate over the node's published [ha.Status]
 // and the time, and a sentence. The table also makes docs/rest.md, and a test fails when that page
 // is stale.

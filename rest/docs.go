@@ -46,7 +46,31 @@ and a password, where those are [configured](security.md#the-rest-api).
 | request | guarded | answer |
 | --- | --- | --- |
 `
-	docsFooter = "\n<!-- Generated from the tables in package rest: go test ./rest -run TestDocs -update -->\n"
+	docsFooter = `
+## Limits
+
+Readers need no password, so the agent bounds what they can take from it. It logs a warning, at most once a minute,
+when it closes a connection or refuses a stream.
+
+| what | limit | beyond it |
+| --- | --- | --- |
+| connections | half of the agent's limit of open files, and at most 8192 | The oldest is closed. |
+| streams of ~/route?drain=NAME~ | half of the connections | 503 at once |
+| other streams of ~/route~ | a quarter of the connections | 503 at once |
+| ~/patroni~ | 32 at a time | It waits its turn. After 500 ms it gets the last observation. |
+| ~/patroni?wait_lsn=X~ | 32 at a time | It is answered as ~/patroni~. |
+| ~/cluster~, ~/history~, ~GET /config~ | 16 at a time | It waits its turn, within ~retry_timeout~. |
+| ~/explain?absent=ask~ | 16 at a time | The absent members are not probed. |
+
+The oldest connection is the one whose last request began first, or that has been silent since. Streams and guarded
+requests are closed last. So a new health check, or the poll of a member, always gets a connection. It loses that only
+if a quarter of the limit in new connections arrives before its answer. Only a firewall stops such a flood.
+
+The agent raises its soft limit of files to the hard one, which ~LimitNOFILE~ sets. With 1024 files it serves 256
+routers; from about 16400 on, 4096.
+
+<!-- Generated from the tables in package rest: go test ./rest -run TestDocs -update -->
+`
 )
 
 // renderDocs renders docs/rest.md from the tables of health checks and routes.
@@ -75,7 +99,7 @@ func renderDocs() string {
 		}
 		fmt.Fprintf(&b, "| `%s /%s` | %s | %s |\n", r.method, r.name, guarded, r.description)
 	}
-	b.WriteString(docsFooter)
+	b.WriteString(withBackticks(docsFooter))
 	return b.String()
 }
 

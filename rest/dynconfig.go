@@ -21,7 +21,7 @@ import (
 // order on all members. Tools that hash it rely on that. If the store is unreachable, it returns
 // the last known one.
 func (h *Handler) getConfig(w http.ResponseWriter, r *http.Request) {
-	c, err := h.loadWithConfig(r.Context())
+	c, err := h.loadWithConfig(r.Context(), h.loadForReader)
 	if err != nil {
 		c = h.status().Cluster
 	}
@@ -45,7 +45,7 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	c, err := h.loadWithConfig(r.Context())
+	c, err := h.loadWithConfig(r.Context(), h.load)
 	if err != nil {
 		writeErrorPage(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
 		return
@@ -84,8 +84,10 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 
 // loadWithConfig reads the store. The first leader of a cluster serves clients a moment before it
 // has written /config, so that write is waited for, for retry_timeout at most.
-func (h *Handler) loadWithConfig(ctx context.Context) (dcs.Cluster, error) {
-	c, err := h.load(ctx)
+func (h *Handler) loadWithConfig(
+	ctx context.Context, load func(context.Context) (dcs.Cluster, error),
+) (dcs.Cluster, error) {
+	c, err := load(ctx)
 	if err != nil || c.Config != nil || c.Leader == nil {
 		return c, err
 	}
@@ -93,7 +95,7 @@ func (h *Handler) loadWithConfig(ctx context.Context) (dcs.Cluster, error) {
 	defer cancel()
 	// After a timeout, too, the second read has the answer.
 	_, _ = h.Node.Wait(wait, func(st *ha.Status) bool { return st.Cluster.Config != nil })
-	return h.load(ctx)
+	return load(ctx)
 }
 
 // maxLoggedKeys bounds how many keys of a change are logged.

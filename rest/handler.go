@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -107,6 +108,7 @@ type Handler struct {
 	cachedHealth           atomic.Pointer[healthSnapshot]
 	observationRequestedAt atomic.Int64 // time of the last observation request, in Unix nanoseconds
 	pageReport             sharedReport
+	limits                 *requestLimits
 }
 
 // NewHandler checks cfg and returns its handler. Where Access.Allowlist has names, it waits for the
@@ -121,6 +123,7 @@ func NewHandler(cfg Config) (*Handler, error) {
 		cfg.Patch = document.Patch
 	}
 	h := &Handler{Config: cfg, healthEndpoints: healthTable(), routes: map[routeKey]route{}}
+	h.limits = newRequestLimits(connectionLimit(), cfg.Logger)
 	f, err := newRequestPolicy(cfg)
 	if err != nil {
 		return nil, err
@@ -155,8 +158,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	if rt, ok := h.routes[routeKey{r.Method, name}]; ok {
-		if rt.guarded && !h.authorize(policy.access, w, r, name == "failsafe") {
-			return
+		if rt.guarded {
+			if !h.authorize(policy.access, w, r, name == "failsafe") {
+				return
+			}
+			defer keepConnection(r)()
 		}
 		rt.serve(h, w, r)
 		return
@@ -190,5 +196,16 @@ func (h *Handler) storeContext(ctx context.Context) (context.Context, context.Ca
 func (h *Handler) load(ctx context.Context) (dcs.Cluster, error) {
 	ctx, cancel := h.storeContext(ctx)
 	defer cancel()
+	return h.Store.Load(ctx)
+}
+
+// loadForReader is load for a request that anybody may send. Such requests take turns.
+func (h *Handler) loadForReader(ctx context.Context) (dcs.Cluster, error) {
+	ctx, cancel := h.storeContext(ctx)
+	defer cancel()
+	if err := h.limits.storeReads.acquire(ctx); err != nil {
+		return dcs.Cluster{}, fmt.Errorf("wait for the reads of other clients: %w", err)
+	}
+	defer h.limits.storeReads.release()
 	return h.Store.Load(ctx)
 }

@@ -19,6 +19,8 @@ const maxHeadBytes = 8 << 10
 // Load balancers send one request per connection, so later requests are left alone.
 type lenientConn struct {
 	net.Conn
+	tracked *trackedConn // below Conn, or the same
+
 	done bool
 	head []byte // read, and not yet passed on
 	err  error  // what ended the reading of head

@@ -23,7 +23,7 @@ type routerRegistry interface {
 func (h *Handler) getRoute(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	if !q.Has("drain") {
-		h.streamRoute(w, r, nil)
+		h.admitStream(w, r, h.limits.readerStreams, nil)
 		return
 	}
 	if !h.authorize(h.policy.Load().access, w, r, false) {
@@ -38,8 +38,24 @@ func (h *Handler) getRoute(w http.ResponseWriter, r *http.Request) {
 	case !ok:
 		writeText(w, http.StatusNotImplemented, "this node cannot wait for routers")
 	default:
-		h.streamRoute(w, r, func() func() { return registry.AddRouter(name) })
+		h.admitStream(w, r, h.limits.routerStreams, func() func() { return registry.AddRouter(name) })
 	}
+}
+
+// admitStream serves a stream if limit has room for it. Otherwise it refuses at once, and frees the
+// connection.
+func (h *Handler) admitStream(w http.ResponseWriter, r *http.Request, limit semaphore, register func() func()) {
+	if !limit.tryAcquire() {
+		h.limits.refusals.warn("the REST API has too many streams of GET /route: refusing new ones",
+			"limit", cap(limit), "drain", register != nil, "client", r.RemoteAddr)
+		w.Header().Set("Connection", "close")
+		w.Header().Set("Retry-After", "1")
+		writeText(w, http.StatusServiceUnavailable, fmt.Sprintf("this member already serves %d streams", cap(limit)))
+		return
+	}
+	defer limit.release()
+	defer keepConnection(r)()
+	h.streamRoute(w, r, register)
 }
 
 // streamRoute writes lines until the client leaves, or the node or the server ends. It queues

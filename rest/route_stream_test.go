@@ -106,7 +106,8 @@ func openStream(t *testing.T, s *Server, path string) {
 // TestManyRouteStreams checks that streams whose readers have stopped reading cost bounded memory,
 // and do not hold up the shutdown.
 func TestManyRouteStreams(t *testing.T) {
-	const streams, allowance = 2000, 100 << 10
+	const allowance = 100 << 10
+	streams := int64(connectionLimit() / 4)
 	inUse := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()

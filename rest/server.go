@@ -38,10 +38,11 @@ const (
 )
 
 // Server serves a Handler as clients of Patroni expect it. Make it with Listen, run Serve, end it
-// with Shutdown.
+// with Shutdown. Its connections take at most half of the files that the process may open.
 type Server struct {
 	http      *http.Server
 	listeners []net.Listener
+	conns     *connections
 	certs     *certReloader // nil for plain HTTP
 	cancel    context.CancelFunc
 	served    chan error // the result of Serve if Start runs it, otherwise nil
@@ -56,7 +57,7 @@ func Listen(ctx context.Context, cfg ServerConfig) (*Server, error) {
 	if err := cfg.TLS.validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{}
+	s := &Server{conns: &connections{limit: connectionLimit(), evictions: throttledLog{log: cfg.Logger}}}
 	if cfg.TLS.CertFile != "" {
 		var err error
 		if s.certs, err = newCertReloader(cfg.TLS, cfg.Logger); err != nil {
@@ -70,7 +71,7 @@ func Listen(ctx context.Context, cfg ServerConfig) (*Server, error) {
 	base, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	s.http = &http.Server{
-		Handler:                      withTLSState(cfg.Handler),
+		Handler:                      withConnection(cfg.Handler),
 		ReadHeaderTimeout:            readHeaderTimeout,
 		ReadTimeout:                  readTimeout,
 		WriteTimeout:                 writeTimeout,
@@ -103,10 +104,11 @@ func (s *Server) open(ctx context.Context, list string) error {
 			return fmt.Errorf("listen for the REST API: %w "+
 				"(is another agent running, or is restapi.listen not an address of this machine?)", err)
 		}
+		accepting := listener{TCPListener: l.(*net.TCPListener), conns: s.conns}
 		if s.certs != nil {
-			l = tls.NewListener(l, s.certs.config())
+			accepting.tls = s.certs.config()
 		}
-		s.listeners = append(s.listeners, lenientListener{l})
+		s.listeners = append(s.listeners, accepting)
 	}
 	return nil
 }
@@ -128,26 +130,36 @@ func splitListen(list string) ([]string, error) {
 	return out, nil
 }
 
-// lenientListener wraps accepted connections in lenientConn. That never blocks: the TLS handshake
-// happens in the first Read.
-type lenientListener struct{ net.Listener }
+// listener tracks accepted connections, and wraps them in TLS and in lenientConn. That never
+// blocks: the TLS handshake happens in the first Read.
+type listener struct {
+	*net.TCPListener
+	conns *connections
+	tls   *tls.Config // nil for plain HTTP
+}
 
 // Accept implements net.Listener.
-func (l lenientListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
+func (l listener) Accept() (net.Conn, error) {
+	c, err := l.AcceptTCP()
 	if err != nil {
 		return nil, err
 	}
-	return &lenientConn{Conn: c}, nil
+	tracked := l.conns.add(c)
+	if l.tls != nil {
+		return &lenientConn{Conn: tls.Server(tracked, l.tls), tracked: tracked}, nil
+	}
+	return &lenientConn{Conn: tracked, tracked: tracked}, nil
 }
 
 // connKey finds the connection in a request's context.
 type connKey struct{}
 
-// withTLSState fills in Request.TLS, which net/http does only for connections of type *tls.Conn.
-func withTLSState(next http.Handler) http.Handler {
+// withConnection records that a request's connection is in use. It also fills in Request.TLS,
+// which net/http does only for connections of type *tls.Conn.
+func withConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*lenientConn); ok {
+			c.tracked.markUsed()
 			if secure, ok := c.Conn.(*tls.Conn); ok {
 				state := secure.ConnectionState()
 				r.TLS = &state

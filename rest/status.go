@@ -22,7 +22,6 @@ const (
 // getPatroni answers the poll of an election.
 func (h *Handler) getPatroni(w http.ResponseWriter, r *http.Request) {
 	var command ha.CommandFor[ha.LookReply] = ha.Look{}
-	timeout := observeTimeout
 	if query(r.URL.RawQuery).get("check_stream") != "" {
 		command = ha.CheckStream{}
 	}
@@ -32,11 +31,9 @@ func (h *Handler) getPatroni(w http.ResponseWriter, r *http.Request) {
 			writeErrorPage(w, http.StatusBadRequest, "wait_lsn is not a position such as 0/3000060")
 			return
 		}
-		command, timeout = ha.Await{LSN: lsn}, waitLSNTimeout
+		command = ha.Await{LSN: lsn}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
-	answer, err := ha.Ask(ctx, h.Node, command)
+	answer, err := h.observe(r.Context(), command)
 	st := h.status() // read after the reply, since the new observation may be published by now
 	obs, at := st.Observed, st.ObservedAt
 	if err == nil && answer.ObservedAt.After(at) {
@@ -54,6 +51,27 @@ func (h *Handler) getPatroni(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, doc)
 }
 
+// observe asks the node for an observation. Long polls have a limit of their own, so that they do
+// not delay an election. One beyond it gets the present position, as from Patroni, and asks again.
+func (h *Handler) observe(ctx context.Context, command ha.CommandFor[ha.LookReply]) (ha.LookReply, error) {
+	if _, isLongPoll := command.(ha.Await); isLongPoll {
+		if !h.limits.awaits.tryAcquire() {
+			return h.observe(ctx, ha.Look{})
+		}
+		defer h.limits.awaits.release()
+		ctx, cancel := context.WithTimeout(ctx, waitLSNTimeout)
+		defer cancel()
+		return ha.Ask(ctx, h.Node, command)
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	if err := h.limits.observations.acquire(ctx); err != nil {
+		return ha.LookReply{}, err
+	}
+	defer h.limits.observations.release()
+	return ha.Ask(ctx, h.Node, command)
+}
+
 // parseLSN reads a position as PostgreSQL prints it, or in bytes.
 func parseLSN(s string) (postgres.LSN, bool) {
 	if lsn, err := postgres.ParseLSN(s); err == nil {
@@ -63,11 +81,13 @@ func parseLSN(s string) (postgres.LSN, bool) {
 	return postgres.LSN(n), err == nil
 }
 
-// getExplain reports why the node does what it does.
+// getExplain reports why the node does what it does. Beyond the limit of polls, absent members
+// are listed without an answer.
 func (h *Handler) getExplain(w http.ResponseWriter, r *http.Request) {
 	e := h.Node.Explain()
-	if query(r.URL.RawQuery).get("absent") != "" {
+	if query(r.URL.RawQuery).get("absent") != "" && h.limits.memberPolls.tryAcquire() {
 		e.Absent = h.pollAbsent(r.Context(), e.Absent)
+		h.limits.memberPolls.release()
 	}
 	writeJSON(w, http.StatusOK, e)
 }

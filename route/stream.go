@@ -157,6 +157,8 @@ func (m *memberStream) open(ctx context.Context) (io.ReadCloser, error) {
 		hint = "give the user name and password of restapi.authentication"
 	case http.StatusForbidden:
 		hint = "this host must be in restapi.allowlist, and have a certificate if restapi.verify_client is set"
+	case http.StatusServiceUnavailable:
+		hint = "the agent has too many routers, and its log says so; or it is older than tanist 0.3.0"
 	}
 	_ = response.Body.Close()
 	return nil, refusalError{fmt.Errorf("GET /route gives %s and no stream (hint: %s)", response.Status, hint)}

@@ -28,6 +28,8 @@ func (d *Dir) Inspect() (c postgres.DataDir, unfinished postgres.TaskKind, probl
 	switch {
 	case errors.Is(err, syscall.ENOTDIR):
 		return postgres.DataDirForeign, "", fmt.Sprintf("%s is not a directory", d.Path)
+	case disk.IsOutOfFiles(err):
+		return postgres.DataDirUnreadable, "", fmt.Sprintf("the agent has no file descriptor left: %v", err)
 	case err != nil:
 		return postgres.DataDirUnreadable, "", fmt.Sprintf("the data directory cannot be read: %v "+
 			"(hint: it must belong to the user that runs the agent)", err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -26,7 +27,7 @@ func (c *Checkup) probeDisks(context.Context) []postgres.Ailment {
 	}
 	found := c.probeDisk("the data directory", c.Data.Path)
 	if own.Dev != other.Dev {
-		found = append(found, c.probeDisk("pg_wal", wal)...)
+		found = slices.Compact(append(found, c.probeDisk("pg_wal", wal)...)) // both may lack a descriptor
 	}
 	c.isDiskFull = len(found) > 0 && found[0].Kind == postgres.DiskFull
 	return found
@@ -38,12 +39,16 @@ func (c *Checkup) probeDisk(what, dir string) []postgres.Ailment {
 		least *= 2 // hysteresis: the result must not flip with each file
 	}
 	free, err := disk.Free(dir), writeTestPage(dir)
+	isUntested := disk.IsOutOfFiles(err)
+	isNearlyFull := (err == nil || isUntested) && free != nil && *free < least
 	switch {
 	case errors.Is(err, unix.EROFS):
 		return healthProblem(postgres.DiskReadOnly, "the file system of %s is read-only", what)
-	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), err == nil && free != nil && *free < least:
+	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), isNearlyFull:
 		return healthProblem(postgres.DiskFull,
 			"no space left on device: the disk of %s has no room for another WAL file", what)
+	case isUntested:
+		return healthProblem(postgres.OutOfFiles, "the agent has no file descriptor left: %v", err)
 	case err != nil:
 		return healthProblem(postgres.DiskFails, "a write to the disk of %s failed: %v", what, err)
 	}

@@ -1,0 +1,76 @@
+package rest
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// maxConnections bounds the memory of connections where the limit of files is high.
+	maxConnections = 8192
+	// maxNodeRequests is how many requests of one kind readers may have in the node at a time. Each
+	// makes every decision slower, and the node's own events queue behind them.
+	maxNodeRequests = 32
+	// maxOutboundRequests is how many requests of one kind readers may have on their way to the
+	// store or to members. Each may need a connection of its own.
+	maxOutboundRequests = 16
+)
+
+// requestLimits bound the requests that last, or that cost more than their connection.
+type requestLimits struct {
+	routerStreams, readerStreams semaphore // GET /route with and without drain
+	observations, awaits         semaphore // GET /patroni without and with wait_lsn
+	storeReads, memberPolls      semaphore
+	refusals                     throttledLog
+}
+
+// newRequestLimits leaves a quarter of the connections to requests that are no streams.
+func newRequestLimits(connections int, log *slog.Logger) *requestLimits {
+	return &requestLimits{
+		routerStreams: make(semaphore, connections/2),
+		readerStreams: make(semaphore, connections/4),
+		observations:  make(semaphore, maxNodeRequests),
+		awaits:        make(semaphore, maxNodeRequests),
+		storeReads:    make(semaphore, maxOutboundRequests),
+		memberPolls:   make(semaphore, maxOutboundRequests),
+		refusals:      throttledLog{log: log},
+	}
+}
+
+// semaphore admits as many holders as its capacity. Those that wait are served in order.
+type semaphore chan struct{}
+
+func (s semaphore) tryAcquire() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s semaphore) acquire(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (s semaphore) release() { <-s }
+
+// throttledLog writes at most one warning a minute, so that clients cannot fill the log.
+type throttledLog struct {
+	log  *slog.Logger
+	last atomic.Pointer[time.Time]
+}
+
+func (l *throttledLog) warn(text string, args ...any) {
+	last, now := l.last.Load(), time.Now()
+	if (last == nil || now.Sub(*last) >= time.Minute) && l.last.CompareAndSwap(last, &now) {
+		l.log.Warn(text, args...)
+	}
+}
