@@ -187,3 +187,19 @@ type QuietWatcher interface {
 	// deletions are reported.
 	WatchQuietly(ctx context.Context, prefix, quiet string) (<-chan Hint, error)
 }
+
+// KeyLister is an optional interface for a Backend that can list keys without their values. Scopes
+// uses it.
+type KeyLister interface {
+	// Keys returns the keys that Read would return, sorted. It sees all writes that finished before
+	// the call, but need not show a single point in time.
+	Keys(ctx context.Context, prefix string) ([]string, error)
+}
+
+// NamespaceWatcher is an optional interface for a Backend with a watch that suits thousands of
+// clusters. A merged hint makes the caller read them all, and a hint without a value one of them.
+type NamespaceWatcher interface {
+	// WatchNamespace is Watch for the folder of all clusters. Thousands of hints can wait before
+	// they are merged, and the hint of a write has its value if the store sends that.
+	WatchNamespace(ctx context.Context, prefix string) (<-chan Hint, error)
+}

@@ -3,6 +3,7 @@ package dcs
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -38,9 +39,28 @@ func scopeOf(key string) string {
 	return ""
 }
 
-// isInAnyScope reports whether key is in the folder of one of the scopes.
-func isInAnyScope(scopes []string, key string) bool {
-	return slices.ContainsFunc(scopes, func(scope string) bool { return strings.HasPrefix(key, scope+"/") })
+// ScopeOf returns the cluster of namespace ("": DefaultNamespace) that key belongs to. It returns
+// "" if key is elsewhere, or is none of the keys that tanist or Patroni write.
+func ScopeOf(namespace, key string) string {
+	folder := Prefix(namespace, "")
+	name, ok := strings.CutPrefix(key, folder)
+	if scope := scopeOf(name); ok && (folder != RootNamespace || !strings.Contains(scope, "/")) {
+		return scope
+	}
+	return ""
+}
+
+// scopeSet is a set of clusters below one folder.
+type scopeSet map[string]bool
+
+// holds reports whether key is in the folder of one of the scopes.
+func (s scopeSet) holds(key string) bool {
+	for i := range len(key) {
+		if key[i] == '/' && s[key[:i]] {
+			return true
+		}
+	}
+	return false
 }
 
 // CheckScope returns an error if the keys of a cluster with this name could be taken for those of
@@ -62,37 +82,48 @@ func CheckScope(scope string) error {
 }
 
 // Scopes names the clusters that b holds below namespace ("": DefaultNamespace), in order. It reads
-// all of their keys. Below RootNamespace it leaves out scopes with a slash, which cannot be told
-// from the clusters of other namespaces.
+// no values if b is a KeyLister. Below RootNamespace it leaves out scopes with a slash, which
+// cannot be told from the clusters of other namespaces.
 func Scopes(ctx context.Context, b Backend, namespace string) ([]string, error) {
 	folder := Prefix(namespace, "")
-	all, err := b.Read(ctx, folder)
+	keys, err := listKeys(ctx, b, folder)
 	if err != nil {
 		return nil, fmt.Errorf("list the clusters below %s: %w", folder, err)
 	}
-	names := scopesIn(folder, all)
+	scopes := scopesIn(folder, keys)
 	if folder == RootNamespace { // the root also holds everything else in the store
-		return slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, "/") }), nil
+		maps.DeleteFunc(scopes, func(name string, _ bool) bool { return strings.Contains(name, "/") })
+		return slices.Sorted(maps.Keys(scopes)), nil
 	}
-	for _, e := range all.Entries { // a cluster that has not been bootstrapped may have only other keys
-		if key := strings.TrimPrefix(e.Key, folder); strings.Contains(key, "/") && !isInAnyScope(names, key) {
-			names = append(names, path.Dir(key))
+	for _, key := range keys { // a cluster that has not been bootstrapped may have only other keys
+		if key = strings.TrimPrefix(key, folder); strings.Contains(key, "/") && !scopes.holds(key) {
+			scopes[path.Dir(key)] = true
 		}
 	}
-	slices.Sort(names)
-	return names, nil
+	return slices.Sorted(maps.Keys(scopes)), nil
 }
 
-// scopesIn names the clusters that have keys below folder, in order.
-func scopesIn(folder string, all Snapshot) []string {
-	var names []string
-	for _, e := range all.Entries {
-		if scope := scopeOf(strings.TrimPrefix(e.Key, folder)); scope != "" {
-			names = append(names, scope)
+func listKeys(ctx context.Context, b Backend, prefix string) ([]string, error) {
+	if l, ok := b.(KeyLister); ok {
+		return l.Keys(ctx, prefix)
+	}
+	snap, err := b.Read(ctx, prefix)
+	keys := make([]string, len(snap.Entries))
+	for i, e := range snap.Entries {
+		keys[i] = e.Key
+	}
+	return keys, err
+}
+
+// scopesIn returns the clusters that keys below folder belong to.
+func scopesIn(folder string, keys []string) scopeSet {
+	scopes := scopeSet{}
+	for _, key := range keys {
+		if scope := scopeOf(strings.TrimPrefix(key, folder)); scope != "" {
+			scopes[scope] = true
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return scopes
 }
 
 // deleteBatchSize is how many keys are removed in one transaction; stores take at least twice as
@@ -105,15 +136,15 @@ func (c *Client) Remove(ctx context.Context) error {
 	if r, ok := c.backend.(Remover); ok {
 		return c.wrapError("delete", "", r.RemoveCluster(ctx, c.prefix), "")
 	}
-	all, err := c.backend.Read(ctx, c.prefix)
+	keys, err := listKeys(ctx, c.backend, c.prefix)
 	if err != nil {
 		return c.wrapError("read", "", err, "")
 	}
-	others := scopesIn(c.prefix, all)
+	others := scopesIn(c.prefix, keys)
 	var deletions []Write
-	for _, e := range all.Entries {
-		if name := strings.TrimPrefix(e.Key, c.prefix); isClusterKey(name) || !isInAnyScope(others, name) {
-			deletions = append(deletions, Write{Key: e.Key, Delete: true})
+	for _, key := range keys {
+		if name := strings.TrimPrefix(key, c.prefix); isClusterKey(name) || !others.holds(name) {
+			deletions = append(deletions, Write{Key: key, Delete: true})
 		}
 	}
 	for some := range slices.Chunk(deletions, deleteBatchSize) {

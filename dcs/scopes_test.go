@@ -71,3 +71,33 @@ func TestWhatPutConfigAcceptsIsRead(t *testing.T) {
 		}
 	}
 }
+
+func TestScopesReadsNoValues(t *testing.T) {
+	b := memory.New(memory.Options{}).Backend()
+	putKeys(t, b, "/service/a/config", "/service/a/tool/x", "/service/new/vip", "/service/new/x/y", "/service/loose")
+	reads := 0
+	b.Inject(func(op memory.Op) memory.Fate {
+		if op.Kind == "read" {
+			reads++
+		}
+		return memory.Served
+	})
+	for wantReads, store := range []dcs.Backend{b, struct{ dcs.Backend }{b}} { // the second is no KeyLister
+		got, err := dcs.Scopes(t.Context(), store, "")
+		if err != nil || strings.Join(got, " ") != "a new" || reads != wantReads {
+			t.Errorf("%T: %q, %v, after %d reads", store, got, err, reads)
+		}
+	}
+}
+
+func TestScopeOf(t *testing.T) {
+	for _, c := range [][3]string{
+		{"", "/service/a/leader", "a"}, {"", "/service/15/main/members/leader", "15/main"},
+		{"", "/service/a/vip", ""}, {"", "/other/a/leader", ""}, {"", "/service/leader", ""},
+		{"/", "/a/config", "a"}, {"/", "/service/a/config", ""},
+	} {
+		if got := dcs.ScopeOf(c[0], c[1]); got != c[2] {
+			t.Errorf("%q in %q: %q", c[1], c[0], got)
+		}
+	}
+}

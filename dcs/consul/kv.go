@@ -41,12 +41,8 @@ func (b *Backend) list(
 		return err
 	}
 	err := b.do(ctx, r)
-	switch {
-	case err != nil:
-	case meta.ResultsFilteredByACLs:
-		err = b.storeError(r.op, dcs.ErrUnavailable, errFilteredByACL)
-	case *b.token.Load() == "" && meta.DefaultACLPolicy == "deny":
-		err = b.checkReadAccess(ctx, r.op, prefix)
+	if err == nil {
+		err = b.checkComplete(ctx, r.op, prefix, meta)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -57,6 +53,17 @@ func (b *Backend) list(
 	}
 	slices.SortFunc(entries, func(x, y dcs.Entry) int { return strings.Compare(x.Key, y.Key) })
 	return entries, dcs.Version(meta.LastIndex), nil
+}
+
+// checkComplete fails if Consul may have left keys out of a listing, for lack of rights.
+func (b *Backend) checkComplete(ctx context.Context, op, prefix string, meta *api.QueryMeta) error {
+	switch {
+	case meta.ResultsFilteredByACLs:
+		return b.storeError(op, dcs.ErrUnavailable, errFilteredByACL)
+	case *b.token.Load() == "" && meta.DefaultACLPolicy == "deny":
+		return b.checkReadAccess(ctx, op, prefix)
+	}
+	return nil
 }
 
 // checkReadAccess reads a single key. Without a token and with a default policy of deny, Consul

@@ -227,7 +227,11 @@ func TestSendChangeHints(t *testing.T) {
 		"emptied":       {nil, map[string]dcs.Version{"/a": 9, "/b": 9, "/c": 9}},
 	} {
 		hints := adapter.NewHints()
-		sendChangeHints(was, c.is, 9, hints)
+		var entries []dcs.Entry
+		for key, v := range c.is {
+			entries = append(entries, dcs.Entry{Key: key, Version: v})
+		}
+		watch{hints: hints}.sendChanges(was, c.is, entries, 9)
 		close(hints)
 		got := map[string]dcs.Version{}
 		for h := range hints {

@@ -25,32 +25,40 @@ const (
 // something in it changes, and the difference from the previous response shows which keys. The
 // channel is closed when a query fails.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
+	return b.watch(ctx, watch{prefix: prefix, hints: adapter.NewHints()})
+}
+
+// watch is one call of Watch or WatchNamespace.
+type watch struct {
+	prefix      string
+	hints       chan dcs.Hint
+	isNamespace bool
+}
+
+func (b *Backend) watch(ctx context.Context, w watch) (<-chan dcs.Hint, error) {
 	ctx, end, err := b.life.Begin(ctx, "watch")
 	if err != nil {
 		return nil, err
 	}
-	entries, index, err := b.list(ctx, request{op: "watch"}, prefix, api.QueryOptions{RequireConsistent: true})
+	entries, index, err := b.list(ctx, request{op: "watch"}, w.prefix, api.QueryOptions{RequireConsistent: true})
 	if err != nil {
 		end()
 		return nil, err
 	}
-	hints := adapter.NewHints()
 	b.life.Go(func() {
 		defer end()
-		defer close(hints)
-		b.watchLoop(ctx, prefix, versionsOf(entries), index, hints)
+		defer close(w.hints)
+		b.watchLoop(ctx, w, versionsOf(entries), index)
 	})
-	return hints, nil
+	return w.hints, nil
 }
 
 // watchLoop repeats the blocking query, starting at index, until one fails.
-func (b *Backend) watchLoop(
-	ctx context.Context, prefix string, was map[string]dcs.Version, index dcs.Version, hints chan dcs.Hint,
-) {
+func (b *Backend) watchLoop(ctx context.Context, w watch, was map[string]dcs.Version, index dcs.Version) {
 	for {
 		began := time.Now()
 		query, cancel := context.WithTimeoutCause(ctx, watchTimeout, reach.ErrNoResponse)
-		entries, now, err := b.list(query, request{op: "watch", blocking: true}, prefix, api.QueryOptions{
+		entries, now, err := b.list(query, request{op: "watch", blocking: true}, w.prefix, api.QueryOptions{
 			WaitIndex: uint64(index), WaitTime: watchWaitTime,
 			AllowStale: b.cfg.Consistency == Stale, RequireConsistent: b.cfg.Consistency == Consistent,
 		})
@@ -60,15 +68,20 @@ func (b *Backend) watchLoop(
 		}
 		is := versionsOf(entries)
 		if now < index { // Consul dropped tombstones, or a different store responds
-			adapter.SendHint(hints, dcs.Hint{})
+			adapter.SendHint(w.hints, dcs.Hint{})
 		} else if now != index {
-			sendChangeHints(was, is, now, hints)
+			w.sendChanges(was, is, entries, now)
 		}
+		var pause time.Duration
 		if now == index && time.Since(began) < minWatchInterval {
-			select { // the query should have blocked, so avoid a busy loop
-			case <-time.After(minWatchInterval):
-			case <-ctx.Done():
-			}
+			pause = minWatchInterval // the query should have blocked, so avoid a busy loop
+		}
+		if w.isNamespace {
+			pause = max(pause, time.Duration(len(entries))*namespacePausePerKey)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
 		}
 		was, index = is, now
 	}
@@ -82,24 +95,29 @@ func versionsOf(entries []dcs.Entry) map[string]dcs.Version {
 	return m
 }
 
-// sendChangeHints sends a hint for each key that was written or deleted. A key that came and went
+// sendChanges sends a hint for each key that was written or deleted. A key that came and went
 // between two responses gives a hint without a key. That does not apply to an empty folder, whose
 // index is that of all keys.
-func sendChangeHints(was, is map[string]dcs.Version, now dcs.Version, hints chan dcs.Hint) {
+func (w watch) sendChanges(was, is map[string]dcs.Version, entries []dcs.Entry, now dcs.Version) {
 	found := false
-	for key, v := range is {
-		if was[key] != v {
-			adapter.SendHint(hints, dcs.Hint{Key: key, Version: v})
-			found = true
+	for _, e := range entries {
+		if was[e.Key] == e.Version {
+			continue
 		}
+		h := dcs.Hint{Key: e.Key, Version: e.Version}
+		if w.isNamespace {
+			h.Put, h.Value = true, e.Value
+		}
+		adapter.SendHint(w.hints, h)
+		found = true
 	}
 	for key := range was {
 		if _, there := is[key]; !there {
-			adapter.SendHint(hints, dcs.Hint{Key: key, Version: now})
+			adapter.SendHint(w.hints, dcs.Hint{Key: key, Version: now})
 			found = true
 		}
 	}
 	if !found && len(is) > 0 {
-		adapter.SendHint(hints, dcs.Hint{Version: now})
+		adapter.SendHint(w.hints, dcs.Hint{Version: now})
 	}
 }

@@ -58,6 +58,7 @@ func Run(t *testing.T, h Harness) {
 	}
 	groups := [][]test{
 		keyTests, txnTests, sessionTests, watchTests, contextTests, raceTests, clientTests, faultTests, leaseTests,
+		namespaceTests,
 	}
 	for _, tt := range slices.Concat(groups...) {
 		if !tt.waits {

@@ -73,15 +73,7 @@ func (b *Backend) SetCredentials(user, password string) {
 
 // Read returns every key below prefix as of one moment.
 func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
-	ctx, end, err := b.life.Begin(ctx, "read")
-	if err != nil {
-		return dcs.Snapshot{}, err
-	}
-	defer end()
-	getPrefix := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.GetResponse, error) {
-		return conn.kv().Get(ctx, prefix, clientv3.WithPrefix())
-	})
-	r, err := sendWithRetry(ctx, b, requestKind{op: "read", linearizable: true}, withRevisionCheck(b, getPrefix))
+	r, err := b.getPrefix(ctx, prefix)
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
@@ -90,6 +82,22 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 		Version: dcs.Version(r.Header.Revision),
 		StoreID: b.tracker.storeID(),
 	}, nil
+}
+
+// getPrefix is a linearizable read of the keys below prefix.
+func (b *Backend) getPrefix(
+	ctx context.Context, prefix string, options ...clientv3.OpOption,
+) (*clientv3.GetResponse, error) {
+	ctx, end, err := b.life.Begin(ctx, "read")
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	options = append(options, clientv3.WithPrefix())
+	get := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.GetResponse, error) {
+		return conn.kv().Get(ctx, prefix, options...)
+	})
+	return sendWithRetry(ctx, b, requestKind{op: "read", linearizable: true}, withRevisionCheck(b, get))
 }
 
 // Apply carries out tx. With writes it is sent once.

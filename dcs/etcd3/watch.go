@@ -41,7 +41,7 @@ type watchStream struct {
 // loses its leader or stops responding, when requests move to another, and when etcd cancels it.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
 	first, last := prefixRange(prefix)
-	return b.watch(ctx, []*pb.WatchCreateRequest{{Key: first, RangeEnd: last}})
+	return b.watch(ctx, adapter.NewHints(), []*pb.WatchCreateRequest{{Key: first, RangeEnd: last}})
 }
 
 // WatchQuietly implements dcs.QuietWatcher. One stream carries three watches: the keys before
@@ -49,7 +49,7 @@ func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, er
 func (b *Backend) WatchQuietly(ctx context.Context, prefix, quiet string) (<-chan dcs.Hint, error) {
 	first, last := prefixRange(prefix)
 	from, to := prefixRange(quiet)
-	return b.watch(ctx, []*pb.WatchCreateRequest{
+	return b.watch(ctx, adapter.NewHints(), []*pb.WatchCreateRequest{
 		{Key: first, RangeEnd: from},
 		{Key: from, RangeEnd: to, Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}},
 		{Key: to, RangeEnd: last},
@@ -57,7 +57,9 @@ func (b *Backend) WatchQuietly(ctx context.Context, prefix, quiet string) (<-cha
 }
 
 // watch is a watch of several ranges.
-func (b *Backend) watch(ctx context.Context, ranges []*pb.WatchCreateRequest) (<-chan dcs.Hint, error) {
+func (b *Backend) watch(
+	ctx context.Context, hints chan dcs.Hint, ranges []*pb.WatchCreateRequest,
+) (<-chan dcs.Hint, error) {
 	ctx, end, err := b.life.Begin(ctx, "watch")
 	if err != nil {
 		return nil, err
@@ -67,7 +69,6 @@ func (b *Backend) watch(ctx context.Context, ranges []*pb.WatchCreateRequest) (<
 		end()
 		return nil, err
 	}
-	hints := adapter.NewHints()
 	b.life.Go(func() { // ends with the stream
 		defer end()
 		defer close(hints)

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 	"github.com/tanist-ha/tanist/dcs/kubernetes/internal/api"
 	"github.com/tanist-ha/tanist/dcs/kubernetes/internal/bridge"
 	"github.com/tanist-ha/tanist/internal/output/redact"
@@ -23,17 +23,21 @@ type Backend struct {
 	api      *api.Client
 	resource api.Resource
 	now      func() time.Time
+	life     *adapter.Lifecycle // of the requests for all clusters
 
 	mu       sync.Mutex
 	clusters map[string]*bridge.Bridge // by scope; nil after Close
 }
 
 var (
-	_ dcs.Backend      = (*Backend)(nil)
-	_ dcs.QuietWatcher = (*Backend)(nil)
-	_ dcs.InPod        = (*Backend)(nil)
-	_ dcs.Remover      = (*Backend)(nil)
+	_ dcs.Backend          = (*Backend)(nil)
+	_ dcs.QuietWatcher     = (*Backend)(nil)
+	_ dcs.NamespaceWatcher = (*Backend)(nil)
+	_ dcs.InPod            = (*Backend)(nil)
+	_ dcs.Remover          = (*Backend)(nil)
 )
+
+var errClosed = errors.New("the backend is closed")
 
 // root is the folder of all clusters.
 var root = dcs.Prefix("", "")
@@ -55,6 +59,7 @@ func New(cfg Config) (*Backend, error) {
 	b := &Backend{
 		cfg: cfg, api: &api.Client{HTTP: cfg.Client, URL: base, Namespace: cfg.Namespace},
 		resource: api.ConfigMaps, now: time.Now, clusters: map[string]*bridge.Bridge{},
+		life: adapter.NewLifecycle(api.StoreName, errClosed),
 	}
 	if cfg.UseEndpoints {
 		b.resource = api.Endpoints
@@ -66,7 +71,7 @@ func (b *Backend) cluster(scope string) (*bridge.Bridge, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.clusters == nil {
-		return nil, api.Failure("request", dcs.ErrUnavailable, errors.New("the backend is closed"), "")
+		return nil, api.Failure("request", dcs.ErrUnavailable, errClosed, "")
 	}
 	if b.clusters[scope] == nil {
 		if err := checkScope(scope); err != nil {
@@ -117,7 +122,7 @@ func (b *Backend) clusterOf(keys ...string) (*bridge.Bridge, error) {
 // clusters. The keys of a cluster are from one moment, except for those of Patroni's members.
 func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
 	if prefix == root {
-		return b.readAll(ctx)
+		return b.namespace().Read(ctx)
 	}
 	c, err := b.clusterOf(prefix)
 	if err != nil {
@@ -126,28 +131,23 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 	return c.Read(ctx, prefix)
 }
 
-func (b *Backend) readAll(ctx context.Context) (dcs.Snapshot, error) {
-	selector := strings.TrimPrefix(api.Labels(b.cfg.Labels).Selector()+","+b.cfg.ScopeLabel, ",")
-	list, err := b.api.List(ctx, b.resource, selector)
-	if err != nil {
-		return dcs.Snapshot{}, err
+func (b *Backend) namespace() *bridge.Namespace {
+	return &bridge.Namespace{
+		API: b.api, Resource: b.resource, ScopeLabel: b.cfg.ScopeLabel, Now: b.now, Life: b.life, Logger: b.cfg.Logger,
+		Selector: strings.TrimPrefix(api.Labels(b.cfg.Labels).Selector()+","+b.cfg.ScopeLabel, ","),
+		Bridge: func(scope string) *bridge.Bridge {
+			c, _ := b.cluster(scope) // an error: the label is no valid scope
+			return c
+		},
 	}
-	var all dcs.Snapshot
-	seen := map[string]bool{}
-	for _, o := range list.Items {
-		scope := o.Metadata.Labels[b.cfg.ScopeLabel]
-		if seen[scope] || checkScope(scope) != nil {
-			continue
-		}
-		seen[scope] = true
-		snap, err := b.Read(ctx, dcs.Prefix("", scope))
-		if err != nil {
-			return dcs.Snapshot{}, err
-		}
-		all.Entries = append(all.Entries, snap.Entries...)
+}
+
+// WatchNamespace implements dcs.NamespaceWatcher.
+func (b *Backend) WatchNamespace(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
+	if prefix != root {
+		return nil, fmt.Errorf("kubernetes: watch %q: the folder of all clusters is %s", prefix, root)
 	}
-	slices.SortFunc(all.Entries, func(x, y dcs.Entry) int { return strings.Compare(x.Key, y.Key) })
-	return all, nil
+	return b.namespace().Watch(ctx)
 }
 
 // Apply carries out tx, whose keys belong to one cluster.
@@ -215,6 +215,8 @@ func (b *Backend) PodUID(ctx context.Context) (string, error) {
 // Close ends all requests and watches. Sessions are left to expire, and the connections to the
 // owner of Config.Client.
 func (b *Backend) Close() error {
+	b.life.End()
+	b.life.Wait()
 	b.mu.Lock()
 	clusters := b.clusters
 	b.clusters = nil

@@ -35,6 +35,17 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 	return snap, err
 }
 
+// Keys implements dcs.KeyLister.
+func (b *Backend) Keys(ctx context.Context, prefix string) (keys []string, err error) {
+	err = b.request(ctx, Op{Kind: "keys", Key: prefix}, func(s *Store) error {
+		for _, e := range s.entriesBelow(prefix) {
+			keys = append(keys, e.Key)
+		}
+		return nil
+	})
+	return keys, err
+}
+
 // Apply carries out tx.
 func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	var a dcs.Applied

@@ -4,8 +4,8 @@ import "github.com/tanist-ha/tanist/dcs"
 
 // Op describes a request to the function that decides its fate.
 type Op struct {
-	Kind    string   // read, apply, open, watch, keepalive, confirm, close
-	Key     string   // prefix of read and watch
+	Kind    string   // read, keys, apply, open, watch, keepalive, confirm, close
+	Key     string   // prefix of read, keys and watch
 	Session string   // id, for keepalive, confirm and close
 	Txn     *dcs.Txn // for apply and confirm; read-only
 }

@@ -24,8 +24,16 @@ func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, er
 
 // WatchQuietly implements dcs.QuietWatcher.
 func (b *Backend) WatchQuietly(ctx context.Context, prefix, quiet string) (<-chan dcs.Hint, error) {
-	w := &watch{backend: b, prefix: prefix, quietPrefix: quiet, ch: adapter.NewHints()}
-	err := b.request(ctx, Op{Kind: "watch", Key: prefix}, func(s *Store) error {
+	return b.watch(ctx, &watch{backend: b, prefix: prefix, quietPrefix: quiet, ch: adapter.NewHints()})
+}
+
+// WatchNamespace implements dcs.NamespaceWatcher.
+func (b *Backend) WatchNamespace(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
+	return b.watch(ctx, &watch{backend: b, prefix: prefix, ch: adapter.NewNamespaceHints()})
+}
+
+func (b *Backend) watch(ctx context.Context, w *watch) (<-chan dcs.Hint, error) {
+	err := b.request(ctx, Op{Kind: "watch", Key: w.prefix}, func(s *Store) error {
 		s.watches[w], b.watches[w] = struct{}{}, struct{}{}
 		return nil
 	})

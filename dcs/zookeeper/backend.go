@@ -17,6 +17,9 @@ import (
 // names that it does not know.
 const guardName = "tanist-guard"
 
+// isGuard reports whether p is the guard of any cluster.
+func isGuard(p string) bool { return path.Base(p) == guardName }
+
 // baseSessionTimeout is requested for the backend's own session. That session carries reads,
 // watches, and writes that name no session.
 const baseSessionTimeout = 30 * time.Second
@@ -28,7 +31,6 @@ type Backend struct {
 	tracker  *storeTracker
 	baseLink *sessionLink
 	root     string // topmost node of the folder
-	guard    string
 
 	life *adapter.Lifecycle // of requests, watches and pings
 
@@ -60,14 +62,16 @@ func New(cfg Config) (*Backend, error) {
 	if len(cfg.ACL) == 0 {
 		cfg.ACL = openACL
 	}
-	folder := folderOf(cfg.Folder)
-	top, _, _ := strings.Cut(folder[1:], "/")
+	folder := cfg.Folder
+	if cfg.Namespace != "" {
+		folder = dcs.Prefix(cfg.Namespace, "")
+	}
+	top, _, _ := strings.Cut(path.Clean(folder)[1:], "/")
 	b := &Backend{
 		cfg:              cfg,
 		pool:             newPool(cfg),
 		tracker:          &storeTracker{logger: cfg.Logger},
 		root:             "/" + top,
-		guard:            path.Join(folder, guardName),
 		life:             adapter.NewLifecycle(storeName, errClosed),
 		links:            map[*sessionLink]struct{}{},
 		shapes:           map[string]treeShape{},
@@ -161,7 +165,7 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 		return dcs.Snapshot{}, err
 	}
 	return dcs.Snapshot{
-		Entries: v.entries(prefix, b.guard),
+		Entries: v.entries(prefix),
 		Version: dcs.Version(v.zxid),
 		StoreID: b.tracker.storeID(),
 	}, nil

@@ -16,7 +16,7 @@ import (
 )
 
 // Config says where the store is, how to authenticate, and which folder is the cluster's. Hosts (or
-// Discover) and Folder are required.
+// Discover) and Folder (or Namespace) are required.
 type Config struct {
 	// Hosts are the members of the ensemble, "host:port"; a missing port is 2181.
 	Hosts []string
@@ -32,6 +32,9 @@ type Config struct {
 	// detect each other by one node in it (see the package comment), so every backend on the same
 	// keys must name the same folder.
 	Folder string
+	// Namespace takes the place of Folder in a tool that works on many clusters. It is their common
+	// folder, such as "/service/". Each transaction is then for one cluster, and uses that folder.
+	Namespace string
 	// Auth is sent to each server after connecting.
 	Auth []Auth
 	// ACL is given to each node that is created. If empty, anyone may do anything.
@@ -94,7 +97,11 @@ func (c Config) Validate() error {
 			errs = append(errs, err)
 		}
 	}
-	if c.Folder == "" || c.Folder[0] != '/' || folderOf(c.Folder) == "/" {
+	switch {
+	case c.Namespace != "" && c.Folder != "":
+		errs = append(errs, errors.New("zookeeper: both a folder and a namespace are given"))
+	case c.Namespace != "":
+	case c.Folder == "" || c.Folder[0] != '/' || folderOf(c.Folder) == "/":
 		errs = append(errs, fmt.Errorf("zookeeper: folder %q: want an absolute path below the root", c.Folder))
 	}
 	if t := c.TLS; t != nil && t.CertFile == "" && t.KeyFile != "" {

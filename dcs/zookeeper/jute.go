@@ -14,6 +14,7 @@ const (
 	opSetData      int32 = 5
 	opGetChildren  int32 = 8
 	opPing         int32 = 11
+	opGetChildren2 int32 = 12
 	opCheck        int32 = 13
 	opMulti        int32 = 14
 	opMultiRead    int32 = 22
@@ -130,6 +131,7 @@ type stat struct {
 	version      int32 // writes of the data since its creation
 	cversion     int32 // creations and deletions of children
 	owner        int64 // the session of an ephemeral node
+	dataLength   int32
 	numChildren  int32
 }
 
@@ -140,8 +142,7 @@ func (d *decoder) stat() stat {
 	s.version, s.cversion = d.int32(), d.int32()
 	_ = d.int32() // version of the ACL
 	s.owner = d.int64()
-	_ = d.int32() // length of the data
-	s.numChildren = d.int32()
+	s.dataLength, s.numChildren = d.int32(), d.int32()
 	_ = d.int64() // pzxid
 	return s
 }

@@ -28,7 +28,10 @@ type node struct {
 
 // isFolder reports whether n only holds other nodes. A key may be empty too, but only a folder ever
 // had children.
-func (n node) isFolder() bool { return len(n.data) == 0 && n.stat.cversion > 0 }
+func (n node) isFolder() bool { return n.stat.dataLength == 0 && n.stat.cversion > 0 }
+
+// ownSubtree is where ZooKeeper keeps its own nodes.
+const ownSubtree = "/zookeeper"
 
 // barrier is a transaction that changes nothing. A majority commits it like any other, so a read
 // sent after it on the same connection sees all that was committed before. `sync` alone would trust
@@ -109,8 +112,8 @@ func (v *treeView) shape(dir string) (nodes, folders []string) {
 	for _, f := range v.listedFolders(dir) {
 		for _, child := range v.children[f] {
 			p := path.Join(f, child)
-			if p == "/zookeeper" {
-				continue // ZooKeeper's own subtree
+			if p == ownSubtree {
+				continue
 			}
 			nodes = append(nodes, p)
 			if v.nodes[p].stat.numChildren > 0 {
@@ -135,10 +138,10 @@ func (v *treeView) listedFolders(dir string) []string {
 }
 
 // entries are the keys with prefix that v shows.
-func (v *treeView) entries(prefix, guard string) []dcs.Entry {
+func (v *treeView) entries(prefix string) []dcs.Entry {
 	entries := []dcs.Entry{}
 	for p, n := range v.nodes {
-		if strings.HasPrefix(p, prefix) && p != guard && !n.isFolder() {
+		if strings.HasPrefix(p, prefix) && !isGuard(p) && !n.isFolder() {
 			entries = append(entries, n.entry(p))
 		}
 	}

@@ -32,8 +32,9 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 // validateTxn checks tx without reading the store, and returns the session that it needs, if any.
 func (b *Backend) validateTxn(tx dcs.Txn) (*session, error) {
 	var x *session
+	guard := b.guardOf(tx)
 	for _, c := range tx.If {
-		if err := b.checkKey(c.Key); err != nil {
+		if err := checkKey(guard, c.Key); err != nil {
 			return nil, err
 		}
 		if c.Absent && (c.Version != 0 || c.Created != 0 || c.Session != "" || c.Value != nil) {
@@ -41,7 +42,7 @@ func (b *Backend) validateTxn(tx dcs.Txn) (*session, error) {
 		}
 	}
 	for _, w := range tx.Do {
-		if err := b.checkKey(w.Key); err != nil {
+		if err := checkKey(guard, w.Key); err != nil {
 			return nil, err
 		}
 		if w.Session == nil || w.Delete {
@@ -60,9 +61,17 @@ func (b *Backend) validateTxn(tx dcs.Txn) (*session, error) {
 	return x, nil
 }
 
-func (b *Backend) checkKey(key string) error {
-	folder := folderOf(b.cfg.Folder)
-	if !strings.HasPrefix(key, folder+"/") || path.Clean(key) != key || key == b.guard {
+// guardOf returns the guard that tx must use.
+func (b *Backend) guardOf(tx dcs.Txn) string {
+	if b.cfg.Namespace == "" {
+		return path.Join(b.cfg.Folder, guardName)
+	}
+	return path.Join(clusterFolderOf(b.cfg.Namespace, tx), guardName)
+}
+
+func checkKey(guard, key string) error {
+	folder := path.Dir(guard)
+	if !strings.HasPrefix(key, folder+"/") || path.Clean(key) != key || isGuard(key) {
 		return fmt.Errorf("zookeeper: key %q is not below %s", key, folder)
 	}
 	return nil
@@ -104,7 +113,8 @@ var errConflict = errors.New("the store holds something else")
 // tryTxn makes one try: it reads the nodes, evaluates the conditions, and writes.
 func (b *Backend) tryTxn(ctx context.Context, c *conn, tx dcs.Txn, proof *renewalProof) (txnOutcome, error) {
 	before := proof.now()
-	v, err := b.readNodes(ctx, c, b.nodesToRead(tx), nil)
+	guard := b.guardOf(tx)
+	v, err := b.readNodes(ctx, c, b.nodesToRead(tx, guard), nil)
 	if err != nil {
 		return txnOutcome{}, err
 	}
@@ -117,10 +127,10 @@ func (b *Backend) tryTxn(ctx context.Context, c *conn, tx dcs.Txn, proof *renewa
 	if len(tx.Do) == 0 {
 		return txnOutcome{zxid: v.zxid}, nil
 	}
-	if _, ok := v.nodes[b.guard]; !ok {
-		return txnOutcome{needsRetry: true}, b.createGuard(ctx, c)
+	if _, ok := v.nodes[guard]; !ok {
+		return txnOutcome{needsRetry: true}, b.createGuard(ctx, c, guard)
 	}
-	ops := b.guardedOperations(tx, v, c.session)
+	ops := b.guardedOperations(tx, guard, v, c.session)
 	from := b.tracker.position()
 	before = proof.now()
 	replies, sent, err := c.do(ctx, request{op: opMulti, body: encodeOperations(ops)})
@@ -183,9 +193,9 @@ func condHolds(c dcs.Cond, n node, present bool) bool {
 
 // nodesToRead lists the nodes that tx compares and writes, the folders above those that it may
 // create, and the guard.
-func (b *Backend) nodesToRead(tx dcs.Txn) []string {
-	seen := map[string]bool{b.guard: true, b.root: true} // readNodes reads the root anyway
-	nodes := []string{b.guard}
+func (b *Backend) nodesToRead(tx dcs.Txn, guard string) []string {
+	seen := map[string]bool{guard: true, b.root: true} // readNodes reads the root anyway
+	nodes := []string{guard}
 	add := func(p string) {
 		if !seen[p] {
 			seen[p] = true
@@ -198,7 +208,7 @@ func (b *Backend) nodesToRead(tx dcs.Txn) []string {
 	for _, w := range tx.Do {
 		add(w.Key)
 		if !w.Delete {
-			for _, p := range b.parentFolders(w.Key) {
+			for _, p := range parentFolders(guard, w.Key) {
 				add(p)
 			}
 		}
@@ -207,9 +217,9 @@ func (b *Backend) nodesToRead(tx dcs.Txn) []string {
 }
 
 // parentFolders lists the folders between the cluster's and a key, the topmost first.
-func (b *Backend) parentFolders(key string) []string {
+func parentFolders(guard, key string) []string {
 	var all []string
-	for p := path.Dir(key); p != path.Dir(b.guard); p = path.Dir(p) {
+	for p := path.Dir(key); p != path.Dir(guard); p = path.Dir(p) {
 		all = append([]string{p}, all...)
 	}
 	return all
@@ -218,8 +228,8 @@ func (b *Backend) parentFolders(key string) []string {
 // guardedOperations turns tx into a multi that succeeds only if nothing has changed since v. It
 // checks the guard, which every transaction of this package changes. It also checks the version of
 // each node that was read, to catch writers that do not know the guard.
-func (b *Backend) guardedOperations(tx dcs.Txn, v *treeView, session int64) []operation {
-	ops := []operation{{kind: opSetData, path: b.guard, version: v.nodes[b.guard].stat.version}}
+func (b *Backend) guardedOperations(tx dcs.Txn, guard string, v *treeView, session int64) []operation {
+	ops := []operation{{kind: opSetData, path: guard, version: v.nodes[guard].stat.version}}
 	written := map[string]bool{}
 	for _, w := range tx.Do {
 		written[w.Key] = true
@@ -249,7 +259,7 @@ func (b *Backend) guardedOperations(tx dcs.Txn, v *treeView, session int64) []op
 		case there: // a node's session cannot be changed, so recreate the node
 			ops = append(ops, operation{kind: opDelete, path: w.Key, version: n.stat.version})
 		}
-		for _, p := range b.parentFolders(w.Key) {
+		for _, p := range parentFolders(guard, w.Key) {
 			if _, ok := v.nodes[p]; !ok && !made[p] {
 				made[p] = true
 				ops = append(ops, operation{kind: opCreate, path: p, acl: b.cfg.ACL, flags: flagPersistent})
@@ -262,9 +272,9 @@ func (b *Backend) guardedOperations(tx dcs.Txn, v *treeView, session int64) []op
 
 // createGuard creates the guard and any missing folders above it. Another client may do the same
 // concurrently.
-func (b *Backend) createGuard(ctx context.Context, c *conn) error {
+func (b *Backend) createGuard(ctx context.Context, c *conn, guard string) error {
 	var p string
-	for _, name := range strings.Split(b.guard[1:], "/") {
+	for _, name := range strings.Split(guard[1:], "/") {
 		p += "/" + name
 		create := []operation{{kind: opCreate, path: p, acl: b.cfg.ACL}}
 		replies, _, err := c.do(ctx, request{op: opMulti, body: encodeOperations(create)})

@@ -14,16 +14,21 @@ const eventCreated int32 = 1
 
 // watch is the state of one call of Watch. Its fields are guarded by the lock of its connection.
 type watch struct {
-	prefix, guard string
-	hints         chan dcs.Hint
-	ended         bool
-	detach        func() bool // detaches the watch from the caller's context, nil until attached
+	prefix      string
+	isNamespace bool
+	hints       chan dcs.Hint
+	ended       bool
+	detach      func() bool // detaches the watch from the caller's context, nil until attached
 }
 
 // Watch asks the server in use for a persistent, recursive watch (ZooKeeper 3.6) and returns when
 // the server has confirmed it. It ends, and its channel with it, when ctx or the connection ends.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
-	dir, err := dirOf(prefix)
+	return b.watch(ctx, &watch{prefix: prefix, hints: adapter.NewHints()})
+}
+
+func (b *Backend) watch(ctx context.Context, w *watch) (<-chan dcs.Hint, error) {
+	dir, err := dirOf(w.prefix)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +37,6 @@ func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, er
 		return nil, err
 	}
 	defer end()
-	w := &watch{prefix: prefix, guard: b.guard, hints: adapter.NewHints()}
 	register := func(ctx context.Context, c *conn) (*conn, error) { return c, c.addWatch(ctx, dir, w) }
 	c, err := sendWithRetry(within, b.baseLink, "watch", dcs.ErrUnavailable, register)
 	if err != nil {
@@ -104,12 +108,12 @@ func (w *watch) end() {
 }
 
 // notify passes an event on. A creation directly below the prefix is reported as "anything may have
-// changed", because it may be a folder.
+// changed", because it may be a folder. Not so in a namespace, where that would be costly.
 func (w *watch) notify(kind int32, p string) {
 	switch {
-	case w.ended || p == w.guard || !strings.HasPrefix(p, w.prefix):
+	case w.ended || isGuard(p) || !strings.HasPrefix(p, w.prefix):
 		return
-	case kind == eventCreated && path.Dir(p) == path.Clean(w.prefix):
+	case kind == eventCreated && !w.isNamespace && path.Dir(p) == path.Clean(w.prefix):
 		p = ""
 	}
 	adapter.SendHint(w.hints, dcs.Hint{Key: p})

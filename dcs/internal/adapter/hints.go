@@ -8,6 +8,12 @@ const hintBufferSize = 64
 // NewHints makes the channel of a watch.
 func NewHints() chan dcs.Hint { return make(chan dcs.Hint, hintBufferSize) }
 
+// namespaceBufferSize holds the positions that 1,000 clusters write in over a minute.
+const namespaceBufferSize = 1 << 15
+
+// NewNamespaceHints makes the channel of a dcs.NamespaceWatcher.
+func NewNamespaceHints() chan dcs.Hint { return make(chan dcs.Hint, namespaceBufferSize) }
+
 // SendHint puts a hint into the channel of a watch without blocking. When the reader is behind,
 // hints are merged into "anything may have changed". Only one goroutine may send at a time.
 func SendHint(hints chan dcs.Hint, h dcs.Hint) {

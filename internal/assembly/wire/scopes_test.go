@@ -50,3 +50,33 @@ func newLeaderClient(ctx context.Context, t *testing.T, cfg config.Config, scope
 	}
 	return c
 }
+
+// testOneBackendForAll has a tool read, change and remove clusters that members have made.
+func testOneBackendForAll(ctx context.Context, t *testing.T, cfg config.Config) {
+	for _, cfg.Namespace = range []string{"fleet", "/"} {
+		tool, err := Backend(&cfg, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tool.Close()
+		scopes := []string{"one", "two"}
+		for _, scope := range scopes {
+			member := newLeaderClient(ctx, t, cfg, scope, "a")
+			c := dcs.NewClient(tool, dcs.Options{Namespace: cfg.Namespace, Scope: scope})
+			if err := c.PutConfig(ctx, 0, []byte(`{}`)); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := member.Load(ctx); err != nil || got.Config == nil {
+				t.Fatalf("%s: %+v, %v", scope, got, err)
+			}
+		}
+		for i, scope := range scopes {
+			if err := dcs.NewClient(tool, dcs.Options{Namespace: cfg.Namespace, Scope: scope}).Remove(ctx); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := dcs.Scopes(ctx, tool, cfg.Namespace); err != nil || !slices.Equal(got, scopes[i+1:]) {
+				t.Errorf("without %s: %v, %v", scope, got, err)
+			}
+		}
+	}
+}

@@ -21,6 +21,9 @@ var zooKeeperPerms = map[string]zookeeper.Perms{
 func ZooKeeper(cfg *config.Config, logger *slog.Logger) (zookeeper.Config, error) {
 	z := cfg.ZooKeeper
 	out := zookeeper.Config{Folder: dcs.Prefix(cfg.Namespace, cfg.Scope), Tick: z.Tick, Logger: logger}
+	if cfg.Scope == "" { // a tool, for all clusters
+		out.Folder, out.Namespace = "", out.Folder
+	}
 	for _, h := range z.Hosts {
 		out.Hosts = append(out.Hosts, h.String())
 	}

@@ -59,13 +59,18 @@ func (b *Bridge) list(ctx context.Context) (state, api.List, error) {
 	if err != nil {
 		return state{}, list, err
 	}
-	s := b.newState(byName(list.Items), at)
+	return b.observeObjects(list.Items, sent, at), list, nil
+}
+
+// observeObjects takes the result of a list that began at sent, which is at on the clock Now.
+func (b *Bridge) observeObjects(items []*api.Object, sent, at time.Time) state {
+	s := b.newState(byName(items), at)
 	b.mu.Lock()
-	b.objects.replace(list.Items, sent)
+	b.objects.replace(items, sent)
 	b.observeGate()
 	b.mu.Unlock()
 	b.record.Observe(s.record, sent)
-	return s, list, nil
+	return s
 }
 
 // load is list for those that may write. It deletes a record whose owner is gone: operators start a

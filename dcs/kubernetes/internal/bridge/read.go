@@ -35,6 +35,10 @@ func (b *Bridge) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) 
 	if err = cmp.Or(err, podsErr); err != nil {
 		return dcs.Snapshot{}, err
 	}
+	return b.snapshot(s, pods, prefix), nil
+}
+
+func (b *Bridge) snapshot(s state, pods map[string]*api.Object, prefix string) dcs.Snapshot {
 	snap := dcs.Snapshot{Version: s.record.Version, StoreID: s.record.UID}
 	for key, e := range b.keys(s, pods) {
 		if strings.HasPrefix(key, prefix) && key != keyGate {
@@ -43,7 +47,7 @@ func (b *Bridge) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) 
 		}
 	}
 	slices.SortFunc(snap.Entries, func(x, y dcs.Entry) int { return strings.Compare(x.Key, y.Key) })
-	return snap, nil
+	return snap
 }
 
 func (b *Bridge) includesMembers(prefix string) bool {

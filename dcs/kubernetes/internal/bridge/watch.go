@@ -25,6 +25,7 @@ type watch struct {
 	prefix, quiet string
 	hints         chan dcs.Hint
 	events        chan api.Event
+	inNamespace   bool // hints is shared with the watches of other clusters
 
 	objects, pods map[string]*api.Object
 	state         state
@@ -86,20 +87,25 @@ func (w *watch) follow(ctx context.Context, r api.Resource, after api.List, lost
 	}
 	b.life.Go(func() {
 		defer lost()
-		defer stream.Close()
-		for ctx.Err() == nil {
-			e, err := stream.Next()
-			if err != nil {
-				b.Logger.Debug("a watch has ended", "resource", r, "error", err)
-				return
-			}
-			select {
-			case w.events <- e:
-			case <-ctx.Done():
-			}
-		}
+		b.Logger.Debug("a watch has ended", "resource", r, "error", forward(ctx, stream, w.events))
 	})
 	return nil
+}
+
+// forward passes the events of a stream on until it ends, and returns the reason.
+func forward(ctx context.Context, stream *api.Stream, events chan<- api.Event) error {
+	defer stream.Close()
+	for ctx.Err() == nil {
+		e, err := stream.Next()
+		if err != nil {
+			return err
+		}
+		select {
+		case events <- e:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
 }
 
 func (w *watch) run(ctx context.Context) {
@@ -141,7 +147,7 @@ func (w *watch) observe(e api.Event) {
 		w.reached = max(w.reached, e.Object.Version())
 	}
 	if e.Deleted { // the leader's next read creates it again
-		adapter.SendHint(w.hints, dcs.Hint{})
+		w.sendAnything()
 	}
 }
 
@@ -152,7 +158,7 @@ func (w *watch) report() {
 	b.record.Observe(w.state.record, time.Time{})
 	w.view = b.view(w.state, w.pods)
 	if before.UID != "" && before.UID != w.state.record.UID {
-		adapter.SendHint(w.hints, dcs.Hint{})
+		w.sendAnything()
 		return
 	}
 	for key := range was.keys {
@@ -166,7 +172,11 @@ func (w *watch) report() {
 		case !w.view.outside[key] && e.Version > before.Version:
 			w.send(dcs.Hint{Key: key, Put: true, Version: e.Version, Value: slices.Clone(e.Value)})
 		case !existed || old.Session != e.Session || !bytes.Equal(old.Value, e.Value):
-			w.send(dcs.Hint{Key: key, Put: true}) // its version cannot be compared with a snapshot's
+			h := dcs.Hint{Key: key, Put: true} // its version cannot be compared with a snapshot's
+			if w.inNamespace {
+				h.Value = slices.Clone(e.Value)
+			}
+			w.send(h)
 		}
 	}
 }
@@ -175,4 +185,14 @@ func (w *watch) send(h dcs.Hint) {
 	if strings.HasPrefix(h.Key, w.prefix) && h.Key != keyGate {
 		adapter.SendHint(w.hints, h)
 	}
+}
+
+// sendAnything says that any key of the cluster may have changed. In a namespace the zero Hint
+// would say that of all clusters.
+func (w *watch) sendAnything() {
+	if !w.inNamespace {
+		adapter.SendHint(w.hints, dcs.Hint{})
+		return
+	}
+	w.send(dcs.Hint{Key: w.prefix + keyLeader})
 }
