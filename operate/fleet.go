@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"context"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -34,6 +35,20 @@ func New(store dcs.Backend, o Options) *Fleet {
 	}
 	return &Fleet{store: store, opt: o}
 }
+
+// Names lists the clusters, sorted. It reads no values if the store is a [dcs.KeyLister]. A name may
+// be that of a few leftover keys, for which [Cluster.Overview] refuses with [UnknownCluster].
+func (f *Fleet) Names(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	names, err := dcs.Scopes(ctx, f.store, f.opt.Namespace)
+	if err != nil {
+		return nil, withHint(err, namespaceHint)
+	}
+	return names, nil
+}
+
+const namespaceHint = "check that the store runs, and that its user may read the whole namespace"
 
 // Cluster returns the handle for the cluster of that name, its scope. It sends no request: the
 // methods of a cluster that does not exist return a [*Refusal] of the kind [UnknownCluster].
