@@ -45,8 +45,10 @@ type app struct {
 	configFile, dcsURL string    // -c, -d
 	insecure           bool      // -k
 	cfg                *config.Config
-	stores             map[string]dcs.Backend // by scope, closed when the command ends
-	lastRead           string                 // the scope of the cluster whose members the command asks
+	backend            dcs.Backend     // of all clusters; closed when the command ends
+	checkedLegacy      map[string]bool // the scopes that are not in etcd's v2 keyspace
+	names              []string        // of the clusters, once clusterNames has read them
+	lastRead           string          // the scope of the cluster whose members the command asks
 }
 
 // run carries out one command line and returns the exit code.
@@ -59,8 +61,8 @@ func (a *app) run(ctx context.Context, args []string) int {
 	root.SetOut(a.out)
 	root.SetErr(a.err)
 	cmd, err := root.ExecuteContextC(ctx)
-	for _, s := range a.stores {
-		s.Close() // nothing was written that closing could lose
+	if a.backend != nil {
+		a.backend.Close() // nothing was written that closing could lose
 	}
 	// A wrong global option ends the run before the command is known.
 	if cmd.Name() == doctorName || cmd == root && slices.Contains(args, doctorName) {
@@ -146,26 +148,47 @@ func (a *app) scope(args []string) (string, error) {
 	return cfg.Scope, nil
 }
 
-// store opens the store for one cluster, once per run.
-func (a *app) store(ctx context.Context, scope string) (dcs.Backend, error) {
-	if s := a.stores[scope]; s != nil {
-		return s, nil
+// openStore opens the store for all clusters, once per run.
+func (a *app) openStore(ctx context.Context) (dcs.Backend, error) {
+	if a.backend != nil {
+		return a.backend, nil
 	}
 	cfg, err := a.configuration()
 	if err != nil {
 		return nil, err
 	}
-	scoped := *cfg
-	scoped.Scope = scope
-	s, err := a.connect(ctx, &scoped)
+	unscoped := *cfg
+	unscoped.Scope = ""
+	s, err := a.connect(ctx, &unscoped)
 	if err != nil {
 		return nil, err
 	}
-	if a.stores == nil {
-		a.stores = map[string]dcs.Backend{}
-	}
-	a.stores[scope] = s
+	a.backend, a.checkedLegacy = s, map[string]bool{}
 	return s, nil
+}
+
+// store is openStore for a cluster that the user has named.
+func (a *app) store(ctx context.Context, scope string) (dcs.Backend, error) {
+	s, err := a.openStore(ctx)
+	if err != nil || a.checkedLegacy[scope] {
+		return s, err
+	}
+	scoped := *a.cfg
+	scoped.Scope = scope
+	if err := refuseLegacy(ctx, &scoped, s); err != nil {
+		return nil, err
+	}
+	a.checkedLegacy[scope] = true
+	return s, nil
+}
+
+// fleet returns all clusters of the namespace. client may be nil if no member is asked.
+func (a *app) fleet(ctx context.Context, client *restclient.Client) (*operate.Fleet, error) {
+	s, err := a.openStore(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return operate.New(s, operate.Options{Namespace: a.cfg.Namespace, Client: client, Now: a.now}), nil
 }
 
 // cluster returns the handle through which a command acts on a cluster.
@@ -178,12 +201,15 @@ func (a *app) cluster(ctx context.Context, scope string) (*operate.Cluster, erro
 }
 
 func (a *app) clusterWith(ctx context.Context, scope string, client *restclient.Client) (*operate.Cluster, error) {
-	s, err := a.store(ctx, scope)
+	if _, err := a.store(ctx, scope); err != nil {
+		return nil, err
+	}
+	fleet, err := a.fleet(ctx, client)
 	if err != nil {
 		return nil, err
 	}
 	a.lastRead = scope
-	return operate.New(s, operate.Options{Namespace: a.cfg.Namespace, Client: client, Now: a.now}).Cluster(scope), nil
+	return fleet.Cluster(scope), nil
 }
 
 // load reads one cluster. That needs none of the certificates for the members.

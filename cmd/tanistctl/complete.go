@@ -54,11 +54,7 @@ func (a *app) completeClusterThenMembers(
 func (a *app) offeredClusters(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(orBackground(ctx), completionTimeout)
 	defer cancel()
-	cfg, err := a.configuration()
-	if err != nil {
-		return nil
-	}
-	return a.clusterNames(ctx, cfg.Scope)
+	return a.clusterNames(ctx)
 }
 
 func orBackground(ctx context.Context) context.Context {

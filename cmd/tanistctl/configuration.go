@@ -168,14 +168,7 @@ func isFragment(path string) bool {
 	return err == nil && yaml.Unmarshal(text, &file) == nil && file.Scope.IsZero()
 }
 
-// connect opens the store of cfg. The only request it sends is the check of the v2 keyspace.
-func connect(ctx context.Context, cfg *config.Config) (dcs.Backend, error) {
-	backend, err := wire.ToolBackend(cfg, kubeconfig.Connect, nil)
-	if err != nil {
-		return nil, err
-	}
-	if err := refuseLegacy(ctx, cfg, backend); err != nil {
-		return nil, errors.Join(err, backend.Close())
-	}
-	return backend, nil
+// connect opens the store of cfg. It sends no request.
+func connect(_ context.Context, cfg *config.Config) (dcs.Backend, error) {
+	return wire.ToolBackend(cfg, kubeconfig.Connect, nil)
 }

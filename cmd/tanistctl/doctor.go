@@ -36,7 +36,7 @@ func (a *app) doctorExit(ctx context.Context, err error) int {
 }
 
 func (a *app) doctorCommand() *cobra.Command {
-	format, all := table.Pretty, false
+	format, all, allClusters := table.Pretty, false, false
 	cmd := &cobra.Command{
 		Use:   doctorName + " [OPTIONS] [CLUSTER]",
 		Short: "Check whether a failover would work now",
@@ -51,6 +51,7 @@ The exit status is that of a Nagios plugin:
   3  UNKNOWN   nothing was found, but a check could not be made; or the command line is wrong`,
 		Example: `  tanistctl doctor
   tanistctl doctor batman --all
+  tanistctl doctor --all-clusters
   tanistctl doctor -f json`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
@@ -58,11 +59,19 @@ The exit status is that of a Nagios plugin:
 			if format != table.Pretty && format != table.JSON {
 				return &usageError{cmd, fmt.Errorf("invalid value for --format: %q is not one of pretty, json", format)}
 			}
+			switch {
+			case allClusters && (all || len(args) > 0):
+				return &usageError{cmd, errors.New("--all-clusters takes neither the name of a cluster nor --all")}
+			case allClusters:
+				return a.doctorAll(cmd.Context(), format)
+			}
 			return a.doctor(cmd.Context(), args, format, all)
 		},
 	}
 	cmd.Flags().StringVarP(&format, "format", "f", table.Pretty, "pretty or json")
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show the checks that have passed, and each certificate")
+	cmd.Flags().BoolVar(&allClusters, allClustersFlag, false,
+		"check each cluster of the namespace, print a line for each, and exit with the worst status")
 	// the flag exists
 	_ = cmd.RegisterFlagCompletionFunc("format",
 		cobra.FixedCompletions([]string{table.Pretty, table.JSON}, cobra.ShellCompDirectiveNoFileComp))
@@ -79,13 +88,7 @@ func (a *app) doctor(ctx context.Context, args []string, format string, all bool
 		return errors.Join(err, ctx.Err())
 	}
 	if format == table.JSON {
-		enc := json.NewEncoder(a.out)
-		enc.SetEscapeHTML(false)
-		enc.SetIndent("", "  ")
-		err = enc.Encode(struct {
-			Cluster string `json:"cluster"`
-			operate.Diagnosis
-		}{scope, d})
+		err = a.doctorEncoder().Encode(clusterDiagnosis{Cluster: scope, Diagnosis: d})
 	} else {
 		err = printDiagnosis(a.out, scope, d, a.now(), all)
 	}
@@ -93,6 +96,20 @@ func (a *app) doctor(ctx context.Context, args []string, format string, all bool
 		return fmt.Errorf("print the result: %w", err)
 	}
 	return diagnosed(d.Status)
+}
+
+// clusterDiagnosis is the JSON of doctor.
+type clusterDiagnosis struct {
+	Cluster string `json:"cluster"`
+	operate.Diagnosis
+	Error string `json:"error,omitempty"` // why one of all clusters could not be checked
+}
+
+func (a *app) doctorEncoder() *json.Encoder {
+	enc := json.NewEncoder(a.out)
+	enc.SetEscapeHTML(false)
+	enc.SetIndent("", "  ")
+	return enc
 }
 
 func (a *app) examine(ctx context.Context, scope string) (operate.Diagnosis, error) {

@@ -36,25 +36,34 @@ func (f *watchFlags) interval() time.Duration {
 
 func (a *app) listCommand() *cobra.Command {
 	var watch watchFlags
-	var extended, timestamp bool
+	var extended, timestamp, all bool
 	format := format(table.Pretty)
 	cmd := &cobra.Command{
 		Use:   "list [OPTIONS] [CLUSTER]...",
 		Short: "List the members of clusters",
 		Example: `  tanistctl list                 # the cluster of the configuration
   tanistctl list batman robin -e
+  tanistctl list --all           # each cluster of the namespace
   tanistctl list -f json -w 5`,
 		ValidArgsFunction: a.completeClusters(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if all && len(args) > 0 {
+				return &usageError{cmd, errors.New("--all takes no names of clusters")}
+			}
 			return a.repeat(cmd.Context(), watch.interval(), true, func() error {
 				if timestamp {
 					fmt.Fprintln(a.out, a.now().Format(time.DateTime))
+				}
+				if all {
+					return a.printAllClusters(cmd.Context(), string(format), extended)
 				}
 				return a.printClusters(cmd.Context(), args, string(format), extended)
 			})
 		},
 	}
 	watch.addFlags(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "show each cluster of the namespace")
+	cmd.Flags().BoolVar(&all, allClustersFlag, false, "the same as --all")
 	cmd.Flags().BoolVarP(&extended, "extended", "e", false, "show every column")
 	cmd.Flags().BoolVarP(&timestamp, "timestamp", "t", false, "print the time")
 	format.addFlag(cmd, "f")
@@ -121,6 +130,36 @@ func (a *app) printClusters(ctx context.Context, scopes []string, format string,
 			continue
 		}
 		errs = append(errs, a.printCluster(scope, c, format, extended))
+	}
+	return errors.Join(errs...)
+}
+
+func (a *app) printAllClusters(ctx context.Context, format string, extended bool) error {
+	fleet, err := a.fleet(ctx, nil)
+	if err != nil {
+		return err
+	}
+	names, err := fleet.Names(ctx)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	shown := 0
+	for _, name := range names {
+		switch c, err := fleet.Cluster(name).Keys(ctx); {
+		case errors.Is(err, dcs.ErrUnavailable): // each further read would wait as long
+			return errors.Join(append(errs, err)...)
+		case err != nil:
+			errs = append(errs, err)
+		case clusterExists(c):
+			if err := a.printCluster(name, c, format, extended); err != nil {
+				return errors.Join(append(errs, err)...)
+			}
+			shown++
+		}
+	}
+	if shown == 0 && len(errs) == 0 {
+		fmt.Fprintln(a.err, "There is no cluster in namespace "+a.namespace())
 	}
 	return errors.Join(errs...)
 }

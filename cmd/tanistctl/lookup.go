@@ -34,10 +34,13 @@ func (a *app) loadExisting(ctx context.Context, scope string) (dcs.Cluster, erro
 	return c, err
 }
 
+// maxNamesInHint is how many clusters the error for a missing one may list.
+const maxNamesInHint = 20
+
 // unknownClusterError returns the error for a missing cluster, with the existing ones as a hint.
 func (a *app) unknownClusterError(ctx context.Context, scope string) error {
 	hint := "check the name, and the namespace in the configuration; a new cluster appears when its first agent starts"
-	names := a.clusterNames(ctx, scope)
+	names := a.clusterNames(ctx)
 	if slices.Contains(names, scope) {
 		return &hintedError{
 			fmt.Errorf("cluster %s has not been bootstrapped yet", scope),
@@ -46,6 +49,9 @@ func (a *app) unknownClusterError(ctx context.Context, scope string) error {
 	}
 	if len(names) > 0 {
 		hint = "there are: " + strings.Join(names, ", ")
+		if len(names) > maxNamesInHint {
+			hint = fmt.Sprintf("there are %d clusters, which `tanistctl list --all` shows", len(names))
+		}
 		if near := closestName(scope, names); near != "" {
 			hint = "did you mean " + near + "? " + hint
 		}
@@ -53,26 +59,27 @@ func (a *app) unknownClusterError(ctx context.Context, scope string) error {
 	if member := a.clusterOfMember(ctx, scope); member != "" {
 		hint = fmt.Sprintf("%s is a member of cluster %s", scope, member)
 	}
-	namespace := cmp.Or(a.cfg.Namespace, dcs.DefaultNamespace)
-	if k := a.cfg.Kubernetes; k != nil {
-		namespace = k.Namespace + " that has all of kubernetes.labels"
-	}
-	return &hintedError{fmt.Errorf("there is no cluster %s in namespace %s", scope, namespace), hint}
+	return &hintedError{fmt.Errorf("there is no cluster %s in namespace %s", scope, a.namespace()), hint}
 }
 
-// clusterNames lists the clusters of the namespace, or nothing if they cannot be read.
-func (a *app) clusterNames(ctx context.Context, scope string) []string {
-	l, err := a.keys(ctx, scope)
-	if err != nil {
-		return nil
+// namespace says where clusters are looked for. The configuration has been read.
+func (a *app) namespace() string {
+	if k := a.cfg.Kubernetes; k != nil {
+		return k.Namespace + " that has all of kubernetes.labels"
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	names, err := l.Clusters(ctx)
-	if err != nil {
-		return nil // the store user may be limited to one cluster
+	return cmp.Or(a.cfg.Namespace, dcs.DefaultNamespace)
+}
+
+// clusterNames lists the clusters of the namespace for hints, or nothing if they cannot be read.
+func (a *app) clusterNames(ctx context.Context) []string {
+	if a.names == nil {
+		a.names = []string{}
+		if fleet, err := a.fleet(ctx, nil); err == nil {
+			names, _ := fleet.Names(ctx) // the store user may be limited to one cluster
+			a.names = append(a.names, names...)
+		}
 	}
-	return names
+	return a.names
 }
 
 // clusterOfMember returns the name of the configured cluster if name is a member of it, or else "".
@@ -109,12 +116,15 @@ func memberNames(c dcs.Cluster) []string {
 // closestName returns the candidate of which name is probably a misspelling, or "" if there is
 // none.
 func closestName(name string, candidates []string) string {
-	probe := &cobra.Command{SuggestionsMinimumDistance: min(2, len(name)/3)}
+	probe := &cobra.Command{}
 	for _, c := range candidates {
 		probe.AddCommand(&cobra.Command{Use: c, Run: func(*cobra.Command, []string) {}})
 	}
-	if found := probe.SuggestionsFor(name); len(found) > 0 {
-		return found[0]
+	for distance := range min(2, len(name)/3) + 1 { // the names of a fleet are much alike
+		probe.SuggestionsMinimumDistance = distance
+		if found := probe.SuggestionsFor(name); len(found) > 0 {
+			return found[0]
+		}
 	}
 	return ""
 }
