@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -81,8 +80,8 @@ func (c *Cluster) statusOf(ctx context.Context, m dcs.Member) (restclient.Status
 
 // memberNamed returns the member of that name, and whether it has a member key.
 func memberNamed(keys dcs.Cluster, name string) (dcs.Member, bool) {
-	if i := slices.IndexFunc(keys.Members, func(m dcs.Member) bool { return m.Name == name }); i >= 0 {
-		return keys.Members[i], true
+	if m := keys.Member(name); m != nil {
+		return *m, true
 	}
 	return dcs.Member{}, false
 }

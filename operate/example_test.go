@@ -1,0 +1,39 @@
+package operate_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+
+	"github.com/tanist-ha/tanist/ha/nodetest"
+	"github.com/tanist-ha/tanist/operate"
+)
+
+func Example() {
+	ctx := context.Background()
+	// A cluster in memory stands in for a real one, and its Backend for that of etcd3.New.
+	nodes, err := nodetest.StartCluster(ctx, nodetest.Options{Scope: "batman", REST: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer nodes.Close()
+	cluster := operate.New(nodes.Backend(), operate.Options{}).Cluster("batman")
+
+	err = cluster.Switchover(ctx, operate.HandoverOptions{Candidate: "a"})
+	if no, ok := errors.AsType[*operate.Refusal](err); ok {
+		fmt.Println("refused:", no.Kind)
+	}
+	err = cluster.Switchover(ctx, operate.HandoverOptions{
+		Candidate: "b",
+		Progress:  func(p operate.Progress) { fmt.Println(p) },
+	})
+	fmt.Println(err)
+	overview, err := cluster.Overview(ctx)
+	fmt.Println(overview.Leader, err)
+	// Output:
+	// refused: already-done
+	// Successfully switched over to "b"
+	// <nil>
+	// b <nil>
+}

@@ -1,0 +1,168 @@
+package operate_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/nodetest"
+	"github.com/tanist-ha/tanist/operate"
+)
+
+// The scripts of tanistctl test each operation against scripted members. These tests use real nodes
+// and REST APIs, and check what only a program sees: results, kinds of errors, and contexts.
+
+func start(t *testing.T) (*nodetest.Cluster, *operate.Fleet) {
+	t.Helper()
+	nodes, err := nodetest.StartCluster(t.Context(), nodetest.Options{REST: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { must(t, nodes.Close()) })
+	return nodes, operate.New(nodes.Backend(), operate.Options{})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func overviewOf(t *testing.T, c *operate.Cluster) operate.Overview {
+	t.Helper()
+	o, err := c.Overview(t.Context())
+	must(t, err)
+	return o
+}
+
+func TestRollingRestartKeepsRowsAndEndsWithTheLeader(t *testing.T) {
+	t.Parallel()
+	nodes, fleet := start(t)
+	c := fleet.Cluster("main")
+	must(t, nodes.Host("a").Write(1))
+	var done []string
+	must(t, c.Restart(t.Context(), operate.RestartOptions{Rolling: true, Progress: func(p operate.Progress) {
+		if p.Kind == operate.Done {
+			done = append(done, p.Member)
+		}
+	}}))
+	if !slices.Equal(done, []string{"b", "c", "a"}) {
+		t.Errorf("restarted %q", done)
+	}
+	o := overviewOf(t, c)
+	if o.Leader == "a" || o.Leader == "" || len(o.Members) != 3 || o.Members[0].Role != operate.Replica {
+		t.Fatalf("afterwards: %+v", o)
+	}
+	must(t, nodes.Host(o.Leader).Write(2))
+	if rows := nodes.Host(o.Leader).Rows(); !slices.Equal(rows, []int{1, 2}) {
+		t.Errorf("rows: %v", rows)
+	}
+}
+
+func TestRefusalsHaveKindsAndChangeNothing(t *testing.T) {
+	t.Parallel()
+	_, fleet := start(t)
+	c, ctx := fleet.Cluster("main"), t.Context()
+	before, err := c.Keys(ctx)
+	must(t, err)
+	type restart = operate.RestartOptions
+	type handover = operate.HandoverOptions
+	type edit = operate.EditConfigOptions
+	later := time.Now().Add(time.Hour)
+	for name, tc := range map[string]struct {
+		err  error
+		want operate.RefusalKind
+	}{
+		"no such cluster":      {fleet.Cluster("mian").Restart(ctx, restart{}), operate.UnknownCluster},
+		"no such member":       {c.Restart(ctx, restart{Members: []string{"b", "x"}}), operate.UnknownMember},
+		"rolling, later":       {c.Restart(ctx, restart{Rolling: true, At: later}), operate.InvalidOptions},
+		"no release":           {c.Restart(ctx, restart{Below: "17"}), operate.InvalidOptions},
+		"another leader":       {c.Switchover(ctx, handover{Leader: "b"}), operate.WrongState},
+		"to the leader":        {c.Switchover(ctx, handover{Candidate: "a"}), operate.AlreadyDone},
+		"failover to anybody":  {c.Failover(ctx, handover{}), operate.InvalidOptions},
+		"failover, later":      {c.Failover(ctx, handover{Candidate: "b", At: later}), operate.InvalidOptions},
+		"reinit of nobody":     {c.Reinit(ctx, operate.ReinitOptions{}), operate.InvalidOptions},
+		"reinit of the leader": {c.Reinit(ctx, operate.ReinitOptions{Members: []string{"b", "a"}}), operate.Unsafe},
+		"removal while led":    {c.Remove(ctx, operate.RemoveOptions{}), operate.WrongState},
+		"an unusable value":    {c.EditConfig(ctx, edit{Patch: []byte(`{"ttl":"soon"}`)}), operate.InvalidOptions},
+		"no JSON":              {c.EditConfig(ctx, edit{Replace: []byte(`ttl: 20`)}), operate.InvalidOptions},
+		"an old version": {
+			c.EditConfig(ctx, edit{Patch: []byte(`{"ttl":40}`), Version: before.Config.Version + 1}), operate.Conflict,
+		},
+	} {
+		if no, ok := errors.AsType[*operate.Refusal](tc.err); !ok || no.Kind != tc.want {
+			t.Errorf("%s: %#v, want a refusal of the kind %s", name, tc.err, tc.want)
+		}
+	}
+	after, err := c.Keys(ctx)
+	must(t, err)
+	if after.LeaderName() != "a" || after.Config.Version != before.Config.Version {
+		t.Errorf("the cluster has changed: %s leads, with %s", after.LeaderName(), after.Config.Raw)
+	}
+}
+
+func TestChecksAreRepeatedAfterConfirm(t *testing.T) {
+	t.Parallel()
+	_, fleet := start(t)
+	c, ctx := fleet.Cluster("main"), t.Context()
+	declined := errors.New("declined")
+	err := c.Switchover(ctx, operate.HandoverOptions{Confirm: func() error { return declined }})
+	if leader := overviewOf(t, c).Leader; !errors.Is(err, declined) || leader != "a" {
+		t.Fatalf("declined: %v, and %s leads", err, leader)
+	}
+	err = c.Switchover(ctx, operate.HandoverOptions{Confirm: func() error {
+		return c.Switchover(ctx, operate.HandoverOptions{Candidate: "c"})
+	}})
+	if no, ok := errors.AsType[*operate.Refusal](err); !ok || no.Kind != operate.WrongState {
+		t.Errorf("after another switchover: %v", err)
+	}
+	if leader := overviewOf(t, c).Leader; leader != "c" {
+		t.Errorf("%s leads", leader)
+	}
+}
+
+func TestEditConfigMergesAPatch(t *testing.T) {
+	t.Parallel()
+	_, fleet := start(t)
+	c := fleet.Cluster("main")
+	var kinds []operate.ProgressKind
+	for range 2 {
+		must(t, c.EditConfig(t.Context(), operate.EditConfigOptions{
+			Patch:    []byte(`{"synchronous_mode":true}`),
+			Progress: func(p operate.Progress) { kinds = append(kinds, p.Kind) },
+		}))
+	}
+	if !slices.Equal(kinds, []operate.ProgressKind{operate.Done, operate.Skipped}) || !overviewOf(t, c).Synchronous {
+		t.Errorf("reports %q, and then %+v", kinds, overviewOf(t, c))
+	}
+}
+
+func TestStoppedRestartNamesTheRest(t *testing.T) {
+	t.Parallel()
+	nodes, fleet := start(t)
+	c := fleet.Cluster("main")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := c.Restart(ctx, operate.RestartOptions{Rolling: true, Progress: func(p operate.Progress) {
+		if p.Kind == operate.Done {
+			cancel()
+		}
+	}})
+	if !errors.Is(err, context.Canceled) || !strings.HasSuffix(err.Error(), "not tried: a, c") {
+		t.Errorf("cancelled after b: %v", err)
+	}
+
+	must(t, nodes.PowerOff("c"))
+	err = c.Restart(t.Context(), operate.RestartOptions{Members: []string{"a", "c"}, Rolling: true})
+	e, ok := errors.AsType[*operate.MembersError](err)
+	if !ok || len(e.Failed) != 1 || e.Failed["c"] == nil || !slices.Equal(e.NotTried, []string{"a"}) {
+		t.Errorf("without c: %v", err)
+	}
+	if leader := overviewOf(t, c).Leader; leader != "a" {
+		t.Errorf("%s leads", leader)
+	}
+}
