@@ -181,15 +181,17 @@ func isNoteworthy(do []Action) bool {
 // addToHistory appends the last decision to the history, unless it repeats the last entry.
 func (m *Machine) addToHistory(now time.Time, isFailure bool) {
 	r := m.last.Reason
+	// A request that is refused like the one before it needs its own entry: its sender reads it.
+	clears := slices.ContainsFunc(m.last.Do, func(a Action) bool { _, ok := a.(ClearFailover); return ok })
+	isNewRefusal := clears && len(m.history) > 0 && m.history[len(m.history)-1].At.Before(m.view.RequestSeen)
 	if rules.RepeatsComparison(&m.view, r.Rule, m.last.Do) || rules.IsBookkeeping(&m.view, r.Rule, m.last.Do) ||
-		m.repeatsLastEntry(now, isFailure) {
+		m.repeatsLastEntry(now, isFailure) && !isNewRefusal {
 		return
 	}
 	m.historyTotal++
 	if len(m.history) >= maxHistory {
 		m.history = append(m.history[:0:0], m.history[maxHistory/2:]...)
 	}
-	clears := slices.ContainsFunc(m.last.Do, func(a Action) bool { _, ok := a.(ClearFailover); return ok })
 	m.history = append(m.history,
 		HistoryItem{At: now, Rule: r.Rule, Sentence: r.Text, Trouble: isFailure, ClearsRequest: clears})
 }

@@ -6,15 +6,16 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // whyMemberBarred says why another member may not lead in an election.
 func whyMemberBarred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerAnswer) string {
-	f := state.CandidateFactsOf(v.ElectionCandidate(m, a))
+	f := v.ElectionCandidate(m, a)
 	f.Unasked = leftOutOfFailsafe(now, v, m.Name)
 	f.NoStore = false // that may be over in a moment: precedenceEnd says how long it is waited for
-	return f.Objection()
+	return f.Barred()
 }
 
 // WhySelfBarred says why this node may not lead.
@@ -22,7 +23,7 @@ func WhySelfBarred(now time.Time, v *state.View) string {
 	f := ownCandidateFacts(v)
 	f.Unfit = diskProblem(v)
 	f.NoWatchdog = requiredWatchdogProblem(now, v)
-	return f.Objection()
+	return f.Barred()
 }
 
 // prePromoteBackoffEnd is until when this node leaves the leader key to others because pre_promote
@@ -56,23 +57,26 @@ func YieldsLeaderKey(now time.Time, v *state.View) bool {
 }
 
 // ownCandidateFacts returns the facts about this candidate that follow from its settings.
-func ownCandidateFacts(v *state.View) state.CandidateFacts {
-	return state.CandidateFacts{Never: v.Settings.Tags.NoFailover}
+func ownCandidateFacts(v *state.View) takeover.Facts {
+	return takeover.Facts{Never: v.Settings.Tags.NoFailover}
 }
 
-// handoverCandidates lists the members that a planned hand-over may go to, before they are polled.
-func handoverCandidates(v *state.View, named string) []dcs.Member {
+// requestCandidates lists the members that are polled for a request. The state in a member's key
+// excludes none: it may be from before the last change of the leader.
+func requestCandidates(v *state.View, named string) []dcs.Member {
 	var c []dcs.Member
 	for _, m := range v.Store.Cluster.Members {
 		excluded := m.Name == v.Self.Name || m.Data.APIURL == "" || (named != "" && m.Name != named)
-		if excluded || v.Candidate(&m, nil).Barred() != "" {
-			continue
-		}
-		if m.Data.State == dcs.StateRunning || m.Data.State == "streaming" {
+		if !excluded && v.Candidate(&m, nil).Barred() == "" {
 			c = append(c, m)
 		}
 	}
 	return c
+}
+
+// handoverCandidates lists the members that a planned hand-over may go to, before they are polled.
+func handoverCandidates(v *state.View, named string) []dcs.Member {
+	return slices.DeleteFunc(requestCandidates(v, named), func(m dcs.Member) bool { return !takeover.IsRunning(&m) })
 }
 
 // hasCandidates reports whether any candidate of our hand-over may still take the leader key.

@@ -1,13 +1,12 @@
 package rules
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/internal/cluster/slotloss"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
@@ -29,7 +28,7 @@ func whyRequestInvalid(now time.Time, v *state.View, f *dcs.Failover) (text, why
 		return text, "its time has passed"
 	case f.Candidate != "" && v.Store.Cluster.Member(f.Candidate) == nil:
 		return "the request names an unknown candidate: " + f.Candidate, "candidate does not exist"
-	case len(handoverCandidates(v, f.Candidate)) == 0:
+	case len(requestCandidates(v, f.Candidate)) == 0:
 		return "nobody could take over", "no good candidates"
 	}
 	return "", ""
@@ -74,7 +73,7 @@ func requestDueSince(v *state.View, f *dcs.Failover) time.Time {
 // behind, preferably one that streams. If there is none, name is empty and why gives the reasons.
 func goodCandidate(now time.Time, v *state.View, f *dcs.Failover) (name, why string) {
 	var all []string
-	for _, m := range handoverCandidates(v, f.Candidate) {
+	for _, m := range requestCandidates(v, f.Candidate) {
 		bad := whyCannotTakeOver(now, v, f, &m)
 		switch {
 		case bad == "" && !v.Peers[m.Name].Answer.NotStreaming:
@@ -95,43 +94,43 @@ func hasStreamingCandidate(now time.Time, v *state.View) bool {
 	return name != "" && !v.Peers[name].Answer.NotStreaming
 }
 
-// whyCannotTakeOver says why a member cannot take over now. It is empty if the member can.
+// whyCannotTakeOver says why the server may not be stopped for a member now. It is empty if it may.
 func whyCannotTakeOver(now time.Time, v *state.View, f *dcs.Failover, m *dcs.Member) string {
-	self, _ := state.LocalPosition(&v.Local)
-	p := v.Peers[m.Name]
-	lag, barred := int64(self.LSN)-int64(p.Answer.Position.LSN), v.Candidate(m, &p.Answer).Barred()
-	if f.Leader != "" { // a switchover; a failover goes wherever the operator wants
-		barred = v.ElectionCandidate(m, &p.Answer).Barred()
-	}
-	switch {
-	case !p.Answer.Reachable:
-		return "does not answer: " + p.Answer.Problem
+	p, terms := v.Peers[m.Name], v.RequestTerms(f)
+	terms.Named = false // by now it must have joined /sync
+	switch o := terms.Objection(m, &p.Answer); {
+	case o.Kind == takeover.Unreachable:
+		return o.Text + ": " + p.Answer.Problem
 	case !v.Before(now, p.At.Add(maxCandidateReplyAge)) || p.At.Before(preparedAt(v, f)):
 		return "has not answered lately"
-	case !p.Answer.InRecovery:
-		return "is not a standby"
-	case barred != "":
-		return barred
-	case !state.SameTimeline(p.Answer.Position.Timeline, self.Timeline):
-		return fmt.Sprintf("is on timeline %d, not on %d", p.Answer.Position.Timeline, self.Timeline)
-	case lag > v.Settings.MaximumLagOnFailover && f.Leader != "":
-		return fmt.Sprintf("is %d bytes behind", lag)
+	default:
+		return o.Text
 	}
-	return slotLossRefusal(v, f, &p.Answer)
 }
 
-// slotLossRefusal says why a request must not go to the member that gave this reply. It is empty if
-// the member has the slots, or they are not needed.
-func slotLossRefusal(v *state.View, f *dcs.Failover, a *state.PeerAnswer) string {
-	if !v.SwitchoverNeedsSlots(f) {
-		return ""
+// awaitedCandidates lists the candidates that a request waits for, each with its objection: none
+// can take over now, and these may soon. Nobody is waited for in maintenance mode: a request lifts
+// that mode for its candidate, whose agent would start a server that an operator has stopped.
+func awaitedCandidates(now time.Time, v *state.View, f *dcs.Failover) map[string]string {
+	if !v.Pause.Since.IsZero() || !v.Before(now, candidateDeadline(v, f)) {
+		return nil
 	}
-	return slotloss.Refusal(state.SlotsMissingOn(a, v.SurvivingSlotNames()))
+	awaited, terms := map[string]string{}, v.RequestTerms(f)
+	for _, m := range requestCandidates(v, f.Candidate) {
+		p := v.Peers[m.Name]
+		switch o := terms.Objection(&m, &p.Answer); {
+		case !o.Stands():
+			return nil
+		case o.Transient:
+			awaited[m.Name] = o.Text
+		}
+	}
+	return awaited
 }
 
-// syncJoinDeadline is when a candidate must have become synchronous.
-func syncJoinDeadline(v *state.View, f *dcs.Failover) time.Time {
-	return requestDueSince(v, f).Add(2 * v.Settings.HandoverTimeout)
+// candidateDeadline is when a candidate must be ready, and have become synchronous.
+func candidateDeadline(v *state.View, f *dcs.Failover) time.Time {
+	return requestDueSince(v, f).Add(takeover.Patience(v.Settings.HandoverTimeout))
 }
 
 // isReplyStaleAfterSyncJoin reports whether a candidate must be polled again before its reply may
@@ -139,7 +138,7 @@ func syncJoinDeadline(v *state.View, f *dcs.Failover) time.Time {
 // changes.
 func isReplyStaleAfterSyncJoin(now time.Time, v *state.View, f *dcs.Failover, m *dcs.Member) bool {
 	p := v.Peers[m.Name]
-	return v.Sync.Told.After(v.RequestSeen) && v.Before(now, syncJoinDeadline(v, f)) &&
+	return v.Sync.Told.After(v.RequestSeen) && v.Before(now, candidateDeadline(v, f)) &&
 		v.AsynchronousCandidate(f) == nil && p.Answer.Reachable && !p.Old &&
 		p.AskedAt.Before(v.Local.Sent) && whyCannotTakeOver(now, v, f, m) != ""
 }

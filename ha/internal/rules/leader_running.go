@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -26,6 +27,7 @@ var runningLeaderRules = []Rule{
 	{"leader.checkpoint", leaderCheckpoint},
 	{"leader.preparing", leaderPreparing},
 	{"leader.catch-up", leaderCatchUp},
+	{"leader.request-wait", leaderRequestWait},
 	{"leader.failsafe", leaderFailsafe},
 	{"leader.no-sessions", reportsFailure(leaderNoSessions)},
 	{"leader.idle", leaderIdle},
@@ -63,12 +65,13 @@ func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 	}
 	var polls []state.Action
 	waiting, disconnected := "", disconnectedCandidate(now, v, f)
-	for _, m := range handoverCandidates(v, f.Candidate) {
+	awaited := awaitedCandidates(now, v, f)
+	for _, m := range requestCandidates(v, f.Candidate) {
 		p := v.Peers[m.Name]
 		switch {
 		case p.Asking != 0:
 			waiting = m.Name
-		case m.Name == disconnected && !v.Before(now, p.At.Add(state.RetryInterval)),
+		case (m.Name == disconnected || awaited[m.Name] != "") && !v.Before(now, p.At.Add(state.RetryInterval)),
 			isReplyStaleAfterSyncJoin(now, v, f, &m):
 			polls = append(polls, state.PollPeer{Member: m})
 		case !v.Before(now, p.At.Add(maxCandidateReplyAge)) || p.At.IsZero() || p.At.Before(preparedAt(v, f)),
@@ -81,6 +84,8 @@ func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 	switch {
 	case len(polls) > 0:
 		return act("a switchover is requested: asking the candidates", polls...)
+	case len(awaited) > 0:
+		return pass("a candidate is waited for")
 	case waiting != "":
 		if good, _ := goodCandidate(now, v, f); good == "" {
 			return wait("a switchover is requested: waiting for %s to answer", waiting)
@@ -104,7 +109,10 @@ func leaderRequestSync(now time.Time, v *state.View) Verdict {
 	if m == nil {
 		return pass("no asynchronous standby is named")
 	}
-	why, end := "is not known to stream: "+whyNoSQL(v), syncJoinDeadline(v, f)
+	if len(awaitedCandidates(now, v, f)) > 0 {
+		return pass("the candidate is waited for")
+	}
+	why, end := "is not known to stream: "+whyNoSQL(v), candidateDeadline(v, f)
 	if sql := v.Local.Obs.SQL; sql != nil {
 		why = v.SyncJoinProblem(m, v.SyncTarget(sql).Active)
 	}
@@ -129,14 +137,40 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 	}
 	good, why := goodCandidate(now, v, f)
 	if good == "" {
-		return act("no good candidate answers: clearing the request: "+why,
-			state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
+		return refuseUnlessAwaited(now, v, f, why)
 	}
 	if d := prepareStop(now, v, "a switchover is requested", f.Version); d.matched {
 		return d
 	}
 	return preparedStop(v, "switchover: demote, to hand over to "+good,
 		handOverStop(now, v, f.Candidate), state.WhySwitchover)
+}
+
+// refuseUnlessAwaited clears a request that has no good candidate, unless one is waited for.
+func refuseUnlessAwaited(now time.Time, v *state.View, f *dcs.Failover, why string) Verdict {
+	if len(awaitedCandidates(now, v, f)) > 0 {
+		return pass("a candidate is waited for: " + why)
+	}
+	return act("no good candidate answers: clearing the request: "+why,
+		state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
+}
+
+// leaderRequestWait is the state of a leader whose candidate is not ready yet, as after a change of
+// the leader: it starts, or is on the former timeline, or its member key is behind. The request is
+// cleared if that lasts for twice handover_timeout. The leader's other work goes on, because the
+// candidate may need it, such as the checkpoint after a promotion.
+func leaderRequestWait(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	if !v.RequestDue(now, f) {
+		return pass("no switchover is due")
+	}
+	awaited := awaitedCandidates(now, v, f)
+	if len(awaited) == 0 {
+		return pass("no candidate is waited for")
+	}
+	name := slices.Min(slices.Collect(maps.Keys(awaited)))
+	return wait("a switchover is requested: waiting for %s, which %s",
+		name, awaited[name]).until(candidateDeadline(v, f))
 }
 
 // leaderConfig writes the dynamic configuration if it is missing: bootstrap.dcs for a new cluster,

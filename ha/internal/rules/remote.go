@@ -83,8 +83,7 @@ func remoteRequest(now time.Time, v *state.View) Verdict {
 	}
 	good, why := goodCandidate(now, v, f)
 	if good == "" {
-		return act("no good candidate answers: clearing the request: "+why,
-			state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
+		return refuseUnlessAwaited(now, v, f, why)
 	}
 	return act("switchover: releasing the leader key for "+good, Release(v, dcs.StateRunning))
 }

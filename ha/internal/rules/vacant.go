@@ -153,7 +153,7 @@ func vacantNotAllowed(now time.Time, v *state.View) Verdict {
 		return pass("the server is a primary already")
 	}
 	f := ownCandidateFacts(v) // the watchdog, which may come back, has a rule of its own
-	if why := f.Objection(); why != "" {
+	if why := f.Barred(); why != "" {
 		return wait("%s: this node %s", notAllowedLine, why)
 	}
 	return pass("this node may lead")

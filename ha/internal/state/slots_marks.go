@@ -1,10 +1,7 @@
 package state
 
 import (
-	"slices"
-	"strings"
-
-	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -12,8 +9,8 @@ import (
 // is a prefix and the slot's name, which is never a valid slot name. Its value is the incarnation
 // of the leader key, because /status is the former leader's until the new one has written it.
 const (
-	SyncedSlotPrefix = "synced:" // a failover slot, which PostgreSQL copies
-	CopiedSlotPrefix = "copied:" // another one, which the agents copy
+	SyncedSlotPrefix = takeover.SyncedSlotPrefix
+	CopiedSlotPrefix = takeover.CopiedSlotPrefix
 )
 
 // SlotRestartPrefix and a slot's name are the key of the position from which its consumer needs
@@ -48,18 +45,4 @@ func (v *View) hasLeaderMark(mark, slot string) bool {
 func leaderHasSlot(v *View, s postgres.Slot) bool {
 	return v.hasLeaderMark(SyncedSlotPrefix, s.Name) || v.hasLeaderMark(CopiedSlotPrefix, s.Name) ||
 		postgres.LSN(v.Store.Cluster.Status.Slots[s.Name]) > s.Confirmed
-}
-
-// markedSlots are the names of the slots that have a mark in a status, sorted.
-func markedSlots(status dcs.Status) []string {
-	var names []string
-	for key := range status.Slots {
-		for _, mark := range []string{SyncedSlotPrefix, CopiedSlotPrefix} {
-			if name, marked := strings.CutPrefix(key, mark); marked {
-				names = append(names, name)
-			}
-		}
-	}
-	slices.Sort(names)
-	return names
 }

@@ -34,23 +34,26 @@ type Package struct {
 // roots lists the packages of rule 1 and what each may import of this module.
 var roots = map[string][]string{
 	"ha": {
-		"dcs", "postgres", "ha/synchronous", "internal/input/document", "internal/cluster/slotloss", "internal/version",
+		"dcs", "postgres", "ha/synchronous", "internal/input/document", "internal/version",
 		"internal/output/isotime", "internal/cluster/tags",
 		"ha/internal/rules", "ha/internal/state", "ha/internal/settings", "ha/internal/findings", "finding",
 		"internal/cluster/keyfindings",
-		"internal/output/logqueue", "ha/nodeapi",
+		"internal/output/logqueue", "ha/nodeapi", "internal/cluster/takeover",
 	},
 	"ha/nodeapi": {"dcs", "postgres", "ha/synchronous"},
 	"ha/internal/rules": {
-		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings", "internal/cluster/slotloss",
+		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings",
 		"internal/input/document", "internal/output/isotime", "internal/cluster/tags", "finding",
-		"internal/cluster/keyfindings", "ha/nodeapi",
+		"internal/cluster/keyfindings", "ha/nodeapi", "internal/cluster/takeover",
 	},
 	"ha/internal/findings":         {"dcs", "finding"},
 	"internal/cluster/keyfindings": {"dcs", "postgres", "finding", "internal/input/document"},
 	"ha/internal/state": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags", "finding",
-		"internal/cluster/identity", "ha/nodeapi",
+		"internal/cluster/identity", "ha/nodeapi", "internal/cluster/takeover",
+	},
+	"internal/cluster/takeover": {
+		"dcs", "postgres", "ha/synchronous", "ha/nodeapi", "internal/cluster/tags", "internal/cluster/slotloss",
 	},
 	"ha/internal/settings": {
 		"dcs", "postgres", "ha/synchronous", "ha/nodeapi",

@@ -100,11 +100,11 @@ func TestCheckImports(t *testing.T) {
 	const (
 		adapters  = "adapters do not import each other; let a command put them together"
 		haImports = "a root imports only the standard library, dcs, postgres, ha/synchronous, " +
-			"internal/input/document, internal/cluster/slotloss, internal/version, " +
+			"internal/input/document, internal/version, " +
 			"internal/output/isotime, internal/cluster/tags, " +
 			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding, " +
 			"internal/cluster/keyfindings, " +
-			"internal/output/logqueue, ha/nodeapi"
+			"internal/output/logqueue, ha/nodeapi, internal/cluster/takeover"
 	)
 	for name, tc := range map[string]struct {
 		pkg Package

@@ -1,0 +1,75 @@
+package takeover
+
+import (
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
+)
+
+// Facts decide whether a member may lead at all, whatever its server does and its WAL holds. They
+// are a part of [Terms.Objection]. An election that is under way uses them alone: its rules compare
+// the positions.
+type Facts struct {
+	Never          bool   // its tags forbid it to lead
+	NoWatchdog     string // why it cannot arm a required watchdog; known only to the member itself
+	standsAside    bool   // it reports that its watchdog, guard or pre_promote has failed
+	isLeaving      bool   // its agent is shutting down
+	NoStore        bool   // it does not reach the store, where the leader key is
+	Unfit          string // why its server could not be promoted
+	Unasked        bool   // it is not in /failsafe, so a leader without a store would not contact it
+	hasForeignData bool   // its data belongs to another cluster
+	isAsynchronous bool   // it is not in /sync, and may lack acknowledged commits
+	isReplaced     bool   // it is in /sync, but with other data than it has now
+}
+
+// FactsOf returns the facts that anybody can know about m. a is nil if m was not polled, systemID
+// is empty if it is unknown, and sync is zero if /sync does not count.
+func FactsOf(m *dcs.Member, a *nodeapi.PeerAnswer, systemID string, sync synchronous.Key) Facts {
+	f := Facts{
+		Never:          tags.Failover(m.Data.Tags).Never,
+		isAsynchronous: sync.Leader != "" && !sync.Lists(m.Name),
+	}
+	if a != nil {
+		f.Never, f.standsAside = f.Never || a.Tags.NoFailover, a.WatchdogFailed
+		f.Unfit, f.isLeaving, f.NoStore = a.Unfit, a.Leaving, a.NoStore
+		f.isReplaced = a.Replaced && sync.Leader != ""
+		f.hasForeignData = a.SystemID != "" && systemID != "" && a.SystemID != systemID
+	}
+	return f
+}
+
+// Barred is the text of the objection that follows from f; empty if there is none.
+func (f Facts) Barred() string { return f.objection().Text }
+
+func (f Facts) objection() Objection {
+	switch {
+	case f.Never:
+		return final(Excluded, "is tagged as nofailover")
+	case f.NoWatchdog != "":
+		return final(Unfit, "must have a watchdog and cannot arm it: "+f.NoWatchdog)
+	case f.standsAside:
+		return final(Unfit, "stands aside: its watchdog, guard or pre_promote has failed")
+	case f.isLeaving:
+		return final(NotReady, "is shutting down")
+	case f.NoStore:
+		return final(Unfit, "does not reach the store")
+	case f.Unfit != "":
+		return final(Unfit, "cannot be promoted: "+f.Unfit)
+	case f.Unasked:
+		return final(Unfit, "is not in /failsafe")
+	case f.hasForeignData:
+		return final(OtherCluster, "has the data of another cluster")
+	case f.isAsynchronous:
+		return final(NotSynchronous, "is not a synchronous standby")
+	case f.isReplaced:
+		return final(NotSynchronous, "has a data directory that was replaced: it may lack acknowledged commits")
+	}
+	return Objection{}
+}
+
+func final(kind Kind, text string) Objection { return Objection{Kind: kind, Text: text} }
+
+func transient(kind Kind, text string) Objection {
+	return Objection{Kind: kind, Text: text, Transient: true}
+}
