@@ -143,7 +143,7 @@ var (
 	exemptConflictingBranches = newExemption("end-conflicting-branches", "C9",
 		"the newest timeline was made by hand, and lags too far")
 	exemptNewestCopyLost = newExemption("end-newest-copy-lost", "A10",
-		"a standby leader lost the key or its source before its copy was consistent, and all others lag")
+		"the source is gone, silent or on another branch when the newest copy starts, and all others lag")
 	exemptStrayTimelines = newExemption("end-no-member-starts", "timeline limits", "in a standby cluster")
 	exemptReinit         = newExemption("end-standby-needs-reinit", "A10",
 		"its upstream lacks WAL that it needs, and its agent names the command")

@@ -266,6 +266,7 @@ func (a *agent) step(e ha.Event) {
 		w.checkLossIsReported(a, r.Action)
 		a.noteUnpublishedEnd(r.Action)
 		a.noteSilentSource(r.Action)
+		a.checkIncompleteCopyIsServed(r.Action)
 		r.Deadline = a.toWorldTime(r.Deadline)
 		w.faultAtAction(a, r)
 		if !a.alive() {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
@@ -117,6 +118,21 @@ func (w *World) followsSource() bool { return w.source != nil && w.source.isFoll
 func (w *World) checkStaysStandby(a *agent, t postgres.Task) {
 	if a.machine.View().Settings.StandbyCluster && (t.Kind == postgres.TaskPromote || t.AsPrimary) {
 		w.violate("%s makes its server a primary in a standby cluster", a.n.name)
+	}
+}
+
+// checkIncompleteCopyIsServed checks that a standby cluster without a leader starts no incomplete
+// copy without an upstream, unless the source was asked in vain (A10).
+func (a *agent) checkIncompleteCopyIsServed(action ha.Action) {
+	x, _ := action.(ha.RunTask)
+	v := a.machine.View()
+	if x.Task.Kind != postgres.TaskStart || x.Task.Upstream != nil ||
+		!v.Settings.StandbyCluster || v.Store.Cluster.Leader != nil || a.n.isPatroni {
+		return
+	}
+	o := a.n.server.Observe()
+	if _, _, isComparable := postgres.StandingOf(o); o.NeverConsistent && isComparable && v.Rejoin.At.IsZero() {
+		a.n.w.violate("%s starts an incomplete copy without an upstream, and has not asked the source", a.n.name)
 	}
 }
 

@@ -118,10 +118,14 @@ func vacantResume(now time.Time, v *state.View) Verdict {
 func vacantAccepted(now time.Time, v *state.View) Verdict { return followAcceptedLeader(now, v) }
 
 // vacantDown starts the server as a standby without an upstream: only a running server can report
-// its position and be promoted at once.
+// its position and be promoted at once. In a standby cluster, a copy that was never consistent gets
+// the WAL that it lacks from the remote primary.
 func vacantDown(now time.Time, v *state.View) Verdict {
 	if v.IsRunning() {
 		return pass("the server runs")
+	}
+	if d := startIncompleteFromRemote(now, v); d.matched {
+		return d
 	}
 	return act("starting as a secondary", standbyStart(v, ""))
 }

@@ -22,11 +22,26 @@ func (v *View) RemotePrimary() *postgres.Upstream {
 		Slot:    s.Slot,
 		Primary: strings.Contains(s.Host, ","),
 	}
-	if v.Local.Obs.NameTaken { // PostgreSQL would cut the suffix off a long name
-		name := v.Self.Name[:min(len(v.Self.Name), postgres.MaxApplicationName-len(nameSuffix))]
-		u.Application = strings.ToValidUTF8(name, "") + nameSuffix
+	if v.Local.Obs.NameTaken {
+		u.Application = withNameSuffix(v.Self.Name)
 	}
 	return u
+}
+
+// RemotePrimaryWithoutKey is RemotePrimary for a member that does not lead. It leaves the slot to
+// the next leader, and needs no check of its name (safety 19.6).
+func (v *View) RemotePrimaryWithoutKey() *postgres.Upstream {
+	u := v.RemotePrimary()
+	if u != nil {
+		u.Slot, u.Application = "", withNameSuffix(v.Self.Name)
+	}
+	return u
+}
+
+// withNameSuffix shortens a long name first: PostgreSQL would cut the suffix off.
+func withNameSuffix(name string) string {
+	name = name[:min(len(name), postgres.MaxApplicationName-len(nameSuffix))]
+	return strings.ToValidUTF8(name, "") + nameSuffix
 }
 
 // nameSuffix tells a standby leader from a member of its source with the same name.
