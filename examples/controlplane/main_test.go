@@ -2,15 +2,17 @@ package main
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"regexp"
-	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
@@ -26,46 +28,37 @@ func TestMain(m *testing.M) {
 	pgtest.Main(m)
 }
 
-// setLeader writes a cluster of the members a and b, which both have their REST API at api.
-func setLeader(t *testing.T, store dcs.Backend, scope, member, api string) {
+// fakeMember enters a member into the store, and serves its REST API. If pending is set, its
+// settings wait until it is restarted with the right password.
+func fakeMember(t *testing.T, store dcs.Backend, scope, name string, role dcs.Role, pending bool) {
 	t.Helper()
-	prefix := dcs.Prefix("", scope)
-	tx := dcs.Txn{Do: []dcs.Write{{Key: prefix + "leader", Value: []byte(member)}}}
-	for _, name := range []string{"a", "b"} {
-		tx.Do = append(tx.Do, dcs.Write{
-			Key:   prefix + "members/" + name,
-			Value: fmt.Appendf(nil, `{"api_url":%q}`, api),
-		})
-	}
-	if _, err := store.Apply(t.Context(), tx); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// startCluster fakes a cluster that a leads. Its switchover waits until all of the channels are
-// closed. Then it succeeds, unless refuse is set.
-func startCluster(t *testing.T, store dcs.Backend, scope string, refuse bool, waitFor ...chan struct{}) {
-	t.Helper()
+	var restarted atomic.Bool
 	var api *httptest.Server
+	state := func() string {
+		return fmt.Sprintf(`{"api_url":%q,"state":"running","role":%q,"replication_state":"streaming",`+
+			`"pending_restart":%t,"postmaster_start_time":"%t"}`,
+			api.URL+"/patroni", role, pending && !restarted.Load(), restarted.Load())
+	}
 	api = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPost || r.URL.Path != "/switchover" {
-			t.Errorf("unexpected request: %s %s", r.Method, r.URL)
+		_, password, _ := r.BasicAuth()
+		switch {
+		case r.Method == http.MethodGet:
+			fmt.Fprint(w, state())
+		case r.URL.Path == "/restart" && password == "secret" && pending && !restarted.Swap(true):
+			put(t, store, scope, "members/"+name, state())
+		default:
+			t.Errorf("%s of %s: unexpected request: %s %s", name, scope, r.Method, r.URL)
 		}
-		for _, c := range waitFor {
-			select {
-			case <-c:
-			case <-r.Context().Done():
-			}
-		}
-		if refuse {
-			http.Error(w, "no standby is ready", http.StatusPreconditionFailed)
-			return
-		}
-		setLeader(t, store, scope, "b", api.URL+"/patroni")
-		fmt.Fprint(w, `Successfully switched over to "b"`)
 	}))
 	t.Cleanup(api.Close)
-	setLeader(t, store, scope, "a", api.URL+"/patroni")
+	put(t, store, scope, "members/"+name, state())
+}
+
+func put(t *testing.T, store dcs.Backend, scope, key, value string) {
+	write := dcs.Write{Key: dcs.Prefix("", scope) + key, Value: []byte(value)}
+	if _, err := store.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{write}}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestExample(t *testing.T) {
@@ -75,39 +68,41 @@ func TestExample(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	logged := map[string]chan struct{}{} // each is closed when the program has logged that line
-	for _, line := range []string{"one is led by a", "one is led by b", "two is led by b"} {
-		logged[line] = make(chan struct{})
+	for _, scope := range []string{"pair", "alone"} {
+		put(t, store, scope, "config", `{"loop_wait":1}`)
+		put(t, store, scope, "leader", "a")
+		fakeMember(t, store, scope, "a", dcs.RolePrimary, scope == "alone")
 	}
-	startCluster(t, store, "one", false, logged["one is led by a"])
-	startCluster(t, store, "two", false)
-	startCluster(t, store, "three", true, logged["one is led by b"], logged["two is led by b"])
 
-	program := exec.CommandContext(t.Context(), os.Args[0], "one", "two", "three")
-	program.Env = append(os.Environ(), "ETCD="+endpoint)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	program := exec.CommandContext(ctx, os.Args[0])
+	program.Env = append(os.Environ(), "ETCD="+endpoint, "API_PASSWORD=secret")
 	out, err := program.StderrPipe()
+	if err == nil {
+		err = program.Start()
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := program.Start(); err != nil {
-		t.Fatal(err)
-	}
-	timestamp := regexp.MustCompile(`^\S+ \S+ `)
-	var lines []string
-	for s := bufio.NewScanner(out); s.Scan(); {
-		line := timestamp.ReplaceAllString(s.Text(), "")
-		if c := logged[line]; c != nil && !slices.Contains(lines, line) {
-			close(c)
+	lines, log := bufio.NewScanner(out), ""
+	await := func(text string) {
+		t.Helper()
+		for !strings.Contains(log, text) {
+			if !lines.Scan() {
+				t.Fatalf("the program has not logged %q:\n%s", text, log)
+			}
+			log += lines.Text() + "\n"
 		}
-		lines = append(lines, line)
 	}
-	if err := program.Wait(); err == nil {
-		t.Error("the program did not fail after a refusal")
-	}
-	if !slices.Contains(lines, `one Successfully switched over to "b"`) {
-		t.Fatalf("the switchover was not logged: %q", lines)
-	}
-	if !strings.Contains(lines[len(lines)-1], "412: no standby is ready") {
-		t.Errorf("the last line is not the refusal: %q", lines)
+	await("pair is led by a")
+	await("alone is not restarted (no-candidate)")
+	fakeMember(t, store, "pair", "b", dcs.RoleReplica, true)
+	await("pair restart on member b")
+	await("pair is restarted")
+	put(t, store, "pair", "leader", "b")
+	await("pair is led by b")
+	if err := errors.Join(program.Process.Signal(os.Interrupt), program.Wait()); err != nil {
+		t.Errorf("the end of the program: %v", err)
 	}
 }

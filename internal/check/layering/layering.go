@@ -7,7 +7,8 @@
 //  2. An adapter (every other importable package) imports the roots, internal packages and its own
 //     sub-packages, but never another adapter. Its parts, in its folder internal, may import each
 //     other. The packages agent and agent/patroni, commands, benchmarks, examples, test support
-//     (packages named ...test) and tests put adapters together.
+//     (packages named ...test) and tests put adapters together. The package operate imports the
+//     REST client, and no other adapter.
 //  3. The files of ha that update state and decide import no package that blocks, synchronizes or
 //     does I/O, and do not read the clock.
 //
