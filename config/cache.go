@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/output/atomicfile"
 )
 
 // CacheFile is the name of the cache in the data directory, the same as Patroni's.
@@ -47,43 +48,8 @@ func (c *Cache) Save(raw []byte) error {
 	if info, err := os.Stat(c.dir); err == nil && info.Mode()&0o050 == 0o050 {
 		mode = 0o640 // PostgreSQL's group access: initdb --allow-group-access
 	}
-	if err := replaceFile(filepath.Join(c.dir, CacheFile), raw, mode); err != nil {
+	if err := atomicfile.Replace(filepath.Join(c.dir, CacheFile), raw, mode); err != nil {
 		return fmt.Errorf("save the dynamic configuration: %w", err)
 	}
 	return nil
-}
-
-// replaceFile writes a file so that a crash leaves the old or the new content.
-func replaceFile(name string, data []byte, mode fs.FileMode) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.tmp")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			f.Close()
-			os.Remove(f.Name())
-		}
-	}()
-	if _, err := f.Write(data); err != nil {
-		return err
-	}
-	if err := f.Chmod(mode); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	if err := f.Close(); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), name); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
 }

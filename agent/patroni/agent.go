@@ -96,6 +96,7 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 		if a.embeddedEtcd, err = etcdmember.New(a.cfg.EmbedEtcd, a.log); err != nil {
 			return err
 		}
+		a.embeddedEtcd.RememberBeside(a.cfg.PostgreSQL.DataDir)
 	}
 	if a.store, err = wire.MemberBackend(a.cfg, c.Kubernetes, a.log); err != nil {
 		return err

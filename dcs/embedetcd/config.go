@@ -36,6 +36,10 @@ type Config struct {
 	// Existing forbids a bootstrap: with an empty data directory, the member waits for a running
 	// cluster and joins it.
 	Existing bool
+	// MembersFile is where the member keeps the list of its cluster's members. It should outlast
+	// DataDir: with an empty one, the member also asks those that InitialCluster lacks, and
+	// bootstraps only if they are empty too. If it is "", nothing is remembered.
+	MembersFile string
 
 	ClientTLS, PeerTLS *TLS // needed for https addresses
 

@@ -29,6 +29,9 @@ type hello struct {
 	Members string // the initial cluster, sorted
 	StartID string // random for each start, so that a member can recognize its own reply
 	Joins   bool   // the sender may only join a cluster, never bootstrap one
+	// Awaits are the members that the sender remembers and has yet to hear from. Until then it also
+	// sets Joins, for earlier releases.
+	Awaits []string `json:",omitempty"`
 }
 
 // helloPath is served on the peer address until etcd runs there. etcd itself replies "not found".
@@ -50,8 +53,13 @@ type discovery struct {
 	servers       []*http.Server
 	serving       sync.WaitGroup
 
-	mu         sync.Mutex
-	emptyPeers map[string]bool // members that have reported an empty data directory
+	membersFile string
+	formerID    string             // of the cluster that membersFile describes
+	unlisted    []rememberedMember // its members that the initial cluster lacks
+
+	mu            sync.Mutex
+	emptyPeers    map[string]bool // members that have reported an empty data directory
+	emptyUnlisted map[string]bool // the same for unlisted
 }
 
 // clusterView is a cluster as a running member reports it.
@@ -62,6 +70,10 @@ type clusterView struct {
 
 // newDiscovery listens on the peer addresses, which must be those that etcd takes later.
 func newDiscovery(ctx context.Context, c Config, initial string, listen []url.URL) (*discovery, error) {
+	former, err := readRemembered(ctx, c)
+	if err != nil {
+		return nil, err
+	}
 	d := &discovery{
 		ownHello: hello{
 			Name:    c.Name,
@@ -70,15 +82,18 @@ func newDiscovery(ctx context.Context, c Config, initial string, listen []url.UR
 			StartID: rand.Text(),
 			Joins:   c.Existing,
 		},
-		peerURLs:   map[string][]string{},
-		emptyPeers: map[string]bool{},
+		peerURLs:      map[string][]string{},
+		emptyPeers:    map[string]bool{},
+		emptyUnlisted: map[string]bool{},
+		membersFile:   c.MembersFile,
+		formerID:      former.ClusterID,
+		unlisted:      former.unlisted(c),
 	}
 	for _, p := range c.peers() {
 		if p.Name != c.Name {
 			d.peerURLs[p.Name] = append(d.peerURLs[p.Name], p.URL)
 		}
 	}
-	var err error
 	if d.bootstrapView, err = viewAfterBootstrap(c.token(), initial); err != nil {
 		return nil, err
 	}
@@ -155,13 +170,23 @@ func (d *discovery) handleHello(w http.ResponseWriter, r *http.Request) {
 		d.emptyPeers[h.Name] = true
 		d.mu.Unlock()
 	}
-	_ = json.NewEncoder(w).Encode(d.ownHello) // if the reply is lost, the sender retries
+	_ = json.NewEncoder(w).Encode(d.currentHello()) // if the reply is lost, the sender retries
+}
+
+// currentHello withholds the consent to a bootstrap while a remembered member may have data.
+func (d *discovery) currentHello() hello {
+	h := d.ownHello
+	h.Awaits = d.awaitedMembers()
+	h.Joins = h.Joins || len(h.Awaits) > 0
+	return h
 }
 
 // checkCompatible returns an error if the sender of h and this member cannot bootstrap a cluster
 // together.
 func (d *discovery) checkCompatible(h hello) error {
 	switch {
+	case len(h.Awaits) > 0:
+		return fmt.Errorf("%s waits for members that it remembers: %s", h.Name, strings.Join(h.Awaits, "; "))
 	case h.Joins:
 		return fmt.Errorf("%s waits to join a cluster (initial_cluster_state: existing), "+
 			"so it does not bootstrap one", h.Name)
@@ -204,7 +229,15 @@ func (d *discovery) queryPeers(ctx context.Context) (clusterView, error) {
 		view *clusterView
 		err  error
 	}
-	results := make(chan result, len(d.peerURLs))
+	hasConsented := len(d.awaitedMembers()) == 0 // in every hello of this round
+	count := len(d.peerURLs) + len(d.unlisted)
+	results := make(chan result, count)
+	for _, m := range d.unlisted {
+		go func() {
+			view, err := d.queryUnlisted(ctx, m)
+			results <- result{view: view, err: err}
+		}()
+	}
 	for name, urls := range d.peerURLs {
 		go func() { // ends with its requests, which have a timeout
 			view, err := d.queryPeer(ctx, name, urls)
@@ -213,7 +246,7 @@ func (d *discovery) queryPeers(ctx context.Context) (clusterView, error) {
 	}
 	var existing *clusterView
 	var missing []error
-	for range d.peerURLs {
+	for range count {
 		switch r := <-results; {
 		case r.view != nil && !(d.isKnownEmpty(r.name) && d.bootstrapView.equal(*r.view)):
 			existing = r.view // a cluster that was there before
@@ -234,6 +267,8 @@ func (d *discovery) queryPeers(ctx context.Context) (clusterView, error) {
 	case d.ownHello.Joins:
 		return clusterView{}, errors.New(
 			"no member of a running cluster answers at the addresses of the initial cluster")
+	case !hasConsented:
+		return clusterView{}, errors.New("the remembered members are empty too: telling the others")
 	}
 	return clusterView{}, errBootstrap
 }
@@ -273,7 +308,7 @@ func (d *discovery) queryPeer(ctx context.Context, name string, urls []string) (
 // sendHello sends our hello to a peer address. If etcd already runs there, it returns that member's
 // view of the cluster instead of a hello.
 func (d *discovery) sendHello(ctx context.Context, base string) (*hello, *clusterView, error) {
-	body, err := json.Marshal(d.ownHello)
+	body, err := json.Marshal(d.currentHello())
 	if err != nil {
 		return nil, nil, err
 	}

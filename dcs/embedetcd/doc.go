@@ -36,6 +36,10 @@
 // start needs all members, and a member whose disk was lost is replaced by starting it again. An
 // identity never runs on two disks.
 //
+// With a MembersFile, the same holds for members that were added since InitialCluster was written:
+// the member joins them if they run, and takes part in no bootstrap until they have replied that
+// they are empty.
+//
 // A member with data resumes. If it was removed meanwhile, it stops and reports that.
 //
 // # Maintenance

@@ -23,8 +23,9 @@ type Server struct {
 	err           error
 	cancelStreams context.CancelFunc
 
-	dir      *dataDir
-	promoted chan struct{} // closed when the member has a vote, or has ended
+	dir        *dataDir
+	promoted   chan struct{} // closed when the member has a vote, or has ended
+	remembered chan struct{} // closed when MembersFile is not written any more
 
 	tidyMu      sync.Mutex
 	defragWaits map[uint64]int // consecutive checks in which we waited for a member; guarded by tidyMu
@@ -56,6 +57,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		done:        make(chan struct{}),
 		stopped:     make(chan struct{}),
 		promoted:    make(chan struct{}),
+		remembered:  make(chan struct{}),
 		defragWaits: map[uint64]int{},
 	}
 	s.streamCtx, s.cancelStreams = context.WithCancel(context.Background())
@@ -94,6 +96,7 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	go s.watchForExit()
 	go s.becomeVoter(cfg)
 	go s.runMaintenance()
+	go s.rememberMembers()
 	return nil
 }
 
@@ -303,6 +306,7 @@ func (s *Server) Stop(ctx context.Context) error {
 			defer close(s.stopped)
 			defer s.dir.close()
 			s.etcd.Close()
+			<-s.remembered
 		}()
 	})
 	select {

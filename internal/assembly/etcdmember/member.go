@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -28,10 +29,17 @@ type Member struct {
 // New checks the section embedetcd.
 func New(e *config.EmbedEtcd, log *slog.Logger) (*Member, error) {
 	m := &Member{config: toEtcdConfig(e, log), log: log, started: make(chan struct{})}
+	m.RememberBeside(e.DataDir)
 	if err := m.config.Validate(); err != nil {
 		return nil, err
 	}
 	return m, nil
+}
+
+// RememberBeside keeps the list of etcd's members beside dir, instead of etcd's data directory. An
+// agent names PostgreSQL's, which may outlast etcd's disk. Call it before Run.
+func (m *Member) RememberBeside(dir string) {
+	m.config.MembersFile = filepath.Clean(dir) + ".etcd-members"
 }
 
 func toEtcdConfig(e *config.EmbedEtcd, log *slog.Logger) embedetcd.Config {

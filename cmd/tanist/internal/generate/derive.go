@@ -177,8 +177,7 @@ func (f *File) moveEtcd(e *config.EmbedEtcd, name string, m move) {
 	}
 	f.setIn("embedetcd.initial_cluster", name, hostPort(m.to, peerPort))
 	f.set("embedetcd.initial_cluster_state", "existing")
-	f.notef("%s joins an etcd that already runs; then add `%s: %q` to embedetcd.initial_cluster of the other members",
-		name, name, hostPort(m.to, peerPort))
+	f.notef("%s joins an etcd that already runs", name)
 }
 
 // moveURLs replaces the hosts in a key of embedetcd, if the file has that key.

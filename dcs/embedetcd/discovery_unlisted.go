@@ -1,0 +1,52 @@
+package embedetcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// The initial cluster may be out of date: it lacks the members that were added since. They hold the
+// cluster's data too, so a member that remembers them asks them as well. They take no part in a
+// bootstrap, and join afterwards.
+
+// awaitedMembers lists the unlisted members that have not reported an empty data directory yet.
+func (d *discovery) awaitedMembers() (awaited []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, m := range d.unlisted {
+		if !d.emptyUnlisted[m.String()] {
+			awaited = append(awaited, m.String())
+		}
+	}
+	return awaited
+}
+
+// queryUnlisted returns the cluster if m runs it. It returns nil, nil once m has said that it is
+// empty, even if it is gone now: other members may already have bootstrapped with our consent.
+func (d *discovery) queryUnlisted(ctx context.Context, m rememberedMember) (*clusterView, error) {
+	var errs []error
+	for _, u := range m.PeerURLs {
+		switch h, view, err := d.sendHello(ctx, u); {
+		case err != nil:
+			errs = append(errs, err)
+		case view != nil && view.id == d.formerID:
+			return view, nil
+		case view != nil: // the address may have been given away
+			errs = append(errs, errors.New("another etcd cluster runs there"))
+		case m.Name != "" && h.Name != m.Name:
+			errs = append(errs, fmt.Errorf("%s answers there", h.Name))
+		default:
+			d.mu.Lock()
+			d.emptyUnlisted[m.String()] = true
+			d.mu.Unlock()
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.emptyUnlisted[m.String()] {
+		return nil, nil
+	}
+	return nil, fmt.Errorf("%s was a member too, and may have the cluster's data: %w "+
+		"(hint: if it is permanently gone, delete %s and restart this member)", m, errors.Join(errs...), d.membersFile)
+}
