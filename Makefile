@@ -229,6 +229,11 @@ packages-route:
 bench-dcs: packages-test tools build
 	$(GORUN) ./bench dcs $(BENCH)
 
+# `tanistctl list --all` and the watch of a fleet, on the keys of 1,000 and 10,000 clusters in etcd: BENCH='-clusters 100 -loops 1' is shorter.
+.PHONY: bench-fleet
+bench-fleet: packages-test
+	$(GORUN) ./bench fleet $(BENCH)
+
 # The scenarios of the guard, those that measure what no promise is made about, and the whole story on each store.
 chaos: packages-test tools
 	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run 'Guard|Failsafe|TestStores|TestRenewals' ./e2e/

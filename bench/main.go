@@ -23,6 +23,7 @@ import (
 	"github.com/tanist-ha/tanist/bench/faults"
 	"github.com/tanist-ha/tanist/bench/faults/check"
 	"github.com/tanist-ha/tanist/bench/figures"
+	"github.com/tanist-ha/tanist/bench/fleet"
 	"github.com/tanist-ha/tanist/bench/footprint"
 	"github.com/tanist-ha/tanist/bench/internal/cli"
 	"github.com/tanist-ha/tanist/bench/overload"
@@ -41,6 +42,7 @@ var commands = []cli.Command{
 	{Name: "failover", Run: failover.Run, Summary: "measure write outages and lost rows for each kind of failure"},
 	{Name: "faults", Run: faults.Run, Summary: "inject random faults and check the guarantees"},
 	{Name: "figures", Run: figures.Run, Summary: "measure the tables of docs/benchmarks.md, beside Patroni"},
+	{Name: "fleet", Run: fleet.Run, Summary: "measure what it costs to list and to watch thousands of clusters"},
 	{Name: "footprint", Run: footprint.Run, Summary: "measure memory, CPU and start-up times of an idle cluster"},
 	{Name: "overload", Run: overload.Run, Summary: "check that the guard stops an overloaded server in time"},
 	{Name: "recipes", Run: recipes.Run, Summary: "measure what each way to connect costs at a change of primary"},

@@ -53,13 +53,22 @@ func Read(n *testcluster.Node) (Node, error) {
 	return u, nil
 }
 
+// OfProcess returns the CPU time of any process, and the peak of its resident memory in MB.
+func OfProcess(pid int) (cpu time.Duration, peak float64, err error) {
+	if cpu, err = cpuTime(pid); err != nil {
+		return 0, 0, err
+	}
+	sizes, err := memory(pid, "status")
+	return cpu, sizes["VmHWM"], err
+}
+
 // add adds one process, or nothing if it fails.
 func (u *Usage) add(pid int) error {
 	cpu, err := cpuTime(pid)
 	if err != nil {
 		return err
 	}
-	sizes, err := memory(pid)
+	sizes, err := memory(pid, "smaps_rollup")
 	if err != nil {
 		return err
 	}
@@ -86,9 +95,9 @@ func cpuTime(pid int) (time.Duration, error) {
 	return time.Duration(own.Nano()) + time.Duration(state.Reaped)*10*time.Millisecond, nil
 }
 
-// memory reads /proc/PID/smaps_rollup, in MB.
-func memory(pid int) (map[string]float64, error) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/smaps_rollup")
+// memory reads the sizes in a file of /proc/PID, in MB.
+func memory(pid int, file string) (map[string]float64, error) {
+	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/" + file)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +110,7 @@ func memory(pid int) (map[string]float64, error) {
 		}
 		kb, err := strconv.ParseFloat(fields[0], 64)
 		if err != nil {
-			return nil, fmt.Errorf("read smaps_rollup of %d: %w", pid, err)
+			return nil, fmt.Errorf("read %s of %d: %w", file, pid, err)
 		}
 		sizes[name] = kb * 1024 / 1e6
 	}

@@ -8,8 +8,9 @@ const hintBufferSize = 64
 // NewHints makes the channel of a watch.
 func NewHints() chan dcs.Hint { return make(chan dcs.Hint, hintBufferSize) }
 
-// namespaceBufferSize holds the positions that 1,000 clusters write in over a minute.
-const namespaceBufferSize = 1 << 15
+// namespaceBufferSize holds the positions that 1,000 clusters write in 40 s. More would cost
+// too much memory while the reader is busy.
+const namespaceBufferSize = 1 << 14
 
 // NewNamespaceHints makes the channel of a dcs.NamespaceWatcher.
 func NewNamespaceHints() chan dcs.Hint { return make(chan dcs.Hint, namespaceBufferSize) }

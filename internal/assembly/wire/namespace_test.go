@@ -39,6 +39,7 @@ func TestRootNamespace(t *testing.T) {
 			cfg := start(t)
 			t.Run("nested scopes", func(t *testing.T) { testNestedScopes(ctx, t, cfg) })
 			t.Run("one backend for all", func(t *testing.T) { testOneBackendForAll(ctx, t, cfg) })
+			t.Run("watch of a fleet", func(t *testing.T) { testWatchOfAFleet(ctx, t, cfg) })
 			cfg.Scope = "demo"
 			client := func(namespace string) *dcs.Client {
 				of := cfg
