@@ -205,7 +205,7 @@ func (a *Agent) closeStore() {
 func (a *Agent) Reload() error {
 	a.reloadMu.Lock()
 	defer a.reloadMu.Unlock()
-	next, settings, restart, warnings, err := a.live.reload()
+	next, restart, warnings, err := a.live.reload()
 	for _, w := range warnings {
 		a.log.Warn(w.String(), "event", "config-warning")
 	}
@@ -219,7 +219,10 @@ func (a *Agent) Reload() error {
 	a.node.Node().SetFindings("warnings", fileFindings(a.cfg.Name, warnings)...)
 	wire.Reload(a.store, next)
 	a.catalog.reload(next.Consul)
-	err = errors.Join(a.node.Reload(settings, passwords(next.PostgreSQL.Authentication)), a.reloadREST(next))
+	err = a.live.deliver(func(s ha.Settings) error {
+		return a.node.Reload(s, passwords(next.PostgreSQL.Authentication))
+	})
+	err = errors.Join(err, a.reloadREST(next))
 	if err != nil {
 		a.log.Error("a part of the configuration was not reloaded", "error", err)
 	}

@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"bytes"
 	"sync"
 
 	"github.com/tanist-ha/tanist/config"
@@ -39,6 +40,27 @@ func (l *liveConfig) Parse(raw []byte) (ha.Settings, error) {
 	return s, err
 }
 
+// settings merges the local configuration with the dynamic one that was merged last.
+func (l *liveConfig) settings() (s ha.Settings, dynamic []byte, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, err = l.cfg.Dynamic(l.lastDynamic)
+	return s, l.lastDynamic, err
+}
+
+// deliver passes the current settings to apply. If the node parses another dynamic configuration
+// meanwhile, apply may have undone that change, so it is called again.
+func (l *liveConfig) deliver(apply func(ha.Settings) error) error {
+	s, dynamic, err := l.settings()
+	for err == nil {
+		applied, failure := dynamic, apply(s)
+		if s, dynamic, err = l.settings(); bytes.Equal(dynamic, applied) {
+			return failure
+		}
+	}
+	return err
+}
+
 // check validates a dynamic configuration.
 func (l *liveConfig) check(raw []byte) error {
 	l.mu.Lock()
@@ -50,21 +72,19 @@ func (l *liveConfig) check(raw []byte) error {
 // reload rereads the local configuration and merges it with the current dynamic one. After an error
 // nothing has changed. restart lists all keys that need a restart of the agent, including those of
 // earlier reloads.
-func (l *liveConfig) reload() (
-	next *config.Config, s ha.Settings, restart []string, warnings []config.Warning, err error,
-) {
+func (l *liveConfig) reload() (next *config.Config, restart []string, warnings []config.Warning, err error) {
 	next, warnings, err = config.LoadAgent(l.from, config.Checks{Files: true})
 	if err != nil {
-		return nil, s, nil, warnings, err
+		return nil, nil, warnings, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s, err = next.Dynamic(l.lastDynamic); err != nil {
-		return nil, s, nil, warnings, err
+	if _, err = next.Dynamic(l.lastDynamic); err != nil {
+		return nil, nil, warnings, err
 	}
 	restart = l.initial.RestartNeeded(next)
 	l.cfg = next
-	return next, s, restart, warnings, nil
+	return next, restart, warnings, nil
 }
 
 // usableCache is the cache of the dynamic configuration. It ignores content that is no longer

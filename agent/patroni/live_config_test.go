@@ -5,8 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/ha"
 )
 
 // Each reload lists all keys that need a restart, including those of earlier reloads. A key that
@@ -35,7 +37,7 @@ func TestReloadListsKeysThatNeedRestart(t *testing.T) {
 		{"one", "10.0.0.2", ""},
 	} {
 		write(step.database, step.allowed)
-		if _, _, pending, _, err := live.reload(); err != nil || strings.Join(pending, " ") != step.pending {
+		if _, pending, _, err := live.reload(); err != nil || strings.Join(pending, " ") != step.pending {
 			t.Errorf("%+v: %v, %v", step, pending, err)
 		}
 	}
@@ -65,9 +67,33 @@ func TestReloadKeepsCredentials(t *testing.T) {
 		"auth: admin",
 	} {
 		write(auth)
-		_, _, _, _, err := live.reload()
+		_, _, _, err := live.reload()
 		if err == nil || !strings.Contains(err.Error(), "restapi.auth") || live.cfg != cfg {
 			t.Errorf("%s: %v", auth, err)
 		}
+	}
+}
+
+// A reload must not undo a change of the dynamic configuration that the node reads meanwhile.
+func TestReloadKeepsAConcurrentChange(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "p.yml")
+	text := "scope: s\nname: n\netcd3: {host: 10.0.0.9}\nrestapi: {listen: 10.0.0.1:8008}\n" +
+		"postgresql: {listen: 10.0.0.1:5432, data_dir: /data}\n"
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg, _, err := config.Load(config.Options{Path: name})
+	if err != nil {
+		t.Fatal(err)
+	}
+	live := newLiveConfig(config.Options{Path: name}, cfg)
+	var inForce ha.Settings
+	err = live.deliver(func(s ha.Settings) error {
+		_, err := live.Parse([]byte(`{"ttl":77}`)) // the node gets this first
+		inForce = s
+		return err
+	})
+	if err != nil || inForce.TTL != 77*time.Second {
+		t.Errorf("ttl %v, %v", inForce.TTL, err)
 	}
 }
