@@ -83,6 +83,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		StoreProblem: v.Store.Problem,
 		Accepting:    rules.IsAcceptingWrites(v),
 		Settings:     v.Settings,
+		Unapplied:    whyUnapplied(v),
 		Fence:        describeFence(v),
 		Watchdog:     rules.DescribeWatchdog(now, v),
 		NoWatchdog:   rules.YieldsLeaderKey(now, v),
@@ -103,6 +104,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 	if !s.Leads(now) {
 		s.GaveUp = v.GaveUp
 	}
+	s.Unpublished = !rules.IsPublished(v, &s.Member)
 	s.CommitsBlockedSince = v.CommitsBlocked
 	s.Replaced, s.Unswept = v.Data.Withheld, v.Local.Unswept
 	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.HasApplyDelay(v)
@@ -138,6 +140,21 @@ func actionsInProgress(v *state.View) []string {
 	}
 	slices.Sort(names[lanes:])
 	return names
+}
+
+// whyUnapplied says why the server has not got the settings that the node has read last.
+func whyUnapplied(v *state.View) string {
+	switch c := &v.Configured; {
+	case v.ConfigRefused != "":
+		return "it cannot use the dynamic configuration: " + v.ConfigRefused
+	case v.OlderConfig.Settings != nil:
+		return "the dynamic configuration in the store is older than its own"
+	case c.Done == c.Version:
+		return ""
+	case c.Problem != "":
+		return "it cannot apply its settings: " + c.Problem
+	}
+	return "it is applying its settings"
 }
 
 func describeFence(v *state.View) string {

@@ -28,6 +28,7 @@ type Status struct {
 	Accepting    bool     // the server was last known to accept writes of ordinary clients
 	Draining     bool     // a planned stop is next: routers should hold new transactions
 	Settings     Settings
+	Unapplied    string             // why the server has not got the latest settings; empty if it has
 	Fence        string             // "unfenced", or what guards the server and until when
 	Watchdog     string             // the watchdog, and whether it is armed; empty if none
 	NoWatchdog   bool               // this node does not lead: see View.StandsAside
@@ -55,6 +56,8 @@ type Status struct {
 	// Overruns is how often the decisions after one event did not end, which is a bug in the rules.
 	Overruns int
 	Member   dcs.MemberData // as we publish it
+	// Unpublished says that the member key does not show Member yet, apart from positions.
+	Unpublished bool
 
 	// FailsafeUntil is when failsafe mode stops being active here if nothing extends it: a leader's
 	// authority by it, or another member's promise. Zero: it is not.

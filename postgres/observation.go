@@ -44,6 +44,9 @@ type Observation struct {
 	// Held means that ordinary clients are kept out, and standbys may stream: see Task.Closed.
 	Held           bool                 `json:",omitempty"`
 	PendingRestart map[string][2]string `json:",omitempty"` // setting: running value, wanted value
+	// PendingUnknown means that the server responds, but that PendingRestart could not be queried
+	// since its start or the last change of its settings.
+	PendingUnknown bool `json:",omitempty"`
 	// Lacks are settings of a running standby that are smaller than those of the server whose WAL
 	// it replays: its own value, and the least that it needs. PostgreSQL pauses the replay there,
 	// and promotes it only after a restart.

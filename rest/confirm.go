@@ -1,8 +1,10 @@
 package rest
 
 import (
+	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/tanist-ha/tanist/ha"
 )
@@ -27,6 +29,17 @@ func (h *Handler) awaitInEffect(w http.ResponseWriter, r *http.Request) bool {
 	writeErrorPage(w, http.StatusServiceUnavailable,
 		"the change is in the store, but not yet in effect on this member ("+err.Error()+"): repeat the request")
 	return false
+}
+
+// publishTimeout bounds how long a response waits for the member key.
+const publishTimeout = time.Second
+
+// awaitPublished waits until the member key shows what a request has changed: the client's next
+// command may judge by it. The request has succeeded even if the store does not take the key now.
+func (h *Handler) awaitPublished(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	_, _ = h.Node.Wait(ctx, func(st *ha.Status) bool { return !st.Unpublished || st.StoreProblem != "" })
 }
 
 // confirmConfig responds with the dynamic configuration raw, once it is in effect on this node.

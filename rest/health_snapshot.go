@@ -141,12 +141,7 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 	if !st.StoreSeen.IsZero() {
 		doc.DCSLastSeen = st.StoreSeen.Unix()
 	}
-	for name, change := range obs.PendingRestart {
-		if doc.PendingRestartReason == nil {
-			doc.PendingRestartReason = map[string]dcs.PendingChange{}
-		}
-		doc.PendingRestartReason[name] = dcs.PendingChange{OldValue: change[0], NewValue: change[1]}
-	}
+	doc.PendingRestartReason = pendingChanges(obs)
 	doc.TanistWAL = restapi.WALStateOf(obs)
 	if st.Replaced {
 		doc.TanistWAL, doc.TanistReplaced = restapi.WALNone, true

@@ -13,5 +13,9 @@ func (h *Handler) postReload(w http.ResponseWriter, r *http.Request) {
 		writeText(w, http.StatusInternalServerError, err.Error())
 		return
 	}
+	// The next command may judge by the tags or the pending restart in the member key. 202 promises
+	// neither, so a problem is not an error here.
+	h.pendingRestart(r.Context())
+	h.awaitPublished(r.Context())
 	writeText(w, http.StatusAccepted, "reload scheduled")
 }

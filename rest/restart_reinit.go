@@ -33,10 +33,21 @@ func (h *Handler) postRestart(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) restart(w http.ResponseWriter, r *http.Request, cmd ha.Restart) finalResponse {
+	// The client may just have changed a setting through another member. A restart may also be the
+	// remedy for a server that takes no settings, so it is tried in any case.
+	problem := ""
+	if cmd.At.IsZero() {
+		problem = h.pendingRestart(r.Context()).Problem
+	}
 	a, err := h.submit(w, r, cmd)
 	switch {
 	case err != nil:
 		return finalResponse{code: http.StatusServiceUnavailable, text: "the node does not answer: " + err.Error()}
+	case a.Refused != "" && cmd.If.Pending && problem != "":
+		return finalResponse{
+			code: http.StatusServiceUnavailable,
+			text: a.Refused + "; a restart may be pending all the same: " + problem,
+		}
 	case a.Refused != "" && !cmd.At.IsZero() && h.status().ScheduledRestart != nil:
 		return finalResponse{code: http.StatusConflict, text: a.Refused}
 	case a.Refused != "":
@@ -131,11 +142,15 @@ func isOn(value any) bool {
 }
 
 // submit sends a command to the node and waits for its reply, however long the server takes to stop
-// and start. It then extends the write deadline, which is meant for immediate responses.
+// and start, and for the member key. It then extends the write deadline, which is meant for
+// immediate responses.
 func (h *Handler) submit(
 	w http.ResponseWriter, r *http.Request, c ha.CommandFor[ha.OrderReply],
 ) (ha.OrderReply, error) {
 	a, err := ha.Ask(r.Context(), h.Node, c)
+	if err == nil && a.Refused == "" {
+		h.awaitPublished(r.Context())
+	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	return a, err
 }

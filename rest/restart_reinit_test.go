@@ -148,7 +148,10 @@ func restartOutlasts(t *testing.T, timeout time.Duration) bool {
 	var inTime atomic.Bool
 	began := time.Now()
 	node := resttest.NewNode(now, primary())
-	node.OnSubmit = func(ctx context.Context, _ ha.Command) (ha.Answer, error) {
+	node.OnSubmit = func(ctx context.Context, c ha.Command) (ha.Answer, error) {
+		if _, ok := c.(ha.Restart); !ok {
+			return ha.Answer{}, nil
+		}
 		inTime.Store(time.Since(began) < timeout)
 		restarted := time.NewTimer(5 * timeout)
 		defer restarted.Stop()

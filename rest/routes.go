@@ -63,7 +63,7 @@ func routeTable() []route {
 				"seconds; 500 refuses, 502 says that failsafe_mode is off.",
 			(*Handler).postFailsafe},
 		{"POST", "reload", true,
-			"Reads the agent's configuration file again, as SIGHUP does. " +
+			"Reads the agent's configuration file again, as SIGHUP does, and waits as `GET /pending_restart` does. " +
 				"202; 500 and the reason if a part of it cannot be used, " +
 				"and the previous configuration stays in effect; 501 where the node's program has no such file.",
 			(*Handler).postReload},
@@ -72,10 +72,16 @@ func routeTable() []route {
 				"202 and that program's release when the move begins, 200 if the agent already runs it, " +
 				"503 and the reason if it is refused; 501 where the node's program cannot do that.",
 			(*Handler).postReexec},
+		{"GET", "pending_restart", false,
+			"Whether settings wait for a restart, once this member has read the store, applied what it found, " +
+				"and observed its server: `{\"confirmed\":…, \"pending_restart_reason\":…}`. " +
+				"If that takes over 5 s, `confirmed` is false, and `problem` says why.",
+			(*Handler).getPendingRestart},
 		{"POST", "restart", true,
 			"Restarts PostgreSQL, if it matches the filters in the body: " +
 				"`{\"role\":…, \"postgres_version\":…, \"restart_pending\":…, \"timeout\":…}` " +
-				"(older than that version). Answers when it accepts connections again: 200, or 503 and the reason. " +
+				"(older than that version). It first waits as `GET /pending_restart` does. " +
+				"Answers when it accepts connections again: 200, or 503 and the reason. " +
 				"`\"schedule\"` is a time for later: 202, or 409 if there is one already.",
 			(*Handler).postRestart},
 		{"DELETE", "restart", true,

@@ -34,8 +34,9 @@ func (n *node) configure(s postgres.Settings) {
 
 func (n *node) wantPending(when string, want map[string][2]string) {
 	n.t.Helper()
-	if diff := cmp.Diff(want, n.observe().PendingRestart); diff != "" {
-		n.t.Errorf("pending %s (-want +got):\n%s", when, diff)
+	o := n.observe()
+	if diff := cmp.Diff(want, o.PendingRestart); diff != "" || o.PendingUnknown {
+		n.t.Errorf("pending %s (unknown: %v; -want +got):\n%s", when, o.PendingUnknown, diff)
 	}
 }
 

@@ -2,9 +2,14 @@ package restclient
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"time"
+
+	"github.com/tanist-ha/tanist/rest/restjson"
 )
 
 // RestartRequest says when a server is restarted, and on which conditions; the zero value is "now,
@@ -46,6 +51,23 @@ func (r RestartRequest) body() map[string]any {
 func (o *Operator) Restart(ctx context.Context, apiURL string, req RestartRequest) error {
 	_, err := messageOrRefusal(o.do(ctx, http.MethodPost, apiURL, "/restart", req.body()))
 	return err
+}
+
+// PendingRestart asks the member at apiURL which settings wait for a restart. Unlike its member
+// key, a confirmed answer reflects every change that was made before the call. The error wraps
+// [errors.ErrUnsupported] for Patroni, and for releases before 0.4.0.
+func (c *Client) PendingRestart(ctx context.Context, apiURL string) (restjson.PendingRestart, error) {
+	var p restjson.PendingRestart
+	a, err := c.Do(ctx, http.MethodGet, apiURL, "/pending_restart", nil)
+	switch {
+	case err != nil:
+		return p, err
+	case a.Code == http.StatusOK && json.Unmarshal(a.Body, &p) == nil && (p.Confirmed || p.Problem != ""):
+		return p, nil
+	case a.Code == http.StatusNotImplemented || json.Valid(a.Body): // an unknown path is a health check
+		return restjson.PendingRestart{}, fmt.Errorf("ask %s for /pending_restart: %w", apiURL, errors.ErrUnsupported)
+	}
+	return p, fmt.Errorf("ask %s for /pending_restart: status %d: %s", apiURL, a.Code, shortMessage(a.Body))
 }
 
 // CancelRestart withdraws the scheduled restart of the member at apiURL. Where there is none it is

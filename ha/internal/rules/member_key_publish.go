@@ -61,6 +61,13 @@ func slotsCanWait(now time.Time, v *state.View, a state.EnsureSlots) bool {
 	return !state.CreatesSlots(a, v.Local.Obs.SQL.Slots)
 }
 
+// IsPublished reports whether m was written to our member key, apart from its positions.
+func IsPublished(v *state.View, m *dcs.MemberData) bool {
+	s, request := &v.Store, &v.Lanes[state.LaneStore]
+	mayBeWriting := request.ID != 0 && !request.Since.After(s.MemberAt)
+	return !s.MemberAt.IsZero() && !mayBeWriting && sameMember(m, &s.Member, true)
+}
+
 // sameMember compares two member keys, with or without their positions. It runs for each event, so
 // it compares the fields by hand: reflect.DeepEqual would be a fifth of the cost of an event. A
 // test checks that it covers all fields.

@@ -83,6 +83,7 @@ var facts = map[string]fact{
 	"Problem":        testedBy("TestServersManagedByOtherTools"),
 	"LogRoom":        stated(nonZero),
 	"EarlyCommits":   testedBy("TestSynchronous"),
+	"PendingUnknown": testedBy("TestPendingRestart"),
 	"LoginAge":       testedBy("TestFailingSessionsAreObserved"),
 	"Older":          testedBy("TestSlowLogin"),
 	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),

@@ -109,6 +109,7 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 				e.refreshEarlyCommits(ctx, r, facts)
 				e.refreshArchiver(ctx)
 			}
+			e.pendingUnknown.Store(!e.isPendingCurrent(r))
 			return facts, nil
 		}
 		if sqlresult.Code(err) != postgres.CodeQueryCanceled {

@@ -51,6 +51,7 @@ type Observer struct {
 
 	loaded           string                             // the server's configuration load time, as last observed
 	pending          atomic.Pointer[pendingSettings]    // as of that time; nil before the first query
+	pendingUnknown   atomic.Bool                        // pending was outdated after the last query
 	earlyCommitCache atomic.Pointer[earlyCommitSources] // nil before the first query
 
 	checkup healthcheck.Checkup
@@ -156,6 +157,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	switch {
 	case err == nil:
 		o.SQL, o.Older, o.Accepting = facts, older, postgres.AcceptingYes
+		o.PendingUnknown = e.pendingUnknown.Load()
 		if facts.InRecovery {
 			o.Lacks, o.Unarchived = e.undersizedSettings(r, d.control), len(d.unarchived)
 		}

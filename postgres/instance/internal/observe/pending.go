@@ -29,6 +29,13 @@ func (e *Observer) pendingRestart(r *process.Run) map[string][2]string {
 	return maps.Clone(p.changes)
 }
 
+// isPendingCurrent reports whether the snapshot is of r, of the files that it has loaded, and of
+// the wanted settings. e.mu is held.
+func (e *Observer) isPendingCurrent(r *process.Run) bool {
+	p := e.pending.Load()
+	return p != nil && p.postmaster == r.ID && p.loaded == e.loaded && p.changeCount == e.Conf.Changes()
+}
+
 // settingsQuery lists the settings that a file or the command line may change at the next start:
 // name, kind, unit, running value, built-in default, whether the two may differ, and the value in
 // the files, if any. It omits recovery targets. A restore leaves them in the files, but the agent
@@ -46,11 +53,10 @@ WHERE (s.pending_restart OR s.source = 'command line' OR s.context = 'postmaster
 // runs, the server has reloaded, or the wanted settings have changed. e.mu is held, and the facts
 // query has just succeeded.
 func (e *Observer) refreshPendingRestart(ctx context.Context, r *process.Run) {
-	now := &pendingSettings{postmaster: r.ID, loaded: e.loaded, changeCount: e.Conf.Changes()}
-	p := e.pending.Load()
-	if p != nil && p.postmaster == now.postmaster && p.loaded == now.loaded && p.changeCount == now.changeCount {
+	if e.isPendingCurrent(r) {
 		return
 	}
+	now := &pendingSettings{postmaster: r.ID, loaded: e.loaded, changeCount: e.Conf.Changes()}
 	rows, err := e.conn.Query(ctx, settingsQuery)
 	if err != nil {
 		e.Log.Debug("could not query the settings with a pending restart", "error", err)
