@@ -21,13 +21,22 @@ func (c *Cluster) CancelRestart(ctx context.Context, o MemberOptions) error {
 		return err
 	}
 	cancel := func(m dcs.Member) (result, error) {
-		if len(m.Data.ScheduledRestart) == 0 {
-			return result{Skipped, "No scheduled restart for member " + m.Name}, nil
+		found, err := c.cancelRestartOn(ctx, m)
+		if !found {
+			return result{Skipped, "No scheduled restart for member " + m.Name}, err
 		}
-		return result{Done, cancelRestartWork + " for member " + m.Name},
-			c.operatorOf(m).CancelRestart(ctx, m.Data.APIURL)
+		return result{Done, cancelRestartWork + " for member " + m.Name}, nil
 	}
 	return memberWork{name: cancelRestartWork, report: o.Progress, do: cancel}.run(ctx, members)
+}
+
+// cancelRestartOn asks the member whatever its key says, which may be older than the schedule.
+func (c *Cluster) cancelRestartOn(ctx context.Context, m dcs.Member) (found bool, err error) {
+	err = c.operatorOf(m).CancelRestart(ctx, m.Data.APIURL)
+	if no, ok := errors.AsType[*restclient.Refusal](err); ok && no.Code == http.StatusNotFound {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // CancelSwitchoverOptions are the options of [Cluster.CancelSwitchover].

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
@@ -32,9 +31,10 @@ type EditConfigOptions struct {
 	Progress func(Progress)
 }
 
-// EditConfig checks a change of the dynamic configuration and stores it. It returns when the leader
-// uses it. Some settings of PostgreSQL then wait for [Cluster.Restart]. A change that changes
-// nothing is reported as [Skipped].
+// EditConfig checks a change of the dynamic configuration and stores it. It returns when the members
+// use it; one that does not confirm that within seconds is reported as a [Warning]. Some settings
+// of PostgreSQL then wait for [Cluster.Restart]. A change that changes nothing is reported as
+// [Skipped].
 func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	keys, err := c.load(ctx)
 	switch {
@@ -63,7 +63,7 @@ func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	if err := c.writeConfig(ctx, keys.Config.Version, next); err != nil {
 		return err
 	}
-	c.notifyLeader(ctx, keys)
+	c.awaitApplied(ctx, keys, report)
 	report.printf(Done, "", "Configuration changed")
 	return nil
 }
@@ -107,15 +107,13 @@ func concurrentConfigChange() *Refusal {
 	return refuse(Conflict, "Config modification aborted due to concurrent changes")
 }
 
-// notifyLeader returns once the leader uses the stored configuration, which it applies before it
-// responds to GET /config. An unreachable leader is not an error: its watch delivers the change a
-// moment later.
-func (c *Cluster) notifyLeader(ctx context.Context, keys dcs.Cluster) {
-	m, ok := memberNamed(keys, keys.LeaderName())
-	if !ok || m.Data.Tanist == "" {
-		return
+// awaitApplied returns once the members use the stored configuration, and their keys show it. A
+// member that does not confirm this is no error: its watch delivers the change later.
+func (c *Cluster) awaitApplied(ctx context.Context, keys dcs.Cluster, report reporter) {
+	answers := c.askPending(ctx, keys.Members, askOnce)
+	for _, m := range keys.Members {
+		if a := answers[m.Name]; a.problem != nil && !a.isUnable() && ctx.Err() == nil {
+			report.printf(Warning, m.Name, "member %s has not confirmed the change: %v", m.Name, a.problem)
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-	defer cancel()
-	_, _ = c.client.Do(ctx, http.MethodGet, m.Data.APIURL, "/config", nil)
 }

@@ -127,6 +127,7 @@ func (c *Cluster) lookAtCopy(ctx context.Context, r *runningCopy, report reporte
 	now, err := c.statusOf(ctx, r.member)
 	works := now.ReplicationState != "" || isLeader(now) || now.TanistDelayed
 	if err == nil && hasRestarted(r.before, now) && works {
+		c.askPendingOnce(ctx, r.member) // for its wait until the member key shows the new server
 		report.printf(Step, name, "Reinitialize is completed on: %s", name)
 		return true, nil
 	}

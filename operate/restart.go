@@ -19,7 +19,9 @@ type RestartOptions struct {
 	// IncludePaused also restarts members that are in maintenance, although an operator may be
 	// working on their files.
 	IncludePaused bool
-	// Pending keeps only the members with settings that wait for a restart.
+	// Pending keeps only the members with settings that wait for a restart, however recent the
+	// change. The call fails on a member that cannot confirm whether it has any. Patroni and releases
+	// before 0.4.0 never can: they are judged by their member keys, with a [Warning].
 	Pending bool
 	// Below keeps only the members whose PostgreSQL is older than this release, such as "17.6".
 	Below string
@@ -36,6 +38,9 @@ type RestartOptions struct {
 	// Timeout is how long a member may take; another may take a leader's place then. If zero, that
 	// is primary_start_timeout, and a rolling restart waits five minutes for each member.
 	Timeout time.Duration
+	// ApplyTimeout is how long members get to apply the latest settings before a restart that is
+	// Pending or Rolling judges them. If zero, it is loop_wait and five seconds.
+	ApplyTimeout time.Duration
 
 	Progress func(Progress)
 }
@@ -44,52 +49,68 @@ type RestartOptions struct {
 // connections again, or has scheduled its restart. It is no error if no member matches the options.
 // After a failure on a member the error is a [*MembersError].
 func (c *Cluster) Restart(ctx context.Context, o RestartOptions) error {
-	keys, members, err := c.planRestart(ctx, o)
-	if err != nil || len(members) == 0 {
+	plan, err := c.planRestart(ctx, o)
+	switch {
+	case err != nil:
 		return err
+	case len(plan.members) == 0:
+	case o.Rolling:
+		phases, _ := planPhases(plan.keys, plan.members)
+		err = c.restartRolling(ctx, plan.keys, phases, o)
+	default:
+		restart := func(m dcs.Member) (result, error) { return c.restartOne(ctx, m, o) }
+		err = memberWork{name: "restart", report: o.Progress, do: restart}.run(ctx, plan.members)
 	}
-	if o.Rolling {
-		phases, _ := planPhases(keys, members)
-		return c.restartRolling(ctx, keys, phases, o)
-	}
-	restart := func(m dcs.Member) (result, error) { return c.restartOne(ctx, m, o) }
-	return memberWork{name: "restart", report: o.Progress, do: restart}.run(ctx, members)
+	return c.checkUnconfirmed(ctx, plan, err, o.Progress)
 }
 
 // PlanRestart returns the members that [Cluster.Restart] would consider now, sorted by name, and
-// reports the same notices. It changes nothing. Below is judged only at each member's turn.
+// reports the same notices. It changes nothing. Below is judged only at each member's turn. With
+// Pending, the result includes the members on which Restart would fail for lack of a confirmation.
 func (c *Cluster) PlanRestart(ctx context.Context, o RestartOptions) ([]string, error) {
-	_, members, err := c.planRestart(ctx, o)
-	return namesOf(members), err
+	plan, err := c.planRestart(ctx, o)
+	return slices.Compact(slices.Sorted(slices.Values(append(namesOf(plan.members), plan.undecided...)))), err
 }
 
-func (c *Cluster) planRestart(ctx context.Context, o RestartOptions) (dcs.Cluster, []dcs.Member, error) {
+// restartPlan says which members a restart concerns.
+type restartPlan struct {
+	keys    dcs.Cluster
+	members []dcs.Member // to be restarted
+	// undecided have not confirmed their pending restarts, and unable never can and are skipped.
+	// Both are looked at again at the end.
+	undecided, unable []string
+}
+
+func (c *Cluster) planRestart(ctx context.Context, o RestartOptions) (restartPlan, error) {
 	keys, members, err := c.loadMembers(ctx, o.Members)
 	if err == nil {
 		err = o.check(keys)
 	}
 	if err != nil {
-		return keys, nil, err
+		return restartPlan{}, err
 	}
-	report, isNow := reporter(o.Progress), o.At.IsZero()
+	report := reporter(o.Progress)
 	if !o.IncludePaused {
 		members = withoutPaused(keys, members, report)
 	}
-	if o.Pending && isNow && len(members) > 0 { // a scheduled restart checks this when it runs
-		members = slices.DeleteFunc(members, func(m dcs.Member) bool { return !m.Data.PendingRestart })
-		if len(members) == 0 {
-			report.printf(Skipped, "", "No member has settings that wait for a restart")
+	plan := restartPlan{keys: keys, members: members}
+	if !o.At.IsZero() || len(members) == 0 { // a scheduled restart checks Pending when it runs
+		return plan, nil
+	}
+	if o.Pending || o.Rolling {
+		if plan, err = c.planByLatestSettings(ctx, plan, o); err != nil {
+			return restartPlan{}, err
 		}
 	}
-	switch _, why := planPhases(keys, members); {
-	case why == "" || !isNow || len(members) == 0:
+	switch _, why := planPhases(plan.keys, plan.members); {
+	case why == "" || len(plan.members) == 0:
 	case o.Rolling:
 		report.printf(Notice, "", "%s", why)
 	default:
 		report.printf(Notice, "",
 			"standbys apply a lowered value only after their leader runs with it: --rolling follows that order")
 	}
-	return keys, members, nil
+	return plan, nil
 }
 
 func (o RestartOptions) check(keys dcs.Cluster) error {
@@ -126,8 +147,8 @@ func (c *Cluster) restartOne(ctx context.Context, m dcs.Member, o RestartOptions
 	op, message := c.operatorOf(m), "restart on member "
 	if !o.At.IsZero() {
 		message = "restart scheduled on member "
-		if o.ReplaceScheduled && len(m.Data.ScheduledRestart) > 0 {
-			if err := op.CancelRestart(ctx, m.Data.APIURL); err != nil {
+		if o.ReplaceScheduled {
+			if _, err := c.cancelRestartOn(ctx, m); err != nil {
 				reporter(o.Progress).failed(m.Name, cancelRestartWork, err)
 			}
 		}

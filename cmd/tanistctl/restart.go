@@ -89,9 +89,11 @@ func (a *app) restart(ctx context.Context, args []string, r restartOptions) erro
 	}
 	o := &r.request
 	o.Members, o.IncludePaused, o.Progress = nameList(members), len(names) > 0, a.restartPrinter(r.rolling)
-	o.Rolling, o.ReplaceScheduled = r.rolling, r.force
-	if o.Members, err = cluster.PlanRestart(ctx, *o); err != nil || len(o.Members) == 0 {
-		return err
+	o.Rolling, o.ReplaceScheduled, o.ApplyTimeout = r.rolling, r.force, a.changeTimeout
+	if !r.force || r.anyOne { // for the prompt, or to choose from
+		if o.Members, err = cluster.PlanRestart(ctx, *o); err != nil || len(o.Members) == 0 {
+			return err
+		}
 	}
 	if r.anyOne {
 		o.Members = []string{o.Members[rand.IntN(len(o.Members))]}
@@ -117,7 +119,7 @@ func (a *app) restartPrinter(isRolling bool) func(operate.Progress) {
 	shown := map[string]bool{}
 	return func(p operate.Progress) {
 		switch no, _ := errors.AsType[*restclient.Refusal](p.Err); {
-		case p.Kind == operate.Notice && shown[p.Message]:
+		case (p.Kind == operate.Notice || p.Kind == operate.Warning) && shown[p.Message]:
 		case no != nil && no.Code == http.StatusConflict && !isRolling:
 			fmt.Fprintf(a.out, "Failed: another restart is already scheduled on member %s\n", p.Member)
 		default:
