@@ -138,31 +138,19 @@ func etcdState(m etcd.Member) string {
 }
 
 func (a *app) removeEtcdMember(ctx context.Context, name string, force bool) error {
-	return a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, files *etcd.TLS) error {
-		list, err := c.List(ctx)
-		if err != nil {
+	return a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, _ *etcd.TLS) error {
+		m, err := c.RemoveGone(ctx, etcd.RemoveGoneOptions{Member: name, Force: force})
+		switch {
+		case errors.Is(err, etcd.ErrStillRuns):
+			return &hintedError{err, "stop its agent first; --force removes it anyway"}
+		case err != nil && m.ID != 0:
+			return &hintedError{err, "etcd refuses to remove members while fewer than a majority would be left, " +
+				"or in the seconds after one was lost: try again"}
+		case err != nil:
 			return err
 		}
-		for _, m := range list {
-			if m.Name != name && fmt.Sprintf("%x", m.ID) != name {
-				continue
-			}
-			one := []etcd.Member{m}
-			etcd.Look(ctx, one, files)
-			if one[0].Healthy && !force {
-				return &hintedError{
-					fmt.Errorf("%s answers, and takes part in the cluster", name),
-					"stop its agent first; --force removes it anyway",
-				}
-			}
-			if err := c.Remove(ctx, m.ID); err != nil {
-				return &hintedError{err, "etcd refuses to remove members while fewer than a majority would be left, " +
-					"or in the seconds after one was lost: try again"}
-			}
-			fmt.Fprintf(a.out, "%s (%x) is removed; take it out of initial_cluster and hosts on the other machines\n",
-				name, m.ID)
-			return nil
-		}
-		return fmt.Errorf("the etcd cluster has no member %s", name)
+		fmt.Fprintf(a.out, "%s (%x) is removed; take it out of initial_cluster and hosts on the other machines\n",
+			name, m.ID)
+		return nil
 	})
 }

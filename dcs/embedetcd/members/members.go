@@ -46,6 +46,7 @@ func (t *TLS) clientConfig() (*tls.Config, error) {
 type Cluster struct {
 	endpoints []string
 	conns     []*grpc.ClientConn
+	files     *TLS
 }
 
 // Member is one member as the cluster knows it.
@@ -67,7 +68,7 @@ type Member struct {
 
 // Open prepares connections to the client addresses endpoints. Nothing is sent yet.
 func Open(endpoints []string, files *TLS) (*Cluster, error) {
-	c := &Cluster{}
+	c := &Cluster{files: files}
 	for _, e := range endpoints {
 		u, err := url.Parse(e)
 		if err != nil || u.Host == "" {

@@ -17,12 +17,13 @@ import (
 )
 
 // readOnly lists the only methods of these types that tanistctl may use. All that changes a cluster
-// is in the package operate, where programs can call it too.
+// is one call of the library, which programs can make too.
 var readOnly = map[string][]string{
-	Module + "/dcs.Backend":              {"Read", "Close"},
-	Module + "/dcs.Remover":              nil,
-	Module + "/dcs.Client":               {"Load", "Clusters"},
-	Module + "/rest/restclient.Operator": nil,
+	Module + "/dcs.Backend":                   {"Read", "Close"},
+	Module + "/dcs/embedetcd/members.Cluster": {"List", "Close", "RemoveGone"}, // operate links no etcd
+	Module + "/dcs.Remover":                   nil,
+	Module + "/dcs.Client":                    {"Load", "Clusters"},
+	Module + "/rest/restclient.Operator":      nil,
 	Module + "/rest/restclient.Client": {
 		"ForCluster", "ForMember", "Status", "Settings", "Explain", "Events", "Poll", "Alive",
 	},

@@ -1,0 +1,43 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// The refusals of [Cluster.RemoveGone].
+var (
+	ErrUnknownMember = errors.New("the etcd cluster has no member")
+	ErrStillRuns     = errors.New("answers, and takes part in the cluster")
+)
+
+// RemoveGoneOptions name the member for [Cluster.RemoveGone].
+type RemoveGoneOptions struct {
+	// Member is its name, or its ID in hexadecimal: one that has never run has no name.
+	Member string
+	// Force removes it even if it answers. It then shuts down.
+	Force bool
+}
+
+// RemoveGone removes a member whose machine will not come back, and returns it. Unlike
+// [Cluster.Remove] it refuses one that still takes part. etcd itself refuses while fewer than a
+// majority would be left, and in the seconds after a member was lost.
+func (c *Cluster) RemoveGone(ctx context.Context, o RemoveGoneOptions) (Member, error) {
+	list, err := c.List(ctx)
+	if err != nil {
+		return Member{}, err
+	}
+	i := slices.IndexFunc(list, func(m Member) bool {
+		return m.Name != "" && m.Name == o.Member || fmt.Sprintf("%x", m.ID) == o.Member
+	})
+	if i < 0 {
+		return Member{}, fmt.Errorf("%w %s", ErrUnknownMember, o.Member)
+	}
+	Look(ctx, list[i:i+1], c.files)
+	if list[i].Healthy && !o.Force {
+		return list[i], fmt.Errorf("%s %w", o.Member, ErrStillRuns)
+	}
+	return list[i], c.Remove(ctx, list[i].ID)
+}
