@@ -149,7 +149,7 @@ func TestOldestConnectionMakesRoom(t *testing.T) {
 				t.Errorf("the operator got %q", got)
 			}
 			node.Publish(replica())
-			for lines := bufio.NewScanner(stream); lines.Text() != `{"state":"none"}`; {
+			for lines := bufio.NewScanner(stream); !contains(lines.Text(), `"state":"none"`); {
 				if !lines.Scan() {
 					t.Fatalf("the stream has ended: %v", lines.Err())
 				}

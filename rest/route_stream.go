@@ -79,7 +79,7 @@ func (h *Handler) streamRoute(w http.ResponseWriter, r *http.Request, register f
 			h.requestObservation(st, h.Node.Now()) // a leader's server may answer again
 		}
 		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
-		if r.Context().Err() != nil || encoder.Encode(line) != nil || control.Flush() != nil {
+		if r.Context().Err() != nil || encoder.Encode(withMembers(line, st)) != nil || control.Flush() != nil {
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), restapi.RouteInterval)
@@ -93,8 +93,12 @@ func (h *Handler) streamRoute(w http.ResponseWriter, r *http.Request, register f
 
 // routeOf is the line for a status.
 func (h *Handler) routeOf(st *ha.Status) restapi.Route {
-	if st == nil || !(probe{healthSnapshot: &healthSnapshot{st: st}, now: h.Node.Now()}).isPrimary() {
+	if st == nil {
 		return restapi.Route{State: restapi.RouteNone}
+	}
+	if !(probe{healthSnapshot: &healthSnapshot{st: st}, now: h.Node.Now()}).isPrimary() {
+		sql := st.Observed.SQL
+		return restapi.Route{State: restapi.RouteNone, Standby: st.Observed.Standby || sql != nil && sql.InRecovery}
 	}
 	line := restapi.Route{State: restapi.RoutePrimary, ConnURL: st.Member.ConnURL}
 	if sql := st.Observed.SQL; sql != nil {
@@ -102,6 +106,17 @@ func (h *Handler) routeOf(st *ha.Status) restapi.Route {
 	}
 	if st.Draining {
 		line.State = restapi.RouteDraining
+	}
+	return line
+}
+
+// withMembers adds who sends the line, and whom else a router should follow.
+func withMembers(route restapi.Route, st *ha.Status) restapi.RouteLine {
+	line := restapi.RouteLine{Route: route, Scope: st.Scope, Name: st.Name, Members: map[string]string{}}
+	for _, m := range st.Cluster.Members {
+		if m.Data.APIURL != "" {
+			line.Members[m.Name] = m.Data.APIURL
+		}
 	}
 	return line
 }

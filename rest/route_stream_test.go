@@ -3,6 +3,7 @@ package rest
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
@@ -39,15 +41,21 @@ func TestRouteStream(t *testing.T) {
 	lines, last := bufio.NewScanner(response.Body), ""
 	want := func(line string, registrations int) {
 		t.Helper()
-		for lines.Scan() && lines.Text() == last && last != line { // a repetition
+		state := func() string { text, _, _ := strings.Cut(lines.Text(), `,"scope"`); return text + "}" }
+		for lines.Scan() && state() == last && last != line { // a repetition
 		}
-		if last = lines.Text(); last != line || len(node.routers) != registrations {
+		if last = state(); last != line || len(node.routers) != registrations {
 			t.Fatalf("got %s and %d registrations, want %s and %d", last, len(node.routers), line, registrations)
 		}
 	}
 	const tail = `","timeline":2,"conn_url":"postgres://n1:5432/postgres"}`
 	leader.Observed.SQL.Timeline = 2
-	want(`{"state":"none"}`, 0)
+	want(`{"state":"none","standby":true}`, 0)
+	var first restapi.RouteLine
+	if err := json.Unmarshal(lines.Bytes(), &first); err != nil || first.Scope != leader.Scope || first.Name != "n2" ||
+		len(first.Members) != 3 || first.Members["n1"] != leader.Cluster.Member("n1").Data.APIURL {
+		t.Errorf("the first line is %s: %v", lines.Text(), err)
+	}
 	node.Publish(leader)
 	want(`{"state":"primary`+tail, 1)
 	node.Publish(with(leader, func(st *ha.Status) { st.Draining = true }))

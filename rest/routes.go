@@ -109,7 +109,7 @@ func routeTable() []route {
 			(*Handler).getDoctor},
 		{"GET", "route", false,
 			"A stream of JSON lines for [routers](applications.md#writing-a-router), at once, at each change " +
-				"and every second: `{\"state\":…, \"timeline\":…, \"conn_url\":…}`. " +
+				"and every second: `{\"state\":…, \"timeline\":…, \"conn_url\":…, \"members\":…, …}`. " +
 				"The state is `primary`, `draining` or `none`. With `?drain=NAME`, which is guarded like a POST, " +
 				"a planned stop of the primary waits until the request is closed, or for `tanist.drain_timeout`.",
 			(*Handler).getRoute},

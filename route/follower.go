@@ -23,6 +23,7 @@ type follower struct {
 
 	primary     report    // the last claim of the member in use; zero at the start
 	confirmedAt time.Time // when that came
+	isDemoted   bool      // that member has since said that its server is a standby
 	phase       phase
 	holdEnds    <-chan time.Time // nil: never
 	acknowledge func()           // of the member in use, to call when the pool is idle; nil if none
@@ -40,12 +41,13 @@ const (
 	gaveUp // a hold has timed out, and no primary has appeared since
 )
 
-func (f *follower) run(ctx context.Context, reports <-chan report) {
+func (f *follower) run(ctx context.Context, members *roster) {
 	f.holdEnds = time.After(f.holdTimeout) // an earlier run may have left the pool holding
 	for {
 		select {
-		case r := <-reports:
+		case r := <-members.reports:
 			f.handle(ctx, r)
+			members.update(ctx, time.Now(), r, f.primary.member)
 		case <-f.callDone:
 			if ctx.Err() != nil {
 				f.release(ctx)
@@ -65,6 +67,11 @@ func (f *follower) run(ctx context.Context, reports <-chan report) {
 
 func (f *follower) handle(ctx context.Context, r report) {
 	isInUse := r.member == f.primary.member
+	if isInUse && r.isStandby && !f.isDemoted {
+		if f.isDemoted = true; f.phase == gaveUp {
+			f.use(ctx, gaveUp)
+		}
+	}
 	switch {
 	case r.state == restapi.RoutePrimary:
 		f.handleClaim(ctx, r)
@@ -90,7 +97,7 @@ func (f *follower) handleClaim(ctx context.Context, r report) {
 	if r.member == f.primary.member {
 		f.acknowledge = nil // it did not stop, and its stream serves for the next drain
 	}
-	f.primary, f.confirmedAt = r, time.Now()
+	f.primary, f.confirmedAt, f.isDemoted = r, time.Now(), false
 	if isNews {
 		f.log.Info("using the primary", "address", r.address, "timeline", r.timeline)
 		f.use(ctx, using)
@@ -100,8 +107,18 @@ func (f *follower) handleClaim(ctx context.Context, r report) {
 func (f *follower) use(ctx context.Context, next phase) {
 	f.acknowledgeDrain()
 	f.phase, f.holdEnds = next, nil
+	f.call(ctx, "direct the pool", f.endOfHold())
+}
+
+// endOfHold returns the call of the pool that lets clients go on. On a standby they would read old
+// rows, and take the errors of their writes for those of their application.
+func (f *follower) endOfHold() func(context.Context) error {
 	address := f.primary.address
-	f.call(ctx, "direct the pool", func(ctx context.Context) error { return f.pool.Use(ctx, address) })
+	if pool, ok := f.pool.(Refuser); ok && f.isDemoted {
+		f.log.Warn("the former primary is a standby: clients are refused", "address", address)
+		return pool.Refuse
+	}
+	return func(ctx context.Context) error { return f.pool.Use(ctx, address) }
 }
 
 func (f *follower) acknowledgeDrain() {
@@ -157,7 +174,7 @@ func (f *follower) release(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	if err := f.pool.Use(ctx, f.primary.address); err != nil {
+	if err := f.endOfHold()(ctx); err != nil {
 		f.log.Error("the pool may still hold its clients", "error", err)
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"sync"
 	"time"
 	"unicode"
 
@@ -26,7 +25,8 @@ import (
 
 // Config says which cluster to follow. Only Members is required.
 type Config struct {
-	// Members are the URLs of all members' REST APIs, such as http://10.0.0.1:8008.
+	// Members are the URLs of members' REST APIs, such as http://10.0.0.1:8008. The other members
+	// are learned from those that answer. Name several, and all that are older than tanist 0.4.0.
 	Members []string
 	// Name identifies this router in the agents' logs. The default is the host's name.
 	Name string
@@ -75,6 +75,14 @@ type Pool interface {
 	Use(ctx context.Context, address string) error
 }
 
+// Refuser is a [Pool] that can make transactions fail. If a hold ends without a primary, and the
+// former one has become a standby, [Follow] calls Refuse. Any other pool is sent to that standby.
+type Refuser interface {
+	Pool
+	// Refuse ends a hold, and lets no transaction reach a server until Use.
+	Refuse(ctx context.Context) error
+}
+
 // Follow steers pool until ctx ends, and then ends a hold if there is one. It returns an error only
 // if cfg is invalid.
 //
@@ -94,15 +102,9 @@ func Follow(ctx context.Context, cfg Config, pool Pool) error {
 		Transport:     &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	reports := make(chan report)
-	var streams sync.WaitGroup
-	defer streams.Wait()
-	for _, member := range cfg.Members {
-		u, _ := streamURL(member) // it was validated
-		m := &memberStream{cfg: &cfg, client: client, url: u, reports: reports}
-		streams.Go(func() { m.run(ctx) })
-	}
+	members := startRoster(ctx, &cfg, client)
+	defer members.streams.Wait()
 	f := follower{pool: pool, holdTimeout: cfg.HoldTimeout, log: cfg.Logger}
-	f.run(ctx, reports)
+	f.run(ctx, members)
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,19 +32,20 @@ func receive[T any](t *testing.T, from <-chan T) (v T) {
 
 // stream is one request to a member, as the test scripts it.
 type stream struct {
-	lines  chan restapi.Route // closing it ends the answer
-	closed <-chan struct{}    // by the client
+	lines  chan restapi.RouteLine // closing it ends the answer
+	closed <-chan struct{}        // by the client
 	r      *http.Request
 }
 
 func (s stream) say(state restapi.RouteState, timeline uint32, host string) {
-	s.lines <- restapi.Route{State: state, Timeline: timeline, ConnURL: "postgres://" + host + "/postgres"}
+	route := restapi.Route{State: state, Timeline: timeline, ConnURL: "postgres://" + host + "/postgres"}
+	s.lines <- restapi.RouteLine{Route: route}
 }
 
 func newMember(t *testing.T) (url string, streams chan stream) {
 	streams = make(chan stream, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s := stream{make(chan restapi.Route, 10), r.Context().Done(), r}
+		s := stream{make(chan restapi.RouteLine, 10), r.Context().Done(), r}
 		streams <- s
 		w.Header().Set("Content-Type", restapi.RouteContentType)
 		for {
@@ -80,6 +83,11 @@ func (p *scriptedPool) Hold(ctx context.Context) error {
 
 func (p *scriptedPool) Use(_ context.Context, address string) error {
 	p.calls <- "use " + address
+	return nil
+}
+
+func (p *scriptedPool) Refuse(context.Context) error {
+	p.calls <- "refuse"
 	return nil
 }
 
@@ -224,5 +232,41 @@ func TestInvalidConfig(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("got %v, want %s", err, want)
 		}
+	}
+}
+
+func TestFormerPrimaryGetsNoClients(t *testing.T) {
+	standby := report{state: restapi.RouteNone, isStandby: true}
+	down := report{state: restapi.RouteNone}
+	for name, test := range map[string]struct {
+		during, after report // the hold
+		canRefuse     bool
+		want          []string
+	}{
+		"demoted during the hold": {standby, down, true, []string{"refuse"}},
+		"demoted after it":        {down, standby, true, []string{"use a:1", "refuse"}},
+		"only down":               {down, down, true, []string{"use a:1"}},
+		"an older pool":           {standby, standby, false, []string{"use a:1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p, a := &scriptedPool{t: t, calls: make(chan string, 10)}, &memberStream{url: &url.URL{}}
+			f := follower{pool: p, log: slog.New(slog.DiscardHandler), holdTimeout: time.Hour}
+			if !test.canRefuse {
+				f.pool = struct{ Pool }{p}
+			}
+			handle := func(r report) { r.member = a; f.handle(t.Context(), r) }
+			claim := report{state: restapi.RoutePrimary, timeline: 1, address: "a:1"}
+			handle(claim)
+			handle(test.during)
+			f.use(t.Context(), gaveUp)
+			handle(test.after)
+			handle(claim)
+			for _, call := range slices.Concat([]string{"use a:1", "hold"}, test.want, []string{"use a:1"}) {
+				p.want(call)
+			}
+			if f.stopCall(); len(p.calls) > 0 {
+				t.Errorf("a further call: %s", <-p.calls)
+			}
+		})
 	}
 }

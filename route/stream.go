@@ -32,10 +32,14 @@ var (
 
 // report is one line of a member.
 type report struct {
-	member   *memberStream
-	state    restapi.RouteState
-	timeline uint32
-	address  string // host:port of a primary
+	member    *memberStream
+	state     restapi.RouteState
+	timeline  uint32
+	address   string // host:port of a primary
+	isStandby bool
+	// The member's cluster and name, and the api_url of all members. An agent before 0.4.0 has none.
+	scope, name string
+	members     map[string]string
 	// acknowledge closes the stream. It is nil unless the agent waits for that: the stream has
 	// said primary, and says something else now.
 	acknowledge func()
@@ -46,6 +50,7 @@ type memberStream struct {
 	cfg     *Config
 	client  *http.Client
 	url     *url.URL
+	listed  *listing // who must answer; nil for a configured member
 	reports chan<- report
 	problem string // the kind of failure that was logged last; empty while lines arrive
 }
@@ -166,11 +171,19 @@ func (m *memberStream) open(ctx context.Context) (io.ReadCloser, error) {
 
 // parse reads a line. A state of a later release counts as none.
 func (m *memberStream) parse(text []byte) (report, error) {
-	var line restapi.Route
+	var line restapi.RouteLine
 	if err := json.Unmarshal(text, &line); err != nil {
 		return report{}, fmt.Errorf("read a line of the stream: %w", err)
 	}
-	r := report{member: m, state: line.State, timeline: line.Timeline}
+	// A member that has left may have passed its address on, even to the primary of another cluster.
+	if l := m.listed; l != nil && (line.Scope != l.scope || line.Name != l.name) {
+		return report{}, refusalError{fmt.Errorf("the agent there does not say that it is %s of %s "+
+			"(hint: one older than tanist 0.4.0 must be among the configured members)", l.name, l.scope)}
+	}
+	r := report{
+		member: m, state: line.State, timeline: line.Timeline, isStandby: line.Standby,
+		scope: line.Scope, name: line.Name, members: line.Members,
+	}
 	if r.state != restapi.RoutePrimary {
 		return r, nil
 	}

@@ -2,8 +2,11 @@ package pgxroute
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/tanist-ha/tanist/route"
 )
 
 // gate is the route.Pool for one pgx pool: it lets callers pass or wait, and knows all connections.
@@ -12,7 +15,8 @@ type gate struct {
 	address string
 	sockets *sockets // to address
 	// opened is closed when the present hold ends. It is nil if there is none.
-	opened chan struct{}
+	opened     chan struct{}
+	isRefusing bool // from Refuse until Use
 	// generation counts holds and changes of the address. Older connections are not handed out, as
 	// their server has probably stopped.
 	generation int
@@ -82,12 +86,27 @@ func (g *gate) forgetClosed() {
 // would wait for their ping.
 func (g *gate) Use(_ context.Context, address string) error {
 	g.mu.Lock()
+	g.isRefusing = false
 	if address != "" && address != g.address {
 		g.address = address
 		g.generation++
 		g.sockets.closeAll()
 		g.sockets = newSockets()
 	}
+	g.mu.Unlock()
+	g.open()
+	return nil
+}
+
+var _ route.Refuser = (*gate)(nil)
+
+var errNoPrimary = errors.New("the cluster has no primary: the former one is a standby now")
+
+// Refuse implements route.Refuser.
+func (g *gate) Refuse(context.Context) error {
+	g.mu.Lock()
+	g.isRefusing = true
+	g.generation++
 	g.mu.Unlock()
 	g.open()
 	return nil
@@ -107,6 +126,10 @@ func (g *gate) whenOpen(ctx context.Context, f func()) error {
 	for {
 		g.mu.Lock()
 		opened := g.opened
+		if g.isRefusing {
+			g.mu.Unlock()
+			return errNoPrimary
+		}
 		if opened == nil {
 			f()
 			g.mu.Unlock()

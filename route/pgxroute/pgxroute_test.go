@@ -139,3 +139,24 @@ func TestDirect(t *testing.T) {
 		}
 	}
 }
+
+func TestGateRefuses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ctx := newGate(), t.Context()
+		must(t, g.Use(ctx, "a:1"))
+		c, err := g.admit(ctx)
+		must(t, err)
+		g.release(c)
+		must(t, g.Hold(ctx))
+		held := isWaiting(func() { _, err = g.acquire(ctx, c) })
+		if must(t, g.Refuse(ctx)); held() || !errors.Is(err, errNoPrimary) {
+			t.Errorf("the caller that was held got %v", err)
+		}
+		if _, err := g.admit(ctx); !errors.Is(err, errNoPrimary) {
+			t.Errorf("a new connection: %v", err)
+		}
+		must(t, g.Use(ctx, "a:1"))
+		_, err = g.admit(ctx)
+		must(t, err)
+	})
+}

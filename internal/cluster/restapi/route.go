@@ -2,11 +2,20 @@ package restapi
 
 import "time"
 
-// Route is one line of GET /route.
+// RouteLine is one line of GET /route. Releases before 0.4.0 send only Route.
+type RouteLine struct {
+	Route
+	Scope   string            `json:"scope,omitempty"`
+	Name    string            `json:"name,omitempty"`
+	Members map[string]string `json:"members,omitempty"` // the api_url of each, by name
+}
+
+// Route is the part of a line whose change is sent at once.
 type Route struct {
 	State    RouteState `json:"state"`
 	Timeline uint32     `json:"timeline,omitempty"`
 	ConnURL  string     `json:"conn_url,omitempty"`
+	Standby  bool       `json:"standby,omitempty"` // its server is one, or starts as one
 }
 
 // RouteState says whether a router may send clients to a member.

@@ -22,7 +22,7 @@ var (
 // writeDatabases makes the file send all databases to host and port, and reports whether it had to
 // change. The file is replaced in one step, as PgBouncer may start at any moment.
 func writeDatabases(cfg *Config, host, port string) (changed bool, err error) {
-	if !plainHost.MatchString(host) || !plainPort.MatchString(port) {
+	if !plainHost.MatchString(host) && host != noPrimary || !plainPort.MatchString(port) {
 		return false, fmt.Errorf("the primary's host %q or port %q cannot be written to PgBouncer's file", host, port)
 	}
 	text := fileHeader + "[databases]\n"

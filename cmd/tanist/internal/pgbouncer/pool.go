@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Pool is a route.Pool. It remembers nothing about PgBouncer, and asks it at each change, so that
+// Pool is a route.Refuser. It remembers nothing about PgBouncer, and asks it at each change, so that
 // either can be restarted at any time.
 type Pool struct {
 	cfg     *Config
@@ -126,6 +126,13 @@ func (p *Pool) Use(ctx context.Context, address string) error {
 	}
 	return nil
 }
+
+// noPrimary is a folder for sockets that cannot exist. PgBouncer's log shows it.
+const noPrimary = "/dev/null/no-primary"
+
+// Refuse makes clients fail as for a server that is down. Unlike DISABLE, that covers connected
+// clients, and lasts through a restart of PgBouncer.
+func (p *Pool) Refuse(ctx context.Context) error { return p.Use(ctx, noPrimary+":5432") }
 
 // redirect makes the file and PgBouncer name address, and ends connections to any other.
 func (p *Pool) redirect(ctx context.Context, databases map[string]row, address string) error {
