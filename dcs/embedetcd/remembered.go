@@ -61,16 +61,26 @@ func readRemembered(ctx context.Context, c Config) (remembered, error) {
 	return r, nil
 }
 
-// unlisted returns the other members whose addresses the initial cluster lacks. The scheme does not
-// count, because a cluster may be bootstrapped again with TLS.
-func (r remembered) unlisted(c Config) []rememberedMember {
+// unlisted returns the other members whose addresses the initial cluster lacks. They get its
+// scheme, because TLS may have been turned on since.
+func (r remembered) unlisted(c Config) (all []rememberedMember) {
+	peers := c.peers()
+	scheme, _, _ := strings.Cut(peers[0].URL, "://")
 	address := func(url string) string { _, rest, _ := strings.Cut(url, "://"); return rest }
 	isListed := func(url string) bool {
-		return slices.ContainsFunc(c.peers(), func(p Peer) bool { return address(p.URL) == address(url) })
+		return slices.ContainsFunc(peers, func(p Peer) bool { return address(p.URL) == address(url) })
 	}
-	return slices.DeleteFunc(slices.Clone(r.Members), func(m rememberedMember) bool {
-		return m.Name == c.Name || slices.ContainsFunc(m.PeerURLs, isListed)
-	})
+	for _, m := range r.Members {
+		if m.Name == c.Name || slices.ContainsFunc(m.PeerURLs, isListed) {
+			continue
+		}
+		other := rememberedMember{Name: m.Name}
+		for _, url := range m.PeerURLs {
+			other.PeerURLs = append(other.PeerURLs, scheme+"://"+address(url))
+		}
+		all = append(all, other)
+	}
+	return all
 }
 
 // membersCheckInterval is how often the members are compared with the file. etcd has no event for a

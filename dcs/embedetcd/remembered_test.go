@@ -111,7 +111,8 @@ func TestMembersFileOfOneMember(t *testing.T) {
 	}
 
 	strangers, _ := bootstrapCluster(t, 1)
-	rest := `","cluster_id":"1","members":[{"name":"m1","peer_urls":["` + strangers[0].PeerURLs[0] + `"]}]}`
+	url := strings.Replace(strangers[0].PeerURLs[0], "http:", "https:", 1) // the configured scheme counts
+	rest := `","cluster_id":"1","members":[{"name":"m1","peer_urls":["` + url + `"]}]}`
 	remember(`{"token":"` + cfg.Token + rest)
 	mustHaveWaited(t, startUntilWaiting(t, cfg, "another etcd cluster runs there"))
 	remember(`{"token":"of another cluster` + rest)
