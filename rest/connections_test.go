@@ -124,9 +124,11 @@ func TestOldestConnectionMakesRoom(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			node := resttest.NewNode(now, primary())
 			restarting, restarted := make(chan struct{}), make(chan struct{})
-			node.OnSubmit = func(context.Context, ha.Command) (ha.Answer, error) {
-				close(restarting)
-				<-restarted
+			node.OnSubmit = func(_ context.Context, c ha.Command) (ha.Answer, error) {
+				if _, ok := c.(ha.Restart); ok {
+					close(restarting)
+					<-restarted
+				}
 				return ha.Answer{}, nil
 			}
 			s := serveWithFewFiles(t, node, test.files)
