@@ -36,10 +36,10 @@ func New(store dcs.Backend, o Options) *Fleet {
 	return &Fleet{store: store, opt: o}
 }
 
-// Names lists the clusters, sorted. It reads no values if the store is a [dcs.KeyLister]. A name may
-// be that of a few leftover keys, for which [Cluster.Overview] refuses with [UnknownCluster].
+// Names lists the clusters, sorted. It reads no values if the store is a [dcs.KeyLister]. A name
+// may be that of a few leftover keys, for which [Cluster.Overview] refuses with [UnknownCluster].
 func (f *Fleet) Names(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	names, err := dcs.Scopes(ctx, f.store, f.opt.Namespace)
 	if err != nil {
@@ -47,6 +47,9 @@ func (f *Fleet) Names(ctx context.Context) ([]string, error) {
 	}
 	return names, nil
 }
+
+// listTimeout is longer than storeTimeout, as a listing grows with the fleet.
+const listTimeout = 30 * time.Second
 
 const namespaceHint = "check that the store runs, and that its user may read the whole namespace"
 

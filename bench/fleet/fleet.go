@@ -2,7 +2,7 @@
 
 // Package fleet measures what it costs to list and to watch many clusters of one etcd.
 //
-//	go run ./bench fleet [-clusters 1000,10000] [-loops 6]
+//	go run ./bench fleet [-clusters 1000,10000] [-loops 3]
 //
 // The store is real, and has only the keys of the clusters: three members, 20 timelines and 20
 // events each. A proxy counts connections and bytes, and etcd counts the reads.
@@ -13,7 +13,8 @@
 // leader changes. Memory is the peak of the resident set.
 //
 // The exit code is 1 if a report is wrong, or if a goal is missed: one connection, no read for a
-// position, and under 50 MB for a watch of up to 1,000 clusters.
+// position, and under 50 MB for a watch of up to 1,000 clusters. A watch reads all clusters after
+// five minutes, so the loops must end before that.
 package fleet
 
 import (
@@ -45,7 +46,7 @@ type bench struct {
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags := cli.NewFlagSet("fleet", errOut)
 	sizes := flags.String("clusters", "1000,10000", "comma separated sizes of the fleet")
-	loops := flags.Int("loops", 6, "for how many loops of 10 s the positions change")
+	loops := flags.Int("loops", 3, "for how many loops of 10 s the positions change")
 	if err := cli.Parse(flags, args); err != nil {
 		return err
 	}

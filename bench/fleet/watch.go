@@ -114,7 +114,7 @@ func (b *bench) changeLeader(ctx context.Context, w *watcher) error {
 	return w.expectReport(nameOf(0) + " m1")
 }
 
-// overflow changes the leader of the last cluster, and then so many positions that the hint is lost.
+// overflow changes the last cluster's leader, and then so many positions that its hint is lost.
 func (b *bench) overflow(ctx context.Context, w *watcher) error {
 	last := b.clusters - 1
 	if err := b.setLeader(ctx, last, "m2"); err != nil {

@@ -17,7 +17,7 @@ import (
 // allClustersFlag is not --all, which doctor has with another meaning.
 const allClustersFlag = "all-clusters"
 
-// doctorsAtOnce is how many clusters are checked at a time. Each needs a few connections to members.
+// doctorsAtOnce is how many clusters are checked at a time. Each needs a few connections.
 const doctorsAtOnce = 16
 
 // statusOrder has the worst last. Unknown says that nothing was found, so a warning is worse.

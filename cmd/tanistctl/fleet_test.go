@@ -18,8 +18,8 @@ import (
 // fleetCost is what one run asks of the store.
 type fleetCost struct{ connections, listings, reads, namespaceReads int }
 
-// runOnFleet runs a command line on a store with the clusters customer-000 to customer-299. Reads of
-// the key refused fail.
+// runOnFleet runs a command line on a store with the clusters customer-000 to customer-299. A read
+// of the prefix refused fails.
 func runOnFleet(t *testing.T, line, refused string) (out string, code int, cost fleetCost) {
 	store := memory.New(memory.Options{}).Backend()
 	for i := range 300 {

@@ -1,6 +1,6 @@
-// Watcher is the smallest program that watches a fleet, so that its memory can be measured. It takes
-// the address of etcd as its argument. For each report it prints a line, and then waits for a byte
-// on its input.
+// Watcher is the smallest program that watches a fleet, so that its memory can be measured. Its
+// argument is the address of etcd. For each report it prints a line, and then waits for a byte on
+// its input.
 package main
 
 import (
