@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/url"
@@ -146,4 +147,40 @@ func TestRESTFollowsTheMember(t *testing.T) {
 	if expectStandby() == address {
 		t.Errorf("b publishes %s, which another server has", address)
 	}
+}
+
+func TestMaxConnectionsWaitsForARestart(t *testing.T) {
+	const config = `{"postgresql":{"parameters":{"max_connections":%d}}}`
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nodetest.Options{Config: fmt.Sprintf(config, 200)})
+		ctx := withinMinutes(t)
+		expectPending := func(want ...string) dcs.Cluster {
+			t.Helper()
+			time.Sleep(20 * time.Second) // fake time: two loops
+			keys, err := c.Client().Load(ctx)
+			must(t, err)
+			var pending []string
+			for _, m := range keys.Members {
+				if m.Data.PendingRestart {
+					pending = append(pending, m.Name)
+				}
+			}
+			if !slices.Equal(pending, want) {
+				t.Fatalf("%v wait for a restart, want %v", pending, want)
+			}
+			return keys
+		}
+		keys := expectPending()
+		must(t, c.Client().PutConfig(ctx, keys.Config.Version, fmt.Appendf(nil, config, 300)))
+		expectPending("a", "b", "c")
+
+		reply, err := ha.Ask(ctx, c.Node("b"), ha.Restart{If: ha.RestartIf{Pending: true}})
+		if err != nil || reply.Refused != "" {
+			t.Fatalf("restart b: %+v, %v", reply, err)
+		}
+		expectPending("a", "c")
+		must(t, c.Stop("c"))
+		must(t, c.Start("c"))
+		expectPending("a")
+	})
 }

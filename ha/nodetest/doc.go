@@ -24,8 +24,11 @@
 //
 // # Limits
 //
-// Replication has no lag. Replication slots are not simulated, and the only parameter that has an
-// effect is synchronous_standby_names, so no setting waits for a restart. There is no fence: pass
-// [ha.Unfenced]. In the REST API of a Cluster, /reload, /reexec, /settings and /doctor answer 501.
-// To test custom rules under faults such as partitions and frozen hosts, use package hatest.
+// Replication has no lag. Replication slots are not simulated. Only two parameters have an effect:
+// synchronous_standby_names, and max_connections, which is the same for all hosts of a network.
+// Change that one to make the servers wait for a restart.
+//
+// There is no fence: pass [ha.Unfenced]. In the REST API of a Cluster, /reload, /reexec, /settings
+// and /doctor answer 501. To test custom rules under faults such as partitions and frozen hosts,
+// use package hatest.
 package nodetest

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -17,6 +18,9 @@ func (p postgresPort) Observe(context.Context) (o postgres.Observation) {
 }
 
 func (p postgresPort) Configure(_ context.Context, s postgres.Settings) error {
+	if n, err := strconv.Atoi(s.Controlled["max_connections"]); err == nil { // else it is not set
+		p.host.network.update(func() { p.host.network.servers.MaxConnections = n })
+	}
 	if !s.KeepSyncNames {
 		names := s.Parameters["synchronous_standby_names"]
 		p.host.network.update(func() { p.host.server.SetSyncNames(names) })
