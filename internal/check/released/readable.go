@@ -8,8 +8,8 @@ import (
 )
 
 // InternalTypes returns the types of internal packages that the exported names of pkg are aliases
-// of, or mention: "state.Event" for "ha.Fold". go doc shows no fields or methods of such a type on a
-// public page, and other modules cannot import it.
+// of, or mention: "state.Event" for "ha.Fold". go doc shows no fields or methods of such a type on
+// a public page, and other modules cannot import it.
 func InternalTypes(pkg *types.Package) map[string][]string {
 	found := map[string][]string{}
 	for _, name := range pkg.Scope().Names() {
