@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -84,15 +83,4 @@ func memberNamed(keys dcs.Cluster, name string) (dcs.Member, bool) {
 		return *m, true
 	}
 	return dcs.Member{}, false
-}
-
-// settingsOf returns the dynamic configuration as the members read it. They report one that they
-// cannot use, so that has the defaults here.
-func settingsOf(keys dcs.Cluster) ha.Settings {
-	if keys.Config != nil {
-		if s, err := ha.Merge(ha.DefaultSettings(), keys.Config.Raw); err == nil {
-			return s
-		}
-	}
-	return ha.DefaultSettings()
 }

@@ -124,7 +124,7 @@ func (c *Cluster) checkRoleChange(ctx context.Context, role dcs.Role) (dcs.Clust
 		return keys, err
 	case keys.LeaderName() == "":
 		return keys, refuse(WrongState, "Cluster has no leader")
-	case overview.ModeOf(keys.Config).StandbyCluster == (role == dcs.RoleStandbyLeader):
+	case overview.SettingsOf(keys.Config).StandbyCluster == (role == dcs.RoleStandbyLeader):
 		return keys, refuse(AlreadyDone, "Cluster is already in the required state")
 	}
 	return keys, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/configchange"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
@@ -87,7 +88,7 @@ func checkConfigChange(keys dcs.Cluster, next []byte) error {
 	if _, err := ha.Merge(ha.DefaultSettings(), next); err != nil {
 		return err
 	}
-	return slotroom.CheckChange(old, next, settingsOf(keys), keys.Members)
+	return slotroom.CheckChange(old, next, overview.SettingsOf(keys.Config), keys.Members)
 }
 
 func (c *Cluster) writeConfig(ctx context.Context, prev dcs.Version, next []byte) error {

@@ -73,11 +73,11 @@ func (c *Cluster) Events(ctx context.Context) ([]dcs.Event, error) {
 }
 
 func overviewOf(name string, keys dcs.Cluster, now time.Time) Overview {
-	mode, paused := overview.ModeOf(keys.Config), overview.PausedMembers(keys.Config)
+	settings := overview.SettingsOf(keys.Config)
 	o := Overview{
 		Name: name, Leader: keys.LeaderName(),
-		Paused: mode.Paused, PausedUntil: mode.PausedUntil,
-		Synchronous: mode.Synchronous, StandbyCluster: mode.StandbyCluster,
+		Paused: settings.Paused, PausedUntil: settings.PausedUntil,
+		Synchronous: settings.Sync.On(), StandbyCluster: settings.StandbyCluster,
 		Findings: overview.FindingsAt(now, keys),
 	}
 	if f := keys.Failover; f != nil && f.ScheduledAt != nil {
@@ -87,7 +87,7 @@ func overviewOf(name string, keys dcs.Cluster, now time.Time) Overview {
 		m := Member{
 			Name: row.Name, Role: Role(row.Role), State: row.State,
 			Host: row.Host, Port: row.Port, APIURL: row.APIURL, Timeline: row.Timeline,
-			PendingRestart: row.PendingRestart, Paused: slices.Contains(paused, row.Name),
+			PendingRestart: row.PendingRestart, Paused: slices.Contains(settings.PausedMembers, row.Name),
 		}
 		if lag := row.ReplayLag; lag != nil && lag.Known {
 			m.Lag = &lag.Bytes

@@ -44,10 +44,12 @@ func (c *Cluster) Pause(ctx context.Context, o PauseOptions) error {
 	return c.awaitMode(ctx, keys, true, o.Progress)
 }
 
-func isPaused(keys dcs.Cluster) bool { return overview.ModeOf(keys.Config).Paused }
+func isPaused(keys dcs.Cluster) bool { return overview.SettingsOf(keys.Config).Paused }
 
 // confirmTimeout is how long a member may take to read a change, and to publish that it has.
-func confirmTimeout(keys dcs.Cluster) time.Duration { return settingsOf(keys).LoopWait + time.Second }
+func confirmTimeout(keys dcs.Cluster) time.Duration {
+	return overview.SettingsOf(keys.Config).LoopWait + time.Second
+}
 
 // awaitEarlierChange lets the member keys catch up with the configuration, and returns the keys.
 // Otherwise a key from before the last change would seem to confirm the next one, which undoes it.
@@ -87,7 +89,7 @@ func (c *Cluster) awaitMode(ctx context.Context, before dcs.Cluster, paused bool
 	}
 	late, failed := notInMode(keys, paused), map[string]error{}
 	report.printf(Step, "", "%s members didn't recognized pause state after %.0f seconds", // as in patronictl
-		strings.Join(late, ", "), settingsOf(before).LoopWait.Seconds())
+		strings.Join(late, ", "), overview.SettingsOf(before.Config).LoopWait.Seconds())
 	for _, name := range late {
 		failed[name] = fmt.Errorf("it has not confirmed the %s", action)
 	}

@@ -43,7 +43,8 @@ func (c *Cluster) PauseMember(ctx context.Context, o PauseMemberOptions) error {
 	if err := c.operator(keys).PauseMember(ctx, name); err != nil {
 		return fmt.Errorf("pause %s: %w", name, fromMember(err))
 	}
-	keys, _, err = c.awaitKeys(ctx, 3*settingsOf(keys).LoopWait+time.Second, func(keys dcs.Cluster) bool {
+	limit := 3*overview.SettingsOf(keys.Config).LoopWait + time.Second
+	keys, _, err = c.awaitKeys(ctx, limit, func(keys dcs.Cluster) bool {
 		return checkSafeToStop(keys, name) == nil
 	})
 	if err != nil {
@@ -128,7 +129,7 @@ func (c *Cluster) ResumeMember(ctx context.Context, o ResumeMemberOptions) error
 }
 
 func isMemberPaused(keys dcs.Cluster, name string) bool {
-	return slices.Contains(overview.PausedMembers(keys.Config), name)
+	return slices.Contains(overview.SettingsOf(keys.Config).PausedMembers, name)
 }
 
 // confirmsMemberPause reports whether the member's key says that it is paused.

@@ -120,7 +120,7 @@ func (o RestartOptions) check(keys dcs.Cluster) error {
 	case o.At.IsZero():
 	case o.Rolling:
 		return refuse(InvalidOptions, "a rolling restart cannot be scheduled")
-	case overview.ModeOf(keys.Config).Paused:
+	case overview.SettingsOf(keys.Config).Paused:
 		return refuse(WrongState, "Can't schedule restart in the paused state")
 	}
 	if o.Below != "" {
@@ -132,7 +132,7 @@ func (o RestartOptions) check(keys dcs.Cluster) error {
 }
 
 func withoutPaused(keys dcs.Cluster, members []dcs.Member, report reporter) []dcs.Member {
-	paused := overview.PausedMembers(keys.Config)
+	paused := overview.SettingsOf(keys.Config).PausedMembers
 	return slices.DeleteFunc(members, func(m dcs.Member) bool {
 		skipped := slices.Contains(paused, m.Name)
 		if skipped {

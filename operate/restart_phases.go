@@ -28,7 +28,7 @@ func planPhases(c dcs.Cluster, members []dcs.Member) (phases []restartPhase, why
 	leader := c.LeaderName()
 	lowered, raised := sharedMemoryChanges(c, leader)
 	// In a standby cluster every member is a standby.
-	if len(lowered) == 0 || overview.ModeOf(c.Config).StandbyCluster {
+	if len(lowered) == 0 || overview.SettingsOf(c.Config).StandbyCluster {
 		return []restartPhase{{members: members}}, ""
 	}
 	why = strings.Join(lowered, ", ") + ": lowered, which standbys apply only after their leader"

@@ -132,7 +132,7 @@ func (t *rollingRestart) handOver(ctx context.Context, m dcs.Member) error {
 	if err != nil {
 		return err
 	}
-	if !overview.ModeOf(keys.Config).Paused {
+	if !overview.SettingsOf(keys.Config).Paused {
 		candidate = "" // let the member with the most WAL win
 	}
 	message, err := t.operatorOf(m).Switchover(ctx, restclient.HandoverRequest{Leader: m.Name, Candidate: candidate})

@@ -129,7 +129,7 @@ func (c leaderChange) checkTime(keys dcs.Cluster) error {
 	case c.At.IsZero():
 	case c.action == handover.Failover:
 		return refuse(InvalidOptions, "a failover cannot be scheduled")
-	case overview.ModeOf(keys.Config).Paused:
+	case overview.SettingsOf(keys.Config).Paused:
 		return refuse(WrongState, "Can't schedule switchover in the paused state")
 	}
 	return nil
@@ -203,7 +203,8 @@ func (c leaderChange) write(ctx context.Context, keys dcs.Cluster) error {
 
 // awaitOutcome polls the store for the outcome of a request that was written there.
 func (c leaderChange) awaitOutcome(ctx context.Context, before dcs.Cluster) (message string, err error) {
-	result, limit := handover.Pending, cmp.Or(c.Timeout, 3*handover.Timeout(settingsOf(before).LoopWait))
+	loopWait := overview.SettingsOf(before.Config).LoopWait
+	result, limit := handover.Pending, cmp.Or(c.Timeout, 3*handover.Timeout(loopWait))
 	_, _, err = c.awaitKeys(ctx, limit, func(now dcs.Cluster) bool {
 		result, message = handover.Outcome(before, now, handover.Request{Action: c.action, Candidate: c.Candidate})
 		return result != handover.Pending

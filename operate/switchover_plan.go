@@ -84,7 +84,7 @@ func (c leaderChange) whyCandidateRequired(keys dcs.Cluster) string {
 	case c.Candidate != "":
 	case c.action == handover.Failover:
 		return "a failover needs a candidate"
-	case overview.ModeOf(keys.Config).Paused:
+	case overview.SettingsOf(keys.Config).Paused:
 		return "in maintenance mode a switchover needs a candidate"
 	}
 	return ""
@@ -131,7 +131,7 @@ func (c leaderChange) whyExcluded(
 		return "is not the candidate"
 	case !slices.ContainsFunc(allowed, func(m dcs.Member) bool { return m.Name == p.Name }):
 		return "is not a synchronous standby"
-	case c.action == handover.Switchover && lacks > settingsOf(keys).MaximumLagOnFailover:
+	case c.action == handover.Switchover && lacks > overview.SettingsOf(keys.Config).MaximumLagOnFailover:
 		return fmt.Sprintf("is %d bytes behind, more than maximum_lag_on_failover", lacks)
 	case !c.mayLoseSlots():
 		return handover.LacksSlots(keys, p.Answer)

@@ -81,7 +81,7 @@ func isDown(s dcs.State) bool {
 
 // leftWithServerDown reports whether the member's agent has shut down after its server.
 func leftWithServerDown(c *dcs.Cluster, name string) bool {
-	isBack := slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
+	isBack := c.Member(name) != nil
 	return !isBack && slices.ContainsFunc(c.Left, func(d dcs.Departure) bool {
 		return d.Name == name && isDown(d.State)
 	})

@@ -65,7 +65,8 @@ func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action s
 		writeText(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
 		return
 	}
-	req, resp := h.parseLeaderChange(action, body.Leader, body.Candidate, body.ScheduledAt, overview.ModeOf(c.Config))
+	isPaused := overview.SettingsOf(c.Config).Paused
+	req, resp := h.parseLeaderChange(action, body.Leader, body.Candidate, body.ScheduledAt, isPaused)
 	req.allowSlotLoss = body.SlotLoss
 	if resp == (finalResponse{}) && req.scheduledAt == nil {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(checksWriteTimeout))
@@ -84,7 +85,7 @@ func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action s
 
 // parseLeaderChange validates the request's fields. The order of the checks is part of the API.
 func (h *Handler) parseLeaderChange(
-	action, leader, candidate, at string, mode overview.Mode,
+	action, leader, candidate, at string, isPaused bool,
 ) (leaderChange, finalResponse) {
 	req := leaderChange{action: action, leader: leader, candidate: candidate}
 	bad := func(s string) (leaderChange, finalResponse) {
@@ -100,7 +101,7 @@ func (h *Handler) parseLeaderChange(
 		if action == handover.Failover {
 			return bad("Failover can't be scheduled")
 		}
-		if mode.Paused {
+		if isPaused {
 			return bad("Can't schedule switchover in the paused state")
 		}
 		t, no := parseSchedule(handover.Switchover, at, h.Node.Now())
@@ -109,7 +110,7 @@ func (h *Handler) parseLeaderChange(
 		}
 		req.scheduledAt = &t
 	}
-	if mode.Paused && candidate == "" {
+	if isPaused && candidate == "" {
 		return bad("Switchover is possible only to a specific candidate in a paused state")
 	}
 	if action == handover.Failover && leader != "" {

@@ -180,7 +180,7 @@ func (a *app) printCluster(scope string, c dcs.Cluster, format string, extended 
 		}
 		fmt.Fprintln(a.out, " Maintenance mode: on"+end)
 	}
-	if paused := overview.PausedMembers(c.Config); len(paused) > 0 {
+	if paused := overview.SettingsOf(c.Config).PausedMembers; len(paused) > 0 {
 		fmt.Fprintln(a.out, " Paused members: "+strings.Join(paused, ", "))
 	}
 	for _, m := range c.Members {

@@ -133,7 +133,7 @@ func (a *app) promptForChange(ctx context.Context, c *leaderChange, keys dcs.Clu
 	leader, isSwitchover := keys.LeaderName(), c.action == handover.Switchover
 	if isSwitchover && leader != "" && c.leader == "" {
 		question := "Primary"
-		if overview.ModeOf(keys.Config).StandbyCluster {
+		if overview.SettingsOf(keys.Config).StandbyCluster {
 			question = "Standby Leader"
 		}
 		if c.leader, err = a.prompt(ctx, question, leader); err != nil {

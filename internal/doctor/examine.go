@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
 // Diagnosis is the result for a whole cluster.
@@ -49,7 +50,7 @@ func Examine(ctx context.Context, peers ha.Peers, get Get, c dcs.Cluster, standi
 }
 
 func diagnose(c dcs.Cluster, replies []Reply, answers map[string]ha.PeerAnswer, standing []finding.Finding) Diagnosis {
-	settings := settingsOf(c)
+	settings := overview.SettingsOf(c.Config)
 	d := Diagnosis{Certificates: []Certificate{}}
 	var candidate Check
 	candidate, d.Candidates = checkCandidates(c, settings, answers)
@@ -80,15 +81,6 @@ func WithoutStore(err error) Diagnosis {
 			Check{Name: Agent}.unknown("only the store knows the members"),
 		},
 	}
-}
-
-func settingsOf(c dcs.Cluster) ha.Settings {
-	if c.Config != nil {
-		if s, err := ha.Merge(ha.DefaultSettings(), c.Config.Raw); err == nil {
-			return s
-		}
-	}
-	return ha.DefaultSettings() // the agents report a configuration that they cannot use
 }
 
 // checkAgent stands for all checks of a member that has made none.

@@ -21,6 +21,6 @@ func Eligible(c dcs.Cluster) []string {
 // IsAsynchronous reports whether the cluster replicates synchronously, but not to the candidate.
 func IsAsynchronous(c dcs.Cluster, candidate string) bool {
 	s := c.Sync
-	return s != nil && s.Leader != "" && overview.ModeOf(c.Config).Synchronous &&
+	return s != nil && s.Leader != "" && overview.SettingsOf(c.Config).Sync.On() &&
 		!synchronous.ParseNames(s.Standby+","+s.Leader).Has(candidate)
 }

@@ -32,7 +32,7 @@ type Request struct {
 // honour the mode has no such list, and a planned switchover there loses nothing that the list
 // could protect.
 func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
-	synchronous := overview.ModeOf(c.Config).Synchronous && c.Sync != nil && c.Sync.Leader != ""
+	synchronous := overview.SettingsOf(c.Config).Sync.On() && c.Sync != nil && c.Sync.Leader != ""
 	inSync := func(name string) bool { return synchronous && InSync(c, name) }
 	var out []dcs.Member
 	for _, m := range c.Members {

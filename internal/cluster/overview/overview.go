@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 	"github.com/tanist-ha/tanist/postgres"
@@ -91,13 +92,13 @@ func (l Lag) MarshalJSON() ([]byte, error) {
 
 // Of describes c, whose name is scope.
 func Of(scope string, c dcs.Cluster) Cluster {
-	mode := ModeOf(c.Config)
-	out := Cluster{Members: []Member{}, Pause: mode.Paused, Scope: scope}
-	if until := mode.PausedUntil; !until.IsZero() {
+	settings := SettingsOf(c.Config)
+	out := Cluster{Members: []Member{}, Pause: settings.Paused, Scope: scope}
+	if until := settings.PausedUntil; !until.IsZero() {
 		out.PauseUntil = isotime.Format(until)
 	}
 	for _, m := range c.Members {
-		out.Members = append(out.Members, memberOf(m, c, mode))
+		out.Members = append(out.Members, memberOf(m, c, &settings))
 	}
 	slices.SortFunc(out.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	if f := c.Failover; f != nil && f.ScheduledAt != nil {
@@ -120,12 +121,12 @@ func withNumericOffset(restart json.RawMessage) json.RawMessage {
 	return bytes.Replace(restart, []byte(doc.Schedule), []byte(isotime.Format(at)), 1)
 }
 
-func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
+func memberOf(m dcs.Member, c dcs.Cluster, settings *ha.Settings) Member {
 	d := m.Data
 	leads := c.Leader != nil && c.Leader.Name == m.Name
 	out := Member{
 		Name:                 m.Name,
-		Role:                 roleOf(m.Name, leads, c, mode),
+		Role:                 roleOf(m.Name, leads, c, settings),
 		State:                string(d.State),
 		APIURL:               d.APIURL,
 		Timeline:             d.Timeline,
@@ -177,14 +178,14 @@ func positionAndLag(lsn, leader uint64) (*LSN, *Lag) {
 	return &at, &Lag{Bytes: leader - lsn, Known: true}
 }
 
-func roleOf(name string, leads bool, c dcs.Cluster, mode Mode) string {
-	switch {
-	case leads && mode.StandbyCluster:
+func roleOf(name string, leads bool, c dcs.Cluster, settings *ha.Settings) string {
+	switch sync := synchronous.KeyOf(c.Sync); {
+	case leads && settings.StandbyCluster:
 		return "standby_leader"
 	case leads:
 		return "leader"
-	case mode.Synchronous && c.Sync != nil && c.Sync.Leader != "" && synchronous.ParseNames(c.Sync.Standby).Has(name):
-		if mode.Quorum {
+	case settings.Sync.On() && sync.Leader != "" && sync.Voters.Has(name):
+		if settings.Sync.Mode == synchronous.Quorum {
 			return "quorum_standby"
 		}
 		return "sync_standby"

@@ -61,7 +61,7 @@ func membersOf(s Snapshot, findings []finding.Finding) []Member {
 	all := []Member{}
 	barred := handover.Objections(s.Cluster, &s.Self.Settings, s.Answers)
 	_, storeAtRisk := firstOfKind(findings, finding.StoreAtRisk)
-	elects := s.StoreProblem == "" && !storeAtRisk && !overview.ModeOf(s.Cluster.Config).Paused
+	elects := s.StoreProblem == "" && !storeAtRisk && !overview.SettingsOf(s.Cluster.Config).Paused
 	for _, row := range overview.Of("", s.Cluster).Members {
 		m, place := memberOf(s, row), 0
 		if !row.Leads() {

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
@@ -102,13 +103,13 @@ func modesOf(s Snapshot) []Mode {
 			modes = append(modes, Mode{text, level})
 		}
 	}
-	mode := overview.ModeOf(s.Cluster.Config)
-	add(mode.Quorum, Unknown, "quorum commit")
-	add(mode.Synchronous && !mode.Quorum, Unknown, "synchronous")
-	add(!mode.Synchronous && s.Cluster.Config != nil, Unknown, "asynchronous")
-	add(mode.StandbyCluster, Info, "standby cluster")
-	add(mode.Paused && mode.PausedUntil.IsZero(), Warning, "maintenance mode")
-	add(!mode.PausedUntil.IsZero(), Warning, "maintenance mode until "+isotime.Seconds(mode.PausedUntil))
+	settings := overview.SettingsOf(s.Cluster.Config)
+	add(settings.Sync.Mode == synchronous.Quorum, Unknown, "quorum commit")
+	add(settings.Sync.On() && settings.Sync.Mode != synchronous.Quorum, Unknown, "synchronous")
+	add(!settings.Sync.On() && s.Cluster.Config != nil, Unknown, "asynchronous")
+	add(settings.StandbyCluster, Info, "standby cluster")
+	add(settings.Paused && settings.PausedUntil.IsZero(), Warning, "maintenance mode")
+	add(!settings.PausedUntil.IsZero(), Warning, "maintenance mode until "+isotime.Seconds(settings.PausedUntil))
 	add(s.Self.FailsafeActive(s.Self.At), Warning, "failsafe mode is active")
 	if f := s.Cluster.Failover; f != nil && f.ScheduledAt != nil {
 		add(true, Info, "switchover at "+isotime.Seconds(*f.ScheduledAt))

@@ -34,7 +34,7 @@ func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict
 		return v
 	}
 	leader := s.Cluster.LeaderName()
-	if overview.ModeOf(s.Cluster.Config).Paused {
+	if overview.SettingsOf(s.Cluster.Config).Paused {
 		return verdict(
 			Critical, "There would be no failover",
 			"The cluster is in maintenance mode. If "+leader+" is lost, nobody is elected",
@@ -87,7 +87,7 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 
 // currentTrouble is the verdict on a cluster that has no store, or no working leader.
 func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v Verdict, found bool) {
-	leader, mode := s.Cluster.LeaderName(), overview.ModeOf(s.Cluster.Config)
+	leader, settings := s.Cluster.LeaderName(), overview.SettingsOf(s.Cluster.Config)
 	noWrites, hasLasted := firstOfKind(findings, finding.NoWrites)
 	switch answer := s.Answers[leader]; {
 	case s.StoreProblem != "":
@@ -104,7 +104,7 @@ func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v
 		v.Headline, v.Detail = "The leader is gone", "The leader key of "+leader+" has not expired yet"
 	case !answer.Reachable:
 		v.Headline, v.Detail = "The leader does not answer", leader+": "+answer.Account()
-	case answer.Position.LSN == 0, !answer.Writable && !mode.StandbyCluster:
+	case answer.Position.LSN == 0, !answer.Writable && !settings.StandbyCluster:
 		v.Headline = "The leader's server is not ready"
 		v.Detail = leader + ": " + cmp.Or(answer.Says, answer.Problem, "its server is "+string(answer.State))
 	default:
@@ -112,7 +112,7 @@ func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v
 	}
 	v.Level = Critical
 	switch successors := successorsIn(members); {
-	case mode.Paused:
+	case settings.Paused:
 		v.Detail += ". Nobody is elected in maintenance mode"
 		v.Remedy = "If the leader stays away, run tanistctl failover --candidate NAME, or tanistctl resume"
 	case len(successors) == 0:

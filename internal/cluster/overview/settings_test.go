@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
-func TestModeAgreesWithTheAgent(t *testing.T) {
+func TestSettingsAgreeWithTheAgent(t *testing.T) {
 	for _, raw := range []string{
 		`{}`,
+		`{"loop_wait": 3, "maximum_lag_on_failover": 50}`,
 		`{"synchronous_mode": "qourum"}`,
 		`{"synchronous_mode": "Quorum"}`,
 		`{"synchronous_mode": "off"}`,
@@ -26,17 +26,11 @@ func TestModeAgreesWithTheAgent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := Mode{
-			Paused:         agent.Paused,
-			Synchronous:    agent.Sync.On(),
-			Quorum:         agent.Sync.Mode == synchronous.Quorum,
-			StandbyCluster: agent.StandbyCluster,
-		}
-		if got := ModeOf(config(raw)); got != want {
-			t.Errorf("%s: got %+v, the agent reads %+v", raw, got, want)
-		}
-		if got := PausedMembers(config(raw)); !slices.Equal(got, agent.PausedMembers) {
-			t.Errorf("%s: paused members are %v, the agent reads %v", raw, got, agent.PausedMembers)
+		got := SettingsOf(config(raw))
+		if got.Paused != agent.Paused || got.Sync != agent.Sync || got.StandbyCluster != agent.StandbyCluster ||
+			got.LoopWait != agent.LoopWait || got.MaximumLagOnFailover != agent.MaximumLagOnFailover ||
+			!slices.Equal(got.PausedMembers, agent.PausedMembers) {
+			t.Errorf("%s: got %+v, the agent reads %+v", raw, got, agent)
 		}
 	}
 }
