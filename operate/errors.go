@@ -16,6 +16,9 @@ import (
 type Refusal struct {
 	Kind   RefusalKind
 	Reason string // a sentence for people; it may change between releases
+	// Objections says, for the kind NoCandidate, why each member that was considered may not take
+	// over, by name.
+	Objections map[string]Objection
 
 	hint  string
 	cause error
@@ -63,10 +66,13 @@ func (r *Refusal) hinted(hint string) *Refusal {
 // fromMember turns a member's rejection into a Refusal. After a status of 500 or more the member
 // may have begun, so that stays what it is.
 func fromMember(err error) error {
-	if no, ok := errors.AsType[*restclient.Refusal](err); ok && no.Code < http.StatusInternalServerError {
-		return refuseFor(ByMember, err)
+	switch no, ok := errors.AsType[*restclient.Refusal](err); {
+	case !ok || no.Code >= http.StatusInternalServerError:
+		return err
+	case len(no.Members) > 0:
+		return refuseFor(NoCandidate, err).against(objectionsIn(no))
 	}
-	return err
+	return refuseFor(ByMember, err)
 }
 
 // MembersError is the error of an operation on several members that has not succeeded on all. It

@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 )
@@ -55,10 +56,7 @@ func (c *Cluster) PauseMember(ctx context.Context, o PauseMemberOptions) error {
 			"or undo it: tanistctl resume %s --member %s", c.name, name))
 	}
 	report.printf(Done, name, "%s is paused; its server can be stopped", name)
-	mayLead := func(m dcs.Member) bool {
-		return m.Name != name && m.Name != keys.LeaderName() && (ha.Candidate{Member: &m}).Barred() == ""
-	}
-	if !slices.ContainsFunc(keys.Members, mayLead) {
+	if !slices.ContainsFunc(handover.Eligible(keys), func(other string) bool { return other != name }) {
 		report.printf(Notice, "", "until it is resumed, no standby can take over if the leader fails")
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
 // A member key shows a pending restart only after the member has read the change, applied it, and
@@ -101,7 +102,7 @@ func (c *Cluster) planByLatestSettings(ctx context.Context, old restartPlan, o R
 		_, others := splitLeader(old.keys, asked)
 		asked = append(others, *leader)
 	}
-	limit := cmp.Or(o.ApplyTimeout, settingsOf(old.keys).LoopWait+applyMargin)
+	limit := cmp.Or(o.ApplyTimeout, overview.SettingsOf(old.keys.Config).LoopWait+applyMargin)
 	keys, answers, err := c.latestPending(ctx, asked, limit)
 	if err != nil {
 		return old, err

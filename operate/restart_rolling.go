@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
-	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -73,22 +73,20 @@ func (t *rollingRestart) stop(ctx context.Context, phases []restartPhase, name s
 }
 
 // checkSuccessor fails if the leader has to hand over and no member can take its place.
-func checkSuccessor(keys dcs.Cluster, phases []restartPhase) (err error) {
+// Only lasting reasons count: a standby's own restart may mend the others.
+func checkSuccessor(keys dcs.Cluster, phases []restartPhase) error {
 	leads := func(m dcs.Member) bool { return m.Name == keys.LeaderName() }
 	handsOver := func(p restartPhase) bool { return !p.inPlace && slices.ContainsFunc(p.members, leads) }
-	if slices.ContainsFunc(phases, handsOver) {
-		_, err = successor(keys)
+	if slices.ContainsFunc(phases, handsOver) && len(handover.Eligible(keys)) == 0 {
+		return noSuccessor(keys, handover.Exclusions(keys))
 	}
-	return err
+	return nil
 }
 
-// successor is a member that may take the leader's place.
-func successor(keys dcs.Cluster) (string, error) {
-	if eligible := handover.Eligible(keys); len(eligible) > 0 {
-		return eligible[0], nil
-	}
-	return "", refuse(NoCandidate, "no other member may take the place of the leader %s, "+
-		"so writes would be unavailable: restart it without --rolling", keys.LeaderName())
+func noSuccessor(keys dcs.Cluster, objections map[string]takeover.Objection) error {
+	delete(objections, keys.LeaderName())
+	return refuse(NoCandidate, "no other member may take the place of the leader %s, "+
+		"so writes would be unavailable: restart it without --rolling", keys.LeaderName()).against(objections)
 }
 
 // restartMember restarts the member and waits until it has its role again, or is a standby if it
@@ -128,12 +126,9 @@ func (t *rollingRestart) handOver(ctx context.Context, m dcs.Member) error {
 	if err != nil {
 		return err
 	}
-	candidate, err := successor(keys)
+	candidate, err := t.successor(ctx, keys)
 	if err != nil {
 		return err
-	}
-	if !overview.SettingsOf(keys.Config).Paused {
-		candidate = "" // let the member with the most WAL win
 	}
 	message, err := t.operatorOf(m).Switchover(ctx, restclient.HandoverRequest{Leader: m.Name, Candidate: candidate})
 	if err != nil {
@@ -141,6 +136,25 @@ func (t *rollingRestart) handOver(ctx context.Context, m dcs.Member) error {
 	}
 	t.report.printf(Step, m.Name, "%s", message)
 	return nil
+}
+
+// successor returns the member to name in the switchover. Only maintenance mode demands one.
+// Otherwise the leader chooses.
+func (t *rollingRestart) successor(ctx context.Context, keys dcs.Cluster) (string, error) {
+	if len(handover.Eligible(keys)) == 0 {
+		return "", noSuccessor(keys, handover.Exclusions(keys))
+	}
+	if !isPaused(keys) {
+		return "", nil
+	}
+	a, err := leaderChange{Cluster: t.Cluster, action: handover.Switchover}.assess(ctx, keys)
+	switch fit := a.Fit(); {
+	case err != nil:
+		return "", err
+	case len(fit) > 0:
+		return handover.Best(fit).Member.Name, nil
+	}
+	return "", noSuccessor(keys, a.Objections())
 }
 
 // hasSynchronousSuccessor is also true if the cluster needs none.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -105,10 +105,11 @@ func (c leaderChange) checkLeader(keys dcs.Cluster) error {
 
 // checkCandidate checks that a member can be promoted, and that the named candidate is eligible.
 func (c leaderChange) checkCandidate(keys dcs.Cluster) error {
-	candidates := handover.Eligible(keys)
+	candidates, excluded := handover.Eligible(keys), handover.Exclusions(keys)
+	delete(excluded, keys.LeaderName())
 	switch {
 	case len(candidates) == 0:
-		return refuse(NoCandidate, "No candidates found to %s to", c.action)
+		return refuse(NoCandidate, "No candidates found to %s to", c.action).against(excluded)
 	case c.Candidate == "" && c.action == handover.Failover:
 		return refuse(InvalidOptions, "Failover could be performed only to a specific candidate")
 	case c.Candidate == "" || slices.Contains(candidates, c.Candidate):
@@ -116,12 +117,13 @@ func (c leaderChange) checkCandidate(keys dcs.Cluster) error {
 	case c.Candidate == keys.LeaderName():
 		return refuse(AlreadyDone, "Member %s is already the leader of cluster %s", c.Candidate, c.name)
 	}
-	kind, hint := UnknownMember, "candidates are: "+strings.Join(candidates, ", ")
-	if m, ok := memberNamed(keys, c.Candidate); ok {
-		kind, hint = NoCandidate, m.Name+" "+ha.Candidate{Member: &m}.Barred()+"; "+hint
+	const text = "Member %s does not exist in cluster %s or is tagged as nofailover"
+	hint := "candidates are: " + strings.Join(candidates, ", ")
+	if o, ok := excluded[c.Candidate]; ok {
+		return refuse(NoCandidate, text, c.Candidate, c.name).hinted(c.Candidate + " " + o.Text + "; " + hint).
+			against(map[string]takeover.Objection{c.Candidate: o})
 	}
-	return refuse(kind, "Member %s does not exist in cluster %s or is tagged as nofailover", c.Candidate, c.name).
-		hinted(hint)
+	return refuse(UnknownMember, text, c.Candidate, c.name).hinted(hint)
 }
 
 func (c leaderChange) checkTime(keys dcs.Cluster) error {

@@ -3,7 +3,6 @@ package operate
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -27,16 +26,15 @@ type HandoverPlan struct {
 
 // Standby is one member in a [HandoverPlan].
 type Standby struct {
-	Name string
-	// Objection is why it would not take over, as a phrase that follows its name. It is empty if it
-	// could.
-	Objection string
+	Name      string
+	Objection Objection    // why it would not take over; zero if it could
 	LSN       postgres.LSN // the end of its WAL; zero if unknown
 	Behind    uint64       // the bytes from there to the end of all known WAL
 }
 
 // PlanSwitchover is the dry run of [Cluster.Switchover]. It polls the members as the leader would,
-// has them try their logins to each other, and changes nothing. It ignores At and Confirm.
+// has them try their logins to each other, and changes nothing. Like the leader, it waits up to
+// twice handover_timeout for a candidate that is about to be ready. It ignores At and Confirm.
 func (c *Cluster) PlanSwitchover(ctx context.Context, o HandoverOptions) (HandoverPlan, error) {
 	return leaderChange{c, o, handover.Switchover}.plan(ctx)
 }
@@ -54,28 +52,27 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 	if err != nil {
 		return HandoverPlan{}, err
 	}
-	others := slices.DeleteFunc(slices.Clone(keys.Members), func(m dcs.Member) bool {
-		return m.Name == keys.LeaderName()
-	})
-	allowed, refused := handover.Candidates(keys, handover.Request{Action: c.action, Candidate: c.Candidate})
-	prospects := handover.PollCandidates(ctx, c.client, keys, others)
-	highestLSN := highestKnownLSN(keys, prospects)
-	unfollowable := c.tryLogins(ctx, keys)
-	for i := range prospects {
-		if p := &prospects[i]; p.Why == "" {
-			p.Why = cmp.Or(c.whyExcluded(keys, *p, allowed, highestLSN), unfollowable[p.Name])
-		}
+	a, err := c.assess(ctx, keys)
+	if err != nil {
+		return HandoverPlan{}, err
 	}
-	plan := HandoverPlan{Successors: successors(others, prospects), Standbys: standbysOf(prospects, highestLSN)}
-	switch required := c.whyCandidateRequired(keys); {
+	a.ExcludeUnfollowable(c.tryLogins(ctx, a.Cluster))
+	plan := HandoverPlan{Successors: successors(a.Fit()), Standbys: standbysOf(a)}
+	switch required := c.whyCandidateRequired(a.Cluster); {
 	case required != "":
 		plan.Refusal = refuse(InvalidOptions, "%s", required)
-	case refused != "":
-		plan.Refusal = refuse(NoCandidate, "%s", refused)
 	case len(plan.Successors) == 0:
-		plan.Refusal = refuse(NoCandidate, "nobody can take over")
+		plan.Refusal = refuse(NoCandidate, "%s", cmp.Or(a.Refusal, "nobody can take over")).against(a.Objections())
 	}
 	return plan, ctx.Err()
+}
+
+// assess finds out what the leader would say about each member.
+func (c leaderChange) assess(ctx context.Context, keys dcs.Cluster) (handover.Assessment, error) {
+	return handover.Assessor{
+		Request: handover.Request{Action: c.action, Candidate: c.Candidate, AllowSlotLoss: c.AllowSlotLoss},
+		Peers:   c.client, Load: c.Keys, Settings: new(overview.SettingsOf(keys.Config)), Everybody: true,
+	}.Assess(ctx, keys)
 }
 
 // whyCandidateRequired returns why the change is refused for want of a candidate, or "".
@@ -112,54 +109,31 @@ func (c leaderChange) tryLogins(ctx context.Context, keys dcs.Cluster) map[strin
 	return unfollowable
 }
 
-// highestKnownLSN returns the highest WAL position that the store or a member has reported.
-func highestKnownLSN(keys dcs.Cluster, prospects []handover.CandidateStatus) postgres.LSN {
-	highestLSN := postgres.LSN(keys.Status.Optime)
-	for _, p := range prospects {
-		highestLSN = max(highestLSN, p.Answer.Position.LSN)
-	}
-	return highestLSN
-}
-
-// whyExcluded returns why a member that could take over would not, as a phrase that follows its
-// name. It returns "" if the member may take over.
-func (c leaderChange) whyExcluded(
-	keys dcs.Cluster, p handover.CandidateStatus, allowed []dcs.Member, highestLSN postgres.LSN,
-) string {
-	switch lacks := int64(highestLSN - p.Answer.Position.LSN); {
-	case c.Candidate != "" && c.Candidate != p.Name:
-		return "is not the candidate"
-	case !slices.ContainsFunc(allowed, func(m dcs.Member) bool { return m.Name == p.Name }):
-		return "is not a synchronous standby"
-	case c.action == handover.Switchover && lacks > overview.SettingsOf(keys.Config).MaximumLagOnFailover:
-		return fmt.Sprintf("is %d bytes behind, more than maximum_lag_on_failover", lacks)
-	case !c.mayLoseSlots():
-		return handover.LacksSlots(keys, p.Answer)
-	}
-	return ""
-}
-
-// successors returns the eligible members with the highest failover_priority.
-func successors(members []dcs.Member, prospects []handover.CandidateStatus) []string {
+// successors returns those of the fit members that have the highest failover_priority.
+func successors(fit []handover.Prospect) []string {
 	var names []string
 	highest := 0
-	for i, p := range prospects {
-		switch n := ha.FailoverPriority(&members[i]); {
-		case p.Why != "" || n < highest:
+	for _, p := range fit {
+		switch n := ha.FailoverPriority(&p.Member); {
 		case n > highest:
-			highest, names = n, []string{p.Name}
-		default:
-			names = append(names, p.Name)
+			highest, names = n, []string{p.Member.Name}
+		case n == highest:
+			names = append(names, p.Member.Name)
 		}
 	}
 	return names
 }
 
-func standbysOf(prospects []handover.CandidateStatus, highestLSN postgres.LSN) []Standby {
+func standbysOf(a handover.Assessment) []Standby {
+	end := postgres.LSN(a.Cluster.Status.Optime)
+	for _, p := range a.Prospects {
+		end = max(end, p.Answer.Position.LSN)
+	}
 	var all []Standby
-	for _, p := range prospects {
-		lsn := p.Answer.Position.LSN
-		all = append(all, Standby{Name: p.Name, Objection: p.Why, LSN: lsn, Behind: uint64(highestLSN - lsn)})
+	for _, p := range a.Prospects {
+		if name, lsn := p.Member.Name, p.Answer.Position.LSN; name != a.Cluster.LeaderName() {
+			all = append(all, Standby{name, objectionOf(p.Objection), lsn, uint64(end - lsn)})
+		}
 	}
 	slices.SortStableFunc(all, func(x, y Standby) int { return cmp.Compare(y.LSN, x.LSN) })
 	return all

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 )
 
@@ -15,6 +16,14 @@ func (h *Handler) refresh(r *http.Request) error {
 	defer cancel()
 	_, err := h.Node.Submit(ctx, ha.Refresh{})
 	return err
+}
+
+// awaitSettings lets the node read the store if it does not have the dynamic configuration of c.
+// If that fails, the request goes on with the settings that the node has.
+func (h *Handler) awaitSettings(r *http.Request, c dcs.Cluster) {
+	if known := h.status().Cluster.Config; c.Config != nil && (known == nil || known.Version != c.Config.Version) {
+		_ = h.refresh(r)
+	}
 }
 
 // awaitInEffect waits until the node acts on what the request has written to the store. A watch may

@@ -1,13 +1,8 @@
 package rest
 
 import (
-	"cmp"
-	"context"
 	"net/http"
-	"slices"
 
-	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/doctor"
 )
 
@@ -38,32 +33,4 @@ func (h *Handler) certificates() []doctor.Certificate {
 		return nil
 	}
 	return h.Doctor.Certificates()
-}
-
-// keepFollowable removes the candidates that nobody could follow, and adds why to reasons. If it
-// removes one, it puts the best remaining one into the request.
-func (h *Handler) keepFollowable(
-	ctx context.Context, c dcs.Cluster, req *leaderChange, fit []handover.CandidateStatus, reasons map[string]string,
-) []handover.CandidateStatus {
-	if h.Doctor == nil || len(fit) == 0 {
-		return fit
-	}
-	var names []string
-	for _, p := range fit {
-		names = append(names, p.Name)
-	}
-	why := h.Doctor.Unfollowable(ctx, c, names)
-	kept := slices.DeleteFunc(slices.Clone(fit), func(p handover.CandidateStatus) bool {
-		if why[p.Name] != "" {
-			reasons[p.Name] = why[p.Name]
-		}
-		return why[p.Name] != ""
-	})
-	if len(kept) > 0 && len(kept) < len(fit) {
-		req.candidate = slices.MaxFunc(kept, func(a, b handover.CandidateStatus) int {
-			return cmp.Or(cmp.Compare(a.Answer.Tags.FailoverPriority, b.Answer.Tags.FailoverPriority),
-				cmp.Compare(a.Answer.Position.LSN, b.Answer.Position.LSN))
-		}).Name
-	}
-	return kept
 }

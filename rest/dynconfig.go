@@ -29,10 +29,7 @@ func (h *Handler) getConfig(w http.ResponseWriter, r *http.Request) {
 		writeErrorPage(w, http.StatusBadGateway, "there is no dynamic configuration")
 		return
 	}
-	if known := h.status().Cluster.Config; known == nil || known.Version != c.Config.Version {
-		// The client may rely on what it is shown being in effect. Show it even if this fails.
-		_ = h.refresh(r)
-	}
+	h.awaitSettings(r, c) // the client may rely on what it is shown being in effect
 	writeRawJSON(w, http.StatusOK, c.Config.Raw)
 }
 

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,9 +26,10 @@ type leaderChange struct {
 
 // finalResponse is a response that ends a request. The zero value means that the request continues.
 type finalResponse struct {
-	code    int
-	text    string
-	reasons string // the value of restapi.ReasonsHeader, empty if it is not about members
+	code int
+	text string
+	// The values of restapi.ReasonsHeader and ReasonKindsHeader; empty if it is not about members.
+	reasons, kinds string
 }
 
 func (h *Handler) postSwitchover(w http.ResponseWriter, r *http.Request) {
@@ -69,8 +71,7 @@ func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action s
 	req, resp := h.parseLeaderChange(action, body.Leader, body.Candidate, body.ScheduledAt, isPaused)
 	req.allowSlotLoss = body.SlotLoss
 	if resp == (finalResponse{}) && req.scheduledAt == nil {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(checksWriteTimeout))
-		resp = h.checkCandidates(r.Context(), c, &req)
+		c, resp = h.checkCandidates(w, r, c, &req)
 	}
 	if resp == (finalResponse{}) {
 		resp = h.executeLeaderChange(w, r, c, req)
@@ -79,6 +80,7 @@ func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action s
 		"code", resp.code, "answer", resp.text, "reasons", resp.reasons)
 	if resp.reasons != "" {
 		w.Header().Set(restapi.ReasonsHeader, resp.reasons)
+		w.Header().Set(restapi.ReasonKindsHeader, resp.kinds)
 	}
 	writeText(w, resp.code, resp.text)
 }
@@ -146,45 +148,6 @@ func parseSchedule(action, at string, now time.Time) (time.Time, finalResponse) 
 	return t, finalResponse{}
 }
 
-// checksWriteTimeout covers the polls and logins of checkCandidates if members hang.
-const checksWriteTimeout = 30 * time.Second
-
-// checkCandidates returns a refusal if no candidate could take over now. If a switchover names no
-// candidate, and the leader might choose one that nobody could follow, it names the best other one.
-func (h *Handler) checkCandidates(ctx context.Context, c dcs.Cluster, req *leaderChange) finalResponse {
-	no := func(s string) finalResponse { return finalResponse{code: http.StatusPreconditionFailed, text: s} }
-	if req.leader != "" && c.LeaderName() != req.leader {
-		return no("leader name does not match")
-	}
-	candidates, why := handover.Candidates(c, handover.Request{Action: req.action, Candidate: req.candidate})
-	if why != "" {
-		return no(why)
-	}
-	reasons := map[string]string{}
-	var fit []handover.CandidateStatus
-	for _, p := range handover.PollCandidates(ctx, h.Peers, c, candidates) {
-		if p.Why == "" && req.action == handover.Switchover && !req.allowSlotLoss {
-			p.Why = handover.LacksSlots(c, p.Answer)
-		}
-		if p.Why == "" {
-			fit = append(fit, p)
-		} else {
-			reasons[p.Name] = p.Why
-		}
-	}
-	if req.action == handover.Switchover {
-		fit = h.keepFollowable(ctx, c, req, fit, reasons)
-	}
-	if len(fit) > 0 {
-		return finalResponse{}
-	}
-	// Clients compare the whole text.
-	refused := no(req.action + " is not possible: no good candidates have been found")
-	encoded, _ := json.Marshal(reasons) // cannot fail for strings
-	refused.reasons = string(encoded)
-	return refused
-}
-
 // executeLeaderChange writes the request to the store and waits for its outcome.
 func (h *Handler) executeLeaderChange(
 	w http.ResponseWriter, r *http.Request, before dcs.Cluster, req leaderChange,
@@ -192,7 +155,8 @@ func (h *Handler) executeLeaderChange(
 	failover := dcs.Failover{Leader: req.leader, Candidate: req.candidate, ScheduledAt: req.scheduledAt}
 	failover.AllowSlotLoss = req.allowSlotLoss
 	started := h.Node.Now() // the node may refuse before the write returns
-	if err := h.putFailover(r.Context(), before, failover); err != nil {
+	before, err := h.putFailover(r.Context(), before, failover)
+	if err != nil {
 		h.Logger.Warn("the failover key was not written", "err", err)
 		return finalResponse{code: http.StatusServiceUnavailable, text: "failed to write failover key into DCS"}
 	}
@@ -207,15 +171,32 @@ func (h *Handler) executeLeaderChange(
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
 	end := h.awaitLeaderChange(ctx, before, req, idleLimit)
-	if why := h.whyRefused(started); why != "" && end.code != http.StatusOK {
+	if end.code == http.StatusOK {
+		return end
+	}
+	if why := h.whyRefused(r.Context(), before.Member(cmp.Or(before.LeaderName(), req.candidate)), started); why != "" {
 		end.text += ": " + why
 	}
 	return end
 }
 
-// putFailover replaces the request that was read. If the result of the write is unknown, it reads
+// putFailover replaces the request that was read, and returns the read that it has written over. A
+// new leader clears the request that made it leader, and may do so at this very moment.
+func (h *Handler) putFailover(ctx context.Context, before dcs.Cluster, failover dcs.Failover) (dcs.Cluster, error) {
+	err := h.replaceFailover(ctx, before, failover)
+	if !errors.Is(err, dcs.ErrConflict) || before.Failover == nil {
+		return before, err
+	}
+	c, readErr := h.load(ctx)
+	if readErr != nil || c.Failover != nil || c.LeaderName() != before.LeaderName() {
+		return before, errors.Join(err, readErr)
+	}
+	return c, h.replaceFailover(ctx, c, failover)
+}
+
+// replaceFailover replaces the request in before. If the result of the write is unknown, it reads
 // the store to find out.
-func (h *Handler) putFailover(ctx context.Context, before dcs.Cluster, failover dcs.Failover) error {
+func (h *Handler) replaceFailover(ctx context.Context, before dcs.Cluster, failover dcs.Failover) error {
 	var prev dcs.Version
 	if before.Failover != nil {
 		prev = before.Failover.Version

@@ -63,11 +63,35 @@ func (h *Handler) awaitLeaderChange(
 	return end
 }
 
-// whyRefused returns the reason for which this node cleared a request since started. It returns ""
-// if it cleared none, for example because another member did.
-func (h *Handler) whyRefused(started time.Time) string {
-	events := h.Node.Explain().Events
-	for i := len(events) - 1; i >= 0 && !events[i].At.Before(started); i-- {
+// explainer is implemented by Peers that can ask a member why it does what it does, such as
+// restclient.Client.
+type explainer interface {
+	Explain(ctx context.Context, apiURL string) (ha.Explanation, error)
+}
+
+// explainTimeout bounds the question to the member that has refused a request.
+const explainTimeout = 2 * time.Second
+
+// whyRefused returns the reason for which a request was cleared since started, by this node or by
+// the member that had to carry it out, which may be nil. It returns "" if that is not known.
+func (h *Handler) whyRefused(ctx context.Context, responsible *dcs.Member, started time.Time) string {
+	why := lastRefusal(h.Node.Explain().Events, started)
+	peers, canAsk := h.Peers.(explainer)
+	if why != "" || !canAsk || responsible == nil || responsible.Name == h.status().Name {
+		return why
+	}
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	defer cancel()
+	e, err := peers.Explain(ctx, responsible.Data.APIURL)
+	if err != nil { // Patroni has no such route
+		h.Logger.Info("the reason of a refusal could not be fetched", "member", responsible.Name, "err", err)
+		return ""
+	}
+	return lastRefusal(e.Events, e.At.Add(-h.Node.Now().Sub(started))) // by that member's clock
+}
+
+func lastRefusal(events []ha.HistoryItem, since time.Time) string {
+	for i := len(events) - 1; i >= 0 && !events[i].At.Before(since); i-- {
 		if events[i].ClearsRequest {
 			return events[i].Sentence
 		}

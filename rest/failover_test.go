@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
@@ -50,9 +51,9 @@ func TestHandoverIsRefused(t *testing.T) {
 	}
 	notSynchronous := func(why string) string {
 		return "candidate name does not match with sync_standby: n3 " + why +
-			"; name one of the synchronous standbys that tanistctl list shows"
+			"; name one of the synchronous standbys that tanistctl list shows\n" + `{"n3":"` + why + `"}`
 	}
-	all := resttest.Peers{"n1": eligiblePeer, "n2": eligiblePeer, "n3": eligiblePeer}
+	all := resttest.Peers{"n2": eligiblePeer, "n3": eligiblePeer}
 	for name, tc := range map[string]struct {
 		target, body string
 		edit         func(*dcs.Cluster)
@@ -110,7 +111,7 @@ func TestHandoverIsRefused(t *testing.T) {
 		},
 		"never a synchronous standby": {
 			"/switchover", `{"leader":"n1","candidate":"n3"}`, nosync, all, 412,
-			notSynchronous("cannot become one, as it is tagged as nosync"),
+			notSynchronous("is asynchronous, and tagged as nosync"),
 		},
 		"unknown candidate": {
 			"/switchover", `{"leader":"n1","candidate":"n9"}`, nil, all, 412, "candidate does not exists",
@@ -118,7 +119,8 @@ func TestHandoverIsRefused(t *testing.T) {
 		"unknown member": {"/failover", `{"member":"n9"}`, nil, all, 412, "candidate does not exists"},
 		"no synchronous standby": {
 			"/switchover", `{"leader":"n1"}`, sync(""), all, 412,
-			"switchover is not possible: can not find sync_standby",
+			"switchover is not possible: can not find sync_standby\n" +
+				`{"n2":"is not a synchronous standby","n3":"is not a synchronous standby"}`,
 		},
 		"alone": {"/switchover", `{"leader":"n1"}`, func(c *dcs.Cluster) { c.Members = c.Members[:1] }, all, 412,
 			"switchover is not possible: cluster does not have members except leader"},
@@ -151,6 +153,7 @@ func TestHandoverIsRefused(t *testing.T) {
 			if tc.edit != nil {
 				tc.edit(&st.Cluster)
 			}
+			st.Settings.Sync = overview.SettingsOf(st.Cluster.Config).Sync
 			store := resttest.NewStore(st.Cluster)
 			store.Written = func(dcs.Cluster) { t.Error("something was written") }
 			cfg := testConfig(resttest.NewNode(now, st), store)

@@ -44,7 +44,9 @@ func routeTable() []route {
 			"Performs a planned change of leader: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. " +
 				"Answers when the new leader runs. " +
 				"With `\"allow_slot_loss\":true` the candidate may lack logical slots of the leader. " +
-				"If no candidate is fit (412), the header `X-Tanist-Reasons` has the reason for each, as JSON.",
+				"If no candidate is fit (412), the header `X-Tanist-Reasons` has the reason for each, as JSON, " +
+				"and `X-Tanist-Reason-Kinds` its kind. A candidate that is about to be ready is waited for, " +
+				"for twice `handover_timeout` at most.",
 			(*Handler).postSwitchover},
 		{"POST", "failover", true,
 			"Makes the candidate leader, even if there is no leader: `{\"candidate\":…}`. " +

@@ -42,8 +42,8 @@ func (a *app) dryRun(ctx context.Context, cluster *operate.Cluster, action strin
 
 func (a *app) printStandby(s operate.Standby) {
 	switch {
-	case s.Objection != "":
-		fmt.Fprintf(a.out, "  %s would not: it %s\n", s.Name, s.Objection)
+	case s.Objection.Text != "":
+		fmt.Fprintf(a.out, "  %s would not: it %s\n", s.Name, s.Objection.Text)
 	case s.Behind > 0:
 		fmt.Fprintf(a.out, "  %s could: it has WAL up to %s, %d bytes behind\n", s.Name, s.LSN, s.Behind)
 	default:

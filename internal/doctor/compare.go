@@ -93,7 +93,7 @@ func checkCandidates(c dcs.Cluster, s ha.Settings, answers map[string]ha.PeerAns
 	var reasons []string
 	objections := handover.Objections(c, &s, answers)
 	for _, name := range slices.Sorted(maps.Keys(objections)) {
-		if why := objections[name]; why != "" {
+		if why := objections[name].Text; why != "" {
 			reasons = append(reasons, name+" "+why)
 		} else {
 			able = append(able, name)

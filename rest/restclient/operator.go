@@ -41,6 +41,9 @@ type Refusal struct {
 	// Members has the reason for each member by name, if the refusal concerns several. It is nil if
 	// none were reported.
 	Members map[string]string
+	// Kinds classifies the reasons in Members, with the values of operate.ObjectionKind. Members
+	// before release 0.4.0 report none.
+	Kinds map[string]string
 }
 
 func (r *Refusal) Error() string {
@@ -161,12 +164,19 @@ func messageOrRefusal(a Answer, err error) (string, error) {
 	case a.Code == http.StatusOK || a.Code == http.StatusAccepted:
 		return string(a.Body), nil
 	}
-	no := &Refusal{Code: a.Code, Reason: extractMessage(a.Body)}
-	reasons := a.Header.Get(restapi.ReasonsHeader)
-	if reasons != "" && json.Unmarshal([]byte(reasons), &no.Members) != nil {
-		no.Members = nil
+	return "", &Refusal{
+		Code: a.Code, Reason: extractMessage(a.Body),
+		Members: byMember(a.Header.Get(restapi.ReasonsHeader)),
+		Kinds:   byMember(a.Header.Get(restapi.ReasonKindsHeader)),
 	}
-	return "", no
+}
+
+// byMember decodes a header with a value for each member. It is nil if that is missing or invalid.
+func byMember(header string) (values map[string]string) {
+	if json.Unmarshal([]byte(header), &values) != nil {
+		return nil
+	}
+	return values
 }
 
 // extractMessage returns the message of a response body, which may be an HTML error page. Of

@@ -38,6 +38,7 @@ func TestOperatorIsRefused(t *testing.T) {
 	want := &Refusal{
 		Code: 412, Reason: "switchover is not possible: no good candidates have been found",
 		Members: map[string]string{"n2": "does not answer", "n3": "does not answer"},
+		Kinds:   map[string]string{"n2": "unreachable", "n3": "unreachable"},
 	}
 	if diff := cmp.Diff(want, requireRefusal(t, err)); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)

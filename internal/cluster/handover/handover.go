@@ -1,17 +1,16 @@
-// Package handover determines which members could replace the leader, and why the others could not.
-// The REST API uses it to refuse a switchover or failover, and tanistctl shows the result
-// beforehand.
+// Package handover applies package takeover from outside the leader: it polls the members for a
+// request, and follows the request to its outcome. The REST API and package operate use it.
 package handover
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/cluster/slotloss"
-	"github.com/tanist-ha/tanist/internal/cluster/tags"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 )
 
 // The two ways to request another leader, spelled as in messages.
@@ -22,95 +21,171 @@ const (
 
 // Request is a request for another leader.
 type Request struct {
-	Action    string
-	Candidate string // empty for any member that can take over
+	Action        string
+	Candidate     string // empty for any member that can take over
+	AllowSlotLoss bool
 }
 
-// Candidates lists the members that the request allows, or says why there are none.
-//
-// Synchronous mode restricts them only if /sync is maintained. A cluster whose leader does not
-// honour the mode has no such list, and a planned switchover there loses nothing that the list
-// could protect.
-func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
-	synchronous := overview.SettingsOf(c.Config).Sync.On() && c.Sync != nil && c.Sync.Leader != ""
-	inSync := func(name string) bool { return synchronous && InSync(c, name) }
-	var out []dcs.Member
-	for _, m := range c.Members {
-		switch {
-		case req.Candidate != "" && m.Name != req.Candidate:
-		case req.Candidate == "" && (m.Name == c.LeaderName() || m.Data.APIURL == ""):
-		case req.Candidate == "" && synchronous && !inSync(m.Name):
-		default:
-			out = append(out, m)
-		}
-	}
-	switch {
-	case req.Candidate != "" && synchronous && req.Action == Switchover && !inSync(req.Candidate) &&
-		whyNotSynchronous(c, out) != "":
-		return nil, "candidate name does not match with sync_standby: " + req.Candidate + " " + whyNotSynchronous(c,
-			out) +
-			"; name one of the synchronous standbys that tanistctl list shows"
-	case len(out) > 0:
-		return out, ""
-	case req.Candidate != "":
-		return nil, "candidate does not exists"
-	case synchronous:
-		return nil, req.Action + " is not possible: can not find sync_standby"
-	}
-	return nil, req.Action + " is not possible: cluster does not have members except leader"
+// Assessor finds out who could take over for a request.
+type Assessor struct {
+	Request
+	Peers    ha.Peers
+	Load     func(context.Context) (dcs.Cluster, error)
+	Settings *ha.Settings
+	// Everybody includes the members that are not the named candidate.
+	Everybody bool
 }
 
-// whyNotSynchronous says why the leader could not make the candidate synchronous before it hands
-// over, as far as the store shows. It is empty if the leader can. named holds the candidate, if
-// that is a member.
-func whyNotSynchronous(c dcs.Cluster, named []dcs.Member) string {
-	patroni := func(m dcs.Member) bool { return m.Name == c.LeaderName() && m.Data.Tanist == "" }
-	switch {
-	case len(named) == 0:
-		return "is not a member"
-	case slices.ContainsFunc(c.Members, patroni):
-		return "is asynchronous, and the leader runs Patroni"
-	case tags.Sync(named[0].Data.Tags).Never:
-		return "cannot become one, as it is tagged as nosync"
-	}
-	return ""
+// Assessment is what the leader would find for a request.
+type Assessment struct {
+	Cluster   dcs.Cluster // as it was read last
+	Prospects []Prospect
+	// Refusal is Patroni's text if the keys alone refuse the request. Otherwise it is empty.
+	Refusal string
 }
 
-// InSync reports whether the store lists a member as one that has every acknowledged commit.
-func InSync(c dcs.Cluster, name string) bool {
-	return slices.ContainsFunc(overview.Of("", c).Members, func(m overview.Member) bool {
-		return m.Name == name && (m.Role == "sync_standby" || m.Role == "quorum_standby")
+// Prospect is a member with its answer.
+type Prospect struct {
+	Member    dcs.Member
+	Answer    ha.PeerAnswer
+	Objection takeover.Objection
+}
+
+// Fit lists the prospects that could take over.
+func (a *Assessment) Fit() []Prospect {
+	return slices.DeleteFunc(slices.Clone(a.Prospects), func(p Prospect) bool { return p.Objection.Stands() })
+}
+
+// Best returns the prospect with the highest failover_priority, and of those the one with most WAL.
+func Best(prospects []Prospect) Prospect {
+	return slices.MaxFunc(prospects, func(a, b Prospect) int {
+		return cmp.Or(cmp.Compare(a.Answer.Tags.FailoverPriority, b.Answer.Tags.FailoverPriority),
+			cmp.Compare(a.Answer.Position.LSN, b.Answer.Position.LSN))
 	})
 }
 
-// CandidateStatus is what a member has reported about itself.
-type CandidateStatus struct {
-	Name   string
-	Why    string // why it cannot take over, worded to follow its name; empty if it can
-	Answer ha.PeerAnswer
-}
-
-// PollCandidates asks members of c whether they could take over now.
-func PollCandidates(ctx context.Context, peers ha.Peers, c dcs.Cluster, members []dcs.Member) []CandidateStatus {
-	out := make([]CandidateStatus, len(members))
-	for i, answer := range peers.Poll(ctx, members) {
-		why := (ha.Candidate{Member: &members[i], Answer: &answer}).Barred()
-		switch {
-		case !answer.Reachable:
-			why = "does not answer"
-		case why == "" && !answer.InRecovery:
-			why = "is not a standby"
-		case why == "" && answer.Position.LSN == 0 && (!answer.Replaced || c.Leader != nil):
-			// Without a leader, replaced data can lead only because an operator names them.
-			why = "reports no position"
+// Objections returns the objections to the prospects, by name.
+func (a *Assessment) Objections() map[string]takeover.Objection {
+	all := map[string]takeover.Objection{}
+	for _, p := range a.Prospects {
+		if p.Objection.Stands() {
+			all[p.Member.Name] = p.Objection
 		}
-		out[i] = CandidateStatus{members[i].Name, why, answer}
 	}
-	return out
+	return all
 }
 
-// LacksSlots says why the member that sent answer cannot be the target of a switchover that must
-// keep all logical slots. It is empty if the member can.
-func LacksSlots(c dcs.Cluster, answer ha.PeerAnswer) string {
-	return slotloss.Refusal(ha.CandidateIn(&c, nil, &answer).MissingSlots())
+// ExcludeUnfollowable objects to the fit prospects that nobody could follow. why has a phrase for
+// each of them, by name.
+func (a *Assessment) ExcludeUnfollowable(why map[string]string) {
+	for i := range a.Prospects {
+		if p := &a.Prospects[i]; !p.Objection.Stands() && why[p.Member.Name] != "" {
+			p.Objection = takeover.Objection{Kind: takeover.NoFollower, Text: why[p.Member.Name]}
+		}
+	}
+}
+
+// pollInterval is the pause between two polls of a candidate that is waited for.
+const pollInterval = 100 * time.Millisecond
+
+// Assess polls the members of c. As the leader would, it waits while nobody can take over and a
+// candidate may soon. It then reads the store again too, so no key from before the last change of
+// the leader decides.
+func (r Assessor) Assess(ctx context.Context, c dcs.Cluster) (Assessment, error) {
+	limit := time.After(takeover.Patience(r.Settings.HandoverTimeout))
+	awaited := map[string]bool{}
+	isAwaited := func(p Prospect) bool { return awaited[p.Member.Name] }
+	for {
+		a := r.assessOnce(ctx, c)
+		for _, p := range a.Prospects {
+			// A member that has just begun to stream first catches up.
+			name, o := p.Member.Name, p.Objection
+			awaited[name] = o.Transient || awaited[name] && o.Kind == takeover.Lagging
+		}
+		if len(a.Fit()) > 0 || !slices.ContainsFunc(a.Prospects, isAwaited) {
+			return a, ctx.Err()
+		}
+		select {
+		case <-ctx.Done():
+			return a, ctx.Err()
+		case <-limit:
+			return a, nil
+		case <-time.After(pollInterval):
+		}
+		var err error
+		if c, err = r.Load(ctx); err != nil {
+			return a, err
+		}
+	}
+}
+
+func (r Assessor) assessOnce(ctx context.Context, c dcs.Cluster) Assessment {
+	members := slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool {
+		return m.Name != r.Candidate && (m.Name == c.LeaderName() || r.Candidate != "" && !r.Everybody)
+	})
+	terms := r.terms(ctx, &c)
+	a := Assessment{Cluster: c, Refusal: r.refusalByKeys(&terms)}
+	for i, answer := range r.Peers.Poll(ctx, members) {
+		p := Prospect{members[i], answer, terms.Objection(&members[i], &answer)}
+		if r.Candidate != "" && r.Candidate != p.Member.Name && !p.Objection.IsFinal() {
+			p.Objection = takeover.Objection{Kind: takeover.Excluded, Text: "is not the candidate"}
+		}
+		a.Prospects = append(a.Prospects, p)
+	}
+	return a
+}
+
+// terms asks the leader for its position, because its keys may be older than its promotion. It is
+// asked before the others, so that a standby does not seem to lag by what is written meanwhile.
+func (r Assessor) terms(ctx context.Context, c *dcs.Cluster) takeover.Terms {
+	purpose := takeover.Switchover
+	if r.Action == Failover {
+		purpose = takeover.Failover
+	}
+	t := takeover.FromKeys(purpose, c, r.Settings)
+	if t.Named = r.Candidate != ""; r.AllowSlotLoss {
+		t.Slots = nil
+	}
+	var answer ha.PeerAnswer
+	if leader := c.Member(c.LeaderName()); leader != nil {
+		answer = r.Peers.Poll(ctx, []dcs.Member{*leader})[0]
+	}
+	switch {
+	case answer.Position.LSN == 0:
+		t.Unattended = purpose == takeover.Failover
+	case answer.InRecovery && !r.Settings.StandbyCluster: // its promotion is under way
+		t.Leader.Timeline = 0
+	default:
+		t.Leader = answer.Position
+	}
+	return t
+}
+
+// refusalByKeys chooses among the texts that Patroni has for a request that the keys rule out.
+// Its tools print and compare them.
+func (r Assessor) refusalByKeys(t *takeover.Terms) string {
+	c, needsSync := t.Cluster, t.Purpose == takeover.Switchover && t.Sync.Leader != ""
+	notSynchronous := func(why string) string {
+		return "candidate name does not match with sync_standby: " + r.Candidate + " " + why +
+			"; name one of the synchronous standbys that tanistctl list shows"
+	}
+	isPossible := func(m dcs.Member) bool {
+		return m.Name != c.LeaderName() && m.Data.APIURL != "" && (!needsSync || t.Sync.Lists(m.Name))
+	}
+	switch named := c.Member(r.Candidate); {
+	case named != nil:
+		if o := t.Objection(named, nil); o.Kind == takeover.NotSynchronous {
+			return notSynchronous(o.Text)
+		}
+	case r.Candidate != "" && needsSync:
+		return notSynchronous("is not a member")
+	case r.Candidate != "":
+		return "candidate does not exists"
+	case slices.ContainsFunc(c.Members, isPossible):
+	case needsSync:
+		return r.Action + " is not possible: can not find sync_standby"
+	default:
+		return r.Action + " is not possible: cluster does not have members except leader"
+	}
+	return ""
 }

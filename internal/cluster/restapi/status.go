@@ -18,6 +18,9 @@ const PromiseHeader = "X-Tanist-Promise"
 // with the reason why each considered member cannot take over.
 const ReasonsHeader = "X-Tanist-Reasons"
 
+// ReasonKindsHeader accompanies ReasonsHeader. It holds a JSON object with the kind of each reason.
+const ReasonKindsHeader = "X-Tanist-Reason-Kinds"
+
 // WALStateOf says what the position in an observation proves. It is empty if there is no position
 // yet, or if the server is a primary.
 func WALStateOf(obs postgres.Observation) WALState {

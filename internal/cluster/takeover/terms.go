@@ -74,8 +74,6 @@ func (t *Terms) Objection(m *dcs.Member, a *nodeapi.PeerAnswer) Objection {
 		return final(Excluded, "is the leader")
 	case slices.Contains(t.Settings.PausedMembers, m.Name):
 		return final(Excluded, "is in maintenance")
-	case m.Data.APIURL == "":
-		return final(Unreachable, "has no api_url")
 	case a != nil && !a.Reachable:
 		return final(Unreachable, "does not answer")
 	}
@@ -191,10 +189,14 @@ func (t *Terms) slotObjection(a *nodeapi.PeerAnswer) Objection {
 // keyObjection holds a hand-over back until the member's key says that it runs: the leader offers
 // its key to no other member. A key lags behind its server, so it is no reason to refuse at once.
 func (t *Terms) keyObjection(m *dcs.Member) Objection {
-	if t.isElected() || IsRunning(m) {
-		return Objection{}
+	switch {
+	case t.isElected():
+	case m.Data.APIURL == "":
+		return final(Unreachable, "has no api_url")
+	case !IsRunning(m):
+		return transient(NotReady, "is not running")
 	}
-	return transient(NotReady, "is not running")
+	return Objection{}
 }
 
 // IsRunning reports whether the key of m says that its server runs.

@@ -66,7 +66,7 @@ func membersOf(s Snapshot, findings []finding.Finding) []Member {
 		m, place := memberOf(s, row), 0
 		if !row.Leads() {
 			m.Upstream, m.Link = upstreamOf(s, row)
-			m.Barred, place = barred[m.Name], len(all)
+			m.Barred, place = barred[m.Name].Text, len(all)
 			m.Successor = elects && m.Barred == ""
 		}
 		m.Level = levelOf(m, s.Answers[m.Name], findings)

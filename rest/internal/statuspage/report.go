@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
-	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -76,7 +76,7 @@ func ReportOf(s Snapshot) Report {
 func withoutOldPositions(answers map[string]ha.PeerAnswer) map[string]ha.PeerAnswer {
 	answers = maps.Clone(answers)
 	for name, a := range answers {
-		if a.Age > handover.MaxObservationAge && a.Position.LSN != 0 {
+		if a.Age > takeover.MaxObservationAge && a.Position.LSN != 0 {
 			a.Problem = fmt.Sprintf("its server has not responded for %v", a.Age.Round(time.Second))
 			a.State, a.Says, a.Position, a.Receivers = stateHangs, "", postgres.Position{}, nil
 			answers[name] = a

@@ -49,7 +49,7 @@ func TestVerdict(t *testing.T) {
 		"none streams":          {three().notStreaming("n2").notStreaming("n3"), Critical, "receives"},
 		"lag and a tag": {
 			three().lag("n2", 2<<20).tag("n3", "nofailover", true), Critical,
-			"n2 is further behind than maximum_lag_on_failover; n3 is tagged as nofailover",
+			"n2 is 2097152 bytes behind, more than maximum_lag_on_failover; n3 is tagged as nofailover",
 		},
 		"the synchronous standby is silent": {
 			three().synchronous("on", "n2", 0).silent("n2"), Critical, "Check the host and the agent of n2",
@@ -58,7 +58,7 @@ func TestVerdict(t *testing.T) {
 			three().synchronous("on", "n3", 0).lag("n3", 2<<20).
 				finds("n2", "x", finding.Warning, "a (hint: mend n2)").
 				finds("n3", "x", finding.Warning, "b (hint: do c)"),
-			Critical, "for n3, do c n3 is further behind",
+			Critical, "for n3, do c n3 is 2097152 bytes behind",
 		},
 		"the store would go with the leader": {
 			three().finds("n1", finding.StoreAtRisk, finding.Critical, "no majority"),
