@@ -174,11 +174,11 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 
 // missedLeadersOfNewStore reports whether the agent of n knew the store before it lost its keys,
 // and has read nothing since that a backup cannot have brought back: no new timeline, and no leader
-// key but one that was there at the first read, and did not last for W.
+// key but one that was there at the first read, and did not last for twice W.
 func (n *node) missedLeadersOfNewStore() bool {
 	a, lost := n.agent, n.w.storeLostAt
 	mayBeRestored := n.w.lastAcquireAt.Before(a.readNewStoreAt) &&
-		a.readLeaderAt.Before(a.readNewStoreAt.Add(n.w.longestTTL))
+		a.readLeaderAt.Before(a.readNewStoreAt.Add(2*n.w.longestTTL+n.w.longestLoopWait))
 	return !a.firstReadAt.IsZero() && a.firstReadAt.Before(lost) && a.readTimelineAt.Before(lost) &&
 		(a.readLeaderAt.Before(lost) || mayBeRestored)
 }

@@ -40,6 +40,13 @@ func TestLastingMutantsInStories(t *testing.T) {
 			script: "cut a store; advance 40s; slow b 60s; kill server b; advance 55s; kill host a; advance 90s",
 			leader: "nobody", wrongLeader: "b",
 		},
+		"a restore in maintenance mode says who led last": {
+			mutant: withChangedView(scripted, func(_ time.Time, v *ha.View) { v.Pause.Lost.Leader = "" },
+				"vacant.pause-lost"),
+			script: `config {"pause":true}; advance 15s; store backup; switchover a b; advance 15s; ` +
+				`cut b store; cut b a; store restore; advance 1m; config {}; advance 2m`,
+			leader: "nobody", wrongLeader: "a",
+		},
 		"a promotion that died leaves its own sync key": {
 			mutant: withChangedAction(scripted, "leader.start-failed", func(_ *ha.View, a *ha.ReleaseKey) {
 				a.Request.Sync = nil

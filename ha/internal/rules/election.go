@@ -205,10 +205,11 @@ func comparePositions(a, b postgres.Position) int {
 }
 
 // wasReleasedForUs reports whether the last leader stopped its server and then released its key for
-// us: its member key names us, or an operator's request does.
+// us: its member key names us, or an operator's request does. Keys of a backup prove nothing.
 func wasReleasedForUs(now time.Time, v *state.View) bool {
 	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
-	if last == nil || last.Data.Role != dcs.RoleDemoted || v.Store.Cluster.Member(last.Name) == nil {
+	if last == nil || last.Data.Role != dcs.RoleDemoted || v.Store.Cluster.Member(last.Name) == nil ||
+		v.StoreChanged() {
 		return false
 	}
 	if last.Data.TanistHeir == v.Self.Name { // even if it has published a newer state since

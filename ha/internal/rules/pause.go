@@ -102,8 +102,12 @@ func pauseOver(now time.Time, v *state.View) Verdict {
 }
 
 // lastLeaderStopped reports whether the last leader provably does not write: it has replied so
-// after since, or has handed over cleanly.
+// after since, or has handed over cleanly. What a restored store says of it does not count.
 func lastLeaderStopped(now time.Time, v *state.View, since time.Time) bool {
+	if last := v.Pause.Lost.Leader; last != "" {
+		p := v.Peers[last]
+		return confirmsNotWritable(&p.Answer) && !p.AskedAt.Before(since)
+	}
 	if v.Vacancy.Unseen {
 		return isHandoverComplete(now, v)
 	}

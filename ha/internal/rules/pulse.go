@@ -218,7 +218,8 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 		return act("replication slots follow the positions in member keys", state.LoadCluster{})
 	case s.Known && cascadesWithPatroni(v) && !v.Before(now, s.Sent.Add(lazyReadLoops*v.Settings.LoopWait)):
 		return act("a Patroni member in our cascade does not announce its changes", state.LoadCluster{})
-	case v.Pause.Lost.Leader != "" && !v.IsVacant() && !v.Before(now, s.Sent.Add(v.Settings.LoopWait)):
+	case (v.Pause.Lost.Leader != "" || v.StoreChanged()) && !v.IsVacant() &&
+		!v.Before(now, s.Sent.Add(v.Settings.LoopWait)):
 		return act("is the leader key of the restored store being renewed?", state.LoadCluster{})
 	case s.Known && !s.Stale && !s.Drifted:
 		return pass("nothing has changed")

@@ -464,17 +464,20 @@ func vacantNotFounded(now time.Time, v *state.View) Verdict {
 // vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said
 // that it cannot write: nobody would stop its server.
 func vacantUnproven(now time.Time, v *state.View) Verdict {
-	last := v.Vacancy.LastName
-	if v.Vacancy.Unseen {
+	last, member := v.Vacancy.LastName, v.Vacancy.Last
+	switch lost := v.Pause.Lost.Leader; {
+	case lost != "":
+		last, member = lost, lastKnownMember(v, lost)
+	case v.Vacancy.Unseen:
 		last = ""
 	}
 	switch f := v.Store.Cluster.Failover; {
 	case v.Pause.Since.IsZero() || v.IsPrimary() || lastLeaderStopped(now, v, v.Vacancy.Since):
 		return pass("the cluster is not in maintenance mode, or nobody else can write")
-	case last != "" && v.Peers[last].Asking == 0 && v.Vacancy.Last != nil &&
+	case last != "" && v.Peers[last].Asking == 0 && member != nil &&
 		(v.Peers[last].AskedAt.Before(v.Vacancy.Since) ||
 			f == nil && !v.Before(now, v.Peers[last].At.Add(time.Second))):
-		return act("does "+last+" still write?", state.PollPeer{Member: *v.Vacancy.Last})
+		return act("does "+last+" still write?", state.PollPeer{Member: *member})
 	case v.Peers[last].Asking != 0:
 		return wait("does %s still write?", last)
 	case f == nil:
@@ -508,26 +511,25 @@ func vacantResumed(now time.Time, v *state.View) Verdict {
 	return wait("maintenance mode has just ended, and %s may still write", last.Name).until(end)
 }
 
-// vacantPauseLost keeps a node out of the election when a restore of the store has ended
-// maintenance mode. The leader of that time has no guard, and may be cut off from the store. The
-// wait ends when that member answers that it does not write, or an operator names this node (safety
-// 9.4).
+// vacantPauseLost keeps a node out of the election when the store was restored in maintenance mode.
+// The leader of that time has no guard, and may be cut off from the store. The wait ends when that
+// member answers that it does not write, or an operator names this node (safety 9.4).
 func vacantPauseLost(now time.Time, v *state.View) Verdict {
 	last := v.Pause.Lost.Leader
 	m, p := lastKnownMember(v, last), v.Peers[last]
 	isAsked := !p.AskedAt.Before(v.Vacancy.Since) && !p.AskedAt.Before(v.Pause.Ended)
 	switch {
 	case last == "":
-		return pass("no restore of the store has ended maintenance mode")
+		return pass("the store was not restored in maintenance mode")
 	case v.IsPrimary() || isFailoverCandidate(now, v):
 		return pass("the server is a primary already, or an operator named this node")
 	case isAsked && confirmsNotWritable(&p.Answer):
 		return pass(last + " answers that it is not writable")
 	case m != nil && p.Asking == 0 && (!isAsked || !v.Before(now, p.At.Add(time.Second))):
-		return act("a restore of the store has ended maintenance mode: does "+last+" still write?",
+		return act("the store was restored in maintenance mode: does "+last+" still write?",
 			state.PollPeer{Member: *m})
 	}
-	return wait("a restore of the store has ended maintenance mode, and %s may still write without a guard "+
+	return wait("the store was restored in maintenance mode, and %s may still write without a guard "+
 		"(if its server is down: tanistctl failover --candidate %s)", last, v.Self.Name)
 }
 

@@ -13,9 +13,9 @@ func foldPauseRead(now time.Time, v *View) {
 	p := &v.Pause
 	switch {
 	case !v.Settings.Paused && !p.Read.IsZero():
-		*p = PauseView{Ended: now}
+		*p = PauseView{Ended: now, Lost: p.Lost}
 	case v.Settings.Paused && p.Read.IsZero() && !writesUnderOtherLeader(v):
-		*p = PauseView{Read: now}
+		*p = PauseView{Read: now, Lost: p.Lost}
 	case !p.Since.IsZero() && v.Order == nil && v.IsVacant() && v.isNamedSuccessor():
 		v.Order = &Order{What: OrderTransition, Since: now}
 	}
@@ -26,7 +26,7 @@ func foldPauseRead(now time.Time, v *View) {
 func unguardedLeader(v *View) string {
 	l := &v.Vacancy
 	switch {
-	case v.Pause.Read.IsZero():
+	case v.Pause.Read.IsZero() || v.Pause.Lost.Leader != "":
 		return v.Pause.Lost.Leader
 	case l.Ended || l.Unseen || l.LastName == v.Self.Name || v.Settings.StandbyCluster:
 		return ""
@@ -34,19 +34,14 @@ func unguardedLeader(v *View) string {
 	return l.LastName
 }
 
-// foldLostPause keeps track of a pause that a restore has ended. unguarded is the unguardedLeader
-// from before this read, as a restored leader key may name an earlier one. Such a key expires
-// within W while the store is up: one that is newer, or stays for twice as long, is a leader's.
+// foldLostPause remembers who led in maintenance mode when the store was restored, until that store
+// has a leader. unguarded is the unguardedLeader from before this read.
 func foldLostPause(now time.Time, v *View, unguarded string, isRestored bool) {
 	p, c := &v.Pause, &v.Store.Cluster
-	if isRestored && unguarded != "" && p.Read.IsZero() {
-		p.Lost = LostPause{Leader: unguarded, Read: c.Version}
+	if isRestored && unguarded != "" {
+		p.Lost = LostPause{Leader: unguarded, Read: c.Version, Since: now}
 	}
-	if p.Lost.Leader == "" || c.Leader == nil {
-		return
-	}
-	hasStayed := min(now.Sub(p.Ended), now.Sub(v.Changed.Since), now.Sub(v.Store.Away)) >= 2*v.LongestTTL(now)
-	if c.Leader.Meta.Created > p.Lost.Read || hasStayed {
+	if p.Lost.Leader != "" && v.hasLeaderSince(now, p.Lost.Read, p.Lost.Since) {
 		p.Lost = LostPause{}
 	}
 }

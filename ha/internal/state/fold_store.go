@@ -123,11 +123,11 @@ func (e Loaded) fold(now time.Time, v *View) {
 	if f := e.Cluster.Failover; f != nil && (s.Cluster.Failover == nil || s.Cluster.Failover.Version != f.Version) {
 		v.RequestSeen = now
 	}
-	was, missed := s.Cluster.Leader, s.Known && hadLeaderBetween(&s.Cluster, &e.Cluster)
+	missed := s.Known && hadLeaderBetween(&s.Cluster, &e.Cluster)
 	// A store may be empty first, and get the backup later.
 	unguarded, isRestored := unguardedLeader(v), v.StoreChanged() && s.Cluster.Config == nil
 	if foldStoreChanged(now, v, &e.Cluster) {
-		was, missed, isRestored = nil, false, true
+		missed, isRestored = false, true
 	}
 	syncEnded := s.Cluster.Sync != nil && e.Cluster.Sync == nil && !v.Sync.Managed
 	if (!s.Known || syncEnded) && !v.Settings.Sync.On() && !v.NeedsData() {
@@ -149,7 +149,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	foldVacancy(now, v, missed)
 	v.Vacancy.Unseen = v.Vacancy.Unseen ||
 		missed && v.IsVacant() && acquiredBetween(&before, &e.Cluster, v.Vacancy.LastName)
-	foldStoreSettled(now, v, was)
+	foldStoreSettled(now, v)
 	if v.Rejoin.Leader != leaderIncarnation(&e.Cluster) {
 		v.Rejoin = Rejoin{Leader: leaderIncarnation(&e.Cluster), Since: now}
 		if e.Cluster.Leader != nil {

@@ -87,20 +87,23 @@ func withMembers(known, more []dcs.Member) []dcs.Member {
 	return known
 }
 
-// foldStoreSettled ends the store change when the new store has a leader. was is the leader key of
-// the previous read. A key that a backup brought back proves nothing, and its session ends within
-// W.
-func foldStoreSettled(now time.Time, v *View, was *dcs.Leader) {
+// foldStoreSettled ends the store change when the new store has a leader.
+func foldStoreSettled(now time.Time, v *View) {
 	l := v.Store.Cluster.Leader
-	if l == nil {
-		l = was
-	}
 	if !v.StoreChanged() || l == nil || v.StoreHasOtherCluster() || (l.Name == v.Self.Name && !v.isOurLeaderKey(l)) {
 		return
 	}
-	if l.Meta.Created > v.Changed.Read || !v.Before(now, v.Changed.Since.Add(v.LongestTTL(now))) {
+	if v.hasLeaderSince(now, v.Changed.Read, v.Changed.Since) {
 		v.Changed = StoreChange{}
 	}
+}
+
+// hasLeaderSince reports whether the store has a leader key that no backup has brought back. It was
+// first read at that version and time. A restored key gets a whole ttl and a little more, and again
+// after an outage. So only one that is newer, or stays for twice W, is a leader's.
+func (v *View) hasLeaderSince(now time.Time, read dcs.Version, since time.Time) bool {
+	l := v.Store.Cluster.Leader
+	return l != nil && (l.Meta.Created > read || min(now.Sub(since), now.Sub(v.Store.Away)) >= 2*v.LongestTTL(now))
 }
 
 // foldSucceeded forgets that we may have led last, if the new store has reserved a timeline above

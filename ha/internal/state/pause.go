@@ -19,12 +19,13 @@ type PauseView struct {
 	Lost  LostPause `json:",omitzero"`
 }
 
-// LostPause says that a restore of the store has ended maintenance mode, so nobody has checked that
-// the leader of that time guards its server again (safety 9.4). It is zero if that is not so, or
-// once the restored store has had a leader.
+// LostPause says that the store was restored in maintenance mode. That ends the mode unchecked, or
+// lets the check ask an earlier leader, so the last one may have no guard (safety 9.4). It is zero
+// if that is not so, or once the restored store has had a leader.
 type LostPause struct {
 	Leader string      // who led in maintenance mode
 	Read   dcs.Version // of the restored store when it was first read
+	Since  time.Time   `json:",omitzero"` // the time of that read
 }
 
 // IsPaused reports whether maintenance mode is in force. What an operator has ordered, and what was
