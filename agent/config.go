@@ -43,8 +43,8 @@ type Config struct {
 	// ha.NewNode, where a node with nil never bootstraps one. NeverBootstrap forbids it in both.
 	Node ha.Config
 	// REST configures the API, and Server its HTTP server. By default that listens on port 8008 of
-	// Host, and anyone who reaches it may change the cluster. If REST.Access demands a login, give
-	// Node.Peers a restclient.Client that sends it: failsafe mode needs that.
+	// Host, and anyone who reaches it may change the cluster. Give all members the same login in
+	// REST.Access: the default Node.Peers sends it, as failsafe mode needs.
 	REST   rest.Config
 	Server rest.ServerConfig
 	// Watchdog is the device that resets the machine as a last resort. It is opened when the
@@ -115,7 +115,8 @@ func (c Config) withDefaults() (Config, error) {
 		n.BootstrapConfig = []byte("{}")
 	}
 	if n.Peers == nil {
-		if n.Peers, err = restclient.New(restclient.Options{}); err != nil {
+		login := restclient.Options{Username: c.REST.Access.Username, Password: c.REST.Access.Password}
+		if n.Peers, err = restclient.New(login); err != nil {
 			return c, err
 		}
 	}

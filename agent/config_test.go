@@ -1,12 +1,16 @@
 package agent
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tanist-ha/tanist/dcs/memory"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/rest"
 )
@@ -82,5 +86,26 @@ func TestAllMissingFieldsAreReported(t *testing.T) {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q lacks %q", err, want)
 		}
+	}
+}
+
+func TestDefaultPeersSendTheLogin(t *testing.T) {
+	cfg := minimalConfig(t)
+	cfg.REST.Access = rest.Access{Username: "admin", Password: "secret"}
+	c, err := cfg.withDefaults()
+	if err != nil {
+		t.Fatal(err)
+	}
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if user, password, _ := r.BasicAuth(); user != "admin" || password != "secret" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		fmt.Fprint(w, "Accepted")
+	}))
+	defer peer.Close()
+	answers := c.Node.Peers.Failsafe(t.Context(), map[string]string{"b": peer.URL + "/patroni"}, ha.FailsafeAsk{})
+	if len(answers) != 1 || !answers[0].Accepted {
+		t.Errorf("the peer has not accepted the request: %+v", answers)
 	}
 }

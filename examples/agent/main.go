@@ -13,11 +13,9 @@ import (
 
 	"github.com/tanist-ha/tanist/agent"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/guard"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/rest"
-	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
 func main() {
@@ -40,10 +38,6 @@ func run() error {
 	if access.Password == "" {
 		return errors.New("API_PASSWORD is empty: give all members the same password")
 	}
-	peers, err := restclient.New(restclient.Options{Username: access.Username, Password: access.Password})
-	if err != nil {
-		return fmt.Errorf("create the REST client: %w", err)
-	}
 
 	store, err := etcd3.New(etcd3.Config{Endpoints: []string{os.Getenv("ETCD")}})
 	if err != nil {
@@ -58,7 +52,6 @@ func run() error {
 		Host:  os.Getenv("HOST"),
 		Store: store,
 		REST:  rest.Config{Access: access},
-		Node:  ha.Config{Peers: peers},
 		Postgres: instance.Config{
 			DataDir:     os.Getenv("PGDATA"),
 			Superuser:   instance.Credentials{Password: password},
