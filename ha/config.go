@@ -32,7 +32,7 @@ type Config struct {
 	// cluster (JSON of bootstrap.dcs); "{}" leaves all to Parse. With nil, this node never
 	// bootstraps a cluster. That differs in agent.Config.Node, where nil stands for "{}".
 	BootstrapConfig []byte
-	// NeverBootstrap makes a node without data wait for a leader, although it has a BootstrapConfig.
+	// NeverBootstrap makes a node without data wait for a leader, even with a BootstrapConfig.
 	NeverBootstrap bool
 
 	Clock    Clock

@@ -37,7 +37,7 @@ type report struct {
 	timeline  uint32
 	address   string // host:port of a primary
 	isStandby bool
-	// The member's cluster and name, and the api_url of all members. An agent before 0.4.0 has none.
+	// The member's cluster and name, and the api_url of all members. Empty before tanist 0.4.0.
 	scope, name string
 	members     map[string]string
 	// acknowledge closes the stream. It is nil unless the agent waits for that: the stream has
@@ -175,7 +175,7 @@ func (m *memberStream) parse(text []byte) (report, error) {
 	if err := json.Unmarshal(text, &line); err != nil {
 		return report{}, fmt.Errorf("read a line of the stream: %w", err)
 	}
-	// A member that has left may have passed its address on, even to the primary of another cluster.
+	// The address of a member that has left may now be that of the primary of another cluster.
 	if l := m.listed; l != nil && (line.Scope != l.scope || line.Name != l.name) {
 		return report{}, refusalError{fmt.Errorf("the agent there does not say that it is %s of %s "+
 			"(hint: one older than tanist 0.4.0 must be among the configured members)", l.name, l.scope)}

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// Pool is a route.Refuser. It remembers nothing about PgBouncer, and asks it at each change, so that
-// either can be restarted at any time.
+// Pool is a route.Refuser. It remembers nothing about PgBouncer, and asks it at each change, so
+// that either can be restarted at any time.
 type Pool struct {
 	cfg     *Config
 	log     *slog.Logger
