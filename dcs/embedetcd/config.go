@@ -42,6 +42,9 @@ type Config struct {
 	MembersFile string
 
 	ClientTLS, PeerTLS *TLS // needed for https addresses
+	// AnyPeerSource accepts a member's certificate from any address. Otherwise the certificate must
+	// name the source of the connection, which a host with several addresses or behind NAT fails.
+	AnyPeerSource bool
 
 	// Heartbeat is the heartbeat interval of etcd's leader, 100 ms if 0. It should be at least the
 	// longest round trip between members.
@@ -97,6 +100,7 @@ func (c Config) toEtcdConfig() (*embed.Config, error) {
 		e.AdvertisePeerUrls = parseURLs(c.AdvertisePeerURLs, "advertised peer address", c.PeerTLS, addError)
 	}
 	e.ClientTLSInfo, e.PeerTLSInfo = tlsInfo(c.ClientTLS), tlsInfo(c.PeerTLS)
+	e.PeerTLSInfo.SkipClientSANVerify = c.AnyPeerSource
 	e.InitialCluster = c.initialCluster(addError)
 	c.applyTiming(e, addError)
 	c.applySizeLimits(e, addError)

@@ -42,6 +42,12 @@
 //
 // A member with data resumes. If it was removed meanwhile, it stops and reports that.
 //
+// # From http to https
+//
+// Give one member after the other https addresses with the same hosts and ports, and restart it. It
+// accepts both protocols until all members reach each other with TLS. Then one after the other ends
+// with [ErrConverted], and refuses plain text from its next start on.
+//
 // # Maintenance
 //
 // Old versions of keys are dropped (CompactAfter, CompactKeep), and each member checks its database

@@ -27,6 +27,8 @@ type Server struct {
 	promoted   chan struct{} // closed when the member has a vote, or has ended
 	remembered chan struct{} // closed when MembersFile is not written any more
 
+	conversion *conversion // nil unless the member is changing to TLS
+
 	tidyMu      sync.Mutex
 	defragWaits map[uint64]int // consecutive checks in which we waited for a member; guarded by tidyMu
 
@@ -83,6 +85,9 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 			dir.close()
 			return err
 		}
+	} else if s.conversion, err = planConversion(ctx, cfg, e); err != nil {
+		dir.close()
+		return err
 	}
 	hasEnded := func() bool { return s.Err() != nil }
 	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newLogger(cfg.Logger, s.recordFatal, hasEnded))
@@ -92,6 +97,11 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	}
 	if got := uint64(s.etcd.Server.MemberID()); id != 0 && got != id {
 		s.recordFatal(fmt.Sprintf("it joined as %x, and was added as %x", got, id))
+	}
+	if s.conversion != nil {
+		if err := s.startConversion(e); err != nil {
+			s.recordFatal(err.Error())
+		}
 	}
 	go s.watchForExit()
 	go s.becomeVoter(cfg)
@@ -305,6 +315,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		go func() {
 			defer close(s.stopped)
 			defer s.dir.close()
+			defer s.conversion.close()
 			s.etcd.Close()
 			<-s.remembered
 		}()

@@ -207,6 +207,9 @@ func (b *Backend) refreshMembers(ctx context.Context) error {
 			if err != nil || m.IsLearner {
 				continue // it cannot be used, or serves no requests
 			}
+			if !a.secure && b.pool.has(address{hostport: a.hostport, secure: true}) {
+				continue // a member that is changing to TLS, and will soon refuse plain text
+			}
 			listed = append(listed, a)
 			if b.pool.has(a) || slices.ContainsFunc(fresh, func(ep *endpoint) bool { return ep.equal(a) }) {
 				continue

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -240,7 +241,8 @@ func (p *pool) firstEndpoint() (name string, up bool) {
 }
 
 // connectError returns the first endpoint for which gRPC knows why it has no connection, and that
-// error. It sends nothing to an endpoint that is down.
+// error. A refused certificate goes first, as it may be why other members are down. It sends
+// nothing to an endpoint that is down.
 func (p *pool) connectError() (name string, err error) {
 	p.mu.Lock()
 	order := slices.Clone(p.order)
@@ -249,11 +251,15 @@ func (p *pool) connectError() (name string, err error) {
 		return p.srv.lastError()
 	}
 	for _, ep := range order {
-		if err := ep.connectError(); err != nil {
-			return ep.name, err
+		switch failure := ep.connectError(); {
+		case failure == nil:
+		case strings.Contains(failure.Error(), "x509: "): // gRPC passes on only the text
+			return ep.name, failure
+		case err == nil:
+			name, err = ep.name, failure
 		}
 	}
-	return "", nil
+	return name, err
 }
 
 // connectError returns why the endpoint has no connection, or nil if that is unknown. gRPC reveals

@@ -1,0 +1,239 @@
+package embedetcd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+)
+
+// ErrConverted is what Err returns when a member has finished its conversion to TLS. Stop it, and
+// start it again at once: it then refuses plain text.
+var ErrConverted = errors.New("it has changed to TLS, and must be started again")
+
+// conversion is the state of a member that is configured for https, and that its cluster still
+// knows by an http address. The members dial the addresses that the cluster has stored, so it
+// serves both protocols on each port. When every member reaches every other one with TLS, they
+// change their stored addresses and restart, one at a time.
+type conversion struct {
+	listen     []url.URL // the peer addresses, which this package serves instead of etcd
+	client     *http.Client
+	peers      *http.Server
+	reachesAll atomic.Bool // all members answered our last request with TLS
+}
+
+// conversionPath tells whether a converting member reaches all others with TLS. A member that has
+// finished replies "not found". Members of different releases use it.
+const conversionPath = "/tanist/conversion"
+
+// conversionInterval is the pause between two looks at the other members.
+const conversionInterval = 500 * time.Millisecond
+
+// Converting reports whether the member still accepts plain text, although it has https addresses.
+func (s *Server) Converting() bool { return s.conversion != nil }
+
+// planConversion returns nil if the member, which has data, needs none. Otherwise it changes e.
+func planConversion(ctx context.Context, cfg Config, e *embed.Config) (*conversion, error) {
+	if slices.ContainsFunc(slices.Concat(e.ListenPeerUrls, e.AdvertisePeerUrls), isPlainURL) {
+		return nil, nil
+	}
+	stored, err := storedPeerURLs(ctx, e.Dir)
+	if err != nil {
+		cfg.logger().Warn("cannot tell whether the etcd cluster knows this member with TLS", "error", err)
+	}
+	if !overlap(stored, urlStrings(plainTwins(e.AdvertisePeerUrls))) {
+		return nil, nil
+	}
+	clientTLS, err := e.PeerTLSInfo.ClientConfig()
+	if err != nil {
+		return nil, fmt.Errorf("read the certificates for members: %w", err)
+	}
+	c := &conversion{listen: e.ListenPeerUrls, client: &http.Client{
+		Timeout: helloTimeout, Transport: &http.Transport{TLSClientConfig: clientTLS, DisableKeepAlives: true},
+	}}
+	e.ListenPeerUrls = nil
+	e.ListenClientUrls = slices.Concat(plainTwins(e.ListenClientUrls), e.ListenClientUrls)
+	e.AdvertiseClientUrls = slices.Concat(plainTwins(e.AdvertiseClientUrls), e.AdvertiseClientUrls)
+	return c, nil
+}
+
+func isPlainURL(u url.URL) bool { return u.Scheme == "http" }
+
+func isPlain(address string) bool { return strings.HasPrefix(address, "http://") }
+
+// plainTwins returns the https addresses among urls, with http.
+func plainTwins(urls []url.URL) (twins []url.URL) {
+	for _, u := range urls {
+		if !isPlainURL(u) {
+			u.Scheme = "http"
+			twins = append(twins, u)
+		}
+	}
+	return twins
+}
+
+// storedPeerURLs reads the peer addresses of all members from a database that no etcd has open.
+// The database may be behind the log. A conversion that has ended is then repeated, which is safe.
+func storedPeerURLs(ctx context.Context, dir string) ([]string, error) {
+	var urls []string
+	done := make(chan error, 1)
+	go func() { // the disk may hang, and the file may be damaged
+		debug.SetPanicOnFault(true)
+		defer func() {
+			if r := recover(); r != nil {
+				done <- fmt.Errorf("read etcd's database: %v", r)
+			}
+		}()
+		done <- eachStoredMember(dir, func(m membership.Member) { urls = append(urls, m.PeerURLs...) })
+	}()
+	select {
+	case err := <-done:
+		return urls, err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func eachStoredMember(dir string, visit func(membership.Member)) error {
+	path := filepath.Join(dir, "member", "snap", "db")
+	db, err := bolt.Open(path, 0, &bolt.Options{ReadOnly: true, Timeout: time.Second})
+	if err != nil {
+		return fmt.Errorf("open etcd's database: %w", err)
+	}
+	defer db.Close()
+	return db.View(func(tx *bolt.Tx) error {
+		bucket := tx.Bucket(schema.Members.Name())
+		if bucket == nil {
+			return nil
+		}
+		return bucket.ForEach(func(_, value []byte) error {
+			var m membership.Member
+			err := json.Unmarshal(value, &m)
+			visit(m)
+			return err
+		})
+	})
+}
+
+// startConversion serves the other members, and finishes the conversion in the background.
+func (s *Server) startConversion(e *embed.Config) error {
+	c := s.conversion
+	mux := http.NewServeMux()
+	mux.Handle("/", etcdhttp.NewPeerHandler(s.etcd.GetLogger(), s.etcd.Server))
+	mux.HandleFunc("GET "+conversionPath, func(w http.ResponseWriter, _ *http.Request) {
+		if !c.reachesAll.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
+	c.peers = newPeerServer(mux)
+	for _, u := range c.listen {
+		l, err := listenForBoth(u.Host, e.PeerTLSInfo)
+		if err != nil {
+			return err
+		}
+		go func() { _ = c.peers.Serve(l) }() // ends with close
+	}
+	go s.convert(urlStrings(e.AdvertisePeerUrls))
+	return nil
+}
+
+// close ends what startConversion has begun.
+func (c *conversion) close() {
+	if c != nil && c.peers != nil {
+		_ = c.peers.Close()
+	}
+}
+
+// convert waits for this member's turn, and then ends the member with ErrConverted.
+func (s *Server) convert(own []string) {
+	logWait := newWaitLogger(s.cfg, "the embedded etcd member still accepts connections without TLS")
+	for {
+		select {
+		case <-s.done:
+			return
+		case <-time.After(conversionInterval):
+		}
+		if err := s.changeAddress(own); err != nil {
+			logWait(err)
+			continue
+		}
+		s.finish(ErrConverted)
+		return
+	}
+}
+
+// changeAddress stores own as this member's peer addresses, if all members are ready for that, and
+// the cluster can do without this one for a moment.
+func (s *Server) changeAddress(own []string) error {
+	ctx, cancel := context.WithTimeout(s.streamCtx, promotionTimeout)
+	defer cancel()
+	all, self := s.etcd.Server.Cluster().Members(), s.etcd.Server.MemberID()
+	if err := s.conversion.checkReady(ctx, all); err != nil {
+		return err
+	}
+	// A member publishes its client addresses at its start, so the next one waits for that.
+	next := slices.IndexFunc(all, func(m *membership.Member) bool {
+		return slices.ContainsFunc(m.PeerURLs, isPlain) || slices.ContainsFunc(m.ClientURLs, isPlain)
+	})
+	if next >= 0 && all[next].ID != self {
+		return fmt.Errorf("%s changes to TLS first", all[next].Name)
+	}
+	if err := s.PrepareRestart(ctx); err != nil {
+		return err
+	}
+	update := membership.Member{ID: self, RaftAttributes: membership.RaftAttributes{PeerURLs: own}}
+	// The update replaces all attributes that the log stores.
+	update.IsLearner = s.etcd.Server.IsLearner()
+	if _, err := s.etcd.Server.UpdateMember(ctx, update); err != nil {
+		return fmt.Errorf("store the https address of this member: %w", err)
+	}
+	return nil
+}
+
+// checkReady fails unless each member reaches each one with TLS.
+func (c *conversion) checkReady(ctx context.Context, all []*membership.Member) error {
+	var unreached, unready error
+	for _, m := range all {
+		for _, address := range m.PeerURLs {
+			switch status, err := c.ask(ctx, strings.Replace(address, "http://", "https://", 1)); {
+			case err != nil:
+				unreached = cmp.Or(unreached, fmt.Errorf("%s does not answer with TLS: %w", m.Name, err))
+			case status != http.StatusOK && status != http.StatusNotFound:
+				unready = cmp.Or(unready, fmt.Errorf("%s does not reach all members with TLS yet", m.Name))
+			}
+		}
+	}
+	c.reachesAll.Store(unreached == nil)
+	return cmp.Or(unreached, unready)
+}
+
+func (c *conversion) ask(ctx context.Context, base string) (status int, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+conversionPath, nil)
+	if err != nil {
+		return 0, err
+	}
+	resp, err := c.client.Do(req)
+	if failed, ok := errors.AsType[*net.OpError](err); ok {
+		return 0, failed.Err // without our port, which would make each failure a new line in the log
+	}
+	if err != nil {
+		return 0, err
+	}
+	return resp.StatusCode, resp.Body.Close()
+}
