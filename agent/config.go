@@ -53,6 +53,9 @@ type Config struct {
 	// CertificateFiles names further PEM files whose expiry the agent watches, by their use, such
 	// as "store". It knows those of PostgreSQL, of its roles and of Server.TLS. It may be nil.
 	CertificateFiles func() map[string]string
+	// StoreExposure says why anybody who reaches the store can use it, or returns "". The checks of
+	// `tanistctl doctor` report that. It may be nil.
+	StoreExposure func() string
 	// OwnServer means that the caller serves Agent.Handler at Node.APIURL.
 	OwnServer bool
 	// Unfenced runs without a guard: if the agent is killed or hangs, its server stays writable

@@ -13,10 +13,11 @@ import (
 // newDoctor connects the checks of this member to its parts.
 func (a *Agent) newDoctor(cfg Config) *doctor.Member {
 	m := &doctor.Member{
-		Node:   a.node,
-		Server: a.postgres.Inspector(),
-		Peers:  cfg.Node.Peers,
-		Load:   a.store.Load,
+		Node:          a.node,
+		Server:        a.postgres.Inspector(),
+		Peers:         cfg.Node.Peers,
+		Load:          a.store.Load,
+		StoreExposure: cfg.StoreExposure,
 		Files: func() map[string]string {
 			api := a.apiTLS.Load()
 			files := map[string]string{"restapi": api.CertFile, "restapi-ca": api.CAFile}

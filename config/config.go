@@ -18,6 +18,7 @@ type Config struct {
 	Namespace string // prefix of the keys in the store, without slashes around: "service" unless set; "/" for none
 	Name      string // of this member; unique in the cluster
 
+	TLS        TLS
 	RestAPI    RestAPI
 	Ctl        Ctl
 	Etcd3      *Etcd3      // from etcd3: or etcd:; nil if neither is there

@@ -48,6 +48,7 @@
 //
 // # Beyond Patroni
 //
+//   - tls: a secret from which the members derive their certificates; see [TLS].
 //   - embedetcd: an etcd member inside the agent; see [EmbedEtcd]. In the environment
 //     PATRONI_EMBEDETCD_*.
 //   - tanist: {minimum_ttl: N}, in the dynamic configuration: ttl may be as low as N (3 to 20 s),

@@ -52,7 +52,8 @@ type EmbedEtcd struct {
 	InitialClusterToken             string
 	Protocol                        string
 	CACert, Cert, Key               string
-	HeartbeatInterval, ElectionTime int // milliseconds; 0: etcd's own, 100 and 1000
+	FromSecret                      bool // those are the files that the member issues: see [TLS]
+	HeartbeatInterval, ElectionTime int  // milliseconds; 0: etcd's own, 100 and 1000
 	CompactByRevision               bool
 	CompactKeep                     int64 // minutes, or revisions; 0: 10 minutes
 	QuotaBytes                      int64 // 0: 256 MiB
@@ -77,10 +78,14 @@ func readEmbedEtcd(s *document.Section, c *Config) *EmbedEtcd {
 	if !s.Present() {
 		return nil
 	}
+	protocols := []string{"http", "https"} // the first is the default
+	if c.TLS.Secret != "" {
+		slices.Reverse(protocols)
+	}
 	e := &EmbedEtcd{
 		Name:                s.Text("name", c.Name),
 		DataDir:             readDirectory(s, "data_dir"),
-		Protocol:            s.OneOf("protocol", "http", "https"),
+		Protocol:            s.OneOf("protocol", protocols...),
 		InitialClusterState: s.OneOf("initial_cluster_state", "new", "existing"),
 		InitialClusterToken: s.Text("initial_cluster_token", c.Scope),
 		CACert:              s.Text("cacert", ""),
@@ -103,6 +108,10 @@ func readEmbedEtcd(s *document.Section, c *Config) *EmbedEtcd {
 	e.PeerAdvertise = e.advertisedURLs(s, "peer_advertise", e.PeerAdvertise, e.PeerListen)
 	e.InitialCluster = e.readInitialCluster(s)
 	e.Hosts = e.readClientURLs(s)
+	if c.TLS.Secret != "" {
+		e.FromSecret = e.Cert == "" && e.Key == "" && e.CACert == ""
+		e.checkClosed(s)
+	}
 	e.check(s)
 	s.Done()
 	return e
@@ -228,7 +237,7 @@ func (e *EmbedEtcd) check(s *document.Section) {
 		s.Reader.Warn(s.At("initial_cluster"), "a cluster of two members stops when either one fails",
 			"use three; the third may be a machine without PostgreSQL")
 	}
-	if e.Protocol == "https" && (e.Cert == "" || e.Key == "") {
+	if e.Protocol == "https" && !e.FromSecret && (e.Cert == "" || e.Key == "") {
 		s.Reader.Fail(s.Path, "https needs cert and key", "")
 	}
 	if e.Protocol == "https" && e.Cert != "" && e.CACert == "" {

@@ -48,6 +48,9 @@ func knownEnv() []envVar {
 	add("LOG_", []string{"log"}, asValue, "MAX_QUEUE_SIZE FILE_SIZE FILE_NUM DEDUPLICATE_HEARTBEAT_LOGS")
 	add("LOG_", []string{"log"}, asMap, "STATIC_FIELDS LOGGERS")
 
+	add("TLS_", []string{"tls"}, asText, "SECRET PREVIOUS_SECRET")
+	add("TLS_", []string{"tls"}, asValue, "ALLOW_PLAIN")
+
 	rest := []string{"restapi"}
 	add("RESTAPI_", rest, asText,
 		"LISTEN CONNECT_ADDRESS CERTFILE KEYFILE KEYFILE_PASSWORD CAFILE CIPHERS VERIFY_CLIENT SERVER_TOKENS")

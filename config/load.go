@@ -17,7 +17,9 @@ import (
 // Config is not nil if the sources could be read, so that Validate can add its findings. For
 // anything else, use it only if there is no error. Load requires no key, because a tool needs less
 // than an agent. Validate checks what an agent needs.
-func Load(o Options) (*Config, []Warning, error) {
+func Load(o Options) (*Config, []Warning, error) { return loadFor(o, false) }
+
+func loadFor(o Options, isWitness bool) (*Config, []Warning, error) {
 	t, warnings, err := readSources(o)
 	if err != nil {
 		return nil, warnings, err
@@ -26,6 +28,7 @@ func Load(o Options) (*Config, []Warning, error) {
 	r := &document.Reader{Tree: t}
 	root := r.Root()
 	c.readTopLevel(root)
+	c.readTLS(root.Sub("tls"))
 	c.readRestAPI(root.Sub("restapi"))
 	c.readCtl(root.Sub("ctl"))
 	c.readStores(root, o.Environ)
@@ -38,6 +41,7 @@ func Load(o Options) (*Config, []Warning, error) {
 		superuser.Username = environ(o.Environ).defaultRole()
 	}
 	root.Done()
+	c.applyTLS(isWitness)
 	c.checkSettings(r)
 	c.checkSizes(r)
 	return c, sortWarnings(append(warnings, r.Warnings...)), document.JoinProblems(r.Problems)
@@ -437,16 +441,16 @@ func readUsers(s *document.Section) []User {
 // LoadAgent calls Load and then Validate. The error joins everything that keeps an agent from
 // running.
 func LoadAgent(o Options, checks Checks) (*Config, []Warning, error) {
-	return loadValid(o, func(c *Config) ([]Warning, error) { return c.Validate(checks) })
+	return loadValid(o, false, func(c *Config) ([]Warning, error) { return c.Validate(checks) })
 }
 
 // LoadWitness is the same for a witness.
 func LoadWitness(o Options, checks Checks) (*Config, []Warning, error) {
-	return loadValid(o, func(c *Config) ([]Warning, error) { return c.ValidateWitness(checks) })
+	return loadValid(o, true, func(c *Config) ([]Warning, error) { return c.ValidateWitness(checks) })
 }
 
-func loadValid(o Options, validate func(*Config) ([]Warning, error)) (*Config, []Warning, error) {
-	c, warnings, err := Load(o)
+func loadValid(o Options, isWitness bool, validate func(*Config) ([]Warning, error)) (*Config, []Warning, error) {
+	c, warnings, err := loadFor(o, isWitness)
 	if c != nil {
 		more, invalid := validate(c)
 		warnings, err = append(warnings, more...), errors.Join(document.Errors(err, invalid)...)

@@ -29,6 +29,7 @@ func (c *Config) RestartNeeded(next *Config) []string {
 		{"name", c.Name, next.Name},
 		{"scope", c.Scope, next.Scope},
 		{"namespace", c.Namespace, next.Namespace},
+		{"tls", c.TLS, next.TLS},
 		{"etcd3", c.Etcd3.withoutReloadable(), next.Etcd3.withoutReloadable()},
 		{"consul", c.Consul.withoutReloadable(), next.Consul.withoutReloadable()},
 		{"zookeeper", c.ZooKeeper, next.ZooKeeper},

@@ -56,6 +56,7 @@ func (c *Config) ValidateWitness(checks Checks) ([]Warning, error) {
 	of := &Config{
 		Scope:      c.Scope,
 		Name:       c.Name,
+		TLS:        c.TLS,
 		EmbedEtcd:  c.EmbedEtcd,
 		PostgreSQL: PostgreSQL{DataDir: c.PostgreSQL.DataDir},
 		tree:       c.tree,
@@ -280,7 +281,7 @@ func (c *Config) checkFiles(r *document.Reader) {
 	}
 	for _, key := range document.SortedKeys(files) {
 		name := files[key]
-		if name == "" {
+		if name == "" || c.TLS.Issues(name) {
 			continue
 		}
 		f, err := os.Open(name)

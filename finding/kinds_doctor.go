@@ -24,6 +24,7 @@ const (
 	ProgramMissing     Kind = "program-missing"
 	RewindImpossible   Kind = "rewind-impossible"
 	SlotNotCopied      Kind = "slot-not-copied"
+	StoreOpen          Kind = "store-open"
 	StoreSlow          Kind = "store-slow"
 	VersionsDiffer     Kind = "versions-differ"
 	WatchdogMissing    Kind = "watchdog-missing"
@@ -74,6 +75,12 @@ var doctorEntries = []Entry{
 		APIOpen, Warning,
 		"The REST API takes commands from anybody who reaches it. Only `doctor` looks for it.",
 		"set restapi.authentication, restapi.verify_client or restapi.allowlist",
+	},
+	{
+		StoreOpen, Warning,
+		"Anybody who reaches the embedded etcd can change the cluster, and run programs on its members. " +
+			"Only `doctor` looks for it.",
+		"give all members a tls.secret, as docs/security.md describes for a running cluster",
 	},
 	{
 		ArchiveDiffers, Warning,

@@ -105,7 +105,7 @@ func NewNode(cfg Config) (*Node, error) {
 	n.routers.changed, n.routers.drained = make(chan struct{}, 1), make(chan uint64, 1)
 	n.commands.waiting = map[uint64]chan Answer{}
 	n.machine = NewMachine(cfg.self(), settings, raw, cfg.Rules)
-	n.store = StoreLane{Store: cfg.Store, Parse: cfg.Parse, Raw: raw}
+	n.store = StoreLane{Store: cfg.Store, Parse: cfg.Parse, Raw: raw, name: cfg.Name, apiURL: cfg.APIURL}
 	c := make(chan struct{})
 	n.changed.Store(&c)
 	n.publish(cfg.Clock.Now(), time.Time{})

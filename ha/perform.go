@@ -16,6 +16,8 @@ type StoreLane struct {
 	Parse Parse
 	// Raw is the dynamic configuration that the present settings were made of.
 	Raw []byte
+
+	name, apiURL string // of this node
 }
 
 // Do carries out r and returns the event that ends it.
@@ -73,6 +75,7 @@ func (l *StoreLane) write(ctx context.Context, a Action) error {
 // parsed leaves the settings as they are, and the event says so.
 func (l *StoreLane) load(ctx context.Context, r Request) Event {
 	c, err := l.Store.Load(ctx)
+	c.Members = withOwnScheme(c.Members, l.name, l.apiURL)
 	e := Loaded{ID: r.ID, Sent: r.Sent, Cluster: c, Fault: faultOf(err)}
 	if err != nil || c.Config == nil || bytes.Equal(c.Config.Raw, l.Raw) {
 		return e

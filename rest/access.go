@@ -22,6 +22,8 @@ type Access struct {
 	// even if Allowlist is empty.
 	AllowlistIncludeMembers bool
 	Verify                  Verify
+	// RequireTLS refuses requests over plain HTTP that change something. See TLS.AlsoPlain.
+	RequireTLS bool
 }
 
 // Verify says which requests need a client certificate.
@@ -82,6 +84,11 @@ func newAccessPolicy(a Access) (*accessPolicy, error) {
 func (h *Handler) authorize(g *accessPolicy, w http.ResponseWriter, r *http.Request, failsafe bool) bool {
 	if !h.isAddressAllowed(g, r, failsafe) {
 		writeText(w, http.StatusForbidden, "Access is denied")
+		return false
+	}
+	if g.RequireTLS && r.TLS == nil {
+		writeText(w, http.StatusForbidden,
+			"this request needs https (hint: `tanistctl certificate` writes the authority's certificate)")
 		return false
 	}
 	needsCert := g.Verify == VerifyOptional || g.Verify == VerifyRequired

@@ -22,15 +22,19 @@ type TLS struct {
 	// Ciphers limits the TLS 1.2 cipher suites, in OpenSSL's notation. If it is empty, Go chooses.
 	// If Go offers none of them, clients need TLS 1.3.
 	Ciphers string
+	// AlsoPlain serves plain HTTP on the same port too, except with VerifyRequired. Set
+	// Access.RequireTLS with it.
+	AlsoPlain bool
 }
 
 // certReloader provides the TLS configuration, and reloads the files when they change.
 type certReloader struct {
-	files     TLS
-	logger    *slog.Logger
-	now       func() time.Time
-	current   atomic.Pointer[tls.Config]
-	lastCheck atomic.Int64 // time of the last check of the files, in Unix nanoseconds
+	files      TLS
+	logger     *slog.Logger
+	now        func() time.Time
+	current    atomic.Pointer[tls.Config]
+	isPlainToo atomic.Bool
+	lastCheck  atomic.Int64 // time of the last check of the files, in Unix nanoseconds
 
 	mu        sync.Mutex
 	fileStamp string
@@ -91,6 +95,7 @@ func (c *certReloader) load(files TLS) error {
 		}
 	}
 	first := c.current.Swap(conf) == nil
+	c.isPlainToo.Store(files.AlsoPlain && files.Verify != VerifyRequired)
 	c.files, c.fileStamp = files, stamp
 	if !first {
 		c.logger.Info("the certificate of the REST API was reloaded", "certfile", files.CertFile)

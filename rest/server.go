@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/input/sniff"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
@@ -106,7 +107,7 @@ func (s *Server) open(ctx context.Context, list string) error {
 		}
 		accepting := listener{TCPListener: l.(*net.TCPListener), conns: s.conns}
 		if s.certs != nil {
-			accepting.tls = s.certs.config()
+			accepting.tls, accepting.allowsPlain = s.certs.config(), s.certs.isPlainToo.Load
 		}
 		s.listeners = append(s.listeners, accepting)
 	}
@@ -134,8 +135,9 @@ func splitListen(list string) ([]string, error) {
 // blocks: the TLS handshake happens in the first Read.
 type listener struct {
 	*net.TCPListener
-	conns *connections
-	tls   *tls.Config // nil for plain HTTP
+	conns       *connections
+	tls         *tls.Config // nil for plain HTTP
+	allowsPlain func() bool // beside TLS
 }
 
 // Accept implements net.Listener.
@@ -145,6 +147,9 @@ func (l listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	tracked := l.conns.add(c)
+	if l.tls != nil && l.allowsPlain() {
+		return &lenientConn{Conn: sniff.Server(tracked, l.tls), tracked: tracked}, nil
+	}
 	if l.tls != nil {
 		return &lenientConn{Conn: tls.Server(tracked, l.tls), tracked: tracked}, nil
 	}
@@ -160,7 +165,11 @@ func withConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*lenientConn); ok {
 			c.tracked.markUsed()
-			if secure, ok := c.Conn.(*tls.Conn); ok {
+			conn := c.Conn
+			if either, ok := conn.(*sniff.Conn); ok {
+				conn = either.Chosen()
+			}
+			if secure, ok := conn.(*tls.Conn); ok {
 				state := secure.ConnectionState()
 				r.TLS = &state
 			}

@@ -161,7 +161,8 @@ func (m *memberStream) open(ctx context.Context) (io.ReadCloser, error) {
 	case http.StatusUnauthorized:
 		hint = "give the user name and password of restapi.authentication"
 	case http.StatusForbidden:
-		hint = "this host must be in restapi.allowlist, and have a certificate if restapi.verify_client is set"
+		hint = "this host must be in restapi.allowlist, and have a certificate if restapi.verify_client is set; " +
+			"a cluster with tls.secret needs https"
 	case http.StatusServiceUnavailable:
 		hint = "the agent has too many routers, and its log says so; or it is older than tanist 0.3.0"
 	}

@@ -92,6 +92,9 @@ func New(ctx context.Context, c Config) (*Agent, error) {
 
 // assemble creates the store and the agent.
 func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
+	if err := wire.IssueFiles(a.cfg); err != nil {
+		return err
+	}
 	if a.cfg.EmbedEtcd != nil {
 		if a.embeddedEtcd, err = etcdmember.New(a.cfg.EmbedEtcd, a.log); err != nil {
 			return err
@@ -151,6 +154,7 @@ func (a *Agent) agentConfig() (agent.Config, error) {
 			Cache:           usableCache{a.cfg.Cache(), a.cfg},
 		},
 		CertificateFiles: a.certificateFiles,
+		StoreExposure:    a.storeExposure,
 		Watchdog:         watchdog.Config{Device: a.cfg.Watchdog.Device, Driver: a.cfg.Watchdog.Driver},
 	}, nil
 }
@@ -219,17 +223,21 @@ func (a *Agent) Reload() error {
 	a.node.Node().SetFindings("warnings", fileFindings(a.cfg.Name, warnings)...)
 	wire.Reload(a.store, next)
 	a.catalog.reload(next.Consul)
+	issueErr := wire.IssueFiles(a.cfg) // in case they were deleted
 	err = a.live.deliver(func(s ha.Settings) error {
 		return a.node.Reload(s, passwords(next.PostgreSQL.Authentication))
 	})
-	err = errors.Join(err, a.reloadREST(next))
+	err = errors.Join(issueErr, err, a.reloadREST(next))
 	if err != nil {
 		a.log.Error("a part of the configuration was not reloaded", "error", err)
 	}
 	var pending []finding.Finding
 	for _, key := range restart {
-		pending = append(pending,
-			finding.New(finding.AgentRestartPending, "", key+" takes effect when the agent is restarted"))
+		f := finding.New(finding.AgentRestartPending, "", key+" takes effect when the agent is restarted")
+		if key == "tls" {
+			f.Remedy = "run tanistctl reexec, which keeps the servers running"
+		}
+		pending = append(pending, f)
 	}
 	a.node.Node().SetFindings("restart", pending...)
 	a.log.Info("the configuration was reloaded")

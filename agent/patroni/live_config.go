@@ -37,7 +37,7 @@ func (l *liveConfig) Parse(raw []byte) (ha.Settings, error) {
 	if err == nil {
 		l.lastDynamic = raw
 	}
-	return s, err
+	return withServerTLS(s, l.initial.TLS), err
 }
 
 // settings merges the local configuration with the dynamic one that was merged last.
@@ -45,7 +45,7 @@ func (l *liveConfig) settings() (s ha.Settings, dynamic []byte, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, err = l.cfg.Dynamic(l.lastDynamic)
-	return s, l.lastDynamic, err
+	return withServerTLS(s, l.initial.TLS), l.lastDynamic, err
 }
 
 // deliver passes the current settings to apply. If the node parses another dynamic configuration

@@ -12,6 +12,9 @@ import (
 
 // reloadREST applies the new file to the REST API and to the client for the other members.
 func (a *Agent) reloadREST(next *config.Config) error {
+	if next.TLS != a.cfg.TLS {
+		return nil // the sections depend on it, and it waits for a new process
+	}
 	err := a.peers.Change(wire.RESTClient(next, true))
 	if reflect.DeepEqual(a.restSection, next.RestAPI) {
 		return err // keep what an embedder has set through Config.Change
@@ -28,6 +31,7 @@ func (a *Agent) reloadREST(next *config.Config) error {
 func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, rest.ServerConfig) {
 	r := cfg.RestAPI
 	verify := rest.Verify(r.VerifyClient)
+	fromSecret := cfg.TLS.Issues(r.CertFile)
 	api := rest.Config{
 		Check:   check,
 		Version: version.Patroni,
@@ -38,6 +42,7 @@ func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, r
 			Verify:                  verify,
 			Allowlist:               r.Allowlist,
 			AllowlistIncludeMembers: r.AllowlistIncludeMembers,
+			RequireTLS:              fromSecret && (!cfg.TLS.AllowPlain || r.VerifyClient != "none"),
 		},
 		ServerTokens: r.ServerTokens,
 		HTTPHeaders:  r.HTTPExtraHeaders,
@@ -52,6 +57,7 @@ func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, r
 			CAFile:          r.CAFile,
 			Verify:          verify,
 			Ciphers:         r.Ciphers,
+			AlsoPlain:       fromSecret,
 		},
 	}
 	return api, server

@@ -23,6 +23,9 @@ func (a *Agent) Suspend(ctx context.Context, away time.Duration, replace func() 
 		return fmt.Errorf("the configuration has changed %s since the agent started "+
 			"(hint: undo that, or restart the agent)", strings.Join(keys, ", "))
 	}
+	if err := checkTLSChange(a.cfg.TLS, next.TLS); err != nil {
+		return err
+	}
 	if !reflect.DeepEqual(next, a.File()) {
 		if err := a.Reload(); err != nil {
 			return fmt.Errorf("reload the changed configuration: %w", err)
@@ -46,9 +49,14 @@ func (a *Agent) Suspend(ctx context.Context, away time.Duration, replace func() 
 func changesThatPreventTakeover(running, next *config.Config) []string {
 	return slices.DeleteFunc(running.RestartNeeded(next), func(key string) bool {
 		switch key {
-		case "etcd3", "consul", "zookeeper":
+		case "etcd3", "consul", "zookeeper", "tls":
 			return true
+		case "restapi.certfile":
+			return running.TLS != next.TLS && next.RestAPI.Scheme() == "https"
 		case "embedetcd":
+			if running.TLS != next.TLS && next.EmbedEtcd != nil && next.EmbedEtcd.Protocol == "https" {
+				return isSameEtcdMember(withoutTLS(running.EmbedEtcd), withoutTLS(next.EmbedEtcd))
+			}
 			return isSameEtcdMember(running.EmbedEtcd, next.EmbedEtcd)
 		}
 		return strings.HasPrefix(key, "log.")
@@ -64,4 +72,21 @@ func isSameEtcdMember(a, b *config.EmbedEtcd) bool {
 	same := *b
 	same.Hosts, same.InitialCluster, same.InitialClusterState = a.Hosts, a.InitialCluster, a.InitialClusterState
 	return reflect.DeepEqual(*a, same)
+}
+
+// withoutTLS returns a copy of e without its protocol and certificates.
+func withoutTLS(e *config.EmbedEtcd) *config.EmbedEtcd {
+	if e == nil {
+		return nil
+	}
+	plain := *e
+	plain.Protocol, plain.CACert, plain.Cert, plain.Key, plain.FromSecret = "", "", "", "", false
+	lists := []*[]string{&plain.ClientListen, &plain.PeerListen, &plain.ClientAdvertise, &plain.PeerAdvertise}
+	for _, urls := range lists {
+		*urls = slices.Clone(*urls)
+		for i, u := range *urls {
+			_, (*urls)[i], _ = strings.Cut(u, "://")
+		}
+	}
+	return &plain
 }

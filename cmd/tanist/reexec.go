@@ -26,8 +26,14 @@ func (s *service) reexec(ctx context.Context, accept func(release string)) error
 	}
 	defer s.reexecMu.Unlock()
 	next, err := s.program.replacement()
-	if next == nil {
+	if err != nil {
 		return err
+	}
+	if next == nil {
+		if isNeeded, err := a.NeedsReexec(); !isNeeded {
+			return err
+		}
+		next = s.program.running
 	}
 	if problem := a.Node().Status().StoreProblem; problem != "" {
 		return errors.New("the store does not answer: " + problem)

@@ -70,12 +70,22 @@ func checkReexec(ctx context.Context, from config.Options, out io.Writer) error 
 			return err
 		}
 	}
+	if err := wire.AsClient(cfg, cfg.Name); err != nil { // its files are written at the start
+		return err
+	}
 	c, err := readCluster(ctx, cfg)
 	if err != nil {
+		if cfg.EmbedEtcd != nil && cfg.EmbedEtcd.Protocol == "https" && !cfg.TLS.AllowPlain {
+			err = fmt.Errorf("%w (hint: a store that has no TLS yet needs tls.allow_plain)", err)
+		}
 		return fmt.Errorf("the store does not answer: %w", err)
 	}
 	isOurs := func(m dcs.Member) bool {
-		return m.Name == cfg.Name && m.Data.APIURL == cfg.APIURL() && m.Data.ConnURL == cfg.ConnURL()
+		api := m.Data.APIURL
+		if cfg.TLS.AllowPlain && cfg.RestAPI.Scheme() == "https" {
+			api = strings.Replace(api, "http://", "https://", 1)
+		}
+		return m.Name == cfg.Name && api == cfg.APIURL() && m.Data.ConnURL == cfg.ConnURL()
 	}
 	if !slices.ContainsFunc(c.Members, isOurs) {
 		return fmt.Errorf("the store has no member %s of %s with the addresses of the configuration "+

@@ -41,6 +41,9 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 		return err
 	}
 	defer s.closeRecord()
+	if err := wire.AsClient(cfg, cfg.Name); err != nil {
+		return err
+	}
 	store, err := wire.ToolBackend(cfg, kubeconfig.Connect, log)
 	if err != nil {
 		return err

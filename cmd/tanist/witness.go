@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
+	"github.com/tanist-ha/tanist/internal/assembly/wire"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
@@ -89,6 +90,9 @@ func runWitness(ctx context.Context, from config.Options, checks config.Checks, 
 		"name", cfg.EmbedEtcd.Name, "scope", cfg.Scope, "pid", os.Getpid(), "event", "start")
 	for _, warning := range warnings {
 		w.log.Warn(warning.String(), "event", "config-warning")
+	}
+	if err := wire.IssueFiles(cfg); err != nil {
+		return err
 	}
 	if w.member, err = etcdmember.New(cfg.EmbedEtcd, w.log); err != nil {
 		return err

@@ -71,6 +71,9 @@ func (a *app) configuration() (*config.Config, error) {
 		}
 		return nil, problems
 	}
+	if err := wire.AsClient(cfg, "tanistctl"); err != nil {
+		return nil, err
+	}
 	cfg.Ctl.Insecure = cfg.Ctl.Insecure || a.insecure
 	a.cfg = cfg
 	return cfg, nil

@@ -20,7 +20,8 @@ func (a *app) reexecCommand() *cobra.Command {
 		Short: "Move agents to the installed program, while their servers keep running",
 		Long: "Use it after an upgrade of tanist. Each agent checks the new program, runs it in its own process,\n" +
 			"and keeps its role. The standbys go first, each when the one before it is back. The command stops\n" +
-			"at the first member that refuses. It skips agents whose program was not replaced.",
+			"at the first member that refuses. It skips agents whose program was not replaced,\n" +
+			"unless the section tls of their file has changed.",
 		Example: `  tanistctl reexec
   tanistctl reexec batman node2 --force`,
 		ValidArgsFunction: a.completeClusterThenMembers,

@@ -64,6 +64,8 @@ type Member struct {
 	Load func(ctx context.Context) (dcs.Cluster, error)
 	// Files names the agent's own certificates, by use.
 	Files func() map[string]string
+	// StoreExposure says why the store is open to anybody, or returns "". It may be nil.
+	StoreExposure func() string
 
 	certificates atomic.Pointer[[]Certificate]
 	onDisk       [3]sync.Mutex // held while a check of files runs: see unlessHung
@@ -121,7 +123,7 @@ func (m *Member) checkEverything(ctx context.Context, st *ha.Status, r Request, 
 	all.Go(func() { contacts = m.contactAll(ctx, contactsOf(st)) })
 	all.Go(func() { certs, report.Certificates = m.refreshCertificates(local) })
 	all.Go(func() { server, report.Server = m.checkServer(local, st) })
-	all.Go(func() { store = m.checkStore(local, st) })
+	all.Go(func() { store = m.addStoreExposure(m.checkStore(local, st)) })
 	all.Wait()
 	report.Checks = slices.Concat(contacts, server,
 		[]Check{certs, store, checkAPI(st, r.OpenAPI), checkGuard(st), checkWatchdog(st)})

@@ -20,6 +20,8 @@ type Member struct {
 	config embedetcd.Config
 	log    *slog.Logger
 
+	hasSecret bool // its certificate comes from tls.secret
+
 	mu      sync.Mutex
 	server  *embedetcd.Server // nil if none is running
 	once    sync.Once
@@ -28,7 +30,7 @@ type Member struct {
 
 // New checks the section embedetcd.
 func New(e *config.EmbedEtcd, log *slog.Logger) (*Member, error) {
-	m := &Member{config: toEtcdConfig(e, log), log: log, started: make(chan struct{})}
+	m := &Member{config: toEtcdConfig(e, log), log: log, hasSecret: e.FromSecret, started: make(chan struct{})}
 	m.RememberBeside(e.DataDir)
 	if err := m.config.Validate(); err != nil {
 		return nil, err
@@ -64,6 +66,7 @@ func toEtcdConfig(e *config.EmbedEtcd, log *slog.Logger) embedetcd.Config {
 	if e.Protocol == "https" {
 		c.ClientTLS = &embedetcd.TLS{CertFile: e.Cert, KeyFile: e.Key, CAFile: e.CACert}
 		c.PeerTLS = c.ClientTLS
+		c.AnyPeerSource = e.FromSecret // a member could name any address in its certificate
 	}
 	return c
 }
@@ -74,11 +77,20 @@ const restartInterval = 5 * time.Second
 // Run keeps the member running until ctx ends. A failed start does not end the agent: the local
 // PostgreSQL may be the primary, and the other etcd members may form a majority.
 func (m *Member) Run(ctx context.Context) {
+	if m.hasSecret {
+		var work sync.WaitGroup
+		defer work.Wait()
+		work.Go(func() { m.watchSecret(ctx) })
+	}
 	lastError := ""
 	for {
 		err := m.serve(ctx)
 		if ctx.Err() != nil {
 			return
+		}
+		if errors.Is(err, embedetcd.ErrConverted) {
+			m.log.Info("all members of the embedded etcd have TLS: restarting this one to refuse plain text")
+			continue
 		}
 		if text := fmt.Sprint(err); text != lastError {
 			lastError = text
@@ -141,6 +153,12 @@ func (m *Member) PrepareRestart(ctx context.Context) error {
 		return nil
 	}
 	return s.PrepareRestart(ctx)
+}
+
+// IsConverting is embedetcd.Server.Converting.
+func (m *Member) IsConverting() bool {
+	s := m.currentServer()
+	return s != nil && s.Converting()
 }
 
 // Started is closed when the member takes part in its cluster for the first time.

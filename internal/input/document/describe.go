@@ -14,7 +14,7 @@ import (
 var secretKeys = []string{
 	"authentication", "auth", "password", "keyfile_password", "key_password", "sslpassword", "token",
 	"auth_data", "set_acls", "http_extra_headers", "https_extra_headers", "users", "parameters",
-	"recovery_conf", "pg_hba", "static_fields",
+	"recovery_conf", "pg_hba", "static_fields", "tls",
 }
 
 // secretKeyParts mark a key as a secret in user-defined sections, such as those of a replica
@@ -22,7 +22,7 @@ var secretKeys = []string{
 var secretKeyParts = []string{"passw", "secret", "token", "credential"}
 
 // harmlessKeys may be quoted in messages even below one of secretKeys.
-var harmlessKeys = []string{"sslmode", "sslnegotiation", "gssencmode", "channel_binding"}
+var harmlessKeys = []string{"sslmode", "sslnegotiation", "gssencmode", "channel_binding", "allow_plain"}
 
 // storeSections are the sections of the stores that package config reads.
 var storeSections = []string{"etcd3", "etcd", "consul", "zookeeper", "exhibitor", "embedetcd", "kubernetes"}

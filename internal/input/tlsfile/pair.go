@@ -8,10 +8,30 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 
 	"github.com/tanist-ha/tanist/internal/input/bounded"
 )
+
+// read returns the content of a file. name may also be PEM text, which is its own content: a tool
+// that derives its certificate writes no key to disk.
+func read(name string) ([]byte, error) {
+	if isText(name) {
+		return []byte(name), nil
+	}
+	return bounded.ReadFile(name, bounded.Text)
+}
+
+func isText(name string) bool { return strings.HasPrefix(name, "-----BEGIN ") }
+
+// shown is name for a message.
+func shown(name string) string {
+	if isText(name) {
+		return "(in memory)"
+	}
+	return name
+}
 
 // Pair names the files of a certificate and its key.
 type Pair struct {
@@ -22,36 +42,37 @@ type Pair struct {
 
 // Load reads the pair.
 func (p Pair) Load() (tls.Certificate, error) {
-	certPEM, err := bounded.ReadFile(p.CertFile, bounded.Text)
+	certPEM, err := read(p.CertFile)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("read certificate: %w", err)
 	}
 	keyFile, keyPEM := p.CertFile, certPEM
 	if p.KeyFile != "" {
 		keyFile = p.KeyFile
-		if keyPEM, err = bounded.ReadFile(keyFile, bounded.Text); err != nil {
+		if keyPEM, err = read(keyFile); err != nil {
 			return tls.Certificate{}, fmt.Errorf("read private key: %w", err)
 		}
 	}
 	if keyPEM, err = decryptedKey(keyPEM, p.Password); err != nil {
-		return tls.Certificate{}, fmt.Errorf("read private key %s: %w", keyFile, err)
+		return tls.Certificate{}, fmt.Errorf("read private key %s: %w", shown(keyFile), err)
 	}
 	cert, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("read certificate %s and key %s: %w", p.CertFile, keyFile, err)
+		return tls.Certificate{}, fmt.Errorf("read certificate %s and key %s: %w",
+			shown(p.CertFile), shown(keyFile), err)
 	}
 	return cert, nil
 }
 
 // Pool reads the certificates of the authorities in file.
 func Pool(file string) (*x509.CertPool, error) {
-	raw, err := bounded.ReadFile(file, bounded.Text)
+	raw, err := read(file)
 	if err != nil {
 		return nil, fmt.Errorf("read CA certificates: %w", err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(raw) {
-		return nil, fmt.Errorf("read CA certificates: %s holds none in PEM form", file)
+		return nil, fmt.Errorf("read CA certificates: %s holds none in PEM form", shown(file))
 	}
 	return pool, nil
 }
@@ -114,7 +135,7 @@ func decryptedKey(raw []byte, password string) ([]byte, error) {
 func Fingerprint(files ...string) string {
 	var stamp []byte
 	for _, f := range files {
-		if f == "" {
+		if f == "" || isText(f) {
 			continue
 		}
 		info, err := os.Stat(f)

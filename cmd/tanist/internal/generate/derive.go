@@ -46,7 +46,7 @@ func Derive(o Further) (*File, error) {
 		f.moveEtcd(first.EmbedEtcd, o.Name, m)
 	}
 	if o.Witness {
-		f.keepOnly("scope", "name", "embedetcd", "log")
+		f.keepOnly("scope", "name", "tls", "embedetcd", "log")
 		f.noteCertificates()
 		return f, f.check(config.LoadWitness)
 	}
@@ -187,6 +187,9 @@ func (f *File) moveURLs(key string, urls []string, moveHost func(string) string)
 		return
 	}
 	protocol := strings.ToLower(cmp.Or(f.text("embedetcd.protocol"), "http"))
+	if f.get("tls.secret") != nil {
+		protocol = "https"
+	}
 	var moved []string
 	for _, text := range urls {
 		scheme, _, _ := strings.Cut(text, "://")

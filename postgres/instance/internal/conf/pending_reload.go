@@ -3,6 +3,7 @@ package conf
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -45,6 +46,9 @@ func (cf *Files) NeedsReload(loaded time.Time) (bool, error) {
 	}
 	cf.EndOpening()
 	changed := newer(cf.Path(".conf")) || newer(cf.HBAPath())
+	if s, _ := cf.Current(); filepath.IsAbs(s.Parameters["ssl_cert_file"]) { // this agent may have issued it
+		changed = changed || newer(s.Parameters["ssl_cert_file"])
+	}
 	if cf.Closed() && newer(cf.identPath()) { // an opening has restored only pg_ident.conf
 		return changed, cf.CloseAgain()
 	}

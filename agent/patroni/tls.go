@@ -1,0 +1,85 @@
+package patroni
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// withServerTLS adds the parameters with which PostgreSQL shows the certificate from the secret.
+func withServerTLS(s ha.Settings, t config.TLS) ha.Settings {
+	if !t.PostgreSQL {
+		return s
+	}
+	parameters := map[string]string{}
+	maps.Copy(parameters, s.Postgres.Parameters)
+	parameters["ssl"], parameters["ssl_cert_file"], parameters["ssl_key_file"] = "on", t.MemberFile, t.MemberFile
+	s.Postgres.Parameters = parameters
+	return s
+}
+
+// withLoginTLS makes a role accept only servers that have the secret, unless its options say whom
+// to trust. Names are not checked: only members have a server's certificate, and the source of a
+// standby cluster may be behind a proxy.
+func withLoginTLS(c config.Credentials, t config.TLS) config.Credentials {
+	hasOwn := c.Options["sslmode"] != "" || c.Options["sslrootcert"] != ""
+	if !t.PostgreSQL || t.AllowPlain || c.Username == "" || hasOwn {
+		return c
+	}
+	options := postgres.Conninfo{"sslmode": "verify-ca", "sslrootcert": t.CAFile}
+	maps.Copy(options, c.Options)
+	c.Options = options
+	return c
+}
+
+// storeExposure says why anybody can use the embedded etcd. It is empty if nobody can, and for an
+// external store.
+func (a *Agent) storeExposure() string {
+	isPlain := func(u string) bool { return strings.HasPrefix(u, "http://") }
+	switch e := a.cfg.EmbedEtcd; {
+	case e == nil:
+	case e.CACert == "" || slices.ContainsFunc(slices.Concat(e.ClientListen, e.PeerListen), isPlain):
+		return "it asks for no certificate"
+	case a.embeddedEtcd.IsConverting():
+		return "it waits until all members have TLS"
+	}
+	return ""
+}
+
+// checkTLSChange refuses a step after which this member and those that have not made it yet could
+// not talk to each other.
+func checkTLSChange(running, next config.TLS) error {
+	switch {
+	case running.Secret == next.Secret:
+		return nil
+	case next.Secret == "":
+		return errors.New("tls.secret was removed (hint: undo that; a closed cluster cannot be opened while it runs)")
+	case running.Secret == "" && !next.AllowPlain:
+		return errors.New("tls.secret is new (hint: set tls.allow_plain too, until all members have the secret)")
+	case running.Secret != "" && next.PreviousSecret != running.Secret:
+		return errors.New("tls.secret has changed " +
+			"(hint: keep the old one in tls.previous_secret, until all members have the new one)")
+	}
+	return nil
+}
+
+// NeedsReexec reports whether the file has changes that only a new process applies, and for which
+// [Agent.Suspend] lets one take over: those of the section tls.
+func (a *Agent) NeedsReexec() (bool, error) {
+	next, _, err := config.LoadAgent(a.live.from, config.Checks{})
+	if err != nil {
+		if next != nil && next.TLS == a.cfg.TLS {
+			return false, nil // its mistakes are a matter for a reload
+		}
+		return false, err
+	}
+	if err := checkTLSChange(a.cfg.TLS, next.TLS); err != nil {
+		return false, err
+	}
+	return next.TLS != a.cfg.TLS, nil
+}

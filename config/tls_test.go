@@ -1,0 +1,65 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const (
+	clusterSecret = "MRZXK4TFMFWGY6LSMFXGI33NGE"
+	withSecret    = "tls: {secret: " + clusterSecret + "}\n"
+)
+
+// embedded is the minimal file with an embedded etcd that has these further keys.
+func embedded(keys string) string {
+	return strings.Replace(minimal, "etcd3: {host: 10.0.0.9}",
+		"embedetcd: {data_dir: /etcd, peer_listen: 10.0.0.1:2380"+keys+"}", 1)
+}
+
+func TestSecretClosesWhatHasNoCertificate(t *testing.T) {
+	c := mustLoad(t, embedded("")+withSecret)
+	got := fmt.Sprint(c.APIURL(), c.RestAPI.VerifyClient, c.EmbedEtcd.Hosts, c.EmbedEtcd.CACert, c.TLS.PostgreSQL)
+	if want := "https://10.0.0.1:8008/patronioptional[https://10.0.0.1:2379]/data.tls/ca.crttrue"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if _, err := c.Validate(Checks{Files: true}); err != nil {
+		t.Errorf("before the first start: %v", err)
+	}
+
+	own := strings.Replace(embedded(", cert: /c, key: /k, cacert: /a"), "restapi: {", "restapi: {certfile: /r, ", 1)
+	c = mustLoad(t, own+"  parameters: {ssl_cert_file: /p}\n"+withSecret)
+	if c.EmbedEtcd.Cert != "/c" || c.RestAPI.CertFile != "/r" || c.Ctl.CertFile != "" || c.TLS.PostgreSQL {
+		t.Errorf("the file's own certificates are replaced: %+v", c)
+	}
+}
+
+func TestMistakesWithTheSecret(t *testing.T) {
+	for text, want := range map[string]string{
+		minimal + "tls: {secret: hunter2}\n":                      "at least 24 characters",
+		minimal + "tls: {secret: }\n":                             "at least 24 characters",
+		minimal + "tls: {previous_secret: " + clusterSecret + "}": "needs another value in secret",
+		minimal + "tls: " + clusterSecret + "\n":                  "tls",
+		embedded(", protocol: http") + withSecret:                 "uses http",
+		embedded(", hosts: ['http://10.0.0.2']") + withSecret:     "uses http",
+	} {
+		_, _, err := load(t, text)
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "hunter2") ||
+			strings.Contains(got, clusterSecret) {
+			t.Errorf("want %q and no secret, got %v, for\n%s", want, err, text)
+		}
+	}
+}
+
+func TestSecretIsNeverPrinted(t *testing.T) {
+	c := mustLoad(t, minimal+"tls: {secret: "+clusterSecret+"A, previous_secret: "+clusterSecret+"}\n")
+	printed, err := c.YAML()
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The settings are what a flight record and the REST API get of the file.
+	all := fmt.Sprintf("%s %+v %#v %+v", printed, c.TLS, c.TLS, mustDynamic(t, c, "{}"))
+	if strings.Contains(all, clusterSecret) {
+		t.Error(all)
+	}
+}
