@@ -135,6 +135,8 @@ func workThenSwitchover(c *cluster) {
 }
 
 func synchronousThenSwitchover(c *cluster) {
-	c.ctl("edit-config", "--force", "-s", "synchronous_mode=true", "-s", "synchronous_node_count=2")
-	c.ctl("switchover", "--force")
+	for _, mode := range []string{"quorum", "false", "true"} {
+		c.ctl("edit-config", "--force", "-s", "synchronous_mode="+mode)
+		c.ctl("switchover", "--force")
+	}
 }

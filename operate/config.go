@@ -32,10 +32,10 @@ type EditConfigOptions struct {
 	Progress func(Progress)
 }
 
-// EditConfig checks a change of the dynamic configuration and stores it. It returns when the members
-// use it; one that does not confirm that within seconds is reported as a [Warning]. Some settings
-// of PostgreSQL then wait for [Cluster.Restart]. A change that changes nothing is reported as
-// [Skipped].
+// EditConfig checks a change of the dynamic configuration and stores it. It returns when the
+// members use it; one that does not confirm that within seconds is reported as a [Warning]. Some
+// settings of PostgreSQL then wait for [Cluster.Restart]. A change that changes nothing is reported
+// as [Skipped].
 func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	keys, err := c.load(ctx)
 	switch {

@@ -20,8 +20,8 @@ type RestartOptions struct {
 	// working on their files.
 	IncludePaused bool
 	// Pending keeps only the members with settings that wait for a restart, however recent the
-	// change. The call fails on a member that cannot confirm whether it has any. Patroni and releases
-	// before 0.4.0 never can: they are judged by their member keys, with a [Warning].
+	// change. The call fails on a member that cannot confirm whether it has any. Patroni and
+	// releases before 0.4.0 never can: they are judged by their member keys, with a [Warning].
 	Pending bool
 	// Below keeps only the members whose PostgreSQL is older than this release, such as "17.6".
 	Below string

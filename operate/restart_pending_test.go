@@ -104,7 +104,8 @@ func TestPendingRestartsAreConfirmed(t *testing.T) {
 func TestLoweredSettingIsSeenBeforeItsKey(t *testing.T) {
 	c, _ := clusterOfOne(t, false, saysPending)
 	notices := ""
-	_, err := c.PlanRestart(t.Context(), RestartOptions{Rolling: true, Progress: func(p Progress) { notices += p.Message }})
+	o := RestartOptions{Rolling: true, Progress: func(p Progress) { notices += p.Message }}
+	_, err := c.PlanRestart(t.Context(), o)
 	if err != nil || !strings.Contains(notices, "max_connections: lowered") {
 		t.Errorf("%q, %v", notices, err)
 	}
@@ -112,7 +113,8 @@ func TestLoweredSettingIsSeenBeforeItsKey(t *testing.T) {
 
 func TestScheduledRestartIsCancelledBeforeItsKey(t *testing.T) {
 	c, requests := clusterOfOne(t, false, saysNothing)
-	if err := c.CancelRestart(t.Context(), MemberOptions{}); err != nil || !slices.Contains(requests(), "DELETE /restart") {
+	err := c.CancelRestart(t.Context(), MemberOptions{})
+	if err != nil || !slices.Contains(requests(), "DELETE /restart") {
 		t.Errorf("%v, %v", requests(), err)
 	}
 }

@@ -65,7 +65,8 @@ func routeTable() []route {
 				"seconds; 500 refuses, 502 says that failsafe_mode is off.",
 			(*Handler).postFailsafe},
 		{"POST", "reload", true,
-			"Reads the agent's configuration file again, as SIGHUP does, and waits as `GET /pending_restart` does. " +
+			"Reads the agent's configuration file again, as SIGHUP does, " +
+				"and waits as `GET /pending_restart` does. " +
 				"202; 500 and the reason if a part of it cannot be used, " +
 				"and the previous configuration stays in effect; 501 where the node's program has no such file.",
 			(*Handler).postReload},

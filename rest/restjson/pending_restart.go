@@ -9,6 +9,6 @@ type PendingRestart struct {
 	Confirmed bool `json:"confirmed"`
 	// Problem says why it is not confirmed.
 	Problem string `json:"problem,omitempty"`
-	// Changes are the settings that wait for a restart. Unless it is confirmed, there may be others.
+	// Changes are the settings that wait for a restart. Without Confirmed there may be others.
 	Changes map[string]dcs.PendingChange `json:"pending_restart_reason,omitempty"`
 }
