@@ -159,10 +159,10 @@ func keepsSchedules(c *cluster) {
 	c.awaitStatus(candidate, "has a schedule", func(s restclient.Status) bool {
 		return len(s.ScheduledRestart) > 0
 	})
-	eventually(c.t, "the restart is withdrawn", func() (bool, string) { // once its member key shows it
-		output := c.ctl("flush", c.Scope, candidate.Name, "restart", "--force")
-		return strings.Contains(output, "Success: flush scheduled restart for member "+candidate.Name), output
-	})
+	output := c.ctl("flush", c.Scope, candidate.Name, "restart", "--force")
+	if !strings.Contains(output, "Success: flush scheduled restart for member "+candidate.Name) {
+		c.t.Errorf("the restart was not withdrawn:\n%s", output)
+	}
 	c.awaitStatus(candidate, "has no schedule any more", func(s restclient.Status) bool {
 		return len(s.ScheduledRestart) == 0
 	})
@@ -171,7 +171,7 @@ func keepsSchedules(c *cluster) {
 	if table := c.ctl("list"); !strings.Contains(table, "Switchover scheduled at: ") {
 		c.t.Errorf("list does not show what is scheduled:\n%s", table)
 	}
-	output := c.ctl("flush", c.Scope, "switchover")
+	output = c.ctl("flush", c.Scope, "switchover")
 	if !strings.Contains(output, "Success: scheduled switchover deleted") {
 		c.t.Errorf("the switchover was not withdrawn:\n%s", output)
 	}
