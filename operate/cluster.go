@@ -31,9 +31,12 @@ func (c *Cluster) Name() string { return c.name }
 // Keys reads all that the store holds about the cluster, at one moment. A cluster that does not
 // exist has no keys, which is no error. [Cluster.Overview] is easier to use.
 func (c *Cluster) Keys(ctx context.Context) (dcs.Cluster, error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	short, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	keys, err := c.keys.Load(ctx)
+	keys, err := c.keys.Load(short)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) { // no fault of the store
+		return keys, ctx.Err()
+	}
 	if former, ok := errors.AsType[*dcs.FormerError](err); ok {
 		return keys, former
 	}

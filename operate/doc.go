@@ -24,5 +24,6 @@
 //
 // A [*Refusal] means that nothing was changed, and says why. A [*MembersError] names the members on
 // which an operation has failed, and those that it has not tried. After any other error the
-// outcome may be unknown. [Hint] returns advice for an operator.
+// outcome may be unknown. [Hint] returns advice for an operator. Texts are those of tanistctl, and
+// may name its flags: --rolling is the option Rolling.
 package operate

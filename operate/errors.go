@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,7 +28,8 @@ type Refusal struct {
 // RefusalKind says what stands in the way. Later releases may add kinds.
 type RefusalKind string
 
-// The kinds of refusals.
+// The kinds of refusals. A later call may succeed after WrongState, NoCandidate, Conflict and
+// ByMember. The others need other options, or a person.
 const (
 	UnknownCluster RefusalKind = "unknown-cluster" // the store has no cluster of that name
 	UnknownMember  RefusalKind = "unknown-member"  // a member that was named has no member key
@@ -37,6 +39,7 @@ const (
 	NoCandidate    RefusalKind = "no-candidate"    // no member may take over, or not the one that was named
 	Unsafe         RefusalKind = "unsafe"          // it could lose data, or make two primaries
 	Conflict       RefusalKind = "conflict"        // somebody else has changed the cluster meanwhile
+	Unauthorized   RefusalKind = "unauthorized"    // a member does not accept the login of [Options.Client]
 	ByMember       RefusalKind = "by-member"       // a member has refused; it wraps a [*restclient.Refusal]
 )
 
@@ -69,6 +72,8 @@ func fromMember(err error) error {
 	switch no, ok := errors.AsType[*restclient.Refusal](err); {
 	case !ok || no.Code >= http.StatusInternalServerError:
 		return err
+	case no.Code == http.StatusUnauthorized:
+		return refuseFor(Unauthorized, err).hinted("use the login of the members' restapi.authentication")
 	case len(no.Members) > 0:
 		return refuseFor(NoCandidate, err).against(objectionsIn(no))
 	}
@@ -78,7 +83,7 @@ func fromMember(err error) error {
 // MembersError is the error of an operation on several members that has not succeeded on all. It
 // has succeeded on those that it does not name.
 type MembersError struct {
-	Failed map[string]error // by the member's name
+	Failed map[string]error // by the member's name; after a [*Refusal] that member is unchanged
 	// NotTried are the members that were left when the operation stopped, in their order.
 	NotTried []string
 
@@ -100,10 +105,19 @@ func (e *MembersError) Error() string {
 	return strings.Join(parts, "; ")
 }
 
-// Unwrap returns why the operation has stopped, if that is the end of its context or a failure of
-// the store. It leaves the members' errors out: one member's refusal does not mean that nothing was
-// changed.
+// Unwrap returns why the operation has stopped, if that is no member's failure: the end of its
+// context, for example. Failed may be empty then. It leaves the members' errors out, because one
+// member's refusal does not mean that nothing was changed.
 func (e *MembersError) Unwrap() error { return e.cause }
+
+// Hint returns the first advice among the errors, or "".
+func (e *MembersError) Hint() string {
+	hint := Hint(e.cause)
+	for _, name := range slices.Sorted(maps.Keys(e.Failed)) {
+		hint = cmp.Or(hint, Hint(e.Failed[name]))
+	}
+	return hint
+}
 
 // Hint returns what an operator can do about err, or "" if this package has no advice.
 func Hint(err error) string {

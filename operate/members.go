@@ -39,6 +39,7 @@ type memberWork struct {
 	name         string // in reports of failures
 	stopsAtFirst bool   // no member is tried after a failure
 	report       reporter
+	before       func(m dcs.Member) error // may be nil; its error stops the work
 	do           func(m dcs.Member) (result, error)
 }
 
@@ -46,6 +47,11 @@ type memberWork struct {
 func (w memberWork) run(ctx context.Context, members []dcs.Member) error {
 	failed := map[string]error{}
 	for i, m := range members {
+		if w.before != nil {
+			if err := w.before(m); err != nil {
+				return &MembersError{Failed: failed, NotTried: namesOf(members[i:]), cause: err}
+			}
+		}
 		r, err := w.do(m)
 		if err == nil {
 			w.report.send(Progress{Kind: r.kind, Member: m.Name, Message: r.message})

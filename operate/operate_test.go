@@ -3,11 +3,17 @@ package operate_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha/nodetest"
 	"github.com/tanist-ha/tanist/operate"
 )
@@ -152,7 +158,7 @@ func TestStoppedRestartNamesTheRest(t *testing.T) {
 			cancel()
 		}
 	}})
-	if !errors.Is(err, context.Canceled) || !strings.HasSuffix(err.Error(), "not tried: a, c") {
+	if !errors.Is(err, context.Canceled) || err.Error() != "context canceled; not tried: a, c" {
 		t.Errorf("cancelled after b: %v", err)
 	}
 
@@ -164,5 +170,81 @@ func TestStoppedRestartNamesTheRest(t *testing.T) {
 	}
 	if leader := overviewOf(t, c).Leader; leader != "a" {
 		t.Errorf("%s leads", leader)
+	}
+}
+
+func TestRestartRespectsMaintenance(t *testing.T) {
+	t.Parallel()
+	_, fleet := start(t)
+	c, ctx := fleet.Cluster("main"), t.Context()
+	err := c.Restart(ctx, operate.RestartOptions{Rolling: true, BeforeMember: func(name string) error {
+		if name == "c" {
+			return c.Pause(ctx, operate.PauseOptions{})
+		}
+		return nil
+	}})
+	_, isRefusal := errors.AsType[*operate.Refusal](err)
+	if e, ok := errors.AsType[*operate.MembersError](err); !ok || isRefusal ||
+		!slices.Equal(e.NotTried, []string{"a", "c"}) {
+		t.Errorf("paused after b: %v", err)
+	}
+	for _, rolling := range []bool{false, true} {
+		err = c.Restart(ctx, operate.RestartOptions{Rolling: rolling})
+		if no, ok := errors.AsType[*operate.Refusal](err); !ok || no.Kind != operate.WrongState {
+			t.Errorf("while paused, rolling %t: %v", rolling, err)
+		}
+	}
+	enough := errors.New("enough")
+	stop := func(string) error { return enough }
+	err = c.Restart(ctx, operate.RestartOptions{InMaintenance: true, BeforeMember: stop})
+	if !errors.Is(err, enough) || !strings.HasSuffix(err.Error(), "not tried: a, b, c") {
+		t.Errorf("stopped before the first member: %v", err)
+	}
+}
+
+func TestPlanRestartAgreesWithRestart(t *testing.T) {
+	t.Parallel()
+	_, fleet := start(t)
+	c, ctx := fleet.Cluster("main"), t.Context()
+	check := func(o operate.RestartOptions, want operate.RestartPlan) {
+		t.Helper()
+		if plan, err := c.PlanRestart(ctx, o); err != nil || !reflect.DeepEqual(plan, want) {
+			t.Errorf("%+v: the plan is %+v, %v", o, plan, err)
+		}
+	}
+	rolling := operate.RestartOptions{Rolling: true}
+	check(rolling, operate.RestartPlan{Order: []string{"b", "c", "a"}, HandsOver: true})
+	check(operate.RestartOptions{}, operate.RestartPlan{Order: []string{"a", "b", "c"}, StopsWrites: true})
+	check(operate.RestartOptions{Pending: true}, operate.RestartPlan{})
+
+	for _, name := range []string{"b", "c"} {
+		must(t, c.PauseMember(ctx, operate.PauseMemberOptions{Member: name}))
+	}
+	_, planned := c.PlanRestart(ctx, rolling)
+	for _, err := range []error{planned, c.Restart(ctx, rolling)} {
+		if no, ok := errors.AsType[*operate.Refusal](err); !ok || no.Kind != operate.NoCandidate {
+			t.Errorf("without a successor: %v", err)
+		}
+	}
+}
+
+func TestWrongLoginIsAMembersRefusal(t *testing.T) {
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer api.Close()
+	store := memory.New(memory.Options{}).Backend()
+	defer store.Close()
+	key := dcs.Write{Key: dcs.Prefix("", "main") + "members/a", Value: fmt.Appendf(nil, `{"api_url":%q}`, api.URL)}
+	_, err := store.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{key}})
+	must(t, err)
+	err = operate.New(store, operate.Options{}).Cluster("main").Restart(t.Context(), operate.RestartOptions{})
+	e, ok := errors.AsType[*operate.MembersError](err)
+	if !ok {
+		t.Fatal(err)
+	}
+	if no, ok := errors.AsType[*operate.Refusal](e.Failed["a"]); !ok || no.Kind != operate.Unauthorized ||
+		!strings.Contains(operate.Hint(err), "login") {
+		t.Errorf("%v; hint: %s", err, operate.Hint(err))
 	}
 }

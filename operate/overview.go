@@ -22,7 +22,8 @@ type Overview struct {
 	StandbyCluster bool      // it follows another cluster, and takes no writes
 	SwitchoverAt   time.Time // when a switchover is scheduled; zero if none is
 
-	// Findings are what an operator should know, the most urgent first.
+	// Findings are what an operator should know, the most urgent first. They are those that
+	// the members have published; [Cluster.Doctor] finds more.
 	Findings []finding.Finding
 }
 

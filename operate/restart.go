@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -16,9 +17,12 @@ import (
 type RestartOptions struct {
 	// Members are the names of the members to consider. If empty, all are.
 	Members []string
-	// IncludePaused also restarts members that are in maintenance, although an operator may be
-	// working on their files.
+	// IncludePaused also restarts single members that are paused, although an operator may be
+	// working on their files. Without it they are skipped.
 	IncludePaused bool
+	// InMaintenance allows the restart while the whole cluster is paused. Without it that is
+	// refused, and a pause that begins later stops the restart before the next member.
+	InMaintenance bool
 	// Pending keeps only the members with settings that wait for a restart, however recent the
 	// change. The call fails on a member that cannot confirm whether it has any. Patroni and
 	// releases before 0.4.0 never can: they are judged by their member keys, with a [Warning].
@@ -42,7 +46,10 @@ type RestartOptions struct {
 	// Pending or Rolling judges them. If zero, it is loop_wait and five seconds.
 	ApplyTimeout time.Duration
 
-	Progress func(Progress)
+	// BeforeMember, if not nil, is called before each member's turn. Its error stops the restart
+	// there, with no member half done, and is wrapped by the [*MembersError].
+	BeforeMember func(name string) error
+	Progress     func(Progress)
 }
 
 // Restart restarts the PostgreSQL of members, one after the other. It returns when each accepts
@@ -55,27 +62,60 @@ func (c *Cluster) Restart(ctx context.Context, o RestartOptions) error {
 		return err
 	case len(plan.members) == 0:
 	case o.Rolling:
-		phases, _ := planPhases(plan.keys, plan.members)
-		err = c.restartRolling(ctx, plan.keys, phases, o)
+		err = c.restartRolling(ctx, plan.phases, o)
 	default:
-		restart := func(m dcs.Member) (result, error) { return c.restartOne(ctx, m, o) }
-		err = memberWork{name: "restart", report: o.Progress, do: restart}.run(ctx, plan.members)
+		err = memberWork{
+			name: "restart", report: o.Progress,
+			before: func(m dcs.Member) error { return c.beforeRestart(ctx, m.Name, o) },
+			do:     func(m dcs.Member) (result, error) { return c.restartOne(ctx, m, o) },
+		}.run(ctx, plan.members)
 	}
 	return c.checkUnconfirmed(ctx, plan, err, o.Progress)
 }
 
-// PlanRestart returns the members that [Cluster.Restart] would consider now, sorted by name, and
-// reports the same notices. It changes nothing. Below is judged only at each member's turn. With
-// Pending, the result includes the members on which Restart would fail for lack of a confirmation.
-func (c *Cluster) PlanRestart(ctx context.Context, o RestartOptions) ([]string, error) {
+// RestartPlan says what [Cluster.Restart] would do now.
+type RestartPlan struct {
+	// Order has the members in the order of their restarts; one may be there twice. It is empty if
+	// none matches. The option Below is judged only at each member's turn. With Pending, the last
+	// are those that have not confirmed whether they have settings that wait.
+	Order []string
+	// HandsOver is true if the leader would hand over, so that writes pause for a switchover.
+	HandsOver bool
+	// StopsWrites is true if the leader would be restarted in its role.
+	StopsWrites bool
+}
+
+// PlanRestart is the dry run of [Cluster.Restart], with the same notices and the same [*Refusal].
+// It changes nothing, so it cannot show whether the members accept the login of [Options.Client].
+func (c *Cluster) PlanRestart(ctx context.Context, o RestartOptions) (RestartPlan, error) {
 	plan, err := c.planRestart(ctx, o)
-	return slices.Compact(slices.Sorted(slices.Values(append(namesOf(plan.members), plan.undecided...)))), err
+	if err != nil {
+		return RestartPlan{}, err
+	}
+	var shown RestartPlan
+	for _, phase := range plan.phases {
+		leader, others := splitLeader(plan.keys, phase.members)
+		shown.Order = append(shown.Order, namesOf(slices.Concat(others, leader))...)
+		shown.HandsOver = shown.HandsOver || len(leader) > 0 && !phase.inPlace
+		shown.StopsWrites = shown.StopsWrites || len(leader) > 0 && phase.inPlace
+	}
+	if !o.Rolling {
+		shown.Order = namesOf(plan.members)
+		shown.StopsWrites = slices.Contains(shown.Order, plan.keys.LeaderName())
+	}
+	for _, name := range plan.undecided {
+		if !slices.Contains(shown.Order, name) {
+			shown.Order = append(shown.Order, name)
+		}
+	}
+	return shown, nil
 }
 
 // restartPlan says which members a restart concerns.
 type restartPlan struct {
 	keys    dcs.Cluster
-	members []dcs.Member // to be restarted
+	members []dcs.Member   // to be restarted
+	phases  []restartPhase // only of a rolling restart
 	// undecided have not confirmed their pending restarts, and unable never can and are skipped.
 	// Both are looked at again at the end.
 	undecided, unable []string
@@ -102,26 +142,51 @@ func (c *Cluster) planRestart(ctx context.Context, o RestartOptions) (restartPla
 			return restartPlan{}, err
 		}
 	}
-	switch _, why := planPhases(plan.keys, plan.members); {
-	case why == "" || len(plan.members) == 0:
-	case o.Rolling:
-		report.printf(Notice, "", "%s", why)
-	default:
-		report.printf(Notice, "",
-			"standbys apply a lowered value only after their leader runs with it: --rolling follows that order")
+	phases, why := planPhases(plan.keys, plan.members)
+	if o.Rolling {
+		plan.phases = phases
+	} else if why != "" {
+		why = "standbys apply a lowered value only after their leader runs with it: --rolling follows that order"
 	}
-	return plan, nil
+	if why != "" && len(plan.members) > 0 {
+		report.printf(Notice, "", "%s", why)
+	}
+	return plan, checkSuccessor(plan.keys, plan.phases)
+}
+
+// beforeRestart returns why the restart must stop before the member's turn, or nil.
+func (c *Cluster) beforeRestart(ctx context.Context, name string, o RestartOptions) error {
+	if o.BeforeMember != nil {
+		if err := o.BeforeMember(name); err != nil {
+			return err
+		}
+	}
+	if o.InMaintenance && o.IncludePaused {
+		return nil
+	}
+	keys, err := c.Keys(ctx)
+	switch s := overview.SettingsOf(keys.Config); {
+	case err != nil:
+		return err
+	case s.Paused && !o.InMaintenance:
+		return errors.New("the cluster was paused meanwhile")
+	case slices.Contains(s.PausedMembers, name) && !o.IncludePaused:
+		return errors.New(name + " was paused meanwhile")
+	}
+	return nil
 }
 
 func (o RestartOptions) check(keys dcs.Cluster) error {
 	switch {
 	case o.Timeout < 0:
 		return refuse(InvalidOptions, "the timeout of a restart cannot be negative")
-	case o.At.IsZero():
-	case o.Rolling:
+	case o.Rolling && !o.At.IsZero():
 		return refuse(InvalidOptions, "a rolling restart cannot be scheduled")
-	case overview.SettingsOf(keys.Config).Paused:
+	case !overview.SettingsOf(keys.Config).Paused:
+	case !o.At.IsZero():
 		return refuse(WrongState, "Can't schedule restart in the paused state")
+	case !o.InMaintenance:
+		return refuse(WrongState, "the cluster is paused").hinted("resume it first, or set InMaintenance")
 	}
 	if o.Below != "" {
 		if _, err := restapi.ParseRelease(o.Below); err != nil {

@@ -36,10 +36,7 @@ type rollingRestart struct {
 
 // restartRolling restarts the members one after the other, phase by phase. It stops at the first
 // member that does not come back.
-func (c *Cluster) restartRolling(ctx context.Context, keys dcs.Cluster, phases []restartPhase, o RestartOptions) error {
-	if err := checkSuccessor(keys, phases); err != nil { // before anything is restarted
-		return err
-	}
+func (c *Cluster) restartRolling(ctx context.Context, phases []restartPhase, o RestartOptions) error {
 	t := &rollingRestart{Cluster: c, options: o, report: o.Progress, timeout: cmp.Or(o.Timeout, defaultRestartTimeout)}
 	for len(phases) > 0 {
 		members := phases[0].members
@@ -47,11 +44,10 @@ func (c *Cluster) restartRolling(ctx context.Context, keys dcs.Cluster, phases [
 			phases = phases[1:]
 			continue
 		}
-		keys, err := c.Keys(ctx) // the leader may have changed
+		keys, next, err := t.nextMember(ctx, members)
 		if err != nil {
 			return &MembersError{NotTried: namesOf(remainingMembers(phases)), cause: err}
 		}
-		next := max(slices.IndexFunc(members, func(m dcs.Member) bool { return m.Name != keys.LeaderName() }), 0)
 		name := members[next].Name
 		r, err := t.restartMember(ctx, keys, name, phases[0].inPlace)
 		if err != nil {
@@ -61,6 +57,22 @@ func (c *Cluster) restartRolling(ctx context.Context, keys dcs.Cluster, phases [
 		phases[0].members = slices.Concat(members[:next], members[next+1:])
 	}
 	return nil
+}
+
+// nextMember returns the index of the member whose turn it is, and the keys from just before it.
+// The leader is the last, and may have changed, also while BeforeMember ran.
+func (t *rollingRestart) nextMember(ctx context.Context, members []dcs.Member) (dcs.Cluster, int, error) {
+	for allowed := -1; ; {
+		keys, err := t.Keys(ctx)
+		next := max(slices.IndexFunc(members, func(m dcs.Member) bool { return m.Name != keys.LeaderName() }), 0)
+		if err != nil || next == allowed {
+			return keys, next, err
+		}
+		if err := t.beforeRestart(ctx, members[next].Name, t.options); err != nil {
+			return keys, next, err
+		}
+		allowed = next
+	}
 }
 
 // stop returns the error for a restart that ends at the member name.

@@ -90,10 +90,13 @@ func (a *app) restart(ctx context.Context, args []string, r restartOptions) erro
 	o := &r.request
 	o.Members, o.IncludePaused, o.Progress = nameList(members), len(names) > 0, a.restartPrinter(r.rolling)
 	o.Rolling, o.ReplaceScheduled, o.ApplyTimeout = r.rolling, r.force, a.changeTimeout
+	o.InMaintenance = true    // as in patronictl
 	if !r.force || r.anyOne { // for the prompt, or to choose from
-		if o.Members, err = cluster.PlanRestart(ctx, *o); err != nil || len(o.Members) == 0 {
+		plan, err := cluster.PlanRestart(ctx, *o)
+		if err != nil || len(plan.Order) == 0 {
 			return err
 		}
+		o.Members = slices.Compact(slices.Sorted(slices.Values(plan.Order)))
 	}
 	if r.anyOne {
 		o.Members = []string{o.Members[rand.IntN(len(o.Members))]}
