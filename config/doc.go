@@ -55,7 +55,7 @@
 //     loop_wait and retry_timeout as low as 1 s, as long as the cluster has no Patroni member.
 //   - tanist: {handover_timeout: N}, in the dynamic configuration: how many seconds (1 to 3600, 5
 //     by default) a standby may take to receive the end of the WAL of a leader that is stopped
-//     cleanly.
+//     cleanly. A request for another leader waits twice as long for its candidate to be ready.
 //   - tanist: {drain_timeout: N}, in the dynamic configuration: how many seconds (0 to 20, 2 by
 //     default) a planned stop of the primary waits for routers (package route).
 //   - bootstrap.users is honoured, which Patroni 4 dropped.

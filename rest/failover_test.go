@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -385,4 +386,24 @@ func TestHandoverIsWritten(t *testing.T) {
 			t.Errorf("%d %q", w.Code, w.Body)
 		}
 	})
+}
+
+// A new leader clears the request that made it leader, and may do so while the next one is checked.
+func TestHandoverBesideTheClearingOfTheLast(t *testing.T) {
+	st := primary()
+	st.Cluster.Failover = &dcs.Failover{Version: 7, Leader: "n2", Candidate: "n1"}
+	store := resttest.NewStore(st.Cluster)
+	clearLast := sync.OnceFunc(func() { store.Change(func(c *dcs.Cluster) { c.Failover = nil }) })
+	store.Fail = func(request string) error {
+		if request == "failover" {
+			clearLast()
+		}
+		return nil
+	}
+	store.Written = func(dcs.Cluster) { store.Change(func(c *dcs.Cluster) { takeLeaderKey(c, "n2", dcs.RolePrimary) }) }
+	cfg := testConfig(resttest.NewNode(now, st), store)
+	cfg.Peers = resttest.Peers{"n2": eligiblePeer}
+	if w := send(newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1","candidate":"n2"}`); w.Code != 200 {
+		t.Errorf("%d %q", w.Code, w.Body)
+	}
 }
