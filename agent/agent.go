@@ -44,6 +44,7 @@ import (
 // Agent is a node with all of its dependencies.
 type Agent struct {
 	log       *slog.Logger
+	base      *baseSettings // nil if the caller provides Node.Parse
 	clock     *bootclock.Clock
 	store     *dcs.Client
 	fence     fence
@@ -60,11 +61,15 @@ type Agent struct {
 // New creates the parts, adopts the PostgreSQL server if it is running, and listens on the address
 // of the REST API. It does not wait for any other machine. Call Run or Close afterwards.
 func New(ctx context.Context, cfg Config) (*Agent, error) {
-	cfg, err := cfg.withDefaults()
+	base := newBaseSettings(cfg.Settings)
+	if cfg.Node.Parse != nil {
+		base = nil
+	}
+	cfg, err := cfg.withDefaults(base)
 	if err != nil {
 		return nil, err
 	}
-	a := &Agent{log: cfg.Node.Logger}
+	a := &Agent{log: cfg.Node.Logger, base: base}
 	if err := a.assemble(ctx, cfg); err != nil {
 		if closeErr := a.Close(); closeErr != nil {
 			a.log.Warn("the agent could not release all of its resources", "error", closeErr)
@@ -167,10 +172,17 @@ func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 // files that they name. passwords holds the new passwords of the agent's roles, and may be nil. If
 // one part fails, the others are still reloaded. To make POST /reload do the same, call Reload from
 // Config.REST.Reload.
+//
+// With a Config.Node.Parse of your own, settings must be its result for the present dynamic
+// configuration: they replace all that is in effect.
 func (a *Agent) Reload(settings ha.Settings, passwords map[string]string) error {
 	err := a.postgres.ChangePasswords(passwords)
 	a.postgres.ReloadNext()
-	a.node.Reload(settings)
+	if a.base != nil {
+		err = errors.Join(err, a.base.replace(settings, a.node.Reload))
+	} else {
+		a.node.Reload(settings)
+	}
 	if a.server != nil {
 		err = errors.Join(err, a.server.ReloadCertificates())
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/tanist-ha/tanist/agent"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 	"github.com/tanist-ha/tanist/postgres/instance"
@@ -186,6 +187,48 @@ func TestAgent(t *testing.T) {
 	const wantRoles = "uninitialized replica primary demoted replica promoted primary demoted"
 	if got := strings.Join(roles, " "); got != wantRoles {
 		t.Errorf("the roles of a were %q, want %q", got, wantRoles)
+	}
+}
+
+func TestReloadKeepsTheDynamicConfiguration(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a PostgreSQL server")
+	}
+	cfg := localConfig(t, "a", "")
+	cfg.Store, cfg.Node.BootstrapConfig = memory.New(memory.Options{}).Backend(), []byte(`{"synchronous_mode":true}`)
+	defer cfg.Store.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	a, err := agent.New(ctx, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- a.Run(ctx) }()
+	defer func() { cancel(); <-ended; killServer(t, cfg) }()
+	await := func(wanted func(*ha.Status) bool) ha.Settings {
+		t.Helper()
+		status, err := a.Node().Wait(ctx, wanted)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return status.Settings
+	}
+	await(func(s *ha.Status) bool { return s.Cluster.Config != nil && s.Writable(a.Node().Now()) })
+
+	next := *cfg.Settings
+	next.MaximumLagOnFailover = 12345
+	if err := a.Reload(next, nil); err != nil {
+		t.Fatal(err)
+	}
+	if s := await(func(s *ha.Status) bool { return s.Settings.MaximumLagOnFailover == 12345 }); !s.Sync.On() {
+		t.Error("the reload has switched synchronous mode off")
+	}
+	if err := a.Store().PutConfig(ctx, a.Node().Status().Cluster.Config.Version, []byte(`{"loop_wait":7}`)); err != nil {
+		t.Fatal(err)
+	}
+	s := await(func(s *ha.Status) bool { return s.Settings.LoopWait == 7*time.Second })
+	if s.MaximumLagOnFailover != 12345 {
+		t.Error("a change of the dynamic configuration has undone the reload")
 	}
 }
 

@@ -74,18 +74,13 @@ func DefaultHBA() []string {
 }
 
 // withDefaults fills in the unset fields. Its error lists all required fields that are missing.
-func (c Config) withDefaults() (Config, error) {
+func (c Config) withDefaults(base *baseSettings) (Config, error) {
 	if err := c.validate(); err != nil {
 		return c, fmt.Errorf("agent: %w", err)
 	}
 	log := logqueue.Wrap(cmp.Or(c.Logger, c.Node.Logger, slog.Default()))
-	settings := ha.DefaultSettings()
-	settings.Postgres.HBA = DefaultHBA()
-	if c.Settings != nil {
-		settings = *c.Settings
-	}
 	if c.Node.Parse == nil {
-		c.Node.Parse = func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) }
+		c.Node.Parse = base.parse
 	}
 	initial, err := c.Node.Parse(nil)
 	if err != nil {

@@ -21,7 +21,7 @@ func minimalConfig(t *testing.T) Config {
 }
 
 func TestUnsetFieldsGetDefaults(t *testing.T) {
-	c, err := minimalConfig(t).withDefaults()
+	c, err := minimalConfig(t).withDefaults(newBaseSettings(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestSetFieldsAreKept(t *testing.T) {
 	in.Server = rest.ServerConfig{Listen: "*:443", TLS: rest.TLS{CertFile: "c.pem"}}
 	in.Postgres = instance.Config{Port: 5433, ListenAddresses: "*", Database: "app"}
 	in.Node.ConnURL = "postgres://db.example:6432/app"
-	c, err := in.withDefaults()
+	c, err := in.withDefaults(newBaseSettings(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestAllMissingFieldsAreReported(t *testing.T) {
 func TestDefaultPeersSendTheLogin(t *testing.T) {
 	cfg := minimalConfig(t)
 	cfg.REST.Access = rest.Access{Username: "admin", Password: "secret"}
-	c, err := cfg.withDefaults()
+	c, err := cfg.withDefaults(newBaseSettings(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
