@@ -221,15 +221,6 @@ func (a *app) load(ctx context.Context, scope string) (dcs.Cluster, error) {
 	return cluster.Keys(ctx)
 }
 
-// keys returns a client for the keys of one cluster.
-func (a *app) keys(ctx context.Context, scope string) (*dcs.Client, error) {
-	s, err := a.store(ctx, scope)
-	if err != nil {
-		return nil, err
-	}
-	return dcs.NewClient(s, dcs.Options{Namespace: a.cfg.Namespace, Scope: scope}), nil
-}
-
 // storeTimeout bounds one request to the store, as retry_timeout bounds the agent's.
 const storeTimeout = 10 * time.Second
 
