@@ -198,14 +198,6 @@ func (u *upgradeCluster) awaitLeader(want *testcluster.Node) {
 	}
 }
 
-func (u *upgradeCluster) awaitNoLeaderKey() {
-	u.t.Helper()
-	eventually(u.t, "the leader key is released", func() (bool, string) {
-		kv, err := u.Store.Get(u.t.Context(), u.Key("leader"))
-		return kv == nil && err == nil, fmt.Sprint(kv, err)
-	})
-}
-
 func (u *upgradeCluster) expect(n *testcluster.Node, want, sql string) {
 	u.t.Helper()
 	if got := u.query(n, sql); got != want {

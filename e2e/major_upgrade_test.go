@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -91,6 +92,7 @@ func TestMajorUpgradeWithoutAgents(t *testing.T) {
 func TestMajorUpgradeMistakes(t *testing.T) {
 	u := startUpgradeCluster(t, majorUpgrades(t)[0], testcluster.EtcdStore, false)
 	present, away := u.standbys[0], u.standbys[1]
+	u.refuses(present, u.leader.Name+" was the last leader", "--check")
 	u.play(u.leader, stepCheck)
 	u.play(u.leader, stepStopLeader)
 	u.restartAgents(u.leader) // a start as a standby would empty the unlogged tables
@@ -100,6 +102,7 @@ func TestMajorUpgradeMistakes(t *testing.T) {
 	u.refuses(u.leader, "is not the upgrade of the cluster's data") // only initdb has run
 	u.play(u.leader, stepUpgrade)
 	u.awaitCtlOutput("pg_upgrade --link has disabled", "explain", u.leader.Name)
+	u.checkCtlFails("a major upgrade of "+u.leader.Name+" is half done", "resume")
 	u.refuses(u.leader, "not all servers are stopped")
 
 	u.play(present, stepStopStandby)
@@ -133,7 +136,10 @@ func TestMajorUpgradeMistakes(t *testing.T) {
 	autoConf := filepath.Join(u.leader.DataDir, "postgresql.auto.conf")
 	u.shell(u.leader, "echo 'no_such_parameter = 1' >> "+autoConf)
 	u.restartAgents(u.leader)
-	u.awaitCtlOutput("failed 3 times", "explain", u.leader.Name)
+	eventually(t, "three starts have failed", func() (bool, string) {
+		out, _, _ := u.Ctl(t.Context(), "explain", u.leader.Name)
+		return regexp.MustCompile(`failed ([3-9]|\d\d+) times`).MatchString(out), out
+	})
 	u.shell(u.leader, "sed -i /no_such_parameter/d "+autoConf)
 	u.awaitLeader(u.leader)
 
@@ -152,9 +158,6 @@ func TestMajorUpgradeWayBack(t *testing.T) {
 	u.stopAndUpgrade()
 	u.configure(u.old, u.Nodes...)
 	u.play(u.leader, "Before adopt-upgrade")
-	u.awaitLeader(u.leader)
-	u.awaitCtlOutput("Leader", "list")
-	u.ctl("resume")
 	u.checkData(u.old, "100")
 	u.removeNewVersion()
 
@@ -178,12 +181,8 @@ func TestMajorUpgradeWayBack(t *testing.T) {
 	u.configure(u.old, u.Nodes...)
 	u.shell(u.leader, "mv $OLD_DATA/global/pg_control.old $OLD_DATA/global/pg_control") // against the page
 	upgraded := u.leader
-	eventually(t, "the linked directory is refused", func() (bool, string) {
-		out, code := u.adoptUpgrade(upgraded, "--rollback")
-		return code == 1 && strings.Contains(out, "the new version was started"), out
-	})
+	u.refuses(upgraded, "the new version was started", "--rollback")
 	u.shell(upgraded, "mv $OLD_DATA $OLD_DATA.unusable")
-	u.awaitNoLeaderKey()
 	if out := u.play(u.standbys[0], "After the first start"); strings.Contains(out, "may also lack") {
 		t.Errorf("a standby that has all WAL is doubted:\n%s", out)
 	}

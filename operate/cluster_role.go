@@ -126,6 +126,9 @@ func (c *Cluster) checkRoleChange(ctx context.Context, role dcs.Role) (dcs.Clust
 		return keys, refuse(WrongState, "Cluster has no leader")
 	case overview.SettingsOf(keys.Config).StandbyCluster == (role == dcs.RoleStandbyLeader):
 		return keys, refuse(AlreadyDone, "Cluster is already in the required state")
+	case isPaused(keys): // the wait for the new role would last until a resume
+		return keys, refuse(WrongState, "the cluster is in maintenance mode, where no server changes its role").
+			hinted("run tanistctl resume first")
 	}
 	return keys, nil
 }

@@ -51,7 +51,7 @@ func confirmTimeout(keys dcs.Cluster) time.Duration {
 	return overview.SettingsOf(keys.Config).LoopWait + time.Second
 }
 
-// awaitEarlierChange lets the member keys catch up with the configuration, and returns the keys.
+// awaitEarlierChange lets the keys catch up with what was changed last, and returns the keys.
 // Otherwise a key from before the last change would seem to confirm the next one, which undoes it.
 // A member that does not catch up is no obstacle: it still is in the state that comes next.
 func (c *Cluster) awaitEarlierChange(

@@ -8,7 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// AdoptUpgradeOptions are the options of [Cluster.AdoptUpgrade].
+// AdoptUpgradeOptions are the options of [Cluster.AdoptUpgrade] and [Cluster.CheckUpgrade].
 type AdoptUpgradeOptions struct {
 	// Member is this machine's member, whose data become the cluster's.
 	Member string
@@ -90,7 +90,23 @@ func (c *Cluster) loadForUpgrade(ctx context.Context, o AdoptUpgradeOptions) (dc
 		return dcs.Cluster{}, dir, err
 	}
 	keys, err := c.load(ctx)
+	if err == nil && c.isReleasingKey(ctx, keys, o.Member) {
+		keys, _, err = c.awaitKeys(ctx, 2*confirmTimeout(keys), func(keys dcs.Cluster) bool {
+			return keys.Leader == nil
+		})
+	}
 	return keys, dir, err
+}
+
+// isReleasingKey reports whether another member leads whose server was stopped in maintenance mode.
+// It keeps the key for a loop_wait after that.
+func (c *Cluster) isReleasingKey(ctx context.Context, keys dcs.Cluster, self string) bool {
+	leader, ok := memberNamed(keys, keys.LeaderName())
+	if !ok || leader.Name == self || !isPaused(keys) {
+		return false
+	}
+	status, err := c.statusOf(ctx, leader)
+	return err == nil && isDown(status.State)
 }
 
 func upgradeConflict() error {

@@ -29,8 +29,20 @@ func checkAgentsKnowUpgrades(c *dcs.Cluster) error {
 
 // checkServersStopped fails unless the server of each member is known to be down (safety 17.1).
 func (c *Cluster) checkServersStopped(ctx context.Context, keys *dcs.Cluster, o AdoptUpgradeOptions) error {
+	running, unknown := c.findServers(ctx, keys, o)
+	if len(running) > 0 {
+		return refuse(Unsafe, "not all servers are stopped: %s", strings.Join(running, ", ")).
+			hinted("run tanistctl pause --wait, and stop them with pg_ctl")
+	}
+	return checkAllAnswer(ctx, unknown)
+}
+
+// findServers asks all members. It describes the servers that run, and names the members of which
+// that is unknown.
+func (c *Cluster) findServers(
+	ctx context.Context, keys *dcs.Cluster, o AdoptUpgradeOptions,
+) (running, unknown []string) {
 	members := mentionedMembers(keys)
-	var running, unknown []string
 	for i, answer := range c.client.Poll(ctx, members) {
 		name := members[i].Name
 		switch {
@@ -44,18 +56,16 @@ func (c *Cluster) checkServersStopped(ctx context.Context, keys *dcs.Cluster, o 
 			unknown = append(unknown, name)
 		}
 	}
-	switch {
-	case ctx.Err() != nil:
+	return running, unknown
+}
+
+// checkAllAnswer refuses if findServers has named any members.
+func checkAllAnswer(ctx context.Context, unknown []string) error {
+	if len(unknown) == 0 || ctx.Err() != nil {
 		return ctx.Err()
-	case len(running) > 0:
-		return refuse(Unsafe, "not all servers are stopped: %s", strings.Join(running, ", ")).
-			hinted("run tanistctl pause --wait, and stop them with pg_ctl")
-	case len(unknown) > 0:
-		return refuse(Unsafe, "no agent answers for %s: a server may run there without it",
-			strings.Join(unknown, ", ")).
-			hinted("make sure that none does, and add --assume-stopped " + strings.Join(unknown, ","))
 	}
-	return nil
+	return refuse(Unsafe, "no agent answers for %s: a server may run there without it", strings.Join(unknown, ", ")).
+		hinted("make sure that none does, and add --assume-stopped " + strings.Join(unknown, ","))
 }
 
 // isPortClosed reports whether nothing listens on this machine's port for PostgreSQL. The data

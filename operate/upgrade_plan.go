@@ -64,8 +64,7 @@ func planForward(c *dcs.Cluster, last *dcs.Upgrade, name string, dir dataDir) (u
 	}
 	switch {
 	case leader != "" && leader != name:
-		return refusePlan(Unsafe, "run pg_upgrade and this command on "+leader,
-			"%s was the last leader: the data of %s may lack commits", leader, name)
+		return upgradePlan{}, notLastLeader(leader, name)
 	case dir.State != postgres.ControlShutDown:
 		return refusePlan(Unsafe, "name the directory that pg_upgrade has made", "%s is a standby's", dir.path)
 	case dir.Checkpoint <= postgres.LSN(former.Optime): // pg_upgrade continues after the old WAL
@@ -78,6 +77,11 @@ func planForward(c *dcs.Cluster, last *dcs.Upgrade, name string, dir dataDir) (u
 		summary: describeReplacement(c, name, dir) +
 			"\nGo on only if pg_upgrade has printed Upgrade Complete. The new version needs a new WAL archive.",
 	}, nil
+}
+
+func notLastLeader(leader, name string) error {
+	return refuse(Unsafe, "%s was the last leader: the data of %s may lack commits", leader, name).
+		hinted("run pg_upgrade and this command on " + leader)
 }
 
 // planRollback checks dir, which has the data from before c.Upgrade.

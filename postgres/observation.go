@@ -83,6 +83,10 @@ type Observation struct {
 	// describes.
 	StoppedOutside bool `json:",omitempty"`
 
+	// UpgradeBegun says that no postmaster runs, and that the last one was pg_upgrade's. That stays
+	// so until the next start, however the upgrade has ended.
+	UpgradeBegun bool `json:",omitempty"`
+
 	// Forked says that a standby has found a newer timeline that it cannot follow, as it is past
 	// the point where that one branches off.
 	Forked bool `json:",omitempty"`

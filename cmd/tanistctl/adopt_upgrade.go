@@ -14,8 +14,8 @@ import (
 )
 
 type upgradeOptions struct {
-	rollback, force bool
-	stopped         []string
+	check, rollback, force bool
+	stopped                []string
 }
 
 func (a *app) adoptUpgradeCommand() *cobra.Command {
@@ -27,15 +27,18 @@ func (a *app) adoptUpgradeCommand() *cobra.Command {
 the new version. All servers must be stopped. The cluster keeps its settings, and this member leads as soon as its
 agent runs with the file. Members with data of the old version stay out, and keep those data.
 
+With --check it changes nothing. Run that before the downtime, while the file names the old version.
 With --rollback the file names a data directory of the old version, which becomes the cluster's again.
 The command changes only the store, and may be repeated. docs/major-upgrade.md has all steps.`,
-		Example: `  tanistctl -c /etc/patroni/patroni.yml adopt-upgrade
+		Example: `  tanistctl -c /etc/patroni/patroni.yml adopt-upgrade --check
+  tanistctl -c /etc/patroni/patroni.yml adopt-upgrade
   tanistctl -c /etc/patroni/patroni.yml adopt-upgrade --rollback --assume-stopped node3`,
 		Args:              asUsageError(cobra.NoArgs),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return a.adoptUpgrade(cmd.Context(), o) },
 	}
 	f := cmd.Flags()
+	f.BoolVar(&o.check, "check", false, "only look for reasons to refuse, also while the cluster runs")
 	f.BoolVar(&o.rollback, "rollback", false, "go back to this data directory from before the upgrade")
 	f.StringSliceVar(&o.stopped, "assume-stopped", nil,
 		"you have made sure that the server of member `NAME` is down, although its agent does not say so")
@@ -59,7 +62,11 @@ func (a *app) adoptUpgrade(ctx context.Context, o upgradeOptions) error {
 	if err != nil {
 		return err
 	}
-	err = cluster.AdoptUpgrade(ctx, operate.AdoptUpgradeOptions{
+	call := cluster.AdoptUpgrade
+	if o.check {
+		call = cluster.CheckUpgrade
+	}
+	err = call(ctx, operate.AdoptUpgradeOptions{
 		Member: cfg.Name, DataDirectory: dataDirectory(cfg.PostgreSQL),
 		Rollback: o.rollback, AssumeStopped: o.stopped,
 		ListenAddresses: listenAddresses(cfg.PostgreSQL), APIURL: cfg.APIURL(),
@@ -70,6 +77,8 @@ func (a *app) adoptUpgrade(ctx context.Context, o upgradeOptions) error {
 		fmt.Fprintf(a.out, "%s: nothing to do\n", no.Reason)
 	case err != nil:
 		return err
+	case o.check:
+		fmt.Fprintln(a.out, "The checks have passed. Nothing was changed.")
 	default:
 		fmt.Fprintf(a.out, "Cluster %s now has the data of %s. Next: tanistctl resume, if the cluster is paused, "+
 			"and restart each agent whose file has changed, this one first\n", cfg.Scope, cfg.Name)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -55,7 +54,8 @@ func (a *app) resumeCommand() *cobra.Command {
 		Use:   "resume [OPTIONS] [CLUSTER]",
 		Short: "Switch maintenance mode off",
 		Long: "It is refused unless the last leader has confirmed the pause, and its agent answers: " +
-			"the others could take its place while its\nserver still accepts writes.",
+			"the others could take its place while its\nserver still accepts writes. " +
+			"It is also refused while a major upgrade is half done.",
 		Example:           `  tanistctl resume --wait`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
@@ -68,7 +68,8 @@ func (a *app) resumeCommand() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all members know")
 	cmd.Flags().StringVar(&member, "member", "", "resume only the member `NAME`")
-	cmd.Flags().BoolVar(&force, "force", false, "resume even if the last leader has not confirmed the pause")
+	cmd.Flags().BoolVar(&force, "force", false,
+		"resume even if the last leader has not confirmed the pause, or is being upgraded")
 	_ = cmd.RegisterFlagCompletionFunc("member", a.completeMembers) // the flag exists
 	return cmd
 }
@@ -131,28 +132,4 @@ func (a *app) existingCluster(ctx context.Context, args []string) (*operate.Clus
 		return nil, err
 	}
 	return a.cluster(ctx, scope)
-}
-
-// storePollInterval is how often the store is read while a command waits for a change.
-const storePollInterval = 250 * time.Millisecond
-
-// awaitCluster polls the cluster until wanted returns true or limit has passed. It returns the last
-// state that it read.
-func (a *app) awaitCluster(
-	ctx context.Context, scope string, limit time.Duration, wanted func(dcs.Cluster) bool,
-) (dcs.Cluster, bool, error) {
-	over, ticks := time.After(limit), time.Tick(storePollInterval)
-	for {
-		c, err := a.load(ctx, scope)
-		if err != nil || wanted(c) {
-			return c, err == nil, err
-		}
-		select {
-		case <-ctx.Done():
-			return c, false, errAborted
-		case <-ticks:
-		case <-over:
-			return c, false, nil
-		}
-	}
 }

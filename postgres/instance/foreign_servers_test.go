@@ -13,7 +13,7 @@ import (
 )
 
 // TestServersManagedByOtherTools: a stop by pg_ctl is distinguished from a crash, the server of
-// pg_upgrade is left alone, and a source of another major version is reported.
+// pg_upgrade is left alone and remembered, and a source of another major version is reported.
 func TestServersManagedByOtherTools(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))
@@ -33,13 +33,28 @@ func TestServersManagedByOtherTools(t *testing.T) {
 		t.Errorf("after pg_ctl stop: %+v", exit)
 	}
 
+	if a.observe().UpgradeBegun {
+		t.Error("an ordinary stop is taken for an upgrade")
+	}
+
 	byHand("start", "-o", "-b -c listen_addresses=")
-	defer byHand("stop") // fails if the agent has ended it
 	if o := a.observe(); o.Postmaster != nil || o.Control != nil || !strings.Contains(o.Problem, "pg_upgrade") {
 		t.Errorf("beside pg_upgrade: %+v", o)
 	}
 	_, err = a.tryRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
 	wantError(t, err, "pg_upgrade uses the data directory")
+	if !a.observe().UpgradeBegun {
+		t.Error("the server of pg_upgrade does not show an upgrade")
+	}
+	byHand("stop") // fails if the agent has ended it
+	if o := a.observe(); !o.UpgradeBegun || o.Problem != "" {
+		t.Errorf("after the server of pg_upgrade: %+v", o)
+	}
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	if a.observe().UpgradeBegun {
+		t.Error("an ordinary start does not end the upgrade")
+	}
 }
 
 // oldServer answers each query with the version of PostgreSQL 13.

@@ -34,10 +34,14 @@ func formerDataOrigin(v *state.View) string {
 
 func upgradeFindings(v *state.View) []finding.Finding {
 	origin, me := formerDataOrigin(v), v.Self.Name
-	if origin == "" {
-		return nil
+	switch {
+	case origin != "":
+		return []finding.Finding{finding.Newf(finding.FormerData, me, "the data directory of %s is %s", me, origin)}
+	case v.Local.Obs.UpgradeBegun && v.IsPaused() && (currentUpgrade(v) == nil || v.Store.Cluster.LedSinceUpgrade()):
+		return []finding.Finding{finding.Newf(finding.UpgradeUnfinished, me,
+			"pg_upgrade has begun on the data directory of %s, and no result is adopted", me)}
 	}
-	return []finding.Finding{finding.Newf(finding.FormerData, me, "the data directory of %s is %s", me, origin)}
+	return nil
 }
 
 // awaitsFirstStart reports whether our server is the one that the record of an upgrade names, and

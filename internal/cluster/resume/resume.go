@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
 // Check returns why ending maintenance mode now could give the cluster two primaries. Otherwise it
@@ -20,6 +21,8 @@ func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
 	last := LastLeader(c)
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == last && m.Data.Pause })
 	switch {
+	case last == "" && overview.SettingsOf(c.Config).StandbyCluster && len(c.Members) > 0:
+		return checkStandbys(c.Members, answers)
 	case last == "":
 		return dcs.Member{}, errors.New("there is no leader, and the last leader has not confirmed the pause: " + risk)
 	case at < 0:
@@ -28,6 +31,23 @@ func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
 		return dcs.Member{}, fmt.Errorf("the agent of %s, the last leader, does not answer: %s", last, risk)
 	}
 	return c.Members[at], nil
+}
+
+// checkStandbys is Check for a standby cluster whose last leader no key names. Its next leader
+// accepts no writes. The last one may, if it was promoted, so each member must show that it is not.
+func checkStandbys(members []dcs.Member, answers func(dcs.Member) bool) (dcs.Member, error) {
+	const unknown = "the last leader is unknown, and "
+	for _, m := range members {
+		switch {
+		case m.Data.Role == dcs.RolePrimary:
+			return dcs.Member{}, fmt.Errorf(unknown+"%s is a primary in a standby cluster", m.Name)
+		case !m.Data.Pause:
+			return dcs.Member{}, fmt.Errorf(unknown+"%s has not confirmed the pause", m.Name)
+		case !answers(m):
+			return dcs.Member{}, fmt.Errorf(unknown+"the agent of %s does not answer", m.Name)
+		}
+	}
+	return members[0], nil
 }
 
 // LastLeader returns the current or most recent leader, or "" if it is unknown.

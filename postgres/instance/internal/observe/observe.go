@@ -114,6 +114,8 @@ type diskFacts struct {
 	walFreeSpace       *int64
 	overridden         []string // see conf.Files.Overridden
 
+	upgradeBegun bool // read only without a status
+
 	nameTaken bool
 	replaced  *postgres.Replaced
 	restored  bool              // read only while no server runs
@@ -138,7 +140,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)
 	if r == nil {
-		o.Restored, o.Stored = d.restored, d.stored
+		o.Restored, o.Stored, o.UpgradeBegun = d.restored, d.stored, d.upgradeBegun
 		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Disks()
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.cancelRequest()
@@ -226,6 +228,7 @@ func (e *Observer) observeDisk(ctx context.Context) diskFacts {
 		e.disk = result
 		e.Life.Go(func(context.Context) {
 			d := e.readDisk(ctx)
+			d.upgradeBegun = d.status == "" && e.Data.LastStartedByUpgrade() // also of a disabled directory
 			e.diskMu.Lock()
 			e.disk = nil
 			e.diskMu.Unlock()
