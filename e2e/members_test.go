@@ -159,7 +159,7 @@ func (p *membersPage) createCluster() *testcluster.Node {
 	p.must(err)
 	p.Password = string(cfg.PostgreSQL.Authentication.Superuser.Password)
 	leader := p.awaitHealthy()
-	p.checkRefused(leader, "/restart", nil, http.StatusUnauthorized, "")
+	p.checkRefused(leader, "/restart", nil, http.StatusForbidden, "needs https")
 	p.query(leader, "create table kept as select 1 as n")
 	return leader
 }

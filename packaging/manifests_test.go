@@ -185,7 +185,7 @@ func (d *deployment) environment(pod *kubetest.Pod) (environ []string) {
 	for _, e := range d.template.Spec.Containers[0].Env {
 		value := reference.ReplaceAllStringFunc(e.Value, func(ref string) string { return earlier[ref] })
 		if key := e.ValueFrom.SecretKeyRef.Key; key != "" {
-			value = "secret-of-" + key
+			value = "the-secret-with-the-key-" + key
 		}
 		if path := e.ValueFrom.FieldRef.FieldPath; path != "" {
 			value = fields[path]

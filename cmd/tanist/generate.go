@@ -41,6 +41,8 @@ func (g *generateFlags) addTo(root *cobra.Command) {
 	f.StringSliceVar(&g.Members, "members", nil, "to generate: all members of an embedded etcd, as `NAME=HOST,...`")
 	f.StringVar(&g.Store, "store", "",
 		"to generate: the `URL` of an external store: etcd3://HOST,..., consul://HOST or zookeeper://HOST,...")
+	f.BoolVar(&g.NoTLS, "no-tls", false,
+		"to generate: leave out tls.secret, so the store is open and nothing is encrypted")
 	f.StringVar(&g.DataDir, "data-dir", "", "with --generate-sample-config: PostgreSQL's data `DIRECTORY`")
 	f.StringVar(&g.dsn, "dsn", "",
 		"with --generate-config: the connection `STRING` of a superuser (default: the PG* variables)")
@@ -59,16 +61,17 @@ func (g *generateFlags) checkOptions(cmd *cobra.Command) error {
 	mode, allowed := "without --generate-config or --generate-sample-config", ""
 	switch {
 	case g.sample:
-		mode, allowed = "with --generate-sample-config", "scope name address members store data-dir"
+		mode, allowed = "with --generate-sample-config", "scope name address members store no-tls data-dir"
 	case g.config && cmd.Flags().Changed("from"):
 		mode, allowed = "with --from", "from name address witness"
 		if g.from == "" || g.Name == "" {
 			return errors.New("--from needs the file of a member, and --name the name of the new one")
 		}
 	case g.config:
-		mode, allowed = "for a running server", "scope name address members store dsn create-roles"
+		mode, allowed = "for a running server", "scope name address members store no-tls dsn create-roles"
 	}
-	for _, name := range strings.Fields("scope name address members store data-dir dsn create-roles from witness") {
+	const all = "scope name address members store no-tls data-dir dsn create-roles from witness"
+	for _, name := range strings.Fields(all) {
 		if cmd.Flags().Changed(name) && !slices.Contains(strings.Fields(allowed), name) {
 			return fmt.Errorf("--%s cannot be used %s", name, mode)
 		}

@@ -244,3 +244,21 @@ func TestGenerateRefuses(t *testing.T) {
 		t.Errorf("a refused command has left files: %v, %v", files, err)
 	}
 }
+
+// All files of a cluster have one secret, or none.
+func TestGeneratedSecret(t *testing.T) {
+	for _, flags := range [][]string{nil, {"--no-tls"}} {
+		first := mustGenerate(t, nil, append(flags, "--generate-sample-config", "--name=node1", threeMembers)...)
+		if isClosed := first.EmbedEtcd.Protocol == "https"; isClosed != (flags == nil) {
+			t.Errorf("with %v:\n%s", flags, first.text)
+		}
+		for _, further := range [][]string{
+			{"--name=node2"}, {"--name=node3", "--witness"}, {"--name=node4", "--address=10.0.0.4"},
+		} {
+			next := mustGenerate(t, nil, append(further, "--generate-config", "--from", first.Path)...)
+			if next.TLS.Secret != first.TLS.Secret || strings.Contains(next.text, "https://10") {
+				t.Errorf("with %v and %v:\n%s", flags, further, next.text)
+			}
+		}
+	}
+}

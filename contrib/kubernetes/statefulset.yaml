@@ -60,6 +60,9 @@ spec:
           valueFrom: {secretKeyRef: {name: postgres-passwords, key: replication}}
         - name: PATRONI_RESTAPI_PASSWORD
           valueFrom: {secretKeyRef: {name: postgres-passwords, key: restapi}}
+        # Optional, because a cluster that runs without it gets it in two steps: docs/security.md.
+        - name: PATRONI_TLS_SECRET
+          valueFrom: {secretKeyRef: {name: postgres-passwords, key: tls, optional: true}}
         readinessProbe:
           httpGet: {path: /readiness, port: api}
           periodSeconds: 2

@@ -147,6 +147,7 @@ func (f *File) remove(path string) {
 
 // comments explain the keys whose effect is not obvious.
 var comments = map[string]string{
+	"tls":                    "Members derive their certificates from it. Whoever has it can change the cluster.",
 	"restapi.authentication": "Requests that change something need this login. tanistctl reads it from here.",
 	"embedetcd":              "The agents run the store themselves.",
 	"bootstrap":              "Read only when the cluster is created. Later, use `tanistctl edit-config`.",

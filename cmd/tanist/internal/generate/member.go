@@ -35,6 +35,7 @@ type Options struct {
 	Members []string // NAME=ADDRESS of all members of an embedded etcd
 	Store   string   // the URL of an external store
 	DataDir string   // of a new cluster
+	NoTLS   bool     // the file gets no secret, as up to release 0.3.0
 	Environ []string // its PATRONI_* variables become part of the file; the options above win
 }
 
@@ -61,6 +62,9 @@ func startFile(o Options, defaultScope string) (*File, member, error) {
 	scope := cmp.Or(o.Scope, f.text("scope"), defaultScope)
 	f.set("scope", scope)
 	f.set("name", self.name)
+	if !o.NoTLS {
+		f.setDefault("tls.secret", newPassword())
+	}
 	f.setDefault("restapi.listen", hostPort(listenHost(self.address), restPort))
 	listen, _ := config.ParseHostPort(f.text("restapi.listen"), restPort) // check reports a mistake
 	f.setDefault("restapi.connect_address", hostPort(self.address, cmp.Or(listen.Port, restPort)))
@@ -246,7 +250,9 @@ func (f *File) setEmbeddedEtcd(scope string, self member, members []member) {
 	if f.get("embedetcd.initial_cluster") == nil {
 		f.notef("the store is an etcd on this machine alone; --members names three machines, --store an external one")
 	}
-	f.notef("the embedded etcd has no TLS: let only the members reach its ports (docs/security.md)")
+	if f.get("tls.secret") == nil {
+		f.notef("the embedded etcd has no TLS: let only the members reach its ports (docs/security.md)")
+	}
 }
 
 // advertiseEtcd publishes the name of a host, which is not what etcd listens on.

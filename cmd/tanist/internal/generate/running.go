@@ -35,6 +35,7 @@ func FromServer(s *Server, o Options) (*File, []Role, error) {
 	}
 	f.setControlled(s.facts)
 	f.setParameters(s.facts.Set)
+	f.keepServerTLS(running["ssl"] == "on")
 	f.keepSlots(s.facts.Slots)
 	if err := f.setAccessRules(s.facts, rules); err != nil {
 		return nil, nil, err
@@ -138,6 +139,19 @@ func (f *File) setParameters(set map[string]parameter) {
 	if set["synchronous_standby_names"].Value != "" {
 		f.notef("synchronous_standby_names is set, and would hold for every future primary: " +
 			"replace it by synchronous_mode in bootstrap.dcs")
+	}
+}
+
+// keepServerTLS keeps the secret from replacing a certificate that the server's clients know.
+func (f *File) keepServerTLS(isOn bool) {
+	switch {
+	case f.get("tls.secret") == nil:
+	case isOn:
+		f.set("postgresql.parameters.ssl", "on")
+		f.notef("the server keeps its certificate; members verify it only if their roles have sslmode and sslrootcert")
+	case f.get("postgresql.parameters.ssl_cert_file") != nil: // it is not in use
+		f.remove("postgresql.parameters.ssl_cert_file")
+		f.remove("postgresql.parameters.ssl_key_file")
 	}
 }
 
