@@ -39,6 +39,7 @@ func TestRestoredStoreKeepsPromotion(t *testing.T) {
 	}
 	restore := func() {
 		c.must(c.Store.Delete(t.Context(), c.Key("history")))
+		c.must(c.Store.Delete(t.Context(), c.Key("events")))
 		c.must(c.Store.Put(t.Context(), c.Key("config"), config.Value))
 	}
 	c.ctl("promote-cluster", "--force")
