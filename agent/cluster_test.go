@@ -223,7 +223,8 @@ func TestReloadKeepsTheDynamicConfiguration(t *testing.T) {
 	if s := await(func(s *ha.Status) bool { return s.Settings.MaximumLagOnFailover == 12345 }); !s.Sync.On() {
 		t.Error("the reload has switched synchronous mode off")
 	}
-	if err := a.Store().PutConfig(ctx, a.Node().Status().Cluster.Config.Version, []byte(`{"loop_wait":7}`)); err != nil {
+	version := a.Node().Status().Cluster.Config.Version
+	if err := a.Store().PutConfig(ctx, version, []byte(`{"loop_wait":7}`)); err != nil {
 		t.Fatal(err)
 	}
 	s := await(func(s *ha.Status) bool { return s.Settings.LoopWait == 7*time.Second })

@@ -280,8 +280,10 @@ func (w *scriptEnv) run(ts *testscript.TestScript, args []string) {
 			"DCS_URL=etcd3://store",
 			"PATRONI_SCOPE=" + ts.Getenv("SCOPE"),
 		},
-		now:            func() time.Time { return time.Date(2026, 8, 1, 2, 3, 4, 567_891_234, time.FixedZone("", 9*3600)) },
-		connect:        func(context.Context, *config.Config) (dcs.Backend, error) { return memoryStore{w.backend}, nil },
+		now: func() time.Time { return time.Date(2026, 8, 1, 2, 3, 4, 567_891_234, time.FixedZone("", 9*3600)) },
+		connect: func(context.Context, *config.Config) (dcs.Backend, error) {
+			return memoryStore{w.backend}, nil
+		},
 		newClient:      newRESTClient,
 		sql:            fakeSQL,
 		changeTimeout:  time.Millisecond,
