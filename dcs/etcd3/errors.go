@@ -67,6 +67,10 @@ var errorHints = slices.Concat(reach.Hints{
 	{"user name is empty", "etcd asks for a user: set username and password in the etcd section"},
 	{"etcdserver: permission denied", "grant the etcd user readwrite on the prefix of the namespace"},
 	{"database space exceeded", "etcd's quota is used up: compact, defragment, then `etcdctl alarm disarm`"},
+	{
+		"certificate signed by unknown authority",
+		"the server's certificate does not come from the authority in cacert, or it has another tls.secret",
+	},
 }, reach.Certificates("the server", "etcd"), reach.Hints{
 	{"first record does not look like a TLS handshake", "the server does not speak TLS: use http in the address"},
 	{"error reading server preface: http2: frame too large", hintNotEtcd},
