@@ -33,7 +33,7 @@ func TestSwitchoversWithoutPause(t *testing.T) {
 						third = n
 					}
 				}
-				// Back to the former leader, on to the third member, and to any; asked of each member.
+				// To the former leader, to the third member, and to any; asked of each member.
 				candidate := []string{former.Name, third.Name, ""}[i%3]
 				body := map[string]string{"leader": leader.Name, "candidate": candidate}
 				ctx, cancel := c.ctx()
