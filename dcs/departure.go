@@ -15,6 +15,8 @@ type Departure struct {
 	Why   string    `json:"why"`
 	State State     `json:"state,omitempty"` // state of its server
 	Role  Role      `json:"role,omitempty"`
+	// Removed says that an operator has removed the member for good, so nobody misses it.
+	Removed bool `json:"removed,omitempty"`
 }
 
 // decodeDeparture reads a departure record. An invalid one yields the zero value.
@@ -48,6 +50,18 @@ func (c *Client) Depart(ctx context.Context, d Departure, forget ...string) erro
 	}
 	_, err = c.backend.Apply(ctx, tx)
 	return c.wrapError("write", keyLeft+c.name, err, "")
+}
+
+// RecordRemoval replaces the departure record of another member by one that says Removed. It says
+// nothing about that member's server. An agent of that name deletes it, like its own.
+func (c *Client) RecordRemoval(ctx context.Context, name string, at time.Time) error {
+	d := Departure{At: at.UTC().Truncate(time.Millisecond), Why: "the agent was removed for good", Removed: true}
+	value, err := Marshal(d)
+	if err != nil {
+		return fmt.Errorf("encode the removal: %w", err)
+	}
+	_, err = c.backend.Apply(ctx, Txn{Do: []Write{{Key: c.prefix + keyLeft + name, Value: value}}})
+	return c.wrapError("write", keyLeft+name, err, "")
 }
 
 // addDepartureDelete adds the deletion of this node's departure record to tx, if the last Load

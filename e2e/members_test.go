@@ -117,11 +117,6 @@ func TestMembersPageAddAndRemove(t *testing.T) {
 		p.awaitQuery(leader, synchronous, "3 true")
 		p.removeMember(leader) // even without a lower count, commits must go on
 		p.awaitQuery(leader, synchronous, "2 false")
-		remove := p.blocks("Its member of the embedded etcd")[0][1]
-		eventually(t, "etcd allows the removal", func() (bool, string) {
-			out, ok := p.try(p.Nodes[0], remove)
-			return ok, out
-		})
 		p.awaitEtcdMembers(3)
 		p.shell(leader, "tanistctl switchover --force --candidate "+p.standby(leader).Name)
 		p.awaitQuery(p.awaitNewLeader(leader), "select count(*) from kept", "1")
@@ -178,19 +173,29 @@ func (p *membersPage) addMember(leader *testcluster.Node) {
 }
 
 func (p *membersPage) removeMember(leader *testcluster.Node) {
-	p.play("Remove a member")
-	p.query(leader, "update kept set n = n")
-	if list := p.shell(leader, "tanistctl list -f tsv"); strings.Contains(list, "node4") {
-		p.t.Errorf("the member is still listed:\n%s", list)
+	steps := p.blocks("Remove a member")
+	if out, ok := p.try(leader, steps[1][1]); ok || !strings.Contains(out, "still a member") {
+		p.t.Fatalf("the removal of a member that runs:\n%s", out)
 	}
+	settings := p.shell(leader, "tanistctl show-config")
+	p.playBlocks(steps[0])
 	const slots = "select count(*) from pg_replication_slots where slot_name = 'node4'"
 	p.awaitQuery(leader, slots, "1")
-	release := p.blocks("Its replication slot")
-	p.playBlocks(release[0])
-	for _, n := range p.Nodes[:3] {
-		p.awaitQuery(n, slots, "0")
+	for range 2 {
+		p.playBlocks(steps[1])
+		p.query(leader, "update kept set n = n")
+		for _, n := range p.Nodes[:3] {
+			if p.query(n, slots) != "0" {
+				p.t.Errorf("%s still has the slot", n.Name)
+			}
+		}
+		if out := p.shell(leader, "tanistctl list"); strings.Contains(out, "node4") {
+			p.t.Errorf("the member is still listed:\n%s", out)
+		}
 	}
-	p.playBlocks(release[1])
+	if now := p.shell(leader, "tanistctl show-config"); now != settings {
+		p.t.Errorf("the settings were\n%s\nand are\n%s", settings, now)
+	}
 }
 
 func (p *membersPage) awaitEtcdMembers(want int) {

@@ -102,7 +102,9 @@ func leftWithServerDown(c *dcs.Cluster, name string) bool {
 func mentionedMembers(c *dcs.Cluster) []dcs.Member {
 	urls := map[string]string{resume.LastLeader(*c): ""}
 	for _, d := range c.Left {
-		urls[d.Name] = ""
+		if !d.Removed {
+			urls[d.Name] = ""
+		}
 	}
 	if s := c.Sync; s != nil {
 		for name := range strings.SplitSeq(s.Leader+","+s.Standby, ",") {

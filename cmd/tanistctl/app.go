@@ -112,7 +112,7 @@ func (a *app) root() *cobra.Command {
 		a.adoptCommand(), a.adoptUpgradeCommand(), a.etcdCommand(),
 		a.pauseCommand(), a.resumeCommand(),
 		a.restartCommand(), a.reinitCommand(), a.reloadCommand(), a.flushCommand(), a.removeCommand(),
-		a.reexecCommand(), a.certificateCommand(),
+		a.removeMemberCommand(), a.reexecCommand(), a.certificateCommand(),
 		a.dsnCommand(), a.queryCommand(),
 		a.demoteClusterCommand(), a.promoteClusterCommand(),
 		a.versionCommand(), manpage.Command("tanist"),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // The refusals of [Cluster.RemoveGone].
@@ -40,4 +41,31 @@ func (c *Cluster) RemoveGone(ctx context.Context, o RemoveGoneOptions) (Member, 
 		return list[i], fmt.Errorf("%s %w", o.Member, ErrStillRuns)
 	}
 	return list[i], c.Remove(ctx, list[i].ID)
+}
+
+// etcd refuses to remove a member until the others have been connected for five seconds.
+const (
+	removalPatience = 20 * time.Second
+	removalInterval = 500 * time.Millisecond
+)
+
+// RemoveIfMember is [Cluster.RemoveGone] for a caller that may have succeeded before: a name that
+// etcd does not know is no error. It repeats for some seconds what etcd refuses.
+func (c *Cluster) RemoveIfMember(ctx context.Context, name string) (wasMember bool, err error) {
+	for end := time.Now().Add(removalPatience); ; {
+		var m Member
+		m, err = c.RemoveGone(ctx, RemoveGoneOptions{Member: name})
+		wasMember = wasMember || m.ID != 0
+		switch {
+		case err == nil, errors.Is(err, ErrUnknownMember):
+			return wasMember, nil
+		case errors.Is(err, ErrStillRuns), time.Now().After(end):
+			return wasMember, err
+		}
+		select {
+		case <-ctx.Done():
+			return wasMember, errors.Join(ctx.Err(), err)
+		case <-time.After(removalInterval):
+		}
+	}
 }

@@ -17,10 +17,10 @@ import (
 )
 
 // readOnly lists the only methods of these types that tanistctl may use. All that changes a cluster
-// is one call of the library, which programs can make too.
+// is one call of the library, which programs can make too. Package operate links no etcd.
 var readOnly = map[string][]string{
 	Module + "/dcs.Backend":                   {"Read", "Close"},
-	Module + "/dcs/embedetcd/members.Cluster": {"List", "Close", "RemoveGone"}, // operate links no etcd
+	Module + "/dcs/embedetcd/members.Cluster": {"List", "Close", "RemoveGone", "RemoveIfMember"},
 	Module + "/dcs.Remover":                   nil,
 	Module + "/dcs.Client":                    {"Load", "Clusters"},
 	Module + "/rest/restclient.Operator":      nil,

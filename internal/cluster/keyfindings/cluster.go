@@ -36,7 +36,7 @@ func OfCluster(now time.Time, c *dcs.Cluster, usesSlots bool) (all []finding.Fin
 		all = append(all, finding.New(finding.StoreKeyInvalid, "", problem))
 	}
 	for _, d := range c.Left {
-		if !IsMember(c, d.Name) && now.Sub(d.At) < gonePeriod {
+		if !IsMember(c, d.Name) && !d.Removed && now.Sub(d.At) < gonePeriod {
 			all = append(all, departed(now, d))
 		}
 	}
@@ -86,6 +86,11 @@ func IsMember(c *dcs.Cluster, name string) bool {
 		}
 	}
 	return false
+}
+
+// IsRemoved reports whether an operator has removed the member for good.
+func IsRemoved(c *dcs.Cluster, name string) bool {
+	return slices.ContainsFunc(c.Left, func(d dcs.Departure) bool { return d.Name == name && d.Removed })
 }
 
 // patroniMembers lists the members that Patroni runs, if the cluster has other members too.

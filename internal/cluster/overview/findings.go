@@ -22,8 +22,9 @@ func FindingsAt(now time.Time, c dcs.Cluster) []finding.Finding {
 	for i := range c.Members {
 		all = append(all, memberFindings(&c.Members[i])...)
 	}
-	all = slices.DeleteFunc(all, func(f finding.Finding) bool { // a report may be older than the return
-		return f.Kind == finding.MemberGone && keyfindings.IsMember(&c, f.Member)
+	all = slices.DeleteFunc(all, func(f finding.Finding) bool { // a report may be older than either
+		return f.Kind == finding.MemberGone &&
+			(keyfindings.IsMember(&c, f.Member) || keyfindings.IsRemoved(&c, f.Member))
 	})
 	if leaderTakesNoWrites(&c) || leaderRunsAsPrimary(&c) { // the leader knows best
 		all = slices.DeleteFunc(all, func(f finding.Finding) bool {

@@ -33,7 +33,7 @@ type Account struct {
 
 // GoneFrom lists the members that have left c, sorted by name. others are the explanations of the
 // remaining members. A member that appears only as a former leader is left out unless it is named,
-// because it may have left years ago.
+// because it may have left years ago. So is one that was removed.
 func GoneFrom(c dcs.Cluster, others []ha.Explanation, named ...string) []Gone {
 	var names []string
 	for _, l := range c.Left {
@@ -53,7 +53,7 @@ func GoneFrom(c dcs.Cluster, others []ha.Explanation, named ...string) []Gone {
 	slices.Sort(names)
 	var out []Gone
 	for _, name := range slices.Compact(names) {
-		if c.Member(name) == nil && (len(named) == 0 || slices.Contains(named, name)) {
+		if c.Member(name) == nil && (len(named) == 0 && !keyfindings.IsRemoved(&c, name) || slices.Contains(named, name)) {
 			out = append(out, describeGone(c, others, name))
 		}
 	}

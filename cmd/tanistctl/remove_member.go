@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/operate"
+)
+
+func (a *app) removeMemberCommand() *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "remove-member [OPTIONS] [CLUSTER] MEMBER",
+		Short: "Remove a member that will not come back",
+		Long: `Takes a member or witness out of the embedded etcd, drops its replication slot on all members, and ends
+the finding that it is gone. Stop its agent first: one that runs or leads is refused. Its data stay as they are.
+If the command is interrupted, run it again.`,
+		Example: `  tanistctl remove-member node4
+  tanistctl remove-member batman node4 --force`,
+		Args:              asUsageError(cobra.RangeArgs(1, 2)),
+		ValidArgsFunction: a.completeClusters(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			last := len(args) - 1
+			scope, err := a.scope(args[:last])
+			if err != nil {
+				return err
+			}
+			return a.removeMember(cmd.Context(), scope, args[last], force)
+		},
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "do not ask for confirmation")
+	return cmd
+}
+
+func (a *app) removeMember(ctx context.Context, scope, name string, force bool) error {
+	cluster, err := a.cluster(ctx, scope)
+	if err != nil {
+		return err
+	}
+	o := operate.RemoveMemberOptions{Member: name, Progress: a.printUnstamped}
+	// The embedded etcd is that of the file's cluster. In another cluster, the name is another's.
+	if e := a.cfg.EmbedEtcd; e != nil && scope == a.cfg.Scope {
+		store, err := etcd.Open(e.Hosts, etcdTLSFiles(e))
+		if err != nil {
+			return err
+		}
+		defer store.Close()
+		o.FromEtcd = store.RemoveIfMember
+	}
+	if !force {
+		o.Confirm = func() error {
+			yes, err := a.confirm(ctx, fmt.Sprintf("Remove %s from cluster %s for good, and drop the WAL kept for it?",
+				name, scope))
+			if err == nil && !yes {
+				return errAborted
+			}
+			return err
+		}
+	}
+	return cluster.RemoveMember(ctx, o)
+}

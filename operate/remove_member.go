@@ -1,0 +1,170 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// RemoveMemberOptions name the member for [Cluster.RemoveMember].
+type RemoveMemberOptions struct {
+	Member string
+	// FromEtcd, if not nil, takes the member out of the embedded etcd, and reports whether it was
+	// in it. The method RemoveIfMember of dcs/embedetcd/members does that.
+	FromEtcd func(ctx context.Context, name string) (wasMember bool, err error)
+
+	// Confirm, if not nil, is called after the checks. Its error ends the call, and nothing is
+	// changed.
+	Confirm  func() error
+	Progress func(Progress)
+}
+
+// RemoveMember removes a member or witness that will not come back: from the embedded etcd, its
+// replication slot from all members, and the finding that it is gone. It returns when /sync and
+// /failsafe do not name it either. It refuses a member that leads or runs, and needs a leader.
+//
+// The slot is named in the dynamic configuration for a moment, and an entry that was there is
+// deleted. So repeat a call that has failed or was interrupted: that is always safe.
+func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error {
+	if o.Member == "" {
+		return refuse(InvalidOptions, "no member is named")
+	}
+	keys, isKnown, err := c.checkRemoval(ctx, o.Member)
+	if err != nil {
+		return err
+	}
+	unknown := refuse(UnknownMember, "cluster %s knows nothing of a member %s", c.name, o.Member).
+		hinted("tanistctl explain shows the members that are gone")
+	if !isKnown && o.FromEtcd == nil {
+		return unknown
+	}
+	if err := confirm(o.Confirm); err != nil {
+		return err
+	}
+	if err := c.awaitUnlisted(ctx, keys, o.Member); err != nil {
+		return err
+	}
+	if _, _, err := c.checkRemoval(ctx, o.Member); err != nil { // a question may stay open for long
+		return err
+	}
+	report := reporter(o.Progress)
+	if o.FromEtcd != nil {
+		switch wasMember, err := o.FromEtcd(ctx, o.Member); {
+		case err != nil:
+			return withHint(fmt.Errorf("take %s out of the embedded etcd: %w", o.Member, err),
+				"its agent must be stopped, and a majority of the others must run; then repeat the command")
+		case wasMember:
+			report.printf(Step, o.Member, "%s has left the embedded etcd", o.Member)
+		case !isKnown:
+			return unknown
+		default:
+			report.printf(Notice, o.Member, "the embedded etcd has no member %s", o.Member)
+		}
+	}
+	// The record comes first: by it, a later call knows the member.
+	if err = c.recordRemoval(ctx, o.Member); err == nil {
+		err = c.releaseSlot(ctx, o.Member, report)
+	}
+	if err != nil {
+		return withHint(fmt.Errorf("the removal of %s is incomplete: %w", o.Member, err), "repeat the command")
+	}
+	report.printf(Done, o.Member, "%s is removed from cluster %s", o.Member, c.name)
+	return nil
+}
+
+// checkRemoval refuses a member that may be in use. isKnown says whether the store or another
+// member remembers it.
+func (c *Cluster) checkRemoval(ctx context.Context, name string) (keys dcs.Cluster, isKnown bool, err error) {
+	switch keys, err = c.load(ctx); {
+	case err != nil:
+		return keys, false, err
+	case keys.LeaderName() == name:
+		return keys, false, refuse(WrongState, "%s leads cluster %s", name, c.name).
+			hinted("run tanistctl switchover, and stop its agent")
+	case keys.Member(name) != nil:
+		return keys, false, refuse(WrongState, "%s is still a member of cluster %s", name, c.name).
+			hinted("stop its agent; the key of a lost machine expires within a ttl")
+	case keys.Leader == nil || keys.Config == nil:
+		return keys, false, refuse(WrongState, "cluster %s has no leader, and may need the data of %s", c.name, name)
+	case overview.SettingsOf(keys.Config).Paused:
+		return keys, false, refuse(WrongState, "cluster %s is paused, so its members drop no slot", c.name).
+			hinted("run tanistctl resume first")
+	}
+	isRemembered, err := c.checkSilent(ctx, keys, name)
+	hasRecord := slices.ContainsFunc(keys.Left, func(d dcs.Departure) bool { return d.Name == name })
+	hasSlot := slices.Contains(keys.Status.RetainSlots, postgres.SlotName(name)) && !sharesSlot(keys, name)
+	return keys, isRemembered || hasRecord || hasSlot || keyThatLists(keys, name) != "", err
+}
+
+// checkSilent refuses a member that runs without a key, as one does that cannot reach the store.
+// Only the other members know its address then.
+func (c *Cluster) checkSilent(ctx context.Context, keys dcs.Cluster, name string) (isRemembered bool, err error) {
+	apiURL := keys.Failsafe[name]
+	for _, m := range keys.Members {
+		short, cancel := context.WithTimeout(ctx, memberTimeout)
+		e, err := c.client.ForMember(m.Name).Explain(short, m.Data.APIURL)
+		cancel()
+		if err != nil {
+			continue // Patroni does not remember members either
+		}
+		for _, gone := range e.Absent {
+			if gone.Name != name {
+				continue
+			}
+			if gone.Streams {
+				return true, refuse(WrongState, "the server of %s still streams from %s", name, m.Name).
+					hinted("stop that server; the connection of a lost machine ends after wal_sender_timeout")
+			}
+			isRemembered, apiURL = true, gone.Last.APIURL
+		}
+	}
+	if apiURL != "" {
+		st, err := c.statusOf(ctx, dcs.Member{Name: name, Data: dcs.MemberData{APIURL: apiURL}})
+		if err == nil && st.Patroni.Name == name {
+			return true, refuse(WrongState, "the agent of %s still runs, although it has no member key", name).
+				hinted("stop it; tanistctl explain " + name + " says more")
+		}
+	}
+	return isRemembered, ctx.Err()
+}
+
+// keyThatLists returns the key by which the leader depends on the member, or "".
+func keyThatLists(keys dcs.Cluster, name string) string {
+	if _, ok := keys.Failsafe[name]; ok {
+		return "/failsafe"
+	}
+	if s := synchronous.KeyOf(keys.Sync); s.Leader == name || s.Voters.Has(name) {
+		return "/sync"
+	}
+	return ""
+}
+
+// leaderReaction is how long a leader may take to write what it has noticed.
+func leaderReaction(keys dcs.Cluster) time.Duration {
+	s := overview.SettingsOf(keys.Config)
+	return 2*s.LoopWait + s.RetryTimeout
+}
+
+// awaitUnlisted waits for the leader. Only it knows when those keys may lose a name.
+func (c *Cluster) awaitUnlisted(ctx context.Context, keys dcs.Cluster, name string) error {
+	keys, done, err := c.awaitKeys(ctx, leaderReaction(keys), func(keys dcs.Cluster) bool {
+		return keyThatLists(keys, name) == ""
+	})
+	if err != nil || done {
+		return err
+	}
+	return refuse(WrongState, "the leader still lists %s in %s", name, keyThatLists(keys, name)).
+		hinted("another standby may have to take its place first; tanistctl explain says what the leader waits for")
+}
+
+func (c *Cluster) recordRemoval(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return c.keys.RecordRemoval(ctx, name, c.now())
+}
