@@ -28,8 +28,8 @@ var memberEntries = []Entry{
 	{
 		MemberGone, Warning,
 		"A member's key has left the store. It is only an info if the agent was stopped cleanly, or after a " +
-			"day. It ends when the member is back, or after a week.",
-		"tanistctl explain NAME says what is known; start its agent, unless it was removed on purpose",
+			"day. It ends when the member is back or removed, or after a week.",
+		"tanistctl explain NAME says what is known; start its agent, or run tanistctl remove-member NAME",
 	},
 	{
 		MemberPaused, Warning,

@@ -97,7 +97,8 @@ func routeTable() []route {
 			(*Handler).postReinitialize},
 		{"GET", "explain", false,
 			"Why the node does what it does: the rule in force, its reason, the rules passed over and why; " +
-				"with `absent=ask` also the result of probing members whose keys are gone from the store.",
+				"with `absent=ask` also the result of probing members whose keys are gone from the store; " +
+				"with `members=known` the `api_url` of each member, as last read from it.",
 			(*Handler).getExplain},
 		{"GET", "settings", true,
 			"Explicitly set PostgreSQL parameters: `[{\"name\":…, \"runs\":…, \"runs_from\":…, \"configured\":…, " +

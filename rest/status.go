@@ -89,7 +89,14 @@ func (h *Handler) getExplain(w http.ResponseWriter, r *http.Request) {
 		e.Absent = h.pollAbsent(r.Context(), e.Absent)
 		h.limits.memberPolls.release()
 	}
-	writeJSON(w, http.StatusOK, e)
+	reply := struct {
+		ha.Explanation
+		Members map[string]string `json:"members,omitempty"`
+	}{Explanation: e}
+	if query(r.URL.RawQuery).get("members") != "" {
+		reply.Members = withMembers(restapi.Route{}, h.status()).Members
+	}
+	writeJSON(w, http.StatusOK, reply)
 }
 
 // getEvents lists the last changed decisions.

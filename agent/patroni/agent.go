@@ -176,6 +176,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.embeddedEtcd != nil {
 		work.Go(func() { a.embeddedEtcd.Run(services) })
 		work.Go(func() { a.embeddedEtcd.WatchMajority(services, a.Node()) })
+		work.Go(func() { a.embeddedEtcd.WatchOutage(services, a.Node()) })
 		work.Go(func() { a.embeddedEtcd.AvoidLeadership(services, a.Node()) })
 	}
 	if a.cfg.Kubernetes != nil {

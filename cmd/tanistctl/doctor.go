@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -86,6 +88,9 @@ func (a *app) doctor(ctx context.Context, args []string, format string, all bool
 	d, err := a.examine(ctx, scope)
 	if err != nil || ctx.Err() != nil {
 		return errors.Join(err, ctx.Err())
+	}
+	if slices.Contains(d.Checks, operate.Check{Name: string(doctor.Store), Outcome: operate.CheckFailed}) {
+		d = a.diagnoseWithoutStore(ctx, scope, d)
 	}
 	if format == table.JSON {
 		err = a.doctorEncoder().Encode(clusterDiagnosis{Cluster: scope, Diagnosis: d})

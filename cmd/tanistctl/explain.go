@@ -74,6 +74,9 @@ type explainOptions struct {
 
 func (a *app) explain(ctx context.Context, args []string, format string, show explainOptions) error {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
+	if isStoreAway(err) {
+		return errors.Join(err, a.explainWithoutStore(ctx, args, format, show))
+	}
 	if err != nil {
 		return err
 	}

@@ -125,6 +125,9 @@ func (a *app) printClusters(ctx context.Context, scopes []string, format string,
 	var errs []error
 	for _, scope := range scopes {
 		c, err := a.loadExisting(ctx, scope)
+		if isStoreAway(err) {
+			a.listWithoutStore(ctx, scope, format)
+		}
 		if err != nil {
 			errs = append(errs, err)
 			continue

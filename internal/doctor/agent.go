@@ -10,6 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
+// unreachableRemedy replaces the advice for a store that is only slow.
+const unreachableRemedy = "check that a majority of the store's members runs, and the network to them"
+
 // checkStore times a linearizable read. The leader needs several requests within retry_timeout to
 // get past a server of the store that has failed. One slow read is given a second chance.
 func (m *Member) checkStore(ctx context.Context, st *ha.Status) Check {
@@ -19,8 +22,9 @@ func (m *Member) checkStore(ctx context.Context, st *ha.Status) Check {
 		began := time.Now()
 		_, err := m.Load(ctx)
 		if err != nil && attempt == 0 {
-			return check.judged("", finding.Newf(finding.StoreSlow, st.Name,
-				"%s cannot read the store: %v", st.Name, err))
+			f := finding.Newf(finding.StoreSlow, st.Name, "%s cannot read the store: %v", st.Name, err)
+			f.Remedy = unreachableRemedy
+			return check.judged("", f)
 		}
 		if err == nil {
 			took = time.Since(began).Round(100 * time.Microsecond)

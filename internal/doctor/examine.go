@@ -73,6 +73,7 @@ func diagnose(c dcs.Cluster, replies []Reply, answers map[string]ha.PeerAnswer, 
 // WithoutStore is the diagnosis of a cluster whose store cannot be read.
 func WithoutStore(err error) Diagnosis {
 	f := finding.Newf(finding.StoreSlow, "", "the store cannot be read from here, and a failover needs it: %v", err)
+	f.Remedy = unreachableRemedy
 	return Diagnosis{
 		Status: StatusCritical, Candidates: []string{}, Certificates: []Certificate{},
 		Findings: []finding.Finding{withSeverity(finding.Critical, f)},

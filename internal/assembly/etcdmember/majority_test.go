@@ -46,3 +46,27 @@ func TestElectionTooSlowForTTL(t *testing.T) {
 		}
 	}
 }
+
+func TestLostMajority(t *testing.T) {
+	urls := []string{"http://other"}
+	silent, leaderless := members.Member{Name: "n2", ClientURLs: urls}, members.Member{Version: "3", ClientURLs: urls}
+	healthy, learner := leaderless, leaderless
+	healthy.Healthy, learner.Learner = true, true
+	for name, tc := range map[string]struct {
+		others []members.Member
+		want   string // a part of the finding; empty: none
+	}{
+		"two of three are lost":   {[]members.Member{silent, silent}, "of its 3 members, these do not answer: n2, n2"},
+		"an election":             {[]members.Member{silent, leaderless}, ""},
+		"half is no majority":     {[]members.Member{silent, silent, leaderless}, "of its 4 members"},
+		"another knows a leader":  {[]members.Member{silent, silent, silent, healthy}, ""},
+		"a learner has no say":    {[]members.Member{silent, learner}, "of its 2 members"},
+		"the others are not up":   {[]members.Member{{Name: "n2"}, {Name: "n3"}}, ""},
+		"one member has no peers": {nil, ""},
+	} {
+		found := judgeOutage("n1", tc.others)
+		if (len(found) == 0) != (tc.want == "") || !strings.Contains(fmt.Sprint(found), tc.want) {
+			t.Errorf("%s: %v, want %q", name, found, tc.want)
+		}
+	}
+}

@@ -89,7 +89,10 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v Verdict, found bool) {
 	leader, settings := s.Cluster.LeaderName(), overview.SettingsOf(s.Cluster.Config)
 	noWrites, hasLasted := firstOfKind(findings, finding.NoWrites)
+	lost, isLost := firstOfKind(s.Self.Findings, finding.StoreMajorityLost)
 	switch answer := s.Answers[leader]; {
+	case s.StoreProblem != "" && isLost && !anotherHasStore(s):
+		return verdict(Critical, "The store has lost its majority", lost.Message, lost.Remedy), true
 	case s.StoreProblem != "":
 		return verdict(
 			Critical, s.Self.Name+" cannot read the store",
@@ -124,6 +127,16 @@ func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v
 			"If this lasts longer, read the reason of each member below", s.Self.Settings.TTL)
 	}
 	return v, true
+}
+
+// anotherHasStore reports whether the store still serves a member, so that it needs no recovery.
+func anotherHasStore(s Snapshot) bool {
+	for name, a := range s.Answers {
+		if name != s.Self.Name && a.Reachable && !a.NoStore {
+			return true
+		}
+	}
+	return false
 }
 
 func successorsIn(members []Member) []Member {

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tanist-ha/tanist/cmd/internal/table"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/internal/output/printable"
+	"github.com/tanist-ha/tanist/operate"
+)
+
+// What list, explain and doctor show if the store does not answer. They fail all the same.
+
+// listWithoutStore prints a line for each agent. A program that reads the output gets none, as it
+// would take them for the store's.
+func (a *app) listWithoutStore(ctx context.Context, scope, format string) {
+	agents, w := a.survey(ctx, scope), a.out
+	if len(agents) == 0 {
+		return
+	}
+	if !table.ForPeople(format) {
+		w = a.err
+	}
+	fmt.Fprintf(w, "The store does not answer. The agents of cluster %s say:\n", scope)
+	for _, r := range agents {
+		fmt.Fprintln(w, "  "+printable.Line(r.name+": "+r.summary()))
+	}
+	printFindings(w, " ", agents.findings())
+}
+
+// explainWithoutStore takes the arguments of explain.
+func (a *app) explainWithoutStore(ctx context.Context, args []string, format string, show explainOptions) error {
+	names := args
+	if len(args) > 0 && args[0] == a.cfg.Scope {
+		names = args[1:]
+	}
+	agents := a.survey(ctx, a.cfg.Scope)
+	var answers []explainReply
+	for _, r := range agents {
+		if len(names) > 0 && !slices.Contains(names, r.name) {
+			continue
+		}
+		e := explainReply{explanation: r.explanation, member: overview.Member{
+			Name:  r.name,
+			Role:  cmp.Or(string(r.status.Role), "unknown"),
+			State: cmp.Or(string(r.status.State), "unknown"),
+		}}
+		if r.explanation.Rule == "" {
+			e.problem = cmp.Or(r.problem, "it explains itself in its log only")
+		}
+		answers = append(answers, e)
+	}
+	if format == table.JSON || len(answers) == 0 {
+		return printExplanationsJSON(a.out, answers)
+	}
+	for _, e := range answers {
+		e.explanation.Notices = remainingNotices(e.explanation, nil)
+		e.print(a.out, show)
+		fmt.Fprintln(a.out)
+	}
+	printFindings(a.out, "", agents.findings())
+	return nil
+}
+
+// diagnoseWithoutStore adds the agents' reports to a diagnosis that has only the store's failure.
+func (a *app) diagnoseWithoutStore(ctx context.Context, scope string, d operate.Diagnosis) operate.Diagnosis {
+	agents := a.survey(ctx, scope)
+	if len(agents) == 0 {
+		return d
+	}
+	lost := agents.lostMajority()
+	d.Findings = slices.Concat(lost, d.Findings, agents.findings()[len(lost):])
+	finding.Sort(d.Findings[len(lost):])
+	d.Checks = slices.DeleteFunc(d.Checks, func(c operate.Check) bool { return c.Name == string(doctor.Agent) })
+	for _, r := range agents {
+		d.Checks = append(d.Checks, operate.Check{
+			Name: string(doctor.Agent), Member: r.name, Outcome: operate.CheckUnknown,
+			Detail: "not checked without the store; " + r.summary(),
+		})
+	}
+	return d
+}

@@ -1,0 +1,68 @@
+package etcdmember
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+)
+
+// outageInterval is short, as nothing is sent while the store answers.
+const outageInterval = time.Second
+
+// WatchOutage gives node a finding while it cannot read the store, and no majority of etcd's
+// members answers. It returns when ctx ends.
+func (m *Member) WatchOutage(ctx context.Context, node *ha.Node) {
+	wasLost := false
+	for ticks := time.Tick(outageInterval); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticks:
+		}
+		if found := m.checkOutage(ctx, node); wasLost || len(found) > 0 {
+			node.SetFindings("embedetcd-outage", found...)
+			wasLost = len(found) > 0
+		}
+	}
+}
+
+func (m *Member) checkOutage(ctx context.Context, node *ha.Node) []finding.Finding {
+	server, st := m.currentServer(), node.Status()
+	if server == nil || st == nil || st.StoreProblem == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, majorityTimeout)
+	defer cancel()
+	others := server.Others(ctx)
+	if node.Status().StoreProblem == "" {
+		return nil
+	}
+	return judgeOutage(st.Name, others)
+}
+
+// judgeOutage finds whether self and the others that answer are no majority.
+func judgeOutage(self string, others []members.Member) []finding.Finding {
+	voters, hasRun := 1, false
+	var silent []string
+	for _, m := range others {
+		if m.Healthy {
+			return nil // it knows a leader
+		}
+		if hasRun = hasRun || len(m.ClientURLs) > 0; m.Learner {
+			continue
+		}
+		if voters++; m.Version == "" {
+			silent = append(silent, m.Name)
+		}
+	}
+	if voters-len(silent) > voters/2 || !hasRun { // a new cluster still waits for its members
+		return nil
+	}
+	return []finding.Finding{finding.Newf(finding.StoreMajorityLost, self,
+		"the embedded etcd has lost its majority, as far as %s can see: of its %d members, these do not answer: %s",
+		self, voters, strings.Join(silent, ", "))}
+}
