@@ -20,7 +20,7 @@ import (
 // other absent members their WAL.
 
 const (
-	// slotsInterval is how often the members are asked for their slots, which runs all their checks.
+	// slotsInterval is how often the members are asked for their slots, which runs their checks.
 	slotsInterval = 500 * time.Millisecond
 	// dropTimeout bounds the wait for one attempt.
 	dropTimeout = 4 * time.Second

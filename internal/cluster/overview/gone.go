@@ -53,7 +53,8 @@ func GoneFrom(c dcs.Cluster, others []ha.Explanation, named ...string) []Gone {
 	slices.Sort(names)
 	var out []Gone
 	for _, name := range slices.Compact(names) {
-		if c.Member(name) == nil && (len(named) == 0 && !keyfindings.IsRemoved(&c, name) || slices.Contains(named, name)) {
+		isWanted := slices.Contains(named, name) || len(named) == 0 && !keyfindings.IsRemoved(&c, name)
+		if c.Member(name) == nil && isWanted {
 			out = append(out, describeGone(c, others, name))
 		}
 	}
