@@ -18,7 +18,7 @@ import (
 func (a *app) etcdCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "etcd",
-		Short: "Show the members of the embedded etcd, or remove one that is permanently gone",
+		Short: "Show or remove members of the embedded etcd, or recover from a lost majority",
 		Args: asUsageError(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return unknownCommandError(cmd, args[0])
@@ -45,8 +45,13 @@ func (a *app) etcdCommand() *cobra.Command {
 	cmd.AddCommand(&cobra.Command{
 		Use: "members", Short: "Show the members", Args: asUsageError(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.printEtcdMembers(cmd.Context()) },
-	}, remove)
+	}, remove, a.etcdRecoverCommand())
 	return cmd
+}
+
+var errNoEmbeddedEtcd = &hintedError{
+	errors.New("the configuration has no section embedetcd"),
+	"give the agent's own file with -c; for a separate etcd use etcdctl",
 }
 
 // withEtcd opens the embedded etcd of the configuration for f.
@@ -56,10 +61,7 @@ func (a *app) withEtcd(ctx context.Context, f func(ctx context.Context, c *etcd.
 		return err
 	}
 	if cfg.EmbedEtcd == nil {
-		return &hintedError{
-			errors.New("the configuration has no section embedetcd"),
-			"give the agent's own file with -c; for a separate etcd use etcdctl",
-		}
+		return errNoEmbeddedEtcd
 	}
 	files := etcdTLSFiles(cfg.EmbedEtcd)
 	c, err := etcd.Open(cfg.EmbedEtcd.Hosts, files)

@@ -53,11 +53,12 @@ func planConversion(ctx context.Context, cfg Config, e *embed.Config) (*conversi
 	if slices.ContainsFunc(slices.Concat(e.ListenPeerUrls, e.AdvertisePeerUrls), isPlainURL) {
 		return nil, nil
 	}
-	stored, err := storedPeerURLs(ctx, e.Dir)
+	stored, err := storedMembers(ctx, e.Dir)
 	if err != nil {
 		cfg.logger().Warn("cannot tell whether the etcd cluster knows this member with TLS", "error", err)
 	}
-	if !overlap(stored, urlStrings(plainTwins(e.AdvertisePeerUrls))) {
+	plain := urlStrings(plainTwins(e.AdvertisePeerUrls))
+	if !slices.ContainsFunc(stored, func(m *membership.Member) bool { return overlap(m.PeerURLs, plain) }) {
 		return nil, nil
 	}
 	clientTLS, err := e.PeerTLSInfo.ClientConfig()
@@ -88,10 +89,10 @@ func plainTwins(urls []url.URL) (twins []url.URL) {
 	return twins
 }
 
-// storedPeerURLs reads the peer addresses of all members from a database that no etcd has open.
+// storedMembers reads all members from a database that no etcd has open.
 // The database may be behind the log. A conversion that has ended is then repeated, which is safe.
-func storedPeerURLs(ctx context.Context, dir string) ([]string, error) {
-	var urls []string
+func storedMembers(ctx context.Context, dir string) ([]*membership.Member, error) {
+	var all []*membership.Member
 	done := make(chan error, 1)
 	go func() { // the disk may hang, and the file may be damaged
 		debug.SetPanicOnFault(true)
@@ -100,11 +101,11 @@ func storedPeerURLs(ctx context.Context, dir string) ([]string, error) {
 				done <- fmt.Errorf("read etcd's database: %v", r)
 			}
 		}()
-		done <- eachStoredMember(dir, func(m membership.Member) { urls = append(urls, m.PeerURLs...) })
+		done <- eachStoredMember(dir, func(m membership.Member) { all = append(all, &m) })
 	}()
 	select {
 	case err := <-done:
-		return urls, err
+		return all, err
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

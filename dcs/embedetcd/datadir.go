@@ -83,15 +83,15 @@ func (d *dataDir) hasWAL() (bool, error) {
 	return len(logs) > 0, err
 }
 
-// moveAsideUnfinished renames what is left of a start that never wrote a WAL. A member without a
-// WAL has never voted.
-func (d *dataDir) moveAsideUnfinished() error {
+// moveAside renames etcd's files, if there are any, and returns their new folder.
+func (d *dataDir) moveAside(why string) (string, error) {
 	from := filepath.Join(d.path, "member")
-	err := os.Rename(from, fmt.Sprintf("%s.unfinished-%d", from, time.Now().UnixNano()))
+	to := fmt.Sprintf("%s.%s-%d", from, why, time.Now().UnixNano())
+	err := os.Rename(from, to)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return "", nil
 	}
-	return err
+	return to, err
 }
 
 func (d *dataDir) close() { d.lock.Close() }

@@ -42,6 +42,11 @@
 //
 // A member with data resumes. If it was removed meanwhile, it stops and reports that.
 //
+// # A lost majority
+//
+// [Server.Recover] lets one survivor continue alone. A member that it has dropped finds that out
+// at its next start, sets its data aside, and joins.
+//
 // # From http to https
 //
 // Give one member after the other https addresses with the same hosts and ports, and restart it. It

@@ -29,6 +29,8 @@ type Server struct {
 
 	conversion *conversion // nil unless the member is changing to TLS
 
+	recoverMu sync.Mutex // keeps dir locked while Recover writes to it
+
 	tidyMu      sync.Mutex
 	defragWaits map[uint64]int // consecutive checks in which we waited for a member; guarded by tidyMu
 
@@ -79,6 +81,16 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 		return err
 	}
 	s.dir = dir
+	if !fresh {
+		if fresh, err = leaveIfDropped(ctx, cfg, e, dir); err != nil {
+			dir.close()
+			return err
+		}
+		cfg.Existing = cfg.Existing || fresh
+	}
+	if err := finishRecovery(ctx, cfg, dir); err != nil {
+		return fmt.Errorf("continue without the lost members: %w", err)
+	}
 	var id uint64
 	if fresh {
 		if id, err = s.bootstrapOrJoin(ctx, cfg, e); err != nil {
@@ -144,7 +156,7 @@ func prepareDataDir(path string) (*dataDir, bool, error) {
 	}
 	started, err := dir.hasWAL()
 	if err == nil && !started {
-		err = dir.moveAsideUnfinished()
+		_, err = dir.moveAside("unfinished") // a member without a WAL has never voted
 	}
 	if err != nil {
 		dir.close()
@@ -192,8 +204,18 @@ func (l *etcdLaunch) abort(died <-chan struct{}) {
 		}
 	}
 	if l.err == nil && l.etcd != nil {
-		l.etcd.Close()
+		closeEtcd(l.etcd)
 	}
+}
+
+// closeEtcd also ends a member that has never had a majority. Close alone would wait for one.
+func closeEtcd(e *embed.Etcd) {
+	select {
+	case <-e.Server.ReadyNotify():
+	default:
+		e.Server.HardStop()
+	}
+	e.Close()
 }
 
 // runEtcd starts etcd. On an error the data directory is closed, at the latest when the launch has
@@ -316,8 +338,10 @@ func (s *Server) Stop(ctx context.Context) error {
 			defer close(s.stopped)
 			defer s.dir.close()
 			defer s.conversion.close()
-			s.etcd.Close()
+			closeEtcd(s.etcd)
 			<-s.remembered
+			s.recoverMu.Lock()
+			defer s.recoverMu.Unlock()
 		}()
 	})
 	select {

@@ -26,11 +26,13 @@ type Member struct {
 	server  *embedetcd.Server // nil if none is running
 	once    sync.Once
 	started chan struct{} // closed when the server first joins its cluster
+	next    chan struct{} // closed and replaced at each start of the server
 }
 
 // New checks the section embedetcd.
 func New(e *config.EmbedEtcd, log *slog.Logger) (*Member, error) {
 	m := &Member{config: toEtcdConfig(e, log), log: log, hasSecret: e.FromSecret, started: make(chan struct{})}
+	m.next = make(chan struct{})
 	m.RememberBeside(e.DataDir)
 	if err := m.config.Validate(); err != nil {
 		return nil, err
@@ -88,6 +90,9 @@ func (m *Member) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+		if errors.Is(err, embedetcd.ErrRecovering) {
+			continue
+		}
 		if errors.Is(err, embedetcd.ErrConverted) {
 			m.log.Info("all members of the embedded etcd have TLS: restarting this one to refuse plain text")
 			continue
@@ -115,6 +120,7 @@ func (m *Member) serve(ctx context.Context) error {
 	m.log.Info("the embedded etcd member takes part in its cluster", "endpoints", member.Endpoints())
 	m.setServer(member)
 	defer m.setServer(nil)
+	go m.serveRecovery(ctx, member) // not awaited: the disk may hang
 	select {
 	case <-ctx.Done():
 		err = nil
@@ -136,6 +142,8 @@ func (m *Member) setServer(member *embedetcd.Server) {
 	m.server = member
 	if member != nil {
 		m.once.Do(func() { close(m.started) })
+		close(m.next)
+		m.next = make(chan struct{})
 	}
 }
 

@@ -1,0 +1,119 @@
+package embedetcd_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs/embedetcd"
+	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
+)
+
+// awaitCheck waits until CheckRecovery fails with want, or passes if that is empty. A member takes
+// an election timeout to notice that its leader is gone.
+func awaitCheck(t *testing.T, s *embedetcd.Server, want string) {
+	t.Helper()
+	ctx := within(t, testTimeout)
+	for {
+		_, err := s.CheckRecovery(ctx)
+		if want == "" && err == nil || want != "" && err != nil && strings.Contains(err.Error(), want) {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			t.Fatalf("want %q, got %v", want, err)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// decideRecovery leaves s stopped, as after a crash that follows the decision.
+func decideRecovery(t *testing.T, s *embedetcd.Server) {
+	t.Helper()
+	awaitCheck(t, s, "")
+	if err := s.Recover(within(t, testTimeout)); err != nil || !errors.Is(s.Err(), embedetcd.ErrRecovering) {
+		t.Fatalf("%v; it has ended with %v", err, s.Err())
+	}
+	stop(t, s)
+}
+
+// Two of five members survive. Two of the dropped ones return together.
+func TestRecovery(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	configs, servers := bootstrapCluster(t, 5)
+	store := open(t, etcd3.Config{Endpoints: servers[0].Endpoints()})
+	put(t, store, "/service/a/tanist", `{"timeline":3}`)
+	put(t, store, "/service/a/config", `{"timeline":3}`)
+	get(t, store, "/service/a/config") // the survivor has it
+	if err := servers[0].Recover(t.Context()); err == nil || !strings.Contains(err.Error(), "has a majority") {
+		t.Fatalf("with a majority: %v", err)
+	}
+	for _, s := range servers[2:] {
+		stop(t, s)
+	}
+	awaitCheck(t, servers[0], "still answer: m1")
+	awaitCheck(t, servers[1], "still answer: m0")
+	stop(t, servers[1])
+	decideRecovery(t, servers[0])
+
+	// A crash just before the end of the recovery repeats all of its steps.
+	file := filepath.Join(configs[0].DataDir, "member", "tanist.recovering")
+	decision, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop(t, startAll(t, configs[:1])[0])
+	if err := os.WriteFile(file, decision, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	survivor := startAll(t, configs[:1])[0]
+	awaitMembers(t, survivor, healthy(1))
+	awaitCheck(t, survivor, "has a majority")
+
+	returned := startAll(t, configs[1:3])
+	awaitMembers(t, survivor, healthy(3))
+	stop(t, survivor) // its next start must drop nobody
+	survivor = startAll(t, configs[:1])[0]
+	awaitMembers(t, survivor, healthy(3))
+	store = open(t, etcd3.Config{Endpoints: returned[1].Endpoints()})
+	if got := get(t, store, "/service/a/config"); got != `{"timeline":3}` {
+		t.Errorf("another key is %s", got)
+	}
+	if got := get(t, store, "/service/a/tanist"); !strings.HasSuffix(got, "3}") || len(got) <= len(`{"timeline":3}`) {
+		t.Errorf("the reservation is %s, want 3 and a multiple of ten", got)
+	}
+}
+
+// Two members recover without a link, and reserve different timelines.
+func TestRecoveryOnTwoSurvivors(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	configs, servers := bootstrapCluster(t, 2)
+	const key = "/service/a/tanist"
+	put(t, open(t, etcd3.Config{Endpoints: servers[0].Endpoints()}), key, `{"timeline":3}`)
+	for _, s := range servers {
+		get(t, open(t, etcd3.Config{Endpoints: s.Endpoints()}), key)
+	}
+	stop(t, servers[1])
+	decideRecovery(t, servers[0])
+	second, err := embedetcd.Start(within(t, testTimeout), configs[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	decideRecovery(t, second)
+
+	reserved := map[string]bool{}
+	for i := range configs {
+		s := startAll(t, configs[i:i+1])[0]
+		reserved[get(t, open(t, etcd3.Config{Endpoints: s.Endpoints()}), key)] = true
+		stop(t, s)
+	}
+	if !reserved[`{"timeline":13}`] || !reserved[`{"timeline":23}`] {
+		t.Errorf("they have reserved %v", reserved)
+	}
+}

@@ -1,0 +1,114 @@
+// Package etcdsocket carries the request for a recovery from tanistctl to the member of the
+// embedded etcd on the same machine. The socket lies in etcd's data directory, so only its owner
+// and root can ask, and a witness needs no REST API.
+package etcdsocket
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+)
+
+// Request is one connection's question. Without Confirmed, the member only checks.
+type Request struct {
+	Confirmed bool `json:"confirmed"`
+}
+
+// reply names the members that a recovery drops, or says why there is none.
+type reply struct {
+	Lost  []string `json:"lost"`
+	Error string   `json:"error,omitempty"`
+}
+
+// ErrNoMember is returned by Ask if nobody listens.
+var ErrNoMember = errors.New("no member of the embedded etcd can be reached on this machine")
+
+const (
+	fileName = "tanist.sock"
+	maxPath  = 100 // of a socket's address, on all systems
+)
+
+// withAddress calls f with an address of the socket in dir that is short enough.
+func withAddress(dir string, f func(address string) error) error {
+	if path := filepath.Join(dir, fileName); len(path) <= maxPath {
+		return f(path)
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return f(fmt.Sprintf("/proc/self/fd/%d/%s", d.Fd(), fileName))
+}
+
+// Listen replaces the socket in dir, which the caller has locked.
+func Listen(dir string) (l *net.UnixListener, err error) {
+	err = withAddress(dir, func(address string) error {
+		if err := os.Remove(address); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if l, err = net.ListenUnix("unix", &net.UnixAddr{Name: address}); err != nil {
+			return err
+		}
+		l.SetUnlinkOnClose(false) // the next listener may have the name by then
+		if err := os.Chmod(address, 0o600); err != nil {
+			return errors.Join(err, l.Close())
+		}
+		return nil
+	})
+	return l, err
+}
+
+// Serve answers each connection in its own goroutine, until l is closed.
+func Serve(l net.Listener, answer func(Request) (lost []string, err error)) error {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return err
+		}
+		go func() {
+			defer conn.Close()
+			var r Request
+			var result reply
+			err := json.NewDecoder(conn).Decode(&r)
+			if err == nil {
+				result.Lost, err = answer(r)
+			}
+			if err != nil {
+				result.Error = err.Error()
+			}
+			_ = json.NewEncoder(conn).Encode(result) // the command may have been interrupted
+		}()
+	}
+}
+
+// Ask sends r to the member whose data directory is dir, and returns the lost members.
+func Ask(ctx context.Context, dir string, r Request) ([]string, error) {
+	var conn net.Conn
+	err := withAddress(dir, func(address string) (err error) {
+		conn, err = (&net.Dialer{}).DialContext(ctx, "unix", address)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoMember, err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	var result reply
+	if err = json.NewEncoder(conn).Encode(r); err == nil {
+		err = json.NewDecoder(conn).Decode(&result)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the member has not replied: %w (hint: run the command again; it does nothing twice)",
+			errors.Join(context.Cause(ctx), err))
+	}
+	if result.Error != "" {
+		return nil, errors.New(result.Error)
+	}
+	return result.Lost, nil
+}
