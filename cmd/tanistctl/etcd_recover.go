@@ -62,7 +62,7 @@ func (a *app) recoverEtcd(ctx context.Context, force bool) error {
 	if _, err := askForRecovery(ctx, dir, etcdsocket.Request{Confirmed: true}); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "The store runs again, on %s alone. An election follows within a ttl.\n"+
+	fmt.Fprintf(a.out, "The store runs again, on %s alone. An election follows, which can take several ttl.\n"+
 		"If nobody leads then, tanistctl explain says why. A standby that may lack commits leads only after\n"+
 		"  tanistctl failover --candidate NAME\n", cfg.EmbedEtcd.Name)
 	return nil
