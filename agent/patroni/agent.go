@@ -17,6 +17,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"path/filepath"
 	"sync"
 
 	"github.com/tanist-ha/tanist/agent"
@@ -29,6 +30,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
+	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -99,7 +101,6 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 		if a.embeddedEtcd, err = etcdmember.New(a.cfg.EmbedEtcd, a.log); err != nil {
 			return err
 		}
-		a.embeddedEtcd.RememberBeside(a.cfg.PostgreSQL.DataDir)
 	}
 	if a.store, err = wire.MemberBackend(a.cfg, c.Kubernetes, a.log); err != nil {
 		return err
@@ -119,6 +120,21 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 		return err
 	}
 	a.catalog = newCatalog(a)
+	return a.placeMembersFile(cfg.Postgres)
+}
+
+// placeMembersFile keeps the list of etcd's members with the agent's other files. They are not in
+// the parent of the data directory if that is not writable.
+func (a *Agent) placeMembersFile(pg instance.Config) error {
+	if a.embeddedEtcd == nil {
+		return nil
+	}
+	pg.Name = a.cfg.Name
+	dir, err := pg.FindStateDir()
+	if err != nil {
+		return err
+	}
+	a.embeddedEtcd.RememberBeside(filepath.Join(dir, filepath.Base(filepath.Clean(pg.DataDir))))
 	return nil
 }
 

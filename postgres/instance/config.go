@@ -158,6 +158,16 @@ func (c *Config) resolveStatePaths() (displaced bool, err error) {
 	return displaced, nil
 }
 
+// FindStateDir returns the folder in which an Instance with this configuration keeps the agent's
+// own files, so that a program can put its files beside them. It creates the folder.
+func (c *Config) FindStateDir() (string, error) {
+	if c.StateDir != "" {
+		return c.StateDir, nil
+	}
+	dir, _, err := datadir.FindStateDir(filepath.Clean(c.DataDir), c.Name)
+	return dir, err
+}
+
 // stateFilePath returns the path of one of the agent's own files.
 func (c *Config) stateFilePath(suffix string) string {
 	return datadir.Beside(c.StateDir, c.DataDir, suffix)
