@@ -12,7 +12,7 @@ import (
 )
 
 // Access says who may change something through the API. Reading is open to everyone, except with
-// VerifyRequired, which the TLS handshake enforces.
+// GuardKeys, and with VerifyRequired, which the TLS handshake enforces.
 type Access struct {
 	Username, Password string // basic authentication, off if Username is empty
 	// Allowlist names the addresses, networks (CIDR) or hosts that may change something. If it is
@@ -24,6 +24,9 @@ type Access struct {
 	Verify                  Verify
 	// RequireTLS refuses requests over plain HTTP that change something. See TLS.AlsoPlain.
 	RequireTLS bool
+	// GuardKeys applies all these checks to the requests that return keys of the store, too:
+	// GET /config, /cluster, /history and /failsafe.
+	GuardKeys bool
 }
 
 // Verify says which requests need a client certificate.

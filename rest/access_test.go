@@ -114,8 +114,8 @@ func TestAccess(t *testing.T) {
 func TestRoutesAreGuarded(t *testing.T) {
 	for _, r := range routeTable() {
 		reads := r.method == "GET" || r.method == "HEAD" || r.method == "OPTIONS"
-		if r.guarded == reads && r.name != "failsafe" && r.name != "settings" && r.name != "doctor" {
-			t.Errorf("%s /%s: guarded %v", r.method, r.name, r.guarded)
+		if (r.protection == guarded) == reads && r.name != "settings" && r.name != "doctor" {
+			t.Errorf("%s /%s: guarded: %q", r.method, r.name, r.protection)
 		}
 	}
 }

@@ -13,7 +13,7 @@ Each agent serves HTTP on ~restapi.listen~, with Patroni's paths. Load balancers
 Operators, tools and the other members use the remaining requests.
 
     curl -i http://10.0.0.1:8008/primary    # 200 on the primary, 503 on the others
-    curl http://10.0.0.1:8008/cluster       # the members, with roles and lags
+    curl http://10.0.0.1:8008/patroni       # this member's role, position and standbys
 
 See also [security](security.md#the-rest-api), the list of [metrics](metrics.md), and
 [how ~GET /events~ differs from ~tanistctl events~](operations.md#why-did-it-do-that).
@@ -41,7 +41,8 @@ all connections are taken or the agent's password was changed. ~explain~ and the
 ## Everything else
 
 Only the first component of the path counts. Guarded requests need an address on the allowlist, a client certificate
-and a password, where those are [configured](security.md#the-rest-api).
+and a password, where those are [configured](security.md#the-rest-api). In a
+[closed cluster](security.md#what-stays-readable), so do those that return keys of the store.
 
 | request | guarded | answer |
 | --- | --- | --- |
@@ -93,11 +94,7 @@ func renderDocs() string {
 	}
 	b.WriteString(withBackticks(docsBetweenTables))
 	for _, r := range routeTable() {
-		guarded := ""
-		if r.guarded {
-			guarded = "yes"
-		}
-		fmt.Fprintf(&b, "| `%s /%s` | %s | %s |\n", r.method, r.name, guarded, r.description)
+		fmt.Fprintf(&b, "| `%s /%s` | %s | %s |\n", r.method, r.name, r.protection, r.description)
 	}
 	b.WriteString(withBackticks(docsFooter))
 	return b.String()

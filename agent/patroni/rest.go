@@ -43,6 +43,7 @@ func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, r
 			Allowlist:               r.Allowlist,
 			AllowlistIncludeMembers: r.AllowlistIncludeMembers,
 			RequireTLS:              fromSecret && (!cfg.TLS.AllowPlain || r.VerifyClient != "none"),
+			GuardKeys:               cfg.TLS.Secret != "" && !cfg.TLS.AllowPlain,
 		},
 		ServerTokens: r.ServerTokens,
 		HTTPHeaders:  r.HTTPExtraHeaders,

@@ -16,8 +16,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Snapshot is what one agent has learned about its cluster. The page is not guarded, so all of it
-// must be public: what GET /cluster, /patroni, /explain, /history and /config show.
+// Snapshot is what one agent has learned about its cluster. The page is not guarded, even in a
+// closed cluster, so a Report may show no more than docs/security.md lists under "What stays
+// readable".
 type Snapshot struct {
 	At           time.Time
 	Self         *ha.Status

@@ -1,0 +1,79 @@
+package patroni
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
+)
+
+const closedSection = "tls: {secret: MRZXK4TFMFWGY6LSMFXGI33NGE}"
+
+// newAgent creates an agent whose store does not answer. Its file ends with more.
+func newAgent(t *testing.T, dataDir, more string) *Agent {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "p.yml")
+	text := fmt.Appendf(nil, `scope: s
+name: n
+etcd3: {host: "127.0.0.1:1"}
+restapi: {listen: "127.0.0.1:%d", authentication: {username: admin, password: secret}}
+postgresql:
+  listen: 127.0.0.1:%d
+  data_dir: %s
+  bin_dir: %s
+  authentication: {superuser: {username: a, password: x}, replication: {username: b, password: x}}
+%s
+`, pgtest.FreePort(t), pgtest.FreePort(t), dataDir, pgtest.BinDir(t), more)
+	if err := os.WriteFile(name, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	quiet := slog.New(slog.DiscardHandler)
+	a, err := New(t.Context(), Config{From: config.Options{Path: name}, Unfenced: true, Logger: quiet})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = a.Close() })
+	return a
+}
+
+// Only a file with a secret keeps the store's keys from readers, and not while it is converted.
+func TestKeysNeedTheLoginInAClosedCluster(t *testing.T) {
+	for section, isClosed := range map[string]bool{
+		"":            false,
+		closedSection: true,
+		"tls: {secret: MRZXK4TFMFWGY6LSMFXGI33NGE, allow_plain: true}": false,
+	} {
+		a := newAgent(t, t.TempDir()+"/data", section)
+		isRefused := func(path string, state *tls.ConnectionState, hasLogin bool) bool {
+			ended, cancel := context.WithCancel(t.Context())
+			cancel() // nothing waits for the store
+			r, w := httptest.NewRequestWithContext(ended, http.MethodGet, path, nil), httptest.NewRecorder()
+			if r.TLS = state; hasLogin {
+				r.SetBasicAuth("admin", "secret")
+			}
+			a.node.Handler().ServeHTTP(w, r)
+			return w.Code == http.StatusUnauthorized || w.Code == http.StatusForbidden
+		}
+		secure := new(tls.ConnectionState)
+		for _, path := range []string{"/config", "/cluster", "/history", "/failsafe"} {
+			plain, anonymous := isRefused(path, nil, true), isRefused(path, secure, false)
+			if admitted := !isRefused(path, secure, true); plain != isClosed || anonymous != isClosed || !admitted {
+				t.Errorf("%q, %s: refused without TLS: %t, without the login: %t, with both: %t",
+					section, path, plain, anonymous, !admitted)
+			}
+		}
+		for _, path := range []string{"/primary", "/metrics", "/patroni", "/explain", "/events", "/ui"} {
+			if isRefused(path, nil, false) {
+				t.Errorf("%q: %s is refused", section, path)
+			}
+		}
+	}
+}
