@@ -35,6 +35,23 @@ func (t TLS) Issues(file string) bool {
 	return file != "" && (file == t.CAFile || file == t.MemberFile)
 }
 
+// MoveTLSFiles names the files that the agent writes in dir, in place of the parent of the data
+// directory. Load does not look at the disk, so it cannot know whether that is writable.
+func (c *Config) MoveTLSFiles(dir string) {
+	before := c.TLS
+	names := []*string{
+		&c.TLS.CAFile, &c.TLS.MemberFile, &c.RestAPI.CAFile, &c.RestAPI.CertFile, &c.Ctl.CACert, &c.Ctl.CertFile,
+	}
+	if e := c.EmbedEtcd; e != nil {
+		names = append(names, &e.CACert, &e.Cert, &e.Key)
+	}
+	for _, name := range names {
+		if before.Issues(*name) {
+			*name = filepath.Join(dir, filepath.Base(filepath.Dir(*name)), filepath.Base(*name))
+		}
+	}
+}
+
 func (c *Config) readTLS(s *document.Section) {
 	t := TLS{
 		Secret:         readSecret(s, "secret"),

@@ -94,6 +94,9 @@ func New(ctx context.Context, c Config) (*Agent, error) {
 
 // assemble creates the store and the agent.
 func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
+	if err := a.live.placeTLSFiles(); err != nil {
+		return err
+	}
 	if err := wire.IssueFiles(a.cfg); err != nil {
 		return err
 	}

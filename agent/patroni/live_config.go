@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres/instance"
 )
 
 // liveConfig is the local configuration as it was last read, merged on demand with the cluster's.
@@ -13,6 +14,8 @@ import (
 type liveConfig struct {
 	from    config.Options
 	initial *config.Config // as it was at the start
+	// tlsParent has the folder with the certificates from the initial secret. It is "" without one.
+	tlsParent string
 
 	mu          sync.Mutex
 	cfg         *config.Config
@@ -21,6 +24,27 @@ type liveConfig struct {
 
 func newLiveConfig(from config.Options, cfg *config.Config) *liveConfig {
 	return &liveConfig{from: from, initial: cfg, cfg: cfg}
+}
+
+// placeTLSFiles keeps the certificates with the agent's other files. It must be the first call.
+func (l *liveConfig) placeTLSFiles() (err error) {
+	if l.initial.TLS.Secret == "" {
+		return nil
+	}
+	pg := instance.Config{Name: l.initial.Name, DataDir: l.initial.PostgreSQL.DataDir}
+	if l.tlsParent, err = pg.FindStateDir(); err == nil {
+		l.initial.MoveTLSFiles(l.tlsParent)
+	}
+	return err
+}
+
+// read returns the file as it is now, in a form that can be compared with the initial one.
+func (l *liveConfig) read(checks config.Checks) (*config.Config, []config.Warning, error) {
+	next, warnings, err := config.LoadAgent(l.from, checks)
+	if next != nil && l.tlsParent != "" {
+		next.MoveTLSFiles(l.tlsParent)
+	}
+	return next, warnings, err
 }
 
 func (l *liveConfig) current() *config.Config {
@@ -73,7 +97,7 @@ func (l *liveConfig) check(raw []byte) error {
 // nothing has changed. restart lists all keys that need a restart of the agent, including those of
 // earlier reloads.
 func (l *liveConfig) reload() (next *config.Config, restart []string, warnings []config.Warning, err error) {
-	next, warnings, err = config.LoadAgent(l.from, config.Checks{Files: true})
+	next, warnings, err = l.read(config.Checks{Files: true})
 	if err != nil {
 		return nil, nil, warnings, err
 	}

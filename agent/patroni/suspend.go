@@ -15,7 +15,7 @@ import (
 // now describes another member, and reloads other changes first, so that only the program changes.
 // An embedded etcd member hands its leadership over.
 func (a *Agent) Suspend(ctx context.Context, away time.Duration, replace func() error) error {
-	next, _, err := config.LoadAgent(a.live.from, config.Checks{Files: true})
+	next, _, err := a.live.read(config.Checks{Files: true})
 	if err != nil {
 		return err
 	}

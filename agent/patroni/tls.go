@@ -71,7 +71,7 @@ func checkTLSChange(running, next config.TLS) error {
 // NeedsReexec reports whether the file has changes that only a new process applies, and for which
 // [Agent.Suspend] lets one take over: those of the section tls.
 func (a *Agent) NeedsReexec() (bool, error) {
-	next, _, err := config.LoadAgent(a.live.from, config.Checks{})
+	next, _, err := a.live.read(config.Checks{})
 	if err != nil {
 		if next != nil && next.TLS == a.cfg.TLS {
 			return false, nil // its mistakes are a matter for a reload

@@ -3,6 +3,7 @@ package patroni
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -75,5 +76,29 @@ func TestKeysNeedTheLoginInAClosedCluster(t *testing.T) {
 				t.Errorf("%q: %s is refused", section, path)
 			}
 		}
+	}
+}
+
+// The certificates go where the agent's other files go. That is no change of the configuration.
+func TestCertificatesBelowAClosedParent(t *testing.T) {
+	parent, state := t.TempDir(), t.TempDir()
+	t.Setenv("XDG_STATE_HOME", state)
+	if err := errors.Join(os.Mkdir(parent+"/data", 0o700), os.Chmod(parent, 0o500)); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Chmod(parent, 0o700) })
+	a := newAgent(t, parent+"/data", closedSection)
+	want := filepath.Join(state, "tanist", "n", parent, "data.tls", "member.pem")
+	if _, err := os.Stat(want); err != nil {
+		t.Error(err)
+	}
+	if s, _, err := a.live.settings(); err != nil || s.Postgres.Parameters["ssl_key_file"] != want {
+		t.Errorf("the server's parameters are %v (%v)", s.Postgres.Parameters, err)
+	}
+	if _, restart, _, err := a.live.reload(); err != nil || len(restart) > 0 {
+		t.Errorf("after a reload, %v need a restart (%v)", restart, err)
+	}
+	if needed, err := a.NeedsReexec(); needed || err != nil {
+		t.Errorf("it needs a new process: %t, %v", needed, err)
 	}
 }
