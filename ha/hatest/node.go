@@ -90,6 +90,8 @@ type agent struct {
 	wakeAt  time.Time
 	inbox   []ha.Event // came while it was paused
 	fence   *fence
+	// unstarted are the requests that it had decided on when it was paused.
+	unstarted []unstartedRequest
 	// afterArm runs once an order is in the channel of a frozen guard.
 	afterArm func()
 	cache    *dcs.Cluster // for the mutant that believes it
@@ -205,15 +207,15 @@ func (a *agent) deliver(e ha.Event) {
 		a.inbox = append(a.inbox, e)
 		return
 	}
-	for len(a.inbox) > 0 {
+	a.resumeRequests()
+	for len(a.inbox) > 0 && a.alive() {
 		first := a.inbox[0]
 		a.inbox = a.inbox[1:]
 		a.step(first)
-		if !a.alive() {
-			return
-		}
 	}
-	a.step(e)
+	if a.alive() {
+		a.step(e)
+	}
 }
 
 // step runs one step of the machine, and starts the requests that result.
@@ -303,17 +305,33 @@ func (a *agent) sleepUntil(t time.Time) {
 	})
 }
 
+// unstartedRequest is a request that an agent had decided on when it was frozen.
+type unstartedRequest struct {
+	ha.Request
+	decidedAt time.Time
+}
+
+// resumeRequests starts those requests. A node does that before it takes its next event, so that no
+// later action overtakes them, as the cancellation of a task would.
+func (a *agent) resumeRequests() {
+	requests := a.unstarted
+	a.unstarted = nil
+	for _, r := range requests {
+		if !r.Deadline.IsZero() {
+			r.Deadline = r.Deadline.Add(a.n.w.clock.Now.Sub(r.decidedAt)) // the timer starts with the action
+		}
+		if a.alive() {
+			a.startRequest(r.Request)
+		}
+	}
+}
+
 // startRequest carries out a request on the simulated world.
 func (a *agent) startRequest(r ha.Request) {
 	w := a.n.w
 	if w.clock.Now.Before(a.n.pausedUntil) { // it was frozen between the decision and the action
-		from := w.clock.Now
-		a.at(a.n.pausedUntil, func() {
-			if !r.Deadline.IsZero() {
-				r.Deadline = r.Deadline.Add(w.clock.Now.Sub(from)) // the timer starts with the action
-			}
-			a.startRequest(r)
-		})
+		a.unstarted = append(a.unstarted, unstartedRequest{r, w.clock.Now})
+		a.at(a.n.pausedUntil, a.resumeRequests)
 		return
 	}
 	switch x := r.Action.(type) {
