@@ -98,6 +98,8 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	switchover NODE [NODE] and failover NODE: what an operator asks for
 //	promote NODE          an operator promotes the server by hand
 //	fail starts|stops|promotes|pre_promotes|rewinds|configures NODE COUNT
+//	stuck NODE            its server has a backend that ignores a fast shutdown
+//	lock-out NODE         its server refuses the agent's logins
 //	slow NODE TIME        starts, stops and clones take that much longer
 //	checkpoints NODE TIME a checkpoint takes up to that much longer
 //	config JSON           an operator writes the dynamic configuration
@@ -139,6 +141,8 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"promote":     nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.server.PromoteByHand()) }),
 	"pause":       nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
 	"slow":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
+	"stuck":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
+	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
 	"tag": nodeCommand(func(_ *Story, w *wordScanner, n *node) {
 		if n.tags == nil {

@@ -209,10 +209,23 @@ func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
 	if t.Why == WhyOutside && e.Outcome.Clean { // pg_ctl restart may be about to start it
 		foldUnexpectedExit(now, v, true)
 	}
+	if t.Why == WhyOutside && !e.Outcome.Clean {
+		foldInheritedRequest(v)
+	}
 	if h := v.Handover; h != nil && h.End == 0 && e.Outcome.Clean {
 		n := *h
 		n.End, n.EndAt = e.Outcome.End, now
 		v.Handover = &n
+	}
+}
+
+// foldInheritedRequest fails the switchover for which an earlier run of this agent has begun a stop
+// that has stalled, as that run would have. Another attempt would stop the clients for as long.
+func foldInheritedRequest(v *View) {
+	f := v.Store.Cluster.Failover
+	if v.HoldsKey() && v.RequestDue(v.Lease.Since, f) && !v.RequestSeen.After(v.Lease.Since) &&
+		f.Candidate != v.Self.Name {
+		v.FailedRequest, v.FailedWhy = f.Version, "the server did not end in order"
 	}
 }
 
