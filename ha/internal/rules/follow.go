@@ -401,7 +401,7 @@ func followStarved(now time.Time, v *state.View) Verdict {
 	first := standbyRestartingFirst(v)
 	switch {
 	case v.Before(now, settled):
-		return wait("the replay is paused: %s; do other standbys need a restart, too?", why).until(settled)
+		return wait("the replay is paused: %s; do other standbys need a restart, too?", why).until(end)
 	case !v.Before(now, end):
 		first = ""
 	case v.Store.Sent.Before(settled) || first != "" && !v.Before(now, v.Store.Sent.Add(time.Second)):

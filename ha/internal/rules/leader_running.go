@@ -325,6 +325,8 @@ func leaderNoSessions(now time.Time, v *state.View) Verdict {
 		return wait(text + "the cause may be the load, which another leader would get too")
 	case !mayStopAgain(now, v, a.Kind):
 		return wait(text + "this member has handed over for that before (hint: tanistctl restart)")
+	case !v.Pause.Since.IsZero():
+		return wait(text + "the cluster is in maintenance mode")
 	case lastingHealthProblem(now, v) == nil:
 		return wait(text + "the failure may pass").until(v.Local.Incapable.Add(healthGracePeriod(v, a)))
 	}
