@@ -32,8 +32,8 @@ func parseRestart(w *wordScanner) ha.Restart {
 }
 
 // parseOrder: restart | reinitialize | switchover, then [since TIME] [awaited] [timeout D]
-// [from-leader] [of-this-server]. It began with another server than the one that runs, unless the
-// words say otherwise; awaited: by command 5.
+// [from-leader] [of-this-server] [prepared TIME]. It began with another server than the one that
+// runs, unless the words say otherwise; awaited: by command 5.
 func parseOrder(s *situationBuilder, w *wordScanner) {
 	o := &ha.Order{
 		What:   ha.OrderKind(w.next()),
@@ -44,6 +44,8 @@ func parseOrder(s *situationBuilder, w *wordScanner) {
 		switch x := w.next(); x {
 		case "since":
 			o.Since = w.time()
+		case "prepared":
+			o.Prepared = w.time()
 		case "timeout":
 			o.Timeout = w.duration()
 		case "from-leader":

@@ -39,7 +39,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 		}
 	}
 	m.TanistWatchdog, m.TanistUnfenced = publishedWatchdogState(v), !v.Self.Fenced
-	leaves := v.Order != nil && v.OtherLeader() != nil || v.IsStandby() && !v.Shutdown.IsZero()
+	leaves := orderInterruptsStream(v) && v.OtherLeader() != nil || v.IsStandby() && !v.Shutdown.IsZero()
 	if leaves && v.Settings.Sync.On() { // it asks to be released from synchronous duty
 		m.Tags = settings.WithParameter(m.Tags, "nosync", any(true))
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 	"github.com/tanist-ha/tanist/postgres"
@@ -218,15 +219,15 @@ func beginRestart(now time.Time, v *state.View, o state.Order, why string) Verdi
 	return act(why, state.SetOrder{Order: &o})
 }
 
-// orderStop stops the server for a restart. A synchronous standby is first removed from the
-// synchronous set. During the checkpoint before the stop, a leader does all its duties, and a
-// standby takes part in an election and follows a new leader.
+// orderStop stops the server for a restart. During the checkpoint before the stop, a leader does
+// all its duties, and a standby stays synchronous, takes part in an election and follows a new
+// leader. After it, a synchronous standby is first removed from the synchronous set.
 func orderStop(now time.Time, v *state.View) Verdict {
 	pm := v.Local.Obs.Postmaster
 	if !hasOrder(v, state.OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
 		return pass("no server needs to stop for a restart")
 	}
-	if until, yes := awaitsSyncRelease(now, v); yes {
+	if until, yes := awaitsSyncRelease(now, v); yes && !v.Order.Prepared.IsZero() {
 		return wait("a restart is requested: " +
 			"waiting until the leader no longer needs this synchronous standby").until(until)
 	}
@@ -238,6 +239,10 @@ func orderStop(now time.Time, v *state.View) Verdict {
 		return pass(d.Text)
 	case d.matched:
 		return d
+	case v.Order.Prepared.IsZero() && v.Settings.Sync.On() && v.OtherLeader() != nil:
+		o := *v.Order
+		o.Prepared = now
+		return act("a restart is requested: giving up synchronous duty", state.SetOrder{Order: &o})
 	}
 	stop := fastStop(now, v, state.WhyRestart).Task
 	return preparedStop(v, "stopping the server to restart it", stop, state.WhyRestart)
@@ -360,6 +365,20 @@ func marshalScheduledRestart(s *state.ScheduledRestart) json.RawMessage {
 // hasOrder reports whether an order of that kind is being carried out.
 func hasOrder(v *state.View, what state.OrderKind) bool {
 	return v.Order != nil && v.Order.What == what
+}
+
+// orderInterruptsStream reports whether an order is about to stop the server, or has not brought it
+// back yet. The order itself may last much longer: from before a checkpoint until the agent can log
+// in again.
+func orderInterruptsStream(v *state.View) bool {
+	switch o, pm := v.Order, v.Local.Obs.Postmaster; {
+	case o == nil:
+		return false
+	case pm == nil || State(v) != dcs.StateRunning:
+		return true
+	default:
+		return *pm == o.Before && (o.What != state.OrderRestart || !o.Prepared.IsZero())
+	}
 }
 
 // nextOrderCommand is the oldest pending command to restart, cancel a restart or reinitialize, or

@@ -15,6 +15,8 @@ type Order struct {
 	Before     postgres.Postmaster `json:",omitzero"`  // the server that it began with
 	Timeout    time.Duration       `json:",omitempty"`
 	FromLeader bool                `json:",omitempty"`
+	// Prepared is when the checkpoint before the restart of a standby was done, in synchronous mode.
+	Prepared time.Time `json:",omitzero"`
 }
 
 // OrderKind is what an operator has asked for.
