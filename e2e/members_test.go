@@ -82,7 +82,6 @@ func (p *membersPage) convertServer(configDir, system string) {
 
 // checkHealsItself loses a leader that has a row which nobody else has. It must be rewound.
 func (p *membersPage) checkHealsItself(old *testcluster.Node) {
-	p.shell(old, "tanistctl edit-config -s tanist.minimum_ttl=10 -s ttl=10 -s loop_wait=2 -s retry_timeout=4 --force")
 	p.must(old.Partition())
 	p.shell(old, "psql -c 'insert into kept values (2)'")
 	leader := p.awaitNewLeader(old)

@@ -133,6 +133,33 @@ func TestGenerateSample(t *testing.T) {
 	}
 }
 
+func TestGeneratedTimeouts(t *testing.T) {
+	pgtest.BinDir(t)
+	const short, usual = "10s 2s 4s true", "30s 10s 10s false"
+	for _, c := range []struct{ variable, flags, want string }{
+		{"", threeMembers, short},
+		{"", threeMembers + " --no-tls", short},
+		{"", "--store=etcd3://a", short},
+		{"PATRONI_ETCD3_HOSTS=a:2379", "--scope=s", short},
+		{"", "--store=consul://a", usual},
+		{"", "--store=zookeeper://a", usual},
+		{"PATRONI_CONFIGURATION=bootstrap: {dcs: {ttl: 60}}", threeMembers, "1m0s 10s 10s false"},
+	} {
+		args := strings.Fields("--generate-sample-config --name=node1 " + c.flags)
+		first := mustGenerate(t, []string{c.variable}, args...)
+		second := mustGenerate(t, nil, "--generate-config", "--from", first.Path, "--name=node2", "--address=10.0.0.2")
+		for _, g := range []generated{first, second} {
+			s, err := g.Dynamic(nil)
+			if got := fmt.Sprint(s.TTL, s.LoopWait, s.RetryTimeout, s.Failsafe); err != nil || got != c.want {
+				t.Errorf("%+v: %s has %s, %v", c, g.Name, got, err)
+			}
+			if strings.Contains(g.text, "The price") != (c.want == short) {
+				t.Errorf("%+v: the comment does not fit the timeouts:\n%s", c, g.text)
+			}
+		}
+	}
+}
+
 func TestGenerateFurtherMembers(t *testing.T) {
 	pgtest.BinDir(t)
 	first := mustGenerate(t, nil, "--generate-sample-config", "--name=node1", threeMembers)

@@ -90,6 +90,10 @@ func (f *File) get(path string) *yaml.Node {
 	return n
 }
 
+func (f *File) hasAny(paths ...string) bool {
+	return slices.ContainsFunc(paths, func(path string) bool { return f.get(path) != nil })
+}
+
 // text returns the scalar at a dotted path, or "".
 func (f *File) text(path string) string {
 	if n := f.get(path); n != nil {
@@ -153,17 +157,24 @@ var comments = map[string]string{
 	"bootstrap":              "Read only when the cluster is created. Later, use `tanistctl edit-config`.",
 
 	"bootstrap.create_cluster":               "This member waits for the data of the first one.",
+	"bootstrap.dcs.failsafe_mode":            "If true, the primary outlasts the store while all members answer it.",
 	"bootstrap.dcs.postgresql.use_pg_rewind": "A lost leader that comes back becomes a standby.",
+}
+
+// comment puts text above a key, if the file has that key.
+func (f *File) comment(path, text string) {
+	if f.get(path) != nil {
+		mapping, key := f.locate(path)
+		mapping.Content[indexOf(mapping, key)].HeadComment = text
+	}
 }
 
 // YAML returns the text of the file.
 func (f *File) YAML() ([]byte, error) {
 	for path, comment := range comments {
-		if f.get(path) != nil {
-			mapping, key := f.locate(path)
-			mapping.Content[indexOf(mapping, key)].HeadComment = comment
-		}
+		f.comment(path, comment)
 	}
+	f.explainTimeouts()
 	b := bytes.NewBufferString("# yaml-language-server: $schema=" + schemaURL + "\n" +
 		"# Derive the file of a further member: tanist --generate-config --from THIS_FILE --name NAME\n")
 	e := yaml.NewEncoder(b)

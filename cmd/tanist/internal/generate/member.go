@@ -73,8 +73,7 @@ func startFile(o Options, defaultScope string) (*File, member, error) {
 	if o.Store != "" {
 		return f, self, f.setExternalStore(o.Store)
 	}
-	hasStore := slices.ContainsFunc([]string{"etcd3", "etcd", "consul", "zookeeper", "exhibitor", "kubernetes"},
-		func(section string) bool { return f.get(section) != nil })
+	hasStore := f.hasAny("etcd3", "etcd", "consul", "zookeeper", "exhibitor", "kubernetes")
 	if !hasStore || len(members) > 0 { // check refuses two stores
 		f.setEmbeddedEtcd(scope, self, members)
 	}

@@ -47,9 +47,7 @@ func Sample(o Options) (*File, error) {
 
 // setClusterDefaults writes the settings of the cluster that users most often look for.
 func (f *File) setClusterDefaults() {
-	f.setDefault("bootstrap.dcs.ttl", 30)
-	f.setDefault("bootstrap.dcs.loop_wait", 10)
-	f.setDefault("bootstrap.dcs.retry_timeout", 10)
+	f.setTimeouts()
 	f.setDefault("bootstrap.dcs.maximum_lag_on_failover", 1<<20)
 	f.setDefault(shared+"use_pg_rewind", true)
 }
