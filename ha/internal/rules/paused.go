@@ -1,8 +1,11 @@
 package rules
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -90,11 +93,24 @@ func pausedSecond(now time.Time, v *state.View) Verdict {
 
 // pausedLastLeader lets the last leader take the key again before another primary does.
 func pausedLastLeader(now time.Time, v *state.View) Verdict {
-	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
-	if !v.IsVacant() || !v.IsPrimary() || last == "" || last == v.Self.Name || !v.Before(now, end) {
+	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), cmp.Or(v.Pause.Lost.Leader, v.Vacancy.LastName)
+	switch {
+	case !v.IsVacant() || !v.IsPrimary() || last == v.Self.Name || last == "" && isOnlyKnownPrimary(v),
+		!v.Before(now, end):
 		return pass("nobody else has to go first")
+	case last == "":
+		return wait("another primary may have led last, and may take the leader key again").until(end)
 	}
 	return wait("%s led last, and may take the leader key again", last).until(end)
+}
+
+// isOnlyKnownPrimary reports whether the store knows the cluster, and shows no other primary. After
+// a wipe the members have yet to appear in it.
+func isOnlyKnownPrimary(v *state.View) bool {
+	c := &v.Store.Cluster
+	isOtherPrimary := func(m dcs.Member) bool { return m.Name != v.Self.Name && m.Data.Role == dcs.RolePrimary }
+	return c.Initialize != nil && !slices.ContainsFunc(c.Members, isOtherPrimary) &&
+		(c.Status.Leader == "" || c.Status.Leader == v.Self.Name)
 }
 
 // pausedAcquire takes the leader key for a server that is a primary: it led before, or an operator
