@@ -202,7 +202,8 @@ func (g *guard) fire(now time.Time) {
 	if now.Before(g.newestFast) {
 		w.violate("the guard of %s fires although it was told of a later end: nobody has done anything wrong", g.n.name)
 	}
-	if g.n.inMaintenance() && !(g.couldNotBeDismissed() && w.exempt(exemptGuardInMaintenance)) {
+	if g.n.inMaintenance() && !g.isArmedAfterMaintenance() &&
+		!(g.couldNotBeDismissed() && w.exempt(exemptGuardInMaintenance)) {
 		w.violate("the guard of %s ends its server in maintenance mode", g.n.name)
 	}
 	g.fired = true
@@ -450,6 +451,13 @@ func (n *node) inMaintenance() bool {
 	}
 	p := n.agent.machine.View().Pause
 	return !p.Since.IsZero() || !p.Ended.IsZero() && n.agent.now().Sub(p.Ended) < time.Second
+}
+
+// isArmedAfterMaintenance reports whether the guard has its order from after the agent saw the mode
+// end. It may have to fire at once, if the authority has run out meanwhile.
+func (g *guard) isArmedAfterMaintenance() bool {
+	v := g.n.agent.machine.View()
+	return g.owner == g.n.agent && v.Pause.Since.IsZero() && !v.Fence.Order.At.Before(v.Pause.Ended)
 }
 
 // couldNotBeDismissed reports whether the agent had no chance to dismiss this guard in maintenance

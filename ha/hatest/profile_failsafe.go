@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
 // Failsafe is the profile of long outages of the store in failsafe mode, with everything that may
@@ -264,7 +265,8 @@ func (w *World) startCleanOutage() bool {
 					// the store is tried first, and the members are given half of what is left then
 					spare = 7 * time.Second
 				}
-				if left := a.machine.View().Fence.Order.Fast.Sub(a.now()); left > spare {
+				v := (*state.View)(a.machine.View()) // a watchdog may end the budget before the guard
+				if left := min(v.Fence.Order.Fast.Sub(a.now()), v.Budget().Rule.Sub(a.now())); left > spare {
 					w.pauseAgent(p, w.randDuration(0, left-spare))
 				}
 			}
