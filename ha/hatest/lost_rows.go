@@ -105,13 +105,14 @@ func (w *World) lastPublishedRow(lost []commit) writtenRow {
 func (w *World) checkLossIsBounded(n *node, lost []commit) {
 	first, last := w.rows[lost[0].row-1], w.lastPublishedRow(lost)
 	bytes := int64(last.end.LSN) - int64(first.end.LSN)
+	isBoundedByPublished := last.node != nil && int64(n.election.published)-int64(first.end.LSN) <= n.election.maximumLag
 	switch {
 	case bytes <= n.election.maximumLag:
 		w.exempt(exemptAsynchronous)
-	case laterOf(w.unpublishedAt, w.storeLostAt).After(first.at):
+	case laterOf(w.unpublishedAt, w.storeLostAt).After(first.at),
+		isBoundedByPublished && n.election.published < last.node.overdueStatus:
 		w.exempt(exemptUnpublished)
-	case last.node != nil && n.election.published < last.node.unpublishedEnd &&
-		int64(n.election.published)-int64(first.end.LSN) <= n.election.maximumLag:
+	case isBoundedByPublished && n.election.published < last.node.unpublishedEnd:
 		w.exempt(exemptRestarted)
 	default:
 		w.violate("%s is a primary and lacks %d bytes that %s had long acknowledged; maximum_lag_on_failover is %d",
@@ -120,10 +121,17 @@ func (w *World) checkLossIsBounded(n *node, lost []commit) {
 }
 
 // noteUnpublishedEnd records the end of the WAL when a leader asks for more authority, and cannot
-// publish its position with that: it takes its key over, or its server does not answer yet.
+// publish its position with that: it takes its key over, or its server does not answer yet. It
+// also records the position that a leader then sends to make up for it: the store may not take it.
 func (a *agent) noteUnpublishedEnd(action ha.Action) {
 	acquire, _ := action.(ha.AcquireKey)
-	_, renews := action.(ha.RenewKey)
+	renew, renews := action.(ha.RenewKey)
+	if status := renew.Request.Status; status != nil && a.hasOmittedStatus {
+		a.n.overdueStatus = postgres.LSN(status.Optime)
+	}
+	if _, acquires := action.(ha.AcquireKey); acquires || renews {
+		a.hasOmittedStatus = renew.Request.Status == nil
+	}
 	if acquire.Request.Takeover != nil || renews && a.machine.View().Local.Obs.SQL == nil {
 		a.n.unpublishedEnd = a.n.server.Position().LSN
 	}

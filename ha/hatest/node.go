@@ -56,6 +56,7 @@ type node struct {
 	unreplicatedRow *pgmodel.Record
 	recoveredBy     *agent       // that ran its crash recovery for a rewind; nil once it follows
 	unpublishedEnd  postgres.LSN // see noteUnpublishedEnd
+	overdueStatus   postgres.LSN // see noteUnpublishedEnd
 	wasOpenedAlone  bool         // see mayBeClosedForConsumers
 	nameCheckState
 	config        []byte         // the dynamic configuration that its last agent has saved
@@ -78,6 +79,7 @@ type node struct {
 // agent is one run of the agent: it starts with an empty view.
 type agent struct {
 	hasStoppedForSessions bool // it has handed over because new sessions failed
+	hasOmittedStatus      bool // its last request for authority did not write /status
 
 	mustReportLoss bool // its promotion lost rows, and it has not reported that yet
 

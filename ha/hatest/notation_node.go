@@ -189,8 +189,9 @@ func parseSession(s *situationBuilder, w *wordScanner) {
 }
 
 // parseLease: held | doubt | lost | promised, then [sent TIME] [by-failsafe TIME] [since TIME]
-// [timeline N] [late TIME] [renew-failed TIME] [giving] [cause TEXT]. A lease that is held shows in
-// the store as well, unless a line for the leader comes later.
+// [timeline N] [late TIME] [renew-failed TIME] [status-omitted] [status-failures N] [giving]
+// [cause TEXT]. A lease that is held shows in the store as well, unless a line for the leader comes
+// later.
 func parseLease(s *situationBuilder, w *wordScanner) {
 	l := &s.v.Lease
 	switch x := w.next(); x {
@@ -225,6 +226,10 @@ func parseLease(s *situationBuilder, w *wordScanner) {
 			l.Late, l.Looked = true, w.time()
 		case "renew-failed":
 			l.RenewFailed, l.RenewProblem = w.time(), "timeout"
+		case "status-omitted":
+			l.StatusOmitted = true
+		case "status-failures":
+			l.StatusFailures = w.number()
 		case "giving":
 			l.Giving = true
 		case "cause":

@@ -113,7 +113,7 @@ func pulseRenew(now time.Time, v *state.View) Verdict {
 		return pass("the disk hangs: leaving the leader key to others")
 	case isAboutToReleaseKey(v):
 		return pass("the leader key is about to be released")
-	case v.Before(now, nextRenewal(v)):
+	case v.Before(now, nextRenewal(now, v)):
 		return pass("renewed this loop")
 	}
 	return act("renewing the leader key", renewAction(now, v))

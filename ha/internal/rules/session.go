@@ -8,28 +8,34 @@ import (
 )
 
 // nextRenewal is when the next renewal is due.
-func nextRenewal(v *state.View) time.Time {
+func nextRenewal(now time.Time, v *state.View) time.Time {
 	switch at := v.ClockJump.At; {
 	case !v.Lease.RenewFailed.IsZero():
 		return v.Lease.RenewFailed.Add(state.RetryInterval)
-	case (v.Lease.Unconfirmed || isStatusOutdatedAfterTakeover(v)) && !v.Lease.Giving:
+	case v.Lease.Unconfirmed && !v.Lease.Giving:
 		return v.Lease.Since
 	case v.ClockJump.By > 0 && v.Lease.Auth.Sent.Before(at):
 		return at // the machine may have been frozen
 	}
-	regular := v.Lease.Auth.Sent.Add(v.Budget().Period)
-	if at := ttlChangeAllowedAt(v); v.Settings.TTL != v.AskedTTL && at.Before(regular) {
+	next := earliest(v.Lease.Auth.Sent.Add(v.Budget().Period), omittedStatusDueAt(now, v))
+	if at := ttlChangeAllowedAt(v); v.Settings.TTL != v.AskedTTL && at.Before(next) {
 		return at
 	}
-	return regular
+	return next
 }
 
-// isStatusOutdatedAfterTakeover reports whether /status is too old to bound the loss in a failover.
-// A takeover does not write it, and an agent that is restarted again and again never renews.
-func isStatusOutdatedAfterTakeover(v *state.View) bool {
-	l, sql := &v.Lease, v.Local.Obs.SQL
-	return v.TookOver && l.Timeline == 0 && l.Auth.Sent.Before(l.Since) && sql != nil && !sql.InRecovery &&
-		int64(sql.Position().LSN)-int64(v.Store.Cluster.Status.Optime) > v.Settings.MaximumLagOnFailover
+// omittedStatusDueAt is when a renewal must write the /status that the last request for authority
+// left out; zero if there is none. /status bounds the loss in a failover, and would else fall
+// behind by another ttl each time. The delay grows while the store takes no writes.
+func omittedStatusDueAt(now time.Time, v *state.View) time.Time {
+	l := &v.Lease
+	if !l.StatusOmitted || l.Giving || leaderStatus(now, v) == nil {
+		return time.Time{}
+	}
+	if l.StatusFailures <= 1 {
+		return l.Auth.Sent
+	}
+	return l.Auth.Sent.Add(state.RetryInterval << min(l.StatusFailures, 16))
 }
 
 // ttlChangeAllowedAt is when the leader key may move to a session with the current ttl. The guard's

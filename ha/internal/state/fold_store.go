@@ -355,6 +355,8 @@ func (e Acquired) fold(now time.Time, v *View) {
 			Decided:  decided,
 			Timeline: timeline,
 			Auth:     Authority{Sent: began, TTL: e.Held.TTL},
+
+			StatusOmitted: timeline == 0,
 		}
 		if held {
 			v.Lease.Auth = longerAuthority(before, v.Lease.Auth)
@@ -394,6 +396,7 @@ func (e Renewed) fold(now time.Time, v *View) {
 	if v.Lease.State != LeaseHeld {
 		return
 	}
+	v.Lease.countStatusFailure(e.Fault)
 	switch {
 	case e.Fault == nil:
 		v.Lease.Leader = e.Held.Leader
@@ -416,6 +419,17 @@ func (e Renewed) fold(now time.Time, v *View) {
 		if ttl := e.Held.TTL; ttl > 0 && !v.Lease.Auth.ByFailsafe {
 			v.Lease.Auth.TTL = min(v.Lease.Auth.TTL, ttl)
 		}
+	}
+}
+
+// countStatusFailure records the outcome of a renewal, if that carried /status.
+func (l *Lease) countStatusFailure(fault *Fault) {
+	switch {
+	case l.StatusOmitted:
+	case fault != nil:
+		l.StatusFailures++
+	default:
+		l.StatusFailures = 0
 	}
 }
 

@@ -51,6 +51,11 @@ type Lease struct {
 	SyncBefore   *dcs.Sync `json:",omitempty"`
 	RenewFailed  time.Time // when a renewal last failed; zero after a confirmed one
 	RenewProblem string    // why the last renewal failed
+	// StatusOmitted means that the last request for authority did not write /status: a retry, one
+	// that knew no position, or an acquire for a server that needs no promotion.
+	StatusOmitted bool `json:",omitempty"`
+	// StatusFailures is how many renewals with /status have failed in a row.
+	StatusFailures int `json:",omitempty"`
 }
 
 // maxReserveAttempts is how many renewals may fail to reserve a timeline before the leader key is
