@@ -56,7 +56,7 @@ func newRotation(op string, p *pool) *rotation {
 // next waits for a connected endpoint that this round has not asked.
 func (t *rotation) next(ctx context.Context) (*endpoint, error) {
 	for {
-		ep, err := t.pool.awaitReady(ctx, t.isUntried)
+		ep, err := t.awaitUntried(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -64,6 +64,26 @@ func (t *rotation) next(ctx context.Context) (*endpoint, error) {
 			return ep, nil
 		}
 	}
+}
+
+// awaitUntried lets the endpoints that have failed be asked again if no other connects in time. A
+// lost member never does, and the others refuse only until they have elected a leader.
+func (t *rotation) awaitUntried(ctx context.Context) (*endpoint, error) {
+	t.mu.Lock()
+	hasFailed := len(t.failed) > 0
+	t.mu.Unlock()
+	if hasFailed {
+		short, cancel := context.WithTimeout(ctx, maxBackoff)
+		defer cancel()
+		if ep, err := t.pool.awaitReady(short, t.isUntried); err == nil || ctx.Err() != nil {
+			return ep, err
+		}
+		t.pool.refreshFromDNS(ctx)
+		t.mu.Lock()
+		clear(t.failed)
+		t.mu.Unlock()
+	}
+	return t.pool.awaitReady(ctx, t.isUntried)
 }
 
 func (t *rotation) isUntried(ep *endpoint) bool {

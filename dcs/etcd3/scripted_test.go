@@ -5,7 +5,9 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -31,6 +33,7 @@ type scriptedServer struct {
 	keepAliveTerms []uint64      // raft terms of the next keepalives; the last one is repeated
 	txns           []txnResponse // the next answers to transactions; the last one is repeated
 	requests       []string      // the requests, in short
+	leaderless     atomic.Int32  // so many watches and leases are refused first
 }
 
 type txnResponse struct {
@@ -49,6 +52,9 @@ func popOrRepeatLast[T any](list *[]T) T {
 }
 
 func (s *scriptedServer) LeaseGrant(context.Context, *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
+	if s.leaderless.Add(-1) >= 0 {
+		return nil, rpctypes.ErrGRPCNoLeader
+	}
 	header := &pb.ResponseHeader{ClusterId: 1, RaftTerm: 1, Revision: 1}
 	return &pb.LeaseGrantResponse{Header: header, ID: 7, TTL: 30}, nil
 }
@@ -88,6 +94,9 @@ func (s *scriptedServer) Txn(_ context.Context, r *pb.TxnRequest) (*pb.TxnRespon
 
 // Watch confirms a watch, and then says nothing.
 func (s *scriptedServer) Watch(stream grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
+	if s.leaderless.Add(-1) >= 0 {
+		return rpctypes.ErrGRPCNoLeader
+	}
 	for {
 		if _, err := stream.Recv(); err != nil {
 			return err
@@ -246,5 +255,34 @@ func TestWatchEndsWhenRequestsMoveOn(t *testing.T) {
 	case <-hints:
 	case <-within(t, limit).Done():
 		t.Fatal("the watch has stayed on the first member")
+	}
+}
+
+// TestElectionBesideLostMember: the members that are left refuse until they have a leader. They are
+// asked again, although the lost one has not had its turn.
+func TestElectionBesideLostMember(t *testing.T) {
+	for name, request := range map[string]func(context.Context, *etcd3.Backend) error{
+		"watch": func(ctx context.Context, b *etcd3.Backend) error {
+			_, err := b.Watch(ctx, "/")
+			return err
+		},
+		"session": func(ctx context.Context, b *etcd3.Backend) error {
+			_, err := b.OpenSession(ctx, time.Minute)
+			return err
+		},
+		"write": func(ctx context.Context, b *etcd3.Backend) error {
+			_, err := b.Apply(ctx, dcs.Txn{Do: []dcs.Write{{Key: "/k"}}})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			left := &scriptedServer{txns: []txnResponse{{err: rpctypes.ErrGRPCNoLeader}, {term: 5}}}
+			left.leaderless.Store(1)
+			b := open(t, etcd3.Config{Endpoints: []string{left.serve(t), servertest.FreeAddress(t)}})
+			if err := request(within(t, limit), b); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
