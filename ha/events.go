@@ -90,6 +90,7 @@ const (
 	FaultUnavailable = state.FaultUnavailable
 	FaultSessionLost = state.FaultSessionLost
 	FaultRefused     = state.FaultRefused
+	FaultOutOfFiles  = state.FaultOutOfFiles
 	FaultOther       = state.FaultOther
 )
 

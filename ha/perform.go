@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/postgres"
@@ -196,6 +197,8 @@ func faultOf(err error) *Fault {
 		f.Kind = FaultUnknown
 	case errors.Is(err, dcs.ErrUnavailable):
 		f.Kind = FaultUnavailable
+	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+		f.Kind = FaultOutOfFiles
 	}
 	return f
 }

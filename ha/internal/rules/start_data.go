@@ -148,7 +148,11 @@ func dataFindings(v *state.View) (all []finding.Finding) {
 			"%s may lack commits that it has confirmed: its data directory was replaced", me))
 	}
 	if l != nil && l.Fault != nil && !isMarkCurrent(v) {
-		all = append(all, finding.Newf(finding.DiskFails, me,
+		kind := finding.DiskFails
+		if l.Fault.Is(state.FaultOutOfFiles) {
+			kind = finding.OutOfFiles
+		}
+		all = append(all, finding.Newf(kind, me,
 			"the mark on the data directory of %s cannot be changed: %s", me, l.Fault.Text))
 	}
 	return all

@@ -10,6 +10,7 @@ const (
 	FaultUnavailable FaultKind = "unavailable"  // it certainly did not happen
 	FaultSessionLost FaultKind = "session lost" // the session is lost, and its keys with it
 	FaultRefused     FaultKind = "refused"      // a command of the user forbids it; nothing was done
+	FaultOutOfFiles  FaultKind = "out of files" // the process had no file descriptor left
 	FaultOther       FaultKind = "error"
 )
 

@@ -12,6 +12,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"syscall"
+	"time"
 )
 
 // Request is one connection's question. Without Confirmed, the member only checks.
@@ -29,8 +31,9 @@ type reply struct {
 var ErrNoMember = errors.New("no member of the embedded etcd can be reached on this machine")
 
 const (
-	fileName = "tanist.sock"
-	maxPath  = 100 // of a socket's address, on all systems
+	fileName    = "tanist.sock"
+	acceptPause = 50 * time.Millisecond
+	maxPath     = 100 // of a socket's address, on all systems
 )
 
 // withAddress calls f with an address of the socket in dir that is short enough.
@@ -68,6 +71,10 @@ func Listen(dir string) (l *net.UnixListener, err error) {
 func Serve(l net.Listener, answer func(Request) (lost []string, err error)) error {
 	for {
 		conn, err := l.Accept()
+		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+			time.Sleep(acceptPause) // the socket must still be there when descriptors are free again
+			continue
+		}
 		if err != nil {
 			return err
 		}
