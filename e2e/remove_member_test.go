@@ -34,8 +34,7 @@ func TestRemoveLostMember(t *testing.T) {
 		return strings.Contains(out, lost.Name+" is gone"), out
 	})
 
-	// As a command leaves it that was killed halfway.
-	c.ctl("edit-config", "--force", "-s", "slots."+lost.Name+".type=physical")
+	c.ctl("edit-config", "--force", "-s", "slots."+lost.Name+".type=physical") // as many users of Patroni have
 	t.Log(c.ctl("remove-member", "--force", lost.Name))
 	if out := c.ctl("list") + c.ctl("show-config"); strings.Contains(out, lost.Name) {
 		t.Errorf("%s is still shown:\n%s", lost.Name, out)

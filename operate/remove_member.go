@@ -29,8 +29,9 @@ type RemoveMemberOptions struct {
 // replication slot from all members, and the finding that it is gone. It returns when /sync and
 // /failsafe do not name it either. It refuses a member that leads or runs, and needs a leader.
 //
-// The slot is named in the dynamic configuration for a moment, and an entry that was there is
-// deleted. So repeat a call that has failed or was interrupted: that is always safe.
+// An entry for the slot in the dynamic configuration is deleted. Members of Patroni or of a release
+// before 0.4.0, and all members under such a leader, keep the slot for member_slots_ttl. A call
+// that has failed or was interrupted may be repeated.
 func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error {
 	if o.Member == "" {
 		return refuse(InvalidOptions, "no member is named")
@@ -64,10 +65,11 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 		case !isKnown:
 			return unknown
 		default:
-			report.printf(Notice, o.Member, "the embedded etcd has no member %s", o.Member)
+			report.printf(Notice, o.Member, "the embedded etcd has no member %s; if it had another embedetcd.name, "+
+				"repeat the command with that name", o.Member)
 		}
 	}
-	// The record comes first: by it, a later call knows the member.
+	// By the record the members drop the slot, and a later call knows the member.
 	if err = c.recordRemoval(ctx, o.Member); err == nil {
 		err = c.releaseSlot(ctx, o.Member, report)
 	}

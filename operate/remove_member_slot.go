@@ -14,72 +14,62 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Members keep the slot of an absent member for member_slots_ttl, and create it again if somebody
-// drops it. But they drop a permanent slot as soon as it leaves the configuration. So releaseSlot
-// names the slot there, and takes it out again. A shorter member_slots_ttl would also cost all
-// other absent members their WAL.
+// slotsInterval is how often the members are asked for their slots, which runs their checks.
+const slotsInterval = 500 * time.Millisecond
 
-const (
-	// slotsInterval is how often the members are asked for their slots, which runs their checks.
-	slotsInterval = 500 * time.Millisecond
-	// dropTimeout bounds the wait for one attempt.
-	dropTimeout = 4 * time.Second
-	// dropAttempts allows for a member that reads the store before it has observed its own drop. It
-	// takes the slot for that of a newly absent member, and creates it again.
-	dropAttempts = 5
-)
-
-// releaseSlot has all members drop the slot of an absent member.
+// releaseSlot waits until the members have dropped the slot of a member whose removal is recorded.
 func (c *Cluster) releaseSlot(ctx context.Context, member string, report reporter) error {
 	keys, err := c.load(ctx)
 	if err != nil || sharesSlot(keys, member) {
 		return err
 	}
 	slot := postgres.SlotName(member)
-	entry, err := findSlotEntry(keys.Config, slot)
-	if err != nil {
+	if err := c.deleteSlotEntry(ctx, slot); err != nil {
+		return fmt.Errorf("delete the slot %s from the dynamic configuration: %w", slot, err)
+	}
+	able, unable := splitByRemoval(keys)
+	c.askPending(ctx, able, askOnce) // they read the store for it, which saves a loop_wait
+	var holders, unknown []string
+	// The leader goes first, and the standbys follow its /status.
+	isDropped, err := poll(ctx, slotsInterval, 2*leaderReaction(keys), func() (bool, error) {
+		holders, unknown = c.slotHolders(ctx, able, slot)
+		return len(holders) == 0, ctx.Err()
+	})
+	switch {
+	case err != nil:
 		return err
+	case !isDropped:
+		return fmt.Errorf("the slot %s is still on %s: it may be in use, or in ignore_slots",
+			slot, strings.Join(holders, ", "))
+	case len(unknown)+len(unable) == 0:
+		report.printf(Step, member, "no member has the slot %s any more", slot)
 	}
-	holders, unknown := c.slotHolders(ctx, keys, slot)
-	if entry.exists || len(holders) > 0 || slices.Contains(keys.Status.RetainSlots, slot) {
-		if unknown, err = c.dropSlot(ctx, keys, slot); err != nil {
-			return err
-		}
-		if len(unknown) == 0 {
-			report.printf(Step, member, "the slot %s is dropped", slot)
-		}
-	}
-	if len(unknown) > 0 && ctx.Err() == nil {
-		report.printf(Warning, member, "no report of the slots on %s: %s may stay there for member_slots_ttl",
+	if len(unknown) > 0 {
+		report.printf(Warning, member, "no report of the slots on %s: %s may still be there",
 			strings.Join(unknown, ", "), slot)
 	}
-	return ctx.Err()
+	if len(unable) > 0 {
+		report.printf(Warning, member, "the slot %s stays on %s for member_slots_ttl: "+
+			"only tanist 0.4.0 or later drops it at once, and only under such a leader",
+			slot, strings.Join(unable, ", "))
+	}
+	return nil
 }
 
-// dropSlot returns when no member has shown the slot twice in a row, and names those that do not
-// say.
-func (c *Cluster) dropSlot(ctx context.Context, keys dcs.Cluster, slot string) (unknown []string, err error) {
-	var holders []string
-	for range dropAttempts {
-		if err := c.passThroughConfig(ctx, keys, slot); err != nil {
-			return nil, err
-		}
-		wasGone := false
-		isDropped, err := poll(ctx, slotsInterval, dropTimeout, func() (bool, error) {
-			var now []string
-			if now, unknown = c.slotHolders(ctx, keys, slot); len(now) > 0 {
-				holders = now
-			}
-			staysGone := wasGone && len(now) == 0
-			wasGone = len(now) == 0
-			return staysGone, ctx.Err()
-		})
-		if isDropped || err != nil {
-			return unknown, err
+// splitByRemoval returns the members that drop the slot of a removed member, and names the others.
+// A standby keeps the slots that its leader keeps.
+func splitByRemoval(keys dcs.Cluster) (able []dcs.Member, unable []string) {
+	knowsRemovals := func(m *dcs.Member) bool {
+		return m != nil && m.Data.Tanist != "" && m.Data.Tanist != "0.3.0" && !isBeforeRelease030(m.Data.Tanist)
+	}
+	for _, m := range keys.Members {
+		if knowsRemovals(&m) && knowsRemovals(keys.Member(keys.LeaderName())) {
+			able = append(able, m)
+		} else {
+			unable = append(unable, m.Name)
 		}
 	}
-	return nil, fmt.Errorf("the slot %s is still on %s: it may be in use, or in ignore_slots",
-		slot, strings.Join(holders, ", "))
+	return able, unable
 }
 
 // sharesSlot reports whether a present member streams through a slot of the same name.
@@ -90,11 +80,11 @@ func sharesSlot(keys dcs.Cluster, member string) bool {
 }
 
 // slotHolders names the members that have the slot, and those that do not say.
-func (c *Cluster) slotHolders(ctx context.Context, keys dcs.Cluster, slot string) (holders, unknown []string) {
+func (c *Cluster) slotHolders(ctx context.Context, members []dcs.Member, slot string) (holders, unknown []string) {
 	short, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	c.client.Poll(short, keys.Members) // a report shows the last observation, and this makes a new one
-	for _, r := range doctor.Ask(ctx, c.get, keys.Members, doctor.Everything) {
+	c.client.Poll(short, members) // a report shows the last observation, and this makes a new one
+	for _, r := range doctor.Ask(ctx, c.get, members, doctor.Everything) {
 		switch {
 		case r.Server == nil:
 			unknown = append(unknown, r.Member.Name)
@@ -105,35 +95,17 @@ func (c *Cluster) slotHolders(ctx context.Context, keys dcs.Cluster, slot string
 	return holders, unknown
 }
 
-// passThroughConfig names the slot in the configuration until all members have seen that.
-func (c *Cluster) passThroughConfig(ctx context.Context, keys dcs.Cluster, slot string) error {
-	err := c.setSlotEntry(ctx, slot, true)
-	if err == nil {
-		c.askPending(ctx, keys.Members, askOnce) // the caller checks the result
-		// A standby keeps a slot anew that the leader still lists.
-		_, _, err = c.awaitKeys(ctx, leaderReaction(keys), func(keys dcs.Cluster) bool {
-			return !slices.Contains(keys.Status.RetainSlots, slot)
-		})
-	}
-	// An entry that stayed would keep WAL without a limit.
-	return errors.Join(err, c.setSlotEntry(context.WithoutCancel(ctx), slot, false))
-}
-
-// setSlotEntry adds or deletes the entry of a permanent physical slot.
-func (c *Cluster) setSlotEntry(ctx context.Context, slot string, wanted bool) error {
+// deleteSlotEntry takes a physical slot out of the permanent ones, which keep WAL without a limit.
+func (c *Cluster) deleteSlotEntry(ctx context.Context, slot string) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	_, err := poll(ctx, storePollInterval, noLimit, func() (bool, error) {
 		keys, err := c.Keys(ctx)
-		if err != nil {
-			return false, err
-		}
-		entry, err := findSlotEntry(keys.Config, slot)
-		if err != nil || entry.exists == wanted {
+		if err != nil || keys.Config == nil {
 			return true, err
 		}
-		next, err := entry.toggledIn(keys.Config.Raw)
-		if err == nil {
+		next, err := withoutSlotEntry(keys.Config.Raw, slot)
+		if err == nil && next != nil {
 			err = c.keys.PutConfig(ctx, keys.Config.Version, next)
 		}
 		if errors.Is(err, dcs.ErrConflict) {
@@ -141,59 +113,29 @@ func (c *Cluster) setSlotEntry(ctx context.Context, slot string, wanted bool) er
 		}
 		return true, err
 	})
-	if err != nil {
-		return fmt.Errorf("change the entry of the slot %s in the dynamic configuration: %w", slot, err)
-	}
-	return nil
+	return err
 }
 
-// slotEntry is the place of a permanent slot in the dynamic configuration.
-type slotEntry struct {
-	section, slot string
-	exists        bool
-	isAlone       bool // no other slot is in the section
-}
-
-// findSlotEntry looks in the section that members read: older names of it come first.
-func findSlotEntry(config *dcs.Config, slot string) (slotEntry, error) {
-	if config == nil {
-		return slotEntry{}, errors.New("the cluster has no dynamic configuration")
-	}
-	all, err := document.DecodeObject(config.Raw)
+// withoutSlotEntry returns the configuration without that physical slot, or nil if it has none.
+func withoutSlotEntry(config []byte, slot string) (next []byte, err error) {
+	all, err := document.DecodeObject(config)
 	if err != nil {
-		return slotEntry{}, fmt.Errorf("read the dynamic configuration: %w", err)
+		return nil, err
 	}
 	for _, section := range []string{"permanent_replication_slots", "permanent_slots", "slots"} {
-		slots, isMap := all[section].(map[string]any)
-		if !isMap && all[section] != nil {
-			return slotEntry{}, fmt.Errorf("%s in the dynamic configuration is no mapping", section)
-		}
-		if len(slots) == 0 {
+		slots, _ := all[section].(map[string]any)
+		value, exists := slots[slot]
+		if fields, _ := value.(map[string]any); !exists || fields["database"] != nil || fields["plugin"] != nil {
 			continue
 		}
-		value, exists := slots[slot]
-		if fields, _ := value.(map[string]any); fields["database"] != nil || fields["plugin"] != nil {
-			return slotEntry{}, fmt.Errorf("%s.%s in the dynamic configuration is a logical slot", section, slot)
+		// A patch cannot delete an entry whose value is null, so it gets another value first.
+		for _, value := range []string{"true", "null"} {
+			config, _, err = document.Patch(config, fmt.Appendf(nil, `{%q:{%q:%s}}`, section, slot, value))
+			if err != nil {
+				return nil, err
+			}
 		}
-		return slotEntry{section: section, slot: slot, exists: exists, isAlone: len(slots) == 1}, nil
+		next = config
 	}
-	return slotEntry{section: "slots", slot: slot}, nil
-}
-
-// toggledIn returns the configuration with the entry, or without it if it exists.
-func (e slotEntry) toggledIn(config []byte) (_ []byte, err error) {
-	// A patch cannot delete an entry whose value is null, so it gets another value first.
-	values := []string{fmt.Sprintf(`{%q:{"type":"physical"}}`, e.slot)}
-	switch {
-	case e.exists && e.isAlone:
-		values = []string{"null"}
-	case e.exists:
-		values = append(values, fmt.Sprintf(`{%q:null}`, e.slot))
-	}
-	for _, value := range values {
-		if config, _, err = document.Patch(config, fmt.Appendf(nil, `{%q:%s}`, e.section, value)); err != nil {
-			return nil, err
-		}
-	}
-	return config, nil
+	return next, nil
 }

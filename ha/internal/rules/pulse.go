@@ -275,9 +275,9 @@ func positionPublishInterval(v *state.View) time.Duration {
 }
 
 // pulseSlots keeps a replication slot for each member, and for member_slots_ttl after it has gone,
-// so that an absent standby finds its WAL. The leader advances the slot of a member that streams
-// from a standby. It also keeps the configured slots. A standby that may lead has them all as well,
-// at the leader's positions. Other slots are left alone.
+// so that an absent standby finds its WAL, unless it was removed. The leader advances the slot of a
+// member that streams from a standby. It also keeps the configured slots. A standby that may lead
+// has them all as well, at the leader's positions. Other slots are left alone.
 func pulseSlots(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Task != nil || v.Local.Obs.SQL == nil || v.Local.Closed:

@@ -10,41 +10,40 @@ import (
 )
 
 // FoldSlots records the slots that may be needed again: those of members whose key is gone, those
-// that another leader kept, and those created here for a member that we have never seen. was is the
-// cluster of the previous read.
+// that another leader kept, and those created here for a member that we have never seen. The slot
+// of a removed member is not needed. was is the cluster of the previous read.
 func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
+	c, sql := &v.Store.Cluster, v.Local.Obs.SQL
 	absent := maps.Clone(v.AbsentSlots)
 	if absent == nil {
 		absent = map[string]AbsentSlot{}
 	}
-	note := func(name, from string) {
-		if _, known := absent[name]; !known {
-			absent[name] = AbsentSlot{Since: now, From: from}
-		}
-	}
+	maps.DeleteFunc(absent, func(name string, s AbsentSlot) bool {
+		return s.Since.IsZero() && sql != nil && sql.Slot(name) == nil // it was seen to be dropped
+	})
 	for i := range was.Members {
 		if m := &was.Members[i]; !NeverStreams(m) {
-			note(postgres.SlotName(m.Name), ReplicateFrom(m))
+			absent[postgres.SlotName(m.Name)] = AbsentSlot{Since: now, From: ReplicateFrom(m)}
 		}
 	}
-	if !v.HoldsKey() { // else it is our own list
-		for _, name := range v.Store.Cluster.Status.RetainSlots {
-			note(name, "")
+	removed, newlyRemoved := removedSlots(c.Left, nil), removedSlots(c.Left, was.Left)
+	for _, name := range inheritedSlots(v) {
+		switch _, known := absent[name]; {
+		case known:
+		case slices.Contains(removed, name):
+			absent[name] = AbsentSlot{}
+		default:
+			absent[name] = AbsentSlot{Since: now}
 		}
 	}
-	if sql := v.Local.Obs.SQL; sql != nil {
-		for _, s := range sql.Slots {
-			if s.Ours {
-				note(s.Name, "")
-			}
-		}
-	}
-	for i := range v.Store.Cluster.Members {
-		delete(absent, postgres.SlotName(v.Store.Cluster.Members[i].Name))
+	for i := range c.Members {
+		delete(absent, postgres.SlotName(c.Members[i].Name))
 	}
 	delete(absent, postgres.SlotName(v.Self.Name))
 	for name := range absent {
-		if v.IsPermanentPhysicalSlot(name) { // it is dropped when it leaves the configuration
+		// A permanent slot is dropped when it leaves the configuration. An older record of a
+		// removal says nothing about a member that has used the slot since.
+		if v.IsPermanentPhysicalSlot(name) || slices.Contains(newlyRemoved, name) {
 			absent[name] = AbsentSlot{}
 		}
 	}
@@ -53,14 +52,41 @@ func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 	}
 }
 
-// foldEnsureSlotsBegun forgets the absent members whose slots are dropped for good. Otherwise their
-// slots would be created again.
+// inheritedSlots are the members' slots that another leader keeps, or that are on our server.
+func inheritedSlots(v *View) (names []string) {
+	if !v.HoldsKey() { // else it is our own list
+		names = slices.Clone(v.Store.Cluster.Status.RetainSlots)
+	}
+	if sql := v.Local.Obs.SQL; sql != nil {
+		for _, s := range sql.Slots {
+			if s.Ours {
+				names = append(names, s.Name)
+			}
+		}
+	}
+	return names
+}
+
+// removedSlots are the slots of the members that an operator has removed, by the records in left
+// that are not in except.
+func removedSlots(left, except []dcs.Departure) (names []string) {
+	for _, d := range left {
+		isSame := func(e dcs.Departure) bool { return e.Removed && e.Name == d.Name && e.At.Equal(d.At) }
+		if d.Removed && !slices.ContainsFunc(except, isSame) {
+			names = append(names, postgres.SlotName(d.Name))
+		}
+	}
+	return names
+}
+
+// foldEnsureSlotsBegun ends the retention of the slots that are dropped for good. Their entries
+// stay until an observation lacks them: FoldSlots would take them for newly absent ones.
 func foldEnsureSlotsBegun(v *View, a EnsureSlots) {
 	v.Configured.Slots = SlotOrderKey(a)
 	absent := maps.Clone(v.AbsentSlots)
 	for _, name := range a.Drop {
-		if !slices.Contains(a.Want, name) {
-			delete(absent, name)
+		if _, away := absent[name]; away && !slices.Contains(a.Want, name) {
+			absent[name] = AbsentSlot{}
 		}
 	}
 	v.AbsentSlots = absent
