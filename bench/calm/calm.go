@@ -3,12 +3,13 @@
 // Package calm runs a healthy cluster under load and expects that nothing happens: no fence, no
 // demotion, no restart, no change of leader, no failed transaction.
 //
-//	go run ./bench calm [-for 1h] [-clients 16] [-rate N] [-busy 2] [-short-ttl] [-store S]
+//	go run ./bench calm [-for 1h] [-clients 16] [-rate N] [-busy 2] [-store S]
+//		[-short-ttl | -generated] [-round-trip 70ms]
 //
-// The cluster has three nodes with real PostgreSQL and etcd, and default settings or the profile
-// with a short ttl. pgbench writes on the primary while busy loops occupy the machine's cores. Once
-// a minute the benchmark prints the load, the members' counters, and how close the leader has come
-// to a demotion. As there is no fault, the first event means exit code 1.
+// The cluster has three nodes with real PostgreSQL and etcd, and default settings, the profile
+// with a short ttl, or generated files. pgbench writes on the primary while busy loops occupy the
+// machine's cores. Once a minute the benchmark prints the load, the members' counters, and how
+// close the leader has come to a demotion. As there is no fault, the first event means exit code 1.
 package calm
 
 import (
@@ -48,6 +49,8 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.BoolVar(&l.shortTTL, "short-ttl", false, "use the profile with a short ttl, on three members of etcd")
 	store := flags.String("store", "etcd", "etcd or embedetcd")
 	harness.PGBinVar(flags, &l.pgBin)
+	var setup harness.Setup
+	setup.AddFlags(flags)
 	if err := cli.Parse(flags, args); err != nil {
 		return err
 	}
@@ -55,7 +58,10 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err != nil {
 		return cli.WithCode(2, err)
 	}
-	o := testcluster.Options{Scope: "calm", Kind: kind}
+	if l.shortTTL && setup.Generated {
+		return cli.WithCode(2, errors.New("generated files have their own ttl: leave -short-ttl out"))
+	}
+	o := setup.Apply(ctx, testcluster.Options{Scope: "calm", Kind: kind})
 	if l.shortTTL {
 		o = harness.WithShortTTL(o)
 	}

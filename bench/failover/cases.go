@@ -23,6 +23,7 @@ type scenario struct {
 	target    *testcluster.Node // the node that the fault hits
 	candidate *testcluster.Node // the standby that a switchover names
 	ttl       time.Duration
+	loopWait  time.Duration
 	load      float64 // of the machine, before the fault
 
 	// phase is this repetition's place among all, between 0 and 1. See spreadOverLoop.
@@ -39,11 +40,7 @@ func (s *scenario) markFault() { s.faultAt = s.w.Since() }
 // repetition begins at about the same point of the loop, so without the delay all would be equally
 // lucky or unlucky.
 func (s *scenario) spreadOverLoop(ctx context.Context) error {
-	loopWait := 10 * time.Second
-	if s.b.lowTimeouts {
-		loopWait = time.Second
-	}
-	return harness.Sleep(ctx, time.Duration(s.phase*float64(loopWait)))
+	return harness.Sleep(ctx, time.Duration(s.phase*float64(s.loopWait)))
 }
 
 // awaitCommit waits for the next commit. It sends nothing, while the other waits poll servers and

@@ -6,6 +6,7 @@
 //
 //	go run ./bench failover [-store consul] [-case switchover,stop] [-n 3] [-json rows.jsonl]
 //		[-list] [-against DIR] [-patroni DIR] [-alone] [-sabotage no-guard]
+//		[-generated] [-round-trip 70ms]
 //
 // On each server, a persistent connection commits a row every 10 ms, and a new connection does so
 // every 2 s. One more client knows all hosts, and GET /primary is polled on each node. Their share
@@ -45,6 +46,9 @@
 // random, the current programs look that much slower in at most 5 % of all cases. That needs at
 // least five repetitions. Cases that wait for a TTL take hours this way. With -together both
 // versions run at the same time, and with -slower 10 the clients leave CPU time for other runs.
+//
+// With -generated the members run on files from tanist --generate-sample-config. The cases that
+// have a baseline are then compared with a cluster from --no-tls instead.
 //
 // With -sabotage no-guard the agents run unfenced, and only the cases run in which the leader's
 // agent stops working while its server runs. The benchmark must then detect two acknowledging
@@ -97,6 +101,7 @@ type options struct {
 	sync      bool     // synchronous_mode is on
 	pgbench   int      // rounds of pgbench after the cases
 	store     testcluster.Kind
+	setup     harness.Setup
 }
 
 // parseOptions parses and validates the command line.
@@ -109,6 +114,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	flags.BoolVar(&o.list, "list", false, "print the names of the cases and end")
 	flags.BoolVar(&o.keep, "keep", false, "leave the cluster's folder with its logs behind")
 	harness.PGBinVar(flags, &o.pgBin)
+	o.setup.AddFlags(flags)
 	flags.BoolVar(&o.verbose, "v", false, "print the agents' logs when a repetition fails")
 	store := flags.String("store", string(testcluster.EtcdStore),
 		fmt.Sprintf("kind of the store, one of %v; three servers, or one etcd or API server",
@@ -137,6 +143,10 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	if o.alone && (o.against != "" || o.pgbench > 0) {
 		return o, errors.New("-alone compares nothing: leave -against and -pgbench out")
 	}
+	if o.setup.Generated && (o.against+o.patroni+o.sabotage != "" || o.pgbench > 0 || o.sync) {
+		return o, errors.New("-generated runs the files as they are: " +
+			"leave -against, -patroni, -sabotage, -pgbench and -sync out")
+	}
 	if o.together && o.against == "" {
 		return o, errors.New("-together needs -against")
 	}
@@ -157,7 +167,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 	if err != nil {
 		return 2, err
 	}
-	chosen, err := selectTrials(o.store, o.cases, o.sabotage)
+	chosen, err := o.selectTrials()
 	if err != nil {
 		return 2, err
 	}
@@ -190,7 +200,12 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 	}
 	safe := printVerdicts(out, verdicts)
 	printBaselineTable(out, chosen, results)
-	printSteps(out, chosen, results)
+	if o.setup.Generated {
+		printCostOfTLS(out, chosen, results)
+		printSteps(out, chosen, results, sideNoTLS, "without TLS")
+	} else {
+		printSteps(out, chosen, results, sideBaseline, "PostgreSQL alone")
+	}
 	printLoad(out, results)
 	printStolen(out, ticks)
 	if o.sabotage != "" && !reportSabotage(out, verdicts) {
@@ -221,19 +236,22 @@ func reportSabotage(out io.Writer, verdicts []verdict) bool {
 }
 
 // selectTrials picks the cases by name, in the order of the list.
-func selectTrials(kind testcluster.Kind, names, sabotage string) ([]trial, error) {
-	all := trialsForStore(kind)
-	if sabotage != "" {
+func (o options) selectTrials() ([]trial, error) {
+	all := trialsForStore(o.store)
+	if o.setup.Generated {
+		all = generatedTrials(all)
+	}
+	if o.sabotage != "" {
 		all = slices.DeleteFunc(all, func(t trial) bool { return !t.agentGone })
 	}
 	if os.Getuid() != 0 {
 		all = slices.DeleteFunc(all, func(t trial) bool { return t.localClient || t.cutsLinks })
 	}
-	if names == "" {
+	if o.cases == "" {
 		return all, nil
 	}
 	var chosen []trial
-	for name := range strings.SplitSeq(names, ",") {
+	for name := range strings.SplitSeq(o.cases, ",") {
 		i := slices.IndexFunc(all, func(t trial) bool { return t.name == name })
 		if i < 0 {
 			return nil, fmt.Errorf("there is no case %q here "+
@@ -299,7 +317,8 @@ func (o options) startCluster(
 	if o.sync && who != sideBaseline {
 		how.Dynamic = map[string]any{"synchronous_mode": true}
 	}
-	c, err := testcluster.New(ctx, how)
+	o.setup.NoTLS = who == sideNoTLS
+	c, err := testcluster.New(ctx, o.setup.Apply(ctx, how))
 	if err != nil {
 		return nil, err
 	}
@@ -310,5 +329,8 @@ func (o options) startCluster(
 		c.Close()
 		return nil, err
 	}
-	return &bench{c: c, slower: o.slower, side: who, sync: o.sync, mode: replicationMode{sync: o.sync}}, nil
+	return &bench{
+		c: c, slower: o.slower, side: who, generated: o.setup.Generated,
+		sync: o.sync, mode: replicationMode{sync: o.sync},
+	}, nil
 }

@@ -81,6 +81,7 @@ type bench struct {
 	c           *testcluster.Cluster
 	proxy       *testcluster.HAProxy
 	lowTimeouts bool // the lowest timeouts are in force
+	generated   bool // the members run on generated files
 	archive     bool // archive_mode is on
 
 	slower int // factor for the clients' interval between two rows
@@ -166,10 +167,8 @@ func (b *bench) prepareScenario(ctx context.Context, t trial) (*scenario, error)
 		return nil, err
 	}
 	at := slices.Index(b.c.Nodes, leader)
-	s := &scenario{b: b, c: b.c, w: w, leader: leader, candidate: other, ttl: 30 * time.Second}
-	if t.lowTimeouts {
-		s.ttl = lowTTL(b.c.Kind)
-	}
+	s := &scenario{b: b, c: b.c, w: w, leader: leader, candidate: other}
+	s.ttl, s.loopWait = b.timeouts()
 	if err := b.addExtraClients(ctx, t, w, at); err != nil {
 		w.Finish()
 		return nil, err
@@ -194,6 +193,17 @@ func (b *bench) addExtraClients(ctx context.Context, t trial, w *writers.Workloa
 		}
 	}
 	return w.AwaitAcks(ctx, &w.Acks, max(200/b.slower, 1))
+}
+
+// timeouts returns those in force.
+func (b *bench) timeouts() (ttl, loopWait time.Duration) {
+	switch {
+	case b.lowTimeouts:
+		return lowTTL(b.c.Kind), time.Second
+	case b.generated:
+		return harness.GeneratedTTL, harness.GeneratedLoopWait
+	}
+	return 30 * time.Second, 10 * time.Second
 }
 
 // setTimeouts switches between the default and the lowest timeouts.

@@ -22,6 +22,7 @@ const (
 	sideEarlier  side = "earlier"    // the agents of -against
 	sideBaseline side = "postgresql" // no agents, only a script
 	sidePatroni  side = "patroni"
+	sideNoTLS    side = "no-tls" // the agents of this version, on files from --no-tls
 )
 
 // startupTimeout is how long a new cluster may take until all standbys stream, on a busy machine.
@@ -69,7 +70,13 @@ func (o options) startSides(ctx context.Context, env *harness.Env, errOut io.Wri
 			return benches, nil
 		}
 	}
-	if o.against == "" && o.sabotage == "" && !o.alone {
+	switch {
+	case o.against != "" || o.sabotage != "" || o.alone:
+	case o.setup.Generated:
+		if err := add(sideNoTLS, env.Programs); err != nil {
+			return benches, fmt.Errorf("without TLS: %w", err)
+		}
+	default:
 		if err := add(sideBaseline, env.Programs); err != nil {
 			return benches, fmt.Errorf("PostgreSQL without agents: %w", err)
 		}
@@ -80,8 +87,10 @@ func (o options) startSides(ctx context.Context, env *harness.Env, errOut io.Wri
 // benchesFor lists the clusters on which a trial runs.
 func benchesFor(benches []*bench, t trial) []*bench {
 	return slices.DeleteFunc(slices.Clone(benches), func(b *bench) bool {
-		// Patroni has higher minimums
-		return b.side == sideBaseline && t.baseline == nil || b.side == sidePatroni && t.lowTimeouts
+		if b.side == sideBaseline || b.side == sideNoTLS {
+			return t.baseline == nil
+		}
+		return b.side == sidePatroni && t.lowTimeouts // it has higher minimums
 	})
 }
 

@@ -103,11 +103,11 @@ func medianSteps(results []result) steps {
 	return medians
 }
 
-// printSteps prints the steps of each case that has a baseline, beside those of the baseline.
-func printSteps(w io.Writer, chosen []trial, results map[string][]result) {
+// printSteps prints the steps of each case that has a baseline, beside those of another side.
+func printSteps(w io.Writer, chosen []trial, results map[string][]result, other side, heading string) {
 	for _, t := range chosen {
 		ours := medianSteps(resultsOfSide(results[t.name], sideCurrent))
-		own := medianSteps(resultsOfSide(results[t.name], sideBaseline))
+		own := medianSteps(resultsOfSide(results[t.name], other))
 		if len(ours) == 0 {
 			continue
 		}
@@ -116,7 +116,7 @@ func printSteps(w io.Writer, chosen []trial, results map[string][]result) {
 		names := slices.Sorted(maps.Keys(all))
 		slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(all[a], all[b]) })
 		tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		fmt.Fprintf(tw, "\n%s: median ms after the last commit\ttanist\tPostgreSQL alone\n", t.title)
+		fmt.Fprintf(tw, "\n%s: median ms after the last commit\ttanist\t%s\n", t.title, heading)
 		for _, name := range names {
 			fmt.Fprintf(tw, "%s\t%s\t%s\n", name, ours.millis(name), own.millis(name))
 		}

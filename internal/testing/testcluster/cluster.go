@@ -25,6 +25,8 @@ type Options struct {
 	Nodes    int      // default 3
 	Scope    string   // default "demo"
 	Layout   Layout
+	// RoundTrip delays the links between the hosts that New creates. It needs Namespaces.
+	RoundTrip time.Duration
 
 	Kind    Kind          // of the store; default EtcdStore
 	Servers int           // of the store; default 1. An embedded etcd has one per node.
@@ -67,6 +69,7 @@ type Cluster struct {
 	Address    string      // of the harness, the store and HAProxy
 
 	hub              *namespace  // nil on loopback
+	tap              *os.File    // nil without RoundTrip
 	baseSpec         processSpec // the settings that all processes share
 	reaper           *exec.Cmd
 	reaperStdin      io.Closer // closing it makes the reaper clean up
@@ -156,6 +159,9 @@ func (c *Cluster) prepare(ctx context.Context) error {
 		if _, err := c.AddNode("n" + strconv.Itoa(i)); err != nil {
 			return err
 		}
+	}
+	if c.RoundTrip > 0 {
+		return c.delayLinks()
 	}
 	return nil
 }
@@ -270,6 +276,9 @@ func (c *Cluster) Close() error {
 		}
 		n.ns.close()
 		err = errors.Join(err, n.removeCgroup())
+	}
+	if c.tap != nil {
+		_ = c.tap.Close()
 	}
 	c.hub.close()
 	if err != nil {

@@ -16,7 +16,7 @@ const blackholeMAC = "02:00:00:00:ff:ff"
 func (c *Cluster) Drop(from, to *Node) error { return c.setNeighbour(from, to, blackholeMAC) }
 
 // Deliver ends a Drop.
-func (c *Cluster) Deliver(from, to *Node) error { return c.setNeighbour(from, to, macOf(to)) }
+func (c *Cluster) Deliver(from, to *Node) error { return c.setNeighbour(from, to, c.macOf(from, to)) }
 
 // Throttle limits the traffic to the node to the given Mbit/s. 0 removes the limit. It needs the
 // layout Namespaces.
@@ -47,9 +47,13 @@ func (c *Cluster) setNeighbour(from, to *Node, lladdr string) error {
 	return ns.ip(fmt.Sprintf("neighbour replace %s lladdr %s dev %s nud permanent", address, lladdr, dev))
 }
 
-func macOf(n *Node) string {
-	if n == nil {
+// macOf is the hardware address at which from reaches to.
+func (c *Cluster) macOf(from, to *Node) string {
+	switch {
+	case to == nil:
 		return hubMAC
+	case from != nil && c.RoundTrip > 0:
+		return aliasMAC(to.index)
 	}
-	return hostMAC(n.index)
+	return hostMAC(to.index)
 }

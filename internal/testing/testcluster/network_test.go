@@ -69,7 +69,9 @@ func TestNamespacesDropPackets(t *testing.T) {
 	if err := reach(hosts[1], 10*time.Second); err != nil {
 		t.Errorf("healed: %v", err)
 	}
-	c.checkOneWayDrop(t, n, &Node{c: c, ns: hosts[1], index: 2, Host: "10.99.7.2"}, l)
+	other := &Node{c: c, ns: hosts[1], index: 2, Host: "10.99.7.2"}
+	c.checkOneWayDrop(t, n, other, l)
+	c.checkRoundTrip(t, n, other, l)
 	if _, err := (&namespace{hub.file}).dial(t.Context(), "tcp", "127.0.0.1:1"); err == nil {
 		t.Error("something listens on port 1 of the hub")
 	}
@@ -116,5 +118,24 @@ func (c *Cluster) checkOneWayDrop(t *testing.T, listener, other *Node, l net.Lis
 	}
 	if err := transmit(conn, accepted, 10*time.Second); err != nil {
 		t.Errorf("delivered again: %v", err)
+	}
+}
+
+// checkRoundTrip delays the link between two hosts. To connect takes one round trip.
+func (c *Cluster) checkRoundTrip(t *testing.T, listener, other *Node, l net.Listener) {
+	t.Helper()
+	c.Nodes, c.RoundTrip = []*Node{listener, other}, 200*time.Millisecond
+	if err := c.delayLinks(); err != nil {
+		t.Fatal(err)
+	}
+	defer c.tap.Close()
+	began := time.Now()
+	conn, err := other.ns.dial(t.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if took := time.Since(began); took < c.RoundTrip {
+		t.Errorf("connected after %v, over a link with a round trip of %v", took, c.RoundTrip)
 	}
 }

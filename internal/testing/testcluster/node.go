@@ -26,10 +26,11 @@ import (
 
 // Node is one host, with an agent, a PostgreSQL server and an address.
 type Node struct {
-	Name             string
-	Host             string
-	PGPort, RESTPort int
-	Scheme           string // of the REST API: http or https
+	Name                   string
+	Host                   string
+	PGPort, RESTPort       int
+	Scheme                 string // of the REST API: http or https
+	RESTUser, RESTPassword string // the login that the harness sends, if any
 
 	Dir, DataDir, SocketDir string
 	ConfigFile, LogFile     string

@@ -40,6 +40,9 @@ func (n *Node) RESTWithoutTimeout(
 	if err != nil {
 		return 0, "", err
 	}
+	if n.RESTUser != "" {
+		req.SetBasicAuth(n.RESTUser, n.RESTPassword)
+	}
 	res, err := n.c.http.Do(req)
 	if err != nil {
 		return 0, "", err
