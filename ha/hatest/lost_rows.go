@@ -105,14 +105,14 @@ func (w *World) lastPublishedRow(lost []commit) writtenRow {
 func (w *World) checkLossIsBounded(n *node, lost []commit) {
 	first, last := w.rows[lost[0].row-1], w.lastPublishedRow(lost)
 	bytes := int64(last.end.LSN) - int64(first.end.LSN)
-	isBoundedByPublished := last.node != nil && int64(n.election.published)-int64(first.end.LSN) <= n.election.maximumLag
+	isNearPublished := last.node != nil && int64(n.election.published)-int64(first.end.LSN) <= n.election.maximumLag
 	switch {
 	case bytes <= n.election.maximumLag:
 		w.exempt(exemptAsynchronous)
 	case laterOf(w.unpublishedAt, w.storeLostAt).After(first.at),
-		isBoundedByPublished && n.election.published < last.node.overdueStatus:
+		isNearPublished && n.election.published < last.node.overdueStatus:
 		w.exempt(exemptUnpublished)
-	case isBoundedByPublished && n.election.published < last.node.unpublishedEnd:
+	case isNearPublished && n.election.published < last.node.unpublishedEnd:
 		w.exempt(exemptRestarted)
 	default:
 		w.violate("%s is a primary and lacks %d bytes that %s had long acknowledged; maximum_lag_on_failover is %d",

@@ -15,7 +15,7 @@ type Order struct {
 	Before     postgres.Postmaster `json:",omitzero"`  // the server that it began with
 	Timeout    time.Duration       `json:",omitempty"`
 	FromLeader bool                `json:",omitempty"`
-	// Prepared is when the checkpoint before the restart of a standby was done, in synchronous mode.
+	// Prepared is when the checkpoint before a standby's restart was done, in synchronous mode.
 	Prepared time.Time `json:",omitzero"`
 }
 
