@@ -38,6 +38,7 @@ func decodeStatus(value []byte) (Status, []string) {
 	f.read("retain_slots", &s.RetainSlots)
 	f.read("tanist_leader", &s.Leader)
 	f.read("tanist_timeline", &s.Timeline)
+	f.read("tanist_switches", &s.Switches)
 	return s, f.problems()
 }
 

@@ -224,6 +224,9 @@ type Status struct {
 	// Patroni and releases before 0.4.0 write neither.
 	Leader   string `json:"tanist_leader,omitempty"`
 	Timeline uint32 `json:"tanist_timeline,omitempty"`
+	// Switches are the last lines of the history of Timeline, while /history lacks them. A leader
+	// may be gone before it has written that key.
+	Switches History `json:"tanist_switches,omitempty"`
 }
 
 // Failover is a request: with Leader a switchover, without it a failover.

@@ -255,17 +255,28 @@ func otherPrimary(v *state.View) *dcs.Member {
 func lagBehindLastLeader(v *state.View) int64 {
 	self, _ := state.LocalPosition(&v.Local)
 	c, ours, shared := &v.Store.Cluster, uint32(self.Timeline), uint64(self.LSN)
-	n := len(c.History)
-	if n > 0 && ours != 0 && (ours <= c.History[n-1].Timeline || ours < c.Status.Timeline) {
+	history := lastLeadersHistory(c)
+	n := len(history)
+	if n > 0 && ours != 0 && (ours <= history[n-1].Timeline || ours < c.Status.Timeline) {
 		// A timeline that a failover has abandoned has no line. It shares nothing with the leader's
 		// after the last switch from an older one.
-		next := slices.IndexFunc(c.History, func(h dcs.HistoryLine) bool { return h.Timeline > ours })
+		next := slices.IndexFunc(history, func(h dcs.HistoryLine) bool { return h.Timeline > ours })
 		if next < 0 {
 			next = n
 		}
-		shared = min(shared, c.History[max(next-1, 0)].LSN)
+		shared = min(shared, history[max(next-1, 0)].LSN)
 	}
 	return int64(c.Status.Optime) - int64(shared)
+}
+
+// lastLeadersHistory lists the switches that led to the position in /status.
+func lastLeadersHistory(c *dcs.Cluster) dcs.History {
+	last := c.Status.Switches
+	if len(last) == 0 {
+		return c.History
+	}
+	isReplaced := func(l dcs.HistoryLine) bool { return l.Timeline >= last[0].Timeline }
+	return append(slices.DeleteFunc(slices.Clone(c.History), isReplaced), last...)
 }
 
 // isRequestedCandidate reports whether an operator named this node as the candidate of a switchover

@@ -235,7 +235,7 @@ func leaderStatus(now time.Time, v *state.View) *dcs.Status {
 		}
 	case abandonsPublishedWAL(now, v):
 		st := v.Store.Cluster.Status
-		st.Optime, st.Leader, st.Timeline = uint64(s.Position().LSN), "", 0
+		st.Optime, st.Leader, st.Timeline, st.Switches = uint64(s.Position().LSN), "", 0, nil
 		return &st
 	case s.InRecovery:
 		return nil
@@ -246,7 +246,26 @@ func leaderStatus(now time.Time, v *state.View) *dcs.Status {
 		RetainSlots: retained,
 		Leader:      v.Self.Name,
 		Timeline:    uint32(s.Timeline),
+		Switches:    unpublishedSwitches(v, state.HistoryOf(&v.Local.Obs, s.Timeline)),
 	}
+}
+
+// maxStatusSwitches keeps /status small. Each further line would take one more leader in a row
+// that did not write /history.
+const maxStatusSwitches = 4
+
+// unpublishedSwitches are the last of the switches that led to our timeline, unless /history ends
+// with them. Without them, our position does not tell how far a member on an older timeline lags.
+func unpublishedSwitches(v *state.View, switches postgres.History) (lines dcs.History) {
+	for _, s := range switches[max(len(switches)-maxStatusSwitches, 0):] {
+		lines = append(lines, dcs.HistoryLine{Timeline: uint32(s.Parent), LSN: uint64(s.LSN)})
+	}
+	h := v.Store.Cluster.History
+	if n, m := len(h), len(lines); n > 0 && m > 0 &&
+		h[n-1].Timeline == lines[m-1].Timeline && h[n-1].LSN == lines[m-1].LSN {
+		return nil
+	}
+	return lines
 }
 
 // abandonsPublishedWAL reports whether an operator has this standby promoted although /status is
@@ -269,6 +288,9 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 		r.Member.TanistHeir = h.Reached
 		// The slots stay as we last wrote them, which may be newer than our last read.
 		st := dcs.Status{Optime: uint64(h.End), Leader: v.Self.Name, Timeline: uint32(h.Timeline)}
+		if h.Lineage != nil {
+			st.Switches = unpublishedSwitches(v, h.Lineage.History)
+		}
 		if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
 			st.Optime = uint64(c.Checkpoint)
 		}

@@ -208,7 +208,7 @@ func vacantListedFirst(now time.Time, v *state.View) Verdict {
 // vacantTimeline excludes from the election a node that is on an older timeline than the cluster
 // has reached: always for a primary that was left behind, for standbys if check_timeline is set.
 func vacantTimeline(now time.Time, v *state.View) Verdict {
-	h := v.Store.Cluster.History
+	h := lastLeadersHistory(&v.Store.Cluster)
 	self, _ := state.LocalPosition(&v.Local)
 	if v.Settings.StandbyCluster || len(h) == 0 ||
 		self.Timeline > postgres.Timeline(h[len(h)-1].Timeline) || self.Timeline == 0 {

@@ -58,6 +58,9 @@ func foldHandoverBegun(now time.Time, v *View, a RunTask) {
 	if p, ok := LocalPosition(&v.Local); ok {
 		h.Timeline = p.Timeline
 	}
+	if history := HistoryOf(&v.Local.Obs, h.Timeline); len(history) > 0 {
+		h.Lineage = &postgres.Lineage{Timeline: h.Timeline, History: history}
+	}
 	if f := v.Store.Cluster.Failover; a.Why == WhySwitchover && v.RequestDue(now, f) {
 		h.Candidate, h.Request = f.Candidate, f.Version
 	} else {

@@ -26,6 +26,10 @@ type Handover struct {
 
 	Slots      string `json:",omitempty"` // logical slots that the successor should have, with commas
 	NeedsSlots bool   `json:",omitempty"` // a standby that lacks one of them does not take over
+
+	// Lineage has the history of Timeline; nil if it has none, or that is unknown. An observation
+	// during the stop may not show it.
+	Lineage *postgres.Lineage `json:",omitempty"`
 }
 
 // isRelevantAnswer reports whether a response counts for the choice of this hand-over's successor.

@@ -79,3 +79,14 @@ func isPastTimelineSwitch(v *View, up *postgres.Lineage) bool {
 	point, passed := s.History.SwitchPoint(up.Timeline)
 	return known && passed && s.SystemID == up.SystemID && up.LSN < point
 }
+
+// HistoryOf lists the switches that led to timeline t, if the observation shows them.
+func HistoryOf(o *postgres.Observation, t postgres.Timeline) postgres.History {
+	switch {
+	case o.Target != nil && o.Target.Timeline == t:
+		return o.Target.History
+	case o.Control != nil && o.Control.Timeline == t:
+		return o.History
+	}
+	return nil
+}
