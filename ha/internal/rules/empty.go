@@ -66,8 +66,12 @@ func emptyGiveUpKey(now time.Time, v *state.View) Verdict {
 	return act("there is no data here: releasing the leader key", Release(v, dcs.StateStopped))
 }
 
-// emptyClaim takes the right to bootstrap the cluster, if nobody has it and there is no leader.
+// emptyClaim takes the right to bootstrap the cluster, if nobody has it and there is no leader. An
+// interrupted clone, wipe or rewind shows that a cluster exists, and forbids that. But a standby
+// cluster begins with a clone, and its data are its source's: there the other members get W to
+// appear, and the remains are moved aside.
 func emptyClaim(now time.Time, v *state.View) Verdict {
+	remains, end := interruptedCopy(v), v.Vacancy.Since.Add(v.LongestTTL(now))
 	switch {
 	case !v.IsVacant():
 		return pass("there is a leader to clone from")
@@ -81,20 +85,32 @@ func emptyClaim(now time.Time, v *state.View) Verdict {
 		return pass("this node does not bootstrap clusters: its configuration forbids that")
 	case WhySelfBarred(now, v) != "":
 		return pass("this node does not bootstrap clusters: it " + WhySelfBarred(now, v))
-	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:
+	case remains == postgres.TaskRewind && !v.Settings.StandbyCluster:
 		return pass("the data directory is half rewound: it may be the only copy")
-	case v.Local.Obs.DataDir == postgres.DataDirUnfinished &&
-		(v.Local.Obs.Unfinished == postgres.TaskClone || v.Local.Obs.Unfinished == postgres.TaskWipe):
-		return pass("a " + string(v.Local.Obs.Unfinished) + " was started here: " +
+	case remains != "" && !v.Settings.StandbyCluster:
+		return pass("a " + string(remains) + " was started here: " +
 			"a cluster exists, but the store has forgotten it; to bootstrap a new one, remove the data directory")
 	case whyNoFirstCopy(v) != "":
 		return wait("%s", whyNoFirstCopy(v))
+	case remains != "" && v.Before(now, end):
+		return wait("a %s was interrupted here: waiting for a member that has the data "+
+			"before bootstrapping the standby cluster", remains).until(end)
 	case v.Session.ID == "":
 		return wait("publishing our member key first")
 	case v.Store.Urgent:
 		return act("has the cluster been bootstrapped meanwhile?", state.LoadCluster{})
 	}
 	return act("nobody has bootstrapped the cluster yet", state.ClaimInitialize{})
+}
+
+// interruptedCopy is the clone, wipe or rewind that has left the data directory unfinished, or "".
+func interruptedCopy(v *state.View) postgres.TaskKind {
+	o := &v.Local.Obs
+	copies := []postgres.TaskKind{postgres.TaskClone, postgres.TaskWipe, postgres.TaskRewind}
+	if o.DataDir == postgres.DataDirUnfinished && slices.Contains(copies, o.Unfinished) {
+		return o.Unfinished
+	}
+	return ""
 }
 
 // emptyInitializeStale says what an operator has to do when a bootstrapping node died and left
@@ -173,7 +189,7 @@ func emptyRestore(now time.Time, v *state.View) Verdict {
 		return pass("there is a leader, or the cluster was not bootstrapped yet")
 	case memberWithData(v) != nil:
 		return pass(memberWithData(v).Name + " has the data, and may lead soon")
-	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:
+	case interruptedCopy(v) == postgres.TaskRewind:
 		return pass("the data directory is half rewound: it may be the only copy")
 	}
 	if end := v.Vacancy.Since.Add(v.LongestTTL(now)); v.Before(now, end) {
