@@ -12,16 +12,27 @@ import (
 // pauseRules disarm whatever would stop the server or reset the machine when the cluster enters
 // maintenance mode. They also end that mode at its end time.
 var pauseRules = []Rule{
-	{"pause.old-fence", pauseOldFence},
-	{"pause.fence", pauseFence},
-	{"pause.watchdog", pauseWatchdog},
-	{"pause.watchdog-hold", pauseWatchdogHold},
+	{"pause.old-fence", unlessWorking(pauseOldFence)},
+	{"pause.fence", unlessWorking(pauseFence)},
+	{"pause.watchdog", unlessWorking(pauseWatchdog)},
+	{"pause.watchdog-hold", unlessWorking(pauseWatchdogHold)},
 	{"pause.config", pauseConfig},
 	{"pause.over", pauseOver},
 }
 
 func pauseApplies(now time.Time, v *state.View) (bool, string) {
-	return v.IsPaused(), "the cluster is not in maintenance mode"
+	return !v.Pause.Since.IsZero(), "the cluster is not in maintenance mode"
+}
+
+// unlessWorking wraps the check of a rule that waits for the end of an operator's request or a
+// change of role. The rules that end maintenance mode do not wait: such work may need a leader.
+func unlessWorking(check checkFunc) checkFunc {
+	return func(now time.Time, v *state.View) Verdict {
+		if !v.IsPaused() {
+			return pass("a request or a change of role is in progress")
+		}
+		return check(now, v)
+	}
 }
 
 // pauseOldFence takes over the fence that an earlier run of this agent may have left: nobody would

@@ -23,6 +23,10 @@ var pausedRules = []Rule{
 	{"paused.vacant", pausedVacant},
 }
 
+func pausedApplies(_ time.Time, v *state.View) (bool, string) {
+	return v.IsPaused(), "the cluster is not in maintenance mode"
+}
+
 // pausedDoubt reads the store first when an acquire or a release had an unknown outcome.
 func pausedDoubt(now time.Time, v *state.View) Verdict {
 	if v.Lease.State != state.LeaseDoubt && v.Lease.State != state.LeaseLost {

@@ -115,7 +115,7 @@ func Standard() []Section {
 		},
 		{
 			Name:    "paused",
-			Applies: pauseApplies,
+			Applies: pausedApplies,
 			Rules:   pausedRules,
 			Paused:  allRules,
 		},
