@@ -158,6 +158,8 @@ func (d duty) whyCandidateCannot(n *node) exemption {
 	}
 	isNewStore := d.storeLostAt.After(d.lastAcquireAt) || n.missedLeadersOfNewStore()
 	switch {
+	case n.server.RefusesTimeline():
+		return exemptTimelineRefused
 	case isNewStore && slices.ContainsFunc(d.nodes, d.isMissing):
 		return exemptStoreChanged
 	case d.keys.Failsafe[n.memberName] == "" && slices.ContainsFunc(d.nodes, isSilentInFailsafe):

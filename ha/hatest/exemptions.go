@@ -81,6 +81,8 @@ var (
 		"no member has an agent, the store, a sound server and the right to lead")
 	exemptLagging = newExemption("no-writes-candidates-lag", "risk 1",
 		"each candidate lacks more than maximum_lag_on_failover")
+	exemptTimelineRefused = newExemption("no-writes-timeline-refused", "timeline limits",
+		"the candidate has the history of a branch that left an earlier timeline, and does not start")
 	exemptUnproven = newExemption("no-writes-candidates-unproven", "C17",
 		"/sync and the votes within reach prove no candidate")
 	exemptNoStandby = newExemption("no-writes-no-standby", "safety 8",
@@ -140,10 +142,12 @@ var (
 var (
 	exemptDuplicateTimeline = newExemption("end-duplicate-timeline", "C9",
 		"a manual promotion that the winner could not know of")
+	exemptReservationLost = newExemption("end-reservation-lost", "A8",
+		"the winner's agent started after the store had lost the reservation of the same timeline")
 	exemptConflictingBranches = newExemption("end-conflicting-branches", "C9",
 		"the newest timeline was made by hand, and lags too far")
 	exemptNewestCopyLost = newExemption("end-newest-copy-lost", "A10",
-		"the source is gone, silent or on another branch when the newest copy starts, and all others lag")
+		"the source is gone, silent or on another branch when the newest copy starts; all others lag or are incomplete")
 	exemptStrayTimelines = newExemption("end-no-member-starts", "timeline limits", "in a standby cluster")
 	exemptReinit         = newExemption("end-standby-needs-reinit", "A10",
 		"its upstream lacks WAL that it needs, and its agent names the command")

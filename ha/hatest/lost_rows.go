@@ -22,6 +22,7 @@ func (w *World) onPromoted(n *node) {
 	w.checkHasRestartedRows(n)
 	w.allowLeftBehindRows(n)
 	w.detectDuplicateTimeline(n)
+	w.detectLostReservation(n)
 	w.checkMostRecentWAL(n)
 	w.checkLostRows(n)
 }

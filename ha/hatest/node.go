@@ -500,7 +500,12 @@ func (w *World) noteHolder(a *agent, r ha.Request) {
 	if _, ok := r.Action.(ha.AcquireKey); !ok {
 		return
 	}
-	if c, err := w.cluster(); err == nil && c.Leader != nil && c.Leader.Name == a.n.memberName {
+	c, err := w.cluster()
+	if err != nil || c.Leader == nil || c.Leader.Name != a.n.memberName {
+		return
+	}
+	// The key may be that of another agent with this name. Its request has written the member key.
+	if m := c.Member(c.Leader.Name); m != nil && hostOf(*m) == a.n.name && m.Meta.Session == c.Leader.Meta.Session {
 		w.lastHolder, w.lastAcquireAt = a.n, w.clock.Now
 	}
 }

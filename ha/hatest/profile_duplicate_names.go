@@ -43,13 +43,18 @@ func (w *World) duplicateNameFault(n *node) time.Duration {
 }
 
 // removeDuplicateNode simulates the operator who notices, and removes one of the two permanently.
+// The one that led last stays, or else the one with more WAL: all others may lag too far to lead.
 func (w *World) removeDuplicateNode() {
 	if w.opts.Profile != Namesakes {
 		return
 	}
-	second := w.nodes[len(w.nodes)-1]
-	second.killHost()
-	second.isRemoved = true
+	kept, removed := w.nodes[0], w.nodes[len(w.nodes)-1]
+	if w.lastHolder == removed || w.lastHolder != kept && isAhead(removed, kept) {
+		kept, removed = removed, kept
+	}
+	w.logf("operator: removes %s, and keeps %s", removed.name, kept.name)
+	removed.killHost()
+	removed.isRemoved = true
 }
 
 // hasFaultyNamesake reports whether both hosts with the same name run an agent, or both a server:

@@ -74,7 +74,7 @@ func (w *World) promoteCluster() {
 	}
 	s.primary.server.PowerOff()
 	s.standby.server.PowerOff()
-	s.isFollowed = false
+	s.isFollowed, s.leftAt = false, w.clock.Now
 	w.setClusterRole()
 }
 
@@ -161,7 +161,8 @@ func (w *World) checkStandbyEnd() {
 }
 
 // lostNewestCopy reports whether a standby leader was rewound or cloned from the source, its copy
-// stays incomplete, and all other members, if there are any, lack too much to lead.
+// stays incomplete, and all other members, if there are any, lack too much to lead or are
+// incomplete too.
 func (w *World) lostNewestCopy() bool {
 	c, err := w.cluster()
 	if err != nil || w.source == nil || w.writableNode() != nil {
@@ -178,8 +179,13 @@ func (w *World) lostNewestCopy() bool {
 			best = n
 		}
 	}
-	if !hasIncomplete || best == nil || c.Leader != nil {
-		return hasIncomplete && len(w.nodes) == 1 && (c.Leader == nil || !w.followsSource())
+	switch {
+	case best == nil && w.followsSource():
+		return c.Leader == nil
+	case best == nil: // the promotion came too early, unless a member has served clients since
+		return !w.lastServedAt.After(w.source.leftAt)
+	case !hasIncomplete || c.Leader != nil:
+		return false
 	}
 	rule := best.agent.machine.Brief().Reason.Rule
 	return rule == "vacant.lagging" || rule == "vacant.timeline" ||

@@ -18,6 +18,8 @@ type source struct {
 	primary, standby *sourceServer
 	isFollowed       bool // the simulated cluster is to follow it
 	isChanging       bool // a restart, a failover or a promotion is under way
+
+	leftAt time.Time // when the simulated cluster was last promoted
 }
 
 // sourceServer is a server of the source, with its machine ([pgmodel.Host]).

@@ -353,3 +353,14 @@ type storeFaultState struct {
 
 	pausedLeaderOf map[*agent]string // who led then, for each agent that knew of the mode
 }
+
+// detectLostReservation ends the history if n was promoted to the same timeline and position as
+// another server, and its agent first read the store after that had lost the reservation.
+func (w *World) detectLostReservation(n *node) {
+	at := n.server.Position()
+	earlier, isUsed := w.promotedAt[at]
+	if isUsed && earlier.Before(w.storeLostAt) && n.agent != nil && n.agent.firstReadAt.After(w.storeLostAt) {
+		w.leaveToOperator(exemptReservationLost, n.name+" was promoted at the same position as an earlier leader")
+	}
+	w.promotedAt[at] = w.clock.Now
+}

@@ -68,6 +68,7 @@ type World struct {
 	ruleCounts                   map[ha.RuleID]uint64
 	log                          strings.Builder
 	manualPromotions             []manualPromotion
+	promotedAt                   map[postgres.Position]time.Time
 	rivalsUnmanagedAt            time.Time // see mayBothWrite
 	needsOperator                string
 	violation                    string
@@ -94,6 +95,7 @@ func newWorld(o Options) *World {
 	w.clock.Now, w.exempted = epoch, map[exemption]bool{}
 	w.servers = pgmodel.Set{MaxConnections: 100, Unswept: o.Mutant.Guard == NoSweep, Broken: w.violate}
 	w.config, w.lastConfig = []byte(o.Config), []byte(o.Config)
+	w.promotedAt = map[postgres.Position]time.Time{}
 	w.servers.FailoverSlot = o.Seed%4 == 3
 	w.store = memory.New(w.storeOptions())
 	w.admin = dcs.NewClient(w.store.Backend(), dcs.Options{Scope: "sim"})

@@ -60,7 +60,7 @@ func (s *Server) clone(up *Server) error {
 // at start.
 func (s *Server) copyFrom(up *Server, start postgres.Position) {
 	s.dir, s.unfinished, s.sysid = postgres.DataDirReady, "", up.sysid
-	s.wal = append([]Record(nil), up.wal...)
+	s.wal, s.refusedTarget = append([]Record(nil), up.wal...), false
 	s.historyFiles, s.history, s.tl = maps.Clone(up.historyFiles), up.history, up.tl
 	s.checkpoint, s.controlTL, s.minRecovery, s.backup = up.checkpoint, up.controlTL, up.minRecovery, &start
 	s.limits = connectionLimits{required: up.limits.required, replayed: start.LSN}

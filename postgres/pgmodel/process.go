@@ -33,7 +33,9 @@ func (s *Server) start(asPrimary bool, up *postgres.Upstream, newest postgres.Ti
 	s.follow(up)
 	s.target = max(s.controlTL, s.minRecovery.Timeline)
 	if !asPrimary {
-		return s.chooseTargetTimeline()
+		err := s.chooseTargetTimeline()
+		s.refusedTarget = err != nil
+		return err
 	}
 	if s.state != postgres.ControlShutDown {
 		s.state = postgres.ControlCrashRecovery

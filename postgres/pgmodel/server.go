@@ -36,6 +36,7 @@ type Server struct {
 	isRewound       bool               // backup is the label of pg_rewind
 	isFreshCopy     bool               // a clone or rewind that has never run; it may only start as a standby
 	neverConsistent bool               // it is a copy that was never consistent
+	refusedTarget   bool               // see RefusesTimeline
 	standby         bool               // standby.signal
 	upstream        string
 	slot            string // on upstream

@@ -38,6 +38,10 @@ func (s *Server) chooseTargetTimeline() error {
 	return nil
 }
 
+// RefusesTimeline reports whether the last start failed because the data are not on the path to the
+// newest timeline that has a history file here. Only a rewind or a clone ends that.
+func (s *Server) RefusesTimeline() bool { return s.standby && s.refusedTarget }
+
 // dropPassedFork removes the histories of timelines that left ours before our data did, and of
 // which nothing is here. The real executor does so before PostgreSQL could refuse them.
 func (s *Server) dropPassedFork() {
