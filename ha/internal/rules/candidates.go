@@ -114,12 +114,17 @@ func hasStoppedCandidate(v *state.View) bool {
 }
 
 // releaseIfUnpromotable releases the leader key if our standby has answered no SQL for W, and
-// another member could lead.
+// another member could lead. One that was told to promote is stopped first: it may still do so.
 func releaseIfUnpromotable(now time.Time, v *state.View, why string) Verdict {
-	if v.MayWrite() || v.Local.Silent.IsZero() || v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))) {
+	mayPromote := v.PromotionPending() && v.Local.Obs.Standby
+	if v.MayWrite() && !mayPromote || v.Local.Silent.IsZero() ||
+		v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))) {
 		return pass("the server may write, or may still answer")
 	}
 	if electableStandby(now, v) != nil || hasStoppedCandidate(v) {
+		if mayPromote {
+			return demoteThenRelease(now, v, why+": stopping it, as it was told to promote")
+		}
 		return act(why+": releasing the leader key", Release(v, dcs.StateStartFailed))
 	}
 	if polls, _ := candidatePolls(now, v); len(polls) > 0 {
