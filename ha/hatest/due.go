@@ -208,6 +208,9 @@ func (d duty) isProven(n *node) bool {
 	if key.Leader == "" || key.Leader == n.memberName {
 		return true
 	}
+	if mark := n.server.Observe().Replaced; mark != nil && mark.Until == (postgres.Position{}) {
+		return false // a new copy that has met no leader yet (safety 19.3)
+	}
 	votes := 0
 	for _, o := range d.nodes {
 		if o != n && key.Lists(o.memberName) && d.reportsPosition(o, n) && !isAhead(o, n) {

@@ -21,6 +21,8 @@ var (
 		"until both agents have had the store for W after maintenance mode")
 	exemptLostPause = newExemption("primary-missed-end-of-pause", "C18",
 		"the store lost maintenance mode, and a member did not know who led in it, or an operator named the winner")
+	exemptStartAfterRestore = newExemption("primary-after-restore-of-store", "A8",
+		"the winner's agent started after the restore, while the last leader was cut off; for W after the restore")
 	exemptUnknownTTL = newExemption("primary-with-unknown-ttl", "A9",
 		"the store lost the leader key, and the winner has waited for the shorter ttl that it knew")
 )
@@ -64,7 +66,7 @@ var (
 
 // A logical consumer gets WAL that the next leader may lack.
 var exemptLoneLeader = newExemption("consumer-of-lone-leader", "safety 16",
-	"a cut-off leader knew no other member when it started as a standby")
+	"a cut-off leader knew no other member when it first started as a standby")
 
 // A standby leader confirms commits for a member of its source.
 var exemptSilentSource = newExemption("name-unchecked", "A13",

@@ -58,7 +58,9 @@ type taskCaller struct {
 // runTask begins a task on the agent's server.
 func (a *agent) runTask(r ha.Request, t postgres.Task) {
 	if t.Kind == postgres.TaskStart {
-		a.n.startedAlone = len(a.machine.View().Store.Cluster.Members) <= 1
+		// Once open as a standby, it stays open at the next start.
+		wasOpened := a.n.startedAlone && a.n.server.Observe().Standby && !a.n.server.Observe().Held
+		a.n.startedAlone = wasOpened || len(a.machine.View().Store.Cluster.Members) <= 1
 	}
 	t.By = a.toWorldTime(t.By)
 	if a.taskID != 0 {

@@ -28,7 +28,7 @@ func (w *World) checkInvariants() {
 			continue
 		}
 		w.noteWritable(n)
-		if first != nil && !w.mayBothWrite(first, n) && !w.endsByUnknownTTL(first, n) && !w.endsByLostPause(first, n) {
+		if first != nil && !w.mayBothWrite(first, n) && !w.endsByLostKeys(first, n) {
 			w.violate("two servers acknowledge commits: %s and %s", first.name, n.name)
 		}
 		first = n

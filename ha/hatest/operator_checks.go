@@ -68,6 +68,7 @@ func (w *World) checkPauseRespected(a *agent, t ha.RunTask) {
 // checkSchedule checks that scheduled restarts and switchovers do not begin early.
 func (w *World) checkSchedule(a *agent, t ha.RunTask) {
 	switch v := a.machine.View(); {
+	case t.Why == ha.WhyRestart && a.hasUnansweredDueRestart():
 	case t.Why == ha.WhyRestart && v.Order.Command == 0 && a.restartAt.IsZero():
 		w.violate("%s restarts its server, and no restart is scheduled", a.n.name)
 	case t.Why == ha.WhyRestart && v.Order.Command == 0 && a.now().Before(a.restartAt) && v.Scheduled == nil:
@@ -94,6 +95,16 @@ func (w *World) checkCandidateAnswered(a *agent, t ha.RunTask) {
 		}
 	}
 	w.violate("%s stops its server for a switchover, and no standby has answered lately", a.n.name)
+}
+
+// hasUnansweredDueRestart reports whether a scheduled restart is due before the agent has replied.
+func (a *agent) hasUnansweredDueRestart() bool {
+	for _, c := range a.pendingCommands {
+		if r, ok := c.(ha.Restart); ok && !r.At.IsZero() && !a.now().Before(r.At) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkCommandDone checks a command that an agent has reported as done. pid is that of the

@@ -103,7 +103,8 @@ func (a *agent) noteSilentSource(action ha.Action) {
 		v := (*state.View)(a.machine.View())
 		check := v.LastResult(postgres.TaskCheckName)
 		a.n.followsSilentSource = v.Rejoin.Lineage == nil && v.Rejoin.Problem != "" ||
-			check != nil && check.Fault != nil
+			check != nil && check.Fault != nil ||
+			a.n.followsSilentSource && v.Local.Obs.NameTaken // the old name is in use until this ends
 	}
 }
 

@@ -106,6 +106,7 @@ func (w *World) backupOrRestore() {
 	before := synchronous.KeyOf(w.syncKey())
 	w.notePauseLost()
 	w.store.Restore(w.backup)
+	w.storeRestoredAt = w.clock.Now
 	w.backedUp, w.syncCached, w.settingsCache, w.storeLostAt = false, false, nil, w.clock.Now
 	if key := w.syncKey(); !before.Equal(synchronous.KeyOf(key)) {
 		w.outdatedSync = key
@@ -116,6 +117,11 @@ func (w *World) backupOrRestore() {
 // name a member that lacks commits, so C17 promises nothing until a leader writes it again.
 func (w *World) isOutdated(key *dcs.Sync) bool {
 	return key != nil && w.outdatedSync != nil && *key == *w.outdatedSync
+}
+
+// endsByLostKeys ends the history if x and y both write after a loss of keys that is exempt.
+func (w *World) endsByLostKeys(x, y *node) bool {
+	return w.endsByUnknownTTL(x, y) || w.endsByLostPause(x, y) || w.endsByRestoredStore(x, y)
 }
 
 // endsByUnknownTTL ends the history if x and y both write because the store has lost the key of the
@@ -133,6 +139,25 @@ func (w *World) endsByUnknownTTL(x, y *node) bool {
 	}
 	w.leaveToOperator(exemptUnknownTTL, y.name+" has missed a change of ttl, and the store has lost the key of "+x.name)
 	return true
+}
+
+// endsByRestoredStore ends the history if x and y both write because the store was restored without
+// the key of the one, and the agent of the other was started after that (A8).
+func (w *World) endsByRestoredStore(x, y *node) bool {
+	if x.election.at.After(y.election.at) {
+		x, y = y, x
+	}
+	isLastLeader := x.election.at.Before(w.storeRestoredAt) && w.clock.Now.Sub(w.storeRestoredAt) < w.longestTTL
+	if w.opts.Profile == scripted || !isLastLeader || !w.missedRestore(y) {
+		return false
+	}
+	w.leaveToOperator(exemptStartAfterRestore, y.name+" was started after the store had lost the key of "+x.name)
+	return true
+}
+
+// missedRestore reports whether the agent of n first read the store after it was restored.
+func (w *World) missedRestore(n *node) bool {
+	return n.agent != nil && n.agent.firstReadAt.After(w.storeRestoredAt) && !n.election.sawStoreChange
 }
 
 // notePauseLost runs before the store loses its keys, which may end maintenance mode unchecked.
@@ -349,7 +374,10 @@ type storeFaultState struct {
 	outdatedSync *dcs.Sync // see isOutdated
 	wipedAt      time.Time // last time
 	storeLostAt  time.Time // when the store last lost keys, or went back to earlier ones
-	pauseLostAt  time.Time // when that last happened in maintenance mode
+
+	storeRestoredAt time.Time // when it last went back to earlier ones
+
+	pauseLostAt time.Time // when that last happened in maintenance mode
 
 	pausedLeaderOf map[*agent]string // who led then, for each agent that knew of the mode
 }
@@ -359,7 +387,7 @@ type storeFaultState struct {
 func (w *World) detectLostReservation(n *node) {
 	at := n.server.Position()
 	earlier, isUsed := w.promotedAt[at]
-	if isUsed && earlier.Before(w.storeLostAt) && n.agent != nil && n.agent.firstReadAt.After(w.storeLostAt) {
+	if isUsed && earlier.Before(w.storeRestoredAt) && w.missedRestore(n) {
 		w.leaveToOperator(exemptReservationLost, n.name+" was promoted at the same position as an earlier leader")
 	}
 	w.promotedAt[at] = w.clock.Now

@@ -127,10 +127,11 @@ func (s *Server) StreamsFrom(up *Server) bool { return s.streaming && s.upstream
 // settings.
 func (s *Server) ReplayPaused() bool { return s.limits.paused }
 
-// Unserved reports whether the server is being started as a standby of up, cannot become
-// consistent, and lacks part of the WAL that up does not have any more: it has to be reinitialized.
+// Unserved reports whether the server is a new copy that follows up, and lacks part of the WAL that
+// up does not have any more: it has to be reinitialized.
 func (s *Server) Unserved(up *Server) bool {
-	return s.onConsistent != nil && s.upstream == up.host.Name() && !up.hasWALFrom(s.walEnd())
+	isNew := s.onConsistent != nil || s.replaced != nil
+	return isNew && s.upstream == up.host.Name() && !up.hasWALFrom(s.walEnd())
 }
 
 // String describes the full state, for debugging.
