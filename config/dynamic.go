@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/input/yamlfile"
 )
 
 // Dynamic merges the dynamic configuration (the JSON under /config in the store) with the local
@@ -87,7 +88,7 @@ func Over(base ha.Settings) ha.Parse {
 // values are read as in Patroni (on is true). text may also be JSON. source names the text in
 // errors.
 func JSON(source string, text []byte) ([]byte, error) {
-	t, _, err := readYAML(source, text)
+	t, _, err := yamlfile.Read(source, text)
 	if err != nil {
 		return nil, fmt.Errorf("read the configuration: %w", err)
 	}

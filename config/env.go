@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/input/yamlfile"
 )
 
 const envPrefix = "PATRONI_"
@@ -168,7 +169,7 @@ func setEnv(t *document.Tree, v envVar, text string) error {
 	var value any = text
 	switch v.format {
 	case asValue:
-		value = plainScalar(strings.TrimSpace(text))
+		value = yamlfile.PlainScalar(strings.TrimSpace(text))
 		at.Plain = true
 	case asList, asMap:
 		sub, err := envCollection(where, v.format, text)
@@ -200,7 +201,7 @@ func envCollection(where Where, k envFormat, text string) (any, error) {
 	if !strings.HasPrefix(text, open) && !(k == asList && strings.HasPrefix(text, "-")) {
 		text = open + text + end
 	}
-	doc, _, err := readYAML(where.Source, []byte("value: "+indentBlock(text)))
+	doc, _, err := yamlfile.Read(where.Source, []byte("value: "+indentBlock(text)))
 	if err == nil {
 		value := doc.Values["value"]
 		if _, ok := value.([]any); ok && k == asList {

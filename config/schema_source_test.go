@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/input/yamlfile"
 )
 
 // This file computes schema.json. Names and descriptions come from keysPageSource, which other
@@ -102,7 +103,7 @@ func (n *schemaNode) complete(p prober) {
 		n.Deprecation = n.Description
 	}
 	if value, ok := strings.CutPrefix(n.key.defaultValue, "`"); ok {
-		n.Default = plainScalar(strings.TrimSuffix(value, "`"))
+		n.Default = yamlfile.PlainScalar(strings.TrimSuffix(value, "`"))
 	}
 	words := n.findChoices(p)
 	n.Type = p.types(words, func(v any) any { return v })

@@ -12,8 +12,8 @@ import (
 
 	"github.com/knadh/koanf/v2"
 
-	"github.com/tanist-ha/tanist/internal/input/bounded"
 	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/input/yamlfile"
 )
 
 // Options says where the configuration is.
@@ -81,7 +81,7 @@ func readSources(o Options) (*document.Tree, []Warning, error) {
 			})
 		}
 		if whole != "" {
-			t, w, err := readYAML(envPrefix+"CONFIGURATION", []byte(whole))
+			t, w, err := yamlfile.Read(envPrefix+"CONFIGURATION", []byte(whole))
 			return t, append(warnings, w...), err
 		}
 	} else if whole != "" {
@@ -107,7 +107,7 @@ func readSources(o Options) (*document.Tree, []Warning, error) {
 		}
 	}
 	for _, f := range files {
-		add(readFile(f))
+		add(yamlfile.ReadFile(f))
 	}
 	add(readEnv(o.Environ))
 	if err := errors.Join(errs...); err != nil {
@@ -145,13 +145,13 @@ func listFiles(path string) ([]string, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case err != nil:
-		return nil, unreadableError(path, err)
+		return nil, yamlfile.Unreadable(path, err)
 	case !info.IsDir():
 		return []string{path}, nil
 	}
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		return nil, unreadableError(path, err)
+		return nil, yamlfile.Unreadable(path, err)
 	}
 	var files []string
 	for _, e := range entries {
@@ -172,22 +172,6 @@ func listFiles(path string) ([]string, error) {
 	}
 	slices.Sort(files)
 	return files, nil
-}
-
-func readFile(path string) (*document.Tree, []Warning, error) {
-	data, err := bounded.ReadFile(path, bounded.Text)
-	if err != nil {
-		return nil, nil, unreadableError(path, err)
-	}
-	return readYAML(path, data)
-}
-
-func unreadableError(path string, err error) error {
-	hint := ""
-	if errors.Is(err, fs.ErrPermission) {
-		hint = fmt.Sprintf("let user id %d read it", os.Geteuid())
-	}
-	return &Error{Where: Where{Source: path}, What: "cannot be read: " + osErrorText(err), Hint: hint}
 }
 
 // osErrorText returns the operating system's error without the path, which the message already

@@ -115,10 +115,10 @@ func (c *routedCluster) checkFollowerRefusals() {
 	defer cancel()
 	c.console("SET server_login_retry = 15")
 	out, code, err := c.Run(ctx, c.Programs.Tanist(), "route", "pgbouncer", c.bouncer.FollowerFile)
-	if code != 1 || !strings.Contains(out, "set server_login_retry = 0") {
+	if code != 1 || !strings.Contains(out, "set server_login_retry = 0.25") {
 		c.t.Errorf("with PgBouncer's default: exit code %d, %v: %s", code, err, out)
 	}
-	c.console("SET server_login_retry = 0")
+	c.console("SET server_login_retry = 0.25")
 }
 
 // TestRouteClusterFaults ends drains in other ways than by a hand-over, and loses a host.

@@ -76,6 +76,7 @@ func TestProxyExample(t *testing.T) {
 }
 
 func checkPgBouncerExample(t *testing.T, text string) {
+	text = strings.Replace(text, ", cacert: /etc/pgbouncer/tanist/ca.crt", "", 1) // it is not on this machine
 	file := filepath.Join(t.TempDir(), "tanist.yml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

@@ -25,16 +25,21 @@ func routeCommand() *cobra.Command {
 		Long: "Runs beside PgBouncer. Before a switchover, a restart or the shutdown of the primary it pauses the\n" +
 			"databases, and resumes them on the next primary, so that clients in transaction mode see no error.\n" +
 			"It needs the members' REST APIs, and no access to the store. FILE looks like this:\n\n" +
-			"  members: [http://10.0.0.1:8008, http://10.0.0.2:8008, http://10.0.0.3:8008]\n" +
+			"  members: [https://10.0.0.1:8008, https://10.0.0.2:8008, https://10.0.0.3:8008]\n" +
+			"  restapi: {username: tanist, password: PASSWORD, cacert: /etc/pgbouncer/tanist/ca.crt}\n" +
 			"  pgbouncer:\n" +
 			"    console: host=/var/run/postgresql port=6432 user=pgbouncer\n" +
 			"    file: /etc/pgbouncer/tanist/databases.ini  # pgbouncer.ini ends with %include of it\n" +
 			"    databases:\n" +
 			"      app: dbname=app pool_size=20\n\n" +
-			"Optional keys: name, hold_timeout, and restapi with username, password, cacert, certfile and keyfile.",
+			"restapi has the login of the members' files, and the authority that `tanistctl certificate` writes.\n" +
+			"Optional keys: name, hold_timeout, and restapi, which may also have certfile and keyfile.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			cfg, err := pgbouncer.Load(args[0])
+			cfg, warnings, err := pgbouncer.Load(args[0])
+			for _, warning := range warnings {
+				cmd.PrintErrln("warning:", warning)
+			}
 			if err != nil || validate {
 				return err
 			}

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"k8s.io/client-go/transport"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 )
@@ -47,6 +47,9 @@ func Connect(k *config.Kubernetes, log *slog.Logger) (client *http.Client, serve
 
 func connect(k *config.Kubernetes, accountDir string, log *slog.Logger) (*http.Client, string, error) {
 	cfg, err := find(k, accountDir)
+	if err == nil {
+		err = checkSize(cfg.CAFile)
+	}
 	if err != nil {
 		return nil, "", fmt.Errorf("find the credentials for Kubernetes: %w", err)
 	}
@@ -76,7 +79,7 @@ func find(k *config.Kubernetes, accountDir string) (*rest.Config, error) {
 	notInPod := errors.New("KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set")
 	if k.Service != "" {
 		token := filepath.Join(accountDir, "token")
-		if _, notInPod = os.ReadFile(token); notInPod == nil {
+		if _, notInPod = bounded.ReadFile(token, bounded.Text); notInPod == nil {
 			return &rest.Config{
 				Host:            "https://" + k.Service,
 				BearerTokenFile: token,
@@ -85,7 +88,7 @@ func find(k *config.Kubernetes, accountDir string) (*rest.Config, error) {
 			}, nil
 		}
 	}
-	files, err := (&clientcmd.ClientConfigLoadingRules{Precedence: k.Kubeconfigs}).Load()
+	files, err := load(k.Kubeconfigs)
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +104,9 @@ func find(k *config.Kubernetes, accountDir string) (*rest.Config, error) {
 	if name = cmp.Or(name, files.CurrentContext); files.Contexts[name] == nil {
 		return nil, fmt.Errorf("there is no context %q in %s (hint: set kubernetes.context to one of those "+
 			"that kubectl config get-contexts lists)", name, where)
+	}
+	if err := checkUserFiles(files.AuthInfos[files.Contexts[name].AuthInfo]); err != nil {
+		return nil, fmt.Errorf("context %s of %s: %w", name, where, err)
 	}
 	cfg, err := clientcmd.NewNonInteractiveClientConfig(*files, name, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
 	if err != nil {

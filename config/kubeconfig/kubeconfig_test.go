@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
 )
 
 // server is a stand-in for an API server. It answers with its name and the token that it got.
@@ -109,6 +110,10 @@ func TestChoiceOfCredentials(t *testing.T) {
 		}
 		return []string{write(t, t.TempDir(), "config", text+users)}
 	}
+	large := write(t, pod, "large", strings.Repeat("#\n", bounded.Text))
+	withUser := func(user string) []string { // its paths are relative, and it wins over the second file
+		return append([]string{write(t, pod, user, "users: [{name: a, user: {"+user+"}}]")}, kubeconfig("a")...)
+	}
 	for _, c := range []struct {
 		k         config.Kubernetes
 		dir, want string
@@ -120,6 +125,11 @@ func TestChoiceOfCredentials(t *testing.T) {
 		{config.Kubernetes{Kubeconfigs: kubeconfig("a"), Context: "c"}, pod, `there is no context "c" in /`},
 		{config.Kubernetes{Kubeconfigs: []string{write(t, empty, "bad", "{")}}, pod, empty + "/bad"},
 		{config.Kubernetes{Kubeconfigs: []string{empty + "/none"}}, pod, "elsewhere, set KUBECONFIG"},
+		{config.Kubernetes{Kubeconfigs: append(kubeconfig("b"), kubeconfig("a")...)}, pod, "200 server b"},
+		{config.Kubernetes{Kubeconfigs: withUser("tokenFile: token")}, pod, "200 server pod"},
+		{config.Kubernetes{Kubeconfigs: withUser("tokenFile: large")}, pod, large + " is larger than the limit"},
+		{config.Kubernetes{Kubeconfigs: []string{large}}, pod, large + " is larger than the limit"},
+		{config.Kubernetes{Service: s.address, CACert: large}, pod, large + " is larger than the limit"},
 		{config.Kubernetes{Service: s.address}, empty, empty + "/token: no such file"},
 		{config.Kubernetes{Service: s.address, CACert: empty + "/ca"}, pod, empty + "/ca: no such file"},
 	} {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -204,6 +205,8 @@ func setUpPgBouncer(ctx context.Context, c *testcluster.Cluster) ([]string, erro
 	}
 	_, errUsers := c.WriteFile("pgbouncer/userlist.txt", `"app" ""`+"\n")
 	ini, errIni = c.WriteFile("pgbouncer/pgbouncer.ini", fmt.Sprintf(debianIni, c.Address, dir)+paths.Replace(ini))
+	// This cluster has neither TLS nor a login, as the other recipes assume.
+	follower = regexp.MustCompile(`restapi: .*`).ReplaceAllString(strings.ReplaceAll(follower, "https:", "http:"), "")
 	follower, errFollower = c.WriteFile("pgbouncer/tanist.yml", paths.Replace(follower))
 	if err := errors.Join(errUsers, errIni, errFollower); err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ admin_users = postgres
 log_connections = 0
 log_disconnections = 0
 pool_mode = transaction
-server_login_retry = 0
+server_login_retry = 0.25
 query_wait_timeout = 60
 %s
 %%include %[3]s/databases.ini

@@ -1,12 +1,7 @@
 package pgbouncer
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
-	"io"
-	"maps"
-	"os"
+	"math"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,9 +9,10 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"go.yaml.in/yaml/v3"
 
+	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/input/yamlfile"
 	"github.com/tanist-ha/tanist/route"
 )
 
@@ -28,99 +24,140 @@ type Config struct {
 	databases map[string]string // the settings of each, without host and port
 }
 
-// document is the file's form.
-type document struct {
-	Members     []string `yaml:"members"`
-	Name        string   `yaml:"name"`
-	HoldTimeout uint16   `yaml:"hold_timeout"`
-	RestAPI     struct {
-		Username string `yaml:"username"`
-		Password string `yaml:"password"`
-		CACert   string `yaml:"cacert"`
-		CertFile string `yaml:"certfile"`
-		KeyFile  string `yaml:"keyfile"`
-	} `yaml:"restapi"`
-	PgBouncer struct {
-		Console   string            `yaml:"console"`
-		File      string            `yaml:"file"`
-		Databases map[string]string `yaml:"databases"`
-	} `yaml:"pgbouncer"`
-}
-
-var (
-	unknownKey     = regexp.MustCompile(`field (\S+) not found in type .*`)
-	validName      = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}$`)
-	addressSetting = regexp.MustCompile(`(^|\s)(host|port)\s*=`)
-)
-
 // Load reads and checks a configuration file. It reports all problems at once.
-func Load(path string) (*Config, error) {
-	raw, err := os.ReadFile(path)
+func Load(path string) (*Config, []document.Warning, error) {
+	tree, warnings, err := yamlfile.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read the configuration: %w", err)
+		return nil, warnings, err
 	}
-	var doc document
-	decoder := yaml.NewDecoder(bytes.NewReader(raw))
-	decoder.KnownFields(true)
-	if err := decoder.Decode(&doc); err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s: %s", path, unknownKey.ReplaceAllString(err.Error(), "unknown key $1"))
-	}
-	cfg, errs := doc.check()
-	for i, err := range errs {
-		errs[i] = fmt.Errorf("%s: %w", path, err)
-	}
-	return cfg, errors.Join(errs...)
+	r := &document.Reader{Tree: tree, Warnings: warnings}
+	root := r.Root()
+	cfg := &Config{Route: readRoute(root)}
+	cfg.readPgBouncer(root.Sub("pgbouncer"))
+	refuseUnknownKeys(root)
+	return cfg, r.Warnings, document.JoinProblems(r.Problems)
 }
 
-func (d *document) check() (cfg *Config, errs []error) {
-	api, b := &d.RestAPI, &d.PgBouncer
-	cfg = &Config{file: b.File, databases: b.Databases, Route: route.Config{
-		Members: d.Members, Name: d.Name, Username: api.Username, Password: api.Password,
-		HoldTimeout: time.Duration(d.HoldTimeout) * time.Second,
-	}}
-	var joined interface{ Unwrap() []error }
-	if errors.As(cfg.Route.Validate(), &joined) {
-		errs = joined.Unwrap()
+func readRoute(root *document.Section) route.Config {
+	api := root.Sub("restapi")
+	cfg := route.Config{
+		Members: root.Words("members"), Name: asWritten(root, "name"),
+		Username: asWritten(api, "username"), Password: asWritten(api, "password"),
+		HoldTimeout: time.Duration(root.Integer("hold_timeout", 0, 0, math.MaxUint16, "s")) * time.Second,
 	}
+	for _, err := range document.Errors(cfg.Validate()) {
+		root.Reader.Fail(nil, err.Error(), "")
+	}
+	pair := tlsfile.Pair{CertFile: api.Text("certfile", ""), KeyFile: api.Text("keyfile", "")}
 	var err error
-	cfg.Route.TLS, err = tlsfile.Client(api.CACert, tlsfile.Pair{CertFile: api.CertFile, KeyFile: api.KeyFile})
-	if err != nil {
-		errs = append(errs, fmt.Errorf("restapi: %w", err))
+	if cfg.TLS, err = tlsfile.Client(api.Text("cacert", ""), pair); err != nil {
+		root.Reader.Fail(api.Path, err.Error(), "")
 	}
-	if cfg.console, err = pgconn.ParseConfig(b.Console); err != nil || b.Console == "" {
+	refuseUnknownKeys(api)
+	return cfg
+}
+
+// asWritten reads a line of text. Release 0.3.0 did not take 0123 or no for a number or a boolean
+// here, so a password of that form keeps its meaning.
+func asWritten(s *document.Section, key string) string {
+	switch s.Get(key).(type) {
+	case bool, int64, float64:
+		return s.Reader.Tree.Places[document.JoinPath(s.At(key))].Raw
+	}
+	return s.Line(key)
+}
+
+func refuseUnknownKeys(s *document.Section) {
+	for _, key := range document.SortedKeys(s.Values) {
+		if !s.Known[key] {
+			s.Reader.Fail(s.At(key), "unknown key", document.DidYouMean(key, document.SortedKeys(s.Known)))
+		}
+	}
+}
+
+func (cfg *Config) readPgBouncer(s *document.Section) {
+	var err error
+	console := s.Text("console", "")
+	if cfg.console, err = pgconn.ParseConfig(console); err != nil || console == "" {
 		// The error is left out, because it may quote a password.
-		errs = append(errs, errors.New("pgbouncer.console: want a connection string, "+
-			"such as host=/var/run/postgresql port=6432 user=pgbouncer"))
+		s.Reader.Fail(s.At("console"), "want a connection string",
+			"for example host=/var/run/postgresql port=6432 user=pgbouncer")
 	} else {
 		cfg.console.Database = "pgbouncer"
 	}
-	if !filepath.IsAbs(b.File) {
-		errs = append(errs, errors.New("pgbouncer.file: want the absolute path of a file that PgBouncer includes"))
+	if cfg.file = s.Text("file", ""); !filepath.IsAbs(cfg.file) {
+		s.Reader.Fail(s.At("file"), "want the absolute path of a file that PgBouncer includes", "")
 	}
-	return cfg, append(errs, checkDatabases(b.Databases)...)
+	if cfg.databases = s.TextMap("databases"); len(cfg.databases) == 0 {
+		s.Reader.Fail(s.At("databases"), "name at least one, as in `app: dbname=app`", "")
+	}
+	for _, name := range document.SortedKeys(cfg.databases) {
+		checkDatabase(s.Reader, append(s.At("databases"), name), name, cfg.databases[name])
+	}
+	refuseUnknownKeys(s)
 }
 
-func checkDatabases(databases map[string]string) (errs []error) {
-	if len(databases) == 0 {
-		return []error{errors.New("pgbouncer.databases: name at least one, as in `app: dbname=app`")}
-	}
-	for _, name := range slices.Sorted(maps.Keys(databases)) {
-		problem := ""
-		switch settings := databases[name]; {
-		case name == "*":
-			problem = "PgBouncer cannot pause databases that it creates on demand: name each one"
-		case name == "pgbouncer":
-			problem = "that is the name of the console"
-		case !validName.MatchString(name):
-			problem = "want a name of at most 63 letters, digits, dots, dashes and underscores"
-		case addressSetting.MatchString(settings):
-			problem = "leave out host and port: they are the primary's"
-		case strings.ContainsAny(settings, "\r\n"):
-			problem = "want one line"
-		default:
-			continue
+var validName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}$`)
+
+func checkDatabase(r *document.Reader, path []string, name, text string) {
+	settings, isValid := parseSettings(text)
+	switch {
+	case name == "*":
+		r.Fail(path, "PgBouncer cannot pause databases that it creates on demand", "name each one")
+	case name == "pgbouncer":
+		r.Fail(path, "that is the name of the console", "")
+	case !validName.MatchString(name):
+		r.Fail(path, "want a name of at most 63 letters, digits, dots, dashes and underscores", "")
+	case strings.ContainsAny(text, "\r\n\x00"):
+		r.Fail(path, "want one line", "")
+	case !isValid:
+		r.Fail(path, "want settings such as dbname=app pool_size=20", "put a value with spaces in single quotes")
+	default:
+		for _, key := range document.SortedKeys(settings) {
+			checkSetting(r, path, key, settings[key])
 		}
-		errs = append(errs, fmt.Errorf("pgbouncer.databases: %q: %s", name, problem))
 	}
-	return errs
+}
+
+// The settings of a database in PgBouncer 1.24. Other versions have more or fewer, so PgBouncer
+// itself decides when the command starts.
+var (
+	numberSettings = []string{
+		"pool_size", "min_pool_size", "reserve_pool", "reserve_pool_size", "max_db_connections",
+		"max_db_client_connections", "server_lifetime",
+	}
+	knownSettings = append([]string{
+		"dbname", "user", "password", "auth_user", "auth_query", "auth_dbname", "client_encoding", "datestyle",
+		"timezone", "load_balance_hosts", "pool_mode", "connect_query", "application_name",
+	}, numberSettings...)
+	poolModes = []string{"session", "transaction", "statement"}
+)
+
+// checkSetting quotes no value: it may be a password.
+func checkSetting(r *document.Reader, path []string, key, value string) {
+	switch {
+	case key == "host" || key == "port":
+		r.Fail(path, "leave out host and port: they are the primary's", "")
+	case key == "pool_mode" && !slices.Contains(poolModes, strings.ToLower(value)):
+		r.Fail(path, "pool_mode must be one of "+strings.Join(poolModes, ", "), "")
+	case !slices.Contains(knownSettings, key):
+		r.Warn(path, key+" is not a setting of PgBouncer 1.24", document.DidYouMean(key, knownSettings))
+	case slices.Contains(numberSettings, key) && strings.Trim(value, "-0123456789") != "":
+		r.Warn(path, key+" is not a whole number", "PgBouncer reads its first digits, or else 0")
+	}
+}
+
+var firstSetting = regexp.MustCompile(`^\s*([^= ]+)\s*=\s*(?:'((?:[^']|'')+)'(?:.|$)|([^' ][^ ]*))\s*`)
+
+// parseSettings reads the settings of a database as PgBouncer does. Of two, the last one counts.
+func parseSettings(text string) (settings map[string]string, isValid bool) {
+	settings = map[string]string{}
+	for strings.TrimSpace(text) != "" {
+		m := firstSetting.FindStringSubmatch(text)
+		if m == nil {
+			return nil, false
+		}
+		settings[m[1]], text = m[2]+m[3], text[len(m[0]):]
+	}
+	return settings, true
 }

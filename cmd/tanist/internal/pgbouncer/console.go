@@ -21,7 +21,8 @@ type console struct {
 	config *pgconn.Config
 	// conn is driven here, because pgconn answers a cancelled context with a cancel request, which
 	// PgBouncer may take for a RESUME.
-	conn *pgconn.HijackedConn
+	conn         *pgconn.HijackedConn
+	isUnixSocket bool // of the last connection
 }
 
 // commandError is PgBouncer's refusal of a command. The connection stays usable.
@@ -40,6 +41,7 @@ func (c *console) connect(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("connect to PgBouncer's console: %w", err)
 	}
+	c.isUnixSocket = c.conn.Conn.RemoteAddr().Network() == "unix"
 	return nil
 }
 

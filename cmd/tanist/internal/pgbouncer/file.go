@@ -10,33 +10,66 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tanist-ha/tanist/internal/input/bounded"
 )
 
-const fileHeader = "; Written by `tanist route pgbouncer`. Change pgbouncer.databases in its configuration.\n"
+const (
+	fileHeader = "; Written by `tanist route pgbouncer`. Change pgbouncer.databases in its configuration.\n"
+	fileHead   = fileHeader + "[databases]\n"
+)
 
 var (
-	plainHost = regexp.MustCompile(`^[A-Za-z0-9_.:%-]+$`)
-	plainPort = regexp.MustCompile(`^[0-9]+$`)
+	plainHost   = regexp.MustCompile(`^[A-Za-z0-9_.:%-]+$`)
+	plainPort   = regexp.MustCompile(`^[0-9]+$`)
+	writtenLine = regexp.MustCompile(`(?m)^(\S+) = host=\S+ port=\S+ *(.*)$`)
 )
 
 // writeDatabases makes the file send all databases to host and port, and reports whether it had to
 // change. The file is replaced in one step, as PgBouncer may start at any moment.
-func writeDatabases(cfg *Config, host, port string) (changed bool, err error) {
+func writeDatabases(path string, databases map[string]string, host, port string) (changed bool, err error) {
 	if !plainHost.MatchString(host) && host != noPrimary || !plainPort.MatchString(port) {
 		return false, fmt.Errorf("the primary's host %q or port %q cannot be written to PgBouncer's file", host, port)
 	}
-	text := fileHeader + "[databases]\n"
-	for _, name := range slices.Sorted(maps.Keys(cfg.databases)) {
-		text += strings.TrimSpace(fmt.Sprintf("%s = host=%s port=%s %s", name, host, port, cfg.databases[name]))
-		text += "\n"
+	lines := ""
+	for _, name := range slices.Sorted(maps.Keys(databases)) {
+		lines += databaseLine(name, host, port, databases[name])
 	}
-	if old, err := os.ReadFile(cfg.file); err == nil && string(old) == text {
+	if old, err := bounded.ReadFile(path, bounded.Text); err == nil && string(old) == fileHead+lines {
 		return false, nil
 	}
-	if err := replaceFile(cfg.file, text); err != nil {
-		return false, fmt.Errorf("write %s: %w", cfg.file, err)
+	return true, writeLines(path, lines)
+}
+
+func databaseLine(name, host, port, settings string) string {
+	return strings.TrimSpace(fmt.Sprintf("%s = host=%s port=%s %s", name, host, port, settings)) + "\n"
+}
+
+func writeLines(path, lines string) error {
+	if err := replaceFile(path, fileHead+lines); err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
 	}
-	return true, nil
+	return nil
+}
+
+// readDatabases returns the file's lines of databases, and the settings of each. It leaves out
+// those of a trial that was interrupted, and refuses a file of the user's.
+func readDatabases(path string) (lines string, databases map[string]string, err error) {
+	text, err := bounded.ReadFile(path, bounded.Text)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", nil, fmt.Errorf("read pgbouncer.file: %w", err)
+	}
+	if strings.Trim(string(text), "\x00 \n") != "" && !strings.HasPrefix(string(text), fileHeader) {
+		return "", nil, fmt.Errorf("%s was not written by this command, which would replace it "+
+			"(hint: set pgbouncer.file to an empty file of its own)", path)
+	}
+	databases = map[string]string{}
+	for _, m := range writtenLine.FindAllStringSubmatch(string(text), -1) {
+		if !strings.HasPrefix(m[1], trialPrefix) {
+			lines, databases[m[1]] = lines+m[0]+"\n", m[2]
+		}
+	}
+	return lines, databases, nil
 }
 
 // replaceFile keeps the mode of the old file. A new one is not public, as it may have passwords.
@@ -57,16 +90,8 @@ func replaceFile(path, text string) error {
 	return os.Rename(f.Name(), path)
 }
 
-// checkWritable checks that the file can be replaced, and that nothing of the user's is lost by it.
+// checkWritable checks that the file can be replaced.
 func checkWritable(path string) error {
-	old, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read pgbouncer.file: %w", err)
-	}
-	if strings.Trim(string(old), "\x00 \n") != "" && !strings.HasPrefix(string(old), fileHeader) {
-		return fmt.Errorf("%s was not written by this command, which would replace it "+
-			"(hint: set pgbouncer.file to an empty file of its own)", path)
-	}
 	probe, err := os.CreateTemp(filepath.Dir(path), ".tanist")
 	if err != nil {
 		return fmt.Errorf("the folder of pgbouncer.file must be writable: %w", err)

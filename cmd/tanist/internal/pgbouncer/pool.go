@@ -11,8 +11,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 )
@@ -20,21 +18,27 @@ import (
 // Pool is a route.Refuser. It remembers nothing about PgBouncer, and asks it at each change, so
 // that either can be restarted at any time.
 type Pool struct {
-	cfg     *Config
-	log     *slog.Logger
-	control console
-	pausers map[string]*console // one for each database, as PAUSE blocks its connection
+	cfg       *Config
+	databases map[string]string // those of cfg, with the settings that PgBouncer accepts
+	log       *slog.Logger
+	control   console
+	pausers   map[string]*console // one for each database, as PAUSE blocks its connection
 }
 
-// Open connects to PgBouncer, and checks that it can be steered. It changes nothing.
+// Open connects to PgBouncer, and checks that it can be steered and accepts the settings. It leaves
+// the databases as they are.
 func Open(ctx context.Context, cfg *Config, log *slog.Logger) (*Pool, error) {
 	p := &Pool{cfg: cfg, log: log, control: console{config: cfg.console}, pausers: map[string]*console{}}
-	for name := range cfg.databases {
-		p.pausers[name] = &console{config: cfg.console}
+	err := p.check(ctx)
+	if err == nil {
+		err = p.chooseSettings(ctx)
 	}
-	if err := p.check(ctx); err != nil {
+	if err != nil {
 		p.Close()
 		return nil, err
+	}
+	for name := range p.databases {
+		p.pausers[name] = &console{config: cfg.console}
 	}
 	return p, nil
 }
@@ -45,24 +49,6 @@ func (p *Pool) Close() {
 	for _, c := range p.pausers {
 		c.close()
 	}
-}
-
-func (p *Pool) check(ctx context.Context) error {
-	settings, err := p.show(ctx, "CONFIG", "key")
-	if err != nil {
-		return fmt.Errorf("%w (hint: PgBouncer must run, and have the user of pgbouncer.console in admin_users)", err)
-	}
-	retry := settings["server_login_retry"]["value"]
-	if seconds, err := strconv.ParseFloat(retry, 64); err != nil || seconds > 1 {
-		return fmt.Errorf("PgBouncer's server_login_retry is %s: a login that a pause interrupts would stall "+
-			"all clients for that many seconds (hint: set server_login_retry = 0)", retry)
-	}
-	// A user in stats_users may read all of the above, and would fail only at the first switchover.
-	admins := strings.FieldsFunc(settings["admin_users"]["value"], func(r rune) bool { return r == ',' || r == ' ' })
-	if user := p.cfg.console.User; user != "pgbouncer" && !slices.Contains(admins, user) {
-		return fmt.Errorf("%s may not pause PgBouncer (hint: add it to admin_users)", user)
-	}
-	return checkWritable(p.cfg.file)
 }
 
 // show runs a SHOW command, and returns its rows by the value of one column.
@@ -102,7 +88,7 @@ func (p *Pool) Hold(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (p *Pool) names() []string { return slices.Sorted(maps.Keys(p.cfg.databases)) }
+func (p *Pool) names() []string { return slices.Sorted(maps.Keys(p.databases)) }
 
 // Use points the databases at address, unless that is empty, and resumes them.
 func (p *Pool) Use(ctx context.Context, address string) error {
@@ -141,12 +127,12 @@ func (p *Pool) redirect(ctx context.Context, databases map[string]row, address s
 		return fmt.Errorf("read the primary's address: %w", err)
 	}
 	isElsewhere := func(name string) bool { return databases[name]["host"] != host || databases[name]["port"] != port }
-	changed, err := writeDatabases(p.cfg, host, port)
+	changed, err := p.write(ctx, databases, host, port)
 	if err != nil {
 		return err
 	}
 	if changed || slices.ContainsFunc(p.names(), isElsewhere) {
-		if _, err := p.control.run(ctx, "RELOAD"); err != nil {
+		if err := p.reload(ctx); err != nil {
 			return err
 		}
 		if databases, err = p.show(ctx, "DATABASES", "name"); err != nil {
@@ -154,10 +140,39 @@ func (p *Pool) redirect(ctx context.Context, databases map[string]row, address s
 		}
 	}
 	if i := slices.IndexFunc(p.names(), isElsewhere); i >= 0 {
-		return fmt.Errorf("PgBouncer does not send %s to %s after a reload "+
-			"(hint: end its configuration with `%%include %s`, and see its log)", p.names()[i], address, p.cfg.file)
+		return fmt.Errorf("PgBouncer does not send %s to %s after a reload %s", p.names()[i], address, p.includeHint())
 	}
 	return p.killStale(ctx, host, port)
+}
+
+// write makes the file name host and port, and reports whether it had to change.
+func (p *Pool) write(ctx context.Context, loaded map[string]row, host, port string) (changed bool, err error) {
+	global, err := p.show(ctx, "CONFIG", "key")
+	if err != nil {
+		return false, err
+	}
+	// Before 1.16 a database has no such setting, and the line would be refused.
+	_, canOverride := loaded["pgbouncer"]["min_pool_size"]
+	databases := maps.Clone(p.databases)
+	for name, settings := range databases {
+		if canOverride && hasHarmfulMinimum(settings, global) {
+			databases[name] = withoutMinimum(settings)
+		}
+	}
+	return writeDatabases(p.cfg.file, databases, host, port)
+}
+
+// reload makes PgBouncer read its files. Only newer versions report a mistake in them, so callers
+// look at the result instead.
+func (p *Pool) reload(ctx context.Context) error {
+	if _, err := p.control.run(ctx, "RELOAD"); !errors.As(err, &commandError{}) {
+		return err
+	}
+	return nil
+}
+
+func (p *Pool) includeHint() string {
+	return fmt.Sprintf("(hint: end its configuration with `%%include %s`, and see its log)", p.cfg.file)
 }
 
 // killStale drops the connections of databases that still wait for a former primary. After the loss

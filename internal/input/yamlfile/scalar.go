@@ -1,4 +1,4 @@
-package config
+package yamlfile
 
 import (
 	"math"
@@ -24,9 +24,9 @@ var (
 	)
 )
 
-// plainScalar gives an unquoted scalar its value: nil, bool, int64, float64 or string. Dates stay
+// PlainScalar gives an unquoted scalar its value: nil, bool, int64, float64 or string. Dates stay
 // text, and so do integers beyond 64 bits.
-func plainScalar(text string) any {
+func PlainScalar(text string) any {
 	switch {
 	case yamlNull.MatchString(text):
 		return nil

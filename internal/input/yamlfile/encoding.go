@@ -1,4 +1,4 @@
-package config
+package yamlfile
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // yamlVersionDirective matches the YAML version at the head of a document. Patroni reads 1.2 like
@@ -29,10 +31,12 @@ func checkEncoding(data []byte) ([]byte, error) {
 		case c == '\n':
 			line++
 		case c == 0, c == utf8.RuneError && size == 1: // zero bytes are typical of UTF-16 and UTF-32
-			return nil, &Error{Where: Where{Line: line}, What: "not UTF-8", Hint: "save the file as UTF-8"}
+			return nil, &document.Error{
+				Where: document.Where{Line: line}, What: "not UTF-8", Hint: "save the file as UTF-8",
+			}
 		case c < ' ' && c != '\t' && c != '\r', c == 0x7f:
 			what := fmt.Sprintf("holds the control character U+%04X", c)
-			return nil, &Error{Where: Where{Line: line}, What: what, Hint: "remove it"}
+			return nil, &document.Error{Where: document.Where{Line: line}, What: what, Hint: "remove it"}
 		}
 		at += size
 	}

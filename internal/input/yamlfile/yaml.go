@@ -1,4 +1,4 @@
-package config
+package yamlfile
 
 import (
 	"bytes"
@@ -29,14 +29,14 @@ const (
 type yamlReader struct {
 	tree       *document.Tree
 	errs       []error
-	warnings   []Warning
+	warnings   []document.Warning
 	valueCount int
 	byteCount  int
 	tooBig     bool
 }
 
-// readYAML reads one document whose top level is a mapping.
-func readYAML(source string, data []byte) (*document.Tree, []Warning, error) {
+// Read reads one document whose top level is a mapping.
+func Read(source string, data []byte) (*document.Tree, []document.Warning, error) {
 	r := &yamlReader{tree: document.NewTree(source)}
 	root, err := parseYAML(data)
 	if err != nil {
@@ -48,8 +48,8 @@ func readYAML(source string, data []byte) (*document.Tree, []Warning, error) {
 		if root != nil {
 			what, line = "the top level is not a mapping but "+describeNode(root), root.Line
 		}
-		return nil, nil, &Error{
-			Where: Where{Source: source, Line: line},
+		return nil, nil, &document.Error{
+			Where: document.Where{Source: source, Line: line},
 			What:  what,
 			Hint:  "write `key: value` pairs, for example `scope: mycluster`",
 		}
@@ -89,8 +89,8 @@ func parseYAML(data []byte) (root *yaml.Node, err error) {
 		if err != nil {
 			return nil, err
 		}
-		return nil, &Error{
-			Where: Where{Line: second.Line},
+		return nil, &document.Error{
+			Where: document.Where{Line: second.Line},
 			What:  "a second document begins here, and only one is read",
 			Hint:  "remove the line `---`, or what follows it",
 		}
@@ -113,15 +113,15 @@ var (
 
 // syntaxError makes a message of the library's error. It quotes nothing of the file.
 func syntaxError(source string, data []byte, err error) error {
-	var own *Error
+	var own *document.Error
 	if errors.As(err, &own) {
 		own.Source = source
 		return own
 	}
 	if anchor := yamlAnchor.FindStringSubmatch(err.Error()); anchor != nil {
 		before, _, _ := bytes.Cut(data, []byte("*"+anchor[1]))
-		return &Error{
-			Where: Where{Source: source, Line: 1 + bytes.Count(before, []byte("\n"))},
+		return &document.Error{
+			Where: document.Where{Source: source, Line: 1 + bytes.Count(before, []byte("\n"))},
 			What:  "a value begins with *, which YAML reads as an alias",
 			Hint:  "put the text in quotes",
 		}
@@ -129,15 +129,15 @@ func syntaxError(source string, data []byte, err error) error {
 	m := yamlLine.FindStringSubmatch(err.Error())
 	line, _ := strconv.Atoi(m[1])
 	if what := invisibleCharNear(data, line); what != "" {
-		return &Error{
-			Where: Where{Source: source, Line: line},
+		return &document.Error{
+			Where: document.Where{Source: source, Line: line},
 			What:  "not YAML: " + m[2],
 			Hint: "that line or the one before holds " + what +
 				", as text from a web page does: retype it",
 		}
 	}
-	return &Error{
-		Where: Where{Source: source, Line: line},
+	return &document.Error{
+		Where: document.Where{Source: source, Line: line},
 		What:  "not YAML: " + m[2],
 		Hint: "look for a tab, a missing space after a " +
 			"colon, or an open quote at that line or the one before",
@@ -171,15 +171,15 @@ func describeNode(n *yaml.Node) string {
 }
 
 func (r *yamlReader) fail(n *yaml.Node, path []string, what, hint string) {
-	r.errs = append(r.errs, &Error{Where: r.where(n, path), What: what, Hint: hint})
+	r.errs = append(r.errs, &document.Error{Where: r.where(n, path), What: what, Hint: hint})
 }
 
-func (r *yamlReader) where(n *yaml.Node, path []string) Where {
-	return Where{Source: r.tree.Source, Line: n.Line, Key: document.ShowPath(path)}
+func (r *yamlReader) where(n *yaml.Node, path []string) document.Where {
+	return document.Where{Source: r.tree.Source, Line: n.Line, Key: document.ShowPath(path)}
 }
 
 func (r *yamlReader) warn(n *yaml.Node, path []string, what, hint string) {
-	r.warnings = append(r.warnings, Warning{Where: r.where(n, path), What: what, Hint: hint})
+	r.warnings = append(r.warnings, document.Warning{Where: r.where(n, path), What: what, Hint: hint})
 }
 
 // readValue reads a node; ok is false when an error was noted instead.
@@ -339,7 +339,7 @@ func (r *yamlReader) readScalar(n *yaml.Node, path []string) (any, bool) {
 	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) != 0 {
 		return n.Value, true
 	}
-	v := plainScalar(n.Value)
+	v := PlainScalar(n.Value)
 	if _, text := v.(string); !text && isSexagesimal(n.Value) {
 		what := fmt.Sprintf("%s is read as the number %s (base 60, as in YAML 1.1)", n.Value, document.Text(v))
 		if document.MayBeSecret(path) {
@@ -351,7 +351,7 @@ func (r *yamlReader) readScalar(n *yaml.Node, path []string) (any, bool) {
 }
 
 func (r *yamlReader) taggedScalar(n *yaml.Node, path []string) (any, bool) {
-	v := plainScalar(n.Value)
+	v := PlainScalar(n.Value)
 	ok := false
 	switch n.ShortTag() {
 	case "!!str":

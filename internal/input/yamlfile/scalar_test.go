@@ -1,4 +1,4 @@
-package config
+package yamlfile
 
 import (
 	"fmt"
@@ -60,7 +60,7 @@ func TestPlainScalarsAreReadAsPyYAMLReadsThem(t *testing.T) {
 		{"10MB", "string", "10MB"},
 		{"10.0.0.1:8008", "string", "10.0.0.1:8008"},
 	} {
-		got := plainScalar(c.text)
+		got := PlainScalar(c.text)
 		if kind := fmt.Sprintf("%T", got); kind != c.kind || document.Text(got) != c.want {
 			t.Errorf("%q is %s %s, want %s %s", c.text, kind, document.Text(got), c.kind, c.want)
 		}
