@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -87,4 +88,27 @@ func consumersWaitForStandby(c *cluster) {
 	c.awaitQuery(leader, former.Name, list)
 	c.mustDo(former.Stop)
 	c.awaitQuery(leader, "", list)
+}
+
+// TestCopyOfATwoPhaseSlot lets a consumer turn on the flag two_phase after the slot was copied, as
+// a subscription does when its tables are in step.
+func TestCopyOfATwoPhaseSlot(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	pgtest.RunAll(t, func(t *testing.T, binDir string) {
+		if pgtest.Major(t, binDir) < 15 {
+			return // the flag cannot change
+		}
+		logical := parameters(map[string]any{"wal_level": "logical"})
+		c := startCluster(t, testcluster.Options{PGBin: binDir, Nodes: 2, Dynamic: logical})
+		leader := c.awaitHealthy()
+		c.query(leader, "select pg_create_logical_replication_slot('feed', 'pgoutput')")
+		slot := map[string]any{"type": "logical", "database": "postgres", "plugin": "pgoutput"}
+		c.patchConfig(leader, map[string]any{"slots": map[string]any{"feed": slot}})
+		c.consumeUntil(leader, "feed", countSlot("feed"))
+		c.query(leader, "create publication feed")
+		c.query(leader, "select count(*) from pg_logical_slot_peek_binary_changes('feed', null, null, "+
+			"'proto_version', '3', 'publication_names', 'feed', 'two_phase', 'on')")
+		c.awaitQuery(c.standby(leader), "1", countSlot("feed")+" and two_phase")
+	})
 }

@@ -231,6 +231,10 @@ type Slot struct {
 	// is nil if there is no limit.
 	Left      *int64 `json:",omitempty"`
 	HoldsRows bool   `json:",omitempty"` // it keeps old versions of rows from being removed (xmin)
+	TwoPhase  bool   `json:",omitempty"` // logical: it sends a transaction when that is prepared
+	// Idle says that it has been unused for over a quarter of idle_replication_slot_timeout
+	// (PostgreSQL 18), at the end of which it is invalidated.
+	Idle bool `json:",omitempty"`
 }
 
 // Lost reports whether PostgreSQL has invalidated the slot: no client can stream from it any more.

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -13,7 +14,7 @@ func logicalSlots(st *ha.Status, sql *postgres.SQLFacts) []string {
 		names = []string{}
 	}
 	for _, s := range sql.Slots {
-		if !s.Physical && !s.Lost() {
+		if !s.Physical && !s.Lost() && !(sql.InRecovery && takeover.DiffersInPhases(st.Cluster.Status, s)) {
 			names = append(names, s.Name)
 		}
 	}

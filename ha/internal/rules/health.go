@@ -25,7 +25,7 @@ func reportedHealthProblems(v *state.View) []postgres.Ailment {
 	all := append([]postgres.Ailment(nil), v.Local.Obs.Ails...)
 	if sql := v.Local.Obs.SQL; sql != nil {
 		for _, s := range sql.Slots {
-			if s.Lost() {
+			if s.Lost() && !(s.Idle && v.IsKeptForFailover(s)) { // the agent makes that one anew
 				all = append(all, postgres.Ailment{
 					Kind:  postgres.SlotLost,
 					Cause: "the replication slot " + s.Name + " has lost WAL: its consumer must start over",

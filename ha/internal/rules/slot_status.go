@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -63,8 +64,11 @@ func slotPositions(v *state.View, all bool, retained []string) map[string]uint64
 	return at
 }
 
+// twoPhaseOffVersion is the first version in which a consumer can turn the flag two_phase off.
+const twoPhaseOffVersion = 180000
+
 // addSlotMarks adds entries to the positions of /status that say how each surviving slot is copied,
-// and where its WAL begins.
+// whether it decodes prepared transactions, and where its WAL begins.
 func addSlotMarks(v *state.View, positions map[string]uint64) {
 	for _, s := range v.SurvivingSlots() {
 		mark := state.CopiedSlotPrefix
@@ -72,6 +76,11 @@ func addSlotMarks(v *state.View, positions map[string]uint64) {
 			mark = state.SyncedSlotPrefix
 		}
 		positions[mark+s.Name] = uint64(v.Lease.Leader.Created)
+		if s.TwoPhase {
+			positions[takeover.TwoPhasePrefix+s.Name] = 1
+		} else if v.Local.Obs.SQL.ServerVersion >= twoPhaseOffVersion {
+			positions[takeover.TwoPhasePrefix+s.Name] = 0
+		}
 		if s.RestartLSN != 0 && state.ContainsSlot(v.LogicalSlots(), s.Name) {
 			positions[state.SlotRestartPrefix+s.Name] = uint64(s.RestartLSN)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -40,11 +41,12 @@ func (v *View) CopiesNeedingRestart() []string {
 	})
 }
 
-// isOutdatedCopy reports whether a copy in a cascade has to be replaced. PostgreSQL's
-// synchronization is off there, so nothing advances a copy that it has made, or clears a failover
-// flag that the leader's slot has lost.
+// isOutdatedCopy reports whether a copy has to be replaced. No SQL changes its flag two_phase. In a
+// cascade PostgreSQL's synchronization is off, so nothing advances a copy that it has made, or
+// clears a failover flag that the leader's slot has lost.
 func isOutdatedCopy(v *View, s *postgres.Slot) bool {
-	return v.CopiesAllSlots() && (s.Synced || s.Failover && v.hasLeaderMark(CopiedSlotPrefix, s.Name))
+	return !s.Synced && takeover.DiffersInPhases(v.Store.Cluster.Status, *s) ||
+		v.CopiesAllSlots() && (s.Synced || s.Failover && v.hasLeaderMark(CopiedSlotPrefix, s.Name))
 }
 
 // MissingCopies are the logical slots of the leader that our standby could have but lacks.

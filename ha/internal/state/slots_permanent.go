@@ -98,12 +98,32 @@ func slotAdvances(v *View, a EnsureSlots, followed []string) map[string]postgres
 		}
 		if follows && at < reached {
 			to[s.Name] = reached
+		} else if s.Idle && isKeptAlive(v, s, a, followed) {
+			to[s.Name] = at
 		}
 	}
 	if len(to) == 0 {
 		return nil
 	}
 	return to
+}
+
+// isKeptAlive reports whether an unused slot must not end by idle_replication_slot_timeout: its
+// consumer uses another server, whose timeout decides.
+func isKeptAlive(v *View, s postgres.Slot, a EnsureSlots, followed []string) bool {
+	if s.Physical {
+		return isUnusedSlot(v, s.Name, a.Named, followed) && v.IsKeptForFailover(s)
+	}
+	return v.Local.Obs.SQL.InRecovery && s.Named && !s.Synced && leaderHasSlot(v, s)
+}
+
+// IsKeptForFailover reports whether the agent has made a slot whose consumer does not use this
+// server now.
+func (v *View) IsKeptForFailover(s postgres.Slot) bool {
+	if owner := v.slotOwner(s.Name); owner != nil {
+		return (s.Ours || s.Named) && v.streamsFromStandby(owner)
+	}
+	return (s.Ours || s.Named) && v.Local.Obs.SQL.InRecovery && !v.IsReplicationRoot()
 }
 
 // mayDropSlot reports whether a slot belongs to the cluster and may be dropped. None is dropped in

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/nodeapi"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // The prefixes with which a leader marks in /status the logical slots that should survive it.
@@ -13,6 +14,18 @@ const (
 	SyncedSlotPrefix = "synced:" // a failover slot, which PostgreSQL copies
 	CopiedSlotPrefix = "copied:" // another one, which the agents copy
 )
+
+// TwoPhasePrefix and a slot's name are the key in /status of its flag two_phase, as 1 or 0. A
+// leader that does not know the flag, or whose server cannot turn it off, publishes no 0.
+const TwoPhasePrefix = "two_phase:"
+
+// DiffersInPhases reports whether a standby's copy has another flag two_phase than the leader's
+// slot, whose consumer has changed it. Without the flag, the copy would send a prepared transaction
+// a second time, and the subscriber would wait for its own locks.
+func DiffersInPhases(status dcs.Status, s postgres.Slot) bool {
+	flag, isPublished := status.Slots[TwoPhasePrefix+s.Name]
+	return isPublished && s.TwoPhase != (flag != 0)
+}
 
 // PublishedSlots are the names of the slots that have a mark in a status, sorted.
 func PublishedSlots(status dcs.Status) []string {

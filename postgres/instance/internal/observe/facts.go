@@ -42,6 +42,8 @@ SELECT rec.y,
    'RestartLSN', restart_lsn, 'WALStatus', wal_status, 'Database', database, ` +
 	`'Plugin', plugin, 'HoldsRows', xmin IS NOT NULL,
    'Confirmed', confirmed_flush_lsn, 'Synced', to_jsonb(s) -> 'synced', 'Failover', to_jsonb(s) -> 'failover',
+   'TwoPhase', two_phase, 'Idle', (now() - (to_jsonb(s) ->> 'inactive_since')::timestamptz) * 4
+    > nullif(current_setting('idle_replication_slot_timeout', true), '0')::interval,
    'Left', safe_wal_size)) FROM pg_replication_slots s WHERE NOT temporary),
  extract(epoch FROM pg_conf_load_time()), coalesce(current_setting('restore_command', true), '') <> '',
  (SELECT bool_and(coalesce(a.wait_event ~ ` + idleEvents + `, false)) FROM pg_stat_activity a
@@ -247,7 +249,7 @@ func readSlots(r *sqlresult.Row, f *postgres.SQLFacts, made func(slot string) (f
 	var slots []struct {
 		Name                                string
 		Physical, Active, HoldsRows, Synced bool
-		Failover                            bool
+		Failover, TwoPhase, Idle            bool
 		RestartLSN, Confirmed, WALStatus    string
 		Database, Plugin                    string
 		Left                                *int64
@@ -261,6 +263,7 @@ func readSlots(r *sqlresult.Row, f *postgres.SQLFacts, made func(slot string) (f
 			WALStatus:  s.WALStatus, Ours: s.Physical && forMember, Named: forName,
 			Database: s.Database, Plugin: s.Plugin, HoldsRows: s.HoldsRows,
 			Confirmed: r.ParseLSN(s.Confirmed), Synced: s.Synced, Failover: s.Failover, Left: s.Left,
+			TwoPhase: s.TwoPhase, Idle: s.Idle,
 		})
 	}
 }

@@ -221,11 +221,12 @@ func (o *changeBatch) advance(to map[string]postgres.LSN, physical bool) {
 	}
 }
 
-// advanceSlot is the statement that moves a slot whose position is in that column.
+// advanceSlot is the statement that moves a slot whose position is in that column. An advance to
+// the slot's own position counts as a use of it, for idle_replication_slot_timeout.
 func advanceSlot(name, column string, to postgres.LSN) string {
 	lsn := postgres.QuoteLiteral(to.String())
 	return "SELECT pg_catalog.pg_replication_slot_advance(slot_name, " + lsn + ") FROM pg_replication_slots" +
-		" WHERE slot_name = " + postgres.QuoteLiteral(name) + " AND NOT active AND " + column + " < " + lsn
+		" WHERE slot_name = " + postgres.QuoteLiteral(name) + " AND NOT active AND " + column + " <= " + lsn
 }
 
 // unlessInUse returns err, or nil if it says that the slot has become active.
