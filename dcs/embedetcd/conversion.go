@@ -18,7 +18,6 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/server/v3/embed"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 )
@@ -32,9 +31,7 @@ var ErrConverted = errors.New("it has changed to TLS, and must be started again"
 // serves both protocols on each port. When every member reaches every other one with TLS, they
 // change their stored addresses and restart, one at a time.
 type conversion struct {
-	listen     []url.URL // the peer addresses, which this package serves instead of etcd
 	client     *http.Client
-	peers      *http.Server
 	reachesAll atomic.Bool // all members answered our last request with TLS
 }
 
@@ -65,10 +62,9 @@ func planConversion(ctx context.Context, cfg Config, e *embed.Config) (*conversi
 	if err != nil {
 		return nil, fmt.Errorf("read the certificates for members: %w", err)
 	}
-	c := &conversion{listen: e.ListenPeerUrls, client: &http.Client{
+	c := &conversion{client: &http.Client{
 		Timeout: helloTimeout, Transport: &http.Transport{TLSClientConfig: clientTLS, DisableKeepAlives: true},
 	}}
-	e.ListenPeerUrls = nil
 	e.ListenClientUrls = slices.Concat(plainTwins(e.ListenClientUrls), e.ListenClientUrls)
 	e.AdvertiseClientUrls = slices.Concat(plainTwins(e.AdvertiseClientUrls), e.AdvertiseClientUrls)
 	return c, nil
@@ -132,33 +128,16 @@ func eachStoredMember(dir string, visit func(membership.Member)) error {
 	})
 }
 
-// startConversion serves the other members, and finishes the conversion in the background.
-func (s *Server) startConversion(e *embed.Config) error {
-	c := s.conversion
+// extend adds conversionPath to what etcd serves to the other members.
+func (c *conversion) extend(etcd http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/", etcdhttp.NewPeerHandler(s.etcd.GetLogger(), s.etcd.Server))
+	mux.Handle("/", etcd)
 	mux.HandleFunc("GET "+conversionPath, func(w http.ResponseWriter, _ *http.Request) {
 		if !c.reachesAll.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})
-	c.peers = newPeerServer(mux)
-	for _, u := range c.listen {
-		l, err := listenForBoth(u.Host, e.PeerTLSInfo)
-		if err != nil {
-			return err
-		}
-		go func() { _ = c.peers.Serve(l) }() // ends with close
-	}
-	go s.convert(urlStrings(e.AdvertisePeerUrls))
-	return nil
-}
-
-// close ends what startConversion has begun.
-func (c *conversion) close() {
-	if c != nil && c.peers != nil {
-		_ = c.peers.Close()
-	}
+	return mux
 }
 
 // convert waits for this member's turn, and then ends the member with ErrConverted.

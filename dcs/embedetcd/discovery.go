@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+	"go.uber.org/zap"
 )
 
 // hello is the message that members with empty data directories exchange on their peer addresses.
@@ -69,7 +69,9 @@ type clusterView struct {
 }
 
 // newDiscovery listens on the peer addresses, which must be those that etcd takes later.
-func newDiscovery(ctx context.Context, c Config, initial string, listen []url.URL) (*discovery, error) {
+func newDiscovery(
+	ctx context.Context, c Config, initial string, listen []url.URL, log *zap.Logger,
+) (*discovery, error) {
 	former, err := readRemembered(ctx, c)
 	if err != nil {
 		return nil, err
@@ -105,8 +107,9 @@ func newDiscovery(ctx context.Context, c Config, initial string, listen []url.UR
 		Timeout:   helloTimeout,
 		Transport: &http.Transport{TLSClientConfig: clientTLS, DisableKeepAlives: true},
 	}
+	all := newConnections("members", log)
 	for _, u := range listen {
-		if err := d.listen(ctx, u, c.PeerTLS); err != nil {
+		if err := d.listen(ctx, u, c.PeerTLS, all); err != nil {
 			d.close()
 			return nil, err
 		}
@@ -114,11 +117,12 @@ func newDiscovery(ctx context.Context, c Config, initial string, listen []url.UR
 	return d, nil
 }
 
-func (d *discovery) listen(ctx context.Context, u url.URL, files *TLS) error {
+func (d *discovery) listen(ctx context.Context, u url.URL, files *TLS, all *connections) error {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", u.Host)
 	if err != nil {
 		return fmt.Errorf("listen for members: %w", err)
 	}
+	l = all.bound(l)
 	if u.Scheme == "https" {
 		cfg, err := tlsInfo(files).ServerConfig()
 		if err != nil {
@@ -126,7 +130,7 @@ func (d *discovery) listen(ctx context.Context, u url.URL, files *TLS) error {
 			return fmt.Errorf("read the certificates for members: %w", err)
 		}
 		cfg.NextProtos = nil
-		l = tls.NewListener(l, cfg)
+		l = peerTLSListener{Listener: l, tls: cfg, log: all.log}
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+helloPath, d.handleHello)

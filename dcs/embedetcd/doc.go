@@ -53,6 +53,11 @@
 // accepts both protocols until all members reach each other with TLS. Then one after the other ends
 // with [ErrConverted], and refuses plain text from its next start on.
 //
+// # Connections
+//
+// Clients may hold an eighth of the process's limit of files, and so may members, each at most
+// 8192. One more closes the connection that was unused for longest, of the host with the most.
+//
 // # Maintenance
 //
 // Old versions of keys are dropped (CompactAfter, CompactKeep), and each member checks its database

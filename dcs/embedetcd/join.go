@@ -18,7 +18,7 @@ import (
 // joins one, prepares that, and updates e accordingly. It returns the id that a running cluster has
 // assigned to this member, or 0 for a bootstrap.
 func (s *Server) bootstrapOrJoin(ctx context.Context, cfg Config, e *embed.Config) (uint64, error) {
-	d, err := newDiscovery(ctx, cfg, e.InitialCluster, e.ListenPeerUrls)
+	d, err := newDiscovery(ctx, cfg, e.InitialCluster, e.ListenPeerUrls, s.newLogger())
 	if err != nil {
 		return 0, err
 	}

@@ -23,7 +23,8 @@ import (
 func newLogger(to *slog.Logger, onFatal func(string), hasEnded func() bool) *zap.Logger {
 	to = logqueue.Wrap(to)
 	hook := fatalHook(onFatal)
-	core := &zapToSlog{to: to, onFatal: onFatal, hasEnded: hasEnded, warnings: new(warningFilter)}
+	warnings := &warningFilter{loggedAt: map[string]time.Time{}}
+	core := &zapToSlog{to: to, onFatal: onFatal, hasEnded: hasEnded, warnings: warnings}
 	return zap.New(core, zap.WithFatalHook(hook), zap.WithPanicHook(hook))
 }
 
@@ -95,7 +96,7 @@ func (b *zapToSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	}
 	level := slogLevel(e.Level)
 	isWarnOrError := e.Level == zapcore.WarnLevel || e.Level == zapcore.ErrorLevel
-	if b.hasEnded() || isWarnOrError && isRoutineWarning(e.Message) && !b.warnings.shouldLog(e.Message, e.Time) {
+	if b.hasEnded() || isWarnOrError && b.warnings.hides(e.Message, e.Time) {
 		level = slog.LevelDebug
 	}
 	if !b.to.Enabled(context.Background(), level) {
@@ -134,10 +135,36 @@ func isRoutineWarning(message string) bool {
 	}, func(part string) bool { return strings.Contains(message, part) })
 }
 
-// warningFilter tracks etcd's routine warnings, so that only persistent ones are logged.
+// Warnings that anybody who reaches a port can cause. The first is how etcd's own begin.
+const (
+	rejectedMessage     = "rejected connection"
+	evictedMessage      = "the embedded etcd has too many connections: closing one of the host with the most"
+	acceptFailedMessage = "the embedded etcd cannot accept a connection; retrying"
+)
+
+// warningFilter keeps repeated warnings out of the log.
 type warningFilter struct {
-	mu    sync.Mutex
-	known map[string]*warningHistory // by message
+	mu       sync.Mutex
+	known    map[string]*warningHistory // routine warnings, by message
+	loggedAt map[string]time.Time       // those about connections
+}
+
+// hides records a warning, and reports whether it is one too many.
+func (c *warningFilter) hides(message string, now time.Time) bool {
+	if strings.HasPrefix(message, rejectedMessage) || message == evictedMessage || message == acceptFailedMessage {
+		return !c.isFirstInMinute(message, now)
+	}
+	return isRoutineWarning(message) && !c.shouldLog(message, now)
+}
+
+func (c *warningFilter) isFirstInMinute(message string, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now.Sub(c.loggedAt[message]) < time.Minute {
+		return false
+	}
+	c.loggedAt[message] = now
+	return true
 }
 
 type warningHistory struct{ firstSeen, lastSeen, lastLogged time.Time }

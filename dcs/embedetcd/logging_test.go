@@ -52,6 +52,11 @@ func TestOnlyPersistentRoutineWarningsAreLogged(t *testing.T) {
 		log.Error("the disk is broken")
 		log.Warn("a file is damaged")
 		wantLines("what is no routine", 2)
+		for range 90 {
+			log.Warn("rejected connection on client endpoint")
+			time.Sleep(time.Second)
+		}
+		wantLines("a client that is rejected for 90 s", 2)
 		over = true
 		log.Error("the listener is closed")
 		wantLines("an error at the end", 0)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
+	"go.uber.org/zap"
 	"google.golang.org/grpc"
 )
 
@@ -17,6 +19,7 @@ type Server struct {
 	endpoints []string
 	streamCtx context.Context // ends client streams first, so that Stop need not wait for watches
 	etcd      *embed.Etcd
+	peers     *peerPorts
 	done      chan struct{} // closed by finish
 
 	mu            sync.Mutex
@@ -101,25 +104,47 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 		dir.close()
 		return err
 	}
-	hasEnded := func() bool { return s.Err() != nil }
-	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newLogger(cfg.Logger, s.recordFatal, hasEnded))
-	e.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainStreamInterceptor(s.interceptStream)}
-	if err := s.runEtcd(ctx, e); err != nil {
+	if err := s.serve(ctx, e); err != nil {
 		return err
 	}
 	if got := uint64(s.etcd.Server.MemberID()); id != 0 && got != id {
 		s.recordFatal(fmt.Sprintf("it joined as %x, and was added as %x", got, id))
 	}
 	if s.conversion != nil {
-		if err := s.startConversion(e); err != nil {
-			s.recordFatal(err.Error())
-		}
+		go s.convert(urlStrings(e.AdvertisePeerUrls))
 	}
 	go s.watchForExit()
 	go s.becomeVoter(cfg)
 	go s.runMaintenance()
 	go s.rememberMembers()
 	return nil
+}
+
+// serve runs etcd on its ports. On an error the data directory is closed, as by runEtcd.
+func (s *Server) serve(ctx context.Context, e *embed.Config) (err error) {
+	log := s.newLogger()
+	s.peers, err = listenForPeers(e.ListenPeerUrls, e.PeerTLSInfo, s.Converting(), newConnections("members", log))
+	if err != nil {
+		s.dir.close()
+		return err
+	}
+	e.ListenPeerUrls = nil
+	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(log)
+	e.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainStreamInterceptor(s.interceptStream)}
+	if err := s.runEtcd(ctx, e); err != nil {
+		s.peers.close()
+		return err
+	}
+	handler := etcdhttp.NewPeerHandler(log, s.etcd.Server)
+	if s.Converting() {
+		handler = s.conversion.extend(handler)
+	}
+	s.peers.serve(handler)
+	return nil
+}
+
+func (s *Server) newLogger() *zap.Logger {
+	return newLogger(s.cfg.Logger, s.recordFatal, func() bool { return s.Err() != nil })
 }
 
 // openDataDirCancellable opens the data directory in its own goroutine, so that the caller can give
@@ -185,7 +210,7 @@ func launchEtcd(cfg *embed.Config) *etcdLaunch {
 				l.err = fmt.Errorf("etcd crashed (%v); its files in %s may be damaged", r, cfg.Dir)
 			}
 		}()
-		l.etcd, l.err = embed.StartEtcd(cfg)
+		l.etcd, l.err = startWithBoundedClients(cfg)
 	}()
 	return l
 }
@@ -337,7 +362,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		go func() {
 			defer close(s.stopped)
 			defer s.dir.close()
-			defer s.conversion.close()
+			defer s.peers.close()
 			closeEtcd(s.etcd)
 			<-s.remembered
 			s.recoverMu.Lock()
