@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -147,11 +148,15 @@ func QuoteGUC(value string) string {
 	return `'` + strings.NewReplacer(`\`, `\\`, `'`, `''`, "\n", `\n`, "\r", `\r`).Replace(value) + `'`
 }
 
-// FormatGUC is one line of postgresql.conf without its line break: name = 'value'. An invalid name,
-// or a value with a zero byte, is an error: it would change the meaning of the file.
+// FormatGUC is one line of postgresql.conf without its line break: name = 'value'. A name that the
+// file cannot hold, or a value with a zero byte, is an error: it would spoil the whole file.
 func FormatGUC(name, value string) (string, error) {
 	if !ValidGUCName(name) {
 		return "", fmt.Errorf("%q is not the name of a setting", name)
+	}
+	// SET takes these names, but the file's syntax does not (PostgreSQL source, guc-file.l).
+	if strings.Count(name, ".") > 1 || strings.Contains(name, "$") {
+		return "", errors.New("postgresql.conf cannot hold a name with two dots or a dollar sign")
 	}
 	if strings.ContainsRune(value, 0) {
 		return "", fmt.Errorf("value of %s contains a zero byte", name)

@@ -62,14 +62,16 @@ func TestFormatGUC(t *testing.T) {
 		t.Errorf("FormatGUC = %s, %v, want %s", got, err, want)
 	}
 	for name, value := range map[string]string{
-		"":    "1",
-		"a b": "1",
-		"x\n": "1",
-		"1a":  "1",
-		"a.":  "1",
-		".a":  "1",
-		"a-b": "1",
-		"ok":  "a\x00b",
+		"":      "1",
+		"a b":   "1",
+		"x\n":   "1",
+		"1a":    "1",
+		"a.":    "1",
+		".a":    "1",
+		"a-b":   "1",
+		"a.b.c": "1",
+		"a.b$":  "1",
+		"ok":    "a\x00b",
 	} {
 		if line, err := postgres.FormatGUC(name, value); err == nil {
 			t.Errorf("FormatGUC(%q, %q) = %q, want an error", name, value, line)

@@ -147,6 +147,10 @@ func readParameters(s *document.Section, out map[string]string, take func(name s
 			delete(out, name)
 			continue
 		}
+		if _, err := postgres.FormatGUC(name, ""); err != nil { // no failure: earlier releases stored it
+			s.Reader.Warn(s.At(k), "is left out: "+err.Error(), "set it with ALTER DATABASE or ALTER ROLE")
+			continue
+		}
 		text, ok := parameterText(name, v)
 		if !ok {
 			s.FailValue(k, "one value", "write a list as one text: 'a, b'")

@@ -147,9 +147,9 @@ func (cf *Files) validateSettings(
 			refused[name] = "it is left out: " + why
 		}
 	}
-	for _, name := range []string{"include", "include_if_exists", "include_dir"} {
-		if _, given := requested[name]; given {
-			refuse(name, "it is an include directive, not a parameter; list the parameters of that file here")
+	for name, value := range requested {
+		if why := syntaxProblem(name, value); why != "" {
+			refuse(name, why)
 		}
 	}
 	for name, h := range rejectedAtRuntime {
@@ -173,6 +173,18 @@ func (cf *Files) validateSettings(
 			refuse(name, why)
 		}
 	}
+}
+
+// syntaxProblem says why a setting cannot be a line of the file, or returns "". PostgreSQL would
+// not name it in its message.
+func syntaxProblem(name, value string) string {
+	if slices.Contains([]string{"include", "include_if_exists", "include_dir"}, name) {
+		return "it is an include directive, not a parameter; list the parameters of that file here"
+	}
+	if _, err := postgres.FormatGUC(name, value); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // LeftOut returns the messages about settings that are not in force.

@@ -49,6 +49,7 @@ func TestUsableParameters(t *testing.T) {
 			"log_min_messages": "panic", "wal_compression": "maybe",
 			"log_line_prefix": "%m ", "server_version": "9", "pg_stat_statements.max": "100",
 			"search_path": `"$user", public`, "log_directory": "it's",
+			"app.settings.jwt_exp": "1", "app.a$": "1",
 		}
 		got := slices.Sorted(maps.Keys(usable(given)))
 		want := "checkpoint_timeout log_directory log_line_prefix log_min_messages pg_stat_statements.max search_path"
@@ -60,7 +61,7 @@ func TestUsableParameters(t *testing.T) {
 		}
 		before := log.Len()
 		usable(given)
-		if sentences := cf.LeftOut(); len(sentences) != 5 || log.Len() != before {
+		if sentences := cf.LeftOut(); len(sentences) != 7 || log.Len() != before {
 			t.Errorf("%q; the log has grown by %d bytes", sentences, log.Len()-before)
 		}
 		if left := usable(map[string]string{"work_mem": "8MB"}); left["work_mem"] != "8MB" || len(cf.LeftOut()) > 0 {
