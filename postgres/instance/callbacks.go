@@ -2,18 +2,16 @@ package instance
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"os"
 	"os/exec"
 	"sync"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/tanist-ha/tanist/internal/input/shellwords"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/logrelay"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -91,10 +89,13 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 	log := c.log.With("command", redact.Text(argv[0]), "action", argv[len(argv)-3])
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = program.Environment()
-	if isBlocked(os.Stderr) {
-		log.Warn("the output of a callback is dropped, as standard error blocks")
+	// A file, so that no goroutine waits for grandchildren that keep it open.
+	lost := func(err error) { log.Warn("the output of a callback is dropped", "error", err) }
+	if output, err := logrelay.Callback.Start(os.Stderr, lost); err != nil {
+		lost(err)
 	} else {
-		cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr // files: no goroutine waits for grandchildren that keep them open
+		defer output.Close()
+		cmd.Stdout, cmd.Stderr = output, output
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.mu.Lock()
@@ -127,20 +128,6 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 		return
 	}
 	log.Debug("callback ended")
-}
-
-// isBlocked reports whether a write to f would wait for over 100 ms. A callback may move the
-// service address, so it must not wait for the log.
-func isBlocked(f *os.File) bool {
-	ready := -1
-	if raw, err := f.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { // it fails only for a closed file, which does not block
-			for err = unix.EINTR; errors.Is(err, unix.EINTR); {
-				ready, err = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 100)
-			}
-		})
-	}
-	return ready == 0
 }
 
 // killRunning ends the running command with its children. c.mu is held.

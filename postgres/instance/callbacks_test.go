@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -131,6 +132,29 @@ func TestCallbackArgumentsAreNotLogged(t *testing.T) {
 	}
 	if logged := log.String(); strings.Contains(logged, "S3") || strings.Count(logged, "action=on_start") != 4 {
 		t.Errorf("the log:\n%s", logged)
+	}
+}
+
+// What a callback leaves running can still write when the agent has ended.
+func TestCallbackOutputHasNoSecrets(t *testing.T) {
+	dir := t.TempDir()
+	log, err := os.Create(dir + "/log")
+	if err = errors.Join(err, unix.Mkfifo(dir+"/go", 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	defer func(before *os.File) { os.Stderr = before }(os.Stderr)
+	os.Stderr = log
+	mustWrite(t, dir+"/run", "#!/bin/sh -x\ntrue --token S3\n(read x <"+dir+"/go; echo PGPASSWORD=S3 later) &\n")
+	c := NewCallbacks("demo", nil)
+	c.Run(dir+"/run", "on_start", "primary")
+	c.Wait(t.Context())
+	c.Close()
+	if err := os.WriteFile(dir+"/go", []byte("\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := awaitFile(t, log.Name(), " later\n"); strings.Contains(got, "S3") || !strings.Contains(got, "--token") {
+		t.Errorf("the log:\n%s", got)
 	}
 }
 

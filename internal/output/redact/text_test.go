@@ -22,6 +22,10 @@ func TestText(t *testing.T) {
 		`curl -H "Authorization: Bearer x" e`:      `curl -H "Authorization: ***" e`,
 		`it ran --token=x; trying again`:           `it ran --token=***; trying again`,
 
+		`authentication option not in name=value format: x;y`: `authentication option not in name=value format: ***`,
+		`unrecognized authentication option name: "x"`:        `unrecognized authentication option name: ***`,
+		`could not parse RADIUS secret list "x,"`:             `could not parse RADIUS secret list ***`,
+
 		`host all all ::1/128 password`:               "",
 		`password authentication failed for user "a"`: "",
 		`host=a passfile=/b sslkey=/c`:                "",

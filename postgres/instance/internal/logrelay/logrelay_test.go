@@ -26,7 +26,7 @@ func TestSlowLogLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		text := strings.Repeat("a line\n", 3*capacity) + strings.Repeat("x", 3*maxLine) + "\nno end"
 		log := &slowLog{takes: blockedAfter / 2}
-		if relay(log, strings.NewReader(text)); log.String() != text {
+		if Server.relay(log, strings.NewReader(text)); log.String() != text {
 			t.Errorf("%d bytes of %d have arrived", log.Len(), len(text))
 		}
 	})
@@ -36,7 +36,7 @@ func TestBlockedLogDropsAndCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, done := &slowLog{blocks: time.Hour}, make(chan struct{})
 		from, server := io.Pipe()
-		go func() { relay(log, from); close(done) }()
+		go func() { Server.relay(log, from); close(done) }()
 		began := time.Now()
 		for range 1 + capacity + 7 {
 			fmt.Fprintln(server, "a line")
@@ -48,7 +48,7 @@ func TestBlockedLogDropsAndCounts(t *testing.T) {
 		fmt.Fprintln(server, "the next")
 		server.Close()
 		<-done
-		want := strings.Repeat("a line\n", 1+capacity) + string(report(7)) + "the next\n"
+		want := strings.Repeat("a line\n", 1+capacity) + string(Server.report(7)) + "the next\n"
 		if got := log.String(); got != want {
 			t.Errorf("%d lines, which end with %q", strings.Count(got, "\n"), got[len(got)-100:])
 		}
@@ -61,7 +61,7 @@ func TestRelayEndsWithItsWriters(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer reader.Close()
-	server, err := Start(log, func(err error) { t.Error(err) })
+	server, err := Server.Start(log, func(err error) { t.Error(err) })
 	if log.Close(); err != nil {
 		t.Fatal(err)
 	}
