@@ -1,11 +1,13 @@
 package process
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/logrelay"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
@@ -16,6 +18,7 @@ type serverLog struct {
 	file   *os.File
 	offset int64 // where this run's lines begin
 	shared bool  // it leads to the agent's own standard error, and cannot be read
+	opened time.Time
 }
 
 // logLimit is the size beyond which the log is put aside before a start.
@@ -42,22 +45,22 @@ func (k *Supervisor) openServerLog() (*serverLog, error) {
 		return nil, err
 	}
 	k.logBegin.Store(end)
-	return &serverLog{file: f, offset: end}, nil
+	return &serverLog{file: f, offset: end, opened: time.Now()}, nil
 }
 
 // openSharedLog passes the agent's standard error on, through a relay unless it is a regular file.
 func (k *Supervisor) openSharedLog() *serverLog {
 	if info, err := os.Stderr.Stat(); err != nil || info.Mode().IsRegular() {
-		return &serverLog{file: os.Stderr, shared: true}
+		return &serverLog{file: os.Stderr, shared: true, opened: time.Now()}
 	}
-	relayed, err := logrelay.Start(os.Stderr, func(err error) {
+	relayed, err := logrelay.Server.Start(os.Stderr, func(err error) {
 		k.Log.Error("the server's log is lost until its next start", "error", err)
 	})
 	if err != nil {
 		k.Log.Warn("the server will wait whenever the log blocks", "error", err)
 		relayed = os.Stderr
 	}
-	return &serverLog{file: relayed, shared: true}
+	return &serverLog{file: relayed, shared: true, opened: time.Now()}
 }
 
 // exitReason returns the last log lines of a server that we started and that exited by itself. It
@@ -77,7 +80,7 @@ func (k *Supervisor) exitReason(r *Run) string {
 	if info, err := f.Stat(); err == nil {
 		begin = max(begin, info.Size()-64<<10)
 	}
-	return k.explainLog(&serverLog{file: f, offset: begin})
+	return k.explainLog(&serverLog{file: f, offset: begin, opened: time.Now()})
 }
 
 func (l *serverLog) close() {
@@ -89,35 +92,16 @@ func (l *serverLog) close() {
 // logTail returns the last lines that this run of the server wrote, to standard error or through
 // the logging collector.
 func (k *Supervisor) logTail(l *serverLog) string {
-	if l.shared {
-		return "its last messages are in the agent's log"
+	tail := "its last messages are in the agent's log"
+	if !l.shared {
+		tail = program.Tail(io.NewSectionReader(l.file, l.offset, 1<<20))
 	}
-	tail := program.Tail(io.NewSectionReader(l.file, l.offset, 1<<20))
-	if !strings.Contains(tail, "logging collector") {
-		return tail
+	list := filepath.Join(k.Data.Path, "current_logfiles")
+	info, err := os.Stat(list)
+	if err != nil || info.ModTime().Before(l.opened) && !strings.Contains(tail, "logging collector") {
+		return tail // the list is that of an earlier run
 	}
-	raw, err := os.ReadFile(filepath.Join(k.Data.Path, "current_logfiles"))
-	if err != nil {
-		return tail
-	}
-	for line := range strings.Lines(string(raw)) {
-		kind, path, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if kind != "stderr" {
-			continue
-		}
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(k.Data.Path, path)
-		}
-		f, err := os.Open(path)
-		if err != nil {
-			return tail
-		}
-		defer f.Close()
-		if info, err := f.Stat(); err == nil {
-			return program.Tail(io.NewSectionReader(f, max(0, info.Size()-4096), 4096))
-		}
-	}
-	return tail
+	return cmp.Or(collectedTail(list), tail)
 }
 
 // explainLog returns the server's last log lines with a hint.
