@@ -38,7 +38,7 @@ func (g *generateFlags) addTo(root *cobra.Command) {
 	f.StringVar(&g.Scope, "scope", "", "to generate: the cluster's `NAME` (default: cluster_name, or main)")
 	f.StringVar(&g.Name, "name", "", "to generate: the member's `NAME` (default: this machine's)")
 	f.StringVar(&g.Address, "address", "", "to generate: the member's `HOST` or IP address (default: this machine's)")
-	f.StringSliceVar(&g.Members, "members", nil, "to generate: all members of an embedded etcd, as `NAME=HOST,...`")
+	f.StringArrayVar(&g.Members, "members", nil, "to generate: all members of an embedded etcd, as `NAME=HOST,...`")
 	f.StringVar(&g.Store, "store", "",
 		"to generate: the `URL` of an external store: etcd3://HOST,..., consul://HOST or zookeeper://HOST,...")
 	f.BoolVar(&g.NoTLS, "no-tls", false,
@@ -83,6 +83,10 @@ func (g *generateFlags) checkOptions(cmd *cobra.Command) error {
 func (g *generateFlags) run(cmd *cobra.Command, to config.Options) (done bool, err error) {
 	if err := g.checkOptions(cmd); err != nil || !g.sample && !g.config {
 		return err != nil, err
+	}
+	if before, _, ok := strings.Cut(to.Path, "="); ok && !strings.Contains(before, "/") {
+		return true, errors.New("FILE looks like a part of --members or --dsn: separate members by commas, and " +
+			"put a connection string in quotes; if it is the name of a file, begin it with ./")
 	}
 	if err := generate.CheckAbsent(to.Path); err != nil {
 		return true, err

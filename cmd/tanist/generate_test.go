@@ -257,6 +257,7 @@ func TestGenerateRefuses(t *testing.T) {
 		from + " --name node2 --address 10.0.0.4":    "has node2 at 10.0.0.2",
 		from + " --name node2 --scope other":         "--scope cannot be used with --from",
 		from + ".missing --name node2":               "no such file",
+		sample + "--members=":                        "--members is empty",
 		"--generate-config --dsn host=" + dir:        "give a superuser's login with --dsn",
 	} {
 		_, _, err := runGenerator(t, nil, strings.Fields(args)...)
@@ -269,6 +270,45 @@ func TestGenerateRefuses(t *testing.T) {
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
 		t.Errorf("a refused command has left files: %v, %v", files, err)
+	}
+}
+
+func TestGenerateFromLinesAndPipes(t *testing.T) {
+	lines := strings.ReplaceAll(threeMembers, ",", "\r\n") + "\n"
+	first := mustGenerate(t, nil, "--generate-sample-config", "--name=node1", lines)
+	if members := first.EmbedEtcd.InitialCluster; len(members) != 3 {
+		t.Errorf("of three lines: %v", members)
+	}
+	from, to, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer from.Close()
+	fmt.Fprint(to, first.text)
+	to.Close()
+	second := mustGenerate(t, nil, "--generate-config", fmt.Sprintf("--from=/dev/fd/%d", from.Fd()), "--name=node2")
+	if !slices.Equal(first.secrets(), second.secrets()) {
+		t.Errorf("through a pipe:\n%s", second.text)
+	}
+	t.Chdir(t.TempDir())
+	_, _, err = runGenerator(t, nil, "--generate-sample-config", "--name=a", "--members", "a=10.0.0.1", "b=10.0.0.2")
+	if err == nil || !strings.Contains(err.Error(), "separate members by commas") {
+		t.Errorf("a space for the comma: %v", err)
+	}
+}
+
+func TestMistypedDSNIsNotQuoted(t *testing.T) {
+	t.Setenv("PGHOST", t.TempDir())
+	t.Chdir(t.TempDir())
+	for _, args := range [][]string{
+		{"user=a,password=S3"}, {"dbname=a;password=S3"}, {"user=a", "password=S3"}, {"password=a S3='"},
+		{"password=a S3=b"}, {"pasword=S3"}, {"postgress://a:S3@/b?sslmode=disable"}, {"postgres:/a:S3@/b"},
+		{"postgres://:1/S3@/b"}, {"postgres://:1?S3=@/b"}, {"dbname=postgres://a:S3@/b"},
+	} {
+		out, notes, err := runGenerator(t, nil, append([]string{"--generate-config", "--dsn"}, args...)...)
+		if all := fmt.Sprint(out, notes, err); err == nil || strings.Contains(all, "S3") {
+			t.Errorf("%q: %s", args, all)
+		}
 	}
 }
 

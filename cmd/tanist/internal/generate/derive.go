@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
 )
 
 // Further describes a further member of a cluster.
@@ -24,12 +26,7 @@ type Further struct {
 // Derive returns the file of a further member: that of another one, with the same secrets and
 // ports, and with the new name and address. It reads no variables, which belong to this machine.
 func Derive(o Further) (*File, error) {
-	source := config.Options{Path: o.From}
-	first, _, err := config.LoadAgent(source, config.Checks{})
-	if err != nil {
-		return nil, err
-	}
-	f, err := readFile(source)
+	first, f, err := readOther(o.From)
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +56,30 @@ func Derive(o Further) (*File, error) {
 	f.set("bootstrap.create_cluster", false)
 	f.noteCertificates()
 	return f, f.check(config.LoadAgent)
+}
+
+// readOther reads the configuration of another member, checked and as it is written.
+func readOther(path string) (*config.Config, *File, error) {
+	source := config.Options{Path: path}
+	if info, err := os.Stat(path); err == nil && !info.IsDir() && !info.Mode().IsRegular() {
+		text, err := bounded.ReadFile(path, bounded.Text) // a pipe can be read only once
+		if err != nil {
+			return nil, nil, fmt.Errorf("--from: %w", err)
+		}
+		if len(text) == 0 {
+			return nil, nil, fmt.Errorf("--from: %s is empty; has the command before the pipe failed?", path)
+		}
+		source = config.Options{Environ: []string{"PATRONI_CONFIGURATION=" + string(text)}}
+	}
+	other, _, err := config.LoadAgent(source, config.Checks{})
+	if err != nil {
+		if source.Path == "" {
+			renameSource(err, path)
+		}
+		return nil, nil, err
+	}
+	f, err := readFile(source)
+	return other, f, err
 }
 
 // addressOf returns the address of the further member, and refuses one that cannot be told from

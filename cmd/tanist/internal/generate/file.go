@@ -201,10 +201,15 @@ func (f *File) check(load loader) error {
 		w.Source = "" // nobody can look its lines up yet
 		f.notef("%s", w)
 	}
+	renameSource(err, "")
+	return err
+}
+
+// renameSource changes the file that the problems in err name.
+func renameSource(err error, source string) {
 	for _, e := range document.Errors(err) {
 		if problem, ok := errors.AsType[*config.Error](e); ok {
-			problem.Source = ""
+			problem.Source = source
 		}
 	}
-	return err
 }

@@ -32,7 +32,7 @@ type Options struct {
 	Scope   string
 	Name    string
 	Address string   // the host or IP address at which the other members reach this one
-	Members []string // NAME=ADDRESS of all members of an embedded etcd
+	Members []string // NAME=ADDRESS of all members of an embedded etcd, between commas or line breaks
 	Store   string   // the URL of an external store
 	DataDir string   // of a new cluster
 	NoTLS   bool     // the file gets no secret, as up to release 0.3.0
@@ -102,7 +102,11 @@ func newPassword() string { return rand.Text() }
 
 func parseMembers(list []string) ([]member, error) {
 	var members []member
-	for _, item := range list {
+	isSeparator := func(r rune) bool { return r == ',' || r == '\n' }
+	for _, item := range strings.FieldsFunc(strings.Join(list, ","), isSeparator) {
+		if strings.TrimSpace(item) == "" {
+			continue
+		}
 		name, address, ok := strings.Cut(item, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {
 			return nil, fmt.Errorf("--members: %q is not NAME=ADDRESS; write node1=10.0.0.1,node2=10.0.0.2", item)
@@ -118,6 +122,9 @@ func parseMembers(list []string) ([]member, error) {
 			}
 		}
 		members = append(members, member{name, address})
+	}
+	if len(list) > 0 && len(members) == 0 {
+		return nil, errors.New("--members is empty; write node1=10.0.0.1,node2=10.0.0.2")
 	}
 	return members, nil
 }

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -117,12 +116,9 @@ var loginVariables = [][2]string{
 // resolveLogin completes dsn from the variables and the password file, as the agent will have
 // neither.
 func resolveLogin(dsn string, environ []string) (postgres.Conninfo, error) {
-	login := postgres.Conninfo{}
-	if strings.TrimSpace(dsn) != "" {
-		var err error
-		if login, err = postgres.ParseConninfo(dsn); err != nil {
-			return nil, fmt.Errorf("--dsn: %w", err)
-		}
+	login, err := parseDSN(dsn)
+	if err != nil {
+		return nil, fmt.Errorf("--dsn: %w", err)
 	}
 	given, err := fromEnvironment(environ)
 	if err != nil {
