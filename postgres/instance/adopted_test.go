@@ -73,3 +73,23 @@ func TestReloadAfterAgentDeath(t *testing.T) {
 		t.Error("something is left of the opening")
 	}
 }
+
+// PostgreSQL starts no standby on WAL of that level, and a server that is down begins as one.
+func TestAdoptMinimalWALLevel(t *testing.T) {
+	for _, mode := range []postgres.StopMode{postgres.StopFast, postgres.StopImmediate} {
+		t.Run(string(mode), func(t *testing.T) {
+			cfg := testConfig(t, needServer(t), "a")
+			cfg.Settings.Controlled["wal_level"], cfg.Settings.Controlled["max_wal_senders"] = "minimal", "0"
+			n := newPrimary(t, cfg)
+			n.sql("CREATE TABLE public.kept AS SELECT generate_series(1, 100000)")
+			n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: mode})
+			s := n.settings()
+			s.Controlled["wal_level"], s.Controlled["max_wal_senders"] = "replica", "5"
+			n.conf.Set(s)
+			n.mustRun(postgres.Task{Kind: postgres.TaskStart})
+			if got := n.sql("SELECT pg_is_in_recovery() || ' ' || count(*) FROM public.kept"); got != "true 100000" {
+				t.Errorf("in recovery, and rows: %s", got)
+			}
+		})
+	}
+}

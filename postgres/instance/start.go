@@ -139,6 +139,11 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 		i.log.Warn("this server once crashed during an exclusive backup, and will not become consistent as a standby",
 			"hint", "reinitialize this member with tanistctl reinit")
 	}
+	if t.Upstream == nil {
+		if control, err = i.copier.LeaveMinimalWAL(ctx, control); err != nil {
+			return nil, err
+		}
+	}
 	if err := i.prepareAsStandby(ctx, t, control); err != nil {
 		return nil, err
 	}

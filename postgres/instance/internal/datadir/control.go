@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"syscall"
 	"time"
@@ -43,14 +44,30 @@ func (d *Dir) ReadControl(ctx context.Context) (*postgres.Control, error) {
 
 // runControlData runs pg_controldata.
 func (d *Dir) runControlData(ctx context.Context) (postgres.Control, error) {
-	cmd := exec.CommandContext(ctx, d.Programs.Path(program.ControlData), "-D", d.Path)
-	cmd.Env = []string{"LC_ALL=C"}
-	cmd.WaitDelay = time.Second
-	out, err := cmd.CombinedOutput()
+	out, err := d.controlText(ctx)
 	if err != nil {
 		return postgres.Control{}, fmt.Errorf("read pg_control: %w: %s", err, program.LastOf(out))
 	}
 	return postgres.ParseControlData(string(out))
+}
+
+func (d *Dir) controlText(ctx context.Context) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, d.Programs.Path(program.ControlData), "-D", d.Path)
+	cmd.Env = []string{"LC_ALL=C"}
+	cmd.WaitDelay = time.Second
+	return cmd.CombinedOutput()
+}
+
+var minimalWAL = regexp.MustCompile(`(?m)^wal_level setting: +minimal$`)
+
+// HasMinimalWAL reports whether pg_control has wal_level=minimal. If that cannot be read, the start
+// names the problem.
+func (d *Dir) HasMinimalWAL(ctx context.Context, c *postgres.Control) bool {
+	if c.MaxWALSenders > 0 { // that level allows none
+		return false
+	}
+	out, err := d.controlText(ctx)
+	return err == nil && minimalWAL.Match(out)
 }
 
 // walReader reads from the files in pg_wal of the checkpoint's timeline.

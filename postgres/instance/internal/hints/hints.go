@@ -77,6 +77,9 @@ var startHints = hints(
 	`directory "([^"]+)" does not exist`,
 	"a tablespace of the cluster is located there: "+
 		"create that folder for the user that runs PostgreSQL, or mount its volume",
+	`WAL was generated with "?wal_level=minimal`,
+	"reinitialize this member if another one leads; if it was the only server, stop its agent, delete "+
+		"{data}/standby.signal, start and stop it by hand with wal_level=replica, and start the agent again",
 	`is not a child of this server's history`,
 	"pg_wal or the archive holds the history file of an abandoned timeline; this member must be reinitialized",
 	`could not (?:locate required checkpoint record|find redo location)`,

@@ -35,6 +35,22 @@ func (c *Copier) Recover(ctx context.Context) error {
 	return c.recoverSingle(ctx, control)
 }
 
+// LeaveMinimalWAL prepares a primary that last ran with wal_level=minimal for a start as a standby,
+// which PostgreSQL would refuse. A run in single-user mode records our level, and admits no client.
+// No standby can have replayed WAL of that level. It returns the new pg_control.
+func (c *Copier) LeaveMinimalWAL(ctx context.Context, control *postgres.Control) (*postgres.Control, error) {
+	// A standby that has met such WAL has that level too, and lacks what was not logged.
+	isStandby := control.State == postgres.ControlArchiveRecovery || control.State == postgres.ControlShutDownInRecovery
+	if isStandby || c.Data.IsRestored() || !c.Data.HasMinimalWAL(ctx, control) {
+		return control, nil
+	}
+	c.Log.Info("the server last ran with wal_level=minimal: raising that in single-user mode")
+	if err := c.recoverSingle(ctx, control); err != nil {
+		return nil, fmt.Errorf("raise wal_level from minimal: %w", err)
+	}
+	return c.Data.ReadControl(ctx)
+}
+
 // refuseRewind fails the rewind of a copy that was never consistent. Only its source could have
 // completed it, and that server no longer leads. A copy that the agent made has no rows of its own,
 // so it is treated as interrupted. Data that the agent did not create are left to the operator.
