@@ -1,6 +1,8 @@
 # The agent on the official PostgreSQL image: docker build -t tanist --build-arg PG_MAJOR=17 .
 # docs/install.md says how to run it. `make test-dist` follows the last stage under runc.
 ARG PG_MAJOR=18
+# Named, because another release may sort text differently, which damages indexes.
+ARG DEBIAN=trixie
 
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETARCH
@@ -9,7 +11,7 @@ COPY . .
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
     GOARCH=$TARGETARCH make build
 
-FROM postgres:${PG_MAJOR}
+FROM postgres:${PG_MAJOR}-${DEBIAN}
 COPY --from=build /src/bin/ /usr/local/bin/
 COPY packaging/image/patroni.yml /etc/patroni/patroni.yml
 # Not /var/lib/postgresql/data: images before 18 mount a volume of their own there.

@@ -68,7 +68,7 @@ func (h *host) followDockerfile(archive string) (stopSignal string) {
 		install -d -o 999 -g 999 -m 1777 var/lib/postgresql`, h.root)
 	postgres := strings.TrimPrefix(find(t, h.root, "usr/lib/postgresql/*/bin"), h.root)
 	p.env = []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + postgres, "LANG=C.UTF-8"}
-	_, stage, _ := strings.Cut(readFile(t, "../Dockerfile"), "\nFROM postgres:${PG_MAJOR}\n")
+	_, stage, _ := strings.Cut(readFile(t, "../Dockerfile"), "\nFROM postgres:${PG_MAJOR}-${DEBIAN}\n")
 	for line := range strings.Lines(stage) {
 		instruction, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		switch words := strings.Fields(rest); instruction {

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -62,6 +64,9 @@ func run(out, nfpm, name string, only platform) (err error) {
 	case only != "":
 		return fmt.Errorf("there is no platform %s, only %v", only, platforms)
 	}
+	if err := checkToolchain(runtime.Version(), "go.mod"); err != nil {
+		return err
+	}
 	b := builder{}
 	if b.release, err = findRelease(name); err != nil {
 		return err
@@ -86,6 +91,25 @@ func run(out, nfpm, name string, only platform) (err error) {
 		}
 	}
 	return b.writeChecksums()
+}
+
+var toolchainLine = regexp.MustCompile(`(?m)^toolchain (\S+)`)
+
+// checkToolchain refuses an older Go than go.mod names, whose library has known vulnerabilities. The
+// go command fetches that one by itself, but not with GOTOOLCHAIN=local, as distributions set it.
+func checkToolchain(running, goMod string) error {
+	text, err := os.ReadFile(goMod)
+	if err != nil {
+		return fmt.Errorf("read the toolchain: %w", err)
+	}
+	named := toolchainLine.FindStringSubmatch(string(text))
+	if named == nil {
+		return fmt.Errorf("%s names no toolchain", goMod)
+	}
+	if running, _, _ = strings.Cut(running, " "); version.Compare(running, named[1]) < 0 {
+		return fmt.Errorf("this is %s, and a release needs %s or later (hint: GOTOOLCHAIN=auto)", running, named[1])
+	}
+	return nil
 }
 
 // build makes all files of one platform.

@@ -52,3 +52,11 @@ func TestSampleFile(t *testing.T) {
 		t.Errorf("with passwords: %v, %v", warnings, err)
 	}
 }
+
+func TestOldToolchainIsRefused(t *testing.T) {
+	for running, ok := range map[string]bool{"go1.26.0": false, "go1.99.0": true, "go1.99.1 X:some": true} {
+		if err := checkToolchain(running, "../go.mod"); (err == nil) != ok {
+			t.Errorf("%s: %v", running, err)
+		}
+	}
+}
