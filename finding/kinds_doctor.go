@@ -18,6 +18,7 @@ const (
 	APIOpen            Kind = "api-open"
 	ArchiveDiffers     Kind = "archive-differs"
 	ClocksDiffer       Kind = "clocks-differ"
+	CollationsDiffer   Kind = "collations-differ"
 	DiskLow            Kind = "disk-low"
 	MemberSilent       Kind = "member-silent"
 	NoCandidate        Kind = "no-candidate"
@@ -91,6 +92,12 @@ var doctorEntries = []Entry{
 		ClocksDiffer, Warning,
 		"The members' clocks differ, so scheduled work is early or late. Only `doctor` looks for it.",
 		"synchronize the clocks, for example with chrony",
+	},
+	{
+		CollationsDiffer, Warning,
+		"The members' libraries for collations have different versions, so they may sort text differently. An " +
+			"index on text can then miss rows on a standby, or after a failover. Only `doctor` looks for it.",
+		"give all members the same release of the operating system; if another one has led, rebuild indexes on text",
 	},
 	{
 		DiskLow, Warning,

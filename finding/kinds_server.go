@@ -21,9 +21,15 @@ const (
 	RestoreFails     Kind = "restore-fails"
 	RestoreHangs     Kind = "restore-hangs"
 	OutOfFiles       Kind = "out-of-files"
+	VersionUntested  Kind = "version-untested"
 )
 
 var serverEntries = []Entry{
+	{
+		VersionUntested, Warning,
+		"The server's major version is newer than those that this release of tanist was tested with.",
+		"upgrade tanist; until then, try switchovers and failovers on a cluster without real data",
+	},
 	{
 		DiskFull, Critical,
 		"A disk of the server has no room for another WAL file.",

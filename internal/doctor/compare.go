@@ -142,6 +142,7 @@ func checkVersions(replies []Reply) Check {
 	} else if len(servers) > 1 {
 		findings = append(findings, versionsDiffer(servers))
 	}
+	findings = append(findings, compareCollations(replies)...)
 	all := slices.Concat(slices.Sorted(maps.Keys(agents)), slices.Sorted(maps.Keys(servers)))
 	check = check.judged(strings.Join(all, ", "), findings...)
 	if len(silent) > 0 {
@@ -151,11 +152,15 @@ func checkVersions(replies []Reply) Check {
 }
 
 func versionsDiffer(members map[string][]string) finding.Finding {
+	return finding.New(finding.VersionsDiffer, "", "the members run different versions: "+listByVersion(members))
+}
+
+func listByVersion(members map[string][]string) string {
 	var parts []string
 	for _, version := range slices.Sorted(maps.Keys(members)) {
 		parts = append(parts, version+" on "+strings.Join(members[version], ", "))
 	}
-	return finding.New(finding.VersionsDiffer, "", "the members run different versions: "+strings.Join(parts, "; "))
+	return strings.Join(parts, "; ")
 }
 
 // noticeableSkew is far more than a synchronized clock is wrong.

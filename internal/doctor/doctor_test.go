@@ -173,6 +173,23 @@ func TestMembersWithoutReportAreUnknown(t *testing.T) {
 	}
 }
 
+func TestCollationVersions(t *testing.T) {
+	var replies []Reply
+	for i, versions := range []map[string]string{{libc: "2.36", icu: "153.120"}, {libc: "2.41", icu: "153.120"}, nil} {
+		r := Reply{Member: running("abc"[i : i+1])}
+		r.ServerVersion, r.Server = 150018, &ServerFacts{Collations: versions}
+		replies = append(replies, r)
+	}
+	found := checkVersions(replies).Findings
+	if len(found) != 1 || found[0].Kind != finding.CollationsDiffer ||
+		!strings.HasSuffix(found[0].Message, "libc: 2.36 on a; 2.41 on b") {
+		t.Errorf("found %+v", found)
+	}
+	if found := checkVersions(replies[1:]).Findings; len(found) > 0 {
+		t.Errorf("beside a member that reports none: %+v", found)
+	}
+}
+
 func TestClocks(t *testing.T) {
 	now := time.Now()
 	reply := func(name string, ahead, roundTrip time.Duration) Reply {

@@ -26,6 +26,8 @@ type ServerFacts struct {
 	Archives    bool     `json:"archives"`   // as a primary it has archive_mode, and a command or library
 	Slots       []string `json:"slots"`      // the usable replication slots
 	KeptSlots   []string `json:"kept_slots"` // on the leader: those of them that standbys copy
+	// Collations are the versions of the libraries that sort text, by "libc" and "ICU".
+	Collations map[string]string `json:"collations,omitempty"`
 }
 
 // Check is the result of one check.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -82,7 +83,7 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 			return []Check{m.checkPrograms(st, settings)}
 		})
 	})
-	facts := &ServerFacts{Archives: archives(st, settings)}
+	facts := &ServerFacts{Archives: archives(st, settings), Collations: m.collationVersions(ctx, st)}
 	checks := []Check{m.checkAccessRules(ctx, st, facts), checkSlots(st, facts), checkArchive(st, settings)}
 	all.Wait()
 	return slices.Concat(checks, data, programs), facts
@@ -118,7 +119,7 @@ func (m *Member) checkAccessRules(ctx context.Context, st *ha.Status, facts *Ser
 	rules := []string{}
 	var findings []finding.Finding
 	for _, row := range rows {
-		line, mistake, rule := text(row[0]), text(row[1]), text(row[2])
+		line, mistake, rule := text(row[0]), redact.Text(text(row[1])), text(row[2])
 		switch {
 		case strings.HasPrefix(mistake, "hostssl record cannot match"), strings.HasPrefix(mistake, "skipping missing"):
 			// The server only logs these, and starts.

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Findings lists everything that the view tells an operator about this member. Its Since is zero
@@ -43,6 +44,12 @@ func healthFindings(v *state.View) (all []finding.Finding) {
 	}
 	if problem := v.Local.Obs.Problem; problem != "" {
 		all = append(all, finding.New(finding.DataUnusable, me, problem))
+	}
+	if sql := v.Local.Obs.SQL; sql != nil {
+		if major := postgres.Version(sql.ServerVersion).Major(); major > postgres.MaxMajor {
+			all = append(all, finding.Newf(finding.VersionUntested, me,
+				"%s runs PostgreSQL %d, and its agent was tested with versions up to %d", me, major, postgres.MaxMajor))
+		}
 	}
 	return all
 }

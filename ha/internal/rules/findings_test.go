@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // TestUnusableConfiguration checks that a document that Parse refuses is not in force, so it must
@@ -53,5 +54,15 @@ func TestForgottenPause(t *testing.T) {
 	v.Settings.PausedUntil = since.Add(5 * time.Hour)
 	if n := pauseFindings(since.Add(2*time.Hour), &v); len(n) != 0 {
 		t.Errorf("with an end: %q", n)
+	}
+}
+
+func TestNewerMajorIsAFinding(t *testing.T) {
+	for major, want := range map[int]int{postgres.MaxMajor: 0, postgres.MaxMajor + 1: 1} {
+		var v state.View
+		v.Local.Obs.SQL = &postgres.SQLFacts{ServerVersion: major*10000 + 1}
+		if found := healthFindings(&v); len(found) != want {
+			t.Errorf("PostgreSQL %d: %+v", major, found)
+		}
 	}
 }
