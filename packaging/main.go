@@ -95,8 +95,8 @@ func run(out, nfpm, name string, only platform) (err error) {
 
 var toolchainLine = regexp.MustCompile(`(?m)^toolchain (\S+)`)
 
-// checkToolchain refuses an older Go than go.mod names, whose library has known vulnerabilities. The
-// go command fetches that one by itself, but not with GOTOOLCHAIN=local, as distributions set it.
+// checkToolchain refuses an older Go than go.mod names, as its library has known vulnerabilities.
+// The go command fetches the named one by itself, but not with GOTOOLCHAIN=local.
 func checkToolchain(running, goMod string) error {
 	text, err := os.ReadFile(goMod)
 	if err != nil {

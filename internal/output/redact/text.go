@@ -29,7 +29,7 @@ var (
 		regexp.MustCompile(`(?i)(\bsshpass\s+-p\s*|\bcurl\b.*\s(?:-u|--user)\s+)(` + valueWord + `)`),
 		regexp.MustCompile(`(?i)(["'](?:authorization|` + secretWord + `):\s*)([^"']+)`),
 		regexp.MustCompile(`(://)([^/\s]+)@`),
-		// In pg_hba.conf a comma or a space splits a password, and PostgreSQL quotes the second part.
+		// In pg_hba.conf a comma or a space splits a password, and PostgreSQL quotes the rest.
 		regexp.MustCompile(`(option not in name=value format: |unrecognized authentication option name: )(.+)`),
 		regexp.MustCompile(`(could not parse RADIUS secret list )(.+)`),
 	}
