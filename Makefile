@@ -273,7 +273,7 @@ test-patroni: packages-test
 	@test -n "$(PATRONI)" || { echo "name the folder of Patroni 4.1: make test-patroni PATRONI=DIR" >&2; exit 2; }
 	CI=true PATRONI="$(abspath $(PATRONI))" $(GOTEST) -timeout 0 -count=1 -v -run TestPatroni ./e2e
 
-# Breaks a cluster in 25 ways, and doctor must name each cause; also beside release 0.2.0 and, with PATRONI=DIR, Patroni. It needs root.
+# Breaks a cluster in 31 ways, and doctor must name each cause; also beside release 0.2.0 and, with PATRONI=DIR, Patroni. It needs root.
 .PHONY: test-doctor
 test-doctor: packages-test bin/release/c1d8c39/tanist
 	CI=true TIER=all PATRONI="$(abspath $(PATRONI))" TANIST_RELEASE=$(CURDIR)/bin/release/c1d8c39 $(GOTEST) -count=1 -v -run TestDoctor ./e2e

@@ -56,6 +56,9 @@ type Config struct {
 	// StoreExposure says why anybody who reaches the store can use it, or returns "". The checks of
 	// `tanistctl doctor` report that. It may be nil.
 	StoreExposure func() string
+	// CheckStart says why this program would not start again, for example with its files as they
+	// are now. `tanistctl doctor` shows the error, which must quote no secret. It may be nil.
+	CheckStart func() error
 	// OwnServer means that the caller serves Agent.Handler at Node.APIURL.
 	OwnServer bool
 	// Unfenced runs without a guard: if the agent is killed or hangs, its server stays writable

@@ -17,6 +17,8 @@ func (a *Agent) newDoctor(cfg Config) *doctor.Member {
 		Server:        a.postgres.Inspector(),
 		Peers:         cfg.Node.Peers,
 		Load:          a.store.Load,
+		TryWrite:      func(ctx context.Context) error { return doctor.TryWrite(ctx, cfg.Store, a.store.Prefix()) },
+		CheckStart:    cfg.CheckStart,
 		StoreExposure: cfg.StoreExposure,
 		Files: func() map[string]string {
 			api := a.apiTLS.Load()

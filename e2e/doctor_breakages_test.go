@@ -133,6 +133,16 @@ var breakages = map[string]func(p *patient) (mend func()){
 	"certificate-of-another-name": func(p *patient) func() {
 		return p.replaceCertificate("server", p.leader.Host, 365*24*time.Hour)
 	},
+	"server-key-unreadable": func(p *patient) func() { return p.changeMode("server.key", 0) },
+	"server-key-open":       func(p *patient) func() { return p.changeMode("server.key", 0o644) },
+	"key-of-another-certificate": func(p *patient) func() {
+		return p.addToAutoConf("ssl_key_file = '" + p.hit.Dir + "/replicator.key'")
+	},
+	"mistyped-parameter": func(p *patient) func() { return p.addToAutoConf("work_mam = '8MB'") },
+	"library-missing": func(p *patient) func() {
+		return p.addToAutoConf("shared_preload_libraries = 'plpgsql, not_installed'")
+	},
+	"agent-file-broken": func(p *patient) func() { return p.editFile(p.hit, "restapi.listen", "no:such:address") },
 	"api-password-differs": func(p *patient) func() {
 		return p.configure(p.hit, "restapi.authentication.password", "another")
 	},
@@ -262,4 +272,24 @@ func (p *patient) replaceCertificate(name, address string, left time.Duration) (
 func (p *patient) restartHit() {
 	p.mustDo(p.hit.KillAgent)
 	p.must(p.hit.Start())
+}
+
+// changeMode changes the permissions of a file of the standby.
+func (p *patient) changeMode(name string, mode os.FileMode) (mend func()) {
+	file := filepath.Join(p.hit.Dir, name)
+	p.must(os.Chmod(file, mode))
+	return func() { p.must(os.Chmod(file, 0o600)) }
+}
+
+// addToAutoConf adds a line to the standby's postgresql.auto.conf, which its server does not read.
+func (p *patient) addToAutoConf(line string) (mend func()) {
+	const name = "data/postgresql.auto.conf"
+	before, err := os.ReadFile(filepath.Join(p.hit.Dir, name))
+	p.must(err)
+	write := func(text string) {
+		_, err := p.hit.WriteFile(name, text)
+		p.must(err)
+	}
+	write(string(before) + line + "\n")
+	return func() { write(string(before)) }
 }

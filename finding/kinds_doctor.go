@@ -22,10 +22,13 @@ const (
 	DiskLow            Kind = "disk-low"
 	MemberSilent       Kind = "member-silent"
 	NoCandidate        Kind = "no-candidate"
+	OtherService       Kind = "other-service"
 	ProgramMissing     Kind = "program-missing"
 	RewindImpossible   Kind = "rewind-impossible"
 	SlotNotCopied      Kind = "slot-not-copied"
+	StartWouldFail     Kind = "start-would-fail"
 	StoreOpen          Kind = "store-open"
+	StoreRefusesWrites Kind = "store-refuses-writes"
 	StoreSlow          Kind = "store-slow"
 	VersionsDiffer     Kind = "versions-differ"
 	WatchdogMissing    Kind = "watchdog-missing"
@@ -133,6 +136,24 @@ var doctorEntries = []Entry{
 		StoreSlow, Warning,
 		"A read of the store fails, or takes over a fifth of retry_timeout. Only `doctor` looks for it.",
 		"check the store's disks and the network to it, or raise retry_timeout and ttl",
+	},
+	{
+		StoreRefusesWrites, Critical,
+		"The store answers reads, and takes no write from a member, so that one could not be elected. " +
+			"Only `doctor` looks for it.",
+		"check the store's quota and disks, and the permissions of the agent's user there",
+	},
+	{
+		StartWouldFail, Critical,
+		"An agent or a server runs, and would not start again with its files as they are now. " +
+			"Only `doctor` looks for it.",
+		"correct the file before this member is restarted; the agent's user must be able to read it",
+	},
+	{
+		OtherService, Warning,
+		"A service of PostgreSQL's packages would start the same data without the agent, perhaps as a second " +
+			"primary. Only `doctor` looks for it.",
+		"disable that service; on Debian, write manual into the cluster's start.conf",
 	},
 	{
 		VersionsDiffer, Info,

@@ -173,6 +173,7 @@ func (a *Agent) agentConfig() (agent.Config, error) {
 			Cache:           usableCache{a.cfg.Cache(), a.cfg},
 		},
 		CertificateFiles: a.certificateFiles,
+		CheckStart:       a.live.checkStart,
 		StoreExposure:    a.storeExposure,
 		Watchdog:         watchdog.Config{Device: a.cfg.Watchdog.Device, Driver: a.cfg.Watchdog.Driver},
 	}, nil

@@ -13,8 +13,9 @@ import (
 // unreachableRemedy replaces the advice for a store that is only slow.
 const unreachableRemedy = "check that a majority of the store's members runs, and the network to them"
 
-// checkStore times a linearizable read. The leader needs several requests within retry_timeout to
-// get past a server of the store that has failed. One slow read is given a second chance.
+// checkStore times a linearizable read, and tries a write. The leader needs several requests within
+// retry_timeout to get past a server of the store that has failed. One slow read is given a second
+// chance.
 func (m *Member) checkStore(ctx context.Context, st *ha.Status) Check {
 	check, limit := Check{Name: Store, Member: st.Name}, st.Settings.RetryTimeout/5
 	var took time.Duration
@@ -30,11 +31,20 @@ func (m *Member) checkStore(ctx context.Context, st *ha.Status) Check {
 			took = time.Since(began).Round(100 * time.Microsecond)
 		}
 		if took <= limit {
-			return check.judged(fmt.Sprintf("a read takes %s; retry_timeout is %s", took, st.Settings.RetryTimeout))
+			break
 		}
 	}
-	return check.judged("", finding.Newf(finding.StoreSlow, st.Name,
-		"%s needs %s to read the store, and retry_timeout is %s", st.Name, took, st.Settings.RetryTimeout))
+	var findings []finding.Finding
+	if took > limit {
+		findings = append(findings, finding.Newf(finding.StoreSlow, st.Name,
+			"%s needs %s to read the store, and retry_timeout is %s", st.Name, took, st.Settings.RetryTimeout))
+	}
+	// Slow reads may have left no time for the write.
+	if refused := m.checkWrites(ctx, st.Name); took <= limit || ctx.Err() == nil {
+		findings = append(findings, refused...)
+	}
+	return check.judged(fmt.Sprintf("a read takes %s; retry_timeout is %s", took, st.Settings.RetryTimeout),
+		findings...)
 }
 
 // addStoreExposure adds a finding to the check of the store if anybody can use that.

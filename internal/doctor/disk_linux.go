@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"strconv"
 
@@ -29,4 +30,21 @@ func diskOf(path string) (disk, error) {
 // isDenied reports whether this process lacks the right to read or to write a file.
 func isDenied(path string) bool {
 	return errors.Is(unix.Access(path, unix.R_OK|unix.W_OK), fs.ErrPermission)
+}
+
+// checkKeyAccess applies the server's rule for the owner and the mode of its private key.
+func checkKeyAccess(file string) error {
+	var st unix.Stat_t
+	if err := unix.Stat(file, &st); err != nil {
+		return fmt.Errorf("ssl_key_file cannot be read: stat %s: %w", file, err)
+	}
+	isOurs := int(st.Uid) == unix.Geteuid()
+	switch {
+	case !isOurs && st.Uid != 0:
+		return fmt.Errorf("ssl_key_file %s belongs to another user (hint: give it to the agent's user)", file)
+	case isOurs && st.Mode&0o077 != 0, st.Mode&0o037 != 0:
+		return fmt.Errorf("ssl_key_file %s has the mode %04o (hint: chmod 0600 it, or 0640 if root owns it)",
+			file, st.Mode&0o777)
+	}
+	return nil
 }

@@ -9,3 +9,5 @@ import "errors"
 func diskOf(string) (disk, error) { return disk{}, errors.ErrUnsupported }
 
 func isDenied(string) bool { return false }
+
+func checkKeyAccess(string) error { return nil }

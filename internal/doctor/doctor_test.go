@@ -53,7 +53,8 @@ func newMember() (*Member, *fakeNode, *fakeServer) {
 	node.status = ha.Status{Name: "a", State: dcs.StateRunning, Cluster: dcs.Cluster{
 		Leader: &dcs.Leader{Name: "a"}, Members: []dcs.Member{running("a"), running("b")},
 	}}
-	return &Member{Node: node, Server: server, Peers: resttest.Peers{}}, node, server
+	accept := func(context.Context) error { return nil }
+	return &Member{Node: node, Server: server, Peers: resttest.Peers{}, TryWrite: accept}, node, server
 }
 
 var (

@@ -63,6 +63,7 @@ func diagnose(c dcs.Cluster, replies []Reply, answers map[string]ha.PeerAnswer, 
 		d.Certificates = append(d.Certificates, r.Certificates...)
 	}
 	d.Findings = merge(findingsOf(d.Checks), standing, d.Checks)
+	d.Candidates = withoutUnelectable(d.Candidates, d.Findings)
 	for i := range d.Checks {
 		d.Checks[i].Findings = nil
 	}

@@ -62,13 +62,17 @@ type Member struct {
 	Get    Get // nil if the node has its own way to reach the others
 	// Load reads the cluster from the store.
 	Load func(ctx context.Context) (dcs.Cluster, error)
+	// TryWrite is the function of that name for this member's store.
+	TryWrite func(ctx context.Context) error
+	// CheckStart says why a new agent would not start. It may be nil.
+	CheckStart func() error
 	// Files names the agent's own certificates, by use.
 	Files func() map[string]string
 	// StoreExposure says why the store is open to anybody, or returns "". It may be nil.
 	StoreExposure func() string
 
 	certificates atomic.Pointer[[]Certificate]
-	onDisk       [3]sync.Mutex // held while a check of files runs: see unlessHung
+	onDisk       [4]sync.Mutex // held while a check of files runs: see unlessHung
 }
 
 var _ Service = (*Member)(nil)
@@ -78,6 +82,7 @@ const (
 	readsCertificates = iota
 	readsDataDir
 	readsPrograms
+	readsForStart
 )
 
 // localTimeout bounds the checks that involve no other member.
@@ -116,16 +121,21 @@ func (m *Member) checkEverything(ctx context.Context, st *ha.Status, r Request, 
 	local, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	var (
-		contacts, server []Check
-		certs, store     Check
-		all              sync.WaitGroup
+		contacts, server, start []Check
+		certs, store            Check
+		all                     sync.WaitGroup
 	)
 	all.Go(func() { contacts = m.contactAll(ctx, contactsOf(st)) })
 	all.Go(func() { certs, report.Certificates = m.refreshCertificates(local) })
 	all.Go(func() { server, report.Server = m.checkServer(local, st) })
 	all.Go(func() { store = m.addStoreExposure(m.checkStore(local, st)) })
+	all.Go(func() {
+		start = m.onFiles(local, readsForStart, []Name{Start}, func() []Check {
+			return []Check{m.checkStart(local, st)}
+		})
+	})
 	all.Wait()
-	report.Checks = slices.Concat(contacts, server,
+	report.Checks = slices.Concat(contacts, server, start,
 		[]Check{certs, store, checkAPI(st, r.OpenAPI), checkGuard(st), checkWatchdog(st)})
 }
 

@@ -55,6 +55,7 @@ const (
 	Slots            Name = "slots"
 	Archive          Name = "archive"
 	Programs         Name = "programs"
+	Start            Name = "start"
 	Disks            Name = "disks"
 	Store            Name = "store"
 	API              Name = "api"

@@ -1,9 +1,15 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
+	"os/exec"
+	"regexp"
+	"strings"
 
+	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/internal/server/inspection"
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
@@ -30,6 +36,28 @@ func (s inspector) TLSOptions() map[string]postgres.Conninfo {
 
 func (s inspector) Query(ctx context.Context, sql string) ([][]*string, error) {
 	return s.i.localConn.Query(ctx, sql)
+}
+
+func (s inspector) NextSetting(ctx context.Context, name string) (string, error) {
+	value, err := s.i.conf.QuerySetting(ctx, name)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
+		return "", &inspection.RejectedError{Why: complaintIn(string(exit.Stderr))}
+	}
+	return value, err
+}
+
+// complaintLine matches a message of the server, without its prefix.
+var complaintLine = regexp.MustCompile(`(?m)(?:LOG|ERROR|FATAL):  (.*)$`)
+
+// complaintIn leaves out the time and the pid, so that a finding keeps its text.
+func complaintIn(output string) string {
+	var messages []string
+	for _, match := range complaintLine.FindAllStringSubmatch(output, -1) {
+		// What follows is a piece of the file, which may be a part of a password.
+		message, _, _ := strings.Cut(match[1], ", near token")
+		messages = append(messages, message)
+	}
+	return redact.Text(cmp.Or(strings.Join(messages, "; "), strings.TrimSpace(output)))
 }
 
 func (s inspector) ServedCertificates(ctx context.Context) ([]*x509.Certificate, error) {

@@ -19,6 +19,9 @@ type Server interface {
 	TLSOptions() map[string]postgres.Conninfo
 	// Query runs a statement on the local server, as the superuser.
 	Query(ctx context.Context, sql string) ([][]*string, error)
+	// NextSetting reads a parameter from the configuration files, as the next start would. If the
+	// server would not accept them, the error is a [RejectedError].
+	NextSetting(ctx context.Context, name string) (string, error)
 	// ServedCertificates is the chain that the local server shows to clients; nil without TLS.
 	ServedCertificates(ctx context.Context) ([]*x509.Certificate, error)
 	// LogInForReplication logs in to another server as a WAL receiver does, and leaves.
@@ -29,3 +32,8 @@ type Server interface {
 	// pg_rewind needs and the role may not call.
 	LogInForRewind(ctx context.Context, host string, port int) (denied []string, err error)
 }
+
+// RejectedError has the server's complaint about its configuration files.
+type RejectedError struct{ Why string }
+
+func (e *RejectedError) Error() string { return e.Why }

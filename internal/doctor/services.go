@@ -1,0 +1,117 @@
+package doctor
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
+)
+
+// A server that a packaged service starts has no guard, and a former primary comes up writable. The
+// files are read instead of asking systemd, which the agent's user may not be able to reach.
+
+// otherStarters finds the services below the folder root that would start a server on data.
+func otherStarters(member, root, data string) (all []finding.Finding) {
+	enabled := enabledUnits(root)
+	for _, dir := range debianClusters(root, data) {
+		start := filepath.Join(dir, "start.conf")
+		unit := "postgresql@" + filepath.Base(filepath.Dir(dir)) + "-" + filepath.Base(dir) + ".service"
+		mode := lastMatch(startMode, start)
+		switch isAuto := mode == "auto" || mode == ""; {
+		case slices.Contains(enabled, unit) && mode != "disabled":
+			all = append(all, startedAtBoot(member, unit, "run systemctl disable "+unit))
+		case isAuto && slices.Contains(enabled, "postgresql.service"):
+			all = append(all, startedAtBoot(member, unit, "write manual into "+start))
+		case isAuto:
+			all = append(all, withSeverity(finding.Info, finding.Newf(finding.OtherService, member,
+				"an upgrade of PostgreSQL's package on %s may start its server without the agent, by %s "+
+					"(hint: write manual into %s)", member, unit, start)))
+		}
+	}
+	for _, unit := range enabled {
+		files := unitFiles(root, unit)
+		if serverProgram.MatchString(lastMatch(execStart, files...)) && isSameFile(lastMatch(pgData, files...), data) {
+			all = append(all, startedAtBoot(member, unit, "run systemctl disable "+unit))
+		}
+	}
+	return all
+}
+
+func startedAtBoot(member, unit, remedy string) finding.Finding {
+	return finding.Newf(finding.OtherService, member,
+		"at the next boot of %s, %s would start its server without the agent (hint: %s)", member, unit, remedy)
+}
+
+var (
+	startMode     = regexp.MustCompile(`(?m)^\s*(\w+)`)
+	dataDirectory = regexp.MustCompile(`(?m)^\s*data_directory\s*=?\s*'([^']*)'`)
+	pgData        = regexp.MustCompile(`(?m)^\s*Environment\s*=.*\bPGDATA="?([^"'\s]+)`)
+	execStart     = regexp.MustCompile(`(?m)^\s*ExecStart\s*=\s*(\S+)`)
+	serverProgram = regexp.MustCompile(`/(postgres|postmaster|pg_ctl)$`)
+)
+
+// debianClusters lists the folders of postgresql-common that describe data.
+func debianClusters(root, data string) (dirs []string) {
+	for _, conf := range glob(root, "etc/postgresql/*/*/postgresql.conf") {
+		dir := filepath.Dir(conf)
+		// An agent with this config_dir has renamed the package's file, and includes it.
+		named := lastMatch(dataDirectory, filepath.Join(dir, "postgresql.base.conf"), conf)
+		if isSameFile(named, data) || named == "" && isSameFile(filepath.Join(dir, "pgdata"), data) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// enabledUnits lists the services of PostgreSQL that systemd starts at boot.
+func enabledUnits(root string) (units []string) {
+	for _, link := range glob(root, "etc/systemd/system/*.wants/postgresql*.service") {
+		unit := filepath.Base(link)
+		if target, _ := os.Readlink(filepath.Join(root, "etc/systemd/system", unit)); target != os.DevNull { // masked
+			units = append(units, unit)
+		}
+	}
+	slices.Sort(units)
+	return slices.Compact(units)
+}
+
+// unitFiles lists the files that may define a unit. A later one overrides an earlier one.
+func unitFiles(root, unit string) (files []string) {
+	names := []string{unit}
+	if template, _, isInstance := strings.Cut(unit, "@"); isInstance {
+		names = []string{template + "@.service", unit}
+	}
+	for _, suffix := range []string{"", ".d/*.conf"} {
+		for _, name := range names {
+			files = slices.Concat(files,
+				glob(root, "usr/lib/systemd/system/"+name+suffix), glob(root, "etc/systemd/system/"+name+suffix))
+		}
+	}
+	return files
+}
+
+func glob(root, pattern string) []string {
+	found, _ := filepath.Glob(filepath.Join(root, pattern)) // fails only for a malformed pattern
+	return found
+}
+
+// lastMatch returns the group of the last match in files, or "". Most of the files are optional.
+func lastMatch(pattern *regexp.Regexp, files ...string) (value string) {
+	for _, file := range files {
+		raw, _ := bounded.ReadFile(file, bounded.Text)
+		for _, match := range pattern.FindAllSubmatch(raw, -1) {
+			value = string(match[1])
+		}
+	}
+	return value
+}
+
+func isSameFile(a, b string) bool {
+	first, errFirst := os.Stat(a)
+	second, errSecond := os.Stat(b)
+	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
+}
