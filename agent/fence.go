@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/bootclock"
@@ -27,11 +28,24 @@ func newFence(cfg Config, clock *bootclock.Clock) (fence, error) {
 		log.Warn("unfenced: if this agent dies or hangs, its server stays writable after another one is promoted")
 		return fence{Fence: ha.Unfenced{}}, nil
 	}
-	g, err := guard.New(guard.Config{Boottime: clock.Boottime, Logger: log})
+	g, err := guard.New(guard.Config{Boottime: clock.Boottime, Logger: log, CountFile: countFile(cfg.Postgres)})
 	if err != nil {
 		return fence{}, &GuardError{fmt.Errorf("start the guard: %w", err)}
 	}
 	return fence{Fence: g, launcher: g, close: g.Close}, nil
+}
+
+// countFile names the file in which guards count their stops, among the agent's other files. It is
+// empty if there is no place for those, which instance.New reports.
+func countFile(server instance.Config) string {
+	if !filepath.IsAbs(server.DataDir) {
+		return ""
+	}
+	dir, err := server.FindStateDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(dir, filepath.Base(server.DataDir)+".fenced")
 }
 
 // GuardError reports that the guard could not be started. Set Config.Unfenced to run without one.

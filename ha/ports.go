@@ -125,6 +125,9 @@ type Peers interface {
 
 // Fence ends the server at a set time, whatever happens to the agent (safety section 5). ha/guard
 // implements it by a process of its own.
+//
+// If it also has the method FiredEarlier() uint64, which must not block, [Status] counts those
+// stops of the server too: the ones that were reported to no agent, or to an earlier one.
 type Fence interface {
 	// Arm tells the fence: this postmaster may be writable until o.Kill. It returns when the fence
 	// has acknowledged. The deadlines of an armed fence only ever grow; an order for a postmaster

@@ -46,6 +46,9 @@ func (n *Node) Wait(ctx context.Context, ok func(*Status) bool) (*Status, error)
 func (n *Node) publish(now, next time.Time) {
 	v := &n.machine.view
 	s := statusAt(v, now, next, n.machine)
+	if f, ok := n.cfg.Fence.(interface{ FiredEarlier() uint64 }); ok {
+		s.FenceFired += f.FiredEarlier()
+	}
 	n.absent.update(&v.Store, v.Self.Name)
 	s.Findings = n.updateFindings(now)
 	s.Notices = append(rules.Sentences(s.Findings), harmlessNotices(&v.Settings)...)

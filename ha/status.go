@@ -50,7 +50,7 @@ type Status struct {
 	ShuttingDown bool
 	Named        bool // no other agent runs under our name
 	RuleCounts   map[RuleID]uint64
-	FenceFired   uint64 // how often the fence stopped the server; a bug unless a fault explains it
+	FenceFired   uint64 // how often a fence stopped the server, also before this agent; a bug without a fault
 	// Demotions is how often the server was stopped for lack of authority or of a guard.
 	Demotions uint64
 	// Overruns is how often the decisions after one event did not end, which is a bug in the rules.

@@ -173,7 +173,7 @@ func (s scrape) addTanistMetrics(release string) {
 			max(0, s.now.Sub(st.ObservedAt).Seconds()))
 	}
 	s.counter("tanist_fence_fired_total",
-		"How often the fence has stopped the server; without a fault that explains it, a bug.",
+		"How often the fence has stopped the server, also under earlier agents; without a fault that explains it, a bug.",
 		float64(st.FenceFired))
 	s.counter("tanist_demotions_total",
 		"How often the server was stopped because it had no right to write, or nobody guarded it.",

@@ -63,8 +63,12 @@ groups:
           summary: "The leader of {{ $labels.scope }} continues without the store, because all members agree."
           remedy: "Repair the store, and stop no member until then: the leader would stop accepting writes."
 
+      # The count outlasts the agent, so the next one reports a stop. The second line is for one that
+      # comes after more than 15 minutes; until then TanistMemberMissing fires.
       - alert: TanistFenceFired
-        expr: increase(tanist_fence_fired_total[15m]) > 0
+        expr: |
+          tanist_fence_fired_total > min_over_time(tanist_fence_fired_total[15m])
+          or tanist_fence_fired_total > last_over_time(tanist_fence_fired_total[1d] offset 15m)
         labels:
           severity: critical
         annotations:

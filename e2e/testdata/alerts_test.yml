@@ -184,6 +184,22 @@ tests:
         expr: ALERTS{alertstate="firing"}
         exp_samples: []
 
+  - name: the guard of an agent that was dead for half an hour; an agent that restarts later
+    interval: 1m
+    input_series:
+      - {series: 'tanist_fence_fired_total{job="tanist",instance="a:8008",scope="demo",name="a"}', values: 1 1 stale _x30 2x30 stale 2x30}
+    promql_expr_test:
+      - eval_time: 1m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples: []
+      - eval_time: 35m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertname="TanistFenceFired",alertstate="firing",severity="critical",job="tanist",instance="a:8008",scope="demo",name="a"}'}
+      - eval_time: 70m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples: []
+
   - name: findings; two members report the same one
     interval: 1m
     input_series:

@@ -57,6 +57,7 @@ func (g *Guard) Arm(ctx context.Context, o ha.FenceOrder) error {
 	for _, f := range old {
 		f.dismiss(g.log, g.takeoverTimeout)
 	}
+	g.noteArmed()
 	return nil
 }
 

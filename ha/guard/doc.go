@@ -54,7 +54,8 @@
 // takes about 1 MB of private memory (as does the spare), and shares 4 MB of the program's file
 // with the agent. All of it is locked in memory, within the 8 MiB that an ordinary user may lock
 // (RLIMIT_MEMLOCK); where that is refused, Describe says "not locked in memory". It ignores every
-// signal that can be ignored, has its own session, works in "/" and opens nothing outside /proc.
+// signal that can be ignored, has its own session, works in "/" and opens nothing outside /proc
+// while the server runs. After it has stopped one, it counts that in Config.CountFile.
 // It has real-time priority where RLIMIT_RTPRIO allows that; see [Guard.PriorityError].
 //
 // It cannot help if agent and guard are both killed while the server lives, or if the whole machine

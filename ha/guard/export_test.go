@@ -80,7 +80,7 @@ func StartRaw(t testing.TB) *Raw {
 			f()
 		}()
 	}
-	p, err := startProcess(context.Background(), selfExecutable, ignore, spawn)
+	p, err := startProcess(context.Background(), Config{Executable: selfExecutable}, ignore, spawn)
 	if err != nil {
 		t.Fatal(err)
 	}

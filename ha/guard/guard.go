@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
@@ -23,6 +24,9 @@ type Config struct {
 	// bootclock.Clock.Boottime.
 	Boottime func(time.Time) time.Duration
 	Logger   *slog.Logger // nil discards the log
+	// CountFile is the absolute path of a file that gets one byte longer whenever a guard has
+	// stopped the server, so that the next agent learns of it: see FiredEarlier. It may be empty.
+	CountFile string
 }
 
 // Guard is the agent's side of a guard process. It implements ha.Fence. It is made by New and is
@@ -42,6 +46,10 @@ type Guard struct {
 	goroutines       sync.WaitGroup
 	lifetime         context.Context // ends with Close
 	cancelLifetime   context.CancelFunc
+
+	firedEarlier atomic.Uint64
+	wasArmed     context.Context // ends when the first order has been carried out
+	noteArmed    context.CancelFunc
 
 	mu            sync.Mutex
 	current       *process            // the idle or armed guard, nil if none could be started
@@ -77,6 +85,7 @@ func New(c Config) (*Guard, error) {
 		orderLock:       make(chan struct{}, 1),
 	}
 	g.lifetime, g.cancelLifetime = context.WithCancel(context.Background())
+	g.wasArmed, g.noteArmed = context.WithCancel(context.Background())
 	p, err := g.start(g.lifetime)
 	if err != nil {
 		g.cancelLifetime()
@@ -85,6 +94,12 @@ func New(c Config) (*Guard, error) {
 	}
 	g.setCurrent(p)
 	g.prepareSpare()
+	if c.CountFile != "" {
+		if err := g.readCount(); err != nil {
+			g.log.Warn("stops of the server by earlier guards cannot be counted", "error", err)
+		}
+		go g.followCount()
+	}
 	return g, nil
 }
 
@@ -94,10 +109,10 @@ const startAttempts = 3
 
 // start starts an idle guard process.
 func (g *Guard) start(ctx context.Context) (*process, error) {
-	p, err := startProcess(ctx, g.cfg.Executable, g.handleNotification, func(f func()) { g.goroutines.Go(f) })
+	p, err := startProcess(ctx, g.cfg, g.handleNotification, func(f func()) { g.goroutines.Go(f) })
 	for n := 1; errors.Is(err, errKilled) && n < startAttempts; n++ {
 		g.log.Warn("a guard was killed while it started; starting another", "error", err)
-		p, err = startProcess(ctx, g.cfg.Executable, g.handleNotification, func(f func()) { g.goroutines.Go(f) })
+		p, err = startProcess(ctx, g.cfg, g.handleNotification, func(f func()) { g.goroutines.Go(f) })
 	}
 	if err != nil {
 		return nil, err

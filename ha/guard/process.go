@@ -40,7 +40,7 @@ const selfExecutable = "/proc/self/exe"
 // startProcess starts an idle guard and returns when it has replied. spawn must run its argument,
 // the loop that reads the replies, in a goroutine.
 func startProcess(
-	ctx context.Context, executable string, onNotification func(*process, warden.Reply), spawn func(func()),
+	ctx context.Context, c Config, onNotification func(*process, warden.Reply), spawn func(func()),
 ) (*process, error) {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -58,7 +58,7 @@ func startProcess(
 		gone:           make(chan struct{}),
 		pendingReplies: map[uint64]chan warden.Reply{},
 	}
-	p.child, err = spawnGuard(executable, theirs)
+	p.child, err = spawnGuard(c, theirs)
 	theirs.Close() // otherwise a guard that dies before its first reply would go unnoticed
 	if err != nil {
 		p.channel.Close()
@@ -74,24 +74,26 @@ func startProcess(
 			return nil, fmt.Errorf("start a guard: %w (%s)", errKilled, p.exitStatus())
 		}
 		return nil, fmt.Errorf("start a guard: %w (%s; hint: does the main of %s begin with guard.Main()?)",
-			err, p.exitStatus(), executable)
+			err, p.exitStatus(), c.Executable)
 	}
 	return p, nil
 }
 
 // spawnGuard starts the program as a guard: in a session of its own, in "/", with no file but its
 // channel.
-func spawnGuard(executable string, channel *os.File) (*os.Process, error) {
+func spawnGuard(c Config, channel *os.File) (*os.Process, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("start a guard: %w", err)
 	}
 	defer null.Close()
 	title := warden.GuardTitle + strings.Repeat(" ", warden.TitleBytes-len(warden.GuardTitle))
-	child, err := os.StartProcess(executable, []string{title}, &os.ProcAttr{
+	child, err := os.StartProcess(c.Executable, []string{title}, &os.ProcAttr{
 		Dir: "/",
-		// No garbage collection, and no reading of cgroup files.
-		Env:   []string{"GOMAXPROCS=1", "GOGC=off", "GODEBUG=containermaxprocs=0"},
+		Env: []string{
+			"GOMAXPROCS=1", "GOGC=off", "GODEBUG=containermaxprocs=0", // no garbage collection, no cgroup files
+			warden.CountVariable + "=" + c.CountFile,
+		},
 		Files: []*os.File{null, null, null, channel},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	})

@@ -373,7 +373,7 @@ func agentMain() {
 	if err != nil {
 		panic(err)
 	}
-	g, err := guard.New(guard.Config{Boottime: clock.Boottime})
+	g, err := guard.New(guard.Config{Boottime: clock.Boottime, CountFile: os.Getenv(countEnv)})
 	if err != nil {
 		panic(err)
 	}
@@ -393,7 +393,10 @@ func agentMain() {
 	select {}
 }
 
-const agentEnv = "GUARD_TEST_AGENT"
+const (
+	agentEnv = "GUARD_TEST_AGENT"
+	countEnv = "GUARD_TEST_COUNT_FILE"
+)
 
 // startAgent starts an agent whose guard is armed, and returns both.
 func startAgent(t *testing.T, pid int, fast, quit, kill time.Duration) (agent *exec.Cmd, guardPID int) {

@@ -101,6 +101,9 @@ func runGuard() {
 	w.dryRun()
 	w.isMemoryLocked = lockMemory(program)
 	w.run()
+	if w.state == StateFired {
+		countStop(os.Getenv(CountVariable))
+	}
 	os.Exit(0)
 }
 
