@@ -15,6 +15,21 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
+// followRecoveries completes this member's own recovery, or gives way to that of another. hasLeft
+// says that the data is set aside, and the member must join. On an error dir is closed.
+func followRecoveries(ctx context.Context, cfg Config, e *embed.Config, dir *dataDir) (hasLeft bool, err error) {
+	switch hasLeft, err = finishRecovery(ctx, cfg, dir); {
+	case err != nil:
+		return false, fmt.Errorf("continue without the lost members: %w", err)
+	case hasLeft:
+		return true, nil
+	}
+	if hasLeft, err = leaveIfDropped(ctx, cfg, e, dir); err != nil {
+		dir.close()
+	}
+	return hasLeft, err
+}
+
 // leaveIfDropped sets the member's data aside if the cluster was recovered without it, and reports
 // that. It runs before etcd does, so that members which return together never form their old
 // majority. If no answer comes, the member starts: etcd stops it when it reaches the recovered

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 
-	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"github.com/tanist-ha/tanist/internal/output/atomicfile"
@@ -84,7 +83,8 @@ var ErrRecovering = errors.New("it continues without the other members, and must
 
 // Recover makes this member, the survivor of a lost majority, a cluster of one. If CheckRecovery
 // passes, it records the decision on disk and ends the member with [ErrRecovering]. The next start
-// drops the others, and keeps the keys and sessions. Writes that had not reached it are lost.
+// drops the others, and keeps the keys and sessions. Writes that had not reached it are lost. That
+// start asks the others again: it fails while some answer, and joins them if they have a majority.
 //
 // The caller must know that the others are off. One that returns and reaches this cluster sets its
 // data aside and joins. A majority that runs without reaching it is a second cluster.
@@ -93,11 +93,8 @@ func (s *Server) Recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var former []types.ID
-	for _, m := range s.etcd.Server.Cluster().Members() {
-		former = append(former, m.ID)
-	}
-	raw, err := json.Marshal(former)
+	cluster := s.etcd.Server.Cluster()
+	raw, err := json.Marshal(recoveryDecision{cluster.ID().String(), s.etcd.Server.MemberID(), cluster.Members()})
 	if err != nil {
 		return err
 	}

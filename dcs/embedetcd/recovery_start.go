@@ -15,52 +15,115 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 )
 
-// recoveryFile exists from the decision to recover until that is done, and lists the ids of the
-// former members. It lies among etcd's files, so that it is set aside or deleted with them.
+// recoveryDecision describes the cluster before its recovery.
+type recoveryDecision struct {
+	ClusterID string               `json:"cluster_id"`
+	Survivor  types.ID             `json:"survivor"`
+	Members   []*membership.Member `json:"members"` // sorted by id, with the survivor
+}
+
+func (d recoveryDecision) isSurvivor(m *membership.Member) bool { return m.ID == d.Survivor }
+
+func (d recoveryDecision) lost() []*membership.Member {
+	return slices.DeleteFunc(slices.Clone(d.Members), d.isSurvivor)
+}
+
+// recoveryFile holds the decision to recover until that is done. It lies among etcd's files, so
+// that it is set aside or deleted with them.
 func (d *dataDir) recoveryFile() string { return filepath.Join(d.path, "member", "tanist.recovering") }
 
 // droppedKey exists for a member that a recovery has dropped. Unlike one that an operator has
 // removed, it is wanted back. The key lies outside of all namespaces, which begin with a slash.
 func droppedKey(id types.ID) []byte { return []byte("tanist/dropped/" + id.String()) }
 
-// finishRecovery carries out a recovery that was decided, if there is one. It gives up with ctx, as
-// the disk may hang. On an error dir is closed, at the latest when etcd has ended.
-func finishRecovery(ctx context.Context, cfg Config, dir *dataDir) error {
+// finishRecovery carries out a recovery that was decided, if there is one. hasLeft says that it has
+// set the data aside instead. It gives up with ctx, as the disk may hang. On an error dir is
+// closed, at the latest when etcd has ended.
+func finishRecovery(ctx context.Context, cfg Config, dir *dataDir) (hasLeft bool, _ error) {
+	var left bool
 	done := make(chan error, 1)
-	go func() { done <- runRecovery(ctx, cfg, dir) }()
+	go func() {
+		var err error
+		left, err = resumeRecovery(ctx, cfg, dir)
+		done <- err
+	}()
 	select {
 	case err := <-done:
 		if err != nil {
 			dir.close()
 		}
-		return err
+		return left, err
 	case <-ctx.Done():
 		go func() {
 			<-done
 			dir.close()
 		}()
-		return context.Cause(ctx)
+		return false, context.Cause(ctx)
 	}
+}
+
+// resumeRecovery asks the lost members again. After a crash the decision may be days old, and they
+// may have served clients since. This member has served none, so it is the one to give way.
+func resumeRecovery(ctx context.Context, cfg Config, dir *dataDir) (hasLeft bool, err error) {
+	var d recoveryDecision
+	raw, err := os.ReadFile(dir.recoveryFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(raw, &d)
+	}
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", dir.recoveryFile(), err)
+	}
+	lost := d.lost()
+	views, err := askMembers(ctx, cfg, lost)
+	if err != nil {
+		return false, err
+	}
+	var back, endpoints []string
+	for i, view := range views {
+		if view != nil && view.id == d.ClusterID {
+			back, endpoints = append(back, lost[i].Name), append(endpoints, lost[i].ClientURLs...)
+		}
+	}
+	if len(back) == 0 {
+		return false, runRecovery(ctx, cfg, dir, d)
+	}
+	// Our log may have been changed already, so we cannot complete their majority.
+	if err := checkMajority(ctx, cfg, endpoints); err != nil {
+		return false, fmt.Errorf("some are back, without a majority: %s: %w (hint: stop them until this member "+
+			"runs; or start more of them, and this member joins)", strings.Join(back, ", "), err)
+	}
+	kept, err := dir.moveAside("abandoned")
+	if err != nil {
+		return false, fmt.Errorf("set aside the data of the unfinished recovery: %w", err)
+	}
+	cfg.logger().Warn("the lost members run the store again: giving up the unfinished recovery, and joining them",
+		"members", strings.Join(back, ", "), "old_data", kept)
+	return true, nil
+}
+
+// checkMajority makes a request that only a cluster with a majority answers.
+func checkMajority(ctx context.Context, cfg Config, endpoints []string) error {
+	cluster, err := members.Open(endpoints, cfg.ClientTLS)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	_, err = cluster.List(ctx)
+	return err
 }
 
 // runRecovery runs etcd without any port, so nobody sees a recovery that is half done, and each
 // step may be repeated after a crash.
-func runRecovery(ctx context.Context, cfg Config, dir *dataDir) error {
-	var former []types.ID
-	raw, err := os.ReadFile(dir.recoveryFile())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		err = json.Unmarshal(raw, &former)
-	}
-	if err != nil {
-		return fmt.Errorf("read %s: %w", dir.recoveryFile(), err)
-	}
+func runRecovery(ctx context.Context, cfg Config, dir *dataDir, d recoveryDecision) error {
 	e, err := cfg.toEtcdConfig()
 	if err != nil {
 		return err
@@ -74,7 +137,7 @@ func runRecovery(ctx context.Context, cfg Config, dir *dataDir) error {
 	}
 	select {
 	case <-s.etcd.Server.ReadyNotify():
-		err = writeRecovery(ctx, s.etcd.Server, former)
+		err = writeRecovery(ctx, s.etcd.Server, d)
 	case <-s.done:
 		err = s.Err()
 	case <-ctx.Done():
@@ -104,16 +167,13 @@ const timelineGap = 10
 
 // writeRecovery records the dropped members, and raises the reserved timelines. Each former member
 // would raise them by a different amount, in case two recover without a link between them.
-func writeRecovery(ctx context.Context, store *etcdserver.EtcdServer, former []types.ID) error {
-	for _, id := range former {
-		if id == store.MemberID() {
-			continue
-		}
-		if _, err := store.Put(ctx, &pb.PutRequest{Key: droppedKey(id)}); err != nil {
-			return fmt.Errorf("record that member %s was dropped: %w", id, err)
+func writeRecovery(ctx context.Context, store *etcdserver.EtcdServer, d recoveryDecision) error {
+	for _, m := range d.lost() {
+		if _, err := store.Put(ctx, &pb.PutRequest{Key: droppedKey(m.ID)}); err != nil {
+			return fmt.Errorf("record that member %s was dropped: %w", m.ID, err)
 		}
 	}
-	return raiseReservations(ctx, store, timelineGap*uint32(slices.Index(former, store.MemberID())+1))
+	return raiseReservations(ctx, store, timelineGap*uint32(slices.IndexFunc(d.Members, d.isSurvivor)+1))
 }
 
 // raiseReservations skips timelines in each cluster of the store. The lost members may have used

@@ -117,3 +117,34 @@ func TestRecoveryOnTwoSurvivors(t *testing.T) {
 		t.Errorf("they have reserved %v", reserved)
 	}
 }
+
+// The survivor crashes after its decision, and the lost members are back before it.
+func TestInterruptedRecoveryGivesWay(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	configs, servers := bootstrapCluster(t, 3)
+	stop(t, servers[1])
+	stop(t, servers[2])
+	decideRecovery(t, servers[0])
+
+	alone, err := embedetcd.Start(within(t, testTimeout), configs[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopAfter(t, alone)
+	s, err := embedetcd.Start(within(t, testTimeout), configs[0])
+	if err == nil {
+		stop(t, s)
+	}
+	if err == nil || !strings.Contains(err.Error(), "without a majority: m1") {
+		t.Fatalf("beside one of the lost members: %v", err)
+	}
+
+	const key = "/service/a/config"
+	put(t, open(t, etcd3.Config{Endpoints: startAll(t, configs[2:])[0].Endpoints()}), key, "newer")
+	survivor := startAll(t, configs[:1])[0]
+	awaitMembers(t, survivor, healthy(3))
+	if got := get(t, open(t, etcd3.Config{Endpoints: survivor.Endpoints()}), key); got != "newer" {
+		t.Errorf("what the returned members have written is %q", got)
+	}
+}

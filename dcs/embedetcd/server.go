@@ -85,14 +85,10 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	}
 	s.dir = dir
 	if !fresh {
-		if fresh, err = leaveIfDropped(ctx, cfg, e, dir); err != nil {
-			dir.close()
+		if fresh, err = followRecoveries(ctx, cfg, e, dir); err != nil {
 			return err
 		}
 		cfg.Existing = cfg.Existing || fresh
-	}
-	if err := finishRecovery(ctx, cfg, dir); err != nil {
-		return fmt.Errorf("continue without the lost members: %w", err)
 	}
 	var id uint64
 	if fresh {
