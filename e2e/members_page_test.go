@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
@@ -117,6 +118,19 @@ func (p *membersPage) playLine(n *testcluster.Node, line string) {
 	default:
 		p.shell(n, line)
 	}
+}
+
+// awaitHealthy first takes the login from each host's file, as a closed cluster shows its members
+// to nobody else.
+func (p *membersPage) awaitHealthy() *testcluster.Node {
+	p.t.Helper()
+	for _, n := range p.Nodes {
+		// A host may have no file yet. The agent reports what is wrong with one.
+		if cfg, _, _ := config.Load(config.Options{Path: n.ConfigFile}); cfg != nil && cfg.TLS.Secret != "" {
+			n.Scheme, n.RESTUser, n.RESTPassword = "https", cfg.RestAPI.Username, string(cfg.RestAPI.Password)
+		}
+	}
+	return p.cluster.awaitHealthy()
 }
 
 // shell runs a line that must succeed, and returns its output.

@@ -153,7 +153,9 @@ func (p *membersPage) createCluster() *testcluster.Node {
 	p.must(err)
 	p.Password = string(cfg.PostgreSQL.Authentication.Superuser.Password)
 	leader := p.awaitHealthy()
+	leader.Scheme = "http"
 	p.checkRefused(leader, "/restart", nil, http.StatusForbidden, "needs https")
+	leader.Scheme = "https"
 	p.query(leader, "create table kept as select 1 as n")
 	return leader
 }
