@@ -23,27 +23,10 @@ func TestToolsWithoutMajority(t *testing.T) {
 			p.must(n.Partition())
 		}
 	}
-	const advice = "tanistctl etcd recover"
-	page := func() string {
-		_, report, err := survivor.RESTWithoutTimeout(t.Context(), http.MethodGet, "/ui/data", nil)
-		p.must(err)
-		return report
-	}
-	eventually(t, "the status page names the lost majority", func() (bool, string) {
-		report := page()
-		return strings.Contains(report, "The store has lost its majority") && strings.Contains(report, advice), report
-	})
-	for command, code := range map[string]string{"list": "1", "explain": "1", "doctor": "2"} {
-		out := p.shell(survivor, "tanistctl "+command+"; echo exit $?")
-		for _, want := range []string{"store-majority-lost", advice, "node1", "node2", "node3", "exit " + code} {
-			if !strings.Contains(out, want) {
-				t.Errorf("%s does not say %q", command, want)
-			}
-		}
-		if strings.Contains(out, "disks") {
-			t.Errorf("%s advises other disks", command)
-		}
-	}
+	p.checkLostMajorityShown(survivor)
+	p.mustDo(survivor.KillAgent) // the next one never reads the store
+	p.must(survivor.Start())
+	p.checkLostMajorityShown(survivor)
 	if out := p.shell(survivor, "tanistctl list -f json 2>/dev/null; echo exit $?"); out != "exit 1" {
 		t.Errorf("a script gets %q", out)
 	}
@@ -53,7 +36,44 @@ func TestToolsWithoutMajority(t *testing.T) {
 	}
 	p.awaitHealthy()
 	eventually(t, "the finding ends", func() (bool, string) {
-		out := p.shell(survivor, "tanistctl list") + page()
-		return !strings.Contains(out, advice), out
+		out := p.shell(survivor, "tanistctl list") + statusReport(t, survivor)
+		return !strings.Contains(out, recoveryAdvice), out
 	})
+}
+
+const recoveryAdvice = "tanistctl etcd recover"
+
+// statusReport returns the data of the status page, or why there are none.
+func statusReport(t testing.TB, n *testcluster.Node) string {
+	_, report, err := n.RESTWithoutTimeout(t.Context(), http.MethodGet, "/ui/data", nil)
+	if err != nil {
+		return err.Error()
+	}
+	return report
+}
+
+// checkLostMajorityShown demands the finding, the way back, and what became of each agent.
+func (p *membersPage) checkLostMajorityShown(survivor *testcluster.Node) {
+	p.t.Helper()
+	eventually(p.t, "the status page names the lost majority, and has three members", func() (bool, string) {
+		report := statusReport(p.t, survivor)
+		return strings.Contains(report, "The store has lost its majority") &&
+			strings.Contains(report, recoveryAdvice) && strings.Count(report, `"role"`) == 3, report
+	})
+	for command, code := range map[string]string{"list": "1", "explain": "1", "doctor": "2"} {
+		out := p.shell(survivor, "tanistctl "+command+"; echo exit $?")
+		for _, want := range []string{"store-majority-lost", recoveryAdvice, "exit " + code} {
+			if !strings.Contains(out, want) {
+				p.t.Errorf("%s does not say %q", command, want)
+			}
+		}
+		if strings.Contains(out, "disks") {
+			p.t.Errorf("%s advises other disks", command)
+		}
+		for _, n := range p.Nodes {
+			if !strings.Contains(out, n.Name) || command == "list" && !strings.Contains(out, "  "+n.Name+": ") {
+				p.t.Errorf("%s says nothing of the agent of %s", command, n.Name)
+			}
+		}
+	}
 }

@@ -17,7 +17,7 @@ type RemoveMemberOptions struct {
 	Member string
 	// FromEtcd, if not nil, takes the member out of the embedded etcd, and reports whether it was
 	// in it. The method RemoveIfMember of dcs/embedetcd/members does that.
-	FromEtcd func(ctx context.Context, name string) (wasMember bool, err error)
+	FromEtcd func(ctx context.Context, cluster, name string) (wasMember bool, err error)
 
 	// Confirm, if not nil, is called after the checks. Its error ends the call, and nothing is
 	// changed.
@@ -56,7 +56,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 	}
 	report := reporter(o.Progress)
 	if o.FromEtcd != nil {
-		switch wasMember, err := o.FromEtcd(ctx, o.Member); {
+		switch wasMember, err := o.FromEtcd(ctx, c.name, o.Member); {
 		case err != nil:
 			return withHint(fmt.Errorf("take %s out of the embedded etcd: %w", o.Member, err),
 				"its agent must be stopped, and a majority of the others must run; then repeat the command")
@@ -65,8 +65,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 		case !isKnown:
 			return unknown
 		default:
-			report.printf(Notice, o.Member, "the embedded etcd has no member %s; if it had another embedetcd.name, "+
-				"repeat the command with that name", o.Member)
+			report.printf(Notice, o.Member, "%s runs no member of the embedded etcd", o.Member)
 		}
 	}
 	// By the record the members drop the slot, and a later call knows the member.

@@ -29,3 +29,11 @@ func (h *Handler) pollAbsent(ctx context.Context, gone []ha.Absent) []ha.Absent 
 	}
 	return gone
 }
+
+// remembered returns the members of an earlier run of the agent.
+func (h *Handler) remembered() map[string]string {
+	if h.Remembered == nil {
+		return nil
+	}
+	return h.Remembered()
+}

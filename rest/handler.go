@@ -66,6 +66,10 @@ type Config struct {
 	// agent sets it. If it is nil, the response is 501, and a switchover tries none.
 	Doctor doctor.Service
 
+	// Remembered returns the api_url of each member by name. While the node has read no members
+	// from the store, the status page and tanistctl ask these. It must not block, and may be nil.
+	Remembered func() map[string]string
+
 	// Version is the Patroni version that the API is compatible with. Tools parse it, so it must be
 	// three plain numbers. The default is ha.PatroniVersion.
 	Version string

@@ -94,7 +94,9 @@ func (h *Handler) getExplain(w http.ResponseWriter, r *http.Request) {
 		Members map[string]string `json:"members,omitempty"`
 	}{Explanation: e}
 	if query(r.URL.RawQuery).get("members") != "" {
-		reply.Members = withMembers(restapi.Route{}, h.status()).Members
+		if reply.Members = withMembers(restapi.Route{}, h.status()).Members; len(reply.Members) == 0 {
+			reply.Members = h.remembered()
+		}
 	}
 	writeJSON(w, http.StatusOK, reply)
 }

@@ -84,9 +84,15 @@ func (h *Handler) takeSnapshot(ctx context.Context, last statuspage.Snapshot) st
 			s.Absent = append(s.Absent, ha.Absent{Name: m.Name, Since: s.At, Last: m.Data})
 		}
 	}
+	asked := s.Cluster.Members
+	if err != nil && len(asked) == 0 {
+		for name, apiURL := range h.remembered() {
+			asked = append(asked, dcs.Member{Name: name, Data: dcs.MemberData{APIURL: apiURL}})
+		}
+	}
 	var polls sync.WaitGroup
 	polls.Go(func() { s.Absent = h.pollAbsent(ctx, s.Absent) })
-	s.Answers = h.pollMembers(ctx, s.Cluster.Members)
+	s.Answers = h.pollMembers(ctx, asked)
 	polls.Wait()
 	return s
 }

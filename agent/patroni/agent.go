@@ -104,6 +104,7 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 		if a.embeddedEtcd, err = etcdmember.New(a.cfg.EmbedEtcd, a.log); err != nil {
 			return err
 		}
+		a.embeddedEtcd.SetAgent(a.cfg.Scope, a.cfg.Name, a.cfg.APIURL())
 	}
 	if a.store, err = wire.MemberBackend(a.cfg, c.Kubernetes, a.log); err != nil {
 		return err
@@ -150,6 +151,9 @@ func (a *Agent) agentConfig() (agent.Config, error) {
 	a.restSection = a.cfg.RestAPI
 	api, server := apiConfig(a.cfg, a.live.check)
 	api.Reload = a.Reload
+	if a.embeddedEtcd != nil {
+		api.Remembered = a.embeddedEtcd.KnownAgents
+	}
 	return agent.Config{
 		Name:      a.cfg.Name,
 		Scope:     a.cfg.Scope,

@@ -97,6 +97,7 @@ func runWitness(ctx context.Context, from config.Options, checks config.Checks, 
 	if w.member, err = etcdmember.New(cfg.EmbedEtcd, w.log); err != nil {
 		return err
 	}
+	w.member.SetAgent(cfg.Scope, cfg.EmbedEtcd.Name, "")
 	services, end := context.WithCancel(ctx)
 	var work sync.WaitGroup
 	work.Go(func() { w.handleSignals(services, signals) })

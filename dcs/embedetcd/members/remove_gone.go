@@ -49,17 +49,23 @@ const (
 	removalInterval = 500 * time.Millisecond
 )
 
-// RemoveIfMember is [Cluster.RemoveGone] for a caller that may have succeeded before: a name that
-// etcd does not know is no error. It repeats for some seconds what etcd refuses.
-func (c *Cluster) RemoveIfMember(ctx context.Context, name string) (wasMember bool, err error) {
+// errMayBeAnother is not worth a repetition.
+var errMayBeAnother = errors.New("it may be a silent member that has not recorded its agent, as before 0.4.0")
+
+// RemoveIfMember is [Cluster.RemoveGone] for the member that an [Agent] runs, and for a caller that
+// may have succeeded before: it is no error if there is none. It repeats for some seconds what etcd
+// refuses.
+func (c *Cluster) RemoveIfMember(ctx context.Context, scope, name string) (wasMember bool, err error) {
 	for end := time.Now().Add(removalPatience); ; {
 		var m Member
-		m, err = c.RemoveGone(ctx, RemoveGoneOptions{Member: name})
-		wasMember = wasMember || m.ID != 0
+		if m, err = c.memberOf(ctx, scope, name); err == nil {
+			wasMember = true
+			_, err = c.RemoveGone(ctx, RemoveGoneOptions{Member: m.Name})
+		}
 		switch {
 		case err == nil, errors.Is(err, ErrUnknownMember):
 			return wasMember, nil
-		case errors.Is(err, ErrStillRuns), time.Now().After(end):
+		case errors.Is(err, ErrStillRuns), errors.Is(err, errMayBeAnother), time.Now().After(end):
 			return wasMember, err
 		}
 		select {

@@ -27,6 +27,8 @@ type Member struct {
 	once    sync.Once
 	started chan struct{} // closed when the server first joins its cluster
 	next    chan struct{} // closed and replaced at each start of the server
+
+	agents agentRecords
 }
 
 // New checks the section embedetcd.
@@ -121,6 +123,7 @@ func (m *Member) serve(ctx context.Context) error {
 	m.setServer(member)
 	defer m.setServer(nil)
 	go m.serveRecovery(ctx, member) // not awaited: the disk may hang
+	go m.exchangeAgents(ctx, member)
 	select {
 	case <-ctx.Done():
 		err = nil

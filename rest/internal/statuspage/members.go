@@ -20,7 +20,7 @@ import (
 // Member is a card of the picture, and a row of the list.
 type Member struct {
 	Name     string `json:"name"`
-	Role     string `json:"role"` // as in GET /cluster, or roleGone
+	Role     string `json:"role"` // as in GET /cluster, roleUnknown or roleGone
 	State    string `json:"state,omitempty"`
 	Level    Level  `json:"level"`
 	Reason   string `json:"reason"` // why it does what it does, or why that is unknown
@@ -38,8 +38,9 @@ type Member struct {
 	GoneSince  time.Time `json:"gone_since,omitzero"`
 }
 
-// The role and the states that only the page has.
+// The roles and the states that only the page has.
 const (
+	roleUnknown = "unknown"
 	roleGone    = "gone"
 	stateSilent = "no answer"
 	stateHangs  = "not responding"
@@ -73,7 +74,24 @@ func membersOf(s Snapshot, findings []finding.Finding) []Member {
 		all = slices.Insert(all, place, m)
 	}
 	breakCycles(all)
+	all = append(all, rememberedMembers(s)...)
 	return append(all, goneMembers(s, findings)...)
+}
+
+// rememberedMembers shows those that were asked although the agent has not read their keys.
+func rememberedMembers(s Snapshot) (all []Member) {
+	for _, name := range slices.Sorted(maps.Keys(s.Answers)) {
+		if s.Cluster.Member(name) != nil {
+			continue
+		}
+		answer := s.Answers[name]
+		m := Member{Name: name, Role: roleUnknown, Level: Unknown, State: string(answer.State), Reason: answer.Says}
+		if !answer.Reachable {
+			m.Level, m.State, m.Reason = Warning, stateSilent, answer.Account()
+		}
+		all = append(all, m)
+	}
+	return all
 }
 
 // findingDelay is how long the finding about a member that has gone may take to be published.

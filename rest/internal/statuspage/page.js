@@ -113,7 +113,7 @@ const heading = (text, count) => el("h2", text, count > 0 && el("span.muted", St
 
 const roles = {
   leader: "Leader", standby_leader: "Standby leader", sync_standby: "Sync standby",
-  quorum_standby: "Quorum standby", replica: "Replica", gone: "Gone",
+  quorum_standby: "Quorum standby", replica: "Replica", gone: "Gone", unknown: "Role unknown",
 };
 const leads = m => m.role === "leader" || m.role === "standby_leader";
 const isSynchronous = m => m.role === "sync_standby" || m.role === "quorum_standby";
