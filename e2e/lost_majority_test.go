@@ -16,42 +16,55 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
-// lostMajority is a closed cluster on the embedded etcd, with the settings of a generated file. It
-// is about to lose all hosts but one.
+// lostMajority is a closed cluster on the embedded etcd. It is about to lose all hosts but one.
 type lostMajority struct {
 	*cluster
 	leader, survivor *testcluster.Node
 	lost             []*testcluster.Node
 }
 
+// generatedSettings are those of a generated file.
+func generatedSettings(isSynchronous bool) map[string]any {
+	return map[string]any{
+		"ttl": 10, "loop_wait": 2, "retry_timeout": 4, "failsafe_mode": true, "synchronous_mode": isSynchronous,
+		"tanist": map[string]any{"minimum_ttl": 10},
+	}
+}
+
 // startLostMajority gives the cluster a past: a switchover, and a setting that no file has.
-func startLostMajority(t *testing.T, isSynchronous bool) *lostMajority {
+func startLostMajority(t *testing.T, settings map[string]any) *lostMajority {
 	tier.NeedAll(t)
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{
-		Kind: testcluster.EmbedEtcdStore, Layout: testcluster.Namespaces,
-		Dynamic: map[string]any{
-			"ttl": 10, "loop_wait": 2, "retry_timeout": 4, "failsafe_mode": true, "synchronous_mode": isSynchronous,
-			"tanist": map[string]any{"minimum_ttl": 10},
-		},
+		Kind: testcluster.EmbedEtcdStore, Layout: testcluster.Namespaces, Dynamic: settings,
 		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 			cfg, err := testcluster.BaseConfig(c, n)
 			cfg["tls"] = map[string]any{"secret": firstSecret}
+			n.Scheme, n.RESTUser, n.RESTPassword = "https", "admin", "rest-secret"
+			testcluster.Set(cfg, "restapi.authentication",
+				map[string]any{"username": n.RESTUser, "password": n.RESTPassword})
 			return cfg, err
 		},
 	})
-	awaitSync := func() {
-		eventually(t, "/sync names a standby", func() (bool, string) {
-			out := c.ctl("list")
-			return !isSynchronous || strings.Contains(out, "Sync Standby"), out
-		})
+	m := &lostMajority{cluster: c}
+	isSynchronous := settings["synchronous_mode"] == true
+	if isSynchronous {
+		m.awaitSync()
 	}
-	awaitSync()
 	c.ctl("edit-config", "--force", "-p", "work_mem=7MB")
 	c.ctl("switchover", "--force")
-	m := &lostMajority{cluster: c, leader: c.awaitHealthy()}
-	awaitSync()
+	if m.leader = c.awaitHealthy(); isSynchronous {
+		m.awaitSync()
+	}
 	return m
+}
+
+func (m *lostMajority) awaitSync() {
+	m.t.Helper()
+	eventually(m.t, "/sync names a standby", func() (bool, string) {
+		out := m.ctl("list")
+		return strings.Contains(out, "Sync Standby"), out
+	})
 }
 
 // ctlOn runs tanistctl on a host, with its file.
@@ -93,13 +106,18 @@ func (m *lostMajority) loseHosts() {
 	for _, n := range m.lost {
 		m.must(n.KillHost(m.t.Context()))
 	}
-	eventually(m.t, "the command asks whether the others are off", func() (bool, string) {
-		out, _ := m.ctlOn(m.survivor, "etcd", "recover")
-		return strings.Contains(out, "Are these machines off?") && strings.Contains(out, "second primary"), out
-	})
+	m.awaitQuestion()
 	eventually(m.t, "the survivor is a standby", func() (bool, string) {
 		rows, err := m.SQL(m.t.Context(), m.survivor, "select pg_is_in_recovery()::text")
 		return err == nil && rows[0][0] == "true", "it is not"
+	})
+}
+
+func (m *lostMajority) awaitQuestion() {
+	m.t.Helper()
+	eventually(m.t, "the command asks whether the others are off", func() (bool, string) {
+		out, _ := m.ctlOn(m.survivor, "etcd", "recover")
+		return strings.Contains(out, "Are these machines off?") && strings.Contains(out, "second primary"), out
 	})
 }
 
@@ -170,8 +188,8 @@ func (m *lostMajority) checkKept(past []string) {
 	}
 }
 
-// awaitRejoined waits until hosts stream from the survivor, and have a vote in its store.
-func (m *lostMajority) awaitRejoined(hosts ...*testcluster.Node) {
+// awaitJoined waits until hosts stream from the survivor, and have a vote in its store.
+func (m *lostMajority) awaitJoined(hosts ...*testcluster.Node) {
 	m.t.Helper()
 	eventually(m.t, "the hosts have rejoined", func() (bool, string) {
 		list, _ := m.ctlOn(m.survivor, "etcd", "members")
@@ -179,6 +197,12 @@ func (m *lostMajority) awaitRejoined(hosts ...*testcluster.Node) {
 		return err == nil && len(streams) == len(hosts) &&
 			strings.Count(list, "healthy") == len(hosts)+1 && !strings.Contains(list, "learner"), list
 	})
+}
+
+// awaitRejoined also demands that hosts have kept their old store, and have the survivor's rows.
+func (m *lostMajority) awaitRejoined(hosts ...*testcluster.Node) {
+	m.t.Helper()
+	m.awaitJoined(hosts...)
 	for _, n := range hosts {
 		if old, _ := filepath.Glob(filepath.Join(n.Dir, "etcd", "member.dropped-*")); len(old) != 1 {
 			m.t.Errorf("%s has set aside %v", n.Name, old)
@@ -190,68 +214,106 @@ func (m *lostMajority) awaitRejoined(hosts ...*testcluster.Node) {
 	}
 }
 
-// bringBack starts the hosts of each group at once, under a writing client. No other server than
-// the survivor's may be promoted.
-func (m *lostMajority) bringBack(groups ...[]*testcluster.Node) {
-	m.t.Helper()
-	writer, timeline := m.startLedger(m.survivor), m.timeline(m.survivor)
-	var back []*testcluster.Node
-	const writable = "promoted self to leader"
-	for _, group := range groups {
-		var before []int
-		for _, n := range group {
-			before = append(before, strings.Count(n.Log(), writable))
-			m.must(n.Heal())
-		}
-		for _, n := range group {
-			m.must(n.Start())
-		}
-		back = append(back, group...)
-		m.awaitRejoined(back...)
-		for i, n := range group {
-			if strings.Count(n.Log(), writable) != before[i] {
-				m.t.Errorf("%s has been a primary since its return", n.Name)
-			}
-		}
+// promotionLine is in the log of an agent whose server has been promoted.
+const promotionLine = "promoted self to leader"
+
+func (m *lostMajority) promotionsOfLost() (counts []int) {
+	for _, n := range m.lost {
+		counts = append(counts, strings.Count(n.Log(), promotionLine))
 	}
+	return counts
+}
+
+// checkOnlySurvivorLeads plays the return of the lost hosts under a writing client. No other server
+// than the survivor's may be promoted.
+func (m *lostMajority) checkOnlySurvivorLeads(play func()) {
+	m.t.Helper()
+	writer, timeline, promoted := m.startLedger(m.survivor), m.timeline(m.survivor), m.promotionsOfLost()
+	play()
 	writer.awaitProgress()
 	if lost := writer.lost(m.survivor); len(lost) > 0 || m.timeline(m.survivor) != timeline {
 		m.t.Errorf("lost rows: %v; the timeline was %d, and is %d", lost, timeline, m.timeline(m.survivor))
 	}
-	if m.query(m.lost[0], "show work_mem") != "7MB" || !strings.Contains(m.leader.Log(), writable) {
-		m.t.Error("the setting is gone, or the log does not show when a server is a primary")
+	if now := m.promotionsOfLost(); !slices.Equal(now, promoted) {
+		m.t.Errorf("the lost hosts had been promoted %v times, and now %v", promoted, now)
+	}
+	if !strings.Contains(m.survivor.Log(), promotionLine) {
+		m.t.Error("the log does not show a promotion")
 	}
 }
 
-// The leader survives in synchronous mode, and the others return one by one.
-func TestLostMajorityLeaderSurvives(t *testing.T) {
-	m := startLostMajority(t, true)
-	m.choose(m.leader)
-	m.checkNoRecovery("nothing to recover", "--force")
+// switchOn starts hosts at once.
+func (m *lostMajority) switchOn(hosts []*testcluster.Node) {
+	m.t.Helper()
+	for _, n := range hosts {
+		m.must(n.Heal())
+	}
+	for _, n := range hosts {
+		m.must(n.Start())
+	}
+}
+
+// bringBack starts one group of hosts after the other.
+func (m *lostMajority) bringBack(groups ...[]*testcluster.Node) {
+	m.t.Helper()
+	m.checkOnlySurvivorLeads(func() {
+		for i, group := range groups {
+			m.switchOn(group)
+			m.awaitRejoined(slices.Concat(groups[:i+1]...)...)
+		}
+	})
+	if m.query(m.lost[0], "show work_mem") != "7MB" {
+		m.t.Error("the setting is gone")
+	}
+}
+
+// recoverWithoutLoss loses the other hosts under a writing client.
+func (m *lostMajority) recoverWithoutLoss() {
+	m.t.Helper()
 	writer, past := m.startLedger(m.leader), m.past()
 	writer.awaitProgress()
 	m.loseHosts()
 	m.recoverAndLead(func() {})
 	if lost := writer.lost(m.survivor); len(lost) > 0 {
-		t.Errorf("lost rows: %v", lost)
+		m.t.Errorf("lost rows: %v", lost)
 	}
 	m.checkKept(past)
+}
+
+// The leader survives in synchronous mode, and the others return one by one.
+func TestLostMajorityLeaderSurvives(t *testing.T) {
+	m := startLostMajority(t, generatedSettings(true))
+	m.choose(m.leader)
+	m.checkNoRecovery("nothing to recover", "--force")
+	m.recoverWithoutLoss()
 	m.bringBack(m.lost[:1], m.lost[1:])
 }
 
 // The synchronous standby survives and is elected, and the others return together.
 func TestLostMajorityStandbySurvives(t *testing.T) {
-	m := startLostMajority(t, true)
+	m := startLostMajority(t, generatedSettings(true))
 	m.choose(m.standbyThatIs("sync"))
-	writer, past := m.startLedger(m.leader), m.past()
-	writer.awaitProgress()
-	m.loseHosts()
-	m.recoverAndLead(func() {})
-	if lost := writer.lost(m.survivor); len(lost) > 0 {
-		t.Errorf("lost rows: %v", lost)
-	}
-	m.checkKept(past)
+	m.recoverWithoutLoss()
 	m.bringBack(m.lost)
+}
+
+// The minute also holds with ttl: 30, and for a survivor whose agent was started without the store.
+func TestLostMajorityWithDefaultTimeouts(t *testing.T) {
+	for _, name := range []string{"leader", "standby", "restarted standby"} {
+		t.Run(name, func(t *testing.T) {
+			m := startLostMajority(t, nil)
+			if m.choose(m.leader); name != "leader" {
+				m.choose(m.standby(m.leader))
+			}
+			m.loseHosts()
+			if name == "restarted standby" {
+				m.mustDo(m.survivor.KillAgent)
+				m.must(m.survivor.Start())
+				m.awaitQuestion()
+			}
+			m.recoverAndLead(func() {})
+		})
+	}
 }
 
 func (m *lostMajority) standbyThatIs(state string) *testcluster.Node {
@@ -262,7 +324,7 @@ func (m *lostMajority) standbyThatIs(state string) *testcluster.Node {
 
 // A standby that /sync does not prove waits for the operator. The former leader returns first.
 func TestLostMajorityUnprovenSurvivor(t *testing.T) {
-	m := startLostMajority(t, true)
+	m := startLostMajority(t, generatedSettings(true))
 	other := m.standbyThatIs("sync")
 	m.choose(m.standbyThatIs("async"))
 	past := m.past()
@@ -284,7 +346,7 @@ func TestLostMajorityUnprovenSurvivor(t *testing.T) {
 // The assumption is broken: both hosts return without a link to the survivor, and elect a second
 // primary. When the link is back, the survivor's branch stays.
 func TestLostMajorityReturnsWithoutLink(t *testing.T) {
-	m := startLostMajority(t, false)
+	m := startLostMajority(t, generatedSettings(false))
 	m.choose(m.standby(m.leader))
 	m.loseHosts()
 	m.recoverAndLead(func() {})

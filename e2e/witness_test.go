@@ -19,15 +19,10 @@ import (
 // witness can be lost, too, also with its disk.
 func TestWitness(t *testing.T) {
 	t.Parallel()
-	w := &witness{t: t, address: servertest.FreeAddress(t), peer: servertest.FreeAddress(t)}
 	dynamic := shortTimeouts()
 	dynamic["ttl"] = storeTTL.Seconds()
-	c := newCluster(t, testcluster.Options{
-		Kind: testcluster.EmbedEtcdStore, Nodes: 2, Dynamic: dynamic, Config: w.config,
-	})
-	w.c = c
-	w.start()
-	c.must(c.StartAll())
+	w := startWithWitness(t, dynamic)
+	c := w.c
 	leader := c.awaitHealthy()
 	checkNoWarnings(c)
 
@@ -56,8 +51,19 @@ type witness struct {
 	t             *testing.T
 	c             *cluster
 	address, peer string
-	pid           string
+	file, pid     string
 	exited        <-chan struct{}
+}
+
+// startWithWitness starts two nodes and a witness.
+func startWithWitness(t *testing.T, dynamic map[string]any) *witness {
+	w := &witness{t: t, address: servertest.FreeAddress(t), peer: servertest.FreeAddress(t)}
+	w.c = newCluster(t, testcluster.Options{
+		Kind: testcluster.EmbedEtcdStore, Nodes: 2, Dynamic: dynamic, Config: w.config,
+	})
+	w.start()
+	w.c.must(w.c.StartAll())
+	return w
 }
 
 // config is a node's configuration, with the witness among the members.
@@ -95,10 +101,10 @@ embedetcd:
 `
 	hosts := strings.Join(etcd["hosts"].([]string), ", ")
 	text := fmt.Sprintf(format, w.c.Scope, w.dataDir(), w.address, w.peer, hosts, strings.Join(members, ", "))
-	file, err := w.c.WriteFile("witness.yml", text)
+	w.file, err = w.c.WriteFile("witness.yml", text)
 	w.c.must(err)
 	w.pid = filepath.Join(w.c.Dir, "witness.pid")
-	command := "echo $$ > " + w.pid + "; exec " + w.c.Programs.Tanist() + " witness " + file
+	command := "echo $$ > " + w.pid + "; exec " + w.c.Programs.Tanist() + " witness " + w.file
 	_, w.exited, err = w.c.Spawn("witness", "sh", "-c", command)
 	w.c.must(err)
 	eventually(w.t, "the witness runs", func() (bool, string) {
