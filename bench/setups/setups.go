@@ -130,9 +130,7 @@ func scriptOf(o options) (script setups.Script) {
 		script.Operations = strings.Split(o.operations, ",")
 		return script
 	}
-	for _, operation := range setups.Operations() {
-		script.Operations = append(script.Operations, operation.Name)
-	}
+	script.Operations = setups.OperationsFor(script.Traits)
 	return script
 }
 

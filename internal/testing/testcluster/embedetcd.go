@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/cluster/authority"
 )
 
 // EmbedEtcd is the etcd that the agents run themselves. Member i runs in the agent of node i, so an
@@ -37,6 +39,26 @@ func (c *Cluster) newEmbedEtcd() (*EmbedEtcd, error) {
 		e.peers = append(e.peers, hostPort(host, ports[1]))
 	}
 	return e, nil
+}
+
+// UseSecret makes the harness a client of members that have this tls.secret.
+func (e *EmbedEtcd) UseSecret(secret string) error {
+	ca, err := authority.New(secret, "")
+	if err != nil {
+		return err
+	}
+	pair, err := ca.Client("harness")
+	if err != nil {
+		return err
+	}
+	trusted, errTrusted := e.c.WriteFile("secret-ca.crt", string(ca.Trusted()))
+	own, errOwn := e.c.WriteFile("secret-client.pem", string(pair.Joined()))
+	if err := errors.Join(errTrusted, errOwn); err != nil {
+		return err
+	}
+	closed, err := newEtcdGateway(&TLSFiles{CA: trusted, Cert: own, Key: own}, e.c.Dial)
+	e.scheme, e.http = closed.scheme, closed.http
+	return err
 }
 
 // Servers implements Store.

@@ -94,8 +94,9 @@ func (s *setup) judgeRows(ctx context.Context) error {
 	return nil
 }
 
-// mayLose is the one loss that the guarantees allow: without synchronous mode, a primary that is
-// lost takes its last commits with it.
+// mayLose is the one loss that the guarantees allow: a primary that is lost takes its last commits
+// with it, unless synchronous mode has proven its successor.
 func (s *setup) mayLose(a writers.Ack) bool {
-	return !s.synchronous && s.turn.lostHost != nil && a.Server >= 0 && s.Nodes[a.Server] == s.turn.lostHost.Node
+	isProven := s.synchronous && !s.turn.namedCandidate
+	return !isProven && s.turn.lostHost != nil && a.Server >= 0 && s.Nodes[a.Server] == s.turn.lostHost.Node
 }

@@ -52,8 +52,11 @@ func (s *setup) allowBaseDiagnoses() {
 	s.allowDiagnosis(finding.WatchdogMissing) // a test must not reset the machine
 	s.allowDiagnosis(finding.DiskLow)         // the disk is the machine's
 	s.allowDiagnosis(finding.GuardMayBeLate)  // so are the limits
-	s.allowDiagnosis(finding.StoreOpen)       // the harness reads the embedded etcd without a certificate
+	if s.has("secret") {
+		return
+	}
+	s.allowDiagnosis(finding.StoreOpen) // the harness reads the embedded etcd without a certificate
 	if !s.has("tls") && !s.has("tls-common-name") {
-		s.allowDiagnosis(finding.APIOpen) // only these traits protect the REST API
+		s.allowDiagnosis(finding.APIOpen) // only these traits and the secret protect the REST API
 	}
 }

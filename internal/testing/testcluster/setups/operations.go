@@ -40,13 +40,29 @@ func Operations() []Operation {
 		{"rolling-restart", "max_connections is raised, and all restart in turn", turns{(*setup).rollingRestart}},
 		{"reinit", "a standby gets a new copy", turns{(*setup).reinit}},
 		{"pause", "a standby is stopped by hand in maintenance mode", turns{(*setup).pauseAndResume}},
+		{"remove-member", "a standby is removed for good, and then added again", turns{(*setup).removeMember}},
+		{lostMajorityOperation, "with embedetcd: all hosts but a standby's are lost, then all but the leader's",
+			turns{(*setup).standbySurvives, (*setup).leaderSurvives}},
 		{"settings", "work_mem is changed", turns{(*setup).changeSettings}},
 		{idleOperation, "nothing happens for a while; it comes last", turns{(*setup).idle}},
 	}
 }
 
-func operationsNamed(names []string) ([]Operation, error) {
-	all := Operations()
+// OperationsFor names the operations that can be played on a set-up with these traits.
+func OperationsFor(traits []string) (names []string) {
+	// The source of a standby cluster runs a member of the same etcd, and is not lost with it.
+	ownsStore := slices.Contains(traits, string(testcluster.EmbedEtcdStore)) &&
+		!slices.Contains(traits, "standby-cluster")
+	for _, o := range Operations() {
+		if o.Name != lostMajorityOperation || ownsStore {
+			names = append(names, o.Name)
+		}
+	}
+	return names
+}
+
+func operationsOf(script Script) ([]Operation, error) {
+	all, names := Operations(), script.Operations
 	if len(names) == 0 || names[0] != all[0].Name || slices.Contains(names[1:], all[0].Name) {
 		return nil, errors.New("the operations must begin with join, and have it once")
 	}
@@ -55,6 +71,9 @@ func operationsNamed(names []string) ([]Operation, error) {
 		i := slices.IndexFunc(all, func(o Operation) bool { return o.Name == name })
 		if i < 0 {
 			return nil, fmt.Errorf("there is no operation %q (hint: -list names them)", name)
+		}
+		if !slices.Contains(OperationsFor(script.Traits), name) {
+			return nil, fmt.Errorf("%s needs the trait embedetcd, and no standby cluster", name)
 		}
 		found = append(found, all[i])
 	}

@@ -148,9 +148,9 @@ func (p *plan) failingOperations(traits []string) []string {
 // known to fail is left out, so that its fault does not hide later ones.
 func (p *plan) operations(traits []string, random *rand.Rand) []string {
 	var names []string
-	for _, o := range Operations() {
-		if !slices.Contains(p.failingOperations(traits), o.Name) {
-			names = append(names, o.Name)
+	for _, name := range OperationsFor(traits) {
+		if !slices.Contains(p.failingOperations(traits), name) {
+			names = append(names, name)
 		}
 	}
 	rest := names[1:]

@@ -32,7 +32,7 @@ func TestPlanCoversEveryPair(t *testing.T) {
 	all := Traits()
 	scripts := Planned(1, all)
 	for _, script := range scripts {
-		if len(script.Operations) != len(Operations()) {
+		if len(script.Operations) != len(OperationsFor(script.Traits)) {
 			t.Errorf("operations are missing: %s", script)
 		}
 	}
@@ -121,6 +121,15 @@ func TestCampaignResumesWhereItStopped(t *testing.T) {
 	same := slices.EqualFunc(result.Passed, plan, func(a, b Script) bool { return a.String() == b.String() })
 	if err != nil || !same || int(played.Load()) != len(plan)+1 {
 		t.Errorf("played %d times: %v, %v; the plan is %v", played.Load(), result.Passed, err, plan)
+	}
+}
+
+func TestShrinkKeepsTheTraitThatAnOperationNeeds(t *testing.T) {
+	first := fault(lostMajorityOperation, "embedetcd", "quorum")
+	first.Script.Operations = []string{"join", lostMajorityOperation}
+	got := shrink(first, func(s Script) *Finding { return &Finding{Script: s, Failure: first.Failure} })
+	if !slices.Equal(got.Script.Traits, []string{"embedetcd"}) {
+		t.Errorf("got %v", got)
 	}
 }
 

@@ -42,7 +42,7 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 	if err != nil {
 		return nil, err
 	}
-	operations, err := operationsNamed(script.Operations)
+	operations, err := operationsOf(script)
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func shrink(found Finding, try func(Script) *Finding) Finding {
 		for i := 0; i < len(found.Script.Traits); {
 			traits := found.Script.Traits
 			fewer := slices.Delete(slices.Clone(traits), i, min(i+size, len(traits)))
-			if again := try(Script{fewer, found.Script.Operations}); again != nil {
+			if again := tryIfPlayable(Script{fewer, found.Script.Operations}, try); again != nil {
 				found = *again
 			} else {
 				i += size
@@ -43,6 +43,14 @@ func shrink(found Finding, try func(Script) *Finding) Finding {
 		}
 	}
 	return found
+}
+
+// tryIfPlayable keeps the traits that an operation needs.
+func tryIfPlayable(script Script, try func(Script) *Finding) *Finding {
+	if _, err := operationsOf(script); err != nil {
+		return nil
+	}
+	return try(script)
 }
 
 // shorterOperations are the lists to try, the shortest first: the operation that failed alone, and

@@ -23,6 +23,11 @@ func accessTraits() []Trait {
 			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, applyCommonNameCertificate) },
 		},
 		{
+			Name: "secret", About: "the same from tls.secret, which leaves an external store as it is",
+			choice: "kind of TLS", apply: applySecret,
+			excludes: map[string]string{"predecessor": "only 0.4.0 or later reads that key"},
+		},
+		{
 			Name: "hba-bootstrap", About: "access rules from bootstrap.pg_hba, as without such a trait",
 			choice: "source of pg_hba.conf", apply: func(*setup) {},
 		},
@@ -64,6 +69,17 @@ func applyIncludedRules(s *setup) {
 		}
 		m.set("postgresql.pg_hba", rules)
 		return err
+	})
+}
+
+func applySecret(s *setup) {
+	const secret = "the-secret-of-every-set-up-in-a-test"
+	s.eachHost(func(m *member) error {
+		m.set("tls.secret", secret)
+		if store, ok := s.Store.(*testcluster.EmbedEtcd); ok && m == s.members[0] {
+			return store.UseSecret(secret)
+		}
+		return nil
 	})
 }
 

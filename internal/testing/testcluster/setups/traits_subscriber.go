@@ -87,7 +87,7 @@ func (sub *subscription) hasAllRows(ctx context.Context) error {
 	s := sub.s
 	// The guarantees allow a consumer to be ahead of the next leader, and so to skip its first
 	// rows, unless it waits for a synchronous standby.
-	if s.turn.lostHost != nil && !(s.synchronous && sub.waitsForStandbys) {
+	if s.turn.lostHost != nil && !(s.synchronous && sub.waitsForStandbys && !s.turn.namedCandidate) {
 		sub.judged = len(s.ackLog.kept)
 	}
 	rows, _ := sub.conn.Query(ctx, "select writer, n from bench") // CollectRows returns its error

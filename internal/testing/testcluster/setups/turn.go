@@ -25,6 +25,7 @@ type turn struct {
 	allowedStarts   map[*member]int // of servers, that the operation needs
 	cloned          *member         // gets a new copy
 	lostHost        *member
+	namedCandidate  bool // an operator has made a standby lead that /sync did not prove
 	crashed         bool // the leader's server
 	expectsWarnings bool // something was broken on purpose, so warnings are expected
 	hadPredecessor  bool // other programs ran the members: their logs and restarts are not judged
