@@ -15,7 +15,11 @@ import (
 // Kubernetes is the section kubernetes.
 type Kubernetes struct {
 	Namespace string
-	Labels    map[string]string // of the cluster's pods and objects, without the scope's
+	// NamespaceIsTopLevel says that the section names none, and Namespace is the top-level key.
+	// Release 0.3.0 ignored that key, so a cluster that exists in "default" stays there.
+	NamespaceIsTopLevel bool
+
+	Labels map[string]string // of the cluster's pods and objects, without the scope's
 
 	ScopeLabel, RoleLabel string
 	TmpRoleLabel          string // a second role label, with the default values; "" for none
@@ -79,11 +83,30 @@ func (c *Config) readKubernetes(s *document.Section, env environ) {
 	k.applyEnv(env)
 	k.check(s)
 	s.Known["retriable_http_codes"] = true // every request that fails is tried again
-	s.Done()
-	if c.Namespace != dcs.DefaultNamespace {
-		s.Reader.Warn(keyPath("namespace"), "does nothing with Kubernetes", "did you mean kubernetes.namespace?")
+	for key := range s.Values {
+		s.Known[key] = s.Known[key] || serviceKey.MatchString(key)
 	}
+	s.Done()
+	c.inheritNamespace(k, s)
 	c.Kubernetes, c.Namespace = k, dcs.DefaultNamespace
+}
+
+// serviceKey matches the keys that Spilo makes of the variables by which a kubelet names the API
+// server, such as KUBERNETES_SERVICE_HOST and KUBERNETES_PORT_443_TCP.
+var serviceKey = regexp.MustCompile(`^(service_(host|port\w*)|port(_\d+_\w+)?)$`)
+
+// inheritNamespace takes the top-level namespace for that of the pods, as Patroni does. Spilo
+// writes only that one.
+func (c *Config) inheritNamespace(k *Kubernetes, s *document.Section) {
+	top := s.Reader.Root().Values["namespace"]
+	switch name := document.Text(top); {
+	case top == nil, name == k.Namespace:
+	case s.Text("namespace", "") == "" && dnsLabel.MatchString(name):
+		k.Namespace, k.NamespaceIsTopLevel = name, true
+	case c.Namespace != dcs.DefaultNamespace:
+		s.Reader.Warn(keyPath("namespace"), "does nothing here: the cluster is in the namespace "+k.Namespace,
+			"kubernetes.namespace decides that")
+	}
 }
 
 func (k *Kubernetes) applyEnv(env environ) {

@@ -74,7 +74,7 @@ func TestKubernetesMistakes(t *testing.T) {
 			t.Errorf("%s: %v, want %q", line, err, want)
 		}
 	}
-	c, warnings, err := loadKubernetes(t, "scope: my_db\nname: Db\nnamespace: db\nkubernetes: {}\n")
+	c, warnings, err := loadKubernetes(t, "scope: my_db\nname: Db\nnamespace: /db/\nkubernetes: {}\n")
 	if err == nil || !strings.Contains(err.Error(), "kubernetes.labels: is missing") || len(warnings) != 1 {
 		t.Errorf("without labels, and with a namespace at the top: %v, %v", err, warnings)
 	}
@@ -82,6 +82,30 @@ func TestKubernetesMistakes(t *testing.T) {
 	for _, want := range []string{"scope: cannot be the name of an object", "name: cannot be the name of a pod"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+func TestKubernetesNamespaceAtTheTop(t *testing.T) {
+	for _, c := range []struct {
+		top, own, want string
+		isTopLevel     bool
+		warnings       int
+	}{
+		{"shop", "", "shop", true, 0},
+		{"shop", "shop", "shop", false, 0},
+		{"shop", "db", "db", false, 1},
+		{"default", "", "default", false, 0},
+		{"/service/", "", "default", false, 0},
+		{"/shop/", "", "default", false, 1},
+	} {
+		cfg, warnings, err := loadKubernetes(t, "namespace: "+c.top+"\nkubernetes:\n  labels: {}\n  namespace: "+c.own)
+		if err != nil {
+			t.Fatal(err)
+		}
+		k := cfg.Kubernetes
+		if k.Namespace != c.want || k.NamespaceIsTopLevel != c.isTopLevel || len(warnings) != c.warnings {
+			t.Errorf("%+v: got %+v, %v", c, k, warnings)
 		}
 	}
 }

@@ -158,6 +158,33 @@ func TestKubernetesOutages(t *testing.T) {
 	})
 }
 
+// TestKubernetesReadOnlyRole starts a standby that cannot open a session, as with a Role without
+// create in a move from Patroni. It streams, and must not let a rolling update go on.
+func TestKubernetesReadOnlyRole(t *testing.T) {
+	tier.NeedAll(t)
+	kubetest.Require(t)
+	t.Parallel()
+	c := startKubeCluster(t, testcluster.Options{
+		Kind: testcluster.ConfigMapsStore, Nodes: 2, Dynamic: map[string]any{"ttl": 600},
+	})
+	standby := c.standby(c.awaitHealthy())
+	awaitCode := func(path string, want int) {
+		eventually(t, fmt.Sprint(path, " answers ", want), func() (bool, string) {
+			got := standby.HealthStatus(t.Context(), path)
+			return got == want, fmt.Sprint(got)
+		})
+	}
+	c.mustDo(standby.Stop)
+	rights := kubetest.LeastRights(c.ns.Objects)
+	rights[0].Verbs = []string{"get", "list", "watch"}
+	c.must(c.ns.Grant(t.Context(), rights))
+	c.must(standby.Start())
+	awaitCode("/replica?replication_state=streaming", http.StatusOK)
+	awaitCode("/readiness", http.StatusServiceUnavailable)
+	c.must(c.ns.Grant(t.Context(), kubetest.LeastRights(c.ns.Objects)))
+	awaitCode("/readiness", http.StatusOK)
+}
+
 // TestKubernetesBudget lets it fail for five seconds, at the default settings.
 func TestKubernetesBudget(t *testing.T) {
 	tier.NeedAll(t)

@@ -108,6 +108,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		s.GaveUp = v.GaveUp
 	}
 	s.Unpublished = !rules.IsPublished(v, &s.Member)
+	s.NoSession = v.Session.ID == "" && !v.Session.Failed.IsZero()
 	s.CommitsBlockedSince = v.CommitsBlocked
 	s.Replaced, s.Unswept = v.Data.Withheld, v.Local.Unswept
 	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.HasApplyDelay(v)

@@ -58,6 +58,9 @@ type Status struct {
 	Member   dcs.MemberData // as we publish it
 	// Unpublished says that the member key does not show Member yet, apart from positions.
 	Unpublished bool
+	// NoSession says that this member has no session in the store, and has failed to open one. It
+	// cannot be elected meanwhile.
+	NoSession bool
 
 	// FailsafeUntil is when failsafe mode stops being active here if nothing extends it: a leader's
 	// authority by it, or another member's promise. Zero: it is not.

@@ -40,6 +40,8 @@ func TestManifests(t *testing.T) {
 		t.Errorf("the Role does not have the rights that the other tests run with:\n%s", diff)
 	}
 
+	d.checkUpdateStrategy()
+
 	from := config.Options{Path: "../contrib/kubernetes/patroni.yml", Environ: d.environment(pod)}
 	cfg, warnings, err := config.LoadAgent(from, config.Checks{})
 	if err != nil || len(warnings) > 0 {
@@ -64,6 +66,23 @@ func TestManifests(t *testing.T) {
 	}
 }
 
+// checkUpdateStrategy checks that the controller replaces no pod, also of a StatefulSet that has
+// the default strategy, as that of release 0.3.0. The patch is what kubectl apply sends.
+func (d *deployment) checkUpdateStrategy() {
+	path := "/apis/apps/v1/namespaces/" + d.Name + "/statefulsets/postgres"
+	for _, strategy := range []any{nil, d.strategy} {
+		patch := kubetest.Object{"spec": kubetest.Object{"updateStrategy": strategy}}
+		must(d.t, d.Admin.Do(d.t.Context(), http.MethodPatch, path, patch, nil))
+	}
+	var set struct {
+		Spec struct{ UpdateStrategy struct{ Type string } }
+	}
+	must(d.t, d.Admin.Do(d.t.Context(), http.MethodGet, path, nil, &set))
+	if got := set.Spec.UpdateStrategy.Type; got != "OnDelete" {
+		d.t.Errorf("with the strategy %s, an update can delete the only pod that serves", got)
+	}
+}
+
 // deployment is the manifests on an API server. The test does the work of the StatefulSet's
 // controller and of the kubelet.
 type deployment struct {
@@ -71,6 +90,7 @@ type deployment struct {
 	t        *testing.T
 	objects  map[string]json.RawMessage // as the server has stored them, by KIND/NAME
 	template podTemplate
+	strategy any // the StatefulSet's updateStrategy, as it is written
 }
 
 type podTemplate struct {
@@ -108,6 +128,9 @@ func deploy(t *testing.T, server *kubetest.Server) *deployment {
 			break
 		}
 		must(t, err)
+		if object["kind"] == "StatefulSet" {
+			d.strategy = object["spec"].(kubetest.Object)["updateStrategy"]
+		}
 		d.create(object)
 	}
 	var set struct {

@@ -161,7 +161,11 @@ func TestReadiness(t *testing.T) {
 		"store away, the sender told": {
 			with(replica(), func(st *ha.Status) { st.StoreSeen, st.ClusterAt = time.Time{}, time.Time{} }), 200,
 		},
-		"primary without the key": {with(primary(), func(st *ha.Status) { st.Authority = ha.Authority{} }), 503},
+		"primary without the key":     {with(primary(), func(st *ha.Status) { st.Authority = ha.Authority{} }), 503},
+		"the store refuses a session": {with(replica(), func(st *ha.Status) { st.NoSession = true }), 503},
+		"no session, as the store is away": {with(replica(), func(st *ha.Status) {
+			st.NoSession, st.StoreSeen, st.ClusterAt = true, time.Time{}, time.Time{}
+		}), 200},
 	} {
 		if got := send(handlerFor(t, tc.st), "OPTIONS", "/readiness", "").Code; got != tc.want {
 			t.Errorf("%s: %d, want %d", name, got, tc.want)

@@ -44,6 +44,9 @@ func (p probe) isReady() bool {
 	if !p.isFollowing() || p.replication != "streaming" {
 		return false
 	}
+	if p.st.NoSession && p.isStoreFresh(p.now) {
+		return false // it may read the store only: a rolling update would go on, and end without a leader
+	}
 	if !p.isStoreFresh(p.now) && p.st.Observed.SQL.LatestEnd == 0 {
 		return false // the leader's position is unknown
 	}

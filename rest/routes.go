@@ -143,7 +143,8 @@ func routeTable() []route {
 				(*Handler).serveLiveness},
 			route{method, "readiness", open,
 				"200 for the leader, and for a standby that streams and lags less than `lag` " +
-					"(default: maximum_lag_on_failover), by what it applied, or wrote with `mode=write`.",
+					"(default: maximum_lag_on_failover), by what it applied, or wrote with `mode=write`. " +
+					"A standby gets 503 while the store answers but refuses it a session.",
 				(*Handler).serveReadiness})
 	}
 	return table

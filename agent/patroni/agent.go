@@ -88,7 +88,7 @@ func New(ctx context.Context, c Config) (*Agent, error) {
 		a.closeStore()
 		return nil, err
 	}
-	a.Node().SetFindings("warnings", fileFindings(a.cfg.Name, c.Warnings)...)
+	a.Node().SetFindings("warnings", fileFindings(a.cfg, c.Warnings)...)
 	return a, nil
 }
 
@@ -245,7 +245,7 @@ func (a *Agent) Reload() error {
 		return err
 	}
 	a.node.Node().SetFindings("file")
-	a.node.Node().SetFindings("warnings", fileFindings(a.cfg.Name, warnings)...)
+	a.node.Node().SetFindings("warnings", fileFindings(a.cfg, warnings)...)
 	wire.Reload(a.store, next)
 	a.catalog.reload(next.Consul)
 	issueErr := wire.IssueFiles(a.cfg) // in case they were deleted

@@ -18,16 +18,20 @@ var (
 	// harmlessKey matches the log's keys, and those that only found a cluster: what reaches the
 	// store from there is reported as part of the dynamic configuration.
 	harmlessKey = regexp.MustCompile(`^(log|bootstrap)\b`)
-	plainKey    = regexp.MustCompile(`^[\w.-]+$`)
+	// sectionVariable matches the variables that are meant for a section of the configuration.
+	sectionVariable = regexp.MustCompile(
+		`^PATRONI_(KUBERNETES|POSTGRESQL|RESTAPI|CTL|TLS|SUPERUSER|REPLICATION|REWIND)_`)
+	plainKey = regexp.MustCompile(`^[\w.-]+$`)
 )
 
 // fileFindings has one finding if the warnings about a member's file matter. It names only their
 // places: findings are public, and a warning may quote a value.
-func fileFindings(member string, warnings []config.Warning) []finding.Finding {
+func fileFindings(cfg *config.Config, warnings []config.Warning) []finding.Finding {
 	var places []string
+	member := cfg.Name
 	for _, w := range warnings {
 		matters := withoutEffect.MatchString(w.What) && !harmlessKey.MatchString(w.Key) &&
-			!strings.HasSuffix(w.What, "the agent sets it")
+			!strings.HasSuffix(w.What, "the agent sets it") && !(cfg.Kubernetes != nil && isFromAnOperator(w))
 		if place := placeOf(w); matters && !slices.Contains(places, place) {
 			places = append(places, place)
 		}
@@ -39,6 +43,14 @@ func fileFindings(member string, warnings []config.Warning) []finding.Finding {
 		"the local configuration of %s has settings without effect: %s "+
 			"(hint: tanist --validate-config FILE says why; correct them, and run tanistctl reload)",
 		member, strings.Join(places, ", "))}
+}
+
+// isFromAnOperator reports whether a warning is about what the user of an operator cannot change.
+// StackGres writes use_slots into the file, and has variables of its own that begin with PATRONI_.
+// So has each pod beside a Service whose name begins with patroni.
+func isFromAnOperator(w config.Warning) bool {
+	return w.Key == "postgresql.use_slots" ||
+		strings.HasPrefix(w.What, "unknown variable") && !sectionVariable.MatchString(w.Key)
 }
 
 // placeOf leaves out a key that may be a part of a badly quoted password.

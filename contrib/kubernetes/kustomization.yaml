@@ -6,7 +6,7 @@ resources:
 - services.yaml
 - statefulset.yaml
 - disruption-budget.yaml
-# A change of the file gives it a new name, and the pods are replaced one at a time. It must not
+# A change of the file gives it a new name, which each pod gets when it is replaced. It must not
 # have the cluster's labels: `patronictl remove` deletes all ConfigMaps that have them.
 configMapGenerator:
 - name: postgres-file

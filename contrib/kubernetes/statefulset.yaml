@@ -7,6 +7,11 @@ spec:
   serviceName: postgres-members
   # After all pods were lost, the first one may be unable to lead, and would hold up the others.
   podManagementPolicy: Parallel
+  # With Parallel, a rolling update deletes the leader's pod even if no other member is ready. So
+  # pods are replaced by evictions, which the disruption budget holds back: docs/kubernetes.md.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes the default from a StatefulSet that exists
   selector:
     matchLabels: {app.kubernetes.io/name: tanist, cluster-name: postgres}
   template:
@@ -63,8 +68,9 @@ spec:
         # Optional, because a cluster that runs without it gets it in two steps: docs/security.md.
         - name: PATRONI_TLS_SECRET
           valueFrom: {secretKeyRef: {name: postgres-passwords, key: tls, optional: true}}
+        # Unlike /readiness, it keeps the standbys in their Service while there is no leader.
         readinessProbe:
-          httpGet: {path: /readiness, port: api}
+          httpGet: {path: "/read-only?lag=1MB", port: api}
           periodSeconds: 2
           timeoutSeconds: 2
           failureThreshold: 3

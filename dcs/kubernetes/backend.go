@@ -64,7 +64,17 @@ func New(cfg Config) (*Backend, error) {
 	if cfg.UseEndpoints {
 		b.resource = api.Endpoints
 	}
+	b.api.IsUrgent = b.leads
 	return b, nil
+}
+
+// leads reports whether the member leads. Its requests ignore Retry-After: a wait could end its
+// authority, and a failover would cost the API server more.
+func (b *Backend) leads() bool {
+	b.mu.Lock()
+	c := b.clusters[b.cfg.Scope]
+	b.mu.Unlock()
+	return c != nil && c.Leads()
 }
 
 func (b *Backend) cluster(scope string) (*bridge.Bridge, error) {

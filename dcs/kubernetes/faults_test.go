@@ -243,3 +243,25 @@ func TestCloseEndsAllGoroutines(t *testing.T) {
 	a.kill()
 	w.await("they have ended", func() bool { return !running() })
 }
+
+func TestOnlyTheLeaderIgnoresRetryAfter(t *testing.T) {
+	w := newWorld(t, kubetest.ConfigMaps)
+	leader, standby := w.lead("a"), w.join("b")
+	for _, a := range []*agent{leader, standby} {
+		a.link.set(func(call, sender) (*http.Response, error) {
+			res, err := reply(http.StatusTooManyRequests, "")
+			res.Header = http.Header{"Retry-After": {"10"}}
+			return res, err
+		})
+		_, err := a.Load(t.Context())
+		w.expectError(err, dcs.ErrUnavailable, "429")
+		a.link.set()
+	}
+	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	_, err := standby.Load(short)
+	w.expectError(err, dcs.ErrUnavailable, "429")
+	withinThePause, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+	defer cancel()
+	w.must(leader.renew(withinThePause, dcs.Renew{}))
+}

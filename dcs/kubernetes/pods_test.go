@@ -1,6 +1,7 @@
 package kubernetes_test
 
 import (
+	"encoding/json"
 	"maps"
 	"net/http"
 	"strings"
@@ -146,4 +147,21 @@ func (a *agent) countPodWrites() *atomic.Int32 {
 		return send(c)
 	})
 	return &n
+}
+
+func TestEndpointsFollowThePodsAddress(t *testing.T) {
+	w := newWorld(t, kubetest.Endpoints)
+	ctx, a, pod := t.Context(), w.lead("a"), w.pod("a")
+	w.awaitPod("a", map[string]string{"role": "primary"}, "running")
+	pod.IP = "198.51.100.20"
+	status := kubetest.Object{"status": kubetest.Object{"podIP": pod.IP, "podIPs": []kubetest.Object{{"ip": pod.IP}}}}
+	w.must(w.ns.Admin.Do(ctx, http.MethodPatch, w.ns.Path(kubetest.Pods, "a/status"), status, nil))
+	w.await("the Endpoints have the new address", func() bool {
+		a.load()
+		w.must(a.renew(ctx, dcs.Renew{}))
+		var gate json.RawMessage
+		w.must(w.ns.Admin.Do(ctx, http.MethodGet, w.ns.Path(kubetest.Endpoints, w.gate), nil, &gate))
+		return strings.Contains(string(gate), pod.IP)
+	})
+	w.expectSubsets(pod, defaultPort)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/kubernetes"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 )
 
 // Connect is kubeconfig.Connect, which only the commands link.
@@ -52,6 +53,15 @@ func openKubernetes(
 	}
 	for _, p := range k.Ports {
 		out.Ports = append(out.Ports, kubernetes.Port{Name: p.Name, Port: p.Port, Protocol: p.Protocol})
+	}
+	if k.NamespaceIsTopLevel {
+		if out.Namespace, err = chooseNamespace(out, podNamespace()); err != nil {
+			return nil, err
+		}
+		if out.Namespace != k.Namespace {
+			logqueue.Wrap(logger).Warn("the cluster stays in the namespace default, and the key namespace is ignored " +
+				"(hint: set kubernetes.namespace)")
+		}
 	}
 	b, err := kubernetes.New(out)
 	if err != nil {

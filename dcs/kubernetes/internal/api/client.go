@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"sync/atomic"
 )
 
 // Client reaches one namespace. Its errors are of type *dcs.StoreError.
@@ -20,6 +21,11 @@ type Client struct {
 	HTTP      *http.Client
 	URL       *url.URL
 	Namespace string
+	// IsUrgent reports whether requests are sent although the server has asked to wait. It may be
+	// nil.
+	IsUrgent func() bool
+
+	pause atomic.Pointer[pause]
 }
 
 // request is one HTTP request.
@@ -127,6 +133,9 @@ func (c *Client) open(ctx context.Context, req request) (io.ReadCloser, error) {
 	r, err := c.encode(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes %s: %w", req, err)
+	}
+	if err := c.awaitPause(ctx, req); err != nil {
+		return nil, err
 	}
 	res, err := c.HTTP.Do(r)
 	if err != nil {

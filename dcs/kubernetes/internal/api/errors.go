@@ -125,6 +125,7 @@ func (c *Client) refusal(req request, res *http.Response) error {
 	case http.StatusTooManyRequests:
 		hint = "the API server is overloaded or starting; a FlowSchema can give this service account priority"
 	}
+	c.beginPause(res.Header.Get("Retry-After"), s, hint)
 	refused := s.Code/100 == 4 && s.Code != http.StatusRequestTimeout
 	return c.failure(req, !refused, s, hint)
 }

@@ -19,6 +19,12 @@ func (b *Bridge) leads(s state) bool {
 	return b.record.Opened(e.Session)
 }
 
+// Leads reports whether this process had a lock in the last state that it has seen.
+func (b *Bridge) Leads() bool {
+	s := b.cachedState()
+	return b.leads(s) || b.holdsGate(s)
+}
+
 // isSettled reports whether no step of ours is half done.
 func (b *Bridge) isSettled(s state) bool {
 	if !b.leads(s) {

@@ -42,7 +42,7 @@ func (b *Bridge) maintainPods(ctx context.Context) {
 			return
 		}
 		round, cancel := context.WithTimeout(ctx, podTimeout)
-		err := errors.Join(b.updateOwnPod(round), b.cleanOtherPods(round))
+		err := errors.Join(b.refreshAddress(round), b.updateOwnPod(round), b.cleanOtherPods(round))
 		cancel()
 		if b.warn("cannot update the labels and status of pods", err); err == nil {
 			continue
@@ -173,9 +173,29 @@ func (b *Bridge) putPod(ctx context.Context, name string, m api.MergeMetadata, s
 	m.Annotations = api.Changes{}
 	m.Annotations.Set(podStatus, status)
 	pod, err := b.API.Merge(ctx, api.Pods, name, api.Merge{Metadata: m})
-	if err == nil {
-		b.observe(api.Event{Resource: api.Pods, Object: pod})
+	if err != nil {
+		return err
 	}
+	b.mu.Lock()
+	if pod.UID() == b.self.UID() && pod.Version() > b.self.Version() { // it saves refreshAddress a request
+		b.self = pod
+	}
+	b.mu.Unlock()
+	b.observe(api.Event{Resource: api.Pods, Object: pod})
+	return nil
+}
+
+// refreshAddress reads our pod again when somebody else has changed it: lists and watches have no
+// status. After a reboot of its node a pod keeps its uid and gets another address, which the
+// kubelet reports after our start. The next renewal puts it into the Endpoints.
+func (b *Bridge) refreshAddress(ctx context.Context) error {
+	b.mu.Lock()
+	self, seen := b.self, b.pods.byName[b.Pod]
+	b.mu.Unlock()
+	if b.Resource != api.Endpoints || b.PodIP != "" || seen.UID() != self.UID() || seen.Version() <= self.Version() {
+		return nil
+	}
+	_, err := b.fetchOwnPod(ctx)
 	return err
 }
 
@@ -220,7 +240,10 @@ func (b *Bridge) fetchOwnPod(ctx context.Context) (*api.Object, error) {
 	if b.self != nil && b.self.UID() != pod.UID() {
 		return fail(errors.New("the pod of this agent was deleted, and another one has its name"), "")
 	}
-	b.self = pod
+	if pod.Version() > b.self.Version() {
+		b.self = pod
+		b.checkPods() // a change since this read may have been seen already
+	}
 	return pod, nil
 }
 
