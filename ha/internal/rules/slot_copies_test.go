@@ -39,6 +39,19 @@ func TestCopyFollowsTheFlagTwoPhase(t *testing.T) {
 	}
 }
 
+// The flag comes within seconds of the restart that has made the first copy.
+func TestRestartForTheFlagDoesNotWait(t *testing.T) {
+	v, _ := standbyWithCopy()
+	sql := v.Local.Obs.SQL
+	copies := sql.Slots
+	v.Local.Obs.Control, sql.Slots = &postgres.Control{}, nil
+	v.Configured.Copied = v.NewCopyAttempt(testTime)
+	sql.Slots, v.Store.Cluster.Status.Slots["two_phase:cdc"] = copies, 1
+	if next := v.NewCopyAttempt(testTime); next.Tries != 1 {
+		t.Errorf("%+v follows %+v", next, v.Configured.Copied)
+	}
+}
+
 func TestIdleSlotsOfAStandby(t *testing.T) {
 	v, logical := standbyWithCopy()
 	logical.Idle, v.Settings.Slots.TTL = true, time.Hour

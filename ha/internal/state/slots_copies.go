@@ -76,7 +76,13 @@ type CopyAttempt struct {
 func (v *View) NewCopyAttempt(now time.Time) CopyAttempt {
 	a := CopyAttempt{At: now, Tries: 1}
 	if l := v.Store.Cluster.Leader; l != nil {
-		a.For = l.Name + ": " + JoinNames(v.CopyableSlots())
+		slots := v.CopyableSlots()
+		for i, name := range slots { // a change of the flag does not mean that the last restart has failed
+			if v.Store.Cluster.Status.Slots[takeover.TwoPhasePrefix+name] != 0 {
+				slots[i] = takeover.TwoPhasePrefix + name
+			}
+		}
+		a.For = l.Name + ": " + JoinNames(slots)
 	}
 	if last := v.Configured.Copied; last.For == a.For {
 		a.Tries += last.Tries
