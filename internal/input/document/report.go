@@ -55,8 +55,12 @@ const (
 const oldNameText = "is an old name, and counts as "
 
 // IsHarmless reports whether a notice is about an old name, or about a key that only tunes Patroni
-// itself or its log. Stock files have such keys, and the cluster loses nothing by them.
+// itself or its log. Stock files have such keys, and the cluster loses nothing by them. Nor does
+// it by the server's address among the cluster's parameters, where StackGres writes it.
 func IsHarmless(notice string) bool {
+	if name, _, isIgnored := strings.Cut(notice, ": ignored, as it is set by the agent"); isIgnored {
+		return name == "listen_addresses" || name == "port"
+	}
 	return strings.HasPrefix(notice, NoEffectPrefix) || strings.HasPrefix(notice, "log.") ||
 		strings.Contains(notice, oldNameText)
 }
