@@ -72,7 +72,7 @@ type Member struct {
 	StoreExposure func() string
 
 	certificates atomic.Pointer[[]Certificate]
-	onDisk       [4]sync.Mutex // held while a check of files runs: see unlessHung
+	onDisk       [5]sync.Mutex // held while a check of files runs: see unlessHung
 }
 
 var _ Service = (*Member)(nil)
@@ -82,7 +82,8 @@ const (
 	readsCertificates = iota
 	readsDataDir
 	readsPrograms
-	readsForStart
+	readsAgentFiles
+	readsServerFiles
 )
 
 // localTimeout bounds the checks that involve no other member.
@@ -121,22 +122,18 @@ func (m *Member) checkEverything(ctx context.Context, st *ha.Status, r Request, 
 	local, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	var (
-		contacts, server, start []Check
-		certs, store            Check
-		all                     sync.WaitGroup
+		contacts, server    []Check
+		certs, start, store Check
+		all                 sync.WaitGroup
 	)
 	all.Go(func() { contacts = m.contactAll(ctx, contactsOf(st)) })
 	all.Go(func() { certs, report.Certificates = m.refreshCertificates(local) })
 	all.Go(func() { server, report.Server = m.checkServer(local, st) })
 	all.Go(func() { store = m.addStoreExposure(m.checkStore(local, st)) })
-	all.Go(func() {
-		start = m.onFiles(local, readsForStart, []Name{Start}, func() []Check {
-			return []Check{m.checkStart(local, st)}
-		})
-	})
+	all.Go(func() { start = m.checkStart(local, st) })
 	all.Wait()
-	report.Checks = slices.Concat(contacts, server, start,
-		[]Check{certs, store, checkAPI(st, r.OpenAPI), checkGuard(st), checkWatchdog(st)})
+	report.Checks = slices.Concat(contacts, server,
+		[]Check{start, certs, store, checkAPI(st, r.OpenAPI), checkGuard(st), checkWatchdog(st)})
 }
 
 // refreshCertificates checks the certificates, and keeps them for the metrics.

@@ -24,11 +24,16 @@ type serverSettings map[string]string
 const lastArchived = "last archived file"
 
 func (m *Member) serverSettings(ctx context.Context) (serverSettings, error) {
-	rows, err := m.Server.Query(ctx, `SELECT name, setting FROM pg_settings WHERE name IN (
+	return m.querySettings(ctx, `SELECT name, setting FROM pg_settings WHERE name IN (
 		'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file', 'ssl_crl_file', 'ssl_dh_params_file',
 		'archive_mode', 'archive_command', 'archive_library', 'restore_command',
 		'data_checksums', 'wal_log_hints', 'full_page_writes')
 		UNION ALL SELECT '`+lastArchived+`', last_archived_wal FROM pg_stat_archiver`)
+}
+
+// querySettings runs a query whose rows are names and values.
+func (m *Member) querySettings(ctx context.Context, query string) (serverSettings, error) {
+	rows, err := m.Server.Query(ctx, query)
 	if err != nil {
 		return nil, fmt.Errorf("read the server's settings: %w", err)
 	}

@@ -18,88 +18,96 @@ import (
 // they have read before, so nothing else shows a file that was broken since.
 func (m *Member) checkStart(ctx context.Context, st *ha.Status) Check {
 	check := Check{Name: Start, Member: st.Name}
-	var findings []finding.Finding
-	fails := func(who string, err error) {
-		if err != nil {
-			findings = append(findings, finding.Newf(finding.StartWouldFail, st.Name,
-				"the %s of %s would not start again: %v", who, st.Name, err))
+	ofAgent, isRead := unlessHung(ctx, &m.onDisk[readsAgentFiles], func() []finding.Finding {
+		findings := otherStarters(st.Name, "/", m.Server.DataDir())
+		if m.CheckStart != nil {
+			findings = append(wouldNotStart("agent", st.Name, m.CheckStart()), findings...)
 		}
+		return findings
+	})
+	ofServer := m.onFiles(ctx, readsServerFiles, []Name{Start}, func() []Check {
+		problems, err := m.serverStartProblems(ctx, st)
+		if err != nil {
+			return []Check{check.unknown("%v", err)}
+		}
+		return []Check{check.judged("", wouldNotStart("server", st.Name, problems...)...)}
+	})[0]
+	switch findings := slices.Concat(ofAgent, ofServer.Findings); {
+	case !isRead:
+		return check.unknown(diskSilent)
+	case ofServer.Outcome == Unknown: // what is known of the agent still counts
+		ofServer.Findings = findings
+		return ofServer
+	default:
+		return check.judged("", findings...)
 	}
-	if m.CheckStart != nil {
-		fails("agent", m.CheckStart())
-	}
-	problems, err := m.serverStartProblems(ctx, st)
-	for _, problem := range problems {
-		fails("server", problem)
-	}
-	findings = append(findings, otherStarters(st.Name, "/", m.Server.DataDir())...)
-	if err != nil && len(findings) == 0 {
-		return check.unknown("%v", err)
-	}
-	return check.judged("", findings...)
 }
 
-// serverStartProblems returns an error if it could not look at everything.
+func wouldNotStart(who, member string, problems ...error) (all []finding.Finding) {
+	for _, err := range problems {
+		if err != nil {
+			all = append(all, finding.Newf(finding.StartWouldFail, member,
+				"the %s of %s would not start again: %v", who, member, err))
+		}
+	}
+	return all
+}
+
+// serverStartProblems returns an error if it has found none, and could not look at everything.
 func (m *Member) serverStartProblems(ctx context.Context, st *ha.Status) (problems []error, err error) {
 	if st.Observed.Control == nil || st.Task != "" {
 		return nil, errors.New("its data directory is not ready, or the agent is working on it")
 	}
-	next := serverSettings{}
-	read := func(names ...string) error {
-		for _, name := range names {
-			if next[name], err = m.Server.NextSetting(ctx, name); err != nil {
-				return err
-			}
-		}
-		return nil
+	next, unseen := serverSettings(nil), errServerSilent
+	if st.Observed.SQL != nil {
+		next, unseen = m.querySettings(ctx, nextSettingsQuery)
 	}
-	if err = read("ssl", "shared_preload_libraries"); err == nil && next["ssl"] == "on" {
-		err = read(slices.Concat(serverTLSFiles, []string{"ssl_key_file", "ssl_passphrase_command"})...)
+	if slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(next["ssl"])) {
+		problems = m.serverTLSProblems(next)
 	}
+	if problems = append(problems, m.missingLibraries(next)...); len(problems) > 0 {
+		return problems, nil
+	}
+	err = m.Server.ReadConfiguration(ctx)
 	if rejected, ok := errors.AsType[*inspection.RejectedError](err); ok {
 		return []error{rejected}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the server's configuration files: %w", err)
 	}
-	if next["ssl"] == "on" {
-		problems = m.serverTLSProblems(next)
-	}
-	missing, err := m.missingLibraries(ctx, next["shared_preload_libraries"])
-	return append(problems, missing...), err
+	return nil, unseen
 }
 
-// missingLibraries looks for each of a list of libraries as the server does.
-func (m *Member) missingLibraries(ctx context.Context, list string) (missing []error, err error) {
-	if list == "" {
-		return nil, nil
-	}
-	path, err := m.Server.NextSetting(ctx, "dynamic_library_path")
-	if err != nil {
-		return nil, fmt.Errorf("read the server's configuration files: %w", err)
-	}
-	rows, err := m.Server.Query(ctx, "SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'")
-	if err != nil || len(rows) != 1 {
-		return nil, errors.New("its server does not say where its libraries are")
-	}
-	for name := range strings.SplitSeq(list, ",") {
+// nextSettingsQuery has the running server read its files, which is cheaper than to run a program
+// for each parameter.
+const nextSettingsQuery = `SELECT s.name, coalesce(
+		(SELECT f.setting FROM pg_file_settings f WHERE lower(f.name) = s.name ORDER BY f.seqno DESC LIMIT 1),
+		s.boot_val)
+	FROM pg_settings s WHERE s.name IN (
+		'ssl', 'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file', 'ssl_crl_file', 'ssl_dh_params_file',
+		'ssl_passphrase_command', 'shared_preload_libraries', 'dynamic_library_path')
+	UNION ALL SELECT '$libdir', setting FROM pg_config WHERE name = 'PKGLIBDIR'`
+
+// missingLibraries looks for each library to preload as the server does.
+func (m *Member) missingLibraries(s serverSettings) (missing []error) {
+	for name := range strings.SplitSeq(s["shared_preload_libraries"], ",") {
 		name = strings.Trim(strings.TrimSpace(name), `"`)
 		places := []string{name}
 		if !strings.Contains(name, "/") {
 			places = nil
-			for folder := range strings.SplitSeq(path, ":") {
+			for folder := range strings.SplitSeq(s["dynamic_library_path"], ":") {
 				places = append(places, filepath.Join(folder, name))
 			}
 		}
 		if name != "" && !slices.ContainsFunc(places, func(place string) bool {
-			file := m.inDataDir(strings.Replace(place, "$libdir", text(rows[0][0]), 1))
+			file := m.inDataDir(strings.Replace(place, "$libdir", s["$libdir"], 1))
 			return isFile(file) || isFile(file+".so")
 		}) {
 			missing = append(missing, fmt.Errorf("the library %s is not installed "+
 				"(hint: install it on this member, or remove it from shared_preload_libraries)", name))
 		}
 	}
-	return missing, nil
+	return missing
 }
 
 func isFile(path string) bool {

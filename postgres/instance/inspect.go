@@ -38,12 +38,12 @@ func (s inspector) Query(ctx context.Context, sql string) ([][]*string, error) {
 	return s.i.localConn.Query(ctx, sql)
 }
 
-func (s inspector) NextSetting(ctx context.Context, name string) (string, error) {
-	value, err := s.i.conf.QuerySetting(ctx, name)
+func (s inspector) ReadConfiguration(ctx context.Context) error {
+	_, err := s.i.conf.QuerySetting(ctx, "port")
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
-		return "", &inspection.RejectedError{Why: complaintIn(string(exit.Stderr))}
+		return &inspection.RejectedError{Why: complaintIn(string(exit.Stderr))}
 	}
-	return value, err
+	return err
 }
 
 // complaintLine matches a message of the server, without its prefix.

@@ -19,9 +19,9 @@ type Server interface {
 	TLSOptions() map[string]postgres.Conninfo
 	// Query runs a statement on the local server, as the superuser.
 	Query(ctx context.Context, sql string) ([][]*string, error)
-	// NextSetting reads a parameter from the configuration files, as the next start would. If the
-	// server would not accept them, the error is a [RejectedError].
-	NextSetting(ctx context.Context, name string) (string, error)
+	// ReadConfiguration has PostgreSQL read its configuration files, as the next start would. If it
+	// does not accept them, the error is a [RejectedError].
+	ReadConfiguration(ctx context.Context) error
 	// ServedCertificates is the chain that the local server shows to clients; nil without TLS.
 	ServedCertificates(ctx context.Context) ([]*x509.Certificate, error)
 	// LogInForReplication logs in to another server as a WAL receiver does, and leaves.
