@@ -28,7 +28,7 @@ func TestStatusPage(t *testing.T) {
 	second := c.standby(first)
 	tab := browser.Start(t)
 	tab.Open(behindPrefix(t, first) + "/ui")
-	tab.Await("#verdict .verdict h2", "Ready for a failover")
+	tab.Await("#verdict .verdict h2", "The database takes writes. Ready for a failover")
 	tab.Eval("window.sameDocument = true")
 	awaitLeaderCard(tab, first)
 	tab.Await(".card.synchronous", "Sync standby")
@@ -41,7 +41,7 @@ func TestStatusPage(t *testing.T) {
 	tab.Await("#verdict", "Every commit that waited")
 
 	c.mustDo(second.KillHost)
-	tab.Await("#verdict .critical h2", "leader")
+	tab.Await("#verdict .verdict.critical h2", "no writes")
 	screenshots(tab, "real-lost-host")
 	third := c.awaitNewLeader(second)
 	awaitLeaderCard(tab, third)

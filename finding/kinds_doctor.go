@@ -140,7 +140,7 @@ var doctorEntries = []Entry{
 	{
 		StoreRefusesWrites, Critical,
 		"The store answers reads, and takes no write from a member, so that one could not be elected. " +
-			"Only `doctor` looks for it.",
+			"Only `doctor` and the status page look for it.",
 		"check the store's quota and disks, and the permissions of the agent's user there",
 	},
 	{

@@ -91,6 +91,9 @@ func (h *Handler) takeSnapshot(ctx context.Context, last statuspage.Snapshot) st
 		}
 	}
 	var polls sync.WaitGroup
+	if err == nil && h.Doctor != nil {
+		polls.Go(func() { s.Refusals = h.Doctor.RefusedWrites(loadCtx) })
+	}
 	polls.Go(func() { s.Absent = h.pollAbsent(ctx, s.Absent) })
 	s.Answers = h.pollMembers(ctx, asked)
 	polls.Wait()

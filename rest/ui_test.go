@@ -74,8 +74,8 @@ func TestPageWithoutStore(t *testing.T) {
 	if r.Verdict.Level != statuspage.Critical || len(r.Members) != 3 {
 		t.Errorf("verdict %+v and %d members; want a critical one, and those last read", r.Verdict, len(r.Members))
 	}
-	if len(r.Findings) == 0 || r.Findings[0] != own {
-		t.Errorf("findings %v; want the one that the agent could not publish", r.Findings)
+	if len(r.Cards) == 0 || r.Cards[0].Causes[0] != own {
+		t.Errorf("findings %v; want the one that the agent could not publish", r.Cards)
 	}
 }
 

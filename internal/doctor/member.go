@@ -19,6 +19,8 @@ type Service interface {
 	Report(ctx context.Context, r Request) Report
 	// Certificates are those that the last check has read. It does not block.
 	Certificates() []Certificate
+	// RefusedWrites is described at [Member.RefusedWrites].
+	RefusedWrites(ctx context.Context) []finding.Finding
 	// Unfollowable is described at [Member.Unfollowable].
 	Unfollowable(ctx context.Context, c dcs.Cluster, candidates []string) map[string]string
 }

@@ -45,6 +45,15 @@ func (m *Member) checkWrites(ctx context.Context, member string) []finding.Findi
 	return []finding.Finding{f}
 }
 
+// RefusedWrites has a finding if the store refuses this member's writes. It has none if ctx ends
+// before the store has answered.
+func (m *Member) RefusedWrites(ctx context.Context) []finding.Finding {
+	if refused := m.checkWrites(ctx, m.Node.Status().Name); ctx.Err() == nil {
+		return refused
+	}
+	return nil
+}
+
 // withoutUnelectable leaves out the candidates that could not write the leader key.
 func withoutUnelectable(candidates []string, all []finding.Finding) []string {
 	return slices.DeleteFunc(candidates, func(name string) bool {

@@ -123,6 +123,28 @@ func TestBrowserLayouts(t *testing.T) {
 	}
 }
 
+func TestBrowserShowsABrokenCluster(t *testing.T) {
+	tab := browser.Start(t)
+	url, served := serve(t)
+	served.Store(wrongPassword().shown("demo", 2))
+	tab.Open(url)
+	tab.Await("#verdict h2 :first-child", "The database takes no writes")
+	tab.Await("#verdict code", "tanistctl edit-config demo -s synchronous_mode_strict=false")
+	tab.Await(".remedy code", "tanistctl reload")
+	tab.Display(1200, "light")
+	tab.Screenshot("wrong-password")
+	const widths = `const width = selector => document.querySelector(selector).getBoundingClientRect().width; `
+	for _, claim := range []string{
+		`document.querySelectorAll(".finding").length === 1`,
+		`width("#findings") > width("#changes")`,
+		`width(".change:first-child .bar") > 20 * width(".change:last-child .bar")`,
+	} {
+		if tab.Eval("{"+widths+claim+"}") != "true" {
+			t.Errorf("not true: %s", claim)
+		}
+	}
+}
+
 func TestBrowserKeyboard(t *testing.T) {
 	tab := browser.Start(t)
 	url, served := serve(t)

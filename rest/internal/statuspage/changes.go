@@ -36,10 +36,9 @@ func changesOf(c dcs.Cluster) []Change {
 	for _, e := range c.Events {
 		all = append(all, changeOf(e))
 	}
-	for _, line := range c.History {
+	for i, line := range c.History {
 		at, err := time.Parse(time.RFC3339, line.Timestamp)
-		timeline := line.Timeline + 1
-		recorded := slices.ContainsFunc(c.Events, func(e dcs.Event) bool { return e.Timeline == timeline })
+		timeline, recorded := timelineAfter(c, i)
 		if err == nil && line.Leader != "" && !recorded {
 			all = append(all, Change{
 				At: at, Leader: line.Leader, Timeline: timeline, Cause: "the cause is not recorded", Phases: []Phase{},
@@ -48,6 +47,21 @@ func changesOf(c dcs.Cluster) []Change {
 	}
 	slices.SortStableFunc(all, func(a, b Change) int { return b.At.Compare(a.At) })
 	return all[:min(len(all), maxChanges)]
+}
+
+// timelineAfter returns the timeline that has begun with a line of /history, and whether it has an
+// event. A line names only the timeline that has ended, and a promotion may skip numbers.
+func timelineAfter(c dcs.Cluster, i int) (timeline uint32, hasEvent bool) {
+	line, isLast := c.History[i], i == len(c.History)-1
+	timeline = line.Timeline + 1
+	if !isLast {
+		timeline = c.History[i+1].Timeline
+	} else if m := c.Member(line.Leader); m != nil {
+		timeline = max(timeline, m.Data.Timeline)
+	}
+	return timeline, slices.ContainsFunc(c.Events, func(e dcs.Event) bool {
+		return e.Timeline == timeline || isLast && e.Timeline > line.Timeline && e.Leader == line.Leader
+	})
 }
 
 func changeOf(e dcs.Event) Change {

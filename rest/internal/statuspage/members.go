@@ -23,7 +23,8 @@ type Member struct {
 	Role     string `json:"role"` // as in GET /cluster, roleUnknown or roleGone
 	State    string `json:"state,omitempty"`
 	Level    Level  `json:"level"`
-	Reason   string `json:"reason"` // why it does what it does, or why that is unknown
+	Reason   string `json:"reason"`          // what is wrong with it, or else what it does
+	Doing    string `json:"doing,omitempty"` // what its agent does, if Reason does not say it
 	Address  string `json:"address,omitempty"`
 	Agent    string `json:"agent,omitempty"`
 	Timeline uint32 `json:"timeline,omitempty"`
@@ -61,8 +62,8 @@ const (
 func membersOf(s Snapshot, findings []finding.Finding) []Member {
 	all := []Member{}
 	barred := handover.Objections(s.Cluster, &s.Self.Settings, s.Answers)
-	_, storeAtRisk := firstOfKind(findings, finding.StoreAtRisk)
-	elects := s.StoreProblem == "" && !storeAtRisk && !overview.SettingsOf(s.Cluster.Config).Paused
+	_, storeFails := electionObstacle(findings)
+	elects := s.StoreProblem == "" && !storeFails && !overview.SettingsOf(s.Cluster.Config).Paused
 	for _, row := range overview.Of("", s.Cluster).Members {
 		m, place := memberOf(s, row), 0
 		if !row.Leads() {
@@ -71,6 +72,7 @@ func membersOf(s Snapshot, findings []finding.Finding) []Member {
 			m.Successor = elects && m.Barred == ""
 		}
 		m.Level = levelOf(m, s.Answers[m.Name], findings)
+		m.Reason, m.Doing = reasonsOf(m, s.Answers[m.Name], findings)
 		all = slices.Insert(all, place, m)
 	}
 	breakCycles(all)
@@ -89,6 +91,7 @@ func rememberedMembers(s Snapshot) (all []Member) {
 		if !answer.Reachable {
 			m.Level, m.State, m.Reason = Warning, stateSilent, answer.Account()
 		}
+		m.Reason, m.Doing = reasonsOf(m, answer, nil)
 		all = append(all, m)
 	}
 	return all
@@ -233,6 +236,9 @@ func breakCycles(all []Member) {
 
 func levelOf(m Member, answer ha.PeerAnswer, findings []finding.Finding) Level {
 	level := OK
+	if answer.NoStore {
+		level = Warning
+	}
 	if !answer.Reachable || answer.State != dcs.StateRunning || m.Link == Broken {
 		level = Warning
 		if m.Role == "leader" {
@@ -246,8 +252,7 @@ func levelOf(m Member, answer ha.PeerAnswer, findings []finding.Finding) Level {
 func worstLevel(member string, level Level, findings []finding.Finding) Level {
 	for _, f := range findings {
 		switch {
-		case f.Member != member, f.Severity == finding.Info:
-		case f.Kind == finding.StoreAtRisk: // the leader reports it, but the others are at fault
+		case !isFaultOf(member, f):
 		case f.Severity == finding.Critical:
 			return Critical
 		case level != Critical:

@@ -85,6 +85,11 @@ const isName = word => /^(tanist|tanistctl|etcd|ttl)$/.test(word) ||
 const capitalized = text => text.replace(/^[a-z]+(?=[ ,:]|$)/, w => isName(w) ? w : w[0].toUpperCase() + w.slice(1));
 const sentence = text => capitalized(/[.!?]$/.test(text) ? text : text + ".");
 
+// coded sets what is between backquotes as code, and gives large sizes a unit.
+const coded = text => text.split(/`([^`]*)`/).map((part, i) =>
+  i % 2 ? el("code", part) : part.replace(/\b(\d{4,}) bytes\b/g, (_, n) => bytes(Number(n))));
+const prose = text => coded(sentence(text));
+
 function bytes(n) {
   const units = ["B", "kB", "MB", "GB", "TB"];
   let unit = 0;
@@ -210,22 +215,29 @@ function memberRow(m) {
     el("div.who", icon(m.level), el("div",
       el("div.row", el("h3", m.name), m.successor && el("span.chip.ok", "can take over")), el("p.address", m.address))),
     el("div",
-      el("p", capitalized(m.reason)),
+      el("p.reason", coded(capitalized(m.reason))),
+      m.doing && el("p.small", coded(capitalized(m.doing))),
       el("p.small.muted", memberFacts(m)),
-      m.barred && m.state !== "no answer" && el("p.small.muted", `Cannot take over, as it ${m.barred}`)));
+      m.barred && m.state !== "no answer" && el("p.small.muted", "Cannot take over, as it ", coded(m.barred))));
 }
 
-function findingRow(f) {
-  return el("li.finding." + f.severity, icon(f.severity), el("div",
-    el("p.row", el("span.kind", f.kind),
-      f.since && el("time.small.end", { title: localTime(f.since) }, "for " + age(f.since))),
-    el("p", f.member && !f.message.includes(f.member) && el("b", f.member + ": "), sentence(f.message)),
-    f.remedy && el("p.remedy", el("b", "What to do: "), sentence(f.remedy))));
+const message = f => [f.member && !f.message.includes(f.member) && el("b", f.member + ": "), ...prose(f.message)];
+
+function findingRow(c) {
+  return el("li.finding." + c.level, icon(c.level), el("div",
+    el("p.row", el("span.kind", c.kind),
+      c.since && el("time.small.end", { title: localTime(c.since) }, "for " + age(c.since))),
+    c.causes.map(f => el("p", message(f))),
+    c.effects && el("ul.effects", { "aria-label": "Effects" },
+      c.effects.map(f => el("li", message(f), " ", el("span.kind", f.kind)))),
+    c.remedies && el("div.remedy",
+      c.remedies.map((text, i) => el("p", el("b", i ? "Also: " : "What to do: "), prose(text))))));
 }
 
 const total = change => change.phases.reduce((sum, phase) => sum + phase.seconds, 0);
 
-function changeRow(c) {
+// changeRow draws its bar to the scale on which longest seconds fill the row.
+function changeRow(c, longest) {
   const precision = c.precision === "measured" ? "" : c.precision + " ";
   return el("li.change",
     el("h3", c.former && c.former !== c.leader ? `${c.former} → ${c.leader}` : c.leader),
@@ -234,19 +246,22 @@ function changeRow(c) {
     el("p.cause", sentence(c.cause)),
     c.phases.length > 0 && [
       el("p.small.outage", el("b", capitalized(precision + duration(total(c)))), " without a primary"),
-      el("div.bar", c.phases.map(p => el("span." + p.name, { style: { flexGrow: 1000 * p.seconds / total(c) } }))),
+      el("div.track", el("div.bar", { style: { width: `${100 * Math.min(1, total(c) / longest)}%` } },
+        c.phases.map(p => el("span." + p.name, { style: { flexGrow: 1000 * p.seconds / total(c) } })))),
       el("p.row.small.muted.phases", c.phases.map(p =>
         el("span." + p.name, el("span.dot"), `${p.name} ${duration(p.seconds)}`))),
     ]);
 }
 
 function drawLists() {
-  const { members, findings, changes } = report;
+  const { members, cards, changes } = report;
   update(byID("members"), heading("Members", members.length), el("ul.list", members.map(memberRow)));
-  update(byID("findings"), heading("Findings", findings.length),
-    findings.length > 0 ? el("ul.list", findings.map(findingRow))
-      : el("p.empty", "None is reported."));
-  const rows = changes.map(changeRow);
+  byID("findings").classList.toggle("urgent", cards.some(c => c.level !== "info"));
+  update(byID("findings"), heading("Findings", cards.length),
+    cards.length > 0 ? el("ul.list", cards.map(findingRow)) : el("p.empty", "None is reported."));
+  const visible = document.querySelector("#changes details[open]") ? changes : changes.slice(0, recentChanges);
+  const longest = Math.max(0.001, ...visible.map(total));
+  const rows = changes.map(c => changeRow(c, longest));
   const earlier = rows.splice(recentChanges);
   update(byID("changes"), heading("Changes of leader", changes.length),
     rows.length > 0 ? el("ol", rows) : el("p.empty", "None is recorded."),
@@ -261,6 +276,8 @@ function drawLists() {
 // hidden page, so there only a failure counts.
 const isSilent = () => failure !== "" || !document.hidden && agentNow() - Date.parse(report.at) > oldAfter;
 
+const headline = v => (v.writes ? v.writes.text + ". " : "") + v.headline;
+
 function currentVerdict() {
   if (!report) {
     return failure ? { level: "unknown", headline: "No data yet", detail: failure + ". The page keeps trying" }
@@ -269,7 +286,7 @@ function currentVerdict() {
   if (!isSilent()) return report.verdict;
   return {
     level: "unknown", headline: "The state of the cluster is unknown",
-    detail: `This page gets no data from ${report.agent}. Its last verdict was: ${report.verdict.headline}`,
+    detail: `This page gets no data from ${report.agent}. Its last verdict was: ${headline(report.verdict)}`,
     remedy: "Open /ui of another member, or run tanistctl list. The page keeps trying",
   };
 }
@@ -288,10 +305,11 @@ function oldNotice() {
 
 function drawVerdict() {
   const v = currentVerdict();
-  update(byID("verdict"), el("div.verdict." + v.level, icon(v.level), el("div", el("h2", v.headline),
-    v.detail && el("p", sentence(v.detail)), v.reasons && el("ul", v.reasons.map(r => el("li", r))),
-    v.remedy && el("p", el("b", "What to do: "), sentence(v.remedy)))));
-  const title = report ? `${report.cluster}: ${v.headline}` : "tanist";
+  update(byID("verdict"), el("div.verdict." + v.level, icon(v.level), el("div",
+    el("h2", v.writes && el("span.writes.toned." + v.writes.level, v.writes.text + ". "), el("span", v.headline)),
+    v.detail && el("p", prose(v.detail)), v.reasons && el("ul", v.reasons.map(r => el("li", coded(r)))),
+    v.remedy && el("p", el("b", "What to do: "), prose(v.remedy)))));
+  const title = report ? `${report.cluster}: ${headline(v)}` : "tanist";
   if (document.title === title) return;
   document.title = title;
   const colour = getComputedStyle(byID("verdict").firstChild).getPropertyValue("--tone");

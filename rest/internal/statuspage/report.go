@@ -27,21 +27,23 @@ type Snapshot struct {
 	StoreProblem string    // why it could not be read now
 	Absent       []ha.Absent
 	Answers      map[string]ha.PeerAnswer // by member
+	// Refusals are this agent's findings about a store that answers reads and takes no write.
+	Refusals []finding.Finding
 }
 
 // Report is the JSON that the page draws. It is no API: it changes together with page.js.
 type Report struct {
-	Cluster      string            `json:"cluster"`
-	Agent        string            `json:"agent"`
-	At           time.Time         `json:"at"`
-	Now          time.Time         `json:"now"` // when it was sent: the browser's clock may be wrong
-	StoreAt      time.Time         `json:"store_at,omitzero"`
-	StoreProblem string            `json:"store_problem,omitempty"`
-	Verdict      Verdict           `json:"verdict"`
-	Modes        []Mode            `json:"modes"`
-	Members      []Member          `json:"members"`
-	Findings     []finding.Finding `json:"findings"`
-	Changes      []Change          `json:"changes"`
+	Cluster      string    `json:"cluster"`
+	Agent        string    `json:"agent"`
+	At           time.Time `json:"at"`
+	Now          time.Time `json:"now"` // when it was sent: the browser's clock may be wrong
+	StoreAt      time.Time `json:"store_at,omitzero"`
+	StoreProblem string    `json:"store_problem,omitempty"`
+	Verdict      Verdict   `json:"verdict"`
+	Modes        []Mode    `json:"modes"`
+	Members      []Member  `json:"members"`
+	Cards        []Card    `json:"cards"`
+	Changes      []Change  `json:"changes"`
 }
 
 // Level selects a colour and an icon.
@@ -65,12 +67,15 @@ type Mode struct {
 // ReportOf judges a snapshot.
 func ReportOf(s Snapshot) Report {
 	s.Answers = withoutOldPositions(s.Answers)
+	findings := findingsOf(s)
 	r := Report{
 		Cluster: s.Self.Scope, Agent: s.Self.Name, At: s.At, StoreAt: s.ClusterAt, StoreProblem: s.StoreProblem,
-		Modes: modesOf(s), Findings: findingsOf(s), Changes: changesOf(s.Cluster),
+		Modes: modesOf(s), Cards: cardsOf(findings), Changes: changesOf(s.Cluster),
 	}
-	r.Members = membersOf(s, r.Findings)
-	r.Verdict = verdictOf(s, r.Members, r.Findings)
+	r.Members = membersOf(s, findings)
+	r.Verdict = verdictOf(s, r.Members, findings)
+	r.Verdict.Writes = writesOf(s, findings)
+	r.markAllCommands()
 	return r
 }
 
@@ -86,13 +91,13 @@ func withoutOldPositions(answers map[string]ha.PeerAnswer) map[string]ha.PeerAns
 	return answers
 }
 
-// findingsOf returns the cluster's findings. An agent without a store cannot publish its own, so
-// they are then taken from its status.
+// findingsOf returns the cluster's findings. An agent that cannot write to the store cannot publish
+// its own, so they are then taken from its status.
 func findingsOf(s Snapshot) []finding.Finding {
 	c := s.Cluster
 	c.Members = slices.Clone(c.Members)
-	if own := c.Member(s.Self.Name); own != nil && s.StoreProblem != "" {
-		own.Data.TanistFindings = s.Self.Findings
+	if own := c.Member(s.Self.Name); own != nil && (s.StoreProblem != "" || len(s.Refusals) > 0) {
+		own.Data.TanistFindings = slices.Concat(s.Self.Findings, s.Refusals)
 	}
 	return append([]finding.Finding{}, overview.FindingsAt(s.At, c)...)
 }

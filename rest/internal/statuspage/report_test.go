@@ -25,7 +25,7 @@ func TestVerdict(t *testing.T) {
 		"synchronous":   {three().synchronous("on", "n3", 0), OK, "failover n3 can take over from n1. Every commit"},
 		"many":          {healthy("a", "b", "c", "d", "e", "f"), OK, "b, c or 3 others can"},
 		"alone":         {healthy("n1"), Critical, "n1 is the only member"},
-		"paused":        {three().config(`{"pause":true}`), Critical, "tanistctl resume"},
+		"paused":        {three().config(`{"pause":true}`), Critical, "`tanistctl resume`"},
 		"no leader":     {three().gone("n1"), Critical, "No member leads"},
 		"silent leader": {three().silent("n1"), Critical, "The leader does not answer"},
 		"silent leader, no successor": {
@@ -35,7 +35,8 @@ func TestVerdict(t *testing.T) {
 			three().answer("n1", func(a *ha.PeerAnswer) { a.Writable = false }), Critical, "is not ready",
 		},
 		"no writes": {
-			healthy("n1").finds("n1", finding.NoWrites, finding.Critical, "it waits"), Critical, "no writes it waits",
+			healthy("n1").finds("n1", finding.NoWrites, finding.Critical, "it waits"),
+			Critical, "not ready n1: it waits",
 		},
 		"standby cluster": {
 			three().config(`{"standby_cluster":{"host":"far"}}`).

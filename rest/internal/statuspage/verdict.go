@@ -8,11 +8,14 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// Verdict says whether the cluster would survive the loss of its leader now, and what to do if not.
+// Verdict says whether the database takes writes, whether it would survive the loss of its leader
+// now, and what to do if not.
 type Verdict struct {
+	Writes   Mode   `json:"writes"` // the first sentence of the headline
 	Level    Level  `json:"level"`
 	Headline string `json:"headline"`
 	Detail   string `json:"detail"`
@@ -41,7 +44,7 @@ func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict
 			"Run tanistctl resume when the maintenance is done",
 		)
 	}
-	if f, found := firstOfKind(findings, finding.StoreAtRisk); found {
+	if f, found := electionObstacle(findings); found {
 		return verdict(Critical, "A failover would fail", f.Message, f.Remedy)
 	}
 	successors := successorsIn(members)
@@ -49,6 +52,24 @@ func verdictOf(s Snapshot, members []Member, findings []finding.Finding) Verdict
 		return withoutSuccessor(s, members, findings)
 	}
 	return withSuccessors(s, successors, members, findings)
+}
+
+// electionObstacle finds a problem of the store that would keep everybody from being elected.
+func electionObstacle(findings []finding.Finding) (finding.Finding, bool) {
+	if f, found := firstOfKind(findings, finding.StoreRefusesWrites); found {
+		return f, true
+	}
+	return firstOfKind(findings, finding.StoreAtRisk)
+}
+
+// ofFinding is a critical verdict about f. It names the cause too, if f follows from another.
+func ofFinding(headline string, f finding.Finding, findings []finding.Finding) Verdict {
+	detail := strings.TrimPrefix(describe(f), keyfindings.UnhealthyPrefix(f.Member))
+	v := verdict(Critical, headline, detail, f.Remedy)
+	if cause := causeOf(f, findings); cause.Kind != f.Kind {
+		v.Reasons = []string{describe(cause)}
+	}
+	return v
 }
 
 func withSuccessors(s Snapshot, successors, members []Member, findings []finding.Finding) Verdict {
@@ -62,7 +83,8 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 		return verdict(
 			Critical, "A failover is at risk",
 			"No standby that could take over receives WAL. With each commit, they fall further behind "+leader,
-			"Read the reason of "+listNames(successors, "and")+" in the list of members",
+			cmp.Or(remedyFor(successors[0], findings),
+				"Read the reason of "+listNames(successors, "and")+" in the list of members"),
 		)
 	case len(findings) > 0 && findings[0].Severity == finding.Critical:
 		f := findings[0]
@@ -70,7 +92,7 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 	case len(findings) > 0 && findings[0].Severity != finding.Info:
 		v := verdict(Warning, "Ready for a failover, with warnings", outlook, "")
 		for _, f := range findings {
-			if f.Severity != finding.Info {
+			if f.Severity != finding.Info && causeOf(f, findings).Kind == f.Kind {
 				v.Reasons = append(v.Reasons, describe(f))
 			}
 		}
@@ -88,19 +110,19 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 // currentTrouble is the verdict on a cluster that has no store, or no working leader.
 func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v Verdict, found bool) {
 	leader, settings := s.Cluster.LeaderName(), overview.SettingsOf(s.Cluster.Config)
-	noWrites, hasLasted := firstOfKind(findings, finding.NoWrites)
+	blocked, why, isBlocked := obstacleOf(leader, findings)
 	lost, isLost := firstOfKind(s.Self.Findings, finding.StoreMajorityLost)
 	switch answer := s.Answers[leader]; {
 	case s.StoreProblem != "" && isLost && !anotherHasStore(s):
 		return verdict(Critical, "The store has lost its majority", lost.Message, lost.Remedy), true
 	case s.StoreProblem != "":
-		return verdict(
-			Critical, s.Self.Name+" cannot read the store",
-			"Nobody is elected without the store. The error is: "+s.StoreProblem,
-			"Open /ui of another member. If it says the same, repair the store; if not, this member's connection to it",
-		), true
-	case hasLasted && noWrites.Member == leader:
-		return verdict(Critical, "The leader takes no writes", noWrites.Message, noWrites.Remedy), true
+		return withoutStore(s), true
+	case isBlocked:
+		return ofFinding(blocked.headline, why, findings), true
+	case answer.Writable && awaitsStandby(s, leader) && answer.Position.LSN != 0:
+		return verdict(Critical, "Commits wait for a standby",
+			"No standby streams from "+leader+", and synchronous_mode_strict is on",
+			"Start a standby, or repair its link. tanistctl doctor tries the logins"), true
 	case leader == "":
 		v.Headline, v.Detail = "No member leads", "The leader key is free"
 	case s.Cluster.Member(leader) == nil:
@@ -127,6 +149,20 @@ func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v
 			"If this lasts longer, read the reason of each member below", s.Self.Settings.TTL)
 	}
 	return v, true
+}
+
+func withoutStore(s Snapshot) Verdict {
+	v := verdict(Critical, s.Self.Name+" cannot read the store", "Nobody is elected without the store",
+		"Open /ui of another member. If it says the same, repair the store; if not, this member's connection to it")
+	v.Reasons = []string{s.StoreProblem}
+	if len(s.Answers) > 1 && !anotherHasStore(s) {
+		v.Detail = "No member that answers reaches the store, and nobody is elected without it"
+		v.Remedy = "Repair the store, or the network to it"
+	}
+	if s.Self.FailsafeActive(s.Self.At) {
+		v.Remedy += ". Stop no member until then: in failsafe mode the leader needs all of them"
+	}
+	return v
 }
 
 // anotherHasStore reports whether the store still serves a member, so that it needs no recovery.
@@ -167,7 +203,7 @@ func withoutSuccessor(s Snapshot, members []Member, findings []finding.Finding) 
 func remedyFor(m Member, findings []finding.Finding) string {
 	for _, f := range findings {
 		if f.Member == m.Name && f.Severity != finding.Info && f.Remedy != "" {
-			return "for " + m.Name + ", " + f.Remedy
+			return "for " + m.Name + ", " + causeOf(f, findings).Remedy
 		}
 	}
 	if m.State == stateSilent {

@@ -1,0 +1,103 @@
+package statuspage
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+)
+
+// The answers to the first question of an operator.
+var (
+	takesWrites   = Mode{"The database takes writes", OK}
+	takesNoWrites = Mode{"The database takes no writes", Critical}
+	mayTakeNone   = Mode{"The database may take no writes", Critical}
+	onlyReads     = Mode{"As a standby cluster, the database takes no writes", Info}
+)
+
+// obstacle is a problem that keeps a running primary from serving its writers.
+type obstacle struct {
+	kinds    []finding.Kind
+	writes   Mode
+	headline string
+}
+
+var diskKinds = []finding.Kind{finding.DiskFull, finding.DiskFails, finding.DiskHangs, finding.DiskReadOnly}
+
+// obstacles are in the order of precedence.
+var obstacles = []obstacle{
+	{[]finding.Kind{finding.CommitsBlocked}, takesNoWrites, "Commits wait for a standby"},
+	{[]finding.Kind{finding.ClosedAfterCrash}, takesNoWrites, "The leader waits for a standby"},
+	{diskKinds, mayTakeNone, "A disk of the leader fails"},
+	{
+		[]finding.Kind{finding.ConnectionsFull, finding.NoNewSessions, finding.SessionsFail, finding.ServerHangs},
+		Mode{"The database takes no writes from new clients", Critical}, "The leader admits none",
+	},
+	{[]finding.Kind{finding.NoWrites}, takesNoWrites, "The leader is not ready"},
+}
+
+// obstacleOf returns the first obstacle that a member reports, with its finding.
+func obstacleOf(member string, findings []finding.Finding) (obstacle, finding.Finding, bool) {
+	for _, o := range obstacles {
+		for _, f := range findings {
+			if f.Member == member && slices.Contains(o.kinds, f.Kind) {
+				return o, f, true
+			}
+		}
+	}
+	return obstacle{}, finding.Finding{}, false
+}
+
+// writesOf goes by the members' answers, not by the leader key: in failsafe mode and in maintenance
+// mode a primary runs without one. A primary that does not answer may still serve its clients.
+func writesOf(s Snapshot, findings []finding.Finding) Mode {
+	settings, leader := overview.SettingsOf(s.Cluster.Config), s.Cluster.LeaderName()
+	if primary := primaryOf(s); primary != "" {
+		if o, _, found := obstacleOf(primary, findings); found {
+			return o.writes
+		}
+		if awaitsStandby(s, primary) {
+			return takesNoWrites
+		}
+		return takesWrites
+	}
+	isUnclear := func(a ha.PeerAnswer) bool { return !a.Reachable || a.Writable }
+	switch {
+	case settings.StandbyCluster:
+		return onlyReads
+	case len(s.Answers) == 0 && s.Self.Accepting:
+		return takesWrites
+	case leader != "" && isUnclear(s.Answers[leader]):
+		return mayTakeNone
+	case s.StoreProblem == "" && !settings.Paused:
+		return takesNoWrites
+	case len(s.Answers) == 0, settings.Paused && len(s.Absent) > 0:
+		return mayTakeNone
+	}
+	for _, a := range s.Answers { // any of them may have been promoted
+		if isUnclear(a) {
+			return mayTakeNone
+		}
+	}
+	return takesNoWrites
+}
+
+// primaryOf names a member whose server has just answered as a primary, the leader if that has.
+func primaryOf(s Snapshot) (name string) {
+	for _, asked := range slices.Sorted(maps.Keys(s.Answers)) {
+		a := s.Answers[asked]
+		if a.Reachable && a.Writable && a.Position.LSN != 0 && (name == "" || asked == s.Cluster.LeaderName()) {
+			name = asked
+		}
+	}
+	return name
+}
+
+// awaitsStandby reports whether a primary in strict mode has no standby at all. Its own finding
+// comes only when that has lasted.
+func awaitsStandby(s Snapshot, primary string) bool {
+	sync := overview.SettingsOf(s.Cluster.Config).Sync
+	return sync.On() && sync.Strict && len(s.Answers[primary].Receivers) == 0
+}
