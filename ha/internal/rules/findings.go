@@ -42,7 +42,8 @@ func healthFindings(v *state.View) (all []finding.Finding) {
 	if closed := catchUpProblem(v); closed != "" {
 		all = append(all, finding.New(finding.ClosedAfterCrash, me, keyfindings.UnhealthyPrefix(me)+closed))
 	}
-	if problem := v.Local.Obs.Problem; problem != "" {
+	isInProgress := v.Task != nil && v.Task.Task.Kind == v.Local.Obs.Unfinished // so not interrupted
+	if problem := v.Local.Obs.Problem; problem != "" && !isInProgress {
 		all = append(all, finding.New(finding.DataUnusable, me, problem))
 	}
 	if sql := v.Local.Obs.SQL; sql != nil {

@@ -66,3 +66,15 @@ func TestNewerMajorIsAFinding(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkInProgressIsNotInterrupted(t *testing.T) {
+	var v state.View
+	v.Local.Obs.Unfinished, v.Local.Obs.Problem = postgres.TaskBootstrap, "it was interrupted"
+	if found := healthFindings(&v); len(found) != 1 {
+		t.Errorf("without a task: %+v", found)
+	}
+	v.Task = &state.TaskView{Task: postgres.Task{Kind: postgres.TaskBootstrap}}
+	if found := healthFindings(&v); len(found) > 0 {
+		t.Errorf("during the bootstrap: %+v", found)
+	}
+}
