@@ -122,6 +122,10 @@ func operatesInPause(c *cluster) {
 	c.awaitHealthCheck(standby, "/replica", http.StatusOK)
 
 	copied := inodeOf(c.t, filepath.Join(standby.DataDir, "PG_VERSION"))
+	c.query(leader, "alter role replicator nologin")
+	c.checkCtlFails("the data are kept", "reinit", c.Scope, standby.Name, "--force")
+	c.query(leader, "alter role replicator login")
+	c.awaitHealthy()
 	output := c.ctl("reinit", c.Scope, standby.Name, "--from-leader", "--wait", "--force")
 	if !strings.Contains(output, "Reinitialize is completed on: "+standby.Name) {
 		c.t.Errorf("reinit --wait does not say that it is done:\n%s", output)

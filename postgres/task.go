@@ -42,7 +42,8 @@ const (
 	// TaskRewind runs pg_rewind against Upstream, after crash recovery if the control file asks for
 	// that.
 	TaskRewind TaskKind = "rewind"
-	// TaskWipe moves a failed or diverged data directory out of the way, or empties it.
+	// TaskWipe moves a failed or diverged data directory out of the way, or empties it. With an
+	// Upstream it keeps whole data, and fails, if TaskClone with the same fields cannot succeed.
 	TaskWipe TaskKind = "wipe"
 	// TaskCheckpoint runs CHECKPOINT: after a promotion, so that pg_control shows the new timeline
 	// for members that rewind, and before a planned stop. The node cancels it before another task.
@@ -224,6 +225,14 @@ const (
 	// PhaseDrain (stop) means that only the signal is left. The call that reports it returns when
 	// routers have finished their transactions, or the task is cancelled.
 	PhaseDrain PhaseName = "drain"
+	// PhaseRestoring (bootstrap) means that the user's method fills the data directory, and
+	// PhaseReplaying that the server starts on its data.
+	PhaseRestoring PhaseName = "restoring"
+	PhaseReplaying PhaseName = "replaying"
+	// PhaseChecking (wipe) means that nothing is discarded yet, and PhaseChecked that the clone
+	// which follows has no known obstacle.
+	PhaseChecking PhaseName = "checking"
+	PhaseChecked  PhaseName = "checked"
 )
 
 // Outcome is what a finished task reports besides success.

@@ -316,6 +316,8 @@ func parseLast(s *situationBuilder, w *wordScanner) {
 			t.At = w.time()
 		case "as-primary":
 			t.Task.AsPrimary = true
+		case "kept-data":
+			t.KeptData = true
 		case "refused":
 			t.Fault = &ha.Fault{Kind: ha.FaultRefused, Text: w.restOfLine()}
 		case "failed":

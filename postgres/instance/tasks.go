@@ -51,7 +51,7 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	case postgres.TaskRewind:
 		err = i.copier.Rewind(ctx, t, phase)
 	case postgres.TaskWipe:
-		err = i.wipe(ctx, t)
+		err = i.checkAndWipe(ctx, t, phase)
 	case postgres.TaskArchive:
 		err = i.archiver.Archive(ctx, t, phase)
 	case postgres.TaskCheckpoint:
@@ -96,7 +96,19 @@ func (i *Instance) checkpoint(ctx context.Context) error {
 	return conn.Exec(ctx, "CHECKPOINT")
 }
 
-// wipe carries out TaskWipe. A partly deleted directory must never be started. The marker prevents
+// checkAndWipe carries out TaskWipe.
+func (i *Instance) checkAndWipe(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
+	if state, _ := i.data.Condition(); state == postgres.DataDirReady && t.Upstream != nil {
+		phase(postgres.Phase{Name: postgres.PhaseChecking})
+		if err := i.copier.CheckClone(ctx, t); err != nil {
+			return fmt.Errorf("the data are kept, as no new copy could be made: %w", err)
+		}
+		phase(postgres.Phase{Name: postgres.PhaseChecked})
+	}
+	return i.wipe(ctx, t)
+}
+
+// wipe discards the data. A partly deleted directory must never be started. The marker prevents
 // that, and stays until every file is gone, even if the wipe is interrupted.
 func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 	if err := i.server.CheckDown(); err != nil {

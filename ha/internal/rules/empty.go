@@ -165,11 +165,28 @@ func cloneTask(v *state.View, u *postgres.Upstream) postgres.Task {
 	if lm := v.LeaderMember(); u != nil && u.Name != state.RemoteName && lm != nil && u.Name != lm.Name {
 		t.Timeline = postgres.Timeline(lm.Data.Timeline)
 	}
+	t.Methods = cloneMethods(v, u)
+	return t
+}
+
+// cloneMethods are the ways to copy u, or nil for those of the settings.
+func cloneMethods(v *state.View, u *postgres.Upstream) []postgres.ReplicaMethod {
 	switch {
 	case u == nil && v.Settings.StandbyCluster, u != nil && u.Name == state.RemoteName:
-		t.Methods = v.Settings.Standby.Methods
+		return v.Settings.Standby.Methods
 	case u != nil && mustCloneFromLeader(v): // a backup is not the leader's present state
-		t.Methods = []postgres.ReplicaMethod{{Name: postgres.MethodBaseBackup}}
+		return []postgres.ReplicaMethod{{Name: postgres.MethodBaseBackup}}
+	}
+	return nil
+}
+
+// wipeTask empties the data directory for a clone. The executor checks first that the clone could
+// succeed. A standby leader copies the remote primary, and is not checked.
+func wipeTask(v *state.View, diverged *postgres.Lineage) postgres.Task {
+	t := postgres.Task{Kind: postgres.TaskWipe, Lineage: diverged}
+	if v.OtherLeader() != nil && v.LeaderMember() != nil {
+		t.Upstream = v.UpstreamOf(v.LeaderMember())
+		t.SystemID, t.Methods = v.SystemID(), cloneMethods(v, t.Upstream)
 	}
 	return t
 }

@@ -278,14 +278,14 @@ func followWipe(now time.Time, v *state.View) Verdict {
 	}
 	if gone {
 		return act("reinitializing: the leader no longer has the WAL that this standby needs",
-			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe}, Why: state.WhyRejoin})
+			state.RunTask{Task: wipeTask(v, nil), Why: state.WhyRejoin})
 	}
 	why := d.Reason
 	if !yes {
 		why = v.Local.StartProblem
 	}
 	return act("reinitializing due to diverged timelines: "+why,
-		state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: v.Rejoin.Lineage}, Why: state.WhyRejoin})
+		state.RunTask{Task: wipeTask(v, v.Rejoin.Lineage), Why: state.WhyRejoin})
 }
 
 // refusesTimelineHistory reports whether PostgreSQL itself refuses to start on this WAL, although

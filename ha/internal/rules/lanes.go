@@ -236,6 +236,8 @@ func taskBackoff(v *state.View, a state.RunTask) backoff {
 		return backoff{until: l.At.Add(v.Settings.LoopWait), why: l.Fault.Text}
 	case a.Task.Kind == postgres.TaskRewind && r.Rewinds > 0:
 		return backoff{until: r.Failed.Add(time.Second), why: r.Problem}
+	case l != nil && l.KeptData && a.Why == state.WhyRejoin: // the check is work for the leader
+		return backoff{until: l.At.Add(v.Settings.LoopWait), why: l.Fault.Text}
 	case l != nil && l.Fault != nil:
 		return backoff{until: l.At.Add(time.Second), why: l.Fault.Text}
 	}

@@ -35,7 +35,8 @@ func orderApplies(_ time.Time, v *state.View) (bool, string) {
 }
 
 // orderFailed cancels a request if the server did not stop or start, or its data directory could
-// not be emptied. A standby that is elected before its restart is not restarted.
+// not be emptied. A server that was stopped for a copy which cannot be made is started again. A
+// standby that is elected before its restart is not restarted.
 func orderFailed(now time.Time, v *state.View) Verdict {
 	o, why := v.Order, ""
 	if o == nil {
@@ -56,8 +57,12 @@ func orderFailed(now time.Time, v *state.View) Verdict {
 	if why == "" {
 		return pass("nothing has gone wrong")
 	}
-	return act(string(o.What)+" failed: "+why,
-		append(orderReplies(v, string(o.What)+" failed: "+why), state.SetOrder{})...)
+	var next state.SetOrder
+	if l := v.LastResult(postgres.TaskWipe); l != nil && l.KeptData && l.At.After(o.Since) && o.Before.PID != 0 {
+		next.Order = &state.Order{What: state.OrderRestart, Since: now} // also in maintenance mode
+	}
+	why = string(o.What) + " failed: " + why
+	return act(why, append(orderReplies(v, why), next)...)
 }
 
 // orderSlow answers a client that waits for a restart that takes longer than its timeout. The
@@ -311,7 +316,7 @@ func orderWipe(now time.Time, v *state.View) Verdict {
 	case v.IsRunning():
 		return act("stopping the server to reinitialize it", immediateStop(state.WhyReinitialize))
 	}
-	wipe := postgres.Task{Kind: postgres.TaskWipe, Lineage: lineageIfDiverged(v)}
+	wipe := wipeTask(v, lineageIfDiverged(v))
 	return act("emptying the data directory to reinitialize it", state.RunTask{Task: wipe, Why: state.WhyReinitialize})
 }
 
@@ -517,6 +522,8 @@ const reinitializeSettleTime = time.Second
 // reinitializeBegan is when the work on the data directory began, or zero if it has not.
 func reinitializeBegan(v *state.View) time.Time {
 	switch t, l := v.Task, v.LastResult(postgres.TaskWipe); {
+	case t != nil && t.Phase == postgres.PhaseChecking:
+		return time.Time{}
 	case t != nil && t.Task.Kind == postgres.TaskWipe:
 		return t.Since
 	case l != nil && l.At.After(v.Order.Since):

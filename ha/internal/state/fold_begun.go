@@ -77,9 +77,13 @@ func (a RunTask) foldBegin(now time.Time, v *View, id uint64) {
 		v.Configured.Copied = CopyAttempt{} // the copies are lost with the data, so count anew
 	}
 	foldCheckpointInterrupted(v, a.Task.Kind)
+	t := &TaskView{ID: id, Task: a.Task, Why: a.Why, Since: now}
+	if a.Task.Kind == postgres.TaskWipe && a.Task.Upstream != nil {
+		t.Forgotten = &forgotten{v.Data, v.Local.ArchiveProblem}
+	}
 	foldUnarchived(v, a.Task)
 	foldLeaderAsStandby(v, a.Task)
-	v.Task = &TaskView{ID: id, Task: a.Task, Why: a.Why, Since: now}
+	v.Task = t
 	FoldTaskBegun(now, v, a)
 }
 

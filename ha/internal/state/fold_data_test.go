@@ -168,3 +168,16 @@ func TestNewCopyInAStandbyClusterKeepsItsComparison(t *testing.T) {
 		t.Errorf("replaced: %q, the leader's answer: %+v", v.Data.Replaced, v.Rejoin.Lineage)
 	}
 }
+
+// Data that a refused wipe has kept are as suspect as before, and their WAL was not discarded.
+func TestRefusedWipeForgetsNothing(t *testing.T) {
+	v, now := crashedPrimary(), time.Unix(1, 0)
+	v.Data, v.Local.Obs.Unarchived = DataView{Had: at(2, 200), SystemID: system, KeyRead: true}, 3
+	wipe := postgres.Task{Kind: postgres.TaskWipe, Upstream: &postgres.Upstream{Name: "b"}}
+	v.Apply(now, Begun{ID: 7, Action: RunTask{Task: wipe}})
+	v.Apply(now, TaskPhase{ID: 7, Phase: postgres.Phase{Name: postgres.PhaseChecking}})
+	v.Apply(now, TaskDone{ID: 7, Fault: &Fault{Kind: FaultOther, Text: "the data are kept"}})
+	if !judge(v) || v.Local.ArchiveProblem != "" {
+		t.Errorf("the data: %+v; the archive: %q", v.Data, v.Local.ArchiveProblem)
+	}
+}

@@ -154,12 +154,20 @@ func (e TaskDone) fold(now time.Time, v *View) {
 			v.Local.CloneFailures++
 		}
 	case postgres.TaskWipe:
-		v.Rejoin.Restarts = 0
-		if e.Fault == nil {
-			v.Local.StartFailures, v.Local.StartProblem = 0, "" // they belong to the old data
-		}
-		v.Rejoin.Rewinds, v.Rejoin.Problem, v.Initialize.Founded, v.Initialize.Opened = 0, "", false, false
+		foldWiped(v, t, e)
 	}
+}
+
+func foldWiped(v *View, t *TaskView, e TaskDone) {
+	if f := t.Forgotten; f != nil && e.Fault != nil && t.Phase == postgres.PhaseChecking {
+		v.Data, v.Local.ArchiveProblem, v.LastTask.KeptData = f.Data, f.ArchiveProblem, true
+		return
+	}
+	v.Rejoin.Restarts = 0
+	if e.Fault == nil {
+		v.Local.StartFailures, v.Local.StartProblem = 0, "" // they belong to the old data
+	}
+	v.Rejoin.Rewinds, v.Rejoin.Problem, v.Initialize.Founded, v.Initialize.Opened = 0, "", false, false
 }
 
 func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {

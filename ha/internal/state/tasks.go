@@ -19,6 +19,15 @@ type TaskView struct {
 	CancelledAt time.Time
 	DrainAt     time.Time `json:",omitzero"`  // when a stop began to wait for routers
 	Drained     bool      `json:",omitempty"` // that wait is over
+
+	// Forgotten is set for a wipe that may still keep the data.
+	Forgotten *forgotten `json:",omitempty"`
+}
+
+// forgotten is what the view knew of the data when a wipe began.
+type forgotten struct {
+	Data           DataView
+	ArchiveProblem string
 }
 
 // TaskResult is how the last task ended.
@@ -28,6 +37,8 @@ type TaskResult struct {
 	At      time.Time
 	Fault   *Fault
 	Outcome postgres.Outcome
+
+	KeptData bool `json:",omitempty"` // a wipe has failed in its check, and changed nothing
 }
 
 // LastResult is how the last task of that kind has ended; nil: none has.

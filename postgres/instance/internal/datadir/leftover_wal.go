@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -31,8 +32,7 @@ func (d *Dir) MoveWALAside(folder, systemID string) error {
 		err = d.checkLeftWAL(folder, entries, systemID)
 	}
 	if err != nil {
-		return fmt.Errorf("the WAL directory %s cannot be used, and is left unchanged: %w "+
-			"(hint: empty it, or name another waldir in postgresql.basebackup)", folder, err)
+		return unusableWALDir(folder, err)
 	}
 	aside, err := d.makeAside(folder)
 	if err == nil {
@@ -45,6 +45,27 @@ func (d *Dir) MoveWALAside(folder, systemID string) error {
 		return fmt.Errorf("move the old WAL out of %s: %w (hint: move its files elsewhere)", folder, err)
 	}
 	return nil
+}
+
+// CheckWALDir says why MoveWALAside would refuse folder after Empty.
+func (d *Dir) CheckWALDir(folder, systemID string) error {
+	left, err := d.Survivors(folder)
+	if err == nil && len(left) > 0 {
+		var entries []fs.DirEntry
+		if entries, err = os.ReadDir(folder); err == nil {
+			isEmptied := func(e fs.DirEntry) bool { return !slices.Contains(left, e.Name()) }
+			err = d.checkLeftWAL(folder, slices.DeleteFunc(entries, isEmptied), systemID)
+		}
+	}
+	if err != nil {
+		return unusableWALDir(folder, err)
+	}
+	return nil
+}
+
+func unusableWALDir(folder string, why error) error {
+	return fmt.Errorf("the WAL directory %s cannot be used, and is left unchanged: %w "+
+		"(hint: remove what is not this member's, or name another waldir in postgresql.basebackup)", folder, why)
 }
 
 func (d *Dir) checkLeftWAL(folder string, entries []fs.DirEntry, systemID string) error {

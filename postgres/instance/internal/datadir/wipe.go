@@ -88,6 +88,24 @@ func (d *Dir) Empty() error {
 	return disk.SyncFolder(d.Path)
 }
 
+// Survivors lists the entries of a folder that would still be there after Empty.
+func (d *Dir) Survivors(folder string) (names []string, err error) {
+	entries, err := os.ReadDir(folder)
+	if errors.Is(err, fs.ErrNotExist) || within(d.Real(), resolve(folder)) {
+		return nil, nil
+	}
+	linked := d.linkedFolders()
+	for _, e := range entries {
+		emptied := func(l linkedFolder) bool {
+			return resolve(l.path) == resolve(folder) && l.isPostgresEntry(e.Name())
+		}
+		if !slices.ContainsFunc(linked, emptied) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
 // Vacate empties the data directory for a command that fills it. The folder itself is removed too,
 // if possible: tools that copy it would otherwise copy into it.
 func (d *Dir) Vacate() error {
@@ -108,10 +126,10 @@ type linkedFolder struct {
 }
 
 // walEntryPattern matches what PostgreSQL or the agent creates in pg_wal: segments and related
-// files, histories and temporary files. It also matches the prefetch folders of WAL-G and WAL-E.
+// files, histories and temporary files. It also matches the folders of WAL-G and WAL-E.
 var walEntryPattern = regexp.MustCompile(`^([0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?|` +
 	`[0-9A-F]{8}\.history(\.tmp\d*)?|` +
-	`xlogtemp.*|RECOVERYXLOG|RECOVERYHISTORY|archive_status|summaries|\.wal-[ge])$`)
+	`xlogtemp.*|RECOVERYXLOG|RECOVERYHISTORY|archive_status|summaries|\.wal-[ge]|walg_data)$`)
 
 // linkedFolders finds a pg_wal that is a link, and tablespaces; in those, only our major's folder
 // is ours (PostgreSQL documentation, "Database File Layout").

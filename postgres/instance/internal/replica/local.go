@@ -59,15 +59,20 @@ func walOption(options []string, l datadir.Local) []string {
 	return []string{"--waldir=" + l.WAL}
 }
 
-// clearWALDir makes the folder that the options name for the WAL acceptable to pg_basebackup.
-func (c *Copier) clearWALDir(ctx context.Context, t postgres.Task) error {
+// walDir is the folder that the options name for the WAL, if any.
+func (c *Copier) walDir() (folder string) {
 	s, _ := c.Conf.Current()
-	folder := ""
 	for _, option := range s.BaseBackup {
 		if value, ok := strings.CutPrefix(option, "--waldir="); ok {
 			folder = value
 		}
 	}
+	return folder
+}
+
+// clearWALDir makes the folder that the options name for the WAL acceptable to pg_basebackup.
+func (c *Copier) clearWALDir(ctx context.Context, t postgres.Task) error {
+	folder := c.walDir()
 	if !filepath.IsAbs(folder) { // there is none, or pg_basebackup refuses it
 		return nil
 	}

@@ -115,7 +115,7 @@ func (c *Copier) copyFromServer(ctx context.Context, t postgres.Task, phase func
 	if err := c.clear(); err != nil {
 		return err
 	}
-	if err := c.checkSource(ctx, t); err != nil {
+	if err := c.checkSource(ctx, t, func() int64 { return 0 }); err != nil {
 		return err
 	}
 	if err := c.clearWALDir(ctx, t); err != nil {

@@ -23,7 +23,8 @@ func (c *Copier) identify(ctx context.Context, u *postgres.Upstream) (sqlresult.
 
 // checkSource detects that a base backup would be useless, before it takes hours. Checks that the
 // source does not respond to are left to pg_basebackup.
-func (c *Copier) checkSource(ctx context.Context, t postgres.Task) error {
+// freed is the size of the data that are deleted before the copy.
+func (c *Copier) checkSource(ctx context.Context, t postgres.Task, freed func() int64) error {
 	u := t.Upstream
 	if id, err := c.identify(ctx, u); err == nil {
 		switch {
@@ -43,6 +44,9 @@ func (c *Copier) checkSource(ctx context.Context, t postgres.Task) error {
 	}
 	free := disk.Free(c.Data.Path)
 	if free == nil || *free >= size || disk.Compresses(c.Data.Path) {
+		return nil
+	}
+	if *free += freed(); *free >= size {
 		return nil
 	}
 	return fmt.Errorf("there is not enough space for a copy of %s: it needs %d MB, and %d MB are free in %s",

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,15 @@ import (
 
 // emptyTablespaces returns the local folders for the tablespaces of u that are missing or empty.
 func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]string, error) {
+	places, err := c.tablespaces(ctx, u)
+	return slices.DeleteFunc(places, func(place string) bool {
+		entries, err := os.ReadDir(place)
+		return len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
+	}), err
+}
+
+// tablespaces returns the local folders for the tablespaces of u.
+func (c *Copier) tablespaces(ctx context.Context, u *postgres.Upstream) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	conn, err := c.Roles.OpenAsAnyRole(ctx, u)
@@ -30,11 +40,7 @@ func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]
 	s, _ := c.Conf.Current()
 	var places []string
 	for _, columns := range rows {
-		place := mappedTablespace(s.BaseBackup, (&sqlresult.Row{Cols: columns}).Text())
-		entries, err := os.ReadDir(place)
-		if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
-			places = append(places, place)
-		}
+		places = append(places, mappedTablespace(s.BaseBackup, (&sqlresult.Row{Cols: columns}).Text()))
 	}
 	return places, nil
 }

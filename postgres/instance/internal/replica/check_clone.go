@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+)
+
+// CheckClone says why no method could copy t.Upstream once the present data are discarded. Of a
+// user's command it knows only whether the program exists.
+func (c *Copier) CheckClone(ctx context.Context, t postgres.Task) error {
+	methods, err := c.methods(t)
+	if err == nil {
+		err = c.checkMajor(ctx, t.Upstream)
+	}
+	if err != nil {
+		return err
+	}
+	var failed error
+	for _, m := range methods {
+		err := c.checkMethod(ctx, t, m)
+		if err == nil {
+			return nil
+		}
+		failed = errors.Join(failed, err)
+	}
+	return oneLine(failed)
+}
+
+func (c *Copier) checkMethod(ctx context.Context, t postgres.Task, m postgres.ReplicaMethod) error {
+	if m.Name == postgres.MethodBaseBackup {
+		return c.checkBaseBackup(ctx, t)
+	}
+	words, err := shellwords.Split(m.Command)
+	if err == nil && len(words) > 0 {
+		_, err = exec.LookPath(words[0])
+	}
+	if err != nil {
+		return fmt.Errorf("the command of %s: %w", m.Name, err)
+	}
+	return nil
+}
+
+func (c *Copier) checkBaseBackup(ctx context.Context, t postgres.Task) error {
+	if _, err := exec.LookPath(c.Data.Programs.Path(program.BaseBackup)); err != nil {
+		return fmt.Errorf("%w (hint: set bin_dir to the folder of the PostgreSQL programs)", err)
+	}
+	id, err := c.identify(ctx, t.Upstream)
+	if err != nil {
+		return fmt.Errorf("log in to %s for replication: %w", t.Upstream.Name, err)
+	}
+	if folder := c.walDir(); folder != "" {
+		if err := checkWritable(folder); err != nil {
+			return fmt.Errorf("waldir in postgresql.basebackup: %w", err)
+		}
+		if err := c.Data.CheckWALDir(folder, id.SystemID); err != nil {
+			return err
+		}
+	}
+	if err := c.checkTablespaces(ctx, t.Upstream); err != nil {
+		return err
+	}
+	return c.checkSource(ctx, t, func() int64 { return treeSize(c.Data.Real()) })
+}
+
+// checkTablespaces looks for what would keep pg_basebackup from filling the folders of tablespaces.
+func (c *Copier) checkTablespaces(ctx context.Context, u *postgres.Upstream) error {
+	places, err := c.tablespaces(ctx, u)
+	if err != nil {
+		c.Log.Info("could not list the tablespaces: their folders are not checked", "upstream", u.Name, "error", err)
+	}
+	for _, place := range places {
+		left, err := c.Data.Survivors(place)
+		if len(left) > 0 {
+			err = errors.New("pg_basebackup needs it empty, and it would still have " + strings.Join(left, ", "))
+		}
+		if err == nil {
+			err = checkWritable(place)
+		}
+		if err != nil {
+			return fmt.Errorf("the folder %s of a tablespace: %w "+
+				"(hint: repair it, or name another in postgresql.basebackup, as tablespace-mapping)", place, err)
+		}
+	}
+	return nil
+}
+
+// checkWritable checks that a folder can be filled or created.
+func checkWritable(folder string) error {
+	if !filepath.IsAbs(folder) {
+		return fmt.Errorf("%s is not an absolute path", folder)
+	}
+	for !disk.Exists(folder) && folder != "/" {
+		folder = filepath.Dir(folder)
+	}
+	if err := unix.Access(folder, unix.W_OK|unix.X_OK); err != nil {
+		return fmt.Errorf("write to %s: %w", folder, err)
+	}
+	return nil
+}
+
+// treeSize adds up the files below a folder. What cannot be read counts as nothing.
+func treeSize(folder string) (sum int64) {
+	_ = filepath.WalkDir(folder, func(_ string, e fs.DirEntry, err error) error { // it returns no error
+		if err == nil {
+			if info, err := e.Info(); err == nil {
+				sum += info.Size()
+			}
+		}
+		return nil
+	})
+	return sum
+}
