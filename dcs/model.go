@@ -119,6 +119,9 @@ const (
 	StateStopped       State = "stopped"
 	StateStopFailed    State = "stop failed"
 	StateCrashed       State = "crashed"
+
+	StateCustomBootstrap      State = "running custom bootstrap script"
+	StateAfterCustomBootstrap State = "starting after custom bootstrap"
 )
 
 // MemberData is the JSON of a member key. Unknown fields are ignored; a field of the wrong type is

@@ -87,6 +87,9 @@ type Observation struct {
 	// so until the next start, however the upgrade has ended.
 	UpgradeBegun bool `json:",omitempty"`
 
+	// BootstrapPause says why no bootstrap should begin yet, after failed ones; "" if one may.
+	BootstrapPause string `json:",omitempty"`
+
 	// Forked says that a standby has found a newer timeline that it cannot follow, as it is past
 	// the point where that one branches off.
 	Forked bool `json:",omitempty"`

@@ -298,9 +298,9 @@ func versionNumber(v string) float64 {
 func metricStates() []dcs.State {
 	return []dcs.State{
 		dcs.StateInitializing, dcs.StateInitFailed,
-		"running custom bootstrap script", "custom bootstrap failed",
+		dcs.StateCustomBootstrap, "custom bootstrap failed",
 		dcs.StateCreating, dcs.StateRunning,
-		dcs.StateStarting, "starting after custom bootstrap", dcs.StateStartFailed,
+		dcs.StateStarting, dcs.StateAfterCustomBootstrap, dcs.StateStartFailed,
 		dcs.StateRestarting, dcs.StateRestartFailed,
 		dcs.StateStopping, dcs.StateStopped, dcs.StateStopFailed,
 		dcs.StateCrashed,

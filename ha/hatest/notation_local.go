@@ -71,6 +71,8 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 			l.StoppedFor = map[postgres.AilmentKind]time.Time{postgres.AilmentKind(w.next()): w.time()}
 		case "was-primary":
 			l.WasPrimary = true
+		case "bootstrap-pause":
+			l.Obs.BootstrapPause = "the last bootstrap has failed"
 		case "cloned":
 			l.Cloned = true
 		case "start-failed":

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/archive"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
@@ -142,6 +143,8 @@ func (i *Instance) assembleSQLClients(cfg Config) {
 		Slots:     i.slots,
 		Life:      i.life,
 		Log:       cfg.Logger,
+
+		BootstrapPause: func(now time.Time) string { return i.bootstrapper.Pause(now) },
 	})
 }
 

@@ -82,7 +82,9 @@ func (i *Instance) bootstrap(ctx context.Context, phase func(postgres.Phase)) (p
 		return out, err
 	}
 	i.afterSuccessfulStart()
-	phase(postgres.Phase{Name: postgres.PhaseReady})
+	if i.bootstrapper.Method == nil { // else the state would turn into that of initdb
+		phase(postgres.Phase{Name: postgres.PhaseReady})
+	}
 	return out, nil
 }
 

@@ -95,6 +95,8 @@ func emptyClaim(now time.Time, v *state.View) Verdict {
 	case remains != "" && v.Before(now, end):
 		return wait("a %s was interrupted here: waiting for a member that has the data "+
 			"before bootstrapping the standby cluster", remains).until(end)
+	case v.Local.Obs.BootstrapPause != "" && !v.Settings.StandbyCluster: // other members may try meanwhile
+		return wait("%s", v.Local.Obs.BootstrapPause).asFailure()
 	case v.Session.ID == "":
 		return wait("publishing our member key first")
 	case v.Store.Urgent:
@@ -124,12 +126,16 @@ func emptyInitializeStale(now time.Time, v *state.View) Verdict {
 		return wait("waiting for leader to bootstrap; if that node dies, /initialize expires with its session")
 	}
 	for _, m := range v.Store.Cluster.Members {
-		if m.Data.State == dcs.StateInitializing && m.Name != v.Self.Name && m.Data.Role == dcs.RoleUninitialized {
+		if isBootstrapping(m.Data.State) && m.Name != v.Self.Name && m.Data.Role == dcs.RoleUninitialized {
 			return wait("waiting for leader to bootstrap (%s may be doing it)", m.Name)
 		}
 	}
 	return wait("/initialize is empty and no bootstrap is in progress: the bootstrapping node died; " +
 		"if so, delete the key /initialize of this cluster")
+}
+
+func isBootstrapping(s dcs.State) bool {
+	return s == dcs.StateInitializing || s == dcs.StateCustomBootstrap || s == dcs.StateAfterCustomBootstrap
 }
 
 // emptyClone copies the data of a member: one tagged clonefrom, else the leader. A source that
@@ -310,7 +316,7 @@ func memberWithData(v *state.View) *dcs.Member {
 			continue // a key without a session never expires, and must not block forever (safety 2.8)
 		}
 		hasData := m.Data.Role != "" && m.Data.Role != dcs.RoleUninitialized &&
-			m.Data.State != dcs.StateCreating && m.Data.State != dcs.StateInitializing
+			m.Data.State != dcs.StateCreating && !isBootstrapping(m.Data.State)
 		if m.Name != v.Self.Name && v.Candidate(m, nil).Barred() == "" && hasData {
 			return m
 		}

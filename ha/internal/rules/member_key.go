@@ -190,7 +190,7 @@ func State(v *state.View) dcs.State {
 	if t := v.Task; t != nil {
 		switch t.Task.Kind {
 		case postgres.TaskBootstrap:
-			return dcs.StateInitializing
+			return bootstrapState(t.Phase)
 		case postgres.TaskClone, postgres.TaskRewind, postgres.TaskWipe:
 			return dcs.StateCreating
 		case postgres.TaskStart, postgres.TaskRecover:
@@ -219,6 +219,17 @@ func State(v *state.View) dcs.State {
 		return dcs.StateCrashed
 	}
 	return dcs.StateStopped
+}
+
+// bootstrapState is the state that we publish in this phase of a bootstrap.
+func bootstrapState(phase postgres.PhaseName) dcs.State {
+	switch phase {
+	case postgres.PhaseRestoring:
+		return dcs.StateCustomBootstrap
+	case postgres.PhaseReplaying:
+		return dcs.StateAfterCustomBootstrap
+	}
+	return dcs.StateInitializing
 }
 
 // leaderStatus is what the leader writes to /status with each renewal.

@@ -104,3 +104,17 @@ func TestUnreservedTimelineBeforeACheckpoint(t *testing.T) {
 		t.Errorf("the member key names timeline %d, want 10", got)
 	}
 }
+
+func TestStateOfABootstrap(t *testing.T) {
+	for phase, want := range map[postgres.PhaseName]dcs.State{
+		"":                      "initializing new cluster",
+		postgres.PhaseStarting:  "initializing new cluster",
+		postgres.PhaseRestoring: "running custom bootstrap script",
+		postgres.PhaseReplaying: "starting after custom bootstrap",
+	} {
+		v := &state.View{Task: &state.TaskView{Task: postgres.Task{Kind: postgres.TaskBootstrap}, Phase: phase}}
+		if got := State(v); got != want {
+			t.Errorf("in phase %q the state is %q, want %q", phase, got, want)
+		}
+	}
+}

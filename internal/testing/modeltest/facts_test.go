@@ -87,6 +87,7 @@ var facts = map[string]fact{
 	"LoginAge":       testedBy("TestFailingSessionsAreObserved"),
 	"Older":          testedBy("TestSlowLogin"),
 	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),
+	"BootstrapPause": testedBy("TestPauseAfterFailedBootstraps"),
 	"UpgradeBegun":   testedBy("TestServersManagedByOtherTools"),
 	"LeftOut":        testedBy("TestAnyConfiguration"),
 	"KeptAside":      testedBy("TestUnarchivedWALIsKeptAside"),

@@ -17,7 +17,7 @@ type Roles struct {
 
 // bootstrapStates are those in which a data directory is being created.
 var bootstrapStates = []dcs.State{
-	dcs.StateInitializing, dcs.StateCreating, "running custom bootstrap script", "starting after custom bootstrap",
+	dcs.StateInitializing, dcs.StateCreating, dcs.StateCustomBootstrap, dcs.StateAfterCustomBootstrap,
 }
 
 func (r Roles) labels(m dcs.MemberData, isLeader bool) api.Changes {

@@ -29,6 +29,9 @@ func (f *Bootstrapper) Bootstrap(ctx context.Context, phase func(postgres.Phase)
 			f.recordFailure(err)
 		}
 	}
+	if err == nil || ctx.Err() == nil {
+		f.countAttempt(err)
+	}
 	return out, err
 }
 
@@ -65,6 +68,8 @@ func (f *Bootstrapper) createCluster(ctx context.Context, phase func(postgres.Ph
 	l := process.Launch{Args: f.Conf.ServerArguments(s, nil, false), Kills: kills, Locks: f.Conf.SocketLocks(ctx)}
 	if f.Method != nil {
 		l.Args, l.Recovers = append(l.Args, f.Conf.RecoveryArguments()...), true
+		phase(postgres.Phase{Name: postgres.PhaseReplaying})
+		phase = func(postgres.Phase) {} // PhaseStarting would read as the start after initdb
 	}
 	if _, err := f.Server.Start(ctx, l, phase); err != nil {
 		return out, err

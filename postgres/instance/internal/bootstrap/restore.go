@@ -32,6 +32,7 @@ func (f *Bootstrapper) runMethod(ctx context.Context, phase func(postgres.Phase)
 		return err
 	}
 	f.Log.Info("creating the new cluster with a custom method", "method", m.Name)
+	phase(postgres.Phase{Name: postgres.PhaseRestoring})
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: m.Name + " creates the data directory"})
 	err := f.Data.Programs.Fill(ctx, f.Data.Path, m.Command, args, nil)
 	if err := errors.Join(err, f.Server.EndScripts()); err != nil {

@@ -80,6 +80,8 @@ var startHints = hints(
 	`WAL was generated with "?wal_level=minimal`,
 	"reinitialize this member if another one leads; if it was the only server, stop its agent, delete "+
 		"{data}/standby.signal, start and stop it by hand with wal_level=replica, and start the agent again",
+	`is not the same as option pg1-path|ERROR: \[\d+\]: unable to chdir|command requires option: pg1-path`,
+	"pgBackRest is set up for another data directory: add --pg1-path={data} to restore_command",
 	`is not a child of this server's history`,
 	"pg_wal or the archive holds the history file of an abandoned timeline; this member must be reinitialized",
 	`could not (?:locate required checkpoint record|find redo location)`,

@@ -68,6 +68,8 @@ type Dependencies struct {
 	Slots     *slots.Manager
 	Life      *background.Group
 	Log       *slog.Logger
+
+	BootstrapPause func(now time.Time) string // reads a file
 }
 
 // New makes an Observer.
@@ -114,7 +116,8 @@ type diskFacts struct {
 	walFreeSpace       *int64
 	overridden         []string // see conf.Files.Overridden
 
-	upgradeBegun bool // read only without a status
+	upgradeBegun   bool   // read only without a status
+	bootstrapPause string // read only without data
 
 	nameTaken bool
 	replaced  *postgres.Replaced
@@ -132,7 +135,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
 	o.Held, o.DirID, o.FailoverSlots = e.Conf.Held(), d.dirID, d.failoverSlots
-	o.Replaced, o.NameTaken = d.replaced, d.nameTaken
+	o.Replaced, o.NameTaken, o.BootstrapPause = d.replaced, d.nameTaken, d.bootstrapPause
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
@@ -249,6 +252,9 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 	e.ensureAgentFiles()
 	var d diskFacts
 	d.dataDir, d.unfinished, d.problem = e.Data.Inspect()
+	if d.dataDir != postgres.DataDirReady {
+		d.bootstrapPause = e.BootstrapPause(time.Now())
+	}
 	if d.dataDir != postgres.DataDirReady && d.dataDir != postgres.DataDirUnfinished {
 		return d
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -160,13 +161,26 @@ func (l *lastLines) flush() {
 
 func (l *lastLines) String() string { return strings.Join(l.lines, "; ") }
 
-// Tail returns the last lines of a reader.
+// toolError matches an error of a program that the server runs, such as its restore_command.
+// PostgreSQL puts two spaces after its own ERROR.
+var toolError = regexp.MustCompile(`ERROR: [^ ]`)
+
+// Tail returns the last lines of a server's log. The last error of a tool comes first if it is not
+// among them: the server's lines about the consequences follow it.
 func Tail(r io.Reader) string {
-	l := &lastLines{}
+	cause := ""
+	l := &lastLines{each: func(line string) {
+		if toolError.MatchString(line) {
+			cause = redact.Text(line)
+		}
+	}}
 	if _, err := io.Copy(l, bufio.NewReader(r)); err != nil {
 		return ""
 	}
 	l.flush()
+	if cause != "" && !slices.Contains(l.lines, cause) {
+		return cause + "; ...; " + l.String()
+	}
 	return l.String()
 }
 
