@@ -18,6 +18,7 @@ const (
 	CommitsBlocked   Kind = "commits-blocked"
 	ArchiveForked    Kind = "archive-forked"
 	ArchiveBacklog   Kind = "archive-backlog"
+	ArchiveGap       Kind = "archive-gap"
 	RestoreFails     Kind = "restore-fails"
 	RestoreHangs     Kind = "restore-hangs"
 	OutOfFiles       Kind = "out-of-files"
@@ -109,6 +110,12 @@ var serverEntries = []Entry{
 		ArchiveBacklog, Warning,
 		"WAL that a former primary has kept aside is not archived.",
 		"repair archive_command; the agent keeps trying",
+	},
+	{
+		ArchiveGap, Warning,
+		"Since a promotion, a restore from an older backup may stop early and without an error. " +
+			"The agent cannot see a new base backup: this ends after a week, or when the agent is restarted.",
+		"take a new base backup",
 	},
 	{
 		RestoreFails, Warning,

@@ -27,6 +27,7 @@ const (
 	CommitsBlocked  AilmentKind = "commits-blocked"   // too few synchronous standbys confirm commits
 	ArchiveForked   AilmentKind = "archive-forked"    // a standby leader cannot follow its archive's newest timeline
 	ArchiveBacklog  AilmentKind = "archive-backlog"   // WAL that a former primary has kept aside is not archived
+	ArchiveGap      AilmentKind = "archive-gap"       // a restore from an older backup may stop early
 	RestoreFails    AilmentKind = "restore-fails"     // restore_command has an error, and no other source has the WAL
 	RestoreHangs    AilmentKind = "restore-hangs"     // restore_command does not return
 	OutOfFiles      AilmentKind = "out-of-files"      // the agent cannot open another file

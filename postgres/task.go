@@ -172,6 +172,9 @@ type Task struct {
 	// that long for one file. If it is 0 the promotion waits, as the archive may have commits that
 	// the server lacks.
 	SkipArchiveAfter time.Duration `json:",omitempty"`
+	// LostLeader (promote) names the former leader, if it has not stopped in order. Its WAL may be
+	// missing from the archive.
+	LostLeader string `json:",omitempty"`
 }
 
 // Upstream is a server to clone, stream or rewind from.

@@ -202,7 +202,8 @@ func checkArchive(st *ha.Status, s serverSettings) Check {
 	check := Check{Name: Archive, Member: st.Name}
 	failures := slices.DeleteFunc(slices.Clone(st.Findings), func(f finding.Finding) bool {
 		return !slices.Contains([]finding.Kind{
-			finding.ArchiveFails, finding.ArchiveBacklog, finding.ArchiveForked, finding.RestoreFails,
+			finding.ArchiveFails, finding.ArchiveBacklog, finding.ArchiveForked, finding.ArchiveGap,
+			finding.RestoreFails,
 		}, f.Kind)
 	})
 	switch {

@@ -95,6 +95,10 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.KeptAside, o.Ails = backlog, append(o.Ails, problems...)
 	o.Ails = append(o.Ails, i.restoreProblem(&o)...)
+	o.Ails = append(o.Ails, i.archiver.Gaps(o.SQL)...)
+	if o.SQL != nil && !o.SQL.InRecovery {
+		i.archiver.ResumeInherited()
+	}
 	i.watchStream(o)
 	return o
 }

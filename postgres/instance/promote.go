@@ -52,6 +52,8 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	if err := i.data.ExcludeSuperseded(); err != nil {
 		i.log.Warn("the last segment of an earlier timeline may hold up the archive", "error", err)
 	}
+	inherited := i.archiver.Inherit(t.LostLeader)
+	defer inherited.Release()
 	if err := i.requestPromotion(r); err != nil {
 		return err
 	}
@@ -61,6 +63,7 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	}
 	phase(postgres.Phase{Name: postgres.PhaseReady})
 	i.afterPromotion(ctx, r, t)
+	inherited.Complete()
 	return i.confirmTimeline(t.Timeline)
 }
 
@@ -107,9 +110,7 @@ func (i *Instance) confirmTimeline(want postgres.Timeline) error {
 	if want == 0 {
 		return nil
 	}
-	s, _ := i.conf.Current()
-	on, _ := postgres.ParseBool(s.Parameters["archive_mode"])
-	return i.data.ConfirmTimeline(want, on || s.Parameters["archive_mode"] == "always")
+	return i.data.ConfirmTimeline(want)
 }
 
 // requestPromotion writes a note and the promote file, then signals the postmaster. Both files

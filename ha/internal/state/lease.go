@@ -133,6 +133,8 @@ type Succession struct {
 	// Silent means that the former leader gave no reason for losing the key: its answer, or the
 	// lack of one, is part of the cause.
 	Silent bool `json:",omitempty"`
+	// Lost names the former primary if it is not known to have stopped in order.
+	Lost string `json:",omitempty"`
 	// LeftBehind is how many bytes of the former leader's published position this node lacked.
 	LeftBehind int64 `json:",omitempty"`
 	// OutageStart is when the former leader last accepted writes; zero if unknown.

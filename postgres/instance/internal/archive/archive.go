@@ -168,10 +168,17 @@ func (a *Archiver) archiveOne(ctx context.Context, line, name string) error {
 func (a *Archiver) runCommand(ctx context.Context, line, folder, name string) error {
 	text := strings.NewReplacer("%%", "%", "%p", folder+"/"+name, "%f", name).Replace(line)
 	c := program.Command{Path: "/bin/sh", Args: []string{"-c", text}, Env: program.Environment(), Dir: a.Data.Path}
-	if err := c.Run(ctx); err != nil {
-		return fmt.Errorf("archive_command: %w", err)
+	err := c.Run(ctx)
+	if err == nil {
+		return nil
 	}
-	return nil
+	// The former and the new leader may both archive a file, and many commands refuse the second.
+	if a.hasCopy(ctx, filepath.Join(a.Data.Real(), folder, name)) {
+		a.Log.Warn("archive_command fails with a file that the archive has already: it counts as archived "+
+			"(hint: if the command also writes to a second place, look there)", "file", name, "error", err)
+		return nil
+	}
+	return fmt.Errorf("archive_command: %w", err)
 }
 
 // finishFile marks a file as done in pg_wal, and deletes the copy that was kept aside, if any.

@@ -56,14 +56,11 @@ func (a *Archiver) CanKeepAside(ctx context.Context) bool {
 
 // checkAside says why these files cannot be kept aside for the archive_command line.
 func (a *Archiver) checkAside(line string, files []string) error {
-	if !strings.Contains(strings.ReplaceAll(line, "%%", ""), "%p") {
-		return errors.New("archive_command has no %p, so it cannot be given a file outside of pg_wal")
+	if err := a.checkReachesAside(line); err != nil {
+		return err
 	}
 	if !a.Data.IsStateDurable() {
 		return fmt.Errorf("%s may not survive this machine or container", a.Data.StateDir)
-	}
-	if _, err := a.relativePath(a.asideFolder()); err != nil {
-		return err
 	}
 	var size int64
 	for _, name := range files {
@@ -72,6 +69,15 @@ func (a *Archiver) checkAside(line string, files []string) error {
 		}
 	}
 	return checkFreeSpace(size, disk.Free(a.Data.StateDir))
+}
+
+// checkReachesAside says why the archive_command line cannot be given a file that is kept aside.
+func (a *Archiver) checkReachesAside(line string) error {
+	if !strings.Contains(strings.ReplaceAll(line, "%%", ""), "%p") {
+		return errors.New("archive_command has no %p, so it cannot be given a file outside of pg_wal")
+	}
+	_, err := a.relativePath(a.asideFolder())
+	return err
 }
 
 // checkFreeSpace lets copies take half of the free space at most.

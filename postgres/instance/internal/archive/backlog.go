@@ -52,7 +52,7 @@ func (a *Archiver) Backlog() (string, []postgres.Ailment) {
 		return text, nil
 	}
 	return text, []postgres.Ailment{{Kind: postgres.ArchiveBacklog,
-		Cause: "archive_command fails or hangs with WAL of its time as the primary"}}
+		Cause: "archive_command fails or hangs with WAL of a former primary"}}
 }
 
 // Resume looks for files that are kept aside, also by an earlier agent, and has them archived. That

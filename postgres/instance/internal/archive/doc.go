@@ -1,9 +1,12 @@
 // Package archive archives the WAL that a stopped server left unarchived: at once, or in the
-// background from a copy outside of the data directory.
+// background from a copy outside of the data directory. After a promotion it adds what the former
+// leader did not archive.
 package archive
 
 import (
 	"log/slog"
+	"sync"
+	"sync/atomic"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
@@ -21,4 +24,8 @@ type Archiver struct {
 	Log    *slog.Logger
 
 	backlog backlog
+	gaps    gaps
+
+	fetching  sync.Mutex  // held while restore_command runs
+	isResumed atomic.Bool // the note of an earlier promotion needs no more attention
 }

@@ -49,6 +49,18 @@ func (cf *Files) QueryPrimarySetting(ctx context.Context, name string) (string, 
 	return cf.QuerySetting(ctx, name)
 }
 
+// RestoreCommand returns the user's restore_command in any role, or "" if there is none.
+func (cf *Files) RestoreCommand(ctx context.Context) (string, error) {
+	cf.mu.Lock()
+	s := cf.settingsForRole(true)
+	cf.mu.Unlock()
+	if line := cf.recoverySection(s, Stream{})["restore_command"]; line != "" {
+		return line, nil
+	}
+	line, err := cf.QuerySetting(ctx, "restore_command")
+	return unwrapRestoreCommand(line), err
+}
+
 // MayRestore is like hasRestoreCommand, but also queries PostgreSQL.
 func (cf *Files) MayRestore(ctx context.Context) bool {
 	if cf.hasRestoreCommand() {

@@ -14,9 +14,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// SkippedMark is the content of the history file of a number that no server took. PostgreSQL reads
-// it as a timeline without ancestors.
-const SkippedMark = "# This timeline was never used: tanist skipped its number.\n"
+// SkippedMark is the content of the history file of a number that no server took. Barman rejects a
+// file without an entry. This one's parent is 0, so it descends from no timeline.
+const SkippedMark = skippedComment + "0\t0/0\tno parent\n"
+
+// skippedComment is all that releases before 0.4.0 wrote.
+const skippedComment = "# This timeline was never used: tanist skipped its number.\n"
 
 // HistoryPath names the history file of a timeline.
 func (d *Dir) HistoryPath(t postgres.Timeline) string {
@@ -187,25 +190,13 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 	return nil
 }
 
-// ConfirmTimeline checks after a promotion that it took the number want, and hands the skipped
-// numbers to the archiver: a standby that only restores from the archive looks for them one by one,
-// too.
-func (d *Dir) ConfirmTimeline(want postgres.Timeline, archiving bool) error {
+// ConfirmTimeline checks after a promotion that it took the number want.
+func (d *Dir) ConfirmTimeline(want postgres.Timeline) error {
 	if !disk.Exists(d.HistoryPath(want)) {
 		return fmt.Errorf("the promotion did not use the requested timeline %d "+
 			"(hint: does the archive of restore_command hold a newer timeline?)", want)
 	}
-	if !archiving {
-		return nil
-	}
-	var errs []error
-	for t, skipped := range d.historyFiles() {
-		status := filepath.Join(d.Path, "pg_wal", "archive_status", postgres.HistoryFileName(t))
-		if skipped && t < want && !disk.Exists(status+".done") {
-			errs = append(errs, os.WriteFile(status+".ready", nil, d.FileMode()))
-		}
-	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // DropSkipped removes the files of skipped numbers that no real timeline has followed: with them
@@ -247,7 +238,7 @@ func (d *Dir) historyFiles() map[postgres.Timeline]bool {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		found[t] = err == nil && string(raw) == SkippedMark
+		found[t] = err == nil && (string(raw) == SkippedMark || string(raw) == skippedComment)
 	}
 	return found
 }

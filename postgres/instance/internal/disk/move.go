@@ -52,6 +52,11 @@ func CopyNew(from, to string) error {
 		return err
 	}
 	defer in.Close()
+	return Create(to, in)
+}
+
+// Create writes a file that does not exist yet, and flushes it.
+func Create(to string, in io.Reader) error {
 	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

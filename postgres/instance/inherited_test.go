@@ -1,0 +1,159 @@
+package instance
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+)
+
+// archivingPair is a primary and its standby. Their archive refuses duplicates, and everything
+// while the file "fails" is in it. archive_mode is in a file of the user.
+func archivingPair(t *testing.T, canRestore bool) (a, b *node, archive string) {
+	bin, archive := needServer(t), t.TempDir()
+	mustWrite(t, archive+"/own.conf", "archive_mode = on\narchive_command = 'test ! -e "+archive+"/fails -a ! -e "+
+		archive+"/%f && cp %p "+archive+"/.%f && mv "+archive+"/.%f "+archive+"/%f'\n")
+	config := func(name string) Config {
+		cfg := testConfig(t, bin, name)
+		cfg.CustomConf, cfg.InitDB = archive+"/own.conf", append(cfg.InitDB, "--wal-segsize=1")
+		cfg.Settings.Parameters["wal_keep_size"] = "0"
+		if canRestore {
+			cfg.Settings.RecoveryConf = map[string]string{"restore_command": "cp " + archive + "/%f %p"}
+		}
+		return cfg
+	}
+	a, b = newPrimary(t, config("a")), newNode(t, config("b"))
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.configure(b.settings())
+	b.awaitStreaming()
+	b.awaitArchived(archive, fillSegments(a, b, 1)...)
+	return a, b, archive
+}
+
+// fillSegments completes segments on a, and waits until b has replayed them.
+func fillSegments(a, b *node, count int) (names []string) {
+	const write = "SELECT pg_catalog.pg_logical_emit_message(true, 'x', 'y')"
+	for range count {
+		a.sql(write)
+		names = append(names, a.sql("SELECT pg_catalog.pg_walfile_name(pg_catalog.pg_switch_wal())"))
+	}
+	a.sql(write)
+	a.sql("CHECKPOINT")
+	end := a.observe().SQL.Flush
+	b.eventually("replayed", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= end })
+	return names
+}
+
+func (n *node) awaitArchived(archive string, names ...string) {
+	n.t.Helper()
+	n.eventually("archived: "+strings.Join(names, " "), func(o postgres.Observation) bool {
+		return o.KeptAside == "" && !slices.ContainsFunc(names, func(f string) bool {
+			return !disk.Exists(filepath.Join(archive, f))
+		})
+	})
+}
+
+func (n *node) awaitGap(text string) {
+	n.t.Helper()
+	n.eventually("a gap: "+text, func(o postgres.Observation) bool {
+		return slices.ContainsFunc(o.Ails, func(a postgres.Ailment) bool {
+			return a.Kind == postgres.ArchiveGap && strings.Contains(a.Cause, text)
+		})
+	})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestNewLeaderCompletesTheArchive loses a leader whose archiver is behind. The archive has the
+// history of a number that is skipped. Then the old leader returns, and offers the same files.
+func TestNewLeaderCompletesTheArchive(t *testing.T) {
+	a, b, archive := archivingPair(t, true)
+	mustWrite(t, archive+"/fails", "")
+	names := fillSegments(a, b, 3)
+	must(t, a.Kill("the host is lost"))
+	must(t, os.Remove(archive+"/fails"))
+	const lost = "1\t0/28\ta leader that nobody saw\n"
+	mustWrite(t, archive+"/00000003.history", lost)
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 5, LostLeader: "a"})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint}) // it recycles the segments
+	b.awaitArchived(archive, append(names, "00000002.history", "00000004.history", "00000005.history")...)
+	o := b.eventually("the work has ended", func(postgres.Observation) bool {
+		return !disk.Exists(b.data.Beside(".promoted")) && len(b.data.Unarchived()) == 0
+	})
+	if text, _ := os.ReadFile(archive + "/00000003.history"); string(text) != lost || len(o.Ails) > 0 {
+		t.Errorf("the history of timeline 3 is %q; problems: %v", text, o.Ails)
+	}
+	a.mustRun(postgres.Task{Kind: postgres.TaskArchive, Lineage: b.mustLineage()})
+	if left := a.observe().Unarchived; left != 0 {
+		t.Errorf("the former leader still has %d files to archive", left)
+	}
+}
+
+func (n *node) mustLineage() *postgres.Lineage {
+	return n.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: n.upstream()}).Lineage
+}
+
+// TestGapBeyondTheNewLeadersWAL promotes a standby that has removed all segments which the archive
+// lacks. The agent is restarted before it looks. Then the former leader closes the gap.
+func TestGapBeyondTheNewLeadersWAL(t *testing.T) {
+	a, b, archive := archivingPair(t, true)
+	mustWrite(t, archive+"/fails", "")
+	gone := fillSegments(a, b, 1)[0]
+	b.sql("CHECKPOINT")
+	must(t, a.Kill("the host is lost"))
+	must(t, os.Remove(archive+"/fails"))
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
+	b.detach()
+	b = newNode(t, b.cfg)
+	b.configure(b.settings())
+	b.awaitGap(gone)
+	a.mustRun(postgres.Task{Kind: postgres.TaskArchive, Lineage: b.mustLineage()})
+	b.eventually("no gap", func(o postgres.Observation) bool { return len(o.Ails) == 0 })
+}
+
+// TestOtherContentInTheArchive has an archive_command that overwrites. Half a file is completed,
+// and one with another content is left as it is.
+func TestOtherContentInTheArchive(t *testing.T) {
+	a, b, archive := archivingPair(t, true)
+	names := fillSegments(a, b, 2)
+	b.awaitArchived(archive, names...)
+	must(t, a.Kill("the host is lost"))
+	half, other := filepath.Join(archive, names[0]), strings.Repeat("x", 1<<20)
+	must(t, os.Truncate(half, 100))
+	mustWrite(t, filepath.Join(archive, names[1]), other)
+	s := b.settings()
+	s.Parameters["archive_command"] = "cp %p " + archive + "/%f"
+	b.configure(s)
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2, LostLeader: "a"})
+	b.awaitGap(names[1] + " differs")
+	b.awaitArchived(archive)
+	if text, _ := os.ReadFile(half); len(text) != 1<<20 {
+		t.Errorf("%s has %d bytes", names[0], len(text))
+	}
+	if text, _ := os.ReadFile(filepath.Join(archive, names[1])); string(text) != other {
+		t.Errorf("%s was replaced", names[1])
+	}
+}
+
+// TestArchiveThatCannotBeAsked has no restore_command. The notice ends when the former leader
+// streams again.
+func TestArchiveThatCannotBeAsked(t *testing.T) {
+	a, b, _ := archivingPair(t, false)
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3, LostLeader: "a"})
+	b.awaitGap("the last WAL of a")
+	streamed := &postgres.SQLFacts{Senders: []postgres.Sender{{Application: "a"}, {Application: "pg_receivewal"}}}
+	if gaps := b.archiver.Gaps(streamed); len(gaps) != 1 || !strings.Contains(gaps[0].Cause, "timeline = 3") {
+		t.Errorf("with the former leader and a streamed archive: %v", gaps)
+	}
+}

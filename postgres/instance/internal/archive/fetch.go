@@ -1,0 +1,108 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+)
+
+// fetchTimeout is how long restore_command may take to answer a question of the agent.
+const fetchTimeout = time.Minute
+
+var errNoRestoreCommand = errors.New("there is no restore_command")
+
+// fetch asks the archive for a file, and gives it to use, unless that is nil. As for PostgreSQL, a
+// command that fails means a missing file, but the archive may be down. An error means that the
+// archive cannot be asked.
+func (a *Archiver) fetch(ctx context.Context, name string, use func(io.Reader)) (found bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	line, err := a.Conf.RestoreCommand(ctx)
+	if err != nil {
+		return false, err
+	}
+	if line == "" {
+		return false, errNoRestoreCommand
+	}
+	a.fetching.Lock()
+	defer a.fetching.Unlock()
+	folder := a.Data.Beside(".fetched") // a whole folder, as tools put more files next to %p
+	if err := errors.Join(os.RemoveAll(folder), os.Mkdir(folder, 0o700)); err != nil {
+		return false, err
+	}
+	defer os.RemoveAll(folder)
+	path, err := a.relativePath(folder)
+	if err != nil {
+		return false, err
+	}
+	keepAll := strings.Repeat("0", len("000000010000000000000001"))
+	text := strings.NewReplacer("%%", "%", "%p", path+"/RECOVERYXLOG", "%f", name, "%r", keepAll).Replace(line)
+	c := program.Command{Path: "/bin/sh", Args: []string{"-c", text}, Env: program.Environment(), Dir: a.Data.Path}
+	if err := c.Run(ctx); ctx.Err() != nil {
+		return false, fmt.Errorf("restore_command: %w", context.Cause(ctx))
+	} else if err != nil {
+		a.Log.Debug("the archive does not return a file", "file", name, "error", err)
+		return false, nil
+	}
+	f, err := os.Open(filepath.Join(folder, "RECOVERYXLOG"))
+	if err != nil {
+		return false, fmt.Errorf("restore_command has succeeded without a file: %w", err)
+	}
+	defer f.Close()
+	if use != nil {
+		use(f)
+	}
+	return true, nil
+}
+
+// hasCopy reports whether the archive returns a file with the name and content of path.
+func (a *Archiver) hasCopy(ctx context.Context, path string) (same bool) {
+	ours, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer ours.Close()
+	_, _ = a.fetch(ctx, filepath.Base(path), func(theirs io.Reader) { // the caller has the better error
+		l, err := compare(theirs, ours)
+		same = err == nil && l == identical
+	})
+	return same
+}
+
+// likeness is how a file of the archive relates to ours.
+type likeness int
+
+const (
+	absent    likeness = iota
+	identical          // it has the same content
+	truncated          // it is the beginning of ours, perhaps filled up with zeros
+	different
+)
+
+func compare(theirs, ours io.Reader) (likeness, error) {
+	result := identical
+	for {
+		t, err := io.ReadAll(io.LimitReader(theirs, 1<<20))
+		if err != nil {
+			return different, err
+		}
+		o, err := io.ReadAll(io.LimitReader(ours, 1<<20))
+		if err != nil || len(t)+len(o) == 0 {
+			return result, err
+		}
+		switch content := bytes.TrimRight(t, "\x00"); {
+		case result == truncated && len(content) > 0, len(t) > len(o), !bytes.HasPrefix(o, content):
+			return different, nil
+		case !bytes.Equal(t, o):
+			result = truncated
+		}
+	}
+}

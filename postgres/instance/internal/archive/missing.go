@@ -1,0 +1,206 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+)
+
+// enoughFound is after how many segments in a row the archive is trusted to have the older ones.
+// One would do, but some tools archive several at once.
+const enoughFound = 16
+
+// markedAsArchived lists the files of pg_wal that PostgreSQL will not archive, sorted by name.
+func (a *Archiver) markedAsArchived() (names []string) {
+	entries, _ := os.ReadDir(filepath.Join(a.walFolder(), "archive_status")) // unreadable: the server fails
+	for _, e := range entries {
+		if name, ok := strings.CutSuffix(e.Name(), ".done"); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// survey compares the WAL from before the timeline own with the archive.
+type survey struct {
+	*Archiver
+	own         postgres.Lineage
+	held        heldFiles
+	segmentSize int
+
+	missing   []string          // sorted by name
+	differing []string          // the archive has another content under these names
+	beyond    string            // the missing segment at which our WAL has ended, if no newer one was found
+	oldest    postgres.Timeline // of the segments that were looked for
+	cannotAsk error             // the remaining files count as missing
+}
+
+// addMissing has the files from before the timeline own archived that the archive lacks. It returns
+// the segment, if any, up to which older ones are missing too. An error means that a gap may be
+// left.
+func (a *Archiver) addMissing(ctx context.Context, own postgres.Lineage, held heldFiles) (beyond string, err error) {
+	control, err := a.Data.ReadControl(ctx)
+	if err != nil || len(own.History) == 0 {
+		return "", err
+	}
+	s := &survey{Archiver: a, own: own, held: held, segmentSize: control.WALSegmentSize}
+	if err := s.findSegments(ctx); err != nil {
+		return "", err
+	}
+	if s.findHistories(ctx); ctx.Err() != nil {
+		return "", ctx.Err()
+	}
+	if len(s.missing) > 0 {
+		if err := s.keepMissing(ctx); err != nil {
+			return "", fmt.Errorf("%s, are missing, and could not all be added: %w", describeFiles(s.missing), err)
+		}
+		a.Log.Info("archiving WAL of the former leader that the archive lacks", "files", describeFiles(s.missing))
+	}
+	if len(s.differing) > 0 { // nothing shows which one is right, so neither is replaced
+		return "", fmt.Errorf("its %s differs from this member's", s.differing[0])
+	}
+	return s.beyond, nil
+}
+
+// findSegments asks for the whole segments that a recovery reads before own begins, the newest
+// first.
+func (s *survey) findSegments(ctx context.Context) error {
+	size, last := postgres.LSN(s.segmentSize), s.own.History[len(s.own.History)-1]
+	foundAny, inRow := false, 0
+	s.oldest = last.Parent
+	for end := last.LSN / size * size; end > size && inRow < enoughFound; end -= size { // initdb skips the first
+		s.oldest = s.timelineOf(end - 1)
+		name, err := postgres.WALFileName(s.oldest, end-1, s.segmentSize)
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		if disk.Exists(statusPath(s.walFolder(), name) + ".ready") { // PostgreSQL archives it
+			continue
+		}
+		switch l, isHere := s.lookUp(ctx, name); {
+		case l == identical:
+			foundAny, inRow = true, inRow+1
+		case l == different:
+			s.differing, inRow = append(s.differing, name), inRow+1
+		case isHere:
+			s.missing, inRow = append(s.missing, name), 0
+		case foundAny: // it has probably expired
+			return nil
+		default:
+			s.beyond = name
+			return nil
+		}
+	}
+	return nil
+}
+
+// lookUp compares a segment of the archive with ours. If we have none, any whole one is identical.
+func (s *survey) lookUp(ctx context.Context, name string) (l likeness, isHere bool) {
+	read := func(use func(io.Reader) error) bool {
+		return s.held.read(s.walFolder(), name, s.segmentSize, use) == nil
+	}
+	found := s.ask(ctx, name, func(theirs io.Reader) {
+		counted := &io.LimitedReader{R: theirs, N: int64(s.segmentSize)}
+		isHere = read(func(ours io.Reader) (err error) {
+			l, err = compare(counted, ours)
+			return err
+		})
+		if !isHere {
+			if _, err := io.Copy(io.Discard, counted); err == nil && counted.N == 0 {
+				l = identical
+			} else {
+				l = truncated
+			}
+		}
+	})
+	if !found {
+		return absent, read(func(io.Reader) error { return nil })
+	}
+	return l, isHere
+}
+
+// findHistories asks for the history files that a recovery through those segments looks for. A
+// leader may be lost before it has archived its own.
+func (s *survey) findHistories(ctx context.Context) {
+	for t := max(s.oldest, 2); t < s.own.Timeline; t++ {
+		name := postgres.HistoryFileName(t)
+		isMarked := disk.Exists(statusPath(s.walFolder(), name) + ".done")
+		if isMarked && disk.Exists(s.Data.HistoryPath(t)) && !s.ask(ctx, name, nil) {
+			s.missing = append(s.missing, name)
+		}
+	}
+	slices.Sort(s.missing)
+}
+
+// ask is fetch, but gives up on an archive that cannot be asked.
+func (s *survey) ask(ctx context.Context, name string, use func(io.Reader)) (found bool) {
+	if s.cannotAsk == nil {
+		found, s.cannotAsk = s.fetch(ctx, name, use)
+	}
+	return found
+}
+
+// keepMissing leaves the missing files to the background.
+func (s *survey) keepMissing(ctx context.Context) error {
+	line, err := s.archiveCommand(ctx)
+	if err == nil {
+		err = s.checkReachesAside(line)
+	}
+	if err == nil {
+		err = checkFreeSpace(int64(len(s.missing))*int64(s.segmentSize), disk.Free(s.Data.StateDir))
+	}
+	if err != nil {
+		return err
+	}
+	defer s.Resume()
+	s.backlog.folderMu.Lock()
+	defer s.backlog.folderMu.Unlock()
+	folder := s.asideFolder()
+	if err := disk.MakeFolder(filepath.Join(folder, "archive_status")); err != nil {
+		return err
+	}
+	var first error
+	for _, name := range s.missing {
+		if err := s.keep(folder, name); first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
+// keep is copyAside for a file that may be held.
+func (s *survey) keep(folder, name string) error {
+	ready, target := statusPath(folder, name)+".ready", filepath.Join(folder, name)
+	if disk.Exists(ready) {
+		return nil
+	}
+	_ = os.Remove(target) // if it stays, the copy fails
+	err := s.held.read(s.walFolder(), name, s.segmentSize, func(r io.Reader) error { return disk.Create(target, r) })
+	if err = errors.Join(err, disk.SyncFolder(folder)); err != nil {
+		_ = os.Remove(target)
+		return err
+	}
+	if err := disk.Write(ready, nil, 0o600); err != nil || !disk.Exists(filepath.Join(s.walFolder(), name)) {
+		return err
+	}
+	// A checkpoint would queue a segment without a status, and the archive may refuse it then.
+	return os.WriteFile(statusPath(s.walFolder(), name)+".done", nil, s.Data.FileMode())
+}
+
+// timelineOf is the timeline whose segment a recovery needs, if that segment ends with l.
+func (s *survey) timelineOf(l postgres.LSN) postgres.Timeline {
+	for _, sw := range s.own.History {
+		if l < sw.LSN {
+			return sw.Parent
+		}
+	}
+	return s.own.Timeline
+}

@@ -1,0 +1,168 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
+)
+
+// A standby marks the WAL that it receives as archived, whether or not its primary got that far. So
+// after a promotion the agent asks the archive, and adds what it lacks. PostgreSQL's archiver does
+// not get those files: one that the archive refuses as a duplicate would block all later ones.
+
+// handOverGrace is how long a former leader that has handed over is left to archive its own files.
+const handOverGrace = time.Minute
+
+// Inheritance is the WAL that a server had when it was promoted.
+type Inheritance struct {
+	a          *Archiver
+	lostLeader string
+	held       heldFiles
+	grace      time.Duration // before the archive is asked
+}
+
+// notePath names a file that exists until the archive was completed. It holds Task.LostLeader.
+func (a *Archiver) notePath() string { return a.Data.Beside(".promoted") }
+
+// Inherit is called before a promotion, whose first checkpoint removes WAL. The caller must release
+// the result.
+func (a *Archiver) Inherit(lostLeader string) *Inheritance {
+	a.isResumed.Store(true)
+	if err := os.WriteFile(a.notePath(), []byte(lostLeader), 0o600); err != nil { // an fsync would delay writes
+		a.Log.Warn("a restart of the agent now would leave the archive unchecked", "error", err)
+	}
+	h := &Inheritance{a: a, lostLeader: lostLeader, held: a.holdSegments()}
+	if lostLeader == "" {
+		h.grace = handOverGrace
+	}
+	return h
+}
+
+// Release lets the WAL go, unless Complete was called. The server may be promoted all the same.
+func (h *Inheritance) Release() {
+	if h.a != nil {
+		h.held.close()
+		h.a.isResumed.Store(false)
+	}
+}
+
+// Complete completes the archive in the background. The server has been promoted.
+func (h *Inheritance) Complete() {
+	own := *h
+	h.a = nil
+	own.a.Life.Go(own.complete)
+}
+
+// ResumeInherited continues what an earlier agent began after a promotion. The server is a primary.
+func (a *Archiver) ResumeInherited() {
+	if a.Conf.Changes() == 0 || a.isResumed.Swap(true) {
+		return
+	}
+	a.Life.Go(func(ctx context.Context) {
+		if lostLeader, err := os.ReadFile(a.notePath()); err == nil {
+			Inheritance{a: a, lostLeader: string(lostLeader), held: a.holdSegments()}.complete(ctx)
+		}
+	})
+}
+
+func (h Inheritance) complete(ctx context.Context) {
+	a := h.a
+	note, _ := os.Stat(a.notePath())
+	beyond, err := h.completeArchive(ctx)
+	if h.held.close(); ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		a.addGap(gap{text: fmt.Sprintf("the archive may lack WAL from before the last promotion: %v "+
+			"(hint: take a new base backup)", err)})
+	}
+	if beyond != "" {
+		a.addGap(gap{file: beyond, text: "restore_command does not return " + beyond +
+			", and this member no longer has it (hint: take a new base backup unless the file arrives)"})
+	}
+	if now, err := os.Stat(a.notePath()); err == nil && note != nil && now.ModTime().Equal(note.ModTime()) {
+		_ = os.Remove(a.notePath()) // if it stays, the next agent only repeats the work
+	}
+	if beyond != "" {
+		a.awaitFile(ctx, beyond)
+	}
+}
+
+// completeArchive has the results of addMissing.
+func (h Inheritance) completeArchive(ctx context.Context) (beyond string, err error) {
+	a := h.a
+	own := a.Data.Target()
+	skipped := skippedBefore(own)
+	if slices.Contains(skipped, own.Timeline-1) {
+		a.addGap(gap{isDormant: true, text: fmt.Sprintf("timeline %d follows skipped numbers, which an archive "+
+			"by pg_receivewal lacks: a restore from it stops at the gap unless it names its timeline "+
+			"(hint: take a new base backup, or set recovery_target_timeline = %[1]d)", own.Timeline)})
+	}
+	// PostgreSQL queues the new history if archive_mode is in force, wherever that is set.
+	if !a.hasStatus(postgres.HistoryFileName(own.Timeline)) {
+		return "", nil
+	}
+	if err := a.queueSkipped(ctx, skipped); err != nil {
+		return "", err
+	}
+	if line, err := a.Conf.RestoreCommand(ctx); err != nil || line == "" {
+		if h.lostLeader != "" {
+			a.addGap(gap{member: h.lostLeader, text: "the archive may lack the last WAL of " + h.lostLeader +
+				", and cannot be asked without a restore_command " +
+				"(hint: take a new base backup unless that member comes back with its data)"})
+		}
+		return "", err
+	}
+	if !(&proc.Backoff{Next: h.grace}).Wait(ctx, nil) || a.Data.Target().Timeline != own.Timeline {
+		return "", nil // a later promotion is followed by its own check
+	}
+	return a.addMissing(ctx, own, h.held)
+}
+
+// hasStatus reports whether a file of pg_wal waits for the archive, or has done so.
+func (a *Archiver) hasStatus(name string) bool {
+	s := statusPath(a.walFolder(), name)
+	return disk.Exists(s+".ready") || disk.Exists(s+".done") // in the order of the renaming
+}
+
+// skippedBefore lists the lower numbers that are no ancestors of a timeline.
+func skippedBefore(l postgres.Lineage) (skipped []postgres.Timeline) {
+	for t := postgres.Timeline(2); t < l.Timeline && len(l.History) > 0; t++ {
+		if _, isAncestor := l.History.SwitchPoint(t); !isAncestor {
+			skipped = append(skipped, t)
+		}
+	}
+	return skipped
+}
+
+// queueSkipped hands the history files of skipped numbers to PostgreSQL's archiver: a recovery
+// looks for the latest timeline number by number. It leaves out those that the archive has, as from
+// a leader that used the number and was lost.
+func (a *Archiver) queueSkipped(ctx context.Context, skipped []postgres.Timeline) error {
+	s, hasQueued := &survey{Archiver: a}, false
+	for _, t := range skipped {
+		name, mark := postgres.HistoryFileName(t), ".ready"
+		if !disk.Exists(a.Data.HistoryPath(t)) || a.hasStatus(name) {
+			continue
+		}
+		if s.ask(ctx, name, nil) {
+			mark = ".done"
+		}
+		if err := os.WriteFile(statusPath(a.walFolder(), name)+mark, nil, a.Data.FileMode()); err != nil {
+			return fmt.Errorf("queue %s for the archive: %w", name, err)
+		}
+		hasQueued = true
+	}
+	if r := a.Server.Running(); r != nil && hasQueued {
+		_ = r.Signal(unix.SIGHUP) // it wakes the archiver, which otherwise looks once a minute
+	}
+	return nil
+}
