@@ -220,8 +220,8 @@ func followStopToRewind(now time.Time, v *state.View) Verdict {
 	return act("diverged from the leader: "+d.Reason, fastStop(now, v, state.WhyRejoin))
 }
 
-// followArchive saves the unarchived WAL of a server that was stopped as a primary. No other member
-// can archive these files, a rewind or a clone deletes them, and a standby does not archive. They
+// followArchive saves the unarchived WAL of a server that was stopped as a primary. The leader may
+// not have these files, a rewind or a clone deletes them, and a standby does not archive. They
 // are kept aside and archived in the background; if that is impossible, the member rejoins after
 // five minutes at the latest. A server that was started without an upstream meanwhile is stopped
 // for it.
