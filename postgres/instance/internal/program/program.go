@@ -170,7 +170,7 @@ var toolError = regexp.MustCompile(`ERROR: [^ ]`)
 func Tail(r io.Reader) string {
 	cause := ""
 	l := &lastLines{each: func(line string) {
-		if toolError.MatchString(line) {
+		if toolError.MatchString(line) && !strings.Contains(line, ".history") { // each start misses one
 			cause = redact.Text(line)
 		}
 	}}
