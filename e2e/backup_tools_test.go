@@ -23,8 +23,8 @@ type losses struct {
 	tables []string
 }
 
-func newLosses(t *testing.T) *losses {
-	return &losses{cluster: newCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})}
+func newLosses(t *testing.T, dynamic map[string]any) *losses {
+	return &losses{cluster: newCluster(t, testcluster.Options{Nodes: 2, Dynamic: dynamic})}
 }
 
 // whileUp makes an archive_command fail once loseHost has begun, but only on that host.
@@ -98,7 +98,7 @@ func TestPgBackRestAfterLosses(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
 	needTraits(t, machineWith(t, pgtest.BinDir(t)), []string{"pgbackrest"})
-	l := newLosses(t)
+	l := newLosses(t, shortTimeouts())
 	b := newBackupRepo(l.cluster)
 	for _, n := range l.Nodes {
 		push := whileUp(n, b.command(n, "archive-push", `"%p"`))
@@ -141,7 +141,11 @@ func newBarman(t *testing.T, streams bool) *barman {
 	if err != nil {
 		pgtest.Missing(t, err.Error())
 	}
-	b := &barman{losses: newLosses(t)}
+	dynamic := shortTimeouts()
+	if streams { // Barman does not stream without a slot
+		dynamic["slots"] = map[string]any{"barman": map[string]any{"type": "physical"}}
+	}
+	b := &barman{losses: newLosses(t, dynamic)}
 	b.home, err = b.MakeDir("barman")
 	b.must(err)
 	user, _, err := b.Run(t.Context(), "id", "-un")
@@ -160,6 +164,7 @@ backup_method = postgres
 immediate_checkpoint = true
 archiver = %[5]t
 streaming_archiver = %[6]t
+slot_name = barman
 `, b.home, strings.TrimSpace(user), b.PGBin, servers, !streams, streams))
 	b.must(err)
 	b.program = program + " -c " + file
