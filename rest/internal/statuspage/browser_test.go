@@ -133,13 +133,13 @@ func TestBrowserShowsABrokenCluster(t *testing.T) {
 	tab.Await(".remedy code", "tanistctl reload")
 	tab.Display(1200, "light")
 	tab.Screenshot("wrong-password")
-	const widths = `const width = selector => document.querySelector(selector).getBoundingClientRect().width; `
+	const width = `(selector => document.querySelector(selector).getBoundingClientRect().width)`
 	for _, claim := range []string{
 		`document.querySelectorAll(".finding").length === 1`,
 		`width("#findings") > width("#changes")`,
 		`width(".change:first-child .bar") > 20 * width(".change:last-child .bar")`,
 	} {
-		if tab.Eval("{"+widths+claim+"}") != "true" {
+		if tab.Eval("(width => "+claim+")"+width) != "true" {
 			t.Errorf("not true: %s", claim)
 		}
 	}
