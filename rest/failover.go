@@ -165,12 +165,13 @@ func (h *Handler) executeLeaderChange(
 	}
 	settings := h.status().Settings
 	idleLimit := handover.Timeout(settings.LoopWait)
-	limit := idleLimit + handoverAllowance(&settings)
 	// The server's write timeout is meant for immediate responses.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + observeTimeout + 10*time.Second))
-	ctx, cancel := context.WithTimeout(r.Context(), limit)
+	response := http.NewResponseController(w)
+	_ = response.SetWriteDeadline(time.Time{})
+	ctx, cancel := h.whileLeaderWorks(r.Context(), before, idleLimit, idleLimit+handoverAllowance(&settings))
 	defer cancel()
 	end := h.awaitLeaderChange(ctx, before, req, idleLimit)
+	_ = response.SetWriteDeadline(time.Now().Add(explainTimeout + 10*time.Second))
 	if end.code == http.StatusOK {
 		return end
 	}

@@ -63,6 +63,31 @@ func (h *Handler) awaitLeaderChange(
 	return end
 }
 
+// whileLeaderWorks returns a context that ends limit after the leader was last seen to work on the
+// request. Its checkpoints, and the replay of its candidate, take as long as they need.
+func (h *Handler) whileLeaderWorks(
+	ctx context.Context, before dcs.Cluster, interval, limit time.Duration,
+) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		end, look := time.NewTimer(limit), time.NewTicker(interval)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-end.C:
+				return
+			case <-look.C:
+				if st := h.status(); st.StoreProblem == "" && handover.IsUnderWay(before, st.Cluster) {
+					end.Reset(limit)
+				}
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
 // explainer is implemented by Peers that can ask a member why it does what it does, such as
 // restclient.Client.
 type explainer interface {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -241,6 +242,32 @@ func TestHandoverEnds(t *testing.T) {
 			}
 			if got := <-answer; got != [2]any{tc.code, tc.text} {
 				t.Errorf("%v, want %d %q", got, tc.code, tc.text)
+			}
+		})
+	}
+}
+
+// The checkpoints before a switchover may take an hour. Nothing is known about a Patroni leader.
+func TestHandoverWaitsWhileLeaderWorks(t *testing.T) {
+	for version, want := range map[string]int{"0.4.0": 200, "": 503} {
+		synctest.Test(t, func(t *testing.T) {
+			st := primary()
+			st.Cluster.Member("n1").Data.Tanist = version
+			node, store := resttest.NewNode(now, st), resttest.NewStore(st.Cluster)
+			cfg := testConfig(node, store)
+			cfg.Peers = resttest.Peers{"n2": eligiblePeer}
+			h, code := newHandler(t, cfg), make(chan int, 1)
+			go func() { code <- send(h, "POST", "/switchover", `{"leader":"n1"}`).Code }()
+			change := func(f func(*dcs.Cluster)) {
+				synctest.Wait()
+				c := store.Change(f)
+				node.Publish(with(st, func(st *ha.Status) { st.Cluster = c }))
+			}
+			change(func(*dcs.Cluster) {})
+			time.Sleep(time.Hour) // of the test's own clock
+			change(func(c *dcs.Cluster) { takeLeaderKey(c, "n2", dcs.RolePrimary); c.Failover = nil })
+			if got := <-code; got != want {
+				t.Errorf("a leader of version %q: status %d, want %d", version, got, want)
 			}
 		})
 	}

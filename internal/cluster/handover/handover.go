@@ -189,3 +189,11 @@ func (r Assessor) refusalByKeys(t *takeover.Terms) string {
 	}
 	return ""
 }
+
+// IsUnderWay reports whether the leader that got a request still works on it. A tanist leader whose
+// server runs clears each request that it will not carry out.
+func IsUnderWay(before, now dcs.Cluster) bool {
+	leader := now.Member(now.LeaderName())
+	return now.Failover != nil && leader != nil && leader.Name == before.LeaderName() && leader.Data.Tanist != "" &&
+		(leader.Data.State == dcs.StateRunning || leader.Data.State == dcs.StateStopping)
+}
