@@ -127,3 +127,27 @@ func TestSetupSwitchoverToAsynchronousStandby(t *testing.T) {
 		}
 	}
 }
+
+// Clients would wait for the whole replay after the stop.
+func TestSetupSwitchoverWaitsForReplay(t *testing.T) {
+	c := startHandoverCluster(t, testcluster.Options{Nodes: 2})
+	leader := c.awaitHealthy()
+	candidate := c.standby(leader)
+	c.query(candidate, "select pg_wal_replay_pause()::text")
+	end := c.query(leader, "select pg_logical_emit_message(true, '', repeat('x', 40 << 20))::text")
+	eventually(t, "the candidate has the WAL", func() (bool, string) {
+		return c.query(candidate, "select (pg_last_wal_receive_lsn() >= '"+end+"')::text") == "true", end
+	})
+	c.ctl("switchover", c.Scope, "--candidate", candidate.Name, "--force",
+		"--scheduled", time.Now().Add(5*time.Second).Format(time.RFC3339))
+	eventually(t, "the leader waits", func() (bool, string) {
+		return strings.Contains(leader.Log(), "MB of WAL to replay"), leader.Log()
+	})
+	if strings.Contains(leader.Log(), "switchover: demote") {
+		t.Error("the leader was stopped for a candidate that does not replay")
+	}
+	c.query(candidate, "select pg_wal_replay_resume()::text")
+	eventually(t, "the candidate leads", func() (bool, string) {
+		return c.query(candidate, "select pg_is_in_recovery()::text") == "false", leader.Log()
+	})
+}

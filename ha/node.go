@@ -41,8 +41,8 @@ type Node struct {
 		id     uint64
 		cancel context.CancelCauseFunc
 	}
-	requestGroup    sync.WaitGroup // requests in progress, except the task
-	taskGroup       sync.WaitGroup // the task in progress, which cannot always be cancelled
+	requestGroup    sync.WaitGroup // requests in progress, except those of taskGroup
+	taskGroup       sync.WaitGroup // polls, and the task, which cannot always be cancelled
 	hasRun          atomic.Bool    // Run was called
 	ended           chan struct{}  // closed after the last decision: no more events or replies
 	callbacks       callbackState
@@ -313,6 +313,9 @@ func (n *Node) begin(root context.Context, r Request) {
 	if _, ok := r.Action.(RunTask); ok {
 		n.runningTask.id, n.runningTask.cancel = r.ID, cancel
 		group = &n.taskGroup
+	}
+	if state.LaneOf(r.Action) == state.LanePeer {
+		group = &n.taskGroup // Run cancels it at its end, when nobody needs the answer
 	}
 	if state.LaneOf(r.Action) == LaneStore {
 		n.storeRequest.id, n.storeRequest.cancel = r.ID, cancel

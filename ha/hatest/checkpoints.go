@@ -23,8 +23,9 @@ func (a *agent) decidedActions(wasQueued *ha.RunTask, requests []ha.Request) (ac
 	return actions
 }
 
-// parseCheckpoint: [before-stop] [request] [ended TIME] [failed TEXT]: the last checkpoint, which
-// is in progress unless it has ended. With request it is for /failover, whose line comes first.
+// parseCheckpoint: [before-stop] [request] [ended TIME [took DURATION] [after DURATION]] [failed
+// TEXT]: the last checkpoint, which is in progress unless it has ended. With request it is for
+// /failover, whose line comes first. after is what the one before it took.
 func parseCheckpoint(s *situationBuilder, w *wordScanner) {
 	c := &s.v.Checkpoint
 	c.ID, c.Since = 8, s.now.Add(-time.Hour)
@@ -36,6 +37,11 @@ func parseCheckpoint(s *situationBuilder, w *wordScanner) {
 			c.Action = ha.RunCheckpoint{BeforeStop: true, Request: s.v.Store.Cluster.Failover.Version}
 		case "ended":
 			c.ID, c.Ended = 0, w.time()
+			c.Since = c.Ended.Add(-200 * time.Millisecond)
+		case "took":
+			c.Since = c.Ended.Add(-w.duration())
+		case "after":
+			c.Earlier = w.duration()
 		case "failed":
 			c.Fault = &ha.Fault{Kind: ha.FaultOther, Text: w.restOfLine()}
 		default:

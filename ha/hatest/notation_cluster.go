@@ -151,6 +151,10 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			a.Position.Timeline = w.timeline()
 		case "lsn":
 			a.Position.LSN = w.lsn()
+		case "replayed":
+			a.Replayed = w.lsn()
+		case "catches-up": // TIME: when its backlog last shrank
+			p.BacklogShrank = w.time()
 		case "asked":
 			p.AskedAt = w.time()
 			p.At = p.AskedAt.Add(10 * time.Millisecond)

@@ -121,7 +121,7 @@ func (n *node) statusReply() (p ha.PeerAnswer) {
 		p.InRecovery = true
 		return p
 	}
-	p.InRecovery, p.Position = o.SQL.InRecovery, o.SQL.Position()
+	p.InRecovery, p.Position, p.Replayed = o.SQL.InRecovery, o.SQL.Position(), o.SQL.Replayed
 	p.Writable, p.NotStreaming = !o.SQL.InRecovery, o.SQL.InRecovery && o.SQL.Receiver == nil
 	if p.Writable {
 		p.Role = dcs.RolePrimary

@@ -66,6 +66,8 @@ type PeerAnswer struct {
 
 	// Received is how far a standby has received WAL; 0: unknown. Position may be further.
 	Received postgres.LSN `json:",omitempty"`
+	// Replayed is how far a standby has replayed WAL; 0: unknown.
+	Replayed postgres.LSN `json:",omitempty"`
 
 	// Receivers are the application names that its server streams WAL to. They are only for
 	// display: no decision depends on them, and flight records leave them out.

@@ -127,7 +127,7 @@ func peerAnswer(name string, node ha.Asker, o postgres.Observation) ha.PeerAnswe
 	a.InRecovery = o.SQL.InRecovery
 	a.Writable = !o.SQL.InRecovery
 	if o.SQL.InRecovery {
-		a.Received = o.SQL.Received
+		a.Received, a.Replayed = o.SQL.Received, o.SQL.Replayed
 		a.NotStreaming = o.SQL.Replication() != "streaming"
 	}
 	return a

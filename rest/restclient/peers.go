@@ -186,6 +186,9 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		if s.XLog.Received != nil {
 			answer.Received = postgres.LSN(*s.XLog.Received)
 		}
+		if s.XLog.Replayed != nil {
+			answer.Replayed = postgres.LSN(*s.XLog.Replayed)
+		}
 		if s.Timeline != nil {
 			answer.Position.Timeline = postgres.Timeline(*s.Timeline)
 		}

@@ -21,7 +21,7 @@ import (
 
 // Responses to an election poll, as Patroni 4 and other agents write them.
 func TestPollReadsAnswers(t *testing.T) {
-	ignoreTags := cmpopts.IgnoreFields(ha.PeerAnswer{}, "Received", "Tags")
+	ignoreTags := cmpopts.IgnoreFields(ha.PeerAnswer{}, "Received", "Replayed", "Tags")
 	for name, tc := range map[string]struct {
 		body string
 		want ha.PeerAnswer
@@ -236,7 +236,8 @@ func TestAwaitOfTanist(t *testing.T) {
 	there := resttest.Replica("n2", now.Add(time.Second), cluster)
 	there.Observed.SQL.Received = 0x6000060
 	node.Publish(there)
-	if got := <-done; got.err != nil || got.answer.Position.LSN != 0x6000060 || got.answer.StartID != "start-of-n2" {
+	if got := <-done; got.err != nil || got.answer.Position.LSN != 0x6000060 || got.answer.StartID != "start-of-n2" ||
+		got.answer.Replayed != there.Observed.SQL.Replayed {
 		t.Errorf("%+v", got)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// busyRules are the duties of a leader that cannot wait for the end of a task. The sections below
-// wait for it, and it may take an hour.
+// busyRules are the duties of a leader that cannot wait for the end of a task, or of the
+// preparation of a shutdown. The sections below wait for it, and a task may take an hour.
 var busyRules = []Rule{
 	{"busy.sync", inParallel(state.LaneStore, busySync)},
 	{"busy.look", inParallel(state.LaneObserve, busyLook)},
@@ -16,17 +16,18 @@ var busyRules = []Rule{
 	{"busy.hung", reportsFailure(busyHung)},
 }
 
-func busyApplies(_ time.Time, v *state.View) (bool, string) {
-	return v.HoldsKey() && v.Task != nil, "we do not lead, or no task runs"
+func busyApplies(now time.Time, v *state.View) (bool, string) {
+	return v.HoldsKey() && v.Task != nil || preparesShutdown(now, v), "we do not lead, or no task runs"
 }
 
 // servesDuringStop reports whether clients of a synchronous primary still commit, although its stop
-// has begun. After the signal the standbys are disconnected, and have to stay in /sync.
+// is prepared or has begun. After the signal the standbys are disconnected, and have to stay in
+// /sync.
 func servesDuringStop(now time.Time, v *state.View) bool {
 	t := v.Task
 	isSynchronous, _ := syncApplies(now, v)
-	return isSynchronous && t.Task.Stop == postgres.StopFast && t.Phase == "" && t.Why != state.WhyDemote &&
-		!v.StoreChanged() && !v.StoreHasOtherCluster()
+	serves := t == nil || t.Task.Stop == postgres.StopFast && t.Phase == "" && t.Why != state.WhyDemote
+	return isSynchronous && serves && !v.StoreChanged() && !v.StoreHasOtherCluster()
 }
 
 // busySync is sync.keep until a planned stop signals the server, as while before_stop runs.
@@ -59,9 +60,9 @@ func busyDisk(now time.Time, v *state.View) Verdict {
 // busyHung kills a server whose postmaster has hung for a ttl while it is to be promoted. The
 // promotion needs the postmaster, and no client can write yet.
 func busyHung(now time.Time, v *state.View) Verdict {
-	kind, a := v.Task.Task.Kind, lastingHealthProblem(now, v)
+	a := lastingHealthProblem(now, v)
 	switch {
-	case kind != postgres.TaskPromote || a == nil || a.Kind != postgres.ServerHangs:
+	case v.Task == nil || v.Task.Task.Kind != postgres.TaskPromote || a == nil || a.Kind != postgres.ServerHangs:
 		return pass("no promotion waits for a postmaster that hangs")
 	case !v.IsRunning() || v.Before(now, v.Killed.Add(time.Second)):
 		return pass("the server was killed a moment ago")

@@ -84,9 +84,9 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 const higherPriorityReplyTimeout = 2 * state.RetryInterval
 
 // betterSuccessorTimeout is how long to wait for a better standby when one already has all WAL. A
-// slot is worth more than a priority.
+// slot or a short replay is worth more than a priority.
 func betterSuccessorTimeout(v *state.View) time.Duration {
-	if v.SlotsLostWith(v.Handover.Reached) > 0 {
+	if v.SlotsLostWith(v.Handover.Reached) > 0 || v.HasMuchToReplay(v.Handover.Reached) {
 		return time.Second
 	}
 	return higherPriorityReplyTimeout
@@ -97,6 +97,9 @@ func betterSuccessorTimeout(v *state.View) time.Duration {
 func successorAdvantage(v *state.View, member string) string {
 	if v.SlotsLostWith(member) < v.SlotsLostWith(v.Handover.Reached) {
 		return "perhaps more of the logical slots"
+	}
+	if v.HasMuchToReplay(v.Handover.Reached) && !v.HasMuchToReplay(member) {
+		return "perhaps less WAL to replay"
 	}
 	return "a higher failover_priority"
 }

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 // whyRequestInvalid says why a request must not be carried out. Both results are empty if it is
 // valid, or not due yet.
 func whyRequestInvalid(now time.Time, v *state.View, f *dcs.Failover) (text, why string) {
-	isUnderWay := wasAccepted(v, f) && v.Pause.Since.IsZero() // its checkpoint may take long
+	// Its checkpoints, or the replay of its candidate, may take long.
+	isUnderWay := (wasAccepted(v, f) || awaitsReplay(now, v, f)) && v.Pause.Since.IsZero()
 	switch {
 	case f.Candidate == v.Self.Name:
 		return "the request is done: we lead", "done"
@@ -128,9 +130,22 @@ func awaitedCandidates(now time.Time, v *state.View, f *dcs.Failover) map[string
 	return awaited
 }
 
-// candidateDeadline is when a candidate must be ready, and have become synchronous.
+// awaitsReplay reports whether the request has waited for a candidate to replay, and has time left.
+func awaitsReplay(now time.Time, v *state.View, f *dcs.Failover) bool {
+	replays := func(m dcs.Member) bool { return v.Peers[m.Name].BacklogShrank.After(requestDueSince(v, f)) }
+	return slices.ContainsFunc(requestCandidates(v, f.Candidate), replays) && v.Before(now, candidateDeadline(v, f))
+}
+
+// candidateDeadline is when a candidate must be ready, and have become synchronous. It moves while
+// a candidate's replay catches up.
 func candidateDeadline(v *state.View, f *dcs.Failover) time.Time {
-	return requestDueSince(v, f).Add(takeover.Patience(v.Settings.HandoverTimeout))
+	since := requestDueSince(v, f)
+	for name, p := range v.Peers {
+		if (f.Candidate == "" || f.Candidate == name) && p.BacklogShrank.After(since) {
+			since = p.BacklogShrank
+		}
+	}
+	return since.Add(takeover.Patience(v.Settings.HandoverTimeout))
 }
 
 // isReplyStaleAfterSyncJoin reports whether a candidate must be polled again before its reply may

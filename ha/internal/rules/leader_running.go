@@ -157,8 +157,9 @@ func refuseUnlessAwaited(now time.Time, v *state.View, f *dcs.Failover, why stri
 
 // leaderRequestWait is the state of a leader whose candidate is not ready yet, as after a change of
 // the leader: it starts, or is on the former timeline, or its member key is behind. The request is
-// cleared if that lasts for twice handover_timeout. The leader's other work goes on, because the
-// candidate may need it, such as the checkpoint after a promotion.
+// cleared if that lasts for twice handover_timeout. A candidate with more than 16 MB to replay is
+// waited for while that shrinks. The leader's other work goes on, because the candidate may need
+// it, such as the checkpoint after a promotion.
 func leaderRequestWait(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
 	if !v.RequestDue(now, f) {

@@ -9,7 +9,8 @@ import (
 )
 
 // A planned stop is prepared while clients work and all rules run. Only then does its task begin.
-// The preparation is a checkpoint, which leaves little to write once clients are disconnected.
+// Checkpoints leave little to write once clients are disconnected, and the candidate of a
+// switchover replays what it has received (takeover.MaxBacklog).
 
 // prepareStop is the next step before a planned stop, which why names. It passes when the stop may
 // begin. request is the /failover that asks for the stop, or 0.
@@ -25,10 +26,34 @@ func prepareStop(now time.Time, v *state.View, why string, request dcs.Version) 
 	case !isOurs || c.Ended.IsZero() || crashed || !v.Before(now, c.Ended.Add(preparationLifetime(v))):
 		return act(why+": a checkpoint comes first, while clients still work",
 			state.RunCheckpoint{BeforeStop: true, Request: request})
+	case v.IsPrimary() && leavesMuchToWrite(c):
+		return act(why+": another checkpoint writes what has changed during the last one",
+			state.RunCheckpoint{BeforeStop: true, Request: request})
 	case v.Local.Sent.Before(c.Ended):
 		return wait("%s: checking the server after its checkpoint", why)
 	}
 	return pass("the stop is prepared")
+}
+
+// shortCheckpoint is the length of a checkpoint during which clients change few pages.
+const shortCheckpoint = 500 * time.Millisecond
+
+// leavesMuchToWrite reports whether another checkpoint is worth its time. Each must be a third
+// shorter than the one before, so they end also if clients change pages as fast as the disk writes.
+func leavesMuchToWrite(c *state.CheckpointView) bool {
+	return c.Took() > shortCheckpoint && (c.Earlier == 0 || c.Took() < c.Earlier*2/3)
+}
+
+// shutdownPreparation is how long an agent that was told to end prepares the hand-over. Units that
+// were written for Patroni allow 30 s for the whole stop.
+const shutdownPreparation = 10 * time.Second
+
+// preparesShutdown reports whether a primary serves on although its agent was told to end. That
+// helps only if another member can lead afterwards.
+func preparesShutdown(now time.Time, v *state.View) bool {
+	return !v.Shutdown.IsZero() && v.Task == nil && v.HoldsKey() && v.Store.Problem == "" &&
+		v.IsPrimary() && v.Local.Obs.SQL != nil && len(possibleSuccessors(now, v, "")) > 0 &&
+		v.Before(now, v.Shutdown.Add(shutdownPreparation))
 }
 
 // preparationLifetime is how long a checkpoint counts. It outlasts the waits for a candidate.

@@ -13,6 +13,7 @@ import (
 var shutdownRules = []Rule{
 	{"shutdown.leave", shutdownLeave},
 	{"shutdown.cancel", shutdownCancel},
+	{"shutdown.prepare", shutdownPrepare},
 	{"shutdown.stop", shutdownStop},
 	{"shutdown.release", shutdownRelease},
 	{"shutdown.publish", shutdownPublish},
@@ -63,6 +64,15 @@ func shutdownCancel(now time.Time, v *state.View) Verdict {
 	return wait("shutting down: waiting for %s to end", t.Task.Kind)
 }
 
+// shutdownPrepare runs checkpoints before a leader hands over, while clients still work. They get
+// 10 s at most.
+func shutdownPrepare(now time.Time, v *state.View) Verdict {
+	if !preparesShutdown(now, v) {
+		return pass("nobody could take over from a primary here, or the time is over")
+	}
+	return prepareStop(now, v, "shutting down", 0)
+}
+
 // shutdownStop stops the server.
 func shutdownStop(now time.Time, v *state.View) Verdict {
 	if !v.Local.Known || observedBeforeTask(v) {
@@ -74,8 +84,11 @@ func shutdownStop(now time.Time, v *state.View) Verdict {
 	if until, yes := awaitsSyncRelease(now, v); yes && v.Store.Problem == "" {
 		return wait("shutting down: waiting until the leader no longer needs this synchronous standby").until(until)
 	}
-	return act("shutting down: stopping the server",
-		state.RunTask{Task: withDrain(v, handOverStop(now, v, "")), Why: state.WhyShutdown})
+	why := "shutting down: stopping the server"
+	if c := &v.Checkpoint; c.Action.BeforeStop && c.Fault != nil { // no warning: systemd may stop it too
+		why += "; the checkpoint before the stop failed: " + c.Fault.Text
+	}
+	return act(why, state.RunTask{Task: withDrain(v, handOverStop(now, v, "")), Why: state.WhyShutdown})
 }
 
 // shutdownRelease gives up a leader key that is still ours although the server is down.

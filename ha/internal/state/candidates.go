@@ -22,7 +22,7 @@ func (v *View) ElectionCandidate(m *dcs.Member, a *PeerAnswer) takeover.Facts {
 // RequestTerms are the terms on which this leader hands over for the request f.
 func (v *View) RequestTerms(f *dcs.Failover) takeover.Terms {
 	t := takeover.Terms{
-		Purpose: takeover.Switchover, Named: f.Candidate != "",
+		Purpose: takeover.Switchover, Named: f.Candidate != "", Replayed: f.Version != 0,
 		Settings: &v.Settings, Cluster: &v.Store.Cluster, SystemID: v.LocalSystemID(), Sync: v.SyncKey(),
 	}
 	t.Leader, _ = LocalPosition(&v.Local)
@@ -42,13 +42,17 @@ func NeverLeads(m *dcs.Member) bool { return tags.Failover(m.Data.Tags).Never }
 func FailoverPriority(m *dcs.Member) int { return tags.Failover(m.Data.Tags).Priority }
 
 // IsBetterSuccessor reports whether a member is a better successor than another. A place in /sync
-// counts first, then the logical slots that it has, then its failover_priority.
+// counts first, then the logical slots that it has, then a short replay, then its
+// failover_priority.
 func (v *View) IsBetterSuccessor(name, other string) bool {
 	if k := v.SyncKey(); k.Lists(name) != k.Lists(other) {
 		return k.Lists(name)
 	}
 	if a, b := v.SlotsLostWith(name), v.SlotsLostWith(other); a != b {
 		return a < b
+	}
+	if a, b := v.HasMuchToReplay(name), v.HasMuchToReplay(other); a != b {
+		return b
 	}
 	a, b := v.Store.Cluster.Member(name), v.Store.Cluster.Member(other)
 	return a != nil && b != nil && FailoverPriority(a) > FailoverPriority(b)
@@ -66,4 +70,10 @@ func mayTakeOver(v *View, a *PeerAnswer) bool {
 		c = v.ElectionCandidate(m, a)
 	}
 	return c.Barred() == "" && successorHasSlots(v, a)
+}
+
+// HasMuchToReplay reports whether a member's last answer shows that its promotion would take long.
+func (v *View) HasMuchToReplay(name string) bool {
+	p := v.Peers[name]
+	return takeover.Backlog(&p.Answer) > takeover.MaxBacklog
 }

@@ -27,6 +27,16 @@ type CheckpointView struct {
 	Since  time.Time     `json:",omitzero"`
 	Ended  time.Time     `json:",omitzero"` // zero while it runs, and if it was interrupted
 	Fault  *Fault        `json:",omitempty"`
+	// Earlier is how long the one before it took, if that was for the same purpose.
+	Earlier time.Duration `json:",omitempty"`
+}
+
+// Took is how long the checkpoint took. It is 0 unless it has succeeded.
+func (c *CheckpointView) Took() time.Duration {
+	if c.Ended.IsZero() || c.Fault != nil {
+		return 0
+	}
+	return c.Ended.Sub(c.Since)
 }
 
 // CheckpointCall is the task that carries out a checkpoint. It outlasts one that was interrupted.

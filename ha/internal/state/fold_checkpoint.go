@@ -7,7 +7,11 @@ import (
 )
 
 func (a RunCheckpoint) foldBegin(now time.Time, v *View, id uint64) {
-	v.Checkpoint = CheckpointView{Action: a, ID: id, Since: now}
+	c := CheckpointView{Action: a, ID: id, Since: now}
+	if v.Checkpoint.Action == a {
+		c.Earlier = v.Checkpoint.Took()
+	}
+	v.Checkpoint = c
 }
 
 // foldCheckpointEnded records e if it ends the checkpoint in progress.

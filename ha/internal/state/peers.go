@@ -1,6 +1,10 @@
 package state
 
-import "time"
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
+)
 
 // PeerView is a member's last response to our polls.
 type PeerView struct {
@@ -18,6 +22,10 @@ type PeerView struct {
 	Undecided   time.Time  `json:",omitzero"` // since when it has responded without an exact position
 	Prompted    time.Time  `json:",omitzero"` // when we last told it that its stream has stalled
 	SenderEnded time.Time  `json:",omitzero"` // when we last ended a WAL sender that it had abandoned
+
+	// LeastBacklog is the least WAL that it had to replay since it fell behind; 0 if it has not.
+	LeastBacklog  uint64    `json:",omitempty"`
+	BacklogShrank time.Time `json:",omitzero"` // when LeastBacklog last fell
 }
 
 // UnreachableAnswerMaxAge is how long the result of a failed poll stays valid. Such a poll takes
@@ -48,6 +56,16 @@ func (p *PeerView) recordAnswer(now time.Time, e *PeerAnswered) {
 	}
 	if !p.Answer.Reachable || p.Answer.StartID != a.StartID || hasGap {
 		p.Answering = now
+	}
+	// A replay that only keeps pace, as a delayed one does, would be waited for without end.
+	const step = 1 << 20
+	switch backlog := takeover.Backlog(a); {
+	case backlog <= takeover.MaxBacklog:
+		p.LeastBacklog = 0
+	case p.LeastBacklog == 0 || hasGap:
+		p.LeastBacklog = backlog
+	case backlog+step <= p.LeastBacklog:
+		p.LeastBacklog, p.BacklogShrank = backlog, now
 	}
 	p.Asking, p.At, p.AskedAt, p.Answer = 0, now, e.Sent, *a
 	switch {

@@ -39,6 +39,8 @@ type Terms struct {
 	Leader postgres.Position
 	// Unattended says that no leader would carry out a failover, so it ends in an election.
 	Unattended bool
+	// Replayed demands at most [MaxBacklog]. Only a leader that serves meanwhile waits for that.
+	Replayed bool
 	// Named says that a switchover names the member. If that is outside /sync, it joins first.
 	Named bool
 	// SyncFixed says that the leader adds nobody to /sync for a request: it runs Patroni.
@@ -79,7 +81,7 @@ func (t *Terms) Objection(m *dcs.Member, a *nodeapi.PeerAnswer) Objection {
 	}
 	all := []Objection{FactsOf(m, a, t.SystemID, synchronous.Key{}).objection(), t.syncObjection(m, a)}
 	if a != nil {
-		all = append(all, t.serverObjection(a), t.walObjection(a), t.slotObjection(a))
+		all = append(all, t.serverObjection(a), t.walObjection(a), t.slotObjection(a), t.backlogObjection(a))
 	}
 	all = append(all, t.keyObjection(m))
 	if i := slices.IndexFunc(all, Objection.IsFinal); i >= 0 {
