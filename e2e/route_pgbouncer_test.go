@@ -78,6 +78,8 @@ func TestRouteToAGeneratedCluster(t *testing.T) {
 	closed := func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 		cfg, err := testcluster.BaseConfig(c, n)
 		testcluster.Set(cfg, "tls.secret", firstSecret)
+		testcluster.Set(cfg, "tls.allow_plain", true) // the harness reads /cluster over HTTP
+		n.RESTUser, n.RESTPassword = "tanist", "PASSWORD"
 		testcluster.Set(cfg, "restapi.authentication", map[string]any{"username": "tanist", "password": "PASSWORD"})
 		return cfg, err
 	}
