@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/flight"
+	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -525,8 +526,10 @@ func TestPortsOfAnotherNodeAreRefused(t *testing.T) {
 		t.Error(err)
 	}
 	log := &logBuffer{}
-	cfg.Store, cfg.Logger = dcs.NewClient(backend, dcs.Options{Name: "a"}), slog.New(slog.NewTextHandler(log, nil))
+	cfg.Store = dcs.NewClient(backend, dcs.Options{Name: "a"})
+	cfg.Logger = logqueue.Wrap(slog.New(slog.NewTextHandler(log, nil)))
 	node, err := ha.NewNode(cfg)
+	logqueue.Flush(cfg.Logger)
 	if err != nil || !strings.Contains(strings.Join(log.lines, "\n"), `another cluster than the node" port=Store`) {
 		t.Fatalf("%v, log: %s", err, log.lines)
 	}
