@@ -188,6 +188,8 @@ var facts = map[string]fact{
 	"SQL.Slots.Left":       stated(nonZero),
 	"SQL.Slots.HoldsRows":  stated(exact),
 	"SQL.Slots.Failover":   stated(exact),
+	"SQL.Slots.TwoPhase":   testedBy("TestCopyOfATwoPhaseSlot"),
+	"SQL.Slots.Idle":       testedBy("TestIdleSlotIsObserved"),
 	"SQL.Slots.Synced":     testedBy("TestSlots"),
 }
 
