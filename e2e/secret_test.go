@@ -61,7 +61,7 @@ func TestCloseAndRotate(t *testing.T) {
 	}
 	t.Logf("%d commits, with at most %v between two", len(writer.acked), writer.longestGap)
 	c.ctl("switchover", "--force") // each server has loaded the last certificate
-	c.checkClosed(c.awaitHealthy())
+	c.checkClosed(c.awaitNewLeader(leader))
 }
 
 // setTLS gives the files of all members that section.
