@@ -127,6 +127,7 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	api.Store = a.store
 	api.Peers = n.Peers
 	api.Parameters = a.postgres.Parameters
+	api.Warm = a.postgres.Warm
 	if a.handler, err = rest.NewHandler(api); err != nil {
 		return err
 	}

@@ -151,3 +151,46 @@ func TestSetupSwitchoverWaitsForReplay(t *testing.T) {
 		return c.query(candidate, "select pg_is_in_recovery()::text") == "false", leader.Log()
 	})
 }
+
+// The table is only read, so the replay does not bring it into the candidate's cache.
+func TestSetupHandoverWarmsTheCache(t *testing.T) {
+	c := startHandoverCluster(t, testcluster.Options{})
+	leader := c.awaitHealthy()
+	const cached = `select count(*)::text from pg_buffercache where relfilenode = pg_relation_filenode('hot')
+		and relforknumber = 0 and relblocknumber < 300`
+	for _, sql := range []string{
+		"create extension pg_buffercache", "create extension pg_prewarm",
+		"create table hot with (fillfactor = 10) as select g, repeat('x', 500) from generate_series(1, 300) g",
+	} {
+		c.query(leader, sql)
+	}
+	for _, how := range []string{"switchover", "stop"} {
+		for _, n := range c.Nodes {
+			if n != leader {
+				c.ctl("restart", c.Scope, n.Name, "--force") // it empties the cache
+			}
+		}
+		c.awaitHealthy()
+		c.query(leader, "select count(*)::text from hot")
+		if how == "stop" {
+			c.must(leader.Stop(t.Context()))
+		} else {
+			c.ctl("switchover", c.Scope, "--force")
+		}
+		former := leader
+		eventually(t, "another member leads", func() (bool, string) {
+			for _, n := range c.Nodes {
+				if n != former && c.query(n, "select pg_is_in_recovery()::text") == "false" {
+					leader = n
+				}
+			}
+			return leader != former, former.Log()
+		})
+		if !strings.Contains(former.Log(), "cache is warmed") || c.query(leader, cached) != "300" {
+			t.Errorf("%s: %s has %s of 300 pages:\n%s", how, leader.Name, c.query(leader, cached), former.Log())
+		}
+		if how == "switchover" {
+			c.awaitHealthy()
+		}
+	}
+}

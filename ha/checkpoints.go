@@ -5,7 +5,6 @@ import (
 
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // For the rules a checkpoint is no task. For whoever carries out the requests it is one, and only
@@ -24,7 +23,7 @@ func (m *Machine) request(now time.Time, id uint64, a Action) (Request, bool) {
 		if call.ID != 0 {
 			return m.cancelRequest(now, call.ID, checkpointInterrupted), true
 		}
-		call.ID, a = id, RunTask{Task: postgres.Task{Kind: postgres.TaskCheckpoint}}
+		call.ID, a = id, rules.CheckpointTask(now, &m.view, x)
 	case RunTask:
 		if call.ID != 0 {
 			call.Queued = &x

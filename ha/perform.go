@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -104,10 +105,7 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 	case EnsureSlots:
 		return SlotsEnsured{ID: r.ID, Fault: faultOf(ensureSlots(ctx, n.cfg.Postgres, a))}
 	case RunTask:
-		task := a.Task
-		task.Asked = r.Sent
-		out, err := n.cfg.Postgres.Run(ctx, task, func(p postgres.Phase) { n.reportPhase(ctx, r.ID, p) })
-		return TaskDone{ID: r.ID, Outcome: out, Fault: faultOf(err)}
+		return n.runTask(ctx, r, a)
 	case PollPeer:
 		return PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: n.poll(ctx, a)}
 	case PromptPeer:
@@ -136,6 +134,19 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 		return FenceDisarmed{ID: r.ID, Fault: faultOf(n.cfg.Fence.Disarm(ctx, a.Running))}
 	}
 	return n.store.Do(ctx, r)
+}
+
+// runTask carries out a task. A checkpoint ends only with the warming that runs beside it.
+func (n *Node) runTask(ctx context.Context, r Request, a RunTask) TaskDone {
+	var warming sync.WaitGroup
+	defer warming.Wait()
+	if a.Warm != nil {
+		warming.Go(func() { n.warm(ctx, r.ID, a) })
+	}
+	task := a.Task
+	task.Asked = r.Sent
+	out, err := n.cfg.Postgres.Run(ctx, task, func(p postgres.Phase) { n.reportPhase(ctx, r.ID, p) })
+	return TaskDone{ID: r.ID, Outcome: out, Fault: faultOf(err)}
 }
 
 // reportPhase passes on a milestone of a task. At a drain it holds the task until the rules end it.

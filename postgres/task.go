@@ -168,6 +168,9 @@ type Task struct {
 	// Neither applies to checkpoints.
 	StopTimeout  time.Duration `json:",omitempty"`
 	StallTimeout time.Duration `json:",omitempty"`
+	// CheckpointStall fails TaskCheckpoint, and makes a fast stop immediate, when the checkpointer
+	// has done nothing for that long. 0 is no limit.
+	CheckpointStall time.Duration `json:",omitempty"`
 	// SkipArchiveAfter lets a promotion go on without the archive, once restore_command has taken
 	// that long for one file. If it is 0 the promotion waits, as the archive may have commits that
 	// the server lacks.

@@ -62,6 +62,10 @@ type Config struct {
 	// ones. If it is nil, the response is 501.
 	Parameters func(ctx context.Context) ([]postgres.Parameter, error)
 
+	// Warm serves POST /warm: it loads pages into the cache of a standby. If it is nil, the
+	// response is 501.
+	Warm func(ctx context.Context, pages postgres.CachedPages) (postgres.Warmed, error)
+
 	// Doctor serves GET /doctor, and tries the logins to the candidate of a switchover. Package
 	// agent sets it. If it is nil, the response is 501, and a switchover tries none.
 	Doctor doctor.Service

@@ -74,6 +74,11 @@ func routeTable() []route {
 				"200 and `Accepted` is a promise not to race for a ttl, which `X-Tanist-Promise` gives in " +
 				"seconds; 500 refuses, 502 says that failsafe_mode is off.",
 			(*Handler).postFailsafe},
+		{"POST", "warm", guarded,
+			"A leader that is about to hand over names pages for this standby's cache: " +
+				"`{\"database\":…, \"files\":…}`. Answers after about a second with how far it has got, " +
+				"or with 503 and the reason.",
+			(*Handler).postWarm},
 		{"POST", "reload", guarded,
 			"Reads the agent's configuration file again, as SIGHUP does, " +
 				"and waits as `GET /pending_restart` does. " +

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // decidedActions are the actions that the agent's last step has decided, to be judged by what it
@@ -23,9 +24,25 @@ func (a *agent) decidedActions(wasQueued *ha.RunTask, requests []ha.Request) (ac
 	return actions
 }
 
-// parseCheckpoint: [before-stop] [request] [ended TIME [took DURATION] [after DURATION]] [failed
-// TEXT]: the last checkpoint, which is in progress unless it has ended. With request it is for
-// /failover, whose line comes first. after is what the one before it took.
+// warm stands for the warming beside a checkpoint. The model has no cache, so only the report is
+// played: in every other warming the candidate loads pages.
+func (a *agent) warm(r ha.Request, x ha.RunTask) {
+	w := a.n.w
+	if x.Warm == nil {
+		return
+	}
+	if x.Warm.Name == a.n.memberName || x.WarmFor > 10*time.Second {
+		w.violate("%s warms its own cache, or for too long: %s, %v", a.n.name, x.Warm.Name, x.WarmFor)
+	}
+	if r.ID%2 == 0 {
+		loaded := &postgres.Progress{Done: 1 << 20}
+		taskCaller{a, r.ID}.Reached(postgres.Phase{Name: postgres.PhaseProgress, Progress: loaded})
+	}
+}
+
+// parseCheckpoint: [before-stop] [request] [after-wait] [warmed NAME] [ended TIME [took DURATION]
+// [after DURATION]] [failed TEXT]: the last checkpoint, which is in progress unless it has ended.
+// With request it is for /failover, whose line comes first. after is what the one before it took.
 func parseCheckpoint(s *situationBuilder, w *wordScanner) {
 	c := &s.v.Checkpoint
 	c.ID, c.Since = 8, s.now.Add(-time.Hour)
@@ -35,6 +52,10 @@ func parseCheckpoint(s *situationBuilder, w *wordScanner) {
 			c.Action.BeforeStop = true
 		case "request":
 			c.Action = ha.RunCheckpoint{BeforeStop: true, Request: s.v.Store.Cluster.Failover.Version}
+		case "after-wait":
+			c.Action.AfterWait = true
+		case "warmed":
+			c.Warmed = w.next()
 		case "ended":
 			c.ID, c.Ended = 0, w.time()
 			c.Since = c.Ended.Add(-200 * time.Millisecond)

@@ -38,6 +38,8 @@ func FormatAction(now time.Time, a ha.Action) string {
 	switch a := a.(type) {
 	case ha.RunTask:
 		return formatTask(now, a)
+	case ha.RunCheckpoint:
+		return strings.TrimSuffix("checkpoint, and warm "+a.Warm, ", and warm ")
 	case ha.CancelTask:
 		return "cancel task: " + a.Cause
 	case ha.GiveUpRequest:

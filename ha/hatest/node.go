@@ -372,6 +372,7 @@ func (a *agent) startRequest(r ha.Request) {
 		}
 	case ha.RunTask:
 		a.runTask(r, x.Task)
+		a.warm(r, x)
 	case ha.Quit:
 		a.quit(x)
 	case ha.Reply:

@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/archive"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/bootstrap"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/cache"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/divergedwal"
@@ -30,6 +31,7 @@ type components struct {
 	roles        *session.Roles          // the agent's database roles
 	localConn    *session.LocalConn      // connections to the local server
 	slots        *slots.Manager          // replication slots
+	cache        *cache.Cache            // the pages in shared buffers
 	observer     *observe.Observer       // observations
 	bootstrapper *bootstrap.Bootstrapper // new clusters
 	copier       *replica.Copier         // clones and rewinds
@@ -135,6 +137,7 @@ func (i *Instance) assembleSQLClients(cfg Config) {
 		Life:      i.life,
 		Log:       cfg.Logger,
 	}
+	i.cache = &cache.Cache{LocalConn: i.localConn}
 	i.observer = observe.New(observe.Dependencies{
 		Data:      i.data,
 		Server:    i.server,

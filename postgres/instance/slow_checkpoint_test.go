@@ -2,11 +2,13 @@ package instance
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
@@ -72,5 +74,22 @@ func TestStopLimitSparesTheRestartpoint(t *testing.T) {
 	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, StallTimeout: time.Second}
 	if out := b.mustRun(stop); !out.Clean {
 		t.Error("the stop has turned immediate")
+	}
+}
+
+func TestOnlyAStalledCheckpointIsDropped(t *testing.T) {
+	tier.NeedAll(t)
+	a, _ := withChangedPages(t)
+	task := postgres.Task{Kind: postgres.TaskCheckpoint, CheckpointStall: 2 * time.Second}
+	a.throttleCheckpointer()
+	a.mustRun(task)
+
+	a.freeze("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
+	if _, err := a.tryRun(task); err == nil || !strings.Contains(err.Error(), "stalled") {
+		t.Errorf("the checkpoint of a frozen checkpointer: %v", err)
+	}
+	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, CheckpointStall: time.Second}
+	if out := a.mustRun(stop); out.Clean {
+		t.Error("the stop was clean without a checkpoint")
 	}
 }

@@ -1,14 +1,17 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hints"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
@@ -55,7 +58,7 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	case postgres.TaskArchive:
 		err = i.archiver.Archive(ctx, t, phase)
 	case postgres.TaskCheckpoint:
-		err = i.checkpoint(ctx)
+		err = i.checkpointUnlessStalled(ctx, t.CheckpointStall)
 	case postgres.TaskReconnect:
 		err = i.reconnect(ctx, t)
 	case postgres.TaskEndSender:
@@ -96,6 +99,23 @@ func (i *Instance) checkpoint(ctx context.Context) error {
 	}
 	defer sqlresult.Close(conn)
 	return conn.Exec(ctx, "CHECKPOINT")
+}
+
+// checkpointUnlessStalled gives up on a checkpoint that does nothing for limit, unless that is 0.
+func (i *Instance) checkpointUnlessStalled(ctx context.Context, limit time.Duration) error {
+	r := i.server.Running()
+	if r == nil || limit == 0 {
+		return i.checkpoint(ctx)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	stalled := make(chan error, 1)
+	go func() {
+		stalled <- process.AwaitCheckpointStall(ctx, r, limit)
+		cancel()
+	}()
+	err := i.checkpoint(ctx)
+	cancel()
+	return cmp.Or(<-stalled, err)
 }
 
 // checkAndWipe carries out TaskWipe.

@@ -24,12 +24,17 @@ func (s *Server) whenOver(fault *bool, f func()) {
 }
 
 // afterCheckpoint calls f when the command CHECKPOINT returns, or fails because the server stops.
-func (j *Job) afterCheckpoint(f func()) {
-	if j.s.Faults.HungCheckpoint && j.s.acceptsConnections() {
-		j.after(hangPollInterval, hangPollInterval, func() { j.afterCheckpoint(f) })
-		return
+func (j *Job) afterCheckpoint(f func()) { j.awaitCheckpoint(0, f) }
+
+func (j *Job) awaitCheckpoint(hung time.Duration, f func()) {
+	switch limit := j.task.CheckpointStall; {
+	case !j.s.Faults.HungCheckpoint || !j.s.acceptsConnections():
+		f()
+	case j.task.Kind == postgres.TaskCheckpoint && limit > 0 && hung >= limit:
+		j.fail(errors.New("the checkpoint has stalled"))
+	default:
+		j.after(hangPollInterval, hangPollInterval, func() { j.awaitCheckpoint(hung+hangPollInterval, f) })
 	}
-	f()
 }
 
 var errDiskFull = errors.New("no space left on device")

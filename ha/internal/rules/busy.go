@@ -27,7 +27,7 @@ func servesDuringStop(now time.Time, v *state.View) bool {
 	t := v.Task
 	isSynchronous, _ := syncApplies(now, v)
 	serves := t == nil || t.Task.Stop == postgres.StopFast && t.Phase == "" && t.Why != state.WhyDemote
-	return isSynchronous && serves && !v.StoreChanged() && !v.StoreHasOtherCluster()
+	return isSynchronous && serves && !v.StoreChanged() && !v.StoreHasOtherCluster() && !endsWithSynchronousStandby(v)
 }
 
 // busySync is sync.keep until a planned stop signals the server, as while before_stop runs.

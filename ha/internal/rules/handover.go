@@ -84,9 +84,10 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 const higherPriorityReplyTimeout = 2 * state.RetryInterval
 
 // betterSuccessorTimeout is how long to wait for a better standby when one already has all WAL. A
-// slot or a short replay is worth more than a priority.
+// slot, a short replay or a warmed cache is worth more than a priority.
 func betterSuccessorTimeout(v *state.View) time.Duration {
-	if v.SlotsLostWith(v.Handover.Reached) > 0 || v.HasMuchToReplay(v.Handover.Reached) {
+	h := v.Handover
+	if v.SlotsLostWith(h.Reached) > 0 || v.HasMuchToReplay(h.Reached) || h.Warmed != "" && h.Warmed != h.Reached {
 		return time.Second
 	}
 	return higherPriorityReplyTimeout
@@ -98,15 +99,20 @@ func successorAdvantage(v *state.View, member string) string {
 	if v.SlotsLostWith(member) < v.SlotsLostWith(v.Handover.Reached) {
 		return "perhaps more of the logical slots"
 	}
-	if v.HasMuchToReplay(v.Handover.Reached) && !v.HasMuchToReplay(member) {
-		return "perhaps less WAL to replay"
+	c, reached := &v.Store.Cluster, v.Handover.Reached
+	switch a, b := c.Member(member), c.Member(reached); {
+	case v.HasMuchToReplay(reached) && !v.HasMuchToReplay(member):
+	case a == nil || b == nil || state.FailoverPriority(a) != state.FailoverPriority(b):
+		return "a higher failover_priority"
+	case member == v.WarmedMember():
+		return "a warmed cache"
 	}
-	return "a higher failover_priority"
+	return "perhaps less WAL to replay"
 }
 
 // handoverRelease gives the key to a standby that has all of our WAL: the first one, unless one
-// with a higher failover_priority has it a moment later. A member outside /sync gets it only if
-// none in /sync has the WAL within handover_timeout.
+// with a higher failover_priority, a warmed cache or less to replay has it a moment later. A member
+// outside /sync gets it only if none in /sync has the WAL within handover_timeout.
 func handoverRelease(now time.Time, v *state.View) Verdict {
 	h := v.Handover
 	switch {

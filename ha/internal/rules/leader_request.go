@@ -36,6 +36,17 @@ func whyRequestInvalid(now time.Time, v *state.View, f *dcs.Failover) (text, why
 	return "", ""
 }
 
+// requestPreparation describes the stop that the request f asks for.
+func requestPreparation(now time.Time, v *state.View, f *dcs.Failover) preparation {
+	p := preparation{why: "a switchover is requested", request: f.Version}
+	for _, m := range requestCandidates(v, f.Candidate) {
+		if f.Leader != "" && (v.Peers[m.Name].Asking != 0 || whyCannotTakeOver(now, v, f, &m) == "") {
+			p.successors = append(p.successors, m.Name)
+		}
+	}
+	return p
+}
+
 // maxCandidateReplyAge is how old a candidate's reply may be when the server is stopped for it.
 const maxCandidateReplyAge = time.Second
 
@@ -123,7 +134,7 @@ func awaitedCandidates(now time.Time, v *state.View, f *dcs.Failover) map[string
 		switch o := terms.Objection(&m, &p.Answer); {
 		case !o.Stands():
 			return nil
-		case o.Transient:
+		case o.Transient, o.Kind == takeover.Lagging && wasAccepted(v, f): // a checkpoint causes much WAL
 			awaited[m.Name] = o.Text
 		}
 	}

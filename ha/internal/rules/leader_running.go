@@ -139,7 +139,7 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 	if good == "" {
 		return refuseUnlessAwaited(now, v, f, why)
 	}
-	if d := prepareStop(now, v, "a switchover is requested", f.Version); d.matched {
+	if d := prepareStop(now, v, requestPreparation(now, v, f)); d.matched {
 		return d
 	}
 	return preparedStop(v, "switchover: demote, to hand over to "+good,
@@ -285,9 +285,9 @@ func leaderCheckpoint(now time.Time, v *state.View) Verdict {
 func leaderPreparing(now time.Time, v *state.View) Verdict {
 	switch f := v.Store.Cluster.Failover; {
 	case isPreparing(v, f):
-		return prepareStop(now, v, "a switchover is requested", f.Version)
+		return prepareStop(now, v, requestPreparation(now, v, f))
 	case v.Checkpoint.ID != 0 && v.Checkpoint.Action.BeforeStop && hasOrder(v, state.OrderRestart):
-		return prepareStop(now, v, "a restart is requested", 0)
+		return prepareStop(now, v, preparation{why: "a restart is requested"})
 	}
 	return pass("no stop is being prepared")
 }

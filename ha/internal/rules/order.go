@@ -239,7 +239,7 @@ func orderStop(now time.Time, v *state.View) Verdict {
 	lacksStream := v.NeedsNewUpstream() || !v.Local.NotStreaming.IsZero()
 	isNeeded := v.Leads() || v.Lease.State == state.LeaseDoubt ||
 		(v.IsVacant() || lacksStream) && v.Pause.Since.IsZero()
-	switch d := prepareStop(now, v, "a restart is requested", 0); {
+	switch d := prepareStop(now, v, preparation{why: "a restart is requested"}); {
 	case isNeeded && d.matched && v.Checkpoint.ID != 0 && len(d.Do) == 0:
 		return pass(d.Text)
 	case d.matched:

@@ -95,7 +95,7 @@ func remoteDemote(now time.Time, v *state.View) Verdict {
 		return pass("the server is not a primary")
 	}
 	const why = "demoting to a standby cluster"
-	if d := prepareStop(now, v, why, 0); d.matched {
+	if d := prepareStop(now, v, preparation{why: why}); d.matched {
 		return d
 	}
 	stop := fastStop(now, v, state.WhyStandby).Task

@@ -64,13 +64,61 @@ func shutdownCancel(now time.Time, v *state.View) Verdict {
 	return wait("shutting down: waiting for %s to end", t.Task.Kind)
 }
 
-// shutdownPrepare runs checkpoints before a leader hands over, while clients still work. They get
-// 10 s at most.
+// shutdownPrepare runs checkpoints before a leader hands over, while clients still work. Its
+// successor warms its cache and replays. All that gets 10 s at most.
 func shutdownPrepare(now time.Time, v *state.View) Verdict {
 	if !preparesShutdown(now, v) {
 		return pass("nobody could take over from a primary here, or the time is over")
 	}
-	return prepareStop(now, v, "shutting down", 0)
+	p, c := preparation{why: "shutting down", successors: possibleSuccessors(now, v, "")}, &v.Checkpoint
+	if c.Action.BeforeStop && (c.ID != 0 || leavesMuchToWrite(c)) {
+		return prepareStop(now, v, p)
+	}
+	since := v.Shutdown
+	if c.Ended.After(since) {
+		since = c.Ended
+	}
+	if polls := successorPolls(now, v, p.successors, since); len(polls) > 0 {
+		return act("shutting down: asking the standbys", polls...)
+	}
+	if c.Action.BeforeStop && !c.Ended.IsZero() {
+		if d := awaitSuccessorReplay(now, v, likelySuccessor(now, v, p.successors), since); d.matched {
+			return d
+		}
+	}
+	return prepareStop(now, v, p)
+}
+
+// successorPolls asks the successors that were not asked since then, and those that replay.
+func successorPolls(now time.Time, v *state.View, successors []string, since time.Time) (polls []state.Action) {
+	for _, name := range successors {
+		p := v.Peers[name]
+		isOld := p.Sent.Before(since) && p.AskedAt.Before(since)
+		if p.Asking == 0 && (isOld || v.HasMuchToReplay(name) && !v.Before(now, p.At.Add(state.RetryInterval))) {
+			polls = append(polls, state.PollPeer{Member: *v.Store.Cluster.Member(name)})
+		}
+	}
+	return polls
+}
+
+// shutdownReplayStall is how long an agent that ends waits for a replay that does not catch up.
+const shutdownReplayStall = 2 * time.Second
+
+// awaitSuccessorReplay waits for an answer of the successor from since then, and while its replay
+// catches up. The stop goes ahead without either.
+func awaitSuccessorReplay(now time.Time, v *state.View, name string, since time.Time) Verdict {
+	p := v.Peers[name]
+	if p.BacklogShrank.After(since) {
+		since = p.BacklogShrank
+	}
+	switch end := since.Add(shutdownReplayStall); {
+	case !v.Before(now, v.Shutdown.Add(shutdownWaits)):
+	case v.HasMuchToReplay(name) && v.Before(now, end):
+		return wait("shutting down: waiting for %s to replay its WAL", name).until(end)
+	case p.Asking != 0 && p.At.Before(since) && v.Before(now, p.Sent.Add(longWait/2)):
+		return wait("shutting down: waiting briefly for %s to answer", name)
+	}
+	return pass("the successor has little to replay, or its time is over")
 }
 
 // shutdownStop stops the server.

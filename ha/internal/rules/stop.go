@@ -11,6 +11,9 @@ import (
 // costs a crash recovery and the unlogged tables, so a short ttl does not shorten it.
 const minStopStall = 30 * time.Second
 
+// stallLimit is the time without progress after which a stop or its checkpoint has stalled.
+func stallLimit(v *state.View) time.Duration { return max(v.Settings.TTL, minStopStall) }
+
 // withStopLimits completes the task of a fast stop. The stop waits for the WAL receivers of members
 // as long as a hand-over may, and for no other replication client. It does not wait for ever for a
 // backend that does not end.
@@ -30,7 +33,11 @@ func withStopLimits(now time.Time, v *state.View, t postgres.Task) postgres.Task
 	case limit > 0 && v.HoldsKey():
 		t.StopTimeout = limit
 	default:
-		t.StallTimeout = max(v.Settings.TTL, minStopStall)
+		t.StallTimeout = stallLimit(v)
+	}
+	// A shutdown checkpoint takes as long as it needs, unless the one before it has stalled.
+	if c := &v.Checkpoint; c.Action.BeforeStop && c.Fault != nil && c.Ended.Sub(c.Since) >= minStopStall {
+		t.CheckpointStall = stallLimit(v)
 	}
 	for i := range v.Store.Cluster.Members {
 		if name := v.Store.Cluster.Members[i].Name; name != v.Self.Name {

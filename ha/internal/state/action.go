@@ -98,6 +98,10 @@ type (
 		ForConsumers bool `json:",omitempty"`
 		// Successor is the only member that a hand-over for Ailment may go to; empty for any.
 		Successor string `json:",omitempty"`
+		// Warm (checkpoint) is a member whose cache is warmed meanwhile. WarmFor limits that,
+		// unless it is 0.
+		Warm    *dcs.Member   `json:",omitempty"`
+		WarmFor time.Duration `json:",omitempty"`
 	}
 	// CancelTask asks the running task to end; it still ends by its own event.
 	CancelTask struct {

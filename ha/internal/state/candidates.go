@@ -43,7 +43,7 @@ func FailoverPriority(m *dcs.Member) int { return tags.Failover(m.Data.Tags).Pri
 
 // IsBetterSuccessor reports whether a member is a better successor than another. A place in /sync
 // counts first, then the logical slots that it has, then a short replay, then its
-// failover_priority.
+// failover_priority, then a warmed cache. Among equals it is the one with less to replay.
 func (v *View) IsBetterSuccessor(name, other string) bool {
 	if k := v.SyncKey(); k.Lists(name) != k.Lists(other) {
 		return k.Lists(name)
@@ -55,7 +55,29 @@ func (v *View) IsBetterSuccessor(name, other string) bool {
 		return b
 	}
 	a, b := v.Store.Cluster.Member(name), v.Store.Cluster.Member(other)
-	return a != nil && b != nil && FailoverPriority(a) > FailoverPriority(b)
+	switch warmed := v.WarmedMember(); {
+	case a == nil || b == nil:
+		return false
+	case FailoverPriority(a) != FailoverPriority(b):
+		return FailoverPriority(a) > FailoverPriority(b)
+	case name != other && (name == warmed || other == warmed):
+		return name == warmed
+	}
+	// Answers are from different moments, so a difference below 1 MB says nothing.
+	return v.backlog(name)+1<<20 <= v.backlog(other)
+}
+
+// WarmedMember is the member whose cache was warmed for the present hand-over, if any.
+func (v *View) WarmedMember() string {
+	if v.Handover != nil {
+		return v.Handover.Warmed
+	}
+	return v.Checkpoint.Warmed
+}
+
+func (v *View) backlog(name string) uint64 {
+	p := v.Peers[name]
+	return takeover.Backlog(&p.Answer)
 }
 
 // mayTakeOver reports whether a member that has all of our WAL may lead. Its key may have expired
@@ -73,7 +95,4 @@ func mayTakeOver(v *View, a *PeerAnswer) bool {
 }
 
 // HasMuchToReplay reports whether a member's last answer shows that its promotion would take long.
-func (v *View) HasMuchToReplay(name string) bool {
-	p := v.Peers[name]
-	return takeover.Backlog(&p.Answer) > takeover.MaxBacklog
-}
+func (v *View) HasMuchToReplay(name string) bool { return v.backlog(name) > takeover.MaxBacklog }

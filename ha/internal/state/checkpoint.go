@@ -13,6 +13,10 @@ import (
 type RunCheckpoint struct {
 	BeforeStop bool        `json:",omitempty"` // it shortens the shutdown checkpoint of a planned stop
 	Request    dcs.Version `json:",omitempty"` // the /failover that this stop is for, if any
+	// Warm names the likely successor, whose cache is warmed meanwhile. The action ends with both.
+	Warm string `json:",omitempty"`
+	// AfterWait says that this one, or one before it, follows a wait for a candidate.
+	AfterWait bool `json:",omitempty"`
 }
 
 func (RunCheckpoint) lane() Lane { return LaneNow }
@@ -29,6 +33,8 @@ type CheckpointView struct {
 	Fault  *Fault        `json:",omitempty"`
 	// Earlier is how long the one before it took, if that was for the same purpose.
 	Earlier time.Duration `json:",omitempty"`
+	Text    string        `json:",omitempty"` // the progress of the warming
+	Warmed  string        `json:",omitempty"` // the member that has loaded pages for this stop
 }
 
 // Took is how long the checkpoint took. It is 0 unless it has succeeded.

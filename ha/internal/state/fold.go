@@ -16,7 +16,7 @@ func Fold(now time.Time, v View, e Event) View {
 
 // Apply is Fold in place.
 func (v *View) Apply(now time.Time, e Event) {
-	foldCheckpointEnded(now, v, e)
+	foldCheckpoint(now, v, e)
 	if end, ok := e.(completion); ok {
 		id, lane, fault := end.completedAction()
 		if !isInFlight(v, id, lane, e) {

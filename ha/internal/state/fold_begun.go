@@ -76,7 +76,6 @@ func (a RunTask) foldBegin(now time.Time, v *View, id uint64) {
 	if a.Task.Kind == postgres.TaskClone || a.Task.Kind == postgres.TaskRewind {
 		v.Configured.Copied = CopyAttempt{} // the copies are lost with the data, so count anew
 	}
-	foldCheckpointInterrupted(v, a.Task.Kind)
 	t := &TaskView{ID: id, Task: a.Task, Why: a.Why, Since: now}
 	if a.Task.Kind == postgres.TaskWipe && a.Task.Upstream != nil {
 		t.Forgotten = &forgotten{v.Data, v.Local.ArchiveProblem}
@@ -85,6 +84,7 @@ func (a RunTask) foldBegin(now time.Time, v *View, id uint64) {
 	foldLeaderAsStandby(v, a.Task)
 	v.Task = t
 	FoldTaskBegun(now, v, a)
+	foldCheckpointInterrupted(v, a.Task.Kind)
 }
 
 func (a CancelTask) foldBegin(now time.Time, v *View, _ uint64) {

@@ -8,17 +8,25 @@ import (
 
 func (a RunCheckpoint) foldBegin(now time.Time, v *View, id uint64) {
 	c := CheckpointView{Action: a, ID: id, Since: now}
-	if v.Checkpoint.Action == a {
-		c.Earlier = v.Checkpoint.Took()
+	if last := &v.Checkpoint; last.Action.BeforeStop == a.BeforeStop && last.Action.Request == a.Request &&
+		a.Warm == "" {
+		if c.Warmed = last.Warmed; last.Action.AfterWait == a.AfterWait {
+			c.Earlier = last.Took()
+		}
 	}
 	v.Checkpoint = c
 }
 
-// foldCheckpointEnded records e if it ends the checkpoint in progress.
-func foldCheckpointEnded(now time.Time, v *View, e Event) {
-	if done, ok := e.(TaskDone); ok && done.ID != 0 && done.ID == v.Checkpoint.ID {
-		c := &v.Checkpoint
+// foldCheckpoint records e if it concerns the checkpoint in progress.
+func foldCheckpoint(now time.Time, v *View, e Event) {
+	c := &v.Checkpoint
+	if done, ok := e.(TaskDone); ok && done.ID != 0 && done.ID == c.ID {
 		c.ID, c.Ended, c.Fault, v.Local.Stale = 0, now, done.Fault, true
+	}
+	if step, ok := e.(TaskPhase); ok && step.ID != 0 && step.ID == c.ID {
+		if c.Text = step.Phase.Text; step.Phase.Progress != nil {
+			c.Warmed = c.Action.Warm
+		}
 	}
 }
 

@@ -54,7 +54,7 @@ func foldStopBegun(now time.Time, v *View, a RunTask) {
 
 // foldHandoverBegun starts a hand-over when the leader stops its server.
 func foldHandoverBegun(now time.Time, v *View, a RunTask) {
-	h := &Handover{Why: a.Why}
+	h := &Handover{Why: a.Why, Warmed: v.Checkpoint.Warmed}
 	if p, ok := LocalPosition(&v.Local); ok {
 		h.Timeline = p.Timeline
 	}

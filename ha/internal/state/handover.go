@@ -24,6 +24,8 @@ type Handover struct {
 	Released  bool              // the leader key was released
 	Failed    string            // why the hand-over was abandoned, so that the server starts here again
 
+	Warmed string `json:",omitempty"` // the member whose cache was warmed for it
+
 	Slots      string `json:",omitempty"` // logical slots that the successor should have, with commas
 	NeedsSlots bool   `json:",omitempty"` // a standby that lacks one of them does not take over
 

@@ -21,7 +21,7 @@ import (
 var impureFiles = []string{
 	"ports.go", "status.go", "unfenced.go", // declare ports, whose methods take a context
 	// run the machine, turn outcomes into events, and log
-	"node.go", "submit.go", "publish.go", "perform.go", "decision_log.go", "node_log.go", "roles.go",
+	"node.go", "submit.go", "publish.go", "perform.go", "warm.go", "decision_log.go", "node_log.go", "roles.go",
 	"cache.go",    // writes the cached configuration beside the loop
 	"findings.go", // takes findings from other goroutines
 	"suspend.go",  // ends the loop from another goroutine

@@ -66,6 +66,12 @@ func Wakeups(pid int) uint64 { return counter(pid, "status", "voluntary_ctxt_swi
 // Writes counts the system calls with which a process has written; 0: unknown.
 func Writes(pid int) uint64 { return counter(pid, "io", "syscw") }
 
+// CountsWrites reports whether [Writes] is known for a process.
+func CountsWrites(pid int) bool {
+	_, err := os.ReadFile(procPath(pid, "io"))
+	return err == nil
+}
+
 // counter reads a line other than the first from a file of the process.
 func counter(pid int, file, name string) uint64 {
 	raw, err := os.ReadFile(procPath(pid, file))

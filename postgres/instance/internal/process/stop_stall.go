@@ -28,11 +28,17 @@ type stallWatch struct {
 	left       []shutdownscan.Child // those of them that the scan before had seen too
 	progress   time.Time            // when one of left last ended, or the first appeared
 	lastReport string
+
+	checkpoint     checkpointWatch
+	checkpointHung bool
 }
 
 func newStallWatch(r *Run, t postgres.Task) *stallWatch {
 	now := time.Now()
-	return &stallWatch{r: r, task: t, signalled: now, progress: now, next: now.Add(stallScanInterval)}
+	return &stallWatch{
+		r: r, task: t, signalled: now, progress: now, next: now.Add(stallScanInterval),
+		checkpoint: checkpointWatch{postmaster: r.ID.PID, limit: t.CheckpointStall},
+	}
 }
 
 // poll reports what the stop waits for, and whether its limit is reached. toldToEnd are WAL senders
@@ -43,11 +49,15 @@ func (w *stallWatch) poll(now time.Time, toldToEnd []int, phase func(postgres.Ph
 	}
 	w.next = now.Add(stallScanInterval)
 	isOverdue = w.record(now, awaitedChildren(w.r.ID.PID, toldToEnd))
+	if len(w.left) > 0 { // the shutdown checkpoint has not begun
+		w.checkpoint.progress = now
+	}
+	w.checkpointHung = w.checkpoint.hasStalled(now)
 	if text := w.describe(); text != w.lastReport {
 		w.lastReport = text
 		phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text})
 	}
-	return isOverdue
+	return isOverdue || w.checkpointHung
 }
 
 // record takes a scan. A child that only one scan shows is a client that is being refused.
@@ -70,6 +80,8 @@ func (w *stallWatch) describe() string {
 		names = append(names, fmt.Sprintf("%d (%s)", c.PID, title))
 	}
 	switch more := len(w.left) - most; {
+	case w.checkpointHung:
+		return w.checkpoint.describe()
 	case len(names) == 0:
 		return ""
 	case more > 0:
