@@ -131,7 +131,7 @@ type Task struct {
 	// its shutdown checkpoint. A cluster that takes over through the archive would otherwise fork
 	// before that record. A stop with it asks the same of the next start.
 	ArchiveEnd bool `json:",omitempty"`
-	// KeepAside lets TaskArchive copy the files to a folder outside of the data directory, and end
+	// KeepAside lets TaskArchive put the files in a folder outside of the data directory, and end
 	// at once: they are archived in the background. A stop with it does not wait for the archiver.
 	// Both wait as usual if the files cannot be kept, as for lack of space.
 	KeepAside bool `json:",omitempty"`

@@ -259,14 +259,20 @@ func TestClone(t *testing.T) {
 			t.Fatal(err)
 		}
 		var once sync.Once
+		isReportedFirst := false
 		ctx, cancel := testContext()
 		defer cancel()
 		_, err := b.Run(ctx, postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}, func(p postgres.Phase) {
 			if strings.HasPrefix(p.Text, "base backup") && disk.Exists(b.cfg.DataDir+"/base") {
 				once.Do(func() { _ = a.Kill("test") })
 			}
+			if strings.HasPrefix(p.Text, "failed: copy from a") && disk.Exists(b.cfg.DataDir+"/base") {
+				isReportedFirst = true
+			}
 		})
-		wantError(t, err, "copy from a")
+		if wantError(t, err, "copy from a"); !isReportedFirst {
+			t.Error("the failure was not reported before the partial copy was removed")
+		}
 		if o := b.observe(); o.DataDir != postgres.DataDirEmpty {
 			t.Errorf("after the source died: %+v", o)
 		}
@@ -315,7 +321,7 @@ func TestClone(t *testing.T) {
 		}
 	})
 	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-	if p := b.phases[len(b.phases)-1].Progress; p == nil || p.Total < 10<<20 || p.Done != p.Total {
+	if p := b.phases[len(b.phases)-2].Progress; p == nil || p.Total < 10<<20 || p.Done != p.Total {
 		t.Errorf("the last of a clone of some 40 MB: %+v", b.phases)
 	}
 	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})

@@ -18,9 +18,9 @@ import (
 // ErrBusy means that a task is already running.
 var ErrBusy = errors.New("another task runs on the server")
 
-// Run carries out one task and calls phase for each milestone, on the calling goroutine. If the
-// context ends the task, the error includes the cause. Run returns ErrBusy if another task is
-// running.
+// Run carries out one task and calls phase for each milestone, one call at a time and none after
+// it has returned. If the context ends the task, the error includes the cause. Run returns ErrBusy
+// if another task is running.
 func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error) {
 	if !i.taskMu.TryLock() {
 		return postgres.Outcome{}, ErrBusy
@@ -29,6 +29,8 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	if phase == nil {
 		phase = func(postgres.Phase) {}
 	}
+	phase, stopRepeating := repeatProgress(t.Kind, phase)
+	defer stopRepeating()
 	t.By = i.monotonicDeadline(t)
 	var out postgres.Outcome
 	var err error
@@ -127,12 +129,12 @@ func (i *Instance) checkAndWipe(ctx context.Context, t postgres.Task, phase func
 		}
 		phase(postgres.Phase{Name: postgres.PhaseChecked})
 	}
-	return i.wipe(ctx, t)
+	return i.wipe(ctx, t, phase)
 }
 
 // wipe discards the data. A partly deleted directory must never be started. The marker prevents
 // that, and stays until every file is gone, even if the wipe is interrupted.
-func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
+func (i *Instance) wipe(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	if err := i.server.CheckDown(); err != nil {
 		return err
 	}
@@ -146,7 +148,8 @@ func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 	if err != nil {
 		return err
 	}
-	i.copier.Discarded.Keep(ctx, t.Lineage)
+	i.copier.Discarded.Keep(ctx, t.Lineage, phase)
+	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "removing the data"})
 	if t.Rename { // one step, so it needs no marker
 		err := i.data.PutAside()
 		if err == nil {

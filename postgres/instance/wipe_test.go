@@ -169,7 +169,8 @@ func wipeUntilKilled(order string) error {
 	if err != nil {
 		return err
 	}
-	if err := i.wipe(context.Background(), postgres.Task{Kind: postgres.TaskWipe}); err != nil {
+	ignore := func(postgres.Phase) {}
+	if err := i.wipe(context.Background(), postgres.Task{Kind: postgres.TaskWipe}, ignore); err != nil {
 		return fmt.Errorf("not killed, but: %w", err)
 	}
 	return errors.New("not killed")

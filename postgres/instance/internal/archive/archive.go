@@ -24,6 +24,9 @@ import (
 // maxRetryInterval limits the backoff between attempts to archive a file.
 const maxRetryInterval = 10 * time.Second
 
+// fileReportInterval is the time between two figures while files are copied or archived.
+const fileReportInterval = 3 * time.Second
+
 // Archive carries out TaskArchive, for the files that a leader with t.Lineage can use; for all if
 // that is nil.
 func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
@@ -50,7 +53,9 @@ func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(post
 		return a.report(ctx, files, err)
 	}
 	if t.KeepAside {
-		kept, why := a.keepAside(ctx, line, files)
+		report := func(text string) { phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text}) }
+		report("finding the WAL that a start or a rewind still needs")
+		kept, why := a.keepAside(ctx, line, files, a.movable(ctx, control, t.Lineage, files), report)
 		if err := a.passToBackground(kept); err != nil {
 			return a.report(ctx, files, err)
 		}
@@ -60,7 +65,9 @@ func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(post
 			return nil
 		}
 		a.Log.Info("unarchived WAL cannot be kept aside: the rejoin waits for the archive", "reason", why)
-		files = files[len(kept):]
+		if files = without(files, kept); len(files) == 0 {
+			return nil
+		}
 	}
 	for _, name := range abandoned { // an asynchronous archiver takes all that is marked
 		if err := os.Remove(statusPath(a.walFolder(), name) + ".ready"); err != nil {
@@ -136,8 +143,12 @@ func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, 
 			phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text})
 		}
 	}
-	report(fmt.Sprintf("%d WAL files, starting at %s", len(files), files[0]))
-	for _, name := range files {
+	var reported time.Time
+	for i, name := range files {
+		if time.Since(reported) >= fileReportInterval {
+			reported = time.Now()
+			report(fmt.Sprintf("%d WAL files, starting at %s", len(files)-i, name))
+		}
 		backoff := proc.Backoff{Next: time.Second, Limit: maxRetryInterval}
 		for {
 			err := a.archiveOne(ctx, line, name)
@@ -195,13 +206,20 @@ func (a *Archiver) finishFile(name string) error {
 	if err := os.Remove(statusPath(folder, name) + ".ready"); err != nil {
 		return err
 	}
+	a.backlog.forget(name)
 	return errors.Join(disk.SyncFolder(filepath.Join(folder, "archive_status")), os.Remove(filepath.Join(folder, name)))
 }
 
 // markDone tells PostgreSQL that a file of pg_wal no longer waits for the archive.
 func (a *Archiver) markDone(name string) error {
 	s := statusPath(a.walFolder(), name)
-	if err := os.Rename(s+".ready", s+".done"); !errors.Is(err, os.ErrNotExist) {
+	_, err := os.Lstat(filepath.Join(a.walFolder(), name))
+	if errors.Is(err, os.ErrNotExist) { // PostgreSQL removes a mark only together with its file
+		err = os.Remove(s + ".ready")
+	} else {
+		err = os.Rename(s+".ready", s+".done")
+	}
+	if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

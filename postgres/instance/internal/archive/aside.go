@@ -7,15 +7,18 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
 // Files are kept aside in a folder that is laid out like pg_wal, with archive_status/NAME.ready for
-// each: asynchronous archivers look there. They are copies, not links, as PostgreSQL reuses its
-// segments.
+// each: asynchronous archivers look there. They are moved or copied, never linked, as PostgreSQL
+// reuses its segments. A file without a mark is an incomplete copy. A mark without a file is left
+// by a move that was interrupted.
 
 // minFreeSpace is how much space stays free, however small the copies are.
 const minFreeSpace = 64 << 20
@@ -51,10 +54,28 @@ func (a *Archiver) relativePath(folder string) (string, error) {
 // CanKeepAside reports whether the files that wait for the archive could be kept aside now.
 func (a *Archiver) CanKeepAside(ctx context.Context) bool {
 	line, err := a.archiveCommand(ctx)
-	return err == nil && a.checkAside(line, a.unarchived()) == nil
+	if err != nil {
+		return false
+	}
+	control, err := a.Data.ReadControl(ctx)
+	if err != nil {
+		return false
+	}
+	files := a.unarchived()
+	return a.checkAside(line, files) == nil || // saves the questions to PostgreSQL
+		a.checkAside(line, without(files, a.movable(ctx, control, nil, files))) == nil
 }
 
-// checkAside says why these files cannot be kept aside for the archive_command line.
+// without returns the files that are not among others.
+func without(files, others []string) []string {
+	others = slices.Sorted(slices.Values(others))
+	return slices.DeleteFunc(slices.Clone(files), func(name string) bool {
+		_, found := slices.BinarySearch(others, name)
+		return found
+	})
+}
+
+// checkAside says why copies of these files cannot be kept aside for the archive_command line.
 func (a *Archiver) checkAside(line string, files []string) error {
 	if err := a.checkReachesAside(line); err != nil {
 		return err
@@ -83,6 +104,8 @@ func (a *Archiver) checkReachesAside(line string) error {
 // checkFreeSpace lets copies take half of the free space at most.
 func checkFreeSpace(size int64, free *int64) error {
 	switch {
+	case size == 0:
+		return nil
 	case free == nil:
 		return errors.New("the free space is unknown")
 	case *free-size < max(size, minFreeSpace):
@@ -91,44 +114,72 @@ func checkFreeSpace(size int64, free *int64) error {
 	return nil
 }
 
-// keepAside copies files of pg_wal to the folder. Those that it returns are on disk there, also
-// after an error.
-func (a *Archiver) keepAside(ctx context.Context, line string, files []string) (kept []string, err error) {
-	if err := a.checkAside(line, files); err != nil {
+// keepAside puts files of pg_wal into the folder: it moves those of them that are movable, and
+// copies the others. Those that it returns are on disk there, also after an error.
+func (a *Archiver) keepAside(
+	ctx context.Context, line string, files, movable []string, report func(text string),
+) (kept []string, err error) {
+	if err := a.checkAside(line, nil); err != nil {
 		return nil, err
 	}
 	a.backlog.folderMu.Lock()
 	defer a.backlog.folderMu.Unlock()
 	folder := a.asideFolder()
+	if len(movable) > 0 {
+		report(fmt.Sprintf("moving %d WAL files to %s", len(movable), folder))
+		err := a.moveAside(folder, movable)
+		kept = slices.DeleteFunc(slices.Clone(movable), func(name string) bool { return !isKept(folder, name) })
+		if err != nil {
+			return kept, fmt.Errorf("move WAL files to %s: %w", folder, err)
+		}
+	}
+	rest := without(files, kept)
+	if err := a.checkAside(line, rest); err != nil {
+		return kept, err
+	}
 	if err := disk.MakeFolder(filepath.Join(folder, "archive_status")); err != nil {
-		return nil, err
+		return kept, err
 	}
-	for i, name := range files {
+	var reported time.Time
+	for i, name := range rest {
 		if ctx.Err() != nil {
-			return files[:i], context.Cause(ctx)
+			return kept, context.Cause(ctx)
 		}
-		if err := copyAside(a.walFolder(), folder, name); err != nil {
-			return files[:i], fmt.Errorf("copy %s to %s: %w", name, folder, err)
+		if time.Since(reported) >= fileReportInterval {
+			reported = time.Now()
+			report(fmt.Sprintf("copying WAL file %d of %d to %s", i+1, len(rest), folder))
 		}
+		from := filepath.Join(a.walFolder(), name)
+		if err := copyAside(folder, name, func(to string) error { return disk.CopyNew(from, to) }); err != nil {
+			return kept, fmt.Errorf("copy %s to %s: %w", name, folder, err)
+		}
+		kept = append(kept, name)
 	}
-	return files, nil
+	return kept, nil
 }
 
 // copyAside writes the status file last: without one, a copy is incomplete.
-func copyAside(from, to, name string) error {
-	ready, target := statusPath(to, name)+".ready", filepath.Join(to, name)
-	if disk.Exists(ready) {
+func copyAside(folder, name string, create func(target string) error) error {
+	ready, target := statusPath(folder, name)+".ready", filepath.Join(folder, name)
+	if isKept(folder, name) {
 		return nil
 	}
+	if os.Remove(ready) == nil { // half a copy must not have a mark
+		if err := disk.SyncFolder(filepath.Dir(ready)); err != nil {
+			return err
+		}
+	}
 	_ = os.Remove(target) // if it stays, the copy fails
-	if err := disk.CopyNew(filepath.Join(from, name), target); err != nil {
+	if err := errors.Join(create(target), disk.SyncFolder(folder)); err != nil {
 		_ = os.Remove(target) // it may fill the disk
 		return err
 	}
-	if err := disk.SyncFolder(to); err != nil {
-		return err
-	}
 	return disk.Write(ready, nil, 0o600)
+}
+
+// isKept reports whether the folder has the whole file.
+func isKept(folder, name string) bool {
+	return disk.Exists(statusPath(folder, name)+".ready") && disk.Exists(filepath.Join(folder, name))
 }
 
 // passToBackground leaves files that were kept aside to the background.

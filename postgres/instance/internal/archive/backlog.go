@@ -13,6 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
@@ -24,6 +25,9 @@ const (
 	// CommandGrace is given to a running archive_command before it is ended: it may leave half a
 	// file in the archive.
 	CommandGrace = 3 * time.Second
+	// commandLifetime is how long the background goes on with an archive_command that works. It may
+	// be changed in a file that the agent does not write, and asking for it starts three programs.
+	commandLifetime = 10 * time.Second
 )
 
 // backlog is the state of the background archiving.
@@ -74,7 +78,7 @@ func (a *Archiver) Resume() {
 func (a *Archiver) listBacklog() (folder string, files []string) {
 	b := &a.backlog
 	if folder = cmp.Or(a.asideFolder(), b.folder); folder != "" { // the last one, during a clone
-		files = datadir.ReadyFiles(folder)
+		files = a.withoutEmptyMarks(folder, datadir.ReadyFiles(folder))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -85,14 +89,52 @@ func (a *Archiver) listBacklog() (folder string, files []string) {
 	return folder, files
 }
 
+// withoutEmptyMarks removes the marks that have no file, and returns the other files.
+// backlog.folderMu is held.
+func (a *Archiver) withoutEmptyMarks(folder string, files []string) []string {
+	var lost []string
+	files = slices.DeleteFunc(files, func(name string) bool {
+		_, err := os.Lstat(filepath.Join(folder, name))
+		if !errors.Is(err, os.ErrNotExist) || os.Remove(statusPath(folder, name)+".ready") != nil {
+			return false
+		}
+		if !disk.Exists(filepath.Join(a.walFolder(), name)) { // else its move was interrupted
+			lost = append(lost, name)
+		}
+		return true
+	})
+	if len(lost) > 0 {
+		a.Log.Error("WAL that was to be kept aside is gone (hint: if the archive lacks it, take a new base backup)",
+			"files", describeFiles(lost), "folder", folder)
+	}
+	return files
+}
+
+// forget takes a file off the list. backlog.folderMu is held.
+func (b *backlog) forget(name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch i := slices.Index(b.waiting, name); {
+	case i == 0:
+		b.waiting, b.since, b.failed = b.waiting[1:], time.Now(), false
+	case i > 0:
+		b.waiting = slices.Delete(b.waiting, i, i+1)
+	}
+}
+
 // nextBacklogFile is the first file after the one that failed last, or else the first of all: a
 // file that the archive keeps refusing must not block the others. Without one the folder is
-// removed, and the work ends.
-func (a *Archiver) nextBacklogFile(failed string) (folder, name string, held bool) {
+// removed, and the work ends. While all goes well, the folder is listed only once.
+func (a *Archiver) nextBacklogFile(failed string, trustsList bool) (folder, name string, held bool) {
 	b := &a.backlog
 	b.folderMu.Lock()
 	defer b.folderMu.Unlock()
-	folder, files := a.listBacklog()
+	b.mu.Lock()
+	folder, files := b.folder, b.waiting
+	b.mu.Unlock()
+	if len(files) == 0 || !trustsList || folder != a.asideFolder() {
+		folder, files = a.listBacklog()
+	}
 	if len(files) == 0 { // each removal fails, as it should, if anything is left
 		for _, empty := range []string{filepath.Join(folder, "archive_status"), folder, filepath.Dir(folder)} {
 			_ = os.Remove(empty)
@@ -109,19 +151,20 @@ func (a *Archiver) nextBacklogFile(failed string) (folder, name string, held boo
 // drainBacklog archives the files one after the other, until none is left or the agent ends.
 func (a *Archiver) drainBacklog(ctx context.Context) {
 	first := proc.Backoff{Next: time.Second, Limit: maxRetryInterval}
+	var command knownCommand
 	for backoff, failed := first, ""; ctx.Err() == nil; {
-		folder, name, held := a.nextBacklogFile(failed)
+		folder, name, held := a.nextBacklogFile(failed, backoff == first)
 		if name == "" {
 			a.Log.Info("all WAL that was kept aside is archived")
 			return
 		}
 		if state, _ := a.Data.Condition(); !held && state == postgres.DataDirReady {
-			err := a.archiveKept(ctx, folder, name)
+			err := a.archiveKept(ctx, &command, folder, name)
 			if err == nil {
 				backoff = first
 				continue
 			}
-			if failed = name; ctx.Err() == nil && a.backlog.recordFailure() {
+			if failed, command = name, (knownCommand{}); ctx.Err() == nil && a.backlog.recordFailure() {
 				a.Log.Warn("WAL that was kept aside is not archived yet "+
 					"(hint: repair the archive, and keep the folder)",
 					"file", name, "folder", folder, "error", err)
@@ -145,13 +188,23 @@ func (b *backlog) setPaused(on bool) {
 	b.isPaused = on
 }
 
+// knownCommand is the archive_command as it was last asked for.
+type knownCommand struct {
+	line     string
+	at       time.Time
+	settings uint64 // conf.Files.Changes at that time
+}
+
 // archiveKept archives one file of the folder with the current archive_command.
-func (a *Archiver) archiveKept(agent context.Context, folder, name string) error {
-	line, err := a.archiveCommand(agent)
-	if err != nil {
-		return err
+func (a *Archiver) archiveKept(agent context.Context, command *knownCommand, folder, name string) error {
+	if settings := a.Conf.Changes(); settings != command.settings || time.Since(command.at) > commandLifetime {
+		line, err := a.archiveCommand(agent)
+		if err != nil {
+			return err
+		}
+		*command = knownCommand{line, time.Now(), settings}
 	}
-	if line == "" {
+	if command.line == "" {
 		return errors.New("archive_mode is off: delete the folder if no archive needs these files")
 	}
 	path, err := a.relativePath(folder)
@@ -162,7 +215,7 @@ func (a *Archiver) archiveKept(agent context.Context, folder, name string) error
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(agent), commandTimeout, hung)
 	defer cancel()
 	defer context.AfterFunc(agent, func() { time.AfterFunc(CommandGrace, cancel) })()
-	if err := a.runCommand(ctx, line, path, name); err != nil {
+	if err := a.runCommand(ctx, command.line, path, name); err != nil {
 		return err
 	}
 	return a.finishFile(name)

@@ -1,5 +1,5 @@
 // Package archive archives the WAL that a stopped server left unarchived: at once, or in the
-// background from a copy outside of the data directory. After a promotion it adds what the former
+// background from a folder outside of the data directory. After a promotion it adds what the former
 // leader did not archive.
 package archive
 

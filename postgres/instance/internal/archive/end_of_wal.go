@@ -58,7 +58,9 @@ func (a *Archiver) PrepareEnd(ctx context.Context, t postgres.Task, c *postgres.
 		return nil, nil
 	}
 	a.backlog.setPaused(true)
-	if e.kept, err = a.keepAside(ctx, e.command, e.files); err != nil && e.problem == nil {
+	// None is moved: the cluster that takes over may stream them from here.
+	report := func(text string) { a.Log.Info("keeping the end of the WAL aside", "progress", text) }
+	if e.kept, err = a.keepAside(ctx, e.command, e.files, nil, report); err != nil && e.problem == nil {
 		a.Log.Info("the end of the WAL is not kept aside: it gets one minute to be archived", "reason", err)
 	}
 	a.Resume() // so that observations report them

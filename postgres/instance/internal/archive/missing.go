@@ -85,6 +85,9 @@ func (s *survey) findSegments(ctx context.Context) error {
 		if disk.Exists(statusPath(s.walFolder(), name) + ".ready") { // PostgreSQL archives it
 			continue
 		}
+		if isKept(s.asideFolder(), name) { // from this member's own time as the leader
+			continue
+		}
 		switch l, isHere := s.lookUp(ctx, name); {
 		case l == identical:
 			foundAny, inRow = true, inRow+1
@@ -178,17 +181,14 @@ func (s *survey) keepMissing(ctx context.Context) error {
 
 // keep is copyAside for a file that may be held.
 func (s *survey) keep(folder, name string) error {
-	ready, target := statusPath(folder, name)+".ready", filepath.Join(folder, name)
-	if disk.Exists(ready) {
+	if isKept(folder, name) {
 		return nil
 	}
-	_ = os.Remove(target) // if it stays, the copy fails
-	err := s.held.read(s.walFolder(), name, s.segmentSize, func(r io.Reader) error { return disk.Create(target, r) })
-	if err = errors.Join(err, disk.SyncFolder(folder)); err != nil {
-		_ = os.Remove(target)
-		return err
-	}
-	if err := disk.Write(ready, nil, 0o600); err != nil || !disk.Exists(filepath.Join(s.walFolder(), name)) {
+	err := copyAside(folder, name, func(target string) error {
+		create := func(r io.Reader) error { return disk.Create(target, r) }
+		return s.held.read(s.walFolder(), name, s.segmentSize, create)
+	})
+	if err != nil || !disk.Exists(filepath.Join(s.walFolder(), name)) {
 		return err
 	}
 	// A checkpoint would queue a segment without a status, and the archive may refuse it then.

@@ -6,7 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -21,13 +23,18 @@ const UnarchivedSuffix = ".unarchived"
 
 // ReadyFiles is Unarchived for any folder that is laid out like pg_wal.
 func ReadyFiles(folder string) []string {
-	entries, err := os.ReadDir(filepath.Join(folder, "archive_status"))
+	status, err := os.Open(filepath.Join(folder, "archive_status"))
+	if err != nil {
+		return nil
+	}
+	defer status.Close()
+	marks, err := status.Readdirnames(-1)
 	if err != nil {
 		return nil
 	}
 	var histories, files []string
-	for _, e := range entries { // sorted by name
-		name, ready := strings.CutSuffix(e.Name(), ".ready")
+	for _, mark := range marks {
+		name, ready := strings.CutSuffix(mark, ".ready")
 		switch {
 		case !ready || len(name) < 16 || len(name) > 40 || strings.Trim(name, "0123456789ABCDEF.abchikloprstuy") != "":
 		case strings.HasSuffix(name, ".history"):
@@ -36,7 +43,31 @@ func ReadyFiles(folder string) []string {
 			files = append(files, name)
 		}
 	}
+	slices.Sort(histories)
+	slices.Sort(files)
 	return append(histories, files...)
+}
+
+// ReadyCache avoids listing a long backlog while it does not change.
+type ReadyCache struct {
+	status fs.FileInfo // of the folder of marks, before it was listed
+	files  []string
+}
+
+// CachedUnarchived is Unarchived, repeated only when the folder of marks has changed. An empty
+// result is never reused, so a file system with a coarse clock cannot hide a backlog. The result
+// must not be changed.
+func (d *Dir) CachedUnarchived(c *ReadyCache) []string {
+	now, err := os.Stat(filepath.Join(d.Path, "pg_wal", "archive_status"))
+	if err == nil && len(c.files) > 0 && os.SameFile(now, c.status) && now.ModTime().Equal(c.status.ModTime()) {
+		return c.files
+	}
+	isSettled := err == nil && time.Since(now.ModTime()) >= mtimeGranularity
+	files := d.Unarchived()
+	if *c = (ReadyCache{}); isSettled {
+		*c = ReadyCache{now, files}
+	}
+	return files
 }
 
 // PromotionNote is a file in the data directory that identifies the postmaster whose promotion was

@@ -104,3 +104,15 @@ func MakeWritable(folder string) error {
 	}
 	return nil
 }
+
+// CanRename reports whether files can be renamed from one folder to another. Two mounts of a file
+// system have the same device, so the kernel is asked: it compares the mounts before it looks for
+// the file.
+func CanRename(from, to string) bool {
+	var a, b unix.Stat_t
+	if unix.Stat(from, &a) != nil || unix.Stat(to, &b) != nil || a.Dev != b.Dev {
+		return false
+	}
+	const absent = "tanist.no-such-file"
+	return errors.Is(unix.Rename(filepath.Join(from, absent), filepath.Join(to, absent)), unix.ENOENT)
+}

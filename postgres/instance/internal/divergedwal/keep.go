@@ -30,11 +30,12 @@ const keepTimeout = 2 * time.Minute
 
 // Keep copies the WAL of the stopped server that up does not have. It never blocks the repair: what
 // cannot be kept is logged.
-func (k *Keeper) Keep(ctx context.Context, up *postgres.Lineage) {
+func (k *Keeper) Keep(ctx context.Context, up *postgres.Lineage, phase func(postgres.Phase)) {
 	s, _ := k.Conf.Current()
 	if up == nil || s.KeepDiverged == 0 {
 		return
 	}
+	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "keeping the WAL that the leader does not have"})
 	ctx, cancel := context.WithTimeoutCause(ctx, keepTimeout, fmt.Errorf("it takes longer than %s", keepTimeout))
 	defer cancel()
 	if err := k.keep(ctx, *up, s.KeepDiverged); err != nil && !errors.Is(ctx.Err(), context.Canceled) {

@@ -47,6 +47,7 @@ type Observer struct {
 	diskMu        sync.Mutex
 	disk          chan diskFacts       // the disk read in progress; nil if none
 	control       datadir.ControlCache // owned by that read
+	ready         datadir.ReadyCache   // likewise
 	restoreFailed map[string]bool      // owned by that read: agent files that could not be restored
 
 	loaded           string                             // the server's configuration load time, as last observed
@@ -287,7 +288,7 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 	}
 	d.nameTaken = e.Data.IsNameTaken()
 	d.walFreeSpace = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
-	d.unarchived, d.overridden = e.Data.Unarchived(), e.Conf.Overridden()
+	d.unarchived, d.overridden = e.Data.CachedUnarchived(&e.ready), e.Conf.Overridden()
 	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))
 	if d.standby || d.control != nil && d.control.State == postgres.ControlInProduction &&
 		d.control.MinRecoveryTimeline > d.control.Timeline { // promoted since its last checkpoint

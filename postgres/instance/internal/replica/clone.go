@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -35,13 +36,14 @@ func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres
 		if slices.ContainsFunc(methods, func(m postgres.ReplicaMethod) bool { return m.KeepData }) {
 			return err // the next attempt resumes from these files
 		}
-		return errors.Join(err, c.discardPartialCopy())
+		return errors.Join(err, c.discardPartialCopy(err, phase))
 	}
 	if t.Upstream == nil {
 		if err := c.Conf.MarkOnlyArchive(); err != nil {
 			return err
 		}
 	}
+	reportStep(phase, "flushing the copy to disk")
 	return c.finishClone(ctx)
 }
 
@@ -83,11 +85,25 @@ func (c *Copier) trackCreated(ctx context.Context, u *postgres.Upstream) (stop f
 }
 
 // discardPartialCopy deletes an incomplete copy and its marker.
-func (c *Copier) discardPartialCopy() error {
-	if err := c.clear(); err != nil {
+func (c *Copier) discardPartialCopy(cause error, phase func(postgres.Phase)) error {
+	if err := c.clearAfter(cause, phase); err != nil {
 		return err
 	}
 	return c.Data.RemoveMarker()
+}
+
+// clearAfter is clear after a failure. That takes long for a large copy, and the task ends only
+// afterwards, so the cause is reported first, in the words by which a member key shows a failure.
+func (c *Copier) clearAfter(cause error, phase func(postgres.Phase)) error {
+	if c.hasFiles() {
+		reportStep(phase, fmt.Sprintf("failed: %v; removing the partial copy", cause))
+	}
+	return c.clear()
+}
+
+// hasFiles reports whether a copy has begun to write.
+func (c *Copier) hasFiles() bool {
+	return disk.Exists(c.Data.Under("base")) || disk.Exists(c.Data.Under("pg_wal"))
 }
 
 // clear deletes what was copied so far.
@@ -111,6 +127,7 @@ func (c *Copier) baseBackup(ctx context.Context, u *postgres.Upstream, phase fun
 	}
 	args = append(args, walOption(s.BaseBackup, local)...)
 	progress := progressMeter{work: "base backup", phase: phase}
+	reportStep(phase, "base backup: waiting for the first data from "+u.Name)
 	cmd := program.Command{
 		Path: c.Data.Programs.Path(program.BaseBackup),
 		Args: append(args, s.BaseBackup...),

@@ -112,6 +112,9 @@ func (c *Copier) tryMethod(
 // copyFromServer copies a running server.
 func (c *Copier) copyFromServer(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	u := t.Upstream
+	if c.hasFiles() {
+		reportStep(phase, "removing the files of an earlier attempt")
+	}
 	if err := c.clear(); err != nil {
 		return err
 	}
@@ -132,7 +135,7 @@ func (c *Copier) copyFromServer(ctx context.Context, t postgres.Task, phase func
 	}
 	// pg_basebackup runs with --no-clean, because it would delete by name, even if another volume
 	// has been mounted there since.
-	if left := c.clear(); left != nil {
+	if left := c.clearAfter(err, phase); left != nil {
 		return fmt.Errorf("%w; %w", err, left)
 	}
 	return err
@@ -143,6 +146,9 @@ func (c *Copier) restore(
 	ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, phase func(postgres.Phase),
 ) error {
 	if !m.KeepData {
+		if c.hasFiles() {
+			reportStep(phase, "removing the files of an earlier attempt")
+		}
 		if err := c.Data.Vacate(); err != nil {
 			return err
 		}

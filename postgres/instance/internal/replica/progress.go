@@ -14,6 +14,20 @@ import (
 // tablespace". The total is an estimate that may grow.
 var progressLine = regexp.MustCompile(`(\d+)/(\d+) kB \(\d+%\)`)
 
+// toolSteps are the lines after which pg_basebackup or pg_rewind work without giving figures.
+var toolSteps = []struct{ line, text string }{
+	{"waiting for checkpoint", "base backup: waiting for a checkpoint of the source"},
+	{"servers diverged at", "pg_rewind searches the WAL for the last common checkpoint"},
+	{"reading source file list", "pg_rewind lists the files of the source"},
+	{"reading target file list", "pg_rewind lists the files here"},
+	{"reading WAL in target", "pg_rewind reads the WAL since the last common checkpoint"},
+}
+
+// reportStep names what a task does from now on.
+func reportStep(phase func(postgres.Phase), text string) {
+	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text})
+}
+
 // progressMeter turns the output of a copying program into progress phases.
 type progressMeter struct {
 	work  string // "base backup"
@@ -35,8 +49,10 @@ const (
 
 // read takes a line that was written at now.
 func (m *progressMeter) read(line string, now time.Time) {
-	if strings.Contains(line, "waiting for checkpoint") {
-		m.phase(postgres.Phase{Name: postgres.PhaseProgress, Text: m.work + ": waiting for a checkpoint of the source"})
+	for _, step := range toolSteps {
+		if strings.Contains(line, step.line) {
+			reportStep(m.phase, step.text)
+		}
 	}
 	match := progressLine.FindStringSubmatch(line)
 	if match == nil {

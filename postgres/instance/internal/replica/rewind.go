@@ -91,8 +91,9 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 	if err := c.Conf.AsStandby(stream); err != nil {
 		return err
 	}
-	c.Discarded.Keep(ctx, t.Lineage)
+	c.Discarded.Keep(ctx, t.Lineage, phase)
 	if t.FromStandby {
+		reportStep(phase, "waiting for a checkpoint of the source")
 		if err := c.checkpointSource(ctx, u); err != nil {
 			c.Log.Info("no checkpoint on the source: pg_rewind may not see its timeline before the next one",
 				"upstream", u.Name, "error", err)
@@ -211,6 +212,7 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 		if err := c.Data.CheckRewound(control, func() bool { return c.Conf.MayRestore(ctx) }); err != nil {
 			return c.logRewindFailure(fmt.Errorf("rewind to %s: %w, so this copy must be reinitialized", u.Name, err))
 		}
+		reportStep(phase, "flushing the data to disk")
 		if err := c.Data.Sync(); err != nil {
 			return err
 		}
@@ -227,6 +229,7 @@ func (c *Copier) rewindAs(
 	ctx context.Context, as session.Role, t postgres.Task, phase func(postgres.Phase),
 ) (begun bool, err error) {
 	progress := progressMeter{work: "rewind", phase: phase}
+	reportStep(phase, "pg_rewind connects to the source")
 	cmd := program.Command{
 		Path: c.Data.Programs.Path(program.Rewind), Args: c.rewindArguments(ctx, as, t),
 		Env: append(c.Roles.ToolEnvironment(), "PGOPTIONS="+c.Roles.RewindOptions(as)),

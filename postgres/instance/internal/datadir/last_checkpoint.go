@@ -1,0 +1,67 @@
+package datadir
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"path/filepath"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// The beginning of a checkpoint record (PostgreSQL source, xlogrecord.h and pg_control.h).
+const (
+	walKindAt           = 16
+	walManagerAt        = 17
+	walOnlineCheckpoint = 0x10 // record type of resource manager 0; a shutdown checkpoint has 0
+	walShortData        = 255  // follows the header; then come a length and the redo position
+	walRedoAt           = walRecordHeader + 2
+)
+
+// RedoBefore returns where a recovery begins that starts from the last checkpoint before fork. No
+// older WAL is read by a start, or by pg_rewind from a server that has left our timeline at fork.
+// No server may be running. It fails if the search leaves the timeline of pg_control's checkpoint.
+func (d *Dir) RedoBefore(ctx context.Context, c *postgres.Control, fork postgres.LSN) (postgres.LSN, error) {
+	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: c.Timeline, segmentSize: c.WALSegmentSize}
+	defer r.close()
+	for at := min(c.Checkpoint, fork); ctx.Err() == nil; {
+		record, err := r.record(at)
+		redo := postgres.LSN(0)
+		if err == nil && record.start < fork {
+			redo, err = r.redoOf(record)
+		}
+		if err == nil && record.previous >= at {
+			err = errNoRecord
+		}
+		if err != nil {
+			return 0, fmt.Errorf("find the last checkpoint before %s: at %s: %w", fork, at, err)
+		}
+		if redo != 0 {
+			backup, err := d.ReplaysFrom(c)
+			return min(redo, backup), err
+		}
+		at = record.previous
+	}
+	return 0, context.Cause(ctx)
+}
+
+// redoOf returns the redo position of a checkpoint record, and 0 for any other record.
+func (r *walReader) redoOf(record walRecord) (postgres.LSN, error) {
+	var buffer [walRedoAt + 8]byte
+	head := buffer[:0]
+	for at := record.start; len(head) < cap(head) && at < record.end; at = r.pageAt + walPageSize {
+		if err := r.load(at - at%walPageSize); err != nil {
+			return 0, err
+		}
+		part := r.page[max(at, r.pageData())-r.pageAt:]
+		head = append(head, part[:min(len(part), cap(head)-len(head))]...)
+	}
+	if head[walManagerAt] != 0 || head[walKindAt]&0xF0 > walOnlineCheckpoint {
+		return 0, nil
+	}
+	redo := postgres.LSN(binary.NativeEndian.Uint64(buffer[walRedoAt:]))
+	if buffer[walRecordHeader] != walShortData || redo == 0 || redo > record.start {
+		return 0, fmt.Errorf("the checkpoint record at %s has an unknown format", record.start)
+	}
+	return redo, nil
+}
