@@ -26,5 +26,8 @@
 //   - Keys are below /service/SCOPE/, so [dcs.Options.Namespace] must be empty.
 //   - /config and /failover cannot be written in a transaction with other keys.
 //   - All keys of a cluster share 1 MiB, or 256 KiB with Endpoints.
-//   - A watch is closed after a minute.
+//   - A watch is closed after a minute, except for the following one.
+//   - A member's quiet watch of its cluster leaves out the record while the cluster is calm. It
+//     then reports a key that only the record has after the member's next renewal. Meanwhile a
+//     standby's write of its positions returns no version, and its renewal may return an older one.
 package kubernetes

@@ -14,6 +14,8 @@ import (
 	"net/url"
 	"path"
 	"sync/atomic"
+
+	"github.com/tanist-ha/tanist/dcs"
 )
 
 // Client reaches one namespace. Its errors are of type *dcs.StoreError.
@@ -84,6 +86,20 @@ func (c *Client) Merge(ctx context.Context, r Resource, name string, m Merge) (*
 func (c *Client) Patch(ctx context.Context, r Resource, name string, ops []Operation) (*Object, error) {
 	return c.object(ctx, request{verb: "patch", method: http.MethodPatch, resource: r, name: name,
 		contentType: "application/json-patch+json", body: ops})
+}
+
+// PatchBriefly is Patch, but the reply has only the new version. It asks for a table without the
+// object: the metadata alone would be all that Endpoints have.
+func (c *Client) PatchBriefly(ctx context.Context, r Resource, name string, ops []Operation) (dcs.Version, error) {
+	req := request{verb: "patch", method: http.MethodPatch, resource: r, name: name,
+		accept: "application/json;as=Table;g=meta.k8s.io;v=v1,application/json",
+		query:  url.Values{"includeObject": {"None"}}, contentType: "application/json-patch+json", body: ops}
+	var table Object
+	err := c.do(ctx, req, &table)
+	if err == nil && table.Version() <= 0 {
+		err = c.badReply(req, errors.New("its resourceVersion is no number"))
+	}
+	return table.Version(), err
 }
 
 // DeleteAll deletes the objects that selector selects.

@@ -37,6 +37,11 @@ func (b *Bridge) apply(ctx context.Context, tx dcs.Txn, renewed string) (dcs.App
 	if err := b.check(tx, renewed); err != nil {
 		return dcs.Applied{}, err
 	}
+	if renewed == "" && b.writesBriefly() && b.movesOnlyPosition(tx) {
+		if done, err := b.putPosition(ctx, tx.Do[0]); done || err != nil {
+			return dcs.Applied{}, err
+		}
+	}
 	var s state
 	switch {
 	case !b.compares(tx, sharedKeys...) && !b.writes(tx, sharedKeys...):

@@ -58,6 +58,8 @@ type Bridge struct {
 	foreign  record.Countdown // of the gate
 	versions map[string]dcs.Entry
 	warned   map[string]string // the last error, by message
+	watches  map[*watch]bool   // those that run; true if one leaves out the record
+	position position          // our last brief write
 }
 
 type objectNames struct{ record, gate, config, sync, failover string }
@@ -75,7 +77,7 @@ func New(o Options) *Bridge {
 		},
 		life:     adapter.NewLifecycle(api.StoreName, errClosed),
 		gateLock: make(lock, 1), podLock: make(lock, 1), podsOutdated: make(chan struct{}, 1),
-		versions: map[string]dcs.Entry{}, warned: map[string]string{},
+		versions: map[string]dcs.Entry{}, warned: map[string]string{}, watches: map[*watch]bool{},
 	}
 	if o.Resource == api.Endpoints {
 		b.names.gate = o.Scope
@@ -96,6 +98,7 @@ func (b *Bridge) recordChanged() {
 		b.hadRecord.Store(true)
 	}
 	b.checkPods()
+	b.wakeWatches()
 }
 
 func (b *Bridge) writeAnswered(waited time.Duration) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/kubernetes/internal/api"
+	"github.com/tanist-ha/tanist/dcs/kubernetes/internal/record"
 )
 
 // The annotations of Patroni's lock, and ours.
@@ -34,6 +35,11 @@ type marker struct {
 	term
 	Leader    string `json:"leader,omitempty"`
 	RenewTime string `json:"renewTime"`
+
+	// The rest is for members that do not watch the record (safety 18.9). 0.3.0 does not write it.
+	Beats         record.Beats `json:"beats,omitzero"`
+	Status        string       `json:"status,omitempty"`
+	StatusVersion dcs.Version  `json:"statusVersion,omitempty"`
 }
 
 // term is the state of the record that a write of the gate has confirmed.
@@ -111,6 +117,10 @@ func (b *Bridge) foreignLock(s state) (left time.Duration, held bool) {
 func (b *Bridge) gateChanges(s state) api.Changes {
 	old := s.gate.Annotations()
 	m := marker{term: b.term(s), Leader: string(b.value(s, keyLeader)), RenewTime: renewTime(old[lockRenewTime])}
+	if m.Leader != "" {
+		status, _ := b.key(s, keyStatus)
+		m.Beats, m.Status, m.StatusVersion = s.record.Beats(), string(status.Value), status.Version
+	}
 	text, _ := json.Marshal(m) // strings and numbers
 	changes := statusLayout.encode(b.value(s, keyStatus))
 	maps.Copy(changes, failsafeLayout.encode(b.value(s, keyFailsafe)))

@@ -111,7 +111,7 @@ func (n *Namespace) Watch(ctx context.Context) (<-chan dcs.Hint, error) {
 func (n *Namespace) follow(
 	ctx context.Context, r api.Resource, after api.List, events chan<- api.Event, lost func(),
 ) error {
-	stream, err := n.API.Watch(ctx, r, n.Selector, after)
+	stream, err := n.API.Watch(ctx, api.Watch{Resource: r, Selector: n.Selector, After: after.Metadata.ResourceVersion})
 	if err != nil {
 		return err
 	}

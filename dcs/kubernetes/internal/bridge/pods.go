@@ -69,7 +69,7 @@ func (b *Bridge) updateOwnPod(ctx context.Context) error {
 	}
 	defer b.podLock.release()
 	s := b.cachedState()
-	member, _ := b.key(s, keyMembers+b.Pod)
+	member := b.ownMember(s)
 	if !b.record.Opened(member.Session) {
 		return nil // an earlier run's server may still be the primary
 	}

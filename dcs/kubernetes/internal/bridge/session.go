@@ -42,6 +42,14 @@ func (x *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 		return 0, err
 	}
 	defer end()
+	if b := x.bridge; b.writesBriefly() {
+		switch done, err := b.record.KeepAliveBriefly(ctx, x.id, b.changesSeldom); {
+		case err != nil:
+			return 0, err
+		case done:
+			return b.record.Last().Changed, nil
+		}
+	}
 	s, err := x.bridge.record.KeepAlive(ctx, x.id)
 	if err != nil {
 		return 0, err

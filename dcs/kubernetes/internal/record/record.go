@@ -39,8 +39,9 @@ type Record struct {
 
 	mu       sync.Mutex
 	last     *State
-	received time.Time             // when last came
+	received time.Time             // when last or the beats came
 	beats    map[string]*Countdown // by session
+	beatsOf  dcs.Version           // the version that beats follow; it may be above that of last
 	waiting  time.Time             // when the first unanswered write was sent
 	opened   int
 }
@@ -64,10 +65,13 @@ func (r *Record) Last() *State {
 // from a watch. Only such a request can show that the record is gone, or was restored.
 func (r *Record) Observe(s *State, sent time.Time) {
 	r.mu.Lock()
-	isNewer := s.Version > r.last.Version || sent.After(r.received)
+	isLatest := sent.After(r.received)
+	isNewer := isLatest || s.Version > r.last.Version
 	if isNewer {
 		r.last, r.received = s, time.Now()
-		r.observeBeats()
+	}
+	if isLatest || isNewer && s.Version >= r.beatsOf {
+		r.observeBeats(s.Beats())
 	}
 	r.mu.Unlock()
 	if isNewer {
@@ -211,7 +215,7 @@ func (r *Record) send(ctx context.Context, p *patch) (s *State, done bool, err e
 	sent := time.Now()
 	r.noteSent()
 	o, refusal := r.API.Patch(ctx, r.Resource, r.Name, p.operations(r.Resource))
-	if refusal != nil && !api.IsInvalid(refusal) && !api.IsNotFound(refusal) && !api.IsConflict(refusal) {
+	if refusal != nil && !mayNotFit(refusal) {
 		return nil, false, refusal
 	}
 	r.noteAnswered()
@@ -226,4 +230,9 @@ func (r *Record) send(ctx context.Context, p *patch) (s *State, done bool, err e
 		err = refusal
 	}
 	return s, false, err
+}
+
+// mayNotFit reports whether the server has refused a patch as it does when a test fails.
+func mayNotFit(err error) bool {
+	return api.IsInvalid(err) || api.IsNotFound(err) || api.IsConflict(err)
 }
