@@ -54,6 +54,9 @@ func startCluster(ctx context.Context, o options, r round) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.installOtherRelease(c, r); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
 	log, err := openAckLog(o.acks, o.seed, r.N)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -66,6 +69,23 @@ func startCluster(ctx context.Context, o options, r round) (*cluster, error) {
 		s.consumer = startConsumer(ctx, c)
 	}
 	return s, nil
+}
+
+// installOtherRelease carries out -beside.
+func (o *options) installOtherRelease(c *testcluster.Cluster, r round) error {
+	if o.beside == "" {
+		return nil
+	}
+	nodes := c.Nodes[:1]
+	if r.Archive {
+		nodes = c.Nodes[:2]
+	}
+	for _, n := range nodes {
+		if err := n.Install(testcluster.Programs{Dir: o.beside}); err != nil {
+			return fmt.Errorf("install the tanist of -beside: %w", err)
+		}
+	}
+	return nil
 }
 
 func (s *cluster) bootstrap(ctx context.Context) error {

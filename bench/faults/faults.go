@@ -7,7 +7,7 @@
 //	make faults-synchronous FAULTS=300
 //	go run ./bench faults [-faults 500] [-seed 7] [-mode synchronous] [-kind host-cut,switchover]
 //		[-rounds 31-60] [-json rounds.jsonl] [-acks FOLDER] [-list] [-sabotage no-guard]
-//		[-store kubernetes]
+//		[-store kubernetes] [-beside DIR]
 //
 // A round is one fault, or two that overlap. It begins when the cluster is healthy, and ends when
 // all members stream again and a row is written. The next round uses the same cluster. A new
@@ -36,6 +36,9 @@
 // A seed reproduces the same faults, as far as real processes allow. With -json, rounds that are
 // already in the file are counted but not run again. This resumes an interrupted run, and combines
 // parts that ran elsewhere (-rounds).
+//
+// With -beside, the first member of each cluster runs the tanist in that folder, such as a release.
+// In a cluster with an archive, the second does too. The faults move the leader between them.
 //
 // With -sabotage no-guard the agents run unfenced. The benchmark must detect the damage and fail
 // with exit code 1. Exit code 3 means that it detected nothing.
@@ -78,6 +81,7 @@ type options struct {
 	sabotage    string
 	agentArgs   []string // the arguments that implement sabotage
 	keep        bool
+	beside      string // folder of the tanist that some members run; may be empty
 	env         *harness.Env
 }
 
@@ -133,6 +137,7 @@ func parseOptions(args []string, errOut io.Writer) (o *options, list bool, err e
 	flags.StringVar(&o.logs, "logs", filepath.Join("out", "faults"), "folder for the logs of rounds that failed")
 	flags.IntVar(&o.slower, "slower", 2, "clients wait `N` times 5 ms between two rows")
 	flags.BoolVar(&o.keep, "keep", false, "leave the clusters' folders behind")
+	flags.StringVar(&o.beside, "beside", "", "folder with another tanist, such as a release, that some members run")
 	harness.PGBinVar(flags, &o.pgBin)
 	flags.StringVar(&o.sabotage, "sabotage", "", "no-guard: run the agents unfenced, to see that the program sees it")
 	flags.BoolVar(&list, "list", false, "print the kinds of faults and end")
