@@ -75,14 +75,16 @@ var errorHints = slices.Concat(reach.Hints{
 	{"first record does not look like a TLS handshake", "the server does not speak TLS: use http in the address"},
 	{"error reading server preface: http2: frame too large", hintNotEtcd},
 	{"frame header looked like an HTTP/1.1 header", hintNotEtcd},
+	{"use of closed network connection", hintHangs}, // gRPC has closed it, after dialTimeout
 	{"error reading server preface", hintMaybeTLS},
 	{"connection refused", "nothing listens there: is etcd running?"},
 	{"no such host", "the endpoint's host name cannot be resolved"},
 	{"Error while dialing: context deadline exceeded", reach.Unreachable},
-	{reach.ErrNoResponse.Error(), "the server hangs, or packets to it are dropped"},
+	{reach.ErrNoResponse.Error(), hintHangs},
 })
 
 const (
+	hintHangs    = "the server hangs, or packets to it are dropped"
 	hintNotEtcd  = "something other than etcd listens there"
 	hintMaybeTLS = "the server may speak TLS (use https in the address), or be something other than etcd"
 )

@@ -171,6 +171,18 @@ func TestFrozenMember(t *testing.T) {
 	}
 }
 
+// TestHintForAFrozenServer: the kernel accepts the connection, and gRPC gives it up after 5 s.
+func TestHintForAFrozenServer(t *testing.T) {
+	servertest.SkipIfShort(t)
+	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 1})
+	if err := servers[0].Pause(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = servers[0].Resume() }()
+	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	_ = wantReadError(t, b, "/", 7*time.Second, "the server hangs, or packets to it are dropped")
+}
+
 // TestFrozenMemberWhileAuthenticating: a request that waits for a token from a frozen member does
 // not keep others from getting one from another member. Pings detect a frozen connection only after
 // 13 s.
