@@ -230,10 +230,9 @@ func taskBackoff(v *state.View, a state.RunTask) backoff {
 		delay := min(time.Duration(n*n)*500*time.Millisecond, v.Settings.LoopWait)
 		return backoff{until: v.Local.StartFailed.Add(delay), failures: n, why: v.Local.StartProblem}
 	case a.Task.Kind == postgres.TaskClone && a.Task.Upstream != nil:
-		failed := v.Peers[a.Task.Upstream.Name].CloneFailed
-		return backoff{until: failed.Add(v.Settings.LoopWait), why: lastCloneFailure(v)}
+		return cloneBackoff(v, v.Peers[a.Task.Upstream.Name].CloneFailed)
 	case a.Task.Kind == postgres.TaskClone && l != nil && l.Fault != nil:
-		return backoff{until: l.At.Add(v.Settings.LoopWait), why: l.Fault.Text}
+		return cloneBackoff(v, l.At)
 	case a.Task.Kind == postgres.TaskRewind && r.Rewinds > 0:
 		return backoff{until: r.Failed.Add(time.Second), why: r.Problem}
 	case l != nil && l.KeptData && a.Why == state.WhyRejoin: // the check is work for the leader
@@ -242,4 +241,14 @@ func taskBackoff(v *state.View, a state.RunTask) backoff {
 		return backoff{until: l.At.Add(time.Second), why: l.Fault.Text}
 	}
 	return backoff{}
+}
+
+// cloneBackoff is the backoff of a clone whose source or backup has last failed at that time.
+func cloneBackoff(v *state.View, failed time.Time) backoff {
+	pause, why := v.Local.ClonePause, lastCloneFailure(v)
+	if pause <= v.Settings.LoopWait {
+		return backoff{until: failed.Add(v.Settings.LoopWait), why: why}
+	}
+	why = fmt.Sprintf("%s; the pause is %s (hint: tanistctl reload ends it)", why, pause.Round(time.Second))
+	return backoff{until: failed.Add(pause), failures: v.Local.CloneFailures, why: why}
 }

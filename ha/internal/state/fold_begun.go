@@ -151,7 +151,11 @@ func (a SetSyncNames) foldBegin(now time.Time, v *View, _ uint64) {
 	}
 }
 
-func (a SetOrder) foldBegin(_ time.Time, v *View, _ uint64) { v.Order = a.Order }
+func (a SetOrder) foldBegin(_ time.Time, v *View, _ uint64) {
+	if v.Order = a.Order; a.Order != nil && a.Order.What == OrderReinitialize {
+		v.Local.ClonePause = 0
+	}
+}
 
 func (a ScheduleRestart) foldBegin(_ time.Time, v *View, _ uint64) { v.Scheduled = a.Restart }
 

@@ -149,13 +149,26 @@ func (e TaskDone) fold(now time.Time, v *View) {
 		v.Local.WasPrimary, v.Local.Cloned, v.Local.Astray = false, e.Fault == nil, ""
 		v.Rejoin.Gone = 0
 		if e.Fault == nil {
-			v.Local.CloneFailures = 0
+			v.Local.CloneFailures, v.Local.ClonePause = 0, 0
 		} else if t.Cancelled == "" {
 			v.Local.CloneFailures++
+			v.Local.ClonePause = nextClonePause(v, now.Sub(t.Since))
 		}
 	case postgres.TaskWipe:
 		foldWiped(v, t, e)
 	}
+}
+
+// A clone that fails late has loaded its source or the backup's storage for nothing. One that fails
+// at once costs little, and its cause is often gone soon.
+const (
+	longestClonePause   = time.Hour
+	clonePausePerSecond = 30 // of the attempt that failed
+)
+
+// nextClonePause doubles the pause, within those limits.
+func nextClonePause(v *View, took time.Duration) time.Duration {
+	return min(max(2*v.Local.ClonePause, v.Settings.LoopWait), clonePausePerSecond*took, longestClonePause)
 }
 
 func foldWiped(v *View, t *TaskView, e TaskDone) {

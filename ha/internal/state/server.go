@@ -33,6 +33,8 @@ type LocalView struct {
 	Halted     time.Time `json:",omitzero"`
 	Unswept    bool      // leftover processes of a crashed primary may still run
 	WasPrimary bool      // the server was writable when last seen alive
+	// ClonePause is how long a failed clone is not repeated, if that is longer than loop_wait.
+	ClonePause time.Duration `json:",omitempty"`
 	// Cloned means that the data directory is a fresh clone, on which no server has started yet.
 	Cloned        bool
 	CloneFailures int       `json:",omitempty"` // failed clones since the last successful one
