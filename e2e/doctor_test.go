@@ -17,6 +17,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/causes"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // diagnose runs doctor, and returns its result, its exit status and its output.
@@ -124,8 +125,11 @@ func (p *patient) checkServersQuiet() {
 		}
 		text, err := os.ReadFile(logs[0])
 		p.must(err)
-		if line := complaint.Find(text); line != nil {
-			p.t.Errorf("the server of %s has logged: %s", n.Name, line)
+		for _, line := range complaint.FindAllString(string(text), -1) {
+			// On 14 a standby cannot ask for its slot, and so it tries to create it.
+			if pgtest.Major(p.t, p.PGBin) >= 15 || !strings.HasSuffix(line, `" already exists`) {
+				p.t.Errorf("the server of %s has logged: %s", n.Name, line)
+			}
 		}
 	}
 }

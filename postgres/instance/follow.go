@@ -186,6 +186,12 @@ func (i *Instance) ensureUpstreamSlot(ctx context.Context, conn postgres.Conn, u
 	if u.Slot == "" {
 		return nil
 	}
+	// A refused creation is an error in the upstream's log. PostgreSQL 14 has no command to ask.
+	if i.data.Major >= 15 {
+		if found, err := i.nameWithSlot(ctx, conn, u, []string{u.Slot}); err == nil && found != "" {
+			return nil
+		}
+	}
 	// a slot's name has no quotation marks
 	_, err := conn.Query(ctx, `CREATE_REPLICATION_SLOT "`+u.Slot+`" PHYSICAL RESERVE_WAL`)
 	if sqlresult.Code(err) == postgres.CodeDuplicateObject {

@@ -380,5 +380,9 @@ func TestLineageMakesOurSlot(t *testing.T) {
 		if got != "b|physical|t" {
 			t.Errorf("slots: %s", got)
 		}
+		log, err := os.ReadFile(a.cfg.LogFile)
+		if err != nil || pgtest.Major(t, binDir) >= 15 && strings.Contains(string(log), "ERROR") {
+			t.Errorf("the upstream's log (%v):\n%s", err, log)
+		}
 	})
 }
