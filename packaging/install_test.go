@@ -36,6 +36,43 @@ func TestInstall(t *testing.T) {
 	})
 }
 
+// TestOtherService adopts the server of Debian's package, and leaves it in its service.
+func TestOtherService(t *testing.T) {
+	dir := distDir(t)
+	h := bootMachines(t, "node1")[0]
+	h.download(dir, nativeDeb)
+	h.run("dpkg --install *.deb")
+	eventually(t, "the package's server runs", func() error { return h.answers("select 1", "1") })
+	h.run(`sudo -u postgres tanist --generate-config /tmp/node1.yml --create-roles --scope batman \
+			--members node1=10.0.0.1
+		install -D -o postgres -m 600 /tmp/node1.yml /etc/patroni/patroni.yml; systemctl start tanist`)
+	awaitCluster(t, h)
+	const doctor = "sudo -u postgres tanistctl doctor --all || true" // a single member has other findings too
+	wantIn(t, h.run(doctor), "warning: other-service", "at the next boot of node1, postgresql@15-main.service",
+		"write manual into /etc/postgresql/15/main/start.conf")
+	if !h.bootStartsServer() {
+		t.Error("doctor has warned of a start that does not happen")
+	}
+
+	h.run("echo manual >/etc/postgresql/15/main/start.conf")
+	if h.bootStartsServer() {
+		t.Error("the hint does not help")
+	}
+	h.run("systemctl start tanist")
+	awaitCluster(t, h)
+	if said := h.run(doctor); !strings.Contains(said, "cluster batman") || strings.Contains(said, "other-service") {
+		t.Errorf("after its hint was followed, doctor says:\n%s", said)
+	}
+}
+
+// bootStartsServer boots a machine whose agent is not enabled, and reports whether a server runs.
+func (h *host) bootStartsServer() bool {
+	h.powerOff()
+	h.boot()
+	h.run("systemctl is-system-running --wait || true") // some units cannot work in a container
+	return h.answers("select 1", "1") == nil
+}
+
 // bootMachines starts Debian under systemd. Only node3 has Patroni's package.
 func bootMachines(t *testing.T, names ...string) []*host {
 	hosts := newHosts(t, names...)

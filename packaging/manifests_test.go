@@ -107,7 +107,10 @@ type podTemplate struct {
 			}
 			SecurityContext               struct{ ReadOnlyRootFilesystem bool }
 			VolumeMounts                  []struct{ Name, MountPath string }
-			ReadinessProbe, LivenessProbe struct{ HTTPGet struct{ Path string } }
+			ReadinessProbe, LivenessProbe struct {
+				HTTPGet                         struct{ Path string }
+				PeriodSeconds, FailureThreshold int
+			}
 		}
 	}
 }

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/kubetest"
 )
@@ -52,6 +55,41 @@ func TestPods(t *testing.T) {
 	second.run("tanistctl switchover --force --candidate " + first.name)
 	d.awaitRoles(first, hosts)
 	addRow(awaitCluster(t, hosts...), 3, hosts...)
+
+	d.checkReadyThroughFailover(first, without(hosts, first))
+}
+
+// checkReadyThroughFailover kills the leader's container. The standbys have to stay in their
+// Service until one of them leads, and the other streams from it.
+func (d *deployment) checkReadyThroughFailover(leader *host, standbys []*host) {
+	ctx, cancel := context.WithCancel(d.t.Context())
+	var probers sync.WaitGroup
+	defer probers.Wait()
+	defer cancel()
+	for _, h := range standbys {
+		probers.Go(func() { d.probeReadiness(ctx, h) })
+	}
+	_ = leader.signal("SIGKILL") // its exit status is that signal
+	addRow(awaitCluster(d.t, standbys...), 4, standbys...)
+}
+
+// probeReadiness judges a pod as a kubelet would, until ctx ends.
+func (d *deployment) probeReadiness(ctx context.Context, h *host) {
+	p := d.template.Spec.Containers[0].ReadinessProbe
+	var probes, failed, inARow int
+	for ticks := time.Tick(time.Duration(p.PeriodSeconds) * time.Second); ctx.Err() == nil; <-ticks {
+		probes++
+		err := probe(d.t, h, p.HTTPGet.Path)
+		if err == nil {
+			inARow = 0
+			continue
+		}
+		failed++
+		if inARow++; inARow == p.FailureThreshold {
+			d.t.Errorf("%s is not ready after %d probes of %s: %v", h.name, probes, p.HTTPGet.Path, err)
+		}
+	}
+	d.t.Logf("%s has failed %d of %d probes", h.name, failed, probes)
 }
 
 const accountPath = "/var/run/secrets/kubernetes.io/serviceaccount"
