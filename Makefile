@@ -159,6 +159,12 @@ bench: packages-test build
 bench-failover: packages-test build
 	$(GORUN) ./bench failover $(if $(PATRONI),-patroni "$(PATRONI)") $(BENCH)
 
+# Switchover, orderly stop and crash with 1 GB of buffers under pgbench, beside Patroni, on an idle machine. It goes on where it was interrupted.
+.PHONY: bench-large
+bench-large: packages-test
+	@mkdir -p $(OUT)/large
+	$(GORUN) ./bench large -patroni "$(PATRONI)" -json $(OUT)/large/rounds.jsonl -picture $(OUT)/large/switchover.svg $(BENCH)
+
 # Random faults, one or two at a time, on real processes: nothing may be lost but what docs/guarantees.md allows, and no two servers may acknowledge. It takes
 # about an hour on an idle machine of 2 cores, and goes on where it was interrupted. make faults FAULTS=100 SEED=7 BENCH='-kind host-cut'
 FAULTS ?= 500

@@ -26,6 +26,7 @@ import (
 	"github.com/tanist-ha/tanist/bench/fleet"
 	"github.com/tanist-ha/tanist/bench/footprint"
 	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/large"
 	"github.com/tanist-ha/tanist/bench/overload"
 	"github.com/tanist-ha/tanist/bench/recipes"
 	"github.com/tanist-ha/tanist/bench/route"
@@ -44,6 +45,7 @@ var commands = []cli.Command{
 	{Name: "figures", Run: figures.Run, Summary: "measure the tables of docs/benchmarks.md, beside Patroni"},
 	{Name: "fleet", Run: fleet.Run, Summary: "measure what it costs to list and to watch thousands of clusters"},
 	{Name: "footprint", Run: footprint.Run, Summary: "measure memory, CPU and start-up times of an idle cluster"},
+	{Name: "large", Run: large.Run, Summary: "measure hand-overs and crashes of a large database under load"},
 	{Name: "overload", Run: overload.Run, Summary: "check that the guard stops an overloaded server in time"},
 	{Name: "recipes", Run: recipes.Run, Summary: "measure what each way to connect costs at a change of primary"},
 	{Name: "route", Run: route.Run, Summary: "count the errors and measure the hold of pools in planned stops"},

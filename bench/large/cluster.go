@@ -1,0 +1,198 @@
+//go:build linux
+
+package large
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+)
+
+// The sizes. With pgbench's tables, all pages fit into the 131,072 buffers.
+const (
+	connections  = 300
+	pgbenchScale = 10
+	writtenPages = 66000 // changed before each round
+	readPages    = 30000 // only read, so that replay never brings them into a standby's cache
+	loopWait     = 10 * time.Second
+	roundTimeout = 15 * time.Minute
+)
+
+// cluster has a leader and one standby. A third member would only compete for the disk and the
+// cores, which members do not share in real life.
+type cluster struct {
+	*testcluster.Cluster
+	leader, standby *testcluster.Node
+	mode            mode
+}
+
+func newCluster(ctx context.Context, p testcluster.Programs, pgBin string) (*cluster, error) {
+	c, err := testcluster.New(ctx, testcluster.Options{Programs: p, PGBin: pgBin, Nodes: 2, Config: config})
+	if err != nil {
+		return nil, err
+	}
+	return &cluster{Cluster: c, mode: asynchronous}, nil
+}
+
+func config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+	cfg, err := testcluster.BaseConfig(c, n)
+	if err != nil {
+		return nil, err
+	}
+	testcluster.Set(cfg, "postgresql.parameters.shared_buffers", "1GB")
+	// No checkpoint begins by itself, so each round meets the same number of dirty pages.
+	for name, value := range map[string]string{
+		"max_connections": strconv.Itoa(connections + 50), "log_checkpoints": "on",
+		"checkpoint_timeout": "1h", "max_wal_size": "16GB",
+	} {
+		testcluster.Set(cfg, "bootstrap.dcs.postgresql.parameters."+name, value)
+	}
+	return cfg, nil
+}
+
+// fill starts the first member, gives it the data, and then starts the second.
+func (c *cluster) fill(ctx context.Context) (err error) {
+	ctx, cancel := harness.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	if err := c.Nodes[0].Start(); err != nil {
+		return err
+	}
+	if c.leader, err = c.WaitLeader(ctx); err != nil {
+		return err
+	}
+	if _, err := c.runPgbench(ctx, "-i", "-I", "dtGvp", "-s", strconv.Itoa(pgbenchScale)); err != nil {
+		return err
+	}
+	const pageForEachRow = "create table %s with (fillfactor = 10) as " +
+		"select 0 as n, repeat('x', 500) as filler from generate_series(1, %d)"
+	if err := c.exec(ctx, writers.DDL, "create extension pg_buffercache", "create extension pg_prewarm",
+		fmt.Sprintf(pageForEachRow, "written", writtenPages), fmt.Sprintf(pageForEachRow, "read", readPages),
+		"vacuum (freeze, analyze)", "checkpoint"); err != nil {
+		return err
+	}
+	if err := c.Nodes[1].Start(); err != nil {
+		return err
+	}
+	return c.waitStreaming(ctx)
+}
+
+// exec runs statements on the leader.
+func (c *cluster) exec(ctx context.Context, statements ...string) error {
+	for _, sql := range statements {
+		if _, err := c.SQL(ctx, c.leader, sql); err != nil {
+			return fmt.Errorf("%s: %w", sql, err)
+		}
+	}
+	return nil
+}
+
+// await waits until a query on the leader returns true.
+func (c *cluster) await(ctx context.Context, what, query string) error {
+	return testcluster.Await(ctx, what, func(ctx context.Context) error {
+		rows, err := c.SQL(ctx, c.leader, query)
+		if err == nil && (len(rows) != 1 || rows[0][0] != "true") {
+			err = fmt.Errorf("%s returns %v", query, rows)
+		}
+		return err
+	})
+}
+
+// waitStreaming waits until one member streams from the other, and records who is who.
+func (c *cluster) waitStreaming(ctx context.Context) (err error) {
+	if c.leader, err = c.WaitStreaming(ctx); err != nil {
+		return err
+	}
+	if c.standby = c.Nodes[0]; c.standby == c.leader {
+		c.standby = c.Nodes[1]
+	}
+	return nil
+}
+
+// settle sets the mode, and waits until the agents know that the standby could take over.
+func (c *cluster) settle(ctx context.Context, m mode) error {
+	if c.mode != m {
+		if err := c.PatchConfig(ctx, map[string]any{"synchronous_mode": m == synchronous}); err != nil {
+			return err
+		}
+		c.mode = m
+	}
+	check, state := "/async", "async"
+	if m == synchronous {
+		check, state = "/sync", "sync"
+	}
+	query := "select sync_state = '" + state + "' from pg_stat_replication"
+	if err := c.await(ctx, string(m)+" replication", query); err != nil {
+		return err
+	}
+	return testcluster.Await(ctx, "the standby's agent", func(ctx context.Context) error {
+		if code := c.standby.HealthStatus(ctx, check); code != http.StatusOK {
+			return fmt.Errorf("GET %s: %d", check, code)
+		}
+		return nil
+	})
+}
+
+// useBuffers makes the leader's buffers hot and dirty, and lets the standby replay that.
+func (c *cluster) useBuffers(ctx context.Context) error {
+	if err := c.exec(ctx, "truncate bench, pgbench_history", "checkpoint",
+		"select pg_prewarm(t) from unnest('{read,pgbench_accounts,pgbench_accounts_pkey}'::regclass[]) t, "+
+			"generate_series(1, 3)",
+		"select pg_prewarm('written')", "update written set n = n + 1"); err != nil {
+		return err
+	}
+	const replayed = "select pg_current_wal_lsn() - replay_lsn < 1e5 from pg_stat_replication"
+	return c.await(ctx, "the standby's replay", replayed)
+}
+
+// buffers describes a server's cache. A page is a file's number and a block's, in one integer.
+type buffers struct {
+	all, hot []int64 // a hot page was used more than once
+	dirty    int
+}
+
+func (c *cluster) readBuffers(ctx context.Context, n *testcluster.Node) (b buffers, err error) {
+	conn, err := c.connect(ctx, n)
+	if err != nil {
+		return b, err
+	}
+	defer conn.Close(context.WithoutCancel(ctx))
+	const query = `select array_agg(page), array_agg(page) filter (where usagecount > 1),
+		count(*) filter (where isdirty)
+		from (select relfilenode::int8 << 32 | relblocknumber as page, usagecount, isdirty
+		from pg_buffercache where relforknumber = 0) pages`
+	if err := conn.QueryRow(ctx, query).Scan(&b.all, &b.hot, &b.dirty); err != nil {
+		return b, fmt.Errorf("read the buffers of %s: %w", n.Name, err)
+	}
+	return b, nil
+}
+
+// shareOf returns which share of the pages is in b.
+func (b buffers) shareOf(pages []int64) float64 {
+	cached, found := make(map[int64]bool, len(b.all)), 0
+	for _, page := range b.all {
+		cached[page] = true
+	}
+	for _, page := range pages {
+		if cached[page] {
+			found++
+		}
+	}
+	return float64(found) / float64(len(pages))
+}
+
+func (c *cluster) connect(ctx context.Context, n *testcluster.Node) (*pgx.Conn, error) {
+	cfg, err := c.ConnConfig(n, "postgres")
+	if err != nil {
+		return nil, err
+	}
+	cfg.ConnectTimeout = 0 // hundreds of clients may be logging in; ctx has the limit
+	return pgx.ConnectConfig(ctx, cfg)
+}
