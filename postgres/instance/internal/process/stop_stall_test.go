@@ -25,7 +25,7 @@ func TestStallWatch(t *testing.T) {
 		"only the checkpoint is left":     {total, [][]int32{{1}, {1}, {}, {}, {}}, 0},
 		"no limit":                        {postgres.Task{}, [][]int32{{1}, {1}, {1}, {1}, {1}, {1}}, 0},
 	} {
-		w, got := newStallWatch(nil, tt.task), 0
+		w, got := newStallWatch(&Run{}, tt.task), 0
 		for n, pids := range tt.scans {
 			var scan []shutdownscan.Child
 			for _, pid := range pids {
