@@ -137,25 +137,22 @@ func checkExample(t *testing.T, text string) {
 	}
 }
 
-// TestTargetsOfThePages checks that each `make` command in the documentation has a target.
+// TestTargetsOfThePages checks that `make` alone lists each target that the documentation names.
 func TestTargetsOfThePages(t *testing.T) {
-	var makefile []byte
-	for _, name := range []string{"../../Makefile", "../../scripts/test-all.mk"} {
-		part, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		makefile = append(makefile, part...)
+	help, err := exec.Command("make", "-C", "../..").CombinedOutput()
+	if err != nil {
+		t.Fatalf("make: %v: %s", err, help)
 	}
+	command := regexp.MustCompile("(?m)(?:^ {4}|`)make ([a-z-]+)[ `\n]")
 	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
-	for _, page := range append(pages, "../../README.md") {
+	for _, page := range append(pages, "../../README.md", "../../CONTRIBUTING.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range regexp.MustCompile("(?m)(?:^ {4}|`)make ([a-z-]+)").FindAllStringSubmatch(string(text), -1) {
-			if !regexp.MustCompile("(?m)^" + m[1] + ":").Match(makefile) {
-				t.Errorf("%s: there is no target for make %s", filepath.Base(page), m[1])
+		for _, m := range command.FindAllStringSubmatch(string(text), -1) {
+			if !strings.Contains(string(help), "\n  "+m[1]+" ") {
+				t.Errorf("%s: make does not list the target %s", filepath.Base(page), m[1])
 			}
 		}
 	}

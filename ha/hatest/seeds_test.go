@@ -23,6 +23,10 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
+	if *hashesFlag != 0 {
+		printHashes(*hashesFlag)
+		return
+	}
 	sum := newRunStats()
 	if *profileFlag != "" {
 		sum.add(playProfile(t, Profile(strings.TrimPrefix(*profileFlag, "everything")), *firstFlag, seedCount()))
@@ -32,6 +36,20 @@ func TestSeeds(t *testing.T) {
 		}
 	}
 	sum.print(os.Stdout)
+}
+
+// printHashes prints nothing until all histories have ended, so that a part never looks complete.
+func printHashes(n uint64) {
+	var lines []string
+	for _, p := range profiles {
+		part := make([]string, n)
+		runSeeds(1, n, func(uint64) Options { return Options{Profile: p} }, func(seed uint64, r Result) bool {
+			part[seed-1] = fmt.Sprintf("hash %s %s/%d", r.Hash, cmp.Or(p, "everything"), seed)
+			return false
+		})
+		lines = append(lines, part...)
+	}
+	fmt.Println(strings.Join(lines, "\n"))
 }
 
 // profiles are all that are played.

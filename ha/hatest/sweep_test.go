@@ -21,6 +21,7 @@ var (
 	seedsFlag   = flag.Uint64("sim.seeds", defaultSeeds, "how many seeds TestSeeds runs")
 	firstFlag   = flag.Uint64("sim.first", 1, "the first seed of TestSeeds")
 	seedFlag    = flag.Uint64("sim.seed", 0, "run this seed alone and print its history")
+	hashesFlag  = flag.Uint64("sim.hashes", 0, "only print the hashes of this many seeds of each profile")
 	recordFlag  = flag.String("sim.record", "", "a file of the parts that have passed; they are skipped")
 	profileFlag = flag.String("sim.profile", "", "play this profile of faults alone; everything is that of all faults")
 )

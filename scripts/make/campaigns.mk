@@ -1,0 +1,65 @@
+### Campaigns: long, and they pass or fail; most resume (SEED=7, BENCH=-h for their flags)
+
+## many histories in the simulator, about 3.5 times SEEDS (SEEDS=20000)
+# It resumes while the code is the same; SIM_RECORD=FILE goes on with the record of another version.
+SEEDS ?= 20000
+SIM_RECORD ?= out/sim/$(shell GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 $(GO) list -test -export -f '{{.BuildID}}' $(SIM) | cksum | cut -d' ' -f1).jsonl
+sim:
+	$(GOTEST) -timeout 0 -count=1 -run 'TestSeeds|TestUnfiredRules|TestMutants' -v $(SIM) \
+		-args -sim.seeds=$(SEEDS) -sim.record=$(abspath $(SIM_RECORD))
+
+## the hashes of 20 histories of each profile; a refactoring changes none
+sim-hashes:
+	@$(GOTEST) -count=1 -run '^TestSeeds$$' ./ha/hatest -v -args -sim.hashes=20 | grep '^hash '
+
+## the states of the planner of synchronous replication (WORLDS=200000 WALKS=8000)
+# The nearest WORLDS states for each setting, then WALKS random histories.
+WORLDS ?= 200000
+WALKS ?= 8000
+explore:
+	$(GOTEST) -timeout 24h -count=1 -v -run TestNothingIsLost ./ha/synchronous -args -synchronous.worlds=$(WORLDS) -rapid.checks=$(WALKS) -rapid.steps=60
+
+## each pair of traits through each operation (TRAITS=tls,quorum OPERATIONS=crash)
+# PG_BINS=DIR:DIR, PATRONI=DIR and PGBACKREST=PROGRAM add traits. BENCH=-list shows the plan.
+setups: packages-test packages-route tools $(RELEASE:%=bin/release/%/tanist)
+	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./bench setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
+		-patroni '$(PATRONI)' -releases '$(subst $() ,:,$(RELEASE:%=bin/release/%))' $(BENCH)
+
+## random faults on real processes; about an hour (FAULTS=500)
+FAULTS ?= 500
+faults: packages-test build
+	@mkdir -p $(OUT)/faults
+	$(GORUN) ./bench faults -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/seed-$(SEED).jsonl $(BENCH)
+
+## the same in the synchronous modes, with an independent checker
+faults-synchronous: packages-test build
+	@mkdir -p $(OUT)/faults
+	$(GORUN) ./bench faults -mode synchronous -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/synchronous-$(SEED).jsonl -acks $(OUT)/faults/acks-$(SEED) $(BENCH); \
+	code=$$?; $(GORUN) ./bench check $(OUT)/faults/acks-$(SEED)/*.log && exit $$code
+
+## the same on Kubernetes, FAULTS on each kind of objects
+faults-kubernetes: packages-test build $(APISERVER)
+	@mkdir -p $(OUT)/faults
+	for store in kubernetes kubernetes-endpoints; do \
+		$(GORUN) ./bench faults -store $$store -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/$$store-$(SEED).jsonl -logs $(OUT)/faults/$$store $(BENCH) || exit; \
+	done
+
+## agents and hosts killed in the middle of their work (POINTS=200)
+POINTS ?= 200
+points: packages-test
+	CI=true $(GOTEST) -timeout 0 -count=1 -v -run TestPoints ./e2e -args -points=$(POINTS) -points.seed=$(SEED)
+
+## full and hanging disks, and other unhealthy servers (BENCH='-only disk-full')
+sick: packages-test
+	$(GORUN) ./bench sick $(BENCH)
+
+## former leaders with WAL of their own must rejoin (DIVERGENCES=100)
+DIVERGENCES ?= 100
+divergences: packages-test
+	@mkdir -p $(OUT)/divergences
+	$(GORUN) ./bench divergences -n $(DIVERGENCES) -seed $(SEED) -json $(OUT)/divergences/seed-$(SEED).jsonl $(BENCH)
+
+## `tanistctl events` and `explain` must name the cause of each fault
+explain: packages-test build
+	@mkdir -p $(OUT)
+	$(GORUN) ./bench explain -json $(OUT)/explain.jsonl $(BENCH)

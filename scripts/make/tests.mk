@@ -1,0 +1,63 @@
+### Tests of one area; most need root
+
+## on a real kube-apiserver; .ci/run calls this too (KUBE_APISERVER=PATH)
+# Without a path, micromamba installs one. TIER=all adds longer tests, and PATRONI=DIR a migration.
+test-kubernetes: record := out/kubernetes.json
+test-kubernetes: packages-test $(APISERVER)
+	@mkdir -p $(dir $(record)) && rm -f $(record)
+	CI=true $(EVIDENCE) run $(record) -timeout 30m -count=1 -p 1 ./internal/testing/kubetest ./dcs/kubernetes/...
+	CI=true PATRONI="$(abspath $(PATRONI))" $(EVIDENCE) run $(record) -timeout 60m -count=1 -p 1 -run 'TestKubernetes|TestManifests' ./packaging ./e2e
+	$(EVIDENCE) check $(record) 'docs/evidence.md#Kubernetes'
+
+## rolling upgrades from each release, on each store (RELEASE=c1d8c39)
+test-upgrade: packages-test tools $(APISERVER) $(RELEASE:%=bin/release/%/tanist)
+	CI=true TANIST_RELEASE=$(RELEASE_DIRS) $(GOTEST) -timeout 0 -count=1 -v -run TestUpgrade ./e2e
+
+## the tests that run PostgreSQL, on other versions (PG_BINS=DIR:DIR)
+test-majors: packages-test tools
+	@test -n "$(PG_BINS)" || { echo "name the bin folders of the other versions: make test-majors PG_BINS=DIR:DIR" >&2; exit 2; }
+	CI=true TIER=all PG_BINS="$(PG_BINS)" $(GOTEST) -count=1 ./postgres/... ./internal/... ./cmd/... ./e2e/...
+
+## docs/major-upgrade.md from each version to the next (PG_BINS=DIR15:DIR17)
+test-major-upgrade: packages-test tools
+	@test -n "$(PG_BINS)" || { echo "name the bin folders of two or more versions: make test-major-upgrade PG_BINS=DIR:DIR" >&2; exit 2; }
+	CI=true UPGRADE_BINS="$(PG_BINS)" $(GOTEST) -count=1 -v -run TestMajorUpgrade ./e2e
+
+## from Patroni 4.1 and back, and the same scenarios on both (PATRONI=DIR)
+# docs/patroni.md says what DIR is.
+test-patroni: packages-test
+	@test -n "$(PATRONI)" || { echo "name the folder of Patroni 4.1: make test-patroni PATRONI=DIR" >&2; exit 2; }
+	CI=true PATRONI="$(abspath $(PATRONI))" $(GOTEST) -timeout 0 -count=1 -v -run TestPatroni ./e2e
+
+## the packages on new Debian machines, and the image (RUN=TestContainer)
+# It downloads Debian once. The tests get namespaces of their own, so nothing outlives them.
+test-dist: dist out/_debian-root
+	TANIST_DIST=$(CURDIR)/out/dist $(GOTEST) -count=1 -v -run '$(RUN)' -exec 'unshare --net --mount --pid --mount-proc --kill-child' ./packaging
+
+## the recipes of docs/applications.md under writing clients (PGBOUNCER=PROGRAM)
+test-route: packages-recipes
+	CI=true TIER=all $(GOTEST) -count=1 -v -run TestRoute ./e2e
+
+## the procedures of docs/members.md
+test-members: packages-test
+	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run TestMembersPage ./e2e
+
+## the longer tests of set-ups (PG_BINS=DIR)
+test-setups: packages-test tools
+	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run TestSetup ./e2e
+
+## doctor must name the cause in each broken cluster (PATRONI=DIR)
+test-doctor: packages-test bin/release/c1d8c39/tanist
+	CI=true TIER=all PATRONI="$(abspath $(PATRONI))" TANIST_RELEASE=$(CURDIR)/bin/release/c1d8c39 $(GOTEST) -count=1 -v -run TestDoctor ./e2e
+
+## the alerts and the dashboard on a real Prometheus
+test-monitoring: packages-test packages-monitoring
+	CI=true TIER=all $(GOTEST) -count=1 -v -run TestMonitoring ./e2e
+
+## the status page in Chromium (SCREENSHOTS=DIR)
+test-ui: packages-ui
+	CI=true TIER=all SCREENSHOTS="$(abspath $(SCREENSHOTS))" $(GOTEST) -p 1 -count=1 -v -run 'TestBrowser|TestStatusPage' ./rest/internal/statuspage ./e2e
+
+## the guard, failsafe mode, and the whole story on each store
+chaos: packages-test tools
+	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run 'Guard|Failsafe|TestStores|TestRenewals' ./e2e/
