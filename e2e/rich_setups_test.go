@@ -37,7 +37,8 @@ func TestRichSetups(t *testing.T) {
 				Operations: strings.Split(rich.operations, ","),
 			}
 			needTraits(t, m, script.Traits)
-			logs := t.TempDir()
+			logs, m := t.TempDir(), m
+			m.Report = t.Output()
 			failure, err := setups.Play(t.Context(), m, script, logs)
 			if err != nil {
 				t.Fatal(err)

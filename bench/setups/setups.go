@@ -100,6 +100,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	machine.Report = out
 	campaign := setups.Campaign{
 		Seed: o.seed, Traits: traits, Jobs: max(o.jobs, 1), Shrink: o.shrink, Progress: out,
 		Dir: filepath.Join(o.dir, fmt.Sprintf("%s-seed-%d", version, o.seed)),

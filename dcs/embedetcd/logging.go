@@ -108,6 +108,9 @@ func (b *zapToSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	}
 	attrs := make([]slog.Attr, 0, len(enc.Fields)+1)
 	attrs = append(attrs, slog.String("component", "etcd"))
+	if event := eventOf(e.Message); event != "" {
+		attrs = append(attrs, slog.String("event", event))
+	}
 	for _, k := range slices.Sorted(maps.Keys(enc.Fields)) {
 		attrs = append(attrs, slog.Any(k, enc.Fields[k]))
 	}
@@ -116,6 +119,17 @@ func (b *zapToSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
 }
 
 func (b *zapToSlog) Sync() error { return nil }
+
+// eventOf names the messages of etcd that a busy machine or a restarted member causes.
+func eventOf(message string) string {
+	switch {
+	case strings.Contains(message, "took too long"), message == "slow fdatasync":
+		return "etcd-slow"
+	case strings.Contains(message, "lost TCP streaming connection"):
+		return "etcd-peer-lost"
+	}
+	return ""
+}
 
 // isRoutineWarning reports whether a warning from etcd is harmless unless it persists. Examples are
 // a slow request, a restarted member, a quorum that is not there yet, and warnings about how etcd

@@ -33,7 +33,7 @@ func (b *Backend) checkVersion(ctx context.Context) {
 	}
 	if version := got.response.Version; revokesWhenDeposed(version) && b.versions.claimWarning() {
 		b.pool.logger.Warn("this etcd may expire sessions early when the disk of its leader hangs",
-			"endpoint", ep.name, "version", version,
+			"endpoint", ep.name, "version", version, "event", "etcd-outdated",
 			"hint", "use etcd 3.4.31, 3.5.13 or newer on all its servers (etcd's issue 15247)")
 	}
 }

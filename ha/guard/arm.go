@@ -111,7 +111,8 @@ func (g *Guard) sendOrder(ctx context.Context, r warden.Request) error {
 			return fmt.Errorf("arm guard %d: %w", p.pid, failed)
 		}
 		if !errors.Is(failed, errGone) {
-			g.log.Warn("the guard does not answer: replacing it", "guard", p.pid, "error", failed)
+			g.log.Warn("the guard does not answer: replacing it",
+				"guard", p.pid, "error", failed, "event", "guard-silent")
 		}
 		if !triedSpare {
 			p, fresh, err = g.replacementFor(ctx, p)
@@ -224,7 +225,7 @@ func (g *Guard) Disarm(ctx context.Context, running *postgres.Postmaster) error 
 		case err != nil && ctx.Err() != nil:
 			return context.Cause(ctx)
 		case err != nil && !errors.Is(err, errGone):
-			g.log.Warn("the guard does not answer: killing it", "guard", p.pid, "error", err)
+			g.log.Warn("the guard does not answer: killing it", "guard", p.pid, "error", err, "event", "guard-silent")
 			g.setArmed(p, false)
 			p.kill()
 		}

@@ -88,7 +88,9 @@ func assemble(cfg Config, major int) *Instance {
 		Log:       cfg.Logger,
 		Discarded: &divergedwal.Keeper{Data: i.data, Conf: i.conf, Log: cfg.Logger},
 	}
-	i.archiver = &archive.Archiver{Data: i.data, Server: i.server, Conf: i.conf, Life: i.life, Log: cfg.Logger}
+	i.archiver = &archive.Archiver{
+		Data: i.data, Server: i.server, Conf: i.conf, Life: i.life, Log: cfg.Logger.With("component", "archive"),
+	}
 	i.bootstrapper = &bootstrap.Bootstrapper{
 		Data: i.data, Server: i.server, Conf: i.conf, Roles: i.roles, LocalConn: i.localConn, Log: cfg.Logger,
 		InitDB: cfg.InitDB, PostBootstrap: cfg.PostBootstrap,

@@ -141,7 +141,8 @@ func (w *promotionWatch) checkReplay(ctx context.Context, now time.Time) error {
 		}
 	}
 	if ended := len(w.toldToEnd) - known; ended > 0 {
-		w.i.log.Warn("ended sessions whose queries may block the promotion", "sessions", ended)
+		w.i.log.Warn("ended sessions whose queries may block the promotion",
+			"sessions", ended, "event", "sessions-ended")
 	}
 	return nil
 }

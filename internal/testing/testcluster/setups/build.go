@@ -39,9 +39,6 @@ func newSetup(m Machine, traits []Trait) *setup {
 		"host replication all all scram-sha-256",
 		"host all all all scram-sha-256",
 	}
-	// The etcd of Debian 12 causes the first warning, and a busy machine the others.
-	s.allowWarning("this etcd may expire sessions early")
-	s.allowWarning("does not answer|too long|took so long|on time|overloaded")
 	s.allowBaseDiagnoses()
 	for i := range plainMembers {
 		s.addMember(fmt.Sprintf("plain%d", i+1), nil)

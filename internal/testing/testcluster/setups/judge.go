@@ -9,6 +9,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/warnings"
 )
 
 // Point is one of the four things that the judge checks after each operation.
@@ -137,6 +140,8 @@ func (s *setup) judgeRestarts() error {
 var noticeLine = regexp.MustCompile(`(?m)^ (?:(?:Warning|Critical): .*|` +
 	`Notice: .*\[(?:copy-running|restart-pending|patroni-members|more-findings)\b.*)$`)
 
+var noticeKind = regexp.MustCompile(`\[([a-z-]+)[^][]*\]$`)
+
 // notices are those findings.
 func (s *setup) notices(ctx context.Context) ([]string, error) {
 	out, err := s.ctl(ctx, "list")
@@ -169,34 +174,27 @@ func (s *setup) awaitCommitsOrNotice(ctx context.Context) error {
 func (s *setup) awaitNoNotice(ctx context.Context) error {
 	return s.await(ctx, "list to show no notice", func(ctx context.Context) error {
 		notices, err := s.notices(ctx)
-		return errors.Join(err, firstUnexpected(notices, s.exempt.notices))
+		for _, line := range notices {
+			if m := noticeKind.FindStringSubmatch(line); m == nil || !s.exempt.allowsNotice(finding.Kind(m[1]), line) {
+				err = errors.Join(err, errors.New(line))
+			}
+		}
+		return err
 	})
 }
-
-var aboveInfo = regexp.MustCompile(`(?m)^.{0,40}\b(WARNING|ERROR|CRITICAL)\b.*$`)
 
 // judgeLogs looks for lines above INFO, unless something was broken on purpose.
 func (s *setup) judgeLogs(context.Context) error {
 	if s.turn.expectsWarnings || s.turn.hadPredecessor {
 		return nil
 	}
-	for _, m := range s.members {
-		lines := aboveInfo.FindAllString(m.Log()[s.turn.before[m].logLength:], -1)
-		if s.turn.number == 1 { // an embedded etcd has missed the member that joins
-			lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, "component=etcd") })
-		}
-		if err := firstUnexpected(lines, s.exempt.warnings); err != nil {
-			return fmt.Errorf("%s has logged: %w", m.Name, err)
-		}
+	var also []warnings.Kind
+	if s.turn.number == 1 { // an embedded etcd has missed the member that joins
+		also = append(also, "component=etcd")
 	}
-	return nil
-}
-
-// firstUnexpected returns the first line that no pattern allows.
-func firstUnexpected(lines []string, allowed []*regexp.Regexp) error {
-	for _, line := range lines {
-		if !slices.ContainsFunc(allowed, func(p *regexp.Regexp) bool { return p.MatchString(line) }) {
-			return errors.New(line)
+	for _, m := range s.members {
+		if lines := s.exempt.warnings.Unexpected(m.Log()[s.turn.before[m].logLength:], also...); len(lines) > 0 {
+			return fmt.Errorf("%s has logged: %s", m.Name, lines[0])
 		}
 	}
 	return nil

@@ -35,8 +35,8 @@ func (s *setup) awaitSoundDiagnosis(ctx context.Context) error {
 func (s *setup) undeserved(d doctor.Diagnosis) error {
 	var errs []error
 	for _, f := range d.Findings {
-		if !slices.Contains(s.exempt.diagnoses, f.Kind) {
-			errs = append(errs, firstUnexpected([]string{fmt.Sprintf("%s: %s", f.Kind, f)}, s.exempt.notices))
+		if !slices.Contains(s.exempt.diagnoses, f.Kind) && !s.exempt.allowsNotice(f.Kind, f.Message) {
+			errs = append(errs, fmt.Errorf("%s: %s", f.Kind, f))
 		}
 	}
 	for _, c := range d.Checks {

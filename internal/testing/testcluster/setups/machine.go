@@ -5,6 +5,7 @@ package setups
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +27,8 @@ type Machine struct {
 
 	// Timeout limits each wait. It is a safety net on a loaded machine, not a measure of speed.
 	Timeout time.Duration
+	// Report gets a line for each set-up, about the warnings that were exempted.
+	Report io.Writer
 }
 
 // Postgres is an installed version of PostgreSQL.

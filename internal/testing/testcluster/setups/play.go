@@ -55,6 +55,7 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 			logs = ""
 		}
 		s.abort(nil)
+		fmt.Fprintln(m.Report, s.exempt.warnings.Report())
 		err = errors.Join(err, interrupted(), s.close(logs))
 	}(ctx.Err)
 	ctx, s.abort = context.WithCancelCause(ctx)

@@ -4,11 +4,12 @@ package setups
 
 import (
 	"context"
-	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/warnings"
 )
 
 // step is work on a running cluster.
@@ -58,8 +59,8 @@ type check struct {
 
 // exemptions are what the traits declare to be no fault.
 type exemptions struct {
-	notices  []*regexp.Regexp // of list
-	warnings []*regexp.Regexp // in the agents' logs
+	notices  []notice       // of list and doctor
+	warnings warnings.Check // in the agents' logs
 	// diagnoses are the kinds that doctor may find, besides the notices.
 	diagnoses []finding.Kind
 	// restarts counts the starts that a member may need in an operation besides those of the
@@ -87,14 +88,31 @@ func (s *setup) check(point Point, what string, holds step) {
 	s.checks = append(s.checks, check{point, what, holds})
 }
 
-func (s *setup) allowNotice(pattern string) {
-	s.exempt.notices = append(s.exempt.notices, regexp.MustCompile(pattern))
-	s.allowWarning(pattern) // a finding is also logged
+// notice is a kind of finding, narrowed to those that name a member or a setting.
+type notice struct {
+	kind  finding.Kind
+	about string
 }
 
-func (s *setup) allowWarning(pattern string) {
-	s.exempt.warnings = append(s.exempt.warnings, regexp.MustCompile(pattern))
+func (e *exemptions) allowsNotice(kind finding.Kind, text string) bool {
+	return slices.ContainsFunc(e.notices, func(n notice) bool {
+		return n.kind == kind && strings.Contains(text, n.about)
+	})
 }
+
+func (s *setup) allowNotice(kind finding.Kind, about string) {
+	s.exempt.notices = append(s.exempt.notices, notice{kind, about})
+	s.allowLogged(kind)
+}
+
+// allowLogged exempts findings that end before the operation is judged.
+func (s *setup) allowLogged(kinds ...finding.Kind) {
+	for _, kind := range kinds {
+		s.allowWarning(warnings.Finding(kind))
+	}
+}
+
+func (s *setup) allowWarning(kind warnings.Kind) { s.exempt.warnings.Allow(kind) }
 
 func (s *setup) allowDiagnosis(kind finding.Kind) {
 	s.exempt.diagnoses = append(s.exempt.diagnoses, kind)

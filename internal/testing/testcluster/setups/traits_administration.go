@@ -12,6 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/tanist-ha/tanist/finding"
 )
 
 // administrationTraits are things that administrators and their tools do to running servers.
@@ -182,7 +184,7 @@ func applyBlockedReplay(s *setup) {
 		}
 		return s.primary().exec(ctx, "truncate dumped")
 	}, held.end)
-	s.allowWarning(`block the promotion`)
+	s.allowWarning("event=sessions-ended")
 }
 
 // applyRewindRole has only the grants that the agent gives it, and a timeout that no statement can
@@ -212,7 +214,7 @@ func applyRewindRole(s *setup) {
 // Report: https://github.com/sorintlab/stolon/issues/691
 func applyFullConnections(s *setup) {
 	s.setParameter("superuser_reserved_connections", 80)
-	s.allowWarning(`ordinary clients are refused`)
+	s.allowLogged(finding.ConnectionsFull)
 	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create role application login") })
 	s.atStart(s.awaitStreaming) // a standby leader needs the role too
 	held := newHeldSessions(s)

@@ -12,6 +12,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/tanist-ha/tanist/finding"
 )
 
 // archiveTraits are WAL archives that all members share.
@@ -146,6 +148,7 @@ func failingPgBackRest(s *setup) {
 	}
 	s.eachOperation(fail, func(context.Context) error { return setMode(0o750) })
 	s.cleanUp = append(s.cleanUp, func() { _ = setMode(0o750) }) // else the folder may stay behind
-	s.allowWarning(`(?i)archiv`)
+	s.allowWarning("component=archive")
+	s.allowLogged(finding.ArchiveFails, finding.ArchiveBacklog, finding.WALNotArchived)
 	pgBackRest(s, asynchronous)
 }

@@ -47,7 +47,7 @@ func applyRestoredByHand(s *setup) {
 		_, err := m.run(ctx, args...)
 		return err
 	})
-	s.allowWarning(`the server has crashed.*rule=pulse.sweep`) // as pg_control of a backup says
+	s.allowWarning("rule=pulse.sweep") // by its pg_control, a backup has crashed
 	s.check(Healed, "the backup to be used", func(context.Context) error {
 		if s.turn.number > 1 {
 			return nil
@@ -87,7 +87,7 @@ func applyInterruptedClone(s *setup) {
 		m.expectExit()
 		return errors.Join(err, m.KillAgent(ctx), m.WriteConfig(m.config))
 	})
-	s.allowWarning(`terminated a program left by an earlier agent`)
+	s.allowWarning("event=leftover-ended")
 	s.check(Healed, "the first pg_basebackup to end", func(context.Context) error {
 		for _, pid := range s.lastMember().Processes() {
 			command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have ended

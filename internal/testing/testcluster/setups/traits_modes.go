@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/tanist-ha/tanist/finding"
 )
 
 // modeTraits are settings that change what the agents do.
@@ -38,7 +40,8 @@ func synchronousTrait(name, mode string, strict bool) Trait {
 			}
 			s.synchronous = true
 			if strict { // true while the only standby that can be synchronous is restarted
-				s.allowWarning("No active replication connections|too few synchronous standbys confirm")
+				s.allowLogged(finding.CommitsBlocked, finding.NoWrites)
+				s.allowWarning("level=WARNING event=state") // Patroni's line about the same
 			}
 			s.check(Healed, "a synchronous standby", s.hasSynchronousStandby)
 		},

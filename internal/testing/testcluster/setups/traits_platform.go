@@ -5,6 +5,7 @@ package setups
 import (
 	"fmt"
 
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -35,8 +36,8 @@ func storeTrait(kind testcluster.Kind) Trait {
 			}
 			if kind == testcluster.EmbedEtcdStore {
 				// It is logged when it repeats, and the operations stop agents within seconds.
-				s.allowWarning(`lost TCP streaming connection with remote peer`)
-				s.allowWarning(`the embedded etcd would have no majority`) // while an agent is down
+				s.allowWarning("event=etcd-peer-lost")
+				s.allowLogged(finding.StoreAtRisk) // while an agent is down
 			}
 		},
 	}

@@ -162,7 +162,7 @@ func (s *setup) slotMoves(slot, position string, consume step) step {
 }
 
 // slowConsumerWarning is logged when a consumer delays a stop by half a second (guarantee C15).
-const slowConsumerWarning = "disconnecting a replication client"
+const slowConsumerWarning = "event=consumer-ended"
 
 // consumerDSN finds the primary among all members, and gives up a host that has vanished.
 func (s *setup) consumerDSN() string {

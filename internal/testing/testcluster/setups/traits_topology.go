@@ -5,6 +5,7 @@ package setups
 import (
 	"strings"
 
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -42,7 +43,7 @@ func applyDelayedStandby(s *setup) {
 	})
 	// After a restart PostgreSQL replays its own WAL first, an hour late. Until then it receives
 	// none.
-	s.allowNotice(`delayed.* does not show what the leader has: it does not stream`)
+	s.allowNotice(finding.NotFollowing, "delayed")
 }
 
 // applyStandbyCluster adds a cluster of one as the source. It has the traits of the hosts too.

@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/tanist-ha/tanist/finding"
 )
 
 // workloadTraits are things that applications and administrators do in the database.
@@ -114,7 +116,7 @@ func applyAlterSystem(s *setup) {
 		}
 		return nil
 	})
-	s.allowNotice(`work_mem.*ALTER SYSTEM`)
+	s.allowNotice(finding.ConfigNotApplied, "work_mem")
 	s.check(Healed, "the settings of ALTER SYSTEM to stay", func(ctx context.Context) error {
 		for _, m := range s.members {
 			if err := m.expectValue(ctx, "1h", "show lock_timeout"); err != nil {

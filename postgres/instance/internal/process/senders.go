@@ -107,7 +107,8 @@ func (f *senderDrain) poll(now time.Time, overdue bool, phase func(postgres.Phas
 				f.lastDisconnect = now
 			}
 			f.k.Log.Warn("disconnecting a replication client: it does not read and delays the server shutdown",
-				"client", f.name(pid), "pid", pid, "waited", now.Sub(f.since).Round(time.Millisecond))
+				"client", f.name(pid), "pid", pid, "waited", now.Sub(f.since).Round(time.Millisecond),
+				"event", "consumer-ended")
 		}
 		f.k.endSender(f.r, pid)
 	}

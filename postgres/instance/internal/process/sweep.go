@@ -172,7 +172,8 @@ func (k *Supervisor) SweepTools() {
 		})
 		if h, err := proc.Open(pid); err == nil {
 			if touchesUs && !proc.SeesAnotherFolder(pid, k.Data.Path) {
-				k.Log.Warn("terminated a program left by an earlier agent", "pid", pid, "program", proc.Executable(pid))
+				k.Log.Warn("terminated a program left by an earlier agent",
+					"pid", pid, "program", proc.Executable(pid), "event", "leftover-ended")
 				_ = h.Signal(unix.SIGKILL)
 			}
 			h.Close()
