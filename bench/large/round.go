@@ -208,6 +208,7 @@ func (r *round) evaluate(ctx context.Context, end time.Time, backlog []sample) e
 		if signal := r.eventAt.Add(stats.Duration(r.Steps.Signal)); signal.Before(from) {
 			from = signal
 		}
+		r.Steps.endAt(to.Sub(r.eventAt).Seconds())
 	}
 	r.Outage, r.Until = to.Sub(from).Seconds(), from.Sub(r.eventAt).Seconds()
 	r.Two = writers.TwoServers(r.probes.Acks, len(r.Nodes)).Seconds()

@@ -27,6 +27,12 @@ type steps struct {
 // own is the time that PostgreSQL needed.
 func (s steps) own() float64 { return s.Sessions + s.Shutdown + s.Promotion }
 
+// endAt ends the promotion at the first commit, in seconds from the event. Open sessions can write
+// before the postmaster logs that it is ready, as it first waits for the startup process to exit.
+func (s *steps) endAt(commit float64) {
+	s.Promotion = min(s.Promotion, commit-s.Signal-s.Sessions-s.Shutdown-s.Between)
+}
+
 // readLogs returns the lines of the nodes' logs, ordered by time.
 func readLogs(nodes ...*testcluster.Node) (lines []string, err error) {
 	for _, n := range nodes {
