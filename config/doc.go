@@ -51,12 +51,6 @@
 //   - tls: a secret from which the members derive their certificates; see [TLS].
 //   - embedetcd: an etcd member inside the agent; see [EmbedEtcd]. In the environment
 //     PATRONI_EMBEDETCD_*.
-//   - tanist: {minimum_ttl: N}, in the dynamic configuration: ttl may be as low as N (3 to 20 s),
-//     loop_wait and retry_timeout as low as 1 s, as long as the cluster has no Patroni member.
-//   - tanist: {handover_timeout: N}, in the dynamic configuration: how many seconds (1 to 3600, 5
-//     by default) a standby may take to receive the end of the WAL of a leader that is stopped
-//     cleanly. A request for another leader waits twice as long for its candidate to be ready.
-//   - tanist: {drain_timeout: N}, in the dynamic configuration: how many seconds (0 to 20, 2 by
-//     default) a planned stop of the primary waits for routers (package route).
+//   - tanist: a section of the dynamic configuration; docs/keys.md describes its keys.
 //   - bootstrap.users is honoured, which Patroni 4 dropped.
 package config

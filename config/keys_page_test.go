@@ -13,12 +13,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 var updateKeysPage = flag.Bool("update", false, "regenerate docs/keys.md and schema.json")
 
-// keysPageSource has what the code has no table for: types, defaults and descriptions.
+// keysPageSource has the prose, and describes the keys that are not rows of document.Scalars.
 const keysPageSource = "testdata/keys.txt"
 
 // describedKey is one row of docs/keys.md.
@@ -82,7 +83,16 @@ func keysPageLines(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return strings.Split(strings.TrimSpace(string(text)), "\n")
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	for _, r := range document.Scalars(new(ha.Settings)) {
+		at := slices.Index(lines, "@"+r.Topic)
+		if at < 0 || strings.Contains(r.Description, "|") {
+			t.Fatalf("%s needs a description without |, and in %s the line @%s", r.Key, keysPageSource, r.Topic)
+		}
+		name := strings.TrimPrefix(r.Section+"."+r.Key, ".")
+		lines = slices.Insert(lines, at, strings.Join([]string{name, r.Type, r.Default, r.Description}, "|"))
+	}
+	return slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, "@") })
 }
 
 func describedKeys(t *testing.T) []describedKey {

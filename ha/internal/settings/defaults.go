@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -18,20 +19,14 @@ import (
 // writes it, which admits no standby from another machine: see [postgres.Settings].HBA.
 func DefaultSettings() Settings {
 	controlled, _ := postgres.ControlledValues(nil) // cannot fail without input
-	return Settings{
-		TTL: 30 * time.Second, LoopWait: 10 * time.Second, RetryTimeout: 10 * time.Second,
-		MaximumLagOnFailover: 1 << 20,
-		PrimaryStartTimeout:  5 * time.Minute,
-		PrimaryRaceBackoff:   2 * time.Second,
-		HandoverTimeout:      5 * time.Second,
-		DrainTimeout:         defaultDrainTimeout,
-		Slots:                SlotSettings{TTL: 30 * time.Minute},
-		Sync:                 SyncSettings{Mode: synchronous.Off, Count: 1, MaxLag: -1},
-		Tags:                 Tags{FailoverPriority: 1, SyncPriority: 1},
-		Postgres: postgres.Settings{
-			Controlled: controlled, UsePgRewind: true, UseSlots: true, CtlTimeout: time.Minute, KeepDiverged: 1 << 30,
-		},
+	s := Settings{
+		Sync:     SyncSettings{Mode: synchronous.Off},
+		Tags:     Tags{FailoverPriority: 1, SyncPriority: 1},
+		Postgres: postgres.Settings{Controlled: controlled, UsePgRewind: true, UseSlots: true, CtlTimeout: time.Minute},
 	}
+	empty := (&document.Reader{Tree: document.NewTree("")}).Root()
+	readScalars(&s, empty, empty.Sub("tanist"), empty.Sub("postgresql"))
+	return s
 }
 
 // Always returns a [Parse] that ignores the dynamic configuration and returns s. The node's REST
@@ -51,5 +46,3 @@ func WithDefaults(s Settings) Settings {
 	s.HandoverTimeout = cmp.Or(s.HandoverTimeout, d.HandoverTimeout)
 	return s
 }
-
-const defaultDrainTimeout = 2 * time.Second

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
@@ -58,37 +57,23 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 
 // toDocument converts settings to the form of a dynamic configuration.
 func toDocument(s Settings) map[string]any {
+	pg, own := postgresqlSection(s.Postgres), tanistSection(s)
 	doc := map[string]any{
-		"member_slots_ttl":        wholeSeconds(s.Slots.TTL),
-		"ignore_slots":            ignoreSlotsList(s.Slots),
-		"slots":                   slotsSection(s.Slots),
-		"pause":                   s.Paused,
-		"maximum_lag_on_failover": s.MaximumLagOnFailover,
-		"check_timeline":          s.CheckTimeline,
-		"max_timelines_history":   s.MaxTimelinesHistory,
-		"primary_start_timeout":   wholeSeconds(s.PrimaryStartTimeout),
-		"primary_race_backoff":    wholeSeconds(s.PrimaryRaceBackoff),
-		"failsafe_mode":           s.Failsafe,
-		"synchronous_mode":        string(s.Sync.Mode),
-		"synchronous_mode_strict": s.Sync.Strict,
-		"primary_stop_timeout":    wholeSeconds(s.PrimaryStopTimeout),
-		"postgresql":              postgresqlSection(s.Postgres),
-		"tanist":                  tanistSection(s),
+		"ignore_slots": ignoreSlotsList(s.Slots), "slots": slotsSection(s.Slots), "postgresql": pg, "tanist": own,
 	}
-	if s.Sync.Mode == "" {
-		delete(doc, "synchronous_mode")
+	if s.Sync.Mode != "" {
+		doc["synchronous_mode"] = string(s.Sync.Mode)
 	}
-	if s.Sync.Count > 0 { // else the default
-		doc["synchronous_node_count"] = s.Sync.Count
+	sections := map[string]map[string]any{"": doc, "postgresql": pg, "tanist": own} // Merge takes Standby as a whole
+	for _, row := range document.Scalars(&s) {
+		if section, value := sections[row.Section], row.Value(); section != nil && value != nil {
+			section[row.Key] = value
+		}
 	}
-	if s.Sync.MaxLag != 0 {
-		doc["maximum_lag_on_syncnode"] = s.Sync.MaxLag
-	}
-	setTimeouts(doc, map[string]time.Duration{"ttl": s.TTL, "loop_wait": s.LoopWait, "retry_timeout": s.RetryTimeout})
 	return doc
 }
 
-// postgresqlSection converts p to the section postgresql.
+// postgresqlSection converts p to the section postgresql, without its scalars.
 func postgresqlSection(p postgres.Settings) map[string]any {
 	callbacks := map[string]any{}
 	for name, command := range p.Callbacks {
@@ -103,10 +88,6 @@ func postgresqlSection(p postgres.Settings) map[string]any {
 		"rewind":        toOptionList(p.Rewind),
 		"use_pg_rewind": p.UsePgRewind,
 		"use_slots":     p.UseSlots,
-		"pre_promote":   p.PrePromote,
-		"before_stop":   p.BeforeStop,
-		"remove_data_directory_on_rewind_failure":     p.RemoveOnRewindFailure,
-		"remove_data_directory_on_diverged_timelines": p.RemoveOnDiverged,
 	}
 	for role, r := range p.Roles {
 		section["parameters_"+role] = combineLowerCase(r.Parameters, r.RecoveryConf)
@@ -127,18 +108,9 @@ func combineLowerCase(from ...map[string]string) map[string]any {
 	return all
 }
 
-// tanistSection converts s to the section tanist.
+// tanistSection converts s to the section tanist, without its scalars.
 func tanistSection(s Settings) map[string]any {
-	own := map[string]any{"keep_diverged": s.Postgres.KeepDiverged >> 20}
-	if s.Slots.Budget > 0 {
-		own["slots_budget"] = s.Slots.Budget >> 20
-	}
-	if s.Sync.Per != "" {
-		own["synchronous_per"] = s.Sync.Per
-	}
-	if s.Sync.Demand {
-		own["demand_synchronous_commit"] = true
-	}
+	own := map[string]any{}
 	if !s.PausedUntil.IsZero() {
 		own["pause_until"] = isotime.Seconds(s.PausedUntil)
 	}
@@ -149,26 +121,7 @@ func tanistSection(s Settings) map[string]any {
 		}
 		own["paused_members"] = members
 	}
-	if s.DrainTimeout != defaultDrainTimeout { // zero is a value here
-		own["drain_timeout"] = wholeSeconds(s.DrainTimeout)
-	}
-	setTimeouts(own, map[string]time.Duration{
-		"catch_up_timeout": s.Sync.CatchUp,
-		"minimum_ttl":      s.MinimumTTL,
-		"handover_timeout": s.HandoverTimeout,
-	})
 	return own
-}
-
-func wholeSeconds(d time.Duration) int64 { return int64(d / time.Second) }
-
-// setTimeouts writes the timeouts that are set. The others keep their defaults.
-func setTimeouts(section map[string]any, times map[string]time.Duration) {
-	for name, d := range times {
-		if d >= time.Second {
-			section[name] = wholeSeconds(d)
-		}
-	}
 }
 
 // lowerCaseParameterNames gives each parameter in doc a single spelling, in lower case.

@@ -22,20 +22,14 @@ func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 	}
 	sr.reportFileOnlyKeys(fromDynamic)
 	s := sr.mergedSection(fromDynamic)
-	pg := postgres.Settings{
-		Controlled:            controlled,
-		Mistyped:              mistyped,
-		HBA:                   sr.readAccessRules(s, "pg_hba"),
-		Ident:                 s.Texts("pg_ident"),
-		UsePgRewind:           s.Boolean("use_pg_rewind", s.Has("pg_rewind")),
-		RemoveOnRewindFailure: s.Boolean("remove_data_directory_on_rewind_failure", false),
-		RemoveOnDiverged:      s.Boolean("remove_data_directory_on_diverged_timelines", false),
-		UseSlots:              fromDynamic.Boolean("use_slots", true),
-		Callbacks:             sr.readCallbacks(s),
-		PrePromote:            s.Text("pre_promote", ""),
-		BeforeStop:            s.Text("before_stop", ""),
-		CtlTimeout:            inSeconds(s.Integer("pg_ctl_timeout", 60, 0, document.MaxSeconds, "s")),
-	}
+	pg := &sr.result.Postgres
+	pg.Controlled, pg.Mistyped = controlled, mistyped
+	pg.HBA, pg.Ident = sr.readAccessRules(s, "pg_hba"), s.Texts("pg_ident")
+	pg.UsePgRewind = s.Boolean("use_pg_rewind", s.Has("pg_rewind"))
+	pg.UseSlots = fromDynamic.Boolean("use_slots", true)
+	readScalars(&sr.result, s)
+	pg.Callbacks = sr.readCallbacks(s)
+	pg.CtlTimeout = inSeconds(s.Integer("pg_ctl_timeout", 60, 0, document.MaxSeconds, "s"))
 	maps.DeleteFunc(params, func(name, _ string) bool { return postgres.IsControlled(name) })
 	sr.reportUnknownParameters(params)
 	shared := maps.Clone(params)
@@ -46,8 +40,7 @@ func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 	pg.ReplicaMethods = sr.readReplicaMethods(s, methodNames(s))
 	sr.result.Standby.Methods = sr.readReplicaMethods(s, sr.remoteMethods)
 	pg.Rewind, pg.Roles = sr.readRewindOptions(s), sr.readRoles(fromDynamic, s)
-	sr.checkCommandQuotes(pg)
-	sr.result.Postgres = pg
+	sr.checkCommandQuotes(*pg)
 	return s.Reader
 }
 

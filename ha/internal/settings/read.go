@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -29,24 +30,37 @@ func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	r := &document.Reader{Tree: cluster}
 	sr := &settingsReader{memberFile: member, Report: &document.Report{Cluster: cluster}}
 	root := r.Root()
-	sr.readTimeouts(root)
-	sr.readFailover(root)
-	sr.readModes(root)
+	own := root.Sub("tanist")
+	readScalars(&sr.result, root, own)
+	sr.readTimeouts(root, own)
+	sr.readSlots(root)
+	sr.readPause(own)
+	sr.result.Sync.Mode, sr.result.Sync.Count = sr.readSyncMode(root), max(sr.result.Sync.Count, 1)
+	sr.readStandbyCluster(root.Optional("standby_cluster"))
 	merged := sr.readPostgres(root)
-	sr.result.Postgres.KeepDiverged = root.Sub("tanist").Integer("keep_diverged", 1024, 0, 1<<20, "MB") << 20
 	sr.Problems = append(r.Problems, merged.Problems...)
 	return sr.result, sr.Report
 }
 
-func (sr *settingsReader) readTimeouts(s *document.Section) {
-	ttl := sr.readTimeout(s, "ttl", 30)
-	loop := sr.readTimeout(s, "loop_wait", 10)
-	retry := sr.readTimeout(s, "retry_timeout", 10)
+// readScalars reads the rows of [document.Scalars] that belong to the sections.
+func readScalars(into *Settings, sections ...*document.Section) {
+	for _, row := range document.Scalars(into) {
+		for _, s := range sections {
+			if row.Section == document.JoinPath(s.Path) {
+				row.Read(s)
+			}
+		}
+	}
+}
+
+func (sr *settingsReader) readTimeouts(s, own *document.Section) {
+	ttl := sr.readTimeout(s, "ttl", wholeSeconds(sr.result.TTL))
+	loop := sr.readTimeout(s, "loop_wait", wholeSeconds(sr.result.LoopWait))
+	retry := sr.readTimeout(s, "retry_timeout", wholeSeconds(sr.result.RetryTimeout))
 	floor := patroniMinimums
-	if own := s.Sub("tanist"); own.Has("minimum_ttl") {
-		n := own.Integer("minimum_ttl", 20, 3, 20, "s")
-		floor = timeoutSeconds{n, 1, 1}
-		sr.result.MinimumTTL = inSeconds(n)
+	if own.Has("minimum_ttl") {
+		sr.result.MinimumTTL = cmp.Or(sr.result.MinimumTTL, inSeconds(floor.ttl))
+		floor = timeoutSeconds{wholeSeconds(sr.result.MinimumTTL), 1, 1}
 	}
 	requested := timeoutSeconds{ttl, loop, retry}
 	used := requested.fit(floor)
@@ -70,6 +84,8 @@ func (sr *settingsReader) readTimeouts(s *document.Section) {
 }
 
 func inSeconds(n int64) time.Duration { return time.Duration(n) * time.Second }
+
+func wholeSeconds(d time.Duration) int64 { return int64(d / time.Second) }
 
 // readTimeout reads ttl, loop_wait or retry_timeout. An invalid value rejects the whole document.
 func (sr *settingsReader) readTimeout(s *document.Section, key string, def int64) int64 {
@@ -117,58 +133,15 @@ func (t timeoutSeconds) fit(least timeoutSeconds) timeoutSeconds {
 	return t
 }
 
-func (sr *settingsReader) readFailover(s *document.Section) {
-	sr.result.MaximumLagOnFailover = s.Integer("maximum_lag_on_failover", 1<<20, 0, math.MaxInt64, "")
-	sr.result.MaxTimelinesHistory = int(s.Integer("max_timelines_history", 0, 0, math.MaxInt32, ""))
-	sr.result.CheckTimeline = s.Boolean("check_timeline", false)
-	startKey := document.Alias(s, "primary_start_timeout", "master_start_timeout")
-	sr.result.PrimaryStartTimeout = inSeconds(s.Integer(startKey, 300, 0, document.MaxSeconds, "s"))
-	sr.result.HandoverTimeout = inSeconds(s.Sub("tanist").Integer("handover_timeout", 5, 1, 3600, "s"))
-	sr.result.DrainTimeout = inSeconds(s.Sub("tanist").Integer("drain_timeout", 2, 0, 20, "s"))
-	sr.result.PrimaryRaceBackoff = inSeconds(s.Integer("primary_race_backoff", 2, 0, document.MaxSeconds, "s"))
-	sr.result.Slots = sr.readSlots(s)
-}
-
-// readModes reads failsafe, maintenance and synchronous mode, and whether this is a standby
-// cluster.
-func (sr *settingsReader) readModes(s *document.Section) {
-	sr.result.Failsafe = s.Boolean("failsafe_mode", false)
-	sr.readPause(s)
-	sr.readSync(s)
-	sr.readStandbyCluster(s.Optional("standby_cluster"))
-}
-
 // readStandbyCluster reads the remote primary or archive that a standby cluster follows.
 func (sr *settingsReader) readStandbyCluster(s *document.Section) {
-	sr.result.StandbyCluster = isSet(s.Values["host"]) || isSet(s.Values["port"]) || isSet(s.Values["restore_command"])
-	if !sr.result.StandbyCluster {
+	if isFalsy(s.Values["host"]) && isFalsy(s.Values["port"]) && isFalsy(s.Values["restore_command"]) {
 		return
 	}
-	sr.result.Standby = StandbySettings{
-		Host:           s.Text("host", ""),
-		Port:           int(s.Integer("port", 5432, 1, 65535, "")),
-		Slot:           s.Text("primary_slot_name", ""),
-		RestoreCommand: s.Text("restore_command", ""),
-		ArchiveCleanup: s.Text("archive_cleanup_command", ""),
-		ApplyDelay:     s.Text("recovery_min_apply_delay", ""),
-	}
+	sr.result.StandbyCluster = true
+	readScalars(&sr.result, s)
 	sr.remoteMethods = methodNames(s)
 	sr.result.Sync.Mode = synchronous.Off
-}
-
-// readSync reads how commits are replicated.
-func (sr *settingsReader) readSync(s *document.Section) {
-	sr.result.Sync = SyncSettings{
-		Mode:   sr.readSyncMode(s),
-		Strict: s.Boolean("synchronous_mode_strict", false),
-		Count:  max(int(s.Integer("synchronous_node_count", 1, 0, math.MaxInt32, "")), 1),
-		MaxLag: s.Integer("maximum_lag_on_syncnode", -1, -1, math.MaxInt64, ""),
-		Per:    s.Sub("tanist").Text("synchronous_per", ""),
-		Demand: s.Sub("tanist").Boolean("demand_synchronous_commit", false),
-	}
-	sr.result.Sync.CatchUp = inSeconds(s.Sub("tanist").Integer("catch_up_timeout", 0, 1, document.MaxSeconds, "s"))
-	stopKey := document.Alias(s, "primary_stop_timeout", "master_stop_timeout")
-	sr.result.PrimaryStopTimeout = inSeconds(s.Integer(stopKey, 0, 0, document.MaxSeconds, "s"))
 }
 
 // readSyncMode reads synchronous_mode. An unknown word counts as on, so that a typing error makes
@@ -190,10 +163,8 @@ func (sr *settingsReader) readSyncMode(s *document.Section) synchronous.Mode {
 	return synchronous.Off
 }
 
-// readPause reads maintenance mode, and when it ends by itself.
-func (sr *settingsReader) readPause(s *document.Section) {
-	sr.result.Paused = s.Boolean("pause", false)
-	own := s.Sub("tanist")
+// readPause reads which members are paused, and when maintenance mode ends by itself.
+func (sr *settingsReader) readPause(own *document.Section) {
 	members := own.Sub("paused_members")
 	for _, name := range slices.Sorted(maps.Keys(members.Values)) {
 		if members.Boolean(name, false) {
@@ -210,15 +181,4 @@ func (sr *settingsReader) readPause(s *document.Section) {
 		return
 	}
 	sr.result.PausedUntil = until
-}
-
-// isSet reports whether Patroni takes a value as set: it is not null, false, zero or empty.
-func isSet(value any) bool {
-	switch v := value.(type) {
-	case []any:
-		return len(v) > 0
-	case map[string]any:
-		return len(v) > 0
-	}
-	return value != nil && value != "" && value != false && value != int64(0) && value != 0.0
 }

@@ -12,9 +12,8 @@ import (
 var slotKeys = []string{"permanent_replication_slots", "permanent_slots", "slots"}
 
 // readSlots reads which slots must exist, and which are left alone.
-func (sr *settingsReader) readSlots(s *document.Section) SlotSettings {
-	set := SlotSettings{TTL: inSeconds(s.Integer("member_slots_ttl", 1800, 0, document.MaxSeconds, "s"))}
-	set.Budget = s.Sub("tanist").Integer("slots_budget", 0, 0, 1<<30, "MB") << 20
+func (sr *settingsReader) readSlots(s *document.Section) {
+	set := &sr.result.Slots
 	for _, key := range slotKeys {
 		before := len(s.Reader.Problems)
 		list := optionalSection(s, key)
@@ -22,14 +21,13 @@ func (sr *settingsReader) readSlots(s *document.Section) SlotSettings {
 		switch {
 		case set.Permanent != nil || set.Ignore != nil: // an older key has already named slots
 		case len(list.Values) > 0:
-			sr.readPermanentSlots(&set, list)
+			sr.readPermanentSlots(set, list)
 		case !isFalsy(s.Get(key)):
 			// The value is invalid, so no slot may be dropped.
 			set.Ignore = []SlotMatcher{{Type: PhysicalSlot}, {Type: LogicalSlot}}
 		}
 	}
 	set.Ignore = append(set.Ignore, sr.readIgnoreSlots(s)...)
-	return set
 }
 
 // isFalsy reports whether a value is false by Python's rules, as Patroni reads it.

@@ -65,7 +65,7 @@ var roots = map[string][]string{
 	"rest/restjson":             {"dcs", "postgres", "finding"},
 	"postgres":                  nil,
 	"finding":                   nil,
-	"internal/input/document":   {"postgres", "internal/output/redact", "internal/input/shellwords"},
+	"internal/input/document":   {"postgres", "ha/nodeapi", "internal/output/redact", "internal/input/shellwords"},
 	"internal/output/isotime":   nil,
 	"internal/cluster/tags":     {"internal/input/document"},
 	"internal/output/logqueue":  nil,

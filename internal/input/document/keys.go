@@ -1,9 +1,11 @@
 package document
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/internal/input/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -12,13 +14,22 @@ import (
 const SourceDynamic = "dynamic configuration"
 
 // DynamicKeys are the keys at the top level of the dynamic configuration.
-var DynamicKeys = []string{
-	"ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode",
-	"max_timelines_history", "check_timeline", "primary_start_timeout", "master_start_timeout",
-	"primary_stop_timeout", "master_stop_timeout", "primary_race_backoff", "synchronous_mode",
-	"synchronous_mode_strict", "synchronous_node_count", "failsafe_mode", "pause", "standby_cluster",
-	"member_slots_ttl", "slots", "permanent_slots", "permanent_replication_slots", "ignore_slots",
-	"postgresql", "tanist",
+var DynamicKeys = withScalars("", "synchronous_mode", "standby_cluster", "slots", "permanent_slots",
+	"permanent_replication_slots", "ignore_slots", "postgresql", "tanist")
+
+// scalarNames are the rows, for their names only.
+var scalarNames = Scalars(new(nodeapi.Settings))
+
+// withScalars adds to keys those that [Scalars] declares in section.
+func withScalars(section string, keys ...string) []string {
+	for _, r := range scalarNames {
+		for _, k := range []string{r.Key, r.OldKey} {
+			if r.Section == section && k != "" && !slices.Contains(keys, k) {
+				keys = append(keys, k)
+			}
+		}
+	}
+	return keys
 }
 
 func isDynamicKey(k string) bool { return k != "postgresql" && slices.Contains(DynamicKeys, k) }
@@ -51,32 +62,22 @@ func (s *Section) isClusterWide() bool {
 	return s.Reader.Tree.Source == SourceDynamic || len(s.Path) > 0 && s.Path[0] == "bootstrap"
 }
 
-// standbyKeys are those below standby_cluster.
-var standbyKeys = []string{
-	"host", "port", "primary_slot_name", "restore_command", "archive_cleanup_command",
-	"recovery_min_apply_delay", "create_replica_methods",
+// markKnown marks keys as known, and warns about old names of the section's scalars.
+func (s *Section) markKnown(section string, keys ...string) *Section {
+	maps.Copy(s.Known, setOf(withScalars(section, keys...)))
+	for _, r := range scalarNames {
+		if r.Section == section && r.OldKey != "" {
+			warnAlias(s, r.Key, r.OldKey)
+		}
+	}
+	return s
 }
 
 // CheckDynamicKeys warns of keys of the dynamic configuration that do nothing.
 func CheckDynamicKeys(dcs *Section) {
-	for _, k := range DynamicKeys {
-		dcs.Known[k] = true
-	}
-	warnAlias(dcs, "primary_start_timeout", "master_start_timeout")
-	warnAlias(dcs, "primary_stop_timeout", "master_stop_timeout")
-	own := dcs.Sub("tanist")
-	for _, k := range []string{
-		"minimum_ttl", "handover_timeout", "drain_timeout", "catch_up_timeout", "pause_until", "paused_members",
-		"synchronous_per", "demand_synchronous_commit", "keep_diverged", "slots_budget",
-	} {
-		own.Known[k] = true
-	}
-	own.Done()
-	standby := dcs.Optional("standby_cluster")
-	for _, k := range standbyKeys {
-		standby.Known[k] = true
-	}
-	standby.Done()
+	dcs.markKnown("", DynamicKeys...)
+	dcs.Sub("tanist").markKnown("tanist", "pause_until", "paused_members").Done()
+	dcs.Optional("standby_cluster").markKnown("standby_cluster", "create_replica_methods").Done()
 	pg := dcs.Sub("postgresql")
 	MarkSettings(pg)
 	for _, k := range LocalOnly {
@@ -96,14 +97,13 @@ var LocalOnly = []string{
 
 // SharedKeys are keys below postgresql that may appear in both the local file and the dynamic
 // configuration. The local value replaces the dynamic one as a whole, except for parameters, which
-// are merged.
-var SharedKeys = []string{
+// are merged. The scalars that are named here keep their place in messages.
+var SharedKeys = withScalars("postgresql",
 	"parameters", "pg_hba", "pg_ident", "recovery_conf", "use_pg_rewind", "rewind",
 	"remove_data_directory_on_rewind_failure", "remove_data_directory_on_diverged_timelines", "use_slots",
 	"create_replica_methods", "create_replica_method", "basebackup", "callbacks", "pre_promote", "before_stop",
 	"pg_ctl_timeout", "use_unix_socket", "use_unix_socket_repl", "krbsrvname", "custom_conf",
-	"config_base_name",
-}
+	"config_base_name")
 
 // Roles are the server roles that may have their own settings.
 var Roles = []string{postgres.RolePrimary, postgres.RoleReplica, postgres.RoleStandbyLeader}
@@ -122,9 +122,7 @@ func RoleKeys() []string {
 // MarkSettings marks the keys that ha.ReadSettings reads as known, including the methods of replica
 // creation.
 func MarkSettings(s *Section) {
-	for _, k := range slices.Concat(SharedKeys, RoleKeys(), LocalOnly) {
-		s.Known[k] = true
-	}
+	s.markKnown("postgresql", slices.Concat(SharedKeys, RoleKeys(), LocalOnly)...)
 	warnAlias(s, "create_replica_methods", "create_replica_method")
 	for _, k := range SortedKeys(s.Values) {
 		m, ok := s.Values[k].(map[string]any)
