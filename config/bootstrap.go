@@ -9,6 +9,75 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
+// Bootstrap is the section bootstrap: how a cluster is created. It has no effect on one that
+// exists.
+type Bootstrap struct {
+	DCS           []byte           // bootstrap.dcs as JSON, keys in the order of the file; never nil
+	Method        *BootstrapMethod // makes the data directory; nil: initdb
+	InitDB        []string         // options of initdb, in the form --name=value
+	HBA           []string         // lines for pg_hba.conf, where postgresql.pg_hba has none
+	Users         []User
+	PostBootstrap string // command, run with a connection string as last argument
+	Never         bool   // create_cluster is false: without data, the member waits for a leader
+}
+
+func (c *Config) readBootstrap(s *document.Section) {
+	b := Bootstrap{
+		HBA:           s.Texts("pg_hba"),
+		PostBootstrap: s.Text("post_bootstrap", s.Text("post_init", "")),
+		Never:         !s.Boolean("create_cluster", true),
+	}
+	if wrong := document.QuotingProblem(b.PostBootstrap); wrong != "" {
+		s.Reader.Warn(s.At("post_bootstrap"), wrong, "")
+	}
+	b.Method = readBootstrapMethod(s)
+	opts, problems := document.ReadOptions(s, "initdb", []string{
+		"pgdata", "nosync", "no-sync", "pwfile", "sync-only", "version",
+	})
+	for _, p := range problems {
+		s.Reader.Fail(p.Path, p.What, p.Hint)
+	}
+	b.InitDB = opts
+	b.Users = readUsers(s)
+	dcs := s.Sub("dcs")
+	b.DCS = s.Reader.Tree.OrderedJSON(dcs.Path, dcs.Values)
+	document.CheckDynamicKeys(dcs)
+	s.Done()
+	c.Bootstrap = b
+}
+
+// User is a role to create when the cluster is created. Patroni 4 dropped it.
+type User struct {
+	Name     string
+	Password Secret
+	Options  []string // as CREATE ROLE takes them: createdb, createrole
+}
+
+func readUsers(s *document.Section) []User {
+	users := s.Sub("users")
+	var out []User
+	for _, name := range s.Reader.Tree.Ordered(users.Path, users.Values) {
+		u := users.Sub(name)
+		out = append(out, User{name, readSecret(u, "password"), u.Texts("options")})
+		u.Done()
+	}
+	if len(out) > 0 {
+		s.Reader.Warn(users.Path, "is honoured here, but Patroni dropped it in version 4 and ignores it",
+			"create roles in a post_bootstrap script")
+	}
+	return out
+}
+
+// BootstrapMethod is a command that makes the data directory of a new cluster, as from a backup.
+type BootstrapMethod struct {
+	Name         string
+	Command      string
+	Args         []string          // follow the command, as --name=value
+	Plain        bool              // no_params: the agent adds neither --scope nor --datadir
+	KeepRecovery bool              // keep_existing_recovery_conf
+	Recovery     map[string]string // recovery_conf; nil: there is none
+}
+
 // reservedMethodKeys configure the agent, or are set by it. Other keys become arguments of the
 // command.
 var reservedMethodKeys = []string{
