@@ -118,7 +118,7 @@ func (c *routedCluster) checkFollowerRefusals() {
 	if code != 1 || !strings.Contains(out, "set server_login_retry = 0.25") {
 		c.t.Errorf("with PgBouncer's default: exit code %d, %v: %s", code, err, out)
 	}
-	c.console("SET server_login_retry = 0.25")
+	c.console("SET server_login_retry = '0.25'")
 }
 
 // TestRouteClusterFaults ends drains in other ways than by a hand-over, and loses a host.
