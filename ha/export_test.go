@@ -4,11 +4,9 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 )
-
-// LeftOut is for tests.
-var LeftOut = rules.JoinTruncated
 
 // DecidesFailure reports whether the standard rules' decision is logged as a warning.
 func DecidesFailure(now time.Time, v *View) bool {
@@ -22,7 +20,7 @@ func Member(v *View) dcs.MemberData { return rules.MemberAs(v.state(), dcs.State
 
 // PatroniLog returns a function that says what a node logs in Patroni's words after each step.
 func PatroniLog() func(v *View, chain ...RuleID) string {
-	var p rules.PatroniLog
+	var p report.PatroniLog
 	return func(v *View, chain ...RuleID) (text string) {
 		for _, line := range p.Next(v.state(), chain) {
 			text += line.Level.String() + " " + line.Text

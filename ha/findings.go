@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/findings"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
@@ -80,13 +81,13 @@ type nodeFindings struct {
 func (n *Node) updateFindings(now time.Time) []finding.Finding {
 	v := &n.machine.view
 	filesWait := v.Local.Obs.KeptAside != "" || v.Local.Obs.Unarchived > 0
-	own := n.findings.lostWAL.Fade(now, v.Local.ArchiveProblem, filesWait, rules.Findings(now, v))
+	own := n.findings.lostWAL.Fade(now, v.Local.ArchiveProblem, filesWait, report.Findings(now, v))
 	n.findings.namesake.AddOwnDir(v.Local.Obs.DirID)
 	if v.Store.Known {
 		own = append(own, n.findings.namesake.Findings(now, v.Store.Cluster.Members, v.StoreChanged())...)
 	}
 	n.findings.tracker.Update(now, slices.Concat(
-		rules.NoWrites(now, v, n.machine.lastLogged()),
+		report.NoWrites(now, v, n.machine.lastLogged(), rules.IsAcceptingWrites(v)),
 		own,
 		keyfindings.OfCluster(now, &v.Store.Cluster, v.Settings.Postgres.UseSlots),
 		n.absent.findings(now, &v.Store.Cluster),
@@ -107,7 +108,7 @@ func (n *Node) memberPauseFindings(now time.Time) []finding.Finding {
 		*since = time.Time{}
 	case since.IsZero():
 		*since = now
-	case now.Sub(*since) >= rules.PauseReminderAfter:
+	case now.Sub(*since) >= report.PauseReminderAfter:
 		f := finding.Newf(finding.MemberPaused, v.Self.Name,
 			"%s has been paused for over an hour: it is not elected (hint: tanistctl resume %s --member %[1]s)",
 			v.Self.Name, v.Self.Scope)

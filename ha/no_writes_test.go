@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
@@ -67,10 +68,10 @@ func TestWhoReportsNoWrites(t *testing.T) {
 			s := situation(t, c.text, c.change)
 			v, last := (*state.View)(&s.View), ha.Reason{Rule: "some.rule", Text: "it waits"}
 			v.Unwritable = rules.UnwritableSince(s.Now.Add(-v.Settings.TTL), v)
-			if early := rules.NoWrites(s.Now.Add(-time.Millisecond), v, last); len(early) > 0 {
+			if early := report.NoWrites(s.Now.Add(-time.Millisecond), v, last); len(early) > 0 {
 				t.Errorf("before a ttl has passed: %v", early)
 			}
-			got := findKind(rules.NoWrites(s.Now, v, last), finding.NoWrites).Message
+			got := findKind(report.NoWrites(s.Now, v, last), finding.NoWrites).Message
 			quotes := strings.HasSuffix(got, `"it waits" (rule some.rule)`)
 			if !strings.HasPrefix(got, c.want) || quotes != (c.want != "") {
 				t.Errorf("got %q, want %q", got, c.want)
@@ -83,7 +84,7 @@ func TestNoWritesNamesTheLastFailure(t *testing.T) {
 	s := situation(t, "me a\nlocal standby\nvacant since -1s last a\nlast promote at -5s refused it has failed", nil)
 	v := (*state.View)(&s.View)
 	v.Unwritable = s.Now.Add(-time.Minute)
-	got := findKind(rules.NoWrites(s.Now, v, ha.Reason{Rule: "some.rule"}), finding.NoWrites).Message
+	got := findKind(report.NoWrites(s.Now, v, ha.Reason{Rule: "some.rule"}), finding.NoWrites).Message
 	if !strings.HasSuffix(got, `(rule some.rule); its last failure: "it has failed"`) {
 		t.Errorf("got %q", got)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/findings"
-	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -50,7 +50,7 @@ type Node struct {
 	absent          absentMembers
 	loggedDecisions int // entries of the machine's history that were passed to the decision log
 	decisionLog     decisionLog
-	patroniLog      rules.PatroniLog
+	patroniLog      report.PatroniLog
 	cached          cachedConfig
 	findings        nodeFindings
 	routers         routers

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -25,7 +25,7 @@ func TestFindingOfAFailedMark(t *testing.T) {
 			Task: postgres.Task{Kind: postgres.TaskMark}, Fault: faultOf(&fs.PathError{Op: "open", Err: cause}),
 		}
 		var kinds []finding.Kind
-		for _, f := range rules.Findings(time.Unix(1000, 0), &v) {
+		for _, f := range report.Findings(time.Unix(1000, 0), &v) {
 			if strings.Contains(f.Message, cause.Error()) {
 				kinds = append(kinds, f.Kind)
 			}

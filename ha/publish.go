@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -51,7 +52,7 @@ func (n *Node) publish(now, next time.Time) {
 	}
 	n.absent.update(&v.Store, v.Self.Name)
 	s.Findings = n.updateFindings(now)
-	s.Notices = append(rules.Sentences(s.Findings), harmlessNotices(&v.Settings)...)
+	s.Notices = append(report.Sentences(s.Findings), harmlessNotices(&v.Settings)...)
 	n.status.Store(s)
 	n.roles.add(s)
 	why := explanation(now, v, n.machine, s)
@@ -88,11 +89,11 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		Settings:     v.Settings,
 		Unapplied:    whyUnapplied(v),
 		Fence:        describeFence(v),
-		Watchdog:     rules.DescribeWatchdog(now, v),
+		Watchdog:     report.DescribeWatchdog(now, v),
 		NoWatchdog:   rules.YieldsLeaderKey(now, v),
 		Reason:       m.last.Reason,
-		Ails:         rules.HealthProblems(v),
-		EarlyCommits: rules.EarlyCommitters(v),
+		Ails:         report.HealthProblems(v),
+		EarlyCommits: report.EarlyCommitters(v),
 		NextLoop:     next,
 		ShuttingDown: !v.Shutdown.IsZero(),
 		Named:        v.NameChecked(),

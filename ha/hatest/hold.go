@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -212,8 +213,9 @@ func (n *node) expectsWrites() bool {
 func (a *agent) reportsNoWrites() bool {
 	v := (*state.View)(a.machine.View())
 	isLockedOut := func(f finding.Finding) bool { return f.Kind == finding.LockedOut }
-	return rules.CommitsBlocked(v) != "" || len(rules.NoWrites(a.now(), v, a.machine.Brief().Reason)) > 0 ||
-		a.n.server.Writable() && slices.ContainsFunc(rules.Findings(a.now(), v), isLockedOut)
+	return report.CommitsBlocked(v) != "" ||
+		len(report.NoWrites(a.now(), v, a.machine.Brief().Reason, rules.IsAcceptingWrites(v))) > 0 ||
+		a.n.server.Writable() && slices.ContainsFunc(report.Findings(a.now(), v), isLockedOut)
 }
 
 // judgeStandbys follows the verdict that the cluster acknowledges commits: they must also get the

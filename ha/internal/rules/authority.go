@@ -3,6 +3,7 @@ package rules
 import (
 	"time"
 
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -40,9 +41,6 @@ func authorityOverdue(now time.Time, v *state.View) Verdict {
 	}
 	return act("the server did not stop in time: killing it", state.KillServer{Cause: "stop overdue"})
 }
-
-// withoutLockLine begins Patroni's log line for a demotion without the leader key.
-const withoutLockLine = "demoting self because I do not have the lock"
 
 // stopOverdueGrace is how long a stop may miss its deadline before the server is killed from
 // outside the task.
@@ -94,7 +92,7 @@ func authorityNone(now time.Time, v *state.View) Verdict {
 	case v.Adopted && v.Before(now, adoptionDeadline(v)) && v.OtherLeader().Name == v.Self.Name && !v.NameChecked():
 		return pass("the server was found running; checking whether the leader key with our name is ours")
 	}
-	return demote(now, v, stopDeadline(now, v), withoutLockLine+" and my server is writable")
+	return demote(now, v, stopDeadline(now, v), report.WithoutLockLine+" and my server is writable")
 }
 
 // authorityUnguarded demotes a writable server that nothing would stop if this agent froze. Either

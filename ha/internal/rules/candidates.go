@@ -22,7 +22,7 @@ func whyMemberBarred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerA
 func WhySelfBarred(now time.Time, v *state.View) string {
 	f := ownCandidateFacts(v)
 	f.Unfit = diskProblem(v)
-	f.NoWatchdog = requiredWatchdogProblem(now, v)
+	f.NoWatchdog = v.RequiredWatchdogProblem(now)
 	return f.Barred()
 }
 

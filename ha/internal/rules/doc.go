@@ -1,7 +1,7 @@
 // Package rules decides what a node does next. A rule is a pure function of the time and of a
 // [state.View]. It returns a [Verdict]: it passes, waits, or names actions to begin. Package ha
 // evaluates the rules in the order of [Standard], and the first one that does not pass decides.
-// This package also computes what a node publishes: its member key, its status and its findings.
+// This package also computes the node's member key. What only informs is in package report.
 //
 // # Finding a rule
 //

@@ -268,7 +268,7 @@ func followRewind(now time.Time, v *state.View) Verdict {
 // removed the WAL that it needs next, or PostgreSQL refuses its timelines.
 func followWipe(now time.Time, v *state.View) Verdict {
 	d, yes := hasDiverged(v)
-	gone := leaderLacksNeededWAL(v) && d.Divergence == postgres.DivergenceNone && v.Settings.Postgres.RemoveOnDiverged
+	gone := v.LeaderLacksNeededWAL() && d.Divergence == postgres.DivergenceNone && v.Settings.Postgres.RemoveOnDiverged
 	stray := refusesTimelineHistory(v) && canCloneFromLeader(v)
 	if !yes && (v.IsRunning() || !stray && !gone) {
 		return pass("our WAL is a part of the leader's")
@@ -523,10 +523,10 @@ func followArchiveHangs(now time.Time, v *state.View) Verdict {
 // longer has the WAL, and remove_data_directory_on_diverged_timelines allows it.
 func followStuck(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.IsStandby() && leaderLacksNeededWAL(v) && !v.Settings.Postgres.RemoveOnDiverged:
+	case v.IsStandby() && v.LeaderLacksNeededWAL() && !v.Settings.Postgres.RemoveOnDiverged:
 		return waitAndObserve(now, v, time.Second,
 			"the leader no longer has the WAL that this standby needs; run: "+reinitCommand(v))
-	case v.IsStandby() && leaderLacksNeededWAL(v) && v.Rejoin.Lineage != nil:
+	case v.IsStandby() && v.LeaderLacksNeededWAL() && v.Rejoin.Lineage != nil:
 		// The wipe needs the leader's answer. Without one, the server would only start again.
 		return act("the leader no longer has the WAL that this standby needs: stopping the server to reinitialize it",
 			fastStop(now, v, state.WhyRejoin))
@@ -534,7 +534,7 @@ func followStuck(now time.Time, v *state.View) Verdict {
 		return pass("the standby streams, has WAL to replay, or got some recently")
 	case v.Settings.Tags.NoStream || v.FollowsArchiveOnly():
 		return pass("the standby reads only the archive, because of its tag nostream or the standby cluster's settings")
-	case isReplayPausedByHand(v):
+	case v.IsReplayPausedByHand():
 		return pass("replay was paused manually: the standby follows again when replay resumes")
 	case v.Rejoin.Lineage == nil || !v.Before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)),
 		v.LineageVerdict().Divergence != postgres.DivergenceNone:

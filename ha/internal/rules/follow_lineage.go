@@ -92,13 +92,6 @@ func lineageCheckTimedOut(now time.Time, v *state.View) bool {
 	return !v.Before(now, first.Add(lineageTimeout))
 }
 
-// leaderLacksNeededWAL reports whether the leader no longer has the WAL that our server needs next.
-// The WAL receiver still reports streaming for a moment on each attempt.
-func leaderLacksNeededWAL(v *state.View) bool {
-	p, known := state.LocalPosition(&v.Local)
-	return v.Rejoin.Gone != 0 && !(known && p.LSN > v.Rejoin.Gone)
-}
-
 // lineageBackoff grows with the number of failed attempts.
 func lineageBackoff(v *state.View) time.Duration {
 	return min(time.Duration(max(v.Rejoin.Tries, 1))*3*state.RetryInterval, v.Settings.LoopWait)

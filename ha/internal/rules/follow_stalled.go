@@ -60,9 +60,3 @@ func onLeadersTimeline(v *state.View) bool {
 func stallAdvice(v *state.View) string {
 	return "; if PostgreSQL's log shows no other cause, run: " + reinitCommand(v)
 }
-
-// isReplayPausedByHand reports whether an operator has paused the replay. The agent leaves that
-// alone.
-func isReplayPausedByHand(v *state.View) bool {
-	return v.IsStandby() && v.Local.Obs.SQL.ReplayPaused && len(v.Local.Obs.Lacks) == 0
-}

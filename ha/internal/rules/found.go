@@ -149,7 +149,7 @@ func foundWatchdog(now time.Time, v *state.View) Verdict {
 	if !v.IsRunning() || !v.IsClosedToClients() {
 		return pass("the server is open or down")
 	}
-	if why := requiredWatchdogProblem(now, v); why != "" {
+	if why := v.RequiredWatchdogProblem(now); why != "" {
 		return wait("the cluster is created, but stays closed: a watchdog is required, and %s",
 			why).asFailureIf(armingWatchdogFailed(v))
 	}

@@ -1,62 +1,11 @@
 package rules
 
 import (
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
-
-// Health problems come from observations, and some only from a sequence of them. All code that
-// reports them uses this file.
-
-// HealthProblems lists all health problems of our server.
-func HealthProblems(v *state.View) []postgres.Ailment {
-	all := reportedHealthProblems(v)
-	if isReplayPausedByHand(v) {
-		all = append(all, postgres.Ailment{Kind: postgres.ReplayPaused, Cause: "somebody has paused its replay"})
-	}
-	return all
-}
-
-// reportedHealthProblems lists the health problems that no other finding covers.
-func reportedHealthProblems(v *state.View) []postgres.Ailment {
-	all := append([]postgres.Ailment(nil), v.Local.Obs.Ails...)
-	if sql := v.Local.Obs.SQL; sql != nil {
-		for _, s := range sql.Slots {
-			if s.Lost() && !(s.Idle && v.IsKeptForFailover(s)) { // the agent makes that one anew
-				all = append(all, postgres.Ailment{
-					Kind:  postgres.SlotLost,
-					Cause: "the replication slot " + s.Name + " has lost WAL: its consumer must start over",
-				})
-			}
-		}
-	}
-	if v.IsStandby() && leaderLacksNeededWAL(v) {
-		all = append(all,
-			postgres.Ailment{Kind: postgres.LogGone, Cause: "the leader no longer has the WAL that it needs"})
-	}
-	if cause := CommitsBlocked(v); cause != "" {
-		all = append(all, postgres.Ailment{Kind: postgres.CommitsBlocked, Cause: cause})
-	}
-	if cause := archiveDivergenceProblem(v); cause != "" {
-		all = append(all, postgres.Ailment{Kind: postgres.ArchiveForked, Cause: cause})
-	}
-	return all
-}
-
-// healthSummary formats the health problems for our member key. It is empty if there are none.
-func healthSummary(v *state.View) string {
-	var causes []string
-	for _, a := range reportedHealthProblems(v) {
-		causes = append(causes, a.Cause)
-	}
-	if closed := catchUpProblem(v); closed != "" {
-		causes = append(causes, closed)
-	}
-	return strings.Join(causes, "; ")
-}
 
 // diskProblem returns the disk problem that would prevent a promotion, or "" if there is none.
 func diskProblem(v *state.View) string {

@@ -98,7 +98,7 @@ func leaderCatchUpFailed(now time.Time, v *state.View) Verdict {
 	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp && l.Fault == nil && !v.IsRunning() {
 		return act(why+": releasing the leader key", Release(v, dcs.StateCrashed))
 	}
-	if v.Local.Held.IsZero() || !v.IsPrimary() || v.Store.Problem != "" || v.Before(now, catchUpDeadline(v)) {
+	if v.Local.Held.IsZero() || !v.IsPrimary() || v.Store.Problem != "" || v.Before(now, v.CatchUpDeadline()) {
 		return pass("no closed server has waited too long for its standbys")
 	}
 	if polls, _ := candidatePolls(now, v); len(polls) > 0 {
@@ -273,7 +273,7 @@ func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 // leaderWatchdog arms the watchdog before a promotion, or before a start that makes the server
 // writable. Where it is required and cannot be armed the key is released: another node should lead.
 func leaderWatchdog(now time.Time, v *state.View) Verdict {
-	why, failed := requiredWatchdogProblem(now, v), armingWatchdogFailed(v)
+	why, failed := v.RequiredWatchdogProblem(now), armingWatchdogFailed(v)
 	switch {
 	case v.IsPrimary() && !v.IsClosedToClients():
 		return pass("the server is a primary already")

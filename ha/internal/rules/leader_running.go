@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -300,10 +301,10 @@ func leaderCatchUp(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Local.Held.IsZero():
 		return pass("the server is open")
-	case v.Before(now, catchUpDeadline(v)):
-		return wait("%s: %s", closed, voters).until(catchUpDeadline(v))
+	case v.Before(now, v.CatchUpDeadline()):
+		return wait("%s: %s", closed, voters).until(v.CatchUpDeadline())
 	}
-	return wait("%s: %s (%s)", closed, voters, closedServerHint(v))
+	return wait("%s: %s (%s)", closed, voters, report.ClosedServerHint(v))
 }
 
 // leaderFailsafe is the state of a leader that all members have accepted while the store is
@@ -318,7 +319,7 @@ func leaderFailsafe(now time.Time, v *state.View) Verdict {
 // leaderNoSessions says why a primary keeps running although new sessions fail.
 func leaderNoSessions(now time.Time, v *state.View) Verdict {
 	const text = "new sessions fail, and the server keeps running for the open ones: "
-	a := newSessionsProblem(v)
+	a := v.NewSessionsProblem()
 	switch {
 	case a == nil:
 		return pass("new sessions work")

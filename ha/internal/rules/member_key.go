@@ -2,11 +2,10 @@ package rules
 
 import (
 	"cmp"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -38,7 +37,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 			m.Role = dcs.RoleDemoted
 		}
 	}
-	m.TanistWatchdog, m.TanistUnfenced = publishedWatchdogState(v), !v.Self.Fenced
+	m.TanistUnfenced = !v.Self.Fenced
 	leaves := orderInterruptsStream(v) && v.OtherLeader() != nil || v.IsStandby() && !v.Shutdown.IsZero()
 	if leaves && v.Settings.Sync.On() { // it asks to be released from synchronous duty
 		m.Tags = settings.WithParameter(m.Tags, "nosync", any(true))
@@ -46,7 +45,6 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 	if MemberPaused(v) && !IsRoleChangeInProgress(v) {
 		m.Tags = settings.WithParameter(m.Tags, PausedTag, any(true))
 	}
-	m.TanistCopy, m.TanistUnarchived = cloneProgress(v), unarchivedWALProblem(v)
 	if !v.Leads() && v.OtherLeader() == nil { // our last read may still show the key that we released
 		m.TanistCause, m.TanistWroteUntil = v.GaveUp, v.GaveUpAt
 	}
@@ -54,7 +52,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 		m.TanistHeir = h.Reached
 	}
 	addServerStatus(v, &m)
-	m.TanistFindings = v.Findings
+	report.AddToKey(v, &m)
 	m.TanistDirID = cmp.Or(v.Local.Obs.DirID, v.Store.Member.TanistDirID) // the disk may hang
 	m.ScheduledRestart = marshalScheduledRestart(v.Scheduled)
 	for name, change := range v.Local.Obs.PendingRestart {
@@ -66,11 +64,8 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 	return m
 }
 
-// addServerStatus adds the server's WAL positions and warnings to a member key.
+// addServerStatus adds the server's WAL positions to a member key.
 func addServerStatus(v *state.View, m *dcs.MemberData) {
-	m.TanistLockedOut, m.TanistLeftOut = v.Local.Obs.LockedOut, JoinTruncated(v.Local.Obs.LeftOut)
-	m.TanistSlots = strings.Join(Sentences(slotWarnings(v)), "\n")
-	m.TanistAils, m.TanistKept = healthSummary(v), describeRetainedWAL(v)
 	s := v.Local.Obs.SQL
 	if s == nil {
 		m.TanistTimeline = unreservedTimeline(v)
@@ -81,11 +76,9 @@ func addServerStatus(v *state.View, m *dcs.MemberData) {
 	if s.InRecovery {
 		m.ReceiveLSN, m.ReplayLSN = uint64(s.Received), uint64(s.Replayed)
 		m.ReplicationState = s.Replication()
-		m.TanistOutdated, m.TanistPaused = v.Local.Outdated, s.ReplayPaused
+		m.TanistPaused = s.ReplayPaused
 		return
 	}
-	m.TanistEarly = JoinTruncated(EarlyCommitters(v))
-	m.TanistStandbys = JoinTruncated(Sentences(standbyFindings(v)))
 	if needsPromotionCheckpoint(v) {
 		no := false
 		m.CheckpointAfterPromote = &no
@@ -106,33 +99,6 @@ func unreservedTimeline(v *state.View) uint64 {
 		return uint64(t)
 	}
 	return 0
-}
-
-// cloneProgress is the progress or the failure of the copy that fills our data directory, for the
-// member key.
-func cloneProgress(v *state.View) string {
-	const most = 300 // characters
-	text := ""
-	switch t, l := v.Task, v.LastResult(postgres.TaskClone); {
-	case t != nil && (t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskBootstrap):
-		text = t.Text
-	case t == nil && v.NeedsData() && l != nil && l.Fault != nil:
-		text = "failed: " + l.Fault.Text
-	}
-	if letters := []rune(text); len(letters) > most {
-		text = string(letters[:most]) + "… (explain has the rest)"
-	}
-	return text
-}
-
-// JoinTruncated joins sentences for the member key, such as those about settings that our server
-// rejects. Every member is notified of every change of a key, so a long list is truncated.
-func JoinTruncated(sentences []string) string {
-	const most = 3
-	if more := len(sentences) - most; more > 0 {
-		return strings.Join(sentences[:most], "; ") + fmt.Sprintf("; and %d more (explain has them)", more)
-	}
-	return strings.Join(sentences, "; ")
 }
 
 // taskJustSucceeded reports whether a task of this kind has succeeded since the last observation.

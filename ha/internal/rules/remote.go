@@ -143,17 +143,6 @@ func archiveOnlyRestoreCommand(v *state.View) string {
 	return v.Settings.Standby.RestoreCommand
 }
 
-// archiveDivergenceProblem says what to do about a server that has diverged from the archive and
-// has no server to rewind from. It is empty otherwise. A server that fails to start releases the
-// leader key, so this also applies without a leader.
-func archiveDivergenceProblem(v *state.View) string {
-	if !v.Local.Obs.Forked || !v.Settings.StandbyCluster || v.RemotePrimary() != nil || v.OtherLeader() != nil {
-		return ""
-	}
-	return "it has diverged from the newest timeline in the archive, and gets no rows from it " +
-		"(hint: set standby_cluster.host and port so that it is rewound, or rebuild this cluster from a backup)"
-}
-
 // whyNoFirstCopy says why no member can make the first copy of a standby cluster. It is empty if
 // one can.
 func whyNoFirstCopy(v *state.View) string {

@@ -108,7 +108,7 @@ func whyWatchdogForbids(now time.Time, v *state.View) string {
 	switch {
 	case !w.State.Running:
 		return ""
-	case !v.HoldsKey() || !v.MayWrite() || v.IsPaused() || !isWatchdogArmed(v):
+	case !v.HoldsKey() || !v.MayWrite() || v.IsPaused() || !v.IsWatchdogArmed():
 		return "the watchdog runs, and the new agent would not keep it alive " +
 			"(hint: if the device cannot be stopped, move this agent while it leads)"
 	case watchdogOutlivesAuthority(now.Add(watchdogRetryInterval), v, watchdogOrder(now, v)):

@@ -1,9 +1,7 @@
 package rules
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -57,28 +55,6 @@ func slotCopySource(v *state.View, upstream *postgres.Upstream) *postgres.Upstre
 	return v.LeaderUpstream()
 }
 
-// cascadeWarning names the leader's logical slots that our standby cannot copy although it may lead
-// next, and says why. It is empty if there are none.
-func cascadeWarning(v *state.View) string {
-	sql := v.Local.Obs.SQL
-	why, hint := v.SlotCopyProblem()
-	if sql == nil || !sql.InRecovery || v.Settings.Tags.NoFailover || why == "" || !v.HasLogicalWALLevel() {
-		return ""
-	}
-	var names []string
-	for _, s := range v.LogicalSlots() {
-		if v.Store.Cluster.Status.Slots[s.Name] != 0 && sql.Slot(s.Name) == nil {
-			names = append(names, s.Name)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%s has no copy of the logical slots %s, because %s: "+
-		"if it is promoted, their consumers must start over (hint: tag it nofailover, or %s)",
-		v.Self.Name, strings.Join(names, ", "), why, hint)
-}
-
 // slotsFollowMemberKeys reports whether an unused slot here advances by the position in a member
 // key.
 func slotsFollowMemberKeys(v *state.View) bool {
@@ -97,24 +73,4 @@ func cascadesWithPatroni(v *state.View) bool {
 		}
 	}
 	return false
-}
-
-// slotShortageWarning names the members for which this server has no slot, and no room for one.
-func slotShortageWarning(v *state.View) string {
-	sql, limit := v.Local.Obs.SQL, v.SlotLimit()
-	if !v.KeepsAllSlots() || limit == 0 || len(sql.Slots)+1 < limit {
-		return ""
-	}
-	var names []string
-	for i := range v.Store.Cluster.Members {
-		m := &v.Store.Cluster.Members[i]
-		if m.Name != v.Self.Name && !state.NeverStreams(m) && sql.Slot(postgres.SlotName(m.Name)) == nil {
-			names = append(names, m.Name)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%s keeps no WAL for %s (hint: raise max_replication_slots from %d to %d at least)",
-		v.Self.Name, strings.Join(names, ", "), limit, len(sql.Slots)+len(names)+1)
 }

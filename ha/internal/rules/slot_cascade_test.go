@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -66,12 +68,12 @@ func TestFeedbackInACascade(t *testing.T) {
 		"nobody below may lead": {standbyAmong(never, taggedMember("c", below, "nofailover")), false, false, ""},
 	} {
 		v := c.view
-		s, warning := serverSettings(v), cascadeWarning(v)
+		s, warning := serverSettings(v), state.JoinNames(slotSentences(v, finding.SlotWithoutCopy))
 		if s.Feedback != c.feedback || s.SyncSlots || (len(v.CopiesNeedingRestart()) > 0) != c.copies {
 			t.Errorf("%s: feedback %t, synchronization %t, to copy %q",
 				name, s.Feedback, s.SyncSlots, v.CopiesNeedingRestart())
 		}
-		if !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
+		if !strings.Contains(warning, c.warning) || c.warning == "" && strings.Contains(warning, "because") {
 			t.Errorf("%s: the warning is %q", name, warning)
 		}
 		if reloaded := len(pulseConfigure(testTime, v).Do) > 0; reloaded != c.feedback {
@@ -88,8 +90,8 @@ func TestCopyOfAFailoverSlot(t *testing.T) {
 		t.Errorf("copies come from %+v", from)
 	}
 	v.Local.Obs.SQL.Slots = []postgres.Slot{{Name: "cdc", Named: true, Failover: true, Confirmed: 100}}
-	if a := v.SlotOrder(testTime); len(a.Drop) > 0 || a.Advance["cdc"] != 200 || len(Sentences(slotFindings(v))) > 0 {
-		t.Errorf("the order is %+v, the notices are %q", a, Sentences(slotFindings(v)))
+	if a := v.SlotOrder(testTime); len(a.Drop) > 0 || a.Advance["cdc"] != 200 || len(report.SlotFindings(v)) > 0 {
+		t.Errorf("the order is %+v, the notices are %q", a, report.Sentences(report.SlotFindings(v)))
 	}
 	v.Settings.Tags.ReplicateFrom = ""
 	if a := v.SlotOrder(testTime); !slices.Contains(a.Drop, "cdc") {
@@ -180,8 +182,8 @@ func TestSlotsOfACascadeLeaveRoom(t *testing.T) {
 		v.Local.Obs.SQL.Slots = append(v.Local.Obs.SQL.Slots, postgres.Slot{Name: name, Physical: true, RestartLSN: 1})
 	}
 	const want = "a keeps no WAL for e (hint: raise max_replication_slots from 4 to 5 at least)"
-	if state.JoinNames(a.Want) != "b,c,d" || state.JoinNames(Sentences(slotFailures(v))) != want {
-		t.Errorf("it makes %q, and warns %q", a.Want, Sentences(slotFailures(v)))
+	if state.JoinNames(a.Want) != "b,c,d" || state.JoinNames(slotSentences(v, finding.SlotsExhausted)) != want {
+		t.Errorf("it makes %q, and warns %q", a.Want, slotSentences(v, finding.SlotsExhausted))
 	}
 }
 

@@ -66,7 +66,7 @@ func TestIdleSlotsOfAStandby(t *testing.T) {
 	for i := range sql.Slots {
 		sql.Slots[i].WALStatus = "lost"
 	}
-	if got := healthSummary(v); got != "the replication slot of_a_user has lost WAL: its consumer must start over" {
+	if got := Member(v).TanistAils; got != "the replication slot of_a_user has lost WAL: its consumer must start over" {
 		t.Errorf("after the timeout: %s", got)
 	}
 }

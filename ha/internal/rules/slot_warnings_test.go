@@ -1,11 +1,14 @@
 package rules
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -34,9 +37,9 @@ func TestSlotFailureIsShown(t *testing.T) {
 		t.Helper()
 		state.FoldSlotsObserved(now, v)
 		for where, text := range map[string]string{
-			"log":     state.JoinNames(Sentences(slotFailures(v))),
+			"log":     state.JoinNames(slotSentences(v, finding.SlotsFail)),
 			"list":    Member(v).TanistSlots,
-			"explain": state.JoinNames(Sentences(slotFindings(v))),
+			"explain": state.JoinNames(report.Sentences(report.SlotFindings(v))),
 		} {
 			if strings.Contains(text, "no such plugin") != want {
 				t.Errorf("%s, %s has %q", when, where, text)
@@ -145,9 +148,59 @@ func TestSlotOfAFormerPrimary(t *testing.T) {
 			Slots:         []postgres.Slot{{Name: "app", Failover: true, Confirmed: 10}},
 		}
 		c.change(v)
-		drop, notices := v.SlotOrder(time.Unix(1e9, 0)).Drop, slotMismatches(v)
+		drop, notices := v.SlotOrder(time.Unix(1e9, 0)).Drop, slotSentences(v, finding.SlotMismatch)
 		if len(drop) > 0 != c.dropped || len(notices) > 0 != c.reported {
 			t.Errorf("%s: dropped %q, notices %q", name, drop, notices)
 		}
 	}
+}
+
+// TestLogicalNotices checks that the fate of a logical slot in a failover is reported before and
+// after it.
+func TestLogicalNotices(t *testing.T) {
+	v := state.View{Settings: settings.DefaultSettings()}
+	v.Settings.Slots.Permanent = []settings.PermanentSlot{
+		{NamedSlot: postgres.NamedSlot{Name: "cdc", Database: "app", Plugin: "pgoutput"}},
+	}
+	v.Local.Obs.SQL = &postgres.SQLFacts{ServerVersion: 150018}
+	wantNotices := func(want ...string) {
+		t.Helper()
+		got := report.Sentences(report.SlotFindings(&v))
+		for i := range max(len(got), len(want)) {
+			if i >= len(got) || i >= len(want) || !strings.Contains(got[i], want[i]) {
+				t.Fatalf("got %q, want %q", got, want)
+			}
+		}
+	}
+	wantNotices("they need wal_level logical")
+	v.Settings.Postgres.Controlled["wal_level"] = "logical"
+	v.Local.Obs.PendingRestart = map[string][2]string{"wal_level": {"replica", "logical"}}
+	wantNotices("they need wal_level logical, which requires a restart")
+	if here := v.ConfiguredSlots(); len(here) > 0 {
+		t.Errorf("before the restart %v are asked for", here)
+	}
+	v.Local.Obs.PendingRestart = nil
+	wantNotices()
+	v.Store.Cluster.Status.Slots = map[string]uint64{"cdc": 5}
+	wantNotices("cdc was not copied from the last leader, and is not recreated")
+	if at := slotPositions(&v, false, nil); at["cdc"] != 0 || at["lost:cdc"] != 5 {
+		t.Errorf("the next leader is reported %v", at)
+	}
+	v.Local.Obs.SQL.InRecovery = true
+	wantNotices("has no copy of the logical slots cdc")
+	v.Settings.Tags.NoStream = true
+	wantNotices("no copy of the logical slots cdc, because its tag nostream keeps it from streaming from the primary")
+	v.Settings.Tags.NoFailover = true
+	wantNotices()
+	v.Settings.Tags = settings.Tags{}
+	v.Local.Obs.SQL.Slots = []postgres.Slot{{Name: "debezium"}}
+	v.Settings.Slots.Permanent, v.Settings.Postgres.Controlled["wal_level"] = nil, "replica"
+	v.Local.Obs.PendingRestart = map[string][2]string{"wal_level": {"logical", "replica"}}
+	wantNotices("do not restart this server yet")
+}
+
+// slotSentences are the findings about slots that have this kind.
+func slotSentences(v *state.View, kind finding.Kind) []string {
+	isOther := func(f finding.Finding) bool { return f.Kind != kind }
+	return report.Sentences(slices.DeleteFunc(report.SlotFindings(v), isOther))
 }

@@ -124,12 +124,12 @@ func memberWithOurSlotName(v *state.View) *dcs.Member {
 // mode, and its data stay as they are. The agent keeps running: it may hold a vote in the embedded
 // etcd.
 func startFormerData(now time.Time, v *state.View) Verdict {
-	origin := formerDataOrigin(v)
+	origin := v.FormerDataOrigin()
 	if origin == "" {
 		return pass("no major upgrade has replaced the data directory")
 	}
 	why := "the data directory is " + origin
-	advice := why + ", and stays untouched (hint: set bin_dir and data_dir as on " + currentUpgrade(v).Member +
+	advice := why + ", and stays untouched (hint: set bin_dir and data_dir as on " + v.CurrentUpgrade().Member +
 		", and restart the agent; an empty data directory is cloned)"
 	switch c, t := nextOrderCommand(v), v.Task; {
 	case c != nil:

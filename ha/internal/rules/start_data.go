@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -85,10 +84,10 @@ func hasWonElection(v *state.View) bool {
 // it. It adds the leader's position when that is known, and removes the mark when the server has
 // that much WAL, or leads.
 func startMark(now time.Time, v *state.View) Verdict {
-	d, t := &v.Data, postgres.Task{Kind: postgres.TaskMark, Replaced: wantedMark(v)}
+	d, t := &v.Data, postgres.Task{Kind: postgres.TaskMark, Replaced: v.WantedMark()}
 	why := "the data directory lacks nothing that this member had: removing its mark"
 	switch {
-	case isMarkCurrent(v):
+	case v.IsMarkCurrent():
 		return pass("the data directory has the mark that it needs, or needs none")
 	case v.Task != nil || !v.HasData() || !knowsRevision1(v):
 		return pass("not now")
@@ -104,22 +103,6 @@ func startMark(now time.Time, v *state.View) Verdict {
 	verdict.parallel = t.Replaced == nil || v.IsRunning() ||
 		nextOrderCommand(v) != nil || hasOrder(v, state.OrderReinitialize)
 	return verdict
-}
-
-// wantedMark is the mark that says what we know of our data. It is nil if they need none.
-func wantedMark(v *state.View) *postgres.Replaced {
-	switch {
-	case v.Data.Replaced == "":
-		return nil
-	case state.IsForked(v):
-		return &postgres.Replaced{Forked: true}
-	}
-	return &postgres.Replaced{Until: v.Data.Until}
-}
-
-func isMarkCurrent(v *state.View) bool {
-	have, want := v.Local.Obs.Replaced, wantedMark(v)
-	return have == want || have != nil && want != nil && *have == *want
 }
 
 // IsBookkeeping reports whether a decision only checks our name in the source cluster, or keeps the
@@ -139,21 +122,4 @@ func IsBookkeeping(v *state.View, rule state.RuleID, do []state.Action) bool {
 // awaitsLeaderPosition reports whether the mark on our data has no end yet.
 func awaitsLeaderPosition(v *state.View) bool {
 	return v.Data.Replaced != "" && v.Data.Until.LSN == 0 && !state.IsForked(v)
-}
-
-func dataFindings(v *state.View) (all []finding.Finding) {
-	me, l := v.Self.Name, v.LastResult(postgres.TaskMark)
-	if v.Data.Withheld {
-		all = append(all, finding.Newf(finding.DataReplaced, me,
-			"%s may lack commits that it has confirmed: its data directory was replaced", me))
-	}
-	if l != nil && l.Fault != nil && !isMarkCurrent(v) {
-		kind := finding.DiskFails
-		if l.Fault.Is(state.FaultOutOfFiles) {
-			kind = finding.OutOfFiles
-		}
-		all = append(all, finding.Newf(kind, me,
-			"the mark on the data directory of %s cannot be changed: %s", me, l.Fault.Text))
-	}
-	return all
 }

@@ -47,7 +47,7 @@ func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 	switch {
 	case v.SystemID() == "" || last == "" && len(v.Store.Cluster.History) == 0 && v.Initialize.Mine != nil:
 		return "the cluster was founded", false
-	case currentUpgrade(v) != nil && !v.Store.Cluster.LedSinceUpgrade():
+	case v.CurrentUpgrade() != nil && !v.Store.Cluster.LedSinceUpgrade():
 		return upgradeCause(v), false
 	case last == "":
 		return "nobody led when this node started", false

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -13,9 +12,6 @@ import (
 // A restart makes commits visible that were still waiting for a synchronous standby. So a crashed
 // primary comes back closed to clients, and stays closed until standbys have caught up, another
 // member leads, or an operator switches synchronous mode off (safety section 8).
-
-// defaultCatchUpTimeout is the default of SyncSettings.CatchUp.
-const defaultCatchUpTimeout = 30 * time.Second
 
 // mayHoldUnreplicatedCommits reports whether a server that is to be started may hold commits that
 // no synchronous standby has: it has crashed, or it was stopped while it was still closed after a
@@ -79,27 +75,6 @@ func heldVoterPolls(now time.Time, v *state.View) (polls []state.Action) {
 		}
 	}
 	return polls
-}
-
-// catchUpDeadline is when a closed server stops just waiting for its standbys, and looks for one to
-// hand over to.
-func catchUpDeadline(v *state.View) time.Time {
-	return v.Local.Held.Add(cmp.Or(v.Settings.Sync.CatchUp, defaultCatchUpTimeout))
-}
-
-// catchUpProblem is the notice about a server that is still closed after that deadline, or "".
-func catchUpProblem(v *state.View) string {
-	if v.Local.Held.IsZero() || v.Local.Sent.Before(catchUpDeadline(v)) {
-		return ""
-	}
-	return "it is closed to clients after a crash, and no synchronous standby has caught up (hint: " +
-		closedServerHint(v) + ")"
-}
-
-func closedServerHint(v *state.View) string {
-	return "start or reinitialize a standby, or fail over to a synchronous one; " +
-		"to open it anyway, run: tanistctl edit-config " + v.Self.Scope +
-		" -s synchronous_mode=off; clients may then read rows that are lost if this server fails"
 }
 
 // syncSuccessor returns a standby that, by recent replies, would win an election without this node,

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
@@ -40,4 +41,26 @@ func syncNamesToMembers(v *state.View, list postgres.SyncNames, voters synchrono
 		}
 	}
 	return list
+}
+
+// ChangesSync reports whether a leader changes its synchronous standbys, or /sync. That is logged.
+func ChangesSync(v *state.View, do []state.Action) bool {
+	return v.HoldsKey() && slices.ContainsFunc(do, func(a state.Action) bool {
+		_, names := a.(state.SetSyncNames)
+		_, key := a.(state.WriteSync)
+		return names || key
+	})
+}
+
+// isAsyncFallbackExpected reports whether it is normal that commits stop waiting in synchronous
+// mode: after a promotion, when strict mode ends, and when a standby has asked to be released.
+func isAsyncFallbackExpected(v *state.View) bool {
+	promotion := v.LastResult(postgres.TaskPromote)
+	expected := promotion != nil && v.Local.Sent.Sub(promotion.At) < report.BlockedCommitsGrace
+	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has accepted this value
+	for _, name := range syncNamesToMembers(v, names, nil).Names {
+		m := v.Store.Cluster.Member(name)
+		expected = expected || name == synchronous.Nobody || m != nil && state.SyncMember(&v.Settings.Sync, m).Never
+	}
+	return expected
 }

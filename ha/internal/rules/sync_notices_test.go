@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 )
@@ -31,7 +32,7 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 			p := newFakePrimary(tt.settings, "b")
 			reported := func(want bool) {
 				t.Helper()
-				findings := strings.Join(Sentences(Findings(p.now, &p.v)), "\n")
+				findings := strings.Join(report.Sentences(report.Findings(p.now, &p.v)), "\n")
 				for _, text := range []string{Member(&p.v).TanistAils, findings} {
 					if strings.Contains(text, "commits wait") != want {
 						t.Fatalf("want a report: %t; got %q", want, text)
@@ -40,9 +41,9 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 			}
 			p.run(time.Second)
 			tt.fault(p)
-			p.run(blockedCommitsGrace / 2)
+			p.run(report.BlockedCommitsGrace / 2)
 			reported(false)
-			p.run(blockedCommitsGrace)
+			p.run(report.BlockedCommitsGrace)
 			reported(true)
 			p.disconnect("b")
 			p.connect("b")
@@ -75,7 +76,7 @@ func TestStrictModeWarnsOnce(t *testing.T) {
 	const warning = "WARN No active replication connections from Patroni members " +
 		"and synchronous_mode_strict is requested"
 	p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true}, "b")
-	lines, log := PatroniLog{}, ""
+	lines, log := report.PatroniLog{}, ""
 	for second := range 20 {
 		if second == 2 {
 			p.disconnect("b")

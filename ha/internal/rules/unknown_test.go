@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -25,7 +26,7 @@ func refusedLeader(since time.Duration) *state.View {
 
 func TestRefusedAgentIsAFinding(t *testing.T) {
 	for since, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
-		all := syncFindings(refusedLeader(since))
+		all := report.Findings(testTime, refusedLeader(since))
 		got := slices.ContainsFunc(all, func(f finding.Finding) bool { return f.Kind == finding.SyncNotManaged })
 		if got != want {
 			t.Errorf("after %v: %v", since, all)

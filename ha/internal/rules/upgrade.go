@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -12,42 +11,10 @@ import (
 // After a major upgrade, or the way back from one, the store names the cluster's new system
 // identifier and the member that has its data (safety 17).
 
-// currentUpgrade is the record of the upgrade that gave the cluster its system identifier, or nil.
-func currentUpgrade(v *state.View) *dcs.Upgrade {
-	if u := v.Store.Cluster.Upgrade; u != nil && u.SystemID == v.SystemID() {
-		return u
-	}
-	return nil
-}
-
-// formerDataOrigin says where our data directory is from, if the last upgrade has replaced it. It
-// is empty otherwise.
-func formerDataOrigin(v *state.View) string {
-	switch u := currentUpgrade(v); {
-	case u == nil || !v.HasData() || v.LocalSystemID() != u.Former.SystemID:
-		return ""
-	case u.Rollback:
-		return "of a major upgrade that was rolled back"
-	}
-	return "from before the major upgrade"
-}
-
-func upgradeFindings(v *state.View) []finding.Finding {
-	origin, me := formerDataOrigin(v), v.Self.Name
-	switch {
-	case origin != "":
-		return []finding.Finding{finding.Newf(finding.FormerData, me, "the data directory of %s is %s", me, origin)}
-	case v.Local.Obs.UpgradeBegun && v.IsPaused() && (currentUpgrade(v) == nil || v.Store.Cluster.LedSinceUpgrade()):
-		return []finding.Finding{finding.Newf(finding.UpgradeUnfinished, me,
-			"pg_upgrade has begun on the data directory of %s, and no result is adopted", me)}
-	}
-	return nil
-}
-
 // awaitsFirstStart reports whether our server is the one that the record of an upgrade names, and
 // no server has continued its WAL. An operator may have run it while nobody led.
 func awaitsFirstStart(v *state.View) bool {
-	u, o, c := currentUpgrade(v), &v.Local.Obs, &v.Store.Cluster
+	u, o, c := v.CurrentUpgrade(), &v.Local.Obs, &v.Store.Cluster
 	switch {
 	case u == nil || u.Member != v.Self.Name || u.Checkpoint == 0 || v.LocalSystemID() != u.SystemID:
 		return false

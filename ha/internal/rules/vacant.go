@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -158,7 +159,7 @@ func vacantNotAllowed(now time.Time, v *state.View) Verdict {
 	}
 	f := ownCandidateFacts(v) // the watchdog, which may come back, has a rule of its own
 	if why := f.Barred(); why != "" {
-		return wait("%s: this node %s", notAllowedLine, why)
+		return wait("%s: this node %s", report.NotAllowedLine, why)
 	}
 	return pass("this node may lead")
 }

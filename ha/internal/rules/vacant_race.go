@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -178,7 +179,8 @@ func vacantPriority(now time.Time, v *state.View) Verdict {
 	case isRequestedCandidate(now, v):
 		return pass("an operator named this node")
 	}
-	return r.waitFor("%s", priorityLine(r.tied, r.tiedPriority, v.Settings.Tags.FailoverPriority)).until(r.tiedEnd)
+	line := report.PriorityLine(r.tied, r.tiedPriority, v.Settings.Tags.FailoverPriority)
+	return r.waitFor("%s", line).until(r.tiedEnd)
 }
 
 // vacantListedFirst lets a member of /failsafe with as much WAL go before a node that is not

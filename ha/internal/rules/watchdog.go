@@ -1,11 +1,8 @@
 package rules
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -41,7 +38,7 @@ func watchdogCheck(now time.Time, v *state.View) Verdict {
 
 // watchdogRefused demotes a leader that must have a watchdog and cannot arm it.
 func watchdogRefused(now time.Time, v *state.View) Verdict {
-	why := requiredWatchdogProblem(now, v)
+	why := v.RequiredWatchdogProblem(now)
 	switch {
 	case why == "":
 		return pass("the watchdog is armed, can be, or is not required")
@@ -65,9 +62,9 @@ func watchdogKeep(now time.Time, v *state.View) Verdict {
 		return pass("we do not hold the leader key, or want no watchdog")
 	case !w.State.Running && !v.MayWrite():
 		return pass("nothing can write yet")
-	case (!w.State.Running || (computeWatchdogTimeouts(v).isTooShort() && !w.State.Endless)) &&
-		watchdogProblem(now, v) != "":
-		return pass("no watchdog: " + watchdogProblem(now, v))
+	case (!w.State.Running || (v.WatchdogTimeouts().IsTooShort() && !w.State.Endless)) &&
+		v.WatchdogProblem(now) != "":
+		return pass("no watchdog: " + v.WatchdogProblem(now))
 	case !o.Renewal.After(w.Used) && w.State.Running && w.Tried == o.Timeout:
 		return pass("the watchdog was kept alive after the last renewal")
 	case !w.Failed.IsZero() && v.Before(now, w.Failed.Add(watchdogRetryInterval)):
@@ -89,8 +86,8 @@ func watchdogDismiss(now time.Time, v *state.View) Verdict {
 		return pass("the watchdog does not run, or cannot be stopped")
 	case v.Settings.Watchdog.Mode == settings.WatchdogOff:
 		return act("watchdog.mode is off: stopping the watchdog", state.DisarmWatchdog{})
-	case v.Settings.Watchdog.Mode == settings.WatchdogAutomatic && computeWatchdogTimeouts(v).isTooShort():
-		return act("stopping the watchdog: "+watchdogProblem(now, v), state.DisarmWatchdog{})
+	case v.Settings.Watchdog.Mode == settings.WatchdogAutomatic && v.WatchdogTimeouts().IsTooShort():
+		return act("stopping the watchdog: "+v.WatchdogProblem(now), state.DisarmWatchdog{})
 	}
 	if why := whyWatchdogNeeded(now, v); why != "" {
 		return pass(why)
@@ -157,52 +154,19 @@ func leftoversKilledByTask(v *state.View) bool {
 	return false
 }
 
-// watchdogTimeouts are the timeouts that the device may have, derived from the ttl of our session.
-type watchdogTimeouts struct {
-	configured       time.Duration // what the settings ask for
-	wanted           time.Duration // configured, limited to the range below
-	minimum, maximum time.Duration
-}
-
-// computeWatchdogTimeouts computes them. The device must expire before our authority ends, even if
-// the renewal that keeps it alive took a second. It must also leave a loop, or a third of the ttl,
-// for the next renewal.
-func computeWatchdogTimeouts(v *state.View) watchdogTimeouts {
-	ttl := v.Settings.TTL
-	for _, granted := range []time.Duration{v.Lease.Auth.TTL, v.Session.TTL} {
-		if granted > 0 {
-			ttl = min(ttl, granted)
-		}
-	}
-	b := state.NewBudget(state.Authority{TTL: ttl}, v.Settings.LoopWait)
-	t := watchdogTimeouts{
-		minimum:    max(min(v.Settings.LoopWait, ttl/3).Truncate(time.Second), time.Second),
-		maximum:    (ttl - b.End.Sub(b.Kill) - time.Second).Truncate(time.Second),
-		configured: ttl - v.Settings.Watchdog.SafetyMargin,
-	}
-	if v.Settings.Watchdog.SafetyMargin < 0 {
-		t.configured = ttl / 2
-	}
-	t.wanted = max(min(t.configured.Truncate(time.Second), t.maximum), t.minimum)
-	return t
-}
-
-// isTooShort reports whether the settings leave too short a timeout for the device.
-func (t watchdogTimeouts) isTooShort() bool { return t.configured < t.minimum }
-
 // watchdogOrder is the request that arms the device now.
 func watchdogOrder(now time.Time, v *state.View) state.WatchdogOrder {
-	t := computeWatchdogTimeouts(v)
-	o := state.WatchdogOrder{Timeout: t.wanted, Least: t.minimum, Most: t.maximum, At: now, Renewal: v.Lease.Auth.Sent}
+	t := v.WatchdogTimeouts()
+	o := state.WatchdogOrder{Timeout: t.Wanted, Least: t.Minimum, Most: t.Maximum, At: now, Renewal: v.Lease.Auth.Sent}
 	w := &v.Watchdog
-	if t.isTooShort() && w.State.Running {
+	if t.IsTooShort() && w.State.Running {
 		o.Timeout = w.Tried // it cannot be stopped, so it keeps its timeout
 	}
-	if watchdogStuckWithBadTimeout(v) || t.isTooShort() {
+	if v.WatchdogStuckWithBadTimeout() || t.IsTooShort() {
 		o.Most = 0
 		return o
 	}
-	o.Before = state.NewBudget(v.Lease.Auth, v.Settings.LoopWait).Kill.Add(-t.wanted)
+	o.Before = state.NewBudget(v.Lease.Auth, v.Settings.LoopWait).Kill.Add(-t.Wanted)
 	return o
 }
 
@@ -224,65 +188,20 @@ func watchdogOutlivesAuthority(now time.Time, v *state.View, o state.WatchdogOrd
 	return !o.Before.IsZero() && !v.Before(now, o.Before.Add(-longer))
 }
 
-// watchdogStuckWithBadTimeout reports whether a running device has a timeout out of range, did not
-// accept the requested one, and cannot be stopped.
-func watchdogStuckWithBadTimeout(v *state.View) bool {
-	t, w := computeWatchdogTimeouts(v), &v.Watchdog
-	return w.State.Running && w.State.Endless && w.Tried == t.wanted &&
-		(w.State.Timeout < t.minimum || w.State.Timeout > t.maximum)
-}
-
-// isWatchdogArmed reports whether the watchdog is armed as our authority needs it.
-func isWatchdogArmed(v *state.View) bool {
-	w := &v.Watchdog
-	return w.State.Running && w.Order.Most != 0 &&
-		!watchdogStuckWithBadTimeout(v) && !computeWatchdogTimeouts(v).isTooShort()
-}
-
-// watchdogProblem says why the watchdog cannot be armed, as far as known. It is empty if the
-// watchdog is armed, or can be.
-func watchdogProblem(now time.Time, v *state.View) string {
-	t, w := computeWatchdogTimeouts(v), &v.Watchdog
-	switch {
-	case v.Self.Watchdog == "":
-		return "this node was built without a watchdog"
-	case t.isTooShort():
-		return fmt.Sprintf("watchdog.safety_margin leaves a watchdog timeout of %s, which is less than %s",
-			t.configured, t.minimum)
-	case watchdogStuckWithBadTimeout(v):
-		return fmt.Sprintf("its timeout is %s, not between %s and %s, and it cannot be stopped",
-			w.State.Timeout, t.minimum, t.maximum)
-	case isWatchdogArmed(v):
-		return ""
-	case !w.Failed.IsZero() && v.Before(now, w.Failed.Add(v.Settings.TTL)):
-		return w.Problem
-	}
-	return w.Lacks
-}
-
-// requiredWatchdogProblem says why a required watchdog cannot be armed, so that this node may not
-// lead. It is empty otherwise.
-func requiredWatchdogProblem(now time.Time, v *state.View) string {
-	if v.Settings.Watchdog.Mode != settings.WatchdogRequired {
-		return ""
-	}
-	return watchdogProblem(now, v)
-}
-
 // armingWatchdogFailed reports whether the last attempt to arm the watchdog failed.
 func armingWatchdogFailed(v *state.View) bool { return v.Watchdog.Problem != "" }
 
 // LacksRequiredWatchdog reports whether this node must have a watchdog and cannot arm it, so that
 // it does not lead.
 func LacksRequiredWatchdog(now time.Time, v *state.View) bool {
-	return requiredWatchdogProblem(now, v) != ""
+	return v.RequiredWatchdogProblem(now) != ""
 }
 
 // armWatchdogFirst arms the watchdog before a server becomes writable (safety 3.5).
 func armWatchdogFirst(now time.Time, v *state.View) Verdict {
-	why := watchdogProblem(now, v)
+	why := v.WatchdogProblem(now)
 	switch {
-	case v.Settings.Watchdog.Mode == settings.WatchdogOff || isWatchdogArmed(v):
+	case v.Settings.Watchdog.Mode == settings.WatchdogOff || v.IsWatchdogArmed():
 		return pass("the watchdog is armed, or none is wanted")
 	case why != "":
 		return pass("no watchdog: " + why)
@@ -292,51 +211,4 @@ func armWatchdogFirst(now time.Time, v *state.View) Verdict {
 		return act("arming the watchdog before the server can accept writes", state.ArmWatchdog{Order: o})
 	}
 	return act("too little authority is left for the watchdog: renewing first", renewAction(now, v))
-}
-
-// DescribeWatchdog says what the watchdog does, for the status. It is empty if none is configured
-// and none runs.
-func DescribeWatchdog(now time.Time, v *state.View) string {
-	w := &v.Watchdog
-	ok, _ := watchdogApplies(now, v)
-	why := watchdogProblem(now, v)
-	switch {
-	case !ok:
-		return ""
-	case isWatchdogArmed(v):
-		return fmt.Sprintf("%s, armed: the machine is reset %s after it was last kept alive",
-			v.Self.Watchdog, w.State.Timeout)
-	case v.Self.Watchdog == "":
-		return "not armed: " + why
-	case why != "":
-		return v.Self.Watchdog + ", not armed: " + why
-	}
-	return v.Self.Watchdog + ", not armed: this node does not lead"
-}
-
-// publishedWatchdogState is the state of the watchdog in the member key.
-func publishedWatchdogState(v *state.View) string {
-	switch {
-	case requiredWatchdogProblem(v.Watchdog.Failed, v) != "":
-		return dcs.WatchdogFailed
-	case isWatchdogArmed(v) && v.IsPrimary():
-		return dcs.WatchdogArmed
-	}
-	return ""
-}
-
-// watchdogFindings describe a watchdog that does less than it is asked to.
-func watchdogFindings(now time.Time, v *state.View) (all []finding.Finding) {
-	add := func(text string) { all = append(all, finding.New(finding.WatchdogLimited, v.Self.Name, text)) }
-	w := &v.Watchdog
-	if w.State.Running && w.State.Timeout != w.Order.Timeout {
-		add(fmt.Sprintf("the watchdog's timeout is %s instead of %s", w.State.Timeout, w.Order.Timeout))
-	}
-	if w.State.Running && w.State.Endless {
-		add("the watchdog cannot be stopped: the machine is reset if the agent ends")
-	}
-	if v.Settings.Watchdog.Mode == settings.WatchdogAutomatic && computeWatchdogTimeouts(v).isTooShort() {
-		add("no watchdog is used: " + watchdogProblem(now, v))
-	}
-	return all
 }

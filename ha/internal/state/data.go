@@ -31,3 +31,20 @@ func (v *View) IsDownAfterTakeOver() bool {
 	return v.HoldsKey() && v.TookOver && v.Lease.Timeline == 0 && v.Local.LastAlive.IsZero() &&
 		!v.Settings.StandbyCluster
 }
+
+// IsMarkCurrent reports whether the data directory has the wanted mark.
+func (v *View) IsMarkCurrent() bool {
+	have, want := v.Local.Obs.Replaced, v.WantedMark()
+	return have == want || have != nil && want != nil && *have == *want
+}
+
+// WantedMark is the mark that says what we know of our data. It is nil if they need none.
+func (v *View) WantedMark() *postgres.Replaced {
+	switch {
+	case v.Data.Replaced == "":
+		return nil
+	case IsForked(v):
+		return &postgres.Replaced{Forked: true}
+	}
+	return &postgres.Replaced{Until: v.Data.Until}
+}

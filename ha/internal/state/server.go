@@ -209,3 +209,13 @@ func (v *View) IsFinishingShutdown() bool {
 	t := v.Task
 	return t != nil && t.Task.Kind == postgres.TaskStop && t.Phase == postgres.PhaseShutDown
 }
+
+// NewSessionsProblem returns the health problem that keeps all new clients out, or nil.
+func (v *View) NewSessionsProblem() *postgres.Ailment {
+	for i, a := range v.Local.Obs.Ails {
+		if a.Kind == postgres.NoNewSessions || a.Kind == postgres.SessionsFail || a.Kind == postgres.ServerHangs {
+			return &v.Local.Obs.Ails[i]
+		}
+	}
+	return nil
+}

@@ -57,3 +57,16 @@ func outdatedReason(now time.Time, v *View) string {
 	}
 	return ""
 }
+
+// LeaderLacksNeededWAL reports whether the leader no longer has the WAL that our server needs next.
+// The WAL receiver still reports streaming for a moment on each attempt.
+func (v *View) LeaderLacksNeededWAL() bool {
+	p, known := LocalPosition(&v.Local)
+	return v.Rejoin.Gone != 0 && !(known && p.LSN > v.Rejoin.Gone)
+}
+
+// IsReplayPausedByHand reports whether an operator has paused the replay. The agent leaves that
+// alone.
+func (v *View) IsReplayPausedByHand() bool {
+	return v.IsStandby() && v.Local.Obs.SQL.ReplayPaused && len(v.Local.Obs.Lacks) == 0
+}

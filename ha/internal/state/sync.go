@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
@@ -111,3 +112,12 @@ func SlotNames(members []string) []string {
 	}
 	return slots
 }
+
+// CatchUpDeadline is when a closed server stops just waiting for its standbys, and looks for one to
+// hand over to.
+func (v *View) CatchUpDeadline() time.Time {
+	return v.Local.Held.Add(cmp.Or(v.Settings.Sync.CatchUp, defaultCatchUpTimeout))
+}
+
+// defaultCatchUpTimeout is the default of SyncSettings.CatchUp.
+const defaultCatchUpTimeout = 30 * time.Second

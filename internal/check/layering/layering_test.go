@@ -103,7 +103,7 @@ func TestCheckImports(t *testing.T) {
 			"internal/input/document, internal/version, " +
 			"internal/output/isotime, internal/cluster/tags, " +
 			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding, " +
-			"internal/cluster/keyfindings, " +
+			"internal/cluster/keyfindings, ha/internal/report, " +
 			"internal/output/logqueue, ha/nodeapi, internal/cluster/takeover"
 	)
 	for name, tc := range map[string]struct {

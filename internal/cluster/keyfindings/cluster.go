@@ -1,5 +1,5 @@
-// Package keyfindings derives findings from the keys in the store. A node uses it for its own key,
-// and package overview for those of all members, so that both use the same words.
+// Package keyfindings derives findings from the keys in the store. A node makes its own from its
+// view, and takes only the words from here.
 package keyfindings
 
 import (

@@ -12,38 +12,89 @@ import (
 // standbys.
 const EarlyCommitsPrefix = "acknowledged before a synchronous standby has them: commits of "
 
-// OfMember lists the findings for which a member key has a field of their own.
-func OfMember(name string, m *dcs.MemberData) (all []finding.Finding) {
-	add := func(kind finding.Kind, message string) { all = append(all, finding.New(kind, name, message)) }
-	if m.TanistWatchdog == dcs.WatchdogFailed {
-		add(finding.WatchdogFailed, name+" must have a watchdog and cannot arm it: it does not lead")
+// CopyFailedPrefix is all that tells a failure from progress in the field tanist_copy.
+const CopyFailedPrefix = "failed: "
+
+// Cause is a finding for which a member key has a field of its own, with the text of that field.
+type Cause struct {
+	Kind finding.Kind
+	Text string
+}
+
+// sentences begin the messages. NAME stands for the member.
+var sentences = map[finding.Kind]string{
+	finding.WatchdogFailed: "NAME must have a watchdog and cannot arm it: it does not lead",
+	finding.NotFollowing:   "NAME does not show what the leader has: ",
+	finding.ReplayPaused:   "somebody has paused the replay on NAME",
+	finding.LockedOut:      "the server of NAME rejects its agent's connections: ",
+	finding.CopyFailed:     "copy of the data to NAME: ",
+	finding.CopyRunning:    "copy of the data to NAME: ",
+	finding.WALNotArchived: "WAL of NAME was not archived: ",
+	finding.RestartPending: "a restart is pending",
+	finding.Unfenced: "NAME is unfenced: " +
+		"if its agent dies or hangs, its server stays writable after another one is promoted",
+}
+
+// Finding describes the cause as a problem of the named member.
+func (c Cause) Finding(name string) finding.Finding {
+	return finding.New(c.Kind, name, strings.Replace(sentences[c.Kind], "NAME", name, 1)+c.Text)
+}
+
+// AddTo writes the text to its field. [OfMember] reads it back.
+func (c Cause) AddTo(m *dcs.MemberData) {
+	switch c.Kind {
+	case finding.NotFollowing:
+		m.TanistOutdated = c.Text
+	case finding.LockedOut:
+		m.TanistLockedOut = c.Text
+	case finding.CopyFailed, finding.CopyRunning:
+		m.TanistCopy = c.Text
+	case finding.WALNotArchived:
+		m.TanistUnarchived = c.Text
 	}
-	switch {
-	case m.TanistOutdated != "":
-		add(finding.NotFollowing, name+" does not show what the leader has: "+m.TanistOutdated)
-	case m.TanistPaused:
-		add(finding.ReplayPaused, "somebody has paused the replay on "+name)
+}
+
+// Causes are those of one member.
+type Causes []Cause
+
+// Add adds a cause unless its text is empty.
+func (all *Causes) Add(kind finding.Kind, text string) {
+	if text != "" {
+		*all = append(*all, Cause{kind, text})
 	}
-	if m.TanistLockedOut != "" {
-		add(finding.LockedOut, "the server of "+name+" rejects its agent's connections: "+m.TanistLockedOut)
+}
+
+// AddIf adds a cause that has no text.
+func (all *Causes) AddIf(kind finding.Kind, holds bool) {
+	if holds {
+		*all = append(*all, Cause{Kind: kind})
 	}
-	switch {
-	case strings.HasPrefix(m.TanistCopy, "failed: "):
-		add(finding.CopyFailed, "copy of the data to "+name+": "+m.TanistCopy)
-	case m.TanistCopy != "":
-		add(finding.CopyRunning, "copy of the data to "+name+": "+m.TanistCopy)
+}
+
+// Findings describes each cause.
+func (all Causes) Findings(name string) (found []finding.Finding) {
+	for _, c := range all {
+		found = append(found, c.Finding(name))
 	}
-	if m.TanistUnarchived != "" {
-		add(finding.WALNotArchived, "WAL of "+name+" was not archived: "+m.TanistUnarchived)
+	return found
+}
+
+// OfMember decodes the findings for which a member key has a field of their own.
+func OfMember(name string, m *dcs.MemberData) []finding.Finding {
+	var all Causes
+	all.AddIf(finding.WatchdogFailed, m.TanistWatchdog == dcs.WatchdogFailed)
+	all.Add(finding.NotFollowing, m.TanistOutdated)
+	all.AddIf(finding.ReplayPaused, m.TanistPaused && m.TanistOutdated == "")
+	all.Add(finding.LockedOut, m.TanistLockedOut)
+	if strings.HasPrefix(m.TanistCopy, CopyFailedPrefix) {
+		all.Add(finding.CopyFailed, m.TanistCopy)
+	} else {
+		all.Add(finding.CopyRunning, m.TanistCopy)
 	}
-	if m.TanistUnfenced {
-		add(finding.Unfenced,
-			name+" is unfenced: if its agent dies or hangs, its server stays writable after another one is promoted")
-	}
-	if m.PendingRestart && m.Tanist != "" {
-		add(finding.RestartPending, "a restart is pending")
-	}
-	return all
+	all.Add(finding.WALNotArchived, m.TanistUnarchived)
+	all.AddIf(finding.Unfenced, m.TanistUnfenced)
+	all.AddIf(finding.RestartPending, m.PendingRestart && m.Tanist != "")
+	return all.Findings(name)
 }
 
 // OfSummaries lists the findings in the fields that join several kinds in one text. They are for

@@ -1,4 +1,4 @@
-package rules
+package report
 
 import (
 	"fmt"

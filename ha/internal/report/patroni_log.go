@@ -1,4 +1,4 @@
-package rules
+package report
 
 import (
 	"fmt"
@@ -15,18 +15,17 @@ import (
 
 // LogLine is one line for the agent's log.
 type LogLine struct {
-	Level slog.Level
+	Level slog.Level // the zero value is info
 	Text  string
-}
 
-// storeOutageLine is logged when the store has not answered for retry_timeout.
-const storeOutageLine = "Error communicating with DCS"
+	isOutage bool // the store has not answered for retry_timeout
+}
 
 // Attrs are the attributes of the line. The cause of an outage is one of them, and not part of the
 // text, because it may change from one request to the next.
 func (l LogLine) Attrs(v *state.View) []slog.Attr {
 	event := slog.String("event", "state")
-	if l.Text == storeOutageLine {
+	if l.isOutage {
 		return []slog.Attr{slog.String("error", v.Store.Problem), event}
 	}
 	return []slog.Attr{event}
@@ -85,7 +84,7 @@ func (p *PatroniLog) ownerLines(v *state.View) []LogLine {
 	if !v.Store.Known || owner == p.owner {
 		return nil
 	}
-	lines := []LogLine{{slog.LevelInfo, "Lock owner: " + owner + "; I am " + v.Self.Name}}
+	lines := []LogLine{{Text: "Lock owner: " + owner + "; I am " + v.Self.Name}}
 	if l != nil {
 		if p.owner != "" && owner != v.Self.Name && v.IsStandby() {
 			lines = append(lines, p.whyFollowing(v)...)
@@ -106,14 +105,14 @@ func (p *PatroniLog) whyFollowing(v *state.View) (lines []LogLine) {
 	case decided("vacant.not-allowed"):
 		return nil
 	case v.Settings.Tags.NoFailover:
-		return []LogLine{resultLine(v, notAllowedLine)}
+		return []LogLine{resultLine(v, NotAllowedLine)}
 	case decided("vacant.acquire"):
 		return []LogLine{resultLine(v, "following new leader after trying and failing to obtain lock")}
 	}
 	m, ours := v.LeaderMember(), v.Settings.Tags.FailoverPriority
 	if m != nil && state.FailoverPriority(m) > ours && m.Name != p.requested && m.Name != p.leader &&
 		!decided("vacant.priority", "vacant.behind", "vacant.asynchronous", "vacant.lagging") {
-		lines = append(lines, LogLine{slog.LevelInfo, priorityLine(m.Name, state.FailoverPriority(m), ours)})
+		lines = append(lines, LogLine{Text: PriorityLine(m.Name, state.FailoverPriority(m), ours)})
 	}
 	return append(lines, resultLine(v, "following a different leader because i am not the healthiest node"))
 }
@@ -121,22 +120,22 @@ func (p *PatroniLog) whyFollowing(v *state.View) (lines []LogLine) {
 // stateLines are the lines that describe the current state.
 func (p *PatroniLog) stateLines(v *state.View) (lines []LogLine) {
 	if v.Initialize.Founded && v.SystemID() != "" && v.SystemID() == v.LocalSystemID() {
-		lines = append(lines, LogLine{slog.LevelInfo, "initialized a new cluster"})
+		lines = append(lines, LogLine{Text: "initialized a new cluster"})
 	}
 	if s := &v.Store; s.Problem != "" && s.Refused.Sub(s.FailedAt) >= v.Settings.RetryTimeout {
-		lines = append(lines, LogLine{slog.LevelError, storeOutageLine},
+		lines = append(lines, LogLine{Level: slog.LevelError, Text: "Error communicating with DCS", isOutage: true},
 			resultLine(v, "DCS is not accessible"))
 	}
 	if t := v.Task; t != nil && t.Why == state.WhyDemote && p.demotedBy == "authority.none" {
-		lines = append(lines, resultLine(v, withoutLockLine+" and I was a leader"))
+		lines = append(lines, resultLine(v, WithoutLockLine+" and I was a leader"))
 	}
 	if l := v.LastTask; l != nil && l.Why == state.WhyDemote && l.Fault == nil && p.demotedBy == "authority.lost" {
-		lines = append(lines, LogLine{slog.LevelInfo, "demoted self because failed to update leader lock in DCS"})
+		lines = append(lines, LogLine{Text: "demoted self because failed to update leader lock in DCS"})
 	}
 	s, sql := &v.Settings.Sync, v.Local.Obs.SQL
 	if s.On() && s.Strict && CommitsBlocked(v) != "" && sql != nil && len(v.SyncTarget(sql).Active) == 0 {
-		lines = append(lines, LogLine{slog.LevelWarn, "No active replication connections from Patroni members " +
-			"and synchronous_mode_strict is requested. Commits will be delayed."})
+		lines = append(lines, LogLine{Level: slog.LevelWarn, Text: "No active replication connections " +
+			"from Patroni members and synchronous_mode_strict is requested. Commits will be delayed."})
 	}
 	return lines
 }
@@ -146,12 +145,17 @@ func resultLine(v *state.View, text string) LogLine {
 	if v.IsPaused() {
 		text = "PAUSE: " + text
 	}
-	return LogLine{slog.LevelInfo, text}
+	return LogLine{Text: text}
 }
 
-const notAllowedLine = "following a different leader because I am not allowed to promote"
+// NotAllowedLine is Patroni's line for a member that is tagged nofailover.
+const NotAllowedLine = "following a different leader because I am not allowed to promote"
 
-func priorityLine(other string, theirs, ours int) string {
+// PriorityLine is Patroni's line for a member that yields to a higher failover priority.
+func PriorityLine(other string, theirs, ours int) string {
 	return fmt.Sprintf("%s has equally tolerable WAL position and priority %d, while this node has priority %d",
 		other, theirs, ours)
 }
+
+// WithoutLockLine begins Patroni's log line for a demotion without the leader key.
+const WithoutLockLine = "demoting self because I do not have the lock"

@@ -1,23 +1,20 @@
-package rules
+package report
 
 import (
-	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
-// blockedCommitsGrace is how long a primary may lack the standbys that its commits need before that
+// BlockedCommitsGrace is how long a primary may lack the standbys that its commits need before that
 // is reported. Standbys need a moment to reconnect after a switchover or a restart.
-const blockedCommitsGrace = 5 * time.Second
+const BlockedCommitsGrace = 5 * time.Second
 
 // CommitsBlocked says why commits hang. It is empty if they do not.
 func CommitsBlocked(v *state.View) string {
-	if v.CommitsBlocked.IsZero() || !v.IsPrimary() || v.Local.Sent.Sub(v.CommitsBlocked) < blockedCommitsGrace {
+	if v.CommitsBlocked.IsZero() || !v.IsPrimary() || v.Local.Sent.Sub(v.CommitsBlocked) < BlockedCommitsGrace {
 		return ""
 	}
 	hint := "start a standby, or repair its link"
@@ -65,28 +62,6 @@ func countSenders(v *state.View, member string) (n int) {
 	return n
 }
 
-// ChangesSync reports whether a leader changes its synchronous standbys, or /sync. That is logged.
-func ChangesSync(v *state.View, do []state.Action) bool {
-	return v.HoldsKey() && slices.ContainsFunc(do, func(a state.Action) bool {
-		_, names := a.(state.SetSyncNames)
-		_, key := a.(state.WriteSync)
-		return names || key
-	})
-}
-
-// isAsyncFallbackExpected reports whether it is normal that commits stop waiting in synchronous
-// mode: after a promotion, when strict mode ends, and when a standby has asked to be released.
-func isAsyncFallbackExpected(v *state.View) bool {
-	promotion := v.LastResult(postgres.TaskPromote)
-	expected := promotion != nil && v.Local.Sent.Sub(promotion.At) < blockedCommitsGrace
-	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has accepted this value
-	for _, name := range syncNamesToMembers(v, names, nil).Names {
-		m := v.Store.Cluster.Member(name)
-		expected = expected || name == synchronous.Nobody || m != nil && state.SyncMember(&v.Settings.Sync, m).Never
-	}
-	return expected
-}
-
 // EarlyCommitters says whose commits are acknowledged before a synchronous standby has them.
 func EarlyCommitters(v *state.View) []string {
 	if !v.Settings.Sync.On() || !v.IsPrimary() {
@@ -100,7 +75,7 @@ func EarlyCommitters(v *state.View) []string {
 func isSyncUnmanaged(v *state.View) bool {
 	l := &v.Local
 	return v.Settings.Sync.On() && v.HoldsKey() && v.IsPrimary() && !l.Silent.IsZero() &&
-		l.Sent.Sub(l.Silent) >= blockedCommitsGrace
+		l.Sent.Sub(l.Silent) >= BlockedCommitsGrace
 }
 
 // syncFindings report early commits, and a synchronous_standby_names that was overridden or cannot
@@ -120,4 +95,20 @@ func syncFindings(v *state.View) (all []finding.Finding) {
 		all = append(all, finding.New(finding.EarlyCommits, v.Self.Name, keyfindings.EarlyCommitsPrefix+who))
 	}
 	return all
+}
+
+// catchUpProblem is the notice about a server that is still closed after that deadline, or "".
+func catchUpProblem(v *state.View) string {
+	if v.Local.Held.IsZero() || v.Local.Sent.Before(v.CatchUpDeadline()) {
+		return ""
+	}
+	return "it is closed to clients after a crash, and no synchronous standby has caught up (hint: " +
+		ClosedServerHint(v) + ")"
+}
+
+// ClosedServerHint says how to open a server that is closed after a crash.
+func ClosedServerHint(v *state.View) string {
+	return "start or reinitialize a standby, or fail over to a synchronous one; " +
+		"to open it anyway, run: tanistctl edit-config " + v.Self.Scope +
+		" -s synchronous_mode=off; clients may then read rows that are lost if this server fails"
 }

@@ -1,4 +1,4 @@
-package rules
+package report
 
 import (
 	"strings"
@@ -76,5 +76,17 @@ func TestWorkInProgressIsNotInterrupted(t *testing.T) {
 	v.Task = &state.TaskView{Task: postgres.Task{Kind: postgres.TaskBootstrap}}
 	if found := healthFindings(&v); len(found) > 0 {
 		t.Errorf("during the bootstrap: %+v", found)
+	}
+}
+
+func TestLeftOutIsCut(t *testing.T) {
+	for want, sentences := range map[string][]string{
+		"":                                       nil,
+		"a; b; c":                                {"a", "b", "c"},
+		"a; b; c; and 2 more (explain has them)": {"a", "b", "c", "d", "e"},
+	} {
+		if got := joinTruncated(sentences); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
 	}
 }

@@ -1,58 +1,24 @@
-package rules
+// Package report turns a [state.View] into what operators read: findings, the texts of the member
+// key, and Patroni's log lines. It is pure like the rules, and decides nothing.
+package report
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Findings lists everything that the view tells an operator about this member. Its Since is zero
 // unless the view knows it.
 func Findings(now time.Time, v *state.View) []finding.Finding {
 	return slices.Concat(
-		keyFindings(now, v), healthFindings(v), settingsFindings(v), nodeFindings(now, v),
-		watchdogFindings(now, v), pauseFindings(now, v), slotFindings(v), syncFindings(v), standbyFindings(v),
+		causes(v).Findings(v.Self.Name), healthFindings(v), settingsFindings(v), nodeFindings(now, v),
+		watchdogFindings(now, v), pauseFindings(now, v), SlotFindings(v), syncFindings(v), standbyFindings(v),
 		upgradeFindings(v), dataFindings(v),
 	)
-}
-
-// keyFindings are those that our member key has fields for.
-func keyFindings(now time.Time, v *state.View) []finding.Finding {
-	m := Member(v)
-	all := keyfindings.OfMember(v.Self.Name, &m)
-	for i := range all {
-		if why := requiredWatchdogProblem(now, v); all[i].Kind == finding.WatchdogFailed && why != "" {
-			all[i].Message += ", as " + why
-		}
-	}
-	return all
-}
-
-func healthFindings(v *state.View) (all []finding.Finding) {
-	me := v.Self.Name
-	for _, a := range reportedHealthProblems(v) {
-		all = append(all, finding.New(finding.Kind(a.Kind), me, keyfindings.UnhealthyPrefix(me)+a.Cause))
-	}
-	if closed := catchUpProblem(v); closed != "" {
-		all = append(all, finding.New(finding.ClosedAfterCrash, me, keyfindings.UnhealthyPrefix(me)+closed))
-	}
-	isInProgress := v.Task != nil && v.Task.Task.Kind == v.Local.Obs.Unfinished // so not interrupted
-	if problem := v.Local.Obs.Problem; problem != "" && !isInProgress {
-		all = append(all, finding.New(finding.DataUnusable, me, problem))
-	}
-	if sql := v.Local.Obs.SQL; sql != nil {
-		if major := postgres.Version(sql.ServerVersion).Major(); major > postgres.MaxMajor {
-			all = append(all, finding.Newf(finding.VersionUntested, me,
-				"%s runs PostgreSQL %d, and its agent was tested with versions up to %d", me, major, postgres.MaxMajor))
-		}
-	}
-	return all
 }
 
 // settingsFindings describe the parts of the configuration that are not in force, or cannot work.
@@ -125,21 +91,4 @@ func Sentences(all []finding.Finding) (texts []string) {
 		texts = append(texts, f.String())
 	}
 	return texts
-}
-
-// unarchivedWALProblem says which of our WAL the archive lacks, temporarily or permanently. It is
-// empty if none is known to be missing.
-func unarchivedWALProblem(v *state.View) string {
-	var parts []string
-	if p := v.Local.ArchiveProblem; p != "" {
-		parts = append(parts, p)
-	}
-	switch o := &v.Local.Obs; {
-	case o.KeptAside != "":
-		parts = append(parts, o.KeptAside)
-	case o.Unarchived > 0 && v.FollowsArchiveOnly() && !v.StandbysArchive():
-		parts = append(parts, fmt.Sprintf("%d WAL files at the end of its timeline are only in its pg_wal "+
-			"(hint: its log says why; archive them by hand)", o.Unarchived))
-	}
-	return strings.Join(parts, "; ")
 }

@@ -1,0 +1,73 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+func dataFindings(v *state.View) (all []finding.Finding) {
+	me, l := v.Self.Name, v.LastResult(postgres.TaskMark)
+	if v.Data.Withheld {
+		all = append(all, finding.Newf(finding.DataReplaced, me,
+			"%s may lack commits that it has confirmed: its data directory was replaced", me))
+	}
+	if l != nil && l.Fault != nil && !v.IsMarkCurrent() {
+		kind := finding.DiskFails
+		if l.Fault.Is(state.FaultOutOfFiles) {
+			kind = finding.OutOfFiles
+		}
+		all = append(all, finding.Newf(kind, me,
+			"the mark on the data directory of %s cannot be changed: %s", me, l.Fault.Text))
+	}
+	return all
+}
+
+func upgradeFindings(v *state.View) []finding.Finding {
+	origin, me := v.FormerDataOrigin(), v.Self.Name
+	switch {
+	case origin != "":
+		return []finding.Finding{finding.Newf(finding.FormerData, me, "the data directory of %s is %s", me, origin)}
+	case v.Local.Obs.UpgradeBegun && v.IsPaused() && (v.CurrentUpgrade() == nil || v.Store.Cluster.LedSinceUpgrade()):
+		return []finding.Finding{finding.Newf(finding.UpgradeUnfinished, me,
+			"pg_upgrade has begun on the data directory of %s, and no result is adopted", me)}
+	}
+	return nil
+}
+
+// cloneProgress is the progress or the failure of the copy that fills our data directory, for the
+// member key.
+func cloneProgress(v *state.View) (kind finding.Kind, text string) {
+	const most = 300 // characters
+	switch t, l := v.Task, v.LastResult(postgres.TaskClone); {
+	case t != nil && (t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskBootstrap):
+		kind, text = finding.CopyRunning, t.Text
+	case t == nil && v.NeedsData() && l != nil && l.Fault != nil:
+		kind, text = finding.CopyFailed, keyfindings.CopyFailedPrefix+l.Fault.Text
+	}
+	if letters := []rune(text); len(letters) > most {
+		text = string(letters[:most]) + "… (explain has the rest)"
+	}
+	return kind, text
+}
+
+// unarchivedWALProblem says which of our WAL the archive lacks, temporarily or permanently. It is
+// empty if none is known to be missing.
+func unarchivedWALProblem(v *state.View) string {
+	var parts []string
+	if p := v.Local.ArchiveProblem; p != "" {
+		parts = append(parts, p)
+	}
+	switch o := &v.Local.Obs; {
+	case o.KeptAside != "":
+		parts = append(parts, o.KeptAside)
+	case o.Unarchived > 0 && v.FollowsArchiveOnly() && !v.StandbysArchive():
+		parts = append(parts, fmt.Sprintf("%d WAL files at the end of its timeline are only in its pg_wal "+
+			"(hint: its log says why; archive them by hand)", o.Unarchived))
+	}
+	return strings.Join(parts, "; ")
+}

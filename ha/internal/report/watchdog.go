@@ -1,0 +1,65 @@
+package report
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+)
+
+// DescribeWatchdog says what the watchdog does, for the status. It is empty if none is configured
+// and none runs.
+func DescribeWatchdog(now time.Time, v *state.View) string {
+	w := &v.Watchdog
+	why := v.WatchdogProblem(now)
+	switch {
+	case v.Settings.Watchdog.Mode == settings.WatchdogOff && !w.State.Running:
+		return ""
+	case v.IsWatchdogArmed():
+		return fmt.Sprintf("%s, armed: the machine is reset %s after it was last kept alive",
+			v.Self.Watchdog, w.State.Timeout)
+	case v.Self.Watchdog == "":
+		return "not armed: " + why
+	case why != "":
+		return v.Self.Watchdog + ", not armed: " + why
+	}
+	return v.Self.Watchdog + ", not armed: this node does not lead"
+}
+
+// publishedWatchdogState is the state of the watchdog in the member key.
+func publishedWatchdogState(v *state.View) string {
+	switch {
+	case v.RequiredWatchdogProblem(v.Watchdog.Failed) != "":
+		return dcs.WatchdogFailed
+	case v.IsWatchdogArmed() && v.IsPrimary():
+		return dcs.WatchdogArmed
+	}
+	return ""
+}
+
+// watchdogFindings describe a watchdog that does less than it is asked to.
+func watchdogFindings(now time.Time, v *state.View) (all []finding.Finding) {
+	add := func(text string) { all = append(all, finding.New(finding.WatchdogLimited, v.Self.Name, text)) }
+	w := &v.Watchdog
+	if publishedWatchdogState(v) == dcs.WatchdogFailed {
+		f := keyfindings.Cause{Kind: finding.WatchdogFailed}.Finding(v.Self.Name)
+		if why := v.RequiredWatchdogProblem(now); why != "" {
+			f.Message += ", as " + why
+		}
+		all = append(all, f)
+	}
+	if w.State.Running && w.State.Timeout != w.Order.Timeout {
+		add(fmt.Sprintf("the watchdog's timeout is %s instead of %s", w.State.Timeout, w.Order.Timeout))
+	}
+	if w.State.Running && w.State.Endless {
+		add("the watchdog cannot be stopped: the machine is reset if the agent ends")
+	}
+	if v.Settings.Watchdog.Mode == settings.WatchdogAutomatic && v.WatchdogTimeouts().IsTooShort() {
+		add("no watchdog is used: " + v.WatchdogProblem(now))
+	}
+	return all
+}
