@@ -41,9 +41,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/cli"
-	"github.com/tanist-ha/tanist/bench/internal/harness"
-	"github.com/tanist-ha/tanist/bench/internal/jsonl"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
+	"github.com/tanist-ha/tanist/internal/testing/harness/jsonl"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 

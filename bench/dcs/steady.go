@@ -12,9 +12,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/tanist-ha/tanist/bench/internal/harness"
-	"github.com/tanist-ha/tanist/bench/internal/usage"
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness/usage"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 

@@ -9,12 +9,12 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/harness"
-	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )

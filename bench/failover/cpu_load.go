@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/stats"
-	"github.com/tanist-ha/tanist/bench/internal/usage"
+	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
+	"github.com/tanist-ha/tanist/internal/testing/harness/usage"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 

@@ -69,10 +69,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/cli"
-	"github.com/tanist-ha/tanist/bench/internal/harness"
-	"github.com/tanist-ha/tanist/bench/internal/jsonl"
-	"github.com/tanist-ha/tanist/bench/internal/usage"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
+	"github.com/tanist-ha/tanist/internal/testing/harness/jsonl"
+	"github.com/tanist-ha/tanist/internal/testing/harness/usage"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 

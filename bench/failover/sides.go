@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 

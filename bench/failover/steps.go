@@ -16,7 +16,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/stats"
+	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )

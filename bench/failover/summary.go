@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/jsonl"
-	"github.com/tanist-ha/tanist/bench/internal/stats"
+	"github.com/tanist-ha/tanist/internal/testing/harness/jsonl"
+	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 )
 
 // Summary is the result of one case on one cluster. The outages leave out the failed rounds.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tanist-ha/tanist/bench/internal/stats"
+	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 )
 
 var tpsLine = regexp.MustCompile(`(?m)^tps = ([0-9.]+)`)

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/harness"
-	"github.com/tanist-ha/tanist/bench/internal/usage"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness/usage"
 )
 
 // startInterval separates the starts of parts that run side by side. Starting a cluster takes

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/bench/dcs"
 	"github.com/tanist-ha/tanist/bench/failover"
-	"github.com/tanist-ha/tanist/bench/internal/jsonl"
+	"github.com/tanist-ha/tanist/internal/testing/harness/jsonl"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 

@@ -30,7 +30,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
 )
 
 // bench is the run for one size of the fleet.

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/launcher"
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )

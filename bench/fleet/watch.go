@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/usage"
+	"github.com/tanist-ha/tanist/internal/testing/harness/usage"
 )
 
 // watcher is the running program of that name.

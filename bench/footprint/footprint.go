@@ -25,9 +25,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/cli"
-	"github.com/tanist-ha/tanist/bench/internal/harness"
-	"github.com/tanist-ha/tanist/bench/internal/jsonl"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
+	"github.com/tanist-ha/tanist/internal/testing/harness/jsonl"
 )
 
 // figure is one line of the result.

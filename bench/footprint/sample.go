@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/usage"
+	"github.com/tanist-ha/tanist/internal/testing/harness/usage"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 

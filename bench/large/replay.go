@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 )
 
 // sample is how many bytes the standby had received and not replayed.

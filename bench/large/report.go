@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/tanist-ha/tanist/bench/internal/stats"
+	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 )
 
 // result is one round, as a line of JSON. Times are in seconds.

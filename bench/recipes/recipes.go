@@ -19,9 +19,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/cli"
-	"github.com/tanist-ha/tanist/bench/internal/harness"
-	"github.com/tanist-ha/tanist/bench/internal/stats"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
+	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 	"github.com/tanist-ha/tanist/internal/testing/recipetest"
 )
 

@@ -40,9 +40,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/tanist-ha/tanist/bench/internal/cli"
-	"github.com/tanist-ha/tanist/bench/internal/harness"
-	"github.com/tanist-ha/tanist/bench/internal/stats"
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
+	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"

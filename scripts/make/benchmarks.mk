@@ -27,14 +27,6 @@ bench-dcs: packages-test tools build
 bench-fleet: packages-test
 	$(GORUN) ./bench fleet $(BENCH)
 
-## a healthy cluster under load, in which nothing may happen (BENCH='-for 1h -busy 4')
-bench-calm: packages-test build
-	$(GORUN) ./bench calm $(BENCH)
-
-## the guard at ttl 3 against 500 busy backends; root
-bench-overload: packages-test bin/release/858ce62f/tanist
-	$(GORUN) ./bench overload $(BENCH)
-
 ## errors and waits of clients behind PgBouncer and pgx; root
 bench-route: packages-route
 	$(GORUN) ./bench route $(BENCH)

@@ -22,26 +22,26 @@ explore:
 ## each pair of traits through each operation (TRAITS=tls,quorum OPERATIONS=crash)
 # PG_BINS=DIR:DIR, PATRONI=DIR and PGBACKREST=PROGRAM add traits. BENCH=-list shows the plan.
 setups: packages-test packages-route tools $(RELEASE:%=bin/release/%/tanist)
-	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./bench setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
+	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./campaigns setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
 		-patroni '$(PATRONI)' -releases '$(subst $() ,:,$(RELEASE:%=bin/release/%))' $(BENCH)
 
 ## random faults on real processes; about an hour (FAULTS=500)
 FAULTS ?= 500
 faults: packages-test build
 	@mkdir -p $(OUT)/faults
-	$(GORUN) ./bench faults -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/seed-$(SEED).jsonl $(BENCH)
+	$(GORUN) ./campaigns faults -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/seed-$(SEED).jsonl $(BENCH)
 
 ## the same in the synchronous modes, with an independent checker
 faults-synchronous: packages-test build
 	@mkdir -p $(OUT)/faults
-	$(GORUN) ./bench faults -mode synchronous -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/synchronous-$(SEED).jsonl -acks $(OUT)/faults/acks-$(SEED) $(BENCH); \
-	code=$$?; $(GORUN) ./bench check $(OUT)/faults/acks-$(SEED)/*.log && exit $$code
+	$(GORUN) ./campaigns faults -mode synchronous -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/synchronous-$(SEED).jsonl -acks $(OUT)/faults/acks-$(SEED) $(BENCH); \
+	code=$$?; $(GORUN) ./campaigns check $(OUT)/faults/acks-$(SEED)/*.log && exit $$code
 
 ## the same on Kubernetes, FAULTS on each kind of objects
 faults-kubernetes: packages-test build $(APISERVER)
 	@mkdir -p $(OUT)/faults
 	for store in kubernetes kubernetes-endpoints; do \
-		$(GORUN) ./bench faults -store $$store -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/$$store-$(SEED).jsonl -logs $(OUT)/faults/$$store $(BENCH) || exit; \
+		$(GORUN) ./campaigns faults -store $$store -faults $(FAULTS) -seed $(SEED) -json $(OUT)/faults/$$store-$(SEED).jsonl -logs $(OUT)/faults/$$store $(BENCH) || exit; \
 	done
 
 ## agents and hosts killed in the middle of their work (POINTS=200)
@@ -51,15 +51,23 @@ points: packages-test
 
 ## full and hanging disks, and other unhealthy servers (BENCH='-only disk-full')
 sick: packages-test
-	$(GORUN) ./bench sick $(BENCH)
+	$(GORUN) ./campaigns sick $(BENCH)
 
 ## former leaders with WAL of their own must rejoin (DIVERGENCES=100)
 DIVERGENCES ?= 100
 divergences: packages-test
 	@mkdir -p $(OUT)/divergences
-	$(GORUN) ./bench divergences -n $(DIVERGENCES) -seed $(SEED) -json $(OUT)/divergences/seed-$(SEED).jsonl $(BENCH)
+	$(GORUN) ./campaigns divergences -n $(DIVERGENCES) -seed $(SEED) -json $(OUT)/divergences/seed-$(SEED).jsonl $(BENCH)
 
 ## `tanistctl events` and `explain` must name the cause of each fault
 explain: packages-test build
 	@mkdir -p $(OUT)
-	$(GORUN) ./bench explain -json $(OUT)/explain.jsonl $(BENCH)
+	$(GORUN) ./campaigns explain -json $(OUT)/explain.jsonl $(BENCH)
+
+## a healthy cluster under load, in which nothing may happen (BENCH='-for 1h -busy 4')
+bench-calm: packages-test build
+	$(GORUN) ./campaigns calm $(BENCH)
+
+## the guard at ttl 3 against 500 busy backends; root
+bench-overload: packages-test bin/release/858ce62f/tanist
+	$(GORUN) ./campaigns overload $(BENCH)

@@ -11,9 +11,9 @@ test: test-$(TIER)
 # `make test` runs these side by side. Only SERVERS run under the race detector, the longest first:
 # it would slow the simulator too much, and sees nothing of the processes that CLUSTERS start.
 SIM := ./ha/hatest/...
-CLUSTERS := ./e2e ./bench/... ./internal/testing/testcluster/...
+CLUSTERS := ./e2e ./campaigns/... ./bench/... ./internal/testing/testcluster/...
 SERVERS = ./postgres/instance ./ha/guard ./dcs/embedetcd ./dcs/zookeeper ./dcs/etcd3 ./dcs/consul \
-	$$($(GO) list ./... | grep -v -e /ha/hatest -e /e2e -e /bench -e /internal/testing/testcluster)
+	$$($(GO) list ./... | grep -v -e /ha/hatest -e /e2e -e /campaigns -e /bench -e /internal/testing/testcluster)
 
 # vet compiles everything first: jobs that compile at the same time do not share their results.
 test-regular: packages-test vet

@@ -107,6 +107,8 @@ func whyForbidden(dir, imported string) string {
 		return ""
 	}
 	switch {
+	case isWithin(checkerPackage, dir) && !isStandardLibrary(imported):
+		return "the independent checker imports only the standard library"
 	case isKubernetesLibrary(imported) && dir != kubeconfigPackage:
 		return "only " + kubeconfigPackage + " imports the libraries of Kubernetes"
 	case !ours:
@@ -143,7 +145,7 @@ func whyForbidden(dir, imported string) string {
 // mayCombineAdapters reports whether dir is a place where adapters are put together.
 func mayCombineAdapters(dir string) bool {
 	return dir == agentPackage || dir == fileAgentPackage ||
-		isWithin("cmd", dir) || isWithin("bench", dir) || isWithin("examples", dir) ||
+		isWithin("cmd", dir) || isWithin("bench", dir) || isWithin("campaigns", dir) || isWithin("examples", dir) ||
 		strings.HasSuffix(path.Base(dir), "test") || slices.Contains(wiringPackages, dir) ||
 		dir == "internal/testing/testcluster"
 }
@@ -151,6 +153,10 @@ func mayCombineAdapters(dir string) bool {
 // agentPackage is the one importable package that puts adapters together. It links no store and no
 // reader of files: its caller does.
 const agentPackage = "agent"
+
+// checkerPackage verifies logs of acknowledgements. It shares no code, and so no mistake, with the
+// product or the judge.
+const checkerPackage = "campaigns/faults/check"
 
 // operatePackage has the operations of tanistctl.
 const operatePackage = "operate"

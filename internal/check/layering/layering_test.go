@@ -133,6 +133,10 @@ func TestCheckImports(t *testing.T) {
 			Package{"cmd/tanist", []string{m + "dcs/etcd3", m + "rest", m + "config"}}, "",
 		},
 		"agent puts adapters together": {Package{"agent", []string{m + "rest", m + "postgres/instance"}}, ""},
+		"the checker is independent": {
+			Package{checkerPackage, []string{m + "internal/testing/testcluster/writers"}},
+			"the independent checker imports only the standard library",
+		},
 		"agent links no store": {
 			Package{"agent", []string{m + "dcs/etcd3"}},
 			"the package agent links no store: its caller passes one",

@@ -81,7 +81,7 @@ func Load(dir string) (*Module, error) {
 }
 
 // privatePackages matches the packages that others cannot import, or have no reason to.
-var privatePackages = regexp.MustCompile(`/(internal|bench|examples|e2e)(/|$)`)
+var privatePackages = regexp.MustCompile(`/(internal|bench|campaigns|examples|e2e)(/|$)`)
 
 func goList(dir string, args ...string) ([]byte, error) {
 	cmd := exec.Command("go", append([]string{"list"}, args...)...)

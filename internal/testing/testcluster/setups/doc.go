@@ -13,5 +13,5 @@
 // A new feature joins by one entry in a file traits_*.go. Its apply function changes the members'
 // configuration, and may add checks of its own and declare exemptions from the judge's points.
 //
-// The command is bench/setups (make setups).
+// The command is campaigns/setups (make setups).
 package setups

@@ -1,0 +1,42 @@
+//go:build linux
+
+// Package all lists the campaigns.
+package all
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/tanist-ha/tanist/campaigns/calm"
+	"github.com/tanist-ha/tanist/campaigns/divergences"
+	"github.com/tanist-ha/tanist/campaigns/explain"
+	"github.com/tanist-ha/tanist/campaigns/faults"
+	"github.com/tanist-ha/tanist/campaigns/faults/check"
+	"github.com/tanist-ha/tanist/campaigns/overload"
+	"github.com/tanist-ha/tanist/campaigns/setups"
+	"github.com/tanist-ha/tanist/campaigns/sick"
+	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
+)
+
+// Campaigns are the subcommands of the command campaigns.
+var Campaigns = []cli.Command{
+	{Name: "calm", Run: calm.Run, Summary: "load a healthy cluster and check that nothing happens"},
+	{Name: "check", Run: runCheck, Summary: "verify the acknowledgement logs that faults -acks wrote"},
+	{Name: "divergences", Run: divergences.Run, Summary: "check that a diverged leader rejoins, and measure the cost"},
+	{Name: "explain", Run: explain.Run, Summary: "check that tanistctl names the cause of each fault"},
+	{Name: "faults", Run: faults.Run, Summary: "inject random faults and check the guarantees"},
+	{Name: "overload", Run: overload.Run, Summary: "check that the guard stops an overloaded server in time"},
+	{Name: "setups", Run: setups.Run, Summary: "run operations on every pair of configuration traits"},
+	{Name: "sick", Run: sick.Run, Summary: "check the handling of servers that run but are unhealthy"},
+}
+
+// runCheck adapts package check, which must not import any code of this module.
+func runCheck(_ context.Context, args []string, out, errOut io.Writer) error {
+	flags := cli.NewFlagSet("check", errOut)
+	flags.Usage = func() { fmt.Fprintln(errOut, "Usage: campaigns check LOG...") }
+	if err := cli.Parse(flags, args); err != nil {
+		return err
+	}
+	return cli.WithCode(check.Run(flags.Args(), out, errOut), nil)
+}
