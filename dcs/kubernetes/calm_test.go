@@ -221,6 +221,31 @@ func TestRenewalThatMissesTheGate(t *testing.T) {
 	}
 }
 
+// TestLatePositionUndoesNoNews delivers the write of a position after the member has published more.
+func TestLatePositionUndoesNoNews(t *testing.T) {
+	x := newTrio(newWorld(t, kubetest.ConfigMaps)).calm()
+	var deliver func() (*http.Response, error)
+	x.b.link.set(func(c call, send sender) (*http.Response, error) {
+		if !strings.Contains(c.Header.Get("Accept"), "as=Table") {
+			return send(c)
+		}
+		c.Request = c.Clone(t.Context())
+		deliver = func() (*http.Response, error) { return send(c) }
+		return nil, io.ErrUnexpectedEOF
+	})
+	x.b.data.XLogLocation++
+	if err := x.b.PutMember(t.Context(), x.b.data); err == nil || deliver == nil {
+		t.Fatalf("no brief write was held back: %v", err)
+	}
+	x.b.data.State = dcs.StateStopping
+	x.must(x.b.PutMember(t.Context(), x.b.data))
+	res, err := deliver()
+	x.must(err)
+	x.must(res.Body.Close())
+	c := x.a.load()
+	x.expectEqual("the state of b", c.Member("b").Data.State, dcs.StateStopping)
+}
+
 var markerAdditions = regexp.MustCompile(`,\\"beats\\":.*\\"statusVersion\\":\d+`)
 
 // TestLeaderOfAnEarlierRelease gives the leader the marker of 0.3.0, which has no beats.

@@ -154,7 +154,7 @@ type position struct {
 }
 
 func (b *Bridge) putPosition(ctx context.Context, w dcs.Write) (done bool, err error) {
-	version, err := b.record.RewriteBriefly(ctx, w)
+	version, err := b.record.RewriteBriefly(ctx, w, b.changesSeldom)
 	if version == 0 {
 		return false, err
 	}
