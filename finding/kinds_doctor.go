@@ -1,6 +1,6 @@
 package finding
 
-// Kinds that each agent looks for once a minute, and tanistctl doctor at once. [Catalog] describes
+// Kinds that each agent looks for regularly, and tanistctl doctor at once. [Catalog] describes
 // each.
 const (
 	ReplicationLoginFails Kind = "replication-login-fails"

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -108,6 +110,44 @@ func TestWatchReportsWhatLasts(t *testing.T) {
 		w.watchContacts(t.Context(), now, node.Status())
 		if got := node.findings["logins"]; server.logins != step.logins || len(got) != step.findings {
 			t.Fatalf("step %d: %d logins, findings %v; want %+v", i, server.logins, got, step)
+		}
+	}
+}
+
+// loginLog counts logins by host.
+type loginLog struct {
+	inspection.Server
+	mu sync.Mutex
+	to map[string]int
+}
+
+func (l *loginLog) LogInForReplication(_ context.Context, host string, _ int) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.to[host]++
+	return nil
+}
+
+func TestWatchTriesMembersInTurn(t *testing.T) {
+	for _, c := range []struct {
+		self             string
+		members, minutes int
+	}{{"a", 3, 1}, {"b", 3, 1}, {"a", 15, 7}, {"b", 15, 13}, {"o", 15, 13}} {
+		m, node, _ := newMember()
+		logins, want := &loginLog{to: map[string]int{}}, map[string]int{}
+		m.Server, node.status.Name, node.status.Cluster.Members = logins, c.self, nil
+		for _, name := range strings.Split("abcdefghijklmno"[:c.members], "") {
+			node.status.Cluster.Members = append(node.status.Cluster.Members, running(name))
+			want[name] = 2 // at first sight, and in its turn
+		}
+		want["a"] = 1 + c.minutes // the leader
+		delete(want, c.self)
+		w, began := watcher{m: m}, time.Now()
+		for d := time.Duration(0); d <= time.Duration(c.minutes)*time.Minute; d += recheckInterval {
+			w.watchContacts(t.Context(), began.Add(d), node.Status())
+		}
+		if !maps.Equal(logins.to, want) {
+			t.Errorf("%+v: logins %v, want %v", c, logins.to, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -13,6 +14,8 @@ import (
 const (
 	// restAfterPass makes a check that passes run once a minute: a server may log each login.
 	restAfterPass = time.Minute - recheckInterval/2
+	// peersPerTurn is how many members that covers, so that a cluster's logins are linear in its size.
+	peersPerTurn = 2
 	// recheckInterval is the time until a check that has failed is repeated.
 	recheckInterval = 10 * time.Second
 	// rewindPatience is longer than a primary stays closed after a crash in synchronous mode,
@@ -51,12 +54,14 @@ type watcher struct {
 	m               *Member
 	contacts        []watched
 	certificatesDue time.Time
+	turnDue         time.Time
+	lastInTurn      string // the name of a member
 }
 
 // watched is what is known of one contact.
 type watched struct {
 	contact
-	due          time.Time
+	rests        bool      // until its next turn
 	failingSince time.Time // zero unless all attempts since then have failed
 	reported     Check     // has findings once a failure has lasted
 }
@@ -101,10 +106,14 @@ func (w *watcher) watchCertificates(ctx context.Context, now time.Time) {
 
 func (w *watcher) watchContacts(ctx context.Context, now time.Time, st *ha.Status) {
 	w.follow(contactsOf(st))
+	if !now.Before(w.turnDue) {
+		w.turnDue = now.Add(restAfterPass)
+		w.beginTurn(st)
+	}
 	var due []contact
 	var at []int
 	for i, c := range w.contacts {
-		if !now.Before(c.due) && (c.peer == nil || c.peer.Data.State == dcs.StateRunning) {
+		if !c.rests && (c.peer == nil || c.peer.Data.State == dcs.StateRunning) {
 			due, at = append(due, c.contact), append(at, i)
 		}
 	}
@@ -119,6 +128,32 @@ func (w *watcher) watchContacts(ctx context.Context, now time.Time, st *ha.Statu
 		reported = append(reported, c.reported)
 	}
 	w.m.Node.SetFindings("logins", findingsOf(reported)...)
+}
+
+// beginTurn ends the rest of the contacts with the leader, with the source of a standby cluster, and
+// with the next members by name. Each member begins after its own name, which spreads the logins.
+func (w *watcher) beginTurn(st *ha.Status) {
+	var inTurn, others []string
+	for _, c := range w.contacts {
+		switch {
+		case c.to == st.Cluster.LeaderName():
+			inTurn = []string{c.to}
+		case c.peer != nil:
+			others = append(others, c.to)
+		}
+	}
+	slices.Sort(others)
+	others = slices.Compact(others)
+	for range min(peersPerTurn-len(inTurn), len(others)) {
+		next := slices.IndexFunc(others, func(name string) bool { return name > cmp.Or(w.lastInTurn, st.Name) })
+		w.lastInTurn = others[max(next, 0)]
+		inTurn = append(inTurn, w.lastInTurn)
+	}
+	for i, c := range w.contacts {
+		if c.peer == nil || slices.Contains(inTurn, c.to) {
+			w.contacts[i].rests = false
+		}
+	}
 }
 
 // follow makes the needed ones of contacts the watched ones, and keeps what is known of them.
@@ -147,12 +182,9 @@ func (w *watched) record(now time.Time, c Check) {
 	}
 	switch c.Outcome {
 	case Passed:
-		w.reported, w.failingSince, w.due = Check{}, time.Time{}, now.Add(restAfterPass)
+		w.reported, w.failingSince, w.rests = Check{}, time.Time{}, true
 	case Unknown:
-		w.failingSince = time.Time{}
-		if w.reported.Outcome != Failed {
-			w.due = now.Add(restAfterPass)
-		}
+		w.failingSince, w.rests = time.Time{}, w.reported.Outcome != Failed
 	case Failed:
 		if w.failingSince.IsZero() {
 			w.failingSince = now
