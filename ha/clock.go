@@ -25,3 +25,29 @@ func (n *Node) detectClockJump() (ClockJumped, bool) {
 	n.skew, n.isSkewKnown = skew, true
 	return ClockJumped{By: by}, known && by.Abs() >= clockJumpLimit
 }
+
+// loopTimer is a timer of a Clock that is kept while its time stays the same. Most events do not
+// move the next decision, and a new timer costs a goroutine and several system calls.
+type loopTimer struct {
+	clock   Clock
+	due     time.Time
+	fired   <-chan struct{}
+	release func() // nil unless it is set
+}
+
+// at sets the timer. The caller calls stop once it has received from the channel.
+func (t *loopTimer) at(due time.Time) <-chan struct{} {
+	if t.release == nil || !due.Equal(t.due) {
+		t.stop()
+		t.due = due
+		t.fired, t.release = t.clock.At(due)
+	}
+	return t.fired
+}
+
+func (t *loopTimer) stop() {
+	if t.release != nil {
+		t.release()
+		t.release = nil
+	}
+}

@@ -175,8 +175,9 @@ func (n *Node) loop(ctx, root context.Context) error {
 	done := ctx.Done()
 	var giveUp <-chan struct{}
 	next := n.step(root, Tick{})
+	timer := loopTimer{clock: n.cfg.Clock}
+	defer timer.stop()
 	for !n.machine.view.Done {
-		timer, release := n.cfg.Clock.At(next)
 		var e Event
 		select {
 		case e = <-n.acks:
@@ -184,7 +185,8 @@ func (n *Node) loop(ctx, root context.Context) error {
 			// not stop a guarded server.
 		default:
 			select {
-			case <-timer:
+			case <-timer.at(next):
+				timer.stop()
 				e = Tick{}
 			case e = <-n.acks:
 			case e = <-n.events:
@@ -200,7 +202,6 @@ func (n *Node) loop(ctx, root context.Context) error {
 				e = n.routers.event()
 			case f := <-n.betweenEvents:
 				f()
-				release()
 				continue
 			case <-done:
 				done, e = nil, ShutdownAsked{}
@@ -210,11 +211,9 @@ func (n *Node) loop(ctx, root context.Context) error {
 					giveUp = fired
 				}
 			case <-giveUp:
-				release()
 				return errShutdownTimeout
 			}
 		}
-		release()
 		next = n.step(root, e)
 		if id, found := n.findAbandonedCommand(); found {
 			next = n.step(root, CommandDropped{ID: id})

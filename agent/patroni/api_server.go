@@ -5,20 +5,23 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
 )
 
 // watchAPIServer reports a finding while requests to Kubernetes fail. It lasts for a loop after the
 // last failure, because a server that refuses only writes answers the reads in between.
 func (a *Agent) watchAPIServer(ctx context.Context) {
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
 	var reported string
 	var failedAt time.Time
+	needsLook := func(st *ha.Status) bool { return reported != "" || st.StoreProblem != "" }
 	for {
+		if _, err := a.Node().Wait(ctx, needsLook); err != nil {
+			return
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(250 * time.Millisecond):
 		}
 		switch st := a.Node().Status(); {
 		case st.StoreProblem != "":

@@ -24,6 +24,9 @@ const (
 	// pingInterval is how often an idle connection with a watch is checked end to end. It is gRPC's
 	// minimum, and etcd bans clients that ping more often than every 5 s.
 	pingInterval = 10 * time.Second
+	// windowSize is the most that gRPC would choose itself. To choose, it follows each response with
+	// a ping, which wakes this process once more.
+	windowSize = 16 << 20
 )
 
 // newClient makes etcd's client for one endpoint. Nothing is sent before it is used. It gets no
@@ -45,6 +48,7 @@ func newClient(a address, files *TLS, d *net.Dialer) (*clientv3.Client, error) {
 			}),
 			// requests are small; a connection is idle most of the time
 			grpc.WithReadBufferSize(8 << 10), grpc.WithWriteBufferSize(8 << 10),
+			grpc.WithStaticStreamWindowSize(windowSize), grpc.WithStaticConnWindowSize(windowSize),
 			grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithDisableHealthCheck(),
 		},
 	})

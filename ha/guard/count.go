@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// countInterval is the time between two looks at Config.CountFile.
+// countInterval is the shortest time between two looks at Config.CountFile.
 const countInterval = 5 * time.Second
 
 // FiredEarlier says how often the guards of earlier agents have stopped the server, by
@@ -16,16 +16,18 @@ func (g *Guard) FiredEarlier() uint64 { return g.firedEarlier.Load() }
 
 // followCount keeps FiredEarlier current while the guard of the last agent may still fire. That
 // ends when ours is armed. Close does not wait for it, as the disk may hang.
+//
+// That guard fires within its ttl, which is not known here, and a standby is never armed. So the
+// looks become rarer with time.
 func (g *Guard) followCount() {
-	tick := time.NewTicker(countInterval)
-	defer tick.Stop()
+	began := time.Now()
 	for isLast := false; !isLast; {
 		select {
 		case <-g.lifetime.Done():
 			return
 		case <-g.wasArmed.Done():
 			isLast = true
-		case <-tick.C:
+		case <-time.After(max(countInterval, time.Since(began)/4)):
 		}
 		_ = g.readCount() // New has logged a file that cannot be read
 	}
