@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -19,6 +20,7 @@ type Backend struct {
 	pool    *pool
 	auth    *authenticator
 	tracker *storeTracker
+	history atomic.Pointer[historyCopy] // the last long one that was read
 
 	members  memberRefresh
 	versions versionChecks
@@ -69,35 +71,6 @@ func (b *Backend) SetCredentials(user, password string) {
 	if b.pool.client == nil {
 		b.auth.setCredentials(user, password)
 	}
-}
-
-// Read returns every key below prefix as of one moment.
-func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
-	r, err := b.getPrefix(ctx, prefix)
-	if err != nil {
-		return dcs.Snapshot{}, err
-	}
-	return dcs.Snapshot{
-		Entries: decodeEntries(r.Kvs),
-		Version: dcs.Version(r.Header.Revision),
-		StoreID: b.tracker.storeID(),
-	}, nil
-}
-
-// getPrefix is a linearizable read of the keys below prefix.
-func (b *Backend) getPrefix(
-	ctx context.Context, prefix string, options ...clientv3.OpOption,
-) (*clientv3.GetResponse, error) {
-	ctx, end, err := b.life.Begin(ctx, "read")
-	if err != nil {
-		return nil, err
-	}
-	defer end()
-	options = append(options, clientv3.WithPrefix())
-	get := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.GetResponse, error) {
-		return conn.kv().Get(ctx, prefix, options...)
-	})
-	return sendWithRetry(ctx, b, requestKind{op: "read", linearizable: true}, withRevisionCheck(b, get))
 }
 
 // Apply carries out tx. With writes it is sent once.

@@ -207,11 +207,23 @@ func leaderHistory(now time.Time, v *state.View) Verdict {
 	if !known || v.Store.Urgent {
 		return pass("not now")
 	}
-	h := timelineHistory(now, v, switches)
-	if slices.Equal(h, v.Store.Cluster.History) {
+	if n := v.Settings.MaxTimelinesHistory; n > 0 {
+		switches = switches[max(len(switches)-n, 0):]
+	}
+	if listsSwitches(v.Store.Cluster.History, switches) {
 		return pass("/history is up to date")
 	}
-	return act("/history lacks the newest timeline", state.WriteHistory{Leader: v.Lease.Leader, History: h})
+	return act("/history lacks the newest timeline",
+		state.WriteHistory{Leader: v.Lease.Leader, History: timelineHistory(now, v, switches)})
+}
+
+// listsSwitches reports whether h has exactly these switches, and names the leader after the last.
+// It allocates nothing, as each pass of the rules calls it.
+func listsSwitches(h dcs.History, switches postgres.History) bool {
+	isSame := func(l dcs.HistoryLine, s postgres.Switch) bool {
+		return l.Timeline == uint32(s.Parent) && l.LSN == uint64(s.LSN) && l.Reason == s.Reason
+	}
+	return slices.EqualFunc(h, switches, isSame) && (len(h) == 0 || h[len(h)-1].Leader != "")
 }
 
 // leaderEvent records in the store how this node became leader, so that the reason outlives the
@@ -259,9 +271,6 @@ func timelineHistory(now time.Time, v *state.View, switches postgres.History) dc
 			l.Timestamp, l.Leader = now.UTC().Format("2006-01-02T15:04:05.000000+00:00"), v.Self.Name
 		}
 		h = append(h, l)
-	}
-	if n := v.Settings.MaxTimelinesHistory; n > 0 && len(h) > n {
-		h = h[len(h)-n:]
 	}
 	return h
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -172,7 +173,7 @@ func (d *Dir) SystemID() string {
 	return strconv.FormatUint(binary.NativeEndian.Uint64(raw[:]), 10)
 }
 
-// ReadHistory reads the history file of a timeline; timeline 1 has none.
+// ReadHistory reads the history file of a timeline; timeline 1 has none. Callers share the result.
 func (d *Dir) ReadHistory(t postgres.Timeline) (postgres.History, error) {
 	if t <= 1 {
 		return nil, nil
@@ -181,5 +182,19 @@ func (d *Dir) ReadHistory(t postgres.Timeline) (postgres.History, error) {
 	if err != nil {
 		return nil, err
 	}
-	return postgres.ParseHistory(string(raw))
+	if last := d.lastHistory.Load(); last != nil && last.text == string(raw) {
+		return last.switches, nil
+	}
+	text := string(raw)
+	switches, err := postgres.ParseHistory(text)
+	if switches = slices.Clip(switches); err == nil {
+		d.lastHistory.Store(&historyFile{text, switches})
+	}
+	return switches, err
+}
+
+// historyFile is kept because each observation reads one, and the flight record holds many of those.
+type historyFile struct {
+	text     string
+	switches postgres.History
 }

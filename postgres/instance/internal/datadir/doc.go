@@ -25,6 +25,8 @@ type Dir struct {
 	lock   *os.File               // nil while unlocked
 	real   atomic.Pointer[string] // Path with links resolved; nil until looked up
 
+	lastHistory atomic.Pointer[historyFile] // see ReadHistory
+
 	filling atomic.Bool // the agent is creating files in the directory
 
 	warnedAboutAttribute atomic.Bool // the failure to copy the marker was logged

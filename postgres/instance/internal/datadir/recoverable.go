@@ -144,12 +144,8 @@ func (d *Dir) newestAfter(t postgres.Timeline) postgres.Timeline {
 // historyOf reads the history of a timeline. It returns false if that is unreadable or not fetched
 // yet.
 func (d *Dir) historyOf(t postgres.Timeline) (postgres.History, bool) {
-	if t == 1 {
-		return nil, true
-	}
-	raw, err := os.ReadFile(d.HistoryPath(t))
-	h, parsed := postgres.ParseHistory(string(raw))
-	return h, err == nil && parsed == nil
+	h, err := d.ReadHistory(t)
+	return h, err == nil && t != 0
 }
 
 // timelineAt returns the timeline in the target's history that a position belongs to.
