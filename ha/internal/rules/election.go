@@ -161,7 +161,7 @@ func assessRival(now time.Time, v *state.View, r *race, m *dcs.Member, self post
 // diskProblemWaitEnd is until when members whose disks accept no writes leave the leader key to
 // others.
 func diskProblemWaitEnd(now time.Time, v *state.View) time.Time {
-	return v.Vacancy.Since.Add(v.LongestTTL(now))
+	return electionSince(v).Add(v.LongestTTL(now))
 }
 
 // awaitsMemberWithDiskProblem reports whether such a member still counts if it has more WAL. Its
@@ -317,8 +317,8 @@ func mayLackWAL(v *state.View) bool {
 func exactPositionDeadline(now time.Time, v *state.View, name string) time.Time {
 	p := v.Peers[name]
 	a, since, last := &p.Answer, p.Undecided, v.Vacancy.LastName
-	if since.Before(v.Vacancy.Since) || a.GaveUp != "" && a.State == dcs.StateStopped {
-		since = v.Vacancy.Since
+	if since.Before(electionSince(v)) || a.GaveUp != "" && a.State == dcs.StateStopped {
+		since = electionSince(v)
 	}
 	catchingUp := mayReportPositionSoon(a)
 	switch {
