@@ -36,9 +36,6 @@ type race struct {
 // leader's authority ended with that key, and a live standby comes back by itself.
 const absentMemberTimeout = 300 * time.Millisecond
 
-// maxReplyAge is how old a reply may be before the member is polled again.
-const maxReplyAge = 2 * time.Second
-
 // assessRace compares the members' positions with ours, and lists the polls that are still needed.
 // Only replies that were requested at or after since count.
 func assessRace(now time.Time, v *state.View, since time.Time, self postgres.Position) race {
@@ -102,11 +99,8 @@ func assessMember(now time.Time, v *state.View, r *race, since time.Time,
 	if !p.Answer.Reachable {
 		age = state.UnreachableAnswerMaxAge
 	}
-	fresh := !p.At.IsZero() && !p.AskedAt.Before(since) && v.Before(now, p.At.Add(age))
-	if !fresh {
-		if p.Asking == 0 {
-			r.polls = append(r.polls, state.PollPeer{Member: *m})
-		}
+	if !hasFreshAnswer(now, v, m.Name, since, age) {
+		r.polls = append(r.polls, ask(now, v, m, since, age)...)
 		if deadline.IsZero() || v.Before(now, deadline) {
 			r.pending = m.Name
 		}
@@ -117,9 +111,7 @@ func assessMember(now time.Time, v *state.View, r *race, since time.Time,
 	}
 	a := p.Answer
 	if !a.Reachable {
-		if p.Asking == 0 && !v.Before(now, p.At.Add(maxReplyAge)) {
-			r.repolls = append(r.repolls, state.PollPeer{Member: *m})
-		}
+		r.repolls = append(r.repolls, ask(now, v, m, since, maxReplyAge)...)
 		return
 	}
 	if a.Writable {
@@ -339,13 +331,11 @@ func exactPositionDeadline(now time.Time, v *state.View, name string) time.Time 
 // assessUndecidedMember handles a member without an exact position. The election does not wait for
 // a member that may not lead, but still polls it again, because its vote may be needed.
 func assessUndecidedMember(now time.Time, v *state.View, r *race, m *dcs.Member, barred bool) {
-	p, end := v.Peers[m.Name], exactPositionDeadline(now, v, m.Name)
+	end := exactPositionDeadline(now, v, m.Name)
 	if !v.Before(now, end) {
 		return
 	}
-	if p.Asking == 0 && !v.Before(now, p.At.Add(state.UndecidedPollInterval)) {
-		r.repolls = append(r.repolls, state.PollPeer{Member: *m})
-	}
+	r.repolls = append(r.repolls, ask(now, v, m, time.Time{}, state.UndecidedPollInterval)...)
 	if !barred && end.After(r.undecidedEnd) {
 		r.undecided, r.undecidedEnd = m.Name, end
 	}

@@ -190,8 +190,9 @@ func awaitFailsafePositions(now time.Time, v *state.View) Verdict {
 		}
 		why := "this node is not in /failsafe, and " + name + " has not reported its WAL position " +
 			"(if its server cannot start, delete /failsafe by hand)"
-		if p.Asking == 0 && !v.Before(now, p.At.Add(state.UndecidedPollInterval)) {
-			return act(why, state.PollPeer{Member: failsafePeer(v, name, all[name])})
+		m := failsafePeer(v, name, all[name])
+		if polls := ask(now, v, &m, time.Time{}, state.UndecidedPollInterval); len(polls) > 0 {
+			return act(why, polls...)
 		}
 		return wait("%s", why)
 	}

@@ -125,13 +125,13 @@ func handoverRelease(now time.Time, v *state.View) Verdict {
 	}
 	if end := h.ReachedAt.Add(betterSuccessorTimeout(v)); v.Before(now, end) {
 		for _, m := range handoverCandidates(v, h.Candidate) {
-			switch p := v.Peers[m.Name]; {
+			switch {
 			case !v.IsBetterSuccessor(m.Name, h.Reached):
-			case p.Asking != 0:
+			case isBeingAsked(v, m.Name):
 				return wait("%s has all WAL; waiting briefly for %s, which has %s",
 					h.Reached, m.Name, successorAdvantage(v, m.Name)).until(end)
-			case p.Sent.Before(h.EndAt) && p.AskedAt.Before(h.EndAt): // the store has shown it only now
-				return act("asking whether "+m.Name+" has all our WAL, too", successorPoll(v, m))
+			case !wasAskedSince(v, m.Name, h.EndAt): // the store has shown it only now
+				return act("asking whether "+m.Name+" has all our WAL, too", successorPoll(now, v, m)...)
 			}
 		}
 	}
@@ -146,13 +146,11 @@ func handoverAwait(now time.Time, v *state.View) Verdict {
 	}
 	var polls []state.Action
 	for _, m := range handoverCandidates(v, h.Candidate) {
-		p := v.Peers[m.Name]
 		if h.Reached != "" && !v.SyncKey().Lists(m.Name) {
 			continue
 		}
-		pollDue := p.Asking == 0 && (p.AskedAt.Before(h.EndAt) || !v.Before(now, p.At.Add(state.RetryInterval)))
-		if pollDue && v.Before(now, handoverDeadline(v)) {
-			polls = append(polls, successorPoll(v, m))
+		if poll := successorPoll(now, v, m); len(poll) > 0 && v.Before(now, handoverDeadline(v)) {
+			polls = append(polls, poll...)
 		}
 	}
 	if len(polls) == 0 {
@@ -296,11 +294,12 @@ func awaitsSyncSuccessor(now time.Time, v *state.View) bool {
 
 // successorPoll is the next request to a candidate. The first one waits for the end of the WAL. If
 // that takes long, later ones are answered at once from a fresh observation, so that progress is
-// visible.
-func successorPoll(v *state.View, m dcs.Member) state.Action {
-	h, p := v.Handover, v.Peers[m.Name]
-	if p.Sent.Before(h.EndAt) && p.AskedAt.Before(h.EndAt) {
-		return state.AwaitPeer{Member: m, LSN: h.End}
+// visible. It is empty if none is due.
+func successorPoll(now time.Time, v *state.View, m dcs.Member) []state.Action {
+	h := v.Handover
+	poll := ask(now, v, &m, h.EndAt, state.RetryInterval)
+	if len(poll) > 0 && !wasAskedSince(v, m.Name, h.EndAt) {
+		return []state.Action{state.AwaitPeer{Member: m, LSN: h.End}}
 	}
-	return state.PollPeer{Member: m}
+	return poll
 }

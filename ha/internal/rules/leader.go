@@ -205,13 +205,9 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 // whether replies are pending.
 func candidatePolls(now time.Time, v *state.View) (polls []state.Action, waiting bool) {
 	for _, m := range handoverCandidates(v, "") {
-		p := v.Peers[m.Name]
-		switch {
-		case !p.At.IsZero() && v.Before(now, p.At.Add(v.Settings.LoopWait)) && !p.AskedAt.Before(v.Lease.Since):
-		case p.Asking != 0:
-			waiting = true
-		default:
-			polls = append(polls, state.PollPeer{Member: m})
+		if !hasFreshAnswer(now, v, m.Name, v.Lease.Since, v.Settings.LoopWait) {
+			polls = append(polls, ask(now, v, &m, v.Lease.Since, v.Settings.LoopWait)...)
+			waiting = waiting || isBeingAsked(v, m.Name)
 		}
 	}
 	return polls, waiting

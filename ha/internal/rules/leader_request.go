@@ -40,7 +40,7 @@ func whyRequestInvalid(now time.Time, v *state.View, f *dcs.Failover) (text, why
 func requestPreparation(now time.Time, v *state.View, f *dcs.Failover) preparation {
 	p := preparation{why: "a switchover is requested", request: f.Version}
 	for _, m := range requestCandidates(v, f.Candidate) {
-		if f.Leader != "" && (v.Peers[m.Name].Asking != 0 || whyCannotTakeOver(now, v, f, &m) == "") {
+		if f.Leader != "" && (isBeingAsked(v, m.Name) || whyCannotTakeOver(now, v, f, &m) == "") {
 			p.successors = append(p.successors, m.Name)
 		}
 	}

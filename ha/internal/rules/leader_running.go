@@ -68,19 +68,19 @@ func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 	waiting, disconnected := "", disconnectedCandidate(now, v, f)
 	awaited := awaitedCandidates(now, v, f)
 	for _, m := range requestCandidates(v, f.Candidate) {
-		p := v.Peers[m.Name]
+		p, maxAge := v.Peers[m.Name], maxCandidateReplyAge
 		switch {
-		case p.Asking != 0:
+		case isBeingAsked(v, m.Name):
 			waiting = m.Name
-		case (m.Name == disconnected || awaited[m.Name] != "") && !v.Before(now, p.At.Add(state.RetryInterval)),
-			isReplyStaleAfterSyncJoin(now, v, f, &m):
-			polls = append(polls, state.PollPeer{Member: m})
-		case !v.Before(now, p.At.Add(maxCandidateReplyAge)) || p.At.IsZero() || p.At.Before(preparedAt(v, f)),
+		case isReplyStaleAfterSyncJoin(now, v, f, &m), p.At.Before(preparedAt(v, f)),
 			p.AskedAt.Before(v.RequestSeen) && whyCannotTakeOver(now, v, f, &m) != "":
 			// A reply from before the request, such as one from the election that made us leader,
 			// must not refuse the request.
-			polls = append(polls, state.PollPeer{Member: m})
+			maxAge = 0
+		case m.Name == disconnected || awaited[m.Name] != "":
+			maxAge = state.RetryInterval
 		}
+		polls = append(polls, ask(now, v, &m, time.Time{}, maxAge)...)
 	}
 	switch {
 	case len(polls) > 0:

@@ -496,11 +496,11 @@ func orderReplies(v *state.View, refused string) []state.Action {
 func checkLeaderAlive(now time.Time, v *state.View, since time.Time) (asking Verdict, why string) {
 	m := v.LeaderMember()
 	p := v.Peers[m.Name]
-	switch {
-	case p.Asking != 0:
+	switch polls := ask(now, v, m, since, maxReplyAge); {
+	case isBeingAsked(v, m.Name):
 		return wait("a reinitialization is requested: does %s run?", m.Name), ""
-	case p.AskedAt.Before(since) || !v.Before(now, p.At.Add(maxReplyAge)):
-		return act("a reinitialization is requested: does "+m.Name+" run?", state.PollPeer{Member: *m}), ""
+	case len(polls) > 0:
+		return act("a reinitialization is requested: does "+m.Name+" run?", polls...), ""
 	case !p.Answer.Reachable:
 		return pass(""), "the leader " + m.Name + " does not answer: there may be nothing to copy"
 	case !p.Answer.Writable && !v.Settings.StandbyCluster:

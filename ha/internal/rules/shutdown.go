@@ -92,10 +92,11 @@ func shutdownPrepare(now time.Time, v *state.View) Verdict {
 // successorPolls asks the successors that were not asked since then, and those that replay.
 func successorPolls(now time.Time, v *state.View, successors []string, since time.Time) (polls []state.Action) {
 	for _, name := range successors {
-		p := v.Peers[name]
-		isOld := p.Sent.Before(since) && p.AskedAt.Before(since)
-		if p.Asking == 0 && (isOld || v.HasMuchToReplay(name) && !v.Before(now, p.At.Add(state.RetryInterval))) {
-			polls = append(polls, state.PollPeer{Member: *v.Store.Cluster.Member(name)})
+		switch m := v.Store.Cluster.Member(name); {
+		case !wasAskedSince(v, name, since):
+			polls = append(polls, ask(now, v, m, since, anyAge)...)
+		case v.HasMuchToReplay(name):
+			polls = append(polls, ask(now, v, m, time.Time{}, state.RetryInterval)...)
 		}
 	}
 	return polls

@@ -75,10 +75,10 @@ func startNameTaken(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.NameChecked():
 		return pass("nobody else answers under our name")
-	case v.Peers[v.Self.Name].Asking != 0:
+	case isBeingAsked(v, v.Self.Name):
 		return wait("asking %s whether another agent uses the name %s", m.Data.APIURL, v.Self.Name)
-	case v.Peers[v.Self.Name].At.IsZero():
-		return act("a member with our name exists: is it alive?", state.PollPeer{Member: *m})
+	case !hasAnswer(v, v.Self.Name, time.Time{}):
+		return act("a member with our name exists: is it alive?", ask(now, v, m, time.Time{}, anyAge)...)
 	case v.MayWrite():
 		why := "another agent runs as " + v.Self.Name + "; stopping the writable PostgreSQL found here"
 		return demote(now, v, stopDeadline(now, v), why)

@@ -40,12 +40,8 @@ func startAskMembers(now time.Time, v *state.View) Verdict {
 	var polls []state.Action
 	waiting := false
 	for _, m := range v.Store.Cluster.Members {
-		switch p := v.Peers[m.Name]; {
-		case m.Name == v.Self.Name || m.Data.APIURL == "":
-		case p.Asking != 0:
-			waiting = waiting || p.At.IsZero()
-		case p.At.IsZero():
-			polls = append(polls, state.PollPeer{Member: m})
+		if m.Name != v.Self.Name && m.Data.APIURL != "" && !hasAnswer(v, m.Name, time.Time{}) {
+			polls, waiting = append(polls, ask(now, v, &m, time.Time{}, anyAge)...), true
 		}
 	}
 	switch {

@@ -94,7 +94,7 @@ func VacantAfterStoreOutage(v *state.View) bool {
 // of the cause.
 func awaitsFormerLeaderReply(v *state.View) bool {
 	s := &v.Succession
-	return s.Silent && v.Peers[s.Former].Asking != 0
+	return s.Silent && isBeingAsked(v, s.Former)
 }
 
 // leaderChangeEvent is what this node records in the store once its server accepts writes.

@@ -69,10 +69,7 @@ func heldVoterPolls(now time.Time, v *state.View) (polls []state.Action) {
 		return nil
 	}
 	for _, name := range v.SyncKey().Voters {
-		m, p := v.Store.Cluster.Member(name), v.Peers[name]
-		if m != nil && p.Asking == 0 && !v.Before(now, p.At.Add(maxReplyAge)) {
-			polls = append(polls, state.PollPeer{Member: *m})
-		}
+		polls = append(polls, ask(now, v, v.Store.Cluster.Member(name), time.Time{}, maxReplyAge)...)
 	}
 	return polls
 }

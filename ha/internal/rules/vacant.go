@@ -410,7 +410,7 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	m := v.Store.Cluster.Member(f.Candidate)
 	end := v.Vacancy.Since.Add(v.LongestTTL(now))
 	p := v.Peers[f.Candidate]
-	asked := !p.At.IsZero() && !p.AskedAt.Before(v.Vacancy.Since)
+	asked := hasAnswer(v, f.Candidate, v.Vacancy.Since)
 	self, _ := state.LocalPosition(&v.Local)
 	switch {
 	case m == nil || !v.Before(now, end) || v.Candidate(m, nil).Barred() != "":
@@ -428,8 +428,10 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate &&
 		v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
 		// It has just replied to the last leader, and a poll would only delay it.
-	case p.Asking == 0 && (!asked || !v.Before(now, p.At.Add(time.Second))):
-		return act("can the named candidate "+f.Candidate+" lead?", state.PollPeer{Member: *m})
+	default:
+		if polls := ask(now, v, m, v.Vacancy.Since, maxAwaitedAge); len(polls) > 0 {
+			return act("can the named candidate "+f.Candidate+" lead?", polls...)
+		}
 	}
 	return wait("waiting for %s, the named candidate", f.Candidate).until(end)
 }
@@ -479,7 +481,7 @@ func vacantUnproven(now time.Time, v *state.View) Verdict {
 		(v.Peers[last].AskedAt.Before(v.Vacancy.Since) ||
 			f == nil && !v.Before(now, v.Peers[last].At.Add(time.Second))):
 		return act("does "+last+" still write?", state.PollPeer{Member: *member})
-	case v.Peers[last].Asking != 0:
+	case isBeingAsked(v, last):
 		return wait("does %s still write?", last)
 	case f == nil:
 		return wait("%s may still write: nobody would stop it in maintenance mode", cmp.Or(last, "the last leader"))
