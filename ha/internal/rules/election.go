@@ -163,12 +163,6 @@ func awaitsMemberWithDiskProblem(now time.Time, v *state.View) bool {
 	return !isFailoverCandidate(now, v) && (diskProblem(v) != "" || v.Before(now, diskProblemWaitEnd(now, v)))
 }
 
-// confirmsNotWritable reports whether the member has replied that it neither writes nor is about
-// to. A leader that was stopped for a hand-over starts again if no member takes over.
-func confirmsNotWritable(a *state.PeerAnswer) bool {
-	return a.Reachable && !a.Writable && !a.Leads && !a.Unswept
-}
-
 // waitFor waits while a better candidate exists. Meanwhile it polls the unreachable members again:
 // one that has come back may also be ahead when the better candidate leaves.
 func (r *race) waitFor(format string, args ...any) Verdict {
@@ -351,8 +345,8 @@ func noCommitsSince(now time.Time, v *state.View) time.Time {
 	if last == nil {
 		return v.Vacancy.Since
 	}
-	if p := v.Peers[last.Name]; confirmsNotWritable(&p.Answer) && !p.AskedAt.Before(v.Vacancy.Since) {
-		return p.AskedAt
+	if deniesWriting(v, last.Name, v.Vacancy.Since) {
+		return v.Peers[last.Name].AskedAt
 	}
 	return v.Vacancy.Since.Add(v.LongestTTL(now))
 }

@@ -159,26 +159,6 @@ func failsafeVoters(v *state.View) map[string]string {
 	return v.Store.Cluster.Failsafe
 }
 
-// failsafeMemberPolls lists the polls needed to confirm that no other member of /failsafe is a
-// primary. missing names a member that has not confirmed it after since, and is empty if all have.
-// A primary whose server has crashed still reports that role.
-func failsafeMemberPolls(now time.Time, v *state.View, since time.Time) (polls []state.Action, missing string) {
-	all := v.WithoutSelf(failsafeVoters(v))
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		p := v.Peers[name]
-		a := &p.Answer
-		isPrimary := a.Role == dcs.RolePrimary || a.Role == dcs.RolePromoted
-		if confirmsNotWritable(a) && !isPrimary && !p.AskedAt.Before(since) {
-			continue
-		}
-		missing = name
-		if p.Asking == 0 && (p.At.IsZero() || p.AskedAt.Before(since) || !v.Before(now, p.At.Add(time.Second))) {
-			polls = append(polls, state.PollPeer{Member: failsafePeer(v, name, all[name])})
-		}
-	}
-	return polls, missing
-}
-
 // awaitFailsafePositions waits until each member of /failsafe that has data reports its position.
 // A leader in failsafe mode publishes none, so nothing else shows what this node lacks.
 func awaitFailsafePositions(now time.Time, v *state.View) Verdict {

@@ -112,21 +112,6 @@ func pauseOver(now time.Time, v *state.View) Verdict {
 	return act("maintenance mode has reached its end time", resumeConfigWrite(v))
 }
 
-// lastLeaderStopped reports whether the last leader provably does not write: it has replied so
-// after since, or has handed over cleanly. What a restored store says of it does not count.
-func lastLeaderStopped(now time.Time, v *state.View, since time.Time) bool {
-	if last := v.Pause.Lost.Leader; last != "" {
-		p := v.Peers[last]
-		return confirmsNotWritable(&p.Answer) && !p.AskedAt.Before(since)
-	}
-	if v.Vacancy.Unseen {
-		return isHandoverComplete(now, v)
-	}
-	p := v.Peers[v.Vacancy.LastName]
-	return v.Vacancy.Ended || v.Vacancy.LastName == v.Self.Name || isHandoverComplete(now, v) ||
-		confirmsNotWritable(&p.Answer) && !p.AskedAt.Before(since)
-}
-
 // isUnguardedAfterPause reports whether maintenance mode is over, and our server may still write
 // without a fence. Until that ends, the end of the mode is not in effect here (safety 9.4).
 func isUnguardedAfterPause(v *state.View) bool {

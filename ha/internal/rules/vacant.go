@@ -232,21 +232,21 @@ func vacantNotInFailsafe(now time.Time, v *state.View) Verdict {
 	if _, ok := all[v.Self.Name]; ok || len(all) == 0 {
 		return pass("we are in /failsafe, or there is none")
 	}
-	polls, missing := failsafeMemberPolls(now, v, v.Vacancy.Since)
+	w := askFailsafeMembers(now, v, v.Vacancy.Since)
 	remembered := !maps.Equal(all, v.Store.Cluster.Failsafe) // there is no key that an operator could delete
 	switch {
-	case len(polls) > 0:
-		return act("this node is not in /failsafe: does one of its members lead without DCS?", polls...)
-	case missing == "":
+	case len(w.polls) > 0:
+		return act("this node is not in /failsafe: does one of its members lead without DCS?", w.polls...)
+	case w.name == "":
 		return awaitFailsafePositions(now, v)
 	case remembered && isFailoverCandidate(now, v):
 		return pass("the store has lost /failsafe, and an operator named this node")
 	case remembered:
 		return wait("this node was not in /failsafe when the store lost it, and %s may lead without DCS "+
-			"(if it cannot: tanistctl failover --candidate %s)", missing, v.Self.Name)
+			"(if it cannot: tanistctl failover --candidate %s)", w.name, v.Self.Name)
 	}
 	return wait("this node is not in /failsafe, and %s may lead without DCS and without asking us (if it cannot, "+
-		"delete /failsafe by hand)", missing)
+		"delete /failsafe by hand)", w.name)
 }
 
 // vacantFailsafeStart keeps a node out of the election for W after its own start: it may have made
@@ -264,15 +264,9 @@ func vacantFailsafeStart(now time.Time, v *state.View) Verdict {
 	case needsObservationAfterHandover(now, v):
 		return act("the leader has handed over to us: is the end of its WAL here?", state.Observe{})
 	}
-	polls, missing := failsafeMemberPolls(now, v, v.Self.Started)
-	switch {
-	case len(polls) > 0:
-		return act("checking whether this node made a promise to a member of /failsafe before this agent started",
-			polls...)
-	case missing == "":
-		return pass("every member of /failsafe answers, and none is a primary")
-	}
-	return wait("this agent may have accepted a leader before it started, and %s may be that one", missing).until(end)
+	w := askFailsafeMembers(now, v, v.Self.Started)
+	return w.verdict("checking whether this node made a promise to a member of /failsafe before this agent started",
+		wait("this agent may have accepted a leader before it started, and %s may be that one", w.name).until(end))
 }
 
 // vacantSession renews the session first if less than half of it is left.
@@ -305,16 +299,12 @@ func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
 		return pass("no other member says that it runs as primary")
 	}
 	end := v.Vacancy.Since.Add(v.LongestTTL(now))
-	p := v.Peers[last.Name]
-	switch {
-	case !v.Before(now, end):
+	if !v.Before(now, end) {
 		return pass("the last leader's authority is over, whatever its member key says")
-	case confirmsNotWritable(&p.Answer) && !p.AskedAt.Before(v.Vacancy.Since):
-		return pass(last.Name + " answers that it is not writable")
-	case p.Asking == 0 && (p.AskedAt.Before(v.Vacancy.Since) || !v.Before(now, p.At.Add(time.Second))):
-		return act("is "+last.Name+" still writable?", state.PollPeer{Member: *last})
 	}
-	return wait("the leader key is gone, but %s may still be writable", last.Name).until(end)
+	w := askFormerWriters(now, v, formerWriters{last.Name: last}, v.Vacancy.Since, deniesWriting)
+	return w.verdict("is "+w.name+" still writable?",
+		wait("the leader key is gone, but %s may still be writable", w.name).until(end))
 }
 
 // vacantStoreChanged keeps a candidate out of the election when it has noticed that the store was
@@ -356,7 +346,7 @@ func awaitOldMembersNotWritable(now time.Time, v *state.View, end time.Time) Ver
 		m, p := lastKnownMember(v, name), v.Peers[name]
 		asked := !p.AskedAt.Before(v.Changed.Since)
 		switch {
-		case asked && confirmsNotWritable(&p.Answer):
+		case deniesWriting(v, name, v.Changed.Since):
 			continue
 		case m != nil && p.Asking == 0 && (!asked || !v.Before(now, p.At.Add(time.Second))):
 			return act(v.Changed.Why+": is "+name+" writable?", state.PollPeer{Member: *m})
@@ -384,19 +374,6 @@ func oldAndNewMemberNames(v *state.View) []string {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	return slices.DeleteFunc(names, func(name string) bool { return name == v.Self.Name })
-}
-
-// lastKnownMember returns a member as this store shows it, or else as the old one did, or nil.
-func lastKnownMember(v *state.View, name string) *dcs.Member {
-	if m := v.Store.Cluster.Member(name); m != nil {
-		return m
-	}
-	for i := range v.Changed.Known {
-		if m := &v.Changed.Known[i]; m.Name == name {
-			return m
-		}
-	}
-	return nil
 }
 
 // vacantCandidateNamed lets the candidate of a switchover or failover go first, as long as it
@@ -467,20 +444,14 @@ func vacantNotFounded(now time.Time, v *state.View) Verdict {
 // vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said
 // that it cannot write: nobody would stop its server.
 func vacantUnproven(now time.Time, v *state.View) Verdict {
-	last, member := v.Vacancy.LastName, v.Vacancy.Last
-	switch lost := v.Pause.Lost.Leader; {
-	case lost != "":
-		last, member = lost, lastKnownMember(v, lost)
-	case v.Vacancy.Unseen:
-		last = ""
-	}
-	switch f := v.Store.Cluster.Failover; {
-	case v.Pause.Since.IsZero() || v.IsPrimary() || lastLeaderStopped(now, v, v.Vacancy.Since):
+	if v.Pause.Since.IsZero() || v.IsPrimary() || lastLeaderStopped(now, v, v.Vacancy.Since) {
 		return pass("the cluster is not in maintenance mode, or nobody else can write")
-	case last != "" && v.Peers[last].Asking == 0 && member != nil &&
-		(v.Peers[last].AskedAt.Before(v.Vacancy.Since) ||
-			f == nil && !v.Before(now, v.Peers[last].At.Add(time.Second))):
-		return act("does "+last+" still write?", state.PollPeer{Member: *member})
+	}
+	last, member := lastLeader(v)
+	w := askFormerWriters(now, v, formerWriters{last: member}, v.Vacancy.Since, deniesWriting)
+	switch f := v.Store.Cluster.Failover; {
+	case len(w.polls) > 0 && (f == nil || !hasAnswer(v, last, v.Vacancy.Since)): // one answer settles a request
+		return act("does "+last+" still write?", w.polls...)
 	case isBeingAsked(v, last):
 		return wait("does %s still write?", last)
 	case f == nil:
@@ -496,10 +467,7 @@ func vacantUnproven(now time.Time, v *state.View) Verdict {
 // of that time has no fence, and may not know yet that the mode has ended. The wait ends when that
 // leader answers that it does not write.
 func vacantResumed(now time.Time, v *state.View) Verdict {
-	end, since := v.Pause.Ended.Add(v.LongestTTL(now)), v.Pause.Ended
-	if v.Vacancy.Since.After(since) {
-		since = v.Vacancy.Since
-	}
+	end, since := v.Pause.Ended.Add(v.LongestTTL(now)), vacantAndResumed(v)
 	last := v.Vacancy.Last
 	switch {
 	case v.Pause.Ended.IsZero() || !v.Before(now, end):
@@ -519,21 +487,24 @@ func vacantResumed(now time.Time, v *state.View) Verdict {
 // member answers that it does not write, or an operator names this node (safety 9.4).
 func vacantPauseLost(now time.Time, v *state.View) Verdict {
 	last := v.Pause.Lost.Leader
-	m, p := lastKnownMember(v, last), v.Peers[last]
-	isAsked := !p.AskedAt.Before(v.Vacancy.Since) && !p.AskedAt.Before(v.Pause.Ended)
 	switch {
 	case last == "":
 		return pass("the store was not restored in maintenance mode")
 	case v.IsPrimary() || isFailoverCandidate(now, v):
 		return pass("the server is a primary already, or an operator named this node")
-	case isAsked && confirmsNotWritable(&p.Answer):
-		return pass(last + " answers that it is not writable")
-	case m != nil && p.Asking == 0 && (!isAsked || !v.Before(now, p.At.Add(time.Second))):
-		return act("the store was restored in maintenance mode: does "+last+" still write?",
-			state.PollPeer{Member: *m})
 	}
-	return wait("the store was restored in maintenance mode, and %s may still write without a guard "+
-		"(if its server is down: tanistctl failover --candidate %s)", last, v.Self.Name)
+	w := askFormerWriters(now, v, formerWriters{last: lastKnownMember(v, last)}, vacantAndResumed(v), deniesWriting)
+	return w.verdict("the store was restored in maintenance mode: does "+last+" still write?",
+		wait("the store was restored in maintenance mode, and %s may still write without a guard "+
+			"(if its server is down: tanistctl failover --candidate %s)", last, v.Self.Name))
+}
+
+// vacantAndResumed is since when there has been neither a leader key nor maintenance mode.
+func vacantAndResumed(v *state.View) time.Time {
+	if v.Vacancy.Since.After(v.Pause.Ended) {
+		return v.Vacancy.Since
+	}
+	return v.Pause.Ended
 }
 
 // vacantNewcomer makes a node that has seen no leader since its start wait for the other members to
