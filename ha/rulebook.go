@@ -53,7 +53,7 @@ func publicSection(s rules.Section) Section {
 		Name:                 s.Name,
 		Applies:              func(now time.Time, v *View) (bool, string) { return s.Applies(now, v.state()) },
 		Beside:               s.Beside,
-		Paused:               s.Paused,
+		Paused:               s.Paused(),
 		appliesToMemberPause: s.Local,
 	}
 	public.traceID = public.id()

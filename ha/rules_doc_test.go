@@ -132,7 +132,7 @@ func (s *source) funcDecl(d *ast.FuncDecl) {
 	}
 }
 
-// ruleList reads a declaration such as: var xRules = []Rule{{"x.y", xY}, ...}.
+// ruleList reads a declaration such as: var xRules = []Rule{{"x.y", evenPaused, xY}, ...}.
 func (s *source) ruleList(d *ast.GenDecl, file string) {
 	for _, spec := range d.Specs {
 		v, ok := spec.(*ast.ValueSpec)
@@ -145,11 +145,11 @@ func (s *source) ruleList(d *ast.GenDecl, file string) {
 		}
 		for i, e := range list.Elts {
 			row, ok := e.(*ast.CompositeLit)
-			if !ok || len(row.Elts) != 2 {
+			if !ok || len(row.Elts) != 3 {
 				continue
 			}
 			id, _ := strconv.Unquote(row.Elts[0].(*ast.BasicLit).Value)
-			check := row.Elts[1]
+			check := row.Elts[2]
 			// Unwrap inParallel(lane, check) and reportsFailure(check).
 			for call, ok := check.(*ast.CallExpr); ok; call, ok = check.(*ast.CallExpr) {
 				check = call.Args[len(call.Args)-1]

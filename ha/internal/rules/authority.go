@@ -11,11 +11,11 @@ import (
 // authorityRules stop a server that may write without authority (safety sections 1 and 4). They
 // come before all other rules.
 var authorityRules = []Rule{
-	{"authority.overdue", reportsFailure(authorityOverdue)},
-	{"authority.lost", reportsFailure(authorityLost)},
-	{"authority.ending", reportsFailure(authorityEnding)},
-	{"authority.none", reportsFailure(authorityNone)},
-	{"authority.unguarded", reportsFailure(authorityUnguarded)},
+	{"authority.overdue", unlessPaused, reportsFailure(authorityOverdue)},
+	{"authority.lost", unlessPaused, reportsFailure(authorityLost)},
+	{"authority.ending", unlessPaused, reportsFailure(authorityEnding)},
+	{"authority.none", unlessPaused, reportsFailure(authorityNone)},
+	{"authority.unguarded", unlessPaused, reportsFailure(authorityUnguarded)},
 }
 
 func authorityApplies(_ time.Time, v *state.View) (bool, string) {

@@ -10,10 +10,10 @@ import (
 // busyRules are the duties of a leader that cannot wait for the end of a task, or of the
 // preparation of a shutdown. The sections below wait for it, and a task may take an hour.
 var busyRules = []Rule{
-	{"busy.sync", inParallel(state.LaneStore, busySync)},
-	{"busy.look", inParallel(state.LaneObserve, busyLook)},
-	{"busy.disk", inParallel(state.LanePeer, busyDisk)},
-	{"busy.hung", reportsFailure(busyHung)},
+	{"busy.sync", unlessPaused, inParallel(state.LaneStore, busySync)},
+	{"busy.look", unlessPaused, inParallel(state.LaneObserve, busyLook)},
+	{"busy.disk", unlessPaused, inParallel(state.LanePeer, busyDisk)},
+	{"busy.hung", unlessPaused, reportsFailure(busyHung)},
 }
 
 func busyApplies(now time.Time, v *state.View) (bool, string) {

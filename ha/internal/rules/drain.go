@@ -12,8 +12,8 @@ import (
 // drainRules end the wait for routers, which is the last step before a planned stop of a primary.
 // No safety point depends on it: a demotion cancels the stop that waits, and never waits itself.
 var drainRules = []Rule{
-	{"drain.done", drainDone},
-	{"drain.late", reportsFailure(drainLate)},
+	{"drain.done", evenPaused, drainDone},
+	{"drain.late", evenPaused, reportsFailure(drainLate)},
 }
 
 func drainApplies(_ time.Time, v *state.View) (bool, string) {

@@ -11,15 +11,15 @@ import (
 
 // emptyRules fill an empty data directory: by bootstrapping a cluster, or by cloning.
 var emptyRules = []Rule{
-	{"empty.remains", emptyRemains},
-	{"empty.standby-leader", emptyStandbyLeader},
-	{"empty.give-up-key", emptyGiveUpKey},
-	{"empty.claim", emptyClaim},
-	{"empty.initialize-stale", emptyInitializeStale},
-	{"empty.clone", emptyClone},
-	{"empty.restore", emptyRestore},
-	{"empty.remote", emptyRemote},
-	{"empty.waiting", emptyWaiting},
+	{"empty.remains", unlessPaused, emptyRemains},
+	{"empty.standby-leader", unlessPaused, emptyStandbyLeader},
+	{"empty.give-up-key", unlessPaused, emptyGiveUpKey},
+	{"empty.claim", unlessPaused, emptyClaim},
+	{"empty.initialize-stale", unlessPaused, emptyInitializeStale},
+	{"empty.clone", unlessPaused, emptyClone},
+	{"empty.restore", unlessPaused, emptyRestore},
+	{"empty.remote", unlessPaused, emptyRemote},
+	{"empty.waiting", unlessPaused, emptyWaiting},
 }
 
 func emptyApplies(_ time.Time, v *state.View) (bool, string) {

@@ -16,9 +16,9 @@ import (
 // failsafeRules apply to a leader whose key expired while the store was unreachable, and whose
 // members have promised not to start an election.
 var failsafeRules = []Rule{
-	{"failsafe.over", failsafeOver},
-	{"failsafe.read", failsafeRead},
-	{"failsafe.acquire", failsafeAcquire},
+	{"failsafe.over", unlessPaused, failsafeOver},
+	{"failsafe.read", unlessPaused, failsafeRead},
+	{"failsafe.acquire", unlessPaused, failsafeAcquire},
 }
 
 func failsafeApplies(_ time.Time, v *state.View) (bool, string) {

@@ -12,15 +12,15 @@ import (
 // clients until the leader key is ours and the fence is armed, so that a bootstrapping node that
 // was frozen for an hour cannot come back as a second primary (safety 5.3).
 var foundRules = []Rule{
-	{"found.claim-lost", foundClaimLost},
-	{"found.bootstrap", foundBootstrap},
-	{"found.failed", reportsFailure(foundFailed)},
-	{"found.acquire", foundAcquire},
-	{"found.write-system-id", foundWriteSystemID},
-	{"found.watchdog", foundWatchdog},
-	{"found.arm", foundArm},
-	{"found.open", foundOpen},
-	{"found.done", foundDone},
+	{"found.claim-lost", evenPaused, foundClaimLost},
+	{"found.bootstrap", evenPaused, foundBootstrap},
+	{"found.failed", evenPaused, reportsFailure(foundFailed)},
+	{"found.acquire", evenPaused, foundAcquire},
+	{"found.write-system-id", evenPaused, foundWriteSystemID},
+	{"found.watchdog", evenPaused, foundWatchdog},
+	{"found.arm", evenPaused, foundArm},
+	{"found.open", evenPaused, foundOpen},
+	{"found.done", evenPaused, foundDone},
 }
 
 func foundApplies(_ time.Time, v *state.View) (bool, string) {

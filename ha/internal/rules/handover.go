@@ -13,15 +13,15 @@ import (
 // handoverRules complete a planned stop: the key is released as soon as the server has finished
 // writing WAL and a standby has all of it, with no pause in between (safety section 7).
 var handoverRules = []Rule{
-	{"handover.stop-failed", reportsFailure(handoverStopFailed)},
-	{"handover.released", handoverReleased},
-	{"handover.expired", reportsFailure(handoverExpired)},
-	{"handover.stopping", handoverStopping},
-	{"handover.release", handoverRelease},
-	{"handover.await", handoverAwait},
-	{"handover.give-up", reportsFailure(handoverGiveUp)},
-	{"handover.release-short", handoverReleaseShort},
-	{"handover.waiting", handoverWaiting},
+	{"handover.stop-failed", evenPaused, reportsFailure(handoverStopFailed)},
+	{"handover.released", evenPaused, handoverReleased},
+	{"handover.expired", evenPaused, reportsFailure(handoverExpired)},
+	{"handover.stopping", evenPaused, handoverStopping},
+	{"handover.release", evenPaused, handoverRelease},
+	{"handover.await", evenPaused, handoverAwait},
+	{"handover.give-up", evenPaused, reportsFailure(handoverGiveUp)},
+	{"handover.release-short", evenPaused, handoverReleaseShort},
+	{"handover.waiting", evenPaused, handoverWaiting},
 }
 
 func handoverApplies(_ time.Time, v *state.View) (bool, string) {

@@ -16,22 +16,22 @@ import (
 
 // runningLeaderRules apply to a leader whose server accepts writes.
 var runningLeaderRules = []Rule{
-	{"leader.request-failed", reportsFailure(leaderRequestFailed)},
-	{"leader.request-odd", leaderRequestOdd},
-	{"leader.request-poll", leaderRequestPoll},
-	{"leader.request-sync", leaderRequestSync},
-	{"leader.request", leaderRequest},
-	{"leader.config", inParallel(state.LaneStore, leaderConfig)},
-	{"leader.resumed", inParallel(state.LaneStore, leaderResumed)},
-	{"leader.history", inParallel(state.LaneStore, leaderHistory)},
-	{"leader.event", inParallel(state.LaneStore, leaderEvent)},
-	{"leader.checkpoint", leaderCheckpoint},
-	{"leader.preparing", leaderPreparing},
-	{"leader.catch-up", leaderCatchUp},
-	{"leader.request-wait", leaderRequestWait},
-	{"leader.failsafe", leaderFailsafe},
-	{"leader.no-sessions", reportsFailure(leaderNoSessions)},
-	{"leader.idle", leaderIdle},
+	{"leader.request-failed", evenPaused, reportsFailure(leaderRequestFailed)},
+	{"leader.request-odd", evenPaused, leaderRequestOdd},
+	{"leader.request-poll", unlessPaused, leaderRequestPoll},
+	{"leader.request-sync", unlessPaused, leaderRequestSync},
+	{"leader.request", unlessPaused, leaderRequest},
+	{"leader.config", evenPaused, inParallel(state.LaneStore, leaderConfig)},
+	{"leader.resumed", unlessPaused, inParallel(state.LaneStore, leaderResumed)},
+	{"leader.history", evenPaused, inParallel(state.LaneStore, leaderHistory)},
+	{"leader.event", unlessPaused, inParallel(state.LaneStore, leaderEvent)},
+	{"leader.checkpoint", evenPaused, leaderCheckpoint},
+	{"leader.preparing", unlessPaused, leaderPreparing},
+	{"leader.catch-up", evenPaused, leaderCatchUp},
+	{"leader.request-wait", unlessPaused, leaderRequestWait},
+	{"leader.failsafe", unlessPaused, leaderFailsafe},
+	{"leader.no-sessions", unlessPaused, reportsFailure(leaderNoSessions)},
+	{"leader.idle", evenPaused, leaderIdle},
 }
 
 // leaderRequestFailed clears a request that was tried and failed.

@@ -11,8 +11,8 @@ import (
 // works as usual. The member is tagged nofailover, noloadbalance and nosync. Of the sections order,
 // empty, vacant and follow, only the rules for maintenance mode apply to it.
 var memberRules = []Rule{
-	{"member.down", memberDown},
-	{"member.vacant", memberVacant},
+	{"member.down", unlessPaused, memberDown},
+	{"member.vacant", unlessPaused, memberVacant},
 }
 
 // PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true,

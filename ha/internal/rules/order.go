@@ -14,19 +14,19 @@ import (
 // orderRules carry out what operators ask of this server: a restart, now or later, or a
 // reinitialization.
 var orderRules = []Rule{
-	{"order.failed", reportsFailure(orderFailed)},
-	{"order.slow", orderSlow},
-	{"order.begun", orderBegun},
-	{"order.done", orderDone},
-	{"order.refuse", orderRefuse},
-	{"order.schedule", orderSchedule},
-	{"order.forget", orderForget},
-	{"order.due", orderDue},
-	{"order.restart", orderRestart},
-	{"order.stop", orderStop},
-	{"order.make-room", orderMakeRoom},
-	{"order.reinitialize", orderReinitialize},
-	{"order.wipe", orderWipe},
+	{"order.failed", evenPaused, reportsFailure(orderFailed)},
+	{"order.slow", evenPaused, orderSlow},
+	{"order.begun", evenPaused, orderBegun},
+	{"order.done", evenPaused, orderDone},
+	{"order.refuse", evenPaused, orderRefuse},
+	{"order.schedule", evenPaused, orderSchedule},
+	{"order.forget", evenPaused, orderForget},
+	{"order.due", unlessPaused, orderDue},
+	{"order.restart", evenPaused, orderRestart},
+	{"order.stop", evenPaused, orderStop},
+	{"order.make-room", evenPaused, orderMakeRoom},
+	{"order.reinitialize", evenPaused, orderReinitialize},
+	{"order.wipe", evenPaused, orderWipe},
 }
 
 func orderApplies(_ time.Time, v *state.View) (bool, string) {

@@ -12,12 +12,12 @@ import (
 // pauseRules disarm whatever would stop the server or reset the machine when the cluster enters
 // maintenance mode. They also end that mode at its end time.
 var pauseRules = []Rule{
-	{"pause.old-fence", unlessWorking(pauseOldFence)},
-	{"pause.fence", unlessWorking(pauseFence)},
-	{"pause.watchdog", unlessWorking(pauseWatchdog)},
-	{"pause.watchdog-hold", unlessWorking(pauseWatchdogHold)},
-	{"pause.config", pauseConfig},
-	{"pause.over", pauseOver},
+	{"pause.old-fence", evenPaused, unlessWorking(pauseOldFence)},
+	{"pause.fence", evenPaused, unlessWorking(pauseFence)},
+	{"pause.watchdog", evenPaused, unlessWorking(pauseWatchdog)},
+	{"pause.watchdog-hold", evenPaused, unlessWorking(pauseWatchdogHold)},
+	{"pause.config", evenPaused, pauseConfig},
+	{"pause.over", evenPaused, pauseOver},
 }
 
 func pauseApplies(now time.Time, v *state.View) (bool, string) {

@@ -13,14 +13,14 @@ import (
 // pausedRules say what a node does in maintenance mode: it keeps the leader key where its server is
 // the primary, and touches no server.
 var pausedRules = []Rule{
-	{"paused.doubt", pausedDoubt},
-	{"paused.store-away", pausedStoreAway},
-	{"paused.release", pausedRelease},
-	{"paused.down", pausedDown},
-	{"paused.second", pausedSecond},
-	{"paused.last-leader", pausedLastLeader},
-	{"paused.acquire", pausedAcquire},
-	{"paused.vacant", pausedVacant},
+	{"paused.doubt", evenPaused, pausedDoubt},
+	{"paused.store-away", evenPaused, pausedStoreAway},
+	{"paused.release", evenPaused, pausedRelease},
+	{"paused.down", evenPaused, pausedDown},
+	{"paused.second", evenPaused, pausedSecond},
+	{"paused.last-leader", evenPaused, pausedLastLeader},
+	{"paused.acquire", evenPaused, pausedAcquire},
+	{"paused.vacant", evenPaused, pausedVacant},
 }
 
 func pausedApplies(_ time.Time, v *state.View) (bool, string) {

@@ -9,20 +9,20 @@ import (
 // pulseRules keep facts and promises fresh. Their actions run in parallel with those of later
 // rules.
 var pulseRules = []Rule{
-	{"pulse.configure", inParallel(state.LaneConfigure, pulseConfigure)},
-	{"pulse.observe", inParallel(state.LaneObserve, pulseObserve)},
-	{"pulse.sweep", inParallel(state.LanePostgres, reportsFailure(pulseSweep))},
-	{"pulse.hung", pulseHung},
-	{"pulse.renew", inParallel(state.LaneStore, pulseRenew)},
-	{"pulse.failsafe", inParallel(state.LaneFailsafe, pulseFailsafe)},
-	{"pulse.fence", inParallel(state.LaneFence, pulseFence)},
-	{"pulse.session", inParallel(state.LaneStore, pulseSession)},
-	{"pulse.load", inParallel(state.LaneStore, pulseLoad)},
-	{"pulse.older-config", inParallel(state.LaneStore, reportsFailure(pulseOlderConfig))},
-	{"pulse.publish", inParallel(state.LaneStore, pulsePublish)},
-	{"pulse.slots", inParallel(state.LaneSlots, pulseSlots)},
-	{"pulse.answer", pulseAnswer},
-	{"pulse.promise", pulsePromise},
+	{"pulse.configure", evenPaused, inParallel(state.LaneConfigure, pulseConfigure)},
+	{"pulse.observe", evenPaused, inParallel(state.LaneObserve, pulseObserve)},
+	{"pulse.sweep", evenPaused, inParallel(state.LanePostgres, reportsFailure(pulseSweep))},
+	{"pulse.hung", evenPaused, pulseHung},
+	{"pulse.renew", evenPaused, inParallel(state.LaneStore, pulseRenew)},
+	{"pulse.failsafe", unlessPaused, inParallel(state.LaneFailsafe, pulseFailsafe)},
+	{"pulse.fence", unlessPaused, inParallel(state.LaneFence, pulseFence)},
+	{"pulse.session", evenPaused, inParallel(state.LaneStore, pulseSession)},
+	{"pulse.load", evenPaused, inParallel(state.LaneStore, pulseLoad)},
+	{"pulse.older-config", evenPaused, inParallel(state.LaneStore, reportsFailure(pulseOlderConfig))},
+	{"pulse.publish", evenPaused, inParallel(state.LaneStore, pulsePublish)},
+	{"pulse.slots", evenPaused, inParallel(state.LaneSlots, pulseSlots)},
+	{"pulse.answer", evenPaused, pulseAnswer},
+	{"pulse.promise", evenPaused, pulsePromise},
 }
 
 // pulseConfigure applies changed settings to the server, before anything else is asked of it.

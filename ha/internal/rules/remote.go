@@ -14,13 +14,13 @@ import (
 // remoteRules say what the holder of a standby cluster's leader key does besides following the
 // remote primary, which the follow rules handle.
 var remoteRules = []Rule{
-	{"remote.doubt", remoteDoubt},
-	{"remote.system-id", remoteSystemID},
-	{"remote.config", inParallel(state.LaneStore, remoteConfig)},
-	{"remote.reserve", inParallel(state.LaneStore, remoteReserve)},
-	{"remote.start-failed", remoteStartFailed},
-	{"remote.request", remoteRequest},
-	{"remote.demote", remoteDemote},
+	{"remote.doubt", evenPaused, remoteDoubt},
+	{"remote.system-id", evenPaused, remoteSystemID},
+	{"remote.config", evenPaused, inParallel(state.LaneStore, remoteConfig)},
+	{"remote.reserve", evenPaused, inParallel(state.LaneStore, remoteReserve)},
+	{"remote.start-failed", evenPaused, remoteStartFailed},
+	{"remote.request", evenPaused, remoteRequest},
+	{"remote.demote", unlessPaused, remoteDemote},
 }
 
 func remoteApplies(_ time.Time, v *state.View) (bool, string) {

@@ -10,7 +10,7 @@ import (
 
 // sourceNameRules keep a standby leader from confirming commits for a member of its source cluster:
 // PostgreSQL knows its synchronous standbys only by name (safety 19.6).
-var sourceNameRules = []Rule{{"remote.name", inParallel(state.LanePostgres, remoteName)}}
+var sourceNameRules = []Rule{{"remote.name", evenPaused, inParallel(state.LanePostgres, remoteName)}}
 
 // nameCheckInterval is how often a standby leader that streams looks at its source's members. After
 // a failure it waits ten times as long, as each attempt may leave a refused login in that log.

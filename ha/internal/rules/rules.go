@@ -12,159 +12,55 @@ import (
 // ones handle the situation that the node is in.
 func Standard() []Section {
 	return []Section{
-		{
-			Name:    "authority",
-			Applies: authorityApplies,
-			Rules:   authorityRules,
-			Beside:  true,
-		},
-		{
-			Name:    "watchdog",
-			Applies: watchdogApplies,
-			Rules:   watchdogRules,
-			Beside:  true,
-		},
-		{
-			Name:    "pulse",
-			Applies: always,
-			Rules:   pulseRules,
-			Beside:  true,
-			Paused:  allExcept("pulse.failsafe", "pulse.fence"),
-		},
-		{
-			Name:    "drain",
-			Applies: drainApplies,
-			Rules:   drainRules,
-			Beside:  true,
-			Paused:  allRules,
-		},
-		{
-			Name:    "pause",
-			Applies: pauseApplies,
-			Rules:   pauseRules,
-			Beside:  true,
-			Paused:  allRules,
-		},
-		{
-			Name:    "busy",
-			Applies: busyApplies,
-			Rules:   busyRules,
-			Beside:  true,
-		},
-		{
-			Name:    "handover",
-			Applies: handoverApplies,
-			Rules:   handoverRules,
-			Paused:  allRules,
-		},
-		{
-			Name:    "shutdown",
-			Applies: shutdownApplies,
-			Rules:   shutdownRules,
-			Paused:  onlyRules("shutdown.leave"),
-		},
+		{Name: "authority", Applies: authorityApplies, Rules: authorityRules, Beside: true},
+		{Name: "watchdog", Applies: watchdogApplies, Rules: watchdogRules, Beside: true},
+		{Name: "pulse", Applies: always, Rules: pulseRules, Beside: true, Custom: evenPaused},
+		{Name: "drain", Applies: drainApplies, Rules: drainRules, Beside: true, Custom: evenPaused},
+		{Name: "pause", Applies: pauseApplies, Rules: pauseRules, Beside: true, Custom: evenPaused},
+		{Name: "busy", Applies: busyApplies, Rules: busyRules, Beside: true},
+		{Name: "handover", Applies: handoverApplies, Rules: handoverRules, Custom: evenPaused},
+		{Name: "shutdown", Applies: shutdownApplies, Rules: shutdownRules},
 		{
 			Name:    "start",
 			Applies: always,
 			Rules:   slices.Concat(startRules, replacedDataRules, earlierRunRules),
-			Paused: allExcept(
-				"start.accepted", "start.other-cluster", "start.forked", "start.ask-members", "start.replaced",
-				"start.dismiss", "start.found-stopping", "start.stopped-outside", "start.read-only",
-			),
+			Custom:  evenPaused,
 		},
-		{
-			Name:    "order",
-			Applies: orderApplies,
-			Rules:   orderRules,
-			Paused:  allExcept("order.due"),
-			Local:   true,
-		},
-		{
-			Name:    "failsafe",
-			Applies: failsafeApplies,
-			Rules:   failsafeRules,
-		},
-		{
-			Name:    "task",
-			Applies: taskApplies,
-			Rules:   taskRules,
-			Paused:  onlyRules("task.running"),
-		},
-		{
-			Name:    "found",
-			Applies: foundApplies,
-			Rules:   foundRules,
-			Paused:  allRules,
-		},
-		{
-			Name:    "member",
-			Applies: memberApplies,
-			Rules:   memberRules,
-		},
-		{
-			Name:    "empty",
-			Applies: emptyApplies,
-			Rules:   emptyRules,
-			Local:   true,
-		},
-		{
-			Name:    "wiped",
-			Applies: wipedApplies,
-			Rules:   wipedRules,
-			Paused:  allRules,
-		},
-		{
-			Name:    "paused",
-			Applies: pausedApplies,
-			Rules:   pausedRules,
-			Paused:  allRules,
-		},
-		{
-			Name:    "sync",
-			Applies: syncApplies,
-			Rules:   syncRules,
-			Beside:  true,
-			Paused:  allExcept("sync.promote", "sync.old-sender", "sync.prompt"),
-		},
+		{Name: "order", Applies: orderApplies, Rules: orderRules, Custom: evenPaused, Local: true},
+		{Name: "failsafe", Applies: failsafeApplies, Rules: failsafeRules},
+		{Name: "task", Applies: taskApplies, Rules: taskRules},
+		{Name: "found", Applies: foundApplies, Rules: foundRules, Custom: evenPaused},
+		{Name: "member", Applies: memberApplies, Rules: memberRules},
+		{Name: "empty", Applies: emptyApplies, Rules: emptyRules, Local: true},
+		{Name: "wiped", Applies: wipedApplies, Rules: wipedRules, Custom: evenPaused},
+		{Name: "paused", Applies: pausedApplies, Rules: pausedRules, Custom: evenPaused},
+		{Name: "sync", Applies: syncApplies, Rules: syncRules, Beside: true, Custom: evenPaused},
 		{
 			Name:    "remote",
 			Applies: remoteApplies,
 			Rules:   slices.Concat(remoteRules, sourceNameRules),
-			Paused:  allExcept("remote.demote"),
+			Custom:  evenPaused,
 		},
-		{
-			Name:    "leader",
-			Applies: leaderApplies,
-			Rules:   slices.Concat(leaderRules, runningLeaderRules),
-			Paused: onlyRules(
-				"leader.system-id", "leader.not-ready", "leader.request-failed", "leader.request-odd",
-				"leader.config", "leader.history", "leader.checkpoint", "leader.catch-up", "leader.idle",
-			),
-		},
-		{
-			Name:    "vacant",
-			Applies: vacantApplies,
-			Rules:   slices.Concat(vacantRules, raceRules),
-			Local:   true,
-		},
-		{
-			Name:    "follow",
-			Applies: always,
-			Rules:   followRules,
-			Paused: onlyRules(
-				"follow.own-key", "follow.leader-unready", "follow.lineage", "follow.unrelated",
-				"follow.not-ready", "follow.upstream", "follow.idle",
-			),
-			Local: true,
-		},
+		{Name: "leader", Applies: leaderApplies, Rules: slices.Concat(leaderRules, runningLeaderRules)},
+		{Name: "vacant", Applies: vacantApplies, Rules: slices.Concat(vacantRules, raceRules), Local: true},
+		{Name: "follow", Applies: always, Rules: followRules, Local: true},
 	}
 }
 
 // Rule is one row of the rulebook. Its comment in the source is its documentation for operators.
 type Rule struct {
 	ID    state.RuleID
+	When  When
 	Check func(now time.Time, v *state.View) Verdict
 }
+
+// When says whether a rule applies in maintenance mode.
+type When uint8
+
+const (
+	unlessPaused When = iota
+	evenPaused
+)
 
 // checkFunc is the function of a rule.
 type checkFunc = func(now time.Time, v *state.View) Verdict
@@ -201,22 +97,24 @@ type Section struct {
 	// Beside says that the actions of its rules run in parallel with everything else. While one
 	// cannot start, the next rules are evaluated. In other sections the node waits for it.
 	Beside bool
-	// Paused selects the rules that apply in maintenance mode, nil for none. The rulebook enforces
-	// it, so that no rule has to check.
-	Paused func(state.RuleID) bool
-	// Local says that Paused also applies while only this member is paused.
+	// Custom is Rule.When for the rules that an embedder inserts into the section.
+	Custom When
+	// Local says that a pause of only this member counts as maintenance mode.
 	Local bool
 }
 
 func always(time.Time, *state.View) (bool, string) { return true, "" }
 
-// allRules selects all rules of a section, for Section.Paused.
-func allRules(state.RuleID) bool { return true }
-
-func allExcept(ids ...state.RuleID) func(state.RuleID) bool {
-	return func(id state.RuleID) bool { return !slices.Contains(ids, id) }
-}
-
-func onlyRules(ids ...state.RuleID) func(state.RuleID) bool {
-	return func(id state.RuleID) bool { return slices.Contains(ids, id) }
+// Paused returns the test for whether a rule applies in maintenance mode, or nil if none does. The
+// rulebook enforces it, so that no rule has to check.
+func (s Section) Paused() func(state.RuleID) bool {
+	if s.Custom == unlessPaused && !slices.ContainsFunc(s.Rules, func(r Rule) bool { return r.When == evenPaused }) {
+		return nil
+	}
+	return func(id state.RuleID) bool {
+		if i := slices.IndexFunc(s.Rules, func(r Rule) bool { return r.ID == id }); i >= 0 {
+			return s.Rules[i].When == evenPaused
+		}
+		return s.Custom == evenPaused
+	}
 }

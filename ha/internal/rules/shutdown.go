@@ -11,14 +11,14 @@ import (
 // shutdownRules shut the agent down cleanly: the server is stopped, a leader's key goes to a
 // standby that has all WAL (the handover rules do that), and the member key says stopped.
 var shutdownRules = []Rule{
-	{"shutdown.leave", shutdownLeave},
-	{"shutdown.cancel", shutdownCancel},
-	{"shutdown.prepare", shutdownPrepare},
-	{"shutdown.stop", shutdownStop},
-	{"shutdown.release", shutdownRelease},
-	{"shutdown.publish", shutdownPublish},
-	{"shutdown.watchdog", shutdownWatchdog},
-	{"shutdown.quit", shutdownQuit},
+	{"shutdown.leave", evenPaused, shutdownLeave},
+	{"shutdown.cancel", unlessPaused, shutdownCancel},
+	{"shutdown.prepare", unlessPaused, shutdownPrepare},
+	{"shutdown.stop", unlessPaused, shutdownStop},
+	{"shutdown.release", unlessPaused, shutdownRelease},
+	{"shutdown.publish", unlessPaused, shutdownPublish},
+	{"shutdown.watchdog", unlessPaused, shutdownWatchdog},
+	{"shutdown.quit", unlessPaused, shutdownQuit},
 }
 
 func shutdownApplies(_ time.Time, v *state.View) (bool, string) {

@@ -11,23 +11,23 @@ import (
 // startRules hold a node back until it knows enough to act, and forever where acting would be
 // wrong.
 var startRules = []Rule{
-	{"start.unobserved", startUnobserved},
-	{"start.accepted", startAccepted},
-	{"start.store-unknown", startStoreUnknown},
-	{"start.name-taken", reportsFailure(startNameTaken)},
-	{"start.slot-taken", reportsFailure(startSlotTaken)},
-	{"start.former-data", startFormerData},
-	{"start.other-cluster", reportsFailure(startOtherCluster)},
-	{"start.data-unusable", reportsFailure(startDataUnusable)},
+	{"start.unobserved", evenPaused, startUnobserved},
+	{"start.accepted", unlessPaused, startAccepted},
+	{"start.store-unknown", evenPaused, startStoreUnknown},
+	{"start.name-taken", evenPaused, reportsFailure(startNameTaken)},
+	{"start.slot-taken", evenPaused, reportsFailure(startSlotTaken)},
+	{"start.former-data", evenPaused, startFormerData},
+	{"start.other-cluster", unlessPaused, reportsFailure(startOtherCluster)},
+	{"start.data-unusable", evenPaused, reportsFailure(startDataUnusable)},
 }
 
 // earlierRunRules take up what an earlier run of the agent or of the server has left.
 var earlierRunRules = []Rule{
-	{"start.take-over", startTakeOver},
-	{"start.dismiss", startDismiss},
-	{"start.found-stopping", reportsFailure(startFoundStopping)},
-	{"start.stopped-outside", startStoppedOutside},
-	{"start.read-only", startReadOnly},
+	{"start.take-over", evenPaused, startTakeOver},
+	{"start.dismiss", unlessPaused, startDismiss},
+	{"start.found-stopping", unlessPaused, reportsFailure(startFoundStopping)},
+	{"start.stopped-outside", unlessPaused, startStoppedOutside},
+	{"start.read-only", unlessPaused, startReadOnly},
 }
 
 // startUnobserved waits for the first observation of the server, and until the settings are

@@ -10,10 +10,10 @@ import (
 
 // replacedDataRules act on data that may lack WAL which this member once had (safety 19).
 var replacedDataRules = []Rule{
-	{"start.forked", reportsFailure(startForked)},
-	{"start.ask-members", startAskMembers},
-	{"start.replaced", reportsFailure(startReplaced)},
-	{"start.mark", startMark},
+	{"start.forked", unlessPaused, reportsFailure(startForked)},
+	{"start.ask-members", unlessPaused, startAskMembers},
+	{"start.replaced", unlessPaused, reportsFailure(startReplaced)},
+	{"start.mark", evenPaused, startMark},
 }
 
 // startForked stops a primary that was started without the agent on an earlier state of the data

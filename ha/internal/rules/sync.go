@@ -15,12 +15,12 @@ import (
 // syncRules ensure that commits are on synchronous standbys before they are acknowledged, and that
 // /sync says which (docs/safety.md).
 var syncRules = []Rule{
-	{"sync.promote", inParallel(state.LaneStore, syncPromote)},
-	{"sync.old-sender", inParallel(state.LanePostgres, syncOldSender)},
-	{"sync.keep", inParallel(state.LaneStore, syncKeep)},
-	{"sync.look", inParallel(state.LaneObserve, syncLook)},
-	{"sync.open", syncOpen},
-	{"sync.prompt", inParallel(state.LanePeer, syncPrompt)},
+	{"sync.promote", unlessPaused, inParallel(state.LaneStore, syncPromote)},
+	{"sync.old-sender", unlessPaused, inParallel(state.LanePostgres, syncOldSender)},
+	{"sync.keep", evenPaused, inParallel(state.LaneStore, syncKeep)},
+	{"sync.look", evenPaused, inParallel(state.LaneObserve, syncLook)},
+	{"sync.open", evenPaused, syncOpen},
+	{"sync.prompt", unlessPaused, inParallel(state.LanePeer, syncPrompt)},
 }
 
 func syncApplies(_ time.Time, v *state.View) (bool, string) {

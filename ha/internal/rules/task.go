@@ -11,10 +11,10 @@ import (
 
 // taskRules apply while work on the server is in progress.
 var taskRules = []Rule{
-	{"task.pointless", taskPointless},
-	{"task.old-leader", taskOldLeader},
-	{"task.incomplete", reportsFailure(taskIncomplete)},
-	{"task.running", taskRunning},
+	{"task.pointless", unlessPaused, taskPointless},
+	{"task.old-leader", unlessPaused, taskOldLeader},
+	{"task.incomplete", unlessPaused, reportsFailure(taskIncomplete)},
+	{"task.running", evenPaused, taskRunning},
 }
 
 func taskApplies(_ time.Time, v *state.View) (bool, string) {

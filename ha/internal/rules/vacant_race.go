@@ -13,19 +13,19 @@ import (
 
 // raceRules choose among the members that may lead: the one with the most WAL wins.
 var raceRules = []Rule{
-	{"vacant.replaying", vacantReplaying},
-	{"vacant.poll", vacantPoll},
-	{"vacant.primary-alive", vacantPrimaryAlive},
-	{"vacant.own-position", vacantOwnPosition},
-	{"vacant.receiving", vacantReceiving},
-	{"vacant.behind", vacantBehind},
-	{"vacant.asynchronous", vacantAsynchronous},
-	{"vacant.priority", vacantPriority},
-	{"vacant.listed-first", vacantListedFirst},
-	{"vacant.timeline", vacantTimeline},
-	{"vacant.lagging", vacantLagging},
-	{"vacant.undecided", vacantUndecided},
-	{"vacant.acquire", vacantAcquire},
+	{"vacant.replaying", unlessPaused, vacantReplaying},
+	{"vacant.poll", unlessPaused, vacantPoll},
+	{"vacant.primary-alive", unlessPaused, vacantPrimaryAlive},
+	{"vacant.own-position", unlessPaused, vacantOwnPosition},
+	{"vacant.receiving", unlessPaused, vacantReceiving},
+	{"vacant.behind", unlessPaused, vacantBehind},
+	{"vacant.asynchronous", unlessPaused, vacantAsynchronous},
+	{"vacant.priority", unlessPaused, vacantPriority},
+	{"vacant.listed-first", unlessPaused, vacantListedFirst},
+	{"vacant.timeline", unlessPaused, vacantTimeline},
+	{"vacant.lagging", unlessPaused, vacantLagging},
+	{"vacant.undecided", unlessPaused, vacantUndecided},
+	{"vacant.acquire", unlessPaused, vacantAcquire},
 }
 
 // vacantReplaying waits while the end of our own WAL is unknown, for W at most. After that the

@@ -12,11 +12,11 @@ import (
 // frozen together (safety section 6). It is armed before a server can write, kept alive by
 // confirmed renewals alone, and stopped when nothing can write any more.
 var watchdogRules = []Rule{
-	{"watchdog.check", inParallel(state.LaneWatchdog, watchdogCheck)},
-	{"watchdog.refused", reportsFailure(watchdogRefused)},
-	{"watchdog.keep", inParallel(state.LaneWatchdog, watchdogKeep)},
-	{"watchdog.dismiss", inParallel(state.LaneWatchdog, watchdogDismiss)},
-	{"watchdog.hold", inParallel(state.LaneWatchdog, watchdogHold)},
+	{"watchdog.check", unlessPaused, inParallel(state.LaneWatchdog, watchdogCheck)},
+	{"watchdog.refused", unlessPaused, reportsFailure(watchdogRefused)},
+	{"watchdog.keep", unlessPaused, inParallel(state.LaneWatchdog, watchdogKeep)},
+	{"watchdog.dismiss", unlessPaused, inParallel(state.LaneWatchdog, watchdogDismiss)},
+	{"watchdog.hold", unlessPaused, inParallel(state.LaneWatchdog, watchdogHold)},
 }
 
 func watchdogApplies(_ time.Time, v *state.View) (bool, string) {

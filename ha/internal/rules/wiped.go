@@ -13,11 +13,11 @@ import (
 // all members that it last knew have appeared in the same store: two live stores must not both get
 // a leader.
 var wipedRules = []Rule{
-	{"wiped.over", wipedOver},
-	{"wiped.foreign", reportsFailure(wipedForeign)},
-	{"wiped.members", wipedMembers},
-	{"wiped.session", wipedSession},
-	{"wiped.acquire", wipedAcquire},
+	{"wiped.over", evenPaused, wipedOver},
+	{"wiped.foreign", evenPaused, reportsFailure(wipedForeign)},
+	{"wiped.members", evenPaused, wipedMembers},
+	{"wiped.session", evenPaused, wipedSession},
+	{"wiped.acquire", evenPaused, wipedAcquire},
 }
 
 // wipedApplies reports whether our authority comes from a store that has since been replaced.
