@@ -1,9 +1,6 @@
 package finding
 
-import (
-	"cmp"
-	"slices"
-)
+import "github.com/tanist-ha/tanist/internal/cluster/catalog"
 
 // Entry describes one kind. The table in docs/findings.md is generated from the entries.
 type Entry struct {
@@ -13,28 +10,20 @@ type Entry struct {
 	Remedy   string // the usual one, in which NAME stands for the member
 }
 
-// catalog joins the tables of the files kinds_*.go.
-var catalog = slices.Concat(
-	clusterEntries,
-	memberEntries,
-	programEntries,
-	serverEntries,
-	slotsEntries,
-	doctorEntries,
-	storeEntries,
-	upgradeEntries,
-	dataEntries,
-)
-
 // Catalog lists the kinds that this release reports, sorted by name.
-func Catalog() []Entry {
-	return slices.SortedFunc(slices.Values(catalog), func(a, b Entry) int { return cmp.Compare(a.Kind, b.Kind) })
+func Catalog() (all []Entry) {
+	for _, e := range catalog.All() {
+		all = append(all, exported(e))
+	}
+	return all
 }
 
 // Lookup returns the catalog's entry for a kind.
 func Lookup(kind Kind) (Entry, bool) {
-	if i := slices.IndexFunc(catalog, func(e Entry) bool { return e.Kind == kind }); i >= 0 {
-		return catalog[i], true
-	}
-	return Entry{}, false
+	e := catalog.Of(kind)
+	return exported(e), e.Kind != ""
+}
+
+func exported(e catalog.Entry) Entry {
+	return Entry{Kind(e.Kind), Severity(e.Severity), e.Meaning, e.Remedy}
 }

@@ -2,7 +2,6 @@ package finding_test
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -21,11 +20,7 @@ func TestCatalogIsComplete(t *testing.T) {
 		}
 		seen[e.Kind] = true
 	}
-	files, err := filepath.Glob("kinds_*.go")
-	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
-	}
-	for _, file := range append(files, "../postgres/health.go") { // each ailment is a finding of its kind
+	for _, file := range []string{"kinds.go", "../postgres/health.go"} { // each ailment is a finding of its kind
 		source, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

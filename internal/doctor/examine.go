@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
@@ -135,24 +136,17 @@ func merge(fresh, standing []finding.Finding, checks []Check) []finding.Finding 
 	return all
 }
 
-// restatedAs maps kinds of standing findings to those with which the checks report the same cause.
-var restatedAs = map[finding.Kind]finding.Kind{
-	finding.Unfenced:        finding.Unfenced,
-	finding.WatchdogFailed:  finding.WatchdogMissing,
-	finding.SlotWithoutCopy: finding.SlotNotCopied,
-}
-
 func isRestated(s finding.Finding, fresh []finding.Finding) bool {
 	return slices.ContainsFunc(fresh, func(f finding.Finding) bool {
-		return f.Member == s.Member && f.Kind == restatedAs[s.Kind]
+		return f.Member == s.Member && string(f.Kind) == catalog.Of(s.Kind).RestatedAs
 	})
 }
 
 // wasRepeated reports whether the checks that cause findings like f have all come to a result.
 func wasRepeated(f finding.Finding, checks []Check) bool {
-	name, isSelfChecked := selfChecks[f.Kind]
+	name := Name(catalog.Of(f.Kind).SelfCheck)
 	own := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Member != f.Member || c.Name != name })
-	return isSelfChecked && len(own) > 0 &&
+	return name != "" && len(own) > 0 &&
 		!slices.ContainsFunc(own, func(c Check) bool { return c.Outcome == Unknown })
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -201,10 +202,7 @@ func archives(st *ha.Status, s serverSettings) bool {
 func checkArchive(st *ha.Status, s serverSettings) Check {
 	check := Check{Name: Archive, Member: st.Name}
 	failures := slices.DeleteFunc(slices.Clone(st.Findings), func(f finding.Finding) bool {
-		return !slices.Contains([]finding.Kind{
-			finding.ArchiveFails, finding.ArchiveBacklog, finding.ArchiveForked, finding.ArchiveGap,
-			finding.RestoreFails,
-		}, f.Kind)
+		return !catalog.Of(f.Kind).OfArchive
 	})
 	switch {
 	case len(failures) > 0:

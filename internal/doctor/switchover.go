@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 )
 
 // A switchover to a member that nobody can follow would leave the cluster without a standby, and in
@@ -59,4 +60,4 @@ func checksOf(replies []Reply) (all []Check) {
 }
 
 // IsSelfChecked reports whether the agents look for findings of that kind now and then.
-func IsSelfChecked(kind finding.Kind) bool { return selfChecks[kind] != "" }
+func IsSelfChecked(kind finding.Kind) bool { return catalog.Of(kind).SelfCheck != "" }

@@ -23,16 +23,6 @@ const (
 	rewindPatience = 40 * time.Second
 )
 
-// selfChecks are the kinds that Watch reports, and their checks.
-var selfChecks = map[finding.Kind]Name{
-	finding.ReplicationLoginFails: ReplicationLogin,
-	finding.RewindLoginFails:      RewindLogin,
-	finding.PeerAPIFails:          PeerAPI,
-	finding.CertificateExpires:    Certificates,
-	finding.CertificateExpired:    Certificates,
-	finding.CertificateUnreadable: Certificates,
-}
-
 // Watch repeats the checks of logins and certificates until ctx ends, and gives their findings to
 // the node.
 func (m *Member) Watch(ctx context.Context) {

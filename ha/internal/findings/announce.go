@@ -5,18 +5,10 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 )
 
-// patientKinds occur for a moment in a sound cluster, or have a log line of their own when they
-// begin. The log gets them only once they have lasted for patience.
-var patientKinds = []finding.Kind{
-	finding.NotFollowing, finding.SlotWithoutCopy, finding.SlotWALLevel, finding.SlotMismatch,
-	finding.SlotBeingCreated, finding.WALNotArchived, finding.LeaderNotMember, finding.PatroniMembers,
-	finding.CopyRunning, finding.CopyFailed, finding.DataUnusable, finding.LockedOut, finding.ConfigNotApplied,
-	finding.StoreReplaced, finding.ClockJumped, finding.RestartPending, finding.MemberGone, finding.ReplayPaused,
-	finding.APIServerFails,
-}
-
+// patience is how long a finding of a patient kind lasts before the log gets it.
 const patience = time.Minute
 
 // Announcer decides which findings the log gets. The zero value has announced none.
@@ -32,7 +24,7 @@ func (a *Announcer) Next(now time.Time, current []finding.Finding) (begun, ended
 	for _, f := range current {
 		old, known := findSame(a.announced, f)
 		switch {
-		case !known && slices.Contains(patientKinds, f.Kind) && now.Sub(f.Since) < patience:
+		case !known && catalog.Of(f.Kind).Patient && now.Sub(f.Since) < patience:
 			continue
 		case !known || f.Severity.Compare(old.Severity) > 0:
 			begun = append(begun, f)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 )
 
 // All members read the store after a change of a member key, so the findings in it are bounded and
@@ -21,12 +22,6 @@ const (
 // gone. The write would otherwise delay the election.
 const goneDelay = 10 * time.Second
 
-// storeKinds are visible to each reader of the store, so no member publishes them.
-var storeKinds = []finding.Kind{
-	finding.LeaderNotMember, finding.PatroniMembers, finding.SlotNameClash, finding.StoreKeyInvalid,
-	finding.CopyRunning,
-}
-
 // Publisher chooses the findings for the member key.
 type Publisher struct {
 	Member string // whose key it is
@@ -39,7 +34,7 @@ type Publisher struct {
 func (p *Publisher) Next(now time.Time, current []finding.Finding, leads bool, left []dcs.Departure) []finding.Finding {
 	next := p.bounded(slices.DeleteFunc(slices.Clone(current), func(f finding.Finding) bool {
 		if f.Kind != finding.MemberGone {
-			return slices.Contains(storeKinds, f.Kind)
+			return catalog.Of(f.Kind).InStore
 		}
 		hasRecord := slices.ContainsFunc(left, func(d dcs.Departure) bool { return d.Name == f.Member })
 		return hasRecord || !leads && now.Sub(f.Since) < goneDelay

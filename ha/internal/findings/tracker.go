@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 )
 
 // Tracker holds the current findings of a member. The zero value has none.
@@ -61,7 +62,6 @@ var figure = regexp.MustCompile(`(^|[\s(])\d[^\s,;)]*`)
 // isSame reports whether two findings have the same cause: at most their figures differ, or the
 // step that they quote.
 func isSame(a, b finding.Finding) bool {
-	quotesStep := a.Kind == finding.CopyRunning || a.Kind == finding.NoWrites
-	return a.Kind == b.Kind && a.Member == b.Member && (a.Message == b.Message || quotesStep ||
+	return a.Kind == b.Kind && a.Member == b.Member && (a.Message == b.Message || catalog.Of(a.Kind).QuotesStep ||
 		figure.ReplaceAllString(a.Message, "$1#") == figure.ReplaceAllString(b.Message, "$1#"))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
@@ -21,23 +22,9 @@ type Cause struct {
 	Text string
 }
 
-// sentences begin the messages. NAME stands for the member.
-var sentences = map[finding.Kind]string{
-	finding.WatchdogFailed: "NAME must have a watchdog and cannot arm it: it does not lead",
-	finding.NotFollowing:   "NAME does not show what the leader has: ",
-	finding.ReplayPaused:   "somebody has paused the replay on NAME",
-	finding.LockedOut:      "the server of NAME rejects its agent's connections: ",
-	finding.CopyFailed:     "copy of the data to NAME: ",
-	finding.CopyRunning:    "copy of the data to NAME: ",
-	finding.WALNotArchived: "WAL of NAME was not archived: ",
-	finding.RestartPending: "a restart is pending",
-	finding.Unfenced: "NAME is unfenced: " +
-		"if its agent dies or hangs, its server stays writable after another one is promoted",
-}
-
 // Finding describes the cause as a problem of the named member.
 func (c Cause) Finding(name string) finding.Finding {
-	return finding.New(c.Kind, name, strings.Replace(sentences[c.Kind], "NAME", name, 1)+c.Text)
+	return finding.New(c.Kind, name, strings.Replace(catalog.Of(c.Kind).Message, "NAME", name, 1)+c.Text)
 }
 
 // AddTo writes the text to its field. [OfMember] reads it back.

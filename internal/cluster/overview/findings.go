@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
@@ -84,12 +85,6 @@ func configFindings(c *dcs.Config) (all []finding.Finding, usesSlots bool) {
 	return keyfindings.OfSettings("", notices), s.Postgres.UseSlots
 }
 
-// sharedKinds usually have their cause in the dynamic configuration, which all members share.
-var sharedKinds = []finding.Kind{
-	finding.ConfigIgnored, finding.ConfigOverridden, finding.ConfigRefused, finding.ConfigNotApplied,
-	finding.TTLDiffers, finding.RestartPending, finding.StoreReplaced, finding.GuardMayBeLate,
-}
-
 // merge joins the findings that several members report alike. The result has the earliest Since.
 func merge(all []finding.Finding, members int) (merged []finding.Finding) {
 	type cause struct {
@@ -99,7 +94,7 @@ func merge(all []finding.Finding, members int) (merged []finding.Finding) {
 	index, names := map[cause]int{}, map[int][]string{}
 	for _, f := range all {
 		c := cause{f.Kind, f.Member, f.Message}
-		if slices.Contains(sharedKinds, f.Kind) {
+		if catalog.Of(f.Kind).Shared {
 			c.member = ""
 		}
 		i, known := index[c]

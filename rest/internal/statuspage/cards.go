@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -20,59 +21,23 @@ type Card struct {
 	Remedies []string          `json:"remedies,omitempty"`
 }
 
-// link says that a finding of the kind effect follows from one of causes, if holds.
-type link struct {
-	effect finding.Kind
-	holds  func(effect, cause finding.Finding) bool
-	causes []finding.Kind
-}
-
-// links have no cycle. The first that applies counts.
-var links = []link{
-	{finding.NotFollowing, ofSameMember, append([]finding.Kind{
-		finding.LogGone, finding.ReplicationLoginFails, finding.RestoreFails, finding.RestoreHangs,
-		finding.ArchiveForked, finding.FormerData, finding.DataUnusable, finding.CopyFailed,
-	}, diskKinds...)},
-	{finding.NoWrites, ofSameMember, append([]finding.Kind{
-		finding.ServerHangs, finding.SessionsFail, finding.NoNewSessions, finding.ClosedAfterCrash,
-		finding.DataUnusable,
-	}, diskKinds...)},
-	{finding.NoWrites, always, []finding.Kind{
-		finding.StoreMajorityLost, finding.APIServerFails, finding.StoreRefusesWrites, finding.StoreReplaced,
-		finding.LeaderNotMember, finding.MemberGone,
-	}},
-	{finding.CommitsBlocked, always, []finding.Kind{
-		finding.ReplicationLoginFails, finding.LogGone, finding.StandbyStalled, finding.MemberGone,
-	}},
-	{finding.ReplicationLoginFails, isAboutCertificate, []finding.Kind{finding.CertificateExpired}},
-	{finding.RewindLoginFails, isAboutCertificate, []finding.Kind{finding.CertificateExpired}},
-	{finding.PeerAPIFails, isAboutCertificate, []finding.Kind{finding.CertificateExpired}},
-	{finding.StoreAtRisk, namesMember, []finding.Kind{finding.MemberGone}},
-	{finding.SlotKeepsWAL, namesMember, []finding.Kind{finding.MemberGone}},
-	{finding.SlotNearLimit, namesMember, []finding.Kind{finding.MemberGone}},
-	{finding.SlotLost, namesMember, []finding.Kind{finding.LogGone, finding.MemberGone}},
-	{finding.SyncNotManaged, ofSameMember, []finding.Kind{finding.LockedOut, finding.ConnectionsFull}},
-	{finding.LockedOut, ofSameMember, []finding.Kind{finding.ConnectionsFull}},
-	{finding.ConfigNotApplied, namesParameter, []finding.Kind{finding.ConfigIgnored}},
-}
-
-func always(_, _ finding.Finding) bool { return true }
-
-func ofSameMember(effect, cause finding.Finding) bool { return effect.Member == cause.Member }
-
-func isAboutCertificate(effect, _ finding.Finding) bool {
-	return strings.Contains(effect.Message, "certificate")
-}
-
-func namesMember(effect, cause finding.Finding) bool {
-	return hasWord(effect.Message, cause.Member) || hasWord(effect.Message, postgres.SlotName(cause.Member))
-}
-
 var parameterKey = regexp.MustCompile(`^postgresql\.parameters\.([\w.]+)`)
 
-func namesParameter(effect, cause finding.Finding) bool {
-	key := parameterKey.FindStringSubmatch(cause.Message)
-	return key != nil && hasWord(effect.Message, key[1])
+// holds looks for names in the messages, which quote PostgreSQL and the TLS library. That only
+// chooses the card that shows a finding.
+func holds(c catalog.Condition, effect, cause finding.Finding) bool {
+	switch c {
+	case catalog.SameMember:
+		return effect.Member == cause.Member
+	case catalog.AboutCertificate:
+		return strings.Contains(effect.Message, "certificate")
+	case catalog.NamesMember:
+		return hasWord(effect.Message, cause.Member) || hasWord(effect.Message, postgres.SlotName(cause.Member))
+	case catalog.NamesParameter:
+		key := parameterKey.FindStringSubmatch(cause.Message)
+		return key != nil && hasWord(effect.Message, key[1])
+	}
+	return true
 }
 
 func hasWord(text, word string) bool {
@@ -82,10 +47,10 @@ func hasWord(text, word string) bool {
 
 // causeOf follows the links from f to a finding that follows from no other.
 func causeOf(f finding.Finding, all []finding.Finding) finding.Finding {
-	for _, l := range links {
-		for _, kind := range l.causes {
+	for _, l := range catalog.Of(f.Kind).Follows {
+		for _, kind := range l.Causes {
 			for _, cause := range all {
-				if l.effect == f.Kind && cause.Kind == kind && l.holds(f, cause) {
+				if string(cause.Kind) == kind && holds(l.If, f, cause) {
 					return causeOf(cause, all)
 				}
 			}

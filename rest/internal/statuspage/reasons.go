@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 )
 
@@ -53,8 +54,7 @@ func problemOf(m Member, answer ha.PeerAnswer, findings []finding.Finding) strin
 
 // isFaultOf reports whether f says that something is wrong with that member.
 func isFaultOf(member string, f finding.Finding) bool {
-	isOfStore := f.Kind == finding.StoreAtRisk || f.Kind == finding.StoreRefusesWrites // it only reports them
-	return f.Member == member && f.Severity != finding.Info && !isOfStore
+	return f.Member == member && f.Severity != finding.Info && !catalog.Of(f.Kind).OfStore
 }
 
 func soundState(m Member, answer ha.PeerAnswer) string {

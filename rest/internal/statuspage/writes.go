@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
@@ -19,30 +20,25 @@ var (
 
 // obstacle is a problem that keeps a running primary from serving its writers.
 type obstacle struct {
-	kinds    []finding.Kind
+	kind     catalog.Obstacle
 	writes   Mode
 	headline string
 }
 
-var diskKinds = []finding.Kind{finding.DiskFull, finding.DiskFails, finding.DiskHangs, finding.DiskReadOnly}
-
 // obstacles are in the order of precedence.
 var obstacles = []obstacle{
-	{[]finding.Kind{finding.CommitsBlocked}, takesNoWrites, "Commits wait for a standby"},
-	{[]finding.Kind{finding.ClosedAfterCrash}, takesNoWrites, "The leader waits for a standby"},
-	{diskKinds, mayTakeNone, "A disk of the leader fails"},
-	{
-		[]finding.Kind{finding.ConnectionsFull, finding.NoNewSessions, finding.SessionsFail, finding.ServerHangs},
-		Mode{"The database takes no writes from new clients", Critical}, "The leader admits none",
-	},
-	{[]finding.Kind{finding.NoWrites}, takesNoWrites, "The leader is not ready"},
+	{catalog.CommitsWait, takesNoWrites, "Commits wait for a standby"},
+	{catalog.Closed, takesNoWrites, "The leader waits for a standby"},
+	{catalog.Disk, mayTakeNone, "A disk of the leader fails"},
+	{catalog.NoSessions, Mode{"The database takes no writes from new clients", Critical}, "The leader admits none"},
+	{catalog.NotReady, takesNoWrites, "The leader is not ready"},
 }
 
 // obstacleOf returns the first obstacle that a member reports, with its finding.
 func obstacleOf(member string, findings []finding.Finding) (obstacle, finding.Finding, bool) {
 	for _, o := range obstacles {
 		for _, f := range findings {
-			if f.Member == member && slices.Contains(o.kinds, f.Kind) {
+			if f.Member == member && catalog.Of(f.Kind).Obstacle == o.kind {
 				return o, f, true
 			}
 		}

@@ -1,0 +1,96 @@
+package catalog
+
+var serverEntries = []Entry{{
+	Kind: "version-untested", Severity: warning,
+	Meaning: "The server's major version is newer than those that this release of tanist was tested with.",
+	Remedy:  "upgrade tanist; until then, try switchovers and failovers on a cluster without real data",
+}, {
+	Kind: "disk-full", Severity: critical, Obstacle: Disk,
+	Meaning: "A disk of the server has no room for another WAL file.",
+	Remedy:  "free or add space, but never delete files in pg_wal",
+}, {
+	Kind: "disk-read-only", Severity: critical, Obstacle: Disk,
+	Meaning: "A file system of the server is read-only.",
+	Remedy:  "read the kernel's log, repair the file system, and mount it writable",
+}, {
+	Kind: "disk-fails", Severity: critical, Obstacle: Disk,
+	Meaning: "A write to a disk of the server fails.",
+	Remedy:  "check the permissions and the kernel's log",
+}, {
+	Kind: "disk-hangs", Severity: critical, Obstacle: Disk,
+	Meaning: "A write to a disk of the server does not return.",
+	Remedy:  "check the storage and the path to it",
+}, {
+	Kind: "server-hangs", Severity: critical, Obstacle: NoSessions,
+	Meaning: "The postmaster answers no new client.",
+	Remedy:  "check whether it is stopped by a signal, or short of CPU or memory",
+}, {
+	Kind: "no-new-sessions", Severity: critical, Obstacle: NoSessions,
+	Meaning: "The server lacks a process or other resource for a new client, or logins hang.",
+	Remedy: "check the machine's memory and its limits; for logins that hang, look for locks on system " +
+		"catalogs",
+}, {
+	Kind: "sessions-fail", Severity: critical, Obstacle: NoSessions,
+	Meaning: "A system error or an internal error ends each new session. Open sessions may still work.",
+	Remedy:  "restart the server; if files in /dev/shm were removed, set RemoveIPC=no in logind.conf",
+}, {
+	Kind: "connections-full", Severity: critical, Obstacle: NoSessions,
+	Meaning: "All connections are in use, so ordinary clients are refused.",
+	Remedy:  "end idle sessions, use a pooler, or raise max_connections",
+}, {
+	Kind: "archive-fails", Severity: warning, OfArchive: true,
+	Meaning: "WAL is not archived, and accumulates in pg_wal.",
+	Remedy:  "repair archive_command; the server's log has its output",
+}, {
+	Kind: "checksum-failures", Severity: critical,
+	Meaning: "Pages on the disk are damaged.",
+	Remedy:  "switch over to a sound member, check the disk, and copy this one again with tanistctl reinit",
+}, {
+	Kind: "replay-paused", Severity: warning, Patient: true,
+	Meaning: "A standby receives WAL, but does not replay it.",
+	Remedy:  "resume it with SELECT pg_wal_replay_resume()",
+	Message: "somebody has paused the replay on NAME",
+}, {
+	Kind: "log-gone", Severity: warning,
+	Meaning: "A standby needs WAL that its upstream no longer has.",
+	Remedy:  "provide the WAL by restore_command, or copy the member again with tanistctl reinit",
+}, {
+	Kind: "slot-lost", Severity: warning,
+	Meaning: "A replication slot has lost WAL that its consumer needs.",
+	Remedy:  "drop the slot, and let its consumer start over",
+	Follows: []Link{{NamesMember, []string{"log-gone", "member-gone"}}},
+}, {
+	Kind: "commits-blocked", Severity: critical, Obstacle: CommitsWait,
+	Meaning: "Commits wait, because too few synchronous standbys confirm them.",
+	Remedy:  "start a standby, or repair its link",
+	Follows: []Link{{Always, []string{
+		"replication-login-fails", "log-gone", "standby-stalled", "member-gone",
+	}}},
+}, {
+	Kind: "archive-forked", Severity: critical, OfArchive: true,
+	Meaning: "A standby leader cannot follow its archive's newest timeline.",
+	Remedy:  "copy the standby cluster again from a backup of that timeline",
+}, {
+	Kind: "archive-backlog", Severity: warning, OfArchive: true,
+	Meaning: "WAL that a former primary has kept aside is not archived.",
+	Remedy:  "repair archive_command; the agent keeps trying",
+}, {
+	Kind: "archive-gap", Severity: warning, OfArchive: true,
+	Meaning: "Since a promotion, a restore from an older backup may stop early and without an error. The " +
+		"agent cannot see a new base backup: this ends after a week, or when the agent is restarted.",
+	Remedy: "take a new base backup",
+}, {
+	Kind: "restore-fails", Severity: warning, OfArchive: true,
+	Meaning: "restore_command has an error, and no other source has the WAL.",
+	Remedy:  "repair restore_command; the server's log has its output",
+}, {
+	Kind: "restore-hangs", Severity: warning,
+	Meaning: "restore_command has taken more than 10 s for one file. A start, a stream or a promotion waits " +
+		"for it.",
+	Remedy: "repair the archive, and give the command a time limit",
+}, {
+	Kind: "out-of-files", Severity: critical,
+	Meaning: "The agent cannot open another file or connection, so it may be unable to start or promote its " +
+		"server.",
+	Remedy: "look for what holds them in /proc/PID/fd, and raise LimitNOFILE or the system's fs.file-max",
+}}
