@@ -247,6 +247,7 @@ type Outcome struct {
 	Lineage  *Lineage `json:",omitempty"` // lineage
 	Clean    bool     `json:",omitempty"` // stop: the control file says shut down (in recovery), not crashed
 	End      LSN      `json:",omitempty"` // stop: end of the shutdown checkpoint record, if Clean and it was a primary
+	Crash    *Crash   `json:",omitempty"` // stop: of a primary that has crashed; nil: it recovers in place
 }
 
 // Lineage is what an upstream reports about itself over the replication protocol.

@@ -67,6 +67,7 @@
 //   - In failsafe mode, the primary stays writable while only the store is unreachable.
 //   - No authority by failsafe mode outlasts a member's promise.
 //   - No agent does what operators have forbidden or have scheduled for later.
+//   - A crashed leader hands over only to a member that has all of its WAL.
 //   - A crashed synchronous primary shows no row that only it has.
 //
 // While faults are held, a commit that is due is acknowledged in time, and standbys stream if they

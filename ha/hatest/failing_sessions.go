@@ -9,7 +9,7 @@ import (
 // just begun or ended.
 func (w *World) checkStopForSessions(a *agent, action ha.Action) {
 	stop, ok := action.(ha.RunTask)
-	if !ok || stop.Successor == "" {
+	if !ok || stop.Successor == "" || stop.Task.Leftovers { // the last is a hand-over after a crash
 		return
 	}
 	a.hasStoppedForSessions = true

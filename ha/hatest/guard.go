@@ -230,6 +230,7 @@ func (g *guard) fire(now time.Time) {
 // crash ends the postmaster as SIGKILL does. Its backends may survive and keep serving clients.
 func (n *node) crash() {
 	orphans := n.server.Writable() && n.w.rng.IntN(2) == 0
+	n.drawRedo()
 	n.server.Crash(orphans)
 	if orphans {
 		n.w.logf("%s backends live on", n.name)

@@ -21,6 +21,9 @@ var dataMutants = []mutant{
 	{"a disk snapshot is not compared with the store", withChangedObservation(func(o *postgres.Observation) {
 		o.Stored = postgres.Position{}
 	})},
+	{"the WAL of a crashed leader seems shorter", func(*testing.T) Options {
+		return Options{Profile: Synchronous, Mutant: Mutant{Event: shortenCrashedWAL}}
+	}},
 	{"replaced data keep the leader key", withoutRules(lasting, "start.replaced")},
 	{"a marked voter leads", withChangedView(lasting, func(_ time.Time, v *ha.View) { v.Data.Withheld = false },
 		"vacant.asynchronous")},
@@ -38,4 +41,13 @@ func withChangedObservation(change func(*postgres.Observation)) func(*testing.T)
 		return e
 	}
 	return func(*testing.T) Options { return Options{Profile: lasting, Mutant: Mutant{Event: misread}} }
+}
+
+// shortenCrashedWAL overlooks the last page that a crashed primary has written.
+func shortenCrashedWAL(_ time.Time, e ha.Event) ha.Event {
+	if done, ok := e.(ha.TaskDone); ok && done.Outcome.Crash != nil {
+		done.Outcome.Crash.End.LSN -= postgres.WALPageSize
+		return done
+	}
+	return e
 }

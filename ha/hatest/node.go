@@ -268,6 +268,7 @@ func (a *agent) step(e ha.Event) {
 			w.checkOwnPosition(a)
 		}
 		w.checkLossIsReported(a, r.Action)
+		w.checkCrashHandover(a, r.Action)
 		a.noteUnpublishedEnd(r.Action)
 		a.noteSilentSource(r.Action)
 		a.checkIncompleteCopyIsServed(r.Action)

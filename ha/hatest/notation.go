@@ -342,3 +342,6 @@ func (w *wordScanner) switches() postgres.History {
 	}
 	return h
 }
+
+// megabytes reads a number of MB, and returns bytes.
+func (w *wordScanner) megabytes() uint64 { return uint64(w.number()) << 20 }

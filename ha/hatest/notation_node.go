@@ -2,6 +2,7 @@ package hatest
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -316,6 +317,11 @@ func parseLast(s *situationBuilder, w *wordScanner) {
 			t.At = w.time()
 		case "as-primary":
 			t.Task.AsPrimary = true
+		case "crash": // LSN MB: where the WAL ends on timeline 1, and how much a recovery replays
+			end := postgres.Position{Timeline: 1, LSN: w.lsn()}
+			t.Outcome.Crash = &postgres.Crash{End: end, Replay: w.megabytes()}
+		case "slots": // of the crashed server
+			t.Outcome.Crash.Slots = strings.Split(w.next(), ",")
 		case "kept-data":
 			t.KeptData = true
 		case "refused":

@@ -102,6 +102,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	lock-out NODE         its server refuses the agent's logins
 //	slow NODE TIME        starts, stops and clones take that much longer
 //	checkpoints NODE TIME a checkpoint takes up to that much longer
+//	redo NODE MB          a crash recovery would replay that much WAL
 //	config JSON           an operator writes the dynamic configuration
 //	restart NODE and reinitialize NODE: what an operator asks of one node
 //	tag NODE NAME VALUE   gives it a tag: one of the user's own, nofailover, failover_priority
@@ -141,6 +142,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"promote":     nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.server.PromoteByHand()) }),
 	"pause":       nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
 	"slow":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
+	"redo":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Redo = w.megabytes() }),
 	"stuck":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
 	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),

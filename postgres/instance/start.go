@@ -44,7 +44,9 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	if t.AsPrimary {
 		l.Launcher = i.cfg.Launcher
 	}
-	r, err := i.server.Start(ctx, l, phase)
+	report, stopReports := i.reportRecovery(ctx, phase)
+	r, err := i.server.Start(ctx, l, report)
+	stopReports()
 	if !t.AsPrimary {
 		i.conf.NoteStart(err)
 	}

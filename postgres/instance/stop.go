@@ -103,5 +103,8 @@ func (i *Instance) afterStop(ctx context.Context, last *process.PidFile) (postgr
 	if c.State == postgres.ControlShutDown {
 		out.End = c.CheckpointEnd
 	}
+	if out.Crash, err = i.data.ReadCrash(ctx, c); err != nil {
+		i.log.Info("the WAL of the crashed server could not be measured", "error", err)
+	}
 	return out, nil
 }

@@ -52,7 +52,7 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	case postgres.TaskLineage:
 		out, err = i.lineage(ctx, t)
 	case postgres.TaskRecover:
-		err = i.copier.Recover(ctx)
+		err = i.recoverAlone(ctx, phase)
 	case postgres.TaskRewind:
 		err = i.copier.Rewind(ctx, t, phase)
 	case postgres.TaskWipe:

@@ -23,6 +23,8 @@ type Faults struct {
 	BeforeStop     time.Duration // duration of the user's script at the start of a planned stop
 	LastCheckpoint time.Duration // duration of the checkpoint at the end of a stop
 	LatePromote    time.Duration // how long the startup process takes to act on a promotion request
+	// Redo is how many bytes of WAL a crash recovery would replay. The model's own WAL is tiny.
+	Redo uint64
 	// Unapplied is how many of its newest records a standby has flushed but not replayed. A
 	// promotion replays them.
 	Unapplied int

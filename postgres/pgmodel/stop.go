@@ -19,7 +19,7 @@ func (j *Job) stop() {
 	s, pid, deadline := j.s, j.s.pid, j.task.By
 	if pid == 0 {
 		s.Sweep()
-		j.after(time.Millisecond, 10*time.Millisecond, func() { j.done(postgres.Outcome{}) })
+		j.after(time.Millisecond, 10*time.Millisecond, func() { j.done(postgres.Outcome{Crash: s.readCrash()}) })
 		return
 	}
 	if once := 1; j.task.Leftovers && j.injectFailure(&once, 10*time.Millisecond, "a server was started meanwhile") {
@@ -46,6 +46,14 @@ func (j *Job) stop() {
 		})
 	}
 	j.signal(pid)
+}
+
+// readCrash describes a crashed primary. It is nil for any other server.
+func (s *Server) readCrash() *postgres.Crash {
+	if s.pid != 0 || s.state != postgres.ControlInProduction || s.tl != s.controlTL || s.backup != nil {
+		return nil
+	}
+	return &postgres.Crash{End: s.Position(), Replay: s.Faults.Redo}
 }
 
 // signal tells the postmaster to stop, after the user's script.

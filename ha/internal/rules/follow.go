@@ -172,12 +172,17 @@ func canRepair(now time.Time, v *state.View, d postgres.Verdict) (rewind, clone 
 	if unrecordedPromotion(v) != 0 {
 		return false, false
 	}
-	c, s, r := v.Local.Obs.Control, &v.Settings.Postgres, &v.Rejoin
-	rewindable := s.UsePgRewind && c != nil && (c.Checksums || c.WALLogHints)
-	rewind = d.Divergence == postgres.DivergenceRewind && rewindable && r.Rewound < maxRewinds &&
+	s, r := &v.Settings.Postgres, &v.Rejoin
+	rewind = d.Divergence == postgres.DivergenceRewind && isRewindable(v) && r.Rewound < maxRewinds &&
 		(r.Rewinds < maxRewinds || !v.Before(now, nextRewindAttempt(r)))
 	clone = s.RemoveOnDiverged || (s.RemoveOnRewindFailure && (r.Rewinds > 0 || r.Rewound > 0))
 	return rewind, clone
+}
+
+// isRewindable reports whether the settings and our data allow pg_rewind.
+func isRewindable(v *state.View) bool {
+	c := v.Local.Obs.Control
+	return v.Settings.Postgres.UsePgRewind && c != nil && (c.Checksums || c.WALLogHints)
 }
 
 // reinitCommand is the command line that reinitializes this member.

@@ -17,6 +17,7 @@ var leaderRules = []Rule{
 	{"leader.catch-up-failed", unlessPaused, reportsFailure(leaderCatchUpFailed)},
 	{"leader.sick", unlessPaused, reportsFailure(leaderSick)},
 	{"leader.start-failed", unlessPaused, reportsFailure(leaderStartFailed)},
+	{"leader.long-recovery", unlessPaused, reportsFailure(leaderLongRecovery)},
 	{"leader.system-id", evenPaused, leaderSystemID},
 	{"leader.restore-fails", unlessPaused, reportsFailure(leaderRestoreFails)},
 	{"leader.fence-refused", unlessPaused, reportsFailure(leaderFenceRefused)},
@@ -230,6 +231,17 @@ func crashHandOver(now time.Time, v *state.View, since time.Time, why string) Ve
 		return wait("%s: leftover server processes are not killed yet", why)
 	}
 	return act(why+": removed leader key after trying and failing to start postgres", Release(v, dcs.StateCrashed))
+}
+
+// leaderLongRecovery hands over instead of a crash recovery of 64 MB of WAL or more, if that loses
+// nothing: a standby has every byte of our WAL, and our replication slots (safety section 8). It is
+// tried once, for 2 s after the last server process has ended. The rules of a hand-over do the
+// rest.
+func leaderLongRecovery(now time.Time, v *state.View) Verdict {
+	if why := whyRecoversInPlace(now, v); why != "" {
+		return pass(why)
+	}
+	return handOverCrashed(now, v, v.LastTask.At, v.LastTask.Outcome.Crash)
 }
 
 // leaderSystemID writes /initialize where it is missing, before anybody can write here: otherwise

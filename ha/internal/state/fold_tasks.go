@@ -56,10 +56,7 @@ func foldStopBegun(now time.Time, v *View, a RunTask) {
 func foldHandoverBegun(now time.Time, v *View, a RunTask) {
 	h := &Handover{Why: a.Why, Warmed: v.Checkpoint.Warmed}
 	if p, ok := LocalPosition(&v.Local); ok {
-		h.Timeline = p.Timeline
-	}
-	if history := HistoryOf(&v.Local.Obs, h.Timeline); len(history) > 0 {
-		h.Lineage = &postgres.Lineage{Timeline: h.Timeline, History: history}
+		h.setTimeline(&v.Local.Obs, p.Timeline)
 	}
 	if f := v.Store.Cluster.Failover; a.Why == WhySwitchover && v.RequestDue(now, f) {
 		h.Candidate, h.Request = f.Candidate, f.Version
@@ -239,6 +236,12 @@ func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
 	if h := v.Handover; h != nil && h.End == 0 && e.Outcome.Clean {
 		n := *h
 		n.End, n.EndAt = e.Outcome.End, now
+		v.Handover = &n
+	}
+	if h, crash := v.Handover, e.Outcome.Crash; h != nil && crash != nil && t.Why == WhySwitchover && t.Task.Leftovers {
+		n := *h
+		n.End, n.EndAt = crash.End.LSN, now
+		n.setTimeline(o, crash.End.Timeline)
 		v.Handover = &n
 	}
 }

@@ -15,7 +15,7 @@ type Handover struct {
 	// Ailment is the health problem that causes a hand-over without a request.
 	Ailment   string            `json:",omitempty"`
 	Timeline  postgres.Timeline // the timeline that our WAL ends on; 0 if unknown
-	End       postgres.LSN      // the end of the shutdown checkpoint; 0 until it is written
+	End       postgres.LSN      // the end of our WAL; 0 until the last record is written
 	EndAt     time.Time         // when End became known
 	Best      postgres.LSN      // the furthest position that a member has reported since EndAt
 	Advanced  time.Time         `json:",omitzero"` // when a candidate last reported more WAL than before
@@ -32,6 +32,14 @@ type Handover struct {
 	// Lineage has the history of Timeline; nil if it has none, or that is unknown. An observation
 	// during the stop may not show it.
 	Lineage *postgres.Lineage `json:",omitempty"`
+}
+
+// setTimeline records the timeline that our WAL ends on, with its history.
+func (h *Handover) setTimeline(o *postgres.Observation, t postgres.Timeline) {
+	h.Timeline = t
+	if history := HistoryOf(o, t); len(history) > 0 {
+		h.Lineage = &postgres.Lineage{Timeline: t, History: history}
+	}
 }
 
 // isRelevantAnswer reports whether a response counts for the choice of this hand-over's successor.

@@ -125,7 +125,7 @@ func (s *setup) judgeRestarts() error {
 		switch {
 		case replaced && m != s.turn.cloned:
 			errs = append(errs, fmt.Errorf("%s got a new copy", m.Name))
-		case rewound && !replaced && s.turn.lostHost == nil:
+		case rewound && !replaced && !s.turn.mayRewind(m):
 			errs = append(errs, fmt.Errorf("%s was rewound", m.Name))
 		case starts > allowed && !s.turn.hadPredecessor:
 			errs = append(errs, fmt.Errorf("the server of %s was started %d times; %d may be needed",

@@ -152,19 +152,32 @@ func (s *setup) returnAfterFailover(ctx context.Context, old *member) (err error
 	return old.start(ctx)
 }
 
+// mayRecoverLong asks whether a crash may be handed over, which takes 64 MB of WAL. Clients write a
+// little more until then.
+const mayRecoverLong = `select case when pg_is_in_recovery() then false
+	else pg_current_wal_lsn() - redo_lsn > 60 << 20 end from pg_control_checkpoint()`
+
 func (s *setup) crash(ctx context.Context) error {
 	m := s.turn.leader
 	s.turn.expectsWarnings, s.turn.crashed, s.turn.allowedStarts[m] = true, true, 1
+	isLong, err := m.queryValue(ctx, mayRecoverLong)
+	if err != nil {
+		return err
+	}
 	if err := m.KillPostmaster(); err != nil {
 		return err
 	}
 	if err := s.await(ctx, "a restart", m.checkRestarted); err != nil {
 		return err
 	}
-	if leader, err := s.awaitLeader(ctx, nil); err != nil || leader == m {
+	leader, err := s.awaitLeader(ctx, nil)
+	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%s has lost the leadership, although its server could be restarted", m.Name)
+	if s.turn.leader = leader; leader != m && isLong != "true" {
+		return fmt.Errorf("%s has lost the leadership, although its recovery was short", m.Name)
+	}
+	return nil
 }
 
 // checkRestarted fails unless the server was started since the operation began, and admits clients.

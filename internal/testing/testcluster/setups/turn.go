@@ -63,6 +63,11 @@ func (s *setup) beginTurn() error {
 	return nil
 }
 
+// mayRewind reports whether m may have diverged: a host was lost, or m has crashed and handed over.
+func (t *turn) mayRewind(m *member) bool {
+	return t.lostHost != nil || t.crashed && m == t.firstLeader && m != t.leader
+}
+
 func (t *turn) closeSnapshots() {
 	for _, before := range t.before {
 		if before.version != nil {

@@ -155,6 +155,17 @@ func CommandLine(pid int) []byte {
 	return raw
 }
 
+// OpenFiles lists the paths of the files that a process has open, as far as they can be read.
+func OpenFiles(pid int) (paths []string) {
+	entries, _ := os.ReadDir(procPath(pid, "fd"))
+	for _, e := range entries {
+		if path, err := os.Readlink(procPath(pid, "fd/"+e.Name())); err == nil {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
 // HasVariable reports whether a process of ours was started with name=value in its environment.
 func HasVariable(pid int, variable string) bool {
 	raw, err := os.ReadFile(procPath(pid, "environ"))

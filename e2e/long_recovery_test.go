@@ -1,0 +1,62 @@
+//go:build linux
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+// TestCrashWithLongRecovery kills a leader that has 70 MB of WAL since its last checkpoint.
+func TestCrashWithLongRecovery(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
+	}
+	c := startCluster(t, testcluster.Options{Nodes: 2})
+	c.patchConfig(c.awaitHealthy(), map[string]any{
+		"postgresql": map[string]any{"parameters": map[string]any{"max_wal_size": "1GB", "autovacuum": "off"}},
+	})
+	c.runPhases([]phase{
+		{"the standby lacks a row", recoversInPlace},
+		{"the standby has everything", handsOverAfterCrash},
+	})
+}
+
+// prepareLongRecovery writes the WAL and then a table, and waits until the standby has both.
+func (c *cluster) prepareLongRecovery(table string) (leader, standby *testcluster.Node) {
+	leader = c.awaitHealthy()
+	c.awaitQuery(leader, "1GB", "show max_wal_size")
+	c.query(leader, "select count(pg_logical_emit_message(true, 'x', repeat('x', 1 << 20))) "+
+		"from generate_series(1, 70)")
+	c.checkReplication(leader, table)
+	return leader, c.standby(leader)
+}
+
+func recoversInPlace(c *cluster) {
+	leader, standby := c.prepareLongRecovery("before_the_first_crash")
+	if found, err := leader.FreezeBackends("walsender"); found == 0 || err != nil {
+		c.t.Fatalf("froze %d WAL senders: %v", found, err)
+	}
+	c.query(leader, "create table not_sent as select 42 as answer")
+	c.must(leader.KillPostmaster())
+	c.awaitLogLine(leader, "starting primary after failure")
+	c.awaitRow(standby, "not_sent")
+	if now := c.awaitHealthy(); now != leader {
+		c.t.Errorf("%s leads, it was %s", now.Name, leader.Name)
+	}
+}
+
+func handsOverAfterCrash(c *cluster) {
+	old, _ := c.prepareLongRecovery("before_the_second_crash")
+	c.must(old.KillPostmaster())
+	leader := c.awaitNewLeader(old)
+	c.awaitRow(leader, "before_the_second_crash")
+	c.awaitHealthy()
+	c.checkReplication(leader, "after_the_hand_over")
+	if events := c.ctl("events"); !strings.Contains(events, "PostgreSQL crashed, and its recovery would replay") {
+		c.t.Errorf("the events do not name the cause:\n%s", events)
+	}
+}

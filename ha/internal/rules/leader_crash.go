@@ -1,0 +1,115 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+const (
+	// longRecovery is the amount of WAL from which a crash recovery is worth a change of leader.
+	longRecovery = 64 << 20
+	// replayAdvantage is how many times less than that recovery a successor must have to replay.
+	replayAdvantage = 4
+	// crashSuccessorTimeout is how long the search for a successor may delay the recovery.
+	crashSuccessorTimeout = 2 * time.Second
+)
+
+// handOverCrashed looks for a successor, and begins the hand-over. swept is when the last process
+// of the server had ended.
+func handOverCrashed(now time.Time, v *state.View, swept time.Time, crash *postgres.Crash) Verdict {
+	why := fmt.Sprintf("PostgreSQL crashed, and its recovery would replay at least %d MB of WAL", crash.Replay>>20)
+	if v.Store.Sent.Before(swept) {
+		return act(why+": reading the current members", state.LoadCluster{})
+	}
+	s := searchCrashSuccessor(now, v, swept, crash)
+	switch {
+	case s.best != "" && (!s.isOpen || !v.Before(now, swept.Add(higherPriorityReplyTimeout))):
+		// The task proves once more that no process is left, and reports the end of the WAL.
+		stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}
+		return act(why+": handing over to "+s.best+", which has all of it",
+			state.RunTask{Task: stop, Why: state.WhySwitchover, Ailment: why, Successor: s.best})
+	case len(s.polls) > 0:
+		return act(why+": asking whether a standby has all of it", s.polls...)
+	case s.isOpen:
+		return wait("%s: waiting briefly for a standby that has all of it", why)
+	}
+	return pass(why + ", but no standby can take over without a loss")
+}
+
+// whyRecoversInPlace says why no successor is looked for after a crash. It is empty if one is.
+func whyRecoversInPlace(now time.Time, v *state.View) string {
+	l := v.LastTask
+	switch {
+	case v.IsRunning() || v.Local.Unswept || l == nil || l.Why != state.WhyCrash || l.Outcome.Crash == nil:
+		return "no primary has just crashed"
+	case l.Outcome.Crash.Replay < longRecovery:
+		return "the crash recovery is short"
+	case !v.Before(now, l.At.Add(crashSuccessorTimeout)):
+		return "no standby has reported all WAL in time"
+	case v.Lease.Late || v.Local.Obs.Standby || v.Data.Replaced != "":
+		return "these data may not be the cluster's newest"
+	case v.Store.Problem != "":
+		return "the leader key cannot be released"
+	case v.Order != nil || v.RequestDue(now, v.Store.Cluster.Failover):
+		return "an operator's request needs the server"
+	case !isRewindable(v):
+		return "this member could not rejoin by pg_rewind"
+	}
+	return ""
+}
+
+// successorSearch summarizes the standbys' answers after a crash.
+type successorSearch struct {
+	best   string // of those that can take over without a loss
+	isOpen bool   // another one may still turn out to
+	polls  []state.Action
+}
+
+// searchCrashSuccessor counts only answers from after the sweep. A standby that still streams may
+// not have flushed all that it was sent, and is asked again.
+func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *postgres.Crash) (s successorSearch) {
+	for _, m := range handoverCandidates(v, "") {
+		a, isFresh := v.Peers[m.Name].Answer, hasAnswer(v, m.Name, swept)
+		switch {
+		case v.ElectionCandidate(&m, nil).Barred() != "" || !commitsWithoutUs(v, m.Name):
+		case isFresh && canReplaceCrashed(now, v, &m, crash):
+			if s.best == "" || v.IsBetterSuccessor(m.Name, s.best) {
+				s.best = m.Name
+			}
+		case !isFresh || a.InRecovery && !a.NotStreaming && a.Position.LSN < crash.End.LSN:
+			s.isOpen = true
+			s.polls = append(s.polls, ask(now, v, &m, swept, state.RetryInterval)...)
+		}
+	}
+	return s
+}
+
+// canReplaceCrashed reports whether a member has answered that it has all which a recovery would
+// bring back, and would accept writes sooner.
+func canReplaceCrashed(now time.Time, v *state.View, m *dcs.Member, crash *postgres.Crash) bool {
+	a, terms := v.Peers[m.Name].Answer, v.RequestTerms(&dcs.Failover{Leader: v.Self.Name})
+	ofMembers := v.WantedMemberSlots(now)
+	isLost := func(slot string) bool {
+		return !slices.Contains(ofMembers, slot) && !v.IsPermanentPhysicalSlot(slot) &&
+			!slices.Contains(a.LogicalSlots, slot)
+	}
+	hasAllWAL := a.Position.Timeline == crash.End.Timeline && a.Position.LSN >= crash.End.LSN
+	return hasAllWAL && !terms.Objection(m, &a).Stands() && !slices.ContainsFunc(crash.Slots, isLost) &&
+		takeover.Backlog(&a) <= crash.Replay/replayAdvantage
+}
+
+// commitsWithoutUs reports whether a successor could acknowledge commits before this member is
+// back. In strict mode that needs a third member.
+func commitsWithoutUs(v *state.View, successor string) bool {
+	mode := &v.Settings.Sync
+	return !mode.On() || !mode.Strict || slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
+		return m.Name != v.Self.Name && m.Name != successor && takeover.IsRunning(&m) &&
+			!state.SyncMember(mode, &m).Never
+	})
+}

@@ -1,0 +1,11 @@
+package postgres
+
+// Crash is what a crashed primary has left on its disk, read after its last process has ended.
+type Crash struct {
+	// End is how far its WAL reaches, flushed or not. A recovery would replay nothing beyond it.
+	End Position
+	// Replay is how many bytes of WAL a recovery would replay. Counting may stop at 1 GB.
+	Replay uint64
+	// Slots are the names of all its replication slots.
+	Slots []string `json:",omitempty"`
+}

@@ -1,0 +1,48 @@
+package instance
+
+import (
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
+)
+
+// TestStopDescribesACrash writes 3 MB of records, and as much padding, after a checkpoint.
+func TestStopDescribesACrash(t *testing.T) {
+	needServer(t)
+	pgtest.RunAll(t, func(t *testing.T, binDir string) {
+		cfg := testConfig(t, binDir, "a")
+		cfg.InitDB = append(cfg.InitDB, "--wal-segsize=1")
+		cfg.Settings.Parameters["max_wal_size"], cfg.Settings.Parameters["wal_keep_size"] = "1GB", "0"
+		a := newPrimary(t, cfg)
+		a.sql("SELECT pg_create_physical_replication_slot('backup')")
+		a.sql("CHECKPOINT")
+		for _, size := range []string{"1", "1", "3 << 20"} {
+			a.sql("SELECT pg_logical_emit_message(true, 'x', repeat('x', " + size + "))")
+			a.sql("SELECT pg_switch_wal()")
+		}
+		before := a.observe()
+		a.sql("CREATE TABLE last ()")
+		crash := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}).Crash
+		if crash == nil || crash.End.LSN <= before.SQL.Flush || crash.Replay>>20 != 3 ||
+			!slices.Equal(crash.Slots, []string{"backup"}) {
+			t.Fatalf("flushed more than %s, and the crash is %+v", before.SQL.Flush, crash)
+		}
+
+		// pg_rewind needs the WAL since that checkpoint, also if it is archived.
+		first, err := postgres.WALFileName(1, before.Control.Checkpoint, 1<<20)
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustWrite(t, cfg.DataDir+"/pg_wal/archive_status/"+first+".done", "")
+		a.mustRun(postgres.Task{Kind: postgres.TaskRecover})
+		if _, err := os.Stat(cfg.DataDir + "/pg_wal/" + first); err != nil {
+			t.Errorf("after the recovery: %v", err)
+		}
+		if out := a.mustRun(postgres.Task{Kind: postgres.TaskStop}); out.Crash != nil {
+			t.Errorf("a recovered server counts as crashed: %+v", out.Crash)
+		}
+	})
+}
