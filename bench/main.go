@@ -17,7 +17,6 @@ import (
 	"github.com/tanist-ha/tanist/bench/fleet"
 	"github.com/tanist-ha/tanist/bench/footprint"
 	"github.com/tanist-ha/tanist/bench/large"
-	"github.com/tanist-ha/tanist/bench/recipes"
 	"github.com/tanist-ha/tanist/bench/route"
 	"github.com/tanist-ha/tanist/campaigns/all"
 	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
@@ -30,7 +29,7 @@ var commands = []cli.Command{
 	{Name: "fleet", Run: fleet.Run, Summary: "measure what it costs to list and to watch thousands of clusters"},
 	{Name: "footprint", Run: footprint.Run, Summary: "measure memory, CPU and start-up times of an idle cluster"},
 	{Name: "large", Run: large.Run, Summary: "measure hand-overs and crashes of a large database under load"},
-	{Name: "recipes", Run: recipes.Run, Summary: "measure what each way to connect costs at a change of primary"},
+	{Name: "recipes", Run: route.RunRecipes, Summary: "measure what each way to connect costs at a change of primary"},
 	{Name: "route", Run: route.Run, Summary: "count the errors and measure the hold of pools in planned stops"},
 }
 

@@ -16,6 +16,8 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
@@ -32,7 +34,7 @@ type faultCluster struct {
 // faultRun is one fault scenario on a faultCluster, with clients that record their commits.
 type faultRun struct {
 	*faultCluster
-	workload *writers.Workload
+	workload *judge.Ledger
 	leader   *testcluster.Node // the leader when the run began
 	other    *testcluster.Node
 	// crashedAt is when a server was lost for good, other than by the end of its authority. It is 0
@@ -151,14 +153,9 @@ func (f *faultCluster) startRun(t *testing.T) *faultRun {
 	s := &faultRun{faultCluster: &faultCluster{&sub, f.storeProxies}}
 	s.leader = s.awaitHealthy()
 	s.other = s.standby(s.leader)
-	for _, sql := range []string{writers.DDL, "truncate bench", "checkpoint"} {
-		s.query(s.leader, sql)
-	}
-	var err error
+	s.query(s.leader, "checkpoint")
 	// Write more slowly, because other clusters share the processor.
-	s.workload, err = writers.StartWith(context.WithoutCancel(t.Context()), s.Cluster, writers.Options{Slower: 2})
-	s.must(err)
-	t.Cleanup(s.workload.Finish)
+	s.workload = s.startWriters(s.leader, writers.Options{Slower: 2})
 	s.mustDo(func(ctx context.Context) error { return s.workload.AwaitAcks(ctx, &s.workload.Acks, 50) })
 	return s
 }
@@ -199,39 +196,18 @@ func (s *faultRun) awaitServerExit(n *testcluster.Node) {
 // two servers acknowledged commits at the same time, and that no acknowledged row is lost.
 func (s *faultRun) recoverAndCheck() {
 	s.t.Helper()
-	for _, n := range s.Nodes {
-		if !n.Running() {
-			s.must(n.Start())
-		}
-	}
-	s.awaitHealthy()
-	from := s.workload.Since()
-	eventually(s.t, "rows are acknowledged again", func() (bool, string) {
-		return s.workload.Newest() > from+200*time.Millisecond, "none are"
-	})
-	leader := s.awaitHealthy()
-	s.workload.Finish()
-	if two := writers.TwoServers(s.workload.Acks, len(s.Nodes)); two > 0 {
-		s.t.Errorf("two servers acknowledged for %v", two)
-	}
-	ctx, cancel := s.ctx()
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*waitTimeout) // for several waits
 	defer cancel()
-	present, err := writers.Present(ctx, s.Cluster, leader)
-	s.must(err)
-	lost := writers.Lost(s.workload.Acks, present)
-	for _, a := range lost {
-		nearCrash := s.crashedAt != 0 && a.Server == s.index(s.leader) &&
+	leader, losses, err := s.workload.Judge(ctx, func(a writers.Ack) bool {
+		return s.crashedAt != 0 && a.Server == s.index(s.leader) &&
 			a.Got >= s.crashedAt-time.Second && a.Sent <= s.crashedAt+time.Second
-		if !nearCrash {
-			s.t.Errorf("%d acknowledged rows are lost, such as %+v", len(lost), a)
-			break
-		}
-	}
+	})
+	s.must(err)
 	for _, n := range s.Nodes {
 		s.checkNoStackTrace(n.Log())
 	}
 	s.t.Logf("%d rows acknowledged, %d lost; %s led, %s leads; longest outage %v",
-		len(s.workload.Acks), len(lost), s.leader.Name, leader.Name,
+		len(s.workload.Acks), len(losses.Lost), s.leader.Name, leader.Name,
 		writers.Longest(writers.Outages(s.workload.Acks, 0, s.workload.Since(), 0)).Round(time.Millisecond))
 }
 
@@ -291,9 +267,7 @@ func (s *faultRun) isAcquireRequest(n *testcluster.Node, request []byte) bool {
 func signalGuards(s *faultRun, n *testcluster.Node, sig syscall.Signal) {
 	s.t.Helper()
 	if sig == syscall.SIGSTOP {
-		if frozen, err := n.FreezeGuards(); frozen == 0 || err != nil {
-			s.t.Fatalf("freeze the guards of %s: %d are, %v", n.Name, frozen, err)
-		}
+		s.must(fault.GuardsFrozen.Begin(s.t.Context(), n))
 		return
 	}
 	if n.SignalGuards(sig) == 0 {
@@ -305,12 +279,7 @@ func signalGuards(s *faultRun, n *testcluster.Node, sig syscall.Signal) {
 func (s *faultRun) logLosses(what string) {
 	s.t.Helper()
 	leader := s.awaitHealthy()
-	s.workload.Finish()
-	ctx, cancel := s.ctx()
-	defer cancel()
-	present, err := writers.Present(ctx, s.Cluster, leader)
-	s.must(err)
-	lost := writers.Lost(s.workload.Acks, present)
+	lost := (&ledger{s.workload, s.cluster}).lost(leader)
 	before := 0
 	for _, a := range lost {
 		if a.Got < s.crashedAt {

@@ -32,7 +32,7 @@ func (c *cluster) checkLosslessSwitchover(from, to *testcluster.Node) {
 	if lost := rows.lost(to); len(lost) > 0 {
 		c.t.Errorf("rows were lost: %v", lost)
 	}
-	c.t.Logf("from %s to %s: %v without writes", from.Name, to.Name, rows.longestGap)
+	c.t.Logf("from %s to %s: %v without writes", from.Name, to.Name, rows.longestGap())
 }
 
 // A standby that reads nothing has a full socket, and its WAL sender holds up the last checkpoint.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 var (
@@ -111,11 +112,7 @@ func (p *killPoint) play(i int) {
 		p.after()
 	}
 	began := time.Now()
-	for _, n := range p.Nodes {
-		if !n.Running() {
-			p.must(n.Start())
-		}
-	}
+	p.must(fault.StartAgents(p.Nodes...))
 	count := "select 1 / (count(*) = 1000)::int from kept"
 	if p.name == "bootstrap" {
 		count = "select 1" // there were no rows

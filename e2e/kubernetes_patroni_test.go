@@ -126,12 +126,12 @@ func (r *rollout) awaitWorking(after string) {
 }
 
 func (r *rollout) checkNothingLost() {
-	r.ledger.finish()
+	r.ledger.Finish()
 	r.writeAndAwait(r.awaitHealthy(), "the_end", r.Nodes...)
 	for _, n := range r.Nodes {
 		if lost := r.ledger.lost(n); len(lost) > 0 {
 			r.t.Errorf("%s lacks the acknowledged rows %v", n.Name, lost)
 		}
 	}
-	r.t.Logf("%d rows were acknowledged", len(r.ledger.acked))
+	r.t.Logf("%d rows were acknowledged", len(r.ledger.Acks))
 }

@@ -116,7 +116,7 @@ func switchesOver(c *cluster) {
 	if missing := l.lost(leader); len(missing) > 0 {
 		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
 	}
-	c.t.Logf("longest time between two answers: %v", l.longestGap)
+	c.t.Logf("longest time between two answers: %v", l.longestGap())
 	c.checkReplication(leader, "switched")
 	c.checkReportedCause("switchover", old, leader)
 }
@@ -176,10 +176,10 @@ func adoptsTheServer(c *cluster) {
 	if missing := l.lost(leader); len(missing) > 0 {
 		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
 	}
-	if len(l.failed) > 0 {
-		c.t.Errorf("a client saw errors: %v", l.failed)
+	if len(l.Fails) > 0 {
+		c.t.Errorf("a client saw errors: %v", l.Fails)
 	}
-	c.t.Logf("longest time between two answers: %v", l.longestGap)
+	c.t.Logf("longest time between two answers: %v", l.longestGap())
 }
 
 func handsOver(c *cluster) {
@@ -203,7 +203,7 @@ func handsOver(c *cluster) {
 	if missing := l.lost(leader); len(missing) > 0 {
 		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
 	}
-	c.t.Logf("longest time between two answers: %v", l.longestGap)
+	c.t.Logf("longest time between two answers: %v", l.longestGap())
 	c.must(old.Start())
 	c.awaitHealthy()
 }

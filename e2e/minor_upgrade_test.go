@@ -68,7 +68,7 @@ func TestSetupMinorUpgrade(t *testing.T) {
 	if out := c.ctl("version", c.Scope); strings.Count(out, "PostgreSQL "+to.String()) != len(c.Nodes) {
 		t.Errorf("not all run %s:\n%s", to, out)
 	}
-	t.Logf("from %s to %s: %d commits, none lost; writes paused for %v", from, to, len(rows.acked), rows.longestGap)
+	t.Logf("from %s to %s: %d commits, none lost; writes paused for %v", from, to, len(rows.Acks), rows.longestGap())
 }
 
 func (c *cluster) serverVersion(n *testcluster.Node) postgres.Version {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -244,7 +245,7 @@ func (c *cluster) slotsPassed(n *testcluster.Node, mark string, slots []string) 
 
 // checkNothingLost looks for each acknowledged row on all members and in the consumer's output.
 func (m *migration) checkNothingLost() {
-	m.ledger.finish()
+	m.ledger.Finish()
 	m.writeAndAwait(m.leader, "the_end", m.Nodes...)
 	for _, n := range m.Nodes {
 		if lost := m.ledger.lost(n); len(lost) > 0 {
@@ -258,13 +259,13 @@ func (m *migration) checkNothingLost() {
 		return strings.Contains(consumed, "public.the_end: INSERT"), errText(err)
 	})
 	got := map[string]bool{}
-	inserts := regexp.MustCompile(`public.ledger: INSERT: n\[integer\]:(\d+)\n`)
+	inserts := regexp.MustCompile(`public.bench: INSERT: writer\[integer\]:0 n\[bigint\]:(\d+)\n`)
 	for _, row := range inserts.FindAllStringSubmatch(consumed, -1) {
 		got[row[1]] = true
 	}
-	missed := slices.DeleteFunc(slices.Clone(m.ledger.acked), func(n int) bool { return got[strconv.Itoa(n)] })
+	missed := slices.DeleteFunc(slices.Clone(m.ledger.Acks), func(a writers.Ack) bool { return got[fmt.Sprint(a.N)] })
 	if len(missed) > 0 {
 		m.t.Errorf("the consumer has missed the rows %v", missed)
 	}
-	m.t.Logf("%d rows were acknowledged", len(m.ledger.acked))
+	m.t.Logf("%d rows were acknowledged", len(m.ledger.Acks))
 }

@@ -144,7 +144,7 @@ func TestSetupReexecFirstProcess(t *testing.T) {
 		t.Fatal("the first process has exited")
 	default:
 	}
-	if lost, now := rows.lost(n), c.query(n, identity); now != before || len(lost)+len(rows.failed) > 0 {
-		t.Errorf("start and timeline were %s, are %s; lost: %v; failed: %v", before, now, lost, rows.failed)
+	if lost, now := rows.lost(n), c.query(n, identity); now != before || len(lost)+len(rows.Fails) > 0 {
+		t.Errorf("start and timeline were %s, are %s; lost: %v; failed: %v", before, now, lost, rows.Fails)
 	}
 }

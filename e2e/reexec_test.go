@@ -227,8 +227,8 @@ func (w *serverWatch) checkUndisturbed() {
 	if now := w.describe(); now != w.before {
 		w.t.Errorf("timeline, synchronous standbys, WAL senders and processes\nwere %s\nare  %s", w.before, now)
 	}
-	if lost := w.ledger.lost(w.leader); len(lost) > 0 || len(w.ledger.failed) > 0 {
-		w.t.Errorf("lost rows: %v; failed commits: %v", lost, w.ledger.failed)
+	if lost := w.ledger.lost(w.leader); len(lost) > 0 || len(w.ledger.Fails) > 0 {
+		w.t.Errorf("lost rows: %v; failed commits: %v", lost, w.ledger.Fails)
 	}
 	if w.unguarded {
 		w.t.Error("the primary had no guard for a moment")
@@ -237,7 +237,7 @@ func (w *serverWatch) checkUndisturbed() {
 		w.checkRunsInstalledProgram(n)
 	}
 	w.t.Logf("%d commits, none failed; /primary was not 200 for at most %v",
-		len(w.ledger.acked), w.longestUnfit.Round(time.Millisecond))
+		len(w.ledger.Acks), w.longestUnfit.Round(time.Millisecond))
 }
 
 // checkRunsInstalledProgram checks the agent and its guards, and that no old guard is a zombie.

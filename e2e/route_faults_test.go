@@ -12,14 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
-// duringDrain begins a switchover, and calls fault when PgBouncer is paused. A router of the test
-// keeps the drain open until fault returns. The result is the switchover's.
-func (c *routedCluster) duringDrain(fault func(leader *testcluster.Node)) error {
+// duringDrain begins a switchover, and calls inject when PgBouncer is paused. A router of the test
+// keeps the drain open until inject returns. The result is the switchover's.
+func (c *routedCluster) duringDrain(inject func(leader *testcluster.Node)) error {
 	c.t.Helper()
 	leader := c.awaitHealthy()
 	c.awaitResumed()
@@ -32,12 +32,12 @@ func (c *routedCluster) duringDrain(fault func(leader *testcluster.Node)) error 
 	c.must(err)
 	defer stream.Body.Close()
 	result := make(chan error, 1)
-	go func() { result <- routetest.Switchover(ctx, c.Cluster, leader) }()
+	go func() { result <- fault.Switchover(ctx, leader) }()
 	c.must(c.bouncer.AwaitDatabase(ctx, "postgres", map[string]string{"paused": "1"}))
 	if code := leader.HealthStatus(ctx, "/primary"); code != http.StatusOK {
 		c.t.Errorf("/primary during the drain: %d", code)
 	}
-	fault(leader)
+	inject(leader)
 	c.must(stream.Body.Close())
 	return <-result
 }
@@ -80,7 +80,7 @@ func TestRouteFollowerFaults(t *testing.T) {
 	c.awaitResumed()
 	c.restartPgBouncer() // the follower's connections to the console are dead now
 	c.pools["east"].Reset()
-	c.checkNoErrors("a switchover after a restart of PgBouncer", func() { c.play(routetest.Switchover) })
+	c.checkNoErrors("a switchover after a restart of PgBouncer", func() { c.play(fault.Switchover) })
 	if n := c.countInLogs(lateRouters); n > 0 {
 		t.Errorf("%d drains have timed out", n)
 	}
@@ -102,7 +102,7 @@ func (c *routedCluster) checkLongTransactionFails() {
 	defer cancel()
 	tx, err := c.pools["east"].Begin(ctx)
 	c.must(err)
-	c.play(routetest.Switchover)
+	c.play(fault.Switchover)
 	if err := tx.Commit(ctx); err == nil {
 		c.t.Error("a transaction has survived its server")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
@@ -30,7 +31,7 @@ func TestRouteLearnsMembersAndAvoidsAStandby(t *testing.T) {
 	alone := "hold_timeout: 2\nmembers: [http://" + first.RESTAddress() + "]"
 	c.must(os.WriteFile(c.bouncer.FollowerFile, regexp.MustCompile(`members: .*`).ReplaceAll(text, []byte(alone)), 0))
 	c.must(c.bouncer.Follower.Start())
-	c.play(routetest.Switchover)
+	c.play(fault.Switchover)
 	c.awaitResumed()
 
 	pool := c.poolOf(c.bouncer, "postgres")

@@ -16,8 +16,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/tanist-ha/tanist/internal/testing/recipetest"
-	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
@@ -134,7 +134,7 @@ func (c *cluster) checkHoldsNewConnections(h *testcluster.HAProxy) {
 	old, result := c.awaitHealthy(), make(chan error, 1)
 	gate, err := c.WriteFile(promotionGate, "")
 	c.must(err)
-	go func() { result <- routetest.Switchover(ctx, c.Cluster, old) }()
+	go func() { result <- fault.Switchover(ctx, old) }()
 	eventually(c.t, "the primary stops", func() (bool, string) {
 		return old.HealthStatus(ctx, "/primary") != 200, "it runs"
 	})

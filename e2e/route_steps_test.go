@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
@@ -60,13 +60,13 @@ func TestRouteFaultsAtEachStep(t *testing.T) {
 	c := startRoutedCluster(t, nil)
 	tap, follower := c.tapConsole(), c.bouncer.Follower
 	signal := func(s syscall.Signal) func() { return func() { c.must(follower.Signal(s)) } }
-	for _, fault := range []routerFault{
+	for _, f := range []routerFault{
 		{"the follower is killed", func() { c.kill(follower) }, func() { c.must(follower.Start()) }, false, true},
 		{"the follower is frozen", signal(syscall.SIGSTOP), signal(syscall.SIGCONT), true, true},
 		{"PgBouncer is restarted", c.restartPgBouncer, func() {}, false, false},
 	} {
 		for _, step := range followerSteps {
-			c.checkFaultAtStep(tap, fault, step)
+			c.checkFaultAtStep(tap, f, step)
 		}
 	}
 	if c.countInLogs(lateRouters+"east") == 0 {
@@ -74,7 +74,7 @@ func TestRouteFaultsAtEachStep(t *testing.T) {
 	}
 }
 
-func (c *routedCluster) checkFaultAtStep(tap *consoleTap, fault routerFault, step followerStep) {
+func (c *routedCluster) checkFaultAtStep(tap *consoleTap, f routerFault, step followerStep) {
 	c.t.Helper()
 	// The default drain_timeout, and an allowance for a busy machine.
 	const drainTimeout, allowance = 2 * time.Second, 2 * time.Second
@@ -82,30 +82,30 @@ func (c *routedCluster) checkFaultAtStep(tap *consoleTap, fault routerFault, ste
 	var drain time.Duration
 	lateBefore := c.countInLogs(lateRouters)
 	writers := c.underWriters(func() {
-		drain = c.switchOverWithFault(tap, fault, step)
-		fault.repair()
+		drain = c.switchOverWithFault(tap, f, step)
+		f.repair()
 		c.awaitResumed()
 	})
 	_, errs := writers["east"].Results()
 	isLate := c.countInLogs(lateRouters) > lateBefore
-	what := fault.name + " " + step.name
+	what := f.name + " " + step.name
 	c.t.Logf("%s: the drain took %s, late: %t, %d errors", what, drain.Round(time.Millisecond), isLate, len(errs))
 	if drain > drainTimeout+allowance {
 		c.t.Errorf("%s: the stop has waited for %s", what, drain)
 	}
-	if step.isDrained && fault.keepsClients && !isLate && len(errs) > 0 {
+	if step.isDrained && f.keepsClients && !isLate && len(errs) > 0 {
 		c.t.Errorf("%s: held clients have failed: %v", what, errs)
 	}
 }
 
 // switchOverWithFault returns how long the leader has drained.
-func (c *routedCluster) switchOverWithFault(tap *consoleTap, fault routerFault, step followerStep) time.Duration {
+func (c *routedCluster) switchOverWithFault(tap *consoleTap, f routerFault, step followerStep) time.Duration {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
 	leader := c.awaitHealthy()
 	drain, result := c.timeDrain(ctx, leader), make(chan error, 1)
-	begin := func() { go func() { result <- routetest.Switchover(ctx, c.Cluster, leader) }() }
+	begin := func() { go func() { result <- fault.Switchover(ctx, leader) }() }
 	switch {
 	case step.isBusy:
 		tx, err := c.pools["east"].Begin(ctx)
@@ -113,9 +113,9 @@ func (c *routedCluster) switchOverWithFault(tap *consoleTap, fault routerFault, 
 		defer tx.Rollback(ctx) // it fails, as its server has stopped
 		begin()
 		c.must(c.bouncer.AwaitDatabase(ctx, "postgres", map[string]string{"paused": "1"}))
-		fault.inject()
+		f.inject()
 	case step.commands == nil:
-		fault.inject()
+		f.inject()
 		begin()
 	default:
 		trap := tap.arm(step.commands)
@@ -125,8 +125,8 @@ func (c *routedCluster) switchOverWithFault(tap *consoleTap, fault routerFault, 
 		case <-ctx.Done():
 			c.t.Fatalf("the follower has not sent %v", step.commands)
 		}
-		fault.inject()
-		tap.release(fault.keepsConsole)
+		f.inject()
+		tap.release(f.keepsConsole)
 	}
 	c.must(<-result)
 	return <-drain

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
@@ -103,10 +104,10 @@ func (c *routedCluster) checkNoErrors(what string, play func()) {
 	}
 }
 
-func (c *routedCluster) play(op routetest.Operation) {
+func (c *routedCluster) play(op fault.Step) {
 	c.t.Helper()
 	leader := c.awaitHealthy()
-	c.mustDo(func(ctx context.Context) error { return op(ctx, c.Cluster, leader) })
+	c.mustDo(func(ctx context.Context) error { return op(ctx, leader) })
 	c.awaitHealthy()
 }
 
@@ -127,7 +128,7 @@ func patientDrain() map[string]any {
 func TestRouteSwitchover(t *testing.T) {
 	t.Parallel()
 	c := startRoutedCluster(t, patientDrain())
-	c.checkNoErrors("a switchover", func() { c.play(routetest.Switchover) })
+	c.checkNoErrors("a switchover", func() { c.play(fault.Switchover) })
 }
 
 // TestRoutePlannedStops plays each kind of planned stop under warned pools.
@@ -144,14 +145,14 @@ func TestRoutePlannedStops(t *testing.T) {
 
 	c.checkNoErrors("3 switchovers", func() {
 		for range c.Nodes {
-			c.play(routetest.Switchover)
+			c.play(fault.Switchover)
 			c.checkFindsLeader(allHosts + " user=postgres dbname=postgres")
 			c.checkFindsLeader(c.bouncer.Conninfo("sessions"))
 		}
 	})
-	c.checkNoErrors("a restart", func() { c.play(routetest.Restart) })
-	c.checkNoErrors("a rolling restart", func() { c.play(routetest.RollingRestart) })
-	c.checkNoErrors("an orderly stop", func() { c.play(routetest.OrderlyStop) })
+	c.checkNoErrors("a restart", func() { c.play(fault.Restart) })
+	c.checkNoErrors("a rolling restart", func() { c.play(fault.RollingRestart) })
+	c.checkNoErrors("an orderly stop", func() { c.play(fault.OrderlyStop) })
 	c.checkNoErrors("a restart of all agents", func() {
 		for _, n := range c.Nodes {
 			c.mustDo(n.KillAgent)
@@ -162,11 +163,11 @@ func TestRoutePlannedStops(t *testing.T) {
 	c.checkNoErrors("a switchover in synchronous mode", func() {
 		c.must(c.PatchConfig(t.Context(), map[string]any{"synchronous_mode": true}))
 		c.awaitSynchronousStandby(c.awaitHealthy())
-		c.play(routetest.Switchover)
+		c.play(fault.Switchover)
 	})
 	c.checkNoErrors("a restart in maintenance mode", func() {
 		c.ctl("pause", "--wait")
-		c.play(routetest.Restart)
+		c.play(fault.Restart)
 	})
 
 	if n := c.countInLogs(lateRouters); n > 0 {

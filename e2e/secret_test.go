@@ -53,13 +53,13 @@ func TestCloseAndRotate(t *testing.T) {
 	c.checkStoreAdmits("https", old, false)
 
 	writer.awaitProgress()
-	if lost := writer.lost(leader); len(lost) > 0 || len(writer.failed) > 0 {
-		t.Errorf("lost rows: %v; failed commits: %v", lost, writer.failed)
+	if lost := writer.lost(leader); len(lost) > 0 || len(writer.Fails) > 0 {
+		t.Errorf("lost rows: %v; failed commits: %v", lost, writer.Fails)
 	}
 	if after := c.query(leader, servers); after != before {
 		t.Errorf("the primary's start and timeline were %s, and are %s", before, after)
 	}
-	t.Logf("%d commits, with at most %v between two", len(writer.acked), writer.longestGap)
+	t.Logf("%d commits, with at most %v between two", len(writer.Acks), writer.longestGap())
 	c.ctl("switchover", "--force") // each server has loaded the last certificate
 	c.checkClosed(c.awaitNewLeader(leader))
 }

@@ -131,7 +131,7 @@ func losesSyncStandby(c *cluster) {
 	if other := c.syncStandby(); other == standby {
 		c.t.Errorf("%s is still synchronous", other.Name)
 	}
-	c.t.Logf("longest time between two answers: %v", l.longestGap)
+	c.t.Logf("longest time between two answers: %v", l.longestGap())
 	c.must(standby.Start())
 	c.awaitHealthy()
 	c.awaitHealthCheck(standby, "/async", http.StatusOK)
@@ -233,7 +233,7 @@ func failoverLosesNothing(c *cluster) {
 	if missing := l.lost(leader); len(missing) > 0 {
 		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
 	}
-	c.t.Logf("longest time between two answers: %v; %s leads", l.longestGap, leader.Name)
+	c.t.Logf("longest time between two answers: %v; %s leads", l.longestGap(), leader.Name)
 	c.must(old.Start())
 	c.awaitHealthy()
 }

@@ -65,8 +65,8 @@ func TestUpgradeCloseAndChangeMembers(t *testing.T) {
 	}
 
 	writer.awaitProgress()
-	if lost := writer.lost(leader); len(lost) > 0 || len(writer.failed) > 0 {
-		t.Errorf("lost rows: %v; failed commits: %v", lost, writer.failed)
+	if lost := writer.lost(leader); len(lost) > 0 || len(writer.Fails) > 0 {
+		t.Errorf("lost rows: %v; failed commits: %v", lost, writer.Fails)
 	}
 	if after := p.query(leader, servers); after != before {
 		t.Errorf("the primary's start and timeline were %s, and are %s", before, after)
@@ -74,7 +74,7 @@ func TestUpgradeCloseAndChangeMembers(t *testing.T) {
 	if events := p.shell(leader, "tanistctl events -f json"); strings.Count(events, `"New Leader"`) != 1 {
 		t.Errorf("the leader has changed since the cluster was founded: %s", events)
 	}
-	t.Logf("%d commits, with at most %v between two", len(writer.acked), writer.longestGap)
+	t.Logf("%d commits, with at most %v between two", len(writer.Acks), writer.longestGap())
 }
 
 // createReleasedCluster plays "A new cluster" with the programs in dir. Later commands are of the

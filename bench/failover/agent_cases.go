@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // agentPhase is what the agent is doing when it is killed or frozen.
@@ -42,9 +43,10 @@ func agentTrials(low bool) []trial {
 			t := trial{
 				name: "agent-dead" + m.name, title: "leader's agent killed for good" + m.title,
 				repetitions: 3, lowTimeouts: low,
-				inject: agentGone(freeze, m), agentGone: true, goals: goals{lossless: true},
+				inject: agentGone(fault.AgentKilled, m), agentGone: true, goals: goals{lossless: true},
 			}
 			if freeze {
+				t.inject = agentGone(fault.AgentFrozen, m)
 				t.name, t.title = "agent-frozen"+m.name, "leader's agent frozen for ttl + 15 s"+m.title
 			}
 			if t.title += ", ttl 30"; low {
@@ -58,32 +60,17 @@ func agentTrials(low bool) []trial {
 
 // agentGone kills or freezes only the leader's agent, for longer than its authority lasts. Clients
 // stay connected to its server.
-func agentGone(freeze bool, m agentPhase) func(context.Context, *scenario) error {
+func agentGone(f fault.Fault, m agentPhase) func(context.Context, *scenario) error {
 	return func(ctx context.Context, s *scenario) error {
 		if err := m.reach(ctx, s); err != nil {
 			return err
 		}
 		s.target = s.leader
-		s.markFault()
-		stop, again := func() error { return s.target.KillAgent(ctx) }, s.target.Start
-		if freeze {
-			stop, again = s.target.FreezeAgent, s.target.ThawAgent
-		}
-		if err := stop(); err != nil {
-			return err
-		}
-		if err := sleepUntil(ctx, s.w, s.faultAt+s.ttl+afterTTL); err != nil {
-			return err
-		}
-		s.returnedAt = s.w.Since()
-		if err := again(); err != nil {
-			return err
-		}
-		if err := waitRecovered(ctx, s); err != nil {
+		if err := s.play(ctx, f, s.until(s.ttl+afterTTL), s.markReturn); err != nil {
 			return err
 		}
 		// Keep observing, in case the thawed agent acts on stale state.
-		return sleepUntil(ctx, s.w, max(s.w.Since(), s.returnedAt+2*time.Second))
+		return harness.Sleep(ctx, s.returnedAt+2*time.Second-s.w.Since())
 	}
 }
 
@@ -128,14 +115,8 @@ func sleepJitter(ctx context.Context) error {
 
 // reachTakeover kills and restarts the agent. The new agent adopts the server and its guard.
 func reachTakeover(ctx context.Context, s *scenario) error {
-	if err := s.leader.KillAgent(ctx); err != nil {
-		return err
-	}
-	if err := s.leader.Start(); err != nil {
-		return err
-	}
 	leader := s.leader
-	if err := waitRecovered(ctx, s); err != nil {
+	if err := s.play(ctx, fault.AgentKilled); err != nil {
 		return err
 	}
 	if s.leader != leader {

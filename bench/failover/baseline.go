@@ -34,10 +34,8 @@ func stopAgentsOnly(ctx context.Context, c *testcluster.Cluster) error {
 		if _, ok := n.Postmaster(); !ok {
 			return errors.New("the server of " + n.Name + " has ended with its agent")
 		}
-		for _, sql := range []string{"alter system set " + baselineRetry, "select pg_reload_conf()"} {
-			if _, err := c.SQL(ctx, n, sql); err != nil {
-				return fmt.Errorf("%s: %w", sql, err)
-			}
+		if err := n.Exec(ctx, "alter system set "+baselineRetry, "select pg_reload_conf()"); err != nil {
+			return err
 		}
 	}
 	_, err := c.WaitStreaming(ctx)
@@ -83,10 +81,7 @@ func baselineSwitchover(ctx context.Context, s *scenario) error {
 	}); err != nil {
 		return err
 	}
-	for _, n := range s.c.Nodes {
-		if n == s.candidate {
-			continue
-		}
+	for _, n := range s.candidate.Others() {
 		if err := followPrimary(n, s.candidate); err != nil {
 			return err
 		}

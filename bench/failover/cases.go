@@ -4,6 +4,7 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,14 +12,15 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
-	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 )
 
 // scenario is the state of one repetition of a trial.
 type scenario struct {
 	b         *bench
 	c         *testcluster.Cluster
-	w         *writers.Workload
+	w         *judge.Ledger
 	leader    *testcluster.Node
 	target    *testcluster.Node // the node that the fault hits
 	candidate *testcluster.Node // the standby that a switchover names
@@ -43,14 +45,34 @@ func (s *scenario) spreadOverLoop(ctx context.Context) error {
 	return harness.Sleep(ctx, time.Duration(s.phase*float64(s.loopWait)))
 }
 
-// awaitCommit waits for the next commit. It sends nothing, while the other waits poll servers and
-// agents, which would take CPU time from their recovery.
-func (s *scenario) awaitCommit(ctx context.Context) error {
-	now := s.w.Since() + 10*time.Millisecond // a commit from before the fault may still be on its way
-	if err := harness.Poll(ctx, 20*time.Millisecond, func() bool { return s.w.Newest() > now }); err != nil {
-		return fmt.Errorf("wait for a commit: %w", err)
+// play keeps a fault on the leader while the steps run, and waits for the recovery.
+func (s *scenario) play(ctx context.Context, f fault.Fault, steps ...fault.Step) error {
+	s.markFault()
+	if err := f.During(ctx, s.leader, steps...); err != nil {
+		return err
 	}
+	return waitRecovered(ctx, s)
+}
+
+// until waits until d has passed since the fault.
+func (s *scenario) until(d time.Duration) fault.Step {
+	return func(ctx context.Context, _ *testcluster.Node) error {
+		return harness.Sleep(ctx, s.faultAt+d-s.w.Since())
+	}
+}
+
+func (s *scenario) markReturn(context.Context, *testcluster.Node) error {
+	s.returnedAt = s.w.Since()
 	return nil
+}
+
+// awaitFailover asks the agents only when clients commit again, so that it slows nothing down.
+func (s *scenario) awaitFailover(ctx context.Context, old *testcluster.Node) error {
+	return errors.Join(s.w.AwaitCommit(ctx), fault.AwaitSuccessor(ctx, old))
+}
+
+func (s *scenario) handOver(ctx context.Context, leader *testcluster.Node) error {
+	return s.c.Switchover(ctx, leader, s.candidate)
 }
 
 // goals are the targets of a trial. A zero value sets no goal. Only safety goals affect the exit
@@ -162,19 +184,11 @@ func allTrials(low time.Duration) []trial {
 }
 
 func switchover(ctx context.Context, s *scenario) error {
-	s.markFault()
-	if err := s.c.Switchover(ctx, s.leader, s.candidate); err != nil {
-		return err
-	}
-	return waitRecovered(ctx, s)
+	return s.play(ctx, fault.Fault{Begin: s.handOver})
 }
 
 func orderlyStop(ctx context.Context, s *scenario) error {
-	s.markFault()
-	if err := s.leader.Stop(ctx); err != nil {
-		return err
-	}
-	return restartOldLeader(ctx, s)
+	return s.play(ctx, fault.AgentStopped, s.awaitFailover)
 }
 
 func killPostmaster(ctx context.Context, s *scenario) error {
@@ -183,36 +197,14 @@ func killPostmaster(ctx context.Context, s *scenario) error {
 			return err
 		}
 	}
-	s.markFault()
-	if err := s.leader.KillPostmaster(); err != nil {
-		return err
-	}
-	return waitRecovered(ctx, s)
+	return s.play(ctx, fault.PostmasterKilled)
 }
 
 func killHost(ctx context.Context, s *scenario) error {
 	if err := s.spreadOverLoop(ctx); err != nil {
 		return err
 	}
-	s.markFault()
-	if err := s.leader.KillHost(ctx); err != nil {
-		return err
-	}
-	return restartOldLeader(ctx, s)
-}
-
-// restartOldLeader waits for a new leader, and then starts the old one.
-func restartOldLeader(ctx context.Context, s *scenario) error {
-	if err := s.awaitCommit(ctx); err != nil {
-		return err
-	}
-	if _, err := s.c.WaitLeader(ctx, s.leader); err != nil {
-		return err
-	}
-	if err := s.leader.Start(); err != nil {
-		return err
-	}
-	return waitRecovered(ctx, s)
+	return s.play(ctx, fault.HostKilled, s.awaitFailover)
 }
 
 // cutHost keeps the host away until its old authority has certainly ended, so that two primaries
@@ -221,62 +213,26 @@ func cutHost(ctx context.Context, s *scenario) error {
 	if err := s.spreadOverLoop(ctx); err != nil {
 		return err
 	}
-	s.markFault()
-	if err := s.leader.Partition(); err != nil {
-		return err
-	}
-	if _, err := s.c.WaitLeader(ctx, s.leader); err != nil {
-		return err
-	}
-	if err := sleepUntil(ctx, s.w, s.faultAt+s.ttl+3*time.Second); err != nil {
-		return err
-	}
-	if err := s.leader.Heal(); err != nil {
-		return err
-	}
-	return waitRecovered(ctx, s)
+	return s.play(ctx, fault.HostCut, fault.AwaitSuccessor, s.until(s.ttl+3*time.Second))
 }
 
 func restartAgent(ctx context.Context, s *scenario) error {
-	s.markFault()
-	if err := s.leader.KillAgent(ctx); err != nil {
+	if err := s.play(ctx, fault.AgentKilled, s.until(3*time.Second)); err != nil {
 		return err
 	}
-	if err := sleepUntil(ctx, s.w, s.faultAt+3*time.Second); err != nil {
-		return err
-	}
-	if err := s.leader.Start(); err != nil {
-		return err
-	}
-	if err := waitRecovered(ctx, s); err != nil {
-		return err
-	}
-	return sleepUntil(ctx, s.w, s.faultAt+14*time.Second) // HAProxy needs 9 s to take a server out
+	return s.until(14*time.Second)(ctx, s.leader) // HAProxy needs 9 s to take a server out
 }
 
-// storeAway freezes the store: connections stay open, requests get no response, and leases expire.
 func storeAway(d time.Duration) func(context.Context, *scenario) error {
 	return func(ctx context.Context, s *scenario) error {
-		s.markFault()
-		if err := s.c.Store.Freeze(); err != nil {
-			return err
-		}
-		err := sleepUntil(ctx, s.w, s.faultAt+d)
-		s.returnedAt = s.w.Since()
-		if thaw := s.c.Store.Thaw(); err == nil {
-			err = thaw
-		}
-		if err != nil {
-			return err
-		}
-		return waitRecovered(ctx, s)
+		return s.play(ctx, fault.StoreFrozen(), s.until(d), s.markReturn)
 	}
 }
 
 // waitRecovered waits until all standbys stream again, and a little longer to record writes after
 // the event.
 func waitRecovered(ctx context.Context, s *scenario) error {
-	if err := s.awaitCommit(ctx); err != nil {
+	if err := s.w.AwaitCommit(ctx); err != nil {
 		return err
 	}
 	leader, err := s.b.waitHealthy(ctx)
@@ -284,10 +240,5 @@ func waitRecovered(ctx context.Context, s *scenario) error {
 		return err
 	}
 	s.leader = leader
-	return sleepUntil(ctx, s.w, s.w.Since()+500*time.Millisecond)
-}
-
-// sleepUntil waits until the workload's clock reaches at.
-func sleepUntil(ctx context.Context, w *writers.Workload, at time.Duration) error {
-	return harness.Sleep(ctx, at-w.Since())
+	return harness.Sleep(ctx, 500*time.Millisecond)
 }

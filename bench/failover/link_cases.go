@@ -10,7 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // linkTrials are the cases in which the hosts are healthy, but a link between them is not.
@@ -28,12 +30,12 @@ func linkTrials() []trial {
 		},
 		{
 			name: "silent-switchover", title: "switchover beside a silent standby", repetitions: 5, cutsLinks: true,
-			inject: withUnreachableStandby(requestSwitchover), goals: goals{maxOutage: 2 * time.Second, lossless: true},
+			inject: silentSwitchover, goals: goals{maxOutage: 2 * time.Second, lossless: true},
 		},
 		{
 			name: "silent-stop", title: "leader's agent stopped beside a silent standby",
 			repetitions: 5, cutsLinks: true,
-			inject: withUnreachableStandby(stopAndStart), goals: goals{maxOutage: 2 * time.Second, lossless: true},
+			inject: silentStop, goals: goals{maxOutage: 2 * time.Second, lossless: true},
 		},
 		{
 			name: "slow-switchover", title: "switchover with an archive, over 16 Mbit/s", repetitions: 5,
@@ -48,14 +50,10 @@ func overSlowLink(ctx context.Context, s *scenario) error {
 	if _, err := s.c.SQL(ctx, s.leader, "select pg_switch_wal()"); err != nil {
 		return err
 	}
-	if err := errors.Join(sleepUntil(ctx, s.w, s.w.Since()+time.Second), s.candidate.Throttle(16)); err != nil {
+	if err := errors.Join(harness.Sleep(ctx, time.Second), s.candidate.Throttle(16)); err != nil {
 		return err
 	}
-	s.markFault()
-	if err := errors.Join(requestSwitchover(ctx, s), s.candidate.Throttle(0)); err != nil {
-		return err
-	}
-	return waitRecovered(ctx, s)
+	return s.play(ctx, fault.Fault{Begin: s.handOver, End: fault.Do(func() error { return s.candidate.Throttle(0) })})
 }
 
 // setArchiveMode changes the setting, and restarts the servers until they have it.
@@ -90,7 +88,8 @@ func (b *bench) setArchiveMode(ctx context.Context, on bool) error {
 const linkCutDuration = 15 * time.Second
 
 func cutSynchronousStandby(ctx context.Context, s *scenario) error {
-	if err := s.cutLinks(ctx, s.candidate); err != nil {
+	s.markFault()
+	if err := fault.LinksCut(fault.BothWays, s.candidate).During(ctx, s.leader, s.until(linkCutDuration)); err != nil {
 		return err
 	}
 	// TCP's backoff outlasts the cut. Until it ends, the next repetition would have no healthy
@@ -98,7 +97,7 @@ func cutSynchronousStandby(ctx context.Context, s *scenario) error {
 	end, err := s.c.SQL(ctx, s.leader, "select pg_current_wal_lsn()::text")
 	const behind = "select count(*) from pg_stat_replication where flush_lsn < $1::text::pg_lsn"
 	for rows := [][]string{{""}}; err == nil && rows[0][0] != "0"; {
-		if err = sleepUntil(ctx, s.w, s.w.Since()+100*time.Millisecond); err == nil {
+		if err = harness.Sleep(ctx, 100*time.Millisecond); err == nil {
 			rows, err = s.c.SQL(ctx, s.leader, behind, end[0][0])
 		}
 	}
@@ -109,73 +108,28 @@ func cutSynchronousStandby(ctx context.Context, s *scenario) error {
 }
 
 func cutBothStandbys(ctx context.Context, s *scenario) error {
-	if err := s.cutLinks(ctx, s.candidate, s.otherStandby()); err != nil {
-		return err
-	}
-	s.returnedAt = s.w.Since()
-	for s.w.Newest() <= s.returnedAt {
-		if err := sleepUntil(ctx, s.w, s.w.Since()+50*time.Millisecond); err != nil {
-			return fmt.Errorf("wait for a commit: %w", err)
-		}
-	}
-	return waitRecovered(ctx, s)
-}
-
-// cutLinks drops the packets between the leader and some standbys for a while. All nodes can still
-// reach the store.
-func (s *scenario) cutLinks(ctx context.Context, standbys ...*testcluster.Node) (err error) {
-	s.markFault()
-	for _, n := range standbys {
-		err = errors.Join(err, s.c.Drop(s.leader, n), s.c.Drop(n, s.leader))
-	}
-	if err == nil {
-		err = sleepUntil(ctx, s.w, s.faultAt+linkCutDuration)
-	}
-	for _, n := range standbys {
-		err = errors.Join(err, s.c.Deliver(s.leader, n), s.c.Deliver(n, s.leader))
-	}
-	return err
-}
-
-// otherStandby is the standby that a switchover does not name.
-func (s *scenario) otherStandby() *testcluster.Node {
-	isThird := func(n *testcluster.Node) bool { return n != s.leader && n != s.candidate }
-	return s.c.Nodes[slices.IndexFunc(s.c.Nodes, isThird)]
+	cut := fault.LinksCut(fault.BothWays, s.leader.Others()...)
+	cut.End = fault.Sequence(cut.End, s.markReturn)
+	return s.play(ctx, cut, s.until(linkCutDuration))
 }
 
 // write30MBOfWAL is more WAL than the buffers of a connection hold, so that its sender blocks.
 const write30MBOfWAL = "select count(pg_logical_emit_message(true, 'bench', repeat('x', 1 << 20))) " +
 	"from generate_series(1, 30)"
 
-// withUnreachableStandby cuts one standby off, writes, and then changes the leader.
-func withUnreachableStandby(change func(context.Context, *scenario) error) func(context.Context, *scenario) error {
-	return func(ctx context.Context, s *scenario) error {
-		silent := s.otherStandby()
-		if err := silent.Partition(); err != nil {
-			return err
-		}
-		_, err := s.c.SQL(ctx, s.leader, write30MBOfWAL)
-		if err == nil {
-			s.markFault()
-			err = change(ctx, s)
-		}
-		if err := errors.Join(err, silent.Heal()); err != nil {
-			return err
-		}
-		return waitRecovered(ctx, s)
+// besideSilentStandby cuts off the standby that is no candidate, writes, and changes the leader.
+func (s *scenario) besideSilentStandby(ctx context.Context, change fault.Step) error {
+	silent := slices.DeleteFunc(s.leader.Others(), func(n *testcluster.Node) bool { return n == s.candidate })[0]
+	if err := errors.Join(silent.Partition(), s.leader.Exec(ctx, write30MBOfWAL)); err != nil {
+		return errors.Join(err, silent.Heal())
 	}
+	return s.play(ctx, fault.Fault{Begin: change, End: fault.Do(silent.Heal)})
 }
 
-func requestSwitchover(ctx context.Context, s *scenario) error {
-	return s.c.Switchover(ctx, s.leader, s.candidate)
+func silentSwitchover(ctx context.Context, s *scenario) error {
+	return s.besideSilentStandby(ctx, s.handOver)
 }
 
-func stopAndStart(ctx context.Context, s *scenario) error {
-	if err := s.leader.Stop(ctx); err != nil {
-		return err
-	}
-	if _, err := s.c.WaitLeader(ctx, s.leader); err != nil {
-		return err
-	}
-	return s.leader.Start()
+func silentStop(ctx context.Context, s *scenario) error {
+	return s.besideSilentStandby(ctx, fault.OrderlyStop)
 }

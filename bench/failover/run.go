@@ -13,6 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
@@ -142,10 +143,9 @@ func (b *bench) prepareScenario(ctx context.Context, t trial) (*scenario, error)
 	if err := b.setReplicationMode(ctx, leader, replicationMode{b.sync || t.sync, t.strict}); err != nil {
 		return nil, err
 	}
-	for _, sql := range []string{writers.DDL, "truncate bench", "checkpoint"} {
-		if _, err := b.c.SQL(ctx, leader, sql); err != nil {
-			return nil, fmt.Errorf("%s: %w", sql, err)
-		}
+	w, err := judge.NewLedger(ctx, leader)
+	if err := errors.Join(err, leader.Exec(ctx, "checkpoint")); err != nil {
+		return nil, err
 	}
 	if t.proxy && b.proxy == nil {
 		if b.proxy, err = b.c.StartHAProxy(ctx, haproxyConfig, nil); err != nil {
@@ -162,8 +162,7 @@ func (b *bench) prepareScenario(ctx context.Context, t trial) (*scenario, error)
 		return nil, err
 	}
 	meter := b.startCPUMeter()
-	w, err := writers.StartWith(context.WithoutCancel(ctx), b.c, writers.Options{Slower: b.slower})
-	if err != nil {
+	if err := w.Start(context.WithoutCancel(ctx), writers.Options{Slower: b.slower}); err != nil {
 		return nil, err
 	}
 	at := slices.Index(b.c.Nodes, leader)
@@ -178,7 +177,7 @@ func (b *bench) prepareScenario(ctx context.Context, t trial) (*scenario, error)
 }
 
 // addExtraClients adds the clients that only some trials have, and waits until all clients commit.
-func (b *bench) addExtraClients(ctx context.Context, t trial, w *writers.Workload, leader int) error {
+func (b *bench) addExtraClients(ctx context.Context, t trial, w *judge.Ledger, leader int) error {
 	if t.localClient {
 		if err := w.AddInside(leader); err != nil {
 			return err
@@ -276,13 +275,9 @@ func (b *bench) countLostRows(ctx context.Context, r *result, s *scenario) error
 	if err != nil {
 		return err
 	}
-	rows, err := writers.Present(ctx, b.c, leader)
-	if err != nil {
-		return err
-	}
-	r.Lost = len(writers.Lost(slices.Concat(s.w.Acks, s.w.Proxy), rows))
-	r.LostInside = len(writers.Lost(s.w.Inside, rows))
-	return nil
+	losses, err := s.w.Settle(ctx, leader, func(a writers.Ack) bool { return slices.Contains(s.w.Inside, a) })
+	r.Lost, r.LostInside = len(losses.Forbidden), len(losses.Lost)-len(losses.Forbidden)
+	return err
 }
 
 func secondsPointer(d time.Duration) *float64 {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
@@ -42,16 +41,14 @@ func (b *bench) setReplicationMode(ctx context.Context, leader *testcluster.Node
 // for no standby until the next round. Outside strict mode, a new leader does the same until a
 // standby has caught up.
 func (b *bench) successor(ctx context.Context, leader *testcluster.Node) (*testcluster.Node, error) {
-	next := b.c.Nodes[(slices.Index(b.c.Nodes, leader)+1)%len(b.c.Nodes)]
+	next := leader.Others()[0]
 	if !b.mode.sync {
 		return next, nil
 	}
 	if b.side == sideBaseline {
 		setNames := "alter system set synchronous_standby_names = '" + next.Name + "'"
-		for _, sql := range []string{setNames, "select pg_reload_conf()"} {
-			if _, err := b.c.SQL(ctx, leader, sql); err != nil {
-				return nil, fmt.Errorf("%s: %w", sql, err)
-			}
+		if err := leader.Exec(ctx, setNames, "select pg_reload_conf()"); err != nil {
+			return nil, err
 		}
 	}
 	for ticks := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-ticks {

@@ -17,6 +17,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
@@ -37,7 +39,10 @@ type etcdStore interface {
 type site struct {
 	*testcluster.Cluster
 	etcd    etcdStore
-	clients *patientClients
+	ledger  *judge.Ledger
+	clients int
+	errors  int // of the clients, in the rounds so far
+	out     io.Writer
 }
 
 // measureLostHosts plays all losses of hosts on a new cluster with one kind of store.
@@ -47,30 +52,28 @@ func (o options) measureLostHosts(
 	if os.Getuid() != 0 {
 		return errors.New("lost hosts need network namespaces (hint: run as root, or with -only planned)")
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	c, err := env.NewCluster(ctx,
-		harness.WithShortTTL(testcluster.Options{Scope: "route", Kind: kind, Layout: testcluster.Namespaces}))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	s, err := o.startSite(ctx, c)
-	if err == nil {
-		err = s.playLosses(ctx, o, out)
-	}
-	if err != nil {
-		return errors.Join(err, harness.KeepLogs(c, "route", errOut))
-	}
-	return nil
+	how := harness.WithShortTTL(testcluster.Options{Scope: "route", Kind: kind, Layout: testcluster.Namespaces})
+	return env.WithCluster(ctx, "route", how, errOut, func(ctx context.Context, c *testcluster.Cluster) error {
+		s, err := o.startSite(ctx, c, out)
+		if err != nil {
+			return err
+		}
+		var standbys []loss
+		primaries, err := repeat(ctx, out, series{"primary's host", o.lost, 0, roundTimeout}, s.losePrimary)
+		if err == nil {
+			standbys, err = repeat(ctx, out, series{"standby's host", o.lostStandbys, 0, roundTimeout}, s.loseStandby)
+		}
+		return errors.Join(err, reportLosses(out, kind, primaries, standbys))
+	})
 }
 
-func (o options) startSite(ctx context.Context, c *testcluster.Cluster) (*site, error) {
+func (o options) startSite(ctx context.Context, c *testcluster.Cluster, out io.Writer) (*site, error) {
 	etcd, ok := c.Store.(etcdStore)
 	if !ok {
 		return nil, fmt.Errorf("the store %s is no etcd", c.Kind)
 	}
-	if err := prepare(ctx, c); err != nil {
+	leader, err := prepare(ctx, c)
+	if err != nil {
 		return nil, err
 	}
 	starting, cancel := harness.WithTimeout(ctx, stepTimeout)
@@ -86,30 +89,14 @@ func (o options) startSite(ctx context.Context, c *testcluster.Cluster) (*site, 
 	if err != nil {
 		return nil, err
 	}
-	return &site{c, etcd, startPatientClients(ctx, &cfg.Config, o.clients, o.interval())}, nil
-}
-
-// playLosses also reports the rounds before one that fails.
-func (s *site) playLosses(ctx context.Context, o options, out io.Writer) error {
-	var primaries, standbys []loss
-	play := func(what string, count int, lose func(context.Context) (loss, error), into *[]loss) error {
-		for i := range count {
-			round, cancel := harness.WithTimeout(ctx, roundTimeout)
-			l, err := lose(round)
-			cancel()
-			if err != nil {
-				return fmt.Errorf("%s %d: %w", what, i+1, err)
-			}
-			*into = append(*into, l)
-			fmt.Fprintf(out, "%s: %s %d of %d: %s\n", s.Kind, what, i+1, count, l)
-		}
-		return nil
+	s := &site{Cluster: c, etcd: etcd, clients: o.clients, out: out}
+	if s.ledger, err = judge.NewLedger(starting, leader); err != nil {
+		return nil, err
 	}
-	err := play("primary's host", o.lost, s.losePrimary, &primaries)
-	if err == nil {
-		err = play("standby's host", o.lostStandbys, s.loseStandby, &standbys)
-	}
-	return errors.Join(err, reportLosses(out, s.Kind, primaries, standbys))
+	// The clients wait longer than a round, so only the pool can free them from a lost server.
+	cfg.ConnectTimeout = 0
+	a := writers.Application{Config: &cfg.Config, Clients: o.clients, Interval: o.interval(), Timeout: 2 * roundTimeout}
+	return s, s.ledger.Start(ctx, writers.Options{Only: &a})
 }
 
 // losePrimary loses the primary's host, and brings it back when all clients commit again.
@@ -126,14 +113,13 @@ func (s *site) losePrimary(ctx context.Context) (l loss, err error) {
 	if err != nil {
 		return l, err
 	}
-	others := slices.DeleteFunc(slices.Clone(s.Nodes), func(n *testcluster.Node) bool { return n == primary })
-	stopProbe := startProbe(ctx, s.Cluster, others)
+	stopProbe := startProbe(ctx, s.Cluster, primary.Others())
 	defer stopProbe()
 	lostAt, err := s.loseHost(ctx, primary)
 	if err != nil {
 		return l, err
 	}
-	back, err := s.clients.awaitCommits(ctx, time.Now())
+	back, err := s.awaitCommits(ctx)
 	if err != nil {
 		return l, err
 	}
@@ -149,6 +135,7 @@ func (s *site) losePrimary(ctx context.Context) (l loss, err error) {
 		return l, errors.New("the probe has not written to the new primary")
 	}
 	l.afterPromotion = back.Sub(probed[0])
+	fmt.Fprintf(s.out, "%s: %s\n", s.Kind, l)
 	return l, s.reviveHost(ctx, primary)
 }
 
@@ -176,6 +163,7 @@ func (s *site) loseStandby(ctx context.Context) (l loss, err error) {
 	if err := s.measure(ctx, &l, primary, lostAt); err != nil {
 		return l, err
 	}
+	fmt.Fprintf(s.out, "%s: %s\n", s.Kind, l)
 	return l, s.reviveHost(ctx, standby)
 }
 
@@ -195,12 +183,12 @@ func (s *site) awaitReady(ctx context.Context) (*testcluster.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.clients.awaitCommits(ctx, time.Now())
+	_, err = s.awaitCommits(ctx)
 	return primary, err
 }
 
 func (s *site) standbyOf(primary *testcluster.Node) *testcluster.Node {
-	return s.Nodes[(slices.Index(s.Nodes, primary)+1+rand.N(len(s.Nodes)-1))%len(s.Nodes)]
+	return primary.Others()[rand.N(len(s.Nodes)-1)]
 }
 
 // awaitEtcdLeaderElsewhere waits for what the primary's agent does by itself.
@@ -241,31 +229,39 @@ func (s *site) loseHost(ctx context.Context, n *testcluster.Node) (at time.Time,
 // reviveHost starts all of a lost host again, as after a reboot.
 func (s *site) reviveHost(ctx context.Context, n *testcluster.Node) error {
 	if s.Kind == testcluster.EtcdStore {
-		if err := s.etcd.Kill(ctx, slices.Index(s.Nodes, n)); err != nil {
-			return err
-		}
-		if err := s.etcd.Start(ctx); err != nil {
+		if err := fault.StoreKilled(slices.Index(s.Nodes, n)).During(ctx, n); err != nil {
 			return err
 		}
 	}
-	if err := n.Heal(); err != nil {
-		return err
-	}
-	return n.Start()
+	return fault.HostLost.End(ctx, n)
 }
 
 // measure fills in what the clients have seen since a host was lost.
 func (s *site) measure(ctx context.Context, l *loss, primary *testcluster.Node, lostAt time.Time) error {
-	seen := s.clients.takeResults([2]time.Time{lostAt, time.Now()})
-	present, err := writers.Present(ctx, s.Cluster, primary)
-	if err != nil {
-		return fmt.Errorf("read the rows of %s: %w", primary.Name, err)
+	now, acks, failed := s.ledger.Since(), s.ledger.All(), s.ledger.Errors()
+	for client := range s.clients {
+		own := slices.DeleteFunc(slices.Clone(acks), func(a writers.Ack) bool { return a.Writer != client })
+		l.outage = max(l.outage, writers.Longest(writers.Outages(own, lostAt.Sub(s.ledger.Epoch), now, 0)))
 	}
-	l.outage, l.errors = seen.outage, seen.errors
-	for _, row := range seen.rows {
-		if !present[row] {
-			l.lostRows++
+	losses, err := s.ledger.Settle(ctx, primary, nil)
+	l.lostRows, l.errors, s.errors = len(losses.Lost), failed-s.errors, failed
+	_, two := s.ledger.OneWriter()
+	return errors.Join(err, two)
+}
+
+// awaitCommits waits until every client has committed again, and returns when the last did.
+func (s *site) awaitCommits(ctx context.Context) (last time.Time, err error) {
+	from, back := len(s.ledger.All()), map[int]bool{}
+	err = testcluster.AwaitEvery(ctx, probeInterval, "a commit of every client", func(context.Context) error {
+		for _, a := range s.ledger.All()[from:] {
+			if !back[a.Writer] {
+				back[a.Writer], last = true, s.ledger.Epoch.Add(a.Got)
+			}
 		}
-	}
-	return nil
+		if len(back) < s.clients {
+			return fmt.Errorf("%d have one", len(back))
+		}
+		return nil
+	})
+	return last, err
 }

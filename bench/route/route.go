@@ -45,7 +45,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
-	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 const (
@@ -73,11 +73,11 @@ func (o options) interval() time.Duration {
 	return time.Duration(o.clients) * time.Second / time.Duration(o.rate)
 }
 
-// series is one kind of operation, and when each was played.
-type series struct {
+// stops is one kind of planned stop, and when each was played.
+type stops struct {
 	name    string
 	count   int
-	play    routetest.Operation
+	play    fault.Step
 	windows [][2]time.Time
 	// awaitReady waits until the next one can begin, and returns the leader.
 	awaitReady func(context.Context) (*testcluster.Node, error)
@@ -96,7 +96,8 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	defer env.Close()
 	var errs []error
 	for _, kind := range o.through {
-		if err := o.measure(ctx, env, kind, out, errOut); err != nil {
+		play := func(ctx context.Context, c *testcluster.Cluster) error { return o.playStops(ctx, c, kind, out) }
+		if err := env.WithCluster(ctx, "route", testcluster.Options{Scope: "route"}, errOut, play); err != nil {
 			errs = append(errs, fmt.Errorf("through %s: %w", kind, err))
 		}
 	}
@@ -147,23 +148,8 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	return o, nil
 }
 
-// measure plays all operations on a new cluster under one kind of client.
-func (o options) measure(ctx context.Context, env *harness.Env, kind string, out, errOut io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	c, err := env.NewCluster(ctx, testcluster.Options{Scope: "route"})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := o.playStops(ctx, c, kind, out); err != nil {
-		return errors.Join(err, harness.KeepLogs(c, "route", errOut))
-	}
-	return nil
-}
-
 func (o options) playStops(ctx context.Context, c *testcluster.Cluster, kind string, out io.Writer) error {
-	if err := prepare(ctx, c); err != nil {
+	if _, err := prepare(ctx, c); err != nil {
 		return err
 	}
 	stopProbe := startProbe(ctx, c, c.Nodes)
@@ -174,24 +160,24 @@ func (o options) playStops(ctx context.Context, c *testcluster.Cluster, kind str
 	if err := harness.Sleep(ctx, startTime); err != nil {
 		return err
 	}
-	all := []*series{
+	all := []*stops{
 		// The candidate is not the last leader, so that one's member key need not be awaited.
-		{name: "switchover", count: o.switchovers, play: routetest.Switchover, awaitReady: c.WaitStreaming},
-		{name: "rolling restart", count: o.restarts, play: routetest.RollingRestart, awaitReady: c.WaitHealthy},
-		{name: "orderly stop", count: o.stops, play: routetest.OrderlyStop, awaitReady: c.WaitHealthy},
+		{name: "switchover", count: o.switchovers, play: fault.Switchover, awaitReady: c.WaitStreaming},
+		{name: "rolling restart", count: o.restarts, play: fault.RollingRestart, awaitReady: c.WaitHealthy},
+		{name: "orderly stop", count: o.stops, play: fault.OrderlyStop, awaitReady: c.WaitHealthy},
 	}
 	for _, s := range all {
-		for i := range s.count {
-			began := time.Now()
-			if err := s.playOne(ctx, c); err != nil {
-				return fmt.Errorf("%s %d: %w", s.name, i+1, err)
-			}
-			fmt.Fprintf(out, "%s: %s %d of %d, in %.1f s\n", kind, s.name, i+1, s.count, time.Since(began).Seconds())
+		s.windows, err = repeat(ctx, out, series{kind + ": " + s.name, s.count, quietTime, stepTimeout}, s.playOne)
+		if err != nil {
+			return err
 		}
 	}
 	// The last hold must end before the clients do.
 	ending, cancel := harness.WithTimeout(ctx, stepTimeout)
 	defer cancel()
+	if err := harness.Sleep(ctx, quietTime); err != nil {
+		return err
+	}
 	if _, err := c.WaitHealthy(ending); err != nil {
 		return err
 	}
@@ -202,35 +188,29 @@ func (o options) playStops(ctx context.Context, c *testcluster.Cluster, kind str
 	return errors.Join(o.report(out, kind, all, pools, stopProbe()), checkRows(ctx, c, pools))
 }
 
-func prepare(ctx context.Context, c *testcluster.Cluster) error {
+// prepare starts the cluster, and returns its leader.
+func prepare(ctx context.Context, c *testcluster.Cluster) (*testcluster.Node, error) {
 	ctx, cancel := harness.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if err := c.StartAll(); err != nil {
-		return err
+		return nil, err
 	}
 	leader, err := c.WaitHealthy(ctx)
-	for _, table := range []string{routetest.CreateTable, writers.DDL} {
-		if err == nil {
-			_, err = c.SQL(ctx, leader, table)
-		}
+	if err != nil {
+		return nil, err
 	}
-	return err
+	return leader, leader.Exec(ctx, routetest.CreateTable)
 }
 
-// playOne waits until the cluster is ready, plays the operation, and lets clients write.
-func (s *series) playOne(ctx context.Context, c *testcluster.Cluster) error {
-	ctx, cancel := harness.WithTimeout(ctx, stepTimeout)
-	defer cancel()
+// playOne waits until the cluster is ready, and plays the operation.
+func (s *stops) playOne(ctx context.Context) (window [2]time.Time, err error) {
 	leader, err := s.awaitReady(ctx)
 	if err != nil {
-		return err
+		return window, err
 	}
 	began := time.Now()
-	if err := s.play(ctx, c, leader); err != nil {
-		return err
-	}
-	s.windows = append(s.windows, [2]time.Time{began, time.Now()})
-	return harness.Sleep(ctx, quietTime)
+	err = s.play(ctx, leader)
+	return [2]time.Time{began, time.Now()}, err
 }
 
 // longestGap is the longest time between two commits that overlaps the window. If the commits end
@@ -250,7 +230,7 @@ func longestGap(commits []time.Time, window [2]time.Time) (gap time.Duration) {
 }
 
 // report prints the table, and returns what misses the targets.
-func (o options) report(out io.Writer, kind string, all []*series, pools []poolResult, probe []time.Time) error {
+func (o options) report(out io.Writer, kind string, all []*stops, pools []poolResult, probe []time.Time) error {
 	var errs []error
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table,

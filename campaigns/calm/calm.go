@@ -70,15 +70,9 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	defer env.Close()
-	c, err := env.NewCluster(ctx, o)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := l.run(ctx, c, out); err != nil {
-		return errors.Join(err, harness.KeepLogs(c, "calm", errOut))
-	}
-	return nil
+	return env.WithCluster(ctx, "calm", o, errOut, func(ctx context.Context, c *testcluster.Cluster) error {
+		return l.run(ctx, c, out)
+	})
 }
 
 // run starts the cluster and the load, and watches the cluster.

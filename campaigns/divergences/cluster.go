@@ -94,28 +94,12 @@ func (p *twoNodeCluster) bootstrap(ctx context.Context) error {
 	}
 	table := fmt.Sprintf("create table accounts as select id, 0 as n, repeat('x', 200) as filler "+
 		"from generate_series(1, %d) id", tableRows)
-	err = p.exec(ctx, leader, table,
+	err = leader.Exec(ctx, table,
 		"alter table accounts add primary key (id)", "create table forks (round int)", "vacuum")
 	if err != nil {
 		return err
 	}
 	return p.Nodes[1].Start()
-}
-
-func (p *twoNodeCluster) exec(ctx context.Context, n *testcluster.Node, statements ...string) error {
-	for _, sql := range statements {
-		if _, err := p.SQL(ctx, n, sql); err != nil {
-			return fmt.Errorf("%s: %s: %w", n.Name, sql, err)
-		}
-	}
-	return nil
-}
-
-func (p *twoNodeCluster) other(n *testcluster.Node) *testcluster.Node {
-	if n == p.Nodes[0] {
-		return p.Nodes[1]
-	}
-	return p.Nodes[0]
 }
 
 // runCommand runs a program as the cluster's user.
@@ -151,13 +135,4 @@ func (p *twoNodeCluster) measure(source *testcluster.Node, work func() error) (c
 	}
 	after, err := p.copiedBytes(source)
 	return cost{Bytes: after - before, Seconds: time.Since(began).Seconds()}, err
-}
-
-// retryUntilOK repeats check until it succeeds.
-func retryUntilOK(ctx context.Context, interval time.Duration, check func() error) error {
-	var last error
-	if err := harness.Poll(ctx, interval, func() bool { last = check(); return last == nil }); err != nil {
-		return fmt.Errorf("%w: %w", err, last)
-	}
-	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // diverge produces a new leader, and an old leader that is dead or cut off and has commits that the
@@ -27,13 +28,13 @@ func (r *round) diverge(ctx context.Context) (err error) {
 	if r.oldLeader, err = r.WaitHealthy(ctx); err != nil {
 		return err
 	}
-	r.newLeader = r.other(r.oldLeader)
+	r.newLeader = r.oldLeader.Others()[0]
 	if err := r.Drop(r.oldLeader, r.newLeader); err != nil {
 		return err
 	}
 	// A walsender whose socket is full cannot end, and the checkpoint that invalidates its slot
 	// would wait for it.
-	if err := r.exec(ctx, r.oldLeader, "select pg_terminate_backend(pid) from pg_stat_replication"); err != nil {
+	if err := r.oldLeader.Exec(ctx, "select pg_terminate_backend(pid) from pg_stat_replication"); err != nil {
 		return err
 	}
 	if err := r.writeWAL(ctx, r.oldLeader, r.Lost, r.Recycled == recycledOnOld); err != nil {
@@ -42,7 +43,7 @@ func (r *round) diverge(ctx context.Context) (err error) {
 	if _, err := r.oldLeader.WriteFile(archiveOfflineFile, ""); err != nil {
 		return err
 	}
-	if err := r.exec(ctx, r.oldLeader, fmt.Sprintf("insert into forks values (%d)", r.Round)); err != nil {
+	if err := r.oldLeader.Exec(ctx, fmt.Sprintf("insert into forks values (%d)", r.Round)); err != nil {
 		return err
 	}
 	if err := r.failOver(ctx); err != nil {
@@ -56,6 +57,13 @@ func (r *round) diverge(ctx context.Context) (err error) {
 		return err
 	}
 	return r.snapshot(ctx)
+}
+
+func (r *round) fault() fault.Fault {
+	if r.Cause == causeCrash {
+		return fault.HostKilled
+	}
+	return fault.HostCut
 }
 
 // failOver kills or cuts off the old leader while a client on its host writes, and waits for the
@@ -73,16 +81,11 @@ func (r *round) failOver(ctx context.Context) error {
 		defer conn.Close(ctx)
 		_ = r.updateRandomRows(ctx, conn, math.MaxInt) // it ends with its server
 	})
-	if r.Cause == causeCrash {
-		err = r.oldLeader.KillHost(ctx)
-	} else {
-		err = r.oldLeader.Partition()
-	}
-	if err != nil {
+	if err := r.fault().Begin(ctx, r.oldLeader); err != nil {
 		return err
 	}
-	return retryUntilOK(ctx, 200*time.Millisecond, func() error {
-		return r.exec(ctx, r.newLeader, "select pg_current_xact_id()::text")
+	return testcluster.Await(ctx, "the failover", func(ctx context.Context) error {
+		return r.newLeader.Exec(ctx, "select pg_current_xact_id()::text")
 	})
 }
 

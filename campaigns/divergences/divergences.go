@@ -87,7 +87,7 @@ func (r *runner) play(ctx context.Context, p plan) (result, error) {
 			return res, ctx.Err()
 		}
 		dir := filepath.Join(r.logs, fmt.Sprintf("seed-%d-round-%d-%d", p.Seed, p.Round, attempt))
-		saved := harness.SaveLogs(r.cluster.Cluster, dir)
+		saved := r.cluster.SaveLogs(dir)
 		r.closeCluster()
 		if err == nil || saved != nil || attempt == maxAttempts {
 			return res, errors.Join(err, saved)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 )
 
 // round is a plan that is being run.
@@ -32,7 +34,7 @@ func (p *twoNodeCluster) play(ctx context.Context, what plan) (result, error) {
 	defer cancel()
 	logged := len(r.oldLeader.Log())
 	if r.Agent, err = r.measure(r.newLeader, func() error { return r.rejoin(ctx) }); err == nil {
-		err = retryUntilOK(ctx, 200*time.Millisecond, func() error { return r.checkSameRows(ctx) })
+		err = testcluster.Await(ctx, "equal rows", r.checkSameRows)
 	}
 	if err != nil {
 		r.Problem = err.Error()
@@ -54,12 +56,9 @@ func (r *round) rejoin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	back := r.oldLeader.Heal
-	if r.Cause == causeCrash {
-		back = r.oldLeader.Start
-	}
 	offlineFile := filepath.Join(r.oldLeader.Dir, archiveOfflineFile)
-	if err := errors.Join(os.Remove(offlineFile), r.Deliver(r.oldLeader, r.newLeader), back()); err != nil {
+	err = errors.Join(os.Remove(offlineFile), r.Deliver(r.oldLeader, r.newLeader), r.fault().End(ctx, r.oldLeader))
+	if err != nil {
 		return err
 	}
 	if r.KillAfter > 0 {
@@ -67,7 +66,7 @@ func (r *round) rejoin(ctx context.Context) error {
 			return err
 		}
 	}
-	return retryUntilOK(ctx, 100*time.Millisecond, func() error {
+	return testcluster.AwaitEvery(ctx, 100*time.Millisecond, "a server to stream", func(ctx context.Context) error {
 		err := r.checkStreaming(ctx, r.oldLeader)
 		if err != nil && r.checkStreaming(ctx, r.newLeader) == nil { // the old leader has won an election meanwhile
 			return nil
@@ -79,7 +78,7 @@ func (r *round) rejoin(ctx context.Context) error {
 // killSource kills the new leader's host when its counter of sent bytes reaches limit, and starts
 // its agent again.
 func (r *round) killSource(ctx context.Context, limit int64) error {
-	if err := retryUntilOK(ctx, 2*time.Millisecond, func() error {
+	if err := testcluster.AwaitEvery(ctx, 2*time.Millisecond, "a copy", func(ctx context.Context) error {
 		sent, err := r.newLeader.SentBytes()
 		if err == nil && sent < limit {
 			err = errors.New("the old leader copies nothing")
@@ -93,10 +92,7 @@ func (r *round) killSource(ctx context.Context, limit int64) error {
 	if _, err := r.newLeader.FreezeBackends(r.oldLeader.Host); err != nil {
 		return err
 	}
-	if err := r.newLeader.KillHost(ctx); err != nil {
-		return err
-	}
-	return r.newLeader.Start()
+	return fault.HostKilled.During(ctx, r.newLeader)
 }
 
 // checkStreaming returns nil if n is a standby that has replayed everything its upstream has sent.
@@ -107,7 +103,7 @@ func (r *round) checkStreaming(ctx context.Context, n *testcluster.Node) error {
 	rows, err := r.SQL(ctx, n, "select 1 from pg_stat_wal_receiver where status = 'streaming'")
 	if err == nil && len(rows) > 0 {
 		const caughtUp = "select 1 from pg_stat_replication where state = 'streaming' and replay_lsn >= sent_lsn"
-		rows, err = r.SQL(ctx, r.other(n), caughtUp)
+		rows, err = r.SQL(ctx, n.Others()[0], caughtUp)
 	}
 	if err == nil && len(rows) == 0 {
 		err = fmt.Errorf("%s does not stream", n.Name)
@@ -118,22 +114,16 @@ func (r *round) checkStreaming(ctx context.Context, n *testcluster.Node) error {
 // checkSameRows returns nil if the agents report a healthy cluster, and both servers have all rows
 // with the same values.
 func (r *round) checkSameRows(ctx context.Context) error {
-	if _, err := r.WaitHealthy(ctx); err != nil {
+	leader, err := r.WaitHealthy(ctx)
+	if err != nil {
 		return err
 	}
-	var sums []string
-	for _, n := range r.Nodes {
-		const checksum = "select count(*), sum(id::bigint * n)::text, (select count(*) from forks) from accounts"
-		rows, err := r.SQL(ctx, n, checksum)
-		if err != nil {
-			return err
-		}
-		sums = append(sums, strings.Join(rows[0], " "))
+	const checksum = "select count(*), sum(id::bigint * n)::text, (select count(*) from forks) from accounts"
+	sums, err := judge.SameRows(ctx, leader, checksum)
+	if err == nil && sums[0][0] != fmt.Sprint(tableRows) {
+		return fmt.Errorf("%s of %d rows are left", sums[0][0], tableRows)
 	}
-	if sums[0] != sums[1] || !strings.HasPrefix(sums[0], fmt.Sprint(tableRows, " ")) {
-		return fmt.Errorf("rows are missing or differ: %q", sums)
-	}
-	return nil
+	return err
 }
 
 // measureBaselines runs pg_rewind on the snapshot, and then pg_basebackup, from the same source.

@@ -14,88 +14,63 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // action injects a fault into a healthy cluster.
 type action func(ctx context.Context, s *scenario) error
 
-// actionsByFault implements the faults of the table in package causes.
+// actionsByFault implements the faults of the table in package causes. A name lacks the prefix
+// "leader-" or "standby-", which chooses the target.
 var actionsByFault = map[string]action{
-	"leader-host-lost":         powerOff,
-	"leader-host-cut":          cutHost,
-	"leader-host-frozen":       freezeHost,
-	"leader-all-killed":        killAll,
-	"leader-agent-killed":      killAgent,
-	"leader-agent-frozen":      freezeAgent,
-	"leader-stopped":           stopAgent,
-	"leader-stopped-then-lost": stopThenPowerOff,
-	"leader-store-lost":        loseStore,
-	"leader-session-ended":     endSession,
-	"leader-crashed":           crash,
-	"leader-cannot-start":      crashUnstartable,
-	"leader-data-damaged":      damageData,
-	"leader-and-standby-lost":  loseLeaderAndStandby,
-	"all-lost":                 loseAll,
-	"store-away":               freezeStore,
-	"switchover":               switchOverToStandby,
-	"switchover-to-any":        func(ctx context.Context, s *scenario) error { return s.switchOver(ctx, "", "") },
-	"switchover-scheduled":     switchOverLater,
-	"failover":                 failOver,
+	"host-lost":            hit(fault.HostLost),
+	"host-cut":             hit(fault.HostCut),
+	"host-frozen":          hit(fault.HostFrozen),
+	"all-killed":           hit(fault.HostKilled),
+	"agent-killed":         hit(fault.AgentKilled),
+	"agent-frozen":         hit(fault.AgentFrozen),
+	"stopped":              hit(fault.AgentStopped),
+	"stopped-then-lost":    hit(fault.AgentStopped, fault.HostLost),
+	"store-lost":           loseStore,
+	"session-ended":        endSession,
+	"crashed":              crash,
+	"cannot-start":         crashUnstartable,
+	"data-damaged":         damageData,
+	"and-standby-lost":     loseLeaderAndStandby,
+	"all-lost":             loseAll,
+	"store-away":           freezeStore,
+	"switchover":           switchOverToStandby,
+	"switchover-to-any":    func(ctx context.Context, s *scenario) error { return s.switchOver(ctx, "", "") },
+	"switchover-scheduled": switchOverLater,
+	"failover":             failOver,
 
-	"standby-host-lost":         powerOff,
-	"standby-host-cut":          cutHost,
-	"standby-host-frozen":       freezeHost,
-	"standby-all-killed":        killAll,
-	"standby-agent-killed":      killAgent,
-	"standby-agent-frozen":      freezeAgent,
-	"standby-stopped":           stopAgent,
-	"standby-stopped-then-lost": stopThenPowerOff,
-	"standby-stopped-in-pause":  stopInPause,
-	"standby-store-lost":        loseStore,
+	"stopped-in-pause": stopInPause,
 }
 
-// powerOff disconnects the host from the network and kills all its processes.
-func powerOff(ctx context.Context, s *scenario) error {
-	return errors.Join(cutHost(ctx, s), s.target.KillHost(ctx))
-}
-
-// markingAway returns an action that marks the target as unavailable and then applies play to it.
-func markingAway(play func(n *testcluster.Node, ctx context.Context) error) action {
-	return func(ctx context.Context, s *scenario) error {
-		s.unavailable = append(s.unavailable, s.target)
-		return play(s.target, ctx)
-	}
-}
-
-var (
-	cutHost     = markingAway(func(n *testcluster.Node, _ context.Context) error { return n.Partition() })
-	freezeHost  = markingAway((*testcluster.Node).FreezeHost)
-	killAll     = markingAway((*testcluster.Node).KillHost)
-	killAgent   = markingAway((*testcluster.Node).KillAgent)
-	freezeAgent = markingAway(func(n *testcluster.Node, _ context.Context) error { return n.FreezeAgent() })
-	stopAgent   = markingAway((*testcluster.Node).Stop)
-)
-
-func stopThenPowerOff(ctx context.Context, s *scenario) error {
-	if err := stopAgent(ctx, s); err != nil {
+func hit(faults ...fault.Fault) action {
+	return func(ctx context.Context, s *scenario) (err error) {
+		for _, f := range faults {
+			err = errors.Join(err, s.hit(ctx, s.target, f))
+		}
 		return err
 	}
-	return powerOff(ctx, s)
 }
+
+// crashUntilHandedOver kills the server, and returns when another member leads.
+var crashUntilHandedOver = hit(fault.Fault{Begin: fault.Sequence(fault.PostmasterKilled.Begin, fault.AwaitSuccessor)})
 
 func stopInPause(ctx context.Context, s *scenario) error {
 	if _, err := s.tanistctl(ctx, "pause", "--wait"); err != nil {
 		return err
 	}
-	err := stopAgent(ctx, s)
+	err := s.hit(ctx, s.target, fault.AgentStopped)
 	_, failed := s.tanistctl(ctx, "resume", "--wait")
 	return errors.Join(err, failed)
 }
 
 // loseStore freezes the store server that only the target uses.
-func loseStore(_ context.Context, s *scenario) error {
-	s.unavailable = append(s.unavailable, s.target)
-	return s.Store.Freeze(slices.Index(s.Nodes, s.target))
+func loseStore(ctx context.Context, s *scenario) error {
+	return s.hit(ctx, s.target, fault.StoreFrozen(slices.Index(s.Nodes, s.target)))
 }
 
 // endSession ends the leader's session in the store, as an operator might by mistake.
@@ -112,12 +87,7 @@ func crash(ctx context.Context, s *scenario) error {
 	if err := s.setStartTimeout(ctx, 0); err != nil {
 		return err
 	}
-	err := s.target.KillPostmaster()
-	s.unavailable = append(s.unavailable, s.target)
-	if _, late := s.WaitLeader(ctx, s.target); late != nil {
-		return errors.Join(err, late)
-	}
-	return errors.Join(err, s.setStartTimeout(ctx, 300))
+	return errors.Join(crashUntilHandedOver(ctx, s), s.setStartTimeout(ctx, 300))
 }
 
 // setStartTimeout changes primary_start_timeout, and waits until the members have read it.
@@ -139,7 +109,7 @@ func crashUnstartable(ctx context.Context, s *scenario) error {
 		return err
 	}
 	defer os.WriteFile(auto, good, 0o600) //nolint:errcheck // the next health check would fail
-	return s.crashUntilHandedOver(ctx)
+	return crashUntilHandedOver(ctx, s)
 }
 
 // damageData removes the control file and kills the server. The member gets new data afterwards.
@@ -147,24 +117,11 @@ func damageData(ctx context.Context, s *scenario) error {
 	if err := os.Remove(filepath.Join(s.target.DataDir, "global", "pg_control")); err != nil {
 		return err
 	}
-	return errors.Join(s.crashUntilHandedOver(ctx), s.target.Wipe(ctx))
-}
-
-func (s *scenario) crashUntilHandedOver(ctx context.Context) error {
-	if err := s.target.KillPostmaster(); err != nil {
-		return err
-	}
-	s.unavailable = append(s.unavailable, s.target)
-	_, err := s.WaitLeader(ctx, s.target)
-	return err
+	return errors.Join(crashUntilHandedOver(ctx, s), s.target.Wipe(ctx))
 }
 
 func loseLeaderAndStandby(ctx context.Context, s *scenario) error {
-	other := *s
-	other.target = s.others()[0]
-	err := errors.Join(powerOff(ctx, &other), powerOff(ctx, s))
-	s.unavailable = append(s.unavailable, other.target)
-	return err
+	return errors.Join(s.hit(ctx, s.others()[0], fault.HostLost), s.hit(ctx, s.target, fault.HostLost))
 }
 
 // loseAll keeps every machine off until the leader key has expired.
@@ -174,26 +131,18 @@ func loseAll(ctx context.Context, s *scenario) error {
 			return err
 		}
 	}
-	for held := true; held; {
-		kv, err := s.Store.Get(ctx, s.Key("leader"))
-		if err != nil {
+	err := testcluster.Await(ctx, "the leader key to expire", func(ctx context.Context) error {
+		if kv, err := s.Store.Get(ctx, s.Key("leader")); err != nil || kv == nil {
 			return err
 		}
-		if held = kv != nil; held {
-			if err := harness.Sleep(ctx, 200*time.Millisecond); err != nil {
-				return err
-			}
-		}
-	}
-	return s.StartAll()
+		return errors.New("it exists")
+	})
+	return errors.Join(err, s.StartAll())
 }
 
 // freezeStore freezes the store for two ttls.
 func freezeStore(ctx context.Context, s *scenario) error {
-	if err := s.Store.Freeze(); err != nil {
-		return err
-	}
-	return errors.Join(harness.Sleep(ctx, 10*time.Second), s.Store.Thaw())
+	return fault.StoreFrozen().During(ctx, s.target, fault.Wait(10*time.Second))
 }
 
 func (s *scenario) switchOver(ctx context.Context, candidate, at string) error {

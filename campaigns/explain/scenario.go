@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/causes"
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // scenario is the cluster, and the roles of its nodes in the current fault.
@@ -21,6 +22,7 @@ type scenario struct {
 	leader      *testcluster.Node // when the fault began
 	target      *testcluster.Node
 	unavailable []*testcluster.Node // nodes that cannot lead and are not queried
+	ends        []fault.Step        // of the fault that has hit each of them
 }
 
 // The timeouts are generous, for a loaded machine.
@@ -49,7 +51,7 @@ func startScenario(ctx context.Context, env *harness.Env, keep bool) (*scenario,
 // play injects one fault into a healthy cluster, queries the cause, and restores the cluster. wrong
 // describes what was not named.
 func (s *scenario) play(ctx context.Context, f causes.Fault) (explanation causes.Output, wrong, err error) {
-	play, ok := actionsByFault[f.Name]
+	play, ok := actionsByFault[strings.TrimPrefix(strings.TrimPrefix(f.Name, "leader-"), "standby-")]
 	if !ok {
 		return explanation, nil, errors.New("nobody knows how to play it")
 	}
@@ -58,7 +60,7 @@ func (s *scenario) play(ctx context.Context, f causes.Fault) (explanation causes
 	if s.leader, err = s.WaitHealthy(faultCtx); err != nil {
 		return explanation, nil, err
 	}
-	s.target, s.unavailable = s.leader, nil
+	s.target, s.unavailable, s.ends = s.leader, nil, nil
 	if strings.HasPrefix(f.Name, "standby-") {
 		s.target = s.others()[0]
 	}
@@ -97,16 +99,16 @@ func (s *scenario) others() []*testcluster.Node {
 	})
 }
 
-// restore undoes every possible fault.
-func (s *scenario) restore(ctx context.Context) error {
-	errs := []error{s.Store.Thaw()}
-	for _, n := range s.Nodes {
-		errs = append(errs, n.Heal())
-		_ = n.ThawHost()  // it may not be frozen
-		_ = n.ThawAgent() // it may not run
-		if !n.Running() {
-			errs = append(errs, n.Start())
-		}
+// hit begins a fault that makes n unavailable until restore.
+func (s *scenario) hit(ctx context.Context, n *testcluster.Node, f fault.Fault) error {
+	s.unavailable, s.ends = append(s.unavailable, n), append(s.ends, fault.Sequence(f.End))
+	return f.Begin(ctx, n)
+}
+
+// restore ends the faults.
+func (s *scenario) restore(ctx context.Context) (err error) {
+	for i, end := range slices.Backward(s.ends) {
+		err = errors.Join(err, end(ctx, s.unavailable[i]))
 	}
-	return errors.Join(errs...)
+	return errors.Join(err, fault.StartAgents(s.Nodes...))
 }

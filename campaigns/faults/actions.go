@@ -14,6 +14,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
@@ -22,51 +23,42 @@ type action func(ctx context.Context, h *injection) error
 
 // injection is a fault that is being injected.
 type injection struct {
-	fault
+	planned
 	s     *cluster
 	node  *testcluster.Node
 	at    time.Duration // when it began, in the ledger's time
 	reply string        // of a command
 }
 
-func killAgent(ctx context.Context, h *injection) error { return h.node.KillAgent(ctx) }
+// choice picks the fault for an injection.
+type choice func(*injection) fault.Fault
 
-// startAgent restarts the agent as a service manager would. Another fault of the round may have
-// restarted it already.
-func startAgent(_ context.Context, h *injection) error { return h.s.ensureAgentRuns(h.node) }
+func always(f fault.Fault) choice { return func(*injection) fault.Fault { return f } }
 
-func stopAgent(ctx context.Context, h *injection) error { return h.node.Stop(ctx) }
-
-func freezeAgent(ctx context.Context, h *injection) error {
-	return retry(ctx, "an agent of "+h.node.Name, func() bool { return h.node.FreezeAgent() == nil })
-}
-
-// thawAgent does nothing if another fault has killed the agent.
-func thawAgent(_ context.Context, h *injection) error {
-	if err := h.node.ThawAgent(); !errors.Is(err, os.ErrProcessDone) {
-		return err
-	}
-	return nil
-}
-
-func killGuards(ctx context.Context, h *injection) error {
-	return retry(ctx, "a guard of "+h.node.Name, func() bool { return h.node.SignalGuards(syscall.SIGKILL) > 0 })
-}
-
-func freezeGuards(ctx context.Context, h *injection) error {
-	return retry(ctx, "a guard of "+h.node.Name, func() bool {
-		n, err := h.node.FreezeGuards()
-		return n > 0 && err == nil
+// onceRunning is for a fault of a process that the round's other fault may kill, before or after.
+func onceRunning(f fault.Fault) choice {
+	return always(fault.Fault{
+		Begin: func(ctx context.Context, n *testcluster.Node) error {
+			return retry(ctx, "such a process on "+n.Name, func() bool { return f.Begin(ctx, n) == nil })
+		},
+		End: func(ctx context.Context, n *testcluster.Node) error {
+			if err := fault.Sequence(f.End)(ctx, n); !errors.Is(err, os.ErrProcessDone) {
+				return err
+			}
+			return nil
+		},
 	})
 }
 
-func thawGuards(_ context.Context, h *injection) error {
-	h.node.SignalGuards(syscall.SIGCONT)
-	return nil
-}
-
-func killPostmaster(ctx context.Context, h *injection) error {
-	return retry(ctx, "a postmaster of "+h.node.Name, func() bool { return h.node.KillPostmaster() == nil })
+// own is a fault that only this campaign plays. end may be nil.
+func own(begin, end action) choice {
+	return func(h *injection) (f fault.Fault) {
+		f.Begin = func(ctx context.Context, _ *testcluster.Node) error { return begin(ctx, h) }
+		if end != nil {
+			f.End = func(ctx context.Context, _ *testcluster.Node) error { return end(ctx, h) }
+		}
+		return f
+	}
 }
 
 // killBackend kills any process of the server: a client's, the checkpointer, a WAL sender, the
@@ -85,59 +77,16 @@ func killBackend(ctx context.Context, h *injection) error {
 	})
 }
 
-func killHost(ctx context.Context, h *injection) error { return h.node.KillHost(ctx) }
-
-func cutHost(_ context.Context, h *injection) error { return h.node.Partition() }
-
-func reconnectHost(_ context.Context, h *injection) error { return h.node.Heal() }
-
-func wipeData(ctx context.Context, h *injection) error { return h.node.Wipe(ctx) }
-
-// directions describes the directions of a network cut in the results.
-var directions = [3]string{"both ways", "what it sends", "what it is sent"}
-
-// direction returns the direction of a network cut, as an index into directions.
-func (h *injection) direction() int { return h.Roll % len(directions) }
-
-// cut drops packets between the node and other. nil stands for the host of the store and the
-// clients.
-func (h *injection) cut(other *testcluster.Node) (err error) {
-	h.reply = directions[h.direction()]
-	if h.direction() != 2 {
-		err = h.s.c.Drop(h.node, other)
-	}
-	if h.direction() != 1 {
-		err = errors.Join(err, h.s.c.Drop(other, h.node))
-	}
-	return err
+// cut draws the direction in which the links to peers are cut.
+func (h *injection) cut(peers ...*testcluster.Node) fault.Fault {
+	d := []fault.Direction{fault.BothWays, fault.Outgoing, fault.Incoming}[h.Roll%3]
+	h.reply = string(d)
+	return fault.LinksCut(d, peers...)
 }
 
-func (h *injection) reconnect(other *testcluster.Node) error {
-	return errors.Join(h.s.c.Deliver(h.node, other), h.s.c.Deliver(other, h.node))
-}
-
-func (h *injection) eachOther(do func(*testcluster.Node) error) (err error) {
-	for _, n := range h.s.c.Nodes {
-		if n != h.node {
-			err = errors.Join(err, do(n))
-		}
-	}
-	return err
-}
-
-func cutMembers(_ context.Context, h *injection) error       { return h.eachOther(h.cut) }
-func reconnectMembers(_ context.Context, h *injection) error { return h.eachOther(h.reconnect) }
-
-// peer is the other end of a link.
-func (h *injection) peer() *testcluster.Node {
-	return h.s.nodeAt(h.Node + 1 + h.Roll/3%(clusterSize-1))
-}
-
-func cutLink(_ context.Context, h *injection) error       { return h.cut(h.peer()) }
-func reconnectLink(_ context.Context, h *injection) error { return h.reconnect(h.peer()) }
-
-func cutStore(_ context.Context, h *injection) error       { return h.cut(nil) }
-func reconnectStore(_ context.Context, h *injection) error { return h.reconnect(nil) }
+func cutMembers(h *injection) fault.Fault { return h.cut(h.node.Others()...) }
+func cutLink(h *injection) fault.Fault    { return h.cut(h.node.Others()[h.Roll/3%(clusterSize-1)]) }
+func cutStore(h *injection) fault.Fault   { return h.cut(nil) }
 
 // storeServers returns the one store server that a fault hits, or nil for all.
 func (h *injection) storeServers() []int {
@@ -147,17 +96,8 @@ func (h *injection) storeServers() []int {
 	return nil
 }
 
-func killStore(ctx context.Context, h *injection) error {
-	return h.s.c.Store.Kill(ctx, h.storeServers()...)
-}
-
-func startStore(ctx context.Context, h *injection) error { return h.s.c.Store.Start(ctx) }
-
-func freezeStore(_ context.Context, h *injection) error {
-	return h.s.c.Store.Freeze(h.storeServers()...)
-}
-
-func thawStore(_ context.Context, h *injection) error { return h.s.c.Store.Thaw(h.storeServers()...) }
+func killStore(h *injection) fault.Fault   { return fault.StoreKilled(h.storeServers()...) }
+func freezeStore(h *injection) fault.Fault { return fault.StoreFrozen(h.storeServers()...) }
 
 func switchOver(ctx context.Context, h *injection) error {
 	body := map[string]any{"leader": h.s.leader.Name}
@@ -187,21 +127,12 @@ func terminateClients(ctx context.Context, h *injection) error {
 func (h *injection) signalClients(ctx context.Context, function string) error {
 	ctx, cancel := context.WithTimeout(ctx, h.For)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for ; ctx.Err() == nil; _ = harness.Sleep(ctx, 50*time.Millisecond) {
 		_, _ = h.s.c.SQL(ctx, h.node, "select "+function+
 			"(pid) from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()")
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
 	}
+	return nil
 }
-
-// nothingToUndo is the end action of a fault that stops by itself after its duration.
-func nothingToUndo(context.Context, *injection) error { return nil }
 
 // standby returns a node that was not the leader when the round began.
 func (h *injection) standby() *testcluster.Node { return h.s.nodeAt(1 + h.Roll/2%(clusterSize-1)) }

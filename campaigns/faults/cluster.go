@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
@@ -21,9 +24,9 @@ type cluster struct {
 	c        *testcluster.Cluster
 	mode     replicationMode
 	leader   *testcluster.Node // when the round began
-	ledger   ledger
-	consumer *consumer  // nil if the cluster has none
-	startMu  sync.Mutex // two faults may restart the same agent
+	ledger   *judge.Ledger
+	log      *ackLog
+	consumer *consumer // nil if the cluster has none
 
 	objectsDeleted int // on Kubernetes
 }
@@ -61,9 +64,9 @@ func startCluster(ctx context.Context, o options, r round) (*cluster, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	s := &cluster{c: c, ledger: ledger{epoch: time.Now(), missing: map[writers.Row]bool{}, log: log}}
+	s := &cluster{c: c, log: log}
 	if err := s.bootstrap(ctx); err != nil {
-		return nil, errors.Join(err, s.saveLogs(filepath.Join(o.logs, "start")), s.close())
+		return nil, errors.Join(err, c.SaveLogs(filepath.Join(o.logs, "start")), s.close())
 	}
 	if consumed {
 		s.consumer = startConsumer(ctx, c)
@@ -103,11 +106,10 @@ func (s *cluster) bootstrap(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err = s.c.SQL(ctx, leader, writers.DDL); err != nil {
+	if s.ledger, err = judge.NewLedger(ctx, leader); err != nil {
 		return err
 	}
-	_, err = s.c.SQL(ctx, leader, createPublication)
-	return err
+	return leader.Exec(ctx, createPublication)
 }
 
 // configWithArchive returns a node's configuration with an archive. Both commands are set as
@@ -139,10 +141,7 @@ func (s *cluster) prepareRound(ctx context.Context, r round, m replicationMode) 
 	}
 	if r.Restarted {
 		for _, n := range s.c.Nodes {
-			if err := n.KillAgent(ctx); err != nil {
-				return err
-			}
-			if err := n.Start(); err != nil {
+			if err := fault.AgentKilled.During(ctx, n); err != nil {
 				return err
 			}
 		}
@@ -158,26 +157,37 @@ func (s *cluster) nodeAt(i int) *testcluster.Node {
 	return s.c.Nodes[(slices.Index(s.c.Nodes, s.leader)+i)%len(s.c.Nodes)]
 }
 
-// ensureAgentRuns starts a node's agent if it does not run.
-func (s *cluster) ensureAgentRuns(n *testcluster.Node) error {
-	s.startMu.Lock()
-	defer s.startMu.Unlock()
-	if n.Running() {
-		return nil
+// startClients returns when the clients of a round write, and the consumer reads. One more client
+// works on each host that will be cut off.
+func (s *cluster) startClients(ctx context.Context, r round, slower int) error {
+	l := s.ledger
+	err := l.Start(context.WithoutCancel(ctx), writers.Options{
+		Slower: slower, Each: func(a writers.Ack) { s.log.writeAck(a, s.c.Nodes[a.Server].Name) },
+	})
+	if err != nil {
+		return err
 	}
-	return n.Start()
+	for _, f := range r.Faults {
+		if f.Kind == "host-cut" {
+			err = errors.Join(err, l.AddInside(slices.Index(s.c.Nodes, s.nodeAt(f.Node))))
+		}
+	}
+	if err = errors.Join(err, l.AwaitAcks(ctx, &l.Acks, 20), s.consumer.await(ctx)); err != nil {
+		l.Finish()
+	}
+	return err
 }
 
 // injectAll injects the faults of a round, each at its time, and returns when the last one has
 // ended.
-func (s *cluster) injectAll(ctx context.Context, w *writers.Workload, faults []fault) ([]*injection, error) {
+func (s *cluster) injectAll(ctx context.Context, faults []planned) ([]*injection, error) {
 	var all sync.WaitGroup
 	hits, errs := make([]*injection, len(faults)), make([]error, len(faults))
 	for i, f := range faults {
-		h := &injection{fault: f, s: s, node: s.nodeAt(f.Node)}
+		h := &injection{planned: f, s: s, node: s.nodeAt(f.Node)}
 		hits[i] = h
 		all.Go(func() {
-			if err := h.inject(ctx, w); err != nil {
+			if err := h.inject(ctx); err != nil {
 				errs[i] = fmt.Errorf("%s of %s: %w", f.Kind, h.node.Name, err)
 			}
 		})
@@ -186,42 +196,12 @@ func (s *cluster) injectAll(ctx context.Context, w *writers.Workload, faults []f
 	return hits, errors.Join(errs...)
 }
 
-func (h *injection) inject(ctx context.Context, w *writers.Workload) error {
-	k := kindOf(h.Kind)
+func (h *injection) inject(ctx context.Context) error {
 	if err := harness.Sleep(ctx, h.After); err != nil {
 		return err
 	}
-	h.at = w.Since()
-	err := k.begin(ctx, h)
-	if k.end == nil {
-		return err
-	}
-	if err == nil {
-		err = harness.Sleep(ctx, h.For)
-	}
-	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
-	defer cancel()
-	return errors.Join(err, k.end(undo, h)) // also undo a partial or interrupted fault
-}
-
-// waitRecovered waits until every member streams and a row is written after that.
-func (s *cluster) waitRecovered(ctx context.Context, w *writers.Workload) error {
-	for _, n := range s.c.Nodes {
-		if err := s.ensureAgentRuns(n); err != nil {
-			return err
-		}
-	}
-	leader, err := s.c.WaitHealthy(ctx)
-	if err != nil {
-		return err
-	}
-	from := w.Since()
-	for w.Newest() <= from {
-		if err := harness.Sleep(ctx, 10*time.Millisecond); err != nil {
-			return fmt.Errorf("all members stream from %s, and no row is written: %w", leader.Name, err)
-		}
-	}
-	return nil
+	h.at = h.s.ledger.Since()
+	return kindOf(h.Kind).fault(h).During(ctx, h.node, fault.Wait(h.For))
 }
 
 // close stops the cluster. s may be nil.
@@ -230,5 +210,16 @@ func (s *cluster) close() error {
 		return nil
 	}
 	s.consumer.stop()
-	return errors.Join(s.c.Close(), s.ledger.log.Close())
+	return errors.Join(s.c.Close(), s.log.Close())
+}
+
+// markLogs writes a line to the logs of all agents, so that a reader finds the round.
+func (s *cluster) markLogs(format string, args ...any) {
+	line := fmt.Sprintf("--- %s "+format+"\n", append([]any{time.Now().Format(time.RFC3339Nano)}, args...)...)
+	for _, n := range s.c.Nodes {
+		if f, err := os.OpenFile(n.LogFile, os.O_APPEND|os.O_WRONLY, 0); err == nil {
+			_, _ = f.WriteString(line)
+			_ = f.Close()
+		}
+	}
 }

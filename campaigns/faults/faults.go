@@ -5,7 +5,7 @@
 //
 //	make faults FAULTS=500
 //	make faults-synchronous FAULTS=300
-//	go run ./campaigns faults [-faults 500] [-seed 7] [-mode synchronous] [-kind host-cut,switchover]
+//	go run ./campaigns faults [-faults 500] [-seed 7] [-mode synchronous] [-kind host-cut,failover]
 //		[-rounds 31-60] [-json rounds.jsonl] [-acks FOLDER] [-list] [-sabotage no-guard]
 //		[-store kubernetes] [-beside DIR]
 //
@@ -30,8 +30,8 @@
 // With -mode synchronous no acknowledged row may be lost at all. The mode rotates through on,
 // strict, quorum and strict quorum while the cluster runs. A logical consumer reads from the
 // primary, and each round begins when it receives rows. With -acks, clients log each
-// acknowledgement as it arrives. "campaigns check" verifies those logs afterwards, without any code of
-// this package.
+// acknowledgement as it arrives. "campaigns check" verifies those logs afterwards, without any
+// code of this package.
 //
 // A seed reproduces the same faults, as far as real processes allow. With -json, rounds that are
 // already in the file are counted but not run again. This resumes an interrupted run, and combines
@@ -229,7 +229,7 @@ func (o *options) playOne(ctx context.Context, s *cluster, r round, rounds *jour
 	var err error
 	if len(rec.Broken) > 0 || rec.Healed > slowRecoverySeconds {
 		rec.Logs = filepath.Join(o.logs, fmt.Sprintf("seed-%d-round-%d", o.seed, r.N))
-		err = s.saveLogs(rec.Logs)
+		err = s.c.SaveLogs(rec.Logs)
 	}
 	if !healthy {
 		err = errors.Join(err, s.close())

@@ -191,8 +191,8 @@ func TestLossIsAllowedOnlyWithLostServer(t *testing.T) {
 	nodes := []*testcluster.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}
 	s := &cluster{mode: modes[0], c: &testcluster.Cluster{Nodes: nodes}}
 	hits := []*injection{
-		{fault: fault{Kind: "switchover"}, node: s.c.Nodes[1], at: 9 * time.Second},
-		{fault: fault{Kind: "host-killed"}, node: s.c.Nodes[0], at: 10 * time.Second},
+		{planned: planned{Kind: "switchover"}, node: s.c.Nodes[1], at: 9 * time.Second},
+		{planned: planned{Kind: "host-killed"}, node: s.c.Nodes[0], at: 10 * time.Second},
 	}
 	for _, tc := range []struct {
 		server int

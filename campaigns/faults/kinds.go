@@ -5,6 +5,8 @@ package faults
 import (
 	"slices"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // kind is one kind of fault. planRounds draws its target and its duration.
@@ -22,8 +24,7 @@ type kind struct {
 	// harmlessFor is the duration up to which the fault, if alone, must not stop the primary.
 	harmlessFor time.Duration
 	needsRoot   bool // needs network namespaces
-	begin       action
-	end         action // nil if there is nothing to undo
+	fault       choice
 }
 
 // component is the part of a cluster that a fault hits.
@@ -62,123 +63,123 @@ var kinds = []kind{
 	{
 		name: "agent-killed", component: agents, durations: []durationRange{shortFault, longFault},
 		description: "SIGKILL to the agent, and only to it",
-		recovery:    "the agent is started again", begin: killAgent, end: startAgent,
+		recovery:    "the agent is started again", fault: always(fault.AgentKilled),
 	},
 	{
 		name: "agent-frozen", component: agents, durations: []durationRange{shortFault, longFault},
 		description: "SIGSTOP to the agent, and only to it",
-		recovery:    "SIGCONT", begin: freezeAgent, end: thawAgent,
+		recovery:    "SIGCONT", fault: onceRunning(fault.AgentFrozen),
 	},
 	{
 		name: "guard-killed", component: guards,
 		description: "SIGKILL to the guards of a server",
-		recovery:    "the agent starts others", begin: killGuards,
+		recovery:    "the agent starts others", fault: onceRunning(fault.GuardsKilled),
 	},
 	{
 		name: "guard-frozen", component: guards, durations: []durationRange{shortFault, longFault},
 		description: "SIGSTOP to the guards of a server",
-		recovery:    "SIGCONT", begin: freezeGuards, end: thawGuards,
+		recovery:    "SIGCONT", fault: onceRunning(fault.GuardsFrozen),
 	},
 	{
 		name: "postmaster-killed", component: postmasters,
 		description: "SIGKILL to the postmaster, and only to it",
-		recovery:    "the agent starts the server again", begin: killPostmaster,
+		recovery:    "the agent starts the server again", fault: onceRunning(fault.PostmasterKilled),
 	},
 	{
 		name: "backend-killed", component: backends,
 		description: "SIGKILL to any one process of the server but its postmaster",
-		recovery:    "PostgreSQL starts anew by itself", begin: killBackend,
+		recovery:    "PostgreSQL starts anew by itself", fault: own(killBackend, nil),
 	},
 	{
 		name: "host-killed", component: hosts, durations: []durationRange{shortFault, longFault},
 		lossAllowedBy: lostPrimaryQuote,
 		description:   "SIGKILL to all processes of a host at once",
-		recovery:      "the agent is started again", begin: killHost, end: startAgent,
+		recovery:      "the agent is started again", fault: always(fault.HostKilled),
 	},
 	{
 		name: "host-cut", component: hosts, durations: []durationRange{shortFault, longFault},
 		lossAllowedBy: lostPrimaryQuote, needsRoot: true,
 		description: "a host vanishes from the network, its processes and a client on it live on",
-		recovery:    "the network is back", begin: cutHost, end: reconnectHost,
+		recovery:    "the network is back", fault: always(fault.HostCut),
 	},
 	{
 		name: "members-cut", component: networks, durations: []durationRange{shortFault, longFault},
 		lossAllowedBy: lostPrimaryQuote, needsRoot: true,
 		description: "packets between a host and the other members vanish, all or those of one direction",
-		recovery:    "the network is back", begin: cutMembers, end: reconnectMembers,
+		recovery:    "the network is back", fault: cutMembers,
 	},
 	{
 		name: "link-cut", component: networks, durations: []durationRange{shortFault, longFault},
 		lossAllowedBy: lostPrimaryQuote, needsRoot: true,
 		description: "packets between two members vanish, all or those of one direction",
-		recovery:    "the network is back", begin: cutLink, end: reconnectLink,
+		recovery:    "the network is back", fault: cutLink,
 	},
 	{
 		name: "replay-lags", component: postmasters, durations: []durationRange{shortFault, longFault},
 		description: "a standby's replay is paused while the leader writes much WAL",
-		recovery:    "its server crashes, and replays that WAL after the start", begin: lagReplay, end: crashLagging,
+		recovery:    "its server crashes, and replays that WAL after the start", fault: own(lagReplay, crashLagging),
 	},
 	{
 		name: "voter-replays", component: networks, durations: []durationRange{longFault},
 		lossAllowedBy: lostPrimaryQuote, needsRoot: true,
 		description: "the leader's host is killed; the only standby with all its WAL crashes, and has much to replay",
-		recovery:    "the agent is started again", begin: loseLeaderDuringReplay, end: restoreOldLeader,
+		recovery:    "the agent is started again", fault: own(loseLeaderDuringReplay, restoreOldLeader),
 	},
 	{
 		name: "store-cut", component: networks, durations: []durationRange{shortFault, longFault}, needsRoot: true,
 		description: "packets between a host and the place of store and clients vanish, all or those of one direction",
-		recovery:    "the network is back", begin: cutStore, end: reconnectStore,
+		recovery:    "the network is back", fault: cutStore,
 	},
 	{
 		name: "store-killed", component: stores, durations: []durationRange{shortFault, longFault},
 		description: "SIGKILL to one member of the store, or to all",
-		recovery:    "they are started again", begin: killStore, end: startStore,
+		recovery:    "they are started again", fault: killStore,
 	},
 	{
 		name: "store-frozen", component: stores, durations: []durationRange{shortFault, longFault},
 		description: "SIGSTOP to one member of the store, or to all",
-		recovery:    "SIGCONT", begin: freezeStore, end: thawStore,
+		recovery:    "SIGCONT", fault: freezeStore,
 	},
 	{
 		name: "switchover", component: commands,
 		description: "POST /switchover to another member, or to any",
-		recovery:    "it is done or refused", begin: switchOver,
+		recovery:    "it is done or refused", fault: own(switchOver, nil),
 	},
 	{
 		name: "failover", component: commands,
 		description: "POST /failover to another member",
-		recovery:    "it is done or refused", begin: failOver,
+		recovery:    "it is done or refused", fault: own(failOver, nil),
 	},
 	{
 		name: "setting", component: commands,
 		description: "PATCH /config, and SIGHUP to the agent",
-		recovery:    "it is in force", begin: changeSetting,
+		recovery:    "it is in force", fault: own(changeSetting, nil),
 	},
 	{
 		name: "server-restart", component: commands,
 		description: "POST /restart to a member",
-		recovery:    "it is done or refused", begin: restartServer,
+		recovery:    "it is done or refused", fault: own(restartServer, nil),
 	},
 	{
 		name: "clients-cancelled", component: clients, durations: []durationRange{shortFault},
 		description: "pg_cancel_backend for all clients of a server, again and again",
-		recovery:    "nobody does it any more", begin: cancelClients, end: nothingToUndo,
+		recovery:    "nobody does it any more", fault: own(cancelClients, nil),
 	},
 	{
 		name: "clients-terminated", component: clients, durations: []durationRange{shortFault},
 		description: "pg_terminate_backend for all clients of a server, again and again",
-		recovery:    "nobody does it any more", begin: terminateClients, end: nothingToUndo,
+		recovery:    "nobody does it any more", fault: own(terminateClients, nil),
 	},
 	{
 		name: "service-restart", component: commands,
 		description: "SIGTERM to the agent, as `systemctl restart` does",
-		recovery:    "the agent is started again when it has ended", begin: stopAgent, end: startAgent,
+		recovery:    "the agent is started again when it has ended", fault: always(fault.AgentStopped),
 	},
 	{
 		name: "data-wiped", component: dataDirs, durations: []durationRange{shortFault, longFault},
 		lossAllowedBy: lostPrimaryQuote,
 		description:   "all processes of a host are killed, and its data directory is removed",
-		recovery:      "the agent is started again", begin: wipeData, end: startAgent,
+		recovery:      "the agent is started again", fault: always(fault.DataWiped),
 	},
 }
 

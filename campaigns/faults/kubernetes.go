@@ -24,41 +24,41 @@ var kubernetesKinds = []kind{
 		name: "api-forbidden", component: stores, harmlessFor: withinBudget.to,
 		durations:   []durationRange{withinBudget, {5 * time.Second, 5*time.Second + time.Millisecond}, longFault},
 		description: "the members' Role loses all rights, so that each request gets 403",
-		recovery:    "it has them again", begin: revokeRights, end: grantRights,
+		recovery:    "it has them again", fault: own(revokeRights, grantRights),
 	},
 	{
 		name: "api-overloaded", component: stores, harmlessFor: withinBudget.to,
 		durations:   []durationRange{withinBudget, longFault},
 		description: "each request gets 429",
-		recovery:    "requests are served again", begin: apiFault(testcluster.TooManyRequests), end: apiFault(nil),
+		recovery:    "requests are served again", fault: apiFault(testcluster.TooManyRequests),
 	},
 	{
 		name: "api-slow", component: stores, harmlessFor: withinBudget.to,
 		durations:   []durationRange{withinBudget, longFault},
 		description: "each request arrives 3 s late, after its sender has given up",
 		recovery:    "requests are prompt again",
-		begin:       apiFault(testcluster.SlowAnswers(3 * time.Second)), end: apiFault(nil),
+		fault:       apiFault(testcluster.SlowAnswers(3 * time.Second)),
 	},
 	{
 		name: "watches-silent", component: stores, harmlessFor: longFault.to, durations: []durationRange{longFault},
 		description: "all watches stay open and report nothing",
-		recovery:    "they are closed", begin: apiFault(testcluster.SilentWatches), end: apiFault(nil),
+		recovery:    "they are closed", fault: apiFault(testcluster.SilentWatches),
 	},
 	{
 		name: "token-rotated", component: stores, harmlessFor: tokenCache.to, durations: []durationRange{tokenCache},
 		description: "a member gets a new token, and its old one is revoked",
-		recovery:    "the agent reads the new one", begin: rotateToken, end: nothingToUndo,
+		recovery:    "the agent reads the new one", fault: own(rotateToken, nil),
 	},
 	{
 		name: "controllers-restarted", component: stores, harmlessFor: longFault.to,
 		durations:   []durationRange{longFault},
 		description: "the controller manager is restarted, and deletes Endpoints that have no Service",
-		recovery:    "it runs", begin: restartControllers, end: nothingToUndo,
+		recovery:    "it runs", fault: own(restartControllers, nil),
 	},
 	{
 		name: "object-deleted", component: stores, durations: []durationRange{shortFault},
 		description: "one of the cluster's five objects is deleted",
-		recovery:    "the members create it again", begin: deleteObject, end: nothingToUndo,
+		recovery:    "the members create it again", fault: own(deleteObject, nil),
 	},
 }
 
@@ -71,11 +71,14 @@ func grantRights(ctx context.Context, h *injection) error {
 	return ns.Grant(ctx, kubetest.LeastRights(ns.Objects))
 }
 
-func apiFault(f testcluster.APIFault) action {
-	return func(_ context.Context, h *injection) error {
-		h.s.c.Kubernetes.SetFault(f)
-		return nil
+func apiFault(f testcluster.APIFault) choice {
+	set := func(to testcluster.APIFault) action {
+		return func(_ context.Context, h *injection) error {
+			h.s.c.Kubernetes.SetFault(to)
+			return nil
+		}
 	}
+	return own(set(f), set(nil))
 }
 
 func rotateToken(ctx context.Context, h *injection) error {

@@ -4,13 +4,10 @@ package faults
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -63,15 +60,11 @@ func (s *cluster) setReplicationMode(ctx context.Context, m replicationMode) err
 	if strings.HasPrefix(m.name, "quorum") {
 		role = "quorum_standby"
 	}
-	var last string
-	for {
+	return testcluster.Await(ctx, "a "+role, func(ctx context.Context) error {
 		members, err := s.c.Members(ctx)
-		if slices.ContainsFunc(members, func(m testcluster.Member) bool { return m.Role == role }) {
-			return nil
+		if err == nil && !slices.ContainsFunc(members, func(m testcluster.Member) bool { return m.Role == role }) {
+			return fmt.Errorf("the members are %v", members)
 		}
-		last = fmt.Sprint(members, err)
-		if err := harness.Sleep(ctx, 100*time.Millisecond); err != nil {
-			return errors.Join(err, fmt.Errorf("no member is a %s: %s", role, last))
-		}
-	}
+		return err
+	})
 }

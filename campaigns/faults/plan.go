@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// fault is one planned fault.
-type fault struct {
+// planned is one fault of a round.
+type planned struct {
 	Kind  string
 	Node  int           // 0: the node that leads when the round begins; 1 and 2: the others
 	After time.Duration // delay from the start of the round
@@ -20,7 +20,7 @@ type fault struct {
 // round is what happens between two healthy states of the cluster.
 type round struct {
 	N         int // from 1
-	Faults    []fault
+	Faults    []planned
 	Archive   bool // the cluster has one
 	Restarted bool // the agents are killed and restarted first, and adopt their servers
 }
@@ -42,7 +42,7 @@ func planRounds(seed uint64, faults int, kinds []kind) []round {
 			N:         n,
 			Archive:   (n-1)/roundsPerCluster%2 == 1,
 			Restarted: r.IntN(3) == 0,
-			Faults:    []fault{drawFault(r, *first)},
+			Faults:    []planned{drawFault(r, *first)},
 		}
 		if r.IntN(2) == 0 {
 			second := pool.next(func(k kind) bool { return canShareRound(*first, k) })
@@ -62,7 +62,7 @@ func planRounds(seed uint64, faults int, kinds []kind) []round {
 }
 
 // drawSecondFault draws a fault that begins while the cluster handles the first one.
-func drawSecondFault(r *rand.Rand, k kind, first fault, other kind) fault {
+func drawSecondFault(r *rand.Rand, k kind, first planned, other kind) planned {
 	f := drawFault(r, other)
 	f.After = drawDuration(r, durationRange{0, 3 * time.Second})
 	if needDifferentNodes(k, other) && f.Node == first.Node {
@@ -99,8 +99,8 @@ const clusterSize = 3
 
 // drawFault draws a fault of kind k. Half of the faults hit the leader, and the others a random
 // node.
-func drawFault(r *rand.Rand, k kind) fault {
-	f := fault{Kind: k.name, Roll: r.IntN(1 << 16)}
+func drawFault(r *rand.Rand, k kind) planned {
+	f := planned{Kind: k.name, Roll: r.IntN(1 << 16)}
 	if r.IntN(2) == 0 {
 		f.Node = r.IntN(clusterSize)
 	}

@@ -4,13 +4,12 @@ package faults
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // writeBulkWAL writes WAL that takes a second or more to replay. Its commit waits for no standby.
@@ -36,7 +35,7 @@ func lagReplay(ctx context.Context, h *injection) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	h.reply = h.laggingStandby().Name + " lags"
-	_, err := h.s.c.SQL(ctx, h.laggingStandby(), "select pg_wal_replay_pause()")
+	err := fault.ReplayPaused.Begin(ctx, h.laggingStandby())
 	if err == nil {
 		_, err = h.s.c.SQL(ctx, h.s.leader, writeBulkWAL)
 	}
@@ -61,21 +60,16 @@ func loseLeaderDuringReplay(ctx context.Context, h *injection) error {
 	if err := lagReplay(ctx, h); err != nil {
 		return err
 	}
-	steps := []func() error{
-		func() error { return harness.Sleep(ctx, time.Second) }, // both standbys receive the ballast
-		func() error { return h.s.c.Drop(h.node, h.currentStandby()) },
-		func() error { return harness.Sleep(ctx, 300*time.Millisecond) }, // one of them misses some commits
-		func() error { return h.node.KillHost(ctx) },
-		func() error { return harness.Sleep(ctx, 3800*time.Millisecond) }, // the leader key is about to expire
-	}
-	for _, step := range steps {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return crashLagging(ctx, h)
+	return fault.Sequence(
+		fault.Wait(time.Second), // both standbys receive the ballast
+		fault.LinksCut(fault.Outgoing, h.currentStandby()).Begin,
+		fault.Wait(300*time.Millisecond), // one of them misses some commits
+		fault.HostKilled.Begin,
+		fault.Wait(3800*time.Millisecond), // the leader key is about to expire
+		fault.Do(func() error { return crashLagging(ctx, h) }),
+	)(ctx, h.node)
 }
 
 func restoreOldLeader(ctx context.Context, h *injection) error {
-	return errors.Join(h.reconnect(h.currentStandby()), startAgent(ctx, h))
+	return fault.Sequence(fault.LinksCut(fault.Outgoing, h.currentStandby()).End, fault.HostKilled.End)(ctx, h.node)
 }

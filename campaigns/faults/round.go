@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
@@ -60,29 +61,24 @@ func (s *cluster) runRound(ctx context.Context, o options, r round) (rec record,
 	m := o.modeOfRound(r.N)
 	rec.Mode = m.name
 	s.markLogs("round %d: %s: %+v", r.N, m.name, r)
-	s.ledger.log.writeLine("# round %d: %s: %+v", r.N, m.name, r.Faults)
-	if err := s.prepareRound(ctx, r, m); err != nil {
-		rec.addViolation("before the round: %v", err)
-		return rec, false
+	s.log.writeLine("# round %d: %s: %+v", r.N, m.name, r.Faults)
+	err := s.prepareRound(ctx, r, m)
+	if err == nil {
+		err = s.startClients(ctx, r, o.slower)
 	}
-	w, err := s.ledger.startClients(ctx, s, r, o.slower)
 	if err != nil {
 		rec.addViolation("before the round: %v", err)
 		return rec, false
 	}
-	if err := s.consumer.await(ctx); err != nil {
-		w.Finish()
-		rec.addViolation("before the round: %v", err)
-		return rec, false
-	}
+	w := s.ledger.Workload
 	began := w.Since()
 	postmaster, _ := s.leader.Postmaster()
-	hits, err := s.injectAll(ctx, w, r.Faults)
+	hits, err := s.injectAll(ctx, r.Faults)
 	if err != nil {
 		rec.addViolation("%v", err)
 	}
 	over := w.Since()
-	err = s.waitRecovered(ctx, w)
+	err = s.ledger.AwaitHealed(ctx)
 	end := w.Since()
 	w.Finish()
 	rec.Healed = (end - over).Seconds()
@@ -93,30 +89,33 @@ func (s *cluster) runRound(ctx context.Context, o options, r round) (rec record,
 	}
 	rec.checkHarmless(s, hits, postmaster)
 	if m.name == asynchronous {
-		s.ledger.log.writeLine(asynchronous)
+		s.log.writeLine(asynchronous)
 	}
-	lost, err := s.verifyRows(ctx)
+	losses, err := s.verifyRows(ctx, func(a writers.Ack) bool { return s.lossAllowedBy(hits, a) != "" })
 	if err != nil {
 		rec.addViolation("%v", err)
 		return rec, false
 	}
-	rec.checkLosses(s, hits, lost)
+	rec.checkLosses(s, hits, losses)
 	return rec, true
 }
 
 // verifyRows lists the newly lost rows, and fails if a standby's rows differ from the leader's. It
 // retries, because a fault can have a late effect on a cluster that seems healthy: a server that
 // could not be guarded in time is stopped.
-func (s *cluster) verifyRows(ctx context.Context) (lost []writers.Ack, err error) {
+func (s *cluster) verifyRows(ctx context.Context, mayLose judge.Excuse) (lost judge.Losses, err error) {
 	for differences := 0; ; {
 		leader, healed := s.c.WaitHealthy(ctx)
 		if healed != nil {
-			return nil, errors.Join(err, fmt.Errorf("not healed: %w", healed))
+			return lost, errors.Join(err, fmt.Errorf("not healed: %w", healed))
 		}
-		if err = s.ledger.checkStandbyRows(ctx, s.c, leader); err == nil {
-			lost, err = s.ledger.newlyLost(ctx, s.c, leader)
+		if _, err = judge.SameRows(ctx, leader, judge.LedgerRows); err == nil {
+			lost, err = s.ledger.Settle(ctx, leader, mayLose)
 		}
-		if errors.Is(err, errRowsDiffer) {
+		if err == nil {
+			s.log.writeRows(leader.Name, lost.Present)
+		}
+		if errors.Is(err, judge.ErrRowsDiffer) {
 			differences++
 		}
 		if err == nil || differences > 1 {
@@ -139,11 +138,12 @@ func (r *record) measure(s *cluster, hits []*injection, w *writers.Workload, beg
 	}
 	r.Acked = len(w.Acks) + len(w.Inside)
 	r.Outage = writers.Longest(writers.Outages(w.Acks, began, end, 0)).Seconds()
-	for _, a := range s.ledger.add(w) {
+	proof, err := s.ledger.OneWriter()
+	for _, a := range proof {
 		r.Two = append(r.Two, s.ackedRow(a))
 	}
-	if len(r.Two) > 0 {
-		r.addViolation("two servers acknowledged: %d commits prove it", len(r.Two))
+	if err != nil {
+		r.addViolation("%v", err)
 	}
 	first := hits[0]
 	isOnlyCommand := len(hits) == 1 && kindOf(first.Kind).component == commands
@@ -153,17 +153,16 @@ func (r *record) measure(s *cluster, hits []*injection, w *writers.Workload, beg
 }
 
 // checkLosses looks up the sentence that allows the loss of each row.
-func (r *record) checkLosses(s *cluster, hits []*injection, lost []writers.Ack) {
-	forbidden := 0
-	for _, a := range lost {
+func (r *record) checkLosses(s *cluster, hits []*injection, losses judge.Losses) {
+	for _, a := range losses.Lost {
 		row := s.ackedRow(a)
-		if row.Why = s.lossAllowedBy(hits, a); row.Why == "" {
-			forbidden++
+		if !slices.Contains(losses.Forbidden, a) {
+			row.Why = s.lossAllowedBy(hits, a)
 		}
 		r.Lost = append(r.Lost, row)
 	}
-	if forbidden > 0 {
-		r.addViolation("%d acknowledged rows are lost that nothing allows to be lost", forbidden)
+	if err := losses.Err(); err != nil {
+		r.addViolation("%v", err)
 	}
 }
 

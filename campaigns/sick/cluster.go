@@ -15,11 +15,15 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 // cluster is the cluster under test, with its disks.
 type cluster struct {
 	c               *testcluster.Cluster
+	ledger          *judge.Ledger
 	disks           map[*testcluster.Node]*testcluster.Disk // with the data
 	walDisk         *testcluster.Disk                       // with pg_wal of the first node
 	archiveFailFile string                                  // while this file exists, archive_command fails
@@ -82,7 +86,7 @@ func (w *cluster) config(c *testcluster.Cluster, n *testcluster.Node) (map[strin
 }
 
 // bootstrap starts the nodes in order, so that the first one leads.
-func (w *cluster) bootstrap(ctx context.Context) error {
+func (w *cluster) bootstrap(ctx context.Context) (err error) {
 	ctx, cancel := harness.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, n := range w.c.Nodes {
@@ -93,8 +97,10 @@ func (w *cluster) bootstrap(ctx context.Context) error {
 			return err
 		}
 	}
-	_, err := w.c.SQL(ctx, w.c.Nodes[0], "create table kept as select generate_series(1, 1000) as i")
-	return err
+	if w.ledger, err = judge.NewLedger(ctx, w.c.Nodes[0]); err != nil {
+		return err
+	}
+	return w.checkRecovered(ctx)
 }
 
 // runProblem causes one problem on a healthy cluster, and then ends it.
@@ -107,29 +113,12 @@ func (w *cluster) runProblem(ctx context.Context, s healthProblem) (r result) {
 		r.failure = ": not healthy before: " + err.Error()
 		return r
 	}
-	p := &target{cluster: w, node: leader, other: w.c.Nodes[0]}
-	if p.other == leader {
-		p.other = w.c.Nodes[1]
-	}
+	p := &target{cluster: w, node: leader, other: leader.Others()[0], began: time.Now()}
 	if s.role == standby {
 		p.node, p.other = p.other, p.node
 	}
-	began := time.Now()
-	err = s.begin(ctx, p)
-	if err == nil {
-		r.message, err = p.waitReported(ctx, s.message)
-		r.reportedAfter = time.Since(began)
-	}
-	if err == nil {
-		err = p.checkListed(ctx, r.message)
-	}
-	if err == nil && s.await != nil {
-		err = waitFor(ctx, s.reaction, func() (bool, string) { return s.await(ctx, p) })
-		r.reactedAfter = time.Since(began)
-	}
-	if s.end != nil {
-		err = errors.Join(err, s.end(context.WithoutCancel(ctx), p))
-	}
+	p.postmasterPID, _ = p.node.Postmaster()
+	err = s.fault(p).During(ctx, p.node, fault.Do(func() error { return p.observe(ctx, &r) }))
 	if err == nil {
 		err = w.checkRecovered(ctx)
 	}
@@ -139,22 +128,28 @@ func (w *cluster) runProblem(ctx context.Context, s healthProblem) (r result) {
 	return r
 }
 
-// checkRecovered waits until the cluster is healthy, and checks that the initial rows still exist.
+// observe waits until the problem is reported, and the agents have reacted.
+func (p *target) observe(ctx context.Context, r *result) (err error) {
+	r.message, err = p.waitReported(ctx, r.problem.message)
+	if r.reportedAfter = time.Since(p.began); err == nil {
+		err = p.checkListed(ctx, r.message)
+	}
+	if err == nil && r.problem.await != nil {
+		err = waitFor(ctx, r.problem.reaction, func() (bool, string) { return r.problem.await(ctx, p) })
+		r.reactedAfter = time.Since(p.began)
+	}
+	return err
+}
+
+// checkRecovered lets clients write until the cluster has healed. They rest during a problem, and
+// both members have all rows before it, so none may be lost.
 func (w *cluster) checkRecovered(ctx context.Context) error {
-	for _, n := range w.c.Nodes {
-		if !n.Running() {
-			if err := n.Start(); err != nil {
-				return err
-			}
-		}
+	if err := w.ledger.Start(ctx, writers.Options{Slower: 4}); err != nil {
+		return err
 	}
-	leader, err := w.c.WaitHealthy(ctx)
-	if err != nil {
-		return fmt.Errorf("not well afterwards: %w", err)
-	}
-	rows, err := w.c.SQL(ctx, leader, "select count(*) from kept")
-	if err == nil && rows[0][0] != "1000" {
-		err = fmt.Errorf("%s of 1000 rows are left", rows[0][0])
+	leader, _, err := w.ledger.Judge(ctx, nil)
+	if err == nil {
+		_, err = judge.SameRows(ctx, leader, judge.LedgerRows)
 	}
 	return err
 }
@@ -163,7 +158,7 @@ func (w *cluster) checkRecovered(ctx context.Context) error {
 type target struct {
 	*cluster
 	node, other   *testcluster.Node
-	postmasterPID int // from before the problem, where that matters
+	postmasterPID int // from before the problem
 	began         time.Time
 	connections   []*pgx.Conn
 	processLimit  string // the postmaster's original process limit

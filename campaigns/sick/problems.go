@@ -9,13 +9,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // The members of a cluster.
@@ -30,55 +33,41 @@ type healthProblem struct {
 	role              string // leader or standby
 	message           string // a part of the message that reports it
 	reaction          string // what the agents are expected to do
-	begin             func(ctx context.Context, p *target) error
+	fault             func(p *target) fault.Fault
 	// await reports whether the agents have reacted. It is nil if no reaction is expected.
 	await func(ctx context.Context, p *target) (bool, string)
-	end   func(ctx context.Context, p *target) error // nil if the problem ends by itself
 }
 
 const onlyReported = "shown, and left to people"
 
 var healthProblems = []healthProblem{
 	{"wal-full", "disk of pg_wal full", leader, "the disk of pg_wal has no room", "hands over",
-		func(_ context.Context, p *target) error { return p.walDisk.Fill() }, otherLeads,
-		func(_ context.Context, p *target) error { return p.walDisk.Free() }},
+		func(p *target) fault.Fault { return fault.DiskFull(p.walDisk) }, otherLeads},
 	{"disk-full", "disk of the data full", leader, "the disk of the data directory has no room", "hands over",
-		func(_ context.Context, p *target) error { return p.disks[p.node].Fill() }, otherLeads,
-		func(_ context.Context, p *target) error { return p.disks[p.node].Free() }},
+		func(p *target) fault.Fault { return fault.DiskFull(p.disks[p.node]) }, otherLeads},
 	{"all-full", "disks of all full", leader, "the disk of the data directory has no room", "goes on while it can",
-		fillAllDisks, staysLeader, freeAllDisks},
-	{"server-hangs", "postmaster hangs", leader, "does not answer new clients", onlyReported, freezePostmaster, nil,
-		func(_ context.Context, p *target) error { return unix.Kill(p.postmasterPID, syscall.SIGCONT) }},
-	{"checksum-failures", "damaged page", leader, "pages on the disk are damaged", onlyReported,
-		damagePage, nil, dropDamaged},
+		allDisksFull, staysLeader},
+	{"server-hangs", "postmaster hangs", leader, "does not answer new clients", onlyReported,
+		func(*target) fault.Fault { return fault.PostmasterFrozen }, nil},
+	{"checksum-failures", "damaged page", leader, "pages on the disk are damaged", onlyReported, pageDamaged, nil},
 	{"disk-hangs", "disk hangs", leader, "data directory hangs", "another leads",
-		func(_ context.Context, p *target) error { return p.disks[p.node].Freeze() }, otherLeads,
-		func(_ context.Context, p *target) error { return p.disks[p.node].Thaw() }},
+		func(p *target) fault.Fault { return fault.DiskHangs(p.disks[p.node]) }, otherLeads},
 	{"disk-read-only", "file system read-only", leader, "is read-only", "hands over",
-		func(_ context.Context, p *target) error { return p.disks[p.node].Fail() }, otherLeads, renewDisk},
+		func(p *target) fault.Fault { return fault.DiskReadOnly(p.disks[p.node]) }, otherLeads},
 	{"connections-full", "no connection left", leader, "ordinary clients are refused", onlyReported,
-		takeConnections, nil, closeConnections},
+		func(p *target) fault.Fault { return fault.Fault{Begin: p.takeConnections, End: p.closeConnections} }, nil},
 	{"no-new-sessions", "no memory for a new session", leader, "cannot serve new clients", onlyReported,
-		forbidForks, nil, allowForks},
-	{"archive-fails", "archive fails", leader, "archive_command fails", onlyReported, failArchive, nil,
-		func(_ context.Context, p *target) error { return os.Remove(p.archiveFailFile) }},
+		func(p *target) fault.Fault {
+			return fault.Fault{Begin: fault.Do(p.forbidForks), End: fault.Do(p.allowForks)}
+		},
+		nil},
+	{"archive-fails", "archive fails", leader, "archive_command fails", onlyReported, archiveFails, nil},
 	{"slot-lost", "slot has lost its log", leader, "the replication slot forgotten has lost WAL", onlyReported,
-		loseSlot, nil, dropSlot},
+		slotLost, nil},
 	{"replay-paused", "replay paused", standby, "paused the replay", onlyReported,
-		func(ctx context.Context, p *target) error { return p.sql(ctx, "select pg_wal_replay_pause()") }, nil,
-		func(ctx context.Context, p *target) error { return p.sql(ctx, "select pg_wal_replay_resume()") }},
+		func(*target) fault.Fault { return fault.ReplayPaused }, nil},
 	{"log-gone", "its log is gone on the leader", standby, "no longer has the WAL", "it is cloned anew",
-		removeNeededWAL, streamsAfterClone, nil},
-}
-
-// sql runs statements on the target node, one by one.
-func (p *target) sql(ctx context.Context, statements ...string) error {
-	for _, s := range statements {
-		if _, err := p.c.SQL(ctx, p.node, s); err != nil {
-			return fmt.Errorf("%s: %w", s, err)
-		}
-	}
-	return nil
+		func(p *target) fault.Fault { return fault.Fault{Begin: p.removeNeededWAL} }, streamsAfterClone},
 }
 
 // otherLeads reports whether the other node takes writes.
@@ -91,15 +80,10 @@ func otherLeads(ctx context.Context, p *target) (bool, string) {
 	return err == nil, fmt.Sprint(err)
 }
 
-// fillAllDisks fills the disks of both nodes, so there is no candidate for a switchover.
-func fillAllDisks(_ context.Context, p *target) error {
-	p.postmasterPID, _ = p.node.Postmaster()
-	p.began = time.Now()
-	return errors.Join(p.disks[p.node].Fill(), p.disks[p.other].Fill())
-}
-
-func freeAllDisks(_ context.Context, p *target) error {
-	return errors.Join(p.disks[p.node].Free(), p.disks[p.other].Free())
+// allDisksFull leaves no candidate for a switchover.
+func allDisksFull(p *target) fault.Fault {
+	own, other := fault.DiskFull(p.disks[p.node]), fault.DiskFull(p.disks[p.other])
+	return fault.Fault{Begin: fault.Sequence(own.Begin, other.Begin), End: fault.Sequence(own.End, other.End)}
 }
 
 // staysLeader reports whether the same server still leads, a few loops after the grace period for a
@@ -113,28 +97,14 @@ func staysLeader(ctx context.Context, p *target) (bool, string) {
 	return err == nil && isLeader && time.Since(p.began) > 5*time.Second, fmt.Sprint("leads: ", isLeader, " ", err)
 }
 
-func freezePostmaster(_ context.Context, p *target) error {
-	pid, ok := p.node.Postmaster()
-	if !ok {
-		return errors.New("there is no postmaster")
-	}
-	p.postmasterPID = pid
-	return unix.Kill(pid, syscall.SIGSTOP)
-}
-
-// hasRestarted reports whether a new postmaster accepts clients on the same node.
-func hasRestarted(ctx context.Context, p *target) (bool, string) {
-	pid, ok := p.node.Postmaster()
-	if !ok || pid == p.postmasterPID {
-		return false, "it is the old one, or none"
-	}
-	err := p.sql(ctx, "create table if not exists written (i int)")
-	return err == nil, fmt.Sprint(err)
+func pageDamaged(p *target) fault.Fault {
+	return fault.Fault{Begin: p.damagePage, End: fault.SQL("drop table damaged", "select pg_stat_reset()")}
 }
 
 // damagePage writes over a page of a table that is in no buffer, and reads it.
-func damagePage(ctx context.Context, p *target) error {
-	if err := p.sql(ctx, "create table damaged as select generate_series(1, 1000) as i", "checkpoint"); err != nil {
+func (p *target) damagePage(ctx context.Context, _ *testcluster.Node) error {
+	err := p.node.Exec(ctx, "create table damaged as select generate_series(1, 1000) as i", "checkpoint")
+	if err != nil {
 		return err
 	}
 	rows, err := p.c.SQL(ctx, p.node, "select pg_relation_filepath('damaged')")
@@ -142,12 +112,15 @@ func damagePage(ctx context.Context, p *target) error {
 		return err
 	}
 	// A restart empties the server's buffers.
-	pid, _ := p.node.Postmaster()
-	if out, code, err := p.c.Ctl(ctx, "restart", p.c.Scope, p.node.Name, "--force"); err != nil || code != 0 {
-		return fmt.Errorf("restart: exit code %d, %v: %s", code, err, out)
+	if err := fault.Restart(ctx, p.node); err != nil {
+		return err
 	}
-	p.postmasterPID = pid
-	if err := waitFor(ctx, "a restart", func() (bool, string) { return hasRestarted(ctx, p) }); err != nil {
+	if err := testcluster.Await(ctx, "a restart", func(ctx context.Context) error {
+		if pid, ok := p.node.Postmaster(); !ok || pid == p.postmasterPID {
+			return errors.New("the postmaster is the old one, or none")
+		}
+		return p.node.Exec(ctx, "create table if not exists written (i int)")
+	}); err != nil {
 		return err
 	}
 	f, err := os.OpenFile(filepath.Join(p.node.DataDir, rows[0][0]), os.O_WRONLY, 0)
@@ -158,26 +131,14 @@ func damagePage(ctx context.Context, p *target) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if err := p.sql(ctx, "select count(*) from damaged"); err == nil {
+	if err := p.node.Exec(ctx, "select count(*) from damaged"); err == nil {
 		return errors.New("a damaged page was read without an error")
 	}
 	return nil
 }
 
-func dropDamaged(ctx context.Context, p *target) error {
-	return p.sql(ctx, "drop table damaged", "select pg_stat_reset()")
-}
-
-// renewDisk acts as an operator would: it stops the machine, and checks and remounts its disk.
-func renewDisk(ctx context.Context, p *target) error {
-	if err := p.node.KillHost(ctx); err != nil {
-		return err
-	}
-	return p.disks[p.node].Remount()
-}
-
 // takeConnections opens sessions until ordinary clients are refused.
-func takeConnections(ctx context.Context, p *target) error {
+func (p *target) takeConnections(ctx context.Context, _ *testcluster.Node) error {
 	cfg, err := p.c.ConnConfig(p.node, "postgres")
 	if err != nil {
 		return err
@@ -195,21 +156,16 @@ func takeConnections(ctx context.Context, p *target) error {
 	return p.connections[0].Close(ctx) // for the harness
 }
 
-func closeConnections(ctx context.Context, p *target) (err error) {
-	for _, conn := range p.connections[1:] {
+func (p *target) closeConnections(ctx context.Context, _ *testcluster.Node) (err error) {
+	for _, conn := range p.connections {
 		err = errors.Join(err, conn.Close(ctx))
 	}
 	return err
 }
 
 // forbidForks prevents the postmaster from starting processes, as on a machine without free memory.
-func forbidForks(_ context.Context, p *target) error {
-	pid, ok := p.node.Postmaster()
-	if !ok {
-		return errors.New("there is no postmaster")
-	}
-	p.postmasterPID = pid
-	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", pid))
+func (p *target) forbidForks() error {
+	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", p.postmasterPID))
 	if err != nil {
 		return err
 	}
@@ -218,12 +174,10 @@ func forbidForks(_ context.Context, p *target) error {
 			p.processLimit = strings.Fields(rest)[0]
 		}
 	}
-	return limitProcesses(pid, "1")
+	return limitProcesses(p.postmasterPID, "1")
 }
 
-func allowForks(_ context.Context, p *target) error {
-	return limitProcesses(p.postmasterPID, p.processLimit)
-}
+func (p *target) allowForks() error { return limitProcesses(p.postmasterPID, p.processLimit) }
 
 // limitProcesses runs prlimit as the owner of the process, because no other user may do so in a
 // container.
@@ -241,60 +195,37 @@ func limitProcesses(pid int, most string) error {
 	return nil
 }
 
-func failArchive(ctx context.Context, p *target) error {
-	if err := os.WriteFile(p.archiveFailFile, nil, 0o644); err != nil {
-		return err
+var (
+	switchWAL = fault.SQL(
+		"create table if not exists written (i int)", "insert into written values (1)", "select pg_switch_wal()")
+	// walRecycled writes enough WAL that old files are removed, even if a slot needs them.
+	walRecycled = fault.Fault{
+		Begin: fault.Sequence(
+			fault.SQL("alter system set max_slot_wal_keep_size = '16MB'", "select pg_reload_conf()"),
+			fault.Sequence(slices.Repeat([]fault.Step{switchWAL, fault.SQL("checkpoint")}, 6)...)),
+		End: fault.SQL("alter system reset max_slot_wal_keep_size", "select pg_reload_conf()"),
 	}
-	return p.sql(ctx,
-		"create table if not exists written (i int)",
-		"insert into written values (1)",
-		"select pg_switch_wal()")
+)
+
+func archiveFails(p *target) fault.Fault {
+	refuse := fault.Do(func() error { return os.WriteFile(p.archiveFailFile, nil, 0o644) })
+	accept := fault.Do(func() error { return os.Remove(p.archiveFailFile) })
+	return fault.Fault{Begin: fault.Sequence(refuse, switchWAL), End: accept}
 }
 
-// loseSlot makes an unused slot fall behind max_slot_wal_keep_size.
-func loseSlot(ctx context.Context, p *target) error {
-	err := p.sql(ctx,
-		"select pg_create_physical_replication_slot('forgotten', true)",
-		"alter system set max_slot_wal_keep_size = '16MB'",
-		"select pg_reload_conf()")
-	return errors.Join(err, p.recycleWAL(ctx))
-}
-
-// recycleWAL writes enough WAL that old files are removed.
-func (p *target) recycleWAL(ctx context.Context) error {
-	if err := p.sql(ctx, "create table if not exists written (i int)"); err != nil {
-		return err
-	}
-	for range 6 {
-		if err := p.sql(ctx, "insert into written values (1)", "select pg_switch_wal()", "checkpoint"); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func dropSlot(ctx context.Context, p *target) error {
-	return p.sql(ctx,
-		"select pg_drop_replication_slot('forgotten')",
-		"alter system reset max_slot_wal_keep_size",
-		"select pg_reload_conf()")
+func slotLost(*target) fault.Fault {
+	create := fault.SQL("select pg_create_physical_replication_slot('forgotten', true)")
+	drop := fault.SQL("select pg_drop_replication_slot('forgotten')")
+	return fault.Fault{Begin: fault.Sequence(create, walRecycled.Begin), End: fault.Sequence(drop, walRecycled.End)}
 }
 
 // removeNeededWAL stops the standby until the leader has recycled the WAL that it needs. Its slot
 // is not allowed to retain that WAL.
-func removeNeededWAL(ctx context.Context, p *target) error {
-	if err := errors.Join(p.allowClone(ctx, false), p.node.Stop(ctx)); err != nil {
+func (p *target) removeNeededWAL(ctx context.Context, _ *testcluster.Node) error {
+	if err := p.allowClone(ctx, false); err != nil {
 		return err
 	}
-	l := &target{cluster: p.cluster, node: p.other}
-	if err := l.sql(ctx, "alter system set max_slot_wal_keep_size = '16MB'", "select pg_reload_conf()"); err != nil {
-		return err
-	}
-	if err := l.recycleWAL(ctx); err != nil {
-		return err
-	}
-	err := l.sql(ctx, "alter system reset max_slot_wal_keep_size", "select pg_reload_conf()")
-	return errors.Join(err, p.node.Start())
+	return fault.AgentStopped.During(ctx, p.node, fault.Do(func() error { return walRecycled.During(ctx, p.other) }))
 }
 
 // allowClone lets agents replace a data directory. While they may, a standby reports missing WAL

@@ -58,7 +58,7 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	rows, good := w.runProblems(ctx, chosen, out)
 	printTable(out, rows)
 	if !good {
-		return cli.WithCode(1, errors.Join(harness.SaveLogs(w.c, *logs), w.c.Close()))
+		return cli.WithCode(1, errors.Join(w.c.SaveLogs(*logs), w.c.Close()))
 	}
 	return w.c.Close()
 }

@@ -87,6 +87,24 @@ func (e *Env) NewCluster(ctx context.Context, o testcluster.Options) (*testclust
 	return testcluster.New(ctx, o)
 }
 
+// WithCluster runs play on a new cluster, and keeps the logs under that name if it fails.
+func (e *Env) WithCluster(
+	ctx context.Context, name string, o testcluster.Options, errOut io.Writer,
+	play func(context.Context, *testcluster.Cluster) error,
+) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c, err := e.NewCluster(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := play(ctx, c); err != nil {
+		return errors.Join(err, KeepLogs(c, name, errOut))
+	}
+	return nil
+}
+
 // Layout gives each node a network namespace if the process runs as root, and uses the loopback
 // interface otherwise.
 func Layout() testcluster.Layout {
@@ -145,31 +163,10 @@ func SabotageArgs(name string) ([]string, error) {
 	return nil, fmt.Errorf("there is no sabotage %q (hint: no-guard)", name)
 }
 
-// SaveLogs copies the logs of all agents and servers to dir.
-func SaveLogs(c *testcluster.Cluster, dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	var errs []error
-	for _, n := range c.Nodes {
-		server, _ := os.ReadFile(n.DataDir + ".log") // a server that never started has no log
-		errs = append(errs,
-			os.WriteFile(filepath.Join(dir, n.Name+".log"), []byte(n.Log()), 0o644),
-			os.WriteFile(filepath.Join(dir, n.Name+"-postgres.log"), server, 0o644))
-	}
-	return errors.Join(errs...)
-}
-
 // KeepLogs saves the logs of a benchmark that has failed in a new folder below out, and names it.
 func KeepLogs(c *testcluster.Cluster, benchmark string, errOut io.Writer) error {
 	dir := filepath.Join("out", benchmark, filepath.Base(c.Dir))
-	err := SaveLogs(c, dir)
-	others, _ := filepath.Glob(filepath.Join(c.Dir, "*.log")) // the pattern is well formed
-	for _, file := range others {
-		text, failure := os.ReadFile(file)
-		err = errors.Join(err, failure, os.WriteFile(filepath.Join(dir, filepath.Base(file)), text, 0o644))
-	}
-	if err != nil {
+	if err := c.SaveLogs(dir); err != nil {
 		return fmt.Errorf("save the logs: %w", err)
 	}
 	fmt.Fprintf(errOut, "the logs are in %s\n", dir)

@@ -6,36 +6,32 @@ import (
 	"context"
 	"errors"
 
-	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // Switchover hands over to the next member, and returns what that has cost each recipe.
 func (l *Load) Switchover(ctx context.Context) ([]Cost, error) {
-	return l.measure(ctx, func(leader *testcluster.Node) error { return routetest.Switchover(ctx, l.cluster, leader) })
+	return l.measure(ctx, fault.Switchover)
 }
 
 // LoseHost lets the leader's host vanish, so that no connection is reset, and returns what that has
 // cost each recipe. The host comes back only when all clients write again.
 func (l *Load) LoseHost(ctx context.Context) ([]Cost, error) {
 	var lost *testcluster.Node
-	costs, err := l.measure(ctx, func(leader *testcluster.Node) error {
+	costs, err := l.measure(ctx, func(ctx context.Context, leader *testcluster.Node) error {
 		lost = leader
-		if err := errors.Join(lost.Partition(), lost.KillHost(ctx)); err != nil {
-			return err
-		}
-		_, err := l.cluster.WaitLeader(ctx, lost)
-		return err
+		return fault.Sequence(fault.HostLost.Begin, fault.AwaitSuccessor)(ctx, lost)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return costs, errors.Join(lost.RemoveAddress(testcluster.ServiceAddress), lost.Heal(), lost.Start())
+	return costs, errors.Join(lost.RemoveAddress(testcluster.ServiceAddress), fault.HostLost.End(ctx, lost))
 }
 
 // measure plays an operation on the healthy cluster. Its cost counts until the running members are
 // healthy, and all clients write again.
-func (l *Load) measure(ctx context.Context, play func(leader *testcluster.Node) error) (costs []Cost, err error) {
+func (l *Load) measure(ctx context.Context, play fault.Step) (costs []Cost, err error) {
 	leader, err := l.awaitCalm(ctx)
 	if err != nil {
 		return nil, err
@@ -44,7 +40,7 @@ func (l *Load) measure(ctx context.Context, play func(leader *testcluster.Node) 
 		c.update()
 		c.cost = Cost{Recipe: c.cost.Recipe}
 	}
-	if err := play(leader); err != nil {
+	if err := play(ctx, leader); err != nil {
 		return nil, err
 	}
 	if _, err := l.awaitCalm(ctx); err != nil {

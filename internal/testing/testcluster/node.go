@@ -44,6 +44,15 @@ type Node struct {
 	volumes []volume
 }
 
+// Cluster is the one that the node belongs to.
+func (n *Node) Cluster() *Cluster { return n.c }
+
+// Others lists the other nodes of the cluster, beginning with the next one.
+func (n *Node) Others() []*Node {
+	i := slices.Index(n.c.Nodes, n)
+	return slices.Concat(n.c.Nodes[i+1:], n.c.Nodes[:i])
+}
+
 // PGAddress is the server's host:port.
 func (n *Node) PGAddress() string { return hostPort(n.Host, n.PGPort) }
 
@@ -305,8 +314,13 @@ func (n *Node) Partition() error {
 	return n.c.hub.ip("link set " + bridgePortName(n.index) + " nomaster")
 }
 
-// Heal ends a Partition.
-func (n *Node) Heal() error { return n.c.hub.ip("link set " + bridgePortName(n.index) + " master br0") }
+// Heal ends a Partition. Without namespaces there can be none.
+func (n *Node) Heal() error {
+	if n.ns == nil {
+		return nil
+	}
+	return n.c.hub.ip("link set " + bridgePortName(n.index) + " master br0")
+}
 
 // HasAddress reports whether the host has an IP address. It needs the layout Namespaces.
 func (n *Node) HasAddress(address string) (found bool, err error) {

@@ -153,8 +153,13 @@ func poll(ctx context.Context, interval time.Duration, what string, ok func() (b
 
 // Await calls check until it returns nil or ctx ends. The error has the last reason.
 func Await(ctx context.Context, what string, check func(context.Context) error) error {
+	return AwaitEvery(ctx, 250*time.Millisecond, what, check)
+}
+
+// AwaitEvery is Await with another interval.
+func AwaitEvery(ctx context.Context, interval time.Duration, what string, check func(context.Context) error) error {
 	reason := ""
-	return poll(ctx, 250*time.Millisecond, what, func() (bool, string) {
+	return poll(ctx, interval, what, func() (bool, string) {
 		err := check(ctx)
 		deadline, bounded := ctx.Deadline()
 		if reason == "" || !bounded || time.Now().Before(deadline) { // else the deadline has cut the check short

@@ -74,6 +74,16 @@ func (c *Cluster) SQL(ctx context.Context, n *Node, sql string, args ...any) ([]
 	return out, rows.Err()
 }
 
+// Exec runs statements on the node's server, one by one.
+func (n *Node) Exec(ctx context.Context, statements ...string) error {
+	for _, sql := range statements {
+		if _, err := n.c.SQL(ctx, n, sql); err != nil {
+			return fmt.Errorf("%s: %s: %w", n.Name, sql, err)
+		}
+	}
+	return nil
+}
+
 // WaitHealthy waits until a leader accepts writes, and every other node with a running agent
 // streams from it and has caught up. It returns the leader.
 func (c *Cluster) WaitHealthy(ctx context.Context) (*Node, error) {

@@ -7,11 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
@@ -176,50 +173,9 @@ func (s *setup) close(logs string) error {
 	}
 	defer s.Cluster.Close() // only the first error is reported
 	if logs != "" {
-		if err := s.saveLogs(logs); err != nil {
+		if err := s.SaveLogs(logs); err != nil {
 			return fmt.Errorf("save the logs: %w", err)
 		}
 	}
 	return s.Cluster.Close()
-}
-
-// saveExplanations saves each agent's /explain, or the error of that request.
-func (s *setup) saveExplanations() error {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	for _, m := range s.members {
-		for _, route := range []string{"explain", "cluster"} {
-			_, reply, err := m.RESTWithoutTimeout(ctx, http.MethodGet, "/"+route, nil)
-			if err != nil {
-				reply = err.Error()
-			}
-			if err := os.WriteFile(filepath.Join(m.Dir, route+".log"), []byte(reply), 0o644); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (s *setup) saveLogs(to string) error {
-	if err := s.saveExplanations(); err != nil {
-		return err
-	}
-	for _, pattern := range []string{"*.log", "host*/*.log", "host*/*.yml", "host*/srv/*.log"} {
-		files, _ := filepath.Glob(filepath.Join(s.Dir, pattern)) // the patterns are well formed
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				return err
-			}
-			saved := filepath.Join(to, file[len(s.Dir):])
-			if err := os.MkdirAll(filepath.Dir(saved), 0o755); err != nil {
-				return err
-			}
-			if err := os.WriteFile(saved, text, 0o644); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -160,7 +160,7 @@ func (s *setup) unlessNoticeMentions(ctx context.Context, problem error, word st
 // awaitCommitsOrNotice is for a cluster that lacks a member: commits continue, or list explains why
 // not.
 func (s *setup) awaitCommitsOrNotice(ctx context.Context) error {
-	committed := s.ackLog.commitAfterNow()
+	committed := s.ledger.CommitAfter(s.ledger.Since())
 	return s.await(ctx, "commits, or list to say why they stall", func(ctx context.Context) error {
 		if err := committed(ctx); err != nil {
 			err = s.unlessNoticeMentions(ctx, err, "commits")

@@ -81,14 +81,10 @@ func (m *member) queryValue(ctx context.Context, format string, args ...any) (st
 	return rows[0][0], nil
 }
 
-// exec runs statements, each in a transaction of its own.
 func (m *member) exec(ctx context.Context, statements ...string) error {
-	for _, sql := range statements {
-		if _, err := m.queryValue(ctx, "%s", sql); err != nil {
-			return err
-		}
-	}
-	return nil
+	ctx, cancel := m.s.withTimeout(ctx)
+	defer cancel()
+	return m.Exec(ctx, statements...)
 }
 
 // expectValue fails unless the statement returns want.

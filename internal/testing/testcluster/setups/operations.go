@@ -11,7 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // Operation is something that happens to a cluster. It notes in the turn what it may cost, and
@@ -201,23 +203,16 @@ func (s *setup) loseHost(ctx context.Context) (err error) {
 	if _, err := s.awaitLeader(ctx, old); err != nil {
 		return err
 	}
-	if s.Layout == testcluster.Namespaces {
-		if err := old.Heal(); err != nil {
-			return err
-		}
+	if err := old.Heal(); err != nil {
+		return err
 	}
 	return s.returnAfterFailover(ctx, old)
 }
 
-// killHost kills all processes of a host. Where the network allows it, no connection is reset.
+// killHost loses a host, with all that its traits lose at a reboot.
 func (s *setup) killHost(ctx context.Context, m *member) error {
-	if s.Layout == testcluster.Namespaces {
-		if err := m.Partition(); err != nil {
-			return err
-		}
-	}
 	m.expectExit()
-	errs := []error{m.KillHost(ctx)}
+	errs := []error{fault.HostLost.Begin(ctx, m.Node)}
 	for _, reboot := range s.onReboot {
 		errs = append(errs, reboot(m))
 	}
@@ -367,10 +362,5 @@ const idleTime = 20 * time.Second
 // what an agent does once a state has lasted, such as restarting a standby that is delayed on
 // purpose.
 func (s *setup) idle(ctx context.Context) error {
-	select {
-	case <-time.After(idleTime):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return harness.Sleep(ctx, idleTime)
 }

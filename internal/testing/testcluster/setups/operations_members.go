@@ -160,10 +160,8 @@ func (s *setup) awaitSurvivorLeads(ctx context.Context, survivor *member) error 
 // bringBack starts lost hosts, and waits until they have joined the survivor's store.
 func (s *setup) bringBack(ctx context.Context, hosts ...*member) error {
 	for _, m := range hosts {
-		if s.Layout == testcluster.Namespaces {
-			if err := m.Heal(); err != nil {
-				return err
-			}
+		if err := m.Heal(); err != nil {
+			return err
 		}
 		if err := m.start(ctx); err != nil {
 			return err

@@ -76,16 +76,16 @@ func campaignWith(t *testing.T, faults ...Finding) Campaign {
 	return Campaign{Seed: 1, Traits: traits, Jobs: 3, Shrink: true, Dir: t.TempDir(), Progress: io.Discard, Play: play}
 }
 
-func fault(operation string, traits ...string) Finding {
+func fakeBug(operation string, traits ...string) Finding {
 	return Finding{Script: Script{Traits: traits}, Failure: Failure{Operation: operation}}
 }
 
 func TestCampaignFindsFaultsBehindOthers(t *testing.T) {
 	faults := []Finding{
-		fault("join", "config-dir"),
-		fault("switchover", "quorum"),
-		fault("stop", "quorum", "subscriber"),
-		fault("restart", "delayed", "archive"),
+		fakeBug("join", "config-dir"),
+		fakeBug("switchover", "quorum"),
+		fakeBug("stop", "quorum", "subscriber"),
+		fakeBug("restart", "delayed", "archive"),
 	}
 	result, err := campaignWith(t, faults...).Run(t.Context())
 	if err != nil {
@@ -125,7 +125,7 @@ func TestCampaignResumesWhereItStopped(t *testing.T) {
 }
 
 func TestShrinkKeepsTheTraitThatAnOperationNeeds(t *testing.T) {
-	first := fault(lostMajorityOperation, "embedetcd", "quorum")
+	first := fakeBug(lostMajorityOperation, "embedetcd", "quorum")
 	first.Script.Operations = []string{"join", lostMajorityOperation}
 	got := shrink(first, func(s Script) *Finding { return &Finding{Script: s, Failure: first.Failure} })
 	if !slices.Equal(got.Script.Traits, []string{"embedetcd"}) {
@@ -134,7 +134,7 @@ func TestShrinkKeepsTheTraitThatAnOperationNeeds(t *testing.T) {
 }
 
 func TestFailureThatPassesLaterIsNotShrunk(t *testing.T) {
-	first := fault("crash", "tls", "quorum")
+	first := fakeBug("crash", "tls", "quorum")
 	first.Script.Operations = []string{"join", "stop", "crash"}
 	got := shrink(first, func(Script) *Finding { return nil })
 	if !got.Once || got.Script.String() != first.Script.String() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/warnings"
 )
 
@@ -43,7 +44,7 @@ type setup struct {
 
 	*testcluster.Cluster
 	abort  context.CancelCauseFunc // ends all waits
-	ackLog *ackLog
+	ledger *judge.Ledger
 	turn   *turn // the operation that is being played or judged
 }
 

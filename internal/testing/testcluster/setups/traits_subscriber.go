@@ -68,7 +68,7 @@ func (sub *subscription) publish(ctx context.Context) error {
 
 func (sub *subscription) subscribe(ctx context.Context) error {
 	s := sub.s
-	sub.since = s.ackLog.clients.Since()
+	sub.since = s.ledger.Since()
 	flag, err := s.primary().queryValue(ctx, `select coalesce(to_jsonb(s) ->> 'failover', 'false')
 		from pg_replication_slots s where slot_name = '%s'`, subscriberSlot)
 	if err != nil {
@@ -88,7 +88,7 @@ func (sub *subscription) hasAllRows(ctx context.Context) error {
 	// The guarantees allow a consumer to be ahead of the next leader, and so to skip its first
 	// rows, unless it waits for a synchronous standby.
 	if s.turn.lostHost != nil && !(s.synchronous && sub.waitsForStandbys && !s.turn.namedCandidate) {
-		sub.judged = len(s.ackLog.kept)
+		sub.judged = len(s.ledger.Kept)
 	}
 	rows, _ := sub.conn.Query(ctx, "select writer, n from bench") // CollectRows returns its error
 	all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[writers.Row])
@@ -99,7 +99,7 @@ func (sub *subscription) hasAllRows(ctx context.Context) error {
 	for _, row := range all {
 		present[row] = true
 	}
-	missing := writers.Lost(s.ackLog.kept[sub.judged:], present)
+	missing := writers.Lost(s.ledger.Kept[sub.judged:], present)
 	missing = slices.DeleteFunc(missing, func(a writers.Ack) bool { return a.Sent <= sub.since })
 	if len(missing) > 0 {
 		return fmt.Errorf("it lacks %d, such as %+v", len(missing), missing[0])

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -53,8 +54,10 @@ type Workload struct {
 type client struct {
 	writer       int
 	interval     time.Duration
-	connPerRow   bool // a new connection for each row
-	waitsForever bool // has no commit timeout, and ends with its first connection
+	connPerRow   bool          // a new connection for each row
+	waitsForever bool          // has no commit timeout, and ends with its first connection
+	reconnects   bool          // after each error, like a pool, to find the server that accepts writes
+	timeout      time.Duration // of a commit; 0 means requestTimeout
 	connect      func(ctx context.Context) (*pgconn.PgConn, error)
 	server       func(*pgconn.PgConn) int
 	acks         *[]Ack
@@ -69,10 +72,18 @@ const DDL = "create table if not exists bench (writer int, n bigint)"
 // Options make a workload part of a longer run, in which several consecutive workloads write to one
 // table and are checked together.
 type Options struct {
-	Slower int       // multiplies the intervals of clients and health checks; 0 means 1
-	First  int64     // the number of each client's first row; 0 means 1
-	Epoch  time.Time // times count from here; zero means the start of the workload
-	Each   func(Ack) // called for each ack as it arrives, never concurrently
+	Slower int          // multiplies the intervals of clients and health checks; 0 means 1
+	First  int64        // the number of each client's first row; 0 means 1
+	Epoch  time.Time    // times count from here; zero means the start of the workload
+	Each   func(Ack)    // called for each ack as it arrives, never concurrently
+	Only   *Application // if set, it replaces the clients of Start
+}
+
+// Application is clients that know one connection string. They are the writers 0 to Clients-1.
+type Application struct {
+	Config            *pgconn.Config
+	Clients           int
+	Interval, Timeout time.Duration // between two rows of a client, and of a commit
 }
 
 // Start starts the clients: one persistent and one reconnecting client per server, one client that
@@ -89,6 +100,10 @@ func StartWith(ctx context.Context, c *testcluster.Cluster, o Options) (*Workloa
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	w := &Workload{c: c, options: o, start: o.Epoch, clientCtx: ctx, stop: cancel, Fails: map[string]int{}}
+	if o.Only != nil {
+		w.addApplication(*o.Only)
+		return w, nil
+	}
 	for i, n := range c.Nodes {
 		cfg, err := c.ConnConfig(n, "postgres")
 		if err != nil {
@@ -114,13 +129,24 @@ func StartWith(ctx context.Context, c *testcluster.Cluster, o Options) (*Workloa
 		return nil, err
 	}
 	w.startClient(ctx, client{
-		writer:   multiHostWriter,
-		interval: multiHostInterval,
-		connect:  connector(&many.Config),
-		server:   w.nodeIndexOf,
-		acks:     &w.Acks,
+		writer:     multiHostWriter,
+		interval:   multiHostInterval,
+		reconnects: true,
+		connect:    connector(&many.Config),
+		server:     w.nodeIndexOf,
+		acks:       &w.Acks,
 	})
 	return w, nil
+}
+
+func (w *Workload) addApplication(a Application) {
+	for i := range a.Clients {
+		w.startClient(w.clientCtx, client{
+			writer: i, interval: a.Interval, timeout: a.Timeout, reconnects: true, acks: &w.Acks,
+			connect: func(ctx context.Context) (*pgconn.PgConn, error) { return pgconn.ConnectConfig(ctx, a.Config) },
+			server:  func(*pgconn.PgConn) int { return -1 },
+		})
+	}
 }
 
 // AddInside adds a client on the node's own host.
@@ -252,7 +278,7 @@ func (w *Workload) startClient(ctx context.Context, s client) {
 // write commits one row, over conn if it is not nil, and returns the connection if it can be
 // reused. It ignores the workload's context, so that a commit in progress at the end can finish.
 func (w *Workload) write(conn *pgconn.PgConn, s client, n int64) *pgconn.PgConn {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*requestTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), max(s.timeout, 3*requestTimeout))
 	defer cancel()
 	if conn == nil || conn.IsClosed() {
 		var err error
@@ -263,7 +289,7 @@ func (w *Workload) write(conn *pgconn.PgConn, s client, n int64) *pgconn.PgConn 
 	}
 	commitCtx := context.Background()
 	if !s.waitsForever {
-		commitCtx, cancel = context.WithTimeout(commitCtx, requestTimeout)
+		commitCtx, cancel = context.WithTimeout(commitCtx, max(s.timeout, requestTimeout))
 		defer cancel()
 	}
 	server := s.server(conn)
@@ -272,8 +298,7 @@ func (w *Workload) write(conn *pgconn.PgConn, s client, n int64) *pgconn.PgConn 
 	got := time.Since(w.start)
 	if err != nil {
 		w.countError(err)
-		// Like a pool, the multi-host client reconnects to find the server that accepts writes.
-		if conn.IsClosed() || s.writer == multiHostWriter {
+		if conn.IsClosed() || s.reconnects {
 			closeConn(conn)
 			return nil
 		}
@@ -360,21 +385,42 @@ func (w *Workload) Since() time.Duration { return time.Since(w.start) }
 
 // AwaitAcks waits until acks has n entries, so that a fault hits a cluster under load.
 func (w *Workload) AwaitAcks(ctx context.Context, acks *[]Ack, n int) error {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	return testcluster.AwaitEvery(ctx, 20*time.Millisecond, fmt.Sprint(n, " commits"), func(context.Context) error {
 		w.mu.Lock()
-		have, fails := len(*acks), fmt.Sprint(w.Fails)
-		w.mu.Unlock()
-		if have >= n {
-			return nil
+		defer w.mu.Unlock()
+		if len(*acks) < n {
+			return fmt.Errorf("only %d; errors: %v", len(*acks), w.Fails)
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("wait for %d commits: only %d; errors: %s", n, have, fails)
-		case <-tick.C:
+		return nil
+	})
+}
+
+// CommitAfter returns a check that passes once a commit sent after that time is acknowledged.
+func (w *Workload) CommitAfter(at time.Duration) func(context.Context) error {
+	return func(context.Context) error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if !slices.ContainsFunc(w.Acks, func(a Ack) bool { return a.Sent > at }) {
+			return fmt.Errorf("no commit is acknowledged; errors: %v", w.Fails)
 		}
+		return nil
 	}
+}
+
+// AwaitCommit waits for a commit that is sent from now on. It asks no server or agent, which would
+// take CPU time from their recovery.
+func (w *Workload) AwaitCommit(ctx context.Context) error {
+	return testcluster.AwaitEvery(ctx, 20*time.Millisecond, "a commit", w.CommitAfter(w.Since()))
+}
+
+// Errors counts the commits and connections that have failed so far.
+func (w *Workload) Errors() (sum int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, count := range w.Fails {
+		sum += count
+	}
+	return sum
 }
 
 // Newest returns when the latest ack arrived.

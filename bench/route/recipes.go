@@ -1,14 +1,6 @@
 //go:build linux
 
-// Package recipes measures what each recipe of docs/applications.md costs its clients at a
-// switchover and at a lost host, and prints that page's table.
-//
-//	go run ./bench recipes [-switchovers 10] [-lost-hosts 3] [-ttl 5]
-//
-// All recipes run side by side on one cluster of three nodes, with real PostgreSQL and etcd. It
-// needs root. The exit code is 1 if clients do not find the next primary, or if a statement fails
-// in a switchover through PgBouncer or pgx.
-package recipes
+package route
 
 import (
 	"context"
@@ -23,22 +15,28 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
 	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 	"github.com/tanist-ha/tanist/internal/testing/recipetest"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 const (
-	// stepTimeout bounds the start, and one operation with its recovery.
-	stepTimeout = 3 * time.Minute
 	// pause is that of each client between two statements.
 	pause = 20 * time.Millisecond
-	// quietTime lets HAProxy's slow checks see one operation before the next begins.
-	quietTime = 2 * time.Second
+	// haproxyTime lets HAProxy's slow checks see one operation before the next begins.
+	haproxyTime = 2 * time.Second
 )
 
 // rounds has, for each time that an operation was played, the cost to each recipe.
 type rounds [][]recipetest.Cost
 
-// Run runs the benchmark with the given command-line arguments.
-func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+// RunRecipes measures what each recipe of docs/applications.md costs its clients at a
+// switchover and at a lost host, and prints that page's table.
+//
+//	go run ./bench recipes [-switchovers 10] [-lost-hosts 3] [-ttl 5]
+//
+// All recipes run side by side on one cluster of three nodes, with real PostgreSQL and etcd. It
+// needs root. The exit code is 1 if clients do not find the next primary, or if a statement fails
+// in a switchover through PgBouncer or pgx.
+func RunRecipes(ctx context.Context, args []string, out, errOut io.Writer) error {
 	var pgBin string
 	flags := cli.NewFlagSet("recipes", errOut)
 	switchovers := flags.Int("switchovers", 10, "switchovers")
@@ -59,61 +57,36 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	defer env.Close()
-	load, closeCluster, err := start(ctx, env, *ttl)
+	o, err := recipetest.ClusterOptions(ctx, harness.ShortTimeouts(*ttl))
 	if err != nil {
 		return err
 	}
-	defer closeCluster()
-	planned, err := repeat(ctx, errOut, "switchover", *switchovers, load.Switchover)
-	if err != nil {
-		return err
-	}
-	lost, err := repeat(ctx, errOut, "lost host", *losses, load.LoseHost)
-	if err != nil {
-		return err
-	}
-	printTable(out, planned, lost, *ttl)
-	return planned.checkWarnedPools()
+	return env.WithCluster(ctx, "recipes", o, errOut, func(ctx context.Context, c *testcluster.Cluster) error {
+		load, err := startRecipes(ctx, c)
+		if err != nil {
+			return err
+		}
+		planned, err := repeat(ctx, errOut,
+			series{"switchover", *switchovers, haproxyTime, stepTimeout}, load.Switchover)
+		if err != nil {
+			return err
+		}
+		lost, err := repeat(ctx, errOut, series{"lost host", *losses, haproxyTime, stepTimeout}, load.LoseHost)
+		if err != nil {
+			return err
+		}
+		printTable(out, planned, lost, *ttl)
+		return rounds(planned).checkWarnedPools()
+	})
 }
 
-func start(ctx context.Context, env *harness.Env, ttl int) (_ *recipetest.Load, closeCluster func() error, _ error) {
+func startRecipes(ctx context.Context, c *testcluster.Cluster) (*recipetest.Load, error) {
 	ctx, cancel := harness.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	o, err := recipetest.ClusterOptions(ctx, harness.ShortTimeouts(ttl))
-	if err != nil {
-		return nil, nil, err
-	}
-	c, err := env.NewCluster(ctx, o)
-	if err != nil {
-		return nil, nil, err
-	}
 	if err := c.StartAll(); err != nil {
-		return nil, nil, errors.Join(err, c.Close())
+		return nil, err
 	}
-	load, err := recipetest.Start(ctx, c, pause)
-	if err != nil {
-		return nil, nil, errors.Join(err, c.Close())
-	}
-	return load, c.Close, nil
-}
-
-func repeat(
-	ctx context.Context, progress io.Writer, name string, count int,
-	play func(context.Context) ([]recipetest.Cost, error),
-) (all rounds, err error) {
-	for i := range count {
-		fmt.Fprintf(progress, "%s %d of %d\n", name, i+1, count)
-		if err := harness.Sleep(ctx, quietTime); err != nil {
-			return nil, err
-		}
-		step, cancel := harness.WithTimeout(ctx, stepTimeout)
-		costs, err := play(step)
-		if cancel(); err != nil {
-			return nil, fmt.Errorf("%s %d: %w", name, i+1, err)
-		}
-		all = append(all, costs)
-	}
-	return all, nil
+	return recipetest.Start(ctx, c, pause)
 }
 
 func printTable(out io.Writer, planned, lost rounds, ttl int) {
