@@ -68,10 +68,10 @@ func TestWhoReportsNoWrites(t *testing.T) {
 			s := situation(t, c.text, c.change)
 			v, last := (*state.View)(&s.View), ha.Reason{Rule: "some.rule", Text: "it waits"}
 			v.Unwritable = rules.UnwritableSince(s.Now.Add(-v.Settings.TTL), v)
-			if early := report.NoWrites(s.Now.Add(-time.Millisecond), v, last); len(early) > 0 {
+			if early := noWrites(s.Now.Add(-time.Millisecond), v, last); len(early) > 0 {
 				t.Errorf("before a ttl has passed: %v", early)
 			}
-			got := findKind(report.NoWrites(s.Now, v, last), finding.NoWrites).Message
+			got := findKind(noWrites(s.Now, v, last), finding.NoWrites).Message
 			quotes := strings.HasSuffix(got, `"it waits" (rule some.rule)`)
 			if !strings.HasPrefix(got, c.want) || quotes != (c.want != "") {
 				t.Errorf("got %q, want %q", got, c.want)
@@ -84,7 +84,7 @@ func TestNoWritesNamesTheLastFailure(t *testing.T) {
 	s := situation(t, "me a\nlocal standby\nvacant since -1s last a\nlast promote at -5s refused it has failed", nil)
 	v := (*state.View)(&s.View)
 	v.Unwritable = s.Now.Add(-time.Minute)
-	got := findKind(report.NoWrites(s.Now, v, ha.Reason{Rule: "some.rule"}), finding.NoWrites).Message
+	got := findKind(noWrites(s.Now, v, ha.Reason{Rule: "some.rule"}), finding.NoWrites).Message
 	if !strings.HasSuffix(got, `(rule some.rule); its last failure: "it has failed"`) {
 		t.Errorf("got %q", got)
 	}
@@ -119,4 +119,8 @@ func TestNoWritesFromBeginToEnd(t *testing.T) {
 		}
 		n.shutDown()
 	})
+}
+
+func noWrites(now time.Time, v *state.View, last ha.Reason) []finding.Finding {
+	return report.NoWrites(now, v, last, rules.IsAcceptingWrites(v))
 }
