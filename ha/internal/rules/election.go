@@ -225,16 +225,6 @@ func needsObservationAfterHandover(now time.Time, v *state.View) bool {
 	return wasReleasedForUs(now, v) && !isHandoverComplete(now, v) && !v.Local.Sent.After(v.Vacancy.Since)
 }
 
-// otherPrimary returns another member whose key says that it runs as primary, or nil.
-func otherPrimary(v *state.View) *dcs.Member {
-	for i := range v.Store.Cluster.Members {
-		if m := &v.Store.Cluster.Members[i]; m.Name != v.Self.Name && state.RunsAsPrimary(m) {
-			return m
-		}
-	}
-	return nil
-}
-
 // lagBehindLastLeader is how many bytes this node is behind the last leader's last published
 // position. It is negative if this node has more. WAL on an older timeline beyond the switch does
 // not count, however long it is.
@@ -341,14 +331,17 @@ func assessUndecidedMember(now time.Time, v *state.View, r *race, m *dcs.Member,
 // noCommitsSince is the time from which no server can have acknowledged a commit. A store may end a
 // session early, and the leader's server continues until its agent finds out.
 func noCommitsSince(now time.Time, v *state.View) time.Time {
-	last := otherPrimary(v)
-	if last == nil {
-		return v.Vacancy.Since
+	since := v.Vacancy.Since
+	for name := range otherPrimaries(v) {
+		stopped := v.Peers[name].AskedAt
+		if !deniesWriting(v, name, v.Vacancy.Since) {
+			stopped = v.Vacancy.Since.Add(v.LongestTTL(now))
+		}
+		if stopped.After(since) {
+			since = stopped
+		}
 	}
-	if deniesWriting(v, last.Name, v.Vacancy.Since) {
-		return v.Peers[last.Name].AskedAt
-	}
-	return v.Vacancy.Since.Add(v.LongestTTL(now))
+	return since
 }
 
 // electionVotes are the exact positions that members have reported since noCommitsSince.

@@ -18,8 +18,9 @@ type denial func(v *state.View, name string, since time.Time) bool
 
 // writerWait is what remains of a wait for former writers.
 type writerWait struct {
-	name  string // a member that may still write; empty if all have denied it
-	polls []state.Action
+	name  string         // a member that may still write; empty if all have denied it
+	polls []state.Action // those that are due
+	asked []string       // the members that they go to
 }
 
 // askFormerWriters asks each member until it denies that it writes. Silence is no denial, and
@@ -27,8 +28,12 @@ type writerWait struct {
 func askFormerWriters(now time.Time, v *state.View, all formerWriters, since time.Time, denies denial) writerWait {
 	var w writerWait
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if !denies(v, name, since) {
-			w.name, w.polls = name, append(w.polls, ask(now, v, all[name], since, maxAwaitedAge)...)
+		if denies(v, name, since) {
+			continue
+		}
+		w.name = name
+		if poll := ask(now, v, all[name], since, maxAwaitedAge); len(poll) > 0 {
+			w.polls, w.asked = append(w.polls, poll...), append(w.asked, name)
 		}
 	}
 	return w
@@ -67,6 +72,31 @@ func askFailsafeMembers(now time.Time, v *state.View, since time.Time) writerWai
 		all[name] = &m
 	}
 	return askFormerWriters(now, v, all, since, deniesBeingPrimary)
+}
+
+// otherPrimaries are the other members whose keys say that they run as primary.
+func otherPrimaries(v *state.View) formerWriters {
+	all := formerWriters{}
+	for i := range v.Store.Cluster.Members {
+		if m := &v.Store.Cluster.Members[i]; m.Name != v.Self.Name && state.RunsAsPrimary(m) {
+			all[m.Name] = m
+		}
+	}
+	return all
+}
+
+// oldAndNewMembers are the other members of the old store and of this one, and all that may have
+// led.
+func oldAndNewMembers(v *state.View) formerWriters {
+	all := formerWriters{}
+	for _, name := range v.Changed.Leaders {
+		all[name] = nil
+	}
+	for _, m := range slices.Concat(v.Changed.Known, v.Store.Cluster.Members) {
+		all[m.Name] = &m
+	}
+	delete(all, v.Self.Name)
+	return all
 }
 
 // lastLeader returns the member that led last. The name is empty if this node may have missed a

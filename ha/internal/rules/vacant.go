@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -290,20 +289,20 @@ func vacantHeir(now time.Time, v *state.View) Verdict {
 	return wait("%s has handed over to %s", last.Name, last.Data.TanistHeir).until(end)
 }
 
-// vacantLeaseAlive waits while the last leader's member key still says that its server runs as
+// vacantLeaseAlive waits while any other member's key still says that its server runs as
 // primary: a store may end a session early, and that server may not know yet. It ends when the key
 // disappears or changes, when that node answers that it is not writable, or after W (safety 3.1).
 func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
-	last := otherPrimary(v)
-	if last == nil {
+	primaries := otherPrimaries(v)
+	if len(primaries) == 0 {
 		return pass("no other member says that it runs as primary")
 	}
 	end := v.Vacancy.Since.Add(v.LongestTTL(now))
 	if !v.Before(now, end) {
 		return pass("the last leader's authority is over, whatever its member key says")
 	}
-	w := askFormerWriters(now, v, formerWriters{last.Name: last}, v.Vacancy.Since, deniesWriting)
-	return w.verdict("is "+w.name+" still writable?",
+	w := askFormerWriters(now, v, primaries, v.Vacancy.Since, deniesWriting)
+	return w.verdict("is "+strings.Join(w.asked, " or ")+" still writable?",
 		wait("the leader key is gone, but %s may still be writable", w.name).until(end))
 }
 
@@ -341,39 +340,12 @@ func awaitOldMembersNotWritable(now time.Time, v *state.View, end time.Time) Ver
 		return wait("%s, and we had no contact with it for a while before: the last leader may be alive",
 			v.Changed.Why).until(end)
 	}
-	silent := ""
-	for _, name := range oldAndNewMemberNames(v) {
-		m, p := lastKnownMember(v, name), v.Peers[name]
-		asked := !p.AskedAt.Before(v.Changed.Since)
-		switch {
-		case deniesWriting(v, name, v.Changed.Since):
-			continue
-		case m != nil && p.Asking == 0 && (!asked || !v.Before(now, p.At.Add(time.Second))):
-			return act(v.Changed.Why+": is "+name+" writable?", state.PollPeer{Member: *m})
-		}
-		silent = name
-	}
-	if silent == "" && len(v.Changed.Leaders) > 0 {
-		return pass("all members known to the old store answer that they are not writable")
-	}
-	if silent == "" {
+	w := askFormerWriters(now, v, oldAndNewMembers(v), v.Changed.Since, deniesWriting)
+	if w.name == "" && len(v.Changed.Leaders) == 0 {
 		return wait("%s: the last leader may be alive", v.Changed.Why).until(end)
 	}
-	return wait("%s: %s may be writable", v.Changed.Why, silent).until(end)
-}
-
-// oldAndNewMemberNames lists the other members of the old store and of this one, and all that may
-// have led.
-func oldAndNewMemberNames(v *state.View) []string {
-	names := slices.Clone(v.Changed.Leaders)
-	for _, list := range [][]dcs.Member{v.Changed.Known, v.Store.Cluster.Members} {
-		for i := range list {
-			names = append(names, list[i].Name)
-		}
-	}
-	slices.Sort(names)
-	names = slices.Compact(names)
-	return slices.DeleteFunc(names, func(name string) bool { return name == v.Self.Name })
+	return w.verdict(v.Changed.Why+": is "+strings.Join(w.asked, " or ")+" writable?",
+		wait("%s: %s may be writable", v.Changed.Why, w.name).until(end))
 }
 
 // vacantCandidateNamed lets the candidate of a switchover or failover go first, as long as it
@@ -467,19 +439,19 @@ func vacantUnproven(now time.Time, v *state.View) Verdict {
 // of that time has no fence, and may not know yet that the mode has ended. The wait ends when that
 // leader answers that it does not write.
 func vacantResumed(now time.Time, v *state.View) Verdict {
-	end, since := v.Pause.Ended.Add(v.LongestTTL(now)), vacantAndResumed(v)
-	last := v.Vacancy.Last
+	end, since := v.Pause.Ended.Add(v.LongestTTL(now)), electionSince(v)
+	last, member := lastLeader(v)
 	switch {
 	case v.Pause.Ended.IsZero() || !v.Before(now, end):
 		return pass("maintenance mode has not just ended")
 	case v.IsPrimary() || lastLeaderStopped(now, v, since):
 		return pass("nobody else can write")
-	case last == nil || v.Vacancy.Unseen:
+	case member == nil:
 		return wait("maintenance mode has just ended, and whoever led may still write").until(end)
-	case v.Peers[last.Name].Asking == 0 && !v.Before(now, v.Peers[last.Name].At.Add(time.Second)):
-		return act("maintenance mode has just ended: does "+last.Name+" still write?", state.PollPeer{Member: *last})
 	}
-	return wait("maintenance mode has just ended, and %s may still write", last.Name).until(end)
+	w := askFormerWriters(now, v, formerWriters{last: member}, since, deniesWriting)
+	return w.verdict("maintenance mode has just ended: does "+last+" still write?",
+		wait("maintenance mode has just ended, and %s may still write", last).until(end))
 }
 
 // vacantPauseLost keeps a node out of the election when the store was restored in maintenance mode.
@@ -493,18 +465,10 @@ func vacantPauseLost(now time.Time, v *state.View) Verdict {
 	case v.IsPrimary() || isFailoverCandidate(now, v):
 		return pass("the server is a primary already, or an operator named this node")
 	}
-	w := askFormerWriters(now, v, formerWriters{last: lastKnownMember(v, last)}, vacantAndResumed(v), deniesWriting)
+	w := askFormerWriters(now, v, formerWriters{last: lastKnownMember(v, last)}, electionSince(v), deniesWriting)
 	return w.verdict("the store was restored in maintenance mode: does "+last+" still write?",
 		wait("the store was restored in maintenance mode, and %s may still write without a guard "+
 			"(if its server is down: tanistctl failover --candidate %s)", last, v.Self.Name))
-}
-
-// vacantAndResumed is since when there has been neither a leader key nor maintenance mode.
-func vacantAndResumed(v *state.View) time.Time {
-	if v.Vacancy.Since.After(v.Pause.Ended) {
-		return v.Vacancy.Since
-	}
-	return v.Pause.Ended
 }
 
 // vacantNewcomer makes a node that has seen no leader since its start wait for the other members to
