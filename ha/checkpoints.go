@@ -15,7 +15,7 @@ const checkpointInterrupted = "other work on the server goes first"
 
 // request turns an action that has begun into what the machine's caller has to do now, if anything.
 func (m *Machine) request(now time.Time, id uint64, a Action) (Request, bool) {
-	call := &m.view.CheckpointCall
+	call := &m.view.Internal.CheckpointCall
 	switch x := a.(type) {
 	case EndHandover, ForgetClaim, SetSyncNames, SetOrder, ScheduleRestart:
 		return Request{}, false // they concern the view alone
@@ -44,19 +44,19 @@ func (m *Machine) cancelRequest(now time.Time, task uint64, cause string) Reques
 
 // afterCheckpoint requests what has waited for the checkpoint that e ends, if it ends one.
 func (m *Machine) afterCheckpoint(now time.Time, e Event) (requests []Request) {
-	v, call := &m.view, m.view.CheckpointCall
+	v, call := &m.view, m.view.Internal.CheckpointCall
 	if done, ok := e.(TaskDone); !ok || call.ID == 0 || done.ID != call.ID {
 		return nil
 	}
-	v.CheckpointCall = state.CheckpointCall{}
+	v.Internal.CheckpointCall = state.CheckpointCall{}
 	switch {
 	case call.Queued != nil:
 		r, _ := m.request(now, v.Task.ID, *call.Queued)
 		if requests = append(requests, r); v.Task.Cancelled != "" {
 			requests = append(requests, m.cancelRequest(now, r.ID, v.Task.Cancelled))
 		}
-	case v.Checkpoint.ID != 0:
-		r, _ := m.request(now, v.Checkpoint.ID, v.Checkpoint.Action)
+	case v.Internal.Checkpoint.ID != 0:
+		r, _ := m.request(now, v.Internal.Checkpoint.ID, v.Internal.Checkpoint.Action)
 		requests = append(requests, r)
 	}
 	return requests

@@ -88,7 +88,7 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 	m.view.WroteUntil = rules.WroteUntil(now, &m.view)
 	m.view.Apply(now, e)
 	requests = m.afterCheckpoint(now, e)
-	defer func() { m.view.Unwritable = rules.UnwritableSince(now, &m.view) }() // a begun task counts
+	defer func() { m.view.Internal.Unwritable = rules.UnwritableSince(now, &m.view) }() // a begun task counts
 	m.chain = m.chain[:0]
 	for range MaxSteps + len(m.view.Commands) {
 		if m.view.Done {

@@ -67,7 +67,7 @@ func TestWhoReportsNoWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := situation(t, c.text, c.change)
 			v, last := (*state.View)(&s.View), ha.Reason{Rule: "some.rule", Text: "it waits"}
-			v.Unwritable = rules.UnwritableSince(s.Now.Add(-v.Settings.TTL), v)
+			v.Internal.Unwritable = rules.UnwritableSince(s.Now.Add(-v.Settings.TTL), v)
 			if early := noWrites(s.Now.Add(-time.Millisecond), v, last); len(early) > 0 {
 				t.Errorf("before a ttl has passed: %v", early)
 			}
@@ -83,7 +83,7 @@ func TestWhoReportsNoWrites(t *testing.T) {
 func TestNoWritesNamesTheLastFailure(t *testing.T) {
 	s := situation(t, "me a\nlocal standby\nvacant since -1s last a\nlast promote at -5s refused it has failed", nil)
 	v := (*state.View)(&s.View)
-	v.Unwritable = s.Now.Add(-time.Minute)
+	v.Internal.Unwritable = s.Now.Add(-time.Minute)
 	got := findKind(noWrites(s.Now, v, ha.Reason{Rule: "some.rule"}), finding.NoWrites).Message
 	if !strings.HasSuffix(got, `(rule some.rule); its last failure: "it has failed"`) {
 		t.Errorf("got %q", got)

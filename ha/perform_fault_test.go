@@ -20,7 +20,7 @@ func TestFindingOfAFailedMark(t *testing.T) {
 		syscall.EIO: finding.DiskFails, syscall.EMFILE: finding.OutOfFiles, syscall.ENFILE: finding.OutOfFiles,
 	} {
 		var v state.View
-		v.Data.Replaced = "the data directory was rolled back"
+		v.Internal.Data.Replaced = "the data directory was rolled back"
 		v.LastTask = &state.TaskResult{
 			Task: postgres.Task{Kind: postgres.TaskMark}, Fault: faultOf(&fs.PathError{Op: "open", Err: cause}),
 		}

@@ -111,7 +111,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 	s.Unpublished = !rules.IsPublished(v, &s.Member)
 	s.NoSession = v.Session.ID == "" && !v.Session.Failed.IsZero()
 	s.CommitsBlockedSince = v.CommitsBlocked
-	s.Replaced, s.Unswept = v.Data.Withheld, v.Local.Unswept
+	s.Replaced, s.Unswept = v.Internal.Data.Withheld, v.Local.Unswept
 	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.HasApplyDelay(v)
 	if l := v.LastResult(postgres.TaskClone); l != nil && l.Fault != nil {
 		s.CloneFailures, s.CloneProblem = v.Local.CloneFailures, l.Fault.Text
@@ -134,8 +134,8 @@ func actionsInProgress(v *state.View) []string {
 			names = append(names, f.Name)
 		}
 	}
-	if v.Checkpoint.ID != 0 {
-		names = append(names, v.Checkpoint.Action.Name())
+	if v.Internal.Checkpoint.ID != 0 {
+		names = append(names, v.Internal.Checkpoint.Action.Name())
 	}
 	lanes := len(names)
 	for name, p := range v.Peers {
@@ -152,7 +152,7 @@ func whyUnapplied(v *state.View) string {
 	switch c := &v.Configured; {
 	case v.ConfigRefused != "":
 		return "it cannot use the dynamic configuration: " + v.ConfigRefused
-	case v.OlderConfig.Settings != nil:
+	case v.Internal.OlderConfig.Settings != nil:
 		return "the dynamic configuration in the store is older than its own"
 	case c.Done == c.Version:
 		return ""

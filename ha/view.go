@@ -42,7 +42,8 @@ import (
 //
 // The methods [View.Duty] and [View.StandsAside] derive more. All other fields are bookkeeping of
 // the standard rules. They are exported because flight records hold them, and a custom rule should
-// not depend on them.
+// not depend on them. A field named Internal, here or in a part of the view, is not API: any
+// release may change or remove it.
 type View state.View // not an alias, which would export the helper methods of the standard rules
 
 func (v *View) state() *state.View { return (*state.View)(v) }
@@ -82,9 +83,6 @@ func NewBudget(a Authority, loopWait time.Duration) Budget { return state.NewBud
 // Duty is what the server of a node should be now, by the cluster as it was read last. The rules
 // move it there, one step at a time.
 type Duty = nodeapi.Duty
-
-// DataView is whether the data directory may lack WAL that this member once had.
-type DataView = state.DataView
 
 // Elsewhere is a stream from an upstream that this agent did not configure.
 type Elsewhere = state.Elsewhere

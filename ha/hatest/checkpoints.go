@@ -11,7 +11,7 @@ import (
 // knew then. A task that waits for the end of a checkpoint is requested only in a later step, as
 // its first request. wasQueued is the task that waited before this step.
 func (a *agent) decidedActions(wasQueued *ha.RunTask, requests []ha.Request) (actions []ha.Action) {
-	queued := a.machine.View().CheckpointCall.Queued
+	queued := a.machine.View().Internal.CheckpointCall.Queued
 	if wasQueued != nil && queued != wasQueued {
 		requests = requests[1:]
 	}
@@ -44,7 +44,7 @@ func (a *agent) warm(r ha.Request, x ha.RunTask) {
 // [after DURATION]] [failed TEXT]: the last checkpoint, which is in progress unless it has ended.
 // With request it is for /failover, whose line comes first. after is what the one before it took.
 func parseCheckpoint(s *situationBuilder, w *wordScanner) {
-	c := &s.v.Checkpoint
+	c := &s.v.Internal.Checkpoint
 	c.ID, c.Since = 8, s.now.Add(-time.Hour)
 	for w.hasMore() {
 		switch x := w.next(); x {

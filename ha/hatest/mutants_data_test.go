@@ -25,7 +25,8 @@ var dataMutants = []mutant{
 		return Options{Profile: Synchronous, Mutant: Mutant{Event: shortenCrashedWAL}}
 	}},
 	{"replaced data keep the leader key", withoutRules(lasting, "start.replaced")},
-	{"a marked voter leads", withChangedView(lasting, func(_ time.Time, v *ha.View) { v.Data.Withheld = false },
+	{"a marked voter leads", withChangedView(lasting,
+		func(_ time.Time, v *ha.View) { v.Internal.Data.Withheld = false },
 		"vacant.asynchronous")},
 	{"every timeline in the archive is followed", withChangedAction(lasting, "vacant.down",
 		func(_ *ha.View, a *ha.RunTask) { a.Task.Newest = 0 })},

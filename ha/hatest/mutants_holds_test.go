@@ -26,7 +26,7 @@ var holdMutants = []mutant{
 
 // renewAnswers lets the answers from before a checkpoint pass for new ones.
 func renewAnswers(now time.Time, v *ha.View) {
-	if !v.Checkpoint.Action.BeforeStop {
+	if !v.Internal.Checkpoint.Action.BeforeStop {
 		return
 	}
 	v.Peers = maps.Clone(v.Peers)

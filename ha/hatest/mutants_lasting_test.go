@@ -41,7 +41,7 @@ func TestLastingMutantsInStories(t *testing.T) {
 			leader: "nobody", wrongLeader: "b",
 		},
 		"a restore in maintenance mode says who led last": {
-			mutant: withChangedView(scripted, func(_ time.Time, v *ha.View) { v.Pause.Lost.Leader = "" },
+			mutant: withChangedView(scripted, func(_ time.Time, v *ha.View) { v.Pause.Internal.Lost.Leader = "" },
 				"vacant.pause-lost"),
 			script: `config {"pause":true}; advance 15s; store backup; switchover a b; advance 15s; ` +
 				`cut b store; cut b a; store restore; advance 1m; config {}; advance 2m`,
@@ -85,11 +85,11 @@ func playScript(t *testing.T, s *Story, script string) string {
 func restartPrecedence(now time.Time, v *ha.View) {
 	v.Peers = maps.Clone(v.Peers)
 	for name, p := range v.Peers {
-		p.Answering = now
+		p.Internal.Answering = now
 		v.Peers[name] = p
 	}
 }
 
 func hideFailoverSlots(_ time.Time, v *ha.View) { v.Local.Obs.FailoverSlots = false }
 
-func pretendHandover(_ time.Time, v *ha.View) { v.Vacancy.HandedOver = true }
+func pretendHandover(_ time.Time, v *ha.View) { v.Vacancy.Internal.HandedOver = true }

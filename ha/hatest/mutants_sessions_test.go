@@ -16,7 +16,7 @@ var sessionMutants = []mutant{
 	{"a refused login causes a hand-over", withChangedView(lasting, takeRefusalForDefect, "leader.sick")},
 	{"a hand-over needs no login on the standby", withChangedView(lasting, inventLogins, "leader.sick")},
 	{"no writes are not reported", func(*testing.T) Options {
-		return Options{Profile: lasting, Mutant: Mutant{View: func(v *ha.View) { v.Unwritable = time.Time{} }}}
+		return Options{Profile: lasting, Mutant: Mutant{View: func(v *ha.View) { v.Internal.Unwritable = time.Time{} }}}
 	}},
 }
 

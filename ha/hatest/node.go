@@ -237,7 +237,7 @@ func (a *agent) step(e ha.Event) {
 	}
 	w.checkPunctual(a)
 	a.lastStepAt, a.hadOrder = a.now(), a.machine.View().Order != nil
-	wasQueued := a.machine.View().CheckpointCall.Queued
+	wasQueued := a.machine.View().Internal.CheckpointCall.Queued
 	requests, next := a.machine.Step(a.lastStepAt, e)
 	a.rule = a.machine.Brief().Reason.Rule
 	if w.opts.Record != nil {

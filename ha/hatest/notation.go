@@ -173,7 +173,7 @@ func newSituationBuilder() *situationBuilder {
 	renewed := now.Add(-time.Second)
 	v.Session = ha.SessionView{ID: ourSession, TTL: 30 * time.Second, Kept: renewed, Sent: renewed, Proven: renewed}
 	v.Configured.Version, v.Configured.Sent, v.Configured.Done = 1, 1, 1
-	v.Configured.SyncSlots = true
+	v.Configured.Internal.SyncSlots = true
 	s.setLocalShutDown(moment)
 	return s
 }

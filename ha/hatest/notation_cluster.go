@@ -91,7 +91,7 @@ func parseVacant(s *situationBuilder, w *wordScanner) {
 		case "moved":
 			s.v.Vacancy.Moved = w.time()
 		case "handed-over":
-			s.v.Vacancy.HandedOver = true
+			s.v.Vacancy.Internal.HandedOver = true
 		case "ended":
 			s.v.Vacancy.Ended = true
 		default:
@@ -154,7 +154,7 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 		case "replayed":
 			a.Replayed = w.lsn()
 		case "catches-up": // TIME: when its backlog last shrank
-			p.BacklogShrank = w.time()
+			p.Internal.BacklogShrank = w.time()
 		case "asked":
 			p.AskedAt = w.time()
 			p.At = p.AskedAt.Add(10 * time.Millisecond)
@@ -203,7 +203,7 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 		case "no-store":
 			a.NoStore = true
 		case "answering": // TIME: since when
-			p.Answering = w.time()
+			p.Internal.Answering = w.time()
 		case "unfit":
 			a.Unfit = "its disk is full"
 		case "calls-itself":

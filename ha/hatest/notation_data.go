@@ -9,7 +9,7 @@ import (
 // [forked] [name-taken] [name-unchecked]: what is known of our data directory. It follows the line
 // for local.
 func parseData(s *situationBuilder, w *wordScanner) {
-	d, o := &s.v.Data, &s.v.Local.Obs
+	d, o := &s.v.Internal.Data, &s.v.Local.Obs
 	for w.hasMore() {
 		switch x := w.next(); x {
 		case "stored":
@@ -19,7 +19,7 @@ func parseData(s *situationBuilder, w *wordScanner) {
 		case "mark-until":
 			o.Replaced = &postgres.Replaced{Until: w.position()}
 		case "replaced":
-			*d = ha.DataView{Replaced: "the data directory was rolled back", Since: w.time()}
+			d.Replaced, d.Since = "the data directory was rolled back", w.time()
 		case "until":
 			d.Until = w.position()
 		case "name-taken":

@@ -28,7 +28,7 @@ func parseFailsafe(s *situationBuilder, w *wordScanner) {
 		case "promise":
 			f.Promise = ha.Promise{To: w.next(), Until: w.time()}
 		case "address": // the accepted leader has sent that of its server
-			f.Promise.ConnURL = connURL(f.Promise.To)
+			f.Promise.Internal.ConnURL = connURL(f.Promise.To)
 		case "slot": // NAME LSN: a replication slot there
 			f.Promise.Slots = map[string]uint64{w.next(): uint64(w.lsn())}
 		case "asking":

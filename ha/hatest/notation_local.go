@@ -39,9 +39,9 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 		case "held":
 			l.Obs.Held, l.Held = true, w.time()
 		case "for-consumers": // it is held only for them
-			l.HeldForConsumers, l.Held = true, time.Time{}
+			l.Internal.HeldForConsumers, l.Held = true, time.Time{}
 		case "held-end": // LSN: where its WAL ended on timeline 1 when it was promoted
-			l.HeldEnd = postgres.Position{Timeline: 1, LSN: w.lsn()}
+			l.Internal.HeldEnd = postgres.Position{Timeline: 1, LSN: w.lsn()}
 		case "failover-slots":
 			l.Obs.FailoverSlots = true
 		case "disturbed":
@@ -66,7 +66,7 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 		case "silent-since":
 			l.Silent = w.time()
 		case "admitted": // TIME: when a new session last worked while it led
-			l.AdmittedAsLeader = w.time()
+			l.Internal.AdmittedAsLeader = w.time()
 		case "relieved":
 			l.StoppedFor = map[postgres.AilmentKind]time.Time{postgres.AilmentKind(w.next()): w.time()}
 		case "was-primary":

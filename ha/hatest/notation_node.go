@@ -228,9 +228,9 @@ func parseLease(s *situationBuilder, w *wordScanner) {
 		case "renew-failed":
 			l.RenewFailed, l.RenewProblem = w.time(), "timeout"
 		case "status-omitted":
-			l.StatusOmitted = true
+			l.Internal.StatusOmitted = true
 		case "status-failures":
-			l.StatusFailures = w.number()
+			l.Internal.StatusFailures = w.number()
 		case "giving":
 			l.Giving = true
 		case "cause":
@@ -323,7 +323,7 @@ func parseLast(s *situationBuilder, w *wordScanner) {
 		case "slots": // of the crashed server
 			t.Outcome.Crash.Slots = strings.Split(w.next(), ",")
 		case "kept-data":
-			t.KeptData = true
+			t.Internal.KeptData = true
 		case "refused":
 			t.Fault = &ha.Fault{Kind: ha.FaultRefused, Text: w.restOfLine()}
 		case "failed":

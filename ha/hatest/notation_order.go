@@ -45,7 +45,7 @@ func parseOrder(s *situationBuilder, w *wordScanner) {
 		case "since":
 			o.Since = w.time()
 		case "prepared":
-			o.Prepared = w.time()
+			o.Internal.Prepared = w.time()
 		case "timeout":
 			o.Timeout = w.duration()
 		case "from-leader":
@@ -89,7 +89,7 @@ func parsePause(s *situationBuilder, w *wordScanner) {
 		case "ended":
 			s.v.Settings.Paused, s.v.Pause = false, ha.PauseView{Ended: w.time()}
 		case "lost":
-			s.v.Pause.Lost.Leader = w.next()
+			s.v.Pause.Internal.Lost.Leader = w.next()
 		default:
 			w.failUnknownWord(x)
 		}

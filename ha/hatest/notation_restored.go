@@ -7,5 +7,7 @@ import "github.com/tanist-ha/tanist/ha/internal/state"
 func parseOlderConfig(s *situationBuilder, w *wordScanner) {
 	older := s.v.Settings
 	older.StandbyCluster = !older.StandbyCluster
-	s.v.OlderConfig = state.OlderConfig{Version: s.v.Store.Cluster.Config.Version, Since: w.time(), Settings: &older}
+	s.v.Internal.OlderConfig = state.OlderConfig{
+		Version: s.v.Store.Cluster.Config.Version, Since: w.time(), Settings: &older,
+	}
 }

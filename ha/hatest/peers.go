@@ -156,7 +156,7 @@ func (n *node) addPositionQuality(p *ha.PeerAnswer, o postgres.Observation) {
 	}
 	state := restapi.WALStateOf(o)
 	p.LowerBound, p.NoData = state == restapi.WALLowerBound, state == restapi.WALNone
-	if n.agent.machine.View().Data.Withheld && n.w.opts.defect != reportsMarkedPosition {
+	if n.agent.machine.View().Internal.Data.Withheld && n.w.opts.defect != reportsMarkedPosition {
 		p.Position, p.LowerBound, p.NoData, p.Replaced = postgres.Position{}, false, true, true
 	}
 	p.LoginAge = o.LoginAge

@@ -12,7 +12,7 @@ import (
 
 func dataFindings(v *state.View) (all []finding.Finding) {
 	me, l := v.Self.Name, v.LastResult(postgres.TaskMark)
-	if v.Data.Withheld {
+	if v.Internal.Data.Withheld {
 		all = append(all, finding.Newf(finding.DataReplaced, me,
 			"%s may lack commits that it has confirmed: its data directory was replaced", me))
 	}

@@ -14,8 +14,8 @@ import (
 // is the node's last logged decision, which the finding quotes. isAccepting says that our server
 // takes the writes of its open sessions.
 func NoWrites(now time.Time, v *state.View, last nodeapi.Reason, isAccepting bool) []finding.Finding {
-	s, due := &v.Store, v.Unwritable.Add(v.Settings.TTL)
-	if v.Unwritable.IsZero() || v.Before(now, due) || awaitsMemberKeys(v, due) {
+	s, due := &v.Store, v.Internal.Unwritable.Add(v.Settings.TTL)
+	if v.Internal.Unwritable.IsZero() || v.Before(now, due) || awaitsMemberKeys(v, due) {
 		return nil
 	}
 	me, what := v.Self.Name, "no member takes writes"
@@ -27,7 +27,7 @@ func NoWrites(now time.Time, v *state.View, last nodeapi.Reason, isAccepting boo
 	}
 	f := finding.Newf(finding.NoWrites, me, `%s; %s says: "%s" (rule %s)%s`,
 		what, me, last.Text, last.Rule, lastFailedTask(v))
-	return []finding.Finding{datedFinding(v.Unwritable, f)}
+	return []finding.Finding{datedFinding(v.Internal.Unwritable, f)}
 }
 
 // awaitsMemberKeys reports whether a standby has to read the store before it begins to report.
@@ -42,7 +42,7 @@ func awaitsMemberKeys(v *state.View, due time.Time) bool {
 // lastFailedTask ends the finding's sentence. Between two attempts that fail, the rule that waits
 // does not name the cause.
 func lastFailedTask(v *state.View) (text string) {
-	at := v.Unwritable
+	at := v.Internal.Unwritable
 	for _, kind := range []postgres.TaskKind{postgres.TaskStart, postgres.TaskPromote, postgres.TaskStop} {
 		if l := v.LastResult(kind); l != nil && l.Fault != nil && !l.At.Before(at) {
 			at, text = l.At, `; its last failure: "`+l.Fault.Text+`"`

@@ -83,7 +83,7 @@ func TestReplacedVoterWaitsForTheArchive(t *testing.T) {
 	if !hasAllCommits(time.Time{}, &v) {
 		t.Error("a voter may not skip an archive that hangs")
 	}
-	if v.Data.Replaced = "it was restored"; hasAllCommits(time.Time{}, &v) {
+	if v.Internal.Data.Replaced = "it was restored"; hasAllCommits(time.Time{}, &v) {
 		t.Error("a restored voter may skip an archive that hangs")
 	}
 }

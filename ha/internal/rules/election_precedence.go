@@ -51,7 +51,7 @@ func precedenceStart(v *state.View, name string) time.Time {
 		times = append(times, o.To)
 	}
 	if name != v.Vacancy.LastName {
-		times = append(times, v.Peers[name].Answering)
+		times = append(times, v.Peers[name].Internal.Answering)
 	}
 	return slices.MaxFunc(times, time.Time.Compare)
 }

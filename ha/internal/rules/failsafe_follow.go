@@ -10,11 +10,13 @@ import (
 // promiseTo is our promise to a leader that we accept, with what its request says about it.
 func promiseTo(now time.Time, v *state.View, ask *state.FailsafeAsk) *state.Promise {
 	return &state.Promise{
-		To:       ask.Name,
-		Until:    now.Add(v.LongestTTL(now)),
-		Slots:    ask.Slots,
-		ConnURL:  ask.ConnURL,
-		Position: postgres.Position{Timeline: postgres.Timeline(ask.Timeline), LSN: postgres.LSN(ask.LSN)},
+		To:    ask.Name,
+		Until: now.Add(v.LongestTTL(now)),
+		Slots: ask.Slots,
+		Internal: state.PromiseInternal{
+			ConnURL:  ask.ConnURL,
+			Position: postgres.Position{Timeline: postgres.Timeline(ask.Timeline), LSN: postgres.LSN(ask.LSN)},
+		},
 	}
 }
 
@@ -22,7 +24,7 @@ func promiseTo(now time.Time, v *state.View, ask *state.FailsafeAsk) *state.Prom
 // no leader is accepted, or our server needs none of them.
 func followAcceptedLeader(now time.Time, v *state.View) Verdict {
 	leader := v.AcceptedLeader()
-	if leader == nil || !v.Before(now, v.Failsafe.Promise.Until) || v.Vacancy.HandedOver || v.MayWrite() {
+	if leader == nil || !v.Before(now, v.Failsafe.Promise.Until) || v.Vacancy.Internal.HandedOver || v.MayWrite() {
 		return pass("no leader continues by failsafe mode")
 	}
 	steps := []checkFunc{followLineage, followUnrelated, followArchive, followIncomplete, followStart, followUpstream}

@@ -101,7 +101,7 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 // the recovery would write WAL at positions that the leader has filled otherwise.
 func followRecover(now time.Time, v *state.View) Verdict {
 	c := v.Local.Obs.Control
-	if v.IsRunning() || c == nil || v.Rejoin.Recovered || v.Data.Replaced != "" {
+	if v.IsRunning() || c == nil || v.Rejoin.Recovered || v.Internal.Data.Replaced != "" {
 		return pass("no crash recovery is needed")
 	}
 	crashed := c.State == postgres.ControlInProduction || c.State == postgres.ControlShuttingDown ||

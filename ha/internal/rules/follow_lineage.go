@@ -27,7 +27,7 @@ func needsLineageCheck(now time.Time, v *state.View) bool {
 	if refusesTimelineHistory(v) && (v.Rejoin.Lineage == nil || v.Rejoin.Lineage.InRecovery) {
 		return true
 	}
-	needsNoRecovery := v.Local.Obs.Standby || v.Rejoin.Recovered || v.Data.Replaced != ""
+	needsNoRecovery := v.Local.Obs.Standby || v.Rejoin.Recovered || v.Internal.Data.Replaced != ""
 	if _, _, ok := postgres.StandingOf(v.Local.Obs); !ok && needsNoRecovery {
 		return false // its WAL has no comparable end until it is started without an upstream
 	}

@@ -102,7 +102,7 @@ func oldAndNewMembers(v *state.View) formerWriters {
 // lastLeader returns the member that led last. The name is empty if this node may have missed a
 // leader. What a restored store says does not count.
 func lastLeader(v *state.View) (name string, _ *dcs.Member) {
-	switch lost := v.Pause.Lost.Leader; {
+	switch lost := v.Pause.Internal.Lost.Leader; {
 	case lost != "":
 		return lost, lastKnownMember(v, lost)
 	case v.Vacancy.Unseen || v.Vacancy.LastName == "":
@@ -114,7 +114,7 @@ func lastLeader(v *state.View) (name string, _ *dcs.Member) {
 // lastLeaderStopped reports whether the last leader provably does not write: it has replied so
 // after since, or has handed over cleanly. What a restored store says of it does not count.
 func lastLeaderStopped(now time.Time, v *state.View, since time.Time) bool {
-	if last := v.Pause.Lost.Leader; last != "" {
+	if last := v.Pause.Internal.Lost.Leader; last != "" {
 		return deniesWriting(v, last, since)
 	}
 	if v.Vacancy.Unseen {

@@ -87,7 +87,8 @@ const higherPriorityReplyTimeout = 2 * state.RetryInterval
 // slot, a short replay or a warmed cache is worth more than a priority.
 func betterSuccessorTimeout(v *state.View) time.Duration {
 	h := v.Handover
-	if v.SlotsLostWith(h.Reached) > 0 || v.HasMuchToReplay(h.Reached) || h.Warmed != "" && h.Warmed != h.Reached {
+	if v.SlotsLostWith(h.Reached) > 0 || v.HasMuchToReplay(h.Reached) ||
+		h.Internal.Warmed != "" && h.Internal.Warmed != h.Reached {
 		return time.Second
 	}
 	return higherPriorityReplyTimeout

@@ -20,12 +20,12 @@ func hasAllCommits(now time.Time, v *state.View) bool {
 	isHeir := last != nil && last.Data.TanistHeir == v.Self.Name && isHandoverComplete(now, v)
 	isForced, key := f != nil && f.Leader == "" && f.Candidate == v.Self.Name, v.SyncKey()
 	isVoter := key.Voters.Has(v.Self.Name) && (key.Quorum == 0 || !isForced) // nobody counts votes then
-	return !v.Settings.StandbyCluster && (isHeir || isVoter && v.Data.Replaced == "" && !v.StoreChanged())
+	return !v.Settings.StandbyCluster && (isHeir || isVoter && v.Internal.Data.Replaced == "" && !v.StoreChanged())
 }
 
 // skipArchiveAfter is how long a promotion waits for one file of the archive; 0 for ever.
 func skipArchiveAfter(v *state.View) time.Duration {
-	if v.Succession.HasAllCommits {
+	if v.Succession.Internal.HasAllCommits {
 		return v.Settings.HandoverTimeout
 	}
 	return 0

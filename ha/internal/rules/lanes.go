@@ -92,7 +92,7 @@ func whyRedundant(now time.Time, v *state.View, a state.Action) string {
 	case state.CancelTask:
 		redundant = v.Task == nil || v.Task.ID != a.Task || v.Task.Cancelled != ""
 	case state.RunCheckpoint:
-		redundant = v.Checkpoint.ID != 0 && v.Checkpoint.Action == a
+		redundant = v.Internal.Checkpoint.ID != 0 && v.Internal.Checkpoint.Action == a
 	case state.GiveUpRequest:
 		redundant = v.Lanes[state.LaneStore].ID != a.Request || v.Lanes[state.LaneStore].Given
 	case state.KillServer:
@@ -235,7 +235,7 @@ func taskBackoff(v *state.View, a state.RunTask) backoff {
 		return cloneBackoff(v, l.At)
 	case a.Task.Kind == postgres.TaskRewind && r.Rewinds > 0:
 		return backoff{until: r.Failed.Add(time.Second), why: r.Problem}
-	case l != nil && l.KeptData && a.Why == state.WhyRejoin: // the check is work for the leader
+	case l != nil && l.Internal.KeptData && a.Why == state.WhyRejoin: // the check is work for the leader
 		return backoff{until: l.At.Add(v.Settings.LoopWait), why: l.Fault.Text}
 	case l != nil && l.Fault != nil:
 		return backoff{until: l.At.Add(time.Second), why: l.Fault.Text}
@@ -245,7 +245,7 @@ func taskBackoff(v *state.View, a state.RunTask) backoff {
 
 // cloneBackoff is the backoff of a clone whose source or backup has last failed at that time.
 func cloneBackoff(v *state.View, failed time.Time) backoff {
-	pause, why := v.Local.ClonePause, lastCloneFailure(v)
+	pause, why := v.Local.Internal.ClonePause, lastCloneFailure(v)
 	if pause <= v.Settings.LoopWait {
 		return backoff{until: failed.Add(v.Settings.LoopWait), why: why}
 	}

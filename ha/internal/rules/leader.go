@@ -454,7 +454,7 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 			End:      walEndForPromotion(v),
 
 			SkipArchiveAfter: skipArchiveAfter(v),
-			LostLeader:       v.Succession.Lost,
+			LostLeader:       v.Succession.Internal.Lost,
 		}})
 }
 

@@ -52,7 +52,7 @@ func whyRecoversInPlace(now time.Time, v *state.View) string {
 		return "the crash recovery is short"
 	case !v.Before(now, l.At.Add(crashSuccessorTimeout)):
 		return "no standby has reported all WAL in time"
-	case v.Lease.Late || v.Local.Obs.Standby || v.Data.Replaced != "":
+	case v.Lease.Late || v.Local.Obs.Standby || v.Internal.Data.Replaced != "":
 		return "these data may not be the cluster's newest"
 	case v.Store.Problem != "":
 		return "the leader key cannot be released"

@@ -143,7 +143,7 @@ func awaitedCandidates(now time.Time, v *state.View, f *dcs.Failover) map[string
 
 // awaitsReplay reports whether the request has waited for a candidate to replay, and has time left.
 func awaitsReplay(now time.Time, v *state.View, f *dcs.Failover) bool {
-	replays := func(m dcs.Member) bool { return v.Peers[m.Name].BacklogShrank.After(requestDueSince(v, f)) }
+	replays := func(m dcs.Member) bool { return v.Peers[m.Name].Internal.BacklogShrank.After(requestDueSince(v, f)) }
 	return slices.ContainsFunc(requestCandidates(v, f.Candidate), replays) && v.Before(now, candidateDeadline(v, f))
 }
 
@@ -152,8 +152,8 @@ func awaitsReplay(now time.Time, v *state.View, f *dcs.Failover) bool {
 func candidateDeadline(v *state.View, f *dcs.Failover) time.Time {
 	since := requestDueSince(v, f)
 	for name, p := range v.Peers {
-		if (f.Candidate == "" || f.Candidate == name) && p.BacklogShrank.After(since) {
-			since = p.BacklogShrank
+		if (f.Candidate == "" || f.Candidate == name) && p.Internal.BacklogShrank.After(since) {
+			since = p.Internal.BacklogShrank
 		}
 	}
 	return since.Add(takeover.Patience(v.Settings.HandoverTimeout))

@@ -278,7 +278,7 @@ func timelineHistory(now time.Time, v *state.View, switches postgres.History) dc
 // leaderCheckpoint runs a checkpoint after a promotion, so that pg_control shows the new timeline.
 // Members that have to rewind wait for it. All other rules run meanwhile.
 func leaderCheckpoint(now time.Time, v *state.View) Verdict {
-	switch c := &v.Checkpoint; {
+	switch c := &v.Internal.Checkpoint; {
 	case !needsPromotionCheckpoint(v):
 		return pass("the control file shows our timeline")
 	case c.ID != 0:
@@ -296,7 +296,7 @@ func leaderPreparing(now time.Time, v *state.View) Verdict {
 	switch f := v.Store.Cluster.Failover; {
 	case isPreparing(v, f):
 		return prepareStop(now, v, requestPreparation(now, v, f))
-	case v.Checkpoint.ID != 0 && v.Checkpoint.Action.BeforeStop && hasOrder(v, state.OrderRestart):
+	case v.Internal.Checkpoint.ID != 0 && v.Internal.Checkpoint.Action.BeforeStop && hasOrder(v, state.OrderRestart):
 		return prepareStop(now, v, preparation{why: "a restart is requested"})
 	}
 	return pass("no stop is being prepared")

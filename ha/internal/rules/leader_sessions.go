@@ -35,7 +35,7 @@ const healthStopInterval = 10 * time.Minute
 // failing sessions may follow the leader key, so they must have worked under it meanwhile.
 func mayStopAgain(now time.Time, v *state.View, kind postgres.AilmentKind) bool {
 	last := v.Local.StoppedFor[kind]
-	if kind == postgres.SessionsFail && v.Local.AdmittedAsLeader.Before(last) {
+	if kind == postgres.SessionsFail && v.Local.Internal.AdmittedAsLeader.Before(last) {
 		return false
 	}
 	return kind == postgres.DiskHangs || !v.Before(now, last.Add(healthStopInterval))

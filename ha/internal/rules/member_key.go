@@ -265,8 +265,8 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 		r.Member.TanistHeir = h.Reached
 		// The slots stay as we last wrote them, which may be newer than our last read.
 		st := dcs.Status{Optime: uint64(h.End), Leader: v.Self.Name, Timeline: uint32(h.Timeline)}
-		if h.Lineage != nil {
-			st.Switches = unpublishedSwitches(v, h.Lineage.History)
+		if h.Internal.Lineage != nil {
+			st.Switches = unpublishedSwitches(v, h.Internal.Lineage.History)
 		}
 		if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
 			st.Optime = uint64(c.Checkpoint)

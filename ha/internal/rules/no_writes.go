@@ -16,10 +16,10 @@ func UnwritableSince(now time.Time, v *state.View) time.Time {
 	switch {
 	case !expectsWrites(v) || knowsWritablePrimary(now, v):
 		return time.Time{}
-	case v.Unwritable.IsZero():
+	case v.Internal.Unwritable.IsZero():
 		return now
 	}
-	return v.Unwritable
+	return v.Internal.Unwritable
 }
 
 // expectsWrites reports whether the agents have to provide a primary.

@@ -58,7 +58,8 @@ func orderFailed(now time.Time, v *state.View) Verdict {
 		return pass("nothing has gone wrong")
 	}
 	var next state.SetOrder
-	if l := v.LastResult(postgres.TaskWipe); l != nil && l.KeptData && l.At.After(o.Since) && o.Before.PID != 0 {
+	if l := v.LastResult(postgres.TaskWipe); l != nil && l.Internal.KeptData && l.At.After(o.Since) &&
+		o.Before.PID != 0 {
 		next.Order = &state.Order{What: state.OrderRestart, Since: now} // also in maintenance mode
 	}
 	why = string(o.What) + " failed: " + why
@@ -232,7 +233,7 @@ func orderStop(now time.Time, v *state.View) Verdict {
 	if !hasOrder(v, state.OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
 		return pass("no server needs to stop for a restart")
 	}
-	if until, yes := awaitsSyncRelease(now, v); yes && !v.Order.Prepared.IsZero() {
+	if until, yes := awaitsSyncRelease(now, v); yes && !v.Order.Internal.Prepared.IsZero() {
 		return wait("a restart is requested: " +
 			"waiting until the leader no longer needs this synchronous standby").until(until)
 	}
@@ -240,13 +241,13 @@ func orderStop(now time.Time, v *state.View) Verdict {
 	isNeeded := v.Leads() || v.Lease.State == state.LeaseDoubt ||
 		(v.IsVacant() || lacksStream) && v.Pause.Since.IsZero()
 	switch d := prepareStop(now, v, preparation{why: "a restart is requested"}); {
-	case isNeeded && d.matched && v.Checkpoint.ID != 0 && len(d.Do) == 0:
+	case isNeeded && d.matched && v.Internal.Checkpoint.ID != 0 && len(d.Do) == 0:
 		return pass(d.Text)
 	case d.matched:
 		return d
-	case v.Order.Prepared.IsZero() && v.Settings.Sync.On() && v.OtherLeader() != nil:
+	case v.Order.Internal.Prepared.IsZero() && v.Settings.Sync.On() && v.OtherLeader() != nil:
 		o := *v.Order
-		o.Prepared = now
+		o.Internal.Prepared = now
 		return act("a restart is requested: giving up synchronous duty", state.SetOrder{Order: &o})
 	}
 	stop := fastStop(now, v, state.WhyRestart).Task
@@ -382,7 +383,7 @@ func orderInterruptsStream(v *state.View) bool {
 	case pm == nil || State(v) != dcs.StateRunning:
 		return true
 	default:
-		return *pm == o.Before && (o.What != state.OrderRestart || !o.Prepared.IsZero())
+		return *pm == o.Before && (o.What != state.OrderRestart || !o.Internal.Prepared.IsZero())
 	}
 }
 

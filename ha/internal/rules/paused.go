@@ -97,7 +97,7 @@ func pausedSecond(now time.Time, v *state.View) Verdict {
 
 // pausedLastLeader lets the last leader take the key again before another primary does.
 func pausedLastLeader(now time.Time, v *state.View) Verdict {
-	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), cmp.Or(v.Pause.Lost.Leader, v.Vacancy.LastName)
+	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), cmp.Or(v.Pause.Internal.Lost.Leader, v.Vacancy.LastName)
 	switch {
 	case !v.IsVacant() || !v.IsPrimary() || last == v.Self.Name || last == "" && isOnlyKnownPrimary(v),
 		!v.Before(now, end):

@@ -25,7 +25,7 @@ type preparation struct {
 
 // prepareStop is the next step before a planned stop. It passes when the stop may begin.
 func prepareStop(now time.Time, v *state.View, p preparation) Verdict {
-	c := &v.Checkpoint
+	c := &v.Internal.Checkpoint
 	isOurs := c.Action.BeforeStop && (p.request == 0 || p.request == c.Action.Request)
 	crashed := c.Fault != nil && v.Local.Disturbed.After(c.Since) // standbys have to reconnect too
 	next := state.RunCheckpoint{BeforeStop: true, Request: p.request}
@@ -144,7 +144,7 @@ func preparedStop(v *state.View, why string, t postgres.Task, reason state.Why) 
 	// It waits for routers that come while it runs its first steps, too.
 	t.Drain = v.Settings.DrainTimeout > 0 && v.MayWrite()
 	stop := state.RunTask{Task: t, Why: reason}
-	if c := &v.Checkpoint; c.Action.BeforeStop && c.Fault != nil {
+	if c := &v.Internal.Checkpoint; c.Action.BeforeStop && c.Fault != nil {
 		return act(why+"; the checkpoint before the stop failed: "+c.Fault.Text, stop).asFailure()
 	}
 	return act(why, stop)
@@ -153,12 +153,12 @@ func preparedStop(v *state.View, why string, t postgres.Task, reason state.Why) 
 // isPreparing reports whether the checkpoint for the request f is in progress.
 // A server that has become unable to work is handed over without waiting for it.
 func isPreparing(v *state.View, f *dcs.Failover) bool {
-	return v.Checkpoint.ID != 0 && wasAccepted(v, f) && v.DisablingProblem() == nil
+	return v.Internal.Checkpoint.ID != 0 && wasAccepted(v, f) && v.DisablingProblem() == nil
 }
 
 // wasAccepted reports whether the preparation for the request f has begun.
 func wasAccepted(v *state.View, f *dcs.Failover) bool {
-	return f != nil && f.Version != 0 && f.Version == v.Checkpoint.Action.Request
+	return f != nil && f.Version != 0 && f.Version == v.Internal.Checkpoint.Action.Request
 }
 
 // preparedAt is when the preparation for the request f ended, or zero. What candidates said before
@@ -167,7 +167,7 @@ func preparedAt(v *state.View, f *dcs.Failover) time.Time {
 	if !wasAccepted(v, f) {
 		return time.Time{}
 	}
-	return v.Checkpoint.Ended
+	return v.Internal.Checkpoint.Ended
 }
 
 // servesUntilSignal reports whether a task is a planned stop that has not signalled the server yet.

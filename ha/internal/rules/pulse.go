@@ -32,7 +32,7 @@ func pulseConfigure(now time.Time, v *state.View) Verdict {
 			return act("copies of logical slots in the cascade have changed: setting hot_standby_feedback",
 				state.Configure{Settings: serverSettings(v)})
 		}
-		if v.IsStandby() && syncsSlotsItself(v) && !v.Configured.SyncSlots {
+		if v.IsStandby() && syncsSlotsItself(v) && !v.Configured.Internal.SyncSlots {
 			return act("the server has copies of logical slots: keeping them up to date",
 				state.Configure{Settings: serverSettings(v)})
 		}
@@ -218,7 +218,7 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 		return act("replication slots follow the positions in member keys", state.LoadCluster{})
 	case s.Known && cascadesWithPatroni(v) && !v.Before(now, s.Sent.Add(lazyReadLoops*v.Settings.LoopWait)):
 		return act("a Patroni member in our cascade does not announce its changes", state.LoadCluster{})
-	case (v.Pause.Lost.Leader != "" || v.StoreChanged()) && !v.IsVacant() &&
+	case (v.Pause.Internal.Lost.Leader != "" || v.StoreChanged()) && !v.IsVacant() &&
 		!v.Before(now, s.Sent.Add(v.Settings.LoopWait)):
 		return act("is the leader key of the restored store being renewed?", state.LoadCluster{})
 	case s.Known && !s.Stale && !s.Drifted:
@@ -235,7 +235,7 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 // the cluster was promoted or demoted (safety 2.9). The leader does that, or any member while there
 // is none. If another member leads for twice W and leaves the older one there, it counts here too.
 func pulseOlderConfig(now time.Time, v *state.View) Verdict {
-	o := v.OlderConfig
+	o := v.Internal.OlderConfig
 	const why = "the store was restored: its /config is from before the cluster was promoted or demoted"
 	switch {
 	case o.Settings == nil || v.Store.Urgent:

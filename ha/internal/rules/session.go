@@ -29,13 +29,13 @@ func nextRenewal(now time.Time, v *state.View) time.Time {
 // behind by another ttl each time. The delay grows while the store takes no writes.
 func omittedStatusDueAt(now time.Time, v *state.View) time.Time {
 	l := &v.Lease
-	if !l.StatusOmitted || l.Giving || leaderStatus(now, v) == nil {
+	if !l.Internal.StatusOmitted || l.Giving || leaderStatus(now, v) == nil {
 		return time.Time{}
 	}
-	if l.StatusFailures <= 1 {
+	if l.Internal.StatusFailures <= 1 {
 		return l.Auth.Sent
 	}
-	return l.Auth.Sent.Add(state.RetryInterval << min(l.StatusFailures, 16))
+	return l.Auth.Sent.Add(state.RetryInterval << min(l.Internal.StatusFailures, 16))
 }
 
 // ttlChangeAllowedAt is when the leader key may move to a session with the current ttl. The guard's

@@ -70,7 +70,7 @@ func shutdownPrepare(now time.Time, v *state.View) Verdict {
 	if !preparesShutdown(now, v) {
 		return pass("nobody could take over from a primary here, or the time is over")
 	}
-	p, c := preparation{why: "shutting down", successors: possibleSuccessors(now, v, "")}, &v.Checkpoint
+	p, c := preparation{why: "shutting down", successors: possibleSuccessors(now, v, "")}, &v.Internal.Checkpoint
 	if c.Action.BeforeStop && (c.ID != 0 || leavesMuchToWrite(c)) {
 		return prepareStop(now, v, p)
 	}
@@ -109,8 +109,8 @@ const shutdownReplayStall = 2 * time.Second
 // catches up. The stop goes ahead without either.
 func awaitSuccessorReplay(now time.Time, v *state.View, name string, since time.Time) Verdict {
 	p := v.Peers[name]
-	if p.BacklogShrank.After(since) {
-		since = p.BacklogShrank
+	if p.Internal.BacklogShrank.After(since) {
+		since = p.Internal.BacklogShrank
 	}
 	switch end := since.Add(shutdownReplayStall); {
 	case !v.Before(now, v.Shutdown.Add(shutdownWaits)):
@@ -134,7 +134,7 @@ func shutdownStop(now time.Time, v *state.View) Verdict {
 		return wait("shutting down: waiting until the leader no longer needs this synchronous standby").until(until)
 	}
 	why := "shutting down: stopping the server"
-	if c := &v.Checkpoint; c.Action.BeforeStop && c.Fault != nil { // no warning: systemd may stop it too
+	if c := &v.Internal.Checkpoint; c.Action.BeforeStop && c.Fault != nil { // no warning: systemd may stop it too
 		why += "; the checkpoint before the stop failed: " + c.Fault.Text
 	}
 	return act(why, state.RunTask{Task: withDrain(v, handOverStop(now, v, "")), Why: state.WhyShutdown})

@@ -18,7 +18,7 @@ import (
 // streams from the leader. A server that cannot be asked may have copies that the configuration no
 // longer names, so their synchronization stays on.
 func syncsSlotsItself(v *state.View) bool {
-	mayHaveCopies := v.Local.Obs.SQL == nil && v.Configured.SyncSlots &&
+	mayHaveCopies := v.Local.Obs.SQL == nil && v.Configured.Internal.SyncSlots &&
 		v.HasLogicalWALLevel() && !v.Settings.Tags.NoStream
 	return v.Settings.Tags.ReplicateFrom == "" && (v.CopiesSlots() || mayHaveCopies)
 }

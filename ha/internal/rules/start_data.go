@@ -19,10 +19,10 @@ var replacedDataRules = []Rule{
 // startForked stops a primary that was started without the agent on an earlier state of the data
 // directory. It writes a second branch of its timeline, and lacks commits that it acknowledged.
 func startForked(now time.Time, v *state.View) Verdict {
-	if !v.Data.Forked || !v.MayWrite() || hasWonElection(v) {
+	if !v.Internal.Data.Forked || !v.MayWrite() || hasWonElection(v) {
 		return pass("no primary runs on data that were rolled back")
 	}
-	why := v.Data.Replaced + ": stopping it"
+	why := v.Internal.Data.Replaced + ": stopping it"
 	if d := demote(now, v, stopDeadline(now, v), why); d.matched {
 		return d
 	}
@@ -33,7 +33,7 @@ func startForked(now time.Time, v *state.View) Verdict {
 // under the leader key of an earlier run. If one has more of our timeline than we do, our disk was
 // rolled back. The store shows that only for what is older than a loop.
 func startAskMembers(now time.Time, v *state.View) Verdict {
-	if !v.IsDownAfterTakeOver() || v.Data.Replaced != "" || v.Local.Obs.Stored.LSN == 0 || v.Task != nil {
+	if !v.IsDownAfterTakeOver() || v.Internal.Data.Replaced != "" || v.Local.Obs.Stored.LSN == 0 || v.Task != nil {
 		return pass("no server is about to be started under the key of an earlier run")
 	}
 	const why = "checking that no member has more of our WAL than the data directory"
@@ -57,7 +57,7 @@ func startAskMembers(now time.Time, v *state.View) Verdict {
 // directory is a backup, or lacks WAL that this member had. The server then starts as a standby,
 // and there is an election.
 func startReplaced(now time.Time, v *state.View) Verdict {
-	switch d := &v.Data; {
+	switch d := &v.Internal.Data; {
 	case d.Replaced == "" || !v.HoldsKey() || v.MayWrite():
 		return pass("the data are those that led, or we do not hold the leader key")
 	case hasWonElection(v):
@@ -68,19 +68,19 @@ func startReplaced(now time.Time, v *state.View) Verdict {
 		return act(d.Replaced+": releasing the leader key", Release(v, State(v)))
 	}
 	// Not "stopped": the others would wait for a leader that has shut down cleanly.
-	return act(v.Data.Replaced+": releasing the leader key", Release(v, dcs.StateCrashed))
+	return act(v.Internal.Data.Replaced+": releasing the leader key", Release(v, dcs.StateCrashed))
 }
 
 // hasWonElection reports whether we got the leader key after our data were replaced.
 func hasWonElection(v *state.View) bool {
-	return v.HoldsKey() && v.Lease.Timeline != 0 && v.Lease.Decided.After(v.Data.Since)
+	return v.HoldsKey() && v.Lease.Timeline != 0 && v.Lease.Decided.After(v.Internal.Data.Since)
 }
 
 // startMark marks a data directory that may lack WAL which this member had, before a server runs on
 // it. It adds the leader's position when that is known, and removes the mark when the server has
 // that much WAL, or leads.
 func startMark(now time.Time, v *state.View) Verdict {
-	d, t := &v.Data, postgres.Task{Kind: postgres.TaskMark, Replaced: v.WantedMark()}
+	d, t := &v.Internal.Data, postgres.Task{Kind: postgres.TaskMark, Replaced: v.WantedMark()}
 	why := "the data directory lacks nothing that this member had: removing its mark"
 	switch {
 	case v.IsMarkCurrent():
@@ -117,5 +117,5 @@ func IsBookkeeping(v *state.View, rule state.RuleID, do []state.Action) bool {
 
 // awaitsLeaderPosition reports whether the mark on our data has no end yet.
 func awaitsLeaderPosition(v *state.View) bool {
-	return v.Data.Replaced != "" && v.Data.Until.LSN == 0 && !state.IsForked(v)
+	return v.Internal.Data.Replaced != "" && v.Internal.Data.Until.LSN == 0 && !state.IsForked(v)
 }

@@ -36,7 +36,7 @@ func withStopLimits(now time.Time, v *state.View, t postgres.Task) postgres.Task
 		t.StallTimeout = stallLimit(v)
 	}
 	// A shutdown checkpoint takes as long as it needs, unless the one before it has stalled.
-	if c := &v.Checkpoint; c.Action.BeforeStop && c.Fault != nil && c.Ended.Sub(c.Since) >= minStopStall {
+	if c := &v.Internal.Checkpoint; c.Action.BeforeStop && c.Fault != nil && c.Ended.Sub(c.Since) >= minStopStall {
 		t.CheckpointStall = stallLimit(v)
 	}
 	for i := range v.Store.Cluster.Members {

@@ -16,7 +16,7 @@ import (
 func NewSuccession(now time.Time, v *state.View, rule state.RuleID) state.Succession {
 	s := state.Succession{Rule: rule, Former: v.Vacancy.LastName, Asked: now}
 	s.Cause, s.Silent = WhyVacant(now, v)
-	s.HasAllCommits, s.Lost = hasAllCommits(now, v), lostLeader(v)
+	s.Internal.HasAllCommits, s.Internal.Lost = hasAllCommits(now, v), lostLeader(v)
 	s.OutageStart, s.Estimated = outageStart(v, s.Silent)
 	if sql := v.Local.Obs.SQL; sql != nil && !sql.LowerBound && v.SystemID() != "" {
 		s.LeftBehind = max(lagBehindLastLeader(v), 0)
@@ -33,7 +33,7 @@ func lostLeader(v *state.View) string {
 	if events := v.Store.Cluster.Events; last == "" && len(events) > 0 { // it was gone before we started
 		last = events[len(events)-1].Leader
 	}
-	hasStopped := v.Vacancy.HandedOver || v.Vacancy.Ended || v.DepartedMember(last) != nil
+	hasStopped := v.Vacancy.Internal.HandedOver || v.Vacancy.Ended || v.DepartedMember(last) != nil
 	if hasStopped || last == v.Self.Name || v.Settings.StandbyCluster {
 		return ""
 	}

@@ -319,7 +319,7 @@ func isSyncStandby(v *state.View) bool {
 func awaitsSyncRelease(now time.Time, v *state.View) (until time.Time, yes bool) {
 	since := v.Shutdown
 	if v.Order != nil {
-		since = cmp.Or(v.Order.Prepared, v.Order.Since)
+		since = cmp.Or(v.Order.Internal.Prepared, v.Order.Since)
 	}
 	until = since.Add(2 * v.Settings.LoopWait)
 	return until, !since.IsZero() && isSyncStandby(v) && v.Before(now, until)

@@ -56,7 +56,7 @@ func syncStandbysCaughtUp(now time.Time, v *state.View) bool {
 // reportsHeldCommits reports whether a member has lately answered that it has all WAL that our
 // closed server had before its promotion. It may be unable to stream, as with a full disk.
 func reportsHeldCommits(now time.Time, v *state.View, name string, current postgres.Timeline) bool {
-	p, end := v.Peers[name], v.Local.HeldEnd
+	p, end := v.Peers[name], v.Local.Internal.HeldEnd
 	has := p.Answer.Position
 	return end.LSN != 0 && state.HasExactPositionSince(&p, now.Add(-maxReplyAge)) &&
 		has.LSN >= end.LSN && (has.Timeline == end.Timeline || has.Timeline == current)
@@ -65,7 +65,7 @@ func reportsHeldCommits(now time.Time, v *state.View, name string, current postg
 // heldVoterPolls asks the voters for their positions while a server that was promoted stays closed.
 // One that can stream has confirmed its WAL before that.
 func heldVoterPolls(now time.Time, v *state.View) (polls []state.Action) {
-	if v.Local.HeldEnd.LSN == 0 || v.Before(now, v.Local.Held.Add(time.Second)) {
+	if v.Local.Internal.HeldEnd.LSN == 0 || v.Before(now, v.Local.Held.Add(time.Second)) {
 		return nil
 	}
 	for _, name := range v.SyncKey().Voters {

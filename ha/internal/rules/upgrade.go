@@ -20,7 +20,7 @@ func awaitsFirstStart(v *state.View) bool {
 		return false
 	case v.IsRunning() || !v.HasData() || o.Control.State != postgres.ControlShutDown || o.Standby:
 		return false
-	case v.Settings.StandbyCluster || v.StoreChanged() || v.Data.Replaced != "":
+	case v.Settings.StandbyCluster || v.StoreChanged() || v.Internal.Data.Replaced != "":
 		return false
 	case !c.LedSinceUpgrade():
 		return o.Control.Checkpoint >= postgres.LSN(u.Checkpoint)

@@ -458,7 +458,7 @@ func vacantResumed(now time.Time, v *state.View) Verdict {
 // The leader of that time has no guard, and may be cut off from the store. The wait ends when that
 // member answers that it does not write, or an operator names this node (safety 9.4).
 func vacantPauseLost(now time.Time, v *state.View) Verdict {
-	last := v.Pause.Lost.Leader
+	last := v.Pause.Internal.Lost.Leader
 	switch {
 	case last == "":
 		return pass("the store was not restored in maintenance mode")

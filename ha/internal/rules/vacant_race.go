@@ -142,16 +142,17 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	if key.Leader == "" && !state.IsForked(v) || v.IsPrimary() || isFailoverCandidate(now, v) {
 		return pass("replication was asynchronous, or an operator named this node")
 	}
-	if v.Data.Withheld {
+	if v.Internal.Data.Withheld {
 		return wait("this node may not lead: %s, and may lack acknowledged commits; if no member has them, "+
-			"tanistctl failover --candidate %s lets it lead anyway, and they are lost", v.Data.Replaced, v.Self.Name)
+			"tanistctl failover --candidate %s lets it lead anyway, and they are lost",
+			v.Internal.Data.Replaced, v.Self.Name)
 	}
 	self, _ := state.LocalPosition(&v.Local)
 	may, why := key.Race(v.Self.Name, electionVotes(now, v, self))
 	if may {
 		return pass(why)
 	}
-	if v.Vacancy.HandedOver && !v.Vacancy.Unseen && hasReportedWAL(v) {
+	if v.Vacancy.Internal.HandedOver && !v.Vacancy.Unseen && hasReportedWAL(v) {
 		if end := v.Vacancy.Since.Add(v.Settings.HandoverTimeout); v.Before(now, end) {
 			return wait("this node has all WAL of %s, but a synchronous standby goes first",
 				v.Vacancy.LastName).until(end)

@@ -24,8 +24,8 @@ func whyCannotResume(now time.Time, v *state.View) string {
 		return "the server is not a primary that was shut down cleanly"
 	case o.Standby || o.NeverConsistent || o.Held || v.IsClosedToClients() || v.Local.StartFailures > 0:
 		return "the server needs recovery, is closed, or has failed to start"
-	case v.Data.Replaced != "":
-		return v.Data.Replaced
+	case v.Internal.Data.Replaced != "":
+		return v.Internal.Data.Replaced
 	case v.Settings.StandbyCluster || c.Failover != nil:
 		return "this is a standby cluster, or an operator has asked for a change of leader"
 	case slices.ContainsFunc(c.Members, other) || slices.ContainsFunc(v.Vacancy.Known, other):

@@ -70,9 +70,9 @@ func (v *View) IsBetterSuccessor(name, other string) bool {
 // WarmedMember is the member whose cache was warmed for the present hand-over, if any.
 func (v *View) WarmedMember() string {
 	if v.Handover != nil {
-		return v.Handover.Warmed
+		return v.Handover.Internal.Warmed
 	}
-	return v.Checkpoint.Warmed
+	return v.Internal.Checkpoint.Warmed
 }
 
 func (v *View) backlog(name string) uint64 {

@@ -41,10 +41,10 @@ func (v *View) IsMarkCurrent() bool {
 // WantedMark is the mark that says what we know of our data. It is nil if they need none.
 func (v *View) WantedMark() *postgres.Replaced {
 	switch {
-	case v.Data.Replaced == "":
+	case v.Internal.Data.Replaced == "":
 		return nil
 	case IsForked(v):
 		return &postgres.Replaced{Forked: true}
 	}
-	return &postgres.Replaced{Until: v.Data.Until}
+	return &postgres.Replaced{Until: v.Internal.Data.Until}
 }

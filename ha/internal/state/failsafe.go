@@ -32,6 +32,12 @@ type Promise struct {
 	To    string
 	Until time.Time
 	Slots map[string]uint64 `json:",omitempty"` // positions of the replication slots there, for ours to follow
+
+	Internal PromiseInternal `json:",omitzero"`
+}
+
+// PromiseInternal is the part of [Promise] that is not API.
+type PromiseInternal struct {
 	// ConnURL is the address of its server. It is empty once the promise is over, or the store
 	// shows a newer leader key.
 	ConnURL  string            `json:",omitempty"`

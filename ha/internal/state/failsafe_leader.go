@@ -9,12 +9,12 @@ import "github.com/tanist-ha/tanist/dcs"
 // AcceptedLeader is the leader that this node has accepted by failsafe mode, or nil.
 func (v *View) AcceptedLeader() *dcs.Member {
 	p := &v.Failsafe.Promise
-	if p.ConnURL == "" {
+	if p.Internal.ConnURL == "" {
 		return nil
 	}
 	return &dcs.Member{
 		Name: p.To,
-		Data: dcs.MemberData{ConnURL: p.ConnURL, Role: dcs.RolePrimary, State: dcs.StateRunning},
+		Data: dcs.MemberData{ConnURL: p.Internal.ConnURL, Role: dcs.RolePrimary, State: dcs.StateRunning},
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 func TestPositionOfAnAcceptedLeader(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	promise := Promise{
-		To: "a", Until: now.Add(time.Second), ConnURL: "postgres://a",
-		Position: postgres.Position{Timeline: 2, LSN: 900},
+		To: "a", Until: now.Add(time.Second),
+		Internal: PromiseInternal{ConnURL: "postgres://a", Position: postgres.Position{Timeline: 2, LSN: 900}},
 	}
 	read := func(position uint64, reserved uint32, h dcs.History) dcs.Cluster {
 		return dcs.Cluster{Status: dcs.Status{Optime: position}, Reserved: dcs.Reserved{Timeline: reserved}, History: h}

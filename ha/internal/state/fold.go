@@ -158,7 +158,7 @@ func FoldSettings(now time.Time, v *View, s settings.Settings) {
 	foldClusterRole(v, s.StandbyCluster)
 	v.Settings = s
 	v.Configured.Version++
-	v.Local.ClonePause = 0 // the method may have been corrected
+	v.Local.Internal.ClonePause = 0 // the method may have been corrected
 }
 
 // foldMixed records whether a live member does not run tanist, and adapts the timeouts (safety

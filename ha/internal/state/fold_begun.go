@@ -26,7 +26,7 @@ func (a KeepSession) foldBegin(now time.Time, v *View, _ uint64) {
 }
 
 func (a RenewKey) foldBegin(now time.Time, v *View, _ uint64) {
-	v.AskedTTL, v.Lease.StatusOmitted = a.Request.TTL, a.Request.Status == nil
+	v.AskedTTL, v.Lease.Internal.StatusOmitted = a.Request.TTL, a.Request.Status == nil
 	v.Failsafe.Writing = a.Request.Failsafe
 	if a.Request.Timeline != 0 { // only a read shows that it is reserved
 		v.Lease.Reserves, v.Store.Stale, v.Store.Urgent = v.Lease.Reserves-1, true, true
@@ -78,7 +78,7 @@ func (a RunTask) foldBegin(now time.Time, v *View, id uint64) {
 	}
 	t := &TaskView{ID: id, Task: a.Task, Why: a.Why, Since: now}
 	if a.Task.Kind == postgres.TaskWipe && a.Task.Upstream != nil {
-		t.Forgotten = &forgotten{v.Data, v.Local.ArchiveProblem}
+		t.Internal.Forgotten = &forgotten{v.Internal.Data, v.Local.ArchiveProblem}
 	}
 	foldUnarchived(v, a.Task)
 	foldLeaderAsStandby(v, a.Task)
@@ -107,7 +107,7 @@ func (a Configure) foldBegin(_ time.Time, v *View, _ uint64) {
 		c.Version++ // so that it is tried again if it fails
 	}
 	c.StandbySlots, c.KeptStandbySlots = a.Settings.StandbySlots, a.Settings.KeepStandbySlots
-	c.Feedback, c.SyncSlots = a.Settings.Feedback, a.Settings.SyncSlots
+	c.Feedback, c.Internal.SyncSlots = a.Settings.Feedback, a.Settings.SyncSlots
 	c.Sent, c.Leading = c.Version, v.IsStandbyLeader()
 }
 
@@ -153,7 +153,7 @@ func (a SetSyncNames) foldBegin(now time.Time, v *View, _ uint64) {
 
 func (a SetOrder) foldBegin(_ time.Time, v *View, _ uint64) {
 	if v.Order = a.Order; a.Order != nil && a.Order.What == OrderReinitialize {
-		v.Local.ClonePause = 0
+		v.Local.Internal.ClonePause = 0
 	}
 }
 

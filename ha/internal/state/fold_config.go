@@ -22,17 +22,17 @@ type OlderConfig struct {
 
 // foldConfig puts the dynamic configuration of a read into force. before is the previous read.
 func foldConfig(now time.Time, v *View, before *dcs.Cluster, e *Loaded) {
-	c, offered, older := e.Cluster.Config, e.Settings, v.OlderConfig
-	v.OlderConfig = OlderConfig{}
+	c, offered, older := e.Cluster.Config, e.Settings, v.Internal.OlderConfig
+	v.Internal.OlderConfig = OlderConfig{}
 	switch {
 	case c == nil || e.Refused != "":
 	case offered != nil && offered.StandbyCluster != v.Settings.StandbyCluster &&
 		isFromBeforeRoleChange(&e.Cluster, before, v.Settings.StandbyCluster):
-		v.OlderConfig = OlderConfig{Version: c.Version, Since: now, Settings: offered}
+		v.Internal.OlderConfig = OlderConfig{Version: c.Version, Since: now, Settings: offered}
 		return
 	case offered != nil || older.Settings == nil:
 	case c.Version == older.Version && (v.OtherLeader() == nil || v.Before(now, older.End(now, v))):
-		v.OlderConfig = older
+		v.Internal.OlderConfig = older
 		return
 	default: // it was written again, or the leader goes by it
 		offered = older.Settings
@@ -74,8 +74,8 @@ func (o OlderConfig) End(now time.Time, v *View) time.Time { return o.Since.Add(
 
 // fold applies settings after a reload of the member's file. They may be made of the older /config.
 func (e SettingsChanged) fold(now time.Time, v *View) {
-	if v.OlderConfig.Settings != nil && e.Settings.StandbyCluster != v.Settings.StandbyCluster {
-		v.OlderConfig.Settings = &e.Settings
+	if v.Internal.OlderConfig.Settings != nil && e.Settings.StandbyCluster != v.Settings.StandbyCluster {
+		v.Internal.OlderConfig.Settings = &e.Settings
 		return
 	}
 	FoldSettings(now, v, e.Settings)

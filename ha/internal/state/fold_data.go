@@ -16,7 +16,7 @@ import (
 // follows the disk, so it ends if the right volume comes back. From the first start on, the mark in
 // the data directory carries it.
 func foldData(now time.Time, v *View) {
-	d, o := &v.Data, &v.Local.Obs
+	d, o := &v.Internal.Data, &v.Local.Obs
 	foldPositionHad(v)
 	switch {
 	case v.Task != nil && discardsWAL(v.Task.Task.Kind):
@@ -56,7 +56,7 @@ func foldData(now time.Time, v *View) {
 // On another branch our position could pass the leader's without its WAL.
 func leaderPosition(v *View) postgres.Position {
 	l := v.Rejoin.Lineage
-	isWanted := v.Data.Replaced != "" || v.Local.Obs.Replaced != nil
+	isWanted := v.Internal.Data.Replaced != "" || v.Local.Obs.Replaced != nil
 	if !isWanted || l == nil || l.InRecovery || v.LineageVerdict().Divergence != postgres.DivergenceNone {
 		return postgres.Position{}
 	}
@@ -69,7 +69,7 @@ func discardsWAL(kind postgres.TaskKind) bool {
 
 // whyReplaced says what shows that the data were replaced, apart from their mark.
 func whyReplaced(v *View) string {
-	o, d := &v.Local.Obs, &v.Data
+	o, d := &v.Local.Obs, &v.Internal.Data
 	switch {
 	case IsForked(v):
 		return "a primary has run on an earlier state of the data directory"
@@ -108,7 +108,7 @@ func ownTimelineEnd(v *View) (end postgres.Position) {
 // IsForked reports whether a primary has written a second branch of its timeline on our data.
 func IsForked(v *View) bool {
 	mark := v.Local.Obs.Replaced
-	return v.Data.Forked || mark != nil && mark.Forked && !isAcceptedPrimary(v)
+	return v.Internal.Data.Forked || mark != nil && mark.Forked && !isAcceptedPrimary(v)
 }
 
 // isAcceptedPrimary reports whether our primary leads, or an operator runs it in maintenance mode.
@@ -120,16 +120,16 @@ func foldPrimaryData(v *View) {
 	p, known := LocalPosition(&v.Local)
 	switch {
 	case isAcceptedPrimary(v):
-		v.Data.Forked = false
+		v.Internal.Data.Forked = false
 	case known && v.SystemID() == v.LocalSystemID() && isBefore(p, publishedAsLeader(v)):
-		v.Data.Forked = true
+		v.Internal.Data.Forked = true
 	}
 }
 
 // foldPositionHad keeps the last position of our server. While the server is down, it adds what the
 // store and the members know of it.
 func foldPositionHad(v *View) {
-	d, c := &v.Data, &v.Store.Cluster
+	d, c := &v.Internal.Data, &v.Store.Cluster
 	isFirstRead := v.Store.Known && !d.KeyRead
 	d.KeyRead = v.Store.Known
 	if p, known := LocalPosition(&v.Local); known {

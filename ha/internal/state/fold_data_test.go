@@ -38,7 +38,7 @@ func run(v *View, p postgres.Position, inRecovery bool) {
 
 func judge(v *View) bool {
 	v.Apply(time.Unix(1, 0), Tick{})
-	return v.Data.Replaced != ""
+	return v.Internal.Data.Replaced != ""
 }
 
 func TestEvidenceOfReplacedData(t *testing.T) {
@@ -104,7 +104,7 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 			s(v)
 		}
 		if got := judge(v); got != c.want {
-			t.Errorf("%s: replaced: %v (%s)", name, got, v.Data.Replaced)
+			t.Errorf("%s: replaced: %v (%s)", name, got, v.Internal.Data.Replaced)
 		}
 	}
 }
@@ -119,8 +119,8 @@ func TestEndOfTheMark(t *testing.T) {
 	}
 	check := func(what string, withheld bool, until postgres.Position) {
 		t.Helper()
-		if judge(v); v.Data.Withheld != withheld || v.Data.Until != until {
-			t.Fatalf("%s: %+v", what, v.Data)
+		if judge(v); v.Internal.Data.Withheld != withheld || v.Internal.Data.Until != until {
+			t.Fatalf("%s: %+v", what, v.Internal.Data)
 		}
 	}
 	v.Store.Cluster.Sync = &dcs.Sync{Leader: "b", Standby: "a"}
@@ -147,14 +147,14 @@ func TestMarkOfForkedData(t *testing.T) {
 	v.Local.Obs.Replaced = &postgres.Replaced{Forked: true}
 	v.Rejoin.Lineage = &postgres.Lineage{SystemID: system, Timeline: 2, LSN: 200}
 	run(v, at(2, 300), true)
-	if !judge(v) || !v.Data.Withheld || v.LineageVerdict().Divergence != postgres.DivergenceClone {
-		t.Errorf("a new agent: %+v, %+v", v.Data, v.LineageVerdict())
+	if !judge(v) || !v.Internal.Data.Withheld || v.LineageVerdict().Divergence != postgres.DivergenceClone {
+		t.Errorf("a new agent: %+v, %+v", v.Internal.Data, v.LineageVerdict())
 	}
-	v.Data.Forked = true
+	v.Internal.Data.Forked = true
 	judge(v)
 	v.Local = crashedPrimary().Local
 	if v.Local.Obs.Stored = at(2, 300); judge(v) {
-		t.Fatalf("other data have inherited the verdict: %s", v.Data.Replaced)
+		t.Fatalf("other data have inherited the verdict: %s", v.Internal.Data.Replaced)
 	}
 }
 
@@ -165,19 +165,19 @@ func TestNewCopyInAStandbyClusterKeepsItsComparison(t *testing.T) {
 	v.Settings.StandbyCluster, v.Local.Obs.Restored = true, true
 	v.Rejoin.Lineage = &postgres.Lineage{SystemID: system, Timeline: 2, InRecovery: true}
 	if judge(v) || v.Rejoin.Lineage == nil {
-		t.Errorf("replaced: %q, the leader's answer: %+v", v.Data.Replaced, v.Rejoin.Lineage)
+		t.Errorf("replaced: %q, the leader's answer: %+v", v.Internal.Data.Replaced, v.Rejoin.Lineage)
 	}
 }
 
 // Data that a refused wipe has kept are as suspect as before, and their WAL was not discarded.
 func TestRefusedWipeForgetsNothing(t *testing.T) {
 	v, now := crashedPrimary(), time.Unix(1, 0)
-	v.Data, v.Local.Obs.Unarchived = DataView{Had: at(2, 200), SystemID: system, KeyRead: true}, 3
+	v.Internal.Data, v.Local.Obs.Unarchived = DataView{Had: at(2, 200), SystemID: system, KeyRead: true}, 3
 	wipe := postgres.Task{Kind: postgres.TaskWipe, Upstream: &postgres.Upstream{Name: "b"}}
 	v.Apply(now, Begun{ID: 7, Action: RunTask{Task: wipe}})
 	v.Apply(now, TaskPhase{ID: 7, Phase: postgres.Phase{Name: postgres.PhaseChecking}})
 	v.Apply(now, TaskDone{ID: 7, Fault: &Fault{Kind: FaultOther, Text: "the data are kept"}})
 	if !judge(v) || v.Local.ArchiveProblem != "" {
-		t.Errorf("the data: %+v; the archive: %q", v.Data, v.Local.ArchiveProblem)
+		t.Errorf("the data: %+v; the archive: %q", v.Internal.Data, v.Local.ArchiveProblem)
 	}
 }

@@ -146,13 +146,13 @@ func foldPromiseMade(now time.Time, v *View, p *Promise) {
 func foldAcceptedLeader(now time.Time, v *View) {
 	p, c := &v.Failsafe.Promise, &v.Store.Cluster
 	if !now.Before(p.Until) {
-		p.ConnURL = ""
+		p.Internal.ConnURL = ""
 	}
 	newest := c.Reserved.Timeline
 	if n := len(c.History); n > 0 {
 		newest = max(newest, c.History[n-1].Timeline+1)
 	}
-	if p.Position.Timeline >= postgres.Timeline(newest) {
-		c.Status.Optime = max(c.Status.Optime, uint64(p.Position.LSN))
+	if p.Internal.Position.Timeline >= postgres.Timeline(newest) {
+		c.Status.Optime = max(c.Status.Optime, uint64(p.Internal.Position.LSN))
 	}
 }

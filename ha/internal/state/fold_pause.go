@@ -13,9 +13,9 @@ func foldPauseRead(now time.Time, v *View) {
 	p := &v.Pause
 	switch {
 	case !v.Settings.Paused && !p.Read.IsZero():
-		*p = PauseView{Ended: now, Lost: p.Lost}
+		*p = PauseView{Ended: now, Internal: p.Internal}
 	case v.Settings.Paused && p.Read.IsZero() && !writesUnderOtherLeader(v):
-		*p = PauseView{Read: now, Lost: p.Lost}
+		*p = PauseView{Read: now, Internal: p.Internal}
 	case !p.Since.IsZero() && v.Order == nil && v.IsVacant() && v.isNamedSuccessor():
 		v.Order = &Order{What: OrderTransition, Since: now}
 	}
@@ -26,8 +26,8 @@ func foldPauseRead(now time.Time, v *View) {
 func unguardedLeader(v *View) string {
 	l := &v.Vacancy
 	switch {
-	case v.Pause.Read.IsZero() || v.Pause.Lost.Leader != "":
-		return v.Pause.Lost.Leader
+	case v.Pause.Read.IsZero() || v.Pause.Internal.Lost.Leader != "":
+		return v.Pause.Internal.Lost.Leader
 	case l.Ended || l.Unseen || l.LastName == v.Self.Name || v.Settings.StandbyCluster:
 		return ""
 	}
@@ -39,10 +39,10 @@ func unguardedLeader(v *View) string {
 func foldLostPause(now time.Time, v *View, unguarded string, isRestored bool) {
 	p, c := &v.Pause, &v.Store.Cluster
 	if isRestored && unguarded != "" {
-		p.Lost = LostPause{Leader: unguarded, Read: c.Version, Since: now}
+		p.Internal.Lost = LostPause{Leader: unguarded, Read: c.Version, Since: now}
 	}
-	if p.Lost.Leader != "" && v.hasLeaderSince(now, p.Lost.Read, p.Lost.Since) {
-		p.Lost = LostPause{}
+	if p.Internal.Lost.Leader != "" && v.hasLeaderSince(now, p.Internal.Lost.Read, p.Internal.Lost.Since) {
+		p.Internal.Lost = LostPause{}
 	}
 }
 

@@ -163,7 +163,7 @@ func foldWorkingSessions(v *View) {
 	l := &v.Local
 	login := l.Sent.Add(-l.Obs.LoginAge)
 	if l.Obs.LoginAge > 0 && v.IsPrimary() && v.Leads() && login.After(v.Lease.Since.Add(v.Settings.TTL)) {
-		l.AdmittedAsLeader = login
+		l.Internal.AdmittedAsLeader = login
 	}
 }
 

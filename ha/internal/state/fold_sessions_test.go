@@ -23,7 +23,7 @@ func TestLoginOnTheLeaderIsRecorded(t *testing.T) {
 		v = Fold(now, v, Observed{Sent: now, Observation: postgres.Observation{
 			Postmaster: &postgres.Postmaster{PID: 1}, SQL: &postgres.SQLFacts{InRecovery: c.isStandby}, LoginAge: c.age,
 		}})
-		if got := v.Local.AdmittedAsLeader; got.IsZero() == c.want {
+		if got := v.Local.Internal.AdmittedAsLeader; got.IsZero() == c.want {
 			t.Errorf("%s: recorded %v", name, got)
 		}
 	}

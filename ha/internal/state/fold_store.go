@@ -154,7 +154,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 		v.Rejoin = Rejoin{Leader: leaderIncarnation(&e.Cluster), Since: now}
 		if e.Cluster.Leader != nil {
 			s.Outage = Outage{} // the store has served this leader
-			v.Failsafe.Promise.ConnURL = ""
+			v.Failsafe.Promise.Internal.ConnURL = ""
 		}
 		v.Failsafe.Reached = nil
 		v.Failsafe.Promise.Slots = nil // the next leader's WAL may differ at these positions
@@ -275,7 +275,7 @@ func foldVacancy(now time.Time, v *View, missed bool) {
 	v.Vacancy.Known = withMembers(c.Members, v.Vacancy.Known)
 	if m := c.Member(v.Vacancy.LastName); m != nil {
 		v.Vacancy.Last = m
-		v.Vacancy.HandedOver = v.Vacancy.HandedOver || m.Data.TanistHeir != ""
+		v.Vacancy.Internal.HandedOver = v.Vacancy.Internal.HandedOver || m.Data.TanistHeir != ""
 		v.Vacancy.Ended = v.Vacancy.Ended || m.Data.Role == dcs.RoleDemoted && m.Data.State == dcs.StateStopped
 	}
 	if d := v.DepartedMember(v.Vacancy.LastName); d != nil { // an agent that exits deletes its member key
@@ -356,7 +356,7 @@ func (e Acquired) fold(now time.Time, v *View) {
 			Timeline: timeline,
 			Auth:     Authority{Sent: began, TTL: e.Held.TTL},
 
-			StatusOmitted: timeline == 0,
+			Internal: LeaseInternal{StatusOmitted: timeline == 0},
 		}
 		if held {
 			v.Lease.Auth = longerAuthority(before, v.Lease.Auth)
@@ -425,11 +425,11 @@ func (e Renewed) fold(now time.Time, v *View) {
 // countStatusFailure records the outcome of a renewal, if that carried /status.
 func (l *Lease) countStatusFailure(fault *Fault) {
 	switch {
-	case l.StatusOmitted:
+	case l.Internal.StatusOmitted:
 	case fault != nil:
-		l.StatusFailures++
+		l.Internal.StatusFailures++
 	default:
-		l.StatusFailures = 0
+		l.Internal.StatusFailures = 0
 	}
 }
 

@@ -135,9 +135,9 @@ func foldClosedPrimary(now time.Time, v *View) {
 
 // foldHeldEnd records where the commits of a closed server end, when it is promoted or started.
 func foldHeldEnd(v *View, task postgres.TaskKind) {
-	v.Local.HeldEnd = postgres.Position{}
+	v.Local.Internal.HeldEnd = postgres.Position{}
 	if sql := v.Local.Obs.SQL; task == postgres.TaskPromote && v.Local.Obs.Held && v.IsStandby() && !sql.LowerBound {
-		v.Local.HeldEnd = sql.Position()
+		v.Local.Internal.HeldEnd = sql.Position()
 	}
 }
 

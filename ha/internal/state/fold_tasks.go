@@ -24,7 +24,7 @@ func FoldTaskBegun(now time.Time, v *View, a RunTask) {
 		}
 		foldHeldEnd(v, a.Task.Kind)
 		if a.Task.Kind == postgres.TaskStart {
-			v.Local.Started, v.Local.HeldForConsumers = time.Time{}, a.ForConsumers
+			v.Local.Started, v.Local.Internal.HeldForConsumers = time.Time{}, a.ForConsumers
 			foldStartAfterPromotion(v)
 		}
 		if a.Task.Kind == postgres.TaskPromote || a.Task.AsPrimary {
@@ -54,7 +54,7 @@ func foldStopBegun(now time.Time, v *View, a RunTask) {
 
 // foldHandoverBegun starts a hand-over when the leader stops its server.
 func foldHandoverBegun(now time.Time, v *View, a RunTask) {
-	h := &Handover{Why: a.Why, Warmed: v.Checkpoint.Warmed}
+	h := &Handover{Why: a.Why, Internal: HandoverInternal{Warmed: v.Internal.Checkpoint.Warmed}}
 	if p, ok := LocalPosition(&v.Local); ok {
 		h.setTimeline(&v.Local.Obs, p.Timeline)
 	}
@@ -146,10 +146,10 @@ func (e TaskDone) fold(now time.Time, v *View) {
 		v.Local.WasPrimary, v.Local.Cloned, v.Local.Astray = false, e.Fault == nil, ""
 		v.Rejoin.Gone = 0
 		if e.Fault == nil {
-			v.Local.CloneFailures, v.Local.ClonePause = 0, 0
+			v.Local.CloneFailures, v.Local.Internal.ClonePause = 0, 0
 		} else if t.Cancelled == "" {
 			v.Local.CloneFailures++
-			v.Local.ClonePause = nextClonePause(v, now.Sub(t.Since))
+			v.Local.Internal.ClonePause = nextClonePause(v, now.Sub(t.Since))
 		}
 	case postgres.TaskWipe:
 		foldWiped(v, t, e)
@@ -165,12 +165,12 @@ const (
 
 // nextClonePause doubles the pause, within those limits.
 func nextClonePause(v *View, took time.Duration) time.Duration {
-	return min(max(2*v.Local.ClonePause, v.Settings.LoopWait), clonePausePerSecond*took, longestClonePause)
+	return min(max(2*v.Local.Internal.ClonePause, v.Settings.LoopWait), clonePausePerSecond*took, longestClonePause)
 }
 
 func foldWiped(v *View, t *TaskView, e TaskDone) {
-	if f := t.Forgotten; f != nil && e.Fault != nil && t.Phase == postgres.PhaseChecking {
-		v.Data, v.Local.ArchiveProblem, v.LastTask.KeptData = f.Data, f.ArchiveProblem, true
+	if f := t.Internal.Forgotten; f != nil && e.Fault != nil && t.Phase == postgres.PhaseChecking {
+		v.Internal.Data, v.Local.ArchiveProblem, v.LastTask.Internal.KeptData = f.Data, f.ArchiveProblem, true
 		return
 	}
 	v.Rejoin.Restarts = 0

@@ -24,11 +24,15 @@ type Handover struct {
 	Released  bool              // the leader key was released
 	Failed    string            // why the hand-over was abandoned, so that the server starts here again
 
-	Warmed string `json:",omitempty"` // the member whose cache was warmed for it
-
 	Slots      string `json:",omitempty"` // logical slots that the successor should have, with commas
 	NeedsSlots bool   `json:",omitempty"` // a standby that lacks one of them does not take over
 
+	Internal HandoverInternal `json:",omitzero"`
+}
+
+// HandoverInternal is the part of [Handover] that is not API.
+type HandoverInternal struct {
+	Warmed string `json:",omitempty"` // the member whose cache was warmed for it
 	// Lineage has the history of Timeline; nil if it has none, or that is unknown. An observation
 	// during the stop may not show it.
 	Lineage *postgres.Lineage `json:",omitempty"`
@@ -38,7 +42,7 @@ type Handover struct {
 func (h *Handover) setTimeline(o *postgres.Observation, t postgres.Timeline) {
 	h.Timeline = t
 	if history := HistoryOf(o, t); len(history) > 0 {
-		h.Lineage = &postgres.Lineage{Timeline: t, History: history}
+		h.Internal.Lineage = &postgres.Lineage{Timeline: t, History: history}
 	}
 }
 

@@ -51,6 +51,12 @@ type Lease struct {
 	SyncBefore   *dcs.Sync `json:",omitempty"`
 	RenewFailed  time.Time // when a renewal last failed; zero after a confirmed one
 	RenewProblem string    // why the last renewal failed
+
+	Internal LeaseInternal `json:",omitzero"`
+}
+
+// LeaseInternal is the part of [Lease] that is not API.
+type LeaseInternal struct {
 	// StatusOmitted means that the last request for authority did not write /status: a retry, one
 	// that knew no position, or an acquire for a server that needs no promotion.
 	StatusOmitted bool `json:",omitempty"`
@@ -118,6 +124,12 @@ type Vacancy struct {
 	Unseen bool      `json:",omitempty"`
 	Ended  bool      // the last leader reported a clean stop of its server when it released the key
 	Moved  time.Time // when our own position was last seen to grow during the vacancy
+
+	Internal VacancyInternal `json:",omitzero"`
+}
+
+// VacancyInternal is the part of [Vacancy] that is not API.
+type VacancyInternal struct {
 	// HandedOver means that the last leader released the key for a successor. /status has the end
 	// of its WAL then.
 	HandedOver bool `json:",omitempty"`
@@ -133,14 +145,20 @@ type Succession struct {
 	// Silent means that the former leader gave no reason for losing the key: its answer, or the
 	// lack of one, is part of the cause.
 	Silent bool `json:",omitempty"`
-	// Lost names the former primary if it is not known to have stopped in order.
-	Lost string `json:",omitempty"`
 	// LeftBehind is how many bytes of the former leader's published position this node lacked.
 	LeftBehind int64 `json:",omitempty"`
 	// OutageStart is when the former leader last accepted writes; zero if unknown.
 	OutageStart time.Time `json:",omitzero"`
 	// Estimated means that OutageStart is only its last sign of life.
 	Estimated bool `json:",omitempty"`
+
+	Internal SuccessionInternal `json:",omitzero"`
+}
+
+// SuccessionInternal is the part of [Succession] that is not API.
+type SuccessionInternal struct {
+	// Lost names the former primary if it is not known to have stopped in order.
+	Lost string `json:",omitempty"`
 	// HasAllCommits says that /sync or the last leader proved that our server has every
 	// acknowledged commit.
 	HasAllCommits bool `json:",omitempty"`

@@ -45,7 +45,7 @@ func (v *View) LineageVerdict() postgres.Verdict {
 		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "the server was cloned a moment ago"}
 	}
 	if IsForked(v) { // no history shows where, so pg_rewind cannot undo it
-		return postgres.Verdict{Divergence: postgres.DivergenceClone, Reason: v.Data.Replaced}
+		return postgres.Verdict{Divergence: postgres.DivergenceClone, Reason: v.Internal.Data.Replaced}
 	}
 	if v.FollowsArchiveOnly() {
 		return postgres.Verdict{

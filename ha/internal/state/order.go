@@ -15,6 +15,12 @@ type Order struct {
 	Before     postgres.Postmaster `json:",omitzero"`  // the server that it began with
 	Timeout    time.Duration       `json:",omitempty"`
 	FromLeader bool                `json:",omitempty"`
+
+	Internal OrderInternal `json:",omitzero"`
+}
+
+// OrderInternal is the part of [Order] that is not API.
+type OrderInternal struct {
 	// Prepared is when the checkpoint before a standby's restart was done, in synchronous mode.
 	Prepared time.Time `json:",omitzero"`
 }

@@ -16,7 +16,13 @@ type PauseView struct {
 	Read  time.Time `json:",omitzero"` // when a read first showed the request; zero if there is none
 	Since time.Time `json:",omitzero"` // since when it is in effect here; zero if it is not
 	Ended time.Time `json:",omitzero"` // when a read showed that the request was withdrawn
-	Lost  LostPause `json:",omitzero"`
+
+	Internal PauseInternal `json:",omitzero"`
+}
+
+// PauseInternal is the part of [PauseView] that is not API.
+type PauseInternal struct {
+	Lost LostPause `json:",omitzero"`
 }
 
 // LostPause says that the store was restored in maintenance mode. That ends the mode unchecked, or

@@ -18,11 +18,16 @@ type PeerView struct {
 	CloneFailed time.Time  // when a clone from this member last failed
 	Seen        time.Time  `json:",omitzero"` // when its server was observed, if before the poll
 	Steady      time.Time  `json:",omitzero"` // since when its responses have had the same position
-	Answering   time.Time  `json:",omitzero"` // since when it has responded to polls without a gap
 	Undecided   time.Time  `json:",omitzero"` // since when it has responded without an exact position
 	Prompted    time.Time  `json:",omitzero"` // when we last told it that its stream has stalled
 	SenderEnded time.Time  `json:",omitzero"` // when we last ended a WAL sender that it had abandoned
 
+	Internal PeerInternal `json:",omitzero"`
+}
+
+// PeerInternal is the part of [PeerView] that is not API.
+type PeerInternal struct {
+	Answering time.Time `json:",omitzero"` // since when it has responded to polls without a gap
 	// LeastBacklog is the least WAL that it had to replay since it fell behind; 0 if it has not.
 	LeastBacklog  uint64    `json:",omitempty"`
 	BacklogShrank time.Time `json:",omitzero"` // when LeastBacklog last fell
@@ -55,17 +60,17 @@ func (p *PeerView) recordAnswer(now time.Time, e *PeerAnswered) {
 		p.Steady = now
 	}
 	if !p.Answer.Reachable || p.Answer.StartID != a.StartID || hasGap {
-		p.Answering = now
+		p.Internal.Answering = now
 	}
 	// A replay that only keeps pace, as a delayed one does, would be waited for without end.
 	const step = 1 << 20
 	switch backlog := takeover.Backlog(a); {
 	case backlog <= takeover.MaxBacklog:
-		p.LeastBacklog = 0
-	case p.LeastBacklog == 0 || hasGap:
-		p.LeastBacklog = backlog
-	case backlog+step <= p.LeastBacklog:
-		p.LeastBacklog, p.BacklogShrank = backlog, now
+		p.Internal.LeastBacklog = 0
+	case p.Internal.LeastBacklog == 0 || hasGap:
+		p.Internal.LeastBacklog = backlog
+	case backlog+step <= p.Internal.LeastBacklog:
+		p.Internal.LeastBacklog, p.Internal.BacklogShrank = backlog, now
 	}
 	p.Asking, p.At, p.AskedAt, p.Answer = 0, now, e.Sent, *a
 	switch {

@@ -33,8 +33,6 @@ type LocalView struct {
 	Halted     time.Time `json:",omitzero"`
 	Unswept    bool      // leftover processes of a crashed primary may still run
 	WasPrimary bool      // the server was writable when last seen alive
-	// ClonePause is how long a failed clone is not repeated, if that is longer than loop_wait.
-	ClonePause time.Duration `json:",omitempty"`
 	// Cloned means that the data directory is a fresh clone, on which no server has started yet.
 	Cloned        bool
 	CloneFailures int       `json:",omitempty"` // failed clones since the last successful one
@@ -64,10 +62,6 @@ type LocalView struct {
 	Incapable time.Time
 	// Held is since when a primary has been closed until its standbys catch up; zero if it is not.
 	Held time.Time `json:",omitzero"`
-	// HeldForConsumers means that the last start was closed only to keep logical consumers out.
-	HeldForConsumers bool `json:",omitempty"`
-	// HeldEnd is where the WAL of a closed server ended at its promotion; zero if that is unknown.
-	HeldEnd postgres.Position `json:",omitzero"`
 	// LowerBound is since when our position has been only a lower bound; zero if it is exact, or
 	// there is none.
 	LowerBound     time.Time `json:",omitzero"`
@@ -80,10 +74,22 @@ type LocalView struct {
 	// Prompted is when the leader last reported that our stream has stalled.
 	Prompted time.Time `json:",omitzero"`
 
-	// AdmittedAsLeader is when a new session last worked while we led.
-	AdmittedAsLeader time.Time `json:",omitzero"`
 	// StoppedFor is when the server was last stopped for each kind of health problem.
 	StoppedFor map[postgres.AilmentKind]time.Time `json:",omitempty"`
+
+	Internal LocalInternal `json:",omitzero"`
+}
+
+// LocalInternal is the part of [LocalView] that is not API.
+type LocalInternal struct {
+	// ClonePause is how long a failed clone is not repeated, if that is longer than loop_wait.
+	ClonePause time.Duration `json:",omitempty"`
+	// HeldForConsumers means that the last start was closed only to keep logical consumers out.
+	HeldForConsumers bool `json:",omitempty"`
+	// HeldEnd is where the WAL of a closed server ended at its promotion; zero if that is unknown.
+	HeldEnd postgres.Position `json:",omitzero"`
+	// AdmittedAsLeader is when a new session last worked while we led.
+	AdmittedAsLeader time.Time `json:",omitzero"`
 }
 
 // ConfiguredView is which settings and slots were applied to the server.
@@ -105,7 +111,13 @@ type ConfiguredView struct {
 	StandbySlots     string `json:",omitempty"` // synchronized_standby_slots as it was sent last
 	KeptStandbySlots bool   `json:",omitempty"` // StandbySlots was left as the files had it
 	Feedback         bool   `json:",omitempty"` // Settings.Feedback as it was sent last
-	SyncSlots        bool   `json:",omitempty"` // Settings.SyncSlots as it was sent last
+
+	Internal ConfiguredInternal `json:",omitzero"`
+}
+
+// ConfiguredInternal is the part of [ConfiguredView] that is not API.
+type ConfiguredInternal struct {
+	SyncSlots bool `json:",omitempty"` // Settings.SyncSlots as it was sent last
 }
 
 // IsRunning reports whether a postmaster runs on our data directory.
@@ -144,7 +156,7 @@ func (v *View) IsClosedToClients() bool { return v.Local.Closed || v.Local.Obs.C
 
 // AwaitsCatchUp reports whether the server stays closed, also as a primary, until synchronous
 // standbys have its WAL. An agent that finds a closed server has to assume so.
-func (v *View) AwaitsCatchUp() bool { return v.Local.Obs.Held && !v.Local.HeldForConsumers }
+func (v *View) AwaitsCatchUp() bool { return v.Local.Obs.Held && !v.Local.Internal.HeldForConsumers }
 
 // IsPrimary reports whether the server is known to run, and not in recovery. If it refuses our
 // connection, its control file decides.

@@ -20,6 +20,11 @@ type TaskView struct {
 	DrainAt     time.Time `json:",omitzero"`  // when a stop began to wait for routers
 	Drained     bool      `json:",omitempty"` // that wait is over
 
+	Internal TaskInternal `json:",omitzero"`
+}
+
+// TaskInternal is the part of [TaskView] that is not API.
+type TaskInternal struct {
 	// Forgotten is set for a wipe that may still keep the data.
 	Forgotten *forgotten `json:",omitempty"`
 }
@@ -38,6 +43,11 @@ type TaskResult struct {
 	Fault   *Fault
 	Outcome postgres.Outcome
 
+	Internal TaskResultInternal `json:",omitzero"`
+}
+
+// TaskResultInternal is the part of [TaskResult] that is not API.
+type TaskResultInternal struct {
 	KeptData bool `json:",omitempty"` // a wipe has failed in its check, and changed nothing
 }
 

@@ -12,6 +12,9 @@ import (
 // View is what a node knows: facts with their times, and no policy. Fold derives a new view from
 // each event. Nothing that a view points to is changed afterwards, so views can be kept and
 // compared.
+//
+// Package ha exports this type and its parts, so their fields can never change. A new field goes
+// into Internal, which is not API: that of the view, or that of the part with which it is reset.
 type View struct {
 	Self     Self              // this node's identity
 	Settings settings.Settings // the settings in force
@@ -31,9 +34,6 @@ type View struct {
 	LastTask   *TaskResult   // how the last task ended; nil if none has
 	// Results is how the last task of each kind ended.
 	Results map[postgres.TaskKind]*TaskResult `json:",omitempty"`
-	// Checkpoint runs beside the rules, unlike a task.
-	Checkpoint     CheckpointView `json:",omitzero"`
-	CheckpointCall CheckpointCall `json:",omitzero"`
 
 	Handover      *Handover   // our hand-over of the leader key; nil if none
 	FailedRequest dcs.Version // the last /failover that could not be carried out
@@ -52,7 +52,6 @@ type View struct {
 	Failsafe FailsafeView        // the members and promises of failsafe mode
 	Watchdog WatchdogView        // what the watchdog has acknowledged
 	Rejoin   Rejoin              // our WAL compared with the leader's
-	Data     DataView            `json:",omitzero"` // whether our data may lack WAL that we had
 	Lanes    [numLanes]Flight    // the action in progress on each lane
 	// Failed is when each action last failed, by its name. A success removes the entry.
 	Failed map[string]time.Time `json:",omitempty"`
@@ -91,17 +90,27 @@ type View struct {
 	CommitsBlocked time.Time `json:",omitzero"`
 	// WroteUntil is when our server last accepted writes. It is zero once another member leads.
 	WroteUntil time.Time `json:",omitzero"`
-	// Unwritable is since when this node has known no primary on which a new client could write. It
-	// is zero if there is one, or none is expected.
-	Unwritable time.Time `json:",omitzero"`
 	// GaveUpAt is WroteUntil as of GaveUp, in the form of the member key.
 	GaveUpAt uint64 `json:",omitempty"`
 	// Findings go into our member key. No decision depends on them.
 	Findings []finding.Finding `json:",omitempty"`
-	// OlderConfig is a /config of a restored store that is not in force.
-	OlderConfig OlderConfig `json:",omitzero"`
 	// Routers are those that a planned stop of the primary waits for.
 	Routers RoutersChanged `json:",omitzero"`
+
+	Internal ViewInternal `json:",omitzero"`
+}
+
+// ViewInternal is the part of [View] that is not API.
+type ViewInternal struct {
+	// Checkpoint runs beside the rules, unlike a task.
+	Checkpoint     CheckpointView `json:",omitzero"`
+	CheckpointCall CheckpointCall `json:",omitzero"`
+	Data           DataView       `json:",omitzero"` // whether our data may lack WAL that we had
+	// Unwritable is since when this node has known no primary on which a new client could write. It
+	// is zero if there is one, or none is expected.
+	Unwritable time.Time `json:",omitzero"`
+	// OlderConfig is a /config of a restored store that is not in force.
+	OlderConfig OlderConfig `json:",omitzero"`
 }
 
 // Flight is an action in progress on a lane.

@@ -67,7 +67,7 @@ func (a API) addType(name string, o *types.TypeName) {
 	case *types.Struct:
 		a[name] = Entry{structShape(u), o.Pos()}
 		for f := range u.Fields() {
-			if f.Exported() {
+			if f.Exported() && !isBookkeeping(f) {
 				a[name+"."+f.Name()] = Entry{"field " + formatType(f.Type()), f.Pos()}
 			}
 		}
@@ -86,6 +86,9 @@ func (a API) addType(name string, o *types.TypeName) {
 		}
 	}
 }
+
+// isBookkeeping reports whether f is a part of ha.View that is documented as not being API.
+func isBookkeeping(f *types.Var) bool { return f.Name() == "Internal" && f.Pkg().Name() == "state" }
 
 func (a API) addMethod(of string, m types.Object, ofPointer bool) {
 	if !m.Exported() {
