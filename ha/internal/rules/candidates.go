@@ -106,29 +106,32 @@ func electableStandby(now time.Time, v *state.View) *dcs.Member {
 	return nil
 }
 
-// hasStoppedCandidate reports whether another member could lead once its server is started.
-func hasStoppedCandidate(v *state.View) bool {
-	return slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
-		return m.Name != v.Self.Name && m.Data.State == dcs.StateStopped && v.Candidate(&m, nil).Barred() == ""
-	})
+// letsKeyExpire reports whether we stop renewing the leader key because the disk hangs. No signal
+// may reach the server then, and the key must not be released while the server lives. So the key
+// expires like that of a dead host, and before that the fence kills what it can.
+func letsKeyExpire(now time.Time, v *state.View) bool {
+	a := lastingHealthProblem(now, v)
+	if a == nil || a.Kind != postgres.DiskHangs {
+		return false
+	}
+	for _, m := range handoverCandidates(v, "") {
+		p := v.Peers[m.Name]
+		isStandby := p.AskedAt.After(v.Local.Incapable) && p.Answer.Reachable && p.Answer.InRecovery
+		if isStandby && v.ElectionCandidate(&m, &p.Answer).Barred() == "" {
+			return true
+		}
+	}
+	return false
 }
 
-// releaseIfUnpromotable releases the leader key if our standby has answered no SQL for W, and
-// another member could lead. One that was told to promote is stopped first: it may still do so.
-func releaseIfUnpromotable(now time.Time, v *state.View, why string) Verdict {
-	mayPromote := v.PromotionPending() && v.Local.Obs.Standby
-	if v.MayWrite() && !mayPromote || v.Local.Silent.IsZero() ||
-		v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))) {
-		return pass("the server may write, or may still answer")
-	}
-	if electableStandby(now, v) != nil || hasStoppedCandidate(v) {
-		if mayPromote {
-			return demoteThenRelease(now, v, why+": stopping it, as it was told to promote")
+// candidatePolls lists the polls needed to know which member could lead instead of us, and reports
+// whether replies are pending.
+func candidatePolls(now time.Time, v *state.View) (polls []state.Action, waiting bool) {
+	for _, m := range handoverCandidates(v, "") {
+		if !hasFreshAnswer(now, v, m.Name, v.Lease.Since, v.Settings.LoopWait) {
+			polls = append(polls, ask(now, v, &m, v.Lease.Since, v.Settings.LoopWait)...)
+			waiting = waiting || isBeingAsked(v, m.Name)
 		}
-		return act(why+": releasing the leader key", Release(v, dcs.StateStartFailed))
 	}
-	if polls, _ := candidatePolls(now, v); len(polls) > 0 {
-		return act(why+": looking for a candidate", polls...)
-	}
-	return pass(why + ", but nobody else could lead")
+	return polls, waiting
 }

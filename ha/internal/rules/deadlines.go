@@ -79,3 +79,20 @@ func storeTimeout(now time.Time, v *state.View, a state.Action) time.Duration {
 	}
 	return min(limit, max(left/3, min(-left, 3*time.Second), 2*state.RetryInterval, need))
 }
+
+// earliest returns the earlier of two times, where zero means never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
+}
+
+// armTimeout is how long the fence may take to acknowledge: half of the time until the armed fence
+// stops the server, so that there is time for another attempt.
+func armTimeout(now time.Time, v *state.View) time.Duration {
+	if f := &v.Fence; v.IsGuarded() && f.Armed {
+		return min(fenceTimeout, max(f.Order.Fast.Sub(now)/2, rearmInterval))
+	}
+	return fenceTimeout
+}

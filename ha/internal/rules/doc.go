@@ -9,20 +9,10 @@
 // are in SECTION.go, and a long section continues in SECTION_topic.go, here vacant_race.go. The
 // function is named after the id: vacantBehind. Ids never change, so some keep older words: "found"
 // is the bootstrap, "pulse" is periodic upkeep, and "order" is an operator's request to restart or
-// reinitialize. The other files hold helpers, by topic.
+// reinitialize. A helper that two sections use is in a file without rules, named after its topic.
+// No files use each other in a cycle.
 //
-// # Adding a rule
-//
-//  1. Write the function in the file of its section. Return pass, wait or act, with a sentence that
-//     says why. Compare a deadline with now only by View.Before, which also schedules the next
-//     decision.
-//  2. Add its row to the section's list, where the order is the priority. Wrap the function in
-//     inParallel if later rules may run while its lane is busy, and in reportsFailure if its
-//     decisions are warnings. Verdict.asFailure marks a single decision.
-//  3. Check in [Standard] whether it should apply in maintenance mode.
-//  4. Write its doc comment for operators, and regenerate docs/rules.md with "go test ./ha -run
-//     RulesDocument -update".
-//  5. Add a situation to ha/testdata/rules that needs the rule.
+// CONTRIBUTING.md says how to add a rule.
 //
 // # Terms
 //

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // drainRules end the wait for routers, which is the last step before a planned stop of a primary.
@@ -46,11 +45,4 @@ func drainLate(now time.Time, v *state.View) Verdict {
 	}
 	return act("stopping the server although routers have not finished within tanist.drain_timeout: "+late,
 		state.EndDrain{Task: t.ID, Late: true})
-}
-
-// withDrain makes a stop that was not prepared wait for the routers of a primary. It takes no more
-// routers once it has begun.
-func withDrain(v *state.View, t postgres.Task) postgres.Task {
-	t.Drain = v.Settings.DrainTimeout > 0 && v.MayWrite() && v.Routers.Count > 0
-	return t
 }

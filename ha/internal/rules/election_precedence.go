@@ -34,15 +34,6 @@ func precedenceEnd(now time.Time, v *state.View, name string, self postgres.Posi
 	return since.Add(v.LongestTTL(now))
 }
 
-// electionSince is when the election began. In maintenance mode no member starts its server or
-// takes the leader key, so that time uses up no wait for one.
-func electionSince(v *state.View) time.Time {
-	if v.Pause.Ended.After(v.Vacancy.Since) {
-		return v.Pause.Ended
-	}
-	return v.Vacancy.Since
-}
-
 // precedenceStart is when a member could first have taken the leader key, as far as we know. After
 // a long outage of the store, the members write their keys again one by one.
 func precedenceStart(v *state.View, name string) time.Time {

@@ -1,11 +1,8 @@
 package rules
 
 import (
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
@@ -54,137 +51,10 @@ func failsafeAcquire(now time.Time, v *state.View) Verdict {
 		acquireAction(v))
 }
 
-// failsafeKeyUpdate is what the next renewal writes to /failsafe: all members including us, an
-// empty map if the mode was turned off, or nil if the key is up to date. The key changes only while
-// our authority rests on the leader key. While promises replace that key, no member may enter
-// /failsafe that has promised nothing.
-func failsafeKeyUpdate(v *state.View) map[string]string {
-	if !v.Lease.RenewFailed.IsZero() || v.Lease.Auth.ByFailsafe {
-		return nil
-	}
-	want := map[string]string{}
-	if v.Settings.Failsafe {
-		want[v.Self.Name] = v.Self.APIURL
-		for i := range v.Store.Cluster.Members {
-			if m := &v.Store.Cluster.Members[i]; m.Name != v.Self.Name && m.Data.APIURL != "" {
-				want[m.Name] = m.Data.APIURL
-			}
-		}
-	}
-	if maps.Equal(want, v.FailsafeMembers()) {
-		return nil
-	}
-	return want
-}
-
 // FailsafeUntil is when failsafe mode stops being active for this node.
 func FailsafeUntil(v *state.View) time.Time {
 	if v.Leads() && v.Lease.Auth.ByFailsafe {
 		return v.Lease.Auth.End()
 	}
 	return v.Failsafe.Promise.Until
-}
-
-// failsafeProblem says why the last failsafe round failed, as a suffix for the reason of a
-// demotion.
-func failsafeProblem(v *state.View) string {
-	if v.Failsafe.Problem == "" {
-		return ""
-	}
-	return "; failsafe mode: " + v.Failsafe.Problem
-}
-
-// failsafeRequest is the request by which we ask the members to accept us as leader.
-func failsafeRequest(now time.Time, v *state.View) state.FailsafeAsk {
-	a := state.FailsafeAsk{
-		Name:    v.Self.Name,
-		ConnURL: v.Self.ConnURL,
-		APIURL:  v.Self.APIURL,
-		Slots:   map[string]uint64{},
-		Pod:     v.Store.Cluster.Pod,
-	}
-	if s := leaderStatus(now, v); s != nil {
-		a.Slots, a.LSN, a.Timeline = s.Slots, s.Optime, uint32(v.Local.Obs.SQL.Timeline)
-	}
-	return a
-}
-
-// failsafePeer returns a member of /failsafe, even if its member key has expired.
-func failsafePeer(v *state.View, name, apiURL string) dcs.Member {
-	if m := v.Store.Cluster.Member(name); m != nil {
-		return *m
-	}
-	return dcs.Member{Name: name, Data: dcs.MemberData{APIURL: apiURL}}
-}
-
-// nextFailsafeRound is when the members are next asked to accept us.
-func nextFailsafeRound(v *state.View) time.Time {
-	b := v.Budget()
-	at := v.Lease.Auth.Sent.Add(b.Rule.Sub(v.Lease.Auth.Sent) / 2)
-	if again := v.Failsafe.Failed.Add(max(3*state.RetryInterval, b.Period/10)); again.After(at) {
-		return again
-	}
-	return at
-}
-
-// failsafeRefusal says why we do not accept the leader that asks. It is empty if we accept it.
-func failsafeRefusal(now time.Time, v *state.View, ask state.FailsafeAsk) string {
-	name, l, p := ask.Name, v.Store.Cluster.Leader, &v.Failsafe.Promise
-	holder := v.LeaderMember()
-	switch {
-	case name == "" || name == v.Self.Name:
-		return "the name is missing, or mine"
-	case v.MayWrite() || v.Leads():
-		return "Running as a leader"
-	case v.Lease.State == state.LeaseDoubt || v.Initialize.Mine != nil || v.Initialize.Founded:
-		return "I have asked for the leader key myself"
-	case l != nil && l.Name != name:
-		return "The leader key is held by " + l.Name
-	case holder != nil && ask.Pod != "" && holder.Data.TanistPod != ask.Pod:
-		return "The leader key is held by another pod of that name"
-	case l == nil && p.To != name && v.Before(now, p.Until):
-		return "I have accepted " + p.To
-	}
-	return ""
-}
-
-// failsafeVoters are the members that a leader asks when it cannot reach the store. That leader
-// would not notice a wiped or restored store, so an old /failsafe that left this node out still
-// counts.
-func failsafeVoters(v *state.View) map[string]string {
-	old := v.Changed.Failsafe
-	if _, listed := old[v.Self.Name]; len(old) > 0 && !listed {
-		return old
-	}
-	return v.Store.Cluster.Failsafe
-}
-
-// awaitFailsafePositions waits until each member of /failsafe that has data reports its position.
-// A leader in failsafe mode publishes none, so nothing else shows what this node lacks.
-func awaitFailsafePositions(now time.Time, v *state.View) Verdict {
-	all := v.Store.Cluster.Failsafe
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		p := v.Peers[name]
-		if a := &p.Answer; a.Position.LSN != 0 || a.NoData || a.State == dcs.StateCreating {
-			continue
-		}
-		why := "this node is not in /failsafe, and " + name + " has not reported its WAL position " +
-			"(if its server cannot start, delete /failsafe by hand)"
-		m := failsafePeer(v, name, all[name])
-		if polls := ask(now, v, &m, time.Time{}, state.UndecidedPollInterval); len(polls) > 0 {
-			return act(why, polls...)
-		}
-		return wait("%s", why)
-	}
-	return pass("every member of /failsafe answers, and none is a primary")
-}
-
-// leftOutOfFailsafe reports whether a member has been excluded from the election for not being in
-// /failsafe, and for so long that no node needs to wait for it. If this node is not in /failsafe
-// either, it may lead no sooner than that member, and compares itself with it as with any other.
-func leftOutOfFailsafe(now time.Time, v *state.View, name string) bool {
-	all := v.Store.Cluster.Failsafe
-	_, ok := all[name]
-	_, selfListed := all[v.Self.Name]
-	return selfListed && !ok && len(all) > 0 && !v.Before(now, v.Vacancy.Since.Add(v.LongestTTL(now)))
 }

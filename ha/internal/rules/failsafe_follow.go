@@ -4,21 +4,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/postgres"
 )
-
-// promiseTo is our promise to a leader that we accept, with what its request says about it.
-func promiseTo(now time.Time, v *state.View, ask *state.FailsafeAsk) *state.Promise {
-	return &state.Promise{
-		To:    ask.Name,
-		Until: now.Add(v.LongestTTL(now)),
-		Slots: ask.Slots,
-		Internal: state.PromiseInternal{
-			ConnURL:  ask.ConnURL,
-			Position: postgres.Position{Timeline: postgres.Timeline(ask.Timeline), LSN: postgres.LSN(ask.LSN)},
-		},
-	}
-}
 
 // followAcceptedLeader takes those steps of the section follow that discard nothing. It passes if
 // no leader is accepted, or our server needs none of them.

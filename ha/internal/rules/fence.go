@@ -15,15 +15,6 @@ const (
 	rearmInterval = 20 * time.Millisecond
 )
 
-// armTimeout is how long the fence may take to acknowledge: half of the time until the armed fence
-// stops the server, so that there is time for another attempt.
-func armTimeout(now time.Time, v *state.View) time.Duration {
-	if f := &v.Fence; v.IsGuarded() && f.Armed {
-		return min(fenceTimeout, max(f.Order.Fast.Sub(now)/2, rearmInterval))
-	}
-	return fenceTimeout
-}
-
 // isFenceArmed reports whether the server is guarded until the last confirmed end of our authority.
 func isFenceArmed(now time.Time, v *state.View) bool {
 	return !v.Self.Fenced || (v.IsGuarded() && !fenceOrder(now, v).Kill.After(v.Fence.Order.Kill))
@@ -100,14 +91,6 @@ func fenceOrder(now time.Time, v *state.View) state.FenceOrder {
 func fenceFiresEarly(v *state.View, o state.FenceOrder) bool {
 	armedFor := v.Fence.Order.Fast
 	return v.Settings.TTL < v.AskedTTL && !armedFor.IsZero() && armedFor.Before(o.Fast)
-}
-
-// armFence gives the fence the end of our authority, before anything may write.
-func armFence(now time.Time, v *state.View) Verdict {
-	if d := renewFirst(now, v); d.matched {
-		return d
-	}
-	return act("arming the fence before the server can accept writes", state.ArmFence{Order: fenceOrder(now, v)})
 }
 
 // maxFenceAttempts is how often arming the fence may fail before the leader key is released.

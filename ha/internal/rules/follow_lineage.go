@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -95,4 +96,37 @@ func lineageCheckTimedOut(now time.Time, v *state.View) bool {
 // lineageBackoff grows with the number of failed attempts.
 func lineageBackoff(v *state.View) time.Duration {
 	return min(time.Duration(max(v.Rejoin.Tries, 1))*3*state.RetryInterval, v.Settings.LoopWait)
+}
+
+// notStreamingGrace is how long a running standby may be without a stream before its WAL is
+// compared with the leader's.
+const notStreamingGrace = 3 * time.Second
+
+// hasDiverged reports whether our data directory has to be rewound or replaced.
+func hasDiverged(v *state.View) (postgres.Verdict, bool) {
+	d := v.LineageVerdict()
+	return d, d.Divergence == postgres.DivergenceRewind || d.Divergence == postgres.DivergenceClone
+}
+
+// refusesTimelineHistory reports whether PostgreSQL itself refuses to start on this WAL, although
+// no divergence was detected. PostgreSQL follows the newest timeline that has a history file in
+// pg_wal or in the archive, even an abandoned one. Such a server never starts again.
+func refusesTimelineHistory(v *state.View) bool {
+	problem := v.Local.StartProblem
+	refused := strings.Contains(problem, "is not a child of this server's history") ||
+		strings.Contains(problem, "does not contain minimum recovery point")
+	return v.LeaderReady() && v.LineageVerdict().Divergence != postgres.DivergenceUnrelated &&
+		v.Local.StartFailures >= 3 && refused
+}
+
+// isIncompleteCopyStarting reports whether a copy that was never consistent runs and accepts no
+// connections, while no start of ours is in progress.
+func isIncompleteCopyStarting(v *state.View) bool {
+	o := &v.Local.Obs
+	return v.IsRunning() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
+}
+
+// awaitsLeaderPosition reports whether the mark on our data has no end yet.
+func awaitsLeaderPosition(v *state.View) bool {
+	return v.Internal.Data.Replaced != "" && v.Internal.Data.Until.LSN == 0 && !state.IsForked(v)
 }

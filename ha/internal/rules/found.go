@@ -173,15 +173,6 @@ func foundOpen(now time.Time, v *state.View) Verdict {
 	return openToClients(now, v)
 }
 
-// openToClients opens our closed server to clients.
-func openToClients(now time.Time, v *state.View) Verdict {
-	if d := renewFirst(now, v); d.matched {
-		return d
-	}
-	return act("the leader key is ours: opening the server to clients",
-		state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyFound})
-}
-
 // foundDone drops the claim: from here on this node is an ordinary leader.
 func foundDone(now time.Time, v *state.View) Verdict {
 	return act("the cluster is bootstrapped", state.ForgetClaim{})

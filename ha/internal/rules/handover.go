@@ -2,7 +2,6 @@ package rules
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -78,10 +77,6 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 	}
 	return act("the server did not shut down cleanly", state.EndHandover{Why: "the server did not end in order"})
 }
-
-// higherPriorityReplyTimeout is how long to wait for the reply of a member with a higher
-// failover_priority when another one already has all WAL.
-const higherPriorityReplyTimeout = 2 * state.RetryInterval
 
 // betterSuccessorTimeout is how long to wait for a better standby when one already has all WAL. A
 // slot, a short replay or a warmed cache is worth more than a priority.
@@ -245,52 +240,6 @@ func formatMissingWAL(h *state.Handover) string {
 		return "an unknown part"
 	}
 	return fmt.Sprintf("%d bytes", h.End-min(h.Best, h.End))
-}
-
-// handoverGrace is how much longer than Settings.HandoverTimeout a hand-over waits for a standby
-// whose position advances. With an archive, PostgreSQL pads the last WAL segment at a shutdown, and
-// up to a whole segment has to travel.
-const handoverGrace = time.Minute
-
-// possibleSuccessors names the members that may lead after a planned stop. An old answer excludes
-// none: it may be from the member's last shutdown.
-func possibleSuccessors(now time.Time, v *state.View, named string) (names []string) {
-	for _, m := range handoverCandidates(v, named) {
-		p := v.Peers[m.Name]
-		if !p.Answer.Reachable || !v.Before(now, p.At.Add(maxReplyAge)) || v.Candidate(&m, &p.Answer).Barred() == "" {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
-
-// handOverStop is the task that stops a leader so that another member can lead: the named one, or
-// any if named is empty.
-func handOverStop(now time.Time, v *state.View, named string) postgres.Task {
-	t := withStopLimits(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
-	if v.HoldsKey() {
-		t.Heirs, t.Grace = possibleSuccessors(now, v, named), handoverGrace
-	}
-	return t
-}
-
-// handoverDeadline is when a standby must have received the end of the WAL (safety 7.3).
-func handoverDeadline(v *state.View) time.Time {
-	h := v.Handover
-	extra := time.Duration(0)
-	if h.Advanced.After(h.EndAt) {
-		extra = min(h.Advanced.Sub(h.EndAt), handoverGrace)
-	}
-	return h.EndAt.Add(v.Settings.HandoverTimeout + extra)
-}
-
-// awaitsSyncSuccessor reports whether only a member outside /sync has all WAL so far, while one
-// in /sync still has time to receive it (safety 7.5).
-func awaitsSyncSuccessor(now time.Time, v *state.View) bool {
-	h, key := v.Handover, v.SyncKey()
-	return h.Reached != "" && !key.Lists(h.Reached) &&
-		slices.ContainsFunc(possibleSuccessors(now, v, h.Candidate), key.Lists) &&
-		v.Before(now, handoverDeadline(v))
 }
 
 // successorPoll is the next request to a candidate. The first one waits for the end of the WAL. If

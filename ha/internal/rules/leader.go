@@ -202,18 +202,6 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	return crashHandOver(now, v, v.Local.StartFailed, "failed to start postgres")
 }
 
-// candidatePolls lists the polls needed to know which member could lead instead of us, and reports
-// whether replies are pending.
-func candidatePolls(now time.Time, v *state.View) (polls []state.Action, waiting bool) {
-	for _, m := range handoverCandidates(v, "") {
-		if !hasFreshAnswer(now, v, m.Name, v.Lease.Since, v.Settings.LoopWait) {
-			polls = append(polls, ask(now, v, &m, v.Lease.Since, v.Settings.LoopWait)...)
-			waiting = waiting || isBeingAsked(v, m.Name)
-		}
-	}
-	return polls, waiting
-}
-
 // crashHandOver releases the key of a dead server if a standby replies, once the leftover server
 // processes are killed. It reads the members first, because an idle leader rarely reads the store.
 func crashHandOver(now time.Time, v *state.View, since time.Time, why string) Verdict {
@@ -300,17 +288,6 @@ func leaderWatchdog(now time.Time, v *state.View) Verdict {
 		return pass("nothing becomes writable yet")
 	}
 	return armWatchdogFirst(now, v)
-}
-
-// renewFirst waits for a renewal when too little authority is left to start or promote a server
-// (safety 1.4 and section 4).
-func renewFirst(now time.Time, v *state.View) Verdict {
-	b := v.Budget()
-	hasTime := v.Before(now, v.Lease.Auth.Sent.Add(v.Lease.Auth.TTL/2)) && v.Before(now, b.Rule.Add(-b.Stop))
-	if hasTime && !v.Lease.Unconfirmed {
-		return pass("there is enough authority")
-	}
-	return act("too little authority is left: renewing first", renewAction(now, v))
 }
 
 // leaderStart starts a server that is down while we hold the key. It starts as the primary only
@@ -412,15 +389,6 @@ func leaderPromoteFailed(now time.Time, v *state.View) Verdict {
 	}
 	// The requested promotion may still happen, so the server must stop before the key is released.
 	return demoteThenRelease(now, v, "the promotion failed three times: "+l.Fault.Text)
-}
-
-// demoteThenRelease stops the server and gives the key up.
-func demoteThenRelease(now time.Time, v *state.View, why string) Verdict {
-	if v.IsRunning() {
-		stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: v.Budget().Kill}
-		return act(why, state.RunTask{Task: withStopLimits(now, v, stop), Why: state.WhyDemote})
-	}
-	return act(why, Release(v, dcs.StateStopped))
 }
 
 // leaderArm arms the fence before a promotion, when nothing else is pending (safety 3.5): if armed

@@ -168,3 +168,12 @@ func isReplyStaleAfterSyncJoin(now time.Time, v *state.View, f *dcs.Failover, m 
 		v.AsynchronousCandidate(f) == nil && p.Answer.Reachable && !p.Old &&
 		p.AskedAt.Before(v.Local.Sent) && whyCannotTakeOver(now, v, f, m) != ""
 }
+
+// refuseUnlessAwaited clears a request that has no good candidate, unless one is waited for.
+func refuseUnlessAwaited(now time.Time, v *state.View, f *dcs.Failover, why string) Verdict {
+	if len(awaitedCandidates(now, v, f)) > 0 {
+		return pass("a candidate is waited for: " + why)
+	}
+	return act("no good candidate answers: clearing the request: "+why,
+		state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
+}

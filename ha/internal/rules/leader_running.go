@@ -147,15 +147,6 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 		handOverStop(now, v, f.Candidate), state.WhySwitchover)
 }
 
-// refuseUnlessAwaited clears a request that has no good candidate, unless one is waited for.
-func refuseUnlessAwaited(now time.Time, v *state.View, f *dcs.Failover, why string) Verdict {
-	if len(awaitedCandidates(now, v, f)) > 0 {
-		return pass("a candidate is waited for: " + why)
-	}
-	return act("no good candidate answers: clearing the request: "+why,
-		state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
-}
-
 // leaderRequestWait is the state of a leader whose candidate is not ready yet, as after a change of
 // the leader: it starts, or is on the former timeline, or its member key is behind. The request is
 // cleared if that lasts for twice handover_timeout. A candidate with more than 16 MB to replay is

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -14,10 +13,6 @@ var memberRules = []Rule{
 	{"member.down", unlessPaused, memberDown},
 	{"member.vacant", unlessPaused, memberVacant},
 }
-
-// PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true,
-// while its agent does no work on the server.
-const PausedTag = "tanist_maintenance"
 
 func memberApplies(_ time.Time, v *state.View) (bool, string) {
 	return MemberPaused(v), "this member is not paused"
@@ -39,12 +34,4 @@ func memberVacant(_ time.Time, v *state.View) Verdict {
 	}
 	return wait("nobody leads, and this member is paused (to let it lead: tanistctl resume %s --member %s)",
 		v.Self.Scope, v.Self.Name)
-}
-
-// MemberPaused reports whether the pause of this member is in force. It is not while the member may
-// lead or take writes, so the rules that keep one primary always apply. An operator's order is
-// carried out as at any other time.
-func MemberPaused(v *state.View) bool {
-	return slices.Contains(v.Settings.PausedMembers, v.Self.Name) && v.Order == nil &&
-		!v.Leads() && v.Lease.State != state.LeaseDoubt && !v.MayWrite()
 }

@@ -1,11 +1,8 @@
 package rules
 
 import (
-	"encoding/json"
-	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 	"github.com/tanist-ha/tanist/postgres"
@@ -215,16 +212,6 @@ func orderRestart(now time.Time, v *state.View) Verdict {
 	return beginRestart(now, v, state.Order{Command: c.ID, Timeout: a.Timeout}, "a restart is requested")
 }
 
-// beginRestart records the order to restart. Other rules then stop and start the server.
-func beginRestart(now time.Time, v *state.View, o state.Order, why string) Verdict {
-	o.What, o.Since = state.OrderRestart, now
-	if !v.IsRunning() {
-		return act(why+": starting the server", state.SetOrder{Order: &o})
-	}
-	o.Before = *v.Local.Obs.Postmaster
-	return act(why, state.SetOrder{Order: &o})
-}
-
 // orderStop stops the server for a restart. During the checkpoint before the stop, a leader does
 // all its duties, and a standby stays synchronous, takes part in an election and follows a new
 // leader. After it, a synchronous standby is first removed from the synchronous set.
@@ -340,180 +327,6 @@ func abortReinitialize(now time.Time, v *state.View, why string) Verdict {
 	}
 	startAgain := &state.Order{What: state.OrderRestart, Since: now}
 	return act(why, append(orderReplies(v, why), state.SetOrder{Order: startAgain})...)
-}
-
-// marshalScheduledRestart formats a scheduled restart for the member key. It returns nil if there
-// is none.
-func marshalScheduledRestart(s *state.ScheduledRestart) json.RawMessage {
-	if s == nil {
-		return nil
-	}
-	doc := map[string]any{
-		"schedule":              isotime.Format(s.At),
-		"postmaster_start_time": strings.Replace(isotime.Format(s.Started), "T", " ", 1),
-	}
-	if s.If.Role != "" {
-		doc["role"] = s.If.Role
-	}
-	if s.If.Below != 0 {
-		doc["postgres_version"] = postgres.Version(s.If.Below).String()
-	}
-	if s.If.Pending {
-		doc["restart_pending"] = true
-	}
-	if s.Timeout != 0 {
-		doc["timeout"] = int(s.Timeout.Seconds())
-	}
-	raw, _ := json.Marshal(doc) // plain values: cannot fail
-	return raw
-}
-
-// hasOrder reports whether an order of that kind is being carried out.
-func hasOrder(v *state.View, what state.OrderKind) bool {
-	return v.Order != nil && v.Order.What == what
-}
-
-// orderInterruptsStream reports whether an order is about to stop the server, or has not brought it
-// back yet. The order itself may last much longer: from before a checkpoint until the agent can log
-// in again.
-func orderInterruptsStream(v *state.View) bool {
-	switch o, pm := v.Order, v.Local.Obs.Postmaster; {
-	case o == nil:
-		return false
-	case pm == nil || State(v) != dcs.StateRunning:
-		return true
-	default:
-		return *pm == o.Before && (o.What != state.OrderRestart || !o.Internal.Prepared.IsZero())
-	}
-}
-
-// nextOrderCommand is the oldest pending command to restart, cancel a restart or reinitialize, or
-// nil.
-func nextOrderCommand(v *state.View) *state.PendingCommand {
-	for i := range v.Commands {
-		c := &v.Commands[i]
-		if v.Order != nil && v.Order.Command == c.ID {
-			continue
-		}
-		switch c.Command.(type) {
-		case state.Restart, state.CancelRestart, state.Reinitialize:
-			return c
-		}
-	}
-	return nil
-}
-
-// blockingWork names the work on the server that a new order would have to wait for. It is empty if
-// there is none, or only brief work.
-func blockingWork(v *state.View) string {
-	switch t := v.Task; {
-	case v.Order != nil && v.Order.What != state.OrderTransition: // which ends by itself, or is replaced
-		return string(v.Order.What)
-	case v.Handover != nil:
-		return string(v.Handover.Why)
-	case t == nil || state.LeavesServerAlone(t.Task.Kind):
-		return ""
-	case t.Task.Kind == postgres.TaskCheckpoint, t.Task.Kind == postgres.TaskLineage,
-		t.Task.Kind == postgres.TaskFollow:
-		return ""
-	default:
-		return string(t.Task.Kind)
-	}
-}
-
-// meetsRestartConditions reports whether the server meets the conditions of a restart.
-func meetsRestartConditions(v *state.View, want state.RestartIf) bool {
-	s := v.Local.Obs.SQL
-	switch {
-	case want.Role != "" && want.Role != Role(v):
-		return false
-	case want.Below != 0 && (s == nil || s.ServerVersion >= want.Below):
-		return false
-	}
-	return !want.Pending || len(v.Local.Obs.PendingRestart) > 0
-}
-
-// restartRefusal says why a restart is refused, in Patroni's words where it has some. It is empty
-// if the restart is accepted.
-func restartRefusal(now time.Time, v *state.View, r state.Restart) string {
-	switch {
-	case !r.At.IsZero() && v.Scheduled != nil:
-		return "Another restart is already scheduled"
-	case !r.At.IsZero() && v.Settings.Paused:
-		return "Can't schedule restart in the paused state"
-	case !r.At.IsZero() && !v.IsRunning():
-		return "the server is down: there is nothing to restart later"
-	case !r.At.IsZero():
-		return ""
-	case blockingWork(v) != "":
-		return blockingWork(v) + " already in progress"
-	case !v.HasData():
-		return "there is no data here to start a server on"
-	case !meetsRestartConditions(v, r.If):
-		return "restart conditions are not satisfied"
-	case v.IsRunning() && v.Local.Obs.Accepting == postgres.AcceptingStarting:
-		return "postgres is still starting"
-	case v.MayWrite() && !v.Leads():
-		return "this server accepts writes without the leader key: it would not restart as a primary"
-	case v.MayWrite() && !v.HasAuthority(now):
-		return "DCS is not accessible: the server could not be started again as a primary"
-	}
-	return ""
-}
-
-// reinitializeRefusal says why a reinitialization is refused, or is empty. The leader must be
-// available as a source before anything is deleted.
-func reinitializeRefusal(v *state.View, r state.Reinitialize) string {
-	switch {
-	case v.Leads() || v.Lease.State == state.LeaseDoubt:
-		return "I am the leader, can not reinitialize"
-	case v.OtherLeader() == nil:
-		return "Cluster has no leader, can not reinitialize"
-	case !state.IsRunningLeader(v.LeaderMember()) || v.LeaderUpstream() == nil:
-		return "the leader " + v.OtherLeader().Name + " does not run: there would be nothing to copy"
-	case blockingWork(v) != "" && !r.Force:
-		return blockingWork(v) + " already in progress"
-	case v.MayWrite():
-		return "this server accepts writes"
-	}
-	return ""
-}
-
-// orderReplies returns the reply to the client of the current order, if it still waits.
-func orderReplies(v *state.View, refused string) []state.Action {
-	if v.Order == nil || v.Order.Command == 0 {
-		return nil
-	}
-	r := state.Reply{Command: v.Order.Command, Refused: refused}
-	if isReplyUnawaited(v, r) {
-		return nil
-	}
-	return []state.Action{r}
-}
-
-// checkLeaderAlive polls the leader before we delete data that only it can restore. Its member key
-// still says "running" for a while after its host has gone. The verdict matches while the poll is
-// in progress.
-func checkLeaderAlive(now time.Time, v *state.View, since time.Time) (asking Verdict, why string) {
-	m := v.LeaderMember()
-	p := v.Peers[m.Name]
-	switch polls := ask(now, v, m, since, maxReplyAge); {
-	case isBeingAsked(v, m.Name):
-		return wait("a reinitialization is requested: does %s run?", m.Name), ""
-	case len(polls) > 0:
-		return act("a reinitialization is requested: does "+m.Name+" run?", polls...), ""
-	case !p.Answer.Reachable:
-		return pass(""), "the leader " + m.Name + " does not answer: there may be nothing to copy"
-	case !p.Answer.Writable && !v.Settings.StandbyCluster:
-		return pass(""), "the leader " + m.Name + " does not accept writes: there may be nothing to copy"
-	}
-	return pass(m.Name + " runs"), ""
-}
-
-// mustCloneFromLeader reports whether a clone must come from the leader itself: the operator asked
-// for that, or the leader relies on this member for commits that others may lack.
-func mustCloneFromLeader(v *state.View) bool {
-	return v.Order != nil && v.Order.FromLeader || v.SyncKey().Voters.Has(v.Self.Name)
 }
 
 // reinitializeSettleTime is how long a reinitialization must run without a failure to count as

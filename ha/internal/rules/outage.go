@@ -57,3 +57,10 @@ func outageLength(s *state.Succession, end time.Time) time.Duration {
 	}
 	return max(end.Sub(s.OutageStart), end.Sub(s.Asked)+s.Vacant) // the other clock may be ahead
 }
+
+// VacantAfterStoreOutage reports whether the leader key disappeared during a long outage of the
+// store, in which no member could have renewed it.
+func VacantAfterStoreOutage(v *state.View) bool {
+	o, long := v.Store.Outage, v.Settings.TTL/2
+	return o.To.Sub(o.From) > long && v.Before(v.Vacancy.Since, o.To.Add(long))
+}

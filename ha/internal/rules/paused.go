@@ -7,7 +7,6 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // pausedRules say what a node does in maintenance mode: it keeps the leader key where its server is
@@ -63,12 +62,6 @@ func pausedRelease(now time.Time, v *state.View) Verdict {
 		return killLeftoversAfterCrash()
 	}
 	return act("the server is no longer a primary: releasing the leader key", Release(v, State(v)))
-}
-
-func killLeftoversAfterCrash() Verdict {
-	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}
-	return act("the server crashed: killing its leftover processes before another member may lead",
-		state.RunTask{Task: stop, Why: state.WhyCrash})
 }
 
 // pausedDown leaves a stopped server stopped, and an empty data directory empty.

@@ -169,10 +169,3 @@ func preparedAt(v *state.View, f *dcs.Failover) time.Time {
 	}
 	return v.Internal.Checkpoint.Ended
 }
-
-// servesUntilSignal reports whether a task is a planned stop that has not signalled the server yet.
-// Clients work during its first steps, such as before_stop.
-func servesUntilSignal(t *state.TaskView) bool {
-	isPlanned := t.Why == state.WhySwitchover || t.Why == state.WhyRestart || t.Why == state.WhyStandby
-	return t.Task.Kind == postgres.TaskStop && t.Phase == "" && (isPlanned || t.Task.Drain)
-}

@@ -63,3 +63,20 @@ func reserveTimeline(now time.Time, v *state.View) Verdict {
 	return act("no timeline above ours is reserved: releasing the leader key to acquire it again with one",
 		Release(v, dcs.StateRunning))
 }
+
+// armFence gives the fence the end of our authority, before anything may write.
+func armFence(now time.Time, v *state.View) Verdict {
+	if d := renewFirst(now, v); d.matched {
+		return d
+	}
+	return act("arming the fence before the server can accept writes", state.ArmFence{Order: fenceOrder(now, v)})
+}
+
+// openToClients opens our closed server to clients.
+func openToClients(now time.Time, v *state.View) Verdict {
+	if d := renewFirst(now, v); d.matched {
+		return d
+	}
+	return act("the leader key is ours: opening the server to clients",
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyFound})
+}

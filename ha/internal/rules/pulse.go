@@ -265,15 +265,6 @@ func pulsePublish(now time.Time, v *state.View) Verdict {
 	return act("our member key is out of date", state.Publish{Member: m})
 }
 
-// positionPublishInterval is how old the position in the member key may get. A leader also writes
-// its position to /status with each renewal.
-func positionPublishInterval(v *state.View) time.Duration {
-	if v.Lease.State == state.LeaseHeld {
-		return 6 * v.Settings.LoopWait
-	}
-	return v.Settings.LoopWait
-}
-
 // pulseSlots keeps a replication slot for each member, and for member_slots_ttl after it has gone,
 // so that an absent standby finds its WAL, unless it was removed. The leader advances the slot of a
 // member that streams from a standby. It also keeps the configured slots. A standby that may lead
@@ -327,10 +318,6 @@ func pulseAnswer(now time.Time, v *state.View) Verdict {
 	}
 	return rest
 }
-
-// awaitPollInterval is the interval between observations of our position while a peer awaits it. A
-// hand-over takes one or two.
-const awaitPollInterval = 5 * time.Millisecond
 
 // pulsePromise answers a leader that asks to be accepted. A member that accepts stays out of
 // elections for a ttl. So a member refuses if it leads, has asked for the leader key and may get

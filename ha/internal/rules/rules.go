@@ -7,46 +7,6 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// Standard lists all sections. The order is the policy. The rules that protect data come first.
-// Then come those that keep facts fresh, which begin an action and let the next rules run. The last
-// ones handle the situation that the node is in.
-func Standard() []Section {
-	return []Section{
-		{Name: "authority", Applies: authorityApplies, Rules: authorityRules, Beside: true},
-		{Name: "watchdog", Applies: watchdogApplies, Rules: watchdogRules, Beside: true},
-		{Name: "pulse", Applies: always, Rules: pulseRules, Beside: true, Custom: evenPaused},
-		{Name: "drain", Applies: drainApplies, Rules: drainRules, Beside: true, Custom: evenPaused},
-		{Name: "pause", Applies: pauseApplies, Rules: pauseRules, Beside: true, Custom: evenPaused},
-		{Name: "busy", Applies: busyApplies, Rules: busyRules, Beside: true},
-		{Name: "handover", Applies: handoverApplies, Rules: handoverRules, Custom: evenPaused},
-		{Name: "shutdown", Applies: shutdownApplies, Rules: shutdownRules},
-		{
-			Name:    "start",
-			Applies: always,
-			Rules:   slices.Concat(startRules, replacedDataRules, earlierRunRules),
-			Custom:  evenPaused,
-		},
-		{Name: "order", Applies: orderApplies, Rules: orderRules, Custom: evenPaused, Local: true},
-		{Name: "failsafe", Applies: failsafeApplies, Rules: failsafeRules},
-		{Name: "task", Applies: taskApplies, Rules: taskRules},
-		{Name: "found", Applies: foundApplies, Rules: foundRules, Custom: evenPaused},
-		{Name: "member", Applies: memberApplies, Rules: memberRules},
-		{Name: "empty", Applies: emptyApplies, Rules: emptyRules, Local: true},
-		{Name: "wiped", Applies: wipedApplies, Rules: wipedRules, Custom: evenPaused},
-		{Name: "paused", Applies: pausedApplies, Rules: pausedRules, Custom: evenPaused},
-		{Name: "sync", Applies: syncApplies, Rules: syncRules, Beside: true, Custom: evenPaused},
-		{
-			Name:    "remote",
-			Applies: remoteApplies,
-			Rules:   slices.Concat(remoteRules, sourceNameRules),
-			Custom:  evenPaused,
-		},
-		{Name: "leader", Applies: leaderApplies, Rules: slices.Concat(leaderRules, runningLeaderRules)},
-		{Name: "vacant", Applies: vacantApplies, Rules: slices.Concat(vacantRules, raceRules), Local: true},
-		{Name: "follow", Applies: always, Rules: followRules, Local: true},
-	}
-}
-
 // Rule is one row of the rulebook. Its comment in the source is its documentation for operators.
 type Rule struct {
 	ID    state.RuleID
@@ -102,8 +62,6 @@ type Section struct {
 	// Local says that a pause of only this member counts as maintenance mode.
 	Local bool
 }
-
-func always(time.Time, *state.View) (bool, string) { return true, "" }
 
 // Paused returns the test for whether a rule applies in maintenance mode, or nil if none does. The
 // rulebook enforces it, so that no rule has to check.

@@ -1,11 +1,10 @@
 package rules
 
 import (
-	"maps"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -54,12 +53,6 @@ func observedBeforeTask(v *state.View) bool {
 // knowsRevision1 is false for a port Postgres that was written for 0.3.0 or earlier.
 func knowsRevision1(v *state.View) bool { return v.Local.Obs.Revision >= postgres.Revision1 }
 
-// IsRoleChangeInProgress reports whether a running task changes what the callbacks report.
-func IsRoleChangeInProgress(v *state.View) bool {
-	return v.Task != nil && v.Task.Task.Kind != postgres.TaskCheckpoint && v.Task.Task.Kind != postgres.TaskLineage &&
-		!state.LeavesServerAlone(v.Task.Task.Kind)
-}
-
 // Duty says which role and upstream our server should have.
 func Duty(v *state.View) state.Duty {
 	switch leader := v.LeaderName(); {
@@ -100,47 +93,57 @@ func ShownDuty(v *state.View) state.Duty {
 	return d
 }
 
-// standbyStart is the task that starts the server as a standby, with the upstream that Duty names,
-// if any.
-func standbyStart(v *state.View, why state.Why) state.RunTask {
-	return standbyStartFrom(v, Duty(v).Upstream, why)
+// observeBackoff is the interval between observations of a server that does not respond. It begins
+// at half a second and grows. Recovery may take hours, or the agent may be locked out until an
+// operator acts, and each attempt adds a line to the server's log.
+func observeBackoff(v *state.View) time.Duration {
+	interval := 5 * state.RetryInterval
+	if !v.Local.Silent.IsZero() {
+		interval = min(max(interval, v.Local.Sent.Sub(v.Local.Silent)/4), v.Settings.LoopWait)
+	}
+	return interval
 }
 
-// standbyStartFrom is standbyStart with a given upstream, which may be nil.
-func standbyStartFrom(v *state.View, upstream *postgres.Upstream, why state.Why) state.RunTask {
-	t := postgres.Task{Kind: postgres.TaskStart, Upstream: upstream, Copy: v.SlotsToCopy()}
-	t.CopyFrom, t.Newest = slotCopySource(v, upstream), archiveLimit(v)
-	t.ArchiveEnd = v.FollowsArchiveOnly() && v.Local.WasPrimary
-	// Without an upstream it may have rows that only it has, and may be promoted again.
-	awaitsCatchUp := mayHoldUnreplicatedCommits(v)
-	t.Closed = upstream == nil && (awaitsCatchUp || mayOutrunNextLeader(v))
-	return state.RunTask{Task: t, Why: why, ForConsumers: t.Closed && !awaitsCatchUp}
+// waitAndObserve waits, and observes the server once per interval. An observation in progress does
+// not change the text.
+func waitAndObserve(now time.Time, v *state.View, interval time.Duration, why string) Verdict {
+	if v.Before(now, v.Local.Sent.Add(interval)) || !v.IsLaneFree(state.LaneObserve) {
+		return wait("%s", why)
+	}
+	return act(why, state.Observe{})
 }
 
-// serverSettings are the settings to apply to the server: the cluster's, with our value of
-// synchronous_standby_names.
-func serverSettings(v *state.View) postgres.Settings {
-	s := v.Settings.Postgres
-	s.SyncSlots, s.Feedback = syncsSlotsItself(v), relaysFeedback(v)
-	s.StandbySlots, s.KeepStandbySlots = synchronizedStandbySlots(v)
-	if v.Settings.StandbyCluster {
-		s.RecoveryConf, s.Parameters = withStandbyClusterConf(v, s.RecoveryConf), standbyClusterParameters(v)
-		s.StandbyCluster, s.OnlyArchive = true, archiveOnlyRestoreCommand(v)
-		if v.IsStandbyLeader() && len(s.Roles) > 0 { // to the server, a standby leader is a replica
-			s.Roles = maps.Clone(s.Roles)
-			s.Roles[postgres.RoleReplica] = s.Roles[postgres.RoleStandbyLeader]
-		}
+// PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true,
+// while its agent does no work on the server.
+const PausedTag = "tanist_maintenance"
+
+// MemberPaused reports whether the pause of this member is in force. It is not while the member may
+// lead or take writes, so the rules that keep one primary always apply. An operator's order is
+// carried out as at any other time.
+func MemberPaused(v *state.View) bool {
+	return slices.Contains(v.Settings.PausedMembers, v.Self.Name) && v.Order == nil &&
+		!v.Leads() && v.Lease.State != state.LeaseDoubt && !v.MayWrite()
+}
+
+// servesUntilSignal reports whether a task is a planned stop that has not signalled the server yet.
+// Clients work during its first steps, such as before_stop.
+func servesUntilSignal(t *state.TaskView) bool {
+	isPlanned := t.Why == state.WhySwitchover || t.Why == state.WhyRestart || t.Why == state.WhyStandby
+	return t.Task.Kind == postgres.TaskStop && t.Phase == "" && (isPlanned || t.Task.Drain)
+}
+
+// awaitPollInterval is the interval between observations of our position while a peer awaits it. A
+// hand-over takes one or two.
+const awaitPollInterval = 5 * time.Millisecond
+
+// primaryStartTimeout is how long a primary may take to start while others could lead. With
+// primary_start_timeout 0, no other member could lead when the start began, so it gets a minute.
+func primaryStartTimeout(v *state.View) time.Duration {
+	if hasOrder(v, state.OrderRestart) && v.Order.Timeout > 0 {
+		return v.Order.Timeout
 	}
-	if _, set := s.Parameters["restart_after_crash"]; !set && v.Settings.Sync.On() && !v.Settings.Paused {
-		// After a backend's crash PostgreSQL would come back open. The agent restarts it closed.
-		s.Parameters = settings.WithParameter(s.Parameters, "restart_after_crash", "off")
+	if v.Settings.PrimaryStartTimeout == 0 {
+		return time.Minute
 	}
-	if !v.Sync.Managed {
-		// Only the store knows the mode for certain. And while /sync exists, these names keep its
-		// promise.
-		s.KeepSyncNames = v.Settings.Sync.On() || !v.Store.Known || v.Store.Cluster.Sync != nil
-		return s
-	}
-	s.Parameters, s.OwnSyncNames = settings.WithParameter(s.Parameters, "synchronous_standby_names", v.Sync.Value), true
-	return s
+	return v.Settings.PrimaryStartTimeout
 }

@@ -127,3 +127,23 @@ func storeRetryInterval(now time.Time, v *state.View) time.Duration {
 	}
 	return 5 * state.RetryInterval
 }
+
+// renewFirst waits for a renewal when too little authority is left to start or promote a server
+// (safety 1.4 and section 4).
+func renewFirst(now time.Time, v *state.View) Verdict {
+	b := v.Budget()
+	hasTime := v.Before(now, v.Lease.Auth.Sent.Add(v.Lease.Auth.TTL/2)) && v.Before(now, b.Rule.Add(-b.Stop))
+	if hasTime && !v.Lease.Unconfirmed {
+		return pass("there is enough authority")
+	}
+	return act("too little authority is left: renewing first", renewAction(now, v))
+}
+
+// positionPublishInterval is how old the position in the member key may get. A leader also writes
+// its position to /status with each renewal.
+func positionPublishInterval(v *state.View) time.Duration {
+	if v.Lease.State == state.LeaseHeld {
+		return 6 * v.Settings.LoopWait
+	}
+	return v.Settings.LoopWait
+}

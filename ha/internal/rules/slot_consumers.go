@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -64,20 +63,6 @@ func streamingSlots(v *state.View) []string {
 		}
 	}
 	return slots
-}
-
-// configureStandbySlots reconfigures the server when synchronized_standby_slots has changed.
-func configureStandbySlots(v *state.View) Verdict {
-	value, keep := synchronizedStandbySlots(v)
-	c := &v.Configured
-	if keep || value == c.StandbySlots && !(c.KeptStandbySlots && v.ManagesStandbySlots()) {
-		return pass("the server knows the settings")
-	}
-	if value == "" && c.StandbySlots == "" { // the files may have a list from an earlier run
-		return act("the settings changed", state.Configure{Settings: serverSettings(v)})
-	}
-	return act("logical failover slots wait for "+cmp.Or(value, "no standby"),
-		state.Configure{Settings: serverSettings(v)})
 }
 
 // mayOutrunNextLeader reports whether a former primary that is started as a standby could send its

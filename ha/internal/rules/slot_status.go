@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
@@ -85,4 +86,21 @@ func addSlotMarks(v *state.View, positions map[string]uint64) {
 			positions[state.SlotRestartPrefix+s.Name] = uint64(s.RestartLSN)
 		}
 	}
+}
+
+// memberWithOurSlotName returns the member whose replication slot we would use if we joined, or
+// nil. Of two new members, the first by name stays. A member with data may be needed, so it is
+// admitted, and a notice reports the clash.
+func memberWithOurSlotName(v *state.View) *dcs.Member {
+	if !v.Settings.Postgres.UseSlots || !v.NeedsData() || v.Task != nil || v.Initialize.Mine != nil {
+		return nil
+	}
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		second := v.Session.ID == "" || (m.Data.XLogLocation == 0 && m.Name < v.Self.Name)
+		if m.Name != v.Self.Name && second && postgres.SlotName(m.Name) == postgres.SlotName(v.Self.Name) {
+			return m
+		}
+	}
+	return nil
 }

@@ -102,23 +102,6 @@ func startSlotTaken(now time.Time, v *state.View) Verdict {
 	return act("the name of the replication slot is taken", state.Quit{Problem: problem})
 }
 
-// memberWithOurSlotName returns the member whose replication slot we would use if we joined, or
-// nil. Of two new members, the first by name stays. A member with data may be needed, so it is
-// admitted, and a notice reports the clash.
-func memberWithOurSlotName(v *state.View) *dcs.Member {
-	if !v.Settings.Postgres.UseSlots || !v.NeedsData() || v.Task != nil || v.Initialize.Mine != nil {
-		return nil
-	}
-	for i := range v.Store.Cluster.Members {
-		m := &v.Store.Cluster.Members[i]
-		second := v.Session.ID == "" || (m.Data.XLogLocation == 0 && m.Name < v.Self.Name)
-		if m.Name != v.Self.Name && second && postgres.SlotName(m.Name) == postgres.SlotName(v.Self.Name) {
-			return m
-		}
-	}
-	return nil
-}
-
 // startFormerData keeps a member out of the cluster if its data directory is from before a major
 // upgrade, or of an upgrade that was rolled back. Its server is stopped, except in maintenance
 // mode, and its data stay as they are. The agent keeps running: it may hold a vote in the embedded

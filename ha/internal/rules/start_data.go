@@ -114,8 +114,3 @@ func IsBookkeeping(v *state.View, rule state.RuleID, do []state.Action) bool {
 	}
 	return rule == "follow.lineage" && v.Local.Cloned
 }
-
-// awaitsLeaderPosition reports whether the mark on our data has no end yet.
-func awaitsLeaderPosition(v *state.View) bool {
-	return v.Internal.Data.Replaced != "" && v.Internal.Data.Until.LSN == 0 && !state.IsForked(v)
-}

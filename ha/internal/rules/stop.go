@@ -100,3 +100,26 @@ func fastStop(now time.Time, v *state.View, why state.Why) state.RunTask {
 func immediateStop(why state.Why) state.RunTask {
 	return state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: why}
 }
+
+// withDrain makes a stop that was not prepared wait for the routers of a primary. It takes no more
+// routers once it has begun.
+func withDrain(v *state.View, t postgres.Task) postgres.Task {
+	t.Drain = v.Settings.DrainTimeout > 0 && v.MayWrite() && v.Routers.Count > 0
+	return t
+}
+
+// beginRestart records the order to restart. Other rules then stop and start the server.
+func beginRestart(now time.Time, v *state.View, o state.Order, why string) Verdict {
+	o.What, o.Since = state.OrderRestart, now
+	if !v.IsRunning() {
+		return act(why+": starting the server", state.SetOrder{Order: &o})
+	}
+	o.Before = *v.Local.Obs.Postmaster
+	return act(why, state.SetOrder{Order: &o})
+}
+
+func killLeftoversAfterCrash() Verdict {
+	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}
+	return act("the server crashed: killing its leftover processes before another member may lead",
+		state.RunTask{Task: stop, Why: state.WhyCrash})
+}

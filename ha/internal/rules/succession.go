@@ -83,13 +83,6 @@ func WhyReleased(v *state.View, step string) string {
 	return step
 }
 
-// VacantAfterStoreOutage reports whether the leader key disappeared during a long outage of the
-// store, in which no member could have renewed it.
-func VacantAfterStoreOutage(v *state.View) bool {
-	o, long := v.Store.Outage, v.Settings.TTL/2
-	return o.To.Sub(o.From) > long && v.Before(v.Vacancy.Since, o.To.Add(long))
-}
-
 // awaitsFormerLeaderReply reports whether a poll of the former leader is pending. Its reply is part
 // of the cause.
 func awaitsFormerLeaderReply(v *state.View) bool {

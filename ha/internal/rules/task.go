@@ -111,18 +111,6 @@ func startsWithOldUpstream(v *state.View) bool {
 	return true
 }
 
-// primaryStartTimeout is how long a primary may take to start while others could lead. With
-// primary_start_timeout 0, no other member could lead when the start began, so it gets a minute.
-func primaryStartTimeout(v *state.View) time.Duration {
-	if hasOrder(v, state.OrderRestart) && v.Order.Timeout > 0 {
-		return v.Order.Timeout
-	}
-	if v.Settings.PrimaryStartTimeout == 0 {
-		return time.Minute
-	}
-	return v.Settings.PrimaryStartTimeout
-}
-
 // taskRunning waits for the end of the task; the leader key is renewed meanwhile.
 func taskRunning(now time.Time, v *state.View) Verdict {
 	t := v.Task

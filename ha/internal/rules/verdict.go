@@ -96,22 +96,9 @@ func Wait(why string, until time.Time) Verdict {
 // Reason is why a decision was made.
 type Reason = nodeapi.Reason
 
-// ResolveVerdict reports whether a verdict is the decision. If not, the next rule is evaluated. It
-// rewrites a verdict whose actions cannot begin now, or whose wait is over, and records in v when
-// to decide again.
-func ResolveVerdict(now time.Time, v *state.View, d *Verdict, parallel bool) bool {
-	if !d.matched && len(d.Do) == 0 && d.Next.IsZero() {
-		return false // a plain pass, as most are
+func formatSince(t time.Time) string {
+	if t.IsZero() {
+		return ""
 	}
-	if why, failed := whyBlocked(now, v, d.Do); why != "" {
-		*d = d.blocked(why, parallel).asFailureIf(failed)
-	}
-	if d.expires && !v.Before(now, d.Until) {
-		*d = pass(d.Text + ": waited long enough")
-	}
-	v.Before(now, d.Next) // a time in the past sets no timer: an event will end the wait
-	if d.matched {
-		v.Before(now, d.Until)
-	}
-	return d.matched
+	return " (since " + t.Format(time.RFC3339) + ")"
 }

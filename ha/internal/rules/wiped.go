@@ -101,26 +101,3 @@ func wipedAcquire(now time.Time, v *state.View) Verdict {
 	}
 	return act(v.Changed.Why+", and "+who+": creating the leader key again", state.AcquireKey{Request: r})
 }
-
-// missingMembers lists the members of the old store that have not announced themselves in this one.
-// A key restored from a backup does not count as an announcement. Members whose old key had no
-// session are ignored.
-func missingMembers(v *state.View) []string {
-	var names []string
-	for _, was := range v.Changed.Known {
-		if was.Name == v.Self.Name || was.Meta.Session == "" {
-			continue
-		}
-		is := v.Store.Cluster.Member(was.Name)
-		if is == nil || is.Meta.Session == "" || (is.Meta.Session == was.Meta.Session && !storeIsBack(v)) {
-			names = append(names, was.Name)
-		}
-	}
-	return names
-}
-
-// storeIsBack reports whether the store in which we knew the cluster answers again, as it was.
-func storeIsBack(v *state.View) bool {
-	c := &v.Store.Cluster
-	return c.StoreID != "" && c.StoreID == v.Changed.StoreID && c.Version >= v.Changed.Version
-}

@@ -1,0 +1,238 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// repairRules compare our WAL with the leader's, and repair data that cannot follow it.
+var repairRules = []Rule{
+	{"follow.recover", unlessPaused, followRecover},
+	{"follow.lineage", evenPaused, followLineage},
+	{"follow.unrelated", evenPaused, reportsFailure(followUnrelated)},
+	{"follow.unrecorded", unlessPaused, reportsFailure(followUnrecorded)},
+	{"follow.stop-to-rewind", unlessPaused, reportsFailure(followStopToRewind)},
+	{"follow.archive", unlessPaused, followArchive},
+	{"follow.rewind", unlessPaused, followRewind},
+	{"follow.wipe", unlessPaused, reportsFailure(followWipe)},
+	{"follow.incomplete", unlessPaused, reportsFailure(followIncomplete)},
+}
+
+// followRecover runs crash recovery in single-user mode, so that the server's WAL can be compared.
+// It is tried once; a standby start does the same. Data that were rolled back start as a standby:
+// the recovery would write WAL at positions that the leader has filled otherwise.
+func followRecover(now time.Time, v *state.View) Verdict {
+	c := v.Local.Obs.Control
+	if v.IsRunning() || c == nil || v.Rejoin.Recovered || v.Internal.Data.Replaced != "" {
+		return pass("no crash recovery is needed")
+	}
+	crashed := c.State == postgres.ControlInProduction || c.State == postgres.ControlShuttingDown ||
+		c.State == postgres.ControlCrashRecovery
+	if v.Local.Obs.Standby || !crashed {
+		return pass("the server shut down cleanly, or was a standby")
+	}
+	return act("doing crash recovery in a single user mode",
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskRecover}, Why: state.WhyRejoin})
+}
+
+// followLineage asks the leader for its timeline and history: before a server is started that may
+// hold what the leader lacks, and when a running standby gets no stream.
+func followLineage(now time.Time, v *state.View) Verdict {
+	r := &v.Rejoin
+	switch {
+	case !needsLineageCheck(now, v):
+		return pass("our WAL was compared with the leader's, or the server streams")
+	case !r.At.IsZero() && v.Before(now, r.At.Add(lineageBackoff(v))):
+		// A leader that starts or stops does not reply at once, so only a lasting failure counts.
+		lasts := r.Tries == 0 || now.Sub(r.First) > lineageTimeout/2
+		why := cmp.Or(r.Problem, v.LineageVerdict().Reason)
+		return wait("our WAL could not be compared with the leader's: %s", why).asFailureIf(r.Problem != "" && lasts)
+	case lineageCheckTimedOut(now, v):
+		return pass("the comparison with the leader has been failing for a while: " + r.Problem)
+	case v.LeaderUpstream() == nil:
+		return pass("the leader publishes no address")
+	}
+	t := postgres.Task{Kind: postgres.TaskLineage, Upstream: v.LeaderUpstream()}
+	if u := v.Upstream(); u == nil || u.NoStream || u.Name != t.Upstream.Name {
+		t.Upstream.Slot = "" // the task would create it, and we do not stream from there
+	}
+	stalled := awaitsWAL(v) && !v.Local.NotStreaming.IsZero() && v.Local.Obs.SQL.Received != 0
+	if u := v.Upstream(); stalled && !v.Local.Obs.SQL.Restores && u != nil && u.Name == t.Upstream.Name {
+		p := v.Local.Obs.SQL.Position()
+		t.End, t.Timeline = p.LSN, p.Timeline
+	}
+	return act(describeComparison(v), state.RunTask{Task: t, Why: state.WhyRejoin})
+}
+
+// followUnrelated changes nothing when the leader belongs to another cluster.
+func followUnrelated(now time.Time, v *state.View) Verdict {
+	if d := v.LineageVerdict(); d.Divergence == postgres.DivergenceUnrelated {
+		return wait("the leader belongs to another cluster: %s", d.Reason)
+	}
+	return pass("the leader belongs to our cluster, or was not asked")
+}
+
+// maxRewinds is how often a data directory is rewound against one leader, successfully or not. If
+// it has still diverged after a rewind, repeating the rewind does not help.
+const maxRewinds = 3
+
+// nextRewindAttempt is when pg_rewind is retried after it has failed maxRewinds times without
+// changing anything. What it lacked (a connection to the leader, a privilege, a line of
+// pg_hba.conf) may be there by then. The backoff doubles with each failure, up to an hour.
+func nextRewindAttempt(r *state.Rejoin) time.Time {
+	return r.Failed.Add(min(time.Minute<<min(r.Rewinds-maxRewinds, 10), time.Hour))
+}
+
+// canRepair reports whether a diverged data directory may be rewound or replaced.
+func canRepair(now time.Time, v *state.View, d postgres.Verdict) (rewind, clone bool) {
+	if unrecordedPromotion(v) != 0 {
+		return false, false
+	}
+	s, r := &v.Settings.Postgres, &v.Rejoin
+	rewind = d.Divergence == postgres.DivergenceRewind && isRewindable(v) && r.Rewound < maxRewinds &&
+		(r.Rewinds < maxRewinds || !v.Before(now, nextRewindAttempt(r)))
+	clone = s.RemoveOnDiverged || (s.RemoveOnRewindFailure && (r.Rewinds > 0 || r.Rewound > 0))
+	return rewind, clone
+}
+
+// isRewindable reports whether the settings and our data allow pg_rewind.
+func isRewindable(v *state.View) bool {
+	c := v.Local.Obs.Control
+	return v.Settings.Postgres.UsePgRewind && c != nil && (c.Checksums || c.WALLogHints)
+}
+
+// followUnrecorded keeps the data of a member of a standby cluster that were written after a
+// promotion of which the store knows nothing. The store may be older than that promotion, and then
+// nobody has demoted the cluster. The server runs without an upstream until an operator decides
+// (safety 2.9).
+func followUnrecorded(_ time.Time, v *state.View) Verdict {
+	timeline := unrecordedPromotion(v)
+	if timeline == 0 || !v.IsRunning() {
+		return pass("the store knows how our data came about, or the server is down")
+	}
+	discard := reinitCommand(v)
+	if v.IsStandbyLeader() {
+		discard = "stop this agent, and empty its data directory"
+	}
+	return wait("this server has timeline %d of a promoted cluster, which neither its source nor the store knows: "+
+		"the store may be restored from an older backup; to keep the rows: tanistctl promote-cluster %s; "+
+		"to discard them: %s", timeline, v.Self.Scope, discard)
+}
+
+// followStopToRewind stops a running standby whose WAL diverged.
+func followStopToRewind(now time.Time, v *state.View) Verdict {
+	d, yes := hasDiverged(v)
+	if !yes || !v.IsRunning() {
+		return pass("nothing to stop")
+	}
+	if rewind, clone := canRepair(now, v, d); !rewind && !clone {
+		if failed := rewindProblem(v); failed != "" || state.IsForked(v) {
+			return wait("this standby diverged from the leader and cannot stream: %s%s; run: %s",
+				d.Reason, failed, reinitCommand(v))
+		}
+		return wait("this standby diverged from the leader and cannot stream: %s; set use_pg_rewind, or run: %s",
+			d.Reason, reinitCommand(v))
+	}
+	return act("diverged from the leader: "+d.Reason, fastStop(now, v, state.WhyRejoin))
+}
+
+// followArchive saves the unarchived WAL of a server that was stopped as a primary. The leader may
+// not have these files, a rewind or a clone deletes them, and a standby does not archive. They
+// are kept aside and archived in the background; if that is impossible, the member rejoins after
+// five minutes at the latest. A server that was started without an upstream meanwhile is stopped
+// for it.
+func followArchive(now time.Time, v *state.View) Verdict {
+	o := &v.Local.Obs
+	_, diverged := hasDiverged(v)
+	switch {
+	case o.Unarchived == 0:
+		return pass("nothing is left to archive, or the server archives it")
+	case v.IsRunning() && !v.RejoinsWithoutRestart():
+		return pass("the server is not about to get its first upstream")
+	case v.TriedArchiving():
+		return pass("archiving was already tried")
+	case v.Rejoin.Lineage == nil:
+		return pass("it is not known which part of our WAL the leader has")
+	case !diverged && v.StandbysArchive():
+		return pass("a standby archives it, too")
+	case v.IsRunning():
+		why := fmt.Sprintf("stopping the standby to archive %d remaining WAL files before it streams", o.Unarchived)
+		return act(why, fastStop(now, v, state.WhyRejoin))
+	}
+	return act(fmt.Sprintf("saving %d remaining WAL files for the archive before this member rejoins", o.Unarchived),
+		state.RunTask{
+			Task: postgres.Task{Kind: postgres.TaskArchive, Lineage: v.Rejoin.Lineage, KeepAside: true},
+			Why:  state.WhyRejoin,
+		})
+}
+
+// followRewind rewinds, once the leader has made its checkpoint.
+func followRewind(now time.Time, v *state.View) Verdict {
+	d, yes := hasDiverged(v)
+	if rewind, _ := canRepair(now, v, d); !yes || !rewind {
+		return pass("nothing to rewind, or it cannot be rewound")
+	}
+	if m := v.LeaderMember(); m != nil && m.Data.CheckpointAfterPromote != nil && !*m.Data.CheckpointAfterPromote {
+		return wait("waiting for the leader %s to checkpoint after its promotion", m.Name)
+	}
+	t := rewindTask(v)
+	return act("running pg_rewind from "+t.Upstream.Name+": "+d.Reason, state.RunTask{Task: t, Why: state.WhyRejoin})
+}
+
+// followWipe empties a data directory that provably cannot follow the leader, where the
+// configuration allows that; a new clone follows. The proofs: its WAL has diverged, the leader has
+// removed the WAL that it needs next, or PostgreSQL refuses its timelines.
+func followWipe(now time.Time, v *state.View) Verdict {
+	d, yes := hasDiverged(v)
+	gone := v.LeaderLacksNeededWAL() && d.Divergence == postgres.DivergenceNone && v.Settings.Postgres.RemoveOnDiverged
+	stray := refusesTimelineHistory(v) && canCloneFromLeader(v)
+	if !yes && (v.IsRunning() || !stray && !gone) {
+		return pass("our WAL is a part of the leader's")
+	}
+	if _, clone := canRepair(now, v, d); !clone {
+		return pass("the configuration does not allow removing the data directory: " + d.Reason)
+	}
+	if gone {
+		return act("reinitializing: the leader no longer has the WAL that this standby needs",
+			state.RunTask{Task: wipeTask(v, nil), Why: state.WhyRejoin})
+	}
+	why := d.Reason
+	if !yes {
+		why = v.Local.StartProblem
+	}
+	return act("reinitializing due to diverged timelines: "+why,
+		state.RunTask{Task: wipeTask(v, v.Rejoin.Lineage), Why: state.WhyRejoin})
+}
+
+// followIncomplete keeps a copy down if it was never consistent and its WAL is not known to be part
+// of the leader's. It may lack the end of its own WAL, which only a server with that WAL can send:
+// without an upstream it would wait forever. (A base backup that was never started, and has no
+// position in pg_control, has that WAL.) Without a leader the copy is started anyway, see
+// vacant.down and task.old-leader.
+func followIncomplete(now time.Time, v *state.View) Verdict {
+	d := v.LineageVerdict()
+	_, _, known := postgres.StandingOf(v.Local.Obs)
+	switch {
+	case v.IsRunning() || !v.Local.Obs.NeverConsistent || !known:
+		return pass("the server runs, or was consistent once, or was never started")
+	case d.Divergence == postgres.DivergenceNone:
+		return pass("our WAL is part of the leader's")
+	case d.Divergence == postgres.DivergenceUnknown:
+		return wait("this copy was never consistent, and stays down until it is compared with the leader's WAL: %s",
+			d.Reason)
+	}
+	return wait("this copy was never consistent, and has diverged from the leader: %s; run: %s",
+		d.Reason, reinitCommand(v))
+}
+
+// rewindProblem says why the last rewind failed, as a suffix for a reason.
+func rewindProblem(v *state.View) string {
+	if v.Rejoin.Rewinds == 0 {
+		return ""
+	}
+	return "; pg_rewind failed: " + v.Rejoin.Problem
+}

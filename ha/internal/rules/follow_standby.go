@@ -1,0 +1,293 @@
+package rules
+
+import (
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// standbyRules start the standby, and keep it streaming.
+var standbyRules = []Rule{
+	{"follow.start", unlessPaused, followStart},
+	{"follow.found-starting", unlessPaused, followFoundStarting},
+	{"follow.not-ready", evenPaused, followNotReady},
+	{"follow.starved", unlessPaused, followStarved},
+	{"follow.upstream", evenPaused, followUpstream},
+	{"follow.reconnect", unlessPaused, followReconnect},
+	{"follow.archive-hangs", unlessPaused, reportsFailure(followArchiveHangs)},
+	{"follow.stuck", unlessPaused, reportsFailure(followStuck)},
+	{"follow.slots", unlessPaused, followSlots},
+	{"follow.sync-names", unlessPaused, followSyncNames},
+	{"follow.idle", evenPaused, followIdle},
+}
+
+// followStart starts the server as a standby of its upstream.
+func followStart(now time.Time, v *state.View) Verdict {
+	if v.IsRunning() {
+		return pass("the server runs")
+	}
+	if refusesTimelineHistory(v) && v.Local.StartFailed.After(v.Rejoin.Since) {
+		return wait("PostgreSQL cannot start on this data directory while %s leads: %s%s; run: %s",
+			v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinitCommand(v)).asFailure()
+	}
+	if d := Duty(v); d.Upstream == nil {
+		return act("starting as a secondary without an upstream: "+d.Why+rewindProblem(v),
+			standbyStart(v, state.WhyRejoin)).asFailureIf(v.Rejoin.Rewinds > 0)
+	}
+	return act("starting as a secondary", standbyStart(v, state.WhyRejoin))
+}
+
+// followFoundStarting restarts an incomplete copy as a standby of the leader, if the agent found it
+// starting and it accepts no connections. Its upstream is unknown and cannot be changed in that
+// state. A server that was consistent once is left alone.
+func followFoundStarting(now time.Time, v *state.View) Verdict {
+	end := v.Self.Started.Add(v.Settings.LoopWait)
+	switch {
+	case !isIncompleteCopyStarting(v):
+		return pass("no incomplete copy is starting")
+	case v.LineageVerdict().Divergence != postgres.DivergenceNone || !v.LeaderReady():
+		return pass("this copy was not compared with the leader's WAL")
+	case v.Before(now, end):
+		return pass("the server may still begin to accept connections")
+	case !v.Before(now, v.Local.Sent.Add(time.Second)):
+		return act("checking whether this copy accepts connections now", state.Observe{})
+	}
+	return act("restarting the standby: its upstream is unknown, and it was never consistent",
+		fastStop(now, v, state.WhyRejoin))
+}
+
+// followNotReady waits for a standby that does not answer yet.
+func followNotReady(now time.Time, v *state.View) Verdict {
+	if v.Local.Obs.SQL != nil {
+		return pass("the server answers")
+	}
+	return waitAndObserve(now, v, observeBackoff(v), whyNoSQL(v))
+}
+
+// followStarved restarts a standby whose replay PostgreSQL has paused, because settings of its
+// primary are larger than its own. The restart applies the larger values. Standbys restart one at a
+// time, ordered by name.
+func followStarved(now time.Time, v *state.View) Verdict {
+	why, since := v.SettingsTooSmall(), v.Local.Starved
+	if why == "" {
+		return pass("no insufficient setting has paused the replay")
+	}
+	settled, end := since.Add(restartSettleTime), since.Add(restartTurnTimeout(v))
+	first := standbyRestartingFirst(v)
+	switch {
+	case v.Before(now, settled):
+		return wait("the replay is paused: %s; do other standbys need a restart, too?", why).until(end)
+	case !v.Before(now, end):
+		first = ""
+	case v.Store.Sent.Before(settled) || first != "" && !v.Before(now, v.Store.Sent.Add(time.Second)):
+		return act("the replay is paused: "+why+"; do other standbys restart?", state.LoadCluster{}).until(end)
+	}
+	if first != "" {
+		return wait("the replay is paused: %s; %s restarts first", why, first).until(end)
+	}
+	return restartForSettings(now, v, why)
+}
+
+// restartTurnTimeout is how long a standby that needs a restart lets others go first. They may be
+// down, or their agents may be.
+func restartTurnTimeout(v *state.View) time.Duration {
+	return max(3*v.Settings.LoopWait, 10*time.Second)
+}
+
+// restartSettleTime is how long other standbys get to find out that they need a restart too. They
+// replay the same record at the same time.
+const restartSettleTime = time.Second
+
+// standbyRestartingFirst names a standby that is restarting, or is to restart before us. It is
+// empty if there is none.
+func standbyRestartingFirst(v *state.View) string {
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		if m.Name == v.Self.Name || state.RunsAsPrimary(m) {
+			continue
+		}
+		switch m.Data.State {
+		case dcs.StateStopping, dcs.StateStopped, dcs.StateStarting, dcs.StateRestarting:
+			return m.Name
+		case dcs.StateRunning:
+			if m.Data.TanistPaused && m.Data.TanistOutdated != "" && m.Name < v.Self.Name {
+				return m.Name
+			}
+		}
+	}
+	return ""
+}
+
+// followUpstream points the standby at the leader, or at the member that replicatefrom names. If
+// that member sends no WAL, the standby streams from the leader for a while.
+func followUpstream(now time.Time, v *state.View) Verdict {
+	u := v.Upstream()
+	switch {
+	case v.FollowsArchiveOnly() && (!v.IsStandby() || v.Local.UpstreamSet && v.Local.Upstream == nil &&
+		!v.HasWrongUpstream() && !v.Local.Obs.Held && !needsHigherArchiveLimit(v)):
+		return pass("the standby reads only the archive")
+	case v.FollowsArchiveOnly(): // our former upstream may stream from us now
+		return act("following only the archive", state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})
+	case u == nil:
+		return wait("the leader publishes no address to stream from")
+	case !v.NeedsNewUpstream() && !needsHigherArchiveLimit(v):
+		return pass("the standby streams from the right member")
+	case v.LineageVerdict().Divergence != postgres.DivergenceNone:
+		return wait("not following %s until our WAL is compared with the leader's: %s",
+			u.Name, v.LineageVerdict().Reason)
+	case v.IsPrimary():
+		return wait("a primary is being demoted")
+	case v.HasWrongUpstream():
+		return act("following "+u.Name+" again: "+wrongUpstreamCause(v), followTask(v, u))
+	case v.Rejoin.Bypass.Active:
+		return act("following "+u.Name+" for a while, as "+v.Settings.Tags.ReplicateFrom+" sends no WAL",
+			followTask(v, u))
+	}
+	return act("following "+u.Name, followTask(v, u))
+}
+
+// wrongUpstreamCause says which manual change gave the standby a wrong upstream.
+func wrongUpstreamCause(v *state.View) string {
+	if v.LacksStandbySignal() {
+		return "somebody has deleted standby.signal"
+	}
+	return "somebody has made this standby stream from " + v.Local.Elsewhere.From
+}
+
+// followReconnect replaces a silent replication connection when the leader reports that commits
+// wait. The standby must have replayed all its WAL, or PostgreSQL would start no new receiver.
+func followReconnect(now time.Time, v *state.View) Verdict {
+	l, last := &v.Local, v.LastResult(postgres.TaskReconnect)
+	switch {
+	case l.Prompted.IsZero() || now.Sub(l.Prompted) > time.Second || l.Sent.Before(l.Prompted):
+		return pass("the leader does not report a stalled stream")
+	case !awaitsWAL(v) || l.Obs.SQL.Receiver == nil || !l.Obs.SQL.Receiver.Silent || l.Upstream == nil:
+		return pass("the standby gets WAL, is busy with it, or has no stream")
+	case last != nil && last.Fault == nil && last.Task.End == l.Obs.SQL.Received && now.Sub(last.At) < reconnectBackoff:
+		return pass("reconnecting did not help")
+	case last != nil && last.Fault != nil && now.Sub(last.At) < time.Second:
+		return pass("reconnecting failed a moment ago: " + last.Fault.Text)
+	}
+	t := postgres.Task{Kind: postgres.TaskReconnect, Upstream: l.Upstream, End: l.Obs.SQL.Received}
+	return act("commits wait, and the stream from "+l.Upstream.Name+" is silent: reconnecting", state.RunTask{Task: t})
+}
+
+// followArchiveHangs ends a restore_command that keeps the standby from streaming, if its upstream
+// has the WAL that it lacks. PostgreSQL asks the archive first, and waits for it without a limit.
+func followArchiveHangs(now time.Time, v *state.View) Verdict {
+	u, last := v.Local.Upstream, v.LastResult(postgres.TaskSkipArchive)
+	switch {
+	case !v.IsStandby() || !restoreHangs(v) || observedBeforeTask(v):
+		return pass("no restore_command hangs")
+	case u == nil || u.NoStream:
+		return pass("the archive is the only source of WAL")
+	case last != nil && last.Fault != nil && v.Before(now, last.At.Add(v.Settings.LoopWait)):
+		return pass("the archive could not be skipped: " + last.Fault.Text)
+	}
+	s, why := v.Local.Obs.SQL, "restore_command hangs: ending it, to stream from "+u.Name
+	if last != nil && last.Fault != nil {
+		why += "; the last attempt failed: " + last.Fault.Text
+	}
+	t := postgres.Task{Kind: postgres.TaskSkipArchive, Upstream: u, Timeline: s.Timeline, End: s.Position().LSN}
+	return act(why, state.RunTask{Task: t})
+}
+
+// followStuck restarts a stalled standby whose WAL matches the leader's, twice at most. It may aim
+// at a timeline that was abandoned, or hold WAL of one; after a restart the next comparison shows
+// this. Restarts that do not help prove nothing. The standby is reinitialized only if the leader no
+// longer has the WAL, and remove_data_directory_on_diverged_timelines allows it.
+func followStuck(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.IsStandby() && v.LeaderLacksNeededWAL() && !v.Settings.Postgres.RemoveOnDiverged:
+		return waitAndObserve(now, v, time.Second,
+			"the leader no longer has the WAL that this standby needs; run: "+reinitCommand(v))
+	case v.IsStandby() && v.LeaderLacksNeededWAL() && v.Rejoin.Lineage != nil:
+		// The wipe needs the leader's answer. Without one, the server would only start again.
+		return act("the leader no longer has the WAL that this standby needs: stopping the server to reinitialize it",
+			fastStop(now, v, state.WhyRejoin))
+	case !isStalledForLong(now, v):
+		return pass("the standby streams, has WAL to replay, or got some recently")
+	case v.Settings.Tags.NoStream || v.FollowsArchiveOnly():
+		return pass("the standby reads only the archive, because of its tag nostream or the standby cluster's settings")
+	case v.IsReplayPausedByHand():
+		return pass("replay was paused manually: the standby follows again when replay resumes")
+	case v.Rejoin.Lineage == nil || !v.Before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)),
+		v.LineageVerdict().Divergence != postgres.DivergenceNone:
+		return pass("the leader has not confirmed that our WAL matches")
+	case v.Local.Obs.SQL.Restores && onLeadersTimeline(v):
+		return waitAndObserve(now, v, time.Second,
+			"this standby does not stream, and waits for the archive"+stallAdvice(v))
+	case v.Rejoin.Restarts >= 2:
+		return waitAndObserve(now, v, time.Second,
+			"this standby does not stream, and two restarts did not help"+stallAdvice(v))
+	case !awaitsWAL(v):
+		return pass("the standby is not waiting for WAL right now")
+	}
+	return act("this standby does not stream although its WAL matches: restarting it",
+		fastStop(now, v, state.WhyRejoin))
+}
+
+// followSlots restarts a standby that has no copy of a logical slot of the leader: PostgreSQL loads
+// copies only at startup. It copies failover slots itself, unless the standby has the tag
+// replicatefrom. If restarts do not help, they become less frequent.
+func followSlots(now time.Time, v *state.View) Verdict {
+	missing, next := v.CopyableSlots(), v.NewCopyAttempt(now)
+	switch {
+	case len(v.CopiesNeedingRestart()) == 0:
+		return pass("no copy of a logical slot is missing")
+	case hasOrder(v, state.OrderRestart):
+		return pass("the server is about to be restarted")
+	case !v.Local.NotStreaming.IsZero() || !v.LeaderReady():
+		return pass("cannot copy logical slots yet: the standby does not stream")
+	case v.Store.Problem != "":
+		return pass("cannot copy logical slots now: without the store, no other standby can replace this one")
+	case len(missing) == 0:
+		return pass("cannot copy logical slots yet: their consumers need WAL that is not here")
+	case next.Tries > 1 && v.Before(now, v.Configured.Copied.At.Add(slotCopyRestartBackoff<<min(next.Tries-2, 8))):
+		return pass("a restart to copy logical slots did not help")
+	}
+	why := "restarting to copy the leader's logical slots: " + strings.Join(missing, ", ")
+	if v.Settings.Sync.On() { // with an order, the leader does not count on this standby
+		return beginRestart(now, v, state.Order{}, why)
+	}
+	return act(why, fastStop(now, v, state.WhySlots))
+}
+
+// slotCopyRestartBackoff is the time between the first two restarts for the same copies of slots.
+// It doubles after that.
+const slotCopyRestartBackoff = 10 * time.Minute
+
+// followSyncNames clears synchronous_standby_names on a standby, where they have no effect. Without
+// strict or quorum mode a promotion then needs no reload. When synchronous mode ends, the setting
+// is the user's again.
+func followSyncNames(_ time.Time, v *state.View) Verdict {
+	switch on := v.Settings.Sync.On(); {
+	case v.MayWrite() || v.OtherLeader() == nil:
+		return pass("the server does not follow another member")
+	case on && (!v.Sync.Managed || v.Sync.Value != ""):
+		return act("a standby waits for nobody", state.SetSyncNames{Managed: true})
+	case !on && v.Sync.Managed && v.Store.Cluster.Sync == nil:
+		return act("synchronous mode has ended", state.SetSyncNames{})
+	}
+	return pass("synchronous_standby_names is as a standby needs it")
+}
+
+// followIdle is the normal state of a standby.
+func followIdle(now time.Time, v *state.View) Verdict {
+	idle, leader := "no action. I am ("+v.Self.Name+"), ", v.Store.Cluster.Leader.Name
+	switch {
+	case v.IsStandbyLeader():
+		idle += "the standby leader with the lock"
+	case v.Settings.StandbyCluster:
+		idle += "a secondary, and following a standby leader (" + leader + ")"
+	default:
+		idle += "a secondary, and following a leader (" + leader + ")"
+	}
+	if !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() {
+		return waitAndObserve(now, v, time.Second, idle)
+	}
+	return Verdict{matched: true, Text: idle}
+}

@@ -1,0 +1,56 @@
+package rules
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// hasStoppedCandidate reports whether another member could lead once its server is started.
+func hasStoppedCandidate(v *state.View) bool {
+	return slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
+		return m.Name != v.Self.Name && m.Data.State == dcs.StateStopped && v.Candidate(&m, nil).Barred() == ""
+	})
+}
+
+// releaseIfUnpromotable releases the leader key if our standby has answered no SQL for W, and
+// another member could lead. One that was told to promote is stopped first: it may still do so.
+func releaseIfUnpromotable(now time.Time, v *state.View, why string) Verdict {
+	mayPromote := v.PromotionPending() && v.Local.Obs.Standby
+	if v.MayWrite() && !mayPromote || v.Local.Silent.IsZero() ||
+		v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))) {
+		return pass("the server may write, or may still answer")
+	}
+	if electableStandby(now, v) != nil || hasStoppedCandidate(v) {
+		if mayPromote {
+			return demoteThenRelease(now, v, why+": stopping it, as it was told to promote")
+		}
+		return act(why+": releasing the leader key", Release(v, dcs.StateStartFailed))
+	}
+	if polls, _ := candidatePolls(now, v); len(polls) > 0 {
+		return act(why+": looking for a candidate", polls...)
+	}
+	return pass(why + ", but nobody else could lead")
+}
+
+// handOverStop is the task that stops a leader so that another member can lead: the named one, or
+// any if named is empty.
+func handOverStop(now time.Time, v *state.View, named string) postgres.Task {
+	t := withStopLimits(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+	if v.HoldsKey() {
+		t.Heirs, t.Grace = possibleSuccessors(now, v, named), handoverGrace
+	}
+	return t
+}
+
+// demoteThenRelease stops the server and gives the key up.
+func demoteThenRelease(now time.Time, v *state.View, why string) Verdict {
+	if v.IsRunning() {
+		stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: v.Budget().Kill}
+		return act(why, state.RunTask{Task: withStopLimits(now, v, stop), Why: state.WhyDemote})
+	}
+	return act(why, Release(v, dcs.StateStopped))
+}

@@ -1,0 +1,64 @@
+package rules
+
+import (
+	"slices"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// comparePositions orders two positions (safety 3.2). The newer timeline wins, because its leader
+// never acknowledged what an older timeline holds beyond the switch. Then the higher LSN wins. A
+// timeline of zero is unknown, and only the LSNs are compared.
+func comparePositions(a, b postgres.Position) int {
+	switch {
+	case a.Timeline != b.Timeline && a.Timeline != 0 && b.Timeline != 0:
+		if a.Timeline > b.Timeline {
+			return 1
+		}
+		return -1
+	case a.LSN > b.LSN:
+		return 1
+	case a.LSN < b.LSN:
+		return -1
+	}
+	return 0
+}
+
+// hasReportedWAL reports whether we have all WAL that the last leader reported. Any leader in
+// between that we missed would have reserved a timeline that we do not have.
+func hasReportedWAL(v *state.View) bool {
+	self, known := state.LocalPosition(&v.Local)
+	return known && lagBehindLastLeader(v) <= 0 && self.Timeline >= postgres.Timeline(v.Store.Cluster.Reserved.Timeline)
+}
+
+// lagBehindLastLeader is how many bytes this node is behind the last leader's last published
+// position. It is negative if this node has more. WAL on an older timeline beyond the switch does
+// not count, however long it is.
+func lagBehindLastLeader(v *state.View) int64 {
+	self, _ := state.LocalPosition(&v.Local)
+	c, ours, shared := &v.Store.Cluster, uint32(self.Timeline), uint64(self.LSN)
+	history := lastLeadersHistory(c)
+	n := len(history)
+	if n > 0 && ours != 0 && (ours <= history[n-1].Timeline || ours < c.Status.Timeline) {
+		// A timeline that a failover has abandoned has no line. It shares nothing with the leader's
+		// after the last switch from an older one.
+		next := slices.IndexFunc(history, func(h dcs.HistoryLine) bool { return h.Timeline > ours })
+		if next < 0 {
+			next = n
+		}
+		shared = min(shared, history[max(next-1, 0)].LSN)
+	}
+	return int64(c.Status.Optime) - int64(shared)
+}
+
+// lastLeadersHistory lists the switches that led to the position in /status.
+func lastLeadersHistory(c *dcs.Cluster) dcs.History {
+	last := c.Status.Switches
+	if len(last) == 0 {
+		return c.History
+	}
+	isReplaced := func(l dcs.HistoryLine) bool { return l.Timeline >= last[0].Timeline }
+	return append(slices.DeleteFunc(slices.Clone(c.History), isReplaced), last...)
+}

@@ -1,0 +1,261 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+)
+
+// waitingRules delay the election for a member that goes first, or that may still write.
+var waitingRules = []Rule{
+	{"vacant.candidate-named", unlessPaused, vacantCandidateNamed},
+	{"vacant.heir", unlessPaused, vacantHeir},
+	{"vacant.lease-alive", unlessPaused, vacantLeaseAlive},
+	{"vacant.store-changed", unlessPaused, vacantStoreChanged},
+	{"vacant.pause-lost", unlessPaused, reportsFailure(vacantPauseLost)},
+	{"vacant.handed-to-us", unlessPaused, vacantHandedToUs},
+	{"vacant.not-founded", unlessPaused, vacantNotFounded},
+	{"vacant.unproven", unlessPaused, vacantUnproven},
+	{"vacant.resumed", unlessPaused, vacantResumed},
+	{"vacant.newcomer", unlessPaused, vacantNewcomer},
+	{"vacant.left-behind", unlessPaused, vacantLeftBehind},
+}
+
+// successorHeadStart is how long other members wait for the one that a leader has handed over to.
+const successorHeadStart = time.Second
+
+// vacantHeir gives priority to the member for which the last leader released its key: that member
+// has all the leader's WAL.
+func vacantHeir(now time.Time, v *state.View) Verdict {
+	last, end := v.Vacancy.Last, v.Vacancy.Since.Add(successorHeadStart)
+	if last == nil || last.Data.TanistHeir == "" || last.Data.TanistHeir == v.Self.Name || !v.Before(now, end) {
+		return pass("the key was not released for another member, or was released a while ago")
+	}
+	return wait("%s has handed over to %s", last.Name, last.Data.TanistHeir).until(end)
+}
+
+// vacantLeaseAlive waits while any other member's key still says that its server runs as
+// primary: a store may end a session early, and that server may not know yet. It ends when the key
+// disappears or changes, when that node answers that it is not writable, or after W (safety 3.1).
+func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
+	primaries := otherPrimaries(v)
+	if len(primaries) == 0 {
+		return pass("no other member says that it runs as primary")
+	}
+	end := v.Vacancy.Since.Add(v.LongestTTL(now))
+	if !v.Before(now, end) {
+		return pass("the last leader's authority is over, whatever its member key says")
+	}
+	w := askFormerWriters(now, v, primaries, v.Vacancy.Since, deniesWriting)
+	return w.verdict("is "+strings.Join(w.asked, " or ")+" still writable?",
+		wait("the leader key is gone, but %s may still be writable", w.name).until(end))
+}
+
+// vacantStoreChanged keeps a candidate out of the election when it has noticed that the store was
+// wiped, restored or replaced: an empty store looks vacant to everybody at once, while the leader
+// is alive. It ends after W, or when all members answer that they are not writable. The node that
+// was that leader waits, like a leader, for the members that it knew. All members get a moment to
+// announce themselves, because this node may have been disconnected for a long time.
+func vacantStoreChanged(now time.Time, v *state.View) Verdict {
+	if !v.StoreChanged() {
+		return pass("the store is the one in which we knew the cluster")
+	}
+	end := v.Changed.Since.Add(v.LongestTTL(now))
+	if soon := v.Changed.Since.Add(announceTimeout(v)); v.Before(now, soon) {
+		return wait("%s: waiting for other members to announce themselves", v.Changed.Why).until(end)
+	}
+	if slices.Contains(v.Changed.Leaders, v.Self.Name) {
+		if missing := missingMembers(v); len(missing) > 0 && !isFailoverCandidate(now, v) {
+			return wait("%s while we led: waiting for %s, for another leader, or for a request to fail over to %s",
+				v.Changed.Why, strings.Join(missing, ", "), v.Self.Name)
+		}
+	}
+	if !v.Before(now, end) {
+		return pass("all authority from the old store has ended")
+	}
+	return awaitOldMembersNotWritable(now, v, end)
+}
+
+// awaitOldMembersNotWritable waits until every member of the old store, and every member of this
+// one, replies that it is not writable. That is enough only if this node kept up with the old
+// store. The last leader's reply alone would do if it were certain who that is, but a node that was
+// disconnected may have missed a leader.
+func awaitOldMembersNotWritable(now time.Time, v *state.View, end time.Time) Verdict {
+	if v.Changed.Blind {
+		return wait("%s, and we had no contact with it for a while before: the last leader may be alive",
+			v.Changed.Why).until(end)
+	}
+	w := askFormerWriters(now, v, oldAndNewMembers(v), v.Changed.Since, deniesWriting)
+	if w.name == "" && len(v.Changed.Leaders) == 0 {
+		return wait("%s: the last leader may be alive", v.Changed.Why).until(end)
+	}
+	return w.verdict(v.Changed.Why+": is "+strings.Join(w.asked, " or ")+" writable?",
+		wait("%s: %s may be writable", v.Changed.Why, w.name).until(end))
+}
+
+// vacantCandidateNamed lets the candidate of a switchover or failover go first, as long as it
+// answers as a standby that may lead.
+func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	if f == nil || f.Candidate == "" || f.Candidate == v.Self.Name ||
+		!v.RequestDue(now, f) || f.Version == v.FailedRequest {
+		return pass("no other candidate is named")
+	}
+	m := v.Store.Cluster.Member(f.Candidate)
+	end := v.Vacancy.Since.Add(v.LongestTTL(now))
+	p := v.Peers[f.Candidate]
+	asked := hasAnswer(v, f.Candidate, v.Vacancy.Since)
+	self, _ := state.LocalPosition(&v.Local)
+	switch {
+	case m == nil || !v.Before(now, end) || v.Candidate(m, nil).Barred() != "":
+		return pass("the named candidate " + f.Candidate + " cannot lead")
+	case f.Leader != "" && v.ElectionCandidate(m, nil).Barred() != "":
+		// Its leader died before it was made synchronous.
+		return pass("the named candidate " + f.Candidate + " " + v.ElectionCandidate(m, nil).Barred())
+	case asked && (!p.Answer.Reachable || !p.Answer.InRecovery):
+		return pass("the named candidate " + f.Candidate + " does not answer as a standby")
+	case asked && v.Candidate(m, &p.Answer).Barred() != "":
+		return pass("the named candidate " + f.Candidate + " " + v.Candidate(m, &p.Answer).Barred())
+	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0 && !switchesStandbyLeader(v):
+		// Its leader died before the switchover. Losing no rows matters more than the request.
+		return pass("the named candidate " + f.Candidate + " lacks part of the WAL that is here")
+	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate &&
+		v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
+		// It has just replied to the last leader, and a poll would only delay it.
+	default:
+		if polls := ask(now, v, m, v.Vacancy.Since, maxAwaitedAge); len(polls) > 0 {
+			return act("can the named candidate "+f.Candidate+" lead?", polls...)
+		}
+	}
+	return wait("waiting for %s, the named candidate", f.Candidate).until(end)
+}
+
+// vacantHandedToUs takes a key that the last leader released for us, after it had stopped and we
+// had all of its WAL: nobody needs to be asked.
+func vacantHandedToUs(now time.Time, v *state.View) Verdict {
+	switch {
+	case !isHandoverComplete(now, v):
+		return pass("the key was not released for us")
+	case v.Store.Urgent:
+		return act("the leader has handed over to us: is its key still free?", state.LoadCluster{})
+	}
+	return act("the leader has handed over to us", acquireAction(v))
+}
+
+// vacantNotFounded waits for W when the cluster has no /initialize although we have data: the store
+// may have been wiped, and a leader may be alive. A server that is found running as primary is that
+// leader.
+func vacantNotFounded(now time.Time, v *state.View) Verdict {
+	end := v.Vacancy.Since.Add(v.LongestTTL(now))
+	if v.SystemID() != "" || (v.IsPrimary() && !v.IsClosedToClients()) || !v.Before(now, end) || v.StoreChanged() {
+		return pass("the cluster is known in the store, or enough time has passed")
+	}
+	if v.Store.Cluster.Initialize != nil {
+		return wait("another node is bootstrapping the cluster %s again although there is data here; waiting",
+			v.Self.Scope)
+	}
+	return wait("the store does not know the cluster, but there is data here: " +
+		"waiting for a leader that may be alive").until(end)
+}
+
+// vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said
+// that it cannot write: nobody would stop its server.
+func vacantUnproven(now time.Time, v *state.View) Verdict {
+	if v.Pause.Since.IsZero() || v.IsPrimary() || lastLeaderStopped(now, v, v.Vacancy.Since) {
+		return pass("the cluster is not in maintenance mode, or nobody else can write")
+	}
+	last, member := lastLeader(v)
+	w := askFormerWriters(now, v, formerWriters{last: member}, v.Vacancy.Since, deniesWriting)
+	switch f := v.Store.Cluster.Failover; {
+	case len(w.polls) > 0 && (f == nil || !hasAnswer(v, last, v.Vacancy.Since)): // one answer settles a request
+		return act("does "+last+" still write?", w.polls...)
+	case isBeingAsked(v, last):
+		return wait("does %s still write?", last)
+	case f == nil:
+		return wait("%s may still write: nobody would stop it in maintenance mode", cmp.Or(last, "the last leader"))
+	default:
+		why := "in maintenance mode nobody stops " + cmp.Or(last, "the last leader") +
+			", which does not say that it cannot write; end maintenance mode for a failover"
+		return act("the failover is refused: "+why, state.ClearFailover{Version: f.Version, Why: why})
+	}
+}
+
+// vacantResumed keeps a node out of the election for W after maintenance mode has ended: the leader
+// of that time has no fence, and may not know yet that the mode has ended. The wait ends when that
+// leader answers that it does not write.
+func vacantResumed(now time.Time, v *state.View) Verdict {
+	end, since := v.Pause.Ended.Add(v.LongestTTL(now)), electionSince(v)
+	last, member := lastLeader(v)
+	switch {
+	case v.Pause.Ended.IsZero() || !v.Before(now, end):
+		return pass("maintenance mode has not just ended")
+	case v.IsPrimary() || lastLeaderStopped(now, v, since):
+		return pass("nobody else can write")
+	case member == nil:
+		return wait("maintenance mode has just ended, and whoever led may still write").until(end)
+	}
+	w := askFormerWriters(now, v, formerWriters{last: member}, since, deniesWriting)
+	return w.verdict("maintenance mode has just ended: does "+last+" still write?",
+		wait("maintenance mode has just ended, and %s may still write", last).until(end))
+}
+
+// vacantPauseLost keeps a node out of the election when the store was restored in maintenance mode.
+// The leader of that time has no guard, and may be cut off from the store. The wait ends when that
+// member answers that it does not write, or an operator names this node (safety 9.4).
+func vacantPauseLost(now time.Time, v *state.View) Verdict {
+	last := v.Pause.Internal.Lost.Leader
+	switch {
+	case last == "":
+		return pass("the store was not restored in maintenance mode")
+	case v.IsPrimary() || isFailoverCandidate(now, v):
+		return pass("the server is a primary already, or an operator named this node")
+	}
+	w := askFormerWriters(now, v, formerWriters{last: lastKnownMember(v, last)}, electionSince(v), deniesWriting)
+	return w.verdict("the store was restored in maintenance mode: does "+last+" still write?",
+		wait("the store was restored in maintenance mode, and %s may still write without a guard "+
+			"(if its server is down: tanistctl failover --candidate %s)", last, v.Self.Name))
+}
+
+// vacantNewcomer makes a node that has seen no leader since its start wait for the other members to
+// announce themselves. After a long outage of the store all member keys have expired, and running
+// members return at once. After a shutdown of the whole cluster the last leader may return last: a
+// node that lacks some of its WAL waits up to W for it.
+func vacantNewcomer(now time.Time, v *state.View) Verdict {
+	if v.Vacancy.LastName != "" || v.IsPrimary() {
+		return pass("we know who led last")
+	}
+	lag, end := lagBehindLastLeader(v), v.Vacancy.Since.Add(announceTimeout(v))
+	if lag > 0 {
+		end = v.Vacancy.Since.Add(v.LongestTTL(now))
+	}
+	switch {
+	case !v.Before(now, end):
+		return pass("we have waited for the others")
+	case lag > 0:
+		why := fmt.Sprintf("this node has just started, and lacks %d bytes of what the last leader had: "+
+			"waiting for other members to announce themselves", lag)
+		return waitAndObserve(now, v, time.Second, why).until(end)
+	}
+	return wait("this node has just started: waiting for other members to announce themselves").until(end)
+}
+
+// vacantLeftBehind waits for a leader that has shut down cleanly before any standby had all of its
+// WAL. It will most likely come back, and a promotion here would lose rows in a planned operation.
+// The wait ends after W, or in synchronous mode when that node's member key disappears. Only then
+// are the others polled, so that their answers are recent.
+func vacantLeftBehind(now time.Time, v *state.View) Verdict {
+	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
+	switch {
+	case !v.Vacancy.Ended || isFailoverCandidate(now, v) || v.IsPrimary() || lagBehindLastLeader(v) <= 0:
+		return pass("we lack no WAL of a leader that shut down cleanly")
+	case v.Store.Cluster.Member(last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
+		return pass(last + " does not come back")
+	}
+	why := fmt.Sprintf("%s has shut down cleanly with %d bytes of WAL that are not here: waiting for it to come back",
+		last, lagBehindLastLeader(v))
+	return waitAndObserve(now, v, time.Second, why).until(end)
+}
