@@ -140,7 +140,7 @@ func (c leaderChange) checkTime(keys dcs.Cluster) error {
 // request sends the change to a member. If that does not respond, it writes the request to the
 // store, where the members find it.
 func (c leaderChange) request(ctx context.Context, keys dcs.Cluster) error {
-	message, err := c.send(ctx, keys)
+	message, err := c.sendAndWatch(ctx, keys)
 	_, isAnswer := errors.AsType[*restclient.Refusal](err)
 	switch {
 	case err == nil:

@@ -16,7 +16,7 @@ func (a *app) eventsCommand() *cobra.Command {
 			"\"Without Writes\" is the time from when the former leader stopped accepting writes " +
 			"to the end of the promotion.\n" +
 			"If the former leader was lost, it counts from its last sign of life, and says \"at most\".\n" +
-			"\"Without Leader\" and \"Promotion\" are the last two parts of that time.\n" +
+			"Its parts are \"Stop\", if the former leader handed over, \"Without Leader\" and \"Promotion\".\n" +
 			"It leaves out how long commits then wait for a synchronous standby, as they do in strict mode.",
 		Example:           `  tanistctl events batman`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),

@@ -38,6 +38,12 @@ func OutageOf(e dcs.Event) Outage {
 	return Outage{e.Unwritable, Measured}
 }
 
+// StopOf returns the part of the outage in which the former leader stopped its server and released
+// its key. It is known only if that leader has said when it began.
+func StopOf(e dcs.Event) (stop time.Duration, isKnown bool) {
+	return max(e.Unwritable-e.Vacant-e.Promoted, 0), OutageOf(e).Precision == Measured
+}
+
 // String returns, for example, "at most 31.2s".
 func (o Outage) String() string {
 	length := o.Length.Round(10 * time.Millisecond).String()
