@@ -24,7 +24,7 @@ func TestStopDescribesACrash(t *testing.T) {
 			a.sql("SELECT pg_switch_wal()")
 		}
 		before := a.observe()
-		a.sql("CREATE TABLE last ()")
+		a.sql("CREATE TABLE public.last ()")
 		crash := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}).Crash
 		if crash == nil || crash.End.LSN <= before.SQL.Flush || crash.Replay>>20 != 3 ||
 			!slices.Equal(crash.Slots, []string{"backup"}) {
