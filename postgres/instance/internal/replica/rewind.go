@@ -138,7 +138,7 @@ func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) e
 	for name, least := range control.SharedMemory() {
 		args = append(args, "--"+name+"="+strconv.Itoa(least))
 	}
-	// pg_rewind reads the WAL since the last common checkpoint, which those of this run would remove.
+	// pg_rewind reads the WAL since the last common checkpoint, which this run would remove.
 	args = append(args, "--wal_keep_size=1TB")
 	args = append(args, "--archive_mode=on", "--session_preload_libraries=", "--local_preload_libraries=",
 		process.SingleMark, "template1")
