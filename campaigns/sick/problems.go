@@ -80,10 +80,17 @@ func otherLeads(ctx context.Context, p *target) (bool, string) {
 	return err == nil, fmt.Sprint(err)
 }
 
-// allDisksFull leaves no candidate for a switchover.
+// allDisksFull leaves no candidate for a switchover. The standby gets room only when the leader has
+// noticed its own, or a hand-over would begin and run into the next problem.
 func allDisksFull(p *target) fault.Fault {
 	own, other := fault.DiskFull(p.disks[p.node]), fault.DiskFull(p.disks[p.other])
-	return fault.Fault{Begin: fault.Sequence(own.Begin, other.Begin), End: fault.Sequence(own.End, other.End)}
+	noticed := func(ctx context.Context, n *testcluster.Node) error {
+		return waitFor(ctx, "the leader has room", func() (bool, string) {
+			kv, err := p.c.Store.Get(ctx, p.c.Key("members/"+n.Name))
+			return kv != nil && !strings.Contains(kv.Value, "has no room"), fmt.Sprint(kv, err)
+		})
+	}
+	return fault.Fault{Begin: fault.Sequence(own.Begin, other.Begin), End: fault.Sequence(own.End, noticed, other.End)}
 }
 
 // staysLeader reports whether the same server still leads, a few loops after the grace period for a
