@@ -24,8 +24,8 @@ const (
 	// pingInterval is how often an idle connection with a watch is checked end to end. It is gRPC's
 	// minimum, and etcd bans clients that ping more often than every 5 s.
 	pingInterval = 10 * time.Second
-	// windowSize is the most that gRPC would choose itself. To choose, it follows each response with
-	// a ping, which wakes this process once more.
+	// windowSize is the most that gRPC would choose itself. To choose, it follows each response
+	// with a ping, which wakes this process once more.
 	windowSize = 16 << 20
 )
 

@@ -18,7 +18,7 @@ const (
 	historyKey = "history"
 	// longHistory is the size from which it outweighs the other keys.
 	longHistory = 4 << 10
-	// historyLifetime bounds the use of a copy: a restore that nothing shows may reuse its revision.
+	// historyLifetime bounds the use of a copy: an unnoticed restore may reuse its revision.
 	historyLifetime = time.Minute
 )
 

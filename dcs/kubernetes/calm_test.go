@@ -221,7 +221,7 @@ func TestRenewalThatMissesTheGate(t *testing.T) {
 	}
 }
 
-// TestLatePositionUndoesNoNews delivers the write of a position after the member has published more.
+// TestLatePositionUndoesNoNews delivers the write of a position after a change of the state.
 func TestLatePositionUndoesNoNews(t *testing.T) {
 	x := newTrio(newWorld(t, kubetest.ConfigMaps)).calm()
 	var deliver func() (*http.Response, error)

@@ -14,7 +14,7 @@ import (
 const (
 	// restAfterPass makes a check that passes run once a minute: a server may log each login.
 	restAfterPass = time.Minute - recheckInterval/2
-	// peersPerTurn is how many members that covers, so that a cluster's logins are linear in its size.
+	// peersPerTurn is how many members that covers, so that logins are linear in the members.
 	peersPerTurn = 2
 	// recheckInterval is the time until a check that has failed is repeated.
 	recheckInterval = 10 * time.Second
@@ -120,8 +120,8 @@ func (w *watcher) watchContacts(ctx context.Context, now time.Time, st *ha.Statu
 	w.m.Node.SetFindings("logins", findingsOf(reported)...)
 }
 
-// beginTurn ends the rest of the contacts with the leader, with the source of a standby cluster, and
-// with the next members by name. Each member begins after its own name, which spreads the logins.
+// beginTurn ends the rest of the contacts with the leader, with the source of a standby cluster,
+// and with the next members by name. Each begins after its own name, which spreads the logins.
 func (w *watcher) beginTurn(st *ha.Status) {
 	var inTurn, others []string
 	for _, c := range w.contacts {

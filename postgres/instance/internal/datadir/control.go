@@ -193,7 +193,7 @@ func (d *Dir) ReadHistory(t postgres.Timeline) (postgres.History, error) {
 	return switches, err
 }
 
-// historyFile is kept because each observation reads one, and the flight record holds many of those.
+// historyFile is kept because each observation reads one, and the flight record holds many.
 type historyFile struct {
 	text     string
 	switches postgres.History
