@@ -105,10 +105,11 @@ func (a *Agent) recordDeparture(ctx context.Context, runErr error) {
 		return
 	}
 	d := dcs.Departure{
-		At:    time.Now().UTC().Truncate(time.Millisecond),
-		Why:   s.Reason.Text,
-		State: s.State,
-		Role:  s.Role,
+		At:        time.Now().UTC().Truncate(time.Millisecond),
+		Why:       s.Reason.Text,
+		State:     s.State,
+		Role:      s.Role,
+		Requested: s.ShuttingDown && runErr == nil,
 	}
 	if runErr != nil {
 		d.Why = runErr.Error()

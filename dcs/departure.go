@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -17,6 +18,8 @@ type Departure struct {
 	Role  Role      `json:"role,omitempty"`
 	// Removed says that an operator has removed the member for good, so nobody misses it.
 	Removed bool `json:"removed,omitempty"`
+	// Requested says that the agent was told to shut down, and has done so without an error.
+	Requested bool `json:"requested,omitempty"`
 }
 
 // decodeDeparture reads a departure record. An invalid one yields the zero value.
@@ -25,6 +28,7 @@ func decodeDeparture(value []byte) (Departure, []string) {
 	if err := json.Unmarshal(value, &d); err != nil {
 		return Departure{}, []string{"its value is not a member's departure record; it is ignored"}
 	}
+	d.Requested = d.Requested || strings.Contains(d.Why, "the agent has shut down") // before 0.4.0
 	return d, nil
 }
 

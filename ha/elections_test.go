@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/hatest"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // story is a simulated cluster with everything that it has printed.
@@ -171,9 +172,9 @@ func TestUnlistedMemberWaitsForPositions(t *testing.T) {
 
 // The last leader starts as a standby, and has WAL that the candidate lacks.
 func TestStartTimeoutIsSpentOnce(t *testing.T) {
-	for gaveUp, want := range map[string]ha.RuleID{
-		"lost the leader key": "vacant.undecided",
-		"failed to start postgres: the start took longer than primary_start_timeout": "vacant.acquire",
+	for gaveUp, want := range map[nodeapi.GaveUpKind]ha.RuleID{
+		nodeapi.GaveUpOther:        "vacant.undecided",
+		nodeapi.GaveUpStartTimeout: "vacant.acquire",
 	} {
 		s, err := hatest.ParseSituation("me b\nlocal standby lsn 0/90\noptime 0/95\nvacant since -70s last a\n" +
 			"member a demoted starting\npeer a down state starting undecided -60s")
@@ -181,7 +182,7 @@ func TestStartTimeoutIsSpentOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := s.View.Peers["a"]
-		a.Answer.GaveUp = gaveUp
+		a.Answer.GaveUp, a.Answer.GaveUpKind = "any words", gaveUp
 		s.View.Peers["a"] = a
 		if got := ha.Decide(s.Now, &s.View).Reason; got.Rule != want {
 			t.Errorf("%s: %+v, want %s", gaveUp, got, want)

@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // MaxSteps bounds the chain of decisions that one event may cause, beside one reply for each
@@ -123,12 +124,13 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 	switch x := a.(type) {
 	case ReleaseKey: // the next leader reports this cause
-		x.Request.Member.TanistCause = rules.WhyReleased(&m.view, m.last.Reason.Text)
+		x.Request.Member.TanistCause, m.view.Internal.GaveUpKind = rules.WhyReleased(&m.view, m.last.Reason.Text)
 		x.Request.Member.TanistWroteUntil = rules.PublishedWroteUntil(&m.view)
 		m.view.GaveUp, m.view.GaveUpAt, a = x.Request.Member.TanistCause, x.Request.Member.TanistWroteUntil, x
 	case RunTask:
 		if x.Why == WhyDemote {
 			m.view.GaveUp, m.view.GaveUpAt = m.last.Reason.Text, rules.PublishedWroteUntil(&m.view)
+			m.view.Internal.GaveUpKind = nodeapi.GaveUpOther
 		}
 	case AcquireKey:
 		if x.Request.Takeover == nil {

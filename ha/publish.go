@@ -106,10 +106,12 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		s.Authority = Authority{Sent: now, TTL: v.Settings.TTL, ByPause: true}
 	}
 	if !s.Leads(now) {
-		s.GaveUp = v.GaveUp
+		s.GaveUp, s.GaveUpKind = v.GaveUp, v.Internal.GaveUpKind
 	}
 	s.Unpublished = !rules.IsPublished(v, &s.Member)
 	s.NoSession = v.Session.ID == "" && !v.Session.Failed.IsZero()
+	s.FenceDown = !v.Fence.Unguarded.IsZero() || v.Fence.Lost != "" || !v.Fence.Armed && v.Fence.Problem != ""
+	s.WatchdogProblem = v.WatchdogProblem(now)
 	s.CommitsBlockedSince = v.CommitsBlocked
 	s.Replaced, s.Unswept = v.Internal.Data.Withheld, v.Local.Unswept
 	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.HasApplyDelay(v)

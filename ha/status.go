@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -34,6 +35,7 @@ type Status struct {
 	NoWatchdog   bool               // this node does not lead: see View.StandsAside
 	Reason       Reason             // of the last decision
 	GaveUp       string             // why this node last stopped leading; empty if it leads or never did
+	GaveUpKind   nodeapi.GaveUpKind // the kind of GaveUp
 	Ails         []postgres.Ailment // health problems of the server and its disks
 	// Findings are what an operator should know, the most urgent first: about this member, and what
 	// the store shows about the cluster.
@@ -61,6 +63,10 @@ type Status struct {
 	// NoSession says that this member has no session in the store, and has failed to open one. It
 	// cannot be elected meanwhile.
 	NoSession bool
+	// FenceDown says that the fence is lost, could not be armed, or misses a writable server.
+	FenceDown bool
+	// WatchdogProblem is why a watchdog could not be armed. It is empty if one is armed, or can be.
+	WatchdogProblem string
 
 	// FailsafeUntil is when failsafe mode stops being active here if nothing extends it: a leader's
 	// authority by it, or another member's promise. Zero: it is not.

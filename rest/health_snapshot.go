@@ -128,6 +128,7 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		TanistNoStore:        st.StoreProblem != "",
 		TanistReason:         statusReason(st),
 		TanistCause:          st.GaveUp,
+		TanistCauseKind:      string(st.GaveUpKind),
 		TanistTask:           st.Task,
 		TanistProgress:       st.Progress,
 		ScheduledRestart:     scheduledRestart(st.Member.ScheduledRestart),

@@ -9,6 +9,7 @@ import (
 	"reflect"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
 // Encode returns the line for e, with its newline. Unlike a line of a Recorder's file, it is exact:
@@ -35,6 +36,12 @@ func Decode(line []byte) (ha.RecordEntry, error) {
 	}
 	if err != nil {
 		return ha.RecordEntry{}, fmt.Errorf("decode an entry of the flight record: %w", err)
+	}
+	if e.Start != nil {
+		state.ClassifyView((*state.View)(&e.Start.View))
+	}
+	for i := range e.Began {
+		e.Began[i].Action = state.ClassifyAction(e.Began[i].Action)
 	}
 	return e, nil
 }

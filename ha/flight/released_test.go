@@ -6,6 +6,9 @@ import (
 	"os"
 	"reflect"
 	"testing"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // TestReleasedRecord reads what each release has written: each event, action and command, and a
@@ -72,4 +75,20 @@ func firstMissingPath(path string, was, is any) string {
 		return path
 	}
 	return ""
+}
+
+func TestTextsOfAnEarlierRecordGetKinds(t *testing.T) {
+	const slow = `"the start took longer than primary_start_timeout"`
+	e, err := Decode([]byte(`{"Event":{"Tick":{}},
+		"Began":[{"Action":{"CancelTask":{"Cause":"primary_start_timeout"}}}],
+		"Start":{"View":{"Lease":{"Cause":"released"},"Task":{"Cancelled":"primary_start_timeout"},
+		"Local":{"StartProblem":` + slow + `},"Peers":{"a":{"Answer":{"GaveUp":` + slow + `}}}}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := &e.Start.View
+	if !v.Lease.Internal.Released || !v.Task.Internal.Overdue || v.Local.Internal.StartFault != state.StartOverdue ||
+		v.Peers["a"].Answer.GaveUpKind != nodeapi.GaveUpStartTimeout || !e.Began[0].Action.(state.CancelTask).Overdue {
+		t.Errorf("a kind is missing in %+v or %+v", v, e.Began)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -79,6 +80,7 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 			l.StartFailures, l.StartFailed, l.StartProblem = w.number(), w.time(), "could not start"
 		case "stray-history":
 			l.StartProblem = "FATAL:  requested timeline 6 is not a child of this server's history"
+			l.Internal.StartFault = state.StartRefusesHistory
 		case "unarchived":
 			l.Obs.Unarchived = w.number()
 		case "never-consistent":

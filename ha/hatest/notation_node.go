@@ -7,6 +7,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -235,6 +236,7 @@ func parseLease(s *situationBuilder, w *wordScanner) {
 			l.Giving = true
 		case "cause":
 			l.Cause = w.restOfLine()
+			state.ClassifyLease(l)
 		default:
 			w.failUnknownWord(x)
 		}

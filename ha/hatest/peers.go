@@ -161,6 +161,7 @@ func (n *node) addPositionQuality(p *ha.PeerAnswer, o postgres.Observation) {
 	}
 	p.LoginAge = o.LoginAge
 	if !p.Leads {
-		p.GaveUp = n.agent.machine.View().GaveUp
+		v := n.agent.machine.View()
+		p.GaveUp, p.GaveUpKind = v.GaveUp, v.Internal.GaveUpKind
 	}
 }

@@ -19,8 +19,9 @@ type PeerAnswer struct {
 	Silence string `json:",omitempty"`
 	Says    string `json:",omitempty"` // the reason that its agent gives for what it does
 	// GaveUp is why it last released the leader key, or stopped its server after losing the key.
-	GaveUp       string `json:",omitempty"`
-	StartID      string `json:",omitempty"` // random id of its agent's run; ours if we polled ourselves
+	GaveUp       string     `json:",omitempty"`
+	GaveUpKind   GaveUpKind `json:",omitempty"` // the kind of GaveUp; empty if not reported
+	StartID      string     `json:",omitempty"` // random id of its agent's run; ours if we polled ourselves
 	Role         dcs.Role
 	State        dcs.State
 	InRecovery   bool
@@ -111,3 +112,14 @@ type FailsafeAnswer struct {
 	Promise time.Duration `json:",omitempty"`
 	LSN     postgres.LSN  `json:",omitempty"` // its position; 0 if not reported
 }
+
+// GaveUpKind classifies why a member stopped leading.
+type GaveUpKind string
+
+// The kinds. One that this release does not know counts as GaveUpOther.
+const (
+	// GaveUpStartTimeout means that it has used up primary_start_timeout. An election does not wait
+	// that long for it again.
+	GaveUpStartTimeout GaveUpKind = "start-timeout"
+	GaveUpOther        GaveUpKind = "other"
+)

@@ -103,6 +103,7 @@ func peerAnswer(name string, node ha.Asker, o postgres.Observation) ha.PeerAnswe
 		Tags:           status.Settings.Tags,
 		Says:           status.Reason.Text,
 		GaveUp:         status.GaveUp,
+		GaveUpKind:     status.GaveUpKind,
 		Leads:          status.Leads(node.Now()),
 		Unswept:        status.Unswept,
 		Leaving:        status.ShuttingDown,

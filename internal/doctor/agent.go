@@ -3,7 +3,6 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
@@ -71,7 +70,7 @@ func checkAPI(st *ha.Status, isOpen bool) Check {
 
 func checkGuard(st *ha.Status) Check {
 	check := Check{Name: Guard, Member: st.Name}
-	if !st.Member.TanistUnfenced && !strings.Contains(st.Fence, "no guard") && !strings.HasPrefix(st.Fence, "lost") {
+	if !st.Member.TanistUnfenced && !st.FenceDown {
 		return check.judged(st.Fence)
 	}
 	return check.judged("", finding.Newf(finding.Unfenced, st.Name,
@@ -81,13 +80,13 @@ func checkGuard(st *ha.Status) Check {
 // checkWatchdog goes by what the node has seen: to open the device would start it.
 func checkWatchdog(st *ha.Status) Check {
 	check, mode := Check{Name: Watchdog, Member: st.Name}, st.Settings.Watchdog.Mode
-	_, why, isUnarmed := strings.Cut(st.Watchdog, "not armed: ")
+	why := st.WatchdogProblem
 	switch {
 	case st.Settings.Tags.NoFailover:
 		return check.judged("it never leads")
 	case mode == ha.WatchdogOff:
 		why = "watchdog.mode is off"
-	case !isUnarmed || why == "this node does not lead":
+	case why == "":
 		return check.judged(st.Watchdog)
 	}
 	f := finding.Newf(finding.WatchdogMissing, st.Name, "%s has no watchdog: %s", st.Name, why)

@@ -55,6 +55,9 @@ func askMember(ctx context.Context, get Get, m dcs.Member, only Selection) Reply
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
 		r.Problem = fmt.Sprintf("it refuses the request with status %d: the section ctl has the credentials", code)
 	case json.Unmarshal(body, &r.Report) == nil && r.Checks != nil:
+		for i, c := range r.Checks { // release 0.3.0 sends only the text
+			r.Checks[i].PeerSilent = c.PeerSilent || c.Detail == "the agent of "+c.Peer+" does not answer"
+		}
 	case m.Data.Tanist == "":
 		r.Problem = "it is run by Patroni, which makes no checks"
 	case code == http.StatusNotImplemented:

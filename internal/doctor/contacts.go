@@ -268,7 +268,9 @@ func (m *Member) checkPeerAPI(ctx context.Context, c contact) Check {
 	case err != nil && isTLSError(err):
 		return c.failed(describe(innermost(err)), "")
 	case err != nil:
-		return c.check().unknown(peerSilent, c.to)
+		check := c.check().unknown("the agent of %s does not answer", c.to)
+		check.PeerSilent = true
+		return check
 	case !c.isFailsafe:
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
 		return c.failed(fmt.Sprintf("it refuses the commands of failsafe mode with status %d", code), "")
@@ -277,8 +279,6 @@ func (m *Member) checkPeerAPI(ctx context.Context, c contact) Check {
 	}
 	return c.check().judged("")
 }
-
-const peerSilent = "the agent of %s does not answer"
 
 func isTLSError(err error) bool {
 	return strings.Contains(err.Error(), "tls: ") || strings.Contains(err.Error(), "x509: ") ||

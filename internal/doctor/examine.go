@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -170,7 +169,7 @@ func compared(c dcs.Cluster, check Check, r Reply, replies []Reply) Check {
 		}
 		return Reply{isSilent: true}
 	}
-	if check.Name == PeerAPI && check.Detail == fmt.Sprintf(peerSilent, check.Peer) && !replyOf(check.Peer).isSilent {
+	if check.Name == PeerAPI && check.PeerSilent && !replyOf(check.Peer).isSilent {
 		peer := replyOf(check.Peer).Member
 		cut := contact{name: PeerAPI, from: check.Member, to: check.Peer, peer: &peer, isNeeded: mayLead(&r.Member)}
 		return cut.failed("it gets no answer, although that agent runs",

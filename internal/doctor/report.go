@@ -39,6 +39,8 @@ type Check struct {
 	// Detail is what was measured, why the outcome is unknown, or what the peer has answered.
 	Detail   string            `json:"detail,omitempty"`
 	Findings []finding.Finding `json:"findings,omitempty"`
+	// PeerSilent says that the outcome is unknown because the peer's agent did not answer.
+	PeerSilent bool `json:"peer_silent,omitempty"`
 }
 
 // Name is the stable name of a check.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -117,6 +118,7 @@ type peerStatus struct {
 	HealthProblems []postgres.Ailment `json:"tanist_ails"`
 	Reason         string             `json:"tanist_reason"`
 	Cause          string             `json:"tanist_cause"`
+	CauseKind      nodeapi.GaveUpKind `json:"tanist_cause_kind"`
 
 	Replication string          `json:"replication_state"`
 	Senders     json.RawMessage `json:"replication"` // see receivers
@@ -156,6 +158,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		FailsafeActive: s.FailsafeActive,
 		Says:           s.Reason,
 		GaveUp:         s.Cause,
+		GaveUpKind:     s.CauseKind,
 		WatchdogFailed: s.WatchdogFailed,
 		SystemID:       s.SystemID,
 		Age:            time.Duration(s.Age * float64(time.Second)),

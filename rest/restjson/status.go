@@ -41,6 +41,8 @@ type Status struct {
 	TanistLeads bool `json:"tanist_leads,omitempty"`
 	// TanistUnswept means that the primary has crashed, and leftover backends may still commit.
 	TanistUnswept bool `json:"tanist_unswept,omitempty"`
+	// TanistCauseKind classifies TanistCause: "start-timeout" or "other".
+	TanistCauseKind string `json:"tanist_cause_kind,omitempty"`
 	// TanistAge is the age in seconds of the observation behind this response.
 	TanistAge      float64            `json:"tanist_age,omitempty"`
 	TanistCause    string             `json:"tanist_cause,omitempty"`    // why it last stopped leading

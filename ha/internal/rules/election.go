@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -205,7 +205,7 @@ func exactPositionDeadline(now time.Time, v *state.View, name string) time.Time 
 		return time.Time{}
 	case name == last && a.GaveUp != "" && !mayLackWAL(v): // it stepped down in favor of others
 		return time.Time{}
-	case catchingUp && mayLackWAL(v) && (last == "" || last == name) && !strings.Contains(a.GaveUp, state.StartTooSlow):
+	case catchingUp && mayLackWAL(v) && (last == "" || last == name) && a.GaveUpKind != nodeapi.GaveUpStartTimeout:
 		return since.Add(max(v.LongestTTL(now), v.Settings.PrimaryStartTimeout))
 	case catchingUp || mayLackWAL(v):
 		return since.Add(v.LongestTTL(now))

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -112,11 +111,8 @@ func hasDiverged(v *state.View) (postgres.Verdict, bool) {
 // no divergence was detected. PostgreSQL follows the newest timeline that has a history file in
 // pg_wal or in the archive, even an abandoned one. Such a server never starts again.
 func refusesTimelineHistory(v *state.View) bool {
-	problem := v.Local.StartProblem
-	refused := strings.Contains(problem, "is not a child of this server's history") ||
-		strings.Contains(problem, "does not contain minimum recovery point")
 	return v.LeaderReady() && v.LineageVerdict().Divergence != postgres.DivergenceUnrelated &&
-		v.Local.StartFailures >= 3 && refused
+		v.Local.StartFailures >= 3 && v.Local.Internal.StartFault == state.StartRefusesHistory
 }
 
 // isIncompleteCopyStarting reports whether a copy that was never consistent runs and accepts no

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -70,17 +71,20 @@ func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 
 // WhyReleased says why this node releases the leader key: the cause of the hand-over, or else the
 // text of its last step.
-func WhyReleased(v *state.View, step string) string {
+func WhyReleased(v *state.View, step string) (string, nodeapi.GaveUpKind) {
 	h, problem := v.Handover, cmp.Or(v.Local.StartProblem, v.Local.Obs.Problem)
 	switch {
 	case h != nil && h.Why == state.WhyShutdown, !v.Shutdown.IsZero():
-		return "its agent was stopped"
+		return "its agent was stopped", nodeapi.GaveUpOther
 	case h != nil && h.Why == state.WhySwitchover:
-		return cmp.Or(h.Ailment, "a switchover was asked for")
+		return cmp.Or(h.Ailment, "a switchover was asked for"), nodeapi.GaveUpOther
 	case problem != "" && !strings.Contains(step, problem):
-		return step + ": " + problem
+		step += ": " + problem
 	}
-	return step
+	if v.Local.Internal.StartFault == state.StartOverdue {
+		return step, nodeapi.GaveUpStartTimeout
+	}
+	return step, nodeapi.GaveUpOther
 }
 
 // awaitsFormerLeaderReply reports whether a poll of the former leader is pending. Its reply is part

@@ -35,7 +35,7 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 			state.CancelTask{Task: t.ID, Cause: "nobody leads"})
 	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archiveTimeout)):
 		return act(state.ArchiveTooSlow+": this member rejoins without archiving it",
-			state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow}).asFailure()
+			state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow, Overdue: true}).asFailure()
 	case t.Task.Kind == postgres.TaskClone && t.Why == state.WhyRejoin && v.HoldsKey() && needsOtherLeader(now, v):
 		return act("the cluster is promoted, or another leader is requested: ending the copy",
 			state.CancelTask{Task: t.ID, Cause: "another member has to lead"})
@@ -52,7 +52,7 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 		switch {
 		case electableStandby(now, v) != nil:
 			return act("the server takes longer to start than primary_start_timeout",
-				state.CancelTask{Task: t.ID, Cause: state.StartTooSlow})
+				state.CancelTask{Task: t.ID, Cause: state.StartTooSlow, Overdue: true})
 		case len(polls) > 0:
 			return act("the server takes longer to start than primary_start_timeout: looking for a candidate", polls...)
 		}
@@ -118,7 +118,8 @@ func taskRunning(now time.Time, v *state.View) Verdict {
 	case v.IsFinishingShutdown():
 		return awaitFinalArchiving(now, v)
 	case t.Cancelled != "":
-		return wait("%s is ending: %s", t.Task.Kind, t.Cancelled).asFailureIf(t.Cancelled == state.ArchiveTooSlow)
+		givesUpWAL := t.Internal.Overdue && t.Task.Kind == postgres.TaskArchive
+		return wait("%s is ending: %s", t.Task.Kind, t.Cancelled).asFailureIf(givesUpWAL)
 	case t.Task.Kind == postgres.TaskArchive:
 		end := t.Since.Add(archiveTimeout)
 		return wait("archiving the server's remaining WAL: %s", cmp.Or(t.Text, "looking for files")).until(end)

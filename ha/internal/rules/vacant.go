@@ -31,7 +31,7 @@ func vacantHandedOver(now time.Time, v *state.View) Verdict {
 	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp {
 		end = end.Add(v.LongestTTL(now))
 	}
-	if v.Lease.Cause != "released" || v.Vacancy.LastName != v.Self.Name || !v.Before(now, end) {
+	if !v.Lease.Internal.Released || v.Vacancy.LastName != v.Self.Name || !v.Before(now, end) {
 		return pass("we have not just handed over")
 	}
 	return wait("we have handed over: waiting for the new leader").until(end)

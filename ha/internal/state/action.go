@@ -107,6 +107,8 @@ type (
 	CancelTask struct {
 		Task  uint64
 		Cause string
+		// Overdue says that the task has used up its time, which counts as its failure.
+		Overdue bool `json:",omitempty"`
 	}
 	// GiveUpRequest ends the request to the store that is in progress; its own event follows, with
 	// an unknown outcome.

@@ -54,7 +54,7 @@ func (a AcquireKey) foldBegin(now time.Time, v *View, _ uint64) {
 // released for it. Its candidate may still look fit, and we would hand over again and again.
 func foldRequestUnanswered(v *View) {
 	f, released := v.Store.Cluster.Failover, v.Vacancy.Since
-	if v.Lease.Cause != "released" || v.Vacancy.LastName != v.Self.Name {
+	if !v.Lease.Internal.Released || v.Vacancy.LastName != v.Self.Name {
 		return
 	}
 	if v.RequestDue(released, f) && v.RequestSeen.Before(released) && f.Candidate != v.Self.Name &&
@@ -66,7 +66,7 @@ func foldRequestUnanswered(v *View) {
 func (a ReleaseKey) foldBegin(now time.Time, v *View, _ uint64) {
 	v.Store.Member, v.Store.MemberAt = a.Request.Member, now
 	v.Lease.State, v.Lease.Auth = LeaseDoubt, Authority{}
-	v.Lease.Cause, v.Lease.Giving = "released", true
+	v.Lease.Cause, v.Lease.Internal.Released, v.Lease.Giving = "released", true, true
 }
 
 func (a RunTask) foldBegin(now time.Time, v *View, id uint64) {
@@ -90,7 +90,7 @@ func (a RunTask) foldBegin(now time.Time, v *View, id uint64) {
 func (a CancelTask) foldBegin(now time.Time, v *View, _ uint64) {
 	if v.Task != nil && v.Task.ID == a.Task {
 		t := *v.Task
-		t.Cancelled, t.CancelledAt = a.Cause, now
+		t.Cancelled, t.CancelledAt, t.Internal.Overdue = a.Cause, now, a.Overdue
 		v.Task = &t
 	}
 }

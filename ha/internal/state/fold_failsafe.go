@@ -43,7 +43,7 @@ func foldPromised(now time.Time, v *View, mine bool) {
 	case !matchesKnownFailsafe(v, c.Failsafe):
 		v.foldLeaseLost("the leader key is gone, and /failsafe is not the one that was asked by")
 	case !v.LeadsByPromises(now):
-		v.Lease = Lease{Cause: v.Lease.Cause}
+		v.Lease = Lease{Cause: v.Lease.Cause, Internal: LeaseInternal{Released: v.Lease.Internal.Released}}
 	}
 }
 

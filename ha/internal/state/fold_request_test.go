@@ -15,14 +15,14 @@ func TestRequestFailsWhenItsLeaderTakesTheKeyBack(t *testing.T) {
 		fails  bool
 	}{
 		"nobody took over":       {func(*View) {}, true},
-		"the key expired":        {func(v *View) { v.Lease.Cause = "expired" }, false},
+		"the key expired":        {func(v *View) { v.Lease.Internal.Released = false }, false},
 		"another member led":     {func(v *View) { v.Vacancy.LastName = "b" }, false},
 		"the request is newer":   {func(v *View) { v.RequestSeen = later }, false},
 		"the request was undue":  {func(v *View) { v.Store.Cluster.Failover.ScheduledAt = &later }, false},
 		"the request is for us":  {func(v *View) { v.Store.Cluster.Failover.Candidate = "a" }, false},
 		"the request has ceased": {func(v *View) { v.Store.Cluster.Failover = nil }, false},
 	} {
-		v := View{RequestSeen: released.Add(-time.Second), Lease: Lease{Cause: "released"}}
+		v := View{RequestSeen: released.Add(-time.Second), Lease: Lease{Internal: LeaseInternal{Released: true}}}
 		v.Self.Name, v.Vacancy = "a", Vacancy{LastName: "a", Since: released}
 		v.Store.Cluster.Failover = &dcs.Failover{Leader: "a", Version: 7}
 		tc.change(&v)

@@ -70,7 +70,7 @@ func foldLiveness(now time.Time, v *View, old *LocalView) {
 	l.LastAlive, l.Crashed, l.Unswept, l.Archived = now, time.Time{}, false, false
 	if l.Obs.SQL != nil {
 		l.WasPrimary = !l.Obs.SQL.InRecovery
-		l.StartFailures, l.StartProblem = 0, ""
+		l.StartFailures, l.StartProblem, l.Internal.StartFault = 0, "", ""
 		if l.WasPrimary {
 			l.Demoted = false
 		}
@@ -197,6 +197,7 @@ func foldRepeatedExit(now time.Time, v *View, problem string) {
 	l.Relapses++
 	l.Started = time.Time{}
 	l.StartFailures, l.StartFailed, l.StartProblem = l.Relapses, now, problem
+	l.Internal.StartFault = startFaultOf(problem)
 }
 
 // foldUnexpectedExit records that the server ended although we did not stop it. An orderly shutdown

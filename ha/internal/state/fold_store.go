@@ -203,7 +203,7 @@ func foldLeaderSeen(now time.Time, v *View) {
 		v.Lease.Late, v.Lease.Looked, v.Lease.Unconfirmed = true, now, true
 	case v.Lease.State == LeaseDoubt || v.Lease.State == LeaseLost:
 		if !mine {
-			v.Lease = Lease{Cause: v.Lease.Cause}
+			v.Lease = Lease{Cause: v.Lease.Cause, Internal: LeaseInternal{Released: v.Lease.Internal.Released}}
 			v.TookOver = v.TookOver && !(l != nil && l.Name == v.Self.Name) // retry a failed takeover
 		}
 	case v.Lease.State == LeaseNone && mine:
@@ -438,7 +438,7 @@ func (e Released) fold(now time.Time, v *View) {
 	v.Store.Stale, v.Store.Urgent = true, true
 	switch {
 	case e.Fault == nil || e.Fault.Kind == FaultConflict || e.Fault.Kind == FaultSessionLost:
-		v.Lease = Lease{Cause: "released"}
+		v.Lease = Lease{Cause: "released", Internal: LeaseInternal{Released: true}}
 		if v.Handover != nil {
 			h := *v.Handover
 			h.Released = true

@@ -175,7 +175,7 @@ func foldWiped(v *View, t *TaskView, e TaskDone) {
 	}
 	v.Rejoin.Restarts = 0
 	if e.Fault == nil {
-		v.Local.StartFailures, v.Local.StartProblem = 0, "" // they belong to the old data
+		v.Local.StartFailures, v.Local.StartProblem, v.Local.Internal.StartFault = 0, "", "" // of the old data
 	}
 	v.Rejoin.Rewinds, v.Rejoin.Problem, v.Initialize.Founded, v.Initialize.Opened = 0, "", false, false
 }
@@ -200,14 +200,15 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 		}
 		return
 	}
-	if t.Cancelled == "" || t.Cancelled == StartTooSlow {
+	if t.Cancelled == "" || t.Internal.Overdue {
 		v.Local.StartFailures++
 	} else {
 		v.Local.Cloned = false // the leader may have changed since the clone: go by pg_control
 	}
 	v.Local.StartFailed, v.Local.StartProblem = now, e.Fault.Text
-	if t.Cancelled == StartTooSlow { // candidates read this, and do not grant that time again
-		v.Local.StartProblem = "the start took longer than " + StartTooSlow
+	v.Local.Internal.StartFault = startFaultOf(e.Fault.Text)
+	if t.Internal.Overdue { // candidates read this, and do not grant that time again
+		v.Local.StartProblem, v.Local.Internal.StartFault = "the start took longer than "+StartTooSlow, StartOverdue
 	}
 }
 
@@ -319,7 +320,7 @@ func foldDiverged(v *View) {
 // foldArchived records how archiving ended. If it was cancelled because this node was needed, it is
 // tried again.
 func foldArchived(v *View, t *TaskView, e TaskDone) {
-	v.Local.Archived = e.Fault == nil || t.Cancelled == "" || t.Cancelled == ArchiveTooSlow
+	v.Local.Archived = e.Fault == nil || t.Cancelled == "" || t.Internal.Overdue
 	if v.Local.Archived && e.Fault != nil {
 		v.Local.ArchiveProblem = e.Fault.Text
 	}

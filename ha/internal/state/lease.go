@@ -57,6 +57,8 @@ type Lease struct {
 
 // LeaseInternal is the part of [Lease] that is not API.
 type LeaseInternal struct {
+	// Released means that we have given the key up ourselves.
+	Released bool `json:",omitempty"`
 	// StatusOmitted means that the last request for authority did not write /status: a retry, one
 	// that knew no position, or an acquire for a server that needs no promotion.
 	StatusOmitted bool `json:",omitempty"`

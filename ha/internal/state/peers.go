@@ -73,6 +73,7 @@ func (p *PeerView) recordAnswer(now time.Time, e *PeerAnswered) {
 		p.Internal.LeastBacklog, p.Internal.BacklogShrank = backlog, now
 	}
 	p.Asking, p.At, p.AskedAt, p.Answer = 0, now, e.Sent, *a
+	classifyAnswer(&p.Answer)
 	switch {
 	case !a.Reachable || HasExactPositionSince(p, e.Sent):
 		p.Undecided = time.Time{}

@@ -25,6 +25,7 @@ type TaskView struct {
 
 // TaskInternal is the part of [TaskView] that is not API.
 type TaskInternal struct {
+	Overdue bool `json:",omitempty"` // it was cancelled for taking too long
 	// Forgotten is set for a wipe that may still keep the data.
 	Forgotten *forgotten `json:",omitempty"`
 }
@@ -63,8 +64,8 @@ func (v *View) LastResult(kind postgres.TaskKind) *TaskResult {
 	return nil
 }
 
-// StartTooSlow is why a start as primary is cancelled; it counts as a failed start, so that the key
-// is handed over.
+// StartTooSlow is why an overdue start as primary is cancelled. Candidates of releases before 0.4.0
+// look for these words.
 const StartTooSlow = "primary_start_timeout"
 
 // LeavesServerAlone reports whether a task leaves the server's state and role as they are.

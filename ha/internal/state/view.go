@@ -6,6 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -102,6 +103,8 @@ type View struct {
 
 // ViewInternal is the part of [View] that is not API.
 type ViewInternal struct {
+	// GaveUpKind is the kind of GaveUp.
+	GaveUpKind nodeapi.GaveUpKind `json:",omitempty"`
 	// Checkpoint runs beside the rules, unlike a task.
 	Checkpoint     CheckpointView `json:",omitzero"`
 	CheckpointCall CheckpointCall `json:",omitzero"`

@@ -46,7 +46,7 @@ func OfCluster(now time.Time, c *dcs.Cluster, usesSlots bool) (all []finding.Fin
 // departed describes a member whose agent has recorded its own end.
 func departed(now time.Time, d dcs.Departure) finding.Finding {
 	f := finding.Newf(finding.MemberGone, d.Name, "%s is gone: %s", d.Name, DescribeDeparture(d))
-	if f.Since = d.At; strings.Contains(d.Why, "the agent has shut down") || now.Sub(d.At) >= goneWarningPeriod {
+	if f.Since = d.At; d.Requested || now.Sub(d.At) >= goneWarningPeriod {
 		f.Severity = finding.Info
 	}
 	return f
