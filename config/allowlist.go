@@ -24,6 +24,6 @@ func checkAllowlist(s *document.Section, entries []string) {
 		if strings.ContainsAny(entry, "; ") {
 			hint = "write one per line, or commas between them"
 		}
-		s.Reader.Warn(s.At("allowlist"), fmt.Sprintf("%q matches no client", entry), hint)
+		s.Reader.Ignore(s.At("allowlist"), fmt.Sprintf("%q matches no client", entry), hint)
 	}
 }

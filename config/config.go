@@ -49,7 +49,7 @@ func (c *Config) readTopLevel(s *document.Section) {
 	for _, k := range []string{"ttl", "loop_wait", "retry_timeout"} {
 		if s.Has(k) {
 			what, hint := s.ExplainUnknown(k)
-			s.Reader.Warn(s.At(k), what, hint)
+			s.Reader.Ignore(s.At(k), what, hint)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func readConsul(s *document.Section, env environ) *Consul {
 	s.Known["url"], s.Known["host"] = true, true
 	c.readServiceCheck(s)
 	if c.Scheme == "http" && (c.CACert != "" || c.Cert != "") {
-		s.Reader.Warn(s.Path, "certificates are given, and scheme is http: they are not used", "write scheme: https")
+		s.Reader.Ignore(s.Path, "certificates are given, and scheme is http: they are not used", "write scheme: https")
 	}
 	if c.Cert == "" && c.Key != "" {
 		s.Reader.Fail(s.At("key"), "a key without cert", "name the client certificate, too")

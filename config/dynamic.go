@@ -30,6 +30,7 @@ func (c *Config) Dynamic(raw []byte) (s ha.Settings, err error) {
 	}
 	s, report := c.settings(t)
 	s.Notices, err = report.Finish(raw == nil)
+	s.NoticeKinds = report.Kinds
 	if err != nil {
 		return ha.Settings{}, err
 	}

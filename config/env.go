@@ -154,9 +154,10 @@ func readEnv(environ []string) (*document.Tree, []Warning, error) {
 			names[i] = envPrefix + v.name
 		}
 		warnings = append(warnings, Warning{
-			Where: Where{Source: t.Source, Key: envPrefix + name},
-			What:  "unknown variable, it does nothing",
-			Hint:  document.DidYouMean(envPrefix+name, names),
+			Where:   Where{Source: t.Source, Key: envPrefix + name},
+			What:    "unknown variable, it does nothing",
+			Hint:    document.DidYouMean(envPrefix+name, names),
+			Ignored: true, UnknownVariable: true,
 		})
 	}
 	return t, warnings, errors.Join(errs...)

@@ -82,7 +82,7 @@ func readEtcd(s *document.Section, name string) *Etcd3 {
 		s.Known[k] = true
 	}
 	if e.Protocol == "http" && e.SRV == "" && (e.CACert != "" || e.Cert != "") {
-		s.Reader.Warn(s.Path, "certificates are given, and protocol is http: they are not used",
+		s.Reader.Ignore(s.Path, "certificates are given, and protocol is http: they are not used",
 			"write protocol: https")
 	}
 	if name == "etcd" {

@@ -104,7 +104,7 @@ func (c *Config) inheritNamespace(k *Kubernetes, s *document.Section) {
 	case s.Text("namespace", "") == "" && dnsLabel.MatchString(name):
 		k.Namespace, k.NamespaceIsTopLevel = name, true
 	case c.Namespace != dcs.DefaultNamespace:
-		s.Reader.Warn(keyPath("namespace"), "does nothing here: the cluster is in the namespace "+k.Namespace,
+		s.Reader.Ignore(keyPath("namespace"), "does nothing here: the cluster is in the namespace "+k.Namespace,
 			"kubernetes.namespace decides that")
 	}
 }

@@ -39,7 +39,7 @@ func (c *Config) checkLogins(r *document.Reader, refuse bool) {
 		}
 		for _, key := range []string{"sslcert", "sslrootcert"} {
 			if name := role.options[key]; name != "" && isFileSkipped(role.options, key) {
-				r.Warn(keyPath(at+"."+key), name+" does not exist, and is not used", "check the path")
+				r.Ignore(keyPath(at+"."+key), name+" does not exist, and is not used", "check the path")
 			}
 		}
 	}

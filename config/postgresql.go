@@ -92,7 +92,7 @@ func warnControlled(s *document.Section) {
 		)
 	}
 	if s.Has("use_slots") {
-		s.Reader.Warn(s.At("use_slots"), "does nothing here: it is one setting for the whole cluster",
+		s.Reader.Ignore(s.At("use_slots"), "does nothing here: it is one setting for the whole cluster",
 			"change it with `tanistctl edit-config`")
 	}
 }

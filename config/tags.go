@@ -67,7 +67,7 @@ func publishedTags(s *document.Section) map[string]any {
 			v = b
 		}
 		if meant := intendedTag(k); !known && meant != "" {
-			s.Reader.Warn(s.At(k), "is published as a tag of your own, and has no effect here",
+			s.Reader.Ignore(s.At(k), "is published as a tag of your own, and has no effect here",
 				"did you mean "+document.ShowPath(s.At(meant))+"?")
 		}
 		if v != nil {

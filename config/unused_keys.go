@@ -1,10 +1,6 @@
 package config
 
-import (
-	"strings"
-
-	"github.com/tanist-ha/tanist/internal/input/document"
-)
+import "github.com/tanist-ha/tanist/internal/input/document"
 
 // unhonouredKeys are keys of the local file for features that this release does not have.
 var unhonouredKeys = []string{
@@ -39,7 +35,7 @@ func (c *Config) reportUnusedKeys(report *document.Report) {
 		}
 	}
 	if len(needless) > 0 {
-		report.Notice(document.NoEffectPrefix+"%s", strings.Join(needless, ", "))
+		report.NoEffect(needless...)
 	}
 }
 

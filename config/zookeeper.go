@@ -115,7 +115,7 @@ func readZooKeeperAccess(s *document.Section) *ZooKeeper {
 		z.Auth = append(z.Auth, ZooKeeperAuth{Scheme: scheme, Credential: readSecret(auth, scheme)})
 	}
 	if !z.UseSSL && (z.CACert != "" || z.Cert != "") {
-		s.Reader.Warn(s.Path, "certificates are given, and use_ssl is off: they are not used", "write use_ssl: true")
+		s.Reader.Ignore(s.Path, "certificates are given, and use_ssl is off: they are not used", "write use_ssl: true")
 	}
 	if z.Cert == "" && z.Key != "" {
 		s.Reader.Fail(s.At("key"), "a key without cert", "name the client certificate, too")

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -35,6 +36,7 @@ func TestMergeKeepsWhatIsSet(t *testing.T) {
 	base.Watchdog = ha.WatchdogSettings{Mode: ha.WatchdogRequired, SafetyMargin: time.Second}
 	base.Paused, base.PausedUntil = true, time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	base.Notices = []string{"of the program"}
+	base.NoticeKinds = map[string]nodeapi.NoticeKind{"of the program": nodeapi.NoticeHarmless}
 	p := &base.Postgres
 	p.Controlled["max_connections"] = "321"
 	p.Parameters = map[string]string{"work_mem": "5MB"}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // logStep logs the begun requests, each changed decision, and new notices.
@@ -39,7 +39,9 @@ func (n *Node) logOverrun(e Event, pause time.Duration) {
 
 // harmlessNotices are about keys that have no effect and need none. They are no findings.
 func harmlessNotices(s *Settings) []string {
-	return slices.DeleteFunc(slices.Clone(s.Notices), func(notice string) bool { return !document.IsHarmless(notice) })
+	return slices.DeleteFunc(slices.Clone(s.Notices), func(notice string) bool {
+		return s.NoticeKinds[notice] != nodeapi.NoticeHarmless
+	})
 }
 
 // logHarmlessNotices logs each of them once, when it appears.

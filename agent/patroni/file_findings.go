@@ -11,10 +11,6 @@ import (
 )
 
 var (
-	// withoutEffect matches the warnings that something in the file is not in force. The others
-	// are advice, or about what stock files have.
-	withoutEffect = regexp.MustCompile(
-		`does nothing|not used|no effect here|has no value|written a second time|matches no client`)
 	// harmlessKey matches the log's keys, and those that only found a cluster: what reaches the
 	// store from there is reported as part of the dynamic configuration.
 	harmlessKey = regexp.MustCompile(`^(log|bootstrap)\b`)
@@ -30,8 +26,7 @@ func fileFindings(cfg *config.Config, warnings []config.Warning) []finding.Findi
 	var places []string
 	member := cfg.Name
 	for _, w := range warnings {
-		matters := withoutEffect.MatchString(w.What) && !harmlessKey.MatchString(w.Key) &&
-			!strings.HasSuffix(w.What, "the agent sets it") && !(cfg.Kubernetes != nil && isFromAnOperator(w))
+		matters := w.Ignored && !harmlessKey.MatchString(w.Key) && !(cfg.Kubernetes != nil && isFromAnOperator(w))
 		if place := placeOf(w); matters && !slices.Contains(places, place) {
 			places = append(places, place)
 		}
@@ -49,8 +44,7 @@ func fileFindings(cfg *config.Config, warnings []config.Warning) []finding.Findi
 // StackGres writes use_slots into the file, and has variables of its own that begin with PATRONI_.
 // So has each pod beside a Service whose name begins with patroni.
 func isFromAnOperator(w config.Warning) bool {
-	return w.Key == "postgresql.use_slots" ||
-		strings.HasPrefix(w.What, "unknown variable") && !sectionVariable.MatchString(w.Key)
+	return w.Key == "postgresql.use_slots" || w.UnknownVariable && !sectionVariable.MatchString(w.Key)
 }
 
 // placeOf leaves out a key that may be a part of a badly quoted password.

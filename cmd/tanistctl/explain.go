@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +20,6 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 	"github.com/tanist-ha/tanist/internal/output/printable"
 	"github.com/tanist-ha/tanist/rest/restclient"
@@ -141,11 +141,15 @@ func (a *app) explainedFindings(c dcs.Cluster, answers []explainReply, names []s
 	})
 }
 
+// harmlessNotice matches the notices that need no attention. GET /explain has only their texts.
+var harmlessNotice = regexp.MustCompile(`^(no effect here, as there is nothing to tune|log\.|` +
+	`(listen_addresses|port): ignored, as it is set by the agent)|is an old name, and counts as `)
+
 // remainingNotices are those of an agent before 0.3.0 that are not among the findings.
 func remainingNotices(x ha.Explanation, findings []finding.Finding) []string {
 	return slices.DeleteFunc(x.Notices, func(notice string) bool {
 		message := finding.New("", "", notice).Message
-		return len(x.Findings) > 0 || document.IsHarmless(notice) ||
+		return len(x.Findings) > 0 || harmlessNotice.MatchString(notice) ||
 			slices.ContainsFunc(findings, func(f finding.Finding) bool { return strings.Contains(f.Message, message) })
 	})
 }

@@ -48,9 +48,10 @@ type Settings struct {
 	// Notices describe settings that were adjusted or that this release does not honour. They are
 	// shown at each start, in list and in explain.
 	Notices        []string
-	StandbyCluster bool            // the cluster follows a remote primary, which Standby names
-	Standby        StandbySettings `json:",omitzero"`
-	Sync           SyncSettings    `json:",omitzero"`
+	NoticeKinds    map[string]NoticeKind `json:",omitempty"` // by notice; others are warnings
+	StandbyCluster bool                  // the cluster follows a remote primary, which Standby names
+	Standby        StandbySettings       `json:",omitzero"`
+	Sync           SyncSettings          `json:",omitzero"`
 	// Failsafe is failsafe_mode: a leader that all members still accept continues while the store
 	// is unreachable.
 	Failsafe bool
@@ -162,3 +163,15 @@ type SlotMatcher struct {
 //
 // TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of ha.DefaultSettings.
 type Parse func(raw []byte) (Settings, error)
+
+// NoticeKind classifies a notice that is no warning.
+type NoticeKind string
+
+// The kinds of notices.
+const (
+	// NoticeHarmless is about an old name, or a key that only tunes Patroni itself or its log.
+	// Stock files have such keys, and the cluster loses nothing by them.
+	NoticeHarmless NoticeKind = "harmless"
+	// NoticeOverride says that a member's file overrides the dynamic configuration.
+	NoticeOverride NoticeKind = "override"
+)

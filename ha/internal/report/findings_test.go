@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -87,6 +88,26 @@ func TestLeftOutIsCut(t *testing.T) {
 	} {
 		if got := joinTruncated(sentences); got != want {
 			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestHarmlessKeysAreNoFindings(t *testing.T) {
+	for raw, want := range map[string]int{
+		`{"postgresql":{"parameters":{"listen_addresses":"*","port":1}}}`: 0,
+		`{"postgresql":{"parameters":{"primary_conninfo":"host=a"}}}`:     1,
+		`{"master_start_timeout":10}`:                                     0,
+		`{"tll":10}`:                                                      1,
+	} {
+		tree, err := document.ClusterTree([]byte(raw))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, read := settings.ReadSettings(tree, document.NewTree(""))
+		s.Notices, err = read.Finish(false)
+		s.NoticeKinds = read.Kinds
+		if got := settingsFindings(&state.View{Settings: s}); err != nil || len(s.Notices) == 0 || len(got) != want {
+			t.Errorf("%s: %v of %q, %v", raw, got, s.Notices, err)
 		}
 	}
 }

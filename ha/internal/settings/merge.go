@@ -3,6 +3,7 @@ package settings
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -52,6 +53,10 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 		s.StandbyCluster, s.Standby = true, base.Standby
 	}
 	s.Tags, s.Watchdog, s.Notices = base.Tags, base.Watchdog, slices.Concat(base.Notices, notices)
+	if s.NoticeKinds = base.NoticeKinds; report.Kinds != nil {
+		maps.Copy(report.Kinds, base.NoticeKinds)
+		s.NoticeKinds = report.Kinds
+	}
 	return s, nil
 }
 

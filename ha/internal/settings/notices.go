@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -24,7 +25,7 @@ func (sr *settingsReader) reportFileOnlyKeys(postgresql *document.Section) {
 		}
 	}
 	if postgresql.Has("pg_ctl_timeout") {
-		sr.Notice(document.NoEffectPrefix + "postgresql.pg_ctl_timeout of the dynamic configuration")
+		sr.NoEffect("postgresql.pg_ctl_timeout of the dynamic configuration")
 	}
 }
 
@@ -63,4 +64,21 @@ func (sr *settingsReader) checkCommandQuotes(pg postgres.Settings) {
 			sr.Notice("postgresql.%s: %s", name, problem)
 		}
 	}
+}
+
+// controlledValues reports the parameters that it cannot use. The server's address is harmless
+// among them: StackGres writes it there.
+func (sr *settingsReader) controlledValues(params map[string]string) map[string]string {
+	params = maps.Clone(params)
+	for _, name := range []string{"listen_addresses", "port"} {
+		if _, isSet := params[name]; isSet {
+			sr.NoticeOf(nodeapi.NoticeHarmless, name+": ignored, as it is set by the agent")
+			delete(params, name)
+		}
+	}
+	values, err := postgres.ControlledValues(params)
+	for _, e := range document.Errors(err) {
+		sr.Notice("%s", e)
+	}
+	return values
 }

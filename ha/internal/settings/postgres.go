@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -16,10 +17,7 @@ func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 	params := map[string]string{} // of the dynamic configuration, names in lower case
 	readParameters(fromDynamic.Sub("parameters"), params, func(string) bool { return true })
 	mistyped := sr.removeMistyped(fromDynamic.Sub("parameters"), params)
-	controlled, err := postgres.ControlledValues(params)
-	for _, e := range document.Errors(err) {
-		sr.Notice("%s", e)
-	}
+	controlled := sr.controlledValues(params)
 	sr.reportFileOnlyKeys(fromDynamic)
 	s := sr.mergedSection(fromDynamic)
 	pg := &sr.result.Postgres
@@ -114,7 +112,8 @@ func (sr *settingsReader) reportLocalOverrides(dyn *document.Section, shared, us
 		}
 	}
 	if len(keys) > 0 {
-		sr.Notice(document.OverridesPrefix+"%s", strings.Join(keys, ", "))
+		sr.NoticeOf(nodeapi.NoticeOverride,
+			"this member's file overrides the dynamic configuration for "+strings.Join(keys, ", "))
 	}
 }
 

@@ -52,7 +52,7 @@ var roots = map[string][]string{
 		"internal/cluster/keyfindings",
 	},
 	"ha/internal/findings":         {"dcs", "finding", "internal/cluster/catalog"},
-	"internal/cluster/keyfindings": {"dcs", "postgres", "finding", "internal/input/document", "internal/cluster/catalog"},
+	"internal/cluster/keyfindings": {"dcs", "postgres", "finding", "ha/nodeapi", "internal/cluster/catalog"},
 	"ha/internal/state": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags", "finding",
 		"internal/cluster/identity", "ha/nodeapi", "internal/cluster/takeover",

@@ -5,8 +5,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/internal/cluster/catalog"
-	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // EarlyCommitsPrefix begins each sentence about commits that do not wait for the synchronous
@@ -107,11 +107,11 @@ func UnhealthyPrefix(name string) string { return "the server of " + name + " is
 
 // OfSettings converts the notices about the settings of a member, or of the cluster if name is
 // empty. Those about harmless keys are no findings.
-func OfSettings(name string, notices []string) (all []finding.Finding) {
+func OfSettings(name string, notices []string, kinds map[string]nodeapi.NoticeKind) (all []finding.Finding) {
 	for _, notice := range notices {
-		switch {
-		case document.IsHarmless(notice):
-		case strings.HasPrefix(notice, document.OverridesPrefix):
+		switch kinds[notice] {
+		case nodeapi.NoticeHarmless:
+		case nodeapi.NoticeOverride:
 			all = append(all, finding.New(finding.ConfigOverridden, name, notice))
 		default:
 			all = append(all, finding.New(finding.ConfigIgnored, name, notice))

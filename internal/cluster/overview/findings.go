@@ -82,7 +82,7 @@ func configFindings(c *dcs.Config) (all []finding.Finding, usesSlots bool) {
 	if err != nil {
 		return []finding.Finding{keyfindings.ConfigRefused("", err.Error())}, false
 	}
-	return keyfindings.OfSettings("", notices), s.Postgres.UseSlots
+	return keyfindings.OfSettings("", notices, report.Kinds), s.Postgres.UseSlots
 }
 
 // merge joins the findings that several members report alike. The result has the earliest Since.

@@ -50,9 +50,10 @@ func warnAlias(s *Section, newer, older string) {
 	switch {
 	case s.Values[older] == nil:
 	case s.Values[newer] == nil:
-		s.Reader.Warn(s.At(older), oldNameText+newer, "write the new one")
+		s.Reader.Warn(s.At(older), "is an old name, and counts as "+newer, "write the new one")
+		s.Reader.oldNames = append(s.Reader.oldNames, s.Reader.Tree.Where(s.At(older)))
 	case !SameValue(s.Values[newer], s.Values[older]):
-		s.Reader.Warn(s.At(older), "does nothing beside "+newer+", its newer name", "remove one of the two")
+		s.Reader.Ignore(s.At(older), "does nothing beside "+newer+", its newer name", "remove one of the two")
 	}
 }
 
@@ -82,7 +83,7 @@ func CheckDynamicKeys(dcs *Section) {
 	MarkSettings(pg)
 	for _, k := range LocalOnly {
 		if pg.Has(k) {
-			pg.Reader.Warn(pg.At(k), "does nothing here: it is taken from the local file only",
+			pg.Reader.Ignore(pg.At(k), "does nothing here: it is taken from the local file only",
 				"write it below postgresql")
 		}
 	}
@@ -156,7 +157,7 @@ func warnDuplicateParameters(params *Section) {
 	for _, k := range SortedKeys(params.Values) {
 		lower := strings.ToLower(k)
 		if other, twice := last[lower]; twice && !SameValue(params.Values[other], params.Values[k]) {
-			params.Reader.Warn(params.At(other), "does nothing, as "+k+" is the same parameter",
+			params.Reader.Ignore(params.At(other), "does nothing, as "+k+" is the same parameter",
 				"remove one of the two")
 		}
 		last[lower] = k

@@ -32,6 +32,11 @@ type Warning struct {
 	Where
 	What string
 	Hint string
+	// Ignored says that something that the user has written is not in force. Other warnings are
+	// advice, or about what stock files have.
+	Ignored bool
+	// UnknownVariable says that Key is a variable that may be meant for another program.
+	UnknownVariable bool
 }
 
 // String is "FILE:LINE: key: what; hint".

@@ -3,15 +3,19 @@ package document
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // Report collects the problems and notices found while reading the settings of a cluster.
 type Report struct {
-	Cluster      *Tree   // the dynamic configuration
-	Fatal        []Error // these make the whole document unusable
-	Problems     []Error // a default replaces each of these values
-	Replaced     []Error // a value other than the default replaces these, as a notice says
+	Cluster      *Tree                         // the dynamic configuration
+	Fatal        []Error                       // these make the whole document unusable
+	Problems     []Error                       // a default replaces each of these values
+	Replaced     []Error                       // a value other than the default replaces these, as a notice says
+	Kinds        map[string]nodeapi.NoticeKind // of the notices that are no warnings
 	notices      []string
 	consequences map[Where]string
 }
@@ -42,27 +46,26 @@ func (r *Report) Replace(where Where, what, instead string) {
 	r.Notice("%s", formatMessage(where, what, instead))
 }
 
-// Unhonoured reports that name is set, but not implemented.
-func (r *Report) Unhonoured(name string) { r.Notice("%s is set and NOT honoured", name) }
-
-// Beginnings of the notices that are no warnings.
-const (
-	NoEffectPrefix  = "no effect here, as there is nothing to tune: "
-	OverridesPrefix = "this member's file overrides the dynamic configuration for "
-)
-
-// oldNameText is in each warning about an old name that still works.
-const oldNameText = "is an old name, and counts as "
-
-// IsHarmless reports whether a notice is about an old name, or about a key that only tunes Patroni
-// itself or its log. Stock files have such keys, and the cluster loses nothing by them. Nor does
-// it by the server's address among the cluster's parameters, where StackGres writes it.
-func IsHarmless(notice string) bool {
-	if name, _, isIgnored := strings.Cut(notice, ": ignored, as it is set by the agent"); isIgnored {
-		return name == "listen_addresses" || name == "port"
+// NoticeOf adds a sentence that is no warning.
+func (r *Report) NoticeOf(kind nodeapi.NoticeKind, notice string) {
+	if r.Kinds == nil {
+		r.Kinds = map[string]nodeapi.NoticeKind{}
 	}
-	return strings.HasPrefix(notice, NoEffectPrefix) || strings.HasPrefix(notice, "log.") ||
-		strings.Contains(notice, oldNameText)
+	r.notices, r.Kinds[notice] = append(r.notices, notice), kind
+}
+
+// NoEffect reports keys that tune parts of Patroni that do not exist here.
+func (r *Report) NoEffect(keys ...string) {
+	r.NoticeOf(nodeapi.NoticeHarmless, "no effect here, as there is nothing to tune: "+strings.Join(keys, ", "))
+}
+
+// Unhonoured reports that a key is set, but not implemented.
+func (r *Report) Unhonoured(key string) {
+	if notice := key + " is set and NOT honoured"; strings.HasPrefix(key, "log.") {
+		r.NoticeOf(nodeapi.NoticeHarmless, notice)
+	} else {
+		r.Notice("%s", notice)
+	}
 }
 
 // Finish returns all notices. An error means that nothing of the dynamic configuration may be used.
@@ -83,7 +86,11 @@ func (r *Report) Finish(checked bool) ([]string, error) {
 	all := &Reader{Tree: r.Cluster}
 	CheckDynamicKeys(all.Root())
 	for _, w := range all.Warnings {
-		r.Notice("%s", w)
+		if slices.Contains(all.oldNames, w.Where) {
+			r.NoticeOf(nodeapi.NoticeHarmless, w.String())
+		} else {
+			r.Notice("%s", w)
+		}
 	}
 	return r.notices, nil
 }

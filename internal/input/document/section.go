@@ -14,6 +14,7 @@ type Reader struct {
 	Tree     *Tree
 	Problems []Error
 	Warnings []Warning
+	oldNames []Where // the keys that have a newer name, and still work
 }
 
 // Fail records why the value at path cannot be used.
@@ -23,7 +24,12 @@ func (r *Reader) Fail(path []string, what, hint string) {
 
 // Warn records a warning about the value at path.
 func (r *Reader) Warn(path []string, what, hint string) {
-	r.Warnings = append(r.Warnings, Warning{r.Tree.Where(path), what, hint})
+	r.Warnings = append(r.Warnings, Warning{Where: r.Tree.Where(path), What: what, Hint: hint})
+}
+
+// Ignore warns that the value at path is not in force.
+func (r *Reader) Ignore(path []string, what, hint string) {
+	r.Warnings = append(r.Warnings, Warning{Where: r.Tree.Where(path), What: what, Hint: hint, Ignored: true})
 }
 
 // Root is the document as a section.
@@ -288,6 +294,6 @@ func (s *Section) Done() {
 			continue
 		}
 		what, hint := s.ExplainUnknown(k)
-		s.Reader.Warn(s.At(k), what, hint)
+		s.Reader.Ignore(s.At(k), what, hint)
 	}
 }

@@ -182,6 +182,11 @@ func (r *yamlReader) warn(n *yaml.Node, path []string, what, hint string) {
 	r.warnings = append(r.warnings, document.Warning{Where: r.where(n, path), What: what, Hint: hint})
 }
 
+// ignore warns that a value is not in force.
+func (r *yamlReader) ignore(n *yaml.Node, path []string, what, hint string) {
+	r.warnings = append(r.warnings, document.Warning{Where: r.where(n, path), What: what, Hint: hint, Ignored: true})
+}
+
 // readValue reads a node; ok is false when an error was noted instead.
 func (r *yamlReader) readValue(n *yaml.Node, path []string, depth int) (v any, ok bool) {
 	r.valueCount++
@@ -269,13 +274,13 @@ func (r *yamlReader) readMapping(n *yaml.Node, path []string, depth int) (any, b
 		isPlainFlowKey := n.Style&yaml.FlowStyle != 0 && k.Style&^yaml.FlowStyle == 0
 		hasNoValue := child.Kind == yaml.ScalarNode && child.Value == ""
 		if word, _, ok := strings.Cut(name, ":"); ok && isPlainFlowKey && hasNoValue {
-			r.warn(k, append(path[:len(path):len(path)], word), "has no value, because no space follows the colon",
+			r.ignore(k, append(path[:len(path):len(path)], word), "has no value, because no space follows the colon",
 				"write `key: value`")
 			continue
 		}
 		sub := append(path[:len(path):len(path)], name)
 		if first, twice := lines[name]; twice {
-			r.warn(k, sub, fmt.Sprintf("written a second time, first in line %d", first),
+			r.ignore(k, sub, fmt.Sprintf("written a second time, first in line %d", first),
 				"this one counts; remove the other")
 		}
 		lines[name] = k.Line
