@@ -11,7 +11,7 @@ import (
 // through elections, failed promotions and restarts, so no wait needs a report of its own. No
 // decision depends on it.
 
-// UnwritableSince is the new value of [state.View.Unwritable] after a change of the view at now.
+// UnwritableSince is the new value of View.Internal.Unwritable after a change of the view at now.
 func UnwritableSince(now time.Time, v *state.View) time.Time {
 	switch {
 	case !expectsWrites(v) || knowsWritablePrimary(now, v):
