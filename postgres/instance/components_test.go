@@ -183,11 +183,11 @@ func TestStopDeadlineUsesTaskClock(t *testing.T) {
 		i *Instance
 		t postgres.Task
 	}{
-		"behind": {assemble(Config{}, 15), postgres.Task{Asked: now, By: now.Add(time.Minute)}},
-		"ahead":  {assemble(Config{}, 15), postgres.Task{Asked: ahead, By: ahead.Add(time.Minute)}},
-		"same":   {assemble(Config{}, 15), postgres.Task{By: time.Now().Add(time.Minute)}},
+		"behind": {&Instance{}, postgres.Task{Asked: now, By: now.Add(time.Minute)}},
+		"ahead":  {&Instance{}, postgres.Task{Asked: ahead, By: ahead.Add(time.Minute)}},
+		"same":   {&Instance{}, postgres.Task{By: time.Now().Add(time.Minute)}},
 		"its clock": {
-			assemble(Config{Now: func() time.Time { return now }}, 15), postgres.Task{By: now.Add(time.Minute)},
+			&Instance{cfg: Config{Now: func() time.Time { return now }}}, postgres.Task{By: now.Add(time.Minute)},
 		},
 	} {
 		of.t.By = of.i.monotonicDeadline(of.t)
@@ -195,7 +195,7 @@ func TestStopDeadlineUsesTaskClock(t *testing.T) {
 			t.Errorf("%s: a stop of one minute has %v", name, left)
 		}
 	}
-	i := assemble(Config{}, 15)
+	i := &Instance{}
 	if left := i.timeLeft(context.Background(), postgres.Task{}); left != process.Unlimited {
 		t.Errorf("left: %v", left)
 	}
