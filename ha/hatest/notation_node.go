@@ -102,6 +102,8 @@ func parseSettings(s *situationBuilder, w *wordScanner) {
 			t.Standby.Methods = []postgres.ReplicaMethod{{Name: "restore", NoLeader: true}}
 		case "archive":
 			t.Postgres.Parameters = map[string]string{"archive_mode": w.next()}
+		case "own-names":
+			t.Postgres.Parameters = map[string]string{"synchronous_standby_names": w.next()}
 		case "restores": // replicas, from a backup, also without a leader
 			t.Postgres.ReplicaMethods = []postgres.ReplicaMethod{{Name: "restore", NoLeader: true}}
 		case "apply-delay":

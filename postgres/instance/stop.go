@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,7 +17,14 @@ import (
 func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error) {
 	r := i.server.Running()
 	if r == nil {
-		return i.afterStop(ctx, nil)
+		out, err := i.afterStop(ctx, nil)
+		if out.Crash != nil && t.Leftovers && len(t.Heirs) > 0 {
+			if obstacle := i.checkCrashHandOver(ctx); obstacle != nil {
+				i.log.Info("the crashed server is not handed over, and recovers in place", "cause", obstacle)
+				out.Crash = nil
+			}
+		}
+		return out, err
 	}
 	if t.Leftovers {
 		return postgres.Outcome{}, fmt.Errorf("a server was started meanwhile, as process %d: it is left running",
@@ -33,6 +41,18 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 		return postgres.Outcome{}, err
 	}
 	return i.afterStop(ctx, r.Remembered())
+}
+
+// checkCrashHandOver fails if a crashed primary could not archive its WAL or rejoin after a
+// hand-over. It runs programs, so a short recovery does not wait for it.
+func (i *Instance) checkCrashHandOver(ctx context.Context) error {
+	switch value, err := i.conf.QueryPrimarySetting(ctx, "full_page_writes"); {
+	case err != nil:
+		return err
+	case value != "on":
+		return errors.New("pg_rewind needs full_page_writes")
+	}
+	return i.archiver.CheckCommand(ctx)
 }
 
 // beforeStop runs the steps that can still be cancelled: a checkpoint while clients work (to

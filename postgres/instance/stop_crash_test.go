@@ -31,6 +31,8 @@ func TestStopDescribesACrash(t *testing.T) {
 			t.Fatalf("flushed more than %s, and the crash is %+v", before.SQL.Flush, crash)
 		}
 
+		checkObstacles(t, a, cfg.DataDir)
+
 		// pg_rewind needs the WAL since that checkpoint, also if it is archived.
 		first, err := postgres.WALFileName(1, before.Control.Checkpoint, 1<<20)
 		if err != nil {
@@ -45,4 +47,15 @@ func TestStopDescribesACrash(t *testing.T) {
 			t.Errorf("a recovered server counts as crashed: %+v", out.Crash)
 		}
 	})
+}
+
+// checkObstacles gives a crashed server settings with which it must recover in place.
+func checkObstacles(t *testing.T, a *node, dataDir string) {
+	handOver := postgres.Task{Kind: postgres.TaskStop, Leftovers: true, Heirs: []string{"b"}}
+	for _, obstacle := range []string{"full_page_writes = off\n", "archive_mode = on\narchive_command = ''\n", ""} {
+		mustWrite(t, dataDir+"/postgresql.auto.conf", obstacle)
+		if crash := a.mustRun(handOver).Crash; (crash == nil) != (obstacle != "") {
+			t.Errorf("with %q the crash is %+v", obstacle, crash)
+		}
+	}
 }

@@ -32,6 +32,7 @@ func handOverCrashed(now time.Time, v *state.View, swept time.Time, crash *postg
 	case s.best != "" && (!s.isOpen || !v.Before(now, swept.Add(higherPriorityReplyTimeout))):
 		// The task proves once more that no process is left, and reports the end of the WAL.
 		stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}
+		stop.Heirs = []string{s.best}
 		return act(why+": handing over to "+s.best+", which has all of it",
 			state.RunTask{Task: stop, Why: state.WhySwitchover, Ailment: why, Successor: s.best})
 	case len(s.polls) > 0:
@@ -60,6 +61,8 @@ func whyRecoversInPlace(now time.Time, v *state.View) string {
 		return "an operator's request needs the server"
 	case !isRewindable(v):
 		return "this member could not rejoin by pg_rewind"
+	case !v.Settings.Sync.On() && len(v.SyncWish().Own.Names) > 0:
+		return "by the user's synchronous_standby_names, a successor's commits may wait for this member"
 	}
 	return ""
 }
@@ -74,17 +77,20 @@ type successorSearch struct {
 // searchCrashSuccessor counts only answers from after the sweep. A standby that still streams may
 // not have flushed all that it was sent, and is asked again.
 func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *postgres.Crash) (s successorSearch) {
-	for _, m := range handoverCandidates(v, "") {
+	mode := &v.Settings.Sync
+	isStrict := mode.On() && mode.Strict
+	for _, m := range v.Store.Cluster.Members {
+		mayLead := v.ElectionCandidate(&m, nil).Barred() == "" &&
+			slices.ContainsFunc(handoverCandidates(v, ""), func(c dcs.Member) bool { return c.Name == m.Name })
 		a, isFresh := v.Peers[m.Name].Answer, hasAnswer(v, m.Name, swept)
 		switch {
-		case v.ElectionCandidate(&m, nil).Barred() != "" || !commitsWithoutUs(v, m.Name):
-		case isFresh && canReplaceCrashed(now, v, &m, crash):
-			if s.best == "" || v.IsBetterSuccessor(m.Name, s.best) {
-				s.best = m.Name
-			}
+		case !mayLead && (!isStrict || !maySync(v, &m)):
 		case !isFresh || a.InRecovery && !a.NotStreaming && a.Position.LSN < crash.End.LSN:
 			s.isOpen = true
 			s.polls = append(s.polls, ask(now, v, &m, swept, state.RetryInterval)...)
+		case !mayLead || !canReplaceCrashed(now, v, &m, crash) || isStrict && !hasConfirmer(v, m.Name, swept, crash):
+		case s.best == "" || v.IsBetterSuccessor(m.Name, s.best):
+			s.best = m.Name
 		}
 	}
 	return s
@@ -104,12 +110,18 @@ func canReplaceCrashed(now time.Time, v *state.View, m *dcs.Member, crash *postg
 		takeover.Backlog(&a) <= crash.Replay/replayAdvantage
 }
 
-// commitsWithoutUs reports whether a successor could acknowledge commits before this member is
-// back. In strict mode that needs a third member.
-func commitsWithoutUs(v *state.View, successor string) bool {
-	mode := &v.Settings.Sync
-	return !mode.On() || !mode.Strict || slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
-		return m.Name != v.Self.Name && m.Name != successor && takeover.IsRunning(&m) &&
-			!state.SyncMember(mode, &m).Never
+// maySync reports whether another member's key lets it be a synchronous standby.
+func maySync(v *state.View, m *dcs.Member) bool {
+	return m.Name != v.Self.Name && takeover.IsRunning(m) && !state.SyncMember(&v.Settings.Sync, m).Never
+}
+
+// hasConfirmer reports whether a third member has answered that it is near the end of our WAL. In
+// strict mode the successor's commits would otherwise wait for our recovery and rewind.
+func hasConfirmer(v *state.View, successor string, swept time.Time, crash *postgres.Crash) bool {
+	return slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
+		at := v.Peers[m.Name].Answer.Position
+		isNear := at.Timeline == crash.End.Timeline &&
+			int64(crash.End.LSN)-int64(at.LSN) <= v.Settings.MaximumLagOnFailover
+		return m.Name != successor && maySync(v, &m) && hasAnswer(v, m.Name, swept) && isNear
 	})
 }

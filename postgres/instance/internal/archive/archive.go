@@ -112,6 +112,12 @@ func (a *Archiver) report(ctx context.Context, files []string, err error) error 
 	return nil
 }
 
+// CheckCommand fails if archiving is on, and only a running server can do it.
+func (a *Archiver) CheckCommand(ctx context.Context) error {
+	_, err := a.archiveCommand(ctx)
+	return err
+}
+
 // archiveCommand returns the server's archive_command, or "" if archiving is off.
 func (a *Archiver) archiveCommand(ctx context.Context) (string, error) {
 	mode, err := a.Conf.QueryPrimarySetting(ctx, "archive_mode")

@@ -24,7 +24,8 @@ func (d *Dir) RecoveryRange(
 }
 
 // ReadCrash describes a crashed primary, of which no process may be left. It returns nil for any
-// other server, and for one that has not finished a checkpoint since its promotion.
+// other server, for one that has not finished a checkpoint since its promotion, and if the WAL may
+// end within a record: no restarted server would report that position again.
 func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Crash, error) {
 	if c.State != postgres.ControlInProduction || c.MinRecoveryTimeline > c.Timeline || d.IsRestored() {
 		return nil, nil
@@ -35,6 +36,9 @@ func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Cra
 	}
 	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: c.Timeline, segmentSize: c.WALSegmentSize}
 	defer r.close()
+	if end.LSN%walPageSize == 0 && r.load(end.LSN-walPageSize) == nil { // else a switch has padded it
+		return nil, nil
+	}
 	crash := &postgres.Crash{End: end}
 	if crash.Replay, err = r.usedBytes(redo, end.LSN); err != nil {
 		return nil, fmt.Errorf("measure the WAL since %s: %w", redo, err)
