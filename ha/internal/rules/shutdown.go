@@ -67,6 +67,9 @@ func shutdownCancel(now time.Time, v *state.View) Verdict {
 // shutdownPrepare runs checkpoints before a leader hands over, while clients still work. Its
 // successor warms its cache and replays. All that gets 10 s at most.
 func shutdownPrepare(now time.Time, v *state.View) Verdict {
+	if mayOverlookSuccessor(now, v) {
+		return act("shutting down: reading the current members", state.LoadCluster{})
+	}
 	if !preparesShutdown(now, v) {
 		return pass("nobody could take over from a primary here, or the time is over")
 	}
@@ -87,6 +90,14 @@ func shutdownPrepare(now time.Time, v *state.View) Verdict {
 		}
 	}
 	return prepareStop(now, v, p)
+}
+
+// mayOverlookSuccessor reports whether a primary knows no successor only by keys from before its
+// shutdown. An idle leader seldom reads them. A store that hangs gets a second.
+func mayOverlookSuccessor(now time.Time, v *state.View) bool {
+	return v.HoldsKey() && v.IsPrimary() && v.Store.Problem == "" && v.Store.Sent.Before(v.Shutdown) &&
+		len(v.Store.Cluster.Members) > 1 && len(handoverCandidates(v, "")) == 0 &&
+		v.Before(now, v.Shutdown.Add(time.Second))
 }
 
 // successorPolls asks the successors that were not asked since then, and those that replay.

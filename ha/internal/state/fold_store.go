@@ -45,9 +45,10 @@ func (s *StoreView) coversHint(h dcs.Hint) bool {
 }
 
 // memberUpdatesUrgent reports whether a change of a member key may decide something: there is no
-// leader, or a hand-over is requested or in progress.
+// leader, or a hand-over is requested, prepared or in progress.
 func (v *View) memberUpdatesUrgent() bool {
-	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || v.Handover != nil && v.HoldsKey()
+	handsOver := v.HoldsKey() && (v.Handover != nil || !v.Shutdown.IsZero())
+	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || handsOver
 }
 
 // CountsOnStandbys reports whether we choose synchronous standbys by their member keys. Commits may
