@@ -5,7 +5,7 @@
 //
 //	make faults FAULTS=500
 //	make faults-synchronous FAULTS=300
-//	go run ./campaigns faults [-faults 500] [-seed 7] [-mode synchronous] [-kind host-cut,failover]
+//	go run ./campaigns faults [-faults 500] [-seed 7] [-mode synchronous] [-kind LIST]
 //		[-rounds 31-60] [-json rounds.jsonl] [-acks FOLDER] [-list] [-sabotage no-guard]
 //		[-store kubernetes] [-beside DIR]
 //
