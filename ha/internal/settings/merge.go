@@ -38,6 +38,11 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 	if err != nil {
 		return Settings{}, fmt.Errorf("merge the dynamic configuration: %w", err)
 	}
+	for _, row := range document.Scalars(&base) {
+		if row.Section == "" && row.OldKey != "" && given[row.OldKey] != nil {
+			delete(t.Values, row.Key) // the base's value, under the newer name, would hide it
+		}
+	}
 	document.Overlay(given, t.Values)
 	s, report := ReadSettings(t, document.NewTree(""))
 	notices, err := report.Finish(false)

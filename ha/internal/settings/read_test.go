@@ -1,6 +1,17 @@
 package settings
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
+
+func TestMergeReadsFormerNames(t *testing.T) {
+	const raw = `{"master_start_timeout": 7, "master_stop_timeout": 8, "primary_stop_timeout": 9}`
+	s, err := Merge(DefaultSettings(), []byte(raw))
+	if err != nil || s.PrimaryStartTimeout != 7*time.Second || s.PrimaryStopTimeout != 9*time.Second {
+		t.Errorf("start %v, stop %v, error %v", s.PrimaryStartTimeout, s.PrimaryStopTimeout, err)
+	}
+}
 
 // The adjusted timeouts always fit together, and adjusting them again changes nothing.
 func FuzzTimeouts(f *testing.F) {
