@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestCrashWithLongRecovery kills a leader that has 70 MB of WAL since its last checkpoint.
@@ -15,14 +16,31 @@ func TestCrashWithLongRecovery(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
-	c := startCluster(t, testcluster.Options{Nodes: 2})
-	c.patchConfig(c.awaitHealthy(), map[string]any{
-		"postgresql": map[string]any{"parameters": map[string]any{"max_wal_size": "1GB", "autovacuum": "off"}},
-	})
-	c.runPhases([]phase{
+	startForLongRecovery(t, 2).runPhases([]phase{
 		{"the standby lacks a row", recoversInPlace},
 		{"the standby has everything", handsOverAfterCrash},
 	})
+}
+
+// TestStrictCrashWithLongRecovery needs a third member, which confirms the successor's commits.
+func TestStrictCrashWithLongRecovery(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	c := startForLongRecovery(t, 3)
+	c.patchConfig(c.awaitHealthy(), map[string]any{"synchronous_mode": true, "synchronous_mode_strict": true})
+	eventually(t, "a synchronous standby", func() (bool, string) {
+		out := c.ctl("list")
+		return strings.Contains(out, "Sync Standby"), out
+	})
+	handsOverAfterCrash(c)
+}
+
+func startForLongRecovery(t *testing.T, nodes int) *cluster {
+	c := startCluster(t, testcluster.Options{Nodes: nodes})
+	c.patchConfig(c.awaitHealthy(), map[string]any{
+		"postgresql": map[string]any{"parameters": map[string]any{"max_wal_size": "1GB", "autovacuum": "off"}},
+	})
+	return c
 }
 
 // prepareLongRecovery writes the WAL and then a table, and waits until the standby has both.
