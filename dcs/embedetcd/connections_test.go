@@ -134,6 +134,8 @@ func TestPeerPortSurvivesLackOfDescriptors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// etcd reads its certificate for clients after it is ready, and ends if that fails.
+	wantVersion(t, &http.Transport{TLSClientConfig: clientTLS}, configs[0].ClientURLs[0])
 	peer := netip.MustParseAddrPort(hostOf(configs[0].PeerURLs[0]))
 	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
