@@ -204,10 +204,15 @@ func (r *round) evaluate(ctx context.Context, end time.Time, backlog []sample) e
 		if r.Steps, err = parseSteps(logs, r.eventAt); err != nil {
 			return err
 		}
-		// The postmaster ends the oldest sessions last, so the probes outlive pgbench's.
-		if signal := r.eventAt.Add(stats.Duration(r.Steps.Signal)); signal.Before(from) {
-			from = signal
+		// The postmaster ends the oldest sessions last, so the probes outlive pgbench's. Their last
+		// commits there can also split the outage into two gaps.
+		to = end
+		for _, a := range r.probes.Acks {
+			if got := r.epoch.Add(a.Got); r.Nodes[a.Server] != r.old && got.Before(to) {
+				to = got
+			}
 		}
+		from = r.eventAt.Add(stats.Duration(r.Steps.Signal))
 		r.Steps.endAt(to.Sub(r.eventAt).Seconds())
 	}
 	r.Outage, r.Until = to.Sub(from).Seconds(), from.Sub(r.eventAt).Seconds()
