@@ -10,7 +10,7 @@ GOBUILD := $(GO) build -ldflags='-s -w'
 GOTEST := $(GO) test -timeout 30m
 GOTOOL := $(GO) tool -modfile=internal/tools/go.mod
 GORUN := $(GO) run
-# Runs tests as `go test` does, and records which have passed: docs/evidence.md is held to that.
+# Runs tests as `go test` does, and records which have passed: docs/internals/evidence.md is held to that.
 EVIDENCE := $(GORUN) ./internal/check/evidence
 RECORD := out/tests.json
 # Where the campaigns keep their records.

@@ -51,6 +51,6 @@
 //   - tls: a secret from which the members derive their certificates; see [TLS].
 //   - embedetcd: an etcd member inside the agent; see [EmbedEtcd]. In the environment
 //     PATRONI_EMBEDETCD_*.
-//   - tanist: a section of the dynamic configuration; docs/keys.md describes its keys.
+//   - tanist: a section of the dynamic configuration; docs/reference/keys.md describes its keys.
 //   - bootstrap.users is honoured, which Patroni 4 dropped.
 package config

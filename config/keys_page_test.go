@@ -17,12 +17,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-var updateKeysPage = flag.Bool("update", false, "regenerate docs/keys.md and schema.json")
+var updateKeysPage = flag.Bool("update", false, "regenerate docs/reference/keys.md and schema.json")
 
 // keysPageSource has the prose, and describes the keys that are not rows of document.Scalars.
 const keysPageSource = "testdata/keys.txt"
 
-// describedKey is one row of docs/keys.md.
+// describedKey is one row of docs/reference/keys.md.
 type describedKey struct {
 	name, valueType, defaultValue, description string
 }
@@ -129,7 +129,7 @@ func renderKeysPage(lines []string) string {
 }
 
 func TestKeysPageIsCurrent(t *testing.T) {
-	const file = "../docs/keys.md"
+	const file = "../docs/reference/keys.md"
 	want := renderKeysPage(keysPageLines(t))
 	if *updateKeysPage {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
@@ -141,7 +141,7 @@ func TestKeysPageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, string(got)); diff != "" {
-		t.Errorf("docs/keys.md is stale, run go test ./config -run TestKeysPage -update (-want +got):\n%s", diff)
+		t.Errorf("docs/reference/keys.md is stale, run go test ./config -run TestKeysPage -update (-want +got):\n%s", diff)
 	}
 }
 

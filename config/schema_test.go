@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/santhosh-tekuri/jsonschema/v6"
+	"github.com/tanist-ha/tanist/internal/testing/manual"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -59,7 +60,7 @@ func TestSchemaAcceptsTheSamples(t *testing.T) {
 	check := schemaCheck(t)
 	block := regexp.MustCompile("(?s)```(?:ya?ml\n(.*?)|\n((?:bootstrap|postgresql):\n.*?))```")
 	seen := 0
-	for _, pattern := range []string{"testdata/*.yml", "../packaging/*.yml", "../README.md", "../docs/*.md"} {
+	for _, pattern := range append(manual.Pages(t, ".."), "testdata/*.yml", "../packaging/*.yml") {
 		files, _ := filepath.Glob(pattern) // the patterns are well formed
 		for _, file := range files {
 			text, err := os.ReadFile(file)

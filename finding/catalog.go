@@ -2,7 +2,7 @@ package finding
 
 import "github.com/tanist-ha/tanist/internal/cluster/catalog"
 
-// Entry describes one kind. The table in docs/findings.md is generated from the entries.
+// Entry describes one kind. The table in docs/reference/findings.md is generated from the entries.
 type Entry struct {
 	Kind     Kind
 	Severity Severity // the usual one; a single finding may be more or less urgent

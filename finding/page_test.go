@@ -13,7 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/findings.md")
+var update = flag.Bool("update", false, "rewrite docs/reference/findings.md")
 
 // pageHead is the text above the table.
 //
@@ -21,7 +21,7 @@ var update = flag.Bool("update", false, "rewrite docs/findings.md")
 var pageHead string
 
 func TestPageIsCurrent(t *testing.T) {
-	const file = "../docs/findings.md"
+	const file = "../docs/reference/findings.md"
 	var page strings.Builder
 	page.WriteString(pageHead)
 	for _, e := range finding.Catalog() {
@@ -38,6 +38,6 @@ func TestPageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(page.String(), string(got)); diff != "" {
-		t.Errorf("docs/findings.md is stale, run go test ./finding -update (-want +got):\n%s", diff)
+		t.Errorf("docs/reference/findings.md is stale, run go test ./finding -update (-want +got):\n%s", diff)
 	}
 }

@@ -107,7 +107,7 @@
 //
 // # What is guaranteed
 //
-// While the assumptions below hold (docs/safety.md has the argument; "safety 3.2" in a comment is a
+// While the assumptions below hold (docs/internals/safety.md has the argument; "safety 3.2" in a comment is a
 // number there):
 //
 //   - A node lets its server accept writes only under [Authority]: the leader key was confirmed to

@@ -38,7 +38,7 @@ func (s *Section) id() RuleID {
 	return RuleID(s.Name + ".*")
 }
 
-// StandardRules is the rulebook that every node uses. docs/rules.md says what each rule does.
+// StandardRules is the rulebook that every node uses. docs/reference/rules.md says what each rule does.
 func StandardRules() *Rulebook {
 	b := &Rulebook{}
 	for _, s := range rules.Standard() {
@@ -164,7 +164,7 @@ type RuleName struct {
 }
 
 // Rules lists the standard rules in the order of their evaluation. Ids are stable: they appear in
-// logs, metrics, REST responses and bug reports. docs/rules.md says what each does.
+// logs, metrics, REST responses and bug reports. docs/reference/rules.md says what each does.
 func Rules() []RuleName {
 	var list []RuleName
 	for _, s := range StandardRules().Sections {

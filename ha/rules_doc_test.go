@@ -19,11 +19,11 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-var update = flag.Bool("update", false, "write docs/rules.md anew")
+var update = flag.Bool("update", false, "write docs/reference/rules.md anew")
 
-// TestRulesDocument renders the rules from their comments and compares with docs/rules.md.
+// TestRulesDocument renders the rules from their comments and compares with docs/reference/rules.md.
 func TestRulesDocument(t *testing.T) {
-	const path = "../docs/rules.md"
+	const path = "../docs/reference/rules.md"
 	want := readSource(t).document(t)
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
@@ -36,7 +36,7 @@ func TestRulesDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, string(got)); diff != "" {
-		t.Errorf("docs/rules.md is stale, run go test ./ha -run RulesDocument -update (-want +got):\n%s", diff)
+		t.Errorf("docs/reference/rules.md is stale, run go test ./ha -run RulesDocument -update (-want +got):\n%s", diff)
 	}
 }
 
@@ -266,7 +266,7 @@ change. W is the longest ttl that a leader may be relying on.
 
 `
 
-// document is docs/rules.md.
+// document is docs/reference/rules.md.
 func (s *source) document(t *testing.T) string {
 	t.Helper()
 	var b strings.Builder

@@ -35,9 +35,11 @@ const docDir = "share/doc/tanist"
 type source struct{ pattern, dir string }
 
 var (
-	toolSources  = []source{{"LICENSE", docDir}, {"docs/tanistctl.md", docDir + "/docs"}}
+	toolSources  = []source{{"LICENSE", docDir}, {"docs/reference/tanistctl.md", docDir + "/docs/reference"}}
 	agentSources = []source{
-		{"*.md", docDir}, {"docs/*.md", docDir + "/docs"}, {"docs/decisions/*.md", docDir + "/docs/decisions"},
+		{"*.md", docDir}, {"docs/*.md", docDir + "/docs"}, {"docs/*.png", docDir + "/docs"},
+		{"docs/reference/*.md", docDir + "/docs/reference"}, {"docs/internals/*.md", docDir + "/docs/internals"},
+		{"docs/internals/decisions/*.md", docDir + "/docs/internals/decisions"},
 		{"systemd/*.service", "lib/systemd/system"},
 		{"packaging/patroni.sample.yml", "share/tanist"}, {"config/schema.json", "share/tanist"},
 		{"contrib/monitoring/*", "share/tanist/monitoring"},

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The prose of docs/rest.md. A raw string cannot hold a backtick, so ~ stands for one.
+// The prose of docs/reference/rest.md. A raw string cannot hold a backtick, so ~ stands for one.
 const (
 	docsIntro = `# The REST API
 
@@ -74,7 +74,7 @@ routers; from about 16400 on, 4096.
 `
 )
 
-// renderDocs renders docs/rest.md from the tables of health checks and routes.
+// renderDocs renders docs/reference/rest.md from the tables of health checks and routes.
 func renderDocs() string {
 	var b strings.Builder
 	b.WriteString(withBackticks(docsIntro))

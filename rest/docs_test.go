@@ -8,7 +8,7 @@ import (
 )
 
 func TestDocs(t *testing.T) {
-	const name = "../docs/rest.md"
+	const name = "../docs/reference/rest.md"
 	if *update {
 		writeFile(t, name, []byte(renderDocs()))
 	}
@@ -17,6 +17,6 @@ func TestDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(renderDocs(), string(got)); diff != "" {
-		t.Errorf("docs/rest.md is stale (go test ./rest -run TestDocs -update): want -, got +:\n%s", diff)
+		t.Errorf("docs/reference/rest.md is stale (go test ./rest -run TestDocs -update): want -, got +:\n%s", diff)
 	}
 }

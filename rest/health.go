@@ -28,7 +28,7 @@ type healthEndpoint struct {
 	description string // documents when the response is 200
 }
 
-// healthTable lists the health endpoints; the first one that matches a path answers. docs/rest.md
+// healthTable lists the health endpoints; the first one that matches a path answers. docs/reference/rest.md
 // shows it.
 func healthTable() []healthEndpoint {
 	return []healthEndpoint{

@@ -19,7 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/rest.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/rest.md")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 

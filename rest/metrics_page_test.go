@@ -39,7 +39,7 @@ Each member serves these metrics for Prometheus at ~GET /metrics~.
 | --- | --- | --- | --- |
 `
 
-// describedMetric is one row of docs/metrics.md.
+// describedMetric is one row of docs/reference/metrics.md.
 type describedMetric struct {
 	name, kind, help string
 	labels           []string // without scope and name
@@ -90,7 +90,7 @@ func scrapeAllMetrics(t *testing.T) []describedMetric {
 }
 
 func TestMetricsPageIsCurrent(t *testing.T) {
-	const file = "../docs/metrics.md"
+	const file = "../docs/reference/metrics.md"
 	var page strings.Builder
 	page.WriteString(strings.ReplaceAll(metricsPageHead, "~", "`"))
 	for _, m := range scrapeAllMetrics(t) {
@@ -109,7 +109,7 @@ func TestMetricsPageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(page.String(), string(got)); diff != "" {
-		t.Errorf("docs/metrics.md is stale, run go test ./rest -run TestMetricsPage -update (-want +got):\n%s", diff)
+		t.Errorf("docs/reference/metrics.md is stale, run go test ./rest -run TestMetricsPage -update (-want +got):\n%s", diff)
 	}
 }
 

@@ -96,7 +96,7 @@ func TestEachAlertHasARemedyAndACase(t *testing.T) {
 
 func TestAlertsPageIsCurrent(t *testing.T) {
 	const (
-		file  = "../docs/monitoring.md"
+		file  = "../docs/reference/monitoring.md"
 		begin = "| alert | severity | after | what it means | what to do |\n| --- | --- | --- | --- | --- |\n"
 		end   = "\n<!-- The table is generated"
 	)
@@ -125,6 +125,6 @@ func TestAlertsPageIsCurrent(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if diff := cmp.Diff(want.String(), got); diff != "" {
-		t.Errorf("docs/monitoring.md is stale, run go test ./rest -run TestAlertsPage -update (-want +got):\n%s", diff)
+		t.Errorf("docs/reference/monitoring.md is stale, run go test ./rest -run TestAlertsPage -update (-want +got):\n%s", diff)
 	}
 }

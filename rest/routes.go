@@ -14,7 +14,7 @@ type route struct {
 }
 
 // protection says when the allow-list, client certificate and password are checked. Its value is
-// what docs/rest.md shows.
+// what docs/reference/rest.md shows.
 type protection string
 
 const (
@@ -23,7 +23,7 @@ const (
 	returnsKeys protection = "with `tls.secret`" // see Access.GuardKeys
 )
 
-// routeTable lists the routes; docs/rest.md shows it.
+// routeTable lists the routes; docs/reference/rest.md shows it.
 func routeTable() []route {
 	table := []route{
 		{"GET", "patroni", open,

@@ -19,7 +19,7 @@
 //
 // # Lost hosts
 //
-// They need root. The cluster has the short ttl of docs/configuration.md, and clients without a
+// They need root. The cluster has the short ttl of docs/reference/configuration.md, and clients without a
 // timeout write through a PgBouncer. Each host has a member of etcd. A lost one is silent: its
 // packets vanish, and a separate etcd's member is frozen. The leader of a separate etcd is put on a
 // standby's host; the embedded etcd's has to get there by itself. The promotion is the first commit

@@ -18,7 +18,7 @@ type kind struct {
 	// durations are the ranges from which the duration is drawn. Usually one is too short to be
 	// noticed, and one exceeds the ttl. It is nil for an instantaneous fault.
 	durations []durationRange
-	// lossAllowedBy is the sentence of docs/guarantees.md that allows the loss of acknowledged
+	// lossAllowedBy is the sentence of docs/internals/claims.md that allows the loss of acknowledged
 	// rows. It is empty if none may be lost.
 	lossAllowedBy string
 	// harmlessFor is the duration up to which the fault, if alone, must not stop the primary.
@@ -53,7 +53,7 @@ var (
 )
 
 // guaranteesPath is the document from which the sentences below are quoted.
-const guaranteesPath = "docs/guarantees.md"
+const guaranteesPath = "docs/internals/claims.md"
 
 // lostPrimaryQuote allows the loss of rows that a primary had acknowledged just before it was lost.
 const lostPrimaryQuote = "A primary that is lost takes with it what no standby had received."

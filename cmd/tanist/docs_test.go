@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
+	"github.com/tanist-ha/tanist/internal/testing/manual"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -17,9 +18,8 @@ import (
 // without an error or a warning. The paths must exist on Debian and be writable for the user
 // postgres.
 func TestExamplesOfThePages(t *testing.T) {
-	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
 	seen := map[string]bool{}
-	for _, page := range append(pages, "../../README.md") {
+	for _, page := range manual.Pages(t, "../..") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -144,8 +144,7 @@ func TestTargetsOfThePages(t *testing.T) {
 		t.Fatalf("make: %v: %s", err, help)
 	}
 	command := regexp.MustCompile("(?m)(?:^ {4}|`)make ([a-z-]+)[ `\n]")
-	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
-	for _, page := range append(pages, "../../README.md", "../../CONTRIBUTING.md") {
+	for _, page := range append(manual.Pages(t, "../.."), "../../CONTRIBUTING.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -4,8 +4,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testing/manual"
 )
 
 var (
@@ -21,10 +24,7 @@ var (
 func TestLinksOfThePages(t *testing.T) {
 	root := filepath.Join("..", "..")
 	pages, _ := filepath.Glob(filepath.Join(root, "*.md"))
-	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
-		more, _ := filepath.Glob(filepath.Join(root, pattern)) // the patterns are well formed
-		pages = append(pages, more...)
-	}
+	pages = slices.Compact(slices.Sorted(slices.Values(append(pages, manual.Pages(t, root)...))))
 	if len(pages) < 10 {
 		t.Fatalf("only %d pages", len(pages))
 	}

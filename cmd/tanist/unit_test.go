@@ -15,7 +15,7 @@ func TestServiceUnit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/service.md")
+	page, err := os.ReadFile("../../docs/reference/service.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,17 +11,18 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/testing/manual"
 )
 
-// docs/tanistctl.md mentions every command.
+// docs/reference/tanistctl.md mentions every command.
 func TestDocs(t *testing.T) {
-	page, err := os.ReadFile("../../docs/tanistctl.md")
+	page, err := os.ReadFile("../../docs/reference/tanistctl.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, cmd := range new(app).root().Commands() {
 		if !cmd.Hidden && !strings.Contains(string(page), "`"+cmd.Name()+"`") {
-			t.Errorf("docs/tanistctl.md says nothing of %s", cmd.Name())
+			t.Errorf("docs/reference/tanistctl.md says nothing of %s", cmd.Name())
 		}
 	}
 }
@@ -31,10 +32,9 @@ func TestDocs(t *testing.T) {
 // options.
 func TestDocumentedCommandsParseAndAreTested(t *testing.T) {
 	run := commandsInScripts(t)
-	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
 	commands := regexp.MustCompile("(?m)^ {4}(?:sudo (?:-u postgres )?)?(tanistctl [^#\n]*)|`(tanistctl [^`]*)`")
 	found := 0
-	for _, page := range append(pages, "../../README.md", "../../CHANGELOG.md") {
+	for _, page := range append(manual.Pages(t, "../.."), "../../CHANGELOG.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

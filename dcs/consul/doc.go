@@ -36,7 +36,7 @@
 // leader. So Session.Confirm renews, then compares through a leader that the other servers confirm,
 // and renews again after a long gap. Without such a gap, a renewal accepted by a deposed leader
 // does no harm, because a session lasts twice as long as promised
-// (docs/decisions/stores.md#what-does-a-renewal-prove-on-consul).
+// (docs/internals/decisions/stores.md#what-does-a-renewal-prove-on-consul).
 //
 // # Transactions
 //
@@ -58,7 +58,7 @@
 // read also looks empty, because Consul omits hidden keys. Both cases are errors here, since an
 // empty store looks vacant to every node. The library does not make that distinction. The transport
 // below it does, and also removes what the library takes from CONSUL_* variables
-// (docs/decisions/stores.md#how-much-is-left-to-consuls-client-library).
+// (docs/internals/decisions/stores.md#how-much-is-left-to-consuls-client-library).
 //
 // # Watches
 //

@@ -11,7 +11,7 @@
 // The library makes one connection per endpoint and sends the requests. Keepalives and watches are
 // streams of the generated stubs. Leader election depends on what was sent, when, how often and to
 // which member. So this package decides that, whatever the settings of a supplied client
-// (docs/decisions/stores.md#how-much-is-left-to-etcds-client-library):
+// (docs/internals/decisions/stores.md#how-much-is-left-to-etcds-client-library):
 //
 //   - A transaction that writes is sent once. It moves to another endpoint only if it certainly
 //     did not reach the first. If the response is lost or late, the outcome is dcs.ErrUnknown.

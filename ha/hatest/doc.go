@@ -41,7 +41,7 @@
 // where two of them meet. [StandbyCluster] copies a source cluster, and is promoted and demoted.
 // The rules that no profile reaches are listed, with the reasons, in testdata/unfired.txt.
 //
-// The faults that are left out follow from the numbered assumptions of docs/guarantees.md. An agent
+// The faults that are left out follow from the numbered assumptions of docs/internals/claims.md. An agent
 // is not hit while its server may continue under a session that the store has ended early (A1), or
 // while a new guard replaces one that was killed or frozen (A4). When a frozen machine resumes, its
 // guard acts before its server responds (A3). Nothing fails between the end of maintenance mode and

@@ -1,7 +1,7 @@
 package hatest
 
 // exemption names a case in which an invariant does not hold, or a fault is withheld, because
-// docs/guarantees.md promises nothing for it. A history records those that it has needed.
+// docs/internals/claims.md promises nothing for it. A history records those that it has needed.
 type exemption string
 
 // exemptionTerms says where the documentation grants an exemption, and how far it reaches.

@@ -31,7 +31,7 @@ func (c exemptionCounts) print(w io.Writer, seeds uint64) {
 // TestExemptionsCiteTheGuarantees checks that each claim, assumption or risk that an exemption
 // cites exists.
 func TestExemptionsCiteTheGuarantees(t *testing.T) {
-	page, err := os.ReadFile("../../docs/guarantees.md")
+	page, err := os.ReadFile("../../docs/internals/claims.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 // then sleeps for wal_retrieve_retry_interval. Synchronous commits wait for that sleep. A shorter
 // interval would run restore_command more often, as each attempt begins with the archive. So the
 // agent waits for the upstream itself, and ends the sleep once, when the attempt can succeed
-// (docs/decisions/rules.md#how-soon-does-a-standby-stream-again-after-a-crash-of-the-primary).
+// (docs/internals/decisions/rules.md#how-soon-does-a-standby-stream-again-after-a-crash-of-the-primary).
 
 const (
 	// The pause between two probes of the upstream is an eighth of the time waited so far, within

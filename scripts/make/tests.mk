@@ -7,7 +7,7 @@ test-kubernetes: packages-test $(APISERVER)
 	@mkdir -p $(dir $(record)) && rm -f $(record)
 	CI=true $(EVIDENCE) run $(record) -timeout 30m -count=1 -p 1 ./internal/testing/kubetest ./dcs/kubernetes/...
 	CI=true PATRONI="$(abspath $(PATRONI))" $(EVIDENCE) run $(record) -timeout 60m -count=1 -p 1 -run 'TestKubernetes|TestManifests' ./packaging ./e2e
-	$(EVIDENCE) check $(record) 'docs/evidence.md#Kubernetes'
+	$(EVIDENCE) check $(record) 'docs/internals/evidence.md#Kubernetes'
 
 ## rolling upgrades from each release, on each store (RELEASE=c1d8c39)
 test-upgrade: packages-test tools $(APISERVER) $(RELEASE:%=bin/release/%/tanist)

@@ -19,7 +19,7 @@ SERVERS = ./postgres/instance ./ha/guard ./dcs/embedetcd ./dcs/zookeeper ./dcs/e
 test-regular: packages-test vet
 	@mkdir -p $(dir $(RECORD)) && rm -f $(RECORD) $(TOOLS:=.failed)
 	TESTTOOLS=building $(GORUN) ./internal/testing/quickinitdb $(MAKE) -j5 tools test-clusters test-servers test-sim lint
-	$(EVIDENCE) check $(RECORD) 'docs/evidence.md#-Kubernetes'
+	$(EVIDENCE) check $(RECORD) 'docs/internals/evidence.md#-Kubernetes'
 
 # Not in the checkout, which the user postgres may be unable to read.
 PG_OLDEST ?= /opt/tanist-tests/postgresql-14/bin

@@ -10,7 +10,7 @@ import (
 )
 
 // syncRules ensure that commits are on synchronous standbys before they are acknowledged, and that
-// /sync says which (docs/safety.md).
+// /sync says which (docs/internals/safety.md).
 var syncRules = []Rule{
 	{"sync.promote", unlessPaused, inParallel(state.LaneStore, syncPromote)},
 	{"sync.old-sender", unlessPaused, inParallel(state.LanePostgres, syncOldSender)},

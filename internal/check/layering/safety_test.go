@@ -17,12 +17,12 @@ var (
 )
 
 // Every citation of the safety argument in code, a rule or a page must name a claim in
-// docs/safety.md.
+// docs/internals/safety.md.
 func TestCitationsOfTheSafetyArgument(t *testing.T) {
 	claims := map[string]bool{}
-	for _, m := range claimHeading.FindAllStringSubmatch(readFile(t, "docs/safety.md"), -1) {
+	for _, m := range claimHeading.FindAllStringSubmatch(readFile(t, "docs/internals/safety.md"), -1) {
 		if claims[m[1]+m[2]] {
-			t.Errorf("docs/safety.md has two claims %s", m[1]+m[2])
+			t.Errorf("docs/internals/safety.md has two claims %s", m[1]+m[2])
 		}
 		claims[m[1]+m[2]] = true
 	}
@@ -37,7 +37,7 @@ func TestCitationsOfTheSafetyArgument(t *testing.T) {
 			for _, n := range claimNumber.FindAllString(m[1], -1) {
 				cited++
 				if !claims[n] {
-					t.Errorf("%s cites safety %s, which docs/safety.md does not have", name, n)
+					t.Errorf("%s cites safety %s, which docs/internals/safety.md does not have", name, n)
 				}
 			}
 		}

@@ -10,7 +10,7 @@ import (
 // Scalar is a row of [Scalars]: a setting with a single value, bound to its field.
 type Scalar struct {
 	Section, Key, OldKey              string // Section is "" at the top level
-	Topic, Type, Default, Description string // for docs/keys.md
+	Topic, Type, Default, Description string // for docs/reference/keys.md
 	// Value returns the field as a [Tree] holds it, or nil if the field asks for the default.
 	Value func() any
 	read  func(s *Section, key string)

@@ -9,7 +9,7 @@ import (
 
 // Scalars declares the cluster's settings that have a single value, bound to the fields of s. A row
 // has the path, the field, the default, for a number its least and greatest value, and the
-// description. Reader, defaults, ha.Merge, known keys, schema and docs/keys.md follow from it.
+// description. Reader, defaults, ha.Merge, known keys, schema and docs/reference/keys.md follow from it.
 func Scalars(s *nodeapi.Settings) []Scalar {
 	return slices.Concat(topic("failover",
 		timeout("ttl", &s.TTL, 30,
@@ -19,7 +19,7 @@ func Scalars(s *nodeapi.Settings) []Scalar {
 		timeout("retry_timeout", &s.RetryTimeout, 10,
 			"How long a request to the store may take."),
 		seconds("tanist.minimum_ttl", &s.MinimumTTL, 0, 3, 20,
-			"The lowest `ttl` that is accepted while no Patroni member is alive ([why](decisions/compatibility.md#why-is-there-minimum_ttl)).",
+			"The lowest `ttl` that is accepted while no Patroni member is alive ([why](../internals/decisions/compatibility.md#why-is-there-minimum_ttl)).",
 		).zeroIsDefault().defaultShown("20"),
 		integer("maximum_lag_on_failover", &s.MaximumLagOnFailover, 1<<20, 0, math.MaxInt64,
 			"A standby that lacks more of the leader's WAL is not elected.").typeShown("bytes"),
@@ -55,7 +55,7 @@ func Scalars(s *nodeapi.Settings) []Scalar {
 			"How long the leader's sessions may take to end before its stop turns immediate. With 0, that happens when none has ended for a `ttl`, and for 30 s at least.",
 		).formerly("master_stop_timeout"),
 		seconds("tanist.catch_up_timeout", &s.Sync.CatchUp, 0, 1, MaxSeconds,
-			"How long a primary that restarted after a crash [waits for its standbys](safety.md#a-crash-in-synchronous-mode) before it hands over to one.",
+			"How long a primary that restarted after a crash [waits for its standbys](../internals/safety.md#a-crash-in-synchronous-mode) before it hands over to one.",
 		).zeroIsDefault().defaultShown("30"),
 		text("tanist.synchronous_per", &s.Sync.Per, "",
 			"The name of a tag, such as `region`, over whose values the synchronous standbys are spread."),

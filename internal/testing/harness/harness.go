@@ -120,7 +120,7 @@ func ShortTimeouts(ttl int) map[string]any {
 	return map[string]any{"ttl": ttl, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": ttl}}
 }
 
-// ShortTTL is the ttl of the profile for one site that docs/configuration.md describes.
+// ShortTTL is the ttl of the profile for one site that docs/reference/configuration.md describes.
 const ShortTTL = 3 * time.Second
 
 // WithShortTTL returns o with that profile, on an etcd of three members.

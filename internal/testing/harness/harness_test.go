@@ -15,7 +15,7 @@ import (
 
 // TestShortTTLIsTheManuals checks that the benchmarks measure the profile that users are given.
 func TestShortTTLIsTheManuals(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/configuration.md")
+	page, err := os.ReadFile("../../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
