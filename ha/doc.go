@@ -107,8 +107,8 @@
 //
 // # What is guaranteed
 //
-// While the assumptions below hold (docs/internals/safety.md has the argument; "safety 3.2" in a comment is a
-// number there):
+// While the assumptions below hold (docs/internals/safety.md has the argument; "safety 3.2" in a
+// comment is a number there):
 //
 //   - A node lets its server accept writes only under [Authority]: the leader key was confirmed to
 //     be its own, and that confirmation, dated from the moment before it was requested, is younger

@@ -38,7 +38,8 @@ func (s *Section) id() RuleID {
 	return RuleID(s.Name + ".*")
 }
 
-// StandardRules is the rulebook that every node uses. docs/reference/rules.md says what each rule does.
+// StandardRules is the rulebook that every node uses. docs/reference/rules.md says what each rule
+// does.
 func StandardRules() *Rulebook {
 	b := &Rulebook{}
 	for _, s := range rules.Standard() {

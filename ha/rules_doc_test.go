@@ -21,7 +21,7 @@ import (
 
 var update = flag.Bool("update", false, "write docs/reference/rules.md anew")
 
-// TestRulesDocument renders the rules from their comments and compares with docs/reference/rules.md.
+// TestRulesDocument compares docs/reference/rules.md with what the rules' comments say.
 func TestRulesDocument(t *testing.T) {
 	const path = "../docs/reference/rules.md"
 	want := readSource(t).document(t)
@@ -36,7 +36,7 @@ func TestRulesDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, string(got)); diff != "" {
-		t.Errorf("docs/reference/rules.md is stale, run go test ./ha -run RulesDocument -update (-want +got):\n%s", diff)
+		t.Errorf("%s is stale, run go test ./ha -run RulesDocument -update (-want +got):\n%s", path, diff)
 	}
 }
 

@@ -19,9 +19,9 @@
 // its server and timeline. After each round the campaign checks that:
 //
 //   - no two servers have acknowledged at the same time, not even a single commit,
-//   - every row ever acknowledged on this cluster exists, unless a sentence of docs/internals/claims.md
-//     allows its loss with a host or a data directory (such rows are listed with the sentence,
-//     which is looked up in the document before the first round),
+//   - every row ever acknowledged on this cluster exists, unless a sentence of
+//     docs/internals/claims.md allows its loss with a host or a data directory (such rows are
+//     listed with the sentence, which is looked up in the document before the first round),
 //   - every standby has the same rows as the leader,
 //   - the cluster has recovered by itself within 4 minutes.
 //

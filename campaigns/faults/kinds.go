@@ -18,8 +18,8 @@ type kind struct {
 	// durations are the ranges from which the duration is drawn. Usually one is too short to be
 	// noticed, and one exceeds the ttl. It is nil for an instantaneous fault.
 	durations []durationRange
-	// lossAllowedBy is the sentence of docs/internals/claims.md that allows the loss of acknowledged
-	// rows. It is empty if none may be lost.
+	// lossAllowedBy is the sentence of docs/internals/claims.md that allows the loss of
+	// acknowledged rows. It is empty if none may be lost.
 	lossAllowedBy string
 	// harmlessFor is the duration up to which the fault, if alone, must not stop the primary.
 	harmlessFor time.Duration

@@ -41,11 +41,12 @@
 // where two of them meet. [StandbyCluster] copies a source cluster, and is promoted and demoted.
 // The rules that no profile reaches are listed, with the reasons, in testdata/unfired.txt.
 //
-// The faults that are left out follow from the numbered assumptions of docs/internals/claims.md. An agent
-// is not hit while its server may continue under a session that the store has ended early (A1), or
-// while a new guard replaces one that was killed or frozen (A4). When a frozen machine resumes, its
-// guard acts before its server responds (A3). Nothing fails between the end of maintenance mode and
-// the return of the fence (safety 9.4). No disk is replaced that has the only sound copy.
+// The faults that are left out follow from the numbered assumptions of docs/internals/claims.md. An
+// agent is not hit while its server may continue under a session that the store has ended early
+// (A1), or while a new guard replaces one that was killed or frozen (A4). When a frozen machine
+// resumes, its guard acts before its server responds (A3). Nothing fails between the end of
+// maintenance mode and the return of the fence (safety 9.4). No disk is replaced that has the only
+// sound copy.
 //
 // # Invariants
 //

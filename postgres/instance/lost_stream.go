@@ -18,8 +18,8 @@ import (
 // A standby that loses its stream tries again at once, is refused by a primary that restarts, and
 // then sleeps for wal_retrieve_retry_interval. Synchronous commits wait for that sleep. A shorter
 // interval would run restore_command more often, as each attempt begins with the archive. So the
-// agent waits for the upstream itself, and ends the sleep once, when the attempt can succeed
-// (docs/internals/decisions/rules.md#how-soon-does-a-standby-stream-again-after-a-crash-of-the-primary).
+// agent waits for the upstream itself, and ends the sleep once, when the attempt can succeed (see
+// "How soon does a standby stream again" in docs/internals/decisions/rules.md).
 
 const (
 	// The pause between two probes of the upstream is an eighth of the time waited so far, within

@@ -11,7 +11,8 @@ import (
 // The persistent connection detects backend crashes. When one backend is killed, the postmaster
 // ends all others and reinitializes. The postmaster survives, so only the exit of our own backend
 // reveals this. The exit is detected by watching the process, because the connection must not be
-// read between queries (docs/internals/decisions/rules.md#how-is-a-crash-of-a-single-backend-noticed).
+// read between queries
+// (docs/internals/decisions/rules.md#how-is-a-crash-of-a-single-backend-noticed).
 
 // watchBackend starts watching the backend of conn. notify reports its exit once, for whichever
 // goroutine notices first. stopWatch ends the watch.
