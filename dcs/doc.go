@@ -9,9 +9,9 @@
 // the contract. Package memory is a complete in-process store.
 //
 // A [Cluster] is what the store holds about one cluster, decoded: one moment, a plain value. The
-// keys and their JSON are those of Patroni 4.1, byte for byte, so that both may serve one cluster
-// while it migrates. Whatever cannot be understood is treated as absent and described in
-// Cluster.Problems for people: no value in the store can stop a node.
+// keys and their JSON are those of Patroni 4.1, with additions that Patroni ignores, so that both
+// may serve one cluster while it migrates. Whatever cannot be understood is treated as absent and
+// described in Cluster.Problems for people: no value in the store can stop a node.
 //
 // A [Client] is one node's access to the store. It owns one session, which the node's member key
 // and, while it leads, the leader key are bound to:

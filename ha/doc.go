@@ -14,8 +14,8 @@
 //
 // # What an embedder needs
 //
-// Package agent makes a whole node from one struct, and the page docs/embedding.md begins with
-// programs that use it. Of the many names here, these matter to embedders: [Config] and [Settings]
+// Package agent makes a whole node from one struct, and the page docs/embedding.md begins with a
+// program that uses it. Of the many names here, these matter to embedders: [Config] and [Settings]
 // with [DefaultSettings] and [Merge]; [Node] with [Node.Status], [Node.Wait], [Node.Changes] and
 // [Node.Explain]; [Status] and [RoleChange]; [Rulebook.Insert], [Rule], [Pass], [Wait] and [Act]
 // for custom rules. Ports, such as [Postgres], are for programs that replace a component.
@@ -39,14 +39,15 @@
 //
 // # Concepts
 //
-// A [View] is what a node knows: facts, each with the time at which it was learned. It holds no
-// opinions. A fact that expires is queried with a time, as in [Authority.Holds]; there is no stored
-// "I am the leader".
+// A [View] is what a node knows: facts, each with the time at which it was learned, and the state
+// of work in progress. A fact that expires is queried with a time, as in [Authority.Holds]; there
+// is no stored "I am the leader".
 //
 // An [Event] is something that happened: time has passed, the store has changed, the postmaster has
 // ended, a request was answered. [Fold] records it in the view. A request whose outcome is unknown
 // is an event like the others ([FaultUnknown]): it may have happened, and the rules read before
-// they write again.
+// they write again. A fold begins no action, but it may make a choice: during a hand-over it keeps
+// the best successor among the members that have answered.
 //
 // A [Rule] takes the view and the time. It either passes, with a reason, or names the next step.
 // [StandardRules] is the ordered list of all rules, and the first that does not pass decides. Each

@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
-// View is what a node knows: facts with their times, no policy. [Fold] makes a new one of each
-// event. What it points to is never changed afterwards, so views can be kept and compared.
+// View is what a node knows: facts with their times, and the state of work in progress. [Fold]
+// makes a new one of each event. What it points to is never changed afterwards, so views can be
+// kept and compared.
 //
 // A custom rule may rely on these fields. It must not change them. Times are those of the node's
 // [Clock], so compare them with the rule's argument now.
@@ -48,7 +49,7 @@ type View state.View // not an alias, which would export the helper methods of t
 
 func (v *View) state() *state.View { return (*state.View)(v) }
 
-// Fold records what happened at now. It remembers facts and holds no policy.
+// Fold records what happened at now. It begins no action: only rules do.
 func Fold(now time.Time, v View, e Event) View {
 	v.state().Apply(now, e)
 	return v

@@ -1,4 +1,4 @@
-// Package state holds what a node knows, and how that changes. It makes no decisions, and uses no
+// Package state holds what a node knows, and how that changes. It begins no action, and uses no
 // clock, disk or network.
 //
 // A [View] is the facts with their times. An [Event] is something that happened, and [Fold] records

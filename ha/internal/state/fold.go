@@ -8,7 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Fold records what happened at now. It remembers facts and holds no policy.
+// Fold records what happened at now. It begins no action: only rules do.
 func Fold(now time.Time, v View, e Event) View {
 	v.Apply(now, e)
 	return v

@@ -10,9 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// View is what a node knows: facts with their times, and no policy. Fold derives a new view from
-// each event. Nothing that a view points to is changed afterwards, so views can be kept and
-// compared.
+// View is what a node knows: facts with their times, and the state of work in progress. Fold
+// derives a new view from each event. Nothing that a view points to is changed afterwards, so views
+// can be kept and compared.
 //
 // Package ha exports this type and its parts, so their fields can never change. A new field goes
 // into Internal, which is not API: that of the view, or that of the part with which it is reset.
