@@ -17,8 +17,8 @@ import (
 )
 
 // Snapshot is what one agent has learned about its cluster. The page is not guarded, even in a
-// closed cluster, so a Report may show no more than docs/security.md lists under "What stays
-// readable".
+// closed cluster, so a Report may show no more than docs/reference/security.md lists under
+// "What stays readable".
 type Snapshot struct {
 	At           time.Time
 	Self         *ha.Status
