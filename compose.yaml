@@ -1,4 +1,5 @@
-# Three members on the embedded etcd, on one machine: for trials. docs/install.md has the commands.
+# Three members on the embedded etcd, on one machine: for trials.
+# docs/reference/install.md has the commands.
 x-member: &member
   build: .
   read_only: true

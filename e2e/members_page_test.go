@@ -17,7 +17,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// membersPage runs the commands of docs/members.md on hosts of the harness. These have no systemd,
+// memberGuides are the pages whose commands create a cluster and change its members.
+var memberGuides = []string{"first-cluster.md", "existing-server.md", "members.md"}
+
+// newClusterHeading is above the commands that create an empty cluster.
+const newClusterHeading = "Generate the files and start the agents"
+
+// membersPage runs the commands of memberGuides on hosts of the harness. These have no systemd,
 // sudo or ssh: the harness starts and stops what systemctl would, runs everything as the cluster's
 // user, and writes to the other host's folder. Paths and addresses are replaced by its own.
 type membersPage struct {
@@ -35,9 +41,13 @@ func newMembersPage(t *testing.T, store testcluster.Kind, hosts int) *membersPag
 	if !strings.HasPrefix(pgtest.BinDir(t), "/usr/lib/postgresql/") {
 		t.Skip("the page is for a distribution's packages, with their tools and their folder of sockets")
 	}
-	text, err := os.ReadFile("../docs/members.md")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, name := range memberGuides {
+		page, err := os.ReadFile("../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	c := newCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Kind: store, Nodes: hosts, Scope: "batman"})
 	p := &membersPage{cluster: c, text: string(text)}
@@ -45,8 +55,9 @@ func newMembersPage(t *testing.T, store testcluster.Kind, hosts int) *membersPag
 		n.Name = "node" + strconv.Itoa(i+1)
 		c.must(os.Remove(n.ConfigFile))
 		c.must(n.MountRunFolder())
-		p.home, _, err = n.MountVolume("home")
+		home, _, err := n.MountVolume("home")
 		c.must(err)
+		p.home = home
 		p.replace = append(p.replace, "10.0.0."+strconv.Itoa(i+1), n.Host)
 	}
 	p.env = []string{"PATH=" + c.Programs.Dir + ":" + c.PGBin + ":/usr/bin:/bin"}
@@ -56,12 +67,14 @@ func newMembersPage(t *testing.T, store testcluster.Kind, hosts int) *membersPag
 	return p
 }
 
-// commands returns the command lines below a heading, up to the next one.
+// commands returns the command lines below a heading, up to the next one. Lines that are joined
+// by && stay apart, as each must succeed.
 func (p *membersPage) commands(heading string) []string {
 	_, section, found := strings.Cut(p.text, "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	var lines []string
-	for line := range strings.Lines(strings.NewReplacer("\\\n", "", "|\n", "|").Replace(section)) {
+	section = strings.NewReplacer("\\\n", "", "|\n", "|", " &&\n", "\n").Replace(section)
+	for line := range strings.Lines(section) {
 		if strings.HasPrefix(line, "    ") {
 			lines = append(lines, strings.Join(strings.Fields(line), " "))
 		}

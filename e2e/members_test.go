@@ -127,7 +127,7 @@ func TestMembersPageDerivedMemberWaits(t *testing.T) {
 	p := newMembersPage(t, testcluster.EtcdStore, 3)
 	p.useExternalStore()
 	p.env = append(p.env, "PATRONI_POSTGRESQL_DATA_DIR="+p.home+"/data", "PATRONI_POSTGRESQL_BIN_DIR="+p.PGBin)
-	p.playBlocks(p.blocks("A new cluster")[0])
+	p.playBlocks(p.blocks(newClusterHeading)[0])
 	first, derived := p.Nodes[0], p.Nodes[1]
 	p.must(derived.Start())
 	p.mustDo(func(ctx context.Context) error { return derived.WaitLog(ctx, "rule=empty.waiting") })
@@ -145,10 +145,10 @@ func (p *membersPage) useExternalStore() {
 	p.text = regexp.MustCompile(`--name node([23])`).ReplaceAllString(p.text, "$0 --address 10.0.0.$1")
 }
 
-// createCluster plays "A new cluster", and returns the leader. It has a table with one row.
+// createCluster plays newClusterHeading, and returns the leader. It has a table with one row.
 func (p *membersPage) createCluster() *testcluster.Node {
 	p.env = append(p.env, "PATRONI_POSTGRESQL_DATA_DIR="+p.home+"/data", "PATRONI_POSTGRESQL_BIN_DIR="+p.PGBin)
-	p.play("A new cluster")
+	p.play(newClusterHeading)
 	cfg, _, err := config.Load(config.Options{Path: p.Nodes[0].ConfigFile})
 	p.must(err)
 	p.Password = string(cfg.PostgreSQL.Authentication.Superuser.Password)

@@ -105,17 +105,17 @@ func (c *cluster) loseAndRejoinLeader(old *testcluster.Node, lose func()) (leade
 	return leader, tried && !strings.Contains(since, "rule=empty.clone")
 }
 
-// TestSetupOfTheReadme runs the README's file, with other addresses and paths, through the loss and
-// return of its leader.
-func TestSetupOfTheReadme(t *testing.T) {
+// TestSetupOfTheFirstCluster runs the guide's hand-written file, with other addresses and paths,
+// through the loss and return of its leader.
+func TestSetupOfTheFirstCluster(t *testing.T) {
 	t.Parallel()
-	readme, err := os.ReadFile("../README.md")
+	guide, err := os.ReadFile("../docs/first-cluster.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	block := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(readme)
+	block := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(guide)
 	if block == nil {
-		t.Fatal("the README shows no file")
+		t.Fatal("the guide shows no file")
 	}
 	binDir := pgtest.BinDir(t)
 	o := testcluster.Options{Kind: testcluster.EmbedEtcdStore, Scope: "batman", Password: "secret", PGBin: binDir}

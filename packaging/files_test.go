@@ -62,7 +62,8 @@ var installed = []string{
 	"/usr/share/bash-completion/completions/tanistctl", "/usr/share/fish/vendor_completions.d/tanistctl.fish",
 	"/_tanistctl", "/usr/share/tanist/patroni.sample.yml", "/usr/share/tanist/schema.json",
 	"/usr/share/tanist/monitoring/alerts.yml", "/usr/share/tanist/monitoring/dashboard.json",
-	"/usr/share/doc/tanist/docs/install.md", "/etc/needrestart/conf.d/tanist.conf",
+	"/usr/share/doc/tanist/docs/install.md", "/usr/share/doc/tanist/docs/reference/install.md",
+	"/etc/needrestart/conf.d/tanist.conf",
 }
 
 func TestContents(t *testing.T) {

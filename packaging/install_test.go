@@ -126,6 +126,7 @@ func commandsOf(t *testing.T, page, heading string) []string {
 	section, _, _ = strings.Cut(section, "\n## ")
 	section = regexp.MustCompile("(?s)```.*?```").ReplaceAllString(section, "")
 	section = strings.NewReplacer("\\\n", "", " |\n", " |").Replace(section) // continued lines
+	section = strings.ReplaceAll(section, " &&\n", "\n")                     // each command must succeed
 	var commands []string
 	for _, m := range regexp.MustCompile(`(?m)^    (\S.*)$`).FindAllStringSubmatch(section, -1) {
 		commands = append(commands, m[1])
@@ -215,7 +216,7 @@ func (h *host) runningVersion() string {
 
 // upgrade follows the manual, while a client commits on one connection.
 func upgrade(t *testing.T, dir string, leader *host, hosts []*host) {
-	commands := commandsOf(t, "docs/install.md", "Upgrade")
+	commands := commandsOf(t, "docs/upgrades.md", "Upgrade tanist")
 	before := map[*host]string{}
 	stopWriting := startWriter(leader)
 	for _, h := range hosts {

@@ -19,6 +19,10 @@ func TestServiceUnit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	guide, err := os.ReadFile("../../docs/service.md") // released units name it
+	if err != nil || !strings.Contains(string(guide), "(reference/service.md#the-unit)") {
+		t.Errorf("the guide does not lead to the reasons for the settings: %v", err)
+	}
 	unit := string(raw)
 	for _, setting := range []string{
 		"KillMode=process", "Restart=always", "StartLimitIntervalSec=0",

@@ -38,7 +38,7 @@ test-dist: dist out/_debian-root
 test-route: packages-recipes
 	CI=true TIER=all $(GOTEST) -count=1 -v -run TestRoute ./e2e
 
-## the procedures of docs/members.md
+## the guides that create a cluster and change its members
 test-members: packages-test
 	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run TestMembersPage ./e2e
 
