@@ -21,7 +21,7 @@ import (
 var deliberateDifferences = map[string]struct {
 	lines    string // a pattern for lines of outcome.differences
 	anywhere bool   // otherwise only in scenarios that declare it, and there it must occur
-	manual   string // the text in docs/patroni.md that describes it
+	manual   string // the text in docs/reference/patroni.md that describes it
 }{
 	"own-keys": {`\w+/(tanist|events|news|left/n\d)\b.*: - \| .*`, true,
 		"also `tanist`, `events`, `left/NAME` and `news`"},
@@ -103,13 +103,13 @@ func (sc *patroniScenario) add(line string) bool {
 // TestPatroniDifferencesAreInTheManual needs no Patroni. It also checks the files of the scenarios.
 func TestPatroniDifferencesAreInTheManual(t *testing.T) {
 	readScenarios(t)
-	manual, err := os.ReadFile("../docs/patroni.md")
+	manual, err := os.ReadFile("../docs/reference/patroni.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, d := range deliberateDifferences {
 		if d.manual == "" || !strings.Contains(string(manual), d.manual) {
-			t.Errorf("%s: docs/patroni.md does not say %q", name, d.manual)
+			t.Errorf("%s: docs/reference/patroni.md does not say %q", name, d.manual)
 		}
 	}
 }

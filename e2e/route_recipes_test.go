@@ -57,13 +57,31 @@ func TestRouteRecipes(t *testing.T) {
 // promotionGate is a file that holds up each promotion while it exists.
 const promotionGate = "no-promotion"
 
-// TestRouteHAProxy checks what the manual says about its HAProxy file and the README's.
+// TestRouteHAProxyOfTheGuide runs the guide's file, which is the README's with a part for readers.
+func TestRouteHAProxyOfTheGuide(t *testing.T) {
+	tier.NeedAll(t)
+	c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Config: behindHAProxy(false)})
+	guide, errGuide := recipetest.Block(t.Context(), recipetest.Manual, "listen primary")
+	readme, errReadme := recipetest.Block(t.Context(), recipetest.Readme, "listen primary")
+	c.must(errors.Join(errGuide, errReadme))
+	if !strings.HasPrefix(guide, strings.TrimPrefix(readme, "# example: haproxy\n")) {
+		t.Errorf("the guide's file does not begin with the README's:\n%s\n%s", guide, readme)
+	}
+	leader := c.awaitHealthy()
+	h := c.startHAProxyOf(recipetest.Manual)
+	c.awaitRouteTo(h, "primary", leader)
+	c.mustDo(func(ctx context.Context) error { return h.WaitServers(ctx, "replicas", 2) })
+	c.awaitRouteNotTo(h, "replicas", leader)
+}
+
+// TestRouteHAProxy checks what the reference says about its HAProxy file with fast checks.
 func TestRouteHAProxy(t *testing.T) {
 	tier.NeedAll(t)
-	for page, hasTLS := range map[string]bool{recipetest.Readme: false, recipetest.Manual: true} {
-		t.Run(filepath.Base(page), func(t *testing.T) {
+	for name, edits := range map[string][]string{"plain": {recipetest.TLSChecks, ""}, "TLS": nil} {
+		t.Run(name, func(t *testing.T) {
+			hasTLS := edits == nil
 			c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Config: behindHAProxy(hasTLS)})
-			h := c.startHAProxyOf(page)
+			h := c.startHAProxyOf(recipetest.Reference, edits...)
 			c.checkHoldsNewConnections(h)
 			c.checkFailedCheckCutsSessions(h)
 			if hasTLS {
@@ -192,7 +210,7 @@ func (c *cluster) checkReaders(h *testcluster.HAProxy) {
 // checkSSLDropsClients makes the mistake that the manual warns of.
 func (c *cluster) checkSSLDropsClients() {
 	c.t.Helper()
-	h := c.startHAProxyOf(recipetest.Manual, "check-ssl", "ssl check-ssl")
+	h := c.startHAProxyOf(recipetest.Reference, "check-ssl", "ssl check-ssl")
 	for listener, up := range map[string]int{"primary": 1, "replicas": 2} {
 		// All three servers are up at the start, so this count comes from checks.
 		c.mustDo(func(ctx context.Context) error { return h.WaitServers(ctx, listener, up) })

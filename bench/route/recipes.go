@@ -29,7 +29,7 @@ const (
 type rounds [][]recipetest.Cost
 
 // RunRecipes measures what each recipe of docs/applications.md costs its clients at a
-// switchover and at a lost host, and prints that page's table.
+// switchover and at a lost host, and prints a table.
 //
 //	go run ./bench recipes [-switchovers 10] [-lost-hosts 3] [-ttl 5]
 //

@@ -24,7 +24,7 @@ test-major-upgrade: packages-test tools
 	CI=true UPGRADE_BINS="$(PG_BINS)" $(GOTEST) -count=1 -v -run TestMajorUpgrade ./e2e
 
 ## from Patroni 4.1 and back, and the same scenarios on both (PATRONI=DIR)
-# docs/patroni.md says what DIR is.
+# docs/benchmarks.md says what DIR is.
 test-patroni: packages-test
 	@test -n "$(PATRONI)" || { echo "name the folder of Patroni 4.1: make test-patroni PATRONI=DIR" >&2; exit 2; }
 	CI=true PATRONI="$(abspath $(PATRONI))" $(GOTEST) -timeout 0 -count=1 -v -run TestPatroni ./e2e

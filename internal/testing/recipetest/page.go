@@ -16,8 +16,9 @@ import (
 
 // The pages that have recipes.
 const (
-	Manual = "docs/applications.md"
-	Readme = "README.md"
+	Manual    = "docs/applications.md"
+	Reference = "docs/reference/applications.md"
+	Readme    = "README.md"
 )
 
 // codeBlock matches a fenced block, whose text is group 1, or an indented one, which is group 2.

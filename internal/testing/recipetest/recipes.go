@@ -28,7 +28,7 @@ const (
 	JDBC           = "JDBC"
 	PgBouncer      = "PgBouncer"
 	Pgx            = "pgx"
-	HAProxy        = "HAProxy"
+	FastHAProxy    = "HAProxy, fast checks"
 	SlowHAProxy    = "HAProxy, slow checks"
 	ServiceAddress = "service address"
 )
@@ -38,13 +38,16 @@ const (
 	jdbcJar = "/usr/share/java/postgresql.jar"
 )
 
+// TLSChecks is what the reference says to leave out of its HAProxy file for plain checks.
+const TLSChecks = "check-ssl verify required ca-file /etc/haproxy/ca.pem"
+
 // recipes return the command of a client program, after starting what that connects to.
 var recipes = []struct {
 	name  string
 	setUp func(context.Context, *testcluster.Cluster) (command []string, err error)
 }{
 	{Libpq, setUpLibpq}, {JDBC, setUpJDBC}, {PgBouncer, setUpPgBouncer}, {Pgx, setUpPgx},
-	{HAProxy, setUpHAProxy}, {SlowHAProxy, setUpSlowHAProxy}, {ServiceAddress, setUpServiceAddress},
+	{FastHAProxy, setUpFastHAProxy}, {SlowHAProxy, setUpSlowHAProxy}, {ServiceAddress, setUpServiceAddress},
 }
 
 // ClusterOptions describe a cluster whose members move the service address.
@@ -102,7 +105,7 @@ func printedBlock(ctx context.Context, c *testcluster.Cluster, marker string, ar
 }
 
 func setUpLibpq(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
-	conninfo, err := printedBlock(ctx, c, "target_session_attrs", "dsn", "--all")
+	conninfo, err := printedBlock(ctx, c, "target_session_attrs=read-write\n    dbname", "dsn", "--all")
 	if err != nil {
 		return nil, err
 	}
@@ -135,19 +138,16 @@ func setUpPgx(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
 	return []string{program}, nil
 }
 
-func setUpHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
-	return clientOfHAProxy(ctx, c, strings.NewReplacer())
+func setUpFastHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
+	return clientOfHAProxy(ctx, c, Reference, TLSChecks, "")
 }
 
-// setUpSlowHAProxy changes the README's file as the page describes.
 func setUpSlowHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
-	return clientOfHAProxy(ctx, c, strings.NewReplacer(
-		"timeout connect 100ms", "timeout connect 4s", "inter 100ms fall 1", "inter 1s fall 2",
-		"retries 100", "", "option redispatch 1", "", "server wait", "#"))
+	return clientOfHAProxy(ctx, c, Readme)
 }
 
-func clientOfHAProxy(ctx context.Context, c *testcluster.Cluster, edit *strings.Replacer) ([]string, error) {
-	h, err := StartHAProxy(ctx, c, Readme, edit)
+func clientOfHAProxy(ctx context.Context, c *testcluster.Cluster, page string, edits ...string) ([]string, error) {
+	h, err := StartHAProxy(ctx, c, page, strings.NewReplacer(edits...))
 	if err != nil {
 		return nil, err
 	}
