@@ -175,7 +175,7 @@ func (f *File) keepSlots(names []string) {
 	}
 	f.set("bootstrap.dcs.ignore_slots", ignored)
 	f.notef("the replication slots %s stay on this server only; move them from ignore_slots to slots "+
-		"if they are to survive a failover (docs/reference/configuration.md)", strings.Join(names, ", "))
+		"if they are to survive a failover (docs/slots.md)", strings.Join(names, ", "))
 }
 
 // setAccessRules copies pg_hba.conf and pg_ident.conf with the files that they include. The rules
