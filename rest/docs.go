@@ -93,9 +93,16 @@ func renderDocs() string {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", paths, e.description, tags)
 	}
 	b.WriteString(withBackticks(docsBetweenTables))
+	var details strings.Builder // what follows the first sentence would make the table unreadable
 	for _, r := range routeTable() {
-		fmt.Fprintf(&b, "| `%s /%s` | %s | %s |\n", r.method, r.name, r.protection, r.description)
+		summary, more, cut := strings.Cut(r.description, ". ")
+		if cut {
+			summary += "."
+			fmt.Fprintf(&details, "* `%s /%s`: %s\n", r.method, r.name, more)
+		}
+		fmt.Fprintf(&b, "| `%s /%s` | %s | %s |\n", r.method, r.name, r.protection, summary)
 	}
+	b.WriteString("\n### Details\n\n" + details.String())
 	b.WriteString(withBackticks(docsFooter))
 	return b.String()
 }

@@ -1,5 +1,5 @@
 # Prometheus alert rules for tanist. Name this file in rule_files, and scrape GET /metrics of each
-# member. The manual's page monitoring.md describes the set-up and each alert.
+# member. docs/monitoring.md has the set-up, and docs/reference/monitoring.md each alert.
 groups:
   - name: tanist
     rules:
