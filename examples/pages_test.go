@@ -1,5 +1,5 @@
 // Package examples has programs to start from, each in its own folder. Tests run them, and
-// docs/embedding.md quotes their source.
+// docs/embedding.md and docs/reference/embedding.md quote their source.
 package examples
 
 import (
@@ -10,13 +10,18 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "copy the source of the examples into the page")
+var update = flag.Bool("update", false, "copy the source of the examples into the pages")
 
 // quotedFile matches a code block that follows an HTML comment with the name of its source file.
 var quotedFile = regexp.MustCompile("(?s)(<!-- (examples/[^ ]+\\.go) -->\n```go\n)(.*?)(```\n)")
 
 func TestPagesShowTheExamples(t *testing.T) {
-	const page = "../docs/embedding.md"
+	t.Run("guide", func(t *testing.T) { checkPage(t, "../docs/embedding.md") })
+	t.Run("reference", func(t *testing.T) { checkPage(t, "../docs/reference/embedding.md") })
+}
+
+// checkPage compares each quoted file with its source, or rewrites the page with -update.
+func checkPage(t *testing.T, page string) {
 	raw, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

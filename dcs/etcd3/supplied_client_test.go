@@ -190,7 +190,7 @@ func TestClientWithPassword(t *testing.T) {
 // TestEmbeddingShowsTheExample: what the page for embedders shows is a part of an example that
 // runs.
 func TestEmbeddingShowsTheExample(t *testing.T) {
-	page, err := os.ReadFile(filepath.FromSlash("../../docs/embedding.md"))
+	page, err := os.ReadFile(filepath.FromSlash("../../docs/reference/embedding.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
