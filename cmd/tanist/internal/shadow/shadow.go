@@ -71,7 +71,7 @@ func Run(ctx context.Context, c Config) error {
 		Store:           mirror,
 		Postgres:        &server{c.Server, t},
 		Peers:           peers{c.Members, c.Name, id},
-		Fence:           ha.Unfenced{},
+		Fence:           noopFence{},
 		Watchdog:        noopWatchdog{},
 		Recorder:        c.Recorder,
 		Logger:          log,
@@ -160,6 +160,11 @@ func (p peers) Failsafe(_ context.Context, members map[string]string, _ ha.Fails
 	}
 	return answers
 }
+
+// noopFence accepts every order, so that a shadow decides as an agent with a guard does.
+type noopFence struct{ ha.Unfenced }
+
+func (noopFence) Describe() string { return "the agent's guard" }
 
 // noopWatchdog accepts every order. The real watchdog belongs to the agent.
 type noopWatchdog struct{}

@@ -211,6 +211,9 @@ func TestShadow(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
+	if log := out.text.String(); strings.Contains(log, "unfenced") {
+		t.Errorf("the shadow warns of an option that nobody gave:\n%s", log)
+	}
 	after, err := store.Read(t.Context(), "/")
 	if err != nil {
 		t.Fatal(err)
