@@ -122,10 +122,17 @@ func printCertificates(w io.Writer, certs []operate.Certificate, now time.Time, 
 		if !all && slices.ContainsFunc(certs[:i], same) {
 			continue
 		}
-		left := fmt.Sprintf("%.0f days left", math.Floor(c.NotAfter.Sub(now).Hours()/24))
-		if now.After(c.NotAfter) {
-			left = "expired"
-		}
-		fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", c.Member, c.Use, left, c.File)
+		fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", c.Member, c.Use, lifeLeft(c.NotAfter, now), c.File)
 	}
+}
+
+// lifeLeft says how long a certificate is still valid.
+func lifeLeft(notAfter, now time.Time) string {
+	switch {
+	case notAfter.UTC().Year() == 9999: // by RFC 5280, section 4.1.2.5
+		return "does not expire"
+	case now.After(notAfter):
+		return "expired"
+	}
+	return fmt.Sprintf("%.0f days left", math.Floor(notAfter.Sub(now).Hours()/24))
 }

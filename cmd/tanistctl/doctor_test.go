@@ -54,3 +54,16 @@ func TestDoctorExitCodes(t *testing.T) {
 		}
 	}
 }
+
+func TestLifeLeftOfACertificate(t *testing.T) {
+	now := time.Date(2026, 8, 1, 12, 0, 0, 0, time.UTC)
+	for want, notAfter := range map[string]time.Time{
+		"expired":         now.Add(-time.Second),
+		"2 days left":     now.Add(71 * time.Hour),
+		"does not expire": time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
+	} {
+		if got := lifeLeft(notAfter, now); got != want {
+			t.Errorf("until %s: %q, want %q", notAfter, got, want)
+		}
+	}
+}
