@@ -69,9 +69,6 @@ packages-demo packages-test packages-route packages-recipes packages-monitoring 
 
 packages-recipes: packages-route
 
-# Consul takes minutes to build. Tests wait for it meanwhile (internal/testing/testtools).
-tools: $(TOOLS)
-
 bin/tools/%: internal/tools/%/go.mod internal/tools/%/go.sum
 	@mkdir -p $(@D)
 	@rm -f $@.failed

@@ -141,7 +141,7 @@ func TestKeysPageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, string(got)); diff != "" {
-		t.Errorf("docs/reference/keys.md is stale, run go test ./config -run TestKeysPage -update (-want +got):\n%s", diff)
+		t.Errorf("keys.md is stale, run go test ./config -run TestKeysPage -update (-want +got):\n%s", diff)
 	}
 }
 

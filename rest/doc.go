@@ -18,8 +18,8 @@
 // the node or the store. In a server of its own, an embedder has to bound the connections.
 //
 // A health endpoint is a row of a table: paths, a predicate over the node's published [ha.Status]
-// and the time, and a sentence. The table also makes docs/reference/rest.md, and a test fails when that page
-// is stale.
+// and the time, and a sentence. The table also makes docs/reference/rest.md, and a test fails when
+// that page is stale.
 //
 // # Where the answers come from
 //

@@ -28,8 +28,8 @@ type healthEndpoint struct {
 	description string // documents when the response is 200
 }
 
-// healthTable lists the health endpoints; the first one that matches a path answers. docs/reference/rest.md
-// shows it.
+// healthTable lists the health endpoints; the first one that matches a path answers.
+// docs/reference/rest.md shows it.
 func healthTable() []healthEndpoint {
 	return []healthEndpoint{
 		{paths: []string{"standby_leader", "standby-leader"}, ok: probe.isStandbyLeader,

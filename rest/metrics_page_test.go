@@ -109,7 +109,7 @@ func TestMetricsPageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(page.String(), string(got)); diff != "" {
-		t.Errorf("docs/reference/metrics.md is stale, run go test ./rest -run TestMetricsPage -update (-want +got):\n%s", diff)
+		t.Errorf("metrics.md is stale, run go test ./rest -run TestMetricsPage -update (-want +got):\n%s", diff)
 	}
 }
 

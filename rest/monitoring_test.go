@@ -125,6 +125,6 @@ func TestAlertsPageIsCurrent(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if diff := cmp.Diff(want.String(), got); diff != "" {
-		t.Errorf("docs/reference/monitoring.md is stale, run go test ./rest -run TestAlertsPage -update (-want +got):\n%s", diff)
+		t.Errorf("monitoring.md is stale, run go test ./rest -run TestAlertsPage -update (-want +got):\n%s", diff)
 	}
 }

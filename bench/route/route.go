@@ -19,11 +19,11 @@
 //
 // # Lost hosts
 //
-// They need root. The cluster has the short ttl of docs/reference/configuration.md, and clients without a
-// timeout write through a PgBouncer. Each host has a member of etcd. A lost one is silent: its
-// packets vanish, and a separate etcd's member is frozen. The leader of a separate etcd is put on a
-// standby's host; the embedded etcd's has to get there by itself. The promotion is the first commit
-// of a probe that is connected to the standbys.
+// They need root. The cluster has the short ttl of docs/reference/configuration.md, and clients
+// without a timeout write through a PgBouncer. Each host has a member of etcd. A lost one is
+// silent: its packets vanish, and a separate etcd's member is frozen. The leader of a separate etcd
+// is put on a standby's host; the embedded etcd's has to get there by itself. The promotion is the
+// first commit of a probe that is connected to the standbys.
 //
 // The exit code is 1 if the slowest client's outage exceeds ttl + 1 s in the median or ttl + 2.5 s
 // at worst, if a client commits later than 0.5 s after the promotion, or if the loss of a standby's

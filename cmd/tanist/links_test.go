@@ -1,7 +1,9 @@
 package main
 
 import (
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,6 +19,7 @@ var (
 	heading        = regexp.MustCompile(`(?m)^#+ +(.*)$`)
 	projectPath    = regexp.MustCompile("`((?:docs|examples|internal|systemd)/[\\w./-]+)`")
 	nonAnchorChars = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+	pagePath       = regexp.MustCompile(`\b(docs/[a-z/-]+\.md)(?:#([a-z][a-z0-9_-]*))?`)
 )
 
 // TestLinksOfThePages follows each link between pages to its file and heading, and looks for each
@@ -70,4 +73,59 @@ func anchors(text string) map[string]bool {
 		all[strings.ReplaceAll(nonAnchorChars.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
 	}
 	return all
+}
+
+// TestPagesThatCodeNames follows each path of a page in a message, a comment or a packaged file.
+func TestPagesThatCodeNames(t *testing.T) {
+	root := filepath.Join("..", "..")
+	named := 0
+	err := filepath.WalkDir(root, func(file string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() && slices.Contains([]string{".git", "bin", "out"}, entry.Name()) {
+			return fs.SkipDir
+		}
+		if !entry.Type().IsRegular() || filepath.Ext(file) == ".md" {
+			return nil
+		}
+		text, err := os.ReadFile(file)
+		for _, m := range pagePath.FindAllStringSubmatch(string(text), -1) {
+			named++
+			page, anchor := filepath.Join(root, m[1]), m[2]
+			if _, err := os.Stat(page); err != nil {
+				t.Errorf("%s names %s, which does not exist", file, m[1])
+			} else if anchor != "" && !anchors(readPage(t, page))[anchor] {
+				t.Errorf("%s: %s has no heading #%s", file, m[1], anchor)
+			}
+		}
+		return err
+	})
+	if err != nil || named == 0 {
+		t.Errorf("%d paths of pages were found: %v", named, err)
+	}
+}
+
+// TestPagesThatReleasesName keeps the pages to which released programs, units and packages send
+// their users.
+func TestPagesThatReleasesName(t *testing.T) {
+	for _, name := range strings.Fields(`applications configuration install keys kubernetes major-upgrade
+		monitoring patroni security service tanistctl`) {
+		if _, err := os.Stat("../../docs/" + name + ".md"); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// TestIndexLinksEachPage finds pages that no reader would.
+func TestIndexLinksEachPage(t *testing.T) {
+	index := readPage(t, "../../docs/README.md")
+	for _, page := range manual.Pages(t, "../..") {
+		name, isBelowDocs := strings.CutPrefix(filepath.ToSlash(page), "../../docs/")
+		isLinked := strings.Contains(index, "]("+name+")") || strings.Contains(index, "]("+path.Dir(name)+")")
+		isPointer := strings.HasPrefix(readPage(t, page), "This page has moved")
+		if isBelowDocs && name != "README.md" && !isLinked && !isPointer {
+			t.Errorf("docs/README.md has no link to %s", name)
+		}
+	}
 }

@@ -79,6 +79,10 @@ cross:
 	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/tanistctl
 	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/tanistctl
 
+## the servers that tests build, in bin/tools
+# Consul takes minutes to build. Tests wait for it meanwhile (internal/testing/testtools).
+tools: $(TOOLS)
+
 ## the end-to-end tests
 test-clusters:
 	CI=true $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -p 2 $(CLUSTERS)

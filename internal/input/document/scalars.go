@@ -9,7 +9,8 @@ import (
 
 // Scalars declares the cluster's settings that have a single value, bound to the fields of s. A row
 // has the path, the field, the default, for a number its least and greatest value, and the
-// description. Reader, defaults, ha.Merge, known keys, schema and docs/reference/keys.md follow from it.
+// description. Reader, defaults, ha.Merge, known keys, schema and docs/reference/keys.md follow
+// from it.
 func Scalars(s *nodeapi.Settings) []Scalar {
 	return slices.Concat(topic("failover",
 		timeout("ttl", &s.TTL, 30,
@@ -60,7 +61,7 @@ func Scalars(s *nodeapi.Settings) []Scalar {
 		text("tanist.synchronous_per", &s.Sync.Per, "",
 			"The name of a tag, such as `region`, over whose values the synchronous standbys are spread."),
 		boolean("tanist.demand_synchronous_commit", &s.Sync.Demand, false,
-			"Treats a lowered `synchronous_commit` as an alarm: the leader logs a warning, and its `/health` answers 503."),
+			"Treats a lowered `synchronous_commit` as an alarm: the leader's `/health` answers 503."),
 	), topic("slots",
 		seconds("member_slots_ttl", &s.Slots.TTL, 1800, 0, MaxSeconds,
 			"How long the leader, and each standby that may lead next, keeps the slot of an absent member."),
