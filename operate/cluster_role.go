@@ -31,7 +31,8 @@ type DemoteOptions struct {
 }
 
 // Demote makes the cluster a standby cluster of another one. It stops accepting writes, and rows
-// that a primary source lacks are rewound.
+// that a primary source lacks are rewound. The logical slots of the configuration are dropped, and
+// a later promotion does not create them again.
 //
 // It returns when the leader runs as the standby leader, and the other cluster may be promoted:
 // that one has all WAL, or, without Host, the archive has. After an error, do not promote it. Only

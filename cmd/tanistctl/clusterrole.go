@@ -17,6 +17,7 @@ func (a *app) demoteClusterCommand() *cobra.Command {
 		Use:   "demote-cluster [OPTIONS] [CLUSTER]",
 		Short: "Make a cluster a copy of another one's primary",
 		Long: "The cluster stops accepting writes. Rows that the remote primary lacks are rewound.\n" +
+			"The logical slots in slots are dropped, and promote-cluster does not create them again.\n" +
 			"If the remote server is still a standby, the command waits until it has all WAL, and fails if it\n" +
 			"cannot tell.",
 		Example:           `  tanistctl demote-cluster --host 10.2.0.10 --primary-slot-name seoul`,

@@ -42,8 +42,8 @@ func slotFailures(v *state.View) (all []finding.Finding) {
 		switch have := sql.Slot(s.Name); {
 		case !sql.InRecovery && v.IsSlotMissingHere(s.Name):
 			all = append(all, finding.Newf(finding.SlotMissing, me,
-				"the logical slot %s was not copied from the last leader, and is not recreated: "+
-					"its consumer would silently miss changes "+
+				"the logical slot %s was not copied from the last leader, or was dropped, as by demote-cluster, "+
+					"and is not recreated: its consumer would silently miss changes "+
 					"(hint: to start over, remove the slot from slots for a minute, then add it again)", s.Name))
 		case sql.InRecovery && have != nil && !have.Synced &&
 			v.Store.Cluster.Status.Slots[state.LostSlotPrefix+s.Name] != 0:

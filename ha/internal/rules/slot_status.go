@@ -54,8 +54,10 @@ func slotPositions(v *state.View, all bool, retained []string) map[string]uint64
 		}
 	}
 	addSlotMarks(v, at)
-	for _, s := range v.LogicalSlots() {
-		if v.IsSlotMissingHere(s.Name) { // the next leader, and the next run of this agent, have to know
+	// The next leader, and the next run of this agent, have to know of a lost slot. That includes
+	// one that is dropped while the cluster is a standby cluster, or while use_slots is off.
+	for _, s := range v.Settings.Slots.Permanent {
+		if !s.Physical() && v.IsSlotMissingHere(s.Name) {
 			at[state.LostSlotPrefix+s.Name] = v.FormerSlotPosition(s.Name)
 		}
 	}

@@ -182,7 +182,7 @@ func TestLogicalNotices(t *testing.T) {
 	v.Local.Obs.PendingRestart = nil
 	wantNotices()
 	v.Store.Cluster.Status.Slots = map[string]uint64{"cdc": 5}
-	wantNotices("cdc was not copied from the last leader, and is not recreated")
+	wantNotices("cdc was not copied from the last leader")
 	if at := slotPositions(&v, false, nil); at["cdc"] != 0 || at["lost:cdc"] != 5 {
 		t.Errorf("the next leader is reported %v", at)
 	}
@@ -203,4 +203,31 @@ func TestLogicalNotices(t *testing.T) {
 func slotSentences(v *state.View, kind finding.Kind) []string {
 	isOther := func(f finding.Finding) bool { return f.Kind != kind }
 	return report.Sentences(slices.DeleteFunc(report.SlotFindings(v), isOther))
+}
+
+// A slot that is created again would lack what was written in between.
+func TestDroppedSlotIsNotCreatedAgain(t *testing.T) {
+	for name, change := range map[string]func(*state.View){
+		"demote-cluster": func(v *state.View) { v.Settings.StandbyCluster, v.Local.Obs.SQL.InRecovery = true, true },
+		"use_slots off":  func(v *state.View) { v.Settings.Postgres.UseSlots = false },
+	} {
+		v := state.View{Settings: settings.DefaultSettings()}
+		v.Settings.Postgres.Controlled["wal_level"] = "logical"
+		for _, slot := range []string{"cdc", "new"} {
+			v.Settings.Slots.Permanent = append(v.Settings.Slots.Permanent,
+				settings.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: slot, Database: "app", Plugin: "pgoutput"}})
+		}
+		v.Local.Obs.SQL = &postgres.SQLFacts{ServerVersion: 150018}
+		v.Store.Cluster.Status.Slots = map[string]uint64{"cdc": 5}
+		before := v.Settings
+		change(&v)
+		for range 2 { // the second renewal has only what the first one wrote
+			v.Store.Cluster.Status.Slots = slotPositions(&v, false, nil)
+		}
+		v.Settings, v.Local.Obs.SQL.InRecovery = before, false
+		created, missing := v.ConfiguredSlots(), slotSentences(&v, finding.SlotMissing)
+		if len(created) != 1 || created[0].Name != "new" || len(missing) != 1 {
+			t.Errorf("after %s: created %v, reported %q", name, created, missing)
+		}
+	}
 }
