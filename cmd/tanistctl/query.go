@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
+	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/input/bounded"
 	"github.com/tanist-ha/tanist/postgres"
@@ -26,7 +27,8 @@ type queryOptions struct {
 	format           format
 	delimiter        string
 	watch            watchFlags
-	login            postgres.Conninfo // from user, dbname and what was typed
+	login            postgres.Conninfo  // from user, dbname and what was typed
+	superuser        config.Credentials // of the cluster that is asked; zero if the file is another's
 	hasFile, hasText bool
 }
 
@@ -37,6 +39,7 @@ func (a *app) queryCommand() *cobra.Command {
 		Short: "Run SQL on a member",
 		Long: "Logs in like psql: the user (unless given with -U) and the password come from " +
 			"PGUSER, PGPASSWORD, PGPASSFILE and so on.\n" +
+			"If they have no password for the superuser, that of the cluster's configuration file is used.\n" +
 			"If the role primary or replica is requested, the server itself must confirm that role.",
 		Example: `  tanistctl query -c 'SELECT pg_is_in_recovery()' -r replica -U postgres
   tanistctl query batman --file report.sql -d app --format pretty -w 5`,
@@ -77,6 +80,9 @@ func (a *app) query(ctx context.Context, args []string, q queryOptions) error {
 	c, err := a.loadExisting(ctx, scope)
 	if err != nil {
 		return err
+	}
+	if a.cfg.Scope == scope {
+		q.superuser = a.cfg.PostgreSQL.Authentication.Superuser
 	}
 	members, err := q.matchingMembers(scope, c)
 	if err != nil {
@@ -149,6 +155,9 @@ func (a *app) queryFirstAvailable(ctx context.Context, members []dcs.Member, q q
 		}
 		to := maps.Clone(q.login)
 		to["host"], to["port"] = at["host"], at["port"]
+		if q.superuser.Password != "" && lacksPassword(to, q.superuser.Username) {
+			to["password"] = string(q.superuser.Password)
+		}
 		r, connected, err := a.sql(ctx, to, expectedInRecovery(q.role), q.sql)
 		if connected {
 			return r, err

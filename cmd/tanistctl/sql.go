@@ -52,6 +52,13 @@ func runSQL(
 	return r, true, err
 }
 
+// lacksPassword reports whether to logs in as user, and neither it, the environment nor the
+// password file has a password.
+func lacksPassword(to postgres.Conninfo, user string) bool {
+	conf, err := pgconn.ParseConfig(to.Format())
+	return err == nil && conf.User == user && conf.Password == ""
+}
+
 // lastResult runs one or more statements and returns the result of the last one.
 func lastResult(ctx context.Context, conn *pgconn.PgConn, sql string) (queryResult, error) {
 	all, err := conn.Exec(ctx, sql).ReadAll()
