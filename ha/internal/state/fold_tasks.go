@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/settings"
@@ -116,7 +117,8 @@ func (e TaskDone) fold(now time.Time, v *View) {
 	case postgres.TaskBootstrap:
 		v.Local.Closed = e.Fault == nil
 		if e.Fault != nil {
-			v.Problem = "bootstrap: " + e.Fault.Text
+			const prefix = "bootstrap: " // the adapter's error may have it already
+			v.Problem = prefix + strings.TrimPrefix(e.Fault.Text, prefix)
 		}
 		v.Initialize.Founded = e.Fault == nil
 	case postgres.TaskOpen:

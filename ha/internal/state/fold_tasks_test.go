@@ -51,3 +51,13 @@ func TestHealthProblemLeavesScheduledSwitchover(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedBootstrapNamesTheTaskOnce(t *testing.T) {
+	for _, text := range []string{"bootstrap: method restore: exit status 1", "method restore: exit status 1"} {
+		v := View{Task: &TaskView{Task: postgres.Task{Kind: postgres.TaskBootstrap}}}
+		TaskDone{Fault: &Fault{Kind: FaultOther, Text: text}}.fold(time.Unix(1e9, 0), &v)
+		if want := "bootstrap: method restore: exit status 1"; v.Problem != want {
+			t.Errorf("got %q, want %q", v.Problem, want)
+		}
+	}
+}

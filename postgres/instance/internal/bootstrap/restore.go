@@ -36,10 +36,10 @@ func (f *Bootstrapper) runMethod(ctx context.Context, phase func(postgres.Phase)
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: m.Name + " creates the data directory"})
 	err := f.Data.Programs.Fill(ctx, f.Data.Path, m.Command, args, nil)
 	if err := errors.Join(err, f.Server.EndScripts()); err != nil {
-		return fmt.Errorf("bootstrap method %s: %w", m.Name, err)
+		return fmt.Errorf("method %s: %w", m.Name, err)
 	}
 	if _, err := f.Data.ReadControl(ctx); err != nil {
-		return fmt.Errorf("bootstrap method %s succeeded, but left no cluster in %s: %w", m.Name, f.Data.Path, err)
+		return fmt.Errorf("method %s succeeded, but left no cluster in %s: %w", m.Name, f.Data.Path, err)
 	}
 	if err := f.Server.Sweep(ctx, nil); err != nil {
 		return err
