@@ -136,11 +136,11 @@ func (i *Instance) openUpstream(ctx context.Context, u *postgres.Upstream) (post
 	if !u.Primary || !strings.Contains(u.Host, ",") {
 		return i.roles.OpenReplication(ctx, role.Conninfo(u.Host, u.Port, "replication"))
 	}
-	var errs []error
+	failures := errors.New("found no primary")
 	for host := range strings.SplitSeq(u.Host, ",") {
 		conn, err := i.roles.OpenReplication(ctx, role.Conninfo(host, u.Port, "replication"))
 		if err != nil {
-			errs = append(errs, err)
+			failures = fmt.Errorf("%w; %w", failures, err)
 			continue
 		}
 		standby, err := inHotStandby(ctx, conn)
@@ -148,9 +148,9 @@ func (i *Instance) openUpstream(ctx context.Context, u *postgres.Upstream) (post
 			return conn, nil
 		}
 		sqlresult.Close(conn)
-		errs = append(errs, cmp.Or(err, fmt.Errorf("%s is a standby", host)))
+		failures = fmt.Errorf("%w; %w", failures, cmp.Or(err, fmt.Errorf("%s is a standby", host)))
 	}
-	return nil, errors.Join(errs...)
+	return nil, failures
 }
 
 // isHistoryMissing reports whether the upstream (on timeline to) lacks a history file that the

@@ -21,7 +21,11 @@ func TestPromotionTakesReservedTimeline(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	c := standbyOf(t, a, "c")
-	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 1})
+	standbys := b.upstream()
+	standbys.Host, standbys.Primary = standbys.Host+","+standbys.Host, true
+	_, err := c.tryRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: standbys})
+	wantError(t, err, "found no primary; "+b.upstream().Host+" is a standby; ")
+	_, err = b.tryRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 1})
 	wantError(t, err, "cannot follow timeline 1")
 	if err := b.data.ReserveTimeline(1, 5); err != nil { // as if the agent had died here
 		t.Fatal(err)

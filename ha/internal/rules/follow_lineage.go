@@ -89,7 +89,15 @@ func lineageCheckTimedOut(now time.Time, v *state.View) bool {
 	if v.IsRunning() || v.Local.Obs.NeverConsistent || refusesTimelineHistory(v) || first.IsZero() {
 		return false
 	}
-	return !v.Before(now, first.Add(lineageTimeout))
+	return wasJustDemoted(v) || !v.Before(now, first.Add(lineageTimeout))
+}
+
+// wasJustDemoted reports whether our server is down because its cluster became a standby cluster.
+// The source may then have no primary to compare with: it is promoted only after our server runs.
+func wasJustDemoted(v *state.View) bool {
+	stop, start := v.LastResult(postgres.TaskStop), v.LastResult(postgres.TaskStart)
+	return v.IsStandbyLeader() && stop != nil && stop.Why == state.WhyStandby &&
+		(start == nil || start.At.Before(stop.At))
 }
 
 // lineageBackoff grows with the number of failed attempts.

@@ -22,3 +22,21 @@ func TestFailedComparisonIsNoWarningAtFirst(t *testing.T) {
 		}
 	}
 }
+
+// Nobody can write while a demoted server is down: the other cluster is promoted only afterwards.
+func TestDemotedServerAsksItsSourceOnce(t *testing.T) {
+	v := state.View{Settings: settings.Settings{StandbyCluster: true}, Lease: state.Lease{State: state.LeaseHeld}}
+	stop := &state.TaskResult{Why: state.WhyStandby, At: testTime.Add(-time.Second)}
+	v.Results = map[postgres.TaskKind]*state.TaskResult{postgres.TaskStop: stop}
+	if lineageCheckTimedOut(testTime, &v) {
+		t.Error("the source is not asked at all")
+	}
+	v.Rejoin = state.Rejoin{At: testTime, Tries: 1, First: testTime}
+	if !lineageCheckTimedOut(testTime, &v) {
+		t.Error("the server stays down for a source without a primary")
+	}
+	v.Results[postgres.TaskStart] = &state.TaskResult{At: testTime}
+	if lineageCheckTimedOut(testTime, &v) {
+		t.Error("a later start does not wait for the comparison")
+	}
+}
