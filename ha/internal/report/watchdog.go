@@ -58,7 +58,9 @@ func watchdogFindings(now time.Time, v *state.View) (all []finding.Finding) {
 	if w.State.Running && w.State.Endless {
 		add("the watchdog cannot be stopped: the machine is reset if the agent ends")
 	}
-	if v.Settings.Watchdog.Mode == settings.WatchdogAutomatic && v.WatchdogTimeouts().IsTooShort() {
+	// The mode is automatic by default, also on the many hosts without a device.
+	hasDevice := w.State.Running || !w.Checked.IsZero() && w.Lacks == ""
+	if hasDevice && v.Settings.Watchdog.Mode == settings.WatchdogAutomatic && v.WatchdogTimeouts().IsTooShort() {
 		add("no watchdog is used: " + v.WatchdogProblem(now))
 	}
 	return all
