@@ -144,6 +144,12 @@ func emptyClone(now time.Time, v *state.View) Verdict {
 	if !state.IsRunningLeader(lm) {
 		return wait("waiting for the leader %s to run", lm.Name)
 	}
+	// A new cluster's leader writes /config after it runs, and before its first event. A program
+	// that embeds the agent may write none.
+	c, end := &v.Store.Cluster, v.Rejoin.Since.Add(v.Settings.LoopWait)
+	if c.Config == nil && len(c.Events) == 0 && v.Before(now, end) {
+		return wait("waiting for %s to write /config, which may say how to create replicas", lm.Name).until(end)
+	}
 	src := cloneSource(v)
 	if src == nil {
 		return wait("the leader %s publishes no address to clone from", lm.Name)
