@@ -140,6 +140,13 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 	if good == "" {
 		return refuseUnlessAwaited(now, v, f, why)
 	}
+	// A member that has just come back enters /failsafe with the next renewal. Outside it, it
+	// could not take the key until our server had started again.
+	for name := range failsafeKeyUpdate(v) {
+		if _, listed := v.FailsafeMembers()[name]; !listed {
+			return act("a switchover is requested: adding new members to /failsafe first", renewAction(now, v))
+		}
+	}
 	if d := prepareStop(now, v, requestPreparation(now, v, f)); d.matched {
 		return d
 	}
