@@ -67,3 +67,17 @@ func TestRewindFindsTheArchiveOfReplicas(t *testing.T) {
 		t.Errorf("the rewind reads %q first", got)
 	}
 }
+
+// The standby leader keeps its key, so no election gives the event its cause and its time.
+func TestPromotionOfClusterIsAnEvent(t *testing.T) {
+	election := state.Succession{Cause: "the cluster was founded", Asked: testTime.Add(-time.Hour)}
+	for _, before := range []state.Succession{{}, election} {
+		v := &state.View{Settings: settings.Settings{StandbyCluster: true}, Succession: before}
+		v.Lease.State, v.Local.Obs.SQL = state.LeaseHeld, &postgres.SQLFacts{InRecovery: true}
+		state.FoldSettings(testTime, v, settings.DefaultSettings())
+		e := leaderChangeEvent(testTime.Add(time.Second), v)
+		if e.Cause != "the standby cluster was promoted" || e.Promoted != time.Second {
+			t.Errorf("after %+v: %+v", before, e)
+		}
+	}
+}

@@ -155,7 +155,7 @@ func FoldSettings(now time.Time, v *View, s settings.Settings) {
 		longest, shortest := max(v.Settings.TTL, v.LongestTTL(now)), min(v.Settings.TTL, v.shortestTTL(now))
 		v.LastTTL, v.LeastTTL, v.TTLChanged = longest, shortest, now
 	}
-	foldClusterRole(v, s.StandbyCluster)
+	foldClusterRole(now, v, s.StandbyCluster)
 	v.Settings = s
 	v.Configured.Version++
 	v.Local.Internal.ClonePause = 0 // the method may have been corrected
@@ -215,12 +215,15 @@ func (e PeerAnswered) fold(now time.Time, v *View) {
 }
 
 // foldClusterRole records that the cluster of this leader is demoted or promoted.
-func foldClusterRole(v *View, standby bool) {
+func foldClusterRole(now time.Time, v *View, standby bool) {
 	switch {
 	case !v.HoldsKey() || standby == v.Settings.StandbyCluster:
 	case standby: // a rewind may take the server back to an older timeline
 		v.Lease.Spent = max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
 	default:
 		v.Lease.Reserves = maxReserveAttempts
+		if !v.IsPrimary() { // this replaces how we became the standby leader, which is never recorded
+			v.Succession = Succession{Rule: "leader.promote", Cause: "the standby cluster was promoted", Asked: now}
+		}
 	}
 }
