@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,10 +34,7 @@ func (a *app) configuration() (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	url := a.dcsURL
-	if url == "" {
-		url, _ = a.getenv("DCS_URL")
-	}
+	url := a.storeURL()
 	environ := a.environ
 	if url != "" { // so that a store's URL alone is a configuration
 		environ = slices.Concat(environ, []string{"PATRONI_CTL_INSECURE=" + fmt.Sprint(a.insecure)})
@@ -174,4 +172,10 @@ func isFragment(path string) bool {
 // connect opens the store of cfg. It sends no request.
 func connect(_ context.Context, cfg *config.Config) (dcs.Backend, error) {
 	return wire.ToolBackend(cfg, kubeconfig.Connect, nil)
+}
+
+// storeURL names the store that replaces the file's, or is empty.
+func (a *app) storeURL() string {
+	url, _ := a.getenv("DCS_URL")
+	return cmp.Or(a.dcsURL, url)
 }

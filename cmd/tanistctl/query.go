@@ -81,7 +81,7 @@ func (a *app) query(ctx context.Context, args []string, q queryOptions) error {
 	if err != nil {
 		return err
 	}
-	if a.cfg.Scope == scope {
+	if a.cfg.Scope == scope && a.storeURL() == "" { // another store may have a cluster of the same name
 		q.superuser = a.cfg.PostgreSQL.Authentication.Superuser
 	}
 	members, err := q.matchingMembers(scope, c)
