@@ -40,3 +40,11 @@ func TestDemotedServerAsksItsSourceOnce(t *testing.T) {
 		t.Error("a later start does not wait for the comparison")
 	}
 }
+
+func TestSecondDemotionAsksItsSourceAgain(t *testing.T) {
+	v := state.View{Lease: state.Lease{State: state.LeaseHeld}, Rejoin: state.Rejoin{Tries: 1, First: testTime}}
+	state.FoldSettings(testTime.Add(time.Hour), &v, settings.Settings{StandbyCluster: true})
+	if lineageCheckTimedOut(testTime.Add(time.Hour), &v) {
+		t.Error("the attempt of an earlier demotion counts")
+	}
+}

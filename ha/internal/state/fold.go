@@ -220,6 +220,7 @@ func foldClusterRole(now time.Time, v *View, standby bool) {
 	case !v.HoldsKey() || standby == v.Settings.StandbyCluster:
 	case standby: // a rewind may take the server back to an older timeline
 		v.Lease.Spent = max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
+		v.Rejoin.Tries, v.Rejoin.First = 0, time.Time{} // those of an earlier demotion
 	default:
 		v.Lease.Reserves = maxReserveAttempts
 		if !v.IsPrimary() { // this replaces how we became the standby leader, which is never recorded
