@@ -59,4 +59,9 @@ func TestOldToolchainIsRefused(t *testing.T) {
 			t.Errorf("%s: %v", running, err)
 		}
 	}
+	t.Chdir(t.TempDir())
+	must(t, os.WriteFile("go.mod", []byte("toolchain go1.999.0\n"), 0o600))
+	if err := run("dist", "nfpm", "", ""); err == nil || !strings.Contains(err.Error(), "needs go1.999.0") {
+		t.Errorf("a release with an older Go: %v", err)
+	}
 }
