@@ -253,3 +253,14 @@ func (e *EmbedEtcd) check(s *document.Section) {
 		)
 	}
 }
+
+// withoutInitialState returns a copy of e without initial_cluster_state. That says what the next
+// start may do, so a change of it asks for no restart.
+func (e *EmbedEtcd) withoutInitialState() *EmbedEtcd {
+	if e == nil {
+		return nil
+	}
+	p := *e
+	p.InitialClusterState = ""
+	return &p
+}

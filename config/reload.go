@@ -33,7 +33,7 @@ func (c *Config) RestartNeeded(next *Config) []string {
 		{"etcd3", c.Etcd3.withoutReloadable(), next.Etcd3.withoutReloadable()},
 		{"consul", c.Consul.withoutReloadable(), next.Consul.withoutReloadable()},
 		{"zookeeper", c.ZooKeeper, next.ZooKeeper},
-		{"embedetcd", c.EmbedEtcd, next.EmbedEtcd},
+		{"embedetcd", c.EmbedEtcd.withoutInitialState(), next.EmbedEtcd.withoutInitialState()},
 		{"kubernetes", c.Kubernetes, next.Kubernetes},
 		{"watchdog.device", c.Watchdog.Device, next.Watchdog.Device},
 		{"watchdog.driver", c.Watchdog.Driver, next.Watchdog.Driver},

@@ -46,6 +46,17 @@ func TestNoChangeIsSilent(t *testing.T) {
 	}
 }
 
+// The manual tells users to set initial_cluster_state in a running cluster.
+func TestInitialClusterStateNeedsNoRestart(t *testing.T) {
+	old := &Config{EmbedEtcd: &EmbedEtcd{}}
+	if got := old.RestartNeeded(&Config{EmbedEtcd: &EmbedEtcd{InitialClusterState: "existing"}}); got != nil {
+		t.Errorf("initial_cluster_state needs a restart: %q", got)
+	}
+	if old.RestartNeeded(&Config{EmbedEtcd: &EmbedEtcd{DataDir: "/other"}}) == nil {
+		t.Error("another data_dir needs no restart")
+	}
+}
+
 // changeValue gives v, or something in it, another value.
 func changeValue(v reflect.Value) {
 	switch v.Kind() {
