@@ -146,6 +146,10 @@ func (w *World) checkPrimaryEnd() {
 		w.leaveToOperator(exemptConflictingBranches, "two branches have acknowledged rows, one of them made by hand")
 		return
 	}
+	if leader == nil && w.replacedDisk != nil && w.whyNoCommitIsDue() == exemptLagging {
+		w.leaveToOperator(exemptLeadersWALLost, "the last leader's disk was replaced, and the others lag too far")
+		return
+	}
 	if leader == nil {
 		w.violate("nobody is writable three minutes after the last fault: %s", w.describeNodes())
 		return
