@@ -37,7 +37,8 @@ type source struct{ pattern, dir string }
 var (
 	toolSources  = []source{{"LICENSE", docDir}, {"docs/reference/tanistctl.md", docDir + "/docs/reference"}}
 	agentSources = []source{
-		{"*.md", docDir}, {"docs/*.md", docDir + "/docs"}, {"docs/*.png", docDir + "/docs"},
+		{"*.md", docDir}, {"docs/*.md", docDir + "/docs"},
+		{"docs/*.png", docDir + "/docs"}, {"docs/*.svg", docDir + "/docs"},
 		{"docs/reference/*.md", docDir + "/docs/reference"}, {"docs/internals/*.md", docDir + "/docs/internals"},
 		{"docs/internals/decisions/*.md", docDir + "/docs/internals/decisions"},
 		{"systemd/*.service", "lib/systemd/system"},

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package figures measures the comparisons of docs/benchmarks.md and the README in one run, and
-// prints them as Markdown.
+// Package figures measures the comparisons of docs/benchmarks.md in one run, and prints them as
+// Markdown.
 //
 //	go run ./bench figures -patroni DIR [-rounds 20] [-slow-rounds 5] [-window 2m] [-only REGEXP]
 //

@@ -37,7 +37,7 @@ func TestTablesOfAnInterruptedRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"cleanly | asynchronous | 0.12 s | 0.25 s | **2.00** | 3.0 s (2.0 to 4.0); 1 of 3 rounds failed |",
+		"cleanly | asynchronous | 0.12 s | 0.25 s | 2.00 | 3.0 s (2.0 to 4.0); 1 of 3 rounds failed |",
 		"cleanly | synchronous | not measured | not measured | not measured | not measured |",
 		"| Patroni, Consul | 50 MB | 30 MB | not measured | 0.500 s |",
 	} {

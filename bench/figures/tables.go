@@ -96,11 +96,11 @@ func (t *table) row(cells ...string) { fmt.Fprintf(t, "| %s |\n", strings.Join(c
 
 // tables returns all tables, under the headings of the pages.
 func (r results) tables() string {
-	return r.ratioTable() + r.storeTable() + r.losses() + r.footprintTable() + r.loadTable() + r.readmeTable()
+	return r.ratioTable() + r.storeTable() + r.losses() + r.footprintTable() + r.loadTable()
 }
 
 func (r results) ratioTable() string {
-	t := newTable("Against PostgreSQL's own speed",
+	t := newTable("An empty database",
 		"what happens", "replication", "PostgreSQL alone", "tanist", "÷ PostgreSQL alone", "Patroni")
 	for _, s := range []setup{onEtcd, onEtcdSync} {
 		mode := "asynchronous"
@@ -110,7 +110,7 @@ func (r results) ratioTable() string {
 		for _, name := range []string{"switchover", "stop", "postmaster"} {
 			f, ratio := r.faults[fault{s, name}], notMeasured
 			if f.Tanist.Ratio > 0 {
-				ratio = fmt.Sprintf("**%.2f**", f.Tanist.Ratio)
+				ratio = fmt.Sprintf("%.2f", f.Tanist.Ratio)
 			}
 			t.row(faultTitles[name], mode, median(f.PostgreSQL), outage(f.Tanist), ratio, outage(f.Patroni))
 		}
@@ -182,22 +182,6 @@ func (r results) loadTable() string {
 	r.eachCluster(func(title string, idle, writing window) {
 		t.row(title, r.cell(idle, requests), r.cell(writing, requests), r.cell(idle, sent), r.cell(writing, sent))
 	})
-	return t.String()
-}
-
-func (r results) readmeTable() string {
-	t := newTable("README", "", "tanist", "Patroni")
-	for _, row := range [][2]string{
-		{"switchover", "no commits in a planned switchover"},
-		{"postmaster", "no commits after the leader's PostgreSQL is killed"},
-		{"host-killed", "no commits after the leader's host is lost, at the default `ttl` of 30 s"},
-	} {
-		f := r.faults[fault{onEtcd, row[0]}]
-		t.row(row[1], median(f.Tanist), median(f.Patroni))
-	}
-	ours, theirs := window{testcluster.EtcdStore, false, true}, window{testcluster.EtcdStore, true, true}
-	t.row("resident memory of an agent and its helpers", r.cell(ours, resident), r.cell(theirs, resident))
-	t.row("data from etcd in a minute, with one writer", r.cell(ours, sent), r.cell(theirs, sent))
 	return t.String()
 }
 
