@@ -1,6 +1,7 @@
 package process
 
 import (
+	"context"
 	"encoding/csv"
 	"encoding/json"
 	"io"
@@ -8,10 +9,33 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
+
+// collectorTimeout is how long a failed start waits for the logging collector.
+const collectorTimeout = time.Second
+
+var fatalMessage = regexp.MustCompile(`(FATAL|PANIC):`)
+
+// awaitCollector waits until the logging collector, if there is one, has written why the server
+// has exited. It is a process of its own, and may not have run yet.
+func (k *Supervisor) awaitCollector(ctx context.Context, l *serverLog) {
+	if l.shared || !strings.Contains(l.tail(), collectorNotice) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, collectorTimeout)
+	defer cancel()
+	backoff := proc.Backoff{Next: time.Millisecond, Limit: 50 * time.Millisecond}
+	for !fatalMessage.MatchString(k.logTail(l)) {
+		if !backoff.Wait(ctx, nil) {
+			return
+		}
+	}
+}
 
 // collectedTail returns the last messages in the files of the logging collector, or "". list is its
 // current_logfiles, which has a line for each format of log_destination, with stderr first.

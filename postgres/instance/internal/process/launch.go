@@ -67,6 +67,7 @@ func (k *Supervisor) Start(ctx context.Context, l Launch, phase func(postgres.Ph
 			continue
 		}
 		if !r.Alive() {
+			k.awaitCollector(ctx, log)
 			return nil, &EarlyExitError{r.ExitStatus(), k.explainLog(log)}
 		}
 		return nil, errors.Join(context.Cause(ctx), k.abandon(r))

@@ -89,16 +89,22 @@ func (l *serverLog) close() {
 	}
 }
 
+// tail returns the last lines of this run, unless the log is shared.
+func (l *serverLog) tail() string { return program.Tail(io.NewSectionReader(l.file, l.offset, 1<<20)) }
+
+// collectorNotice is in the last message that a server with a collector writes to standard error.
+const collectorNotice = "logging collector"
+
 // logTail returns the last lines that this run of the server wrote, to standard error or through
 // the logging collector.
 func (k *Supervisor) logTail(l *serverLog) string {
 	tail := "its last messages are in the agent's log"
 	if !l.shared {
-		tail = program.Tail(io.NewSectionReader(l.file, l.offset, 1<<20))
+		tail = l.tail()
 	}
 	list := filepath.Join(k.Data.Path, "current_logfiles")
 	info, err := os.Stat(list)
-	if err != nil || info.ModTime().Before(l.opened) && !strings.Contains(tail, "logging collector") {
+	if err != nil || info.ModTime().Before(l.opened) && !strings.Contains(tail, collectorNotice) {
 		return tail // the list is that of an earlier run
 	}
 	return cmp.Or(collectedTail(list), tail)
