@@ -35,7 +35,10 @@ const docDir = "share/doc/tanist"
 type source struct{ pattern, dir string }
 
 var (
-	toolSources  = []source{{"LICENSE", docDir}, {"docs/reference/tanistctl.md", docDir + "/docs/reference"}}
+	toolSources = []source{
+		{"LICENSE", docDir}, {"docs/tanistctl.md", docDir + "/docs"},
+		{"docs/reference/tanistctl.md", docDir + "/docs/reference"},
+	}
 	agentSources = []source{
 		{"*.md", docDir}, {"docs/*.md", docDir + "/docs"},
 		{"docs/*.png", docDir + "/docs"}, {"docs/*.svg", docDir + "/docs"},
