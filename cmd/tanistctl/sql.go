@@ -52,8 +52,8 @@ func runSQL(
 	return r, true, err
 }
 
-// lacksPassword reports whether to logs in as user, and neither it, the environment nor the
-// password file has a password.
+// lacksPassword reports whether the connection is for user and has no password, also not from the
+// environment or the password file.
 func lacksPassword(to postgres.Conninfo, user string) bool {
 	conf, err := pgconn.ParseConfig(to.Format())
 	return err == nil && conf.User == user && conf.Password == ""

@@ -147,7 +147,7 @@ func (w *World) checkPrimaryEnd() {
 		return
 	}
 	if leader == nil && w.replacedDisk != nil && w.whyNoCommitIsDue() == exemptLagging {
-		w.leaveToOperator(exemptLeadersWALLost, "the last leader's disk was replaced, and the others lag too far")
+		w.leaveToOperator(exemptLeadersWALLost, "a disk was replaced, and the others lag too far")
 		return
 	}
 	if leader == nil {
