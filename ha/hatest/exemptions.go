@@ -151,7 +151,7 @@ var (
 	exemptNewestCopyLost = newExemption("end-newest-copy-lost", "A10",
 		"the source is gone, silent or on another branch when the newest copy starts; all others lag or are incomplete")
 	exemptLeadersWALLost = newExemption("end-leaders-wal-lost", "risk 1",
-		"a disk was replaced, and each other candidate lacks more than maximum_lag_on_failover")
+		"the last leader's disk was replaced, and each other candidate lacks more than maximum_lag_on_failover")
 	exemptStrayTimelines = newExemption("end-no-member-starts", "timeline limits", "in a standby cluster")
 	exemptReinit         = newExemption("end-standby-needs-reinit", "A10",
 		"its upstream lacks WAL that it needs, and its agent names the command")

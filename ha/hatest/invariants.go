@@ -146,8 +146,9 @@ func (w *World) checkPrimaryEnd() {
 		w.leaveToOperator(exemptConflictingBranches, "two branches have acknowledged rows, one of them made by hand")
 		return
 	}
-	if leader == nil && w.replacedDisk != nil && w.whyNoCommitIsDue() == exemptLagging {
-		w.leaveToOperator(exemptLeadersWALLost, "a disk was replaced, and the others lag too far")
+	lostLeadersDisk := w.replacedDisk != nil && w.replacedDisk == w.lastHolder
+	if leader == nil && lostLeadersDisk && w.whyNoCommitIsDue() == exemptLagging {
+		w.leaveToOperator(exemptLeadersWALLost, "the last leader's disk was replaced, and the others lag too far")
 		return
 	}
 	if leader == nil {

@@ -51,6 +51,8 @@ func (w *World) loseAllCopies() {
 		return
 	}
 	w.logf("all members lose their data")
+	// The leader key expires after W, and then the members wait twice as long for one with data.
+	w.opts.Calm = max(w.opts.Calm, 3*w.longestTTL+time.Minute)
 	for _, n := range w.nodes {
 		n.killHost()
 		n.server.Run(sourceTaskCaller{w, func(error) { w.restartAgent(n, time.Second) }},
