@@ -60,7 +60,7 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 			l.Unswept = true
 		case "ails": // KIND TIME: since when
 			kind := postgres.AilmentKind(w.next())
-			l.Obs.Ails = []postgres.Ailment{{Kind: kind, Cause: "it suffers from " + string(kind)}}
+			l.Obs.Ails = append(l.Obs.Ails, postgres.Ailment{Kind: kind, Cause: "it suffers from " + string(kind)})
 			l.Incapable = w.time()
 		case "elsewhere": // TIME: since when it streams from a server other than its upstream
 			l.Elsewhere = ha.Elsewhere{From: "old:5432 without a slot", Since: w.time()}

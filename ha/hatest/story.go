@@ -99,6 +99,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	promote NODE          an operator promotes the server by hand
 //	fail starts|stops|promotes|pre_promotes|rewinds|configures NODE COUNT
 //	stuck NODE            its server has a backend that ignores a fast shutdown
+//	fill NODE             its disk is full
 //	lock-out NODE         its server refuses the agent's logins
 //	slow NODE TIME        starts, stops and clones take that much longer
 //	checkpoints NODE TIME a checkpoint takes up to that much longer
@@ -144,6 +145,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"slow":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
 	"redo":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Redo = w.megabytes() }),
 	"stuck":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
+	"fill":        nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.DiskFull = true }),
 	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
 	"tag": nodeCommand(func(_ *Story, w *wordScanner, n *node) {

@@ -49,6 +49,24 @@ func TestStopDescribesACrash(t *testing.T) {
 	})
 }
 
+// On a full disk, the shutdown checkpoint cannot write this file, and panics.
+func TestStopDescribesAFailedShutdownCheckpoint(t *testing.T) {
+	needServer(t)
+	pgtest.RunAll(t, func(t *testing.T, binDir string) {
+		cfg := testConfig(t, binDir, "a")
+		a := newPrimary(t, cfg)
+		a.sql("CREATE TABLE public.last ()")
+		flushed := a.observe().SQL.Flush
+		if err := os.Mkdir(cfg.DataDir+"/pg_logical/replorigin_checkpoint.tmp", 0o700); err != nil {
+			t.Fatal(err)
+		}
+		out := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+		if out.Clean || out.Crash == nil || out.Crash.End.LSN < flushed {
+			t.Errorf("flushed up to %s, and the stop reports %+v, with the crash %+v", flushed, out, out.Crash)
+		}
+	})
+}
+
 // checkObstacles gives a crashed server settings with which it must recover in place.
 func checkObstacles(t *testing.T, a *node, dataDir string) {
 	handOver := postgres.Task{Kind: postgres.TaskStop, Leftovers: true, Heirs: []string{"b"}}

@@ -50,7 +50,8 @@ func (j *Job) stop() {
 
 // readCrash describes a crashed primary. It is nil for any other server.
 func (s *Server) readCrash() *postgres.Crash {
-	if s.pid != 0 || s.state != postgres.ControlInProduction || s.tl != s.controlTL || s.backup != nil {
+	wasPrimary := s.state == postgres.ControlInProduction || s.state == postgres.ControlShuttingDown
+	if s.pid != 0 || !wasPrimary || s.tl != s.controlTL || s.backup != nil {
 		return nil
 	}
 	return &postgres.Crash{End: s.Position(), Replay: s.Faults.Redo}
@@ -94,6 +95,11 @@ func (j *Job) onSignalled(pid int) {
 	j.onPostmasterExit(func() { j.done(ended) })
 	j.releaseHungClients()
 	s.lastCheckpoint(func() {
+		if s.Faults.DiskFull && !s.inRecovery { // the checkpoint panics
+			s.Kill()
+			ended.Crash = s.readCrash()
+			return
+		}
 		ended = postgres.Outcome{Clean: true, End: s.shutDown()}
 		j.drain(pid, ended.End)
 	})

@@ -27,16 +27,21 @@ func admittingCandidate(now time.Time, v *state.View) (best string) {
 }
 
 // healthStopInterval is the minimum time between two stops for the same health problem: a server
-// that is stopped again and again serves no clients. It does not apply to a hung disk, with which
-// the server serves none anyway.
+// that is stopped again and again serves no clients. It does not apply to a disk with which the
+// server serves none anyway.
 const healthStopInterval = 10 * time.Minute
 
 // mayStopAgain reports whether the server may be stopped for a health problem once more. A cause of
 // failing sessions may follow the leader key, so they must have worked under it meanwhile.
 func mayStopAgain(now time.Time, v *state.View, kind postgres.AilmentKind) bool {
 	last := v.Local.StoppedFor[kind]
-	if kind == postgres.SessionsFail && v.Local.Internal.AdmittedAsLeader.Before(last) {
+	switch {
+	case kind == postgres.DiskHangs:
+		return true
+	case kind == postgres.SessionsFail && v.Local.Internal.AdmittedAsLeader.Before(last):
 		return false
+	case kind.Disk() && v.NewSessionsProblem() != nil:
+		return !v.Before(now, last.Add(v.Settings.TTL))
 	}
-	return kind == postgres.DiskHangs || !v.Before(now, last.Add(healthStopInterval))
+	return !v.Before(now, last.Add(healthStopInterval))
 }

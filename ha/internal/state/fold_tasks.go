@@ -241,12 +241,19 @@ func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
 		n.End, n.EndAt = e.Outcome.End, now
 		v.Handover = &n
 	}
-	if h, crash := v.Handover, e.Outcome.Crash; h != nil && crash != nil && t.Why == WhySwitchover && t.Task.Leftovers {
+	if h, crash := v.Handover, e.Outcome.Crash; h != nil && crash != nil && handsOverCrashed(v, t) {
 		n := *h
 		n.End, n.EndAt = crash.End.LSN, now
 		n.setTimeline(o, crash.End.Timeline)
 		v.Handover = &n
 	}
+}
+
+// handsOverCrashed reports whether a hand-over goes on without a shutdown checkpoint: the server
+// had crashed before, or has no room for one, and so none for its clients' writes either.
+func handsOverCrashed(v *View, t *TaskView) bool {
+	problem := v.DisablingProblem()
+	return t.Why == WhySwitchover && (t.Task.Leftovers || problem != nil && problem.Kind == postgres.DiskFull)
 }
 
 // foldInheritedRequest fails the switchover for which an earlier run of this agent has begun a stop

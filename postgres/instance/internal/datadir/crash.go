@@ -27,7 +27,8 @@ func (d *Dir) RecoveryRange(
 // other server, for one that has not finished a checkpoint since its promotion, and if the WAL may
 // end within a record: no restarted server would report that position again.
 func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Crash, error) {
-	if c.State != postgres.ControlInProduction || c.MinRecoveryTimeline > c.Timeline || d.IsRestored() {
+	wasPrimary := c.State == postgres.ControlInProduction || c.State == postgres.ControlShuttingDown
+	if !wasPrimary || c.MinRecoveryTimeline > c.Timeline || d.IsRestored() {
 		return nil, nil
 	}
 	redo, end, err := d.RecoveryRange(ctx, c)
