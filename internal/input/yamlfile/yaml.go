@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -126,8 +128,7 @@ func syntaxError(source string, data []byte, err error) error {
 			Hint:  "put the text in quotes",
 		}
 	}
-	m := yamlLine.FindStringSubmatch(err.Error())
-	line, _ := strconv.Atoi(m[1])
+	m, line := yamlLine.FindStringSubmatch(err.Error()), lineOfMistake(data, err)
 	if what := invisibleCharNear(data, line); what != "" {
 		return &document.Error{
 			Where: document.Where{Source: source, Line: line},
@@ -142,6 +143,39 @@ func syntaxError(source string, data []byte, err error) error {
 		Hint: "look for a tab, a missing space after a " +
 			"colon, or an open quote at that line or the one before",
 	}
+}
+
+// lineOfMistake returns the first line with which the text has the syntax error err. The library
+// names the line near which the enclosing mapping, list or text begins, which may be far above.
+func lineOfMistake(data []byte, err error) int {
+	if !utf8.Valid(data) { // UTF-16 cannot be cut at a byte
+		return reportedLine(err)
+	}
+	lines := slices.Collect(bytes.Lines(data))
+	// Brackets that are only cut off would cause the same error. After a comma it is another.
+	end := ""
+	if strings.Contains(err.Error(), "expected ','") {
+		end = ","
+	}
+	errorOfFirst := func(n int) error {
+		_, err := parseYAML(append(bytes.Join(lines[:n], nil), end...))
+		return err
+	}
+	line := sort.Search(len(lines), func(n int) bool {
+		got := errorOfFirst(n)
+		return got != nil && got.Error() == err.Error()
+	})
+	// A quote that was left open ends at the next one, and only what follows that is wrong.
+	if before := errorOfFirst(max(line-1, 0)); before != nil && strings.HasSuffix(before.Error(), "end of stream") {
+		return reportedLine(before)
+	}
+	return line
+}
+
+// reportedLine is the line that an error of the library names, or 0.
+func reportedLine(err error) int {
+	line, _ := strconv.Atoi(yamlLine.FindStringSubmatch(err.Error())[1])
+	return line
 }
 
 // invisibleCharNear names an invisible character in the given line or the one before, if there is

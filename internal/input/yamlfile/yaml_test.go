@@ -142,3 +142,24 @@ func warningTexts(ws []document.Warning) []string {
 	}
 	return out
 }
+
+func TestSyntaxErrorNamesTheLineOfTheMistake(t *testing.T) {
+	const top = "# a member\n\nscope: x\npostgresql:\n  listen: a\n  parameters:\n    a: 1\n    b: 2\n" // 8 lines
+	for name, c := range map[string]struct{ text, want string }{
+		"indented too little":  {top + " c: 3\nname: n\n", "f.yml:9: "},
+		"between two levels":   {top + "   c: 3\nname: n\n", "f.yml:9: "},
+		"an item in a mapping": {top + "    - c\nname: n\n", "f.yml:9: "},
+		"a key in a list":      {top + "  hba:\n    - a\n    - b\n    c: d\n", "f.yml:12: "},
+		"text after a quote":   {top + "    c: 'a'b\n    d: 4", "f.yml:9: "},
+		"an open quote":        {top + "    c: 'a\n    d: 4\n    e: 'x'\n    f: 6\n", "f.yml:9: "},
+		"a tab in a text":      {top + "    c: |\n      a\n      b\n\tc\n", "f.yml:12: "},
+		"no comma in JSON":     {"\n{\n\"a\": [\n1\n],\n\"b\": [2]\n\"c\": 3\n}\n", "f.yml:7: "},
+		"an open bracket":      {top + "    c: [1, 2\n    d: 4\n    e: 5\n", "f.yml:10: "},
+		"one at the end":       {top + "    c: [1, 2\n", "f.yml:9: "},
+		"line ends of Windows": {strings.ReplaceAll(top+" c: 3\nname: n\n", "\n", "\r\n"), "f.yml:9: "},
+	} {
+		if _, _, err := Read("f.yml", []byte(c.text)); err == nil || !strings.HasPrefix(err.Error(), c.want) {
+			t.Errorf("%s: %v, want %s", name, err, c.want)
+		}
+	}
+}
