@@ -146,12 +146,21 @@ func memberOf(m dcs.Member, c dcs.Cluster, settings *ha.Settings) Member {
 		out.Port, _ = strconv.Atoi(u.Port()) // absent: 0
 	}
 	if !leads {
-		out.ReceiveLSN, out.ReceiveLag = positionAndLag(d.ReceiveLSN, c.Status.Optime)
+		out.ReceiveLSN, out.ReceiveLag = positionAndLag(receivedBy(d), c.Status.Optime)
 		out.ReplayLSN, out.ReplayLag = positionAndLag(d.ReplayLSN, c.Status.Optime)
 		out.LSN, out.Lag = positionAndLag(d.XLogLocation, c.Status.Optime)
 		showOutdated(&out, d)
 	}
 	return out
+}
+
+// receivedBy is the end of the WAL that a standby has got, or 0 if it has not asked for any. After
+// a restart PostgreSQL reports the start of a WAL file as received, until new WAL arrives.
+func receivedBy(d dcs.MemberData) uint64 {
+	if d.ReceiveLSN == 0 {
+		return 0
+	}
+	return max(d.ReceiveLSN, d.XLogLocation)
 }
 
 // showOutdated marks a running standby that does not follow the leader. Its lag is then unknown,

@@ -143,3 +143,14 @@ func TestStandbyThatDoesNotFollow(t *testing.T) {
 		}
 	}
 }
+
+// Until new WAL arrives, a restarted standby reports the start of a WAL file as received.
+func TestRestartedStandbyHasNoReceiveLag(t *testing.T) {
+	const end = 0x6F00000
+	c := dcs.Cluster{Status: dcs.Status{Optime: end}, Members: []dcs.Member{
+		member("n2", dcs.MemberData{XLogLocation: end, ReceiveLSN: 0x6000000, ReplayLSN: end}),
+	}}
+	if m := Of("demo", c).Members[0]; *m.ReceiveLSN != end || *m.ReceiveLag != (Lag{Known: true}) {
+		t.Errorf("received up to %v, with a lag of %+v", m.ReceiveLSN, m.ReceiveLag)
+	}
+}
