@@ -2,6 +2,7 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/watchdog"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
@@ -53,9 +55,9 @@ type Config struct {
 	// CertificateFiles names further PEM files whose expiry the agent watches, by their use, such
 	// as "store". It knows those of PostgreSQL, of its roles and of Server.TLS. It may be nil.
 	CertificateFiles func() map[string]string
-	// StoreExposure says why anybody who reaches the store can use it, or returns "". The checks of
-	// `tanistctl doctor` report that. It may be nil.
-	StoreExposure func() string
+	// CheckStore adds findings to the check of the store in `tanistctl doctor`, for example about
+	// a store that this program runs. It must return when ctx ends. It may be nil.
+	CheckStore func(ctx context.Context) []finding.Finding
 	// CheckStart says why this program would not start again, for example with its files as they
 	// are now. `tanistctl doctor` shows the error, which must quote no secret. It may be nil.
 	CheckStart func() error

@@ -78,6 +78,20 @@ func TestSwitchoverToMemberThatAdmitsNobody(t *testing.T) {
 	}
 }
 
+// TestDoctorSeesStoreAtRiskAtOnce: an operator asks doctor before stopping the next host.
+func TestDoctorSeesStoreAtRiskAtOnce(t *testing.T) {
+	c := startCluster(t, testcluster.Options{Kind: testcluster.EmbedEtcdStore})
+	stopped := c.standby(c.awaitHealthy())
+	eventually(t, "a sound store", func() (bool, string) {
+		d, _, out := c.diagnose()
+		return d.Status != doctor.StatusCritical, out
+	})
+	c.mustDo(stopped.KillHost)
+	if d, _, out := c.diagnose(); d.Status != doctor.StatusCritical {
+		t.Errorf("with two of three members of the store:\n%s", out)
+	}
+}
+
 // TestDoctor breaks a cluster in each way of the table in package causes, and mends it again.
 func TestDoctor(t *testing.T) {
 	tier.NeedAll(t)

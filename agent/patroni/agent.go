@@ -178,7 +178,7 @@ func (a *Agent) agentConfig() (agent.Config, error) {
 		},
 		CertificateFiles: a.certificateFiles,
 		CheckStart:       a.live.checkStart,
-		StoreExposure:    a.storeExposure,
+		CheckStore:       a.checkStore,
 		Watchdog:         watchdog.Config{Device: a.cfg.Watchdog.Device, Driver: a.cfg.Watchdog.Driver},
 	}, nil
 }

@@ -1,12 +1,14 @@
 package patroni
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -37,12 +39,23 @@ func withLoginTLS(c config.Credentials, t config.TLS) config.Credentials {
 	return c
 }
 
-// storeExposure says why anybody can use the embedded etcd. It is empty if nobody can, and for an
-// external store.
+// checkStore makes doctor's checks of the embedded etcd.
+func (a *Agent) checkStore(ctx context.Context) []finding.Finding {
+	if a.embeddedEtcd == nil {
+		return nil
+	}
+	all := a.embeddedEtcd.CheckMajority(ctx, a.Node())
+	if why := a.storeExposure(); why != "" {
+		all = append(all, finding.Newf(finding.StoreOpen, a.cfg.Name,
+			"anybody who reaches the embedded etcd of %s can change the cluster: %s", a.cfg.Name, why))
+	}
+	return all
+}
+
+// storeExposure says why anybody can use the embedded etcd. It is empty if nobody can.
 func (a *Agent) storeExposure() string {
 	isPlain := func(u string) bool { return strings.HasPrefix(u, "http://") }
 	switch e := a.cfg.EmbedEtcd; {
-	case e == nil:
 	case e.CACert == "" || slices.ContainsFunc(slices.Concat(e.ClientListen, e.PeerListen), isPlain):
 		return "it asks for no certificate"
 	case a.embeddedEtcd.IsConverting():

@@ -46,19 +46,6 @@ func (m *Member) checkStore(ctx context.Context, st *ha.Status) Check {
 		findings...)
 }
 
-// addStoreExposure adds a finding to the check of the store if anybody can use that.
-func (m *Member) addStoreExposure(check Check) Check {
-	if m.StoreExposure == nil {
-		return check
-	}
-	why := m.StoreExposure()
-	if why == "" {
-		return check
-	}
-	return check.judged("", append(check.Findings, finding.Newf(finding.StoreOpen, check.Member,
-		"anybody who reaches the embedded etcd of %s can change the cluster: %s", check.Member, why))...)
-}
-
 func checkAPI(st *ha.Status, isOpen bool) Check {
 	check := Check{Name: API, Member: st.Name}
 	if !isOpen {

@@ -70,8 +70,8 @@ type Member struct {
 	CheckStart func() error
 	// Files names the agent's own certificates, by use.
 	Files func() map[string]string
-	// StoreExposure says why the store is open to anybody, or returns "". It may be nil.
-	StoreExposure func() string
+	// CheckStore finds what only the owner of the store can know. It may be nil.
+	CheckStore func(ctx context.Context) []finding.Finding
 
 	certificates atomic.Pointer[[]Certificate]
 	onDisk       [5]sync.Mutex // held while a check of files runs: see unlessHung
@@ -126,14 +126,21 @@ func (m *Member) checkEverything(ctx context.Context, st *ha.Status, r Request, 
 	var (
 		contacts, server    []Check
 		certs, start, store Check
+		ofStore             []finding.Finding
 		all                 sync.WaitGroup
 	)
 	all.Go(func() { contacts = m.contactAll(ctx, contactsOf(st)) })
 	all.Go(func() { certs, report.Certificates = m.refreshCertificates(local) })
 	all.Go(func() { server, report.Server = m.checkServer(local, st) })
-	all.Go(func() { store = m.addStoreExposure(m.checkStore(local, st)) })
+	all.Go(func() { store = m.checkStore(local, st) })
+	if m.CheckStore != nil {
+		all.Go(func() { ofStore = m.CheckStore(local) })
+	}
 	all.Go(func() { start = m.checkStart(local, st) })
 	all.Wait()
+	if len(ofStore) > 0 {
+		store = store.judged("", append(store.Findings, ofStore...)...)
+	}
 	report.Checks = slices.Concat(contacts, server,
 		[]Check{start, certs, store, checkAPI(st, r.OpenAPI), checkGuard(st), checkWatchdog(st)})
 }

@@ -29,7 +29,7 @@ func (m *Member) WatchMajority(ctx context.Context, node *ha.Node) {
 			return
 		case <-ticker.C:
 		}
-		found := m.checkMajority(ctx, node)
+		found := m.CheckMajority(ctx, node)
 		if len(found) == 0 || wasAtRisk { // one bad answer may be no more than a restart
 			node.SetFindings("embedetcd", found...)
 		}
@@ -40,7 +40,9 @@ func (m *Member) WatchMajority(ctx context.Context, node *ha.Node) {
 	}
 }
 
-func (m *Member) checkMajority(ctx context.Context, node *ha.Node) []finding.Finding {
+// CheckMajority asks the other members of etcd now whether they are a majority without this host.
+// It has a finding only if node leads.
+func (m *Member) CheckMajority(ctx context.Context, node *ha.Node) []finding.Finding {
 	server, st := m.currentServer(), node.Status()
 	if server == nil || st == nil || !st.Leads(node.Now()) || len(st.Cluster.Members) < 2 {
 		return nil // without a standby there is no failover to lose

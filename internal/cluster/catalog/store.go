@@ -1,7 +1,7 @@
 package catalog
 
 var storeEntries = []Entry{{
-	Kind: "store-at-risk", Severity: critical, OfStore: true,
+	Kind: "store-at-risk", Severity: critical, RestatedAs: "store-at-risk", OfStore: true,
 	Meaning: "The embedded etcd would lose its majority together with the leader's host, so nobody could be " +
 		"elected.",
 	Remedy:  "start the agents and witnesses that are down; tanistctl etcd members lists them",
