@@ -335,3 +335,13 @@ func TestStrangerAtPeersAddressIsFinding(t *testing.T) {
 		t.Errorf("%+v", check)
 	}
 }
+
+func TestMissingCopyOfSlotHasTheRemedyOfList(t *testing.T) {
+	listed := finding.New(finding.SlotWithoutCopy, "b", "b has no copy (hint: tag it nofailover)")
+	standby := Reply{Member: running("b"), Report: Report{Server: &ServerFacts{}}}
+	standby.Member.Data.TanistFindings = []finding.Finding{listed}
+	leader := Reply{Report: Report{Server: &ServerFacts{KeptSlots: []string{"orders"}}}}
+	if got := compareSlots(Check{Member: "b"}, dcs.Cluster{}, standby, leader); got.Findings[0].Remedy != listed.Remedy {
+		t.Errorf("%v", got.Findings)
+	}
+}
