@@ -187,6 +187,10 @@ var breakages = map[string]func(p *patient) (mend func()){
 		p.must(err)
 		return func() { p.must(os.Remove(file)) }
 	},
+	"read-only-default": func(p *patient) func() {
+		p.query(p.leader, "alter system set default_transaction_read_only = on")
+		return func() { p.query(p.leader, "alter system reset default_transaction_read_only") }
+	},
 	"replay-paused": func(p *patient) func() {
 		p.query(p.hit, "select pg_wal_replay_pause()::text")
 		return func() { p.query(p.hit, "select pg_wal_replay_resume()::text") }

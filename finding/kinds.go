@@ -3,6 +3,7 @@ package finding
 // Kinds about the configuration, the store and synchronous mode. [Catalog] describes each.
 const (
 	NoWrites              Kind = "no-writes"
+	NoCandidate           Kind = "no-candidate"
 	ConfigIgnored         Kind = "config-ignored"
 	ConfigOverridden      Kind = "config-overridden"
 	ConfigRefused         Kind = "config-refused"
@@ -43,9 +44,9 @@ const (
 	CollationsDiffer   Kind = "collations-differ"
 	DiskLow            Kind = "disk-low"
 	MemberSilent       Kind = "member-silent"
-	NoCandidate        Kind = "no-candidate"
 	OtherService       Kind = "other-service"
 	ProgramMissing     Kind = "program-missing"
+	ReadOnlyDefault    Kind = "read-only-default"
 	RewindImpossible   Kind = "rewind-impossible"
 	SlotNotCopied      Kind = "slot-not-copied"
 	StartWouldFail     Kind = "start-would-fail"
@@ -86,6 +87,7 @@ const (
 	DiskReadOnly     Kind = "disk-read-only"
 	DiskFails        Kind = "disk-fails"
 	DiskHangs        Kind = "disk-hangs"
+	StartFails       Kind = "start-fails"
 	ServerHangs      Kind = "server-hangs"
 	NoNewSessions    Kind = "no-new-sessions"
 	SessionsFail     Kind = "sessions-fail"

@@ -341,7 +341,8 @@ func TestMissingCopyOfSlotHasTheRemedyOfList(t *testing.T) {
 	standby := Reply{Member: running("b"), Report: Report{Server: &ServerFacts{}}}
 	standby.Member.Data.TanistFindings = []finding.Finding{listed}
 	leader := Reply{Report: Report{Server: &ServerFacts{KeptSlots: []string{"orders"}}}}
-	if got := compareSlots(Check{Member: "b"}, dcs.Cluster{}, standby, leader); got.Findings[0].Remedy != listed.Remedy {
+	got := compareSlots(Check{Member: "b"}, dcs.Cluster{}, standby, leader)
+	if got.Findings[0].Remedy != listed.Remedy {
 		t.Errorf("%v", got.Findings)
 	}
 }

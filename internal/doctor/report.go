@@ -56,6 +56,7 @@ const (
 	Rewind           Name = "rewind"
 	Slots            Name = "slots"
 	Archive          Name = "archive"
+	Writes           Name = "writes"
 	Programs         Name = "programs"
 	Start            Name = "start"
 	Disks            Name = "disks"

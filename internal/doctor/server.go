@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -24,12 +25,17 @@ type serverSettings map[string]string
 // lastArchived is the one entry of serverSettings that is no parameter.
 const lastArchived = "last archived file"
 
+// readOnly is taken from the server's files, because the agent's sessions override it.
+const readOnly = "default_transaction_read_only"
+
 func (m *Member) serverSettings(ctx context.Context) (serverSettings, error) {
 	return m.querySettings(ctx, `SELECT name, setting FROM pg_settings WHERE name IN (
 		'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file', 'ssl_crl_file', 'ssl_dh_params_file',
 		'archive_mode', 'archive_command', 'archive_library', 'restore_command',
 		'data_checksums', 'wal_log_hints', 'full_page_writes')
-		UNION ALL SELECT '`+lastArchived+`', last_archived_wal FROM pg_stat_archiver`)
+		UNION ALL SELECT '`+lastArchived+`', last_archived_wal FROM pg_stat_archiver
+		UNION ALL (SELECT lower(name), setting FROM pg_file_settings WHERE lower(name) = '`+readOnly+`'
+			ORDER BY seqno DESC LIMIT 1)`)
 }
 
 // querySettings runs a query whose rows are names and values.
@@ -70,7 +76,7 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 	}
 	if err != nil {
 		var checks []Check
-		for _, name := range []Name{AccessRules, Slots, Archive, Programs, Rewind} {
+		for _, name := range []Name{AccessRules, Slots, Archive, Writes, Programs, Rewind} {
 			checks = append(checks, Check{Name: name, Member: st.Name}.unknown("%v", err))
 		}
 		return append(checks, m.onFiles(ctx, readsDataDir, []Name{Disks}, func() []Check {
@@ -90,7 +96,10 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 		})
 	})
 	facts := &ServerFacts{Archives: archives(st, settings), Collations: m.collationVersions(ctx, st)}
-	checks := []Check{m.checkAccessRules(ctx, st, facts), checkSlots(st, facts), checkArchive(st, settings)}
+	checks := []Check{
+		m.checkAccessRules(ctx, st, facts), checkSlots(st, facts),
+		checkArchive(st, settings), checkWritable(st, settings),
+	}
 	all.Wait()
 	return slices.Concat(checks, data, programs), facts
 }
@@ -215,4 +224,20 @@ func checkArchive(st *ha.Status, s serverSettings) Check {
 		return check.unknown("it has archived nothing yet; SELECT pg_switch_wal() makes it try")
 	}
 	return check.judged("last archived: " + s[lastArchived])
+}
+
+// spellsOn matches the ways in which PostgreSQL lets a parameter be switched on.
+var spellsOn = regexp.MustCompile(`(?i)^(on|1|t|y)`)
+
+// checkWritable finds a server that refuses writes as a primary, which its agent does not notice.
+func checkWritable(st *ha.Status, s serverSettings) Check {
+	check := Check{Name: Writes, Member: st.Name}
+	switch {
+	case st.Settings.StandbyCluster, st.Settings.Tags.NoFailover && st.Cluster.LeaderName() != st.Name:
+		return check.judged("it is not meant to take writes")
+	case spellsOn.MatchString(s.as(st, postgres.RolePrimary, readOnly)):
+		return check.judged("", finding.Newf(finding.ReadOnlyDefault, st.Name,
+			"as a primary, %s refuses its clients' writes: %s is on", st.Name, readOnly))
+	}
+	return check.judged(readOnly + " is off")
 }

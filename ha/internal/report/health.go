@@ -9,10 +9,21 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
+// sharedMemoryFile begins the names of the server's files in /dev/shm, in messages of any language.
+const sharedMemoryFile = "/PostgreSQL."
+
 func healthFindings(v *state.View) (all []finding.Finding) {
 	me := v.Self.Name
 	for _, a := range reportedHealthProblems(v) {
-		all = append(all, finding.New(finding.Kind(a.Kind), me, keyfindings.UnhealthyPrefix(me)+a.Cause))
+		f := finding.New(finding.Kind(a.Kind), me, keyfindings.UnhealthyPrefix(me)+a.Cause)
+		if a.Kind == postgres.SessionsFail && strings.Contains(a.Cause, sharedMemoryFile) {
+			f.Remedy = "restart the server; if files in /dev/shm were removed, set RemoveIPC=no in logind.conf"
+		}
+		all = append(all, f)
+	}
+	// The count of failures ends only with the agent's login, which a running server may refuse.
+	if l := &v.Local; l.StartFailures > 0 && l.Obs.Accepting != postgres.AcceptingYes {
+		all = append(all, finding.New(finding.StartFails, me, "the server of "+me+" does not start: "+l.StartProblem))
 	}
 	if closed := catchUpProblem(v); closed != "" {
 		all = append(all, finding.New(finding.ClosedAfterCrash, me, keyfindings.UnhealthyPrefix(me)+closed))

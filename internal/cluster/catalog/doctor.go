@@ -69,21 +69,27 @@ var doctorEntries = []Entry{{
 	Meaning: "A member has a key in the store, and its agent does not answer `doctor`.",
 	Remedy:  "check its agent, and the way from here to its REST API",
 }, {
-	Kind: "no-candidate", Severity: critical,
-	Meaning: "No member would take over if the leader failed. Only `doctor` looks for it.",
-	Remedy:  "add a standby, or remove what keeps one from leading",
+	Kind: "no-candidate", Severity: critical, RestatedAs: "no-candidate",
+	Meaning: "No member would take over if the leader failed. `list` shows it if all standbys are tagged " +
+		"`nofailover`; only `doctor` looks for the other causes.",
+	Remedy: "add a standby, or remove what keeps one from leading",
 }, {
 	Kind: "program-missing", Severity: warning,
 	Meaning: "A program that the settings name is not installed on a member. Only `doctor` looks for it.",
 	Remedy:  "install it on this member, executable for the agent's user",
+}, {
+	Kind: "read-only-default", Severity: warning,
+	Meaning: "A member that leads, or may lead, has default_transaction_read_only on. Only `doctor` looks for it.",
+	Remedy:  "remove the setting; tanistctl config diff shows where it is from",
 }, {
 	Kind: "rewind-impossible", Severity: warning,
 	Meaning: "A former leader could not return by pg_rewind. Only `doctor` looks for it.",
 	Remedy:  "remove the cause; until then a former leader needs tanistctl reinit",
 }, {
 	Kind: "slot-not-copied", Severity: warning,
-	Meaning: "A replication slot of the leader would be lost in a failover. Only `doctor` looks for it.",
-	Remedy:  "name it under slots with tanistctl edit-config, or drop it",
+	Meaning: "A replication slot of the leader would be lost in a failover. Only `doctor` looks for it. If " +
+		"only a standby's copy is missing, it stands for `slot-without-copy`, and has that remedy.",
+	Remedy: "name it under slots with tanistctl edit-config, or drop it",
 }, {
 	Kind: "store-slow", Severity: warning,
 	Meaning: "A read of the store fails, or takes over a fifth of retry_timeout. Only `doctor` looks for it.",

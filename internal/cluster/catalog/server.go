@@ -21,6 +21,11 @@ var serverEntries = []Entry{{
 	Meaning: "A write to a disk of the server does not return.",
 	Remedy:  "check the storage and the path to it",
 }, {
+	Kind: "start-fails", Severity: warning, Patient: true, QuotesStep: true,
+	Meaning: "The last start of a member's server has failed.",
+	Remedy:  "remove the cause; the agent tries again",
+	Follows: []Link{{SameMember, []string{"data-unusable", "disk-full", "disk-fails", "disk-read-only"}}},
+}, {
 	Kind: "server-hangs", Severity: critical, Obstacle: NoSessions,
 	Meaning: "The postmaster answers no new client.",
 	Remedy:  "check whether it is stopped by a signal, or short of CPU or memory",
@@ -32,7 +37,7 @@ var serverEntries = []Entry{{
 }, {
 	Kind: "sessions-fail", Severity: critical, Obstacle: NoSessions,
 	Meaning: "A system error or an internal error ends each new session. Open sessions may still work.",
-	Remedy:  "restart the server; if files in /dev/shm were removed, set RemoveIPC=no in logind.conf",
+	Remedy:  "remove the cause, such as a full disk; if sessions still fail, restart the server",
 }, {
 	Kind: "connections-full", Severity: critical, Obstacle: NoSessions,
 	Meaning: "All connections are in use, so ordinary clients are refused.",

@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
@@ -33,7 +34,8 @@ func FindingsAt(now time.Time, c dcs.Cluster) []finding.Finding {
 		})
 	}
 	ofConfig, usesSlots := configFindings(c.Config)
-	all = merge(slices.Concat(all, ofConfig, keyfindings.OfCluster(now, &c, usesSlots)), len(c.Members))
+	all = slices.Concat(all, ofConfig, keyfindings.OfCluster(now, &c, usesSlots), tagFindings(&c))
+	all = merge(all, len(c.Members))
 	finding.Sort(all)
 	return all
 }
@@ -50,6 +52,28 @@ func leaderRunsAsPrimary(c *dcs.Cluster) bool {
 	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool {
 		return m.Name == c.LeaderName() && m.Data.Role == dcs.RolePrimary && m.Data.State == dcs.StateRunning
 	})
+}
+
+// tagFindings says that tags keep every standby from leading. The agents do not report it, as it
+// may be intended, and would then raise an alert for ever.
+func tagFindings(c *dcs.Cluster) []finding.Finding {
+	var reasons []string
+	for i := range c.Members {
+		m := &c.Members[i]
+		if m.Name == c.LeaderName() {
+			continue
+		}
+		if !tags.Failover(m.Data.Tags).Never {
+			return nil
+		}
+		reasons = append(reasons, m.Name+" is tagged as nofailover")
+	}
+	if len(reasons) == 0 {
+		return nil
+	}
+	slices.Sort(reasons)
+	message := "nobody could take over: " + strings.Join(reasons, "; ")
+	return []finding.Finding{finding.New(finding.NoCandidate, "", message)}
 }
 
 // memberFindings are those that a member has published, and those in the older fields of its key.

@@ -105,3 +105,24 @@ func TestNoWritesIsShownOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestNoStandbyMayLead(t *testing.T) {
+	never, last := map[string]any{"nofailover": true}, map[string]any{"failover_priority": 0}
+	for name, c := range map[string]struct {
+		standbys []map[string]any
+		want     bool
+	}{
+		"a single member": {nil, false},
+		"one of two may":  {[]map[string]any{never, nil}, false},
+		"none may":        {[]map[string]any{never, last}, true},
+	} {
+		cluster := dcs.Cluster{Leader: &dcs.Leader{Name: "a"}, Members: []dcs.Member{{Name: "a"}}}
+		for i, tags := range c.standbys {
+			cluster.Members = append(cluster.Members, dcs.Member{Name: "bc"[i : i+1], Data: dcs.MemberData{Tags: tags}})
+		}
+		all := Findings(cluster)
+		if got := len(all) == 1 && all[0].Kind == finding.NoCandidate; got != c.want {
+			t.Errorf("%s: %v", name, all)
+		}
+	}
+}
