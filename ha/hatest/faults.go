@@ -28,7 +28,11 @@ func (w *World) nextFault() {
 func (w *World) profileFault(n *node) time.Duration {
 	switch w.opts.Profile {
 	case Planned:
-		w.plannedFault(n)
+		if w.rng.IntN(6) == 0 {
+			w.restartWithBadSetting()
+		} else {
+			w.plannedFault(n)
+		}
 		return w.randDuration(5*time.Second, 60*time.Second)
 	case Combined:
 		return w.combinedFault(n)
@@ -168,6 +172,20 @@ func (w *World) plannedFault(n *node) {
 	default:
 		w.requestHandover(n)
 	}
+}
+
+// restartWithBadSetting restarts the primary while its standbys lag. It starts only with its
+// previous settings.
+func (w *World) restartWithBadSetting() {
+	for _, n := range w.nodes {
+		n.slowUntil = w.clock.Now.Add(4 * time.Second)
+	}
+	w.clock.After(time.Second, func() {
+		if n := w.writableNode(); n != nil && w.faultsActive {
+			n.lastFaultAt, n.server.Faults.Starts = w.clock.Now, 1
+			w.sendCommand(n, ha.Restart{})
+		}
+	})
 }
 
 // loseAgent kills the agent of n, unless that is exempt, and starts the next one after d.

@@ -13,6 +13,13 @@ var stopMutants = []mutant{
 			"follow.archive": alwaysPass,
 		})}
 	}},
+	{"a leader does not try its previous settings", func(*testing.T) Options {
+		return Options{Profile: Planned, Mutant: Mutant{View: func(v *ha.View) {
+			if v.Local.StartFailures == 1 {
+				v.Local.StartFailures = 2
+			}
+		}}}
+	}},
 	{"a drain waits for a router that never answers", func(t *testing.T) Options {
 		return Options{Profile: routed, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{"drain.late": alwaysPass})}
 	}},

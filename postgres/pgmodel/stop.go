@@ -92,12 +92,14 @@ func (j *Job) onSignalled(pid int) {
 	s.stopping, j.cancel = true, nil
 	j.caller.Reached(postgres.Phase{Name: postgres.PhaseSignalled})
 	var ended postgres.Outcome
-	j.onPostmasterExit(func() { j.done(ended) })
+	j.onPostmasterExit(func() {
+		ended.Crash = s.readCrash()
+		j.done(ended)
+	})
 	j.releaseHungClients()
 	s.lastCheckpoint(func() {
 		if s.Faults.DiskFull && !s.inRecovery { // the checkpoint panics
 			s.Kill()
-			ended.Crash = s.readCrash()
 			return
 		}
 		ended = postgres.Outcome{Clean: true, End: s.shutDown()}

@@ -179,9 +179,10 @@ func stopHungServer(now time.Time, v *state.View, a *postgres.Ailment) state.Run
 	return state.RunTask{Task: stop, Why: state.WhyCrash, Ailment: a.Cause}
 }
 
-// leaderStartFailed hands over when the server cannot be started (safety section 15). After the
-// first failure it does so if a standby could lead. After the third it releases the key in any
-// case, unless only this member has the data of a major upgrade.
+// leaderStartFailed hands over when the server cannot be started (safety section 15). It does so if
+// a standby could lead, but a start that has failed at once is first repeated with the previous
+// settings. After the third failure it releases the key in any case, unless only this member has
+// the data of a major upgrade.
 func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	n, what, state := v.Local.StartFailures, "the server failed to start", dcs.StateStartFailed
 	if v.PromoteFailures >= 3 { // it was stopped for that, or has ended
@@ -193,6 +194,12 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	if awaitsFirstStart(v) && !v.Store.Cluster.Upgrade.Rollback {
 		return pass("no other member has the upgraded data")
 	}
+	if n == 1 && startFailedAtOnce(v) {
+		return pass("the standbys may lack rows, and the previous settings may work")
+	}
+	if d := leaderRequestFailed(now, v); d.matched { // or its candidate's election would look like a success
+		return d
+	}
 	if n >= 3 && v.Local.Unswept {
 		return wait(what + " three times: leftover server processes are not killed yet")
 	}
@@ -200,6 +207,16 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 		return act(what+" three times: releasing the leader key", Release(v, state))
 	}
 	return crashHandOver(now, v, v.Local.StartFailed, "failed to start postgres")
+}
+
+// startFailedAtOnce reports whether the last start has failed within a ttl after the server had
+// ended, or the key was acquired.
+func startFailedAtOnce(v *state.View) bool {
+	down := v.Lease.Since
+	if l := v.LastResult(postgres.TaskStop); l != nil && l.At.After(down) {
+		down = l.At
+	}
+	return v.Local.Internal.StartFault != state.StartOverdue && v.Local.StartFailed.Sub(down) < v.Settings.TTL
 }
 
 // crashHandOver releases the key of a dead server if a standby replies, once the leftover server
@@ -306,7 +323,7 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 		return start // it needs no authority
 	}
 	if why, _ := whyBlocked(now, v, start.Do); why != "" {
-		return start // the start has to wait, so nothing is prepared for it yet
+		return act("starting the primary again", start.Do...) // it has to wait, so nothing is prepared yet
 	}
 	if d := prepareFirstStart(v); d.matched {
 		return d

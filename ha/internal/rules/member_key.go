@@ -157,28 +157,6 @@ func abandonsPublishedWAL(now time.Time, v *state.View) bool {
 		int64(v.Store.Cluster.Status.Optime)-int64(s.Position().LSN) > v.Settings.MaximumLagOnFailover
 }
 
-// Release gives up the leader key, with the last status and a member key that says that nothing can
-// be written here.
-func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
-	r := dcs.Release{Leader: v.Lease.Leader, Member: MemberAs(v, serverState), Sync: syncKeyToRestore(v)}
-	if r.Member.Role == dcs.RolePrimary || r.Member.Role == dcs.RolePromoted {
-		r.Member.Role = dcs.RoleDemoted
-	}
-	if h := v.Handover; h != nil && h.End != 0 {
-		r.Member.TanistHeir = h.Reached
-		// The slots stay as we last wrote them, which may be newer than our last read.
-		st := dcs.Status{Optime: uint64(h.End), Leader: v.Self.Name, Timeline: uint32(h.Timeline)}
-		if h.Internal.Lineage != nil {
-			st.Switches = unpublishedSwitches(v, h.Internal.Lineage.History)
-		}
-		if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
-			st.Optime = uint64(c.Checkpoint)
-		}
-		r.Status = &st
-	}
-	return state.ReleaseKey{Request: r}
-}
-
 // needsPromotionCheckpoint reports whether pg_control still shows the timeline from before our
 // promotion, which would mislead pg_rewind.
 func needsPromotionCheckpoint(v *state.View) bool {

@@ -35,8 +35,10 @@ func withStopLimits(now time.Time, v *state.View, t postgres.Task) postgres.Task
 	default:
 		t.StallTimeout = stallLimit(v)
 	}
-	// A shutdown checkpoint takes as long as it needs, unless the one before it has stalled.
-	if c := &v.Internal.Checkpoint; c.Action.BeforeStop && c.Fault != nil && c.Ended.Sub(c.Since) >= minStopStall {
+	// A shutdown checkpoint takes as long as it needs, unless the one before it has stalled, or
+	// may have: an agent that ends does not wait for it.
+	c := &v.Internal.Checkpoint
+	if c.Action.BeforeStop && (c.ID != 0 || c.Fault != nil && c.Ended.Sub(c.Since) >= minStopStall) {
 		t.CheckpointStall = stallLimit(v)
 	}
 	for i := range v.Store.Cluster.Members {

@@ -9,6 +9,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
+func TestUnfinishedCheckpointLimitsTheLastOne(t *testing.T) {
+	for id, want := range []time.Duration{0, minStopStall} {
+		v := syncLeader()
+		c := &v.Internal.Checkpoint
+		c.ID, c.Action.BeforeStop = uint64(id), true
+		if got := withStopLimits(time.Now(), v, postgres.Task{}).CheckpointStall; got != want {
+			t.Errorf("checkpoint %d: the shutdown checkpoint may stall for %v, want %v", id, got, want)
+		}
+	}
+}
+
 func TestStopLimits(t *testing.T) {
 	const s = time.Second
 	for name, tt := range map[string]struct {

@@ -243,7 +243,7 @@ func vacantNewcomer(now time.Time, v *state.View) Verdict {
 	return wait("this node has just started: waiting for other members to announce themselves").until(end)
 }
 
-// vacantLeftBehind waits for a leader that has shut down cleanly before any standby had all of its
+// vacantLeftBehind waits for a leader whose agent was stopped before any standby had all of its
 // WAL. It will most likely come back, and a promotion here would lose rows in a planned operation.
 // The wait ends after W, or in synchronous mode when that node's member key disappears. Only then
 // are the others polled, so that their answers are recent.
@@ -251,11 +251,11 @@ func vacantLeftBehind(now time.Time, v *state.View) Verdict {
 	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
 	switch {
 	case !v.Vacancy.Ended || isFailoverCandidate(now, v) || v.IsPrimary() || lagBehindLastLeader(v) <= 0:
-		return pass("we lack no WAL of a leader that shut down cleanly")
+		return pass("we lack no WAL of a leader whose agent was stopped")
 	case v.Store.Cluster.Member(last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
 		return pass(last + " does not come back")
 	}
-	why := fmt.Sprintf("%s has shut down cleanly with %d bytes of WAL that are not here: waiting for it to come back",
+	why := fmt.Sprintf("%s has shut down with %d bytes of WAL that are not here: waiting for it to come back",
 		last, lagBehindLastLeader(v))
 	return waitAndObserve(now, v, time.Second, why).until(end)
 }

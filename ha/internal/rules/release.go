@@ -1,0 +1,61 @@
+package rules
+
+import (
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Release gives up the leader key, with the last status and a member key that says that nothing can
+// be written here.
+func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
+	r := dcs.Release{Leader: v.Lease.Leader, Member: MemberAs(v, serverState), Sync: syncKeyToRestore(v)}
+	if r.Member.Role == dcs.RolePrimary || r.Member.Role == dcs.RolePromoted {
+		r.Member.Role = dcs.RoleDemoted
+	}
+	if h := v.Handover; h != nil && h.End != 0 {
+		r.Member.TanistHeir = h.Reached
+		var history postgres.History
+		if h.Internal.Lineage != nil {
+			history = h.Internal.Lineage.History
+		}
+		r.Status = lastStatus(v, postgres.Position{Timeline: h.Timeline, LSN: h.End}, history)
+	} else if end := unpublishedEnd(v); end.LSN != 0 {
+		r.Status = lastStatus(v, end, state.HistoryOf(&v.Local.Obs, end.Timeline))
+	}
+	return state.ReleaseKey{Request: r}
+}
+
+// lastStatus is /status for a server whose WAL ends there. The slots stay as we last wrote them,
+// which may be newer than our last read.
+func lastStatus(v *state.View, end postgres.Position, history postgres.History) *dcs.Status {
+	if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
+		end.LSN = c.Checkpoint
+	}
+	return &dcs.Status{
+		Optime: uint64(end.LSN), Leader: v.Self.Name, Timeline: uint32(end.Timeline),
+		Switches: unpublishedSwitches(v, history),
+	}
+}
+
+// unpublishedEnd is how far the WAL of our stopped primary is known to reach, if /status shows
+// less. Candidates that lack it would otherwise neither wait for us nor report the loss (safety
+// 7.4). The stored end itself may lie within a record, which no server would report again.
+func unpublishedEnd(v *state.View) (end postgres.Position) {
+	o, data, published := &v.Local.Obs, &v.Internal.Data, &v.Store.Cluster.Status
+	if v.IsRunning() || o.Standby || o.Control == nil || data.Replaced != "" || v.Lease.Late ||
+		v.SystemID() != v.LocalSystemID() || uint32(o.Stored.Timeline) < published.Timeline {
+		return end
+	}
+	known := []postgres.Position{data.Had, {Timeline: o.Control.Timeline, LSN: o.Control.Checkpoint}}
+	if l := v.LastResult(postgres.TaskStop); l != nil && l.Outcome.Crash != nil {
+		known = append(known, l.Outcome.Crash.End)
+	}
+	for _, p := range known {
+		isStored := p.Timeline == o.Stored.Timeline && p.LSN <= o.Stored.LSN
+		if isStored && p.LSN > max(end.LSN, postgres.LSN(published.Optime)) {
+			end = p
+		}
+	}
+	return end
+}
