@@ -137,25 +137,42 @@ func checkSource(cert *x509.Certificate, source net.Addr) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	if len(cert.DNSNames) > 0 && isNameOf(ctx, host, cert.DNSNames) {
+	if len(cert.DNSNames) > 0 && isNameOf(ctx, net.DefaultResolver, host, cert.DNSNames) {
 		return nil
 	}
 	return fmt.Errorf("the certificate of %s does not name %s", cert.Subject.CommonName, host)
 }
 
-// isNameOf reports whether one of names belongs to an address. A failed lookup proves nothing.
-func isNameOf(ctx context.Context, address string, names []string) bool {
-	own, _ := net.DefaultResolver.LookupAddr(ctx, address)
-	for _, o := range own {
-		o = strings.TrimSuffix(o, ".")
-		if slices.ContainsFunc(names, func(name string) bool {
-			return name == o || strings.HasPrefix(name, "*.") && strings.HasSuffix(o, name[1:])
-		}) {
+// resolver is the part of net.Resolver that isNameOf needs.
+type resolver interface {
+	LookupAddr(ctx context.Context, address string) (names []string, err error)
+	LookupHost(ctx context.Context, name string) (addresses []string, err error)
+}
+
+// isNameOf reports whether one of names belongs to an address. A failed lookup proves nothing. All
+// lookups run at once, and the first proof counts: a member waits only 5 s for its stream.
+func isNameOf(ctx context.Context, r resolver, address string, names []string) bool {
+	proofs := make(chan bool, 1+len(names))
+	go func() {
+		own, _ := r.LookupAddr(ctx, address)
+		proofs <- slices.ContainsFunc(own, func(o string) bool { return matchesAny(strings.TrimSuffix(o, "."), names) })
+	}()
+	for _, name := range names {
+		go func() {
+			addresses, _ := r.LookupHost(ctx, name)
+			proofs <- slices.Contains(addresses, address)
+		}()
+	}
+	for range cap(proofs) {
+		if <-proofs {
 			return true
 		}
 	}
+	return false
+}
+
+func matchesAny(host string, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
-		addresses, _ := net.DefaultResolver.LookupHost(ctx, name)
-		return slices.Contains(addresses, address)
+		return name == host || strings.HasPrefix(name, "*.") && strings.HasSuffix(host, name[1:])
 	})
 }
