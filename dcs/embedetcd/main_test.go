@@ -83,20 +83,30 @@ func distantConfigs(t testing.TB, n int, delay time.Duration) []embedetcd.Config
 	if err != nil {
 		t.Fatal(err)
 	}
+	for i, proxy := range behindProxies(t, configs) {
+		proxy.SetDelay(delay)
+		configs[i].Heartbeat, configs[i].Election = 200*time.Millisecond, 2*time.Second
+	}
+	return configs
+}
+
+// behindProxies makes the members reach each other through a proxy in front of each.
+func behindProxies(t testing.TB, configs []embedetcd.Config) (proxies []*faultproxy.Proxy) {
+	t.Helper()
 	var all []embedetcd.Peer
 	for i := range configs {
-		proxy, err := faultproxy.Listen(strings.TrimPrefix(configs[i].PeerURLs[0], "http://"))
+		scheme, address, _ := strings.Cut(configs[i].PeerURLs[0], "://")
+		proxy, err := faultproxy.Listen(address)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = proxy.Close() })
-		proxy.SetDelay(delay)
-		configs[i].AdvertisePeerURLs = []string{"http://" + proxy.Addr()}
-		all = append(all, embedetcd.Peer{Name: configs[i].Name, URL: "http://" + proxy.Addr()})
+		proxies = append(proxies, proxy)
+		configs[i].AdvertisePeerURLs = []string{scheme + "://" + proxy.Addr()}
+		all = append(all, embedetcd.Peer{Name: configs[i].Name, URL: configs[i].AdvertisePeerURLs[0]})
 	}
 	for i := range configs {
 		configs[i].InitialCluster = all
-		configs[i].Heartbeat, configs[i].Election = 200*time.Millisecond, 2*time.Second
 	}
-	return configs
+	return proxies
 }
