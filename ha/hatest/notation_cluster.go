@@ -200,6 +200,8 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			a.WatchdogFailed = true
 		case "leaving":
 			a.Leaving = true
+		case "replay-held":
+			a.ReplayHeld = true
 		case "no-store":
 			a.NoStore = true
 		case "answering": // TIME: since when

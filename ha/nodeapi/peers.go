@@ -69,6 +69,9 @@ type PeerAnswer struct {
 	Received postgres.LSN `json:",omitempty"`
 	// Replayed is how far a standby has replayed WAL; 0: unknown.
 	Replayed postgres.LSN `json:",omitempty"`
+	// ReplayHeld says that a standby's replay is paused, or waits out recovery_min_apply_delay.
+	// PostgreSQL begins no new stream meanwhile.
+	ReplayHeld bool `json:",omitempty"`
 
 	// Receivers are the application names that its server streams WAL to. They are only for
 	// display: no decision depends on them, and flight records leave them out.

@@ -129,6 +129,7 @@ func peerAnswer(name string, node ha.Asker, o postgres.Observation) ha.PeerAnswe
 	a.Writable = !o.SQL.InRecovery
 	if o.SQL.InRecovery {
 		a.Received, a.Replayed = o.SQL.Received, o.SQL.Replayed
+		a.ReplayHeld = status.Delayed || o.SQL.ReplayPaused
 		a.NotStreaming = o.SQL.Replication() != "streaming"
 	}
 	return a

@@ -127,6 +127,7 @@ type peerStatus struct {
 	WALState           restapi.WALState `json:"tanist_wal"`
 	LowerBoundTimeline uint32           `json:"tanist_timeline"`
 	Replaced           bool             `json:"tanist_replaced"`
+	Delayed            bool             `json:"tanist_delayed"`
 }
 
 // peerXLog is the position of a member; null counts as absent.
@@ -186,6 +187,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		answer.NotStreaming = answer.InRecovery && s.Replication != "streaming" && stateKnown
 		answer.Position = postgres.Position{Timeline: postgres.Timeline(s.LowerBoundTimeline), LSN: s.XLog.position()}
 		answer.LowerBound, answer.Unverified = s.positionCertainty()
+		answer.ReplayHeld = s.Delayed || s.XLog.Paused
 		if s.XLog.Received != nil {
 			answer.Received = postgres.LSN(*s.XLog.Received)
 		}

@@ -98,11 +98,18 @@ func TestPollReadsAnswers(t *testing.T) {
 				Age: 250 * time.Millisecond,
 			},
 		},
+		"delayed": {
+			`{"role":"replica","xlog":{"received_location":96,"replayed_location":64},"tanist_delayed":true}`,
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", InRecovery: true, Position: postgres.Position{LSN: 96},
+				ReplayHeld: true,
+			},
+		},
 		"paused, and silent on what that means": {
 			`{"role":"replica","xlog":{"received_location":96,"replayed_location":96,"paused":true}}`,
 			ha.PeerAnswer{
 				Reachable: true, Role: "replica", InRecovery: true, Position: postgres.Position{LSN: 96},
-				LowerBound: true,
+				LowerBound: true, ReplayHeld: true,
 			},
 		},
 		"exact": {

@@ -79,6 +79,10 @@ type successorSearch struct {
 func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *postgres.Crash) (s successorSearch) {
 	mode := &v.Settings.Sync
 	isStrict := mode.On() && mode.Strict
+	hasReplayedAll := func(m dcs.Member) bool {
+		a := v.Peers[m.Name].Answer
+		return takeover.Backlog(&a) == 0
+	}
 	for _, m := range v.Store.Cluster.Members {
 		mayLead := v.ElectionCandidate(&m, nil).Barred() == "" &&
 			slices.ContainsFunc(handoverCandidates(v, ""), func(c dcs.Member) bool { return c.Name == m.Name })
@@ -88,7 +92,12 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 		case !isFresh || a.InRecovery && !a.NotStreaming && a.Position.LSN < crash.End.LSN:
 			s.isOpen = true
 			s.polls = append(s.polls, ask(now, v, &m, swept, state.RetryInterval)...)
-		case !mayLead || !canReplaceCrashed(now, v, &m, crash) || isStrict && !hasConfirmer(v, m.Name, swept, crash):
+		case !mayLead || !canReplaceCrashed(now, v, &m, crash):
+		case isStrict && !slices.ContainsFunc(confirmers(v, m.Name, swept, crash), hasReplayedAll):
+			for _, c := range confirmers(v, m.Name, swept, crash) {
+				s.isOpen = true
+				s.polls = append(s.polls, ask(now, v, &c, swept, state.RetryInterval)...)
+			}
 		case s.best == "" || v.IsBetterSuccessor(m.Name, s.best):
 			s.best = m.Name
 		}
@@ -115,13 +124,14 @@ func maySync(v *state.View, m *dcs.Member) bool {
 	return m.Name != v.Self.Name && takeover.IsRunning(m) && !state.SyncMember(&v.Settings.Sync, m).Never
 }
 
-// hasConfirmer reports whether a third member has answered that it is near the end of our WAL. In
-// strict mode the successor's commits would otherwise wait for our recovery and rewind.
-func hasConfirmer(v *state.View, successor string, swept time.Time, crash *postgres.Crash) bool {
-	return slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
-		at := v.Peers[m.Name].Answer.Position
-		isNear := at.Timeline == crash.End.Timeline &&
-			int64(crash.End.LSN)-int64(at.LSN) <= v.Settings.MaximumLagOnFailover
-		return m.Name != successor && maySync(v, &m) && hasAnswer(v, m.Name, swept) && isNear
+// confirmers are the third members that have answered that they are near the end of our WAL. In
+// strict mode the successor's commits need one, or they wait for our recovery and rewind. It
+// streams from the successor only when it has replayed all that it has.
+func confirmers(v *state.View, successor string, swept time.Time, crash *postgres.Crash) []dcs.Member {
+	return slices.DeleteFunc(slices.Clone(v.Store.Cluster.Members), func(m dcs.Member) bool {
+		a := v.Peers[m.Name].Answer
+		isNear := a.Position.Timeline == crash.End.Timeline &&
+			int64(crash.End.LSN)-int64(a.Position.LSN) <= v.Settings.MaximumLagOnFailover
+		return m.Name == successor || !maySync(v, &m) || !hasAnswer(v, m.Name, swept) || !isNear || a.ReplayHeld
 	})
 }
