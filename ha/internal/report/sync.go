@@ -108,7 +108,14 @@ func catchUpProblem(v *state.View) string {
 
 // ClosedServerHint says how to open a server that is closed after a crash.
 func ClosedServerHint(v *state.View) string {
-	return "start or reinitialize a standby, or fail over to a synchronous one; " +
-		"to open it anyway, run: tanistctl edit-config " + v.Self.Scope +
+	remedy := "start or reinitialize a standby, or fail over to a synchronous one"
+	for _, name := range v.SyncKey().Voters {
+		if a := v.Peers[name].Answer; a.ReplayHeld && a.NotStreaming {
+			remedy = name + " streams only when it has replayed its WAL: " +
+				"remove its recovery_min_apply_delay, or resume its replay"
+			break
+		}
+	}
+	return remedy + "; to open it anyway, run: tanistctl edit-config " + v.Self.Scope +
 		" -s synchronous_mode=off; clients may then read rows that are lost if this server fails"
 }

@@ -109,7 +109,7 @@ func syncOpen(now time.Time, v *state.View) Verdict {
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}})
 	case !syncStandbysCaughtUp(now, v):
 		if polls := heldVoterPolls(now, v); len(polls) > 0 {
-			return act("do the synchronous standbys have the WAL from before the promotion?", polls...)
+			return act("do the synchronous standbys have all commits, without a stream?", polls...)
 		}
 		return pass("the synchronous standbys have not caught up")
 	}

@@ -53,8 +53,8 @@ func syncStandbysCaughtUp(now time.Time, v *state.View) bool {
 	return s.InForce && len(confirmed.Both(s.Key.Voters)) >= max(s.Key.Copies(), 1)
 }
 
-// reportsHeldCommits reports whether a member has lately answered that it has all WAL that our
-// closed server had before its promotion. It may be unable to stream, as with a full disk.
+// reportsHeldCommits reports whether a member has lately answered that it has all commits of our
+// closed server. It may be unable to stream, as with a full disk or a delayed replay.
 func reportsHeldCommits(now time.Time, v *state.View, name string, current postgres.Timeline) bool {
 	p, end := v.Peers[name], v.Local.Internal.HeldEnd
 	has := p.Answer.Position
@@ -62,8 +62,8 @@ func reportsHeldCommits(now time.Time, v *state.View, name string, current postg
 		has.LSN >= end.LSN && (has.Timeline == end.Timeline || has.Timeline == current)
 }
 
-// heldVoterPolls asks the voters for their positions while a server that was promoted stays closed.
-// One that can stream has confirmed its WAL before that.
+// heldVoterPolls asks the voters for their positions while the server stays closed. One that can
+// stream has confirmed its WAL before that.
 func heldVoterPolls(now time.Time, v *state.View) (polls []state.Action) {
 	if v.Local.Internal.HeldEnd.LSN == 0 || v.Before(now, v.Local.Held.Add(time.Second)) {
 		return nil

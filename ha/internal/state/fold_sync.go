@@ -123,14 +123,27 @@ func withAbsentVoters(c *dcs.Cluster, known []dcs.Member) []dcs.Member {
 	return withMembers(c.Members, voters)
 }
 
-// foldClosedPrimary records since when a primary has been closed to clients.
+// foldClosedPrimary records since when a primary has been closed to clients, and where its
+// commits end.
 func foldClosedPrimary(now time.Time, v *View) {
 	switch l := &v.Local; {
 	case !v.AwaitsCatchUp() || !v.IsRunning():
 		l.Held = time.Time{}
 	case l.Held.IsZero() && v.IsPrimary():
 		l.Held = now
+	case !l.Held.IsZero() && l.Internal.HeldEnd.LSN == 0 && !l.Sent.Before(l.Held):
+		l.Internal.HeldEnd = checkpointSinceRecovery(&l.Obs)
 	}
+}
+
+// checkpointSinceRecovery is the last checkpoint of a server that was a primary before the
+// observation began. It is zero if that checkpoint is older than the server's promotion. A crash
+// recovery ends with one, so no commit of a closed server lies beyond it.
+func checkpointSinceRecovery(o *postgres.Observation) postgres.Position {
+	if !inProduction(o) || o.SQL == nil || o.SQL.InRecovery || o.Control.Timeline != o.SQL.Timeline {
+		return postgres.Position{}
+	}
+	return postgres.Position{Timeline: o.Control.Timeline, LSN: o.Control.Checkpoint}
 }
 
 // foldHeldEnd records where the commits of a closed server end, when it is promoted or started.

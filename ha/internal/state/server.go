@@ -87,7 +87,7 @@ type LocalInternal struct {
 	ClonePause time.Duration `json:",omitempty"`
 	// HeldForConsumers means that the last start was closed only to keep logical consumers out.
 	HeldForConsumers bool `json:",omitempty"`
-	// HeldEnd is where the WAL of a closed server ended at its promotion; zero if that is unknown.
+	// HeldEnd is a position beyond which a closed server has no commit; zero if none is known.
 	HeldEnd postgres.Position `json:",omitzero"`
 	// AdmittedAsLeader is when a new session last worked while we led.
 	AdmittedAsLeader time.Time `json:",omitzero"`
