@@ -171,7 +171,9 @@ type SQLFacts struct {
 	// reloaded earlier.
 	SyncSettled bool `json:",omitempty"`
 	CommitsWait bool `json:",omitempty"` // a commit waits for a synchronous standby
-	Health      Health
+	// OldestCommit identifies the oldest transaction whose commit waits; empty if there is none.
+	OldestCommit string `json:",omitempty"`
+	Health       Health
 
 	// Stored is how far a standby's pg_wal reaches beyond Replayed, as long as it has no receive
 	// position: after a restart it has none until it has replayed its own WAL.

@@ -108,3 +108,39 @@ func TestStalledConnectionIsReplaced(t *testing.T) {
 	b.mustRun(reconnect)
 	b.eventually("it has the WAL", func(o postgres.Observation) bool { return o.SQL.Received >= stalled.Flush })
 }
+
+// TestCommitThatWaitsForReplay checks what the leader infers remote_apply from: the same commit is
+// shown while the standby has flushed it and does not replay.
+func TestCommitThatWaitsForReplay(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))
+	b.cloneAndStream(a)
+	a.configureWith(map[string]string{"synchronous_standby_names": "b"})
+	a.eventually("b is synchronous", func(o postgres.Observation) bool {
+		return o.SQL.SyncSettled && len(o.SQL.Senders) == 1 && o.SQL.Senders[0].SyncState == "sync"
+	})
+	b.sql("SELECT pg_catalog.pg_wal_replay_pause()")
+	b.eventually("its replay is paused", func(postgres.Observation) bool {
+		return b.sql("SELECT pg_catalog.pg_get_wal_replay_pause_state()") == "paused"
+	})
+	done := make(chan error, 1)
+	go func() {
+		_, err := a.trySQL("SET synchronous_commit = remote_apply; CREATE TABLE public.t ()")
+		done <- err
+	}()
+	first := a.eventually("a commit waits", func(o postgres.Observation) bool { return o.SQL.OldestCommit != "" }).SQL
+	end := a.observe().SQL.Flush
+	later := a.eventually("b has flushed it", func(o postgres.Observation) bool {
+		return o.SQL.Senders[0].Flush >= end
+	}).SQL
+	if later.OldestCommit != first.OldestCommit || later.Senders[0].Replay >= end {
+		t.Errorf("the commit %s that ends before %s does not wait any more: %+v", first.OldestCommit, end, later)
+	}
+	b.sql("SELECT pg_catalog.pg_wal_replay_resume()")
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	if id := a.observe().SQL.OldestCommit; id != "" {
+		t.Errorf("the commit %s is shown, and none waits", id)
+	}
+}

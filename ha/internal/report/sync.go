@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
@@ -16,6 +17,10 @@ const BlockedCommitsGrace = 5 * time.Second
 func CommitsBlocked(v *state.View) string {
 	if v.CommitsBlocked.IsZero() || !v.IsPrimary() || v.Local.Sent.Sub(v.CommitsBlocked) < BlockedCommitsGrace {
 		return ""
+	}
+	if names := v.AwaitedReplays(); len(names) > 0 {
+		return "commits with remote_apply wait for the replay on " + strings.Join(names, ", ") +
+			" (hint: look there for a long query, a paused replay or recovery_min_apply_delay)"
 	}
 	hint := "start a standby, or repair its link"
 	switch {

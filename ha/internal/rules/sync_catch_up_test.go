@@ -31,7 +31,9 @@ func TestVoterWithoutAStreamOpensARecoveredServer(t *testing.T) {
 				p.now = p.now.Add(time.Second)
 				seen := postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: p.facts(), Held: true}
 				seen.SQL.Timeline = tt.timeline
-				seen.Control = &postgres.Control{State: postgres.ControlInProduction, Timeline: 1, Checkpoint: checkpoint}
+				seen.Control = &postgres.Control{
+					State: postgres.ControlInProduction, Timeline: 1, Checkpoint: checkpoint,
+				}
 				p.v = state.Fold(p.now, p.v, state.Observed{Sent: p.now, Observation: seen})
 			}
 			answer := state.PeerAnswer{Reachable: true, Position: postgres.Position{Timeline: 1, LSN: tt.has}}

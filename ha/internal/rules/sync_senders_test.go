@@ -20,8 +20,11 @@ type fakeSyncPrimary struct {
 	end     postgres.LSN
 	names   string
 	senders []postgres.Sender
-	stalled []string // the flush position of these senders does not move
-	busy    []string // these senders are never idle
+	stalled []string     // the flush position of these senders does not move
+	held    []string     // the replay position of these senders does not move
+	applies bool         // a commit waits for the replay
+	commit  postgres.LSN // where that commit ends
+	busy    []string     // these senders are never idle
 	version int
 	writes  bool // clients commit, so that some commit waits in each observation
 	steps   []Verdict
@@ -60,6 +63,9 @@ func (p *fakeSyncPrimary) facts() *postgres.SQLFacts {
 		if s.Flush != 0 && !slices.Contains(p.stalled, s.Application) {
 			s.Flush = p.end
 		}
+		if !slices.Contains(p.held, s.Application) {
+			s.Replay = s.Flush
+		}
 		s.SyncPriority, s.SyncState = 0, "async"
 		if s.Flush != 0 && (listed.Has("*") || listed.Has(s.Application)) {
 			s.SyncPriority, s.SyncState = 1, "sync"
@@ -67,6 +73,18 @@ func (p *fakeSyncPrimary) facts() *postgres.SQLFacts {
 		}
 	}
 	f.Senders, f.CommitsWait = slices.Clone(p.senders), p.writes && p.names != ""
+	if p.applies {
+		replayed := 0
+		for _, s := range p.senders {
+			if s.SyncPriority > 0 && s.Replay >= p.commit {
+				replayed++
+			}
+		}
+		if replayed >= names.Num {
+			p.commit = p.end // the client's next one
+		}
+		f.OldestCommit = p.commit.String()
+	}
 	return f
 }
 

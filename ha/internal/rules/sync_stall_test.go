@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
@@ -121,4 +122,58 @@ func TestSecondStallDuringProbation(t *testing.T) {
 	p.stalled = []string{"c"}
 	p.run(2 * state.StallTimeout)
 	p.want(t, "b", "b")
+}
+
+// TestHeldReplay has standbys that flush and do not replay. The settings do not show remote_apply.
+func TestHeldReplay(t *testing.T) {
+	priority := settings.SyncSettings{Mode: synchronous.Priority}
+	quorum := settings.SyncSettings{Mode: synchronous.Quorum}
+	for name, tt := range map[string]struct {
+		settings               settings.SyncSettings
+		applies                bool
+		members, held          string
+		names, voters, blocked string
+	}{
+		"one of two":             {priority, true, "b c", "b", "c", "c", ""},
+		"the next one, too":      {priority, true, "b c d", "b c", "d", "d", ""},
+		"the only one":           {priority, true, "b", "b", "b", "b", "replay on b "},
+		"all":                    {priority, true, "b c", "b c", "b", "b", "replay on b "},
+		"no commit waits for it": {priority, false, "b c", "b", "b", "b", ""},
+		"a quorum without it":    {quorum, true, "b c", "b", "ANY 1 (b,c)", "b,c", ""},
+		"all of a quorum":        {quorum, true, "b c", "b c", "ANY 1 (b,c)", "b,c", "replay on b, c "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := loadedPrimary(tt.settings, strings.Fields(tt.members)...)
+			p.applies, p.held = tt.applies, strings.Fields(tt.held)
+			p.run(2*state.StallTimeout + report.BlockedCommitsGrace)
+			p.steps = nil
+			p.run(time.Minute)
+			p.want(t, tt.names, tt.voters)
+			if len(p.steps) > 0 {
+				t.Errorf("the list has changed again: %+v", p.steps)
+			}
+			if got := report.CommitsBlocked(&p.v); !strings.Contains(got, tt.blocked) || tt.blocked == "" && got != "" {
+				t.Errorf("the report is %q, want %q", got, tt.blocked)
+			}
+		})
+	}
+}
+
+// TestReturnAfterHeldReplay checks that the standby is chosen again when it replays, and also
+// without that if commits would otherwise have no copy.
+func TestReturnAfterHeldReplay(t *testing.T) {
+	for name, happen := range map[string]func(*fakeSyncPrimary){
+		"it replays":     func(p *fakeSyncPrimary) { p.held = nil },
+		"it is the last": func(p *fakeSyncPrimary) { p.disconnect("c") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := loadedPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+			p.applies, p.held = true, []string{"b"}
+			p.run(2 * state.StallTimeout)
+			p.want(t, "c", "c")
+			happen(p)
+			p.run(state.StallProbation + time.Second)
+			p.want(t, "b", "b")
+		})
+	}
 }

@@ -45,6 +45,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldWorkingSessions(v)
 	l.Outdated = outdatedReason(now, v)
 	FoldSyncObserved(now, v)
+	foldWaitingCommit(v)
 	foldStandbyProgress(v)
 	foldCommitsBlocked(v)
 	foldSyncBefore(v)

@@ -154,6 +154,27 @@ func foldHeldEnd(v *View, task postgres.TaskKind) {
 	}
 }
 
+// foldWaitingCommit follows the oldest commit that waits.
+func foldWaitingCommit(v *View) {
+	c, sql := &v.Internal.Commit, v.Local.Obs.SQL
+	switch {
+	case !v.IsPrimary():
+		*c = WaitingCommit{}
+	case sql == nil:
+	case sql.OldestCommit != c.ID || c.ID == "":
+		*c = WaitingCommit{ID: sql.OldestCommit}
+	default:
+		if c.End == 0 {
+			c.End = sql.Flush
+		}
+		if !hasEnoughCopies(sql, c.End) {
+			c.Flushed = time.Time{}
+		} else if c.Flushed.IsZero() {
+			c.Flushed = v.Local.Sent
+		}
+	}
+}
+
 // foldStandbyProgress records how the standbys of a synchronous primary move, and which of them
 // hold up commits.
 func foldStandbyProgress(v *View) {
@@ -167,13 +188,13 @@ func foldStandbyProgress(v *View) {
 	}
 	senders, all := v.MemberSenders(), map[string]StandbyProgress{}
 	for i := range v.Store.Cluster.Members {
-		name, flush := v.Store.Cluster.Members[i].Name, postgres.LSN(0)
+		name, furthest := v.Store.Cluster.Members[i].Name, postgres.Sender{}
 		for _, s := range senders {
-			if s.Application == name && s.State == "streaming" {
-				flush = max(flush, s.Flush)
+			if s.Application == name && s.State == "streaming" && s.Flush > furthest.Flush {
+				furthest = s
 			}
 		}
-		all[name] = v.Standbys[name].afterObservation(at, flush, sql)
+		all[name] = v.Standbys[name].afterObservation(at, furthest, sql)
 	}
 	v.Standbys = all
 	for _, s := range senders {
@@ -181,9 +202,11 @@ func foldStandbyProgress(v *View) {
 		switch {
 		case !isMember || !IsSynchronousSender(s):
 			continue
-		case !IsStalled(p, at):
+		case v.isReplayOvertaken(s):
+			p.Stalled, p.Internal.Needed = at, true
+		case !p.isFailing(at):
 			p.Stalled = time.Time{} // it is listed and works: there is no reason for another change
-		case p.Waited && v.HoldsUpCommits(s) && v.IsOvertaken(p):
+		case IsStalled(p, at) && p.Waited && v.HoldsUpCommits(s) && v.IsOvertaken(p):
 			p.Stalled = at
 		}
 		all[s.Application] = p
@@ -199,7 +222,7 @@ func foldCommitsBlocked(v *View) {
 	case !v.IsPrimary() || o.Held:
 		v.CommitsBlocked = time.Time{}
 	case o.SQL == nil:
-	case missingStandbys(v) <= 0 || !v.Settings.Sync.On() && !o.SQL.CommitsWait:
+	case len(v.AwaitedReplays()) == 0 && (missingStandbys(v) <= 0 || !v.Settings.Sync.On() && !o.SQL.CommitsWait):
 		v.CommitsBlocked = time.Time{}
 	case v.CommitsBlocked.IsZero():
 		v.CommitsBlocked = v.Local.Sent

@@ -28,6 +28,8 @@ type StandbyProgress struct {
 	// Stalled is when it last stalled, after it has held up commits; zero if it is not on
 	// probation.
 	Stalled time.Time `json:",omitzero"`
+
+	Internal ReplayProgress `json:",omitzero"` // not API
 }
 
 // IsStalled reports whether the standby had stood still for too long at the time of an observation.
@@ -35,8 +37,14 @@ func IsStalled(p StandbyProgress, at time.Time) bool {
 	return !p.Since.IsZero() && at.Sub(p.Since) >= StallTimeout
 }
 
-// afterObservation is the progress after an observation that shows the standby at flush.
-func (p StandbyProgress) afterObservation(at time.Time, flush postgres.LSN, sql *postgres.SQLFacts) StandbyProgress {
+// isFailing reports whether the standby does not deliver what commits have waited for.
+func (p StandbyProgress) isFailing(at time.Time) bool {
+	return IsStalled(p, at) || p.Internal.Needed && p.Internal.isLate(at)
+}
+
+// afterObservation is the progress after an observation that shows the standby's sender as s.
+func (p StandbyProgress) afterObservation(at time.Time, s postgres.Sender, sql *postgres.SQLFacts) StandbyProgress {
+	flush, replay := s.Flush, p.Internal.afterObservation(at, s)
 	switch {
 	case flush == 0 || flush >= sql.Flush:
 		p = StandbyProgress{Flush: flush, Stalled: p.Stalled}
@@ -45,9 +53,11 @@ func (p StandbyProgress) afterObservation(at time.Time, flush postgres.LSN, sql 
 	default:
 		p.Waited = p.Waited || sql.CommitsWait
 	}
+	p.Internal = replay
 	switch {
 	case p.Stalled.IsZero():
-	case IsStalled(p, at):
+		p.Internal.Needed = false
+	case p.isFailing(at):
 		p.Stalled = at
 	case at.Sub(p.Stalled) >= StallProbation:
 		p.Stalled = time.Time{}

@@ -114,6 +114,8 @@ type ViewInternal struct {
 	Unwritable time.Time `json:",omitzero"`
 	// OlderConfig is a /config of a restored store that is not in force.
 	OlderConfig OlderConfig `json:",omitzero"`
+	// Commit is the oldest one that waits for a synchronous standby.
+	Commit WaitingCommit `json:",omitzero"`
 }
 
 // Flight is an action in progress on a lane.

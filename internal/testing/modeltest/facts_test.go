@@ -145,6 +145,7 @@ var facts = map[string]fact{
 	"SQL.SynchronousStandbyNames": exact,
 	"SQL.SyncSettled":             exact,
 	"SQL.CommitsWait":             exact,
+	"SQL.OldestCommit":            testedBy("TestCommitThatWaitsForReplay"),
 	"SQL.UpstreamChanged":         testedBy("TestOutsideChangesAreDetected"),
 	"SQL.ReplayedAt":              testedBy("TestTimeOfLastReplayedCommit"),
 	"SQL.ServerVersion": stated(fact{format: func(v reflect.Value, _ *postgres.Observation) string {

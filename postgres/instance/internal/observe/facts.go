@@ -22,7 +22,7 @@ import (
 // The WITH clause stands in for the view of the same name, which would be planned and read anew for
 // each use. That is a third of what the first observation of a server costs.
 const factsQuery = `WITH pg_stat_activity AS MATERIALIZED
- (SELECT pid, backend_type, wait_event FROM pg_stat_get_activity(NULL))
+ (SELECT pid, backend_type, wait_event, backend_xid, xact_start FROM pg_stat_get_activity(NULL))
 SELECT rec.y,
  CASE WHEN NOT rec.y THEN ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::bigint END,
  CASE WHEN NOT rec.y THEN pg_current_wal_flush_lsn() END,
@@ -59,6 +59,7 @@ SELECT rec.y,
 	`WHERE last_failed_time > greatest(last_archived_time, pg_postmaster_start_time())),
   'BadPages', (SELECT sum(checksum_failures) FROM pg_stat_database)),
  rec.y AND ` + AwaitsWAL + `, ` + ReceiverIsSilent + `,
+ CASE WHEN NOT rec.y THEN ` + oldestCommit + ` END,
  CASE WHEN NOT rec.y AND ` + commitsWait + ` THEN txid_current() END
 FROM (SELECT pg_is_in_recovery() AS y) rec LEFT JOIN pg_stat_get_wal_receiver() r ON true`
 
@@ -75,6 +76,11 @@ const ReceiverIsSilent = `(r.last_msg_receipt_time < now() - interval '2 s'
 // knows that a list is set, which is all it needs to know. So a long checkpoint does not delay a
 // change of the list.
 const commitsWait = `EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')`
+
+// oldestCommit is postgres.SQLFacts.OldestCommit. COMMIT PREPARED has no transaction id of its own,
+// and without track_activities there is no time.
+const oldestCommit = `(SELECT coalesce(backend_xid::text, extract(epoch FROM xact_start)::text) FROM pg_stat_activity
+ WHERE wait_event = 'SyncRep' ORDER BY xact_start, age(backend_xid) DESC NULLS LAST LIMIT 1)`
 
 // idleEvents matches the wait events after which the checkpointer or a WAL sender, physical or
 // logical, reads a changed configuration before it does anything else.
@@ -172,7 +178,7 @@ func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	return e.conn.Query(ctx, "EXECUTE tanist_facts")
 }
 
-const factsColumns = 28
+const factsColumns = 29
 
 func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*string) (*postgres.SQLFacts, error) {
 	if len(rows) != 1 || len(rows[0]) != factsColumns {
@@ -208,6 +214,7 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 	idle, checkpointer := r.Bool(), r.Int()
 	r.JSON(&f.Health)
 	f.AwaitsWAL, rcv.Silent = r.Bool(), r.Bool()
+	f.OldestCommit = r.Text()
 	f.CommitsWait = r.Text() != ""
 	if r.Err != nil {
 		return nil, fmt.Errorf("read facts: %w", r.Err)
