@@ -21,6 +21,7 @@ type Backend struct {
 	cfg     Config
 	token   atomic.Pointer[string]
 	base    *url.URL
+	dialer  *adapter.Dialer
 	http    *http.Transport
 	api     *api.Client
 	tracker *storeTracker
@@ -44,12 +45,14 @@ func New(cfg Config) (*Backend, error) {
 		return nil, err
 	}
 	cfg.Logger = logqueue.Wrap(cfg.Logger)
+	dialer := newDialer()
 	b := &Backend{
-		cfg:   cfg,
-		base:  base,
-		http:  newTransport(base, cfg.TLS),
-		cache: newKeyCache(),
-		life:  adapter.NewLifecycle(storeName, errClosed),
+		cfg:    cfg,
+		base:   base,
+		dialer: dialer,
+		http:   newTransport(base, cfg.TLS, dialer),
+		cache:  newKeyCache(),
+		life:   adapter.NewLifecycle(storeName, errClosed),
 	}
 	b.tracker = &storeTracker{logger: cfg.Logger}
 	b.SetToken(cfg.Token)

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
@@ -20,14 +21,17 @@ const (
 	maxHeaderBytes = 64 << 10
 )
 
-// newTransport prepares connections to one agent. There is no proxy, and no environment variable
-// that changes where requests go.
-func newTransport(base *url.URL, files *TLS) *http.Transport {
-	d := &net.Dialer{
+func newDialer() *adapter.Dialer {
+	return &adapter.Dialer{Net: net.Dialer{
 		Timeout: dialTimeout,
 		// A host that is gone is noticed within six seconds, also while a watch waits.
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3},
-	}
+	}}
+}
+
+// newTransport prepares connections to the agent. There is no proxy, and no environment variable
+// that changes where requests go.
+func newTransport(base *url.URL, files *TLS, d *adapter.Dialer) *http.Transport {
 	t := &http.Transport{
 		DialContext:            reach.RejectGreeting(d.DialContext),
 		MaxIdleConnsPerHost:    4,
@@ -48,7 +52,7 @@ func newTransport(base *url.URL, files *TLS) *http.Transport {
 }
 
 // dial connects with the certificates that the files hold now.
-func (t *TLS) dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
+func (t *TLS) dial(ctx context.Context, d *adapter.Dialer, network, address string) (net.Conn, error) {
 	cfg, err := t.load(address)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errTLSFiles, err)

@@ -98,8 +98,18 @@ func (b *Backend) attempt(ctx context.Context, r request) attemptResult {
 		defer cancel()
 	}
 	var sent atomic.Bool
+	var agent atomic.Pointer[string] // the address that was reached
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
+		ConnectDone: func(network, address string, err error) { // before the TLS handshake, which may hang
+			if err == nil && network == "tcp" && !sent.Load() {
+				agent.Store(&address)
+			}
+		},
+		GotConn: func(c httptrace.GotConnInfo) {
+			address := c.Conn.RemoteAddr().String()
+			agent.Store(&address)
+			sent.Store(true)
+		},
 	})
 	err := r.send(ctx)
 	o := attemptResult{sent: sent.Load()}
@@ -111,7 +121,17 @@ func (b *Backend) attempt(ctx context.Context, r request) attemptResult {
 	if !answered && ctx.Err() != nil {
 		o.err = timeoutError(context.Cause(ctx), o.sent)
 	}
+	if at := agent.Load(); at != nil && o.class != refusedNoEffect && !errors.Is(ctx.Err(), context.Canceled) {
+		b.moveOnFrom(*at)
+	}
 	return o
+}
+
+// moveOnFrom sends the next requests to another agent, if the name has the addresses of several.
+func (b *Backend) moveOnFrom(address string) {
+	if b.dialer.Avoid(address); b.dialer.HasChoice() {
+		b.http.CloseIdleConnections()
+	}
 }
 
 // timeoutError reports whether an attempt timed out while connecting or waiting for the response.

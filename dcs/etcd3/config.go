@@ -106,11 +106,19 @@ type address struct {
 	// text is the endpoint as a supplied client spells it. Only that client knows whether it uses
 	// TLS there. If empty, hostport and secure apply.
 	text string
+	// ip, if valid, is the only address of the host that this endpoint connects to.
+	ip netip.Addr
+}
+
+// byName returns the endpoint that connects to any address of a's host.
+func (a address) byName() address {
+	a.ip = netip.Addr{}
+	return a
 }
 
 // equal reports whether a and b are the same endpoint.
 func (a address) equal(b address) bool {
-	return a.hostport == b.hostport && (a.secure == b.secure || a.text != "" || b.text != "")
+	return a.hostport == b.hostport && a.ip == b.ip && (a.secure == b.secure || a.text != "" || b.text != "")
 }
 
 func (a address) String() string {

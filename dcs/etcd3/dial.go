@@ -31,14 +31,14 @@ const (
 
 // newClient makes etcd's client for one endpoint. Nothing is sent before it is used. It gets no
 // credentials, because the library would authenticate again for each stream. See authenticator.
-func newClient(a address, files *TLS, d *net.Dialer) (*clientv3.Client, error) {
+func (p *pool) newClient(a address) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Endpoints: []string{a.String()}, MaxUnaryRetries: 1, Logger: zap.NewNop(),
 		DialKeepAliveTime: pingInterval, DialKeepAliveTimeout: ackTimeout,
 		DialOptions: []grpc.DialOption{
-			grpc.WithTransportCredentials(transportCredentials(a, files)),
-			grpc.WithContextDialer(func(ctx context.Context, hostport string) (net.Conn, error) {
-				return dial(ctx, d, hostport)
+			grpc.WithTransportCredentials(transportCredentials(a, p.tlsFiles)),
+			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+				return p.dialEndpoint(ctx, a)
 			}),
 			grpc.WithConnectParams(grpc.ConnectParams{
 				Backoff: backoff.Config{

@@ -10,14 +10,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// all returns every endpoint.
+// all returns every endpoint, and a name with several addresses once.
 func (p *pool) all(ctx context.Context) ([]*endpoint, error) {
 	if err := p.awaitEndpoints(ctx); err != nil {
 		return nil, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Clone(p.order), nil
+	return slices.DeleteFunc(slices.Clone(p.order), func(ep *endpoint) bool { return ep.ip.IsValid() }), nil
 }
 
 // awaitEndpoints waits until DNS has named endpoints, if none are configured.
@@ -91,8 +91,11 @@ func (p *pool) setSeeds(given []address) error {
 // newEndpoint makes the connection to a, which sends nothing before it is used.
 func (p *pool) newEndpoint(a address) (*endpoint, error) {
 	ep := &endpoint{address: a, name: a.String()}
+	if a.ip.IsValid() {
+		ep.name += " (" + a.ip.String() + ")"
+	}
 	if p.client == nil {
-		own, err := newClient(a, p.tlsFiles, p.dialer)
+		own, err := p.newClient(a)
 		if err != nil {
 			return nil, err
 		}
@@ -113,6 +116,8 @@ func (p *pool) add(fresh []*endpoint) {
 	for _, ep := range fresh {
 		p.order = append(p.order, ep)
 		p.unresponsive[ep] = make(chan struct{})
+		close(p.grown)
+		p.grown = make(chan struct{})
 	}
 }
 
@@ -140,7 +145,7 @@ func (p *pool) update(listed []address, fresh []*endpoint) {
 	}
 	p.add(fresh)
 	p.order = slices.DeleteFunc(p.order, func(ep *endpoint) bool {
-		if slices.ContainsFunc(listed, ep.equal) || slices.ContainsFunc(p.seeds, ep.equal) {
+		if slices.ContainsFunc(listed, ep.equal) || slices.ContainsFunc(p.seeds, ep.byName().equal) {
 			return false
 		}
 		p.logger.Info("a member has left etcd", "endpoint", ep.name)

@@ -31,8 +31,11 @@ type pool struct {
 	client   *clientv3.Client // supplied by the caller, or nil if each endpoint has its own
 	tlsFiles *TLS
 	dialer   *net.Dialer
-	srv      *srvDiscovery  // nil: the endpoints are configured
-	wg       sync.WaitGroup // of the goroutines that wait for connections
+	srv      *srvDiscovery   // nil: the endpoints are configured
+	wg       sync.WaitGroup  // of the goroutines that wait for connections
+	lookups  sync.WaitGroup  // of those that resolve names
+	life     context.Context // ends at close
+	end      context.CancelFunc
 
 	mu           sync.Mutex
 	seeds        []address // configured or named by DNS, kept even if etcd does not list them
@@ -40,6 +43,8 @@ type pool struct {
 	retired      []*endpoint                 // dropped from order, but requests may still use them
 	inUse        *endpoint                   // the last that responded, nil if none has
 	unresponsive map[*endpoint]chan struct{} // closed and replaced to end the endpoint's watches
+	grown        chan struct{}               // closed and replaced when an endpoint is added
+	resolving    map[address]bool            // the seeds whose addresses are being looked up
 }
 
 func newPool(cfg Config) (*pool, error) {
@@ -49,7 +54,10 @@ func newPool(cfg Config) (*pool, error) {
 		tlsFiles:     cfg.TLS,
 		dialer:       newDialer(cfg.Resolver),
 		unresponsive: map[*endpoint]chan struct{}{},
+		grown:        make(chan struct{}),
+		resolving:    map[address]bool{},
 	}
+	p.life, p.end = context.WithCancel(context.Background())
 	if cfg.SRV != "" {
 		p.srv = newSRVDiscovery(cfg, p.clientAddrsFromPeers)
 		return p, nil
@@ -82,6 +90,10 @@ func (p *pool) size() int {
 }
 
 func (p *pool) close() error {
+	p.mu.Lock() // so that no lookup starts afterwards
+	p.end()
+	p.mu.Unlock()
+	p.lookups.Wait()
 	var errs []error
 	for _, ep := range slices.Concat(p.order, p.retired) {
 		errs = append(errs, ep.close())
@@ -132,8 +144,10 @@ func (p *pool) markUnresponsive(ep *endpoint) {
 
 // endWatches ends the watches on ep. The caller holds mu.
 func (p *pool) endWatches(ep *endpoint) {
-	close(p.unresponsive[ep])
-	p.unresponsive[ep] = make(chan struct{})
+	if signal, exists := p.unresponsive[ep]; exists {
+		close(signal)
+		p.unresponsive[ep] = make(chan struct{})
+	}
 }
 
 // unresponsiveSignal returns a channel that is closed when the watches on ep must end.
@@ -154,7 +168,7 @@ func (p *pool) awaitReady(ctx context.Context, use func(*endpoint) bool) (*endpo
 			return nil, err
 		}
 		p.mu.Lock()
-		order := slices.Clone(p.order)
+		order, grown := slices.Clone(p.order), p.grown
 		p.mu.Unlock()
 		// Call use without mu: it takes locks whose holders call the pool.
 		candidates := slices.DeleteFunc(order, func(ep *endpoint) bool { return !use(ep) })
@@ -164,11 +178,14 @@ func (p *pool) awaitReady(ctx context.Context, use func(*endpoint) bool) (*endpo
 			}
 		}
 		if p.srv == nil {
-			return p.connect(ctx, candidates)
+			if ep, err := p.connect(ctx, candidates, grown); !errors.Is(err, errMoreEndpoints) {
+				return ep, err
+			}
+			continue
 		}
 		// The endpoints from DNS may all be gone, and DNS may name others by now.
 		waiting, cancel := context.WithTimeout(ctx, srvLookupInterval)
-		ep, err := p.connect(waiting, candidates)
+		ep, err := p.connect(waiting, candidates, grown)
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			return ep, err
@@ -181,8 +198,11 @@ func (p *pool) awaitReady(ctx context.Context, use func(*endpoint) bool) (*endpo
 // store gets only one connection.
 const headStart = 30 * time.Millisecond
 
-// connect dials candidates two at a time and returns the first that connects.
-func (p *pool) connect(ctx context.Context, candidates []*endpoint) (*endpoint, error) {
+var errMoreEndpoints = errors.New("an endpoint was added")
+
+// connect dials candidates two at a time and returns the first that connects. It fails with
+// errMoreEndpoints when grown is closed.
+func (p *pool) connect(ctx context.Context, candidates []*endpoint, grown <-chan struct{}) (*endpoint, error) {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	up := make(chan *endpoint, len(candidates))
@@ -198,6 +218,8 @@ func (p *pool) connect(ctx context.Context, candidates []*endpoint) (*endpoint, 
 	select {
 	case ep := <-up:
 		return ep, nil
+	case <-grown:
+		return nil, errMoreEndpoints
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

@@ -114,6 +114,11 @@ func (s *scriptedServer) serve(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.serveOn(t, l)
+	return l.Addr().String()
+}
+
+func (s *scriptedServer) serveOn(t *testing.T, l net.Listener) {
 	server := grpc.NewServer()
 	pb.RegisterKVServer(server, s)
 	pb.RegisterLeaseServer(server, s)
@@ -124,7 +129,6 @@ func (s *scriptedServer) serve(t *testing.T) string {
 		_ = server.Serve(l)
 	}()
 	t.Cleanup(func() { server.Stop(); <-ended })
-	return l.Addr().String()
 }
 
 // TestConfirmNeedsOneTerm: a keepalive that was answered in another raft term than the transaction

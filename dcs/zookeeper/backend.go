@@ -98,12 +98,13 @@ func (b *Backend) removeLink(l *sessionLink) {
 	delete(b.links, l)
 }
 
-// disconnectFrom closes all connections to a server that has left a request unanswered.
-func (b *Backend) disconnectFrom(server string) {
+// disconnectFrom closes all connections to the server that has left a request on silent unanswered.
+func (b *Backend) disconnectFrom(silent *conn) {
+	address := silent.net.RemoteAddr().String()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for l := range b.links {
-		if c, _ := l.current(); c != nil && c.server == server {
+		if c, _ := l.current(); c != nil && c.server == silent.server && c.net.RemoteAddr().String() == address {
 			_ = c.net.Close() // its reader notices
 		}
 	}

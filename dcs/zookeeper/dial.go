@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
@@ -50,6 +51,7 @@ func (t TLS) load(host string) (*tls.Config, error) {
 
 // pool holds the servers, and which one to try first.
 type pool struct {
+	dialer           adapter.Dialer // chooses among the addresses of one name
 	tls              *TLS
 	logger           *slog.Logger
 	discover         func(context.Context) ([]string, error)
@@ -65,6 +67,10 @@ type pool struct {
 
 func newPool(cfg Config) *pool {
 	p := &pool{tls: cfg.TLS, logger: cfg.Logger, discover: cfg.Discover, discoverInterval: cfg.DiscoverEvery}
+	p.dialer.Net = net.Dialer{
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3},
+		Control:         limitUnacknowledged,
+	}
 	if p.discoverInterval == 0 {
 		p.discoverInterval = defaultDiscoverInterval
 	}
@@ -157,8 +163,12 @@ func (p *pool) lastConnectError(ctx context.Context) (server string, err error) 
 	return "", reach.NoConnection(context.Cause(ctx))
 }
 
-// moveOnFrom makes the server after this one the next to try.
-func (p *pool) moveOnFrom(server string) {
+// avoid makes the address that c leads to the last of its name to try.
+func (p *pool) avoid(c net.Conn) { p.dialer.Avoid(c.RemoteAddr().String()) }
+
+// moveOnFrom makes the server after this one the next to try. c is the connection that has failed.
+func (p *pool) moveOnFrom(server string, c net.Conn) {
+	p.avoid(c)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.setNext(server, 1)
@@ -244,11 +254,7 @@ func isContextEnd(ctx context.Context, err error) bool {
 func (p *pool) connect(ctx context.Context, server string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	d := net.Dialer{
-		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3},
-		Control:         limitUnacknowledged,
-	}
-	raw, err := d.DialContext(ctx, "tcp", server)
+	raw, err := p.dialer.DialContext(ctx, "tcp", server)
 	if err != nil || p.tls == nil {
 		return raw, err
 	}
@@ -259,7 +265,10 @@ func (p *pool) connect(ctx context.Context, server string) (net.Conn, error) {
 		return nil, err
 	}
 	secure := tls.Client(raw, cfg)
+	// If the server hangs, dial's next attempt must go to another address.
+	defer time.AfterFunc(redialInterval/2, func() { p.avoid(raw) }).Stop()
 	if err := secure.HandshakeContext(ctx); err != nil {
+		p.avoid(raw)
 		_ = raw.Close()
 		if errors.Is(err, io.EOF) {
 			err = errNoTLS

@@ -86,7 +86,7 @@ func (l *sessionLink) awaitConn(ctx context.Context) (*conn, string, error) {
 			if _, ended := l.current(); ended == nil && !errors.Is(err, errNeedNewSession) {
 				l.backend.pool.recordFailure(at, err)
 			}
-			l.backend.pool.moveOnFrom(at)
+			l.backend.pool.moveOnFrom(at, raw)
 			if isSameOnEveryServer(err) {
 				return nil, server, err
 			}
@@ -165,9 +165,9 @@ func (l *sessionLink) pingLoop(c *conn) {
 // server too, so that they do not wait for it as well.
 func (l *sessionLink) drop(c *conn, why error) {
 	c.close(why)
-	l.backend.pool.moveOnFrom(c.server)
+	l.backend.pool.moveOnFrom(c.server, c.net)
 	if errors.Is(why, errNoReply) {
-		l.backend.disconnectFrom(c.server)
+		l.backend.disconnectFrom(c)
 	}
 }
 

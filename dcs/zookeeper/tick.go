@@ -126,6 +126,7 @@ func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 	}
 	t, final := b.queryTick(ctx, raw, server)
 	if t.least == 0 {
+		b.pool.avoid(raw)
 		return
 	}
 	b.mu.Lock()
