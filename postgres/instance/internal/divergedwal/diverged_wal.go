@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -24,9 +25,10 @@ type divergedWAL struct {
 	files       []string     // of pg_wal
 	segmentSize int64        // in bytes
 
-	commits     int    // transactions that were committed there
-	first, last string // times of the first and the last commit
-	problem     string // why the WAL could not be read
+	commits     int             // transactions that were committed there
+	first, last string          // times of the first and the last commit
+	prepared    map[string]bool // IDs of the transactions that were prepared there, and not ended
+	problem     string          // why the WAL could not be read
 }
 
 // reportName is the file that describes a folder of kept WAL.
@@ -83,25 +85,39 @@ func isSegmentInUse(path string, start postgres.LSN) bool {
 // countCommits counts the transactions with pg_waldump. That program always fails at the end of the
 // WAL, so only its output counts.
 func (p *divergedWAL) countCommits(ctx context.Context, d *datadir.Dir) {
+	p.prepared = map[string]bool{}
 	cmd := program.Command{
 		Path: d.Programs.Path(program.WALDump),
 		Args: append(p.arguments(filepath.Join(d.Path, "pg_wal")), "--rmgr=Transaction"),
 		Env:  program.PlainEnvironment("TZ=UTC"),
-		Line: func(line string) {
-			_, at, ok := strings.Cut(line, "desc: COMMIT ")
-			if !ok {
-				return
-			}
-			at, _, _ = strings.Cut(at, ";")
-			if p.commits++; p.commits == 1 {
-				p.first = at
-			}
-			p.last = at
-		},
+		Line: p.countRecord,
 	}
 	// "invalid record length", "could not find a valid record"
 	if err := cmd.Run(ctx); err != nil && p.commits == 0 && !strings.Contains(err.Error(), "record") {
 		p.problem = err.Error()
+	}
+}
+
+// transactionRecord matches a line of pg_waldump. The groups are the transaction that wrote the
+// record, its kind, the prepared transaction that it ends, and the rest, which begins with the time
+// for a commit.
+var transactionRecord = regexp.MustCompile(`tx: +(\d+), .*?desc: (\w+) (?:(\d+): )?([^;]*)`)
+
+func (p *divergedWAL) countRecord(line string) {
+	m := transactionRecord.FindStringSubmatch(line)
+	if m == nil {
+		return
+	}
+	writer, kind, ended, at := m[1], m[2], m[3], m[4]
+	delete(p.prepared, ended)
+	switch kind {
+	case "PREPARE": // its coordinator counts on being able to commit it
+		p.prepared[writer] = true
+	case "COMMIT", "COMMIT_PREPARED":
+		if p.commits++; p.commits == 1 {
+			p.first = at
+		}
+		p.last = at
 	}
 }
 
@@ -123,6 +139,10 @@ func (p *divergedWAL) report(folder string) string {
 		fmt.Fprintf(&b, "transactions: unknown, as pg_waldump failed: %s\n", p.problem)
 	} else if p.commits > 0 {
 		fmt.Fprintf(&b, "transactions: %d committed, from %s to %s\n", p.commits, p.first, p.last)
+	}
+	if len(p.prepared) > 0 {
+		fmt.Fprintf(&b, "prepared:     %d, neither committed nor rolled back; their coordinator may count on them\n",
+			len(p.prepared))
 	}
 	fmt.Fprintf(&b, "\nTo see what they changed: pg_waldump %s\n", strings.Join(p.arguments(folder), " "))
 	fmt.Fprintf(&b, "To recover the rows: restore a base backup from before %s elsewhere, "+

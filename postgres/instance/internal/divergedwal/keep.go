@@ -51,7 +51,7 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 	if p.bytes() > limit {
 		return fmt.Errorf("%d MB of WAL is more than keep_diverged allows (%d MB)", p.bytes()>>20, limit>>20)
 	}
-	if p.countCommits(ctx, k.Data); p.commits == 0 && p.problem == "" && p.start == p.from {
+	if p.countCommits(ctx, k.Data); p.commits+len(p.prepared) == 0 && p.problem == "" && p.start == p.from {
 		return nil // usually just a shutdown checkpoint, which is not worth keeping
 	}
 	all := datadir.Beside(k.Data.StateDir, k.Data.Path, ".diverged")
@@ -66,7 +66,7 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 		return errors.Join(err, os.RemoveAll(to))
 	}
 	k.Log.Warn("discarding transactions that the leader does not have; a copy of their WAL is kept",
-		"transactions", p.commits, "timeline", p.timeline, "from", p.from, "folder", to)
+		"transactions", p.commits, "prepared", len(p.prepared), "timeline", p.timeline, "from", p.from, "folder", to)
 	return nil
 }
 
