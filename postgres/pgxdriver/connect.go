@@ -42,7 +42,21 @@ func (c Connector) Connect(ctx context.Context, p postgres.ConnectParams) (postg
 		end()
 		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), serverError(err))
 	}
+	if err := acceptRawText(ctx, pg, p); err != nil {
+		end()
+		return nil, fmt.Errorf("connect to %s: set client_encoding: %w", address(p.Conninfo), serverError(err))
+	}
 	return &conn{pg: pg, closeSockets: end}, nil
+}
+
+// acceptRawText lets a session in a SQL_ASCII database read any bytes. The server converts nothing
+// there, but fails a whole query for one name of a database or role that is not valid in the
+// client's encoding.
+func acceptRawText(ctx context.Context, pg *pgconn.PgConn, p postgres.ConnectParams) error {
+	if p.Replication || p.Session["client_encoding"] == "" || pg.ParameterStatus("server_encoding") != "SQL_ASCII" {
+		return nil
+	}
+	return pg.Exec(ctx, "SET client_encoding = 'SQL_ASCII'").Close()
 }
 
 // dialer opens sockets that are closed when life ends. pgx spends up to 15 s in the background
