@@ -25,6 +25,13 @@ func (d *Dir) peekControl() (c postgres.Control, ok bool) {
 	return decodeControl(raw)
 }
 
+// WALSegmentSize returns the size of a WAL file in bytes, or 0 if it is not known without starting
+// a program.
+func (d *Dir) WALSegmentSize() int64 {
+	c, _ := d.peekControl()
+	return int64(c.WALSegmentSize)
+}
+
 func decodeControl(raw []byte) (c postgres.Control, ok bool) {
 	if len(raw) < postgres.WALPageSize {
 		return c, false

@@ -1,6 +1,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// walSegmentSize is the size of a WAL file. A server without space for the next one exits.
-const walSegmentSize = 16 << 20
+// minFree is the free space below which any disk counts as full.
+const minFree = 16 << 20
 
 // probeDisks writes a page to the disk of the data directory, and to that of pg_wal where that is
 // another one.
@@ -34,7 +35,7 @@ func (c *Checkup) probeDisks(context.Context) []postgres.Ailment {
 }
 
 func (c *Checkup) probeDisk(what, dir string) []postgres.Ailment {
-	least := int64(walSegmentSize)
+	least := c.neededSpace(dir)
 	if c.isDiskFull {
 		least *= 2 // hysteresis: the result must not flip with each file
 	}
@@ -53,6 +54,18 @@ func (c *Checkup) probeDisk(what, dir string) []postgres.Ailment {
 		return healthProblem(postgres.DiskFails, "a write to the disk of %s failed: %v", what, err)
 	}
 	return nil
+}
+
+// neededSpace is the size of a WAL file if dir is on the disk of pg_wal, and at least minFree. A
+// server without space for the next file exits.
+func (c *Checkup) neededSpace(dir string) int64 {
+	var own, wal unix.Stat_t
+	if unix.Stat(dir, &own) != nil || unix.Stat(filepath.Join(c.Data.Path, "pg_wal"), &wal) != nil ||
+		own.Dev != wal.Dev {
+		return minFree
+	}
+	c.walSegmentSize = cmp.Or(c.Data.WALSegmentSize(), c.walSegmentSize) // a read may meet a write
+	return max(minFree, c.walSegmentSize)
 }
 
 func healthProblem(kind postgres.AilmentKind, format string, args ...any) []postgres.Ailment {

@@ -6,11 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
 // A leader hands over for a disk that fails, and a standby stays out of elections.
 func TestLackOfDescriptorsIsNoFailureOfTheDisk(t *testing.T) {
 	dir := t.TempDir()
+	c := &Checkup{Data: &datadir.Dir{Path: dir}}
 	var before unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
 		t.Fatal(err)
@@ -18,14 +20,14 @@ func TestLackOfDescriptorsIsNoFailureOfTheDisk(t *testing.T) {
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Max: before.Max}); err != nil {
 		t.Fatal(err)
 	}
-	found := new(Checkup).probeDisk("the data directory", dir)
+	found := c.probeDisk("the data directory", dir)
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
 		t.Fatal(err)
 	}
 	if len(found) != 1 || found[0].Kind != postgres.OutOfFiles || found[0].Kind.Disk() {
 		t.Errorf("without descriptors: %v", found)
 	}
-	if found = new(Checkup).probeDisk("the data directory", dir+"/missing"); len(found) != 1 || !found[0].Kind.Disk() {
+	if found = c.probeDisk("the data directory", dir+"/missing"); len(found) != 1 || !found[0].Kind.Disk() {
 		t.Errorf("a write that fails: %v", found)
 	}
 }

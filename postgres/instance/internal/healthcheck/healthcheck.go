@@ -22,9 +22,10 @@ type Checkup struct {
 
 	disk, postmaster, login periodicProbe
 
-	isDiskFull bool // owned by the disk probe
-	oldestMu   sync.Mutex
-	oldest     oldestUnarchived
+	isDiskFull     bool  // owned by the disk probe
+	walSegmentSize int64 // likewise
+	oldestMu       sync.Mutex
+	oldest         oldestUnarchived
 }
 
 const (
