@@ -39,6 +39,11 @@ func TestWipeChecksTheClone(t *testing.T) {
 	missing := []postgres.ReplicaMethod{{Name: "tool", Command: "/no/such/tool restore"}}
 	refused(postgres.Task{Upstream: a.upstream(), Methods: missing}, "/no/such/tool")
 
+	inside := b.cfg.DataDir + "/space"
+	cfg.Settings.BaseBackup[1] = "--tablespace-mapping=" + space + "=" + inside
+	refused(clone, "inside the data directory")
+	cfg.Settings.BaseBackup[1] = "--tablespace-mapping=" + space + "=" + copied
+
 	mustWrite(t, wal+"/walg_data/walg_archive_status/000000010000000000000001", "")
 	b.mustRun(postgres.Task{Kind: postgres.TaskWipe, Upstream: a.upstream()})
 	b.mustRun(clone)

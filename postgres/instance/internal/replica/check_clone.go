@@ -85,6 +85,9 @@ func (c *Copier) checkTablespaces(ctx context.Context, u *postgres.Upstream) err
 		if len(left) > 0 {
 			err = errors.New("pg_basebackup needs it empty, and it would still have " + strings.Join(left, ", "))
 		}
+		if c.Data.Contains(place) { // the copy of the data directory has that folder too
+			err = errors.New("pg_basebackup cannot fill a tablespace that is inside the data directory")
+		}
 		if err == nil {
 			err = checkWritable(place)
 		}
