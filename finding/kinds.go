@@ -88,6 +88,7 @@ const (
 	DiskFails        Kind = "disk-fails"
 	DiskHangs        Kind = "disk-hangs"
 	StartFails       Kind = "start-fails"
+	VolumeMissing    Kind = "volume-missing"
 	ServerHangs      Kind = "server-hangs"
 	NoNewSessions    Kind = "no-new-sessions"
 	SessionsFail     Kind = "sessions-fail"

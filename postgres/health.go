@@ -15,6 +15,7 @@ const (
 	DiskReadOnly    AilmentKind = "disk-read-only"    // the file system is read-only
 	DiskFails       AilmentKind = "disk-fails"        // a write fails for another reason
 	DiskHangs       AilmentKind = "disk-hangs"        // a write hangs
+	VolumeMissing   AilmentKind = "volume-missing"    // a tablespace or pg_wal is gone, or was for a while
 	ServerHangs     AilmentKind = "server-hangs"      // the postmaster answers no new client
 	NoNewSessions   AilmentKind = "no-new-sessions"   // it lacks a process or other resource for a new client
 	SessionsFail    AilmentKind = "sessions-fail"     // a defect of this server ends each new session
@@ -35,5 +36,5 @@ const (
 
 // Disk reports whether k is a disk problem. Such a server cannot be promoted and should not lead.
 func (k AilmentKind) Disk() bool {
-	return k == DiskFull || k == DiskReadOnly || k == DiskFails || k == DiskHangs
+	return k == DiskFull || k == DiskReadOnly || k == DiskFails || k == DiskHangs || k == VolumeMissing
 }

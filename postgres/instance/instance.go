@@ -61,6 +61,7 @@ func New(cfg Config) (*Instance, error) {
 	i.server.SweepTools()
 	i.loadStateFromDisk()
 	i.server.Running()
+	i.life.Go(i.watchTablespaces)
 	i.archiver.Resume()
 	return i, nil
 }
@@ -105,7 +106,7 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 
 // Disturbed signals immediately when the server closes the connection that Observe uses while the
 // postmaster keeps running. Either a backend was killed and the postmaster reinitializes, or the
-// agent's session was terminated.
+// agent's session was terminated. It also signals when a tablespace goes away.
 func (i *Instance) Disturbed() <-chan postgres.Postmaster { return i.observer.SessionLost() }
 
 // Exits reports each postmaster exit as it happens, even if the agent did not start the postmaster.

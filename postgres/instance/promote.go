@@ -31,6 +31,9 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 			return fmt.Errorf("%w: %w", postgres.ErrRefused, err)
 		}
 	}
+	if err := i.checkTablespaces(ctx); err != nil {
+		return err
+	}
 	control, err := i.openStandbyControlFile()
 	if err != nil {
 		return err

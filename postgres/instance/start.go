@@ -57,6 +57,9 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 		}
 		return err
 	}
+	if err := i.checkTablespaces(ctx); err != nil { // the server runs, so the rules deal with it
+		i.log.Warn("a tablespace was lost during the start", "error", err)
+	}
 	if w, ok := i.cfg.Launcher.(Witness); ok && !t.AsPrimary {
 		w.Started(r.ID)
 	}

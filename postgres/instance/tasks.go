@@ -167,7 +167,7 @@ func (i *Instance) wipe(ctx context.Context, t postgres.Task, phase func(postgre
 		}
 	}
 	if !t.Rename && i.copier.KeepsData() { // the marker prevents any other use of the data
-		return nil
+		return i.data.Remove(datadir.SplitMark)
 	}
 	if err := i.data.Empty(); err != nil {
 		return err

@@ -3,6 +3,8 @@ package instance
 import (
 	"errors"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -37,6 +39,7 @@ func TestVolumeIsNotMounted(t *testing.T) {
 			_, err := a.tryRun(task)
 			wantError(t, err, volume+" is missing", "is its volume mounted?")
 		}
+		a.awaitMissingVolume(volume+" is missing")
 		// Remove fails if anything was written to the mount point.
 		if err := errors.Join(os.Remove(volume), os.Rename(volume+".away", volume)); err != nil {
 			t.Fatal(err)
@@ -46,4 +49,47 @@ func TestVolumeIsNotMounted(t *testing.T) {
 	if got := a.sql("SELECT count(*) FROM public.t"); got != "1001" {
 		t.Errorf("%s rows of 1001", got)
 	}
+}
+
+// awaitMissingVolume waits for that health problem, with that text.
+func (n *node) awaitMissingVolume(text string) {
+	n.t.Helper()
+	n.eventually("volume-missing: "+text, func(o postgres.Observation) bool {
+		return slices.ContainsFunc(o.Ails, func(a postgres.Ailment) bool {
+			return a.Kind == postgres.VolumeMissing && strings.Contains(a.Cause, text)
+		})
+	})
+}
+
+// TestVolumeGoesAwayUnderAStandby lets replay create a tablespace anew in the bare mount point. The
+// standby is not promoted, and starts no more when the volume is back, until it is copied anew.
+func TestVolumeGoesAwayUnderAStandby(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	cfg := testConfig(t, a.cfg.BinDir, "b")
+	space, volume := t.TempDir(), cfg.DataDir+".space"
+	a.sql("CREATE TABLESPACE s LOCATION '" + space + "'")
+	a.sql("CREATE TABLE public.t TABLESPACE s AS SELECT generate_series(1, 1000) i")
+	cfg.Settings.BaseBackup = []string{"--tablespace-mapping=" + space + "=" + volume}
+	b := newNode(t, cfg)
+	clone := postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}
+	start := postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()}
+	b.mustRun(clone)
+	b.mustRun(start)
+
+	must(t, errors.Join(os.Rename(volume, volume+".away"), os.Mkdir(volume, 0o700)))
+	b.awaitMissingVolume(volume+" has gone away")
+	a.sql("CREATE TABLE public.u (i int) TABLESPACE s")
+	b.awaitMissingVolume(volume+" was replaced")
+	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskPromote})
+	wantError(t, err, volume+" was replaced")
+
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	must(t, errors.Join(os.RemoveAll(volume), os.Rename(volume+".away", volume)))
+	_, err = b.tryRun(start)
+	wantError(t, err, volume+" was replaced", "reinitialize")
+
+	b.mustRun(postgres.Task{Kind: postgres.TaskWipe, Upstream: a.upstream()})
+	b.mustRun(clone)
+	b.mustRun(start)
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 }

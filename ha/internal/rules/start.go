@@ -12,6 +12,7 @@ import (
 // wrong.
 var startRules = []Rule{
 	{"start.unobserved", evenPaused, startUnobserved},
+	{"start.volume-missing", unlessPaused, reportsFailure(startVolumeMissing)},
 	{"start.accepted", unlessPaused, startAccepted},
 	{"start.store-unknown", evenPaused, startStoreUnknown},
 	{"start.name-taken", evenPaused, reportsFailure(startNameTaken)},
@@ -42,6 +43,20 @@ func startUnobserved(now time.Time, v *state.View) Verdict {
 		return wait("%s has ended: checking the result", v.LastTask.Task.Kind)
 	}
 	return pass("the server was observed")
+}
+
+// startVolumeMissing kills a server that has lost a tablespace, in any role and during any task.
+// Replay would create those tables anew, almost empty, and a clean stop needs their files. No
+// server starts on such data, so a leader then hands over (safety section 13).
+func startVolumeMissing(now time.Time, v *state.View) Verdict {
+	switch why := missingVolume(v); {
+	case why == "" || !v.IsRunning():
+		return pass("no server runs without a tablespace")
+	case v.Before(now, v.Killed.Add(time.Second)):
+		return pass("the server was killed a moment ago")
+	default:
+		return act("killing the server: "+why, state.KillServer{Cause: why})
+	}
 }
 
 // startAccepted is vacant.accepted for an agent that was started during an outage of the store.

@@ -7,7 +7,7 @@ var clusterEntries = []Entry{{
 	Remedy: "tanistctl explain says what each member waits for",
 	Follows: []Link{{SameMember, []string{
 		"server-hangs", "sessions-fail", "no-new-sessions", "closed-after-crash", "data-unusable",
-		"disk-full", "disk-fails", "disk-hangs", "disk-read-only",
+		"disk-full", "disk-fails", "disk-hangs", "disk-read-only", "volume-missing",
 	}}, {Always, []string{
 		"store-majority-lost", "api-server-fails", "store-refuses-writes", "store-replaced",
 		"leader-not-member", "member-gone",

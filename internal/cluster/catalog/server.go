@@ -24,7 +24,13 @@ var serverEntries = []Entry{{
 	Kind: "start-fails", Severity: warning, Patient: true, QuotesStep: true,
 	Meaning: "The last start of a member's server has failed.",
 	Remedy:  "remove the cause; the agent tries again",
-	Follows: []Link{{SameMember, []string{"data-unusable", "disk-full", "disk-fails", "disk-read-only"}}},
+	Follows: []Link{{SameMember, []string{
+		"data-unusable", "disk-full", "disk-fails", "disk-read-only", "volume-missing",
+	}}},
+}, {
+	Kind: "volume-missing", Severity: critical, Obstacle: Disk,
+	Meaning: "A tablespace or pg_wal is missing, or a tablespace was replaced under the running server.",
+	Remedy:  "mount the volume; if it is lost or was replaced, reinitialize the member",
 }, {
 	Kind: "server-hangs", Severity: critical, Obstacle: NoSessions,
 	Meaning: "The postmaster answers no new client.",

@@ -27,6 +27,8 @@ type Dir struct {
 
 	lastHistory atomic.Pointer[historyFile] // see ReadHistory
 
+	tablespaces tablespaceWatch
+
 	filling atomic.Bool // the agent is creating files in the directory
 
 	warnedAboutAttribute atomic.Bool // the failure to copy the marker was logged

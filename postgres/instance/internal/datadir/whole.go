@@ -18,10 +18,13 @@ import (
 // truncates those tables on the standbys too. A standby without its pg_wal reads the archive, and
 // lacks the commits that it has confirmed since.
 
-// CheckWhole refuses a data directory that lacks a tablespace or its WAL. No server may run on it:
-// one that drops a tablespace removes the folder before the link.
+// CheckWhole refuses a data directory that lacks a tablespace or its WAL, or has the SplitMark. No
+// server may run on it: one that drops a tablespace removes the folder before the link.
 func (d *Dir) CheckWhole(c *postgres.Control, needsWAL bool) error {
-	err := d.checkTablespaces(c)
+	err := d.checkTablespacesKept()
+	if err == nil {
+		err = d.checkTablespaces(c)
+	}
 	if err == nil && needsWAL {
 		err = d.checkWAL()
 	}

@@ -49,6 +49,9 @@ func (e *Observer) sendSessionLost(p postgres.Postmaster) {
 	}
 }
 
+// Disturb asks for an observation of that server, as a lost session does.
+func (e *Observer) Disturb(p postgres.Postmaster) { e.sendSessionLost(p) }
+
 // SessionLost signals immediately when the server closes the connection that Observe uses while the
 // postmaster keeps running. Either a backend was killed and the postmaster reinitializes, or the
 // agent's session was terminated.

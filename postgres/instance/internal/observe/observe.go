@@ -120,10 +120,11 @@ type diskFacts struct {
 	upgradeBegun   bool   // read only without a status
 	bootstrapPause string // read only without data
 
-	nameTaken bool
-	replaced  *postgres.Replaced
-	restored  bool              // read only while no server runs
-	stored    postgres.Position // likewise
+	nameTaken  bool
+	replaced   *postgres.Replaced
+	restored   bool              // read only while no server runs
+	stored     postgres.Position // likewise
+	incomplete error             // likewise
 
 	restoreFile, restoreError string // see conf.Files.RestoreError
 }
@@ -145,7 +146,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	e.checkup.Begin(r != nil)
 	if r == nil {
 		o.Restored, o.Stored, o.UpgradeBegun = d.restored, d.stored, d.upgradeBegun
-		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Disks()
+		o.Unarchived, o.Ails = len(d.unarchived), slices.Concat(e.checkup.Disks(), missingVolume(d.incomplete))
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.cancelRequest()
 		// Do not wait for the lock: the cancelled request may still hold it, and this observation
@@ -182,7 +183,8 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
 	o.LoginAge, o.Ails = e.checkup.Logins(r.ID)
-	o.Ails = slices.Concat(e.checkup.Disks(), o.Ails, e.healthProblems(facts, d.unarchived), d.restoreFails(o.SQL))
+	o.Ails = slices.Concat(e.checkup.Disks(), missingVolume(e.Data.LostTablespace()), o.Ails,
+		e.healthProblems(facts, d.unarchived), d.restoreFails(o.SQL))
 	o.Forked = e.forked(o, d.target)
 	return o
 }

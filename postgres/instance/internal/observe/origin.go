@@ -2,7 +2,7 @@ package observe
 
 import "github.com/tanist-ha/tanist/postgres"
 
-// readOrigin reads what can show that the data directory was replaced.
+// readOrigin reads what can show that the data directory was replaced, or lacks a part.
 func (e *Observer) readOrigin(d *diskFacts) (err error) {
 	if d.replaced, err = e.Data.ReadReplaced(); err != nil {
 		return err
@@ -10,9 +10,17 @@ func (e *Observer) readOrigin(d *diskFacts) (err error) {
 	if d.control == nil || d.dataDir != postgres.DataDirReady || e.Server.Running() != nil {
 		return nil
 	}
-	d.restored = e.Data.IsRestored()
+	d.restored, d.incomplete = e.Data.IsRestored(), e.Data.CheckWhole(d.control, true)
 	if d.stored, err = e.Data.Stored(d.control); err != nil {
 		e.Log.Debug("the end of the stopped server's WAL is not known", "error", err)
 	}
 	return nil
+}
+
+// missingVolume is the health problem for what CheckWhole or the watch of tablespaces has found.
+func missingVolume(found error) []postgres.Ailment {
+	if found == nil {
+		return nil
+	}
+	return []postgres.Ailment{{Kind: postgres.VolumeMissing, Cause: found.Error()}}
 }
