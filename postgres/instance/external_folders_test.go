@@ -31,6 +31,11 @@ func TestCloneWithTablespace(t *testing.T) {
 		t.Fatalf("the clone took the leader's tablespace: %s", got)
 	}
 	changed := b.settings()
+	changed.BaseBackup = []string{"--tablespace-mapping=" + space + "=" + cfg.DataDir + "/space"}
+	b.conf.Set(changed)
+	must(t, os.Mkdir(a.cfg.DataDir+"/space", 0o700))
+	_, err = b.tryRun(clone)
+	wantError(t, err, "File exists", "inside the data directory")
 	changed.BaseBackup = []string{"--tablespace-mapping=" + space + "=" + copied}
 	b.conf.Set(changed)
 
@@ -69,6 +74,54 @@ func TestCloneWithTablespace(t *testing.T) {
 	hand.mustRun(postgres.Task{Kind: postgres.TaskWipe})
 	if entries, err := os.ReadDir(copied); err != nil || len(entries) != 1 {
 		t.Errorf("the tablespace of another server was emptied: %v, %v", entries, err)
+	}
+}
+
+// TestRefusedBackupWithTablespace: pg_basebackup takes over from a method that has restored a
+// backup of another major over the member's data. Folders that were there before are kept.
+func TestRefusedBackupWithTablespace(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	space, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
+	wayBack := filepath.Join(t.TempDir(), "PG_12_1")
+	mustWrite(t, wayBack+"/5/1234", "rows")
+	a.sql("CREATE TABLESPACE s LOCATION '" + space + "'")
+	cfg := testConfig(t, a.cfg.BinDir, "b")
+	cfg.Settings.BaseBackup = []string{"--tablespace-mapping=" + space + "=" + copied}
+	b := newNode(t, cfg)
+	clone := postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}
+	b.mustRun(clone)
+
+	script := filepath.Join(t.TempDir(), "restore")
+	tool := postgres.ReplicaMethod{Name: "tool", Command: script, Plain: true, KeepData: true}
+	fallback := postgres.ReplicaMethod{Name: postgres.MethodBaseBackup}
+	reinit := func(does string, methods ...postgres.ReplicaMethod) error {
+		mustWrite(t, script, "#!/bin/sh\nrm -f "+cfg.DataDir+"/pg_tblspc/*\n"+does+"\nexit 1\n")
+		s := b.settings()
+		s.ReplicaMethods = methods
+		b.conf.Set(s)
+		b.mustRun(postgres.Task{Kind: postgres.TaskWipe})
+		_, err := b.tryRun(clone)
+		return err
+	}
+	restores := "mkdir -p " + copied + "/PG_13_1/5"
+	must(t, reinit(restores, tool, fallback))
+
+	wantError(t, reinit(restores, tool), "tool")
+	_, err := b.tryRun(clone)
+	wantError(t, err, "tool")
+	if entries, err := os.ReadDir(copied); err != nil || len(entries) != 2 {
+		t.Errorf("the method cannot resume from %v, %v", entries, err)
+	}
+	clone.Methods = []postgres.ReplicaMethod{fallback}
+	b.mustRun(clone)
+	clone.Methods = nil
+
+	time.Sleep(1100 * time.Millisecond) // wayBack is older than the clone
+	for _, does := range []string{"mv " + wayBack + " " + copied, restores} {
+		wantError(t, reinit(does, tool, fallback), "exists but is not empty")
+		if !disk.Exists(copied + "/PG_12_1/5/1234") {
+			t.Fatalf("the data from before an upgrade are deleted after: %s", does)
+		}
 	}
 }
 

@@ -143,7 +143,9 @@ func (i *Instance) wipe(ctx context.Context, t postgres.Task, phase func(postgre
 	}
 	m, err := i.data.ReadMarker()
 	if err == nil && m != nil && !m.Whole {
-		err = errors.Join(i.data.CheckMarkerMatches(), i.data.RemoveCreated())
+		if err = i.data.CheckMarkerMatches(); err == nil {
+			err = i.data.RemoveCreated()
+		}
 	}
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ type Marker struct {
 	Work postgres.TaskKind `json:"work"` // bootstrap, clone, rewind or wipe
 	// Whole says that the work was finished: the directory may be started, as a standby.
 	Whole bool `json:"whole"`
-	// Made is what an unfinished clone has made outside of the data directory.
+	// Made is what an unfinished clone has made or taken over outside of the data directory.
 	Made []fileIdentity `json:"made,omitempty"`
 	// Of identifies the data that the work applies to. WriteMarker sets it; older versions did not.
 	Of *dirIdentity `json:"of,omitempty"`

@@ -3,19 +3,23 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
+	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// pg_basebackup puts tablespaces into empty folders outside the data directory. If it is
-// interrupted, its files stay there, and nothing in the data directory points to them. So the
-// marker records each folder that appears in a previously empty location during a clone. Nothing
-// else is ever deleted there.
+// A clone puts tablespaces into folders outside the data directory. If it is interrupted or its
+// copy is refused, its files stay there, and perhaps nothing in the data directory points to them.
+// So the marker records each folder that is created in a free location during a clone, and those of
+// the discarded data that were kept for it. Nothing else is ever deleted there.
 
 // trackInterval is how often a clone scans for new folders. If the agent is killed, a folder that
 // appeared since the last scan stays.
@@ -26,10 +30,10 @@ func (d *Dir) RecordCreated(m *Marker, places []string) {
 	known, version := len(m.Made), d.recordVersionFile(m)
 	for _, place := range places {
 		// A path that is a malformed pattern matches nothing, and is left alone.
-		names, _ := filepath.Glob(filepath.Join(place, d.TablespacePrefix()+"*"))
+		names, _ := filepath.Glob(filepath.Join(place, "PG_*"))
 		for _, name := range names {
 			f, err := identify(name)
-			if err == nil && !m.has(f) {
+			if err == nil && !m.has(f) && d.isMadeByWork(m, f) {
 				m.Made = append(m.Made, f)
 			}
 		}
@@ -40,6 +44,63 @@ func (d *Dir) RecordCreated(m *Marker, places []string) {
 	if err := d.WriteMarker(*m); err != nil {
 		d.Log.Warn("could not record the files that the task creates", "error", err)
 	}
+}
+
+// isMadeByWork reports whether the work has made a folder that appeared in a free location. One
+// that was moved or mounted there is older. A backup may be of another major, but so are the data
+// from before an upgrade: where the file system knows no age, only our major's folder counts.
+func (d *Dir) isMadeByWork(m *Marker, f fileIdentity) bool {
+	if f.Born == 0 || m.Of == nil {
+		return strings.HasPrefix(filepath.Base(f.Path), d.TablespacePrefix())
+	}
+	return f.Born >= m.Of.Since
+}
+
+// RecordTablespaces adds to the marker the tablespaces that Empty would delete. A command that
+// restores over the old data may remove their links.
+func (d *Dir) RecordTablespaces() error {
+	m, err := d.ReadMarker()
+	if err != nil || m == nil || !d.markerMatches(m) {
+		return err
+	}
+	for _, l := range d.linkedFolders() {
+		names, _ := filepath.Glob(filepath.Join(l.path, "PG_*")) // a malformed pattern matches nothing
+		for _, name := range names {
+			f, err := identify(name)
+			if err == nil && !m.has(f) && l.isPostgresEntry(filepath.Base(name)) && d.usedByAnother(l.path) == "" {
+				m.Made = append(m.Made, f)
+			}
+		}
+	}
+	return d.WriteMarker(*m)
+}
+
+// IsFree reports whether the location of a tablespace is missing, or has only what the marker
+// records.
+func (d *Dir) IsFree(place string) bool {
+	entries, err := os.ReadDir(place)
+	if len(entries) == 0 {
+		return err == nil || errors.Is(err, fs.ErrNotExist)
+	}
+	m, err := d.ReadMarker()
+	return err == nil && m != nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		f, err := identify(filepath.Join(place, e.Name()))
+		return err != nil || !m.has(f)
+	})
+}
+
+// BeginClone writes the marker of a clone. What an earlier attempt has recorded stays in it: a
+// method may resume from those files.
+func (d *Dir) BeginClone() error {
+	earlier, err := d.ReadMarker()
+	if err != nil {
+		return err
+	}
+	m := Marker{Work: postgres.TaskClone}
+	if earlier != nil && !earlier.Whole {
+		m.Made = earlier.Made
+	}
+	return d.WriteMarker(m)
 }
 
 // recordVersionFile records the PG_VERSION that the work created, and reports whether it changed.

@@ -160,7 +160,15 @@ func Disk(err error) error {
 
 // Clone adds a hint to an error of pg_basebackup.
 func (a *Server) Clone(err error) error {
-	if err == nil || !strings.Contains(err.Error(), "exists but is not empty") {
+	if err == nil {
+		return nil
+	}
+	_, rest, _ := strings.Cut(err.Error(), `could not create directory "`+a.DataDir+"/")
+	if strings.Contains(rest, `": File exists`) { // it has made that folder itself, for the tablespace
+		return fmt.Errorf("%w (hint: pg_basebackup cannot fill a tablespace that is inside the data directory: "+
+			"name another folder in postgresql.basebackup, as tablespace-mapping)", err)
+	}
+	if !strings.Contains(err.Error(), "exists but is not empty") {
 		return err
 	}
 	if strings.Contains(err.Error(), `"`+a.DataDir+`"`) && disk.Exists(filepath.Join(a.DataDir, "lost+found")) {

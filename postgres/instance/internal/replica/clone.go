@@ -67,16 +67,16 @@ func (c *Copier) prepareClone(ctx context.Context, u *postgres.Upstream) error {
 			return err
 		}
 	}
-	if err := c.Data.RemoveCreated(); err != nil {
-		return err
-	}
-	return c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskClone})
+	return c.Data.BeginClone()
 }
 
-// trackCreated records what a base backup creates, inside and outside the data directory, until the
-// returned function is called.
+// trackCreated records what a method creates, in the data directory and in the tablespaces of u,
+// until the returned function is called.
 func (c *Copier) trackCreated(ctx context.Context, u *postgres.Upstream) (stop func(), err error) {
-	places, err := c.emptyTablespaces(ctx, u)
+	if u == nil {
+		return c.Data.TrackCreated(nil)
+	}
+	places, err := c.freeTablespaces(ctx, u)
 	if err != nil {
 		c.Log.Info("could not list the tablespaces: if the clone is interrupted, remove its files there manually",
 			"upstream", u.Name, "error", err)

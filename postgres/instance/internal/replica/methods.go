@@ -145,13 +145,8 @@ func (c *Copier) copyFromServer(ctx context.Context, t postgres.Task, phase func
 func (c *Copier) restore(
 	ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, phase func(postgres.Phase),
 ) error {
-	if !m.KeepData {
-		if c.hasFiles() {
-			reportStep(phase, "removing the files of an earlier attempt")
-		}
-		if err := c.Data.Vacate(); err != nil {
-			return err
-		}
+	if err := c.prepareRestore(m, phase); err != nil {
+		return err
 	}
 	args, env := m.Args, []string(nil)
 	connstring := ""
@@ -164,7 +159,7 @@ func (c *Copier) restore(
 			"--scope="+c.Conf.Scope, "--role=replica", "--datadir="+c.Data.Path, "--connstring="+connstring)
 	}
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: m.Name + " makes the copy"})
-	stopTracking, err := c.Data.TrackCreated(nil)
+	stopTracking, err := c.trackCreated(ctx, t.Upstream)
 	if err != nil {
 		return err
 	}
@@ -177,6 +172,20 @@ func (c *Copier) restore(
 		return fmt.Errorf("the data restored by %s cannot be used: %w", m.Name, err)
 	}
 	return nil
+}
+
+// prepareRestore removes what is left of earlier data, unless the method makes use of it.
+func (c *Copier) prepareRestore(m postgres.ReplicaMethod, phase func(postgres.Phase)) error {
+	if m.KeepData {
+		return c.Data.RecordTablespaces()
+	}
+	if c.hasFiles() {
+		reportStep(phase, "removing the files of an earlier attempt")
+	}
+	if err := c.Data.RemoveCreated(); err != nil {
+		return err
+	}
+	return c.Data.Vacate()
 }
 
 // checkRestored rejects a backup of another cluster, or on a timeline that the upstream abandoned.

@@ -2,9 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,13 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// emptyTablespaces returns the local folders for the tablespaces of u that are missing or empty.
-func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]string, error) {
+// freeTablespaces returns the local folders for the tablespaces of u that have no data of others.
+func (c *Copier) freeTablespaces(ctx context.Context, u *postgres.Upstream) ([]string, error) {
 	places, err := c.tablespaces(ctx, u)
-	return slices.DeleteFunc(places, func(place string) bool {
-		entries, err := os.ReadDir(place)
-		return len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
-	}), err
+	return slices.DeleteFunc(places, func(place string) bool { return !c.Data.IsFree(place) }), err
 }
 
 // tablespaces returns the local folders for the tablespaces of u.
