@@ -67,6 +67,9 @@ func TestWhyVacant(t *testing.T) {
 			v.Store.Outage = Outage{From: now.Add(-20 * time.Minute), To: now.Add(-19 * time.Minute)}
 		}},
 		{"b let its leader key expire", true, func(v *state.View) {
+			v.Store.Outage = Outage{From: now.Add(-30 * time.Second), To: now.Add(-10 * time.Second)}
+		}},
+		{"b let its leader key expire", true, func(v *state.View) {
 			v.Store.Outage = Outage{From: now.Add(-time.Second), To: now}
 		}},
 	} {

@@ -58,9 +58,13 @@ func outageLength(s *state.Succession, end time.Time) time.Duration {
 	return max(end.Sub(s.OutageStart), end.Sub(s.Asked)+s.Vacant) // the other clock may be ahead
 }
 
+// expiryDelay is how long a store that is back may take to end the sessions that are overdue.
+const expiryDelay = 3 * time.Second
+
 // VacantAfterStoreOutage reports whether the leader key disappeared during a long outage of the
-// store, in which no member could have renewed it.
+// store, in which no member could have renewed it. A key that outlived the outage was lost for
+// another reason: perhaps only this node was cut off.
 func VacantAfterStoreOutage(v *state.View) bool {
 	o, long := v.Store.Outage, v.Settings.TTL/2
-	return o.To.Sub(o.From) > long && v.Before(v.Vacancy.Since, o.To.Add(long))
+	return o.To.Sub(o.From) > long && v.Before(v.Vacancy.Since, o.To.Add(min(long, expiryDelay)))
 }
