@@ -159,6 +159,11 @@ func TestAccessControl(t *testing.T) {
 		t.Fatalf("%d keys", n)
 	}
 
+	service := consul.Service{Scope: "main", Member: "a", ConnURL: "postgres://127.0.0.1:5432", APIURL: srv.URL}
+	service.CheckInterval, service.TTL = time.Second, time.Minute
+	wantError(t, good.Register(within(t, limit), service), dcs.ErrUnavailable,
+		"register_service needs a token with service write on the name of the service")
+
 	const needs = "the token needs key_prefix write on the namespace, and session_prefix write"
 	for name, c := range map[string]struct{ token, hint string }{
 		"none": {

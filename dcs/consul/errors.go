@@ -117,6 +117,7 @@ func isPermanentConnError(err error) bool {
 // errorHints map the text of an error to advice for the operator.
 var errorHints = slices.Concat(reach.Hints{
 	{"ACL not found", "Consul does not know the token of the consul section"},
+	{"'service:write'", "register_service needs a token with service write on the name of the service"},
 	{
 		"anonymous token lacks permission",
 		"set a token in the consul section that has key_prefix write on the namespace, and session_prefix write",
