@@ -270,7 +270,9 @@ func (d *discovery) queryPeers(ctx context.Context) (clusterView, error) {
 			errors.Join(missing...))
 	case d.ownHello.Joins:
 		return clusterView{}, errors.New(
-			"no member of a running cluster answers at the addresses of the initial cluster")
+			"no member of a running cluster answers at the addresses of the initial cluster " +
+				"(hint: with initial_cluster_state: existing a member only joins; " +
+				"if all members are meant to begin with an empty store, set it to new)")
 	case !hasConsented:
 		return clusterView{}, errors.New("the remembered members are empty too: telling the others")
 	}

@@ -51,11 +51,11 @@ func ExampleConfig_client() {
 	ended := make(chan error)
 	go func() { ended <- node.Run(ctx) }()
 	status, err := node.Wait(ctx, func(s *ha.Status) bool { return strings.HasPrefix(string(s.Reason.Rule), "empty.") })
-	fmt.Println(status.Reason.Text, err)
+	fmt.Println(status.Reason.Rule, err)
 	cancel()
 	fmt.Println("ended with:", <-ended)
 	// Output:
-	// waiting for leader to bootstrap <nil>
+	// empty.waiting <nil>
 	// ended with: <nil>
 }
 

@@ -261,5 +261,9 @@ func emptyWaiting(now time.Time, v *state.View) Verdict {
 		return waitBecause("waiting for leader to bootstrap; the data directory is unfinished and is never started",
 			v.Local.Obs.Problem)
 	}
+	if !v.Self.CanFound && v.IsVacant() && v.Store.Cluster.Initialize == nil && memberWithData(v) == nil {
+		return wait("waiting for leader to bootstrap; this member may not create the cluster " +
+			"(hint: one member must run without bootstrap.create_cluster: false)")
+	}
 	return wait("waiting for leader to bootstrap")
 }

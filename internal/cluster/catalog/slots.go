@@ -33,7 +33,7 @@ var slotsEntries = []Entry{{
 }, {
 	Kind: "slot-being-created", Severity: info, Patient: true,
 	Meaning: "The creation of a logical slot waits for running transactions.",
-	Remedy:  "wait for them, or end them",
+	Remedy:  "wait for them, or end them; pg_stat_activity lists them, and pg_prepared_xacts the prepared ones",
 }, {
 	Kind: "slot-keeps-wal", Severity: info,
 	Meaning: "An unused slot keeps more WAL than max_wal_size.",
