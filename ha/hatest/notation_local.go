@@ -74,6 +74,8 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 			l.WasPrimary = true
 		case "bootstrap-pause":
 			l.Obs.BootstrapPause = "the last bootstrap has failed"
+		case "start-took":
+			l.Internal.StartTook = w.duration()
 		case "cloned":
 			l.Cloned = true
 		case "start-failed":

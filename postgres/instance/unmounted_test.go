@@ -39,7 +39,7 @@ func TestVolumeIsNotMounted(t *testing.T) {
 			_, err := a.tryRun(task)
 			wantError(t, err, volume+" is missing", "is its volume mounted?")
 		}
-		a.awaitMissingVolume(volume+" is missing")
+		a.awaitMissingVolume(volume + " is missing")
 		// Remove fails if anything was written to the mount point.
 		if err := errors.Join(os.Remove(volume), os.Rename(volume+".away", volume)); err != nil {
 			t.Fatal(err)
@@ -77,9 +77,9 @@ func TestVolumeGoesAwayUnderAStandby(t *testing.T) {
 	b.mustRun(start)
 
 	must(t, errors.Join(os.Rename(volume, volume+".away"), os.Mkdir(volume, 0o700)))
-	b.awaitMissingVolume(volume+" has gone away")
+	b.awaitMissingVolume(volume + " has gone away")
 	a.sql("CREATE TABLE public.u (i int) TABLESPACE s")
-	b.awaitMissingVolume(volume+" was replaced")
+	b.awaitMissingVolume(volume + " was replaced")
 	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskPromote})
 	wantError(t, err, volume+" was replaced")
 

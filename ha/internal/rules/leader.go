@@ -184,9 +184,9 @@ func stopHungServer(now time.Time, v *state.View, a *postgres.Ailment) state.Run
 // settings. After the third failure it releases the key in any case, unless only this member has
 // the data of a major upgrade.
 func leaderStartFailed(now time.Time, v *state.View) Verdict {
-	n, what, state := v.Local.StartFailures, "the server failed to start", dcs.StateStartFailed
+	n, what, shown := v.Local.StartFailures, "the server failed to start", dcs.StateStartFailed
 	if v.PromoteFailures >= 3 { // it was stopped for that, or has ended
-		n, what, state = v.PromoteFailures, "the promotion failed", dcs.StateStopped
+		n, what, shown = v.PromoteFailures, "the promotion failed", dcs.StateStopped
 	}
 	if v.IsRunning() || n == 0 {
 		return pass("no failed start")
@@ -194,7 +194,7 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	if awaitsFirstStart(v) && !v.Store.Cluster.Upgrade.Rollback {
 		return pass("no other member has the upgraded data")
 	}
-	if n == 1 && startFailedAtOnce(v) {
+	if l := &v.Local.Internal; n == 1 && l.StartTook < v.Settings.TTL && l.StartFault != state.StartOverdue {
 		return pass("the standbys may lack rows, and the previous settings may work")
 	}
 	if d := leaderRequestFailed(now, v); d.matched { // or its candidate's election would look like a success
@@ -204,19 +204,9 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 		return wait(what + " three times: leftover server processes are not killed yet")
 	}
 	if n >= 3 {
-		return act(what+" three times: releasing the leader key", Release(v, state))
+		return act(what+" three times: releasing the leader key", Release(v, shown))
 	}
 	return crashHandOver(now, v, v.Local.StartFailed, "failed to start postgres")
-}
-
-// startFailedAtOnce reports whether the last start has failed within a ttl after the server had
-// ended, or the key was acquired.
-func startFailedAtOnce(v *state.View) bool {
-	down := v.Lease.Since
-	if l := v.LastResult(postgres.TaskStop); l != nil && l.At.After(down) {
-		down = l.At
-	}
-	return v.Local.Internal.StartFault != state.StartOverdue && v.Local.StartFailed.Sub(down) < v.Settings.TTL
 }
 
 // crashHandOver releases the key of a dead server if a standby replies, once the leftover server

@@ -48,7 +48,8 @@ func unpublishedEnd(v *state.View) (end postgres.Position) {
 		return end
 	}
 	known := []postgres.Position{data.Had, {Timeline: o.Control.Timeline, LSN: o.Control.Checkpoint}}
-	if l := v.LastResult(postgres.TaskStop); l != nil && l.Outcome.Crash != nil {
+	// A crash under load leaves WAL that was never sent, by which each standby would lag too far.
+	if l := v.LastResult(postgres.TaskStop); l != nil && l.Outcome.Crash != nil && l.Why != state.WhyCrash {
 		known = append(known, l.Outcome.Crash.End)
 	}
 	for _, p := range known {

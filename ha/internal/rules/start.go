@@ -45,13 +45,13 @@ func startUnobserved(now time.Time, v *state.View) Verdict {
 	return pass("the server was observed")
 }
 
-// startVolumeMissing kills a server that has lost a tablespace, in any role and during any task.
-// Replay would create those tables anew, almost empty, and a clean stop needs their files. No
-// server starts on such data, so a leader then hands over (safety section 13).
+// startVolumeMissing kills a server that has lost a tablespace, in any role. Replay would create
+// those tables anew, almost empty, and a clean stop needs their files. No server starts on such
+// data, so a leader then hands over (safety section 13).
 func startVolumeMissing(now time.Time, v *state.View) Verdict {
 	switch why := missingVolume(v); {
-	case why == "" || !v.IsRunning():
-		return pass("no server runs without a tablespace")
+	case why == "" || !v.IsRunning() || MemberPaused(v):
+		return pass("no server runs without a tablespace, or this member is paused")
 	case v.Before(now, v.Killed.Add(time.Second)):
 		return pass("the server was killed a moment ago")
 	default:

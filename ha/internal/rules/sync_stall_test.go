@@ -128,6 +128,7 @@ func TestSecondStallDuringProbation(t *testing.T) {
 func TestHeldReplay(t *testing.T) {
 	priority := settings.SyncSettings{Mode: synchronous.Priority}
 	quorum := settings.SyncSettings{Mode: synchronous.Quorum}
+	two := settings.SyncSettings{Mode: synchronous.Priority, Count: 2}
 	for name, tt := range map[string]struct {
 		settings               settings.SyncSettings
 		applies                bool
@@ -138,6 +139,7 @@ func TestHeldReplay(t *testing.T) {
 		"the next one, too":      {priority, true, "b c d", "b c", "d", "d", ""},
 		"the only one":           {priority, true, "b", "b", "b", "b", "replay on b "},
 		"all":                    {priority, true, "b c", "b c", "b", "b", "replay on b "},
+		"one of two that must":   {two, true, "b c", "c", "2 (b,c)", "b,c", "replay on c "},
 		"no commit waits for it": {priority, false, "b c", "b", "b", "b", ""},
 		"a quorum without it":    {quorum, true, "b c", "b", "ANY 1 (b,c)", "b,c", ""},
 		"all of a quorum":        {quorum, true, "b c", "b c", "ANY 1 (b,c)", "b,c", "replay on b, c "},

@@ -208,7 +208,7 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 		v.Local.Cloned = false // the leader may have changed since the clone: go by pg_control
 	}
 	v.Local.StartFailed, v.Local.StartProblem = now, e.Fault.Text
-	v.Local.Internal.StartFault = startFaultOf(e.Fault.Text)
+	v.Local.Internal.StartFault, v.Local.Internal.StartTook = startFaultOf(e.Fault.Text), now.Sub(t.Since)
 	if t.Internal.Overdue { // candidates read this, and do not grant that time again
 		v.Local.StartProblem, v.Local.Internal.StartFault = "the start took longer than "+StartTooSlow, StartOverdue
 	}

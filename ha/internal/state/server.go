@@ -83,6 +83,8 @@ type LocalView struct {
 // LocalInternal is the part of [LocalView] that is not API.
 type LocalInternal struct {
 	StartFault StartFault `json:",omitempty"` // the kind of StartProblem
+	// StartTook is how long the last start ran before it failed.
+	StartTook time.Duration `json:",omitempty"`
 	// ClonePause is how long a failed clone is not repeated, if that is longer than loop_wait.
 	ClonePause time.Duration `json:",omitempty"`
 	// HeldForConsumers means that the last start was closed only to keep logical consumers out.

@@ -75,15 +75,19 @@ func (v *View) AwaitedReplays() (names []string) {
 	return names
 }
 
-// isReplayOvertaken reports whether a commit waits for the replay of this sender's standby, and an
-// eligible one has replayed it. Otherwise the list stays: the standby still keeps each commit.
+// isReplayOvertaken reports whether a commit waits for the replay of this sender's standby, and
+// enough eligible ones have replayed it. Otherwise the list stays: the standby still keeps each
+// commit, and a replay may be late for ever.
 func (v *View) isReplayOvertaken(s postgres.Sender) bool {
 	end := v.Internal.Commit.End
 	if len(v.AwaitedReplays()) == 0 || s.Replay >= end {
 		return false
 	}
-	return slices.ContainsFunc(v.SyncTarget(v.Local.Obs.SQL).Active, func(name string) bool {
-		other := v.Standbys[name]
-		return other.Internal.At >= end && !IsStalled(other, v.Local.Sent)
-	})
+	names, _ := postgres.ParseSyncNames(v.Local.Obs.SQL.SynchronousStandbyNames) // the server has taken it
+	for _, name := range v.SyncTarget(v.Local.Obs.SQL).Active {
+		if other := v.Standbys[name]; other.Internal.At >= end && !IsStalled(other, v.Local.Sent) {
+			names.Num--
+		}
+	}
+	return names.Num <= 0
 }

@@ -48,6 +48,7 @@ type Observer struct {
 	disk          chan diskFacts       // the disk read in progress; nil if none
 	control       datadir.ControlCache // owned by that read
 	ready         datadir.ReadyCache   // likewise
+	volumes       volumeCheck          // likewise
 	restoreFailed map[string]bool      // owned by that read: agent files that could not be restored
 
 	loaded           string                             // the server's configuration load time, as last observed

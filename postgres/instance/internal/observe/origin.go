@@ -10,17 +10,9 @@ func (e *Observer) readOrigin(d *diskFacts) (err error) {
 	if d.control == nil || d.dataDir != postgres.DataDirReady || e.Server.Running() != nil {
 		return nil
 	}
-	d.restored, d.incomplete = e.Data.IsRestored(), e.Data.CheckWhole(d.control, true)
+	d.restored, d.incomplete = e.Data.IsRestored(), e.checkVolumes(d.control)
 	if d.stored, err = e.Data.Stored(d.control); err != nil {
 		e.Log.Debug("the end of the stopped server's WAL is not known", "error", err)
 	}
 	return nil
-}
-
-// missingVolume is the health problem for what CheckWhole or the watch of tablespaces has found.
-func missingVolume(found error) []postgres.Ailment {
-	if found == nil {
-		return nil
-	}
-	return []postgres.Ailment{{Kind: postgres.VolumeMissing, Cause: found.Error()}}
 }

@@ -1,0 +1,37 @@
+package rules
+
+import (
+	"testing"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+func TestReleasePublishesTheEndOfTheWAL(t *testing.T) {
+	at := func(l postgres.LSN) postgres.Position { return postgres.Position{Timeline: 1, LSN: l} }
+	for name, tt := range map[string]struct {
+		stop           state.Why
+		stored         postgres.LSN
+		published, end uint64
+	}{
+		"an immediate stop":        {state.WhyShutdown, 900, 100, 900},
+		"a crash":                  {state.WhyCrash, 900, 100, 500},
+		"all is published already": {state.WhyCrash, 900, 500, 0},
+		"the disk has less":        {state.WhyShutdown, 300, 100, 0},
+	} {
+		var v state.View
+		v.Store.Cluster.Status.Optime, v.Internal.Data.Had, v.Local.Obs.Stored = tt.published, at(500), at(tt.stored)
+		v.Local.Obs.Control = &postgres.Control{State: postgres.ControlInProduction, Timeline: 1, Checkpoint: 50}
+		v.Results = map[postgres.TaskKind]*state.TaskResult{
+			postgres.TaskStop: {Why: tt.stop, Outcome: postgres.Outcome{Crash: &postgres.Crash{End: at(900)}}},
+		}
+		var got uint64
+		if status := Release(&v, dcs.StateStopped).Request.Status; status != nil {
+			got = status.Optime
+		}
+		if got != tt.end {
+			t.Errorf("%s: the release publishes %d, want %d", name, got, tt.end)
+		}
+	}
+}
