@@ -176,6 +176,10 @@ type Pace struct {
 	// Every is the longest allowed interval between two renewals (Consul: a quarter of the
 	// session's TTL, see safety 2.3).
 	Every time.Duration
+	// Recorded asks for a [Renewal] with each renewal of the leader key, because the store may end
+	// the session of a member that it cannot reach (Consul). A session should last well beyond its
+	// TTL in such a store, or the record may delay a failover.
+	Recorded bool `json:",omitempty"`
 }
 
 // QuietWatcher is a Backend whose watch can filter out keys that change all the time. Sending every

@@ -126,6 +126,9 @@ func (d *decoder) decodeKey(c *Cluster, name string, e *Entry) {
 	case keyTanist:
 		r := decodeCached(d, c, e, decodeReserved)
 		c.Reserved = Reserved{Version: e.Version, Timeline: r.Timeline}
+	case keyRenewal:
+		c.Renewal = decodeCached(d, c, e, decodeRenewal)
+		c.Renewal.Version = e.Version
 	case keyUpgrade:
 		if u := decodeCached(d, c, e, decodeUpgrade); u != nil {
 			c.Upgrade = new(*u)

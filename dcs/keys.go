@@ -24,6 +24,8 @@ const (
 	keyLeft    = "left/"   // see Departure
 	keyTanist  = "tanist"  // see Reserved
 	keyUpgrade = "upgrade" // see Upgrade
+
+	keyRenewal = "tanist-renewal" // see Renewal
 )
 
 // DefaultNamespace is where Patroni keeps its clusters by default.

@@ -30,6 +30,9 @@ func (c *Client) Acquire(ctx context.Context, r Acquire) (Held, error) {
 		return Held{}, c.wrapError("acquire", keyLeader, ErrSessionLost, "")
 	}
 	tx, created := c.acquireTxn(r, data)
+	if err := c.addRenewalWrite(&tx); err != nil {
+		return Held{}, err
+	}
 	a, age, err := c.applyAcquireTxn(ctx, tx)
 	c.handleWriteError(err)
 	if err != nil {
@@ -180,6 +183,7 @@ func (c *Client) Release(ctx context.Context, r Release) error {
 			{Key: c.prefix + keyMembers + c.name, Value: data, Session: c.session},
 		},
 	}
+	c.addRenewalDelete(&tx)
 	if r.Status != nil {
 		value, err := c.encodeStatus(*r.Status)
 		if err != nil {

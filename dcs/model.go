@@ -26,6 +26,7 @@ type Cluster struct {
 	Reserved        Reserved
 	FailsafeVersion Version
 	Upgrade         *Upgrade `json:",omitempty"` // nil: absent or garbage
+	Renewal         Renewal  `json:",omitzero"`
 	Pod             string   `json:",omitempty"` // uid of the pod of the member that has read this; see InPod
 	Problems        []string // sentences about keys that could not be understood, for people
 }

@@ -10,7 +10,8 @@ import (
 // Renew proves that the leader key is still ours, and prolongs its session. On success the TTL
 // counts from the moment before the call. ErrConflict and ErrSessionLost mean that leadership is
 // lost: the key is gone, belongs to another node, or was recreated. After any other error the
-// outcome is unknown, so retry. With nothing to write it costs a keepalive and one compare.
+// outcome is unknown, so retry. With nothing to write it costs a keepalive and one compare, unless
+// the store asks for a [Renewal].
 //
 // A TTL other than the session's opens a new session, moves leader and member key to it in one
 // transaction, and counts only after a renewal of that session; the old one is closed last. It
@@ -37,6 +38,9 @@ func (c *Client) Renew(ctx context.Context, r Renew) (Held, error) {
 	}
 	onCommit, err := c.addMemberWrite(r, &tx)
 	if err != nil {
+		return Held{}, err
+	}
+	if err := c.addRenewalWrite(&tx); err != nil {
 		return Held{}, err
 	}
 	if c.quietWatcher() != nil {

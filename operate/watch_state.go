@@ -42,7 +42,7 @@ func (c *watchedCluster) looksLike(other *watchedCluster) bool {
 // cluster that is not known.
 func (c *watchedCluster) mayChangeBy(h dcs.Hint, folder string) bool {
 	key := strings.TrimPrefix(h.Key, folder)
-	if key == "status" || key == "optime/leader" { // the positions of the leader and its slots
+	if key == "status" || key == "optime/leader" || key == "tanist-renewal" { // written with renewals
 		return false
 	}
 	member, isMember := strings.CutPrefix(key, "members/")

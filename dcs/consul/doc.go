@@ -28,11 +28,13 @@
 //
 // A session belongs to the node of the agent that opened it. An agent that leaves the cluster
 // gracefully (consul leave, or a stop with leave_on_terminate) ends the session: an early end,
-// which the leader's watch shows at once.
+// which the leader's watch shows at once. So does the removal of the node from the catalog, which
+// autopilot does to a server some seconds after it was cut off. A leader on that host cannot see
+// it. So sessions ask for a record of each renewal (dcs.Renewal), by which candidates wait.
 //
 // # Renewals
 //
-// A renewal writes nothing. It resets a timer in the memory of the server that considers itself the
+// Consul writes nothing for a renewal. It resets a timer in the server that considers itself the
 // leader. So Session.Confirm renews, then compares through a leader that the other servers confirm,
 // and renews again after a long gap. Without such a gap, a renewal accepted by a deposed leader
 // does no harm, because a session lasts twice as long as promised

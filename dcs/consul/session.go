@@ -115,8 +115,9 @@ func (s *session) ID() string { return s.id }
 func (s *session) TTL() time.Duration { return s.ttl }
 
 // Pace asks for a renewal every quarter of the TTL. The TTL is only half of the requested ttl, and
-// what remains of it after a renewal is the outage that a leader survives (safety 2.3).
-func (s *session) Pace() dcs.Pace { return dcs.Pace{Every: s.ttl / 4} }
+// what remains of it after a renewal is the outage that a leader survives (safety 2.3). Renewals
+// are recorded, because autopilot removes a server that is cut off, and with it its sessions.
+func (s *session) Pace() dcs.Pace { return dcs.Pace{Every: s.ttl / 4, Recorded: true} }
 
 // KeepAlive prolongs the session once.
 func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {

@@ -31,7 +31,7 @@ func TestSessionAsConsulShowsIt(t *testing.T) {
 		if x.TTL() != want {
 			t.Errorf("a ttl of %s: the session has %s, want %s", asked, x.TTL(), want)
 		}
-		if p := x.(dcs.Paced).Pace(); p != (dcs.Pace{Every: want / 4}) {
+		if p := x.(dcs.Paced).Pace(); p != (dcs.Pace{Every: want / 4, Recorded: true}) {
 			t.Errorf("a session of %s asks for %+v", want, p)
 		}
 		got, err := srv.Session(within(t, limit), x.ID())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"embed"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -158,6 +159,9 @@ func (l *layoutWriter) lead(want map[string]Stored) {
 		Failsafe: failsafe,
 	})
 	l.must(err)
+	if l.held.Pace.Recorded {
+		want["tanist-renewal"] = Stored{Value: fmt.Sprintf(`{"leader":"n1","ttl_ms":%d}`, l.held.TTL.Milliseconds())}
+	}
 
 	var history dcs.History
 	want["history"] = l.golden("patroni/history", &history)
@@ -185,5 +189,6 @@ func (l *layoutWriter) release(want map[string]Stored) {
 	l.must(err)
 	l.must(l.c.Release(l.ctx, dcs.Release{Leader: l.held.Leader, Member: m}))
 	delete(want, "leader")
+	delete(want, "tanist-renewal")
 	want["members/n1"] = Stored{Value: string(text), Bound: true}
 }

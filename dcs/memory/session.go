@@ -74,7 +74,7 @@ type datedSession struct{ *Session }
 
 var (
 	_ dcs.Dated = datedSession{}
-	_ dcs.Paced = datedSession{}
+	_ dcs.Paced = (*Session)(nil)
 )
 
 // Proven returns the age of the last request that is known to have prolonged the session.
@@ -82,9 +82,12 @@ func (x datedSession) Proven() time.Duration {
 	return x.backend.store.now().Sub(x.backend.store.Proven(x.id))
 }
 
-// Pace reports that a proof takes one tick. The caller must let that time pass, because nothing
-// here waits (see Options.Tick).
-func (x datedSession) Pace() dcs.Pace { return dcs.Pace{Takes: x.backend.store.opts.Tick} }
+// Pace reports that a proof takes one tick, if the store has one. The caller must let that time
+// pass, because nothing here waits (see Options.Tick).
+func (x *Session) Pace() dcs.Pace {
+	o := &x.backend.store.opts
+	return dcs.Pace{Takes: o.Tick, Recorded: o.RecordRenewals}
+}
 
 // unwrapSession returns the Session behind x, if x belongs to this package.
 func unwrapSession(x dcs.Session) (*Session, bool) {

@@ -31,6 +31,8 @@ type Options struct {
 	// follower, and counts only when that follower has answered its leader's next ping, half a tick
 	// later. LoseTouches simulates a follower that froze in between.
 	Tick time.Duration
+	// RecordRenewals makes sessions ask for a [dcs.Renewal], as those of Consul do.
+	RecordRenewals bool
 	// AnyTerm enables a deliberate defect: Confirm succeeds although its keepalive and its
 	// transaction were answered by different leaders of the store (see Deposed).
 	AnyTerm bool

@@ -174,7 +174,7 @@ var (
 // A fault is withheld.
 var (
 	exemptEndedSession = newExemption("spared-session-ended-early", "A1",
-		"until the leader has noticed, and its server is down")
+		"in a store that records no renewals, until the leader has noticed, and its server is down")
 	exemptUnguarded = newExemption("spared-guard-gone", "A4", "until a new guard is armed")
 	exemptResuming  = newExemption("spared-maintenance-ends", "C18", "until the primary's guard is armed again")
 	exemptNewAgents = newExemption("spared-restore-of-store", "A8", "while an agent is down, or has not read the store")

@@ -66,6 +66,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.branchFault()
 	case Late, Touches:
 		w.lateFault(n)
+	case evicted:
+		w.evictedFault(n)
 	case Watched:
 		w.watchdogFault(n)
 	case Odd:
@@ -310,7 +312,8 @@ func (w *World) stopAgent(n *node) {
 func (w *World) endSession() {
 	if ids := w.store.Sessions(); len(ids) > 0 {
 		id := ids[w.rng.IntN(len(ids))]
-		if c, err := w.cluster(); err == nil && c.Leader != nil && c.Leader.Meta.Session == id {
+		c, err := w.cluster()
+		if err == nil && c.Leader != nil && c.Leader.Meta.Session == id && !w.recordsRenewals() {
 			// An early end together with an agent that cannot notice is a numbered assumption
 			// (safety 1.7).
 			cannotNotice := func(n *node) bool {

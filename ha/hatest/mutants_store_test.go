@@ -34,6 +34,7 @@ var storeMutants = []mutant{
 			"start.take-over": takenOverByName,
 		})}
 	}},
+	{"an early end of the session is an expiry", withoutRules(evicted, "vacant.ended-early")}, // 3.9
 	{"empty store is a vacancy", func(t *testing.T) Options { // 2.7
 		return Options{Profile: Wiped, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
 			"vacant.store-changed": alwaysPass,

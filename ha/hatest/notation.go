@@ -87,6 +87,7 @@ var lineParsers = map[string]func(*situationBuilder, *wordScanner){
 	"failover":         parseFailover,
 	"failed-request":   parseFailedRequest,
 	"history":          parseHistory,
+	"renewal":          parseRenewal,
 	"reserved":         parseReserved,
 	"upgrade":          parseUpgrade,
 	"older-config":     parseOlderConfig,

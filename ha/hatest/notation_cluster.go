@@ -130,6 +130,12 @@ func parseChanged(s *situationBuilder, w *wordScanner) {
 	}
 }
 
+// parseRenewal: NAME TTL TIME: the recorded renewal of a leader, and when it was first seen.
+func parseRenewal(s *situationBuilder, w *wordScanner) {
+	s.v.Store.Cluster.Renewal = dcs.Renewal{Version: 30, Leader: w.next(), TTL: w.duration()}
+	s.v.Internal.Renewal.Version, s.v.Internal.Renewal.At = 30, w.time()
+}
+
 // parseKnown: NAME: a member at the time of the last leader, whose key may have expired since.
 func parseKnown(s *situationBuilder, w *wordScanner) {
 	name := w.next()

@@ -148,7 +148,7 @@ func (n *node) isExemptFromFaults() bool {
 // the store has ended early. Assumption A1 says that the agent does not die or freeze before it has
 // noticed and the server is down.
 func (n *node) writesUnderEndedSession() bool {
-	if n.endedSession == "" {
+	if n.endedSession == "" || n.w.recordsRenewals() {
 		return false
 	}
 	if a := n.agent; a == nil {

@@ -252,6 +252,8 @@ func (w *World) storeOptions() memory.Options {
 		OnChange: w.onStoreChange,
 		AnyTerm:  w.opts.Mutant.Store.AnyTerm,
 		Tick:     w.opts.Tick,
+
+		RecordRenewals: w.recordsRenewals(),
 	}
 }
 

@@ -15,6 +15,7 @@ var waitingRules = []Rule{
 	{"vacant.candidate-named", unlessPaused, vacantCandidateNamed},
 	{"vacant.heir", unlessPaused, vacantHeir},
 	{"vacant.lease-alive", unlessPaused, vacantLeaseAlive},
+	{"vacant.ended-early", unlessPaused, vacantEndedEarly},
 	{"vacant.store-changed", unlessPaused, vacantStoreChanged},
 	{"vacant.pause-lost", unlessPaused, reportsFailure(vacantPauseLost)},
 	{"vacant.handed-to-us", unlessPaused, vacantHandedToUs},
@@ -53,6 +54,25 @@ func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
 	w := askFormerWriters(now, v, primaries, v.Vacancy.Since, deniesWriting)
 	return w.verdict("is "+strings.Join(w.asked, " or ")+" still writable?",
 		wait("the leader key is gone, but %s may still be writable", w.name).until(end))
+}
+
+// vacantEndedEarly waits while the last recorded renewal may still give authority to a leader that
+// has not released its key: Consul may end the session of a leader that is cut off. It ends when
+// that member answers that it is not writable, or one session TTL after this node first saw the
+// renewal. A session that expires lasts longer than that (safety 3.9).
+func vacantEndedEarly(now time.Time, v *state.View) Verdict {
+	r := v.Store.Cluster.Renewal
+	end := v.Internal.Renewal.At.Add(min(r.TTL, v.LongestTTL(now)))
+	if r.Leader == "" || r.Leader == v.Self.Name || !v.Before(now, end) {
+		return pass("no recorded renewal gives another member authority")
+	}
+	member := lastKnownMember(v, r.Leader)
+	if member == nil && v.Vacancy.LastName == r.Leader {
+		member = v.Vacancy.Last
+	}
+	w := askFormerWriters(now, v, formerWriters{r.Leader: member}, v.Vacancy.Since, deniesWriting)
+	return w.verdict("the leader key was not released: is "+r.Leader+" still writable?",
+		wait("the leader key is gone, but the authority of %s may not have ended", r.Leader).until(end))
 }
 
 // vacantStoreChanged keeps a candidate out of the election when it has noticed that the store was

@@ -18,6 +18,8 @@ func (e Hinted) fold(now time.Time, v *View) {
 	}
 	switch {
 	case v.Store.coversHint(e.Hint):
+	case key == "tanist-renewal": // it decides nothing while the leader key exists
+		v.Internal.Renewal.see(now, e.Hint.Version)
 	case isMember:
 		foldMemberHint(v, member, e.Hint.Put)
 	case key == "status":
@@ -145,6 +147,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	if m := e.Cluster.Member(v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {
 		v.Store.MemberAt = time.Time{} // our member key was deleted
 	}
+	v.Internal.Renewal.see(now, e.Cluster.Renewal.Version)
 	foldLeaderSeen(now, v)
 	foldFailsafeSeen(now, v, e.Sent)
 	foldVacancy(now, v, missed)

@@ -137,6 +137,19 @@ type VacancyInternal struct {
 	HandedOver bool `json:",omitempty"`
 }
 
+// SeenRenewal is the last [dcs.Renewal] that a hint or a read has shown.
+type SeenRenewal struct {
+	Version dcs.Version
+	At      time.Time // when it was first shown, which is after its leader sent it
+}
+
+// see records that the store has shown a renewal with that version.
+func (r *SeenRenewal) see(now time.Time, version dcs.Version) {
+	if version != r.Version {
+		*r = SeenRenewal{Version: version, At: now}
+	}
+}
+
 // Succession is how this node became leader. It is kept until it is written to the store.
 type Succession struct {
 	Rule   RuleID        `json:",omitempty"`

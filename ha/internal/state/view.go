@@ -115,7 +115,8 @@ type ViewInternal struct {
 	// OlderConfig is a /config of a restored store that is not in force.
 	OlderConfig OlderConfig `json:",omitzero"`
 	// Commit is the oldest one that waits for a synchronous standby.
-	Commit WaitingCommit `json:",omitzero"`
+	Commit  WaitingCommit `json:",omitzero"`
+	Renewal SeenRenewal   `json:",omitzero"`
 }
 
 // Flight is an action in progress on a lane.
