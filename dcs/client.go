@@ -47,6 +47,7 @@ type Client struct {
 	previousSessionID string         // id of the session that the leader key was last moved from
 	mayLead           bool           // our requests bound the leader key to session, or may have
 	bootstrapping     bool           // /initialize is or may be bound to session
+	oldStoreSession   string         // id of our member key's session before the store last changed
 	leaderKey         Meta           // the leader key after its last move; zero if unknown
 	hasWrittenMember  bool           // this client has written the member key at least once
 	storedMember      []byte         // the member key as stored under session; nil if unknown
@@ -206,6 +207,9 @@ func (c *Client) recordLoad(cluster *Cluster, snap Snapshot) {
 		case name == keyLeft+c.name:
 			s.hasOwnDeparture = true
 		}
+	}
+	if was := &c.lastLoad; was.ownMember != nil && was.storeID != "" && s.storeID != "" && was.storeID != s.storeID {
+		c.oldStoreSession = was.ownMember.Session
 	}
 	c.lastLoad = s
 	memberIsUnchanged := s.ownMember != nil && c.session != nil &&

@@ -37,6 +37,8 @@ func (c *Client) KeepAlive(ctx context.Context, r KeepAlive) (Alive, error) {
 	if keep {
 		v, err := c.session.KeepAlive(ctx)
 		switch {
+		case err == nil && c.isSessionRestored():
+			return c.replaceSession(ctx, r, data)
 		case err == nil:
 			a := Alive{
 				Session: c.session.ID(),
@@ -57,6 +59,15 @@ func (c *Client) KeepAlive(ctx context.Context, r KeepAlive) (Alive, error) {
 		c.dropSession()
 	}
 	return c.replaceSession(ctx, r, data)
+}
+
+// isSessionRestored reports whether a backup has brought the session back, and this node does not
+// lead. Only a new session tells its member key from the backup's, which the leader waits for. The
+// end of the old one deletes a leader key that the backup had for this node (safety 2.7).
+func (c *Client) isSessionRestored() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.session.ID() == c.oldStoreSession && !c.mayLead && !c.bootstrapping
 }
 
 // provenAge returns the age of a Dated session's last proven renewal, and 0 for other sessions.

@@ -97,6 +97,10 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
+	b.tracker.follow(prefix)
+	if err := b.checkKeys(ctx, from, prefix, entries); err != nil {
+		return dcs.Snapshot{}, err
+	}
 	version, err := b.snapshotVersion(ctx, prefix, from, index)
 	if err != nil {
 		return dcs.Snapshot{}, err

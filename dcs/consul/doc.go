@@ -70,7 +70,7 @@
 //
 // # Store identity
 //
-// Snapshot.StoreID is the trust domain that servers generate at bootstrap, plus how often their
-// index went back since this backend was opened. If Connect is disabled, only the index reveals a
-// wiped store.
+// Snapshot.StoreID is the trust domain that servers generate at bootstrap, plus how often an
+// index went back since this backend was opened: that of all keys, or that of a key in the folder
+// that was read last. If Connect is disabled, only the indexes reveal a wiped store.
 package consul

@@ -238,6 +238,9 @@ func (s *session) verifyRefusal(ctx context.Context, op, near string, refusal er
 	if err := s.backend.probeStore(ctx, op, near, s.backend.tracker.position()); err != nil {
 		return reclassifyAsUnknown(err)
 	}
+	if err := s.backend.probeKeys(ctx, op, near); err != nil {
+		return reclassifyAsUnknown(err)
+	}
 	if !s.grantedAt.sameStore(s.backend.tracker.position()) {
 		return s.backend.storeError(op, dcs.ErrUnknown, errOtherStore)
 	}

@@ -5,14 +5,19 @@ import (
 	"log/slog"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
+
+	"github.com/hashicorp/consul/api"
 
 	"github.com/tanist-ha/tanist/dcs"
 )
 
 // storeTracker remembers which store responds and how far its keys have advanced. Consul's
 // responses do not name the store. It is identified by the trust domain that a new set of servers
-// generates once (for Connect), and by the raft index, which never goes back in one store.
+// generates once (for Connect), and by indexes, which never go back in one store. After a restore
+// the raft index continues, so the first write hides it in the index of a folder or of all keys.
+// Only the keys that were not written again still show it.
 type storeTracker struct {
 	logger *slog.Logger
 
@@ -25,6 +30,10 @@ type storePosition struct {
 	domain   string      // trust domain, empty if not known yet
 	restores int         // how often the index went back
 	index    dcs.Version // highest seen for a write of any key
+
+	folder string // the one that was read last
+	// keys has the highest version seen of each key in folder. A map is replaced, never changed.
+	keys map[string]dcs.Version
 }
 
 // noConnectDomain stands for the trust domain of servers without Connect.
@@ -46,6 +55,40 @@ func (e *storeTracker) advance(from storePosition, index dcs.Version) {
 	}
 }
 
+// seeKeys records the keys of a folder, as shown by the response to a request sent at position
+// from. A stale response counts too: a consistent read shows no less.
+func (e *storeTracker) seeKeys(from storePosition, folder string, entries []dcs.Entry) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if folder != e.folder || !from.sameStore(e.storePosition) {
+		return
+	}
+	keys := versionsOf(entries)
+	for key, version := range keys {
+		keys[key] = max(version, e.keys[key])
+	}
+	e.keys = keys
+}
+
+// follow makes folder the one whose keys are remembered. An agent reads only its cluster's.
+func (e *storeTracker) follow(folder string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if folder != e.folder {
+		e.folder, e.keys = folder, nil
+	}
+}
+
+// olderKey returns a key of a consistent read that is older than it was at m, or nil.
+func (m storePosition) olderKey(entries []dcs.Entry) *dcs.Entry {
+	for i := range entries {
+		if e := &entries[i]; e.Version < m.keys[e.Key] {
+			return e
+		}
+	}
+	return nil
+}
+
 func (e *storeTracker) isCurrentStore(m storePosition) bool {
 	return m.domain == e.domain && m.restores == e.restores
 }
@@ -56,16 +99,16 @@ func (m storePosition) sameStore(other storePosition) bool {
 }
 
 // recordRollback records that the store that responds now is behind an earlier one. It was wiped or
-// restored, or it is a different store.
-func (e *storeTracker) recordRollback(from storePosition, index dcs.Version) {
+// restored, or it is a different store. An index went back from was to is.
+func (e *storeTracker) recordRollback(from storePosition, was, is dcs.Version) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.isCurrentStore(from) {
 		return
 	}
-	e.logger.Warn("Consul's index went back: wiped, or restored from a backup?", "was", from.index, "is", index)
+	e.logger.Warn("Consul's index went back: wiped, or restored from a backup?", "was", was, "is", is)
 	e.restores++
-	e.index = index
+	e.index, e.keys = is, nil
 }
 
 // setDomain records the servers' trust domain.
@@ -77,7 +120,7 @@ func (e *storeTracker) setDomain(domain string) {
 	}
 	if e.domain != "" {
 		e.logger.Warn("a different Consul cluster answers", "was", e.domain, "is", domain)
-		e.restores, e.index = 0, 0
+		e.restores, e.index, e.keys = 0, 0, nil
 	}
 	e.domain = domain
 }
@@ -118,6 +161,31 @@ func (b *Backend) snapshotVersion(
 	return index, nil
 }
 
+// checkKeys compares the entries of a consistent read, sent at position from, with those seen
+// before, and updates the tracker.
+func (b *Backend) checkKeys(ctx context.Context, from storePosition, folder string, entries []dcs.Entry) error {
+	old := from.olderKey(entries)
+	if old == nil {
+		b.tracker.seeKeys(from, folder, entries)
+		return nil
+	}
+	b.tracker.recordRollback(from, from.keys[old.Key], old.Version)
+	return b.readTrustDomain(ctx)
+}
+
+// probeKeys reads the folder of the key near, if the tracker knows its keys, and compares them.
+func (b *Backend) probeKeys(ctx context.Context, op, near string) error {
+	from := b.tracker.position()
+	if len(from.keys) == 0 || !strings.HasPrefix(near, from.folder) {
+		return nil
+	}
+	entries, _, err := b.list(ctx, request{op: op}, from.folder, api.QueryOptions{RequireConsistent: true})
+	if err != nil {
+		return err
+	}
+	return b.checkKeys(ctx, from, from.folder, entries)
+}
+
 // probeStore reads the index of all keys and the identity of the store, and updates the tracker.
 func (b *Backend) probeStore(ctx context.Context, op, near string, from storePosition) error {
 	// For a key that does not exist, Consul returns the index of all keys.
@@ -126,7 +194,7 @@ func (b *Backend) probeStore(ctx context.Context, op, near string, from storePos
 		return err
 	}
 	if index < from.index {
-		b.tracker.recordRollback(from, index)
+		b.tracker.recordRollback(from, from.index, index)
 	}
 	return b.readTrustDomain(ctx)
 }

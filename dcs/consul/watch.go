@@ -2,6 +2,7 @@ package consul
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/consul/api"
@@ -56,7 +57,7 @@ func (b *Backend) watch(ctx context.Context, w watch) (<-chan dcs.Hint, error) {
 // watchLoop repeats the blocking query, starting at index, until one fails.
 func (b *Backend) watchLoop(ctx context.Context, w watch, was map[string]dcs.Version, index dcs.Version) {
 	for {
-		began := time.Now()
+		began, from := time.Now(), b.tracker.position()
 		query, cancel := context.WithTimeoutCause(ctx, watchTimeout, reach.ErrNoResponse)
 		entries, now, err := b.list(query, request{op: "watch", blocking: true}, w.prefix, api.QueryOptions{
 			WaitIndex: uint64(index), WaitTime: watchWaitTime,
@@ -67,7 +68,9 @@ func (b *Backend) watchLoop(ctx context.Context, w watch, was map[string]dcs.Ver
 			return
 		}
 		is := versionsOf(entries)
-		if now < index { // Consul dropped tombstones, or a different store responds
+		b.tracker.seeKeys(from, w.prefix, entries)
+		// Consul dropped tombstones or was restored, or a different store responds.
+		if now < index || slices.ContainsFunc(entries, func(e dcs.Entry) bool { return e.Version < was[e.Key] }) {
 			adapter.SendHint(w.hints, dcs.Hint{})
 		} else if now != index {
 			w.sendChanges(was, is, entries, now)

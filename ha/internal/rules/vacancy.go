@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -61,8 +62,8 @@ func electionSince(v *state.View) time.Time {
 }
 
 // missingMembers lists the members of the old store that have not announced themselves in this one.
-// A key restored from a backup does not count as an announcement. Members whose old key had no
-// session are ignored.
+// A key restored from a backup does not count until it is written again. Members whose old key had
+// no session are ignored.
 func missingMembers(v *state.View) []string {
 	var names []string
 	for _, was := range v.Changed.Known {
@@ -70,7 +71,8 @@ func missingMembers(v *state.View) []string {
 			continue
 		}
 		is := v.Store.Cluster.Member(was.Name)
-		if is == nil || is.Meta.Session == "" || (is.Meta.Session == was.Meta.Session && !storeIsBack(v)) {
+		isLive := storeIsBack(v) || slices.Contains(v.Internal.Rewritten, was.Name)
+		if is == nil || is.Meta.Session == "" || (is.Meta.Session == was.Meta.Session && !isLive) {
 			names = append(names, was.Name)
 		}
 	}

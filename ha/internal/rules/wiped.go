@@ -78,7 +78,7 @@ func wipedSession(now time.Time, v *state.View) Verdict {
 }
 
 // wipedAcquire creates the leader key in the new store. If a backup has brought back a key with our
-// name, that has to expire first.
+// name, that has to expire first, unless its session is still ours.
 func wipedAcquire(now time.Time, v *state.View) Verdict {
 	if v.Store.Urgent {
 		return act("does this store know a leader?", state.LoadCluster{})
@@ -89,7 +89,7 @@ func wipedAcquire(now time.Time, v *state.View) Verdict {
 		r.Expect.InitializeCreated = i.Entry.Created
 	}
 	switch l := v.Store.Cluster.Leader; {
-	case v.IsKeyFromEarlierRun():
+	case v.IsKeyFromEarlierRun(), l != nil && v.OtherLeader() == nil:
 		r.Takeover = l
 	case l != nil:
 		return wait("%s, and has a leader key whose session cannot be renewed: "+

@@ -47,10 +47,10 @@ func (s *StoreView) coversHint(h dcs.Hint) bool {
 }
 
 // memberUpdatesUrgent reports whether a change of a member key may decide something: there is no
-// leader, or a hand-over is requested, prepared or in progress.
+// leader, a hand-over is requested, prepared or in progress, or we await members in a new store.
 func (v *View) memberUpdatesUrgent() bool {
-	handsOver := v.HoldsKey() && (v.Handover != nil || !v.Shutdown.IsZero())
-	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || handsOver
+	awaitsMembers := v.HoldsKey() && (v.Handover != nil || !v.Shutdown.IsZero() || v.StoreChanged())
+	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || awaitsMembers
 }
 
 // CountsOnStandbys reports whether we choose synchronous standbys by their member keys. Commits may

@@ -40,8 +40,10 @@ func foldStoreChanged(now time.Time, v *View, is *dcs.Cluster) bool {
 		why = describeStoreChange(was, is)
 	}
 	if why == "" {
+		foldRewritten(v, is)
 		return false
 	}
+	v.Internal.Rewritten = nil
 	if v.isOurLeaderKey(is.Leader) && v.Lease.State == LeaseHeld && v.Lease.Since.After(v.Store.At) {
 		v.Store.Seen = 0
 		return true // we have acquired the leader key there already
@@ -69,6 +71,22 @@ func foldStoreChanged(now time.Time, v *View, is *dcs.Cluster) bool {
 	return true
 }
 
+// foldRewritten records the members whose keys have changed between two reads of the new store. No
+// backup does that, so they are present, even under a session that it has brought back.
+func foldRewritten(v *View, is *dcs.Cluster) {
+	if !v.StoreChanged() {
+		return
+	}
+	for i := range is.Members {
+		m, names := &is.Members[i], v.Internal.Rewritten
+		was := v.Store.Cluster.Member(m.Name)
+		if was != nil && was.Meta.Session == m.Meta.Session && was.Meta.Version < m.Meta.Version &&
+			!slices.Contains(names, m.Name) {
+			v.Internal.Rewritten = append(slices.Clip(names), m.Name)
+		}
+	}
+}
+
 // addLeader adds a member that may be the last leader.
 func (c *StoreChange) addLeader(name string) {
 	if name != "" && !slices.Contains(c.Leaders, name) {
@@ -93,7 +111,9 @@ func foldStoreSettled(now time.Time, v *View) {
 	if !v.StoreChanged() || l == nil || v.StoreHasOtherCluster() || (l.Name == v.Self.Name && !v.isOurLeaderKey(l)) {
 		return
 	}
-	if v.hasLeaderSince(now, v.Changed.Read, v.Changed.Since) {
+	// The leader that we knew may take its restored key over. Another member's proves nothing.
+	tookOver := l.Meta.Version > v.Changed.Read && !v.Changed.Blind && slices.Equal(v.Changed.Leaders, []string{l.Name})
+	if tookOver || v.hasLeaderSince(now, v.Changed.Read, v.Changed.Since) {
 		v.Changed = StoreChange{}
 	}
 }

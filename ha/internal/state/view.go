@@ -117,6 +117,8 @@ type ViewInternal struct {
 	// Commit is the oldest one that waits for a synchronous standby.
 	Commit  WaitingCommit `json:",omitzero"`
 	Renewal SeenRenewal   `json:",omitzero"`
+	// Rewritten are the members whose keys were written again since the store changed.
+	Rewritten []string `json:",omitempty"`
 }
 
 // Flight is an action in progress on a lane.
