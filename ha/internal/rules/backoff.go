@@ -94,7 +94,9 @@ func localBackoff(v *state.View, action state.Action) backoff {
 	case state.DisarmWatchdog:
 		return backoff{until: v.Watchdog.StopFailed.Add(watchdogRetryInterval)}
 	case state.Configure:
-		return backoff{until: v.Configured.Failed.Add(v.Settings.LoopWait), why: v.Configured.Problem}
+		if c := &v.Configured; v.IsRunning() || c.Sent == c.Version { // else a task may wait for it
+			return backoff{until: c.Failed.Add(v.Settings.LoopWait), why: c.Problem}
+		}
 	case state.EnsureSlots:
 		if v.Configured.Slots == "" { // the last order has failed
 			return backoff{until: v.Configured.SlotsAt.Add(time.Second)}

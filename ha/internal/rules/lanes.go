@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Only this file decides whether an action can begin now. A rule names the action, and this file
-// finds what blocks it: its lane is busy, or it failed a moment ago.
+// finds what blocks it: its lane is busy, it failed a moment ago, or it needs the settings first.
 
 // whyBlocked says why one of these actions cannot begin now. It is empty if all of them can. failed
 // is true if the reason is a failure that deserves a warning.
@@ -24,6 +25,8 @@ func whyBlocked(now time.Time, v *state.View, do []state.Action) (why string, fa
 			why = whyPeerBusy(v, a)
 		case !v.IsLaneFree(lane):
 			why = describeBusyLane(v, lane)
+		case awaitsSettings(v, a):
+			why = "the settings are being applied"
 		default:
 			why, failed = whyBackingOff(now, v, a)
 		}
@@ -32,6 +35,15 @@ func whyBlocked(now time.Time, v *state.View, do []state.Action) (why string, fa
 		}
 	}
 	return "", false
+}
+
+// awaitsSettings reports whether a is a task on a stopped server, and the port may still have older
+// settings. The task reads them there, as a clone does its methods. It waits for one attempt, which
+// has a deadline, and whose failure is a finding. A stop or a promotion never waits for a reload.
+func awaitsSettings(v *state.View, a state.Action) bool {
+	t, isTask := a.(state.RunTask)
+	return isTask && t.Task.Kind != postgres.TaskStop && !v.IsRunning() &&
+		(v.Configured.Sent != v.Configured.Version || !v.IsLaneFree(state.LaneConfigure))
 }
 
 // describeBusyLane says which action occupies a lane, and since when. For an unreachable store it

@@ -56,6 +56,41 @@ func TestPauseAfterFailedClones(t *testing.T) {
 	}
 }
 
+// A task on a stopped server begins when the port was given the newest settings, even if that
+// failed. New settings do not wait for the backoff of older ones.
+func TestTaskAwaitsSettings(t *testing.T) {
+	now, v := time.Unix(100, 0), &state.View{Settings: settings.DefaultSettings()}
+	want := func(blocked bool, when string, a state.Action) {
+		t.Helper()
+		if why, _ := whyBlocked(now, v, []state.Action{a}); (why != "") != blocked {
+			t.Errorf("%s: %+v is blocked by %q", when, a, why)
+		}
+	}
+	task := func(k postgres.TaskKind) state.Action { return state.RunTask{Task: postgres.Task{Kind: k}} }
+	tasks := func(blocked bool, when string) {
+		t.Helper()
+		for _, k := range []postgres.TaskKind{
+			postgres.TaskClone, postgres.TaskStart, postgres.TaskRewind, postgres.TaskWipe, postgres.TaskBootstrap,
+		} {
+			want(blocked, when, task(k))
+		}
+		want(false, when, task(postgres.TaskStop))
+	}
+	v.Apply(now, state.SettingsChanged{Settings: v.Settings})
+	tasks(true, "new settings")
+	v.Apply(now, state.Begun{ID: 1, Action: state.Configure{}})
+	tasks(true, "on their way")
+	v.Apply(now, state.Configured{ID: 1, Fault: &state.Fault{Text: "no space left"}})
+	now = now.Add(time.Second)
+	tasks(false, "after a failure")
+	want(true, "after a failure", state.Configure{})
+
+	v.Apply(now, state.SettingsChanged{Settings: v.Settings})
+	want(false, "newer settings", state.Configure{})
+	v.Local.Known, v.Local.Obs.Postmaster = true, &postgres.Postmaster{}
+	want(false, "the server runs", task(postgres.TaskPromote))
+}
+
 func TestWhatEndsThePauseOfClones(t *testing.T) {
 	reinit := state.SetOrder{Order: &state.Order{What: state.OrderReinitialize}}
 	for name, change := range map[string]func(*failingClones){
