@@ -29,7 +29,7 @@ func nextRenewal(now time.Time, v *state.View) time.Time {
 // behind by another ttl each time. The delay grows while the store takes no writes.
 func omittedStatusDueAt(now time.Time, v *state.View) time.Time {
 	l := &v.Lease
-	if !l.Internal.StatusOmitted || l.Giving || leaderStatus(now, v) == nil {
+	if !l.Internal.StatusOmitted || l.Giving || v.IsPositionOld(now) || leaderStatus(now, v) == nil {
 		return time.Time{}
 	}
 	if l.Internal.StatusFailures <= 1 {

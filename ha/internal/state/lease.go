@@ -60,7 +60,7 @@ type LeaseInternal struct {
 	// Released means that we have given the key up ourselves.
 	Released bool `json:",omitempty"`
 	// StatusOmitted means that the last request for authority did not write /status: a retry, one
-	// that knew no position, or an acquire for a server that needs no promotion.
+	// that knew no recent position, or an acquire for a server that needs no promotion.
 	StatusOmitted bool `json:",omitempty"`
 	// StatusFailures is how many renewals with /status have failed in a row.
 	StatusFailures int `json:",omitempty"`

@@ -207,6 +207,12 @@ func LocalPosition(l *LocalView) (postgres.Position, bool) {
 	return l.Obs.SQL.Position(), true
 }
 
+// IsPositionOld reports whether an observation is overdue, as after a freeze of the agent. A
+// primary has gone on writing meanwhile.
+func (v *View) IsPositionOld(now time.Time) bool {
+	return now.Sub(v.Local.Sent) > v.Settings.LoopWait*5/4
+}
+
 // DisablingProblem returns the health problem that keeps our server from working as a leader, or
 // nil.
 func (v *View) DisablingProblem() *postgres.Ailment {
