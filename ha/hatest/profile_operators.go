@@ -115,9 +115,19 @@ func (w *World) pauseMember(n *node) {
 	})
 }
 
-// resumeMembers ends the pause of all members.
+// resumeMembers ends the pause of all members. After the last fault, it waits for a /config that
+// the store has lost.
 func (w *World) resumeMembers() {
-	if c, err := w.cluster(); err == nil && c.Config != nil && bytes.Contains(c.Config.Raw, []byte("paused_members")) {
+	c, err := w.cluster()
+	isCalm := !w.healedAt.IsZero()
+	switch {
+	case err != nil:
+	case c.Config == nil && isCalm:
+		w.clock.After(time.Second, w.resumeMembers)
+	case c.Config != nil && bytes.Contains(c.Config.Raw, []byte("paused_members")):
+		if isCalm {
+			w.calmAt = laterOf(w.calmAt, w.clock.Now)
+		}
 		w.patchConfig(func(c map[string]any) { delete(tanistSection(c), "paused_members") })
 	}
 }

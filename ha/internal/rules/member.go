@@ -10,6 +10,7 @@ import (
 // works as usual. The member is tagged nofailover, noloadbalance and nosync. Of the sections order,
 // empty, vacant and follow, only the rules for maintenance mode apply to it.
 var memberRules = []Rule{
+	{"member.config", unlessPaused, memberConfig},
 	{"member.down", unlessPaused, memberDown},
 	{"member.vacant", unlessPaused, memberVacant},
 }
@@ -17,6 +18,10 @@ var memberRules = []Rule{
 func memberApplies(_ time.Time, v *state.View) (bool, string) {
 	return MemberPaused(v), "this member is not paused"
 }
+
+// memberConfig is pause.config for a paused member, which never leads: without /config, nobody
+// could resume it.
+func memberConfig(now time.Time, v *state.View) Verdict { return pauseConfig(now, v) }
 
 // memberDown leaves a stopped server stopped, and an empty data directory empty.
 func memberDown(_ time.Time, v *state.View) Verdict {
