@@ -104,6 +104,7 @@ const (
 	ArchiveGap       Kind = "archive-gap"
 	RestoreFails     Kind = "restore-fails"
 	RestoreHangs     Kind = "restore-hangs"
+	StandbyUnopened  Kind = "standby-unopened"
 	OutOfFiles       Kind = "out-of-files"
 	VersionUntested  Kind = "version-untested"
 )

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -53,11 +54,11 @@ func StandingOf(o Observation) (Standing, string, bool) {
 		return Standing{}, "the control file cannot be read", false
 	}
 	s := Standing{SystemID: o.Control.SystemID}
-	if o.Postmaster != nil && o.SQL != nil {
-		if !o.SQL.InRecovery {
+	if f := cmp.Or(o.SQL, o.Unopened); o.Postmaster != nil && f != nil {
+		if !f.InRecovery {
 			return Standing{}, "it runs as a primary", false
 		}
-		s.Position = Position{o.SQL.Timeline, o.SQL.Replayed}
+		s.Position = Position{f.Timeline, f.Replayed}
 	} else {
 		pos, wrote, ok := o.Control.stoppedPosition()
 		if !ok {

@@ -31,6 +31,7 @@ const (
 	ArchiveGap      AilmentKind = "archive-gap"       // a restore from an older backup may stop early
 	RestoreFails    AilmentKind = "restore-fails"     // restore_command has an error, and no other source has the WAL
 	RestoreHangs    AilmentKind = "restore-hangs"     // restore_command does not return
+	StandbyUnopened AilmentKind = "standby-unopened"  // a standby needs more WAL to admit clients
 	OutOfFiles      AilmentKind = "out-of-files"      // the agent cannot open another file
 )
 

@@ -24,6 +24,10 @@ type Observation struct {
 	PromotionAsked bool      `json:",omitempty"`
 	SQL            *SQLFacts `json:",omitempty"` // nil: the server did not answer in time
 	SQLError       string    `json:",omitempty"` // why SQL is nil although a postmaster runs
+	// Unopened takes the place of SQL for a standby that has replayed its WAL, and admits nobody
+	// until more arrives. It is read from files and processes: it has the position and the
+	// synchronous names, but no receiver and no slots.
+	Unopened *SQLFacts `json:",omitempty"`
 	// Older is the age of SQL at the time of this observation. A slow server may be responding to
 	// the query of an earlier observation.
 	Older     time.Duration `json:",omitempty"`

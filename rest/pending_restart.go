@@ -55,7 +55,7 @@ func (h *Handler) observeLatestSettings(ctx context.Context) (obs postgres.Obser
 	case obs.Postmaster == nil && h.status().Task == string(postgres.TaskStart):
 		return obs, errors.New("its server is starting") // perhaps with the settings from before
 	case obs.Postmaster == nil: // the next start has the latest settings
-	case obs.SQL == nil:
+	case obs.SQL == nil, obs.Unopened != nil:
 		return obs, errors.New("its server does not answer: " + obs.SQLError)
 	case obs.PendingUnknown:
 		return obs, errors.New("it has not read the settings of its server yet")

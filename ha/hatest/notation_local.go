@@ -194,6 +194,8 @@ func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 		o.SQL, o.SQLError, o.Accepting = nil, "timeout", postgres.AcceptingNo
 	case "lower-bound": // TIME: since when it replays its own WAL, whose end is unknown
 		s.v.Local.LowerBound, o.SQL.LowerBound, o.SQL.Received = w.time(), true, 0
+	case "unopened": // a starting standby that admits nobody without more WAL
+		o.Unopened = &postgres.SQLFacts{InRecovery: true, Timeline: 1, Replayed: o.Control.MinRecoveryEnd}
 	case "stopping":
 		o.Stopping = true
 	case "restores": // it has a restore_command

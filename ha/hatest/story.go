@@ -101,6 +101,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	stuck NODE            its server has a backend that ignores a fast shutdown
 //	fill NODE             its disk is full
 //	lock-out NODE         its server refuses the agent's logins
+//	overflow NODE on|off  a standby that starts there admits nobody, until it streams after off
 //	slow NODE TIME        starts, stops and clones take that much longer
 //	checkpoints NODE TIME a checkpoint takes up to that much longer
 //	redo NODE MB          a crash recovery would replay that much WAL
@@ -146,6 +147,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"redo":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Redo = w.megabytes() }),
 	"stuck":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
 	"fill":        nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.DiskFull = true }),
+	"overflow":    nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Overflow = w.next() == "on" }),
 	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
 	"tag": nodeCommand(func(_ *Story, w *wordScanner, n *node) {

@@ -57,6 +57,9 @@ func (i *Instance) checkAdoptedConfig(ctx context.Context) error {
 		return nil
 	}
 	answer, err := configLoadTime(ctx, i.localConn.Query)
+	if sqlresult.Code(err) == postgres.CodeCannotConnectNow {
+		i.needsReload.Store(true) // it may be promoted before it can be asked (safety 3.10)
+	}
 	if err != nil {
 		return nil // the next Configure retries
 	}

@@ -43,7 +43,7 @@ func (i *Instance) watchStream(o postgres.Observation) {
 	}
 	i.life.Go(func(ctx context.Context) {
 		defer i.watchesStream.Store(false)
-		receiver := findChildByTitle(r, i.conf.ClusterName(), "walreceiver")
+		receiver := r.ChildByTitle(i.conf.ClusterName(), "walreceiver")
 		for {
 			err := i.awaitChildExit(ctx, receiver)
 			if err == nil {

@@ -168,7 +168,8 @@ func (i *Instance) awaitProduction(
 	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
 	watch := promotionWatch{i: i, r: r, task: t, phase: phase, began: time.Now()}
 	for poll.Wait(ctx, r.Ended) {
-		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction {
+		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction &&
+			!i.isStillStarting() {
 			return nil
 		}
 		watch.skipRestoreCommand()
@@ -187,6 +188,13 @@ func (i *Instance) awaitProduction(
 	}
 	return fmt.Errorf("the server exited (%s) while it was being promoted (hint: its log is %s)",
 		r.ExitStatus(), i.cfg.LogFile)
+}
+
+// isStillStarting reports whether the postmaster has yet to admit its first client. If it has
+// admitted none as a standby, it does so a moment after pg_control says "in production".
+func (i *Instance) isStillStarting() bool {
+	f, err := i.server.ReadPidFile()
+	return err == nil && f != nil && f.Status == process.StatusStarting
 }
 
 // afterPromotion creates the slots that other members will need soon, and removes the standby

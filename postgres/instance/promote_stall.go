@@ -69,7 +69,7 @@ func (w *promotionWatch) check(ctx context.Context, now time.Time) error {
 // endSlotSync ends the slot sync worker, which the promotion would end anyway. In some releases of
 // 17 and 18 it does not notice that while it waits for its lost primary.
 func (w *promotionWatch) endSlotSync() {
-	pid := findChildByTitle(w.r, w.i.conf.ClusterName(), "slotsync worker")
+	pid := w.r.ChildByTitle(w.i.conf.ClusterName(), "slotsync worker")
 	if pid == 0 {
 		return
 	}

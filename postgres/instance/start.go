@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -43,6 +44,8 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	}
 	if t.AsPrimary {
 		l.Launcher = i.cfg.Launcher
+	} else {
+		l.Unopened = func(r *process.Run) bool { return i.isUnopened(ctx, r) }
 	}
 	report, stopReports := i.reportRecovery(ctx, phase)
 	r, err := i.server.Start(ctx, l, report)
@@ -79,6 +82,18 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 		}
 	}
 	return nil
+}
+
+// isUnopened reports whether a starting standby needs more WAL to admit clients. That may never
+// come, and the rules must be able to promote it, or to give it another upstream.
+func (i *Instance) isUnopened(ctx context.Context, r *process.Run) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // the next call continues
+	defer cancel()
+	end, err := i.observer.EndOfUnopened(ctx, r)
+	if err != nil {
+		i.log.Debug("the position of the starting standby is not known", "error", err)
+	}
+	return end.LSN != 0
 }
 
 // prepareAccessRules prepares pg_hba.conf for the next start. A server that cannot be kept closed

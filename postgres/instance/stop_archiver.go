@@ -53,7 +53,7 @@ func (i *Instance) endArchiver(ctx context.Context, r *process.Run) {
 	if len(i.data.Unarchived()) == 0 || !i.archiver.CanKeepAside(ctx) {
 		return
 	}
-	archiver := func() int { return findChildByTitle(r, i.conf.ClusterName(), "archiver") }
+	archiver := func() int { return r.ChildByTitle(i.conf.ClusterName(), "archiver") }
 	pid := archiver()
 	if pid == 0 {
 		return

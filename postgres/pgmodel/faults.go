@@ -31,6 +31,9 @@ type Faults struct {
 	// Reread is how long a restarted standby reports a lower bound of its position, and receives
 	// nothing.
 	Reread time.Duration
+	// Overflow is a transaction with more than 64 subtransactions in the WAL. A standby that starts
+	// meanwhile admits nobody.
+	Overflow bool
 	// HungClient is an asynchronous replication client that does not read. It holds up the last
 	// checkpoint.
 	HungClient bool

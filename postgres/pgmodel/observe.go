@@ -52,6 +52,7 @@ func (s *Server) Observe() postgres.Observation {
 	o.PromotionAsked, o.Stopping = s.promoteRequestedPID == s.pid, s.stopping
 	if !s.ready || s.stopping {
 		o.Accepting, o.SQLError = postgres.AcceptingStarting, "the database system is starting up or shutting down"
+		s.observeUnopened(&o)
 		return o
 	}
 	o.Accepting = postgres.AcceptingYes

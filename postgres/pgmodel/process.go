@@ -93,7 +93,7 @@ func (s *Server) Kill() {
 // forgetProcesses clears what lasts only as long as the postmaster.
 func (s *Server) forgetProcesses() {
 	s.pid, s.ready, s.stopping, s.streaming, s.inCrashRestart = 0, false, false, false, false
-	s.waitingRows, s.onExit, s.onConsistent = nil, nil, nil
+	s.waitingRows, s.onExit, s.onConsistent, s.isUnopened = nil, nil, nil, false
 	s.blockedCheckpoint, s.isArchiving, s.unconfirmed, s.awaitsBackend = nil, false, 0, false
 }
 

@@ -21,7 +21,7 @@ func (s *Server) Receive() {
 	if s.unconfirmed != 0 && s.Acknowledges(s.unconfirmed) {
 		s.unconfirmed = 0
 	}
-	if s.pid == 0 || (!s.ready && s.onConsistent == nil) || !s.inRecovery || s.stopping {
+	if s.pid == 0 || (!s.ready && !s.isUnopened && s.onConsistent == nil) || !s.inRecovery || s.stopping {
 		return
 	}
 	if s.host.Frozen() || s.recordsToReread() > 0 {
@@ -36,6 +36,7 @@ func (s *Server) Receive() {
 	case !up.host.Frozen():
 		s.streamFrom(up)
 		s.openIfConsistent()
+		s.openIfSnapshotArrives()
 	}
 }
 

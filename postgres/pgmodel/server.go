@@ -55,6 +55,7 @@ type Server struct {
 	stopping    bool // clients are disconnected
 	ready       bool
 	readyAt     time.Time
+	isUnopened  bool // a consistent standby that is not ready; see Faults.Overflow
 	streaming   bool
 	onExit      []func() // called when this postmaster has ended
 	waitingRows []int    // rows whose commits wait for a synchronous standby; not visible here yet

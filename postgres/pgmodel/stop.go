@@ -84,7 +84,7 @@ func (j *Job) onSignalled(pid int) {
 	case s.pid != pid:
 		j.done(postgres.Outcome{}) // it died before the signal
 		return
-	case !s.ready:
+	case !s.ready && !s.isUnopened:
 		s.Kill() // a server that starts ends at once
 		j.done(postgres.Outcome{})
 		return

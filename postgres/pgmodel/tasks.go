@@ -239,7 +239,14 @@ func (j *Job) recoverAsStandby(pid int) {
 		s.host.Later(100*time.Millisecond, func() { j.recoverAsStandby(pid) })
 	default:
 		s.enterRecovery()
-		s.onConsistent = func() { s.finishStart(false); j.done(postgres.Outcome{}) }
+		s.onConsistent = func() {
+			if s.Faults.Overflow {
+				s.awaitSnapshot()
+			} else {
+				s.finishStart(false)
+			}
+			j.done(postgres.Outcome{})
+		}
 		s.openIfConsistent()
 	}
 }

@@ -190,6 +190,7 @@ func (s *Server) promote(want postgres.Timeline) error {
 	s.target = s.tl
 	s.historyFiles[s.tl] = s.history
 	s.inRecovery, s.standby, s.streaming, s.links.up = false, false, false, nil
+	s.ready, s.isUnopened = s.ready || s.isUnopened, false
 	s.write(recordOther)
 	s.minRecovery = postgres.Position{Timeline: s.tl, LSN: s.walEnd()}
 	s.state = postgres.ControlInProduction

@@ -14,9 +14,12 @@ import (
 // step.
 func needsLineageCheck(now time.Time, v *state.View) bool {
 	if v.IsRunning() {
-		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) || v.IsLineageOutdated() ||
+		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) || needsRestartToFollow(v) || v.IsLineageOutdated() ||
 			v.IsStandby() && awaitsLeaderPosition(v) && v.LineageVerdict().Divergence == postgres.DivergenceUnknown {
 			return v.LineageVerdict().Divergence == postgres.DivergenceUnknown
+		}
+		if v.Local.Obs.Unopened != nil { // nothing shows whether it streams
+			return !v.Before(now, v.Rejoin.At.Add(v.Settings.LoopWait))
 		}
 		silent := v.Local.NotStreaming
 		return v.IsStandby() && !silent.IsZero() && !isArchiveStandbyChecked(v) && !v.Before(now, nextLineageCheck(v))
@@ -51,7 +54,8 @@ func RepeatsComparison(v *state.View, rule state.RuleID, do []state.Action) bool
 		return v.Task != nil && v.Task.Task.Kind == postgres.TaskLineage
 	}
 	silent := v.Local.NotStreaming
-	stillSilent := v.Rejoin.Lineage != nil && !silent.IsZero() && v.Rejoin.At.After(silent)
+	stillSilent := v.Rejoin.Lineage != nil &&
+		(!silent.IsZero() && v.Rejoin.At.After(silent) || v.Local.Obs.Unopened != nil)
 	return rule == "follow.lineage" && len(do) > 0 && (v.Rejoin.Tries > 0 || stillSilent)
 }
 
@@ -128,6 +132,16 @@ func refusesTimelineHistory(v *state.View) bool {
 func isIncompleteCopyStarting(v *state.View) bool {
 	o := &v.Local.Obs
 	return v.IsRunning() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
+}
+
+// needsRestartToFollow reports whether a standby that admits nobody lacks the right upstream.
+func needsRestartToFollow(v *state.View) bool {
+	l := &v.Local
+	if l.Obs.Unopened == nil {
+		return false
+	}
+	u := v.Upstream()
+	return u != nil && (!l.UpstreamSet || l.Upstream == nil || *u != *l.Upstream)
 }
 
 // awaitsLeaderPosition reports whether the mark on our data has no end yet.

@@ -13,6 +13,7 @@ import (
 var standbyRules = []Rule{
 	{"follow.start", unlessPaused, followStart},
 	{"follow.found-starting", unlessPaused, followFoundStarting},
+	{"follow.unopened", unlessPaused, followUnopened},
 	{"follow.not-ready", evenPaused, followNotReady},
 	{"follow.starved", unlessPaused, followStarved},
 	{"follow.upstream", evenPaused, followUpstream},
@@ -56,6 +57,19 @@ func followFoundStarting(now time.Time, v *state.View) Verdict {
 		return act("checking whether this copy accepts connections now", state.Observe{})
 	}
 	return act("restarting the standby: its upstream is unknown, and it was never consistent",
+		fastStop(now, v, state.WhyRejoin))
+}
+
+// followUnopened restarts a standby that admits nobody until it gets more WAL, if it has another
+// upstream or none. Without SQL, only a start can change that.
+func followUnopened(now time.Time, v *state.View) Verdict {
+	switch {
+	case !needsRestartToFollow(v):
+		return pass("the server admits clients, or has the right upstream")
+	case v.LineageVerdict().Divergence != postgres.DivergenceNone:
+		return pass("our WAL was not compared with the leader's, or has diverged")
+	}
+	return act("restarting the standby to follow "+v.Upstream().Name+": it admits nobody without more WAL",
 		fastStop(now, v, state.WhyRejoin))
 }
 

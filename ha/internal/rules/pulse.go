@@ -271,7 +271,7 @@ func pulsePublish(now time.Time, v *state.View) Verdict {
 // has them all as well, at the leader's positions. Other slots are left alone.
 func pulseSlots(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.Task != nil || v.Local.Obs.SQL == nil || v.Local.Closed:
+	case v.Task != nil || v.Local.Obs.SQL == nil || v.Local.Obs.Unopened != nil || v.Local.Closed:
 		return pass("not now")
 	case v.MayWrite() && !v.HasAuthority(now), v.Lease.State == state.LeasePromised:
 		return pass("we do not lead")

@@ -18,6 +18,9 @@ func whyNoSQL(v *state.View) string {
 	switch o := &v.Local.Obs; {
 	case o.Refused:
 		return "the server rejects the agent's connections: " + o.SQLError
+	case o.Unopened != nil:
+		return "the server admits no clients until the primary has ended " +
+			"a transaction with more than 64 subtransactions"
 	case o.Accepting == postgres.AcceptingStarting:
 		return "the server is starting up or shutting down: " + o.SQLError
 	default:

@@ -31,6 +31,7 @@ func (v *View) Apply(now time.Time, e Event) {
 		v.Adopted = false
 	}
 	foldAcceptedLeader(now, v)
+	foldUnopened(v)
 	foldFailedPromotion(v)
 	foldGuarded(now, v)
 	foldPause(now, v)

@@ -33,6 +33,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	if e.Sent.Before(l.Disturbed) {
 		l.Stale = true // the observation began before the disturbance
 	}
+	foldUnopened(v)
 	foldLiveness(now, v, &old)
 	foldStreaming(now, v)
 	foldStalled(now, v, old.Obs.SQL)

@@ -28,7 +28,7 @@ var memberEntries = []Entry{{
 	Follows: []Link{{SameMember, []string{
 		"log-gone", "replication-login-fails", "restore-fails", "restore-hangs", "archive-forked",
 		"former-data", "data-unusable", "copy-failed", "disk-full", "disk-fails", "disk-hangs",
-		"disk-read-only", "volume-missing",
+		"disk-read-only", "volume-missing", "standby-unopened",
 	}}},
 }, {
 	Kind: "closed-after-crash", Severity: critical, Obstacle: Closed,

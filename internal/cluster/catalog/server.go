@@ -100,6 +100,11 @@ var serverEntries = []Entry{{
 		"for it.",
 	Remedy: "repair the archive, and give the command a time limit",
 }, {
+	Kind: "standby-unopened", Severity: warning, Patient: true,
+	Meaning: "A standby was started during a transaction with more than 64 subtransactions, and PostgreSQL " +
+		"admits no clients until that has ended. It can still take over when the leader is lost.",
+	Remedy: "on the primary, end the old transaction (pg_stat_activity, pg_prepared_xacts), then run CHECKPOINT",
+}, {
 	Kind: "out-of-files", Severity: critical,
 	Meaning: "The agent cannot open another file or connection, so it may be unable to start or promote its " +
 		"server.",

@@ -47,21 +47,27 @@ func (d *Dir) RedoBefore(ctx context.Context, c *postgres.Control, fork postgres
 
 // redoOf returns the redo position of a checkpoint record, and 0 for any other record.
 func (r *walReader) redoOf(record walRecord) (postgres.LSN, error) {
-	var buffer [walRedoAt + 8]byte
-	head := buffer[:0]
-	for at := record.start; len(head) < cap(head) && at < record.end; at = r.pageAt + walPageSize {
-		if err := r.load(at - at%walPageSize); err != nil {
-			return 0, err
-		}
-		part := r.page[max(at, r.pageData())-r.pageAt:]
-		head = append(head, part[:min(len(part), cap(head)-len(head))]...)
-	}
-	if head[walManagerAt] != 0 || head[walKindAt]&0xF0 > walOnlineCheckpoint {
+	if record.manager != 0 || record.kind > walOnlineCheckpoint {
 		return 0, nil
+	}
+	var buffer [walRedoAt + 8]byte
+	if err := r.readHead(record, buffer[:]); err != nil {
+		return 0, err
 	}
 	redo := postgres.LSN(binary.NativeEndian.Uint64(buffer[walRedoAt:]))
 	if buffer[walRecordHeader] != walShortData || redo == 0 || redo > record.start {
 		return 0, fmt.Errorf("the checkpoint record at %s has an unknown format", record.start)
 	}
 	return redo, nil
+}
+
+// readHead fills a buffer with the first bytes of a record.
+func (r *walReader) readHead(record walRecord, buffer []byte) error {
+	for at := record.start; len(buffer) > 0 && at < record.end; at = r.pageAt + walPageSize {
+		if err := r.load(at - at%walPageSize); err != nil {
+			return err
+		}
+		buffer = buffer[copy(buffer, r.page[max(at, r.pageData())-r.pageAt:]):]
+	}
+	return nil
 }

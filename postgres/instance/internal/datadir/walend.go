@@ -74,6 +74,7 @@ func (d *Dir) WALEnd(ctx context.Context, from postgres.Position) (postgres.LSN,
 type walReader struct {
 	dir         string
 	timeline    postgres.Timeline
+	history     postgres.History // of timeline, if the WAL of its ancestors is read too
 	segmentSize int
 
 	file   *os.File
@@ -82,8 +83,11 @@ type walReader struct {
 	pageAt postgres.LSN // 0: page is empty
 }
 
-// walRecord is the place of a valid record.
-type walRecord struct{ start, end, previous postgres.LSN }
+// walRecord is the place and the type of a valid record.
+type walRecord struct {
+	start, end, previous postgres.LSN
+	manager, kind        byte
+}
 
 // checkStart makes sure that finding no record will mean that there is none: the segment of the
 // last replayed record has the expected format, and no newer timeline continues from it.
@@ -160,11 +164,13 @@ func (r *walReader) complete(header []byte, sum uint32, start, end postgres.LSN)
 		return walRecord{}, errNoRecord
 	}
 	unit := postgres.LSN(8)
-	if kind, manager := header[16]&0xF0, header[17]; manager == 0 && kind == walSegmentSwitch {
+	kind, manager := header[walKindAt]&0xF0, header[walManagerAt]
+	if manager == 0 && kind == walSegmentSwitch {
 		unit = postgres.LSN(r.segmentSize)
 	}
 	previous := postgres.LSN(binary.NativeEndian.Uint64(header[8:]))
-	return walRecord{start: start, end: (end + unit - 1) / unit * unit, previous: previous}, nil
+	end = (end + unit - 1) / unit * unit
+	return walRecord{start: start, end: end, previous: previous, manager: manager, kind: kind}, nil
 }
 
 // pageData is the position after the header of the current page.
@@ -202,7 +208,8 @@ func (r *walReader) open(at postgres.LSN) error {
 		return nil
 	}
 	r.close()
-	name, err := postgres.WALFileName(r.timeline, at, r.segmentSize)
+	timeline := timelineAt(r.timeline, r.history, at+postgres.LSN(r.segmentSize)-1)
+	name, err := postgres.WALFileName(timeline, at, r.segmentSize)
 	if err != nil {
 		return err
 	}

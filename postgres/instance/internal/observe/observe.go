@@ -38,6 +38,7 @@ type Observer struct {
 	wasHeld           postgres.Postmaster // the last server that was seen closed after a crash
 	timelineCache     timelineCache
 	scan              walScan
+	unopened          unopened
 
 	checkpointer checkpointer
 
@@ -184,8 +185,11 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
 	o.LoginAge, o.Ails = e.checkup.Logins(r.ID)
+	if o.Standby && o.Accepting == postgres.AcceptingStarting && !o.Stopping {
+		o.Ails = slices.Concat(o.Ails, e.observeUnopened(ctx, r, &o))
+	}
 	o.Ails = slices.Concat(e.checkup.Disks(), missingVolume(e.Data.LostTablespace()), o.Ails,
-		e.healthProblems(facts, d.unarchived), d.restoreFails(o.SQL))
+		e.healthProblems(facts, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)))
 	o.Forked = e.forked(o, d.target)
 	return o
 }

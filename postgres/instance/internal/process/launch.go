@@ -27,6 +27,9 @@ type Launch struct {
 	// Recovers means that the server is ready only when its recovery has ended, and not while it
 	// recovers without accepting connections (hot_standby off).
 	Recovers bool
+	// Unopened, if not nil, reports whether a standby has recovered and still admits nobody. That
+	// ends the start too. It is asked once a second.
+	Unopened func(*Run) bool
 }
 
 // Start starts the postmaster and returns when it accepts connections. If ctx ends before, or Kill
@@ -51,7 +54,8 @@ func (k *Supervisor) Start(ctx context.Context, l Launch, phase func(postgres.Ph
 	}
 	phase(postgres.Phase{Name: postgres.PhaseStarting})
 	backoff := proc.Backoff{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
-	for began := time.Now(); ; {
+	asked := time.Now()
+	for began := asked; ; {
 		if time.Since(began) > time.Second {
 			backoff.Limit = 20 * time.Millisecond // a long recovery
 		}
@@ -62,6 +66,13 @@ func (k *Supervisor) Start(ctx context.Context, l Launch, phase func(postgres.Ph
 				r.ready.Store(true)
 				return r, nil
 			}
+		}
+		if l.Unopened != nil && time.Since(asked) > time.Second {
+			if l.Unopened(r) {
+				r.ready.Store(true)
+				return r, nil
+			}
+			asked = time.Now()
 		}
 		if backoff.Wait(ctx, r.Ended) {
 			continue

@@ -37,6 +37,17 @@ type Run struct {
 	file          *PidFile // as last read while it ran: a clean exit removes postmaster.pid
 }
 
+// ChildByTitle returns the pid of the postmaster's child whose title starts with kind, or 0.
+func (r *Run) ChildByTitle(scope, kind string) int {
+	for _, pid := range proc.Children(r.ID.PID) {
+		title := strings.TrimPrefix(strings.Join(proc.Arguments(pid), " "), "postgres: ")
+		if strings.HasPrefix(strings.TrimPrefix(title, scope+": "), kind) {
+			return pid
+		}
+	}
+	return 0
+}
+
 // Alive reports whether no exit has been seen yet. The process may have exited a moment ago.
 func (r *Run) Alive() bool {
 	select {

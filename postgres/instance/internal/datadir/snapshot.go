@@ -1,0 +1,145 @@
+package datadir
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A standby admits clients only when its WAL has told it all running transactions. The list that a
+// primary logs is incomplete while one of them has more than 64 subtransactions. No setting changes
+// that, and before version 18 nothing but a debug message tells it from a recovery that still runs.
+// So this file reads the WAL as ProcArrayApplyRecoveryInfo does (PostgreSQL source).
+
+// The record with that list (PostgreSQL source, standbydefs.h).
+const (
+	walStandbyManager = 8
+	walRunningXacts   = 0x10
+	walLongData       = 254 // like walShortData, with a length of four bytes
+
+	runningOverflowAt, runningNextAt, runningOldestAt, runningHeadSize = 8, 12, 16, 20
+)
+
+// SnapshotScan is how far the WAL since a standby's last checkpoint was read.
+type SnapshotScan struct {
+	checkpoint postgres.LSN
+	timeline   postgres.Timeline
+	last       walRecord
+	isPending  bool   // an incomplete list was read
+	nextXID    uint32 // of the first such list: the wait is over when all earlier ones have ended
+	isReady    bool
+}
+
+// EndWithoutSnapshot returns the end of a running standby's WAL, if all of it is not enough to
+// admit clients. Otherwise it returns zero. After an error, the next call continues the scan.
+func (d *Dir) EndWithoutSnapshot(ctx context.Context, s *SnapshotScan) (postgres.Position, error) {
+	var none postgres.Position
+	c, err := d.ReadControl(ctx)
+	if err != nil || c.State != postgres.ControlArchiveRecovery || s.isReady && s.checkpoint == c.Checkpoint {
+		return none, err
+	}
+	if incomplete, err := d.NeverConsistent(c); err != nil || incomplete {
+		return none, err
+	}
+	stored, err := d.Stored(c)
+	if err != nil {
+		return none, err
+	}
+	h, err := d.ReadHistory(stored.Timeline)
+	if err != nil {
+		return none, err
+	}
+	if s.checkpoint != c.Checkpoint || s.timeline != stored.Timeline {
+		*s = SnapshotScan{checkpoint: c.Checkpoint, timeline: stored.Timeline}
+	}
+	r := &walReader{
+		dir: filepath.Join(d.Path, "pg_wal"), timeline: s.timeline, history: h, segmentSize: c.WALSegmentSize,
+	}
+	defer r.close()
+	if err := s.advance(ctx, r); err != nil {
+		return none, fmt.Errorf("read the WAL after %s: %w", s.last.end, err)
+	}
+	end := postgres.Position{Timeline: s.timeline, LSN: s.last.end}
+	isConsistent := end.LSN >= c.MinRecoveryEnd && end.Timeline >= c.MinRecoveryTimeline
+	if s.isReady || !s.isPending || !isConsistent || timelineAt(end.Timeline, h, end.LSN) != end.Timeline {
+		return none, nil
+	}
+	switch after, err := d.ReadControl(ctx); {
+	case err != nil:
+		return none, err
+	case after.Checkpoint != c.Checkpoint:
+		return none, errors.New("a restartpoint may have recycled WAL while it was read")
+	}
+	return end, nil
+}
+
+// advance reads up to the end of the WAL, or up to the record that lets clients in.
+func (s *SnapshotScan) advance(ctx context.Context, r *walReader) error {
+	for !s.isReady {
+		next, err := s.nextRecord(r)
+		if errors.Is(err, errNoRecord) && s.last.end != 0 {
+			return nil
+		}
+		if err == nil {
+			err = s.apply(r, next)
+		}
+		if err != nil {
+			return err
+		}
+		if s.last = next; ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// nextRecord begins at the redo position of the checkpoint, as a recovery does.
+func (s *SnapshotScan) nextRecord(r *walReader) (walRecord, error) {
+	if s.last.end != 0 {
+		next, err := r.record(s.last.end)
+		if err == nil && next.previous != s.last.start {
+			err = errNoRecord
+		}
+		return next, err
+	}
+	checkpoint, err := r.record(s.checkpoint)
+	if err != nil {
+		return walRecord{}, err
+	}
+	redo, err := r.redoOf(checkpoint)
+	if err != nil {
+		return walRecord{}, err
+	}
+	return r.record(redo)
+}
+
+// apply records what a record says about the running transactions.
+func (s *SnapshotScan) apply(r *walReader, record walRecord) error {
+	switch {
+	case record.manager == 0 && record.kind == 0: // a shutdown checkpoint
+		s.isReady = true
+		return nil
+	case record.manager != walStandbyManager || record.kind != walRunningXacts:
+		return nil
+	}
+	var head [walRecordHeader + 5 + runningHeadSize]byte
+	if err := r.readHead(record, head[:]); err != nil {
+		return err
+	}
+	list := head[walRecordHeader+2:]
+	if head[walRecordHeader] == walLongData {
+		list = head[walRecordHeader+5:]
+	} else if head[walRecordHeader] != walShortData {
+		return fmt.Errorf("the list of transactions at %s has an unknown format", record.start)
+	}
+	if !s.isPending {
+		s.isPending, s.nextXID = true, binary.NativeEndian.Uint32(list[runningNextAt:])
+	}
+	oldest := binary.NativeEndian.Uint32(list[runningOldestAt:])
+	s.isReady = list[runningOverflowAt] == 0 || int32(oldest-s.nextXID) >= 0 // ids wrap around
+	return nil
+}

@@ -1,0 +1,104 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+)
+
+// A standby that starts during a transaction with more than 64 subtransactions admits nobody until
+// its primary logs the end of that transaction. It can still be promoted. So what an election and a
+// promotion need is read from its files and processes (safety 3.10).
+
+// unopenedCause is the text of that health problem.
+const unopenedCause = "it admits no clients until the primary has ended a transaction with more than 64 subtransactions"
+
+// unopened is what is known of one recovery. The postmaster begins another after a crash.
+type unopened struct {
+	mu      sync.Mutex // held while files are read
+	startup int        // the pid of its startup process
+	scan    datadir.SnapshotScan
+	// waits is that pid, if the last complete scan has found that it admits nobody.
+	waits atomic.Int64
+}
+
+// EndOfUnopened returns the end of the WAL of a standby that has replayed it, and needs more to
+// admit clients. It returns zero for any other server.
+func (e *Observer) EndOfUnopened(ctx context.Context, r *process.Run) (postgres.Position, error) {
+	u, startup := &e.unopened, r.ChildByTitle(e.Conf.ClusterName(), "startup")
+	if !u.mu.TryLock() {
+		return postgres.Position{}, errors.New("an earlier read of the WAL has not ended")
+	}
+	defer u.mu.Unlock()
+	isBusy := !isAsleep(startup) || len(proc.Children(startup)) > 0 // a child is restore_command
+	if startup == 0 || isBusy && u.waits.Load() != int64(startup) ||
+		!disk.Exists(filepath.Join(e.Data.Path, "standby.signal")) {
+		return postgres.Position{}, nil
+	}
+	if u.startup != startup {
+		u.startup, u.scan = startup, datadir.SnapshotScan{}
+	}
+	end, err := e.Data.EndWithoutSnapshot(ctx, &u.scan)
+	switch {
+	case end.LSN != 0:
+		u.waits.Store(int64(startup))
+	case err == nil:
+		u.waits.Store(0)
+	}
+	return end, err
+}
+
+// observeUnopened completes the observation of a server that says that it is starting.
+func (e *Observer) observeUnopened(ctx context.Context, r *process.Run, o *postgres.Observation) []postgres.Ailment {
+	done := make(chan *postgres.SQLFacts, 1)
+	e.Life.Go(func(life context.Context) { // the disk may hang
+		f, err := e.unopenedFacts(life, r)
+		if err != nil {
+			e.Log.Debug("the position of the starting standby is not known", "error", err)
+		}
+		done <- f
+	})
+	select {
+	case o.Unopened = <-done:
+	case <-ctx.Done():
+	}
+	if pid := int(e.unopened.waits.Load()); pid == 0 || pid != r.ChildByTitle(e.Conf.ClusterName(), "startup") {
+		return nil
+	}
+	return []postgres.Ailment{{Kind: postgres.StandbyUnopened, Cause: unopenedCause}}
+}
+
+// unopenedFacts is postgres.Observation.Unopened.
+func (e *Observer) unopenedFacts(ctx context.Context, r *process.Run) (*postgres.SQLFacts, error) {
+	scanning, cancel := context.WithTimeout(ctx, 2*scanTimeout)
+	defer cancel()
+	end, err := e.EndOfUnopened(scanning, r)
+	if end.LSN == 0 {
+		return nil, err
+	}
+	// A signal makes a process runnable at once. So if the postmaster sleeps, and then the
+	// checkpointer, both have handled each earlier reload.
+	settled := isAsleep(r.ID.PID) && isAsleep(r.ChildByTitle(e.Conf.ClusterName(), "checkpointer"))
+	names, err := e.Conf.QuerySetting(ctx, "synchronous_standby_names")
+	if err != nil {
+		return nil, err
+	}
+	return &postgres.SQLFacts{
+		InRecovery: true, Timeline: end.Timeline, Replayed: end.LSN, AwaitsWAL: true,
+		Restores: e.Conf.MayRestore(ctx), ServerVersion: e.Data.Major * 10000,
+		SynchronousStandbyNames: names, SyncSettled: settled,
+	}, nil
+}
+
+func isAsleep(pid int) bool {
+	p, err := proc.Read(pid)
+	return err == nil && p.State == 'S'
+}
