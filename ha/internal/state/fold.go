@@ -31,7 +31,7 @@ func (v *View) Apply(now time.Time, e Event) {
 		v.Adopted = false
 	}
 	foldAcceptedLeader(now, v)
-	foldUnopened(v)
+	foldUnopened(now, v)
 	foldFailedPromotion(v)
 	foldGuarded(now, v)
 	foldPause(now, v)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -19,9 +20,10 @@ func (e Observed) fold(now time.Time, v *View) {
 	if l.Known && l.Obs.SQL != nil {
 		l.Before, l.BeforeSent = l.Obs.SQL.Position(), l.Sent
 	}
-	if p, ok := LocalPosition(l); ok && e.Observation.SQL != nil &&
+	facts := cmp.Or(e.Observation.SQL, e.Observation.Unopened)
+	if p, ok := LocalPosition(l); ok && facts != nil &&
 		!v.Vacancy.Since.IsZero() && l.Sent.After(v.Vacancy.Since) &&
-		!l.Obs.SQL.LowerBound && e.Observation.SQL.Position().LSN > p.LSN {
+		!l.Obs.SQL.LowerBound && facts.Position().LSN > p.LSN {
 		v.Vacancy.Moved = now
 	}
 	old := *l
@@ -33,7 +35,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	if e.Sent.Before(l.Disturbed) {
 		l.Stale = true // the observation began before the disturbance
 	}
-	foldUnopened(v)
+	foldUnopened(now, v)
 	foldLiveness(now, v, &old)
 	foldStreaming(now, v)
 	foldStalled(now, v, old.Obs.SQL)
