@@ -56,7 +56,7 @@ func (e *storeTracker) advance(from storePosition, index dcs.Version) {
 }
 
 // seeKeys records the keys of a folder, as shown by the response to a request sent at position
-// from. A stale response counts too: a consistent read shows no less.
+// from. It must come from Consul's leader.
 func (e *storeTracker) seeKeys(from storePosition, folder string, entries []dcs.Entry) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -68,7 +68,9 @@ func (b *Backend) watchLoop(ctx context.Context, w watch, was map[string]dcs.Ver
 			return
 		}
 		is := versionsOf(entries)
-		b.tracker.seeKeys(from, w.prefix, entries)
+		if b.cfg.Consistency != Stale { // a follower may have applied more than its leader
+			b.tracker.seeKeys(from, w.prefix, entries)
+		}
 		// Consul dropped tombstones or was restored, or a different store responds.
 		if now < index || slices.ContainsFunc(entries, func(e dcs.Entry) bool { return e.Version < was[e.Key] }) {
 			adapter.SendHint(w.hints, dcs.Hint{})

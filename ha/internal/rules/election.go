@@ -242,6 +242,13 @@ func noCommitsSince(now time.Time, v *state.View) time.Time {
 			since = stopped
 		}
 	}
+	stopped, renewer := recordedAuthorityEnd(now, v), v.Store.Cluster.Renewal.Leader
+	if denied := v.Peers[renewer].AskedAt; deniesWriting(v, renewer, v.Vacancy.Since) && denied.Before(stopped) {
+		stopped = denied
+	}
+	if stopped.After(since) {
+		since = stopped
+	}
 	return since
 }
 

@@ -121,3 +121,14 @@ func TestStaleReplyIsPolledAgainOnce(t *testing.T) {
 		t.Errorf("a young answer did not count: %+v", r)
 	}
 }
+
+// A leader whose session Consul has ended may acknowledge commits until its authority ends.
+func TestNoVoteFromWithinTheRecordedAuthority(t *testing.T) {
+	var v state.View
+	v.Settings.TTL, v.Vacancy.Since = 30*time.Second, testTime
+	v.Store.Cluster.Renewal = dcs.Renewal{Leader: "b", TTL: 15 * time.Second}
+	v.Internal.Renewal.At = testTime.Add(-6 * time.Second)
+	if got := noCommitsSince(testTime.Add(time.Minute), &v).Sub(testTime); got != 9*time.Second {
+		t.Errorf("votes count from %v after the key was gone, want 9s", got)
+	}
+}

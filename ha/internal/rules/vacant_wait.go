@@ -61,9 +61,8 @@ func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
 // that member answers that it is not writable, or one session TTL after this node first saw the
 // renewal. A session that expires lasts longer than that (safety 3.9).
 func vacantEndedEarly(now time.Time, v *state.View) Verdict {
-	r := v.Store.Cluster.Renewal
-	end := v.Internal.Renewal.At.Add(min(r.TTL, v.LongestTTL(now)))
-	if r.Leader == "" || r.Leader == v.Self.Name || !v.Before(now, end) {
+	r, end := v.Store.Cluster.Renewal, recordedAuthorityEnd(now, v)
+	if !v.Before(now, end) {
 		return pass("no recorded renewal gives another member authority")
 	}
 	member := lastKnownMember(v, r.Leader)
@@ -73,6 +72,16 @@ func vacantEndedEarly(now time.Time, v *state.View) Verdict {
 	w := askFormerWriters(now, v, formerWriters{r.Leader: member}, v.Vacancy.Since, deniesWriting)
 	return w.verdict("the leader key was not released: is "+r.Leader+" still writable?",
 		wait("the leader key is gone, but the authority of %s may not have ended", r.Leader).until(end))
+}
+
+// recordedAuthorityEnd is when the last recorded renewal of another member gives no more authority.
+// It is zero if there is none.
+func recordedAuthorityEnd(now time.Time, v *state.View) time.Time {
+	r := v.Store.Cluster.Renewal
+	if r.Leader == "" || r.Leader == v.Self.Name {
+		return time.Time{}
+	}
+	return v.Internal.Renewal.At.Add(min(r.TTL, v.LongestTTL(now)))
 }
 
 // vacantStoreChanged keeps a candidate out of the election when it has noticed that the store was
