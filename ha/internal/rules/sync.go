@@ -34,10 +34,14 @@ func syncPromote(now time.Time, v *state.View) Verdict {
 
 // syncKeep takes the next step while the server accepts writes: standbys have come or gone, or the
 // settings have changed. While the server refuses the agent, /sync and synchronous_standby_names
-// stay as they are, unless synchronous mode is switched off.
+// stay as they are, unless synchronous mode is switched off. They also stay while the cluster is
+// demoted: a standby cluster has no synchronous mode, but clients write until the stop.
 func syncKeep(now time.Time, v *state.View) Verdict {
 	if !v.IsPrimary() || !isObservationCurrent(v) || v.Local.Stale {
 		return pass("the server is not a primary, or must be checked first")
+	}
+	if v.Settings.StandbyCluster {
+		return pass("the server is about to become a standby")
 	}
 	if names := returningStandbys(now, v); len(names) > 0 {
 		return pass("the server was just started, and " + names.String() + " may come back in a moment")
@@ -95,8 +99,8 @@ func syncObserveInterval(v *state.View) time.Duration {
 // keep logical consumers out opens as soon as it is a primary.
 func syncOpen(now time.Time, v *state.View) Verdict {
 	switch {
-	case !v.Local.Obs.Held || !v.IsPrimary():
-		return pass("no server is kept closed")
+	case !v.Local.Obs.Held || !v.IsPrimary() || v.Settings.StandbyCluster:
+		return pass("no server is kept closed, or it is about to become a standby")
 	case !v.AwaitsCatchUp():
 		return act("the server is a primary again: opening it to clients",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}})
