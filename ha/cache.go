@@ -5,10 +5,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
-// cacheCheckInterval is how often the Cache is read back. A clone or a rewind replaces its file,
-// and a write fails while the disk is full.
+// cacheCheckInterval is how often the Cache is read back: a write fails while the disk is full.
 const cacheCheckInterval = time.Minute
 
 // cachedConfig is the node's side of Config.Cache.
@@ -26,7 +28,8 @@ type cachedConfig struct {
 func (n *Node) saveConfig(now time.Time) {
 	v, c := &n.machine.view, &n.cached
 	due := v.Store.Cluster.Config != nil && now.Sub(c.checked) >= cacheCheckInterval
-	if n.cfg.Cache == nil || !v.IsRunning() || bytes.Equal(v.ConfigRaw, c.raw) && !due {
+	due = v.IsRunning() && (due || !bytes.Equal(v.ConfigRaw, c.raw))
+	if n.cfg.Cache == nil || !due && !wasCopiedSince(v, c.checked) {
 		return
 	}
 	raw := v.ConfigRaw
@@ -34,6 +37,14 @@ func (n *Node) saveConfig(now time.Time) {
 	if c.latest.Swap(&raw) == nil { // otherwise a writer is already waiting, maybe for a hanging disk
 		n.requestGroup.Go(n.writeCache)
 	}
+}
+
+// wasCopiedSince reports whether a clone or a rewind has just brought its source's file. With that,
+// a standby cluster whose store is lost would promote itself.
+func wasCopiedSince(v *state.View, since time.Time) bool {
+	l := v.LastTask
+	return l != nil && l.Fault == nil && l.At.After(since) && v.ConfigRaw != nil &&
+		(l.Task.Kind == postgres.TaskClone || l.Task.Kind == postgres.TaskRewind)
 }
 
 func (n *Node) writeCache() {
