@@ -52,6 +52,20 @@ func TestRestartForTheFlagDoesNotWait(t *testing.T) {
 	}
 }
 
+func TestRestartThatHasHelpedIsForgotten(t *testing.T) {
+	for _, hasCopy := range []bool{true, false} {
+		v, _ := standbyWithCopy()
+		v.Configured.Copied = state.CopyAttempt{For: "b: cdc", At: testTime.Add(-time.Hour), Tries: 1}
+		if !hasCopy {
+			v.Local.Obs.SQL.Slots = nil
+		}
+		after := state.Fold(testTime, *v, state.Observed{Sent: testTime, Observation: v.Local.Obs})
+		if isForgotten := after.Configured.Copied.Tries == 0; isForgotten != hasCopy {
+			t.Errorf("with a copy: %v; forgotten: %v", hasCopy, isForgotten)
+		}
+	}
+}
+
 func TestIdleSlotsOfAStandby(t *testing.T) {
 	v, logical := standbyWithCopy()
 	logical.Idle, v.Settings.Slots.TTL = true, time.Hour

@@ -48,6 +48,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldWorkingSessions(v)
 	l.Outdated = outdatedReason(now, v)
 	FoldSyncObserved(now, v)
+	foldCopiesMade(v)
 	foldWaitingCommit(v)
 	foldStandbyProgress(v)
 	foldCommitsBlocked(v)
