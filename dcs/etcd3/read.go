@@ -39,11 +39,14 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 		}
 		b.history.CompareAndSwap(h, nil)
 	}
+	from, known := b.tracker.positionOf(prefix)
 	r, err := b.getPrefix(ctx, prefix)
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
-	snap := b.snapshot(r.Header, decodeEntries(r.Kvs))
+	entries := decodeEntries(r.Kvs)
+	b.tracker.checkKeys(prefix, entries, from, known)
+	snap := b.snapshot(r.Header, entries)
 	for _, e := range snap.Entries {
 		if e.Key == key && len(e.Value) >= longHistory {
 			b.history.Store(&historyCopy{cloneEntry(e), snap.StoreID, r.Header.RaftTerm, time.Now()})
@@ -58,6 +61,7 @@ func (b *Backend) readAround(
 	ctx context.Context, prefix string, h *historyCopy,
 ) (snap dcs.Snapshot, isCurrent bool, err error) {
 	first, end := prefixRange(prefix)
+	from, known := b.tracker.positionOf(prefix)
 	r, err := read(ctx, b, func(ctx context.Context, conn *singleShotConn) (*clientv3.TxnResponse, error) {
 		return conn.kv().Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(h.Key), "=", int64(h.Version))).Then(
 			clientv3.OpGet(string(first), clientv3.WithRange(h.Key)),
@@ -68,7 +72,9 @@ func (b *Backend) readAround(
 		return snap, false, err
 	}
 	part := func(i int) []dcs.Entry { return decodeEntries(r.Responses[i].GetResponseRange().GetKvs()) }
-	snap = b.snapshot(r.Header, slices.Concat(part(0), []dcs.Entry{cloneEntry(h.Entry)}, part(1)))
+	entries := slices.Concat(part(0), []dcs.Entry{cloneEntry(h.Entry)}, part(1))
+	b.tracker.checkKeys(prefix, entries, from, known)
+	snap = b.snapshot(r.Header, entries)
 	return snap, snap.StoreID == h.storeID && r.Header.RaftTerm == h.term, nil
 }
 

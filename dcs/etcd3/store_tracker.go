@@ -6,23 +6,33 @@ import (
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/tanist-ha/tanist/dcs"
 )
 
 // storeTracker remembers which store responds and how far it has advanced: its cluster id, raft
-// term and revision.
+// term and revision, and the versions of its keys. A restore may keep the cluster id and raise the
+// revision (etcdutl's --bump-revision). Then only the term or the keys show it.
 type storeTracker struct {
 	logger *slog.Logger
 
 	mu sync.Mutex
 	storePosition
-	term uint64
+	term uint64 // responses below it are refused
+	// folders has the last read of each prefix in this store.
+	folders map[string]keyVersions
 }
+
+// keyVersions has the version of each key of one read. It is replaced, never changed.
+type keyVersions map[string]dcs.Version
 
 // storePosition is the minimum that the response to a request sent now must show.
 type storePosition struct {
 	cluster  uint64
-	restores int   // how often the revision went back
-	revision int64 // highest seen in a linearizable response
+	restores int // how often the store went back
+	// The highest seen in a linearizable response:
+	revision   int64
+	quorumTerm uint64
 }
 
 // position is called before a request is sent.
@@ -30,6 +40,13 @@ func (e *storeTracker) position() storePosition {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.storePosition
+}
+
+// positionOf is position for a read of prefix. It also returns the keys of the last such read.
+func (e *storeTracker) positionOf(prefix string) (storePosition, keyVersions) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.storePosition, e.folders[prefix]
 }
 
 // checkTerm takes the header of a response whose revision may be stale, such as a keepalive's. A
@@ -42,20 +59,50 @@ func (e *storeTracker) checkTerm(h *pb.ResponseHeader) error {
 }
 
 // checkRevision is checkTerm for a linearizable response to a request sent at position from. Its
-// revision must cover all that was seen before. Otherwise the store was restored from a backup.
+// revision and term must cover all that was seen before. Otherwise the store was restored from a
+// backup. A lower term gets that far only after resetTerm.
 func (e *storeTracker) checkRevision(h *pb.ResponseHeader, from storePosition) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := e.acceptHeader(h); err != nil {
 		return err
 	}
-	if from.cluster == e.cluster && from.restores == e.restores && h.Revision < from.revision {
+	switch {
+	case !from.sameStore(e.storePosition):
+	case h.Revision < from.revision:
 		e.logger.Warn("etcd's revision went back: restored from a backup?", "was", from.revision, "is", h.Revision)
-		e.restores++
-		e.revision = 0
+		e.countRestore()
+	case h.RaftTerm < from.quorumTerm:
+		e.logger.Warn("etcd's raft term went back: restored from a backup?", "was", from.quorumTerm, "is", h.RaftTerm)
+		e.countRestore()
 	}
-	e.revision = max(e.revision, h.Revision)
+	e.revision, e.quorumTerm = max(e.revision, h.Revision), max(e.quorumTerm, h.RaftTerm)
 	return nil
+}
+
+// checkKeys takes a linearizable read of prefix, and what positionOf returned before it was sent.
+// So a response that another one has overtaken does not count as a restore.
+func (e *storeTracker) checkKeys(prefix string, entries []dcs.Entry, from storePosition, known keyVersions) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	keys := make(keyVersions, len(entries))
+	for _, x := range entries {
+		keys[x.Key] = x.Version
+		if x.Version < known[x.Key] && from.sameStore(e.storePosition) {
+			e.logger.Warn("a key in etcd went back: restored from a backup?",
+				"key", x.Key, "was", known[x.Key], "is", x.Version)
+			e.countRestore()
+		}
+	}
+	if e.folders == nil {
+		e.folders = map[string]keyVersions{}
+	}
+	e.folders[prefix] = keys
+}
+
+// countRestore gives the store another id, and forgets how far it had advanced.
+func (e *storeTracker) countRestore() {
+	e.storePosition, e.folders = storePosition{cluster: e.cluster, restores: e.restores + 1}, nil
 }
 
 func (e *storeTracker) acceptHeader(h *pb.ResponseHeader) error {
@@ -64,7 +111,8 @@ func (e *storeTracker) acceptHeader(h *pb.ResponseHeader) error {
 		if e.cluster != 0 {
 			e.logger.Warn("a different etcd cluster answers", "was", e.id(), "is", strconv.FormatUint(h.ClusterId, 16))
 		}
-		e.cluster, e.revision, e.term = h.ClusterId, 0, h.RaftTerm
+		e.storePosition = storePosition{cluster: h.ClusterId, restores: e.restores}
+		e.term, e.folders = h.RaftTerm, nil
 	case h.RaftTerm < e.term:
 		return errStaleMember
 	default:
@@ -74,7 +122,8 @@ func (e *storeTracker) acceptHeader(h *pb.ResponseHeader) error {
 }
 
 // resetTerm allows the term to go back once. It is called when every member gave a lower term in a
-// linearizable response, as happens after a restore.
+// linearizable response, as happens after a restore. One late response from before an election
+// looks the same, so the verdict is left to the next request.
 func (e *storeTracker) resetTerm() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -87,6 +136,10 @@ func (e *storeTracker) storeID() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.id()
+}
+
+func (m storePosition) sameStore(other storePosition) bool {
+	return m.cluster == other.cluster && m.restores == other.restores
 }
 
 func (m storePosition) id() string {
