@@ -41,7 +41,8 @@ func TestDigest(t *testing.T) {
 	if get(t, b, "members/a") == nil {
 		t.Fatal("the owner does not see its key")
 	}
-	const why = "other credentials own these nodes: check auth_data of the zookeeper section, and set_acls"
+	const why = "other credentials own these nodes: check auth_data of the zookeeper section, and set_acls; " +
+		"the topmost folder must be readable too"
 	for name, a := range map[string][]zookeeper.Auth{"none": nil, "wrong password": auth("tanist:other")} {
 		t.Run(name, func(t *testing.T) {
 			other := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Auth: a})
@@ -59,6 +60,26 @@ func TestDigest(t *testing.T) {
 		wantError(t, err, dcs.ErrUnavailable,
 			"ZooKeeper refused the credentials: check auth_data of the zookeeper section")
 	})
+}
+
+// TestReadOnlyAncestor: a folder that exists needs no right to create it.
+func TestReadOnlyAncestor(t *testing.T) {
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
+	write := func(dir string, cfg zookeeper.Config) error {
+		cfg.Hosts, cfg.Folder = []string{s.Addr}, dir
+		_, err := open(t, cfg).Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: dir + "/config"}}})
+		return err
+	}
+	hash := sha1.Sum([]byte("admin:secret"))
+	admin := []zookeeper.Auth{{Scheme: "digest", Credential: "admin:secret"}}
+	must(t, write("/service/admin", zookeeper.Config{Auth: admin, ACL: []zookeeper.ACL{
+		{Scheme: "digest", ID: "admin:" + base64.StdEncoding.EncodeToString(hash[:]), Perms: zookeeper.PermAll},
+		{Scheme: "world", ID: "anyone", Perms: zookeeper.PermRead},
+	}}))
+	must(t, write("/service/open/first", zookeeper.Config{Auth: admin}))
+
+	must(t, write("/service/open/second", zookeeper.Config{}))
+	wantError(t, write("/service/missing/third", zookeeper.Config{}), dcs.ErrUnavailable, "")
 }
 
 // TestTLS: with certificates on both sides, and each way in which they can be wrong.

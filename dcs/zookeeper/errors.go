@@ -70,7 +70,8 @@ var (
 var errorHints = slices.Concat(reach.Hints{
 	{
 		codeNames[codeNoAuth],
-		"other credentials own these nodes: check auth_data of the zookeeper section, and set_acls",
+		"other credentials own these nodes: check auth_data of the zookeeper section, and set_acls; " +
+			"the topmost folder must be readable too",
 	},
 	{codeNames[codeAuthFailed], "ZooKeeper refused the credentials: check auth_data of the zookeeper section"},
 	{

@@ -128,7 +128,7 @@ func (b *Backend) tryTxn(ctx context.Context, c *conn, tx dcs.Txn, proof *renewa
 		return txnOutcome{zxid: v.zxid}, nil
 	}
 	if _, ok := v.nodes[guard]; !ok {
-		return txnOutcome{needsRetry: true}, b.createGuard(ctx, c, guard)
+		return txnOutcome{needsRetry: true}, b.createPath(ctx, c, guard)
 	}
 	ops := b.guardedOperations(tx, guard, v, c.session)
 	from := b.tracker.position()
@@ -270,24 +270,32 @@ func (b *Backend) guardedOperations(tx dcs.Txn, guard string, v *treeView, sessi
 	return ops
 }
 
-// createGuard creates the guard and any missing folders above it. Another client may do the same
-// concurrently.
-func (b *Backend) createGuard(ctx context.Context, c *conn, guard string) error {
-	var p string
-	for _, name := range strings.Split(guard[1:], "/") {
-		p += "/" + name
-		create := []operation{{kind: opCreate, path: p, acl: b.cfg.ACL}}
-		replies, _, err := c.do(ctx, request{op: opMulti, body: encodeOperations(create)})
-		if err != nil {
-			return err
-		}
-		why, _, err := findFailedOp(replies[0], 1)
-		if err != nil {
-			return err
-		}
-		if why != 0 && why != codeNodeExists {
-			return fmt.Errorf("create %s: %w", p, why)
-		}
+// createPath creates the empty node p and any missing folders above it. It begins at the bottom:
+// without the right to create, ZooKeeper refuses even a folder that exists.
+func (b *Backend) createPath(ctx context.Context, c *conn, p string) error {
+	err := b.createEmpty(ctx, c, p)
+	if !errors.Is(err, codeNoNode) || path.Dir(p) == "/" {
+		return err
+	}
+	if err := b.createPath(ctx, c, path.Dir(p)); err != nil {
+		return err
+	}
+	return b.createEmpty(ctx, c, p)
+}
+
+// createEmpty creates one node. Another client may do the same concurrently.
+func (b *Backend) createEmpty(ctx context.Context, c *conn, p string) error {
+	create := []operation{{kind: opCreate, path: p, acl: b.cfg.ACL}}
+	replies, _, err := c.do(ctx, request{op: opMulti, body: encodeOperations(create)})
+	if err != nil {
+		return err
+	}
+	why, _, err := findFailedOp(replies[0], 1)
+	if err != nil {
+		return err
+	}
+	if why != 0 && why != codeNodeExists {
+		return fmt.Errorf("create %s: %w", p, why)
 	}
 	return nil
 }
