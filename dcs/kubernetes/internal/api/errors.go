@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
@@ -109,6 +110,10 @@ func (c *Client) badReply(req request, err error) error {
 	return c.failure(req, true, fmt.Errorf("the reply is not that of an API server: %w", err), "check the address")
 }
 
+// missingRight matches a refusal by authorization. Admission policies, quotas and proxies answer
+// 403 too, and name their own cause.
+var missingRight = regexp.MustCompile(`User ".*" cannot \w+ resource "`)
+
 func (c *Client) refusal(req request, res *http.Response) error {
 	raw, _ := io.ReadAll(io.LimitReader(res.Body, 1<<16)) // the code alone decides
 	s := &status{}
@@ -121,7 +126,9 @@ func (c *Client) refusal(req request, res *http.Response) error {
 	case http.StatusUnauthorized:
 		hint = "the token or certificate is not valid; a pod's token ends when the pod is deleted"
 	case http.StatusForbidden:
-		hint = fmt.Sprintf("a Role in namespace %s must grant %s on %s", c.Namespace, req.verb, req.resource)
+		if missingRight.MatchString(s.Message) {
+			hint = fmt.Sprintf("a Role in namespace %s must grant %s on %s", c.Namespace, req.verb, req.resource)
+		}
 	case http.StatusTooManyRequests:
 		hint = "the API server is overloaded or starting; a FlowSchema can give this service account priority"
 	}
