@@ -157,8 +157,7 @@ func killModeProcess(s *faultRun) {
 // the server does. Each PostgreSQL process gets its own signal, so a WAL sender may exit before the
 // last client.
 func killModeGroup(s *faultRun) {
-	s.crashedAt = s.workload.Since()
-	s.leader.SignalAll(syscall.SIGTERM)
+	s.terminateAll()
 	s.mustDo(func(ctx context.Context) error {
 		_, err := s.leader.Exit(ctx)
 		return err
@@ -171,8 +170,7 @@ func killModeGroup(s *faultRun) {
 // SIGTERM itself: WAL senders and backends exit in any order, and no client can connect.
 func groupSignalWhileFrozen(s *faultRun) {
 	s.must(s.leader.FreezeAgent())
-	s.crashedAt = s.workload.Since()
-	s.leader.SignalAll(syscall.SIGTERM)
+	s.terminateAll()
 	s.awaitServerExit(s.leader)
 	s.awaitNewLeader(s.leader)
 	s.wait(time.Second)
@@ -181,6 +179,13 @@ func groupSignalWhileFrozen(s *faultRun) {
 		_, err := s.leader.Exit(ctx)
 		return err
 	})
+}
+
+// terminateAll sends SIGTERM to all processes of the leader's host. It notes the time afterwards,
+// because the search for them can take over a second on a busy machine.
+func (s *faultRun) terminateAll() {
+	s.leader.SignalAll(syscall.SIGTERM)
+	s.crashedAt = s.workload.Since()
 }
 
 // awaitNoProcesses waits until the node has no server and no guard left.
