@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -26,7 +27,8 @@ type ResumeOptions struct {
 // Resume switches maintenance mode off. It refuses as [Unsafe] unless the last leader has
 // confirmed the pause, and its agent answers: another member could take its place while its server
 // still accepts writes. It also refuses if pg_upgrade has begun on that member, until
-// [Cluster.AdoptUpgrade] is done or its old server has been started again.
+// [Cluster.AdoptUpgrade] is done or its old server has been started again, and if a server of a
+// standby cluster was promoted by hand.
 //
 // It returns when all members know. A [*MembersError] names those that have not confirmed it
 // within loop_wait: the mode is off nevertheless.
@@ -126,6 +128,9 @@ func (c *Cluster) resumeAtLastLeader(ctx context.Context, keys dcs.Cluster) erro
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case errors.Is(err, resume.ErrPromoted):
+		return refuseFor(Unsafe, err).hinted("to keep the rows, run tanistctl edit-config -s standby_cluster=null " +
+			"first, and see that this member leads; to discard them, use --force")
 	case err != nil:
 		return refuseFor(Unsafe, err).hinted("an agent that runs confirms the pause within a loop_wait; " +
 			"if the agent is permanently gone, make sure that its server is down and use --force")

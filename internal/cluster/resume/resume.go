@@ -11,17 +11,27 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// Check returns why ending maintenance mode now could give the cluster two primaries. Otherwise it
-// returns the last leader, whose agent has to guard its server again. Send the change to that agent
-// alone: it may end at any moment, and its response shows that it has acted.
+// ErrPromoted is wrapped by the error of [Check] for a server that was promoted by hand.
+var ErrPromoted = errors.New("is a primary in a standby cluster: its new rows would be rewound")
+
+// Check returns why ending maintenance mode now could give the cluster two primaries, or undo a
+// promotion by hand in a standby cluster. Otherwise it returns the last leader, whose agent has to
+// guard its server again. Send the change to that agent alone: it may end at any moment, and its
+// response shows that it has acted.
 //
 // answers reports whether a member's agent responds. A member key outlives its agent.
 func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
 	const risk = "its server may still accept writes when another member takes its place"
 	last := LastLeader(c)
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == last && m.Data.Pause })
+	isStandbyCluster := overview.SettingsOf(c.Config).StandbyCluster
+	promoted := slices.IndexFunc(c.Members, func(m dcs.Member) bool {
+		return m.Data.Role == dcs.RolePrimary && m.Data.State == dcs.StateRunning && !awaitsDemotion(c, m)
+	})
 	switch {
-	case last == "" && overview.SettingsOf(c.Config).StandbyCluster && len(c.Members) > 0:
+	case isStandbyCluster && promoted >= 0:
+		return dcs.Member{}, fmt.Errorf("%s %w", c.Members[promoted].Name, ErrPromoted)
+	case last == "" && isStandbyCluster && len(c.Members) > 0:
 		return checkStandbys(c.Members, answers)
 	case last == "":
 		return dcs.Member{}, errors.New("there is no leader, and the last leader has not confirmed the pause: " + risk)
@@ -31,6 +41,15 @@ func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
 		return dcs.Member{}, fmt.Errorf("the agent of %s, the last leader, does not answer: %s", last, risk)
 	}
 	return c.Members[at], nil
+}
+
+// awaitsDemotion reports whether the primary m has led since before its cluster became a standby
+// cluster. The keys then know its timeline: a standby cluster records no promotion.
+func awaitsDemotion(c dcs.Cluster, m dcs.Member) bool {
+	t := m.Data.Timeline
+	hasEvent := slices.ContainsFunc(c.Events, func(e dcs.Event) bool { return e.Leader == m.Name && e.Timeline == t })
+	hasLine := len(c.History) > 0 && c.History[len(c.History)-1].Timeline+1 == t
+	return m.Name == LastLeader(c) && (t == 1 || hasEvent || hasLine)
 }
 
 // checkStandbys is Check for a standby cluster whose last leader no key names. Its next leader
