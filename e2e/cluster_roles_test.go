@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -87,4 +88,26 @@ func TestDemotionWaitsForOtherCluster(t *testing.T) {
 	awaitOutput("successfully demoted")
 	second.ctl("promote-cluster", "--force")
 	second.awaitQuery(next, "500000", "select count(*)::text from later")
+}
+
+// TestOwnServersAreNoSource asks each member about a source that is its own leader, as a name that
+// is moved only later would be.
+func TestOwnServersAreNoSource(t *testing.T) {
+	tier.NeedAll(t)
+	c := startCluster(t, testcluster.Options{Nodes: 2})
+	leader := c.awaitHealthy()
+	c.ctl("demote-cluster", "--force", "--no-wait", "--host", leader.Host, "--port", fmt.Sprint(leader.PGPort))
+	for _, n := range c.Nodes {
+		eventually(t, n.Name+" knows the server as one of its cluster", func() (bool, string) {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+				"http://"+n.RESTAddress()+"/doctor?only=source", nil)
+			c.must(err)
+			response, err := http.DefaultClient.Do(r)
+			c.must(err)
+			defer response.Body.Close()
+			body, err := io.ReadAll(response.Body)
+			c.must(err)
+			return strings.Contains(string(body), "this very cluster"), string(body)
+		})
+	}
 }

@@ -66,5 +66,5 @@ func TestSetupDemotionWithoutArchive(t *testing.T) {
 	t.Parallel()
 	dynamic := map[string]any{"postgresql": map[string]any{"parameters": map[string]any{"archive_mode": "on"}}}
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: dynamic})
-	c.checkCtlFails("the end of its WAL is not archived", "demote-cluster", "--restore-command", "false", "--force")
+	c.checkCtlFails("does not archive its WAL", "demote-cluster", "--restore-command", "false", "--force")
 }

@@ -36,7 +36,7 @@ func TestRouteLearnsMembersAndAvoidsAStandby(t *testing.T) {
 
 	pool := c.poolOf(c.bouncer, "postgres")
 	c.mustDo(pool.Ping)
-	c.ctl("demote-cluster", "--restore-command", "exit 1", "--force")
+	c.ctl("demote-cluster", "--restore-command", "exit 1", "--force", "--no-wait")
 	eventually(t, "the router refuses clients", func() (bool, string) {
 		log := c.bouncer.Follower.Log()
 		return strings.Contains(log, "clients are refused"), log

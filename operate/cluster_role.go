@@ -36,12 +36,22 @@ type DemoteOptions struct {
 //
 // It returns when the leader runs as the standby leader, and the other cluster may be promoted:
 // that one has all WAL, or, without Host, the archive has. After an error, do not promote it. Only
-// the context limits the wait for the leader.
+// the context limits the wait for the leader. It refuses as [Unsafe] if Host names only members of
+// this cluster, or if there is no Host and the leader does not show that it archives.
 func (c *Cluster) Demote(ctx context.Context, o DemoteOptions) error {
 	if o.Host == "" && o.Port == 0 && o.RestoreCommand == "" {
 		return refuse(InvalidOptions, "at least one of Host, Port and RestoreCommand is needed")
 	}
-	before, err := c.changeRole(ctx, dcs.RoleStandbyLeader, o.source(), o.Confirm, o.Progress)
+	check := func(keys dcs.Cluster) error {
+		switch {
+		case o.SkipWALCheck:
+			return nil
+		case o.Host == "":
+			return c.checkArchives(ctx, keys)
+		}
+		return checkOtherHost(keys, o.Host, o.Port)
+	}
+	before, err := c.changeRole(ctx, dcs.RoleStandbyLeader, o.source(), check, o.Confirm, o.Progress)
 	switch {
 	case err != nil || o.SkipWALCheck:
 		return err
@@ -79,19 +89,20 @@ type PromoteOptions struct {
 // first, or the two diverge. It returns when the leader runs as the primary. Only the context
 // limits that wait.
 func (c *Cluster) Promote(ctx context.Context, o PromoteOptions) error {
-	_, err := c.changeRole(ctx, dcs.RolePrimary, nil, o.Confirm, o.Progress)
+	_, err := c.changeRole(ctx, dcs.RolePrimary, nil, nil, o.Confirm, o.Progress)
 	return err
 }
 
 // changeRole sets standby_cluster to source, and waits until the leader has its new role. It
-// returns the keys from just before the change.
+// returns the keys from just before the change. check, if set, may refuse the change.
 func (c *Cluster) changeRole(
-	ctx context.Context, role dcs.Role, source map[string]any, ask func() error, report reporter,
+	ctx context.Context, role dcs.Role, source map[string]any,
+	check func(dcs.Cluster) error, ask func() error, report reporter,
 ) (dcs.Cluster, error) {
-	keys, err := c.checkRoleChange(ctx, role)
+	keys, err := c.checkRoleChange(ctx, role, check)
 	if err == nil && ask != nil {
 		if err = ask(); err == nil {
-			keys, err = c.checkRoleChange(ctx, role)
+			keys, err = c.checkRoleChange(ctx, role, check)
 		}
 	}
 	if err != nil {
@@ -118,7 +129,9 @@ func configRefusal(no *restclient.Refusal) error {
 	return r
 }
 
-func (c *Cluster) checkRoleChange(ctx context.Context, role dcs.Role) (dcs.Cluster, error) {
+func (c *Cluster) checkRoleChange(
+	ctx context.Context, role dcs.Role, check func(dcs.Cluster) error,
+) (dcs.Cluster, error) {
 	keys, err := c.load(ctx)
 	switch {
 	case err != nil:
@@ -130,6 +143,8 @@ func (c *Cluster) checkRoleChange(ctx context.Context, role dcs.Role) (dcs.Clust
 	case isPaused(keys): // the wait for the new role would last until a resume
 		return keys, refuse(WrongState, "the cluster is in maintenance mode, where no server changes its role").
 			hinted("run tanistctl resume first")
+	case check != nil:
+		return keys, check(keys)
 	}
 	return keys, nil
 }

@@ -4,15 +4,35 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // sourceStallTimeout is how long the other cluster may receive nothing. Its WAL receiver comes back
 // within seconds after the demoted server has started again.
 const sourceStallTimeout = 30 * time.Second
+
+// checkOtherHost refuses hosts that are all the addresses of members. Where another name leads,
+// only the leader can tell, and it does so after the change.
+func checkOtherHost(keys dcs.Cluster, hosts string, port int) error {
+	for host := range strings.SplitSeq(hosts, ",") {
+		if !slices.ContainsFunc(keys.Members, func(m dcs.Member) bool {
+			own, err := postgres.ParseConninfo(m.Data.ConnURL)
+			return err == nil && own["host"] == strings.TrimSpace(host) &&
+				cmp.Or(own["port"], "5432") == strconv.Itoa(cmp.Or(port, 5432))
+		}) {
+			return nil
+		}
+	}
+	return refuse(Unsafe, "%s leads to this very cluster", hosts).
+		hinted("name the servers of the other cluster with --host and --port")
+}
 
 // awaitSourceCaughtUp waits, after a demotion, while the other cluster still receives the WAL of
 // the leader in before. It fails unless that cluster is seen to have all of it: its promotion could
@@ -69,6 +89,7 @@ func unknownSourceError(why string) error {
 	return withHint(
 		fmt.Errorf("the cluster is demoted, but it is unknown whether the other one has all WAL: %s", why),
 		"before you promote it, compare the positions of both leaders: xlog in GET /patroni; "+
+			"if standby_cluster.host is wrong, change it with tanistctl edit-config; "+
 			"where it can never be asked, as when its address leads to a primary only, use --no-wait",
 	)
 }

@@ -25,7 +25,7 @@ func (f *SourceFacts) IsComplete() bool {
 	return f.End.LSN != 0 && f.Reached.Timeline == f.End.Timeline && f.Reached.LSN >= f.End.LSN
 }
 
-// askSource asks all hosts of the source at once.
+// askSource asks all hosts of the source at once. Those of the member's own cluster prove nothing.
 func (m *Member) askSource(ctx context.Context, st *ha.Status) *SourceFacts {
 	f, source, sql := &SourceFacts{}, st.Settings.Standby, st.Observed.SQL
 	if !st.Settings.StandbyCluster || source.Host == "" {
@@ -41,9 +41,10 @@ func (m *Member) askSource(ctx context.Context, st *ha.Status) *SourceFacts {
 	defer cancel()
 	hosts := strings.Split(source.Host, ",")
 	answers, errs := make([]*postgres.Lineage, len(hosts)), make([]error, len(hosts))
+	siblings := siblingsOf(st)
 	var all sync.WaitGroup
 	for i, host := range hosts {
-		all.Go(func() { answers[i], errs[i] = m.Server.Lineage(ctx, host, cmp.Or(source.Port, 5432)) })
+		all.Go(func() { answers[i], errs[i] = m.Server.Lineage(ctx, host, cmp.Or(source.Port, 5432), siblings) })
 	}
 	all.Wait()
 	for i, l := range answers {
@@ -60,6 +61,17 @@ func (m *Member) askSource(ctx context.Context, st *ha.Status) *SourceFacts {
 		f.Problem = ""
 	}
 	return f
+}
+
+// siblingsOf returns the addresses of the other members' servers.
+func siblingsOf(st *ha.Status) (all []postgres.Upstream) {
+	for i := range st.Cluster.Members {
+		m := &st.Cluster.Members[i]
+		if host, port := serverAddress(m); host != "" && m.Name != st.Name {
+			all = append(all, postgres.Upstream{Host: host, Port: port})
+		}
+	}
+	return all
 }
 
 // add takes the answer of one host into account.

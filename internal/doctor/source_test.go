@@ -14,7 +14,9 @@ type sourceHosts struct {
 	byHost map[string]*postgres.Lineage
 }
 
-func (s sourceHosts) Lineage(_ context.Context, host string, _ int) (*postgres.Lineage, error) {
+func (s sourceHosts) Lineage(
+	_ context.Context, host string, _ int, _ []postgres.Upstream,
+) (*postgres.Lineage, error) {
 	if l := s.byHost[host]; l != nil {
 		return l, nil
 	}

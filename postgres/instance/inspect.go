@@ -73,12 +73,17 @@ func (s inspector) LogInForReplication(ctx context.Context, host string, port in
 	return err
 }
 
-func (s inspector) Lineage(ctx context.Context, host string, port int) (*postgres.Lineage, error) {
+func (s inspector) Lineage(
+	ctx context.Context, host string, port int, siblings []postgres.Upstream,
+) (*postgres.Lineage, error) {
 	conn, err := s.i.openUpstream(ctx, &postgres.Upstream{Host: host, Port: port})
 	if err != nil {
 		return nil, err
 	}
 	defer sqlresult.Close(conn)
+	if err := s.checkOtherCluster(ctx, conn, siblings); err != nil {
+		return nil, err
+	}
 	return readLineage(ctx, conn)
 }
 

@@ -5,11 +5,12 @@ package inspection
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Server gives access to a member's server, and to its roles. No method changes anything.
+// Server gives access to a member's server, and to its roles. No method leaves a change behind.
 type Server interface {
 	// DataDir is the path of the data directory.
 	DataDir() string
@@ -26,12 +27,16 @@ type Server interface {
 	ServedCertificates(ctx context.Context) ([]*x509.Certificate, error)
 	// LogInForReplication logs in to another server as a WAL receiver does, and leaves.
 	LogInForReplication(ctx context.Context, host string, port int) error
-	// Lineage logs in in the same way, and reads that server's role and position.
-	Lineage(ctx context.Context, host string, port int) (*postgres.Lineage, error)
+	// Lineage logs in in the same way, and reads that server's role and position. It fails with
+	// [ErrOwnServer] if the address leads to the local server, or to one of siblings.
+	Lineage(ctx context.Context, host string, port int, siblings []postgres.Upstream) (*postgres.Lineage, error)
 	// LogInForRewind logs in to another server as pg_rewind does. It returns the functions that
 	// pg_rewind needs and the role may not call.
 	LogInForRewind(ctx context.Context, host string, port int) (denied []string, err error)
 }
+
+// ErrOwnServer says that an address which should lead to another cluster does not.
+var ErrOwnServer = errors.New("it leads to a server of this very cluster")
 
 // RejectedError has the server's complaint about its configuration files.
 type RejectedError struct{ Why string }
