@@ -108,6 +108,8 @@ func unusedSlotFindings(v *state.View) (all []finding.Finding) {
 			who = "of an absent member, until " + end.Format(time.RFC3339) + " (member_slots_ttl)"
 		} else if state.ContainsSlot(v.ConfiguredSlots(), s.Name) {
 			who = "which the configuration names"
+		} else if v.KeepsSlotAfterDemotion(s.Name) {
+			who = "which stays after a demotion until the standby leader streams from the other cluster"
 		} else if v.IsClusterSlot(s) {
 			who = "of a member that does not stream"
 		}

@@ -75,8 +75,12 @@ func memberWithData(v *state.View) *dcs.Member {
 	return nil
 }
 
-// reinitCommand is the command line that reinitializes this member.
+// reinitCommand is the command line that reinitializes this member. The leader of a standby
+// cluster refuses that command, so it gets the steps of the manual.
 func reinitCommand(v *state.View) string {
+	if v.IsStandbyLeader() {
+		return `the steps of "Copy the source again" in docs/standby-cluster.md`
+	}
 	return fmt.Sprintf("tanistctl reinit %s %s", v.Self.Scope, v.Self.Name)
 }
 

@@ -126,7 +126,7 @@ func (v *View) SlotOrder(now time.Time) EnsureSlots {
 		case s.HoldsRows && isUnusedSlot(v, s.Name, a.Named, followed):
 			a.Free = append(a.Free, s.Name) // unused now, but the primary would keep its rows forever
 		case slices.Contains(a.Want, s.Name), ContainsSlot(a.Named, s.Name):
-		case retainsSlotForFailover(now, v, s.Name):
+		case retainsSlotForFailover(now, v, s.Name), v.KeepsSlotAfterDemotion(s.Name):
 			a.Leave = append(a.Leave, s.Name)
 		default:
 			a.Drop = append(a.Drop, s.Name)

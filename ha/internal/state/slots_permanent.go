@@ -45,6 +45,32 @@ func (v *View) IsPermanentPhysicalSlot(slot string) bool {
 		func(p settings.PermanentSlot) bool { return p.Name == slot && v.isPhysicalForClusterType(p) })
 }
 
+// KeepsSlotAfterDemotion reports whether a slot with cluster_type primary stays in a standby
+// cluster. Its consumer may be the cluster that is promoted next, and may lack the end of our WAL.
+// The leader keeps it until its source has all of that, and the others as long as the leader does.
+// A cluster without a host hands its WAL over through the archive.
+func (v *View) KeepsSlotAfterDemotion(slot string) bool {
+	isOfPrimary := func(p settings.PermanentSlot) bool {
+		return p.Name == slot && p.Physical() && !v.isPhysicalForClusterType(p)
+	}
+	switch {
+	case !v.Settings.StandbyCluster || !v.Settings.Postgres.UseSlots || v.RemotePrimary() == nil,
+		!slices.ContainsFunc(v.Settings.Slots.Permanent, isOfPrimary):
+		return false
+	case v.IsReplicationRoot():
+		return !v.remoteHasOurWAL()
+	}
+	return v.Store.Cluster.Status.Slots[slot] != 0
+}
+
+// remoteHasOurWAL reports whether the remote cluster is known to have all WAL of our server. A
+// stream alone does not prove that: it begins at the start of a file, also from a server that lacks
+// the rest of it. And a new leader may still stream from the previous one.
+func (v *View) remoteHasOurWAL() bool {
+	sql := v.Local.Obs.SQL
+	return sql.Receiver != nil && isStreamFrom(sql.Receiver, v.RemotePrimary()) && sql.LatestEnd >= sql.Position().LSN
+}
+
 // ContainsSlot reports whether named has a slot of that name.
 func ContainsSlot(named []postgres.NamedSlot, slot string) bool {
 	return slices.ContainsFunc(named, func(n postgres.NamedSlot) bool { return n.Name == slot })

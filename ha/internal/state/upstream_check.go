@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // The agent decides where a standby streams from. ALTER SYSTEM SET primary_conninfo, or
@@ -34,13 +36,18 @@ func (v *View) unexpectedUpstream() string {
 		return "another upstream or none"
 	case r == nil || r.Status != "streaming" || r.Host == "":
 		return ""
-	case u != nil && !u.NoStream && slices.Contains(strings.Split(u.Host, ","), r.Host) &&
-		r.Port == u.Port && r.Slot == u.Slot:
+	case u != nil && !u.NoStream && isStreamFrom(r, u):
 		return ""
 	case r.Slot == "":
 		return fmt.Sprintf("%s:%d without a slot", r.Host, r.Port)
 	}
 	return fmt.Sprintf("%s:%d with the slot %s", r.Host, r.Port, r.Slot)
+}
+
+// isStreamFrom reports whether r streams from u, with the slot of u.
+func isStreamFrom(r *postgres.Receiver, u *postgres.Upstream) bool {
+	return r.Status == "streaming" && slices.Contains(strings.Split(u.Host, ","), r.Host) &&
+		r.Port == u.Port && r.Slot == u.Slot
 }
 
 // leftoverStream is the stream that the standby had when it was given its upstream. PostgreSQL ends

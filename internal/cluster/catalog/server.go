@@ -64,7 +64,8 @@ var serverEntries = []Entry{{
 }, {
 	Kind: "log-gone", Severity: warning,
 	Meaning: "A standby needs WAL that its upstream no longer has.",
-	Remedy:  "provide the WAL by restore_command, or copy the member again with tanistctl reinit",
+	Remedy: "provide the WAL by restore_command, or copy the member again with tanistctl reinit; " +
+		"for a standby leader, copy the source again as docs/standby-cluster.md describes",
 }, {
 	Kind: "slot-lost", Severity: warning,
 	Meaning: "A replication slot has lost WAL that its consumer needs.",
