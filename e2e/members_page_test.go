@@ -124,7 +124,10 @@ func (p *membersPage) playLine(n *testcluster.Node, line string) {
 		p.must(n.Start())
 	case line == "sudo systemctl disable --now tanist":
 		p.mustDo(n.Stop)
-	case strings.HasPrefix(line, "sudo systemctl disable --now postgresql"):
+	case line == "sudo systemctl disable --now postgresql":
+		// Debian's unit of that name returns before the servers have stopped.
+	case strings.HasPrefix(line, "sudo systemctl disable --now postgresql-"),
+		strings.HasPrefix(line, "sudo systemctl stop postgresql@"):
 		if n == p.Nodes[0] && p.stopUnit != nil {
 			p.stopUnit()
 		}
