@@ -16,7 +16,8 @@ import (
 const unarchivedGrace = 3 * time.Second
 
 // checkArchives refuses unless the leader shows that it archives. One that does not publishes no
-// notice about unarchived WAL either.
+// notice about unarchived WAL either. Patroni and older releases cannot be asked, and scripts for
+// them keep working.
 func (c *Cluster) checkArchives(ctx context.Context, keys dcs.Cluster) error {
 	const hint = "name the other cluster with --host; or use --no-wait, and before you promote it, " +
 		"compare the positions of both leaders: xlog in GET /patroni"
@@ -27,6 +28,7 @@ func (c *Cluster) checkArchives(ctx context.Context, keys dcs.Cluster) error {
 	switch r := doctor.Ask(ctx, c.get, []dcs.Member{leader}, doctor.Everything)[0]; {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case r.HasNoChecks:
 	case r.Server == nil:
 		return refuse(Unsafe, "it is unknown whether %s archives its WAL: %s",
 			leader.Name, cmp.Or(r.Problem, "its server does not answer")).hinted(hint)
