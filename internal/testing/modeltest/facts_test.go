@@ -89,6 +89,7 @@ var facts = map[string]fact{
 	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),
 	"BootstrapPause": testedBy("TestPauseAfterFailedBootstraps"),
 	"UpgradeBegun":   testedBy("TestServersManagedByOtherTools"),
+	"Unopened":       testedBy("TestUnopenedStandby"),
 	"LeftOut":        testedBy("TestAnyConfiguration"),
 	"KeptAside":      testedBy("TestUnarchivedWALIsKeptAside"),
 	"FailoverSlots":  testedBy("TestFailoverSlotsAreObserved"),
@@ -152,7 +153,7 @@ var facts = map[string]fact{
 		return fmt.Sprint(v.Int() / 10000)
 	}}),
 	// These are shown to people, or become Ails.
-	"SQL.LatestEnd":            unread,
+	"SQL.LatestEnd":            testedBy("TestStandbyShowsTheEndOfItsSender"),
 	"SQL.Health.Clients":       unread,
 	"SQL.Health.Room":          unread,
 	"SQL.Health.ArchiveFailed": unread,
@@ -233,7 +234,7 @@ func fieldsOf(t reflect.Type, path string) []string {
 	if t != reflect.TypeFor[postgres.History]() && (t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice) {
 		t = t.Elem()
 	}
-	if t.Kind() != reflect.Struct || t.PkgPath() == "time" {
+	if t.Kind() != reflect.Struct || t.PkgPath() == "time" || path == ".Unopened" { // it stands for SQL
 		return []string{path[1:]}
 	}
 	var all []string
