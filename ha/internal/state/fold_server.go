@@ -152,6 +152,16 @@ func foldInexactPosition(now time.Time, v *View) {
 	}
 }
 
+// foldCopiesMade forgets a restart that has helped, so that a slot which is made anew is copied at
+// once. Copies that do not last for a ttl have not helped.
+func foldCopiesMade(v *View) {
+	last := v.Configured.Copied
+	if last.Tries > 0 && v.IsStandby() && v.OtherLeader() != nil && v.Local.Sent.Sub(last.At) >= v.Settings.TTL &&
+		len(v.CopiesNeedingRestart()) == 0 {
+		v.Configured.Copied = CopyAttempt{}
+	}
+}
+
 // foldDisablingProblem records since when a health problem has kept the server from leading.
 func foldDisablingProblem(now time.Time, v *View) {
 	switch l := &v.Local; {

@@ -90,16 +90,6 @@ func (v *View) NewCopyAttempt(now time.Time) CopyAttempt {
 	return a
 }
 
-// foldCopiesMade forgets a restart that has helped, so that a slot which is made anew is copied at
-// once. Copies that do not last for a ttl have not helped.
-func foldCopiesMade(v *View) {
-	last := v.Configured.Copied
-	if last.Tries > 0 && v.IsStandby() && v.OtherLeader() != nil && v.Local.Sent.Sub(last.At) >= v.Settings.TTL &&
-		len(v.CopiesNeedingRestart()) == 0 {
-		v.Configured.Copied = CopyAttempt{}
-	}
-}
-
 // CopyableSlots are the missing copies for which our WAL reaches back far enough. A slot whose
 // consumer is idle must not keep the others from being copied.
 func (v *View) CopyableSlots() []string {
