@@ -112,6 +112,10 @@ func (i *Instance) afterStop(ctx context.Context, last *process.PidFile) (postgr
 	if err := i.server.Sweep(ctx, last); err != nil {
 		return postgres.Outcome{}, err
 	}
+	// The watch ends here, as an operator may move the folders from now on.
+	if err := i.checkTablespaces(ctx); err != nil {
+		i.log.Debug("the stopped server has lost a tablespace", "error", err)
+	}
 	if !disk.Exists(i.data.ControlPath()) {
 		return postgres.Outcome{}, nil
 	}
