@@ -101,7 +101,7 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 	if err != nil {
 		return postgres.Outcome{}, err
 	}
-	if err := i.ensureUpstreamSlot(ctx, conn, u); err != nil {
+	if err := i.ensureUpstreamSlot(ctx, conn, u, l.SystemID); err != nil {
 		session.LogFailure(ctx, i.log, "the replication slot of this member could not be created on its upstream", err,
 			"upstream", u.Name, "slot", u.Slot)
 	}
@@ -182,9 +182,12 @@ func isWALRemoved(ctx context.Context, conn postgres.Conn, t postgres.Task) bool
 // ensureUpstreamSlot creates the slot that this standby will stream through, if it is missing. The
 // upstream's agent does that too, but it may have died during the promotion. The commits that its
 // server acknowledges from then on must still reach a standby.
-func (i *Instance) ensureUpstreamSlot(ctx context.Context, conn postgres.Conn, u *postgres.Upstream) error {
+func (i *Instance) ensureUpstreamSlot(ctx context.Context, conn postgres.Conn, u *postgres.Upstream, systemID string) error {
 	if u.Slot == "" {
 		return nil
+	}
+	if c, err := i.data.ReadControl(ctx); err == nil && c.SystemID != systemID {
+		return nil // another cluster would keep its WAL for a standby that never comes
 	}
 	// A refused creation is an error in the upstream's log. PostgreSQL 14 has no command to ask.
 	if i.data.Major >= 15 {

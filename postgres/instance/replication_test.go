@@ -363,7 +363,7 @@ func checkArchiveOnlyStandby(t *testing.T, a, b *node) {
 }
 
 // TestLineageMakesOurSlot: the agent that promoted the upstream may have died before it created the
-// other members' slots.
+// other members' slots. A member of another cluster gets none.
 func TestLineageMakesOurSlot(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
@@ -372,6 +372,9 @@ func TestLineageMakesOurSlot(t *testing.T) {
 		a := newPrimary(t, testConfig(t, binDir, "a"))
 		b := newNode(t, testConfig(t, binDir, "b"))
 		up := a.upstream()
+		up.Slot = "other"
+		other := newPrimary(t, testConfig(t, binDir, "other"))
+		other.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: up})
 		up.Slot = "b"
 		for range 2 { // the second time it is there
 			b.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: up})
