@@ -104,7 +104,9 @@ func (s *Server) shutDown() postgres.LSN {
 		s.state = postgres.ControlShutDownInRecovery
 		return 0
 	}
-	s.writeCheckpoint()
+	if s.state != postgres.ControlShutDown { // a second signal causes no second checkpoint
+		s.writeCheckpoint()
+	}
 	s.state = postgres.ControlShutDown
 	return s.walEnd()
 }
