@@ -349,9 +349,12 @@ func parseUpgrade(s *situationBuilder, w *wordScanner) {
 	}
 }
 
-// parseOptime: LSN: the leader's last known position.
+// parseOptime: LSN [TIMELINE]: the leader's last known position.
 func parseOptime(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Status.Optime = uint64(w.lsn())
+	if w.hasMore() {
+		s.v.Store.Cluster.Status.Timeline = uint32(w.number())
+	}
 }
 
 // parseLed: NAME [TIMELINE]: the leader of the last event in the store.

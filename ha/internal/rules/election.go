@@ -128,7 +128,7 @@ func assessMember(now time.Time, v *state.View, r *race, since time.Time,
 	if !state.HasExactPositionSince(&p, since) {
 		assessUndecidedMember(now, v, r, m, barred)
 	}
-	if !barred && a.Position.LSN != 0 && order >= 0 {
+	if !barred && a.Position.LSN != 0 && order >= 0 && !lagsOnAbandonedTimeline(v, a.Position) {
 		assessRival(now, v, r, m, self)
 	}
 }

@@ -38,7 +38,12 @@ func hasReportedWAL(v *state.View) bool {
 // not count, however long it is.
 func lagBehindLastLeader(v *state.View) int64 {
 	self, _ := state.LocalPosition(&v.Local)
-	c, ours, shared := &v.Store.Cluster, uint32(self.Timeline), uint64(self.LSN)
+	return lagOf(&v.Store.Cluster, self)
+}
+
+// lagOf is lagBehindLastLeader for any position.
+func lagOf(c *dcs.Cluster, p postgres.Position) int64 {
+	ours, shared := uint32(p.Timeline), uint64(p.LSN)
 	history := lastLeadersHistory(c)
 	n := len(history)
 	if n > 0 && ours != 0 && (ours <= history[n-1].Timeline || ours < c.Status.Timeline) {
@@ -51,6 +56,13 @@ func lagBehindLastLeader(v *state.View) int64 {
 		shared = min(shared, history[max(next-1, 0)].LSN)
 	}
 	return int64(c.Status.Optime) - int64(shared)
+}
+
+// lagsOnAbandonedTimeline reports whether a member lags too far to lead, although this node does
+// not. Its timeline may be newer than ours, but the last leader has not continued it.
+func lagsOnAbandonedTimeline(v *state.View, theirs postgres.Position) bool {
+	c, limit := &v.Store.Cluster, v.Settings.MaximumLagOnFailover
+	return uint32(theirs.Timeline) < c.Status.Timeline && lagOf(c, theirs) > limit && lagBehindLastLeader(v) <= limit
 }
 
 // lastLeadersHistory lists the switches that led to the position in /status.
