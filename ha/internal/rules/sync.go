@@ -34,13 +34,12 @@ func syncPromote(now time.Time, v *state.View) Verdict {
 
 // syncKeep takes the next step while the server accepts writes: standbys have come or gone, or the
 // settings have changed. While the server refuses the agent, /sync and synchronous_standby_names
-// stay as they are, unless synchronous mode is switched off. They also stay while the cluster is
-// demoted: a standby cluster has no synchronous mode, but clients write until the stop.
+// stay as they are, unless synchronous mode is switched off.
 func syncKeep(now time.Time, v *state.View) Verdict {
 	if !v.IsPrimary() || !isObservationCurrent(v) || v.Local.Stale {
 		return pass("the server is not a primary, or must be checked first")
 	}
-	if v.Settings.StandbyCluster {
+	if isSyncModeUnknown(v) {
 		return pass("the server is about to become a standby")
 	}
 	if names := returningStandbys(now, v); len(names) > 0 {
@@ -54,6 +53,12 @@ func syncKeep(now time.Time, v *state.View) Verdict {
 		return act("reading /sync", state.LoadCluster{})
 	}
 	return d
+}
+
+// isSyncModeUnknown reports whether the agent was started during the demotion of a synchronous
+// cluster. The settings of a standby cluster have no such mode, but clients write until the stop.
+func isSyncModeUnknown(v *state.View) bool {
+	return v.Settings.StandbyCluster && !v.Settings.Sync.On() && v.SyncKey().Leader != ""
 }
 
 // returningStandbys names the synchronous standbys that get time to reconnect to a server that was
@@ -99,7 +104,7 @@ func syncObserveInterval(v *state.View) time.Duration {
 // keep logical consumers out opens as soon as it is a primary.
 func syncOpen(now time.Time, v *state.View) Verdict {
 	switch {
-	case !v.Local.Obs.Held || !v.IsPrimary() || v.Settings.StandbyCluster:
+	case !v.Local.Obs.Held || !v.IsPrimary() || isSyncModeUnknown(v):
 		return pass("no server is kept closed, or it is about to become a standby")
 	case !v.AwaitsCatchUp():
 		return act("the server is a primary again: opening it to clients",

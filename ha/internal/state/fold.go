@@ -157,6 +157,9 @@ func FoldSettings(now time.Time, v *View, s settings.Settings) {
 		v.LastTTL, v.LeastTTL, v.TTLChanged = longest, shortest, now
 	}
 	foldClusterRole(now, v, s.StandbyCluster)
+	if s.StandbyCluster && v.IsPrimary() { // clients write until the demotion stops the server
+		s.Sync.Mode = v.Settings.Sync.Mode
+	}
 	v.Settings = s
 	v.Configured.Version++
 	v.Local.Internal.ClonePause = 0 // the method may have been corrected

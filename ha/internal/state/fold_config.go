@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
 // A store that was restored from a backup may bring back a /config from before the cluster was
@@ -71,6 +72,15 @@ func isFromBeforeRoleChange(is, was *dcs.Cluster, wasDemoted bool) bool {
 // End is when o counts after all, if another member still leads: that member knows no newer one. A
 // leader key that came back with the backup has expired by then.
 func (o OlderConfig) End(now time.Time, v *View) time.Time { return o.Since.Add(2 * v.LongestTTL(now)) }
+
+// foldDemoted ends the synchronous mode that a primary has kept when its cluster became a standby
+// cluster (safety 7.8).
+func foldDemoted(v *View) {
+	if v.Settings.StandbyCluster && v.Settings.Sync.On() && (!v.IsRunning() || v.IsStandby()) {
+		v.Settings.Sync.Mode = synchronous.Off
+		v.Configured.Version++
+	}
+}
 
 // fold applies settings after a reload of the member's file. They may be made of the older /config.
 func (e SettingsChanged) fold(now time.Time, v *View) {

@@ -47,6 +47,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldDisablingProblem(now, v)
 	foldWorkingSessions(v)
 	l.Outdated = outdatedReason(now, v)
+	foldDemoted(v)
 	FoldSyncObserved(now, v)
 	foldCopiesMade(v)
 	foldWaitingCommit(v)
