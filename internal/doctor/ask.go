@@ -21,7 +21,7 @@ type Reply struct {
 	Report
 	// Problem says why there are no checks. It is empty if there are.
 	Problem string
-	// HasNoChecks says that its program makes none: Patroni, or a release before 0.3.0.
+	// HasNoChecks says that its program makes none: Patroni, an embedder, or a release before 0.3.0.
 	HasNoChecks bool `json:"-"`
 
 	isSilent       bool // its agent did not respond at all
@@ -63,7 +63,7 @@ func askMember(ctx context.Context, get Get, m dcs.Member, only Selection) Reply
 	case m.Data.Tanist == "":
 		r.HasNoChecks, r.Problem = true, "it is run by Patroni, which makes no checks"
 	case code == http.StatusNotImplemented:
-		r.Problem = "the program that runs it makes no checks"
+		r.HasNoChecks, r.Problem = true, "the program that runs it makes no checks"
 	default:
 		r.HasNoChecks = code < http.StatusInternalServerError
 		r.Problem = "it runs tanist " + m.Data.Tanist + ", and has sent no report: checks need release 0.3.0"
