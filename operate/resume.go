@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/resume"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -61,7 +63,7 @@ func (c *Cluster) Resume(ctx context.Context, o ResumeOptions) error {
 
 // hasKeysToJudge reports whether the member keys that the call relies on know of the pause.
 func (o ResumeOptions) hasKeysToJudge(keys dcs.Cluster) bool {
-	name := resume.LastLeader(keys)
+	name := takeover.LastLeader(keys)
 	if !o.NoWait || !o.Force && name == "" {
 		return allKnowMode(keys)
 	}
@@ -73,7 +75,7 @@ func (o ResumeOptions) hasKeysToJudge(keys dcs.Cluster) bool {
 // its agent has yet to take the leader key. Without the key, the end of the pause restarts that
 // server as a standby, which empties unlogged tables.
 func (c *Cluster) isTakingKey(ctx context.Context, keys dcs.Cluster) bool {
-	last, ok := memberNamed(keys, resume.LastLeader(keys))
+	last, ok := memberNamed(keys, takeover.LastLeader(keys))
 	if !ok || keys.Leader != nil {
 		return false
 	}
@@ -117,10 +119,26 @@ func checkNoUpgrade(keys dcs.Cluster, name string, status restclient.Status) err
 			"describes under The way back; to give up that member's data, stop pg_upgrade and use --force")
 }
 
+// withPresentRoles adds the primaries of a standby cluster that its keys do not show yet: an agent
+// may need a loop_wait to notice a promotion by hand. The key stands for one that does not answer.
+func (c *Cluster) withPresentRoles(ctx context.Context, keys dcs.Cluster) dcs.Cluster {
+	if !overview.SettingsOf(keys.Config).StandbyCluster {
+		return keys
+	}
+	keys.Members = slices.Clone(keys.Members)
+	for i, m := range keys.Members {
+		if s, err := c.statusOf(ctx, m); err == nil && s.Role == dcs.RolePrimary {
+			d := &keys.Members[i].Data
+			d.Role, d.State, d.Timeline = s.Role, s.State, cmp.Or(s.Timeline, d.Timeline)
+		}
+	}
+	return keys
+}
+
 // resumeAtLastLeader ends the pause through the agent that has to guard its server (safety 9.4).
 func (c *Cluster) resumeAtLastLeader(ctx context.Context, keys dcs.Cluster) error {
 	statuses := map[string]restclient.Status{}
-	last, err := resume.Check(keys, func(m dcs.Member) bool {
+	last, err := resume.Check(c.withPresentRoles(ctx, keys), func(m dcs.Member) bool {
 		status, err := c.statusOf(ctx, m)
 		statuses[m.Name] = status
 		return err == nil && !status.TanistLeaving

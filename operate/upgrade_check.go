@@ -5,7 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/cluster/resume"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 )
 
 // CheckUpgrade returns the refusal that [Cluster.AdoptUpgrade] would return. It changes nothing,
@@ -43,7 +43,7 @@ func (c *Cluster) CheckUpgrade(ctx context.Context, o AdoptUpgradeOptions) error
 
 // checkMayBeUpgraded has the refusals that the keys show while the old version runs.
 func checkMayBeUpgraded(keys *dcs.Cluster, name string) error {
-	switch leader := resume.LastLeader(*keys); {
+	switch leader := takeover.LastLeader(*keys); {
 	case overview.SettingsOf(keys.Config).StandbyCluster:
 		return refuse(WrongState, "pg_upgrade cannot upgrade a standby cluster").
 			hinted("upgrade its source, and then build it again")

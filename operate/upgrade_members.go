@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/resume"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -100,7 +100,7 @@ func leftWithServerDown(c *dcs.Cluster, name string) bool {
 // mentionedMembers lists all members that any key names, with their REST addresses where known. The
 // member key of an agent that has died is gone, while its server may run.
 func mentionedMembers(c *dcs.Cluster) []dcs.Member {
-	urls := map[string]string{resume.LastLeader(*c): ""}
+	urls := map[string]string{takeover.LastLeader(*c): ""}
 	for _, d := range c.Left {
 		if !d.Removed {
 			urls[d.Name] = ""

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/resume"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -57,7 +57,7 @@ func planUpgrade(c *dcs.Cluster, scope, name string, dir dataDir, rollback bool)
 
 // planForward checks that dir comes from the data that the cluster had last. last may be nil.
 func planForward(c *dcs.Cluster, last *dcs.Upgrade, name string, dir dataDir) (upgradePlan, error) {
-	former, leader := formerCluster(c), resume.LastLeader(*c)
+	former, leader := formerCluster(c), takeover.LastLeader(*c)
 	if last != nil && !last.Rollback && !c.LedSinceUpgrade() {
 		// pg_upgrade was repeated. The first result was never used, and the way back stays.
 		former, leader = last.Former, last.Member

@@ -69,10 +69,10 @@ func nodeFindings(now time.Time, v *state.View) (all []finding.Finding) {
 // a reminder.
 const PauseReminderAfter = time.Hour
 
-// pauseFindings remind operators of a long maintenance mode without an end time.
+// pauseFindings remind operators of a long maintenance mode that has no end time, or is past it.
 func pauseFindings(now time.Time, v *state.View) []finding.Finding {
 	since := v.Pause.Since
-	if since.IsZero() || !v.Settings.PausedUntil.IsZero() || v.Before(now, since.Add(PauseReminderAfter)) {
+	if since.IsZero() || v.Before(now, v.Settings.PausedUntil) || v.Before(now, since.Add(PauseReminderAfter)) {
 		return nil
 	}
 	return []finding.Finding{datedFinding(since, finding.Newf(finding.PauseForgotten, "",

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
@@ -103,6 +104,9 @@ func pauseOver(now time.Time, v *state.View) Verdict {
 	case v.IsVacant() && !lastLeaderStopped(now, v, v.Vacancy.Since):
 		return pass("the last leader may still write, and nothing stops its server: " +
 			"maintenance mode lasts until that member returns, or an operator resumes")
+	case v.Settings.StandbyCluster && takeover.PromotedByHand(v.Store.Cluster) != "":
+		return pass("a server was promoted by hand, and would be rewound: " +
+			"maintenance mode lasts until an operator resumes")
 	case v.Store.Cluster.Config == nil || v.Store.Urgent:
 		return pass("the dynamic configuration has to be read first")
 	case bytes.Equal(resumeConfigWrite(v).Raw, v.Store.Cluster.Config.Raw):

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 )
 
 // ErrPromoted is wrapped by the error of [Check] for a server that was promoted by hand.
@@ -22,15 +23,13 @@ var ErrPromoted = errors.New("is a primary in a standby cluster: its new rows wo
 // answers reports whether a member's agent responds. A member key outlives its agent.
 func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
 	const risk = "its server may still accept writes when another member takes its place"
-	last := LastLeader(c)
+	last := takeover.LastLeader(c)
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == last && m.Data.Pause })
 	isStandbyCluster := overview.SettingsOf(c.Config).StandbyCluster
-	promoted := slices.IndexFunc(c.Members, func(m dcs.Member) bool {
-		return m.Data.Role == dcs.RolePrimary && m.Data.State == dcs.StateRunning && !awaitsDemotion(c, m)
-	})
+	promoted := takeover.PromotedByHand(c)
 	switch {
-	case isStandbyCluster && promoted >= 0:
-		return dcs.Member{}, fmt.Errorf("%s %w", c.Members[promoted].Name, ErrPromoted)
+	case isStandbyCluster && promoted != "":
+		return dcs.Member{}, fmt.Errorf("%s %w", promoted, ErrPromoted)
 	case last == "" && isStandbyCluster && len(c.Members) > 0:
 		return checkStandbys(c.Members, answers)
 	case last == "":
@@ -41,15 +40,6 @@ func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
 		return dcs.Member{}, fmt.Errorf("the agent of %s, the last leader, does not answer: %s", last, risk)
 	}
 	return c.Members[at], nil
-}
-
-// awaitsDemotion reports whether the primary m has led since before its cluster became a standby
-// cluster. The keys then know its timeline: a standby cluster records no promotion.
-func awaitsDemotion(c dcs.Cluster, m dcs.Member) bool {
-	t := m.Data.Timeline
-	hasEvent := slices.ContainsFunc(c.Events, func(e dcs.Event) bool { return e.Leader == m.Name && e.Timeline == t })
-	hasLine := len(c.History) > 0 && c.History[len(c.History)-1].Timeline+1 == t
-	return m.Name == LastLeader(c) && (t == 1 || hasEvent || hasLine)
 }
 
 // checkStandbys is Check for a standby cluster whose last leader no key names. Its next leader
@@ -67,21 +57,4 @@ func checkStandbys(members []dcs.Member, answers func(dcs.Member) bool) (dcs.Mem
 		}
 	}
 	return members[0], nil
-}
-
-// LastLeader returns the current or most recent leader, or "" if it is unknown.
-func LastLeader(c dcs.Cluster) string {
-	if c.Leader != nil && c.Leader.Name != "" {
-		return c.Leader.Name
-	}
-	var last dcs.HistoryLine
-	if n := len(c.History); n > 0 {
-		last = c.History[n-1]
-	}
-	// The history lacks the first leader and the leaders of a standby cluster. The events lack
-	// leaders run by Patroni.
-	if n := len(c.Events); n > 0 && c.Events[n-1].Timeline > last.Timeline {
-		return c.Events[n-1].Leader
-	}
-	return last.Leader
 }
