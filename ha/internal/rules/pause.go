@@ -35,19 +35,19 @@ func unlessWorking(check checkFunc) checkFunc {
 	}
 }
 
-// pauseOldFence takes over the fence that an earlier run of this agent may have left: nobody would
-// extend it, and it would end the server.
+// pauseOldFence takes over the fence that an earlier run of this agent may have left, or one that
+// has not acknowledged its order: nobody would extend it, and it would end the server.
 func pauseOldFence(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
 	switch {
-	case !v.Self.Fenced || !f.Order.At.IsZero() || f.Failures >= maxFenceAttempts:
+	case !v.Self.Fenced || !f.Order.At.IsZero() && f.Failures == 0 || f.Failures >= maxFenceAttempts:
 		return pass("this agent has armed a fence itself, or cannot")
 	case !v.MayWrite() && (!v.TookOver || v.Settings.StandbyCluster): // else maybe armed for a promotion
 		return pass("the server cannot write, and was not about to be promoted")
 	case !v.Leads() || v.Local.Obs.Postmaster == nil || !v.Before(now, fenceOrder(now, v).Fast):
 		return pass("no server of ours runs under the leader key")
 	}
-	return act("an earlier run of this agent may have left a fence: taking it over to disarm it",
+	return act("a fence may still be armed: taking it over to disarm it",
 		state.ArmFence{Order: fenceOrder(now, v)})
 }
 
