@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 // storeTracker remembers which store responds and how far its keys have advanced. Consul's
@@ -33,7 +34,7 @@ type storePosition struct {
 
 	folder string // the one that was read last
 	// keys has the highest version seen of each key in folder. A map is replaced, never changed.
-	keys map[string]dcs.Version
+	keys adapter.Versions
 }
 
 // noConnectDomain stands for the trust domain of servers without Connect.
@@ -63,7 +64,7 @@ func (e *storeTracker) seeKeys(from storePosition, folder string, entries []dcs.
 	if folder != e.folder || !from.sameStore(e.storePosition) {
 		return
 	}
-	keys := versionsOf(entries)
+	keys := adapter.VersionsOf(entries)
 	for key, version := range keys {
 		keys[key] = max(version, e.keys[key])
 	}
@@ -77,16 +78,6 @@ func (e *storeTracker) follow(folder string) {
 	if folder != e.folder {
 		e.folder, e.keys = folder, nil
 	}
-}
-
-// olderKey returns a key of a consistent read that is older than it was at m, or nil.
-func (m storePosition) olderKey(entries []dcs.Entry) *dcs.Entry {
-	for i := range entries {
-		if e := &entries[i]; e.Version < m.keys[e.Key] {
-			return e
-		}
-	}
-	return nil
 }
 
 func (e *storeTracker) isCurrentStore(m storePosition) bool {
@@ -164,7 +155,7 @@ func (b *Backend) snapshotVersion(
 // checkKeys compares the entries of a consistent read, sent at position from, with those seen
 // before, and updates the tracker.
 func (b *Backend) checkKeys(ctx context.Context, from storePosition, folder string, entries []dcs.Entry) error {
-	old := from.olderKey(entries)
+	old := from.keys.Older(entries)
 	if old == nil {
 		b.tracker.seeKeys(from, folder, entries)
 		return nil

@@ -49,7 +49,7 @@ func (b *Backend) watch(ctx context.Context, w watch) (<-chan dcs.Hint, error) {
 	b.life.Go(func() {
 		defer end()
 		defer close(w.hints)
-		b.watchLoop(ctx, w, versionsOf(entries), index)
+		b.watchLoop(ctx, w, adapter.VersionsOf(entries), index)
 	})
 	return w.hints, nil
 }
@@ -67,7 +67,7 @@ func (b *Backend) watchLoop(ctx context.Context, w watch, was map[string]dcs.Ver
 		if err != nil {
 			return
 		}
-		is := versionsOf(entries)
+		is := adapter.VersionsOf(entries)
 		if b.cfg.Consistency != Stale { // a follower may have applied more than its leader
 			b.tracker.seeKeys(from, w.prefix, entries)
 		}
@@ -90,14 +90,6 @@ func (b *Backend) watchLoop(ctx context.Context, w watch, was map[string]dcs.Ver
 		}
 		was, index = is, now
 	}
-}
-
-func versionsOf(entries []dcs.Entry) map[string]dcs.Version {
-	m := make(map[string]dcs.Version, len(entries))
-	for _, e := range entries {
-		m[e.Key] = e.Version
-	}
-	return m
 }
 
 // sendChanges sends a hint for each key that was written or deleted. A key that came and went

@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 // storeTracker remembers which store responds and how far it has advanced: its cluster id, raft
@@ -20,11 +21,8 @@ type storeTracker struct {
 	storePosition
 	term uint64 // responses below it are refused
 	// folders has the last read of each prefix in this store.
-	folders map[string]keyVersions
+	folders map[string]adapter.Versions
 }
-
-// keyVersions has the version of each key of one read. It is replaced, never changed.
-type keyVersions map[string]dcs.Version
 
 // storePosition is the minimum that the response to a request sent now must show.
 type storePosition struct {
@@ -43,7 +41,7 @@ func (e *storeTracker) position() storePosition {
 }
 
 // positionOf is position for a read of prefix. It also returns the keys of the last such read.
-func (e *storeTracker) positionOf(prefix string) (storePosition, keyVersions) {
+func (e *storeTracker) positionOf(prefix string) (storePosition, adapter.Versions) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.storePosition, e.folders[prefix]
@@ -82,22 +80,18 @@ func (e *storeTracker) checkRevision(h *pb.ResponseHeader, from storePosition) e
 
 // checkKeys takes a linearizable read of prefix, and what positionOf returned before it was sent.
 // So a response that another one has overtaken does not count as a restore.
-func (e *storeTracker) checkKeys(prefix string, entries []dcs.Entry, from storePosition, known keyVersions) {
+func (e *storeTracker) checkKeys(prefix string, entries []dcs.Entry, from storePosition, known adapter.Versions) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	keys := make(keyVersions, len(entries))
-	for _, x := range entries {
-		keys[x.Key] = x.Version
-		if x.Version < known[x.Key] && from.sameStore(e.storePosition) {
-			e.logger.Warn("a key in etcd went back: restored from a backup?",
-				"key", x.Key, "was", known[x.Key], "is", x.Version)
-			e.countRestore()
-		}
+	if x := known.Older(entries); x != nil && from.sameStore(e.storePosition) {
+		e.logger.Warn("a key in etcd went back: restored from a backup?",
+			"key", x.Key, "was", known[x.Key], "is", x.Version)
+		e.countRestore()
 	}
 	if e.folders == nil {
-		e.folders = map[string]keyVersions{}
+		e.folders = map[string]adapter.Versions{}
 	}
-	e.folders[prefix] = keys
+	e.folders[prefix] = adapter.VersionsOf(entries)
 }
 
 // countRestore gives the store another id, and forgets how far it had advanced.

@@ -216,6 +216,25 @@ func TestEachObjectDeleted(t *testing.T) {
 	}
 }
 
+// TestOldCopyOfTheRecord: `kubectl replace` keeps the uid, and raises the version.
+func TestOldCopyOfTheRecord(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, w *world) {
+		ctx, a, b, path := t.Context(), w.bootstrap("a"), w.join("b"), w.ns.Path(w.ns.Objects, "demo-tanist")
+		var old kubetest.Object
+		w.must(w.ns.Admin.Do(ctx, http.MethodGet, path, nil, &old))
+		first := b.load().StoreID
+		a.release()
+		w.must(b.acquire(ctx, b.load()))
+		w.expectEqual("the store after a switchover", a.load().StoreID, first)
+
+		delete(old["metadata"].(kubetest.Object), "resourceVersion")
+		w.must(w.ns.Admin.Do(ctx, http.MethodPut, path, old, nil))
+		if id := a.load().StoreID; id == first || id == "" {
+			t.Errorf("the store was %q, and is %q", first, id)
+		}
+	})
+}
+
 // leadInNewRecord checks that a sees another store and not a "no", and that only a can lead there.
 func leadInNewRecord(a, b *agent, before dcs.Cluster) {
 	w, ctx := a.w, a.w.t.Context()

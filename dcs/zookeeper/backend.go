@@ -160,16 +160,15 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 		return dcs.Snapshot{}, err
 	}
 	defer end()
+	from, known := b.tracker.positionOf(prefix)
 	read := func(ctx context.Context, c *conn) (*treeView, error) { return b.readTree(ctx, c, dir) }
 	v, err := sendWithRetry(ctx, b.baseLink, "read", dcs.ErrUnavailable, read)
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
-	return dcs.Snapshot{
-		Entries: v.entries(prefix),
-		Version: dcs.Version(v.zxid),
-		StoreID: b.tracker.storeID(),
-	}, nil
+	entries := v.entries(prefix)
+	b.tracker.checkKeys(prefix, entries, from, known)
+	return dcs.Snapshot{Entries: entries, Version: dcs.Version(v.zxid), StoreID: b.tracker.storeID()}, nil
 }
 
 // dirOf is the node below which all keys with prefix lie.

@@ -74,5 +74,6 @@
 // Attempts to connect start at most 500 ms apart, two at a time, however long an outage lasts.
 //
 // A store that was wiped, restored, or is another one, is recognised by transaction numbers that go
-// back and by the creation of the topmost folder; dcs.Snapshot.StoreID changes then.
+// back, the last one or that of a key, and by the creation of the topmost folder;
+// dcs.Snapshot.StoreID changes then.
 package zookeeper

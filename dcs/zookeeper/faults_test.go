@@ -229,6 +229,45 @@ func TestMajorityLost(t *testing.T) {
 	}
 }
 
+// TestRestoreBehindNewerTransactions: a restored ensemble has a higher epoch, so its last number
+// need not go back. Other writes have the same effect on one server.
+func TestRestoreBehindNewerTransactions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a server of its own")
+	}
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
+	config, backup := zookeeper.Config{Hosts: []string{s.Addr}}, t.TempDir()+"/backup"
+	whileDown := func(do func(dir string) error) {
+		s.Kill()
+		if err := errors.Join(do(backup), s.Restart(within(t, limit))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b := open(t, config)
+	storeID := func() string {
+		snap, err := b.Read(within(t, limit), folder)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return snap.StoreID
+	}
+	put(t, b, "sync", "a", nil)
+	whileDown(s.Save)
+	first := storeID()
+	put(t, b, "sync", "b", nil)
+	if id := storeID(); id != first {
+		t.Fatalf("a write has changed the store from %q to %q", first, id)
+	}
+	whileDown(s.Load)
+	other := open(t, config)
+	for range 20 {
+		put(t, other, "other", "", nil)
+	}
+	if id := storeID(); id == first {
+		t.Errorf("the store is still %q", id)
+	}
+}
+
 // TestWiped: a store whose data is gone knows neither key nor session. Requests about the key have
 // an unknown outcome, the store id changes, and a keepalive reports the session as lost (safety
 // 2.7). A restored backup is a different store too.

@@ -5,17 +5,22 @@ import (
 	"log/slog"
 	"strconv"
 	"sync"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 // storeTracker remembers which store responds and how far it has advanced. ZooKeeper has no cluster
 // id. A store is identified by the creation of the topmost folder (its transaction and time), and
-// by the number of the last transaction, which never goes back.
+// by transaction numbers, which never go back. A restored ensemble elects a leader, whose epoch may
+// lift the last number above all earlier ones. Then only the keys show the restore.
 type storeTracker struct {
 	logger *slog.Logger
 
 	mu sync.Mutex
 	storePosition
-	zxid int64
+	zxid    int64
+	folders map[string]adapter.Versions // the last read of each prefix in this store
 }
 
 // storePosition is the minimum that the reply to a request sent now must show.
@@ -39,7 +44,7 @@ func (e *storeTracker) position() storePosition {
 func (e *storeTracker) observe(from storePosition, zxid int64, root *stat) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if from.root != e.root || from.restores != e.restores {
+	if !from.sameStore(e.storePosition) {
 		return // a newer reply has already shown a different store
 	}
 	creation := ""
@@ -60,8 +65,37 @@ func (e *storeTracker) observe(from storePosition, zxid int64, root *stat) {
 		e.logger.Warn("a different ZooKeeper answers, or the topmost folder was recreated",
 			"was", e.root, "is", creation)
 	}
-	e.root = creation
+	if e.root = creation; !from.sameStore(e.storePosition) {
+		e.folders = nil
+	}
 	e.zxid = max(e.zxid, zxid)
+}
+
+// positionOf is position for a read of prefix. It also returns the keys of the last such read.
+func (e *storeTracker) positionOf(prefix string) (storePosition, adapter.Versions) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.storePosition, e.folders[prefix]
+}
+
+// checkKeys takes a read of prefix, and what positionOf returned before it was sent.
+func (e *storeTracker) checkKeys(prefix string, entries []dcs.Entry, from storePosition, known adapter.Versions) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if x := known.Older(entries); x != nil && from.sameStore(e.storePosition) {
+		e.logger.Warn("a key in ZooKeeper went back: restored from a backup?",
+			"key", x.Key, "was", known[x.Key], "is", x.Version)
+		e.restores++
+		e.folders = nil
+	}
+	if e.folders == nil {
+		e.folders = map[string]adapter.Versions{}
+	}
+	e.folders[prefix] = adapter.VersionsOf(entries)
+}
+
+func (m storePosition) sameStore(other storePosition) bool {
+	return m.root == other.root && m.restores == other.restores
 }
 
 // storeID identifies the store that responds now. It is empty until the store is first written to.

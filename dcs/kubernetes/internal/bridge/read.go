@@ -39,7 +39,7 @@ func (b *Bridge) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) 
 }
 
 func (b *Bridge) snapshot(s state, pods map[string]*api.Object, prefix string) dcs.Snapshot {
-	snap := dcs.Snapshot{Version: s.record.Version, StoreID: s.record.UID}
+	snap := dcs.Snapshot{Version: s.record.Version, StoreID: b.record.StoreID(s.record)}
 	for key, e := range b.keys(s, pods) {
 		if strings.HasPrefix(key, prefix) && key != keyGate {
 			e.Value = slices.Clone(e.Value)

@@ -44,6 +44,7 @@ type Record struct {
 	beatsOf  dcs.Version           // the version that beats follow; it may be above that of last
 	waiting  time.Time             // when the first unanswered write was sent
 	opened   int
+	restores int // how often a key went back
 }
 
 // New sends nothing.
@@ -68,6 +69,7 @@ func (r *Record) Observe(s *State, sent time.Time) {
 	isLatest := sent.After(r.received)
 	isNewer := isLatest || s.Version > r.last.Version
 	if isNewer {
+		r.countRestore(s)
 		r.last, r.received = s, time.Now()
 	}
 	if isLatest || isNewer && s.Version >= r.beatsOf {
@@ -77,6 +79,29 @@ func (r *Record) Observe(s *State, sent time.Time) {
 	if isNewer {
 		r.Changed()
 	}
+}
+
+// countRestore notices an old copy that was written over the record. That keeps the uid and raises
+// the version, so only the keys show it (safety 2.7).
+func (r *Record) countRestore(s *State) {
+	for key, e := range s.Keys {
+		if was := r.last.Keys[key].Version; s.UID == r.last.UID && e.Version < was {
+			r.Logger.Warn("a key in Kubernetes went back: restored from a backup?",
+				"key", key, "was", was, "is", e.Version)
+			r.restores++
+			return
+		}
+	}
+}
+
+// StoreID identifies the store that s is a state of. It is empty if the record does not exist.
+func (r *Record) StoreID(s *State) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s.UID == "" || r.restores == 0 {
+		return s.UID
+	}
+	return fmt.Sprint(s.UID, "/", r.restores)
 }
 
 func (r *Record) fetch(ctx context.Context) (*State, error) {
