@@ -7,12 +7,16 @@ import (
 )
 
 // bypass is the state of a cascading standby whose upstream has sent it no WAL. The upstream may be
-// a new copy that lacks the segment, or may refuse the connection. The standby then streams from
-// the leader, and tries its upstream again later.
+// a new copy that lacks the segment, may refuse the connection, or may get no WAL itself. The
+// standby then streams from the leader, and tries its upstream again later.
 type bypass struct {
 	Active bool      // the standby is to stream from the leader
 	Since  time.Time // when the upstream last failed
 	Tries  int       // how often it has failed, since it last sent WAL
+	// At is where our WAL ended when the upstream last failed.
+	At postgres.LSN `json:",omitempty"`
+	// Idle is since when the stream is open and brings nothing, although the leader has more WAL.
+	Idle time.Time `json:",omitzero"`
 }
 
 // cascadeStallLimit is how long a standby waits for WAL from its cascade upstream. That is twice
@@ -28,22 +32,38 @@ func foldBypass(now time.Time, v *View, before *postgres.SQLFacts) {
 		return
 	}
 	cascades := l.Upstream != nil && l.Upstream.Name == from && l.Elsewhere.From == ""
+	hasLasted := func(since time.Time) bool { return !since.IsZero() && now.Sub(since) >= cascadeStallLimit }
+	if !cascades || !isStreamIdle(v, before) {
+		b.Idle = time.Time{}
+	} else if b.Idle.IsZero() {
+		b.Idle = now
+	}
 	switch {
 	case b.Active:
 		b.Active = !canEndBypass(now, v)
-	case cascades && !l.Stalled.IsZero() && now.Sub(l.Stalled) >= cascadeStallLimit:
-		*b = bypass{Active: true, Since: now, Tries: b.Tries + 1}
+	case cascades && (hasLasted(l.Stalled) || hasLasted(b.Idle)):
+		at, _ := LocalPosition(l)
+		*b = bypass{Active: true, Since: now, Tries: b.Tries + 1, At: at.LSN}
 		l.Stalled = time.Time{} // the leader gets its own time
 	case cascades && isStreaming(before) && isStreaming(l.Obs.SQL) && l.Obs.SQL.Received > before.Received:
 		*b = bypass{}
 	}
 }
 
-// canEndBypass reports whether the standby has caught up with its upstream, which then has the WAL
-// that follows. Each failure doubles the wait, as each try interrupts the stream.
+// isStreamIdle reports whether an open stream has brought nothing since the last observation,
+// although the leader has published more.
+func isStreamIdle(v *View, before *postgres.SQLFacts) bool {
+	sql := v.Local.Obs.SQL
+	return isStreaming(before) && isStreaming(sql) && sql.Received == before.Received &&
+		uint64(sql.Position().LSN) < v.Store.Cluster.Status.Optime
+}
+
+// canEndBypass reports whether the standby has caught up with an upstream that has got further
+// WAL. Each failure doubles the wait, as each try interrupts the stream.
 func canEndBypass(now time.Time, v *View) bool {
 	b, m := v.Rejoin.Bypass, v.Store.Cluster.Member(v.Settings.Tags.ReplicateFrom)
-	return m != nil && streamsFromLeader(v) && uint64(v.Local.Obs.SQL.Position().LSN) >= m.Data.XLogLocation &&
+	return m != nil && m.Data.XLogLocation > uint64(b.At) && streamsFromLeader(v) &&
+		uint64(v.Local.Obs.SQL.Position().LSN) >= m.Data.XLogLocation &&
 		now.Sub(b.Since) >= cascadeStallLimit<<min(b.Tries-1, 8)
 }
 
