@@ -88,3 +88,28 @@ func TestUnopenedStandbyOpens(t *testing.T) {
 	a.sql("CHECKPOINT")
 	b.eventually("clients", func(o postgres.Observation) bool { return o.SQL != nil && o.Unopened == nil })
 }
+
+// TestDelayedUnopenedStandby: it has received the end of the transaction, and would replay that in
+// an hour. It reports all its WAL, but not as replayed, and can be promoted.
+func TestDelayedUnopenedStandby(t *testing.T) {
+	a, b := newUnopenedStandby(t)
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	s := b.settings()
+	s.RecoveryConf = map[string]string{"recovery_min_apply_delay": "1h"}
+	b.configure(s)
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	a.sql("COMMIT PREPARED 'many'")
+	a.sql("CHECKPOINT")
+	flushed := a.observe().SQL.Position()
+	f := b.eventually("all WAL", func(o postgres.Observation) bool {
+		return isUnopened(o) && o.Unopened.Position().LSN >= flushed.LSN
+	}).Unopened
+	if f.Replayed >= flushed.LSN {
+		t.Errorf("it reports %s as replayed", f.Replayed)
+	}
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2, End: f.Position().LSN})
+	if got := b.sql("SELECT count(*) FROM public.t"); got != "100" {
+		t.Errorf("%s rows of 100", got)
+	}
+}

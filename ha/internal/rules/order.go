@@ -101,10 +101,13 @@ func orderDone(now time.Time, v *state.View) Verdict {
 	switch {
 	case o == nil:
 		return pass("no operator request is in progress")
-	case v.Task != nil || v.Local.Stale || pm == nil || v.Local.Obs.SQL == nil:
+	case v.Task != nil || v.Local.Stale || pm == nil || v.Local.Obs.SQL == nil && v.Local.Obs.Unopened == nil:
 		return pass("the server does not accept connections yet")
 	case *pm == o.Before:
 		return pass("the server was not stopped yet")
+	case v.Local.Obs.SQL == nil: // that may last for hours, and must keep no other request out
+		why := "postgres is still starting: " + whyNoSQL(v)
+		return act(why, append(orderReplies(v, why), state.SetOrder{})...)
 	case v.HoldsKey() && !v.IsPrimary() && !v.IsStandbyLeader():
 		return pass("the server is about to be a primary again")
 	case v.IsVacant() && v.IsStandby() && !v.Pause.Since.IsZero() &&

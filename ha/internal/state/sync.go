@@ -66,9 +66,11 @@ func (v *View) SyncTarget(sql *postgres.SQLFacts) synchronous.Wish {
 // SyncMember is another member as the choice of synchronous standbys sees it.
 func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 	rank := tags.Sync(m.Data.Tags)
+	// One that admits nobody streams nevertheless, and may wait for a commit that waits for it.
+	isUnopened := m.Data.State == dcs.StateStarting && m.Data.Tanist != ""
 	return synchronous.Member{
 		Name:          m.Name,
-		Running:       m.Data.State == dcs.StateRunning,
+		Running:       m.Data.State == dcs.StateRunning || isUnopened,
 		Never:         rank.Never,
 		NoFailover:    NeverLeads(m),
 		Priority:      rank.Priority,

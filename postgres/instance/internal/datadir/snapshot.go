@@ -26,20 +26,27 @@ const (
 
 // SnapshotScan is how far the WAL since a standby's last checkpoint was read.
 type SnapshotScan struct {
+	// IsDelayed says that the standby has an apply delay. It may then be hours away from the record
+	// that lets clients in.
+	IsDelayed bool
+
 	checkpoint postgres.LSN
 	timeline   postgres.Timeline
 	last       walRecord
-	isPending  bool   // an incomplete list was read
-	nextXID    uint32 // of the first such list: the wait is over when all earlier ones have ended
+	isPending  bool   // the first list was incomplete
+	nextXID    uint32 // of that list: the wait is over when all earlier ones have ended
 	isReady    bool
 }
+
+// opens reports whether the standby admits clients as soon as it has replayed what was read.
+func (s *SnapshotScan) opens() bool { return s.isReady && !(s.IsDelayed && s.isPending) }
 
 // EndWithoutSnapshot returns the end of a running standby's WAL, if all of it is not enough to
 // admit clients. Otherwise it returns zero. After an error, the next call continues the scan.
 func (d *Dir) EndWithoutSnapshot(ctx context.Context, s *SnapshotScan) (postgres.Position, error) {
 	var none postgres.Position
 	c, err := d.ReadControl(ctx)
-	if err != nil || c.State != postgres.ControlArchiveRecovery || s.isReady && s.checkpoint == c.Checkpoint {
+	if err != nil || c.State != postgres.ControlArchiveRecovery || s.opens() && s.checkpoint == c.Checkpoint {
 		return none, err
 	}
 	if incomplete, err := d.NeverConsistent(c); err != nil || incomplete {
@@ -54,7 +61,7 @@ func (d *Dir) EndWithoutSnapshot(ctx context.Context, s *SnapshotScan) (postgres
 		return none, err
 	}
 	if s.checkpoint != c.Checkpoint || s.timeline != stored.Timeline {
-		*s = SnapshotScan{checkpoint: c.Checkpoint, timeline: stored.Timeline}
+		*s = SnapshotScan{IsDelayed: s.IsDelayed, checkpoint: c.Checkpoint, timeline: stored.Timeline}
 	}
 	r := &walReader{
 		dir: filepath.Join(d.Path, "pg_wal"), timeline: s.timeline, history: h, segmentSize: c.WALSegmentSize,
@@ -65,7 +72,7 @@ func (d *Dir) EndWithoutSnapshot(ctx context.Context, s *SnapshotScan) (postgres
 	}
 	end := postgres.Position{Timeline: s.timeline, LSN: s.last.end}
 	isConsistent := end.LSN >= c.MinRecoveryEnd && end.Timeline >= c.MinRecoveryTimeline
-	if s.isReady || !s.isPending || !isConsistent || timelineAt(end.Timeline, h, end.LSN) != end.Timeline {
+	if s.opens() || !s.isPending || !isConsistent || timelineAt(end.Timeline, h, end.LSN) != end.Timeline {
 		return none, nil
 	}
 	switch after, err := d.ReadControl(ctx); {
@@ -79,7 +86,7 @@ func (d *Dir) EndWithoutSnapshot(ctx context.Context, s *SnapshotScan) (postgres
 
 // advance reads up to the end of the WAL, or up to the record that lets clients in.
 func (s *SnapshotScan) advance(ctx context.Context, r *walReader) error {
-	for !s.isReady {
+	for !s.opens() {
 		next, err := s.nextRecord(r)
 		if errors.Is(err, errNoRecord) && s.last.end != 0 {
 			return nil
@@ -120,6 +127,8 @@ func (s *SnapshotScan) nextRecord(r *walReader) (walRecord, error) {
 // apply records what a record says about the running transactions.
 func (s *SnapshotScan) apply(r *walReader, record walRecord) error {
 	switch {
+	case s.isReady:
+		return nil
 	case record.manager == 0 && record.kind == 0: // a shutdown checkpoint
 		s.isReady = true
 		return nil
@@ -136,10 +145,14 @@ func (s *SnapshotScan) apply(r *walReader, record walRecord) error {
 	} else if head[walRecordHeader] != walShortData {
 		return fmt.Errorf("the list of transactions at %s has an unknown format", record.start)
 	}
+	if list[runningOverflowAt] == 0 {
+		s.isReady = true
+		return nil
+	}
 	if !s.isPending {
 		s.isPending, s.nextXID = true, binary.NativeEndian.Uint32(list[runningNextAt:])
 	}
 	oldest := binary.NativeEndian.Uint32(list[runningOldestAt:])
-	s.isReady = list[runningOverflowAt] == 0 || int32(oldest-s.nextXID) >= 0 // ids wrap around
+	s.isReady = int32(oldest-s.nextXID) >= 0 // ids wrap around
 	return nil
 }

@@ -27,7 +27,8 @@ type unopened struct {
 	startup int        // the pid of its startup process
 	scan    datadir.SnapshotScan
 	// waits is that pid, if the last complete scan has found that it admits nobody.
-	waits atomic.Int64
+	waits     atomic.Int64
+	isDelayed atomic.Bool
 }
 
 // EndOfUnopened returns the end of the WAL of a standby that has replayed it, and needs more to
@@ -44,7 +45,12 @@ func (e *Observer) EndOfUnopened(ctx context.Context, r *process.Run) (postgres.
 		return postgres.Position{}, nil
 	}
 	if u.startup != startup {
-		u.startup, u.scan = startup, datadir.SnapshotScan{}
+		delay, err := e.Conf.QuerySetting(ctx, "recovery_min_apply_delay")
+		if err != nil {
+			return postgres.Position{}, err
+		}
+		u.startup, u.scan = startup, datadir.SnapshotScan{IsDelayed: delay != "0"}
+		u.isDelayed.Store(u.scan.IsDelayed)
 	}
 	end, err := e.Data.EndWithoutSnapshot(ctx, &u.scan)
 	switch {
@@ -91,11 +97,19 @@ func (e *Observer) unopenedFacts(ctx context.Context, r *process.Run) (*postgres
 	if err != nil {
 		return nil, err
 	}
-	return &postgres.SQLFacts{
+	f := &postgres.SQLFacts{
 		InRecovery: true, Timeline: end.Timeline, Replayed: end.LSN, AwaitsWAL: true,
 		Restores: e.Conf.MayRestore(ctx), ServerVersion: e.Data.Major * 10000,
 		SynchronousStandbyNames: names, SyncSettled: settled,
-	}, nil
+	}
+	if e.unopened.isDelayed.Load() { // only pg_control shows how far it has replayed
+		c, err := e.Data.ReadControl(ctx)
+		if err != nil {
+			return nil, err
+		}
+		f.Stored, f.Replayed, f.AwaitsWAL = end.LSN, max(c.MinRecoveryEnd, c.Checkpoint), false
+	}
+	return f, nil
 }
 
 func isAsleep(pid int) bool {
