@@ -36,6 +36,10 @@ func TestOutdated(t *testing.T) {
 			"it runs without an upstream",
 		},
 		"it reads the archive": {follows + "local standby lsn 0/100 restores not-streaming -1h", ""},
+		"the archive has had nothing for long": {
+			follows + "optime 0/200\nlocal standby lsn 0/100 restores stalled -2m", "it does not stream, and the archive",
+		},
+		"the archive may still get it": {follows + "optime 0/200\nlocal standby lsn 0/100 restores stalled -1m", ""},
 		"the archive alone, by its tag": {
 			"me a\ntags nostream\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -1h",
 			"",

@@ -47,6 +47,8 @@ func outdatedReason(now time.Time, v *View) string {
 		return "it has diverged from the leader: " + v.Local.Astray
 	case v.OtherLeader() == nil && v.AcceptedLeader() == nil || !IsRunningLeader(m) || m.Data.State != dcs.StateRunning:
 		return ""
+	case v.Local.Obs.SQL.Restores && !v.Settings.Tags.NoStream && waitsForArchiveInVain(now, v):
+		return "it does not stream, and the archive lacks the WAL that it needs"
 	case v.Local.Obs.SQL.Restores && (v.Settings.Tags.NoStream || !v.NeedsNewUpstream()):
 		// it reads the archive, and gets an upstream only if its WAL fits
 		return ""
@@ -56,6 +58,16 @@ func outdatedReason(now time.Time, v *View) string {
 		return "it does not stream"
 	}
 	return ""
+}
+
+// archivePatience is how long a standby without a stream may wait for its next segment. That is
+// twice a usual archive_timeout.
+const archivePatience = 2 * time.Minute
+
+func waitsForArchiveInVain(now time.Time, v *View) bool {
+	l := &v.Local
+	return !l.Stalled.IsZero() && !v.Before(now, l.Stalled.Add(archivePatience)) &&
+		uint64(l.Obs.SQL.Position().LSN) < v.Store.Cluster.Status.Optime
 }
 
 // LeaderLacksNeededWAL reports whether the leader no longer has the WAL that our server needs next.
