@@ -20,6 +20,8 @@ func NoWrites(now time.Time, v *state.View, last nodeapi.Reason, isAccepting boo
 	}
 	me, what := v.Self.Name, "no member takes writes"
 	switch a := v.NewSessionsProblem(); {
+	case v.Settings.StandbyCluster:
+		what = "no member leads this standby cluster, so it gets no WAL"
 	case a != nil && isAccepting:
 		what = "no new client can write: " + a.Cause
 	case !s.Known || s.Problem != "":

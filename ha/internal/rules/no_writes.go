@@ -22,10 +22,11 @@ func UnwritableSince(now time.Time, v *state.View) time.Time {
 	return v.Internal.Unwritable
 }
 
-// expectsWrites reports whether the agents have to provide a primary.
+// expectsWrites reports whether the agents have to provide a primary. Of a standby cluster only a
+// leader is expected: without one it gets no WAL.
 func expectsWrites(v *state.View) bool {
 	isBootstrapped := v.SystemID() != "" || v.HasData() && !v.IsClosedToClients()
-	return isBootstrapped && !v.Settings.Paused && !v.Settings.StandbyCluster
+	return isBootstrapped && !v.Settings.Paused && (!v.Settings.StandbyCluster || v.IsVacant())
 }
 
 // knowsWritablePrimary reports whether, as far as this node knows, a new client could write

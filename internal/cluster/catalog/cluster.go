@@ -3,7 +3,8 @@ package catalog
 var clusterEntries = []Entry{{
 	Kind: "no-writes", Severity: critical, QuotesStep: true, Obstacle: NotReady,
 	Meaning: "For a ttl, no member has led, or the leader's server has taken no writes or no new sessions. " +
-		"The message quotes the rule that waits. Maintenance mode and standby clusters are exempt.",
+		"The message quotes the rule that waits. Maintenance mode is exempt, and a standby cluster " +
+		"that has a leader.",
 	Remedy: "tanistctl explain says what each member waits for",
 	Follows: []Link{{SameMember, []string{
 		"server-hangs", "sessions-fail", "no-new-sessions", "closed-after-crash", "data-unusable",
