@@ -149,12 +149,32 @@ func checkVersions(replies []Reply) Check {
 		findings = append(findings, versionsDiffer(servers))
 	}
 	findings = append(findings, compareCollations(replies)...)
+	findings = append(findings, compareChecksums(replies)...)
 	all := slices.Concat(slices.Sorted(maps.Keys(agents)), slices.Sorted(maps.Keys(servers)))
 	check = check.judged(strings.Join(all, ", "), findings...)
 	if len(silent) > 0 {
 		check.Outcome, check.Detail = Unknown, "not reported by "+strings.Join(silent, ", ")
 	}
 	return check
+}
+
+// compareChecksums finds the members without data checksums, if another one has them.
+func compareChecksums(replies []Reply) (findings []finding.Finding) {
+	members := map[string][]string{}
+	for _, r := range replies {
+		if r.Server != nil {
+			members[r.Server.Checksums] = append(members[r.Server.Checksums], r.Member.Name)
+		}
+	}
+	if len(members["on"]) == 0 {
+		return nil
+	}
+	for _, name := range members["off"] {
+		findings = append(findings, finding.Newf(finding.RewindImpossible, name,
+			"%s has no data checksums, so it could not be rewound from %s "+
+				"(hint: stop it as a standby, and run pg_checksums --enable)", name, strings.Join(members["on"], ", ")))
+	}
+	return findings
 }
 
 func versionsDiffer(members map[string][]string) finding.Finding {

@@ -28,6 +28,8 @@ type ServerFacts struct {
 	KeptSlots   []string `json:"kept_slots"` // on the leader: those of them that standbys copy
 	// Collations are the versions of the libraries that sort text, by "libc" and "ICU".
 	Collations map[string]string `json:"collations,omitempty"`
+	// Checksums is data_checksums: "on" or "off". Earlier releases leave it out.
+	Checksums string `json:"checksums,omitempty"`
 }
 
 // Check is the result of one check.

@@ -95,7 +95,10 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 			return []Check{m.checkPrograms(st, settings)}
 		})
 	})
-	facts := &ServerFacts{Archives: archives(st, settings), Collations: m.collationVersions(ctx, st)}
+	facts := &ServerFacts{
+		Archives: archives(st, settings), Collations: m.collationVersions(ctx, st),
+		Checksums: settings["data_checksums"],
+	}
 	checks := []Check{
 		m.checkAccessRules(ctx, st, facts), checkSlots(st, facts),
 		checkArchive(st, settings), checkWritable(st, settings),

@@ -86,6 +86,14 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 	if err := c.Roles.WritePassFile(u.Host, u.Port); err != nil {
 		return err
 	}
+	before, err := c.Data.ReadControl(ctx)
+	if err != nil {
+		return err
+	}
+	if !before.Checksums && c.hasChecksums(ctx, u) {
+		return fmt.Errorf("rewind to %s: %w (hint: reinitialize this member; "+
+			"or stop its agent and server, and run pg_checksums --enable)", u.Name, errLacksChecksums)
+	}
 	stream := conf.Following(u, c.Roles.PrimaryConninfo(u))
 	stream.Archive = t.OwnArchive
 	if err := c.Conf.AsStandby(stream); err != nil {
@@ -99,7 +107,36 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 				"upstream", u.Name, "error", err)
 		}
 	}
-	return c.runRewind(ctx, t, phase)
+	return c.runRewind(ctx, t, before, phase)
+}
+
+// errLacksChecksums is a case that pg_rewind does not check. It copies the source's pg_control, and
+// then each page that it has not copied fails its checksum. The other way round, the checksums are
+// only turned off.
+var errLacksChecksums = errors.New("the source has data checksums, and this member's pages have none")
+
+// hasChecksums is false if u does not answer. pg_rewind then says why, or checkRewound finds out.
+func (c *Copier) hasChecksums(ctx context.Context, u *postgres.Upstream) bool {
+	ctx, cancel := context.WithTimeout(ctx, sourceQueryTimeout)
+	defer cancel()
+	conn, err := c.Roles.OpenSource(ctx, u)
+	if err != nil {
+		return false
+	}
+	defer sqlresult.Close(conn)
+	rows, err := conn.Query(ctx, "SELECT 1 WHERE pg_catalog.current_setting('data_checksums') = 'on'")
+	return err == nil && len(rows) > 0
+}
+
+// checkRewound rejects a result of pg_rewind that must not be started.
+func (c *Copier) checkRewound(ctx context.Context, before, after *postgres.Control) error {
+	switch {
+	case after.Checksums && !before.Checksums:
+		return errLacksChecksums
+	case before.Checksums && !after.Checksums:
+		c.Log.Warn("the rewind has turned data checksums off, because its source has none")
+	}
+	return c.Data.CheckRewound(after, func() bool { return c.Conf.MayRestore(ctx) })
 }
 
 // checkpointTimeout bounds the wait for a checkpoint on the source of a rewind.
@@ -174,7 +211,9 @@ func (c *Copier) beginRewind(ctx context.Context) (datadir.Local, error) {
 
 // runRewind runs pg_rewind. Once it has begun to change files, an interruption leaves a directory
 // that must not be started: the marker says so.
-func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
+func (c *Copier) runRewind(
+	ctx context.Context, t postgres.Task, before *postgres.Control, phase func(postgres.Phase),
+) error {
 	u := t.Upstream
 	local, err := c.beginRewind(ctx)
 	if err != nil {
@@ -211,7 +250,7 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 		if err != nil {
 			return err
 		}
-		if err := c.Data.CheckRewound(control, func() bool { return c.Conf.MayRestore(ctx) }); err != nil {
+		if err := c.checkRewound(ctx, before, control); err != nil {
 			return c.logRewindFailure(fmt.Errorf("rewind to %s: %w, so this copy must be reinitialized", u.Name, err))
 		}
 		reportStep(phase, "flushing the data to disk")
