@@ -28,7 +28,8 @@ func cloneMethods(v *state.View, u *postgres.Upstream) []postgres.ReplicaMethod 
 	switch {
 	case u == nil && v.Settings.StandbyCluster, u != nil && u.Name == state.RemoteName:
 		return v.Settings.Standby.Methods
-	case u != nil && mustCloneFromLeader(v): // a backup is not the leader's present state
+	case u != nil && mustCloneFromLeader(v), // a backup is not the leader's present state
+		u != nil && methodsMayPredateUpgrade(v):
 		return []postgres.ReplicaMethod{{Name: postgres.MethodBaseBackup}}
 	}
 	return nil

@@ -158,6 +158,9 @@ func emptyClone(now time.Time, v *state.View) Verdict {
 	for _, m := range laggingCloneSources(v) {
 		why += "; " + m + " is tagged clonefrom, and is too far behind"
 	}
+	if methodsMayPredateUpgrade(v) && len(v.Settings.Postgres.ReplicaMethods) > 0 {
+		why += "; only by pg_basebackup, as other methods may be from before the major upgrade"
+	}
 	l := v.LastResult(postgres.TaskClone)
 	failedElsewhere := l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At)
 	if failedElsewhere {
@@ -178,6 +181,8 @@ func emptyRestore(now time.Time, v *state.View) Verdict {
 		return pass("there is a leader, or the cluster was not bootstrapped yet")
 	case memberWithData(v) != nil:
 		return pass(memberWithData(v).Name + " has the data, and may lead soon")
+	case methodsMayPredateUpgrade(v) && !v.Store.Cluster.LedSinceUpgrade():
+		return pass("the upgraded data have not run yet, so they have no backup")
 	case interruptedCopy(v) == postgres.TaskRewind:
 		return pass("the data directory is half rewound: it may be the only copy")
 	}

@@ -48,6 +48,14 @@ func otherServerRuns(v *state.View) bool {
 	})
 }
 
+// methodsMayPredateUpgrade reports whether the methods to create replicas may still be those of the
+// former data. Such a method restores an old backup over the old data directory, which is the way
+// back. They count again from the first promotion on, and when an operator asks for a copy.
+func methodsMayPredateUpgrade(v *state.View) bool {
+	u := v.CurrentUpgrade()
+	return u != nil && !u.Rollback && len(v.Store.Cluster.History) == 0 && !hasOrder(v, state.OrderReinitialize)
+}
+
 // upgradeCause says why there is no leader before the first start.
 func upgradeCause(v *state.View) string {
 	if v.Store.Cluster.Upgrade.Rollback {
