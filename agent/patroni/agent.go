@@ -69,8 +69,9 @@ type Agent struct {
 }
 
 // New reads the file, unless the caller has done so, and creates the agent. It does not wait for
-// any other machine, with one exception: if Patroni may keep the same cluster in the etcd v2
-// keyspace, it waits until that is ruled out or ctx ends. Call Run or Close afterwards.
+// any other machine, with two exceptions. If Patroni may keep the same cluster in the etcd v2
+// keyspace, it waits until that is ruled out or ctx ends. And it asks an embedded etcd, for some
+// seconds at most, whether this member was removed. Call Run or Close afterwards.
 func New(ctx context.Context, c Config) (*Agent, error) {
 	a := &Agent{cfg: c.File, log: logqueue.Wrap(cmp.Or(c.Logger, slog.Default()))}
 	if a.cfg == nil {
@@ -105,6 +106,9 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 			return err
 		}
 		a.embeddedEtcd.SetAgent(a.cfg.Scope, a.cfg.Name, a.cfg.APIURL())
+		if err := a.checkNotRemoved(ctx); err != nil {
+			return err
+		}
 	}
 	if a.store, err = wire.MemberBackend(a.cfg, c.Kubernetes, a.log); err != nil {
 		return err

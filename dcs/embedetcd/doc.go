@@ -40,7 +40,7 @@
 // the member joins them if they run, and takes part in no bootstrap until they have replied that
 // they are empty.
 //
-// A member with data resumes. If it was removed meanwhile, it stops and reports that.
+// A member with data resumes. If it was removed meanwhile, it does not start, and reports that.
 //
 // # A lost majority
 //

@@ -244,6 +244,9 @@ func TestRemoved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := embedetcd.CheckNotRemoved(ctx, configs[2]); err != nil {
+		t.Fatalf("a member that is only stopped: %v", err)
+	}
 	removing := func() error { return c.Remove(ctx, list[2].ID) }
 	for err = removing(); err != nil && strings.Contains(err.Error(), "unhealthy cluster"); err = removing() {
 	} // etcd wants its members to have been connected for five seconds
@@ -255,12 +258,12 @@ func TestRemoved(t *testing.T) {
 	}
 	s, err := embedetcd.Start(ctx, configs[2])
 	if err == nil {
-		<-s.Done()
-		err = s.Err()
 		stop(t, s)
 	}
-	if !strings.Contains(fmt.Sprint(err), "empty its data directory") {
-		t.Fatalf("a removed member: %v", err)
+	for _, err := range []error{err, embedetcd.CheckNotRemoved(ctx, configs[2])} {
+		if !strings.Contains(fmt.Sprint(err), "embedetcd.data_dir: "+configs[2].DataDir) {
+			t.Fatalf("a removed member: %v", err)
+		}
 	}
 	if err := os.RemoveAll(configs[2].DataDir); err != nil {
 		t.Fatal(err)

@@ -91,8 +91,7 @@ func (b *zapToSlog) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Ch
 
 func (b *zapToSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if e.Message == memberRemovedMessage {
-		b.onFatal(appendErrorFields("it is no longer a member of its cluster", fields) +
-			"; to let it join again, under a new identity, stop it and empty its data directory")
+		b.onFatal(appendErrorFields("it is no longer a member of its cluster", fields) + "; " + rejoinHint)
 	}
 	level := slogLevel(e.Level)
 	isWarnOrError := e.Level == zapcore.WarnLevel || e.Level == zapcore.ErrorLevel

@@ -75,6 +75,16 @@ func toEtcdConfig(e *config.EmbedEtcd, log *slog.Logger) embedetcd.Config {
 	return c
 }
 
+// CheckNotRemoved is embedetcd.CheckNotRemoved. Call it before Run.
+func (m *Member) CheckNotRemoved(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, removalCheckTimeout)
+	defer cancel()
+	return embedetcd.CheckNotRemoved(ctx, m.config)
+}
+
+// removalCheckTimeout limits how long silent members or a hung disk delay the start of an agent.
+const removalCheckTimeout = 10 * time.Second
+
 // restartInterval is the pause before an etcd server that ended or failed to start is restarted.
 const restartInterval = 5 * time.Second
 
