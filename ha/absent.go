@@ -52,12 +52,20 @@ func (a *absentMembers) list(l *LocalView) []Absent {
 	return out
 }
 
-// findings describes the absent members that have left no record in c.
-func (a *absentMembers) findings(now time.Time, c *dcs.Cluster) (all []finding.Finding) {
+// findings describes the absent members that have left no record in c. One that we have
+// accepted as leader in failsafe mode is not gone, and must not be removed.
+func (a *absentMembers) findings(now time.Time, c *dcs.Cluster, accepted *dcs.Member) (all []finding.Finding) {
 	for i := range a.gone {
-		if f, ok := keyfindings.Lost(now, c, a.gone[i].Name, a.gone[i].Since); ok {
-			all = append(all, f)
+		f, ok := keyfindings.Lost(now, c, a.gone[i].Name, a.gone[i].Since)
+		if !ok {
+			continue
 		}
+		if accepted != nil && accepted.Name == f.Member {
+			f.Message = f.Member + " has no key, as it cannot use the store: it was accepted as leader in failsafe mode"
+			f.Remedy = "restore its access to the store, and stop no other member until then; " +
+				"tanistctl explain " + f.Member + " says what fails"
+		}
+		all = append(all, f)
 	}
 	return all
 }

@@ -90,7 +90,7 @@ func (n *Node) updateFindings(now time.Time) []finding.Finding {
 		report.NoWrites(now, v, n.machine.lastLogged(), rules.IsAcceptingWrites(v)),
 		own,
 		keyfindings.OfCluster(now, &v.Store.Cluster, v.Settings.Postgres.UseSlots),
-		n.absent.findings(now, &v.Store.Cluster),
+		n.absent.findings(now, &v.Store.Cluster, v.AcceptedLeader()),
 		n.memberPauseFindings(now),
 		n.logBacklogFindings(),
 		n.guardPriorityFindings(),

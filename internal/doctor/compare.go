@@ -111,6 +111,9 @@ func checkCandidates(c dcs.Cluster, s ha.Settings, answers map[string]ha.PeerAns
 	case s.Paused:
 		f = finding.New(finding.NoCandidate, "",
 			"nobody would take over: maintenance mode is on (hint: tanistctl resume)")
+	case c.Leader == nil && isFailsafeActive(answers):
+		f = finding.New(finding.NoCandidate, "", "there is no leader key, but the members have accepted a leader "+
+			"in failsafe mode, which may take writes (hint: tanistctl explain says why it cannot use the store)")
 	case c.Leader == nil:
 		f = finding.New(finding.NoCandidate, "", "the cluster has no leader (hint: tanistctl explain says why)")
 	case len(able) == 0:
@@ -120,6 +123,12 @@ func checkCandidates(c dcs.Cluster, s ha.Settings, answers map[string]ha.PeerAns
 		return check.judged(strings.Join(reasons, "; ")), able
 	}
 	return check.judged("", f), []string{}
+}
+
+func isFailsafeActive(answers map[string]ha.PeerAnswer) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(answers)), func(a ha.PeerAnswer) bool {
+		return a.Reachable && a.FailsafeActive
+	})
 }
 
 func checkVersions(replies []Reply) Check {
