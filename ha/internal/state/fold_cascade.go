@@ -32,7 +32,6 @@ func foldBypass(now time.Time, v *View, before *postgres.SQLFacts) {
 		return
 	}
 	cascades := l.Upstream != nil && l.Upstream.Name == from && l.Elsewhere.From == ""
-	hasLasted := func(since time.Time) bool { return !since.IsZero() && now.Sub(since) >= cascadeStallLimit }
 	if !cascades || !isStreamIdle(v, before) {
 		b.Idle = time.Time{}
 	} else if b.Idle.IsZero() {
@@ -40,8 +39,10 @@ func foldBypass(now time.Time, v *View, before *postgres.SQLFacts) {
 	}
 	switch {
 	case b.Active:
-		b.Active = !canEndBypass(now, v)
-	case cascades && (hasLasted(l.Stalled) || hasLasted(b.Idle)):
+		if b.Active = !canEndBypass(now, v); !b.Active {
+			l.Stalled = time.Time{} // the upstream gets its own time
+		}
+	case cascades && (hasStalled(now, l.Stalled) || hasStalled(now, b.Idle)):
 		at, _ := LocalPosition(l)
 		*b = bypass{Active: true, Since: now, Tries: b.Tries + 1, At: at.LSN}
 		l.Stalled = time.Time{} // the leader gets its own time
@@ -51,20 +52,26 @@ func foldBypass(now time.Time, v *View, before *postgres.SQLFacts) {
 }
 
 // isStreamIdle reports whether an open stream has brought nothing since the last observation,
-// although the leader has published more.
+// although the leader has published more. An upstream that reads only the archive is meant to lag.
 func isStreamIdle(v *View, before *postgres.SQLFacts) bool {
-	sql := v.Local.Obs.SQL
-	return isStreaming(before) && isStreaming(sql) && sql.Received == before.Received &&
-		uint64(sql.Position().LSN) < v.Store.Cluster.Status.Optime
+	sql, m := v.Local.Obs.SQL, v.Store.Cluster.Member(v.Settings.Tags.ReplicateFrom)
+	return m != nil && !NeverStreams(m) && isStreaming(before) && isStreaming(sql) &&
+		sql.Received == before.Received && uint64(sql.Position().LSN) < v.Store.Cluster.Status.Optime
 }
 
-// canEndBypass reports whether the standby has caught up with an upstream that has got further
-// WAL. Each failure doubles the wait, as each try interrupts the stream.
+// canEndBypass reports whether the upstream has got further WAL, and the standby has caught up with
+// it or gets none from the leader. Each failure doubles the wait, as each try interrupts the stream.
 func canEndBypass(now time.Time, v *View) bool {
 	b, m := v.Rejoin.Bypass, v.Store.Cluster.Member(v.Settings.Tags.ReplicateFrom)
-	return m != nil && m.Data.XLogLocation > uint64(b.At) && streamsFromLeader(v) &&
-		uint64(v.Local.Obs.SQL.Position().LSN) >= m.Data.XLogLocation &&
-		now.Sub(b.Since) >= cascadeStallLimit<<min(b.Tries-1, 8)
+	if m == nil || m.Data.XLogLocation <= uint64(b.At) || now.Sub(b.Since) < cascadeStallLimit<<min(b.Tries-1, 8) {
+		return false
+	}
+	return hasStalled(now, v.Local.Stalled) ||
+		streamsFromLeader(v) && uint64(v.Local.Obs.SQL.Position().LSN) >= m.Data.XLogLocation
+}
+
+func hasStalled(now, since time.Time) bool {
+	return !since.IsZero() && now.Sub(since) >= cascadeStallLimit
 }
 
 func isStreaming(sql *postgres.SQLFacts) bool { return sql != nil && sql.Replication() == "streaming" }
