@@ -127,7 +127,7 @@ func (c *Cluster) withPresentRoles(ctx context.Context, keys dcs.Cluster) dcs.Cl
 	}
 	keys.Members = slices.Clone(keys.Members)
 	for i, m := range keys.Members {
-		if s, err := c.statusOf(ctx, m); err == nil && s.Role == dcs.RolePrimary {
+		if s, err := c.statusOf(ctx, m); err == nil && s.Role == dcs.RolePrimary && s.State == dcs.StateRunning {
 			d := &keys.Members[i].Data
 			d.Role, d.State, d.Timeline = s.Role, s.State, cmp.Or(s.Timeline, d.Timeline)
 		}
