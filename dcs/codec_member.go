@@ -86,6 +86,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 	m.PendingRestartReason = f.pendingChanges("pending_restart_reason")
 	m.Pause, _ = f.boolean("pause")
 	m.TanistUnfenced, _ = f.boolean("tanist_unfenced")
+	m.TanistUnopened, _ = f.boolean("tanist_unopened")
 	m.TanistPaused, _ = f.boolean("tanist_paused")
 	switch n := f.number("timeline"); {
 	case n <= 0xffffffff:

@@ -158,6 +158,8 @@ type MemberData struct {
 	TanistWatchdog string `json:"tanist_watchdog,omitempty"`
 	// TanistUnfenced is set if no guard would stop the server when the agent dies.
 	TanistUnfenced bool `json:"tanist_unfenced,omitempty"`
+	// TanistUnopened is set for a standby that admits nobody until it gets more WAL, but can lead.
+	TanistUnopened bool `json:"tanist_unopened,omitempty"`
 	// TanistOutdated explains why a standby does not show the leader's data.
 	TanistOutdated string `json:"tanist_outdated,omitempty"`
 	// TanistPaused is set while WAL replay is paused.

@@ -76,7 +76,7 @@ func remoteRequest(now time.Time, v *state.View) Verdict {
 			return d
 		}
 	}
-	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsStandby() && v.Local.Obs.Unopened == nil {
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.RunsAsStandby() {
 		return pass("no switchover is due")
 	}
 	good, why := goodCandidate(now, v, f)

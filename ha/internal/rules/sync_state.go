@@ -138,7 +138,7 @@ func syncKeyToRestore(v *state.View) *dcs.Sync {
 // isSyncStandby reports whether this standby is in /sync, so that a leader relies on it.
 func isSyncStandby(v *state.View) bool {
 	k := v.SyncKey()
-	return v.IsStandby() && k.Leader != v.Self.Name && k.Voters.Has(v.Self.Name)
+	return v.RunsAsStandby() && k.Leader != v.Self.Name && k.Voters.Has(v.Self.Name)
 }
 
 // awaitsSyncRelease reports whether this standby waits to be removed from /sync. It is about to

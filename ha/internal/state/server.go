@@ -176,6 +176,9 @@ func (v *View) IsStandby() bool {
 	return v.IsRunning() && v.Local.Obs.SQL != nil && v.Local.Obs.SQL.InRecovery
 }
 
+// RunsAsStandby is IsStandby, and also true for one that admits nobody (safety 3.10).
+func (v *View) RunsAsStandby() bool { return v.IsStandby() || v.Local.Obs.Unopened != nil }
+
 // LocalSystemID is the system identifier of our data directory; empty if there is none.
 func (v *View) LocalSystemID() string {
 	if c := v.Local.Obs.Control; c != nil {

@@ -67,12 +67,13 @@ func (v *View) SyncTarget(sql *postgres.SQLFacts) synchronous.Wish {
 func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 	rank := tags.Sync(m.Data.Tags)
 	// One that admits nobody streams nevertheless, and may wait for a commit that waits for it.
-	isUnopened := m.Data.State == dcs.StateStarting && m.Data.Tanist != ""
+	// No hand-over goes to it, so it is the last choice.
+	isUnopened := m.Data.State == dcs.StateStarting && m.Data.TanistUnopened
 	return synchronous.Member{
 		Name:          m.Name,
 		Running:       m.Data.State == dcs.StateRunning || isUnopened,
 		Never:         rank.Never,
-		NoFailover:    NeverLeads(m),
+		NoFailover:    NeverLeads(m) || isUnopened,
 		Priority:      rank.Priority,
 		ReplicateFrom: ReplicateFrom(m),
 		Place:         placementTag(m.Data.Tags, s.Per),
