@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
@@ -47,5 +48,17 @@ func TestSlotsWithoutRoomAreRefused(t *testing.T) {
 	w := send(handlerFor(t, primary()), "PUT", "/config", body)
 	if w.Code != 400 || !strings.Contains(w.Body.String(), "raise max_replication_slots") {
 		t.Errorf("%d %q", w.Code, w.Body)
+	}
+}
+
+// A missing list would mean that the slots are unknown, which refuses no switchover.
+func TestLackOfSlotsIsReportedAfterWALLevelIsLowered(t *testing.T) {
+	st, standby := &ha.Status{}, &postgres.SQLFacts{InRecovery: true}
+	if got := logicalSlots(st, standby); got != nil {
+		t.Errorf("in a cluster without logical slots: %#v", got)
+	}
+	st.Cluster.Status.Slots = map[string]uint64{"cdc": 90, "copied:cdc": 7}
+	if got := logicalSlots(st, standby); got == nil {
+		t.Error("the leader has a slot, and the standby does not say that it lacks it")
 	}
 }

@@ -71,7 +71,7 @@ type Status struct {
 	TanistFindings []finding.Finding `json:"tanist_findings,omitempty"`
 
 	// TanistLogicalSlots are the usable logical slots of the server. It is nil if they are unknown
-	// or wal_level allows none.
+	// or if wal_level allows none and the leader has none.
 	TanistLogicalSlots []string `json:"tanist_logical_slots,omitzero"`
 }
 

@@ -26,7 +26,7 @@ func syncsSlotsItself(v *state.View) bool {
 // relaysFeedback reports whether our standby needs hot_standby_feedback for copies in a cascade:
 // its own, or those of a member below it.
 func relaysFeedback(v *state.View) bool {
-	if len(v.LogicalSlots()) == 0 || !v.HasLogicalWALLevel() || v.Settings.Tags.NoStream || syncsSlotsItself(v) {
+	if len(v.LogicalSlots()) == 0 || !v.MayHaveLogicalSlots() || v.Settings.Tags.NoStream || syncsSlotsItself(v) {
 		return false
 	}
 	if !v.Store.Known || v.CopiesSlots() { // a restarted agent must not interrupt the feedback

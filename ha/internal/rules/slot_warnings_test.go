@@ -231,3 +231,29 @@ func TestDroppedSlotIsNotCreatedAgain(t *testing.T) {
 		}
 	}
 }
+
+// The slots stay in use after wal_level is lowered, until they leave the configuration.
+func TestLoweredWALLevelKeepsSlotsProtected(t *testing.T) {
+	v := leaderWithSlot()
+	v.Settings.Postgres.Controlled["wal_level"] = "replica"
+	cdc := postgres.Slot{Name: "cdc", Database: "d", Plugin: "p", Named: true, Confirmed: 5}
+	sql, c := v.Local.Obs.SQL, &v.Store.Cluster
+	sql.Slots, c.Status.Slots = []postgres.Slot{cdc}, map[string]uint64{"cdc": 9, "copied:cdc": 8}
+	if !v.ManagesStandbySlots() {
+		t.Error("consumers no longer wait for the standbys")
+	}
+
+	v.Lease, sql.InRecovery, sql.Receiver = state.Lease{}, true, &postgres.Receiver{Status: "streaming"}
+	c.Leader, c.Config = &dcs.Leader{Name: "b", Meta: dcs.Meta{Created: 8}}, &dcs.Config{}
+	if v.IsSlotObsolete(cdc) || !serverSettings(v).SyncSlots {
+		t.Error("the standby gives up its copy")
+	}
+	sql.Slots = nil // PostgreSQL may end at sync_replication_slots with a lower wal_level
+	if serverSettings(v).SyncSlots || len(v.CopiesNeedingRestart()) > 0 {
+		t.Error("a standby without a copy tries to get one")
+	}
+	sql.Slots, v.Settings.Slots.Permanent = []postgres.Slot{cdc}, nil
+	if !v.IsSlotObsolete(cdc) {
+		t.Error("the copy stays after the slot has left the configuration")
+	}
+}

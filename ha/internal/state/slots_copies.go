@@ -14,7 +14,7 @@ import (
 
 // SlotsToCopy are the logical slots that a start as a standby takes over.
 func (v *View) SlotsToCopy() []string {
-	if !v.CopiesSlots() {
+	if !v.CopiesSlots() || !v.HasLogicalWALLevel() {
 		return nil
 	}
 	var names []string

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -35,6 +36,20 @@ func (v *View) HasLogicalWALLevel() bool {
 	return s.Controlled["wal_level"] == "logical" || slices.Contains(s.Mistyped, "wal_level")
 }
 
+// runsWithLogicalSlots reports whether our server has a logical slot. It then runs with wal_level
+// logical, whatever is configured, and does not start with a lower one.
+func (v *View) runsWithLogicalSlots() bool {
+	sql := v.Local.Obs.SQL
+	return sql != nil && slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return !s.Physical })
+}
+
+// MayHaveLogicalSlots reports whether the cluster is configured for logical slots, or still has
+// some. They stay in use when wal_level is lowered, so what protects them must stay too.
+func (v *View) MayHaveLogicalSlots() bool {
+	return v.HasLogicalWALLevel() || v.runsWithLogicalSlots() ||
+		len(takeover.PublishedSlots(v.Store.Cluster.Status)) > 0
+}
+
 // WALLevelChangePending reports whether the server gets another wal_level at its next start.
 func (v *View) WALLevelChangePending() bool {
 	_, changes := v.Local.Obs.PendingRestart["wal_level"]
@@ -46,7 +61,7 @@ func (v *View) WALLevelChangePending() bool {
 func (v *View) CopiesSlots() bool {
 	t := v.Settings.Tags
 	wanted := len(v.LogicalSlots()) > 0 && !t.NoFailover || t.ReplicateFrom == "" && hasSyncedCopies(v)
-	if !wanted || !v.HasLogicalWALLevel() {
+	if !wanted || !v.HasLogicalWALLevel() && !v.runsWithLogicalSlots() {
 		return false
 	}
 	obstacle, _ := v.SlotCopyProblem()

@@ -92,7 +92,7 @@ func placementTag(all map[string]any, per string) string {
 // value of the user overrules ours wherever it is set; here it only saves the reloads.
 func (v *View) ManagesStandbySlots() bool {
 	s := &v.Settings.Postgres
-	return s.UseSlots && v.HasLogicalWALLevel() && !v.Settings.StandbyCluster &&
+	return s.UseSlots && v.MayHaveLogicalSlots() && !v.Settings.StandbyCluster &&
 		s.Parameter(postgres.RolePrimary, "synchronized_standby_slots") == ""
 }
 
