@@ -48,7 +48,7 @@ func (a *app) printUnmarked(p operate.Progress) {
 func (a *app) reportFailure(action, member string, err error) {
 	if refused, ok := errors.AsType[*restclient.Refusal](err); ok {
 		fmt.Fprintf(a.out, "Failed: %s for member %s, status code=%d, (%s)\n",
-			action, member, refused.Code, refused.Reason)
+			action, member, refused.Code, refused.Details())
 		return
 	}
 	fmt.Fprintf(a.out, "Failed: %s for member %s: %v\n", action, member, err)
