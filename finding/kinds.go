@@ -28,6 +28,7 @@ const (
 const (
 	ReplicationLoginFails Kind = "replication-login-fails"
 	RewindLoginFails      Kind = "rewind-login-fails"
+	SlotSyncLoginFails    Kind = "slot-sync-login-fails"
 	PeerAPIFails          Kind = "peer-api-fails"
 	CertificateExpires    Kind = "certificate-expires"
 	CertificateExpired    Kind = "certificate-expired"

@@ -21,6 +21,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -38,6 +39,9 @@ type contact struct {
 
 func (c contact) check() Check { return Check{Name: c.name, Member: c.from, Peer: c.to} }
 
+// entersDatabase reports whether it is a login that a closed primary rejects.
+func (c contact) entersDatabase() bool { return c.name == RewindLogin || c.name == SlotSyncLogin }
+
 // A contact takes at most the sum of these.
 const (
 	firstTimeout  = 2500 * time.Millisecond
@@ -50,6 +54,9 @@ func contactsOf(st *ha.Status) (all []contact) {
 	logins := []Name{ReplicationLogin}
 	if st.Settings.Postgres.UsePgRewind {
 		logins = append(logins, RewindLogin)
+	}
+	if syncsSlots(st) {
+		logins = append(logins, SlotSyncLogin)
 	}
 	for i := range st.Cluster.Members {
 		peer := &st.Cluster.Members[i]
@@ -72,6 +79,23 @@ func contactsOf(st *ha.Status) (all []contact) {
 		})
 	}
 	return all
+}
+
+// syncsSlots reports whether PostgreSQL copies a failover slot to the member while it is a standby.
+func syncsSlots(st *ha.Status) bool {
+	s, isSynced := &st.Settings, func(slot string) bool {
+		_, isMarked := st.Cluster.Status.Slots[takeover.SyncedSlotPrefix+slot]
+		return isMarked
+	}
+	if s.Tags.NoStream || s.Tags.ReplicateFrom != "" ||
+		!slices.ContainsFunc(takeover.PublishedSlots(st.Cluster.Status), isSynced) {
+		return false
+	}
+	if own := s.Postgres.Parameter(postgres.RoleReplica, "sync_replication_slots"); own != "" {
+		return tags.True(own)
+	}
+	isLogical := func(p ha.PermanentSlot) bool { return !p.Physical() }
+	return s.Postgres.UseSlots && !s.Tags.NoFailover && slices.ContainsFunc(s.Slots.Permanent, isLogical)
 }
 
 func loginTo(st *ha.Status, name Name, peer *dcs.Member) contact {
@@ -132,7 +156,7 @@ func (m *Member) checkLogin(ctx context.Context, c contact) Check {
 	switch {
 	case cause == "" || ctx.Err() != nil:
 		return c.check().unknown("%s takes no login now: %s", c.to, describe(err))
-	case c.name == RewindLogin && c.peer.Data.TanistAils != "":
+	case c.entersDatabase() && c.peer.Data.TanistAils != "":
 		// After a crash in synchronous mode it admits only standbys for a while.
 		return c.check().unknown("the server of %s is unhealthy: %s", c.to, cause)
 	}
@@ -164,8 +188,11 @@ func (m *Member) logIn(ctx context.Context, c contact, timeout time.Duration) er
 }
 
 func (m *Member) logInOnce(ctx context.Context, c contact) error {
-	if c.name == ReplicationLogin {
+	switch c.name {
+	case ReplicationLogin:
 		return m.Server.LogInForReplication(ctx, c.host, c.port)
+	case SlotSyncLogin:
+		return m.Server.LogInForSlotSync(ctx, c.host, c.port)
 	}
 	denied, err := m.Server.LogInForRewind(ctx, c.host, c.port)
 	if len(denied) > 0 {
@@ -307,6 +334,9 @@ func contactFinding(name Name, from string, to []string, cause string) finding.F
 	case ReplicationLogin:
 		return finding.Newf(finding.ReplicationLoginFails, from,
 			"%s cannot log in to %s for replication: %s", from, peers, cause)
+	case SlotSyncLogin:
+		return finding.Newf(finding.SlotSyncLoginFails, from,
+			"%s cannot log in to %s to copy failover slots: %s", from, peers, cause)
 	case RewindLogin:
 		return finding.Newf(finding.RewindLoginFails, from, "%s could not be rewound from %s: %s", from, peers, cause)
 	default:

@@ -44,6 +44,10 @@ func (s *fakeServer) LogInForReplication(context.Context, string, int) error {
 	return s.err
 }
 
+func (s *fakeServer) LogInForSlotSync(context.Context, string, int) error {
+	return &postgres.ServerError{Code: postgres.CodeInvalidAuth, Message: "no pg_hba.conf entry"}
+}
+
 func running(name string) dcs.Member {
 	return dcs.Member{Name: name, Data: dcs.MemberData{
 		State: dcs.StateRunning, ConnURL: "postgres://" + name + ":5432/postgres", Tanist: "0.3.0",
@@ -344,5 +348,33 @@ func TestMissingCopyOfSlotHasTheRemedyOfList(t *testing.T) {
 	got := compareSlots(Check{Member: "b"}, dcs.Cluster{}, standby, leader)
 	if got.Findings[0].Remedy != listed.Remedy {
 		t.Errorf("%v", got.Findings)
+	}
+}
+
+func TestLoginOfTheSlotSyncWorker(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*ha.Status)
+		fails  bool
+	}{
+		"a failover slot": {func(*ha.Status) {}, true},
+		"another slot":    {func(st *ha.Status) { st.Cluster.Status.Slots = map[string]uint64{"copied:cdc": 1} }, false},
+		"nofailover":      {func(st *ha.Status) { st.Settings.Tags.NoFailover = true }, false},
+		"a cascade":       {func(st *ha.Status) { st.Settings.Tags.ReplicateFrom = "b" }, false},
+		"nobody copies":   {func(st *ha.Status) { st.Settings.Slots.Permanent = nil }, false},
+		"the user's setting": {func(st *ha.Status) {
+			st.Settings.Postgres = postgres.Settings{Parameters: map[string]string{"sync_replication_slots": "on"}}
+		}, true},
+	} {
+		m, node, _ := newMember()
+		st := &node.status
+		st.Cluster.Status.Slots, st.Settings.Postgres.UseSlots = map[string]uint64{"synced:cdc": 1}, true
+		st.Settings.Slots.Permanent = []ha.PermanentSlot{
+			{NamedSlot: postgres.NamedSlot{Name: "cdc", Database: "d", Plugin: "p"}},
+		}
+		c.change(st)
+		found := findingsOf(m.contactAll(t.Context(), contactsOf(st)))
+		if (len(found) == 1 && found[0].Kind == finding.SlotSyncLoginFails) != c.fails {
+			t.Errorf("%s: %v", name, found)
+		}
 	}
 }

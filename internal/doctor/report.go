@@ -52,6 +52,7 @@ type Name string
 const (
 	ReplicationLogin Name = "replication-login"
 	RewindLogin      Name = "rewind-login"
+	SlotSyncLogin    Name = "slot-sync-login"
 	PeerAPI          Name = "peer-api"
 	Certificates     Name = "certificates"
 	AccessRules      Name = "access-rules"

@@ -167,7 +167,7 @@ func (w *watcher) follow(contacts []contact) {
 // standbys one after the other. An unknown outcome neither begins a finding nor ends one.
 func (w *watched) record(now time.Time, c Check) {
 	patience := recheckInterval / 2
-	if w.name == RewindLogin {
+	if w.entersDatabase() {
 		patience = rewindPatience
 	}
 	switch c.Outcome {

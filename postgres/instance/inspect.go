@@ -73,6 +73,14 @@ func (s inspector) LogInForReplication(ctx context.Context, host string, port in
 	return err
 }
 
+func (s inspector) LogInForSlotSync(ctx context.Context, host string, port int) error {
+	conn, err := s.i.roles.OpenSlotSync(ctx, &postgres.Upstream{Host: host, Port: port})
+	if err == nil {
+		sqlresult.Close(conn)
+	}
+	return err
+}
+
 func (s inspector) Lineage(
 	ctx context.Context, host string, port int, siblings []postgres.Upstream,
 ) (*postgres.Lineage, error) {

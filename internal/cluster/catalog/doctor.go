@@ -12,6 +12,13 @@ var doctorEntries = []Entry{{
 		"other one",
 	Follows: []Link{{AboutCertificate, []string{"certificate-expired"}}},
 }, {
+	Kind: "slot-sync-login-fails", Severity: warning, SelfCheck: "slot-sync-login",
+	Meaning: "PostgreSQL cannot log in to another member to copy its failover slots. Copies are missing, or " +
+		"stand still and keep WAL.",
+	Remedy: "in pg_hba of each member, admit the replication role to the database postgres (or " +
+		"postgresql.database); a line for the database replication does not cover that",
+	Follows: []Link{{SameMember, []string{"replication-login-fails"}}},
+}, {
 	Kind: "peer-api-fails", Severity: critical, SelfCheck: "peer-api",
 	Meaning: "A member cannot use the REST API of another one, which elections and failsafe mode need.",
 	Remedy:  "the section ctl of each member must pass the checks in the section restapi of all others",

@@ -19,8 +19,9 @@ var slotsEntries = []Entry{{
 }, {
 	Kind: "slot-without-copy", Severity: warning, Patient: true, RestatedAs: "slot-not-copied",
 	Meaning: "A standby has no copy of a logical slot. If it is promoted, the consumer must start over.",
-	Remedy: "let the consumer advance, so that the slot can be copied; do not switch over to this member " +
-		"until then",
+	Remedy: "let the consumer advance, so that the slot can be copied, or mend slot-sync-login-fails if that is " +
+		"reported; do not switch over to this member until then",
+	Follows: []Link{{SameMember, []string{"slot-sync-login-fails"}}},
 }, {
 	Kind: "slot-mismatch", Severity: warning, Patient: true,
 	Meaning: "An existing slot has another type, database or plugin than the configured one, or keeps " +

@@ -27,6 +27,8 @@ type Server interface {
 	ServedCertificates(ctx context.Context) ([]*x509.Certificate, error)
 	// LogInForReplication logs in to another server as a WAL receiver does, and leaves.
 	LogInForReplication(ctx context.Context, host string, port int) error
+	// LogInForSlotSync logs in to another server as PostgreSQL's slot sync worker does, and leaves.
+	LogInForSlotSync(ctx context.Context, host string, port int) error
 	// Lineage logs in in the same way, and reads that server's role and position. It fails with
 	// [ErrOwnServer] if the address leads to the local server, or to one of siblings.
 	Lineage(ctx context.Context, host string, port int, siblings []postgres.Upstream) (*postgres.Lineage, error)
@@ -34,6 +36,10 @@ type Server interface {
 	// pg_rewind needs and the role may not call.
 	LogInForRewind(ctx context.Context, host string, port int) (denied []string, err error)
 }
+
+// FallbackPrefix begins the finding of a server that was started with its previous settings.
+// Other releases write and read the same words.
+const FallbackPrefix = "PostgreSQL does not start with the current settings"
 
 // ErrOwnServer says that an address which should lead to another cluster does not.
 var ErrOwnServer = errors.New("it leads to a server of this very cluster")

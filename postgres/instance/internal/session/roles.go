@@ -168,6 +168,11 @@ func (r *Roles) OpenRewind(ctx context.Context, u *postgres.Upstream) (postgres.
 	return r.openAs(ctx, r.Rewind, u)
 }
 
+// OpenSlotSync connects to a database of u as the replication role, as the slot sync worker does.
+func (r *Roles) OpenSlotSync(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
+	return r.openAs(ctx, r.Replication, u)
+}
+
 // OpenSource is OpenRewind for work that also the superuser may do, if u is full.
 func (r *Roles) OpenSource(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
 	return r.openAsFirstOf(ctx, u, r.Rewind)
