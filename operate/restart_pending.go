@@ -52,6 +52,10 @@ func (c *Cluster) askPendingOnce(ctx context.Context, m dcs.Member) pendingAnswe
 	return a
 }
 
+// observeAgain makes the member's next answers describe its server as it is now: it observes the
+// server before it reports a pending restart. If it cannot, its last observation has to do.
+func (c *Cluster) observeAgain(ctx context.Context, m dcs.Member) { c.askPendingOnce(ctx, m) }
+
 // askPending asks the members at the same time, each until it confirms or limit has passed.
 func (c *Cluster) askPending(ctx context.Context, members []dcs.Member, limit time.Duration) map[string]pendingAnswer {
 	var mu sync.Mutex

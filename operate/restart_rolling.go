@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
+	"github.com/tanist-ha/tanist/internal/server/inspection"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -35,7 +38,7 @@ type rollingRestart struct {
 }
 
 // restartRolling restarts the members one after the other, phase by phase. It stops at the first
-// member that does not come back.
+// member that does not come back, or only with its previous settings.
 func (c *Cluster) restartRolling(ctx context.Context, phases []restartPhase, o RestartOptions) error {
 	t := &rollingRestart{Cluster: c, options: o, report: o.Progress, timeout: cmp.Or(o.Timeout, defaultRestartTimeout)}
 	for len(phases) > 0 {
@@ -118,17 +121,56 @@ func (t *rollingRestart) restartMember(
 		const format = "No restart needed on member %s: it runs PostgreSQL %s or newer"
 		return result{Skipped, fmt.Sprintf(format, name, t.options.Below)}, nil
 	}
+	done := result{Done, "restart on member " + name}
 	if name != keys.LeaderName() || inPlace {
-		return result{Done, "restart on member " + name}, t.restartInPlace(ctx, m, before)
+		err = t.restartInPlace(ctx, m, before)
+	} else {
+		done.message += ", which is a standby now"
+		err = t.restartAsStandby(ctx, m, before)
 	}
-	if err := t.handOver(ctx, m); err != nil {
+	if err != nil {
 		return result{}, err
 	}
-	done := result{Done, "restart on member " + name + ", which is a standby now"}
-	if before.Role == dcs.RoleStandbyLeader { // it hands over without a stop
-		return done, t.restartInPlace(ctx, m, before)
+	return done, t.checkSettings(ctx, m, before)
+}
+
+// restartAsStandby lets the leader m hand over, and waits until it runs a new server process.
+func (t *rollingRestart) restartAsStandby(ctx context.Context, m dcs.Member, before restclient.Status) error {
+	if err := t.handOver(ctx, m); err != nil {
+		return err
 	}
-	return done, t.awaitStandby(ctx, m, before)
+	if before.Role == dcs.RoleStandbyLeader { // it hands over without a stop
+		return t.restartInPlace(ctx, m, before)
+	}
+	return t.awaitStandby(ctx, m, before)
+}
+
+// checkSettings fails if the member has come back with its previous settings. One that ran with
+// them before is accepted, unless the restart is meant to apply settings.
+func (t *rollingRestart) checkSettings(ctx context.Context, m dcs.Member, before restclient.Status) error {
+	if fallbackOf(before) != "" && !t.options.Pending {
+		return nil
+	}
+	t.observeAgain(ctx, m)
+	var why string
+	err := t.await(ctx, m, "it has not said which settings it runs with", func(now restclient.Status) bool {
+		why = fallbackOf(now)
+		return true
+	})
+	if err != nil || why == "" {
+		return err
+	}
+	return errors.New(why)
+}
+
+// fallbackOf says why a member runs with its previous settings. It is empty if it does not.
+func fallbackOf(s restclient.Status) string {
+	for _, f := range s.TanistFindings {
+		if f.Kind == finding.ConfigNotApplied && strings.HasPrefix(f.Message, inspection.FallbackPrefix) {
+			return f.Message
+		}
+	}
+	return ""
 }
 
 // handOver lets another member take the place of the leader m. It first waits until /sync lists a

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/server/inspection"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -50,7 +51,7 @@ type startFallback struct {
 }
 
 func (b *startFallback) String() string {
-	return "PostgreSQL does not start with the current settings (changed: " +
+	return inspection.FallbackPrefix + " (changed: " +
 		strings.Join(b.changed, ", ") + "); it was started with " +
 		"the previous settings, and changes that need a restart are postponed " +
 		"(reload the agent to retry them at the next start): " + b.why
