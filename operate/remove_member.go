@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/postgres"
@@ -108,20 +109,18 @@ func (c *Cluster) checkRemoval(ctx context.Context, name string) (keys dcs.Clust
 func (c *Cluster) checkSilent(ctx context.Context, keys dcs.Cluster, name string) (isRemembered bool, err error) {
 	apiURL := keys.Failsafe[name]
 	for _, m := range keys.Members {
-		short, cancel := context.WithTimeout(ctx, memberTimeout)
-		e, err := c.client.ForMember(m.Name).Explain(short, m.Data.APIURL)
-		cancel()
-		if err != nil {
-			continue // Patroni does not remember members either
+		gone, ok := c.absentAt(ctx, m, name)
+		if gone.Streams { // perhaps by an observation from before its stop
+			c.observeAgain(ctx, m)
+			if now, ok := c.absentAt(ctx, m, name); ok {
+				gone = now
+			}
 		}
-		for _, gone := range e.Absent {
-			if gone.Name != name {
-				continue
-			}
-			if gone.Streams {
-				return true, refuse(WrongState, "the server of %s still streams from %s", name, m.Name).
-					hinted("stop that server; the connection of a lost machine ends after wal_sender_timeout")
-			}
+		if gone.Streams {
+			return true, refuse(WrongState, "the server of %s still streams from %s", name, m.Name).
+				hinted("stop that server; the connection of a lost machine ends after wal_sender_timeout")
+		}
+		if ok {
 			isRemembered, apiURL = true, gone.Last.APIURL
 		}
 	}
@@ -133,6 +132,18 @@ func (c *Cluster) checkSilent(ctx context.Context, keys dcs.Cluster, name string
 		}
 	}
 	return isRemembered, ctx.Err()
+}
+
+// absentAt returns what m remembers of the absent member of that name.
+func (c *Cluster) absentAt(ctx context.Context, m dcs.Member, name string) (_ ha.Absent, isRemembered bool) {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	e, err := c.client.ForMember(m.Name).Explain(ctx, m.Data.APIURL)
+	at := slices.IndexFunc(e.Absent, func(a ha.Absent) bool { return a.Name == name })
+	if err != nil || at < 0 { // Patroni does not remember members either
+		return ha.Absent{}, false
+	}
+	return e.Absent[at], true
 }
 
 // keyThatLists returns the key by which the leader depends on the member, or "".
