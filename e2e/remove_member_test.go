@@ -4,6 +4,8 @@ package e2e
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -49,4 +51,36 @@ func TestRemoveLostMember(t *testing.T) {
 	if all := c.query(leader, slots); !strings.Contains(all, stopped.Name) {
 		t.Errorf("the slot of %s is dropped too: %s", stopped.Name, all)
 	}
+}
+
+// TestRemovedMemberStaysOut starts a removed member again, as a reboot does. With an empty
+// embedetcd.data_dir it joins.
+func TestRemovedMemberStaysOut(t *testing.T) {
+	tier.NeedAll(t)
+	c := startCluster(t, testcluster.Options{Kind: testcluster.EmbedEtcdStore, Nodes: 3})
+	leader := c.awaitHealthy()
+	removed := c.Nodes[slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool { return n != leader })]
+	c.mustDo(removed.Stop)
+	eventually(t, "the member is removed", func() (bool, string) {
+		out, code, err := c.Ctl(t.Context(), "remove-member", "--force", removed.Name)
+		c.must(err)
+		return code == 0, out
+	})
+
+	c.must(removed.Start())
+	c.mustDo(func(ctx context.Context) error {
+		code, err := removed.Exit(ctx)
+		if err == nil && code == 0 {
+			t.Error("the agent has ended without an error")
+		}
+		return err
+	})
+	c.mustDo(func(ctx context.Context) error { return removed.WaitLog(ctx, "embedetcd.data_dir") })
+	if out := c.ctl("list"); strings.Contains(out, removed.Name) {
+		t.Errorf("%s is back:\n%s", removed.Name, out)
+	}
+
+	c.must(os.RemoveAll(filepath.Join(removed.Dir, "etcd")))
+	c.must(removed.Start())
+	c.awaitHealthy()
 }
