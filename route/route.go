@@ -35,6 +35,9 @@ type Config struct {
 	Username, Password string
 	// TLS is used for https URLs. If it is nil, the system's authorities are trusted.
 	TLS *tls.Config
+	// CurrentTLS, if not nil, takes the place of TLS. It is called for each connection, also
+	// concurrently, so that certificates and authorities can change while the router runs.
+	CurrentTLS func() *tls.Config
 	// HoldTimeout ends a hold after which no primary appears. The default is 30 s.
 	HoldTimeout time.Duration
 	Logger      *slog.Logger // nil: no logging
@@ -98,8 +101,7 @@ func Follow(ctx context.Context, cfg Config, pool Pool) error {
 	cfg.HoldTimeout = cmp.Or(cfg.HoldTimeout, 30*time.Second)
 	cfg.Logger = logqueue.Wrap(cfg.Logger)
 	client := &http.Client{
-		// No proxy: it could keep a request open that we have closed, or buffer the lines.
-		Transport:     &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true},
+		Transport:     transport{&cfg},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	members := startRoster(ctx, &cfg, client)
@@ -107,4 +109,16 @@ func Follow(ctx context.Context, cfg Config, pool Pool) error {
 	f := follower{pool: pool, holdTimeout: cfg.HoldTimeout, log: cfg.Logger}
 	f.run(ctx, members)
 	return nil
+}
+
+// transport makes a connection for each request, with the TLS settings of that moment.
+type transport struct{ cfg *Config }
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	// No proxy: it could keep a request open that we have closed, or buffer the lines.
+	once := &http.Transport{TLSClientConfig: t.cfg.TLS, DisableKeepAlives: true}
+	if t.cfg.CurrentTLS != nil {
+		once.TLSClientConfig = t.cfg.CurrentTLS()
+	}
+	return once.RoundTrip(r)
 }

@@ -2,6 +2,8 @@ package route
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -10,6 +12,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -216,6 +219,35 @@ func TestRefusalsAreLogged(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A new authority is logged although the member was down before, and needs no restart.
+func TestAuthorityChanges(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", restapi.RouteContentType)
+		if err := json.NewEncoder(w).Encode(primaryLine("main", "a", 1, nil)); err != nil {
+			t.Error(err)
+		}
+	}))
+	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	trusting := server.Client().Transport.(*http.Transport).TLSClientConfig
+	var current atomic.Pointer[tls.Config]
+	current.Store(trusting)
+	log := make(logLines, 1000)
+	follow(t, Config{
+		Members: []string{server.URL}, Logger: slog.New(slog.NewTextHandler(log, nil)), CurrentTLS: current.Load,
+	}).want("use a:5432")
+	await := func(text string) {
+		for !strings.Contains(receive(t, log), text) {
+		}
+	}
+	await("has ended the stream")
+	current.Store(&tls.Config{RootCAs: x509.NewCertPool()})
+	await("unknown authority")
+	current.Store(trusting)
+	await("following a member again")
 }
 
 func TestInvalidConfig(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -89,11 +90,20 @@ func (m *memberStream) run(ctx context.Context) {
 // person.
 type refusalError struct{ error }
 
-// logFailure logs each refusal once, and one line for all failures of the network in a row.
+// logFailure logs each refusal once, and one line for all failures of the network in a row. A
+// certificate's failures also get one line, because their text may contain the time.
 func (m *memberStream) logFailure(err error) {
 	problem, log := "network", m.cfg.Logger.Warn
-	if errors.As(err, &refusalError{}) {
+	network, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.As(err, &refusalError{}):
 		problem, log = err.Error(), m.cfg.Logger.Error
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		problem, log = "its certificate", m.cfg.Logger.Error
+		err = fmt.Errorf("%w (hint: the router needs the cluster's current authority, as in restapi.cacert)", err)
+	case network != nil && network.Op == "remote error": // how crypto/tls reports an alert
+		problem, log = "our certificate", m.cfg.Logger.Error
+		err = fmt.Errorf("%w (hint: check the router's client certificate, as in restapi.certfile)", err)
 	}
 	if problem != m.problem {
 		log("cannot follow a member; trying again", "member", m.url.Host, "error", err)

@@ -98,6 +98,24 @@ func Client(caFile string, pair Pair) (*tls.Config, error) {
 	return cfg, nil
 }
 
+// CurrentClient is [Client] for a program that keeps running: current reads the files at each call.
+// While they cannot be used, as in the middle of a copy, it returns the last good configuration.
+func CurrentClient(caFile string, pair Pair) (current func() *tls.Config, err error) {
+	last, err := Client(caFile, pair)
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	return func() *tls.Config {
+		mu.Lock()
+		defer mu.Unlock()
+		if cfg, err := Client(caFile, pair); err == nil {
+			last = cfg
+		}
+		return last
+	}, nil
+}
+
 // decryptedKey returns the first private key of raw as unencrypted PEM.
 func decryptedKey(raw []byte, password string) ([]byte, error) {
 	var der asn1.RawValue

@@ -121,6 +121,25 @@ func TestCachedFollowsTheFiles(t *testing.T) {
 	}
 }
 
+func TestCurrentClientFollowsTheFiles(t *testing.T) {
+	dir := t.TempDir()
+	pair := writePair(t, dir, 1)
+	current, err := CurrentClient(pair.CertFile, pair)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := current()
+	writePair(t, dir, 2)
+	second := current()
+	if second.RootCAs.Equal(first.RootCAs) || second.Certificates[0].Leaf.SerialNumber.Int64() != 2 {
+		t.Error("the new files are not used")
+	}
+	write(t, pair.CertFile, nil)
+	if current() != second {
+		t.Error("a file that is half written has replaced the last good one")
+	}
+}
+
 func TestBadFiles(t *testing.T) {
 	dir := t.TempDir()
 	p := writePair(t, dir, 1)

@@ -50,7 +50,7 @@ func readRoute(root *document.Section) route.Config {
 	}
 	pair := tlsfile.Pair{CertFile: api.Text("certfile", ""), KeyFile: api.Text("keyfile", "")}
 	var err error
-	if cfg.TLS, err = tlsfile.Client(api.Text("cacert", ""), pair); err != nil {
+	if cfg.CurrentTLS, err = tlsfile.CurrentClient(api.Text("cacert", ""), pair); err != nil {
 		root.Reader.Fail(api.Path, err.Error(), "")
 	}
 	refuseUnknownKeys(api)
