@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -26,7 +28,8 @@ type PauseOptions struct {
 // alone. If the mode is on already, only its end changes; without Until that is [AlreadyDone].
 //
 // It returns when all members know. A [*MembersError] names those that have not confirmed it
-// within loop_wait: the mode is on nevertheless.
+// within loop_wait: the mode is on nevertheless. That includes a member without a key that may
+// still lead by failsafe mode.
 func (c *Cluster) Pause(ctx context.Context, o PauseOptions) error {
 	keys, err := c.load(ctx)
 	if err == nil && !o.NoWait && !isPaused(keys) {
@@ -74,24 +77,42 @@ func notInMode(keys dcs.Cluster, paused bool) []string {
 	}))
 }
 
-// awaitMode waits until all member keys show that maintenance mode is on, or off.
+// possibleFailsafeLeaders returns the members that may lead without the store, and so without a
+// member key. The keys do not tell such a leader from one that is lost.
+func possibleFailsafeLeaders(keys dcs.Cluster) []string {
+	if keys.Leader != nil || !overview.SettingsOf(keys.Config).Failsafe {
+		return nil
+	}
+	last := takeover.LastLeader(keys)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(keys.Failsafe)), func(name string) bool {
+		hasLeft := slices.ContainsFunc(keys.Left, func(d dcs.Departure) bool { return d.Name == name })
+		return hasLeft || keys.Member(name) != nil || last != "" && name != last
+	})
+}
+
+// awaitMode waits until all member keys show that maintenance mode is on, or off. A pause must also
+// reach a leader that has no key: it would stop its server when its agent ends.
 func (c *Cluster) awaitMode(ctx context.Context, before dcs.Cluster, paused bool, report reporter) error {
-	action := "resume"
+	action, keyless := "resume", func(dcs.Cluster) []string { return nil }
 	if paused {
-		action = "pause"
+		action, keyless = "pause", possibleFailsafeLeaders
 	}
 	report.printf(Step, "", "'%s' request sent, waiting until it is recognized by all nodes", action)
 	keys, done, err := c.awaitKeys(ctx, confirmTimeout(before), func(keys dcs.Cluster) bool {
-		return len(notInMode(keys, paused)) == 0
+		return len(notInMode(keys, paused)) == 0 && len(keyless(keys)) == 0
 	})
 	if err != nil || done {
 		return err
 	}
-	late, failed := notInMode(keys, paused), map[string]error{}
+	late, failed := slices.Concat(notInMode(keys, paused), keyless(keys)), map[string]error{}
 	report.printf(Step, "", "%s members didn't recognized pause state after %.0f seconds", // as in patronictl
 		strings.Join(late, ", "), overview.SettingsOf(before.Config).LoopWait.Seconds())
 	for _, name := range late {
 		failed[name] = fmt.Errorf("it has not confirmed the %s", action)
+	}
+	for _, name := range keyless(keys) {
+		report.printf(Warning, name, "%s has no key, and may lead by failsafe mode without knowing of the pause: "+
+			"if it runs, restore its access to the store before you stop its agent", name)
 	}
 	return &MembersError{Failed: failed}
 }
