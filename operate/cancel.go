@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -45,13 +46,17 @@ type CancelSwitchoverOptions struct {
 }
 
 // CancelSwitchover withdraws the scheduled switchover, if there is one. It asks one member after
-// the other. If none does it, it deletes the request from the store itself.
+// the other. If none does it, it deletes the request from the store itself. So it does with a
+// switchover or failover that still waits while no member has the leader key.
 func (c *Cluster) CancelSwitchover(ctx context.Context, o CancelSwitchoverOptions) error {
 	keys, err := c.load(ctx)
 	if err != nil {
 		return err
 	}
 	report := reporter(o.Progress)
+	if handover.WaitsWithoutLeader(keys) {
+		return c.deleteRequest(ctx, keys, "waiting request", report)
+	}
 	if keys.Failover == nil || keys.Failover.ScheduledAt == nil {
 		report.printf(Skipped, "", "No pending scheduled switchover")
 		return nil
@@ -62,12 +67,16 @@ func (c *Cluster) CancelSwitchover(ctx context.Context, o CancelSwitchoverOption
 		}
 	}
 	report.printf(Step, "", "Could not find any accessible member of cluster %s", c.name)
+	return c.deleteRequest(ctx, keys, "scheduled switchover", report)
+}
+
+func (c *Cluster) deleteRequest(ctx context.Context, keys dcs.Cluster, what string, report reporter) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	if err := c.keys.ClearFailover(ctx, keys.Failover.Version); err != nil {
 		return withHint(fmt.Errorf("withdraw the switchover: %w", err), "check with list whether it is still there")
 	}
-	report.printf(Done, "", "scheduled switchover deleted from the store")
+	report.printf(Done, "", "%s deleted from the store", what)
 	return nil
 }
 

@@ -81,7 +81,20 @@ func (c leaderChange) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.request(ctx, keys)
+	if err = c.request(ctx, keys); err != nil {
+		c.warnOfWaitingRequest(ctx)
+	}
+	return err
+}
+
+// warnOfWaitingRequest says that a request outlives the call that has failed. It is left in the
+// store, because a candidate may only need more time.
+func (c leaderChange) warnOfWaitingRequest(ctx context.Context) {
+	// Without the store nothing can be added to the error of the call.
+	if keys, err := c.Keys(ctx); err == nil && handover.WaitsWithoutLeader(keys) {
+		c.report().printf(Warning, "", "the request stays in the store and decides the next election, "+
+			"whatever its candidate lacks by then; to withdraw it: tanistctl flush %s switchover", c.name)
+	}
 }
 
 func (c leaderChange) loadAndCheck(ctx context.Context) (dcs.Cluster, error) {

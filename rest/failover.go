@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -175,11 +176,43 @@ func (h *Handler) executeLeaderChange(
 	if end.code == http.StatusOK {
 		return end
 	}
+	if why := h.withdrawInFailsafeMode(r.Context(), req); why != "" {
+		end.text += ": " + why
+		return end
+	}
 	if why := h.whyRefused(r.Context(), before.Member(cmp.Or(before.LeaderName(), req.candidate)), started); why != "" {
 		end.text += ": " + why
 	}
 	return end
 }
+
+// withdrawInFailsafeMode deletes a request that waits beside a leader in failsafe mode, and says
+// what it did. That leader cannot clear the request, and goes on to acknowledge commits. If it were
+// lost later, the candidate would lead without them, even if a synchronous standby has them.
+func (h *Handler) withdrawInFailsafeMode(ctx context.Context, req leaderChange) string {
+	if st := h.status(); !st.FailsafeActive(h.Node.Now()) {
+		return ""
+	}
+	// The request must also go if the client has left.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
+	defer cancel()
+	c, err := h.Store.Load(ctx)
+	if err == nil {
+		f := c.Failover
+		if !handover.WaitsWithoutLeader(c) || f.Leader != req.leader || f.Candidate != req.candidate {
+			return ""
+		}
+		err = h.Store.ClearFailover(ctx, f.Version)
+	}
+	const cause = "a leader was accepted in failsafe mode, and may still take writes; "
+	if err != nil {
+		return fmt.Sprintf(cause+"withdraw the request: %v (hint: tanistctl flush CLUSTER switchover)", err)
+	}
+	return cause + "the request is withdrawn"
+}
+
+// withdrawTimeout bounds the read and the write that withdraw a request.
+const withdrawTimeout = 5 * time.Second
 
 // putFailover replaces the request that was read, and returns the read that it has written over. A
 // new leader clears the request that made it leader, and may do so at this very moment.

@@ -339,6 +339,25 @@ func TestHandoverWithInterruptedWait(t *testing.T) {
 	}
 }
 
+// A request that stayed beside a leader in failsafe mode would decide an election much later.
+func TestFailedFailoverIsWithdrawnInFailsafeMode(t *testing.T) {
+	for _, promise := range []time.Duration{0, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			st := primary()
+			st.Cluster.Leader, st.FailsafeUntil = nil, now.Add(promise)
+			store := resttest.NewStore(st.Cluster)
+			cfg := testConfig(resttest.NewNode(now, st), store)
+			cfg.Peers = resttest.Peers{"n2": eligiblePeer}
+			w := send(newHandler(t, cfg), "POST", "/failover", `{"candidate":"n2"}`)
+			c, err := store.Load(t.Context())
+			want, said := promise > 0, strings.HasSuffix(w.Body.String(), "the request is withdrawn")
+			if err != nil || w.Code != 503 || said != want || (c.Failover == nil) != want {
+				t.Errorf("with a promise of %s: %d %q; request %v, %v", promise, w.Code, w.Body, c.Failover, err)
+			}
+		})
+	}
+}
+
 func TestHandoverIsWritten(t *testing.T) {
 	t.Run("scheduled", func(t *testing.T) {
 		st := primary()

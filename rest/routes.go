@@ -60,7 +60,9 @@ func routeTable() []route {
 			(*Handler).postSwitchover},
 		{"POST", "failover", guarded,
 			"Makes the candidate leader, even if there is no leader: `{\"candidate\":…}`. " +
-				"Answers when the new leader runs.",
+				"Answers when the new leader runs. After `status unknown` the request stays in the store and decides " +
+				"the next election, until `tanistctl flush CLUSTER switchover` withdraws it. Beside a leader in " +
+				"failsafe mode, the agent withdraws it and says so.",
 			(*Handler).postFailover},
 		{"DELETE", "switchover", guarded,
 			"Deletes a scheduled switchover; 404 if there is none, 409 from a leader that has begun it.",

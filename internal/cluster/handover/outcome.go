@@ -53,3 +53,9 @@ func runsAsLeader(c dcs.Cluster) bool {
 
 // Timeout is how long the members may take to act on a request.
 func Timeout(loopWait time.Duration) time.Duration { return 2 * max(10*time.Second, loopWait) }
+
+// WaitsWithoutLeader reports whether c has a request for now, and no leader key. Nobody may clear
+// that request for a long time, and it decides the next election.
+func WaitsWithoutLeader(c dcs.Cluster) bool {
+	return c.Leader == nil && c.Failover != nil && c.Failover.ScheduledAt == nil
+}
