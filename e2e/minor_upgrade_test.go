@@ -43,13 +43,13 @@ func TestSetupMinorUpgrade(t *testing.T) {
 		c.linkPrograms(installed, binDir(n))
 	}
 	rows.awaitProgress()
-	release := (from + 1).String()
+	restart := []string{"restart", "--rolling", "--force"}
 	if older != "" {
 		out, _, err := c.Run(t.Context(), filepath.Join(installed, "postgres"), "--version")
 		c.must(err)
-		release = strings.Fields(out)[2]
+		restart = append(restart, "--pg-version", strings.Fields(out)[2])
 	}
-	t.Log(c.ctl("restart", "--pg-version", release, "--rolling", "--force"))
+	t.Log(c.ctl(restart...))
 
 	leader := c.awaitHealthy()
 	rows.awaitProgress()

@@ -28,6 +28,7 @@ type RestartOptions struct {
 	// releases before 0.4.0 never can: they are judged by their member keys, with a [Warning].
 	Pending bool
 	// Below keeps only the members whose PostgreSQL is older than this release, such as "17.6".
+	// A rolling restart stops at a member that is still older afterwards.
 	Below string
 
 	// Rolling lets writes pause only for a switchover: the standbys are restarted one after the

@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -38,7 +39,7 @@ type rollingRestart struct {
 }
 
 // restartRolling restarts the members one after the other, phase by phase. It stops at the first
-// member that does not come back, or only with its previous settings.
+// member that does not come back, or only with its previous settings or an older release.
 func (c *Cluster) restartRolling(ctx context.Context, phases []restartPhase, o RestartOptions) error {
 	t := &rollingRestart{Cluster: c, options: o, report: o.Progress, timeout: cmp.Or(o.Timeout, defaultRestartTimeout)}
 	for len(phases) > 0 {
@@ -117,7 +118,8 @@ func (t *rollingRestart) restartMember(
 	if err != nil {
 		return result{}, err
 	}
-	if below, _ := restapi.ParseRelease(t.options.Below); below != 0 && before.ServerVersion >= int(below) {
+	below, _ := restapi.ParseRelease(t.options.Below) // checked before; 0 if there is none
+	if below != 0 && before.ServerVersion >= int(below) {
 		const format = "No restart needed on member %s: it runs PostgreSQL %s or newer"
 		return result{Skipped, fmt.Sprintf(format, name, t.options.Below)}, nil
 	}
@@ -128,10 +130,27 @@ func (t *rollingRestart) restartMember(
 		done.message += ", which is a standby now"
 		err = t.restartAsStandby(ctx, m, before)
 	}
+	if err == nil && below != 0 {
+		err = t.checkRelease(ctx, m, int(below))
+	}
 	if err != nil {
 		return result{}, err
 	}
 	return done, t.checkSettings(ctx, m, before)
+}
+
+// checkRelease fails if the member has come back with a release that is older than wanted.
+func (t *rollingRestart) checkRelease(ctx context.Context, m dcs.Member, wanted int) error {
+	var runs int
+	err := t.await(ctx, m, "it has not said which release it runs", func(now restclient.Status) bool {
+		runs = now.ServerVersion
+		return runs != 0
+	})
+	if err != nil || runs >= wanted {
+		return err
+	}
+	return fmt.Errorf("it runs PostgreSQL %s after its restart: install %s on its host, in postgresql.bin_dir",
+		postgres.Version(runs), t.options.Below)
 }
 
 // restartAsStandby lets the leader m hand over, and waits until it runs a new server process.
