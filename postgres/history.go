@@ -8,7 +8,7 @@ import (
 )
 
 // History lists the switches that led to a timeline, oldest first (PostgreSQL documentation,
-// "Timelines").
+// "Timelines"). The positions never descend: see ParseHistory.
 type History []Switch
 
 // Switch is one line of a history file: Parent was left at LSN.
@@ -21,6 +21,10 @@ type Switch struct {
 // ParseHistory reads the text of a history file, as it is stored in pg_wal and as TIMELINE_HISTORY
 // sends it: lines of parent timeline, switch point and reason, separated by white space, parents
 // ascending; blank lines and lines that begin with "#" are comments.
+//
+// A recovery that ends before it has reached its target timeline, as a second restore to an earlier
+// point does, adds a switch that lies before the previous ones. The WAL has then left all those
+// timelines at that point (PostgreSQL source, tliOfPointInHistory), and the result says so.
 func ParseHistory(text string) (History, error) {
 	var h History
 	number := 0
@@ -45,6 +49,9 @@ func ParseHistory(text string) (History, error) {
 				number, tl, h[n-1].Parent)
 		}
 		h = append(h, Switch{Parent: Timeline(tl), LSN: lsn, Reason: reason})
+	}
+	for i := len(h) - 1; i > 0; i-- {
+		h[i-1].LSN = min(h[i-1].LSN, h[i].LSN)
 	}
 	return h, nil
 }

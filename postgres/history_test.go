@@ -45,6 +45,44 @@ func TestParseHistory(t *testing.T) {
 	}
 }
 
+// Timeline 3 is a restore to 0/700, and timeline 4 a second one to 0/300.
+func TestDescendingSwitchPoints(t *testing.T) {
+	const first = "1\t0/100\n2\t0/700\n"
+	parse := func(text string) postgres.History {
+		h, err := postgres.ParseHistory(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return h
+	}
+	up := postgres.Lineage{Timeline: 5, LSN: 0x900, History: parse(first + "3\t0/300\n4\t0/500\n")}
+	for _, tt := range []struct {
+		timeline  postgres.Timeline
+		lsn, fork postgres.LSN
+		history   string
+		want      postgres.Divergence
+	}{
+		{1, 0x200, 0x100, "", postgres.DivergenceRewind},
+		{2, 0x300, 0x300, "1\t0/100\n", postgres.DivergenceNone},
+		{2, 0x400, 0x300, "1\t0/100\n", postgres.DivergenceRewind},
+		{3, 0x800, 0x300, first, postgres.DivergenceRewind},
+		{4, 0x400, 0x500, first + "3\t0/300\n", postgres.DivergenceNone},
+		{4, 0x600, 0x500, first + "3\t0/300\n", postgres.DivergenceRewind},
+	} {
+		at := postgres.Position{Timeline: tt.timeline, LSN: tt.lsn}
+		local := postgres.Standing{Position: at, History: parse(tt.history)}
+		if got := postgres.Diverged(local, up); got.Divergence != tt.want {
+			t.Errorf("Diverged(%v) = %v, want %s", at, got, tt.want)
+		}
+		if got, _ := postgres.Leaves(local, up); got != tt.fork {
+			t.Errorf("Leaves(%v) = %s, want %s", at, got, tt.fork)
+		}
+		if got, _ := postgres.Effective(at, up.Timeline, up.History); got != min(tt.lsn, tt.fork) {
+			t.Errorf("Effective(%v) = %s, want %s", at, got, min(tt.lsn, tt.fork))
+		}
+	}
+}
+
 func TestCompare(t *testing.T) {
 	history := postgres.History{{Parent: 1, LSN: 100}, {Parent: 3, LSN: 200}} // of timeline 4; 2 was another branch
 	at := func(tl postgres.Timeline, l postgres.LSN) postgres.Position {

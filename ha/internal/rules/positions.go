@@ -53,7 +53,10 @@ func lagOf(c *dcs.Cluster, p postgres.Position) int64 {
 		if next < 0 {
 			next = n
 		}
-		shared = min(shared, history[max(next-1, 0)].LSN)
+		// Earlier releases publish switch points that descend (see postgres.ParseHistory).
+		for _, h := range history[max(next-1, 0):] {
+			shared = min(shared, h.LSN)
+		}
 	}
 	return int64(c.Status.Optime) - int64(shared)
 }

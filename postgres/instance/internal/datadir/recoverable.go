@@ -57,13 +57,21 @@ func (d *Dir) CheckBranch(c *postgres.Control, t postgres.Timeline, h postgres.H
 }
 
 // CheckRewound refuses the result of pg_rewind if the WAL where replay must start is missing: the
-// source no longer has it, and the local copy belongs to the abandoned branch.
+// source no longer has it, and the local copy belongs to the abandoned branch. It also refuses one
+// that begins on that branch.
 func (d *Dir) CheckRewound(c *postgres.Control, mayRestore func() bool) error {
 	l, err := d.readBackupLabel()
 	if l == nil || err != nil {
 		return err
 	}
-	target := d.newestAfter(max(c.Timeline, c.MinRecoveryTimeline))
+	// pg_rewind takes descending switch points as they are written, and may not go back far enough.
+	source := max(c.Timeline, c.MinRecoveryTimeline)
+	if history, ok := d.historyOf(source); ok {
+		if err := d.CheckBranch(c, source, history); err != nil {
+			return err
+		}
+	}
+	target := d.newestAfter(source)
 	history, ok := d.historyOf(target)
 	if !ok {
 		return nil
