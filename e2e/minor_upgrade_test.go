@@ -92,6 +92,9 @@ func (c *cluster) installOldPostgres(dir, older, installed string) {
 	c.must(err)
 	c.must(os.Remove(filepath.Join(dir, "postgres")))
 	c.must(os.WriteFile(filepath.Join(dir, "postgres"), server, 0o755))
+	for _, beside := range []string{"lib", "share"} { // a relocatable build looks for them there
+		c.must(os.Symlink(filepath.Join(installed, "..", beside), filepath.Join(dir, "..", beside)))
+	}
 }
 
 // linkPrograms replaces each program in the folder to with a link to that in from.

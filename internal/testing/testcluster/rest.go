@@ -80,7 +80,7 @@ func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 		}
 		return reply.Members, nil
 	}
-	return nil, fmt.Errorf("no node answers: %w", errors.Join(errs...))
+	return nil, errors.Join(append([]error{errors.New("no node answers")}, errs...)...)
 }
 
 // Leader returns the node that responds to GET /primary with 200, or nil if none does. Two such
