@@ -22,6 +22,8 @@ func parseData(s *situationBuilder, w *wordScanner) {
 			d.Replaced, d.Since = "the data directory was rolled back", w.time()
 		case "until":
 			d.Until = w.position()
+		case "deleted": // under the running server
+			o.DataDir, o.Control, o.Problem = postgres.DataDirForeign, nil, "pg_control is missing"
 		case "name-taken":
 			o.NameTaken = true
 		case "name-unchecked":

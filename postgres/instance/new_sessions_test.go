@@ -57,3 +57,16 @@ func TestFailingSessionsAreObserved(t *testing.T) {
 		t.Errorf("while only the agent is refused: %+v", o)
 	}
 }
+
+// TestDeletedDatabaseIsADefect: PostgreSQL reports it with the code of a wrong name or setting.
+func TestDeletedDatabaseIsADefect(t *testing.T) {
+	binDir := needServer(t)
+	for _, deleted := range []string{"", "PG_VERSION"} {
+		n := newPrimary(t, testConfig(t, binDir, "a"))
+		oid := n.sql("SELECT oid FROM pg_database WHERE datname = current_database()")
+		must(t, os.RemoveAll(filepath.Join(n.cfg.DataDir, "base", oid, deleted)))
+		n.eventually("sessions-fail", func(o postgres.Observation) bool {
+			return len(o.Ails) > 0 && o.Ails[0].Kind == postgres.SessionsFail
+		})
+	}
+}

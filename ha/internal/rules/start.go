@@ -177,11 +177,14 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 }
 
 // startDataUnusable waits for the operator when the data directory is not PostgreSQL's, of another
-// version or owner, or does not answer.
+// version or owner, or does not answer. A primary that still runs on it can be handed over.
 func startDataUnusable(now time.Time, v *state.View) Verdict {
 	o := &v.Local.Obs
 	if o.DataDir != postgres.DataDirForeign && o.DataDir != postgres.DataDirUnreadable {
 		return pass("the data directory can be used")
+	}
+	if o.DataDir == postgres.DataDirForeign && v.HoldsKey() && v.IsRunning() && v.MayWrite() {
+		return pass("files were deleted under the running primary: it is managed as long as it runs")
 	}
 	if v.Self.Fenced && v.Fence.Armed { // only the fence can tell now whether the server is down
 		return waitBecause("the data directory cannot be used, and the fence is not disarmed yet", o.Problem)

@@ -33,7 +33,9 @@ var loginRejectionCodes = []string{
 // accepts other clients.
 func Refused(err error) bool {
 	var login *loginError
-	return errors.As(err, &login) && (slices.Contains(loginRejectionCodes, sqlresult.Code(err)) || LockedOut(err))
+	var failure *postgres.ServerError
+	return errors.As(err, &login) && (slices.Contains(loginRejectionCodes, sqlresult.Code(err)) || LockedOut(err) ||
+		errors.As(err, &failure) && lacksDatabaseFiles(failure))
 }
 
 // AcceptingDespite derives whether the server accepts connections from the error of an observation,

@@ -38,7 +38,9 @@ func (d *LocalConn) beginLogin() (record func(error)) {
 		switch {
 		case err == nil:
 			l.Admitted = true
+		case errors.As(err, &l.Failure) && lacksDatabaseFiles(l.Failure):
 		case Refused(&loginError{err}):
+			l.Failure = nil
 		case !errors.As(err, &l.Failure), strings.HasPrefix(l.Failure.Code, classOperatorIntervention):
 			return
 		}
@@ -56,6 +58,15 @@ const (
 // IsServerDefect reports whether the failure comes from this server's files, memory or code. Other
 // failures, such as a lack of resources, would follow the clients to another server.
 func (l Login) IsServerDefect() bool {
-	return l.Failure != nil &&
-		(strings.HasPrefix(l.Failure.Code, classSystemError) || strings.HasPrefix(l.Failure.Code, classInternalError))
+	return l.Failure != nil && (lacksDatabaseFiles(l.Failure) ||
+		strings.HasPrefix(l.Failure.Code, classSystemError) || strings.HasPrefix(l.Failure.Code, classInternalError))
+}
+
+// lacksDatabaseFiles reports whether the folder of the database, or its PG_VERSION, is missing.
+// Those errors have the codes of a wrong name and a wrong setting, but unlike them a detail that
+// names the folder (PostgreSQL source, postinit.c and miscinit.c).
+func lacksDatabaseFiles(e *postgres.ServerError) bool {
+	const invalidCatalogName, invalidParameterValue = "3D000", "22023"
+	return (e.Code == invalidCatalogName || e.Code == invalidParameterValue) &&
+		(strings.Contains(e.Detail, "base/") || strings.Contains(e.Detail, "pg_tblspc/"))
 }
