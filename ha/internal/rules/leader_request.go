@@ -50,6 +50,9 @@ func requestPreparation(now time.Time, v *state.View, f *dcs.Failover) preparati
 // maxCandidateReplyAge is how old a candidate's reply may be when the server is stopped for it.
 const maxCandidateReplyAge = time.Second
 
+// maxStoreSilence is how old the store's last answer may be when a request stops the server.
+const maxStoreSilence = 2 * time.Second
+
 // disconnectedCandidate returns the candidate that would take over if it has just lost its stream,
 // as after a crash of one of our backends. Otherwise it returns "". That candidate would not get
 // the end of our WAL, and clients would wait for nothing. It may have another source of WAL, such

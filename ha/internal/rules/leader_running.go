@@ -130,11 +130,14 @@ func leaderRequestSync(now time.Time, v *state.View) Verdict {
 }
 
 // leaderRequest runs a checkpoint and then stops the server to hand over, if a candidate is
-// suitable; otherwise the request is cleared.
+// suitable; otherwise the request is cleared. It waits while the store does not answer.
 func leaderRequest(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
 	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() || isPreparing(v, f) {
 		return pass("no switchover is due, or its checkpoint runs")
+	}
+	if v.Store.Problem != "" || v.IsKeyUnconfirmed() {
+		return pass("the leader key cannot be handed over without the store")
 	}
 	good, why := goodCandidate(now, v, f)
 	if good == "" {
@@ -149,6 +152,9 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 	}
 	if d := prepareStop(now, v, requestPreparation(now, v, f)); d.matched {
 		return d
+	}
+	if !v.Before(now, v.Store.At.Add(maxStoreSilence)) {
+		return act("a switchover is requested: does the store answer?", state.LoadCluster{})
 	}
 	return preparedStop(v, "switchover: demote, to hand over to "+good,
 		handOverStop(now, v, f.Candidate), state.WhySwitchover)

@@ -138,7 +138,7 @@ func pulseFailsafe(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Settings.Failsafe:
 		return pass("failsafe_mode is off")
-	case !v.Leads() || !v.MayWrite() || !v.Before(now, v.Budget().Rule):
+	case !v.Leads() || !v.NeedsPromises() || !v.Before(now, v.Budget().Rule):
 		return pass("we do not lead")
 	case !v.IsKeyUnconfirmed():
 		return pass("the store answers")

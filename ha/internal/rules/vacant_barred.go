@@ -79,9 +79,10 @@ func vacantWatchdog(now time.Time, v *state.View) Verdict {
 }
 
 // vacantPromised keeps the promise made to a leader while the store was unreachable: that leader
-// takes its key again, or stops before the promise ends.
+// takes its key again, or stops before the promise ends. A failover is refused if that leader has
+// asked again since: it acknowledges commits that the operator has not agreed to lose.
 func vacantPromised(now time.Time, v *state.View) Verdict {
-	p := &v.Failsafe.Promise
+	p, f := &v.Failsafe.Promise, v.Store.Cluster.Failover
 	switch {
 	case !v.Before(now, p.Until):
 		return pass("we made no failsafe promise")
@@ -89,6 +90,9 @@ func vacantPromised(now time.Time, v *state.View) Verdict {
 		return pass("the leader has stopped, and handed over to us")
 	case needsObservationAfterHandover(now, v):
 		return act("the leader has handed over to us: is the end of its WAL here?", state.Observe{})
+	case f != nil && f.Leader == "" && p.Until.After(v.RequestSeen.Add(v.LongestTTL(now))):
+		why := p.To + " still leads in failsafe mode; stop its agent first, or restore its access to the store"
+		return act("the failover is refused: "+why, state.ClearFailover{Version: f.Version, Why: why})
 	}
 	return wait("%s was accepted as leader while DCS was not accessible: it goes first", p.To).until(p.Until)
 }

@@ -54,6 +54,15 @@ func (v *View) LeadsByPromises(now time.Time) bool {
 	return v.Lease.State == LeasePromised && v.HasAuthority(now) && v.MayWrite()
 }
 
+// NeedsPromises reports whether the server may write, or has gone down since the last renewal and
+// is about to be started again. So a server that stays down gets one more round at most.
+func (v *View) NeedsPromises() bool {
+	l := &v.Local
+	startsAgain := !v.IsRunning() && v.HasData() && !l.Obs.Standby && l.StartFailures == 0 &&
+		v.Handover == nil && v.Shutdown.IsZero() && l.Disturbed.After(v.Lease.Auth.Sent)
+	return v.MayWrite() || startsAgain
+}
+
 // FailsafeMembers is every member that may be in /failsafe.
 func (v *View) FailsafeMembers() map[string]string {
 	f := &v.Failsafe

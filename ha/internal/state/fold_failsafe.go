@@ -99,7 +99,7 @@ func foldFailsafeWritten(now time.Time, v *View, e Renewed) {
 func (e FailsafeAnswered) fold(now time.Time, v *View) {
 	f := &v.Failsafe
 	f.Asked = nil
-	if !v.IsKeyUnconfirmed() || !v.MayWrite() || !v.Before(now, v.Budget().Rule) {
+	if !v.IsKeyUnconfirmed() || !v.NeedsPromises() || !v.Before(now, v.Budget().Rule) {
 		return
 	}
 	f.Reached = map[string]postgres.LSN{}
