@@ -236,8 +236,11 @@ func followIncomplete(now time.Time, v *state.View) Verdict {
 
 // rewindProblem says why the last rewind failed, as a suffix for a reason.
 func rewindProblem(v *state.View) string {
-	if v.Rejoin.Rewinds == 0 {
-		return ""
+	switch r := &v.Rejoin; {
+	case r.Rewinds > 0:
+		return "; pg_rewind failed: " + r.Problem
+	case r.Rewound > 0:
+		return "; pg_rewind did not help"
 	}
-	return "; pg_rewind failed: " + v.Rejoin.Problem
+	return ""
 }
