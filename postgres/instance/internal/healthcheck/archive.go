@@ -20,13 +20,14 @@ const (
 type oldestUnarchived struct {
 	file     string
 	server   time.Time // when the server was started
+	standby  bool
 	since    time.Time
 	archiver *Archiver // nil until it was looked at during this wait
 }
 
 // Archiver is the state of the server's archiver.
 type Archiver struct {
-	Off     bool   // archive_mode is off, so files that are marked as ready keep no WAL
+	Off     bool   // archive_mode is off, or this is a standby and it is not always
 	Setting string // "archive_command" or "archive_library", whichever is set; empty for neither
 	Runs    bool
 	Started time.Time // by the agent's clock, if it runs
@@ -37,7 +38,9 @@ type Archiver struct {
 func (c *Checkup) ArchiveIsLate(now time.Time) bool {
 	c.oldestMu.Lock()
 	defer c.oldestMu.Unlock()
-	return c.oldest.file != "" && now.Sub(c.oldest.since) > archiverStartTime
+	w := &c.oldest
+	isOff := w.archiver != nil && w.archiver.Off // only a restart or a promotion changes that
+	return w.file != "" && !isOff && now.Sub(w.since) > archiverStartTime
 }
 
 // SetArchiver records the state of the archiver.
@@ -47,18 +50,18 @@ func (c *Checkup) SetArchiver(a Archiver) {
 	c.oldest.archiver = &a
 }
 
-// Archive judges the archiver of a primary by the files that wait for it, and by the one that it
-// reports as failed.
+// Archive judges the archiver by the files that wait for it, and by the one that it reports as
+// failed.
 func (c *Checkup) Archive(now time.Time, ready []string, f *postgres.SQLFacts) []postgres.Ailment {
 	c.oldestMu.Lock()
 	defer c.oldestMu.Unlock()
 	w := &c.oldest
 	switch {
-	case len(ready) == 0 || f.InRecovery: // on a standby, leftover files wait for its next promotion
+	case len(ready) == 0:
 		*w = oldestUnarchived{}
 		return nil
-	case w.file != ready[0] || !w.server.Equal(f.StartedAt):
-		*w = oldestUnarchived{file: ready[0], server: f.StartedAt, since: now}
+	case w.file != ready[0] || !w.server.Equal(f.StartedAt) || w.standby != f.InRecovery:
+		*w = oldestUnarchived{file: ready[0], server: f.StartedAt, standby: f.InRecovery, since: now}
 	}
 	failed := f.Health.ArchiveFailed
 	if !slices.Contains(ready, failed) {
@@ -76,6 +79,8 @@ func (w *oldestUnarchived) whyWaiting(now time.Time, failed string) string {
 	a, late := w.archiver, w.file+" has waited for the archive for over a minute"
 	switch {
 	case a != nil && a.Off:
+		return ""
+	case a == nil && w.standby: // most have no archiver, and leftover files wait for a promotion
 		return ""
 	case a != nil && a.Setting != "" && w.archiverExits(now):
 		return "the archiver exits on " + w.file + ", as what " + a.Setting +

@@ -63,3 +63,26 @@ func TestArchiveWaitBeginsAgain(t *testing.T) {
 		}
 	}
 }
+
+// A standby archives only with archive_mode = always.
+func TestArchiveOfAStandby(t *testing.T) {
+	start, ready := time.Unix(1000, 0), []string{"000000010000000000000003"}
+	facts := &postgres.SQLFacts{InRecovery: true, Health: postgres.Health{ArchiveFailed: ready[0]}}
+	for _, always := range []bool{true, false} {
+		var c Checkup
+		c.Archive(start, ready, facts)
+		now := start.Add(time.Hour)
+		if got := c.Archive(now, ready, facts); got != nil {
+			t.Errorf("before archive_mode is known: %v", got)
+		}
+		if c.ArchiveIsLate(now) {
+			c.SetArchiver(Archiver{Off: !always, Setting: "archive_command", Runs: always})
+		}
+		if got := c.Archive(now, ready, facts); (got != nil) != always {
+			t.Errorf("always is %v: got %v", always, got)
+		}
+		if c.ArchiveIsLate(now) != always {
+			t.Errorf("always is %v, but looking at the archiver again is %v", always, !always)
+		}
+	}
+}

@@ -10,10 +10,12 @@ import (
 
 // archiverQuery shows what pg_stat_archiver does not. The archiver exits without counting a failure
 // if its command is not found, cannot be executed or is killed, and PostgreSQL starts another.
-const archiverQuery = `SELECT current_setting('archive_mode') = 'off',
+// An archiver that was started before the clock was set back is not a new one.
+const archiverQuery = `SELECT
+ current_setting('archive_mode') = 'off' OR pg_is_in_recovery() AND current_setting('archive_mode') <> 'always',
  CASE WHEN current_setting('archive_library', true) <> '' THEN 'archive_library'
   WHEN current_setting('archive_command') <> '' THEN 'archive_command' ELSE '' END,
- coalesce((SELECT greatest(0, extract(epoch FROM now() - max(backend_start)))::int FROM pg_stat_activity
+ coalesce((SELECT abs(extract(epoch FROM now() - max(backend_start)))::int FROM pg_stat_activity
   WHERE backend_type = 'archiver' HAVING count(*) > 0), -1)`
 
 // refreshArchiver looks at the archiver if a WAL file has waited long for it. e.mu is held, and the
