@@ -112,7 +112,7 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 				e.wasHeld = r.ID
 			}
 			// Skip these in the first second of a primary that started closed: clients are waiting.
-			if facts.InRecovery || e.wasHeld != r.ID || time.Since(facts.StartedAt) > time.Second {
+			if facts.InRecovery || e.wasHeld != r.ID || !hasJustStarted(facts, time.Now()) {
 				e.refreshPendingRestart(ctx, r)
 				e.refreshEarlyCommits(ctx, r, facts)
 				e.refreshArchiver(ctx)
@@ -127,6 +127,12 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 			return nil, fmt.Errorf("query: %w", err)
 		}
 	}
+}
+
+// hasJustStarted reports whether the server is in its first second. A start that lies further in
+// the future was before the clock was set back.
+func hasJustStarted(f *postgres.SQLFacts, now time.Time) bool {
+	return now.Sub(f.StartedAt).Abs() <= time.Second
 }
 
 // connect opens the persistent connection. e.mu is held.

@@ -45,6 +45,7 @@ func (k *Supervisor) dropStaleLocks(locks []string) {
 }
 
 // emptyLockAge is how long a server may take between making its lock file and writing into it.
+// A file from further in the future was made before the clock was set back.
 const emptyLockAge = time.Second
 
 // staleLock says why no server is behind a lock file, "" if one may be. No server runs on our own
@@ -56,7 +57,7 @@ func (k *Supervisor) staleLock(lock string) string {
 	}
 	f, err := parsePidFile(string(raw))
 	if err != nil {
-		if info, err := os.Stat(lock); err != nil || time.Since(info.ModTime()) < emptyLockAge {
+		if info, err := os.Stat(lock); err != nil || time.Since(info.ModTime()).Abs() < emptyLockAge {
 			return ""
 		}
 		return "it names no process, and nothing listens on the socket"

@@ -26,19 +26,19 @@ func TestStaleLocks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	old := time.Now().Add(-time.Minute)
 	for _, c := range []struct {
 		name, content string
-		age           bool
+		age           time.Duration
 		stale         bool
 	}{
-		{"of another program", strconv.Itoa(os.Getpid()) + "\n/data\n", false, true},
-		{"empty for a while", "", true, true},
-		{"empty, as it was made this moment", "", false, false},
+		{"of another program", strconv.Itoa(os.Getpid()) + "\n/data\n", 0, true},
+		{"empty for a while", "", time.Minute, true},
+		{"empty, and the clock was set back", "", -time.Hour, true},
+		{"empty, as it was made this moment", "", 0, false},
 	} {
 		write(c.content)
-		if c.age {
-			if err := os.Chtimes(lock, old, old); err != nil {
+		if made := time.Now().Add(-c.age); c.age != 0 {
+			if err := os.Chtimes(lock, made, made); err != nil {
 				t.Fatal(err)
 			}
 		}
