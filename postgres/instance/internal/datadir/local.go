@@ -136,13 +136,50 @@ func (d *Dir) MakeLocalWritable(l Local) error {
 		if err == nil {
 			err = disk.Write(d.Under(f.Name), content, 0o600)
 		} else if f.Link != "" { // to a folder, or to nothing
-			err = d.Remove(f.Name)
+			err = d.replaceLinkedFolder(f.Name)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// replaceLinkedFolder replaces a link to a folder with a folder that has copies of its
+// configuration files: pg_rewind asks postgres for restore_command. A link to nothing is removed.
+func (d *Dir) replaceLinkedFolder(name string) error {
+	path := d.Under(name)
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return d.Remove(name)
+	}
+	if isFolder(path) { // an earlier attempt has replaced it
+		return nil
+	}
+	if err := d.Remove(name); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(target)
+	if err != nil {
+		return err
+	}
+	if err := os.Mkdir(path, 0o700); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if !e.IsDir() && filepath.Ext(e.Name()) == ".conf" {
+			if err := disk.Copy(filepath.Join(target, e.Name()), filepath.Join(path, e.Name()), 0o600); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// isFolder reports whether path is a folder, and not a link to one.
+func isFolder(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.IsDir()
 }
 
 // RestoreLocal puts the files back, in place of those that a copy has brought.
@@ -167,7 +204,7 @@ func (d *Dir) restoreLocalFile(f localFile) error {
 	if f.Link == "" {
 		return disk.Write(path, f.Content, f.Mode)
 	}
-	if slices.Contains(logFolders, f.Name) { // it holds the logs of the source
+	if isFolder(path) { // it holds the logs or settings of the source
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}

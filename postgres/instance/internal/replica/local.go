@@ -24,7 +24,8 @@ func (c *Copier) KeepLocal(ctx context.Context) {
 		session.LogFailure(ctx, c.Log,
 			"could not read the TLS settings: certificates in the data directory are not kept", err)
 	}
-	if err := c.Data.SaveLocal(slices.Concat(files, c.Data.OwnLinks(), c.Conf.SavedLinks())); err != nil {
+	files = slices.Concat(files, c.Data.OwnLinks(), c.Conf.IncludedLinks(), c.Conf.SavedLinks())
+	if err := c.Data.SaveLocal(files); err != nil {
 		c.Log.Warn("could not keep this member's certificates, links and the location of its pg_wal", "error", err)
 	}
 }
