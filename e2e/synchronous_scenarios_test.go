@@ -160,6 +160,26 @@ func reportsEarlyCommits(c *cluster) {
 	c.patchConfig(leader, map[string]any{"tanist": map[string]any{"demand_synchronous_commit": nil}})
 }
 
+// reportsEarlySubscription: a subscription has synchronous_commit = off unless it says otherwise.
+// It needs no publisher to be listed.
+func reportsEarlySubscription(c *cluster) {
+	leader := c.awaitHealthy()
+	awaitListed := func(want bool) {
+		eventually(c.t, "list to name only a subscription that does not wait", func() (bool, string) {
+			table := c.ctl("list", "-e")
+			return strings.Contains(table, "subscription feed in database postgres") == want, table
+		})
+	}
+	c.query(leader, "create subscription feed connection 'host=/nonexistent' publication p with (connect = false)")
+	c.query(leader, "alter subscription feed enable")
+	awaitListed(true)
+	c.query(leader, "alter subscription feed set (synchronous_commit = on)")
+	awaitListed(false)
+	c.query(leader, "alter subscription feed disable")
+	c.query(leader, "alter subscription feed set (slot_name = none)")
+	c.query(leader, "drop subscription feed")
+}
+
 // resetsAlteredNames: a synchronous_standby_names from ALTER SYSTEM would override the agent's
 // value. The agent resets it, on the leader and on a standby that is about to lead.
 func resetsAlteredNames(c *cluster) {

@@ -36,6 +36,7 @@ var synchronousPhases = []phase{
 	{"two synchronous standbys", waitsForTwo},
 	{"a standby stops replaying", replacesSlowReplayer},
 	{"a lowered synchronous_commit", reportsEarlyCommits},
+	{"a subscription that does not wait", reportsEarlySubscription},
 	{"names altered by hand", resetsAlteredNames},
 	{"the synchronous standby stalls", replacesStalledStandby},
 	{"the synchronous standby is lost", losesSyncStandby},

@@ -164,8 +164,8 @@ func (s scrape) addTanistMetrics(release string) {
 		"Value is 1 if this member is paused by name, 0 otherwise.",
 		slices.Contains(st.Settings.PausedMembers, st.Name))
 	s.gauge("tanist_early_commits",
-		"Number of roles, databases and sessions whose synchronous_commit is so low that their commits do "+
-			"not wait for the synchronous standbys.",
+		"Number of roles, databases, sessions and subscriptions whose synchronous_commit is so low that their "+
+			"commits do not wait for the synchronous standbys.",
 		float64(len(st.EarlyCommits)))
 	if !st.ObservedAt.IsZero() {
 		s.gauge("tanist_observation_age_seconds",

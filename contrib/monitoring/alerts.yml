@@ -166,7 +166,7 @@ groups:
           severity: warning
         annotations:
           summary: "Some commits in {{ $labels.scope }} do not wait for the synchronous standbys, and a failover can lose them."
-          remedy: "Raise `synchronous_commit` for the roles, databases and sessions that `tanistctl list` names."
+          remedy: "Raise `synchronous_commit` for the roles, databases, sessions and subscriptions that `tanistctl list` names."
 
       - alert: TanistRestartPending
         expr: patroni_pending_restart == 1

@@ -67,7 +67,8 @@ var clusterEntries = []Entry{{
 }, {
 	Kind: "early-commits", Severity: warning,
 	Meaning: "In synchronous mode, some commits are acknowledged before a standby has them.",
-	Remedy:  "set synchronous_commit to on there, unless these commits may be lost",
+	Remedy: "set synchronous_commit to on there, unless these commits may be lost; for a subscription, " +
+		"run ALTER SUBSCRIPTION ... SET (synchronous_commit = on) in its database",
 }, {
 	Kind: "sync-names-overridden", Severity: critical,
 	Meaning: "The server does not use the agent's synchronous_standby_names.",

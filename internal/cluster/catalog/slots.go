@@ -20,7 +20,8 @@ var slotsEntries = []Entry{{
 	Kind: "slot-without-copy", Severity: warning, Patient: true, RestatedAs: "slot-not-copied",
 	Meaning: "A standby has no copy of a logical slot. If it is promoted, the consumer must start over.",
 	Remedy: "let the consumer advance, so that the slot can be copied, or mend slot-sync-login-fails if that is " +
-		"reported; do not switch over to this member until then",
+		"reported; do not switch over to this member until then. A slot that the leader has invalidated cannot be " +
+		"copied: drop it there, and let its consumer start over",
 	Follows: []Link{{SameMember, []string{"slot-sync-login-fails"}}},
 }, {
 	Kind: "slot-mismatch", Severity: warning, Patient: true,

@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// earlyCommitSources is a snapshot of the roles, databases, sessions and configuration whose
-// commits do not wait for a synchronous standby.
+// earlyCommitSources is a snapshot of the roles, databases, sessions, subscriptions and
+// configuration whose commits do not wait for a synchronous standby.
 type earlyCommitSources struct {
 	postmaster postgres.Postmaster
 	at         time.Time
@@ -25,13 +25,17 @@ const commitsCheckInterval = 10 * time.Second
 
 // commitsQuery lists where synchronous_commit is so low that a commit is acknowledged before a
 // standby has it. A session's own setting cannot be read by others, so it shows only while it is
-// that session's last statement.
+// that session's last statement. A subscription ignores the server's setting and defaults to off,
+// and its publisher does not send again what was flushed here.
 const commitsQuery = `SELECT DISTINCT who || ' (synchronous_commit = ' || lower(value) || ')' FROM (
  SELECT coalesce(nullif(concat_ws(' in ', 'role ' || r.rolname, 'database ' || d.datname), ''), 'all roles'), ` +
 	`split_part(c, '=', 2)
  FROM pg_db_role_setting s CROSS JOIN unnest(s.setconfig) c ` +
 	`LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase
  WHERE c ILIKE 'synchronous_commit=%'
+ UNION ALL
+ SELECT 'subscription ' || subname || ' in database ' || datname, subsynccommit
+ FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE subenabled
  UNION ALL
  SELECT 'a session of ' || usename, substring(query FROM '(?i)synchronous_commit''?\s*(?:=|,|\mto\M)\s*''?(\w+)')
  FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid() AND query !~* '^\s*alter\M'
