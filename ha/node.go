@@ -48,7 +48,8 @@ type Node struct {
 	callbacks       callbackState
 	roles           roleChain
 	absent          absentMembers
-	loggedDecisions int // entries of the machine's history that were passed to the decision log
+	membersAt       time.Time // the last read that rememberMembers has passed on
+	loggedDecisions int       // entries of the machine's history that were passed to the decision log
 	decisionLog     decisionLog
 	patroniLog      report.PatroniLog
 	cached          cachedConfig

@@ -51,6 +51,7 @@ func (n *Node) publish(now, next time.Time) {
 		s.FenceFired += f.FiredEarlier()
 	}
 	n.absent.update(&v.Store, v.Self.Name)
+	n.rememberMembers(v)
 	s.Findings = n.updateFindings(now)
 	s.Notices = append(report.Sentences(s.Findings), harmlessNotices(&v.Settings)...)
 	n.status.Store(s)
@@ -67,6 +68,15 @@ func (n *Node) publish(now, next time.Time) {
 	notes, n.callbacks = n.callbacks.next(v)
 	for _, note := range notes {
 		n.cfg.Hooks.Notify(note)
+	}
+}
+
+// rememberMembers passes on the members of each read that shows the cluster of our data.
+func (n *Node) rememberMembers(v *state.View) {
+	p, ok := n.cfg.Postgres.(interface{ RememberMembers([]postgres.Upstream) })
+	if ok && !v.Store.At.Equal(n.membersAt) && v.SystemID() != "" && v.SystemID() == v.LocalSystemID() {
+		n.membersAt = v.Store.At
+		p.RememberMembers(v.MemberServers())
 	}
 }
 

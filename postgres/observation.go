@@ -82,6 +82,8 @@ type Observation struct {
 
 	// NameTaken means that TaskCheckName has once found a name of this cluster in its source.
 	NameTaken bool `json:",omitempty"`
+	// KnowsMembers means that there is a record of other members for TaskFindMember.
+	KnowsMembers bool `json:",omitempty"`
 
 	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside
 	// describes.

@@ -64,6 +64,9 @@ const (
 	// TaskCheckName checks whether Upstream, the primary of another cluster, has a member with one
 	// of the names in Receivers. If so, each observation reports NameTaken from then on.
 	TaskCheckName TaskKind = "check name"
+	// TaskFindMember looks for a former member that is not among Members, and whose server answers
+	// with the system identifier of our data. It is used only if Observation.KnowsMembers is set.
+	TaskFindMember TaskKind = "find member"
 )
 
 // Revision counts the additions to the tasks, so that an implementation which was written for an
@@ -178,6 +181,8 @@ type Task struct {
 	// LostLeader (promote) names the former leader, if it has not stopped in order. Its WAL may be
 	// missing from the archive.
 	LostLeader string `json:",omitempty"`
+	// Members (find member) are those that the store shows now, this one included.
+	Members []Upstream `json:",omitempty"`
 }
 
 // Upstream is a server to clone, stream or rewind from.
@@ -248,6 +253,8 @@ type Outcome struct {
 	Clean    bool     `json:",omitempty"` // stop: the control file says shut down (in recovery), not crashed
 	End      LSN      `json:",omitempty"` // stop: end of the shutdown checkpoint record, if Clean and it was a primary
 	Crash    *Crash   `json:",omitempty"` // stop: of a primary that has crashed; nil: it recovers in place
+	// Member (find member) is the one that has answered; nil if none has.
+	Member *Upstream `json:",omitempty"`
 }
 
 // Lineage is what an upstream reports about itself over the replication protocol.

@@ -6,8 +6,8 @@ import (
 )
 
 // parseData: [stored N@LSN] [marked] [mark-until N@LSN] [replaced TIME] [until N@LSN] [withheld]
-// [forked] [name-taken] [name-unchecked]: what is known of our data directory. It follows the line
-// for local.
+// [forked] [name-taken] [name-unchecked] [knows-members] [searched TIME] [found NAME TIME]: what is
+// known of our data directory. It follows the line for local.
 func parseData(s *situationBuilder, w *wordScanner) {
 	d, o := &s.v.Internal.Data, &s.v.Local.Obs
 	for w.hasMore() {
@@ -28,6 +28,13 @@ func parseData(s *situationBuilder, w *wordScanner) {
 			o.NameTaken = true
 		case "name-unchecked":
 			s.isNameUnchecked = true
+		case "knows-members":
+			o.KnowsMembers = true
+		case "searched":
+			s.v.LastTask = &ha.TaskResult{Task: postgres.Task{Kind: postgres.TaskFindMember}, At: w.time()}
+		case "found":
+			s.v.Internal.Outside.Server = postgres.Upstream{Name: w.next(), Host: "elsewhere", Port: 5432}
+			s.v.Internal.Outside.At = w.time()
 		case "withheld":
 			d.Withheld = true
 		case "forked":

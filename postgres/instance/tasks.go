@@ -69,6 +69,8 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 		err = i.skipArchive(ctx, t)
 	case postgres.TaskCheckName:
 		err = i.checkName(ctx, t)
+	case postgres.TaskFindMember:
+		out.Member, err = i.findMember(ctx, t.Members)
 	case postgres.TaskMark:
 		err = i.data.MarkReplaced(t.Replaced)
 	default:

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -101,12 +102,16 @@ func startMark(now time.Time, v *state.View) Verdict {
 	return verdict
 }
 
-// IsBookkeeping reports whether a decision only checks our name in the source cluster, or keeps the
-// mark on the data directory up to date, as after every clone. The first mark is a change.
+// IsBookkeeping reports whether a decision only checks our name in the source cluster, looks for
+// former members, or keeps the mark on the data directory up to date, as after every clone. The
+// first mark is a change.
 func IsBookkeeping(v *state.View, rule state.RuleID, do []state.Action) bool {
 	switch rule {
 	case "task.running":
-		return v.Task != nil && (v.Task.Task.Kind == postgres.TaskMark || v.Task.Task.Kind == postgres.TaskCheckName)
+		quiet := []postgres.TaskKind{postgres.TaskMark, postgres.TaskCheckName, postgres.TaskFindMember}
+		return v.Task != nil && slices.Contains(quiet, v.Task.Task.Kind)
+	case "vacant.not-founded":
+		return len(do) > 0
 	case "remote.name":
 		return true
 	case "start.mark":

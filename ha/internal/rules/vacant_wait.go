@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // waitingRules delay the election for a member that goes first, or that may still write.
@@ -177,18 +178,44 @@ func vacantHandedToUs(now time.Time, v *state.View) Verdict {
 
 // vacantNotFounded waits for W when the cluster has no /initialize although we have data: the store
 // may have been wiped, and a leader may be alive. A server that is found running as primary is that
-// leader.
+// leader. After W it waits while a former member runs that has no key here, unless an operator
+// names this node: the cluster is then in another store (safety 2.7).
 func vacantNotFounded(now time.Time, v *state.View) Verdict {
 	end := v.Vacancy.Since.Add(v.LongestTTL(now))
-	if v.SystemID() != "" || (v.IsPrimary() && !v.IsClosedToClients()) || !v.Before(now, end) || v.StoreChanged() {
-		return pass("the cluster is known in the store, or enough time has passed")
-	}
-	if v.Store.Cluster.Initialize != nil {
+	switch {
+	case v.SystemID() != "" || (v.IsPrimary() && !v.IsClosedToClients()) || v.StoreChanged():
+	case v.Before(now, end) && v.Store.Cluster.Initialize != nil:
 		return wait("another node is bootstrapping the cluster %s again although there is data here; waiting",
 			v.Self.Scope)
+	case v.Before(now, end):
+		return wait("the store does not know the cluster, but there is data here: " +
+			"waiting for a leader that may be alive").until(end)
+	case v.Local.Obs.KnowsMembers && !isFailoverCandidate(now, v):
+		return awaitOutsideMembers(now, v)
 	}
-	return wait("the store does not know the cluster, but there is data here: " +
-		"waiting for a leader that may be alive").until(end)
+	return pass("the cluster is known in the store, or enough time has passed")
+}
+
+// awaitOutsideMembers waits until no former member outside of this store has answered for W. A
+// standby counts too, as it may be elected there. A server that has just stopped may be on its way
+// to this store, with WAL that is not here.
+func awaitOutsideMembers(now time.Time, v *state.View) Verdict {
+	last, seen, w := v.LastResult(postgres.TaskFindMember), v.Internal.Outside, v.LongestTTL(now)
+	isClear := last != nil && last.Fault == nil && !last.At.Before(seen.At.Add(w))
+	switch {
+	case isClear && v.Before(now, last.At.Add(w)):
+		return pass("no former member runs outside of this store")
+	case last == nil || !v.Before(now, last.At.Add(v.Settings.LoopWait)):
+		t := postgres.Task{Kind: postgres.TaskFindMember, Members: v.MemberServers()}
+		return act("the store does not know the cluster: does a former member run without it?", state.RunTask{Task: t})
+	case last.Fault != nil:
+		return wait("the store does not know the cluster, and its former members cannot be asked: %s",
+			last.Fault.Text).asFailure()
+	}
+	return wait("the store does not know the cluster, and its member %s runs at %s:%d without a key here "+
+		"(hint: compare the store, namespace and scope with that member's; "+
+		"tanistctl failover --candidate %s makes this server a primary beside that cluster)",
+		seen.Server.Name, seen.Server.Host, seen.Server.Port, v.Self.Name).asFailure()
 }
 
 // vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said

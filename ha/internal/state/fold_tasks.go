@@ -135,6 +135,10 @@ func (e TaskDone) fold(now time.Time, v *View) {
 		}
 	case postgres.TaskLineage:
 		foldLineage(now, v, t.Task.End, e)
+	case postgres.TaskFindMember:
+		if m := e.Outcome.Member; m != nil {
+			v.Internal.Outside = OutsideMember{Server: *m, At: now}
+		}
 	case postgres.TaskRecover:
 		v.Rejoin.Recovered = true
 	case postgres.TaskArchive:

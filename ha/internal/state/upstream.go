@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"strconv"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/postgres"
@@ -103,6 +104,31 @@ func (v *View) UpstreamOf(m *dcs.Member) *postgres.Upstream {
 	if m == nil || m.Name == v.Self.Name {
 		return nil
 	}
+	u := serverOf(m)
+	if u != nil && v.Settings.Postgres.UseSlots {
+		u.Slot = postgres.SlotName(v.Self.Name)
+	}
+	return u
+}
+
+// MemberServers are the servers of all members with a usable conn_url, this node's included.
+func (v *View) MemberServers() []postgres.Upstream {
+	var all []postgres.Upstream
+	for i := range v.Store.Cluster.Members {
+		if u := serverOf(&v.Store.Cluster.Members[i]); u != nil {
+			all = append(all, *u)
+		}
+	}
+	return all
+}
+
+// OutsideMember is a former member whose server has answered although the store does not show it.
+type OutsideMember struct {
+	Server postgres.Upstream
+	At     time.Time
+}
+
+func serverOf(m *dcs.Member) *postgres.Upstream {
 	c, err := postgres.ParseConninfo(m.Data.ConnURL)
 	if err != nil || c["host"] == "" {
 		return nil
@@ -111,9 +137,5 @@ func (v *View) UpstreamOf(m *dcs.Member) *postgres.Upstream {
 	if err != nil {
 		return nil
 	}
-	u := &postgres.Upstream{Name: m.Name, Host: c["host"], Port: port}
-	if v.Settings.Postgres.UseSlots {
-		u.Slot = postgres.SlotName(v.Self.Name)
-	}
-	return u
+	return &postgres.Upstream{Name: m.Name, Host: c["host"], Port: port}
 }

@@ -119,6 +119,8 @@ type ViewInternal struct {
 	Renewal SeenRenewal   `json:",omitzero"`
 	// Rewritten are the members whose keys were written again since the store changed.
 	Rewritten []string `json:",omitempty"`
+	// Outside is the last former member that was found running without a key in this store.
+	Outside OutsideMember `json:",omitzero"`
 }
 
 // Flight is an action in progress on a lane.

@@ -97,6 +97,7 @@ var facts = map[string]fact{
 	"Ails.Kind":      testedBy("TestPromotionNeedsTheWholeArchive"),
 	"Ails.Cause":     testedBy("TestPromotionNeedsTheWholeArchive"),
 
+	"KnowsMembers":            testedBy("TestFindFormerMember"),
 	"NameTaken":               testedBy("TestNameInTheSourceCluster"),
 	"Restored":                exact,
 	"Stored.Timeline":         testedBy("TestStoredWALOfACrashedServer"),

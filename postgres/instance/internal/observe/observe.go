@@ -122,6 +122,8 @@ type diskFacts struct {
 	upgradeBegun   bool   // read only without a status
 	bootstrapPause string // read only without data
 
+	knowsMembers bool
+
 	nameTaken  bool
 	replaced   *postgres.Replaced
 	restored   bool              // read only while no server runs
@@ -140,6 +142,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
 	o.Held, o.DirID, o.FailoverSlots = e.Conf.Held(), d.dirID, d.failoverSlots
 	o.Replaced, o.NameTaken, o.BootstrapPause = d.replaced, d.nameTaken, d.bootstrapPause
+	o.KnowsMembers = d.knowsMembers
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
@@ -293,7 +296,7 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 			problem: "the data directory cannot be read: " + err.Error(),
 		}
 	}
-	d.nameTaken = e.Data.IsNameTaken()
+	d.nameTaken, d.knowsMembers = e.Data.IsNameTaken(), e.Data.KnowsMembers()
 	d.walFreeSpace = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
 	d.unarchived, d.overridden = e.Data.CachedUnarchived(&e.ready), e.Conf.Overridden()
 	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))

@@ -1,0 +1,41 @@
+package instance
+
+import (
+	"testing"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
+)
+
+func TestFindFormerMember(t *testing.T) {
+	needServer(t)
+	pgtest.RunAll(t, func(t *testing.T, binDir string) {
+		a, stranger := newPrimary(t, testConfig(t, binDir, "a")), newPrimary(t, testConfig(t, binDir, "c"))
+		b := standbyOf(t, a, "b")
+		if b.observe().KnowsMembers {
+			t.Fatal("a new copy knows members")
+		}
+		b.RememberMembers([]postgres.Upstream{*stranger.upstream(), *a.upstream(), *b.upstream()})
+		b.eventually("the record", func(o postgres.Observation) bool { return o.KnowsMembers })
+		if err := b.recordMembers([]postgres.Upstream{*b.upstream()}); err != nil { // the others are absent
+			t.Fatal(err)
+		}
+		find := func(present ...postgres.Upstream) *postgres.Upstream {
+			return b.mustRun(postgres.Task{Kind: postgres.TaskFindMember, Members: present}).Member
+		}
+		if m := find(); m == nil || m.Name != "a" {
+			t.Errorf("found %v, want a", m)
+		}
+		renamed := *a.upstream()
+		renamed.Name = "d"
+		for _, present := range []postgres.Upstream{{Name: "a"}, renamed} {
+			if m := find(present); m != nil {
+				t.Errorf("found %v, although the store shows %v", m, present)
+			}
+		}
+		a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+		if m := find(); m != nil {
+			t.Errorf("found %v, although no other server of the cluster runs", m)
+		}
+	})
+}
