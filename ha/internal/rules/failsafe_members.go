@@ -139,7 +139,7 @@ func leftOutOfFailsafe(now time.Time, v *state.View, name string) bool {
 
 // promiseTo is our promise to a leader that we accept, with what its request says about it.
 func promiseTo(now time.Time, v *state.View, ask *state.FailsafeAsk) *state.Promise {
-	return &state.Promise{
+	p := &state.Promise{
 		To:    ask.Name,
 		Until: now.Add(v.LongestTTL(now)),
 		Slots: ask.Slots,
@@ -148,4 +148,8 @@ func promiseTo(now time.Time, v *state.View, ask *state.FailsafeAsk) *state.Prom
 			Position: postgres.Position{Timeline: postgres.Timeline(ask.Timeline), LSN: postgres.LSN(ask.LSN)},
 		},
 	}
+	if last := &v.Failsafe.Promise; ask.LSN == 0 && last.To == ask.Name && v.Before(now, last.Until) {
+		p.Slots, p.Internal.Position = last.Slots, last.Internal.Position // its server is down or starts
+	}
+	return p
 }

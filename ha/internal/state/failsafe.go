@@ -59,8 +59,9 @@ func (v *View) LeadsByPromises(now time.Time) bool {
 func (v *View) NeedsPromises() bool {
 	l := &v.Local
 	startsAgain := !v.IsRunning() && v.HasData() && !l.Obs.Standby && l.StartFailures == 0 &&
-		v.Handover == nil && v.Shutdown.IsZero() && l.Disturbed.After(v.Lease.Auth.Sent)
-	return v.MayWrite() || startsAgain
+		v.Handover == nil && v.Shutdown.IsZero()
+	isRecent := slices.ContainsFunc([]time.Time{l.Disturbed, l.Crashed, l.Halted}, v.Lease.Auth.Sent.Before)
+	return v.MayWrite() || startsAgain && isRecent
 }
 
 // FailsafeMembers is every member that may be in /failsafe.
