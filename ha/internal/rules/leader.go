@@ -134,7 +134,7 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 		return pass(a.Cause + ", and the server was recently stopped for the same kind of problem")
 	case a.Kind == postgres.ServerHangs && (silent.IsZero() || v.Before(now, silent.Add(healthGracePeriod(v, a)))):
 		return pass(a.Cause + ", but it has answered SQL lately: clients may work")
-	case a.Kind != postgres.DiskHangs && v.RequestDue(now, v.Store.Cluster.Failover):
+	case a.Kind != postgres.DiskHangs && v.IsPrimary() && v.RequestDue(now, v.Store.Cluster.Failover):
 		return pass(a.Cause + ", and a switchover is requested already")
 	case a.Kind == postgres.ServerHangs:
 		return act(a.Cause+": restarting the server", stopHungServer(now, v, a))

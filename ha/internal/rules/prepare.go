@@ -30,7 +30,7 @@ func prepareStop(now time.Time, v *state.View, p preparation) Verdict {
 	crashed := c.Fault != nil && v.Local.Disturbed.After(c.Since) // standbys have to reconnect too
 	next := state.RunCheckpoint{BeforeStop: true, Request: p.request}
 	switch {
-	case v.DisablingProblem() != nil:
+	case v.DisablingProblem() != nil || v.Local.Obs.DataDir == postgres.DataDirForeign:
 		return pass("the server cannot be expected to finish a checkpoint")
 	case isOurs && c.ID != 0:
 		return wait("%s: %s", p.why, cmp.Or(c.Text, "waiting for the checkpoint"))
