@@ -238,7 +238,9 @@ func isAhead(x, y *node) bool {
 // lags reports whether n lacks more of the last leader's WAL than maximum_lag_on_failover, or its
 // timeline where check_timeline asks for that.
 func (d duty) lags(n *node) bool {
-	if d.set.CheckTimeline && n.server.Position().Timeline < d.leaderEnd.Timeline {
+	own := n.server.Position().Timeline
+	isLeft := func(l dcs.HistoryLine) bool { return postgres.Timeline(l.Timeline) >= own } // maybe while closed
+	if d.set.CheckTimeline && (own < d.leaderEnd.Timeline || slices.ContainsFunc(d.keys.History, isLeft)) {
 		return true
 	}
 	end := max(d.leaderEnd.LSN, postgres.LSN(d.keys.Status.Optime))
