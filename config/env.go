@@ -115,7 +115,7 @@ func storeVar(name string) (envVar, bool) {
 	return envVar{name, []string{strings.ToLower(section), strings.ToLower(suffix)}, k}, true
 }
 
-// readEnv turns PATRONI_* variables into a tree. Empty ones count as absent.
+// readEnv turns PATRONI_* variables into a tree. Empty ones count as absent, except the secret.
 func readEnv(environ []string) (*document.Tree, []Warning, error) {
 	t := document.NewTree("environment")
 	set := map[string]string{}
@@ -129,7 +129,9 @@ func readEnv(environ []string) (*document.Tree, []Warning, error) {
 		text, ok := set[v.name]
 		delete(set, v.name)
 		// A password may consist of spaces.
-		if !ok || text == "" || strings.TrimSpace(text) == "" && !strings.HasSuffix(v.name, "PASSWORD") {
+		isEmpty := text == "" || strings.TrimSpace(text) == "" && !strings.HasSuffix(v.name, "PASSWORD")
+		// readTLS refuses an empty secret: an absent one would open the cluster.
+		if !ok || isEmpty && v.name != "TLS_SECRET" {
 			return
 		}
 		if err := setEnv(t, v, text); err != nil {

@@ -63,3 +63,35 @@ func TestSecretIsNeverPrinted(t *testing.T) {
 		t.Error(all)
 	}
 }
+
+// A template with an unset variable must not open the cluster.
+func TestEmptySecretInTheEnvironment(t *testing.T) {
+	for _, variable := range []string{"PATRONI_TLS_SECRET=", "PATRONI_TLS_SECRET= "} {
+		_, _, err := loadKubernetes(t, minimal, variable)
+		if got := fmt.Sprint(err); !strings.Contains(got, "PATRONI_TLS_SECRET") || !strings.Contains(got, "at least") {
+			t.Errorf("%q: %v", variable, err)
+		}
+	}
+	if _, _, err := loadKubernetes(t, minimal+withSecret, "PATRONI_TLS_PREVIOUS_SECRET="); err != nil {
+		t.Errorf("outside of a rotation: %v", err)
+	}
+}
+
+func TestOwnCertificateDoesNotOpenTheAPI(t *testing.T) {
+	for _, c := range []struct {
+		keys, section string
+		isRefused     bool
+	}{
+		{"", withSecret, true},
+		{"cafile: /a, ", withSecret, true},
+		{"cafile: /a, verify_client: optional, ", withSecret, false},
+		{"auth: 'u:p', ", withSecret, false},
+		{"", "tls: {allow_plain: true, secret: " + clusterSecret + "}", false},
+		{"", "", false},
+	} {
+		text := strings.Replace(minimal, "restapi: {", "restapi: {certfile: /r, "+c.keys, 1) + c.section
+		if _, err := mustLoad(t, text).Validate(Checks{}); (err != nil) != c.isRefused {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

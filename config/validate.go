@@ -184,6 +184,11 @@ func (c *Config) checkAddresses(r *document.Reader) {
 	if verifiesClients && (c.RestAPI.CertFile == "" || c.RestAPI.CAFile == "") {
 		r.Fail(keyPath("restapi.verify_client"), "needs certfile and cafile", "without them no client can be verified")
 	}
+	// The secret's certificate comes with verify_client. Another one would leave no check at all.
+	if c.TLS.Secret != "" && !c.TLS.AllowPlain && !verifiesClients && c.RestAPI.Username == "" {
+		r.Fail(keyPath("restapi.certfile"), "lets anybody send commands, although tls.secret is set",
+			"add restapi.authentication, or verify_client with cafile and ctl.certfile")
+	}
 }
 
 // isInside reports whether p is dir or lies in it.
