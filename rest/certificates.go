@@ -2,6 +2,7 @@ package rest
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -113,6 +114,48 @@ func (c *certReloader) config() *tls.Config {
 			return c.current.Load(), nil
 		},
 	}
+}
+
+// admit says why the present configuration refuses a connection, whose state is nil for plain HTTP.
+// A handshake is not enough: connections and TLS sessions outlast a reload.
+func (c *certReloader) admit(conn *lenientConn, state *tls.ConnectionState) error {
+	if c == nil || state == nil && c.isPlainToo.Load() {
+		return nil
+	}
+	if state == nil {
+		return errors.New("this port now needs https")
+	}
+	conf := c.current.Load()
+	if conn.admittedBy == conf {
+		return nil
+	}
+	if err := verifyClient(conf, state.PeerCertificates); err != nil {
+		return err
+	}
+	conn.admittedBy = conf
+	return nil
+}
+
+// verifyClient judges a client's certificates as a full handshake with conf does.
+func verifyClient(conf *tls.Config, chain []*x509.Certificate) error {
+	if len(chain) == 0 && conf.ClientAuth == tls.RequireAndVerifyClientCert {
+		return errors.New("client certificate required")
+	}
+	if len(chain) == 0 || conf.ClientAuth == tls.NoClientCert {
+		return nil
+	}
+	options := x509.VerifyOptions{
+		Roots:         conf.ClientCAs,
+		Intermediates: x509.NewCertPool(),
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	for _, cert := range chain[1:] {
+		options.Intermediates.AddCert(cert)
+	}
+	if _, err := chain[0].Verify(options); err != nil {
+		return fmt.Errorf("verify the client certificate: %w", err)
+	}
+	return nil
 }
 
 func (c *certReloader) reloadInBackground() {

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bytes"
+	"crypto/tls"
 	"net"
 )
 
@@ -20,6 +21,8 @@ const maxHeadBytes = 8 << 10
 type lenientConn struct {
 	net.Conn
 	tracked *trackedConn // below Conn, or the same
+	// admittedBy is the TLS configuration that has admitted the client's last request.
+	admittedBy *tls.Config
 
 	done bool
 	head []byte // read, and not yet passed on

@@ -72,7 +72,7 @@ func Listen(ctx context.Context, cfg ServerConfig) (*Server, error) {
 	base, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	s.http = &http.Server{
-		Handler:                      withConnection(cfg.Handler),
+		Handler:                      s.withConnection(cfg.Handler),
 		ReadHeaderTimeout:            readHeaderTimeout,
 		ReadTimeout:                  readTimeout,
 		WriteTimeout:                 writeTimeout,
@@ -160,8 +160,9 @@ func (l listener) Accept() (net.Conn, error) {
 type connKey struct{}
 
 // withConnection records that a request's connection is in use. It also fills in Request.TLS,
-// which net/http does only for connections of type *tls.Conn.
-func withConnection(next http.Handler) http.Handler {
+// which net/http does only for connections of type *tls.Conn, and ends a connection that a
+// reload has outdated.
+func (s *Server) withConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*lenientConn); ok {
 			c.tracked.markUsed()
@@ -172,6 +173,11 @@ func withConnection(next http.Handler) http.Handler {
 			if secure, ok := conn.(*tls.Conn); ok {
 				state := secure.ConnectionState()
 				r.TLS = &state
+			}
+			if err := s.certs.admit(c, r.TLS); err != nil {
+				w.Header().Set("Connection", "close")
+				writeText(w, http.StatusForbidden, err.Error())
+				return
 			}
 		}
 		next.ServeHTTP(w, r)
@@ -211,9 +217,10 @@ func (s *Server) ReloadCertificates() error {
 	return s.certs.reload()
 }
 
-// ChangeTLS switches to other certificate files or another client verification, for connections
-// that start from now on. An error changes nothing. It never switches between plain HTTP and TLS,
-// because other members know the server's URL: if files names no certificate, the old one stays.
+// ChangeTLS switches to other certificate files or another client verification. An open connection
+// that files would not admit is refused at its next request. An error changes nothing. It never
+// switches between plain HTTP and TLS, because other members know the server's URL: if files names
+// no certificate, the old one stays.
 func (s *Server) ChangeTLS(files TLS) error {
 	if s.certs == nil || files.CertFile == "" {
 		return nil
