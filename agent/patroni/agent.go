@@ -66,6 +66,7 @@ type Agent struct {
 
 	reloadMu    sync.Mutex     // held during a reload
 	restSection config.RestAPI // the section that the REST API currently uses
+	ctlSection  config.Ctl     // the same for the client
 }
 
 // New reads the file, unless the caller has done so, and creates the agent. It does not wait for
@@ -152,7 +153,7 @@ func (a *Agent) agentConfig() (agent.Config, error) {
 	if a.peers, err = restclient.New(wire.RESTClient(a.cfg, true)); err != nil {
 		return agent.Config{}, err
 	}
-	a.restSection = a.cfg.RestAPI
+	a.restSection, a.ctlSection = a.cfg.RestAPI, a.cfg.Ctl
 	api, server := apiConfig(a.cfg, a.live.check)
 	api.Reload = a.Reload
 	if a.embeddedEtcd != nil {

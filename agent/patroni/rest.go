@@ -13,9 +13,17 @@ import (
 // reloadREST applies the new file to the REST API and to the client for the other members.
 func (a *Agent) reloadREST(next *config.Config) error {
 	if next.TLS != a.cfg.TLS {
-		return nil // the sections depend on it, and it waits for a new process
+		if next.RestAPI.Username == "" && a.restSection.Username != "" {
+			// The client certificates that replace the login may depend on the new section.
+			return errors.New("restapi stays as it was: its login cannot be removed while a change of tls waits " +
+				"(hint: put it back until tanistctl reexec has applied that change)")
+		}
+		next = a.withRunningTLS(*next)
 	}
 	err := a.peers.Change(wire.RESTClient(next, true))
+	if err == nil {
+		a.ctlSection = next.Ctl
+	}
 	if reflect.DeepEqual(a.restSection, next.RestAPI) {
 		return err // keep what an embedder has set through Config.Change
 	}
@@ -27,11 +35,22 @@ func (a *Agent) reloadREST(next *config.Config) error {
 	return err
 }
 
+// withRunningTLS returns next with the section tls and the certificates that are in use. They wait
+// for a new process, but a leaked password must end at once.
+func (a *Agent) withRunningTLS(next config.Config) *config.Config {
+	api, ctl := a.restSection, a.ctlSection
+	ctl.Username, ctl.Password = next.Ctl.Username, next.Ctl.Password
+	next.TLS, next.Ctl = a.cfg.TLS, ctl
+	r := &next.RestAPI
+	r.CertFile, r.KeyFile, r.KeyFilePassword = api.CertFile, api.KeyFile, api.KeyFilePassword
+	r.CAFile, r.VerifyClient = api.CAFile, api.VerifyClient
+	return &next
+}
+
 // apiConfig returns the configuration of the REST API and of its HTTP server.
 func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, rest.ServerConfig) {
 	r := cfg.RestAPI
 	verify := rest.Verify(r.VerifyClient)
-	fromSecret := cfg.TLS.Issues(r.CertFile)
 	api := rest.Config{
 		Check:   check,
 		Version: version.Patroni,
@@ -42,7 +61,7 @@ func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, r
 			Verify:                  verify,
 			Allowlist:               r.Allowlist,
 			AllowlistIncludeMembers: r.AllowlistIncludeMembers,
-			RequireTLS:              fromSecret && (!cfg.TLS.AllowPlain || r.VerifyClient != "none"),
+			RequireTLS:              cfg.TLS.Secret != "" && (!cfg.TLS.AllowPlain || r.VerifyClient != "none"),
 			GuardKeys:               cfg.TLS.Secret != "" && !cfg.TLS.AllowPlain,
 		},
 		ServerTokens: r.ServerTokens,
@@ -58,7 +77,7 @@ func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, r
 			CAFile:          r.CAFile,
 			Verify:          verify,
 			Ciphers:         r.Ciphers,
-			AlsoPlain:       fromSecret,
+			AlsoPlain:       cfg.TLS.Issues(r.CertFile),
 		},
 	}
 	return api, server

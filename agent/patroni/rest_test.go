@@ -60,6 +60,14 @@ postgresql:
 			t.Errorf("the %s password: %d %s", password, w.Code, w.Body)
 		}
 	}
+	if password := sentPassword(t, a); password != "new" {
+		t.Errorf("requests to members use the password %q", password)
+	}
+}
+
+// sentPassword is the password in a request of a to another member.
+func sentPassword(t *testing.T, a *Agent) string {
+	t.Helper()
 	received := make(chan string, 1)
 	member := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, password, _ := r.BasicAuth()
@@ -69,7 +77,5 @@ postgresql:
 	if _, err := a.peers.Do(t.Context(), http.MethodGet, member.URL+"/patroni", "/patroni", nil); err != nil {
 		t.Fatal(err)
 	}
-	if password := <-received; password != "new" {
-		t.Errorf("requests to members use the password %q", password)
-	}
+	return <-received
 }

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/tanist-ha/tanist/config"
@@ -100,5 +101,38 @@ func TestCertificatesBelowAClosedParent(t *testing.T) {
 	}
 	if needed, err := a.NeedsReexec(); needed || err != nil {
 		t.Errorf("it needs a new process: %t, %v", needed, err)
+	}
+}
+
+// After a leak, the secret and the password change together. Only the secret waits for a new
+// process, and the API is never open meanwhile.
+func TestLoginChangesWhileTheSecretWaits(t *testing.T) {
+	const login = ", authentication: {username: admin, password: secret}"
+	a := newAgent(t, t.TempDir()+"/data", closedSection)
+	first, err := os.ReadFile(a.cfg.Path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, next := range []string{", authentication: {username: admin, password: new}", ""} {
+		text := strings.NewReplacer(login, next,
+			"tls: {", "tls: {secret: ANOTHERSECRETOFTHESAMELENGTH, previous_").Replace(string(first))
+		if err := os.WriteFile(a.cfg.Path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := a.Reload(); (err != nil) != (next == "") {
+			t.Errorf("reload with %q: %v", next, err)
+		}
+		for password, want := range map[string]int{"secret": http.StatusUnauthorized, "new": http.StatusBadRequest} {
+			r := httptest.NewRequest(http.MethodPost, "https://n/failsafe", strings.NewReader("{}"))
+			r.SetBasicAuth("admin", password)
+			w := httptest.NewRecorder()
+			a.node.Handler().ServeHTTP(w, r)
+			if w.Code != want {
+				t.Errorf("with %q, the password %q: %d %s", next, password, w.Code, w.Body)
+			}
+		}
+		if password := sentPassword(t, a); password != "new" {
+			t.Errorf("with %q, requests to members use the password %q", next, password)
+		}
 	}
 }
