@@ -61,7 +61,7 @@ var healthProblems = []healthProblem{
 			return fault.Fault{Begin: fault.Do(p.forbidForks), End: fault.Do(p.allowForks)}
 		},
 		nil},
-	{"archive-fails", "archive fails", leader, "archive_command fails", onlyReported, archiveFails, nil},
+	{"archive-fails", "archive fails", leader, "the archiver fails", onlyReported, archiveFails, nil},
 	{"slot-lost", "slot has lost its log", leader, "the replication slot forgotten has lost WAL", onlyReported,
 		slotLost, nil},
 	{"replay-paused", "replay paused", standby, "paused the replay", onlyReported,

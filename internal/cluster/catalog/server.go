@@ -51,7 +51,7 @@ var serverEntries = []Entry{{
 }, {
 	Kind: "archive-fails", Severity: warning, OfArchive: true,
 	Meaning: "WAL is not archived, and accumulates in pg_wal.",
-	Remedy:  "repair archive_command; the server's log has its output",
+	Remedy:  "repair archive_command or archive_library; the server's log has its output",
 }, {
 	Kind: "checksum-failures", Severity: critical,
 	Meaning: "Pages on the disk are damaged.",

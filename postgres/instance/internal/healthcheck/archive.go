@@ -86,7 +86,7 @@ func (w *oldestUnarchived) whyWaiting(now time.Time, failed string) string {
 		return "the archiver exits on " + w.file + ", as what " + a.Setting +
 			" names is missing, cannot be executed or is killed (see PostgreSQL's log)"
 	case failed != "":
-		return "archive_command fails with " + failed
+		return "the archiver fails with " + failed // a is not known yet at the first failure
 	case now.Sub(w.since) <= archiveTimeout:
 		return ""
 	case a == nil:

@@ -21,14 +21,14 @@ func TestArchiveNamesTheCause(t *testing.T) {
 		want     string
 	}{
 		"a moment":               {time.Second, nil, "", ""},
-		"an ordinary failure":    {time.Second, nil, ready[0], "archive_command fails with 0000"},
+		"an ordinary failure":    {time.Second, nil, ready[0], "the archiver fails with 0000"},
 		"a failure that is over": {time.Second, nil, "000000010000000000000002", ""},
 		"no archiver":            {20 * time.Second, &Archiver{Setting: command}, "", "is missing"},
 		"a new archiver":         {20 * time.Second, running(19 * time.Second), "", "is missing"},
 		"slow":                   {20 * time.Second, running(-time.Hour), "", ""},
 		"hangs":                  {2 * time.Minute, running(-time.Hour), "", "archive_command hangs"},
 		"hangs after promotion":  {2 * time.Minute, running(time.Second), "", "archive_command hangs"},
-		"installed, and fails":   {2 * time.Minute, running(time.Minute), ready[0], "archive_command fails"},
+		"installed, and fails":   {2 * time.Minute, running(time.Minute), ready[0], "the archiver fails"},
 		"empty":                  {2 * time.Minute, &Archiver{Runs: true}, "", "archive_command is empty"},
 		"archive_mode is off":    {2 * time.Minute, &Archiver{Off: true, Setting: command}, "", ""},
 		"not known":              {2 * time.Minute, nil, "", "for over a minute: WAL accumulates"},
