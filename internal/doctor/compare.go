@@ -75,7 +75,8 @@ func compareSlots(check Check, _ dcs.Cluster, standby, leader Reply) Check {
 	}
 	f := finding.Newf(finding.SlotNotCopied, check.Member, "%s has no copy of the replication slots %s",
 		check.Member, strings.Join(lacks, ", "))
-	f.Remedy = "a copy of a new slot takes a while; if it does not come, tanistctl explain says why"
+	f.Remedy = "name the slot under slots, even if it is a failover slot; a copy then takes a while, " +
+		"and if it does not come, tanistctl explain says why"
 	for _, own := range standby.Member.Data.TanistFindings {
 		if own.Kind == finding.SlotWithoutCopy { // the standby knows the cause, and f replaces its finding
 			f.Remedy = own.Remedy

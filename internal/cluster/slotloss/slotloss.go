@@ -21,5 +21,5 @@ func Refusal(slots []string) string {
 	if len(slots) == 0 {
 		return ""
 	}
-	return Lack(slots) + " (hint: a copy may begin only after the consumer has advanced; --allow-slot-loss insists)"
+	return Lack(slots) + " (hint: name the slot under slots, and let its consumer advance; --allow-slot-loss insists)"
 }
