@@ -40,7 +40,8 @@ func (c *cluster) restoreCommand() string { return "cp " + c.Dir + "/archive/%f 
 func (c *cluster) archiveNow(n *testcluster.Node) {
 	c.t.Helper()
 	file := c.query(n, "select pg_walfile_name(pg_switch_wal() - 1)")
-	c.awaitQuery(n, "true", "select last_archived_wal >= '"+file+"' from pg_stat_archiver")
+	// In other collations a history file sorts after the segments of its timeline.
+	c.awaitQuery(n, "true", `select last_archived_wal collate "C" >= '`+file+"' from pg_stat_archiver")
 }
 
 // TestRestore bootstraps clusters from the backup of a standby. After that backup max_connections

@@ -20,7 +20,8 @@ func TestFailsafeLeaderIsNotCalledGone(t *testing.T) {
 		{&dcs.Member{Name: "b"}, "is gone"},
 	} {
 		f := absent.findings(now, &dcs.Cluster{}, c.leader)[0]
-		if !strings.Contains(f.Message, c.want) || strings.Contains(f.Remedy, "remove-member") != (c.want == "is gone") {
+		if !strings.Contains(f.Message, c.want) ||
+			strings.Contains(f.Remedy, "remove-member") != (c.want == "is gone") {
 			t.Errorf("%+v: %+v", c.leader, f)
 		}
 	}

@@ -21,7 +21,7 @@ type Reply struct {
 	Report
 	// Problem says why there are no checks. It is empty if there are.
 	Problem string
-	// HasNoChecks says that its program makes none: Patroni, an embedder, or a release before 0.3.0.
+	// HasNoChecks says that it makes none: Patroni, an embedder, or a release before 0.3.0.
 	HasNoChecks bool `json:"-"`
 
 	isSilent       bool // its agent did not respond at all

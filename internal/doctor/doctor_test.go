@@ -357,10 +357,12 @@ func TestLoginOfTheSlotSyncWorker(t *testing.T) {
 		fails  bool
 	}{
 		"a failover slot": {func(*ha.Status) {}, true},
-		"another slot":    {func(st *ha.Status) { st.Cluster.Status.Slots = map[string]uint64{"copied:cdc": 1} }, false},
-		"nofailover":      {func(st *ha.Status) { st.Settings.Tags.NoFailover = true }, false},
-		"a cascade":       {func(st *ha.Status) { st.Settings.Tags.ReplicateFrom = "b" }, false},
-		"nobody copies":   {func(st *ha.Status) { st.Settings.Slots.Permanent = nil }, false},
+		"another slot": {func(st *ha.Status) {
+			st.Cluster.Status.Slots = map[string]uint64{"copied:cdc": 1}
+		}, false},
+		"nofailover":    {func(st *ha.Status) { st.Settings.Tags.NoFailover = true }, false},
+		"a cascade":     {func(st *ha.Status) { st.Settings.Tags.ReplicateFrom = "b" }, false},
+		"nobody copies": {func(st *ha.Status) { st.Settings.Slots.Permanent = nil }, false},
 		"the user's setting": {func(st *ha.Status) {
 			st.Settings.Postgres = postgres.Settings{Parameters: map[string]string{"sync_replication_slots": "on"}}
 		}, true},

@@ -182,7 +182,9 @@ func isWALRemoved(ctx context.Context, conn postgres.Conn, t postgres.Task) bool
 // ensureUpstreamSlot creates the slot that this standby will stream through, if it is missing. The
 // upstream's agent does that too, but it may have died during the promotion. The commits that its
 // server acknowledges from then on must still reach a standby.
-func (i *Instance) ensureUpstreamSlot(ctx context.Context, conn postgres.Conn, u *postgres.Upstream, systemID string) error {
+func (i *Instance) ensureUpstreamSlot(
+	ctx context.Context, conn postgres.Conn, u *postgres.Upstream, systemID string,
+) error {
 	if u.Slot == "" {
 		return nil
 	}

@@ -84,7 +84,8 @@ func sameServer(a, b *dcs.MemberData) bool {
 		a.Timeline == b.Timeline && a.ReplicationState == b.ReplicationState &&
 		a.PendingRestart == b.PendingRestart && maps.Equal(a.PendingRestartReason, b.PendingRestartReason) &&
 		reflect.DeepEqual(a.CheckpointAfterPromote, b.CheckpointAfterPromote) &&
-		a.TanistOutdated == b.TanistOutdated && a.TanistPaused == b.TanistPaused && a.TanistUnopened == b.TanistUnopened &&
+		a.TanistOutdated == b.TanistOutdated && a.TanistPaused == b.TanistPaused &&
+		a.TanistUnopened == b.TanistUnopened &&
 		a.TanistLockedOut == b.TanistLockedOut && a.TanistLeftOut == b.TanistLeftOut &&
 		a.TanistSlots == b.TanistSlots && a.TanistCopy == b.TanistCopy &&
 		a.TanistAils == b.TanistAils && a.TanistStandbys == b.TanistStandbys &&

@@ -188,12 +188,25 @@ func vacantNotFounded(now time.Time, v *state.View) Verdict {
 		return wait("another node is bootstrapping the cluster %s again although there is data here; waiting",
 			v.Self.Scope)
 	case v.Before(now, end):
+		if v.Local.Obs.KnowsMembers && isSearchDue(now, v) { // a single one could miss a restart
+			return searchOutsideMembers(v)
+		}
 		return wait("the store does not know the cluster, but there is data here: " +
 			"waiting for a leader that may be alive").until(end)
 	case v.Local.Obs.KnowsMembers && !isFailoverCandidate(now, v):
 		return awaitOutsideMembers(now, v)
 	}
 	return pass("the cluster is known in the store, or enough time has passed")
+}
+
+func isSearchDue(now time.Time, v *state.View) bool {
+	last := v.LastResult(postgres.TaskFindMember)
+	return last == nil || !v.Before(now, last.At.Add(v.Settings.LoopWait))
+}
+
+func searchOutsideMembers(v *state.View) Verdict {
+	t := postgres.Task{Kind: postgres.TaskFindMember, Members: v.MemberServers()}
+	return act("the store does not know the cluster: does a former member run without it?", state.RunTask{Task: t})
 }
 
 // awaitOutsideMembers waits until no former member outside of this store has answered for W. A
@@ -205,9 +218,8 @@ func awaitOutsideMembers(now time.Time, v *state.View) Verdict {
 	switch {
 	case isClear && v.Before(now, last.At.Add(w)):
 		return pass("no former member runs outside of this store")
-	case last == nil || !v.Before(now, last.At.Add(v.Settings.LoopWait)):
-		t := postgres.Task{Kind: postgres.TaskFindMember, Members: v.MemberServers()}
-		return act("the store does not know the cluster: does a former member run without it?", state.RunTask{Task: t})
+	case isSearchDue(now, v):
+		return searchOutsideMembers(v)
 	case last.Fault != nil:
 		return wait("the store does not know the cluster, and its former members cannot be asked: %s",
 			last.Fault.Text).asFailure()

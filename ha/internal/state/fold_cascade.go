@@ -60,7 +60,7 @@ func isStreamIdle(v *View, before *postgres.SQLFacts) bool {
 }
 
 // canEndBypass reports whether the upstream has got further WAL, and the standby has caught up with
-// it or gets none from the leader. Each failure doubles the wait, as each try interrupts the stream.
+// it or gets none from the leader. Each failure doubles the wait, as a try interrupts the stream.
 func canEndBypass(now time.Time, v *View) bool {
 	b, m := v.Rejoin.Bypass, v.Store.Cluster.Member(v.Settings.Tags.ReplicateFrom)
 	if m == nil || m.Data.XLogLocation <= uint64(b.At) || now.Sub(b.Since) < cascadeStallLimit<<min(b.Tries-1, 8) {
