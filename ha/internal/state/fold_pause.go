@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -84,7 +85,7 @@ func isInTransition(v *View) bool {
 		v.IsVacant() && v.isNamedSuccessor():
 		return true
 	case t == nil:
-		return v.HasData() && !v.IsRunning()
+		return v.HasData() && !v.IsRunning() && !slices.Contains(v.Settings.PausedMembers, v.Self.Name)
 	case LeavesServerAlone(t.Task.Kind):
 		return false
 	}
