@@ -28,7 +28,9 @@ type cachedConfig struct {
 func (n *Node) saveConfig(now time.Time) {
 	v, c := &n.machine.view, &n.cached
 	due := v.Store.Cluster.Config != nil && now.Sub(c.checked) >= cacheCheckInterval
-	due = v.IsRunning() && (due || !bytes.Equal(v.ConfigRaw, c.raw))
+	isOurs := v.HasData() && v.Task == nil && v.SystemID() != "" && v.SystemID() == v.LocalSystemID()
+	// A stopped server's copy must not get old either: it may be written to a store that is empty.
+	due = v.IsRunning() && due || (v.IsRunning() || isOurs) && !bytes.Equal(v.ConfigRaw, c.raw)
 	if n.cfg.Cache == nil || !due && !wasCopiedSince(v, c.checked) {
 		return
 	}
