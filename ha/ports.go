@@ -60,8 +60,9 @@ type SyncStore interface {
 
 // Postgres is the local server. postgres/instance implements it.
 //
-// If it also has the method RememberMembers([]postgres.Upstream), which must not block, it is told
-// the members' servers after each read of the store, for [postgres.TaskFindMember].
+// If it also has the method RememberMembers([]postgres.Upstream, []string), which must not block,
+// it is told the members' servers and the names of removed members after each read of the store,
+// for [postgres.TaskFindMember].
 type Postgres interface {
 	// Observe observes the server once, within the context's deadline. It never fails: what could
 	// not be seen is absent.

@@ -71,12 +71,22 @@ func (n *Node) publish(now, next time.Time) {
 	}
 }
 
+type memberRecorder interface {
+	RememberMembers(present []postgres.Upstream, removed []string)
+}
+
 // rememberMembers passes on the members of each read that shows the cluster of our data.
 func (n *Node) rememberMembers(v *state.View) {
-	p, ok := n.cfg.Postgres.(interface{ RememberMembers([]postgres.Upstream) })
+	p, ok := n.cfg.Postgres.(memberRecorder)
 	if ok && !v.Store.At.Equal(n.membersAt) && v.SystemID() != "" && v.SystemID() == v.LocalSystemID() {
 		n.membersAt = v.Store.At
-		p.RememberMembers(v.MemberServers())
+		var removed []string
+		for _, d := range v.Store.Cluster.Left {
+			if d.Removed {
+				removed = append(removed, d.Name)
+			}
+		}
+		p.RememberMembers(v.MemberServers(), removed)
 	}
 }
 

@@ -20,17 +20,23 @@ const (
 
 // memberRecord is the state of RememberMembers.
 type memberRecord struct {
-	latest  atomic.Pointer[[]postgres.Upstream]
+	latest  atomic.Pointer[knownMembers]
 	writing sync.Mutex
 	failed  atomic.Bool // the last write has failed
 }
 
+type knownMembers struct {
+	present []postgres.Upstream
+	removed []string
+}
+
 // RememberMembers records the cluster's members beside the data directory, in the background, for
 // [postgres.TaskFindMember]. Absent members stay in the record: they may come back, and lead, while
-// this agent is down.
-func (i *Instance) RememberMembers(all []postgres.Upstream) {
+// this agent is down. Those that an operator has removed do not.
+func (i *Instance) RememberMembers(present []postgres.Upstream, removed []string) {
 	r := &i.members
-	if last := r.latest.Swap(&all); last != nil && slices.Equal(*last, all) && !r.failed.Load() {
+	last := r.latest.Swap(&knownMembers{present, removed})
+	if last != nil && slices.Equal(last.present, present) && slices.Equal(last.removed, removed) && !r.failed.Load() {
 		return
 	}
 	i.life.Go(func(context.Context) {
@@ -44,15 +50,18 @@ func (i *Instance) RememberMembers(all []postgres.Upstream) {
 	})
 }
 
-func (i *Instance) recordMembers(present []postgres.Upstream) error {
+func (i *Instance) recordMembers(known knownMembers) error {
 	former, err := i.data.ReadMembers()
 	if err != nil {
 		i.log.Warn("the record of the other members is replaced", "error", err)
 	}
-	absent := withoutMembers(former, present)
-	all := slices.Concat(present, absent[:min(len(absent), maxAbsentMembers)])
+	hadRecord := len(former) > 0 || err != nil
+	absent := slices.DeleteFunc(withoutMembers(former, known.present), func(m postgres.Upstream) bool {
+		return slices.Contains(known.removed, m.Name)
+	})
+	all := slices.Concat(known.present, absent[:min(len(absent), maxAbsentMembers)])
 	all = slices.DeleteFunc(all, func(m postgres.Upstream) bool { return m.Name == i.cfg.Name })
-	if len(all) == 0 && err == nil {
+	if len(all) == 0 && !hadRecord {
 		return nil
 	}
 	return i.data.WriteMembers(all)

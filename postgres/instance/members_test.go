@@ -15,11 +15,10 @@ func TestFindFormerMember(t *testing.T) {
 		if b.observe().KnowsMembers {
 			t.Fatal("a new copy knows members")
 		}
-		b.RememberMembers([]postgres.Upstream{*stranger.upstream(), *a.upstream(), *b.upstream()})
+		b.RememberMembers([]postgres.Upstream{*stranger.upstream(), *a.upstream(), *b.upstream()}, nil)
 		b.eventually("the record", func(o postgres.Observation) bool { return o.KnowsMembers })
-		if err := b.recordMembers([]postgres.Upstream{*b.upstream()}); err != nil { // the others are absent
-			t.Fatal(err)
-		}
+		alone := knownMembers{present: []postgres.Upstream{*b.upstream()}} // the others are absent
+		must(t, b.recordMembers(alone))
 		find := func(present ...postgres.Upstream) *postgres.Upstream {
 			return b.mustRun(postgres.Task{Kind: postgres.TaskFindMember, Members: present}).Member
 		}
@@ -36,6 +35,11 @@ func TestFindFormerMember(t *testing.T) {
 		a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
 		if m := find(); m != nil {
 			t.Errorf("found %v, although no other server of the cluster runs", m)
+		}
+		alone.removed = []string{"a", "c"}
+		must(t, b.recordMembers(alone))
+		if left, err := b.data.ReadMembers(); err != nil || len(left) != 0 {
+			t.Errorf("after their removal the record has %v (%v)", left, err)
 		}
 	})
 }
