@@ -177,8 +177,8 @@ func vacantPriority(now time.Time, v *state.View) Verdict {
 	switch {
 	case r.tied == "" || v.IsPrimary():
 		return pass("no member with as much WAL has a higher priority")
-	case isRequestedCandidate(now, v):
-		return pass("an operator named this node")
+	case isRequestedCandidate(now, v), lagBehindLastLeader(v) > v.Settings.MaximumLagOnFailover:
+		return pass("an operator named this node, or both lag too far")
 	}
 	line := report.PriorityLine(r.tied, r.tiedPriority, v.Settings.Tags.FailoverPriority)
 	return r.waitFor("%s", line).until(r.tiedEnd)
