@@ -128,11 +128,12 @@ func (s *Server) StreamsFrom(up *Server) bool { return s.streaming && s.upstream
 // settings.
 func (s *Server) ReplayPaused() bool { return s.limits.paused }
 
-// Unserved reports whether the server is a new copy that follows up, and lacks part of the WAL that
-// up does not have any more: it has to be reinitialized.
+// Unserved reports whether the server is a new copy that follows up, and lacks WAL or a history
+// file that up does not have: it has to be reinitialized.
 func (s *Server) Unserved(up *Server) bool {
 	isNew := s.onConsistent != nil || s.replaced != nil
-	return isNew && s.upstream == up.host.Name() && !up.hasWALFrom(s.walEnd())
+	return isNew && s.upstream == up.host.Name() &&
+		(!up.hasWALFrom(s.walEnd()) || s.needsRemovedWAL(up, postgres.Task{Timeline: s.tl, End: s.walEnd()}))
 }
 
 // String describes the full state, for debugging.
