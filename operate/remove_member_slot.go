@@ -45,7 +45,7 @@ func (c *Cluster) releaseSlot(ctx context.Context, member string, report reporte
 		report.printf(Step, member, "no member has the slot %s any more", slot)
 	}
 	if len(unknown) > 0 {
-		report.printf(Warning, member, "no report of the slots on %s: %s may still be there",
+		report.printf(Warning, member, "no report of the slots on %s: the slot %s may still be there",
 			strings.Join(unknown, ", "), slot)
 	}
 	if len(unable) > 0 {
