@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -47,4 +48,30 @@ func TestWipeChecksTheClone(t *testing.T) {
 	mustWrite(t, wal+"/walg_data/walg_archive_status/000000010000000000000001", "")
 	b.mustRun(postgres.Task{Kind: postgres.TaskWipe, Upstream: a.upstream()})
 	b.mustRun(clone)
+}
+
+func TestWipeNeedsTwoFreeSenders(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	b := standbyOf(t, a, "b")
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.eventually("no sender", func(o postgres.Observation) bool { return o.SQL != nil && len(o.SQL.Senders) == 0 })
+	var others []postgres.Conn
+	for {
+		to := b.roles.Replication.Conninfo("127.0.0.1", a.cfg.Port, "replication")
+		conn, err := b.roles.OpenReplication(t.Context(), to)
+		if sqlresult.Code(err) == postgres.CodeTooManyConnections {
+			break
+		}
+		must(t, err)
+		t.Cleanup(func() { sqlresult.Close(conn) })
+		others = append(others, conn)
+	}
+
+	wipe := postgres.Task{Kind: postgres.TaskWipe, Upstream: a.upstream()}
+	sqlresult.Close(others[0])
+	_, err := b.tryRun(wipe)
+	wantError(t, err, "the data are kept", "two WAL senders")
+
+	sqlresult.Close(others[1])
+	b.mustRun(wipe)
 }

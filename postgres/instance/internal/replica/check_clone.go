@@ -8,10 +8,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
@@ -56,7 +58,11 @@ func (c *Copier) checkBaseBackup(ctx context.Context, t postgres.Task) error {
 	if _, err := exec.LookPath(c.Data.Programs.Path(program.BaseBackup)); err != nil {
 		return fmt.Errorf("%w (hint: set bin_dir to the folder of the PostgreSQL programs)", err)
 	}
-	id, err := c.identify(ctx, t.Upstream)
+	id, err := c.checkSenders(ctx, t.Upstream)
+	if sqlresult.Code(err) == postgres.CodeTooManyConnections {
+		err = fmt.Errorf("%w (hint: pg_basebackup needs two WAL senders; "+
+			"stop another client of replication there, or raise max_wal_senders)", err)
+	}
 	if err != nil {
 		return fmt.Errorf("log in to %s for replication: %w", t.Upstream.Name, err)
 	}
@@ -72,6 +78,39 @@ func (c *Copier) checkBaseBackup(ctx context.Context, t postgres.Task) error {
 		return err
 	}
 	return c.checkSource(ctx, t, func() int64 { return treeSize(c.Data.Real()) })
+}
+
+// checkSenders holds two WAL senders of u at once, as pg_basebackup does for the files and the WAL.
+// This member's server has stopped, so the sender of its stream counts as free.
+func (c *Copier) checkSenders(ctx context.Context, u *postgres.Upstream) (sqlresult.Identity, error) {
+	files, err := c.awaitSender(ctx, u)
+	if err != nil {
+		return sqlresult.Identity{}, err
+	}
+	defer sqlresult.Close(files)
+	wal, err := c.awaitSender(ctx, u)
+	if err != nil {
+		return sqlresult.Identity{}, err
+	}
+	defer sqlresult.Close(wal)
+	return sqlresult.Identify(ctx, files)
+}
+
+// awaitSender logs in for replication, and repeats that for two seconds while u is full: a sender
+// ends a moment after its client has left, and other members try their logins now and then.
+func (c *Copier) awaitSender(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
+	conninfo := c.Roles.WithCurrentPassword(c.Roles.Replication).Conninfo(u.Host, u.Port, "replication")
+	for retries := 8; ; retries-- {
+		conn, err := c.Roles.OpenReplication(ctx, conninfo)
+		if retries == 0 || sqlresult.Code(err) != postgres.CodeTooManyConnections {
+			return conn, err
+		}
+		select {
+		case <-time.After(250 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
 }
 
 // checkTablespaces looks for what would keep pg_basebackup from filling the folders of tablespaces.
