@@ -112,7 +112,10 @@ func (m *Member) Report(ctx context.Context, r Request) Report {
 		report.Source = m.askSource(ctx, st)
 	case Replication:
 		wanted := slices.DeleteFunc(contactsOf(st), func(c contact) bool { return c.name != ReplicationLogin })
+		senders := make(chan []Check, 1)
+		go func() { senders <- m.checkSenders(ctx, st) }()
 		report.Checks = append(report.Checks, m.contactAll(ctx, wanted)...)
+		report.Checks = append(report.Checks, <-senders...)
 	case Everything:
 		m.checkEverything(ctx, st, r, &report)
 	}
