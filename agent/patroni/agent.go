@@ -28,6 +28,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/watchdog"
 	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/postgres/instance"
@@ -60,6 +61,7 @@ type Agent struct {
 
 	store        dcs.Backend
 	embeddedEtcd *etcdmember.Member // nil unless etcd is embedded in this process
+	etcdDisk     doctor.StoreDisk   // for the checks of embeddedEtcd
 	catalog      *catalog           // nil unless the store is Consul
 	node         *agent.Agent
 	peers        *restclient.Client // sends requests to the other members

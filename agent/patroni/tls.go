@@ -45,6 +45,7 @@ func (a *Agent) checkStore(ctx context.Context) []finding.Finding {
 		return nil
 	}
 	all := a.embeddedEtcd.CheckMajority(ctx, a.Node())
+	all = append(all, a.etcdDisk.Check(ctx, a.cfg.Name, a.cfg.EmbedEtcd.DataDir, a.cfg.PostgreSQL.DataDir)...)
 	if why := a.storeExposure(); why != "" {
 		all = append(all, finding.Newf(finding.StoreOpen, a.cfg.Name,
 			"anybody who reaches the embedded etcd of %s can change the cluster: %s", a.cfg.Name, why))

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
@@ -42,12 +44,33 @@ func (m *Member) checkDisks(st *ha.Status) Check {
 		}
 		seen[d.device] = true
 		details = append(details, fmt.Sprintf("%s: %s", p.what, d))
-		if d.isLow() {
-			findings = append(findings, finding.Newf(finding.DiskLow, st.Name,
-				"the disk of %s on %s has only %s", p.what, st.Name, d))
-		}
+		findings = append(findings, d.findings(p.what, st.Name)...)
 	}
 	return check.judged(strings.Join(details, "; "), findings...)
+}
+
+// StoreDisk checks the disk of an embedded etcd. Its zero value is ready for use.
+type StoreDisk struct{ reading sync.Mutex }
+
+// Check reports a lack of space in dir, unless the check of PostgreSQL's dataDir covers that disk.
+// It returns when ctx ends. A disk that cannot be read is left to the checks of the store itself.
+func (s *StoreDisk) Check(ctx context.Context, member, dir, dataDir string) []finding.Finding {
+	found, _ := unlessHung(ctx, &s.reading, func() []finding.Finding {
+		d, err := diskOf(dir)
+		if err != nil {
+			return nil
+		}
+		return d.ofStore(member, dataDir)
+	})
+	return found
+}
+
+func (d disk) ofStore(member, dataDir string) []finding.Finding {
+	// checkDisks looks at nothing without that folder.
+	if data, err := diskOf(filepath.Join(dataDir, "pg_tblspc")); err == nil && data.device == d.device {
+		return nil
+	}
+	return d.findings("the embedded etcd", member)
 }
 
 // disk is a file system. The sizes are in bytes.
@@ -57,6 +80,14 @@ type disk struct {
 }
 
 func (d disk) isLow() bool { return d.free < d.size/10 && d.free < 50<<30 }
+
+func (d disk) findings(what, member string) []finding.Finding {
+	if !d.isLow() {
+		return nil
+	}
+	f := finding.Newf(finding.DiskLow, member, "the disk of %s on %s has only %s", what, member, d)
+	return []finding.Finding{f}
+}
 
 func (d disk) String() string {
 	free := fmt.Sprintf("%d MB", d.free>>20)
