@@ -186,7 +186,7 @@ func (c *Config) checkAddresses(r *document.Reader) {
 	}
 	// The secret's certificate comes with verify_client. Another one would leave no check at all.
 	if c.TLS.Secret != "" && !c.TLS.AllowPlain && !verifiesClients && c.RestAPI.Username == "" {
-		r.Fail(keyPath("restapi.certfile"), "lets anybody send commands, although tls.secret is set",
+		r.Fail(keyPath("restapi.certfile"), "allows commands without credentials, although tls.secret is set",
 			"add restapi.authentication, or verify_client with cafile and ctl.certfile")
 	}
 }

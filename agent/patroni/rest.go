@@ -44,6 +44,9 @@ func (a *Agent) withRunningTLS(next config.Config) *config.Config {
 	r := &next.RestAPI
 	r.CertFile, r.KeyFile, r.KeyFilePassword = api.CertFile, api.KeyFile, api.KeyFilePassword
 	r.CAFile, r.VerifyClient = api.CAFile, api.VerifyClient
+	if len(r.Allowlist) == 0 && !r.AllowlistIncludeMembers { // the new section may be what replaces it
+		r.Allowlist, r.AllowlistIncludeMembers = api.Allowlist, api.AllowlistIncludeMembers
+	}
 	return &next
 }
 

@@ -136,3 +136,12 @@ func TestLoginChangesWhileTheSecretWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestAllowlistStaysWhileTheSecretWaits(t *testing.T) {
+	a := newAgent(t, t.TempDir()+"/data", closedSection)
+	next := *a.cfg
+	a.restSection.AllowlistIncludeMembers = true
+	if !a.withRunningTLS(next).RestAPI.AllowlistIncludeMembers {
+		t.Error("the allowlist is gone before the certificates that replace it are in use")
+	}
+}
