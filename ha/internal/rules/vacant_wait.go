@@ -214,6 +214,9 @@ func searchOutsideMembers(v *state.View) Verdict {
 // to this store, with WAL that is not here.
 func awaitOutsideMembers(now time.Time, v *state.View) Verdict {
 	last, seen, w := v.LastResult(postgres.TaskFindMember), v.Internal.Outside, v.LongestTTL(now)
+	if v.Store.Cluster.Member(seen.Server.Name) != nil {
+		seen = state.OutsideMember{} // it has arrived, and the election asks it
+	}
 	isClear := last != nil && last.Fault == nil && !last.At.Before(seen.At.Add(w))
 	switch {
 	case isClear && v.Before(now, last.At.Add(w)):
