@@ -29,7 +29,8 @@ func (a *absentMembers) update(s *StoreView, self string) {
 		return s.Cluster.Member(g.Name) != nil
 	})
 	for _, m := range a.present {
-		if m.Name != self && s.Cluster.Member(m.Name) == nil {
+		hadAgent := m.Meta.Session != "" || m.Data.Tanist != "" // otherwise it was written by hand
+		if m.Name != self && hadAgent && s.Cluster.Member(m.Name) == nil {
 			left = append(left, Absent{Name: m.Name, Since: s.At, Last: m.Data})
 		}
 	}

@@ -26,3 +26,11 @@ func TestFailsafeLeaderIsNotCalledGone(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyWithoutSessionIsNotMissed(t *testing.T) {
+	absent := absentMembers{present: []dcs.Member{{Name: "ghost"}, {Name: "b", Meta: dcs.Meta{Session: "s"}}}}
+	absent.update(&StoreView{At: time.Unix(1, 0)}, "a")
+	if len(absent.gone) != 1 || absent.gone[0].Name != "b" {
+		t.Errorf("gone: %+v", absent.gone)
+	}
+}
