@@ -30,6 +30,8 @@ func TestArchiveLimit(t *testing.T) {
 		"a standby cluster that was promoted while it was down": {func(_ *state.View, c *dcs.Cluster) {
 			c.Status, c.History = dcs.Status{Optime: 100}, dcs.History{{Timeline: 2}}
 		}, 0},
+		"one whose leader never wrote /status": {func(_ *state.View, c *dcs.Cluster) { c.Status = dcs.Status{} }, 0},
+
 		"a backup after a loss of everything": {func(v *state.View, _ *dcs.Cluster) { v.Local.Obs.Restored = true }, 0},
 		"a backup beside a standby that runs": {func(v *state.View, c *dcs.Cluster) {
 			v.Local.Obs.Restored = true
@@ -40,6 +42,7 @@ func TestArchiveLimit(t *testing.T) {
 	} {
 		var v state.View
 		v.Store.Known, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
+		v.Store.Cluster.Status = dcs.Status{Optime: 100, Timeline: 1}
 		c.change(&v, &v.Store.Cluster)
 		if got := standbyStart(&v, "").Task.Newest; got != c.want {
 			t.Errorf("%s: a start may follow timeline %d, want %d", name, got, c.want)
@@ -51,6 +54,7 @@ func TestArchiveLimit(t *testing.T) {
 func TestArchiveLimitRises(t *testing.T) {
 	var v state.View
 	v.Settings.Tags.NoStream, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
+	v.Store.Cluster.Status = dcs.Status{Optime: 100, Timeline: 1}
 	v.LastTask = &state.TaskResult{Task: standbyStart(&v, "").Task}
 	if needsHigherArchiveLimit(&v) {
 		t.Error("the limit is set again although nothing has changed")
