@@ -75,7 +75,8 @@ func (a *Authority) Issue(name string, addresses ...string) (*TLSFiles, error) {
 func (a *Authority) IssueUntil(end time.Time, name string, addresses ...string) (*TLSFiles, error) {
 	t := certTemplate(a.nextSerial, name)
 	t.NotAfter = end
-	return a.issue(t, []string{name, "localhost"}, addresses)
+	// libpq 14 matches an address only as a name.
+	return a.issue(t, append([]string{name, "localhost"}, addresses...), addresses)
 }
 
 // IssueCommonName is Issue for a certificate without alternative names, like the one in
