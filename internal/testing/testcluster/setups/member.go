@@ -111,11 +111,16 @@ func (m *member) run(ctx context.Context, args ...string) (string, error) {
 	return out, nil
 }
 
+// ctl runs tanistctl on the member's host. It must succeed.
+func (m *member) ctl(ctx context.Context, args ...string) (string, error) {
+	return m.run(ctx, append([]string{m.s.machine.Programs.Tanistctl(), "-c", m.ConfigFile}, args...)...)
+}
+
 // ctl runs tanistctl on a host whose agent runs. It must succeed.
 func (s *setup) ctl(ctx context.Context, args ...string) (string, error) {
 	for _, m := range s.members {
 		if m.Running() {
-			return m.run(ctx, append([]string{s.machine.Programs.Tanistctl(), "-c", m.ConfigFile}, args...)...)
+			return m.ctl(ctx, args...)
 		}
 	}
 	return "", errors.New("no agent runs")

@@ -4,9 +4,9 @@ package setups
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"strconv"
 	"strings"
@@ -73,12 +73,16 @@ func applyAdoptedSlots(s *setup) {
 
 // patch changes the settings of the running cluster.
 func (s *setup) patch(ctx context.Context, change map[string]any) error {
-	ctx, cancel := s.withTimeout(ctx)
-	defer cancel()
-	code, reply, err := s.turn.leader.RESTWithoutTimeout(ctx, http.MethodPatch, "/config", change)
-	if err == nil && code != http.StatusOK {
-		return fmt.Errorf("PATCH /config: %d: %s", code, reply)
+	text, err := json.Marshal(change)
+	if err != nil {
+		return err
 	}
+	m := s.turn.leader
+	file, err := m.WriteFile("change.json", string(text))
+	if err != nil {
+		return err
+	}
+	_, err = m.ctl(ctx, "edit-config", "--apply", file, "--force")
 	return err
 }
 
