@@ -145,6 +145,10 @@ func isRoutineWarning(message string) bool {
 		"failed to read body of response", "because current member isn't a leader",
 		// logged for a newly created database
 		"Failed to detect schema version", "failed to update storage version",
+		// logged at each start while etcd's log still has a member that was replaced
+		"skipped attributes update of removed member", "ignored streaming request; ID mismatch",
+		// logged while two members join at once: the second asks again
+		"Validation on configuration change failed",
 	}, func(part string) bool { return strings.Contains(message, part) })
 }
 

@@ -49,6 +49,9 @@ func TestOnlyPersistentRoutineWarningsAreLogged(t *testing.T) {
 			log.Error("failed to update storage version")
 		}
 		wantLines("an error that lasts", 1)
+		log.Warn("skipped attributes update of removed member")
+		log.Warn("ignored streaming request; ID mismatch")
+		wantLines("a start after a member was replaced", 0)
 		log.Error("the disk is broken")
 		log.Warn("a file is damaged")
 		wantLines("what is no routine", 2)
