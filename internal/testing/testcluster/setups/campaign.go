@@ -120,6 +120,7 @@ func (c Campaign) job(ctx context.Context, script Script, journal string) jobRes
 	found, err := c.Try(ctx, script)
 	if found != nil && c.Shrink {
 		first, explained := *found, false
+		fmt.Fprintf(c.Progress, "shrinking this failure, which takes minutes: %s\n", first)
 		*found = shrink(first, func(smaller Script) (again *Finding) {
 			// A parallel job may have found and shrunk the same fault.
 			if explained = explained || isFindingInJournal(journal, first); err == nil && !explained {

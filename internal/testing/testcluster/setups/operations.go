@@ -45,6 +45,9 @@ func Operations() []Operation {
 		{"remove-member", "a standby is removed for good, and then added again", turns{(*setup).removeMember}},
 		{lostMajorityOperation, "with embedetcd: all hosts but a standby's are lost, then all but the leader's",
 			turns{(*setup).standbySurvives, (*setup).leaderSurvives}},
+		{"power-cut", "all hosts vanish during a transaction with many savepoints", turns{(*setup).cutPower}},
+		{"mistyped-scope", "a standby runs under another scope for a while", turns{(*setup).mistypeScope}},
+		{"deleted-files", "the leader's database folder is deleted", turns{(*setup).deleteFiles}},
 		{"settings", "work_mem is changed", turns{(*setup).changeSettings}},
 		{idleOperation, "nothing happens for a while; it comes last", turns{(*setup).idle}},
 	}

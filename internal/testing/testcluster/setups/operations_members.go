@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -112,6 +113,7 @@ func (s *setup) recoverOn(ctx context.Context, survivor *member) error {
 	for _, m := range s.members {
 		s.turn.allowedStarts[m] = 2 // a lost one may start before it learns that it has diverged
 	}
+	s.allowNotice(finding.ArchiveGap, "pg_receivewal") // a recovered store skips timeline numbers
 	s.turn.allowedStarts[survivor] = 0
 	if survivor == s.turn.leader {
 		s.turn.allowedStarts[survivor] = 1 // as a standby, when its authority ends

@@ -1,0 +1,120 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// Operations in which the site or an operator fails, and not one process.
+
+// manySavepoints makes more subtransactions than a snapshot has room for. A server that starts from
+// a checkpoint within them admits nobody until it gets more WAL, and without a leader it gets none.
+var manySavepoints = "begin;" + strings.Repeat("savepoint s; insert into bench values (-3, 0);", 70)
+
+// cutPower loses all hosts during such a transaction, and starts them together.
+func (s *setup) cutPower(ctx context.Context) error {
+	s.turn.expectsWarnings, s.turn.crashed, s.turn.lostHost = true, true, s.turn.leader
+	for _, m := range s.members {
+		s.turn.allowedStarts[m] = 3 // without a leader, for its upstream, and after a rewind
+	}
+	if err := s.loseHostsInTransaction(ctx); err != nil {
+		return err
+	}
+	for _, m := range s.members {
+		if err := errors.Join(m.Heal(), m.start(ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *setup) loseHostsInTransaction(ctx context.Context) error {
+	ctx, cancel := s.withTimeout(ctx)
+	defer cancel()
+	conn, err := s.primary().connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	if _, err := conn.Exec(ctx, manySavepoints); err != nil {
+		return fmt.Errorf("begin a transaction with savepoints: %w", err)
+	}
+	for _, m := range s.hosts() { // a standby starts from a checkpoint that it has replayed
+		if err := errors.Join(s.primary().exec(ctx, "checkpoint"), s.awaitStreaming(ctx)); err != nil {
+			return err
+		}
+		if err := m.exec(ctx, "checkpoint"); err != nil {
+			return err
+		}
+	}
+	for _, m := range s.others(nil) { // the leader first, so that /sync stays as it is
+		if err := s.killHost(ctx, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// staysOut matches the reasons of a member with another scope. On Kubernetes its pod has the label
+// of the right one.
+var staysOut = regexp.MustCompile("without a key here|lacks one of the labels")
+
+// mistypeScope restarts a standby under a scope that has no keys. It must not lead there.
+func (s *setup) mistypeScope(ctx context.Context) error {
+	m := s.candidate(ctx)
+	s.turn.expectsWarnings, s.turn.allowedStarts[m] = true, 2
+	mistyped := maps.Clone(m.config)
+	mistyped["scope"] = "mistyped"
+	if err := m.restartWith(ctx, mistyped); err != nil {
+		return err
+	}
+	err := s.await(ctx, m.Name+" to stay out", func(context.Context) error {
+		if !staysOut.MatchString(m.Log()[s.turn.before[m].logLength:]) {
+			return errors.New("its log gives no reason")
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return m.restartWith(ctx, m.config)
+}
+
+func (m *member) restartWith(ctx context.Context, config map[string]any) error {
+	if err := errors.Join(m.stop(ctx), m.WriteConfig(config)); err != nil {
+		return err
+	}
+	return m.start(ctx)
+}
+
+// deleteFiles removes the folder of the clients' database under the running leader. The operator
+// then moves the leader, and replaces the copy.
+func (s *setup) deleteFiles(ctx context.Context) error {
+	old, next := s.turn.leader, s.candidate(ctx)
+	s.turn.expectsWarnings, s.turn.crashed, s.turn.cloned, s.turn.allowedStarts[old] = true, true, old, 3
+	oid, err := old.queryValue(ctx, "select oid::text from pg_database where datname = current_database()")
+	if err != nil {
+		return err
+	}
+	folder := filepath.Join(old.DataDir, "base", oid)
+	// A rename cannot fail on files that the server creates meanwhile.
+	if err := errors.Join(os.Rename(folder, folder+".gone"), os.RemoveAll(folder+".gone")); err != nil {
+		return err
+	}
+	_, err = s.ctl(ctx, "switchover", "--leader", old.Name, "--candidate", next.Name, "--force")
+	leader, errLeader := s.awaitLeader(ctx, old)
+	if errLeader != nil { // else the agent may have handed over before the command did
+		return errors.Join(err, errLeader)
+	}
+	s.turn.leader = leader
+	_, err = s.ctl(ctx, "reinit", s.Scope, old.Name, "--force", "--wait")
+	return err
+}
