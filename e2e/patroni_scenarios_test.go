@@ -25,7 +25,7 @@ var deliberateDifferences = map[string]struct {
 }{
 	"own-keys": {`\w+/(tanist|events|news|left/n\d)\b.*: - \| .*`, true,
 		"also `tanist`, `events`, `left/NAME` and `news`"},
-	"own-fields": {`\w+/members/n\d\.tanist(_format|_ttl)?: - \| .*`, true,
+	"own-fields": {`\w+/(members/n\d\.tanist(_format|_ttl|_dir_id)?|status\.tanist_\S+): - \| .*`, true,
 		"fields whose names begin with `tanist`"},
 	"marks": {`\w+/status\.slots\.(copied|synced|restart):\w+: - \| POSITION`, true,
 		"such as `synced:NAME`"},
