@@ -3,6 +3,7 @@
 package setups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -115,6 +116,12 @@ func (s *setup) deleteFiles(ctx context.Context) error {
 		return errors.Join(err, errLeader)
 	}
 	s.turn.leader = leader
-	_, err = s.ctl(ctx, "reinit", s.Scope, old.Name, "--force", "--wait")
-	return err
+	errEarly := s.await(ctx, old.Name+" to see the new primary", func(context.Context) error {
+		_, err = s.ctl(ctx, "reinit", s.Scope, old.Name, "--force", "--wait")
+		if err != nil && strings.Contains(err.Error(), "nothing to copy") {
+			return err
+		}
+		return nil
+	})
+	return cmp.Or(errEarly, err)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -54,16 +55,34 @@ func (r *routedClients) begin(ctx context.Context) error {
 	return r.writers.AwaitCommit(waiting)
 }
 
-func (r *routedClients) startPgBouncer(ctx context.Context) (err error) {
-	s, settings, restapi := r.s, "", ""
-	if m := s.turn.leader; m.Scheme == "https" {
-		files, err := s.Authority.IssueCommonName("postgres")
-		if err != nil {
-			return err
-		}
-		settings = fmt.Sprintf("server_tls_sslmode = verify-ca\nserver_tls_ca_file = %s\n"+
-			"server_tls_cert_file = %s\nserver_tls_key_file = %s", files.CA, files.Cert, files.Key)
-		restapi = fmt.Sprintf("restapi: {cacert: %s, certfile: %s, keyfile: %s}", files.CA, files.Cert, files.Key)
+// routerTLS returns what PgBouncer and its follower need to get in.
+func (s *setup) routerTLS(ctx context.Context) (settings, follower string, err error) {
+	const restapiText = "restapi: {cacert: %s, certfile: %s, keyfile: %s}"
+	m := s.turn.leader
+	if s.has("secret") {
+		dir := m.Dir + "/router"
+		_, err := m.ctl(ctx, "certificate", dir, "--client", "router")
+		members := strings.ReplaceAll(strings.Join(routetest.Members(s.Cluster), ", "), "http:", "https:")
+		restapi := fmt.Sprintf(restapiText, dir+"/ca.crt", dir+"/router.crt", dir+"/router.key")
+		return "", restapi + "\nmembers: [" + members + "]", err // the later key counts
+	}
+	if m.Scheme != "https" {
+		return "", "", nil
+	}
+	files, err := s.Authority.IssueCommonName("postgres")
+	if err != nil {
+		return "", "", err
+	}
+	settings = fmt.Sprintf("server_tls_sslmode = verify-ca\nserver_tls_ca_file = %s\n"+
+		"server_tls_cert_file = %s\nserver_tls_key_file = %s", files.CA, files.Cert, files.Key)
+	return settings, fmt.Sprintf(restapiText, files.CA, files.Cert, files.Key), nil
+}
+
+func (r *routedClients) startPgBouncer(ctx context.Context) error {
+	s := r.s
+	settings, follower, err := s.routerTLS(ctx)
+	if err != nil {
+		return err
 	}
 	if err := s.primary().exec(ctx, routetest.CreateTable); err != nil {
 		return err
@@ -71,7 +90,7 @@ func (r *routedClients) startPgBouncer(ctx context.Context) (err error) {
 	if err := s.awaitStreaming(ctx); err != nil { // now no failover may lose the table
 		return err
 	}
-	if r.bouncer, err = routetest.StartPgBouncer(ctx, s.Cluster, "pgbouncer", settings, restapi); err != nil {
+	if r.bouncer, err = routetest.StartPgBouncer(ctx, s.Cluster, "pgbouncer", settings, follower); err != nil {
 		return err
 	}
 	if r.pool, err = r.bouncer.Pool(context.WithoutCancel(ctx), "postgres"); err == nil {
