@@ -75,8 +75,7 @@ func (a *Authority) Issue(name string, addresses ...string) (*TLSFiles, error) {
 func (a *Authority) IssueUntil(end time.Time, name string, addresses ...string) (*TLSFiles, error) {
 	t := certTemplate(a.nextSerial, name)
 	t.NotAfter = end
-	// libpq 14 matches an address only as a name.
-	return a.issue(t, append([]string{name, "localhost"}, addresses...), addresses)
+	return a.issue(t, []string{name, "localhost"}, addresses)
 }
 
 // IssueCommonName is Issue for a certificate without alternative names, like the one in
@@ -106,7 +105,7 @@ func (a *Authority) issue(t *x509.Certificate, hosts, addresses []string) (*TLSF
 	a.nextSerial++
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	t.DNSNames = hosts
+	t.DNSNames = append(hosts, addresses...) // libpq 14 matches an address only as a name
 	for _, ip := range addresses {
 		t.IPAddresses = append(t.IPAddresses, net.ParseIP(ip))
 	}

@@ -59,7 +59,8 @@ func (s *setup) checkRemoved(ctx context.Context, removed *member) error {
 			return err
 		}
 	}
-	if out, err := s.ctl(ctx, "list"); err != nil || strings.Contains(out, removed.Name) {
+	// The tag replicatefrom of another member may still name it.
+	if out, err := s.ctl(ctx, "list"); err != nil || strings.Contains(out, "| "+removed.Name+" ") {
 		return errors.Join(fmt.Errorf("list says: %s", out), err)
 	}
 	if s.Kind != testcluster.EmbedEtcdStore {

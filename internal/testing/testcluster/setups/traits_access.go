@@ -84,7 +84,7 @@ func applySecret(s *setup) {
 }
 
 func applyAddressCertificate(m *member) (*testcluster.TLSFiles, error) {
-	return m.s.Authority.Issue(m.Host, m.Host) // libpq 14 matches an address only as a name
+	return m.s.Authority.Issue(m.Host, m.Host)
 }
 
 func applyCommonNameCertificate(m *member) (*testcluster.TLSFiles, error) {
