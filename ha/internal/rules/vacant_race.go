@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -88,6 +89,10 @@ func vacantOwnPosition(now time.Time, v *state.View) Verdict {
 func vacantReceiving(now time.Time, v *state.View) Verdict {
 	if v.IsPrimary() || v.Vacancy.Moved.IsZero() {
 		return pass("no more WAL arrives")
+	}
+	if last := v.Vacancy.Last; v.Settings.StandbyCluster && last != nil &&
+		(last.Data.Role == dcs.RoleStandbyLeader || last.Data.Role == dcs.RoleReplica) {
+		return pass("the WAL comes from the source of the standby cluster")
 	}
 	end := v.Vacancy.Since.Add(v.Settings.PrimaryRaceBackoff)
 	if lastLeaderMayBeGuarded(&v.Vacancy) {
