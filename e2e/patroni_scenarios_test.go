@@ -39,7 +39,7 @@ var deliberateDifferences = map[string]struct {
 		"the only member is restarted cleanly"},
 	"application-slot": {`demo/status\.slots\.app: - \| POSITION`, false,
 		"the positions of applications' failover slots"},
-	"missing-copy": {`demo/members/n\d\.tanist_slots: - \| n\d has no copy of the logical slots feed.*`, false,
+	"missing-copy": {`demo/members/n\d\.tanist_(slots|findings): - \| .*n\d has no copy of the logical slots feed.*`, false,
 		"fields whose names begin with `tanist`"},
 	"standby-leader": {`remote/members/n\d\.checkpoint_after_promote: false \| -`, false,
 		"the key of a standby leader"},
