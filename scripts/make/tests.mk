@@ -31,8 +31,9 @@ test-patroni: packages-test
 
 ## the packages on new Debian machines, and the image (RUN=TestContainer)
 # It downloads Debian once. The tests get namespaces of their own, so nothing outlives them.
+# TestManifests needs a network, and belongs to test-kubernetes.
 test-dist: dist out/_debian-root
-	TANIST_DIST=$(CURDIR)/out/dist $(GOTEST) -count=1 -v -run '$(RUN)' -exec 'unshare --net --mount --pid --mount-proc --kill-child' ./packaging
+	TANIST_DIST=$(CURDIR)/out/dist $(GOTEST) -timeout 2h -count=1 -v -run '$(RUN)' -skip TestManifests -exec 'unshare --net --mount --pid --mount-proc --kill-child' ./packaging
 
 ## the recipes of docs/applications.md under writing clients (PGBOUNCER=PROGRAM)
 test-route: packages-recipes
