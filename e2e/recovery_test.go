@@ -49,12 +49,15 @@ func takesOverFromABrokenServer(c *cluster) {
 	c.must(old.WriteConfig(cfg))
 	c.must(old.Reload())
 	c.awaitStatus(old, "waits for a restart", hasPendingRestart)
+	// Else the agent would start it with the previous settings.
+	c.query(old, "alter system set shared_preload_libraries = not_installed")
 	c.must(old.KillPostmaster())
 	leader := c.awaitNewLeader(old)
 	eventually(c.t, "the callback runs", func() (bool, string) {
 		raw, err := os.ReadFile(callbackLog)
 		return strings.Contains(string(raw), "on_role_change demoted "+c.Scope+"\n"), fmt.Sprint(string(raw), err)
 	})
+	c.must(os.Truncate(old.DataDir+"/postgresql.auto.conf", 0))
 	c.setTags(old, nil)
 	if now := c.awaitHealthy(); now != leader {
 		c.t.Errorf("%s leads, %s did", now.Name, leader.Name)

@@ -20,8 +20,8 @@ func archiveLimit(v *state.View) (newest postgres.Timeline) {
 	if l := v.Rejoin.Lineage; l != nil && !l.InRecovery && l.LSN != 0 {
 		newest = l.Timeline
 	}
-	// A standby leader publishes no timeline, and may end before it publishes anything. Its source's
-	// timelines are in no key, and the cluster must replay them before it is promoted.
+	// A standby leader publishes no timeline, and may end before it publishes anything. Its
+	// source's timelines are in no key, and the cluster must replay them before it is promoted.
 	mayHaveSource := v.Settings.StandbyCluster || c.Status.Timeline == 0
 	if mayHaveSource || v.SystemID() == "" || v.StoreChanged() || isFirstRestoredBackup(v) {
 		if u := v.Upstream(); u == nil || u.NoStream {
