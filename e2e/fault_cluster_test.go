@@ -41,6 +41,7 @@ type faultRun struct {
 	// if that never happened. Replication is asynchronous, so commits from that server's last
 	// second may be lost.
 	crashedAt time.Duration
+	crashTook time.Duration // from then until the last of its processes was hit
 }
 
 // holdScript waits while its host's folder has the file hold.WHAT. A number in that file lets that
@@ -200,7 +201,7 @@ func (s *faultRun) recoverAndCheck() {
 	defer cancel()
 	leader, losses, err := s.workload.Judge(ctx, func(a writers.Ack) bool {
 		return s.crashedAt != 0 && a.Server == s.index(s.leader) &&
-			a.Got >= s.crashedAt-time.Second && a.Sent <= s.crashedAt+time.Second
+			a.Got >= s.crashedAt-time.Second && a.Sent <= s.crashedAt+s.crashTook+time.Second
 	})
 	s.must(err)
 	for _, n := range s.Nodes {

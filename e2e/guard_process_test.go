@@ -181,11 +181,12 @@ func groupSignalWhileFrozen(s *faultRun) {
 	})
 }
 
-// terminateAll sends SIGTERM to all processes of the leader's host. It notes the time afterwards,
-// because the search for them can take over a second on a busy machine.
+// terminateAll sends SIGTERM to all processes of the leader's host. The search for them and the
+// signals can take over a second on a busy machine.
 func (s *faultRun) terminateAll() {
-	s.leader.SignalAll(syscall.SIGTERM)
 	s.crashedAt = s.workload.Since()
+	s.leader.SignalAll(syscall.SIGTERM)
+	s.crashTook = s.workload.Since() - s.crashedAt
 }
 
 // awaitNoProcesses waits until the node has no server and no guard left.
