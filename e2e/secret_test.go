@@ -61,8 +61,8 @@ func TestCloseAndRotate(t *testing.T) {
 	}
 	t.Logf("%d commits, with at most %v between two", len(writer.Acks), writer.longestGap())
 	c.ctl("switchover", "--force") // each server has loaded the last certificate
-	c.awaitNewLeader(leader)
-	c.checkClosed(c.awaitHealthy())
+	c.awaitHealthCheck(leader, "/replica", http.StatusOK)
+	c.checkClosed(c.awaitNewLeader(leader))
 }
 
 // setTLS gives the files of all members that section.
