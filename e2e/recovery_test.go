@@ -49,7 +49,7 @@ func takesOverFromABrokenServer(c *cluster) {
 	c.must(old.WriteConfig(cfg))
 	c.must(old.Reload())
 	c.awaitStatus(old, "waits for a restart", hasPendingRestart)
-	// Else the agent would start it with the previous settings.
+	// The agent falls back to its previous settings, but cannot undo an ALTER SYSTEM.
 	c.query(old, "alter system set shared_preload_libraries = not_installed")
 	c.must(old.KillPostmaster())
 	leader := c.awaitNewLeader(old)

@@ -110,9 +110,10 @@ func (s *setup) deleteFiles(ctx context.Context) error {
 	if err := errors.Join(os.Rename(folder, folder+".gone"), os.RemoveAll(folder+".gone")); err != nil {
 		return err
 	}
+	// The command may fail, as the server cannot stop cleanly. Then the agent must hand over.
 	_, err = s.ctl(ctx, "switchover", "--leader", old.Name, "--candidate", next.Name, "--force")
 	leader, errLeader := s.awaitLeader(ctx, old)
-	if errLeader != nil { // else the agent may have handed over before the command did
+	if errLeader != nil {
 		return errors.Join(err, errLeader)
 	}
 	s.turn.leader = leader
