@@ -114,12 +114,13 @@ func hasWALForSlot(v *View, slot string) bool {
 }
 
 // oldestWAL is the position from which our standby certainly has the WAL, by its last checkpoint
-// and its slots.
+// and its logical slots. A physical slot is no proof: it stands where its client says, also before
+// the start of a new copy.
 func oldestWAL(v *View) postgres.LSN {
 	c := v.Local.Obs.Control
 	oldest := c.Checkpoint
 	for _, s := range v.Local.Obs.SQL.Slots {
-		if s.RestartLSN != 0 && !s.Lost() {
+		if !s.Physical && s.RestartLSN != 0 && !s.Lost() {
 			oldest = min(oldest, s.RestartLSN)
 		}
 	}
