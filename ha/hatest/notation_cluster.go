@@ -152,13 +152,11 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 	p := s.parsePeerKind(name, w)
 	a := &p.Answer
 	for w.hasMore() {
-		switch x := w.next(); x {
-		case "tl":
-			a.Position.Timeline = w.timeline()
-		case "lsn":
-			a.Position.LSN = w.lsn()
-		case "replayed":
-			a.Replayed = w.lsn()
+		x := w.next()
+		if parsePeerAnswer(a, x, w) {
+			continue
+		}
+		switch x {
 		case "catches-up": // TIME: when its backlog last shrank
 			p.Internal.BacklogShrank = w.time()
 		case "asked":
@@ -166,56 +164,22 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			p.At = p.AskedAt.Add(10 * time.Millisecond)
 		case "at":
 			p.At = w.time()
-		case "start-id":
-			a.StartID = w.next()
-		case "leads":
-			a.Leads = true
-		case "unswept":
-			a.Unswept = true
-		case "failsafe-active":
-			a.FailsafeActive = true
-		case "slots": // its logical slots, with commas, or none
-			a.LogicalSlots = strings.Split(w.next(), ",")
 		case "undecided": // TIME: since when it has had no exact position
 			p.Undecided = w.time()
-		case "state":
-			a.State = dcs.State(strings.ReplaceAll(w.next(), "-", " "))
-		case "lower-bound":
-			a.LowerBound = true
 		case "unverified": // TIME: since when its position has stood still
 			a.Unverified, p.Steady = true, w.time()
 		case "steady": // TIME: since when it has reported this position
 			p.Steady = w.time()
 		case "seen": // TIME: of the observation that the answer rests on
 			p.Seen = w.time()
-		case "no-data":
-			a.NoData = true
-		case "gave-up":
-			a.GaveUp = "it could not start"
 		case "prompted": // when it was asked
 			p.Sent, p.Prompted = p.AskedAt, p.AskedAt
 		case "sender-ended":
 			p.SenderEnded = w.time()
 		case "logged-in": // TIME: when its agent last opened a new session
 			a.LoginAge = p.AskedAt.Sub(w.time())
-		case "not-streaming":
-			a.NotStreaming = true
-		case "nofailover":
-			a.Tags.NoFailover = true
-		case "no-watchdog":
-			a.WatchdogFailed = true
-		case "leaving":
-			a.Leaving = true
-		case "replay-held":
-			a.ReplayHeld = true
-		case "no-store":
-			a.NoStore = true
 		case "answering": // TIME: since when
 			p.Internal.Answering = w.time()
-		case "unfit":
-			a.Unfit = "its disk is full"
-		case "calls-itself":
-			a.Scope, a.SelfName, _ = strings.Cut(w.next(), "/")
 		case "clone-failed":
 			p.CloneFailed = w.time()
 		default:
@@ -226,6 +190,55 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 		s.v.Peers = map[string]ha.PeerView{}
 	}
 	s.v.Peers[name] = p
+}
+
+// parsePeerAnswer parses a word about what a peer says. It returns false for any other word.
+func parsePeerAnswer(a *ha.PeerAnswer, x string, w *wordScanner) bool {
+	switch x {
+	case "tl":
+		a.Position.Timeline = w.timeline()
+	case "lsn":
+		a.Position.LSN = w.lsn()
+	case "replayed":
+		a.Replayed = w.lsn()
+	case "start-id":
+		a.StartID = w.next()
+	case "leads":
+		a.Leads = true
+	case "unswept":
+		a.Unswept = true
+	case "failsafe-active":
+		a.FailsafeActive = true
+	case "slots": // its logical slots, with commas, or none
+		a.LogicalSlots = strings.Split(w.next(), ",")
+	case "state":
+		a.State = dcs.State(strings.ReplaceAll(w.next(), "-", " "))
+	case "lower-bound":
+		a.LowerBound = true
+	case "no-data":
+		a.NoData = true
+	case "gave-up":
+		a.GaveUp = "it could not start"
+	case "not-streaming":
+		a.NotStreaming = true
+	case "nofailover":
+		a.Tags.NoFailover = true
+	case "no-watchdog":
+		a.WatchdogFailed = true
+	case "leaving":
+		a.Leaving = true
+	case "replay-held":
+		a.ReplayHeld = true
+	case "no-store":
+		a.NoStore = true
+	case "unfit":
+		a.Unfit = "its disk is full"
+	case "calls-itself":
+		a.Scope, a.SelfName, _ = strings.Cut(w.next(), "/")
+	default:
+		return false
+	}
+	return true
 }
 
 // parsePeerKind parses the word after a peer's name, and returns the defaults for that kind.

@@ -26,7 +26,7 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 	}
 	for w.hasMore() {
 		x := w.next()
-		if s.parseLocalState(x, w) {
+		if s.parseLocalState(x, w) || s.parseLocalPast(x, w) {
 			continue
 		}
 		switch x {
@@ -52,12 +52,6 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 		case "stalled": // TIME: since when it has had no stream, and has waited for WAL
 			l.NotStreaming, l.Obs.SQL.AwaitsWAL = w.time(), true
 			l.Stalled = l.NotStreaming
-		case "crashed":
-			l.Crashed, l.WasPrimary = w.time(), true
-		case "halted": // TIME: when it was shut down outside the agent
-			l.Halted = w.time()
-		case "unswept":
-			l.Unswept = true
 		case "ails": // KIND TIME: since when
 			kind := postgres.AilmentKind(w.next())
 			l.Obs.Ails = append(l.Obs.Ails, postgres.Ailment{Kind: kind, Cause: "it suffers from " + string(kind)})
@@ -68,33 +62,49 @@ func parseLocal(s *situationBuilder, w *wordScanner) {
 			l.Silent = w.time()
 		case "admitted": // TIME: when a new session last worked while it led
 			l.Internal.AdmittedAsLeader = w.time()
-		case "relieved":
-			l.StoppedFor = map[postgres.AilmentKind]time.Time{postgres.AilmentKind(w.next()): w.time()}
-		case "was-primary":
-			l.WasPrimary = true
-		case "bootstrap-pause":
-			l.Obs.BootstrapPause = "the last bootstrap has failed"
-		case "start-took":
-			l.Internal.StartTook = w.duration()
-		case "cloned":
-			l.Cloned = true
-		case "start-failed":
-			l.StartFailures, l.StartFailed, l.StartProblem = w.number(), w.time(), "could not start"
-		case "stray-history":
-			l.StartProblem = "FATAL:  requested timeline 6 is not a child of this server's history"
-			l.Internal.StartFault = state.StartRefusesHistory
 		case "unarchived":
 			l.Obs.Unarchived = w.number()
-		case "never-consistent":
-			l.Obs.NeverConsistent = true
-		case "asked": // by an earlier run of the agent
-			l.Obs.PromotionAsked = true
-		case "promotion-asked":
-			l.PromotionAsked = ourPostmaster
 		default:
 			w.failUnknownWord(x)
 		}
 	}
+}
+
+// parseLocalPast parses a word about earlier runs and tasks. It returns false for any other word.
+func (s *situationBuilder) parseLocalPast(x string, w *wordScanner) bool {
+	l := &s.v.Local
+	switch x {
+	case "crashed":
+		l.Crashed, l.WasPrimary = w.time(), true
+	case "halted": // TIME: when it was shut down outside the agent
+		l.Halted = w.time()
+	case "unswept":
+		l.Unswept = true
+	case "relieved":
+		l.StoppedFor = map[postgres.AilmentKind]time.Time{postgres.AilmentKind(w.next()): w.time()}
+	case "was-primary":
+		l.WasPrimary = true
+	case "bootstrap-pause":
+		l.Obs.BootstrapPause = "the last bootstrap has failed"
+	case "start-took":
+		l.Internal.StartTook = w.duration()
+	case "cloned":
+		l.Cloned = true
+	case "start-failed":
+		l.StartFailures, l.StartFailed, l.StartProblem = w.number(), w.time(), "could not start"
+	case "stray-history":
+		l.StartProblem = "FATAL:  requested timeline 6 is not a child of this server's history"
+		l.Internal.StartFault = state.StartRefusesHistory
+	case "never-consistent":
+		l.Obs.NeverConsistent = true
+	case "asked": // by an earlier run of the agent
+		l.Obs.PromotionAsked = true
+	case "promotion-asked":
+		l.PromotionAsked = ourPostmaster
+	default:
+		return false
+	}
+	return true
 }
 
 // parseLocalKind sets the kind of the server. It returns false if no more words can follow.
