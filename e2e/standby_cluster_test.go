@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestStandbyCluster starts a standby cluster, loses its leader, promotes it to an independent
@@ -68,6 +71,35 @@ func TestStandbyCluster(t *testing.T) {
 	c.patchConfig(leader, map[string]any{"standby_cluster": nil})
 	if now := c.awaitHealthy(); now != leader {
 		t.Errorf("%s was promoted, not the standby leader %s", now.Name, leader.Name)
+	}
+}
+
+// TestBusyStandbyClusterSwitchesOver moves the standby leader while WAL keeps arriving, so that the
+// former leader stays ahead. The ttl is longer than the test waits.
+func TestBusyStandbyClusterSwitchesOver(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	main := startCluster(t, testcluster.Options{Nodes: 1})
+	source := main.awaitHealthy()
+	c := newStandbyCluster(t, 3, map[string]any{"host": source.Host, "port": source.PGPort}, "")
+	c.must(c.StartAll())
+	leader := c.awaitStandbyLeader(nil)
+	c.patchConfig(leader, map[string]any{"ttl": 600})
+	c.writeAndAwait(source, "first", c.Nodes...)
+	cfg, err := main.ConnConfigAll("postgres")
+	main.must(err)
+	main.startWriters(source, writers.Options{Only: &writers.Application{
+		Config: &cfg.Config, Clients: 4, Interval: time.Millisecond, Timeout: waitTimeout,
+	}})
+
+	for round := range 3 {
+		args := []string{"switchover", "--leader", leader.Name, "--force"}
+		if round == 0 {
+			args = append(args, "--candidate", c.standby(leader).Name)
+		}
+		c.ctl(args...)
+		leader = c.awaitStandbyLeader(leader)
+		c.writeAndAwait(source, fmt.Sprint("after_", round), c.Nodes...)
 	}
 }
 
