@@ -54,17 +54,20 @@ func followTask(v *state.View, u *postgres.Upstream) state.RunTask {
 	return state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u, Newest: archiveLimit(v)}}
 }
 
-// needsHigherArchiveLimit reports whether a standby that never streams may miss a timeline
-// because of the limit that it was given. Its upstream stays the same when the leader is promoted
-// again under the same key, and when the cluster becomes a standby cluster.
-func needsHigherArchiveLimit(v *state.View) bool {
+// needsNewArchiveLimit reports whether the limit of a standby that never streams is outdated: it
+// hides a timeline, or the store could tell none then. The upstream stays the same when the leader
+// is promoted again under the same key, and when the cluster becomes a standby cluster.
+func needsNewArchiveLimit(v *state.View) bool {
 	given, follow := v.LastResult(postgres.TaskStart), v.LastResult(postgres.TaskFollow)
 	if given == nil || follow != nil && follow.At.After(given.At) {
 		given = follow
 	}
-	if given == nil || given.Task.Newest == 0 || !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() {
+	if given == nil || !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() {
 		return false
 	}
 	limit := archiveLimit(v)
+	if given.Task.Newest == 0 {
+		return limit != 0 && !v.FollowsArchiveOnly()
+	}
 	return limit == 0 || limit > given.Task.Newest
 }

@@ -56,18 +56,34 @@ func TestArchiveLimitRises(t *testing.T) {
 	v.Settings.Tags.NoStream, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
 	v.Store.Cluster.Status = dcs.Status{Optime: 100, Timeline: 1}
 	v.LastTask = &state.TaskResult{Task: standbyStart(&v, "").Task}
-	if needsHigherArchiveLimit(&v) {
+	if needsNewArchiveLimit(&v) {
 		t.Error("the limit is set again although nothing has changed")
 	}
-	if v.Store.Cluster.Status.Timeline = 2; !needsHigherArchiveLimit(&v) {
+	if v.Store.Cluster.Status.Timeline = 2; !needsNewArchiveLimit(&v) {
 		t.Error("the leader's new timeline stays hidden")
 	}
-	if v.Settings.StandbyCluster = true; !needsHigherArchiveLimit(&v) {
+	if v.Settings.StandbyCluster = true; !needsNewArchiveLimit(&v) {
 		t.Error("after a demotion, the timelines of the other cluster stay hidden")
 	}
 	v.Settings.Tags.NoStream, v.Lease.State = false, state.LeaseHeld
-	if !needsHigherArchiveLimit(&v) {
+	if !needsNewArchiveLimit(&v) {
 		t.Error("they stay hidden from a standby leader that has only the archive")
+	}
+}
+
+// A standby that never streams may start before the leader has written /status.
+func TestArchiveLimitIsSetLater(t *testing.T) {
+	var v state.View
+	v.Settings.Tags.NoStream, v.Store.Cluster.Initialize = true, &dcs.Initialize{SystemID: "7000000000000000001"}
+	v.LastTask = &state.TaskResult{Task: standbyStart(&v, "").Task}
+	if needsNewArchiveLimit(&v) {
+		t.Error("the limit is set although the store can tell none")
+	}
+	if v.Store.Cluster.Status = (dcs.Status{Optime: 100, Timeline: 1}); !needsNewArchiveLimit(&v) {
+		t.Error("the timeline of a test restore stays visible")
+	}
+	if v.LastTask.Task = followTask(&v, nil).Task; needsNewArchiveLimit(&v) {
+		t.Error("the limit is set a second time")
 	}
 }
 
