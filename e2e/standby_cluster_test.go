@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -92,15 +93,16 @@ func TestBusyStandbyClusterSwitchesOver(t *testing.T) {
 		Config: &cfg.Config, Clients: 4, Interval: time.Millisecond, Timeout: waitTimeout,
 	}})
 
-	for round := range 3 {
-		args := []string{"switchover", "--leader", leader.Name, "--force"}
-		if round == 0 {
-			args = append(args, "--candidate", c.standby(leader).Name)
-		}
-		c.ctl(args...)
-		leader = c.awaitStandbyLeader(leader)
-		c.writeAndAwait(source, fmt.Sprint("after_", round), c.Nodes...)
-	}
+	c.ctl("switchover", "--force")
+	leader = c.awaitStandbyLeader(leader)
+	c.writeAndAwait(source, "second", c.Nodes...)
+
+	// While it waits for a silent member, the candidate sees that WAL arrives.
+	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *testcluster.Node) bool { return n == leader })
+	c.must(others[0].FreezeAgent())
+	c.ctl("switchover", "--candidate", others[1].Name, "--force")
+	c.must(others[0].ThawAgent())
+	c.writeAndAwait(source, "third", c.Nodes...)
 }
 
 // startArchiveStandbyCluster starts a standby cluster that has only a backup of source and its

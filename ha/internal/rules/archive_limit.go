@@ -67,7 +67,7 @@ func needsNewArchiveLimit(v *state.View) bool {
 	}
 	limit := archiveLimit(v)
 	if given.Task.Newest == 0 {
-		return limit != 0 && !v.FollowsArchiveOnly()
+		return limit != 0 && !v.IsStandbyLeader()
 	}
 	return limit == 0 || limit > given.Task.Newest
 }

@@ -259,7 +259,7 @@ func followSlots(now time.Time, v *state.View) Verdict {
 	case v.Store.Problem != "":
 		return pass("cannot copy logical slots now: without the store, no other standby can replace this one")
 	case len(missing) == 0:
-		return pass("cannot copy logical slots yet: their consumers need WAL that is not here")
+		return pass("cannot copy logical slots yet: their consumers need WAL that may not be here")
 	case next.Tries > 1 && v.Before(now, v.Configured.Copied.At.Add(slotCopyRestartBackoff<<min(next.Tries-2, 8))):
 		return pass("a restart to copy logical slots did not help")
 	}
