@@ -39,7 +39,7 @@ func TestFindingsOfLostLeader(t *testing.T) {
 
 	c.mustDo(next.KillHost)
 	c.awaitNewLeader(next)
-	await(true, next.Name+`\t.*\tat most ([3-9]|\d\d)[\d.]*s\n`, "events", "-f", "tsv") // the ttl is 5 s
+	await(true, next.Name+`\t.*\tat most ([3-9]|\d\d)[\d.]*s\t`, "events", "-f", "tsv") // the ttl is 5 s
 	await(true, `Warning: `+next.Name+` is gone.*\[member-gone, since 2`, "list")
 
 	c.must(next.Start())

@@ -101,8 +101,10 @@ func (c *cluster) consumeUntilOn(leader, standby *testcluster.Node, slot, count 
 		if major >= 17 {
 			c.query(leader, "select pg_log_standby_snapshot()") // lets the slot's xmin move now, and not within 15 s
 		}
-		c.query(leader,
-			"select pg_replication_slot_advance($1, pg_current_wal_lsn()), pg_current_xact_id()::text", slot)
+		const advance = "select pg_replication_slot_advance($1, pg_current_wal_lsn()), pg_current_xact_id()::text"
+		if _, err := c.SQL(c.t.Context(), leader, advance, slot); err != nil {
+			return false, err.Error() // the agent may still be creating the slot
+		}
 		rows, err := c.SQL(c.t.Context(), standby, count)
 		return err == nil && rows[0][0] == "1", fmt.Sprint(rows, err)
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,7 +77,7 @@ func TestStandbyCluster(t *testing.T) {
 }
 
 // TestBusyStandbyClusterSwitchesOver moves the standby leader while WAL keeps arriving, so that the
-// former leader stays ahead. The ttl is longer than the test waits.
+// former leader stays ahead. Nobody may take that WAL for a primary that is still alive.
 func TestBusyStandbyClusterSwitchesOver(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -85,7 +86,7 @@ func TestBusyStandbyClusterSwitchesOver(t *testing.T) {
 	c := newStandbyCluster(t, 3, map[string]any{"host": source.Host, "port": source.PGPort}, "")
 	c.must(c.StartAll())
 	leader := c.awaitStandbyLeader(nil)
-	c.patchConfig(leader, map[string]any{"ttl": 600})
+	c.patchConfig(leader, map[string]any{"ttl": 600}) // the key of a frozen agent stays
 	c.writeAndAwait(source, "first", c.Nodes...)
 	cfg, err := main.ConnConfigAll("postgres")
 	main.must(err)
@@ -103,6 +104,9 @@ func TestBusyStandbyClusterSwitchesOver(t *testing.T) {
 	c.ctl("switchover", "--candidate", others[1].Name, "--force")
 	c.must(others[0].ThawAgent())
 	c.writeAndAwait(source, "third", c.Nodes...)
+	if strings.Contains(others[1].Log(), "rule=vacant.receiving") {
+		t.Errorf("%s waited for the WAL to end", others[1].Name)
+	}
 }
 
 // startArchiveStandbyCluster starts a standby cluster that has only a backup of source and its
