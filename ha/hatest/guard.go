@@ -455,9 +455,12 @@ func (n *node) inMaintenance() bool {
 }
 
 // isArmedAfterMaintenance reports whether the guard has its order from after the agent saw the mode
-// end. It may have to fire at once, if the authority has run out meanwhile.
+// end, or reach its end time. It may have to fire at once, if the authority has run out meanwhile.
 func (g *guard) isArmedAfterMaintenance() bool {
 	v := g.n.agent.machine.View()
+	if end := v.Settings.PausedUntil; !end.IsZero() && !v.Fence.Order.At.Before(end) {
+		return true
+	}
 	return g.owner == g.n.agent && v.Pause.Since.IsZero() && !v.Fence.Order.At.Before(v.Pause.Ended)
 }
 

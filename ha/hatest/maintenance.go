@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/resume"
 )
 
@@ -42,4 +43,18 @@ func (w *World) mayResume(c dcs.Cluster) bool {
 	}
 	w.calmAt = laterOf(w.calmAt, w.clock.Now) // the cluster gets all its time from now
 	return w.exempt(exemptForcedResume)
+}
+
+// checkGuardedAtEndOfPause checks that a primary's agent has its guard before it ends
+// maintenance mode by itself: no operator would learn that it has died in between (safety 9.4).
+func (w *World) checkGuardedAtEndOfPause(a *agent, action ha.Action) {
+	write, ok := action.(ha.WriteConfig)
+	v := a.machine.View()
+	if !ok || v.Pause.Since.IsZero() || w.configHasPause(write.Raw) {
+		return
+	}
+	isUnguarded := v.Self.Fenced && !v.Fence.Armed && v.Fence.Failures == 0
+	if isUnguarded && v.Lease.State == ha.LeaseHeld && a.n.server.Writable() {
+		w.violate("%s ends maintenance mode while its primary has no guard", a.n.name)
+	}
 }

@@ -40,6 +40,11 @@ var operatorMutants = []mutant{
 	{"an agent that ends stops its server in maintenance mode", ignoringPause("shutdown", "shutdown.leave")},
 	{"the watchdog stays armed in maintenance mode", withoutRules(Operators, "pause.watchdog", "pause.watchdog-hold")},
 	{"the fence stays armed in maintenance mode", withoutRules(Operators, "pause.fence")}, // 9.1
+	{"a primary's agent ends maintenance mode before it has a guard", func(t *testing.T) Options { // 9.4
+		return Options{Profile: Operators, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"pause.end-fence": endPauseAsLeader,
+		})}
+	}},
 	{"maintenance mode ends by itself over a leader that nobody would stop", func(t *testing.T) Options { // 9.4
 		return Options{Profile: Operators, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
 			"pause.over": endPauseUnconditionally,
@@ -52,6 +57,15 @@ func endPauseUnconditionally(now time.Time, v *ha.View) ha.Verdict {
 	end, c := v.Settings.PausedUntil, v.Store.Cluster.Config
 	if end.IsZero() || now.Before(end) || c == nil || v.Store.Urgent || v.Store.Cluster.Leader != nil {
 		return standardVerdict("pause.over", now, v)
+	}
+	return ha.Act("mutant: its time is over", ha.WriteConfig{Prev: c.Version, Raw: editJSON(c.Raw, removePause)})
+}
+
+// endPauseAsLeader ends maintenance mode where the leader would arm its fence.
+func endPauseAsLeader(now time.Time, v *ha.View) ha.Verdict {
+	end, c := v.Settings.PausedUntil, v.Store.Cluster.Config
+	if end.IsZero() || now.Before(end) || c == nil || v.Store.Urgent || v.Lease.State != ha.LeaseHeld {
+		return standardVerdict("pause.end-fence", now, v)
 	}
 	return ha.Act("mutant: its time is over", ha.WriteConfig{Prev: c.Version, Raw: editJSON(c.Raw, removePause)})
 }

@@ -261,6 +261,7 @@ func (a *agent) step(e ha.Event) {
 		w.checkOperatorIntent(a, action)
 		w.checkStopForSessions(a, action)
 		w.checkWhoDrains(a, action)
+		w.checkGuardedAtEndOfPause(a, action)
 	}
 	for _, r := range requests {
 		if x, ok := r.Action.(ha.AcquireKey); ok && x.Request.Takeover == nil {

@@ -147,7 +147,8 @@ func parseSlotSetting(t *ha.Settings, x string, w *wordScanner) {
 	}
 }
 
-// parseStore: [unknown] [read TIME] [stale] [urgent] [tried TIME] [failed TIME] [problem TEXT].
+// parseStore: [unknown] [read TIME] [stale] [urgent] [tried TIME] [failed TIME] [write-failed TIME]
+// [problem TEXT].
 func parseStore(s *situationBuilder, w *wordScanner) {
 	t := &s.v.Store
 	for w.hasMore() {
@@ -167,6 +168,8 @@ func parseStore(s *situationBuilder, w *wordScanner) {
 			t.Tried = w.time()
 		case "failed":
 			t.FailedAt = w.time()
+		case "write-failed":
+			t.WriteFailed = w.time()
 		case "problem":
 			t.Problem = w.restOfLine()
 		default:

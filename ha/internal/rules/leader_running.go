@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -196,7 +195,7 @@ func leaderResumed(_ time.Time, v *state.View) Verdict {
 		return pass("no end time is left over from an earlier pause")
 	case c == nil || v.Store.Urgent:
 		return pass("the dynamic configuration has to be read first")
-	case bytes.Equal(resumeConfigWrite(v).Raw, c.Raw):
+	case !storeHasPause(v):
 		return pass("the end time of the pause comes from the embedding program, not from the dynamic configuration")
 	}
 	return act("maintenance mode was ended early: removing its end time so that it does not apply to the next pause",

@@ -1,11 +1,9 @@
 package rules
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
@@ -17,6 +15,7 @@ var pauseRules = []Rule{
 	{"pause.watchdog", evenPaused, unlessWorking(pauseWatchdog)},
 	{"pause.watchdog-hold", evenPaused, unlessWorking(pauseWatchdogHold)},
 	{"pause.config", evenPaused, pauseConfig},
+	{"pause.end-fence", evenPaused, unlessWorking(pauseEndFence)},
 	{"pause.over", evenPaused, pauseOver},
 }
 
@@ -55,6 +54,9 @@ func pauseOldFence(now time.Time, v *state.View) Verdict {
 func pauseFence(now time.Time, v *state.View) Verdict {
 	if !v.Self.Fenced || !v.Fence.Armed {
 		return pass("no fence is armed")
+	}
+	if primaryEndsPause(now, v) {
+		return pass("the fence is armed for the end of maintenance mode")
 	}
 	return act("disarming the fence so that the server can outlive its agent",
 		state.DisarmFence{Running: v.Local.Obs.Postmaster})
@@ -104,13 +106,17 @@ func pauseOver(now time.Time, v *state.View) Verdict {
 	case v.IsVacant() && !lastLeaderStopped(now, v, v.Vacancy.Since):
 		return pass("the last leader may still write, and nothing stops its server: " +
 			"maintenance mode lasts until that member returns, or an operator resumes")
-	case v.Settings.StandbyCluster && takeover.PromotedByHand(v.Store.Cluster) != "":
+	case pauseKeepsPromotedServer(v):
 		return pass("a server was promoted by hand, and would be rewound: " +
 			"maintenance mode lasts until an operator resumes")
 	case v.Store.Cluster.Config == nil || v.Store.Urgent:
 		return pass("the dynamic configuration has to be read first")
-	case bytes.Equal(resumeConfigWrite(v).Raw, v.Store.Cluster.Config.Raw):
+	case !storeHasPause(v):
 		return pass("maintenance mode is set by the embedding program, not by the dynamic configuration")
+	case leavesPauseUnended(v):
+		return pass("the store refuses the change, and the agent is shutting down")
+	case primaryEndsPause(now, v) && awaitsFence(now, v):
+		return pass("the fence has to be armed first")
 	}
 	return act("maintenance mode has reached its end time", resumeConfigWrite(v))
 }

@@ -1,7 +1,11 @@
 package rules
 
 import (
+	"bytes"
+	"time"
+
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
@@ -11,10 +15,67 @@ func isUnguardedAfterPause(v *state.View) bool {
 	return !v.Pause.Ended.IsZero() && v.MayWrite() && !v.IsGuarded()
 }
 
+// pauseEndFence arms the fence before a primary's agent ends maintenance mode at its end time. If
+// the agent died just after that write, the others would elect beside a server without a guard. It
+// reads the store first: without that the mode goes on, and no guard may stop the server.
+func pauseEndFence(now time.Time, v *state.View) Verdict {
+	o, s := fenceOrder(now, v), &v.Store
+	switch {
+	case !primaryEndsPause(now, v) || !awaitsFence(now, v):
+		return pass("no primary without a guard is about to end maintenance mode")
+	case !v.Before(now, o.Fast):
+		return pass("the leader key has to be renewed first")
+	case v.Fence.Armed: // it is extended until the mode has ended
+	case s.Problem != "" || s.Urgent || !v.IsLaneFree(state.LaneStore):
+		return pass("the store has to answer first")
+	case s.Sent.Before(v.Settings.PausedUntil):
+		return act("maintenance mode has reached its end time: was it extended?", state.LoadCluster{})
+	}
+	return act("maintenance mode has reached its end time: arming the fence first", state.ArmFence{Order: o})
+}
+
+// awaitsFence reports whether the fence lacks the end of our authority, and may still be armed.
+func awaitsFence(now time.Time, v *state.View) bool {
+	return !isFenceArmed(now, v) && v.Fence.Failures < maxFenceAttempts
+}
+
+// primaryEndsPause reports whether our server may write, and it is for us to end maintenance mode
+// now. That also holds after a write that has failed, as it may have reached the store.
+func primaryEndsPause(now time.Time, v *state.View) bool {
+	end := v.Settings.PausedUntil
+	if end.IsZero() || v.Before(now, end) || !v.HoldsKey() || !v.MayWrite() {
+		return false
+	}
+	return storeHasPause(v) && !leavesPauseUnended(v) && !pauseKeepsPromotedServer(v)
+}
+
+// leavesPauseUnended reports whether the agent is shutting down, and a read shows that its last
+// write has failed. A store may refuse writes for long, as a full etcd does.
+func leavesPauseUnended(v *state.View) bool {
+	return !v.Shutdown.IsZero() && !v.Store.WriteFailed.IsZero() && !v.Store.Urgent && v.IsLaneFree(state.LaneStore)
+}
+
+// pauseKeepsPromotedServer reports whether the end of maintenance mode would rewind a server that
+// was promoted by hand.
+func pauseKeepsPromotedServer(v *state.View) bool {
+	return v.Settings.StandbyCluster && takeover.PromotedByHand(v.Store.Cluster) != ""
+}
+
+// storeHasPause reports whether the dynamic configuration has maintenance mode or its end time. An
+// embedding program may set them too.
+func storeHasPause(v *state.View) bool {
+	c := v.Store.Cluster.Config
+	return c != nil && !bytes.Equal(withoutPause(c.Raw), c.Raw)
+}
+
 // resumeConfigWrite writes the dynamic configuration without maintenance mode.
 func resumeConfigWrite(v *state.View) state.WriteConfig {
 	c := v.Store.Cluster.Config
+	return state.WriteConfig{Prev: c.Version, Raw: withoutPause(c.Raw)}
+}
+
+func withoutPause(config []byte) []byte {
 	// This cannot fail: the document was already parsed as an object.
-	raw, _, _ := document.Patch(c.Raw, []byte(`{"pause":null,"tanist":{"pause_until":null}}`))
-	return state.WriteConfig{Prev: c.Version, Raw: raw}
+	raw, _, _ := document.Patch(config, []byte(`{"pause":null,"tanist":{"pause_until":null}}`))
+	return raw
 }
