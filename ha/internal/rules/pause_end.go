@@ -15,25 +15,6 @@ func isUnguardedAfterPause(v *state.View) bool {
 	return !v.Pause.Ended.IsZero() && v.MayWrite() && !v.IsGuarded()
 }
 
-// pauseEndFence arms the fence before a primary's agent ends maintenance mode at its end time. If
-// the agent died just after that write, the others would elect beside a server without a guard. It
-// reads the store first: without that the mode goes on, and no guard may stop the server.
-func pauseEndFence(now time.Time, v *state.View) Verdict {
-	o, s := fenceOrder(now, v), &v.Store
-	switch {
-	case !primaryEndsPause(now, v) || !awaitsFence(now, v):
-		return pass("no primary without a guard is about to end maintenance mode")
-	case !v.Before(now, o.Fast):
-		return pass("the leader key has to be renewed first")
-	case v.Fence.Armed: // it is extended until the mode has ended
-	case s.Problem != "" || s.Urgent || !v.IsLaneFree(state.LaneStore):
-		return pass("the store has to answer first")
-	case s.Sent.Before(v.Settings.PausedUntil):
-		return act("maintenance mode has reached its end time: was it extended?", state.LoadCluster{})
-	}
-	return act("maintenance mode has reached its end time: arming the fence first", state.ArmFence{Order: o})
-}
-
 // awaitsFence reports whether the fence lacks the end of our authority, and may still be armed.
 func awaitsFence(now time.Time, v *state.View) bool {
 	return !isFenceArmed(now, v) && v.Fence.Failures < maxFenceAttempts
