@@ -5,6 +5,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
@@ -47,4 +48,25 @@ func TestResumeOfAWipedStandbyCluster(t *testing.T) {
 			t.Errorf("%s was promoted", n.Name)
 		}
 	}
+}
+
+// TestPauseEndsByItself lets a pause reach its end time, and freezes the leader's agent as soon as
+// the store shows that. Its guard must stop the server.
+func TestPauseEndsByItself(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})
+	leader := c.awaitHealthy()
+	c.ctl("pause", "--for", "10s")
+	eventually(t, "the end of the pause", func() (bool, string) {
+		kv, err := c.Store.Get(t.Context(), c.Key("config"))
+		return err == nil && !strings.Contains(string(kv.Value), "pause"), fmt.Sprint(err)
+	})
+	c.must(leader.FreezeAgent())
+	c.awaitNewLeader(leader)
+	if _, err := c.SQL(t.Context(), leader, "select 1"); err == nil {
+		t.Errorf("the server of %s runs beside the new leader", leader.Name)
+	}
+	c.must(leader.ThawAgent())
+	c.checkReplication(c.awaitHealthy(), "after_the_pause")
 }
