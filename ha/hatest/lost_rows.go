@@ -205,7 +205,7 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 		return exemptNamesake
 	case wasPolled && (p.isOpen || !p.answer.Reachable):
 		return exemptUnreachable
-	case w.keysBar(&c, n) || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
+	case w.keysBar(&c, n) || a.hasJustReadTag(n), !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
 		return exemptMayNotLead
 	case wasPolled && (p.answer.Position.LSN == 0 || p.answer.LowerBound):
 		return exemptNoPosition
@@ -217,11 +217,22 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 
 // keysBar reports whether the store shows that n may not lead, or did a moment ago.
 func (w *World) keysBar(c *dcs.Cluster, n *node) bool {
-	isTagged := func(m dcs.Member) bool { return m.Name == n.memberName && m.Data.Tags["nofailover"] == true }
 	return !hasMemberKey(c, n) || slices.Contains(w.settings().PausedMembers, n.memberName) ||
-		slices.ContainsFunc(c.Members, isTagged) || w.clock.Now.Sub(n.taggedUntil) < rowSettleTime ||
+		isTaggedNoFailover(c, n) || w.clock.Now.Sub(n.taggedUntil) < rowSettleTime ||
 		len(c.Failsafe) > 0 && c.Failsafe[n.memberName] == "" ||
 		c.Sync != nil && !syncKeyOf(c.Sync).Lists(n.memberName)
+}
+
+// hasJustReadTag reports whether the agent has read nofailover in the key of n a moment ago. That
+// may be the key of an earlier run, which a new agent replaces just now.
+func (a *agent) hasJustReadTag(n *node) bool {
+	s := &a.machine.View().Store
+	return isTaggedNoFailover(&s.Cluster, n) && a.now().Sub(s.Sent) < rowSettleTime
+}
+
+func isTaggedNoFailover(c *dcs.Cluster, n *node) bool {
+	m := c.Member(n.memberName)
+	return m != nil && m.Data.Tags["nofailover"] == true
 }
 
 func hasMemberKey(c *dcs.Cluster, n *node) bool {
