@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // TestSetupFailingArchive has two members in strict synchronous mode and asynchronous pgBackRest,
@@ -17,6 +18,7 @@ import (
 func TestSetupFailingArchive(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
+	needTraits(t, machineWith(t, pgtest.BinDir(t)), []string{"pgbackrest"})
 	dynamic := map[string]any{"ttl": 20, "loop_wait": 1, "synchronous_mode": true, "synchronous_mode_strict": true}
 	c := newCluster(t, testcluster.Options{Nodes: 2, Dynamic: dynamic})
 	b := newBackupRepo(c)
