@@ -205,7 +205,7 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 		return exemptNamesake
 	case wasPolled && (p.isOpen || !p.answer.Reachable):
 		return exemptUnreachable
-	case w.keysBar(&c, n) || a.hasJustReadTag(n), !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
+	case w.keysBar(&c, n) || a.seesFormerTag(n), !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
 		return exemptMayNotLead
 	case wasPolled && (p.answer.Position.LSN == 0 || p.answer.LowerBound):
 		return exemptNoPosition
@@ -223,11 +223,10 @@ func (w *World) keysBar(c *dcs.Cluster, n *node) bool {
 		c.Sync != nil && !syncKeyOf(c.Sync).Lists(n.memberName)
 }
 
-// hasJustReadTag reports whether the agent has read nofailover in the key of n a moment ago. That
-// may be the key of an earlier run, which a new agent replaces just now.
-func (a *agent) hasJustReadTag(n *node) bool {
-	s := &a.machine.View().Store
-	return isTaggedNoFailover(&s.Cluster, n) && a.now().Sub(s.Sent) < rowSettleTime
+// seesFormerTag reports whether the agent still sees nofailover in the key of an earlier run of n,
+// which a new agent has just replaced.
+func (a *agent) seesFormerTag(n *node) bool {
+	return isTaggedNoFailover(&a.machine.View().Store.Cluster, n) && n.w.clock.Now.Sub(n.lastFaultAt) < rowSettleTime
 }
 
 func isTaggedNoFailover(c *dcs.Cluster, n *node) bool {
