@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
+	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
 // awaitQuery waits until a query on n returns this one value.
@@ -206,7 +207,9 @@ func slotOutlastsStop(c *cluster) {
 	c.mustDo(leader.Stop)
 	c.writeTags(leader, map[string]any{"nofailover": true})
 	c.must(leader.Start())
-	c.awaitQuery(leader, "true", "select pg_is_in_recovery()")
+	c.awaitStatus(leader, "runs as a standby", func(s restclient.Status) bool { // it may admit no client
+		return s.Role == "replica" && s.State == "running"
+	})
 	c.setTags(leader, nil)
 	c.awaitNewLeader(nil)
 	c.must(c.standby(leader).Start())
