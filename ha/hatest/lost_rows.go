@@ -144,6 +144,7 @@ type election struct {
 	wasNamed   bool // by an operator's failover
 	maximumLag int64
 	published  postgres.LSN      // the last leader's position in /status
+	timeline   postgres.Timeline // of that position
 	longestTTL time.Duration     // that its agent knew of
 	standbys   []standbySnapshot // the others that ran
 
@@ -176,7 +177,7 @@ func (w *World) recordElection(a *agent) {
 	v := (*state.View)(a.machine.View())
 	e.longestTTL, e.sawStoreChange = v.LongestTTL(a.now()), v.StoreChanged()
 	if c, err := w.cluster(); err == nil {
-		e.published = postgres.LSN(c.Status.Optime)
+		e.published, e.timeline = postgres.LSN(c.Status.Optime), postgres.Timeline(c.Status.Timeline)
 	}
 	e.lacksReleasedWAL = w.isReleasedWALOutOfReach() && !w.release.isHeldBy(a.n)
 	a.n.election = election{}
@@ -256,7 +257,7 @@ func (w *World) checkMostRecentWAL(n *node) {
 				return false
 			}
 			isSettled := n.election.at.Sub(w.rows[r.Row-1].ackedAt) > rowSettleTime
-			return isSettled && !n.server.Has(r) && !n.server.LeftBehind(r)
+			return isSettled && !n.server.Has(r) && !n.server.LeftBehind(r) && !w.wasLostByLastLeader(n, r.Row)
 		})
 		if i < 0 || w.exempt(w.whyForced(n)) || w.exempt(e.exemption) {
 			continue
@@ -267,4 +268,11 @@ func (w *World) checkMostRecentWAL(n *node) {
 		}
 	}
 	n.election.standbys = nil
+}
+
+// wasLostByLastLeader reports whether a row was judged as lost at the promotion of the last leader,
+// whose timeline n has not received.
+func (w *World) wasLostByLastLeader(n *node, row int) bool {
+	return w.rows[row-1].end.Timeline < n.election.timeline &&
+		!slices.ContainsFunc(w.commits, func(c commit) bool { return c.row == row })
 }
