@@ -87,6 +87,11 @@ func (s *setup) awaitEtcdMembers(ctx context.Context) error {
 // standbySurvives brings the lost hosts back together: they are a majority of the old store.
 func (s *setup) standbySurvives(ctx context.Context) error {
 	survivor := s.candidate(ctx)
+	for _, m := range s.others(s.turn.leader) {
+		if m.respondsOK(ctx, "/sync") { // also a cascaded one, while its upstream leads
+			survivor = m
+		}
+	}
 	lost := s.others(survivor)
 	if err := s.recoverOn(ctx, survivor); err != nil {
 		return err
