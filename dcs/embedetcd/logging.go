@@ -147,6 +147,7 @@ func isRoutineWarning(message string) bool {
 		"Failed to detect schema version", "failed to update storage version",
 		// logged at each start while etcd's log still has a member that was replaced
 		"skipped attributes update of removed member", "ignored streaming request; ID mismatch",
+		"skipped removing already removed",
 		// logged while two members join at once: the second asks again
 		"Validation on configuration change failed",
 	}, func(part string) bool { return strings.Contains(message, part) })
