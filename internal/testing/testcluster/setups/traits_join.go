@@ -77,9 +77,9 @@ func applyInterruptedClone(s *setup) {
 			return err
 		}
 		// The agent notes a tablespace's folder up to 100 ms after it appears. One that it has not
-		// noted is left to the operator, so the clone gets until its first report of progress.
+		// noted is left to the operator, so the clone gets until it reports some data.
 		err := s.await(ctx, "the clone to begin", func(context.Context) error {
-			if !regexp.MustCompile(`base backup: [0-9.]+ of`).MatchString(m.Log()) {
+			if !regexp.MustCompile(`base backup: [0-9.]*[1-9][0-9.]* of`).MatchString(m.Log()) {
 				return errors.New("it has reported no progress")
 			}
 			return nil

@@ -174,7 +174,7 @@ func (a *Server) Clone(err error) error {
 	if strings.Contains(err.Error(), `"`+a.DataDir+`"`) && disk.Exists(filepath.Join(a.DataDir, "lost+found")) {
 		return fmt.Errorf("%w (hint: %s)", err, a.Rewind("lost+found"))
 	}
-	return fmt.Errorf("%w (hint: a clone of this member did not create those files, "+
+	return fmt.Errorf("%w (hint: nothing shows that a clone of this member created those files, "+
 		"so they are left unchanged: empty that folder, or "+
 		"name another one in postgresql.basebackup, as tablespace-mapping or waldir)", err)
 }
