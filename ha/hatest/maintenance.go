@@ -46,7 +46,8 @@ func (w *World) mayResume(c dcs.Cluster) bool {
 }
 
 // checkGuardedAtEndOfPause checks that a primary's agent has its guard before it ends
-// maintenance mode by itself: no operator would learn that it has died in between (safety 9.4).
+// maintenance mode by itself: no operator would learn that it has died in between (safety 9.4). A
+// guard needs a postmaster, so the backends that outlive one do not count.
 func (w *World) checkGuardedAtEndOfPause(a *agent, action ha.Action) {
 	write, ok := action.(ha.WriteConfig)
 	v := a.machine.View()
@@ -54,7 +55,7 @@ func (w *World) checkGuardedAtEndOfPause(a *agent, action ha.Action) {
 		return
 	}
 	isUnguarded := v.Self.Fenced && !v.Fence.Armed && v.Fence.Failures == 0
-	if isUnguarded && v.Lease.State == ha.LeaseHeld && a.n.server.Writable() {
+	if isUnguarded && v.Lease.State == ha.LeaseHeld && a.n.server.Writable() && !a.n.server.Orphaned() {
 		w.violate("%s ends maintenance mode while its primary has no guard", a.n.name)
 	}
 }
