@@ -11,7 +11,7 @@ test-kubernetes: packages-test $(APISERVER)
 
 ## rolling upgrades from each release, on each store (RELEASE=c1d8c39)
 test-upgrade: packages-test tools $(APISERVER) $(RELEASE:%=bin/release/%/tanist)
-	CI=true TANIST_RELEASE=$(RELEASE_DIRS) $(GOTEST) -timeout 0 -count=1 -v -run TestUpgrade ./e2e
+	CI=true TIER=all TANIST_RELEASE=$(RELEASE_DIRS) $(GOTEST) -timeout 0 -count=1 -v -run TestUpgrade ./e2e
 
 ## the tests that run PostgreSQL, on other versions (PG_BINS=DIR:DIR)
 test-majors: packages-test tools
