@@ -578,6 +578,17 @@ func TestRenewOtherTTL(t *testing.T) {
 	}
 }
 
+// A leader in failsafe mode survives the end of its session, but not a key that was taken from it.
+func TestRenewOtherTTLAfterExpiry(t *testing.T) {
+	w := newTestEnv(t)
+	a := w.node("a")
+	a.keepAlive(ttl)
+	h := a.acquire()
+	w.advance(2 * ttl)
+	_, err := a.renew(h, 10*time.Second)
+	w.requireErrorIs(err, dcs.ErrSessionLost)
+}
+
 // The write of a rebind arrives after the client gave up waiting, at each possible moment.
 func TestRebindArrivesLate(t *testing.T) {
 	for late := range 8 {
