@@ -15,6 +15,7 @@ func originTraits() []Trait {
 	patroni := originTrait("from-patroni", "patroni", (*setup).moveFromPatroni)
 	patroni.excludes = map[string]string{
 		"embedetcd":       "Patroni has no embedded etcd",
+		"long-names":      "Patroni makes no standby with such a name synchronous",
 		"config-dir":      emptyConfigDir,
 		"config-dir-made": emptyConfigDir,
 	}
