@@ -105,9 +105,19 @@ func (w *World) acknowledge(r *writtenRow, key *dcs.Sync) {
 		w.lastServedAt = w.clock.Now
 	}
 	if r.node.agent == nil && w.settings().Paused || r.node.refusesAgent || w.storeReadOnly ||
-		!w.reachesStore(r.node) && w.settings().Paused {
+		!w.reachesStore(r.node) && (w.settings().Paused || r.node.leavesOutOfFailsafe()) {
 		w.unpublishedAt = w.clock.Now
 	}
+}
+
+// leavesOutOfFailsafe reports whether the rounds of failsafe mode, which tell the leader's
+// position, miss a member.
+func (n *node) leavesOutOfFailsafe() bool {
+	if n.agent == nil {
+		return false
+	}
+	v := n.agent.machine.View()
+	return v.Lease.Auth.ByFailsafe && len(v.Failsafe.Members) < len(n.w.nodes)
 }
 
 // updateGuarantees follows a change of /sync. Without it nothing is guaranteed, not even for rows

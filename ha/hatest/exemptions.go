@@ -40,7 +40,7 @@ var (
 	exemptAsynchronous = newExemption("loss-asynchronous", "risk 1",
 		"maximum_lag_on_failover, plus what each lost leader wrote in its last W + loop_wait")
 	exemptUnpublished = newExemption("loss-position-unpublished", "risk 1",
-		"the store lost /status or took no writes, or no agent could read the position")
+		"the store lost /status or took no writes, no agent could read the position, or /failsafe lacked a member")
 	exemptRestarted = newExemption("loss-after-restart", "risk 1",
 		"no position was published since a restart of agent or server; maximum_lag_on_failover from the one before")
 	exemptLeftBehind = newExemption("loss-leader-did-not-return", "C7",
