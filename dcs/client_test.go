@@ -580,13 +580,19 @@ func TestRenewOtherTTL(t *testing.T) {
 
 // A leader in failsafe mode survives the end of its session, but not a key that was taken from it.
 func TestRenewOtherTTLAfterExpiry(t *testing.T) {
-	w := newTestEnv(t)
-	a := w.node("a")
-	a.keepAlive(ttl)
-	h := a.acquire()
-	w.advance(2 * ttl)
-	_, err := a.renew(h, 10*time.Second)
-	w.requireErrorIs(err, dcs.ErrSessionLost)
+	for isTaken, want := range map[bool]error{false: dcs.ErrSessionLost, true: dcs.ErrConflict} {
+		w := newTestEnv(t)
+		a, b := w.node("a"), w.node("b")
+		a.keepAlive(ttl)
+		h := a.acquire()
+		w.advance(2 * ttl)
+		if isTaken {
+			b.keepAlive(ttl)
+			b.acquire()
+		}
+		_, err := a.renew(h, 10*time.Second)
+		w.requireErrorIs(err, want)
+	}
 }
 
 // The write of a rebind arrives after the client gave up waiting, at each possible moment.

@@ -135,10 +135,12 @@ func (c *Client) readLeader(ctx context.Context) (Meta, error) {
 	}
 	if !c.isOurLeaderKey(cluster.Leader, c.session) {
 		c.setMayLead(false)
-		// The key also goes with its session, and failsafe mode depends on that difference.
-		if _, err := c.session.KeepAlive(ctx); errors.Is(err, ErrSessionLost) {
-			c.dropSession()
-			return Meta{}, c.wrapError("read back", keyLeader, err, "")
+		// A key also goes with its session, and failsafe mode depends on that difference.
+		if cluster.Leader == nil {
+			if _, err := c.session.KeepAlive(ctx); errors.Is(err, ErrSessionLost) {
+				c.dropSession()
+				return Meta{}, c.wrapError("read back", keyLeader, err, "")
+			}
 		}
 		return Meta{}, c.wrapError("read back", keyLeader, ErrConflict, "somebody has changed the leader key by hand")
 	}
