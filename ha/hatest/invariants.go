@@ -2,6 +2,7 @@ package hatest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -134,6 +135,14 @@ func (w *World) checkEnd() {
 	}
 }
 
+// noFailsafeMemberStarts reports whether /failsafe has members, and PostgreSQL refuses the data of
+// each. The others wait for their positions.
+func (w *World) noFailsafeMemberStarts() bool {
+	c, err := w.cluster()
+	starts := func(n *node) bool { return c.Failsafe[n.memberName] != "" && n.mayStart() }
+	return err == nil && len(c.Failsafe) > 0 && !slices.ContainsFunc(w.nodes, starts)
+}
+
 // checkPrimaryEnd checks that there is one writable leader, from which all others stream.
 func (w *World) checkPrimaryEnd() {
 	var leader *node
@@ -149,6 +158,10 @@ func (w *World) checkPrimaryEnd() {
 	lostLeadersDisk := w.replacedDisk != nil && w.replacedDisk == w.lastHolder
 	if leader == nil && lostLeadersDisk && w.whyNoCommitIsDue() == exemptLagging {
 		w.leaveToOperator(exemptLeadersWALLost, "the last leader's disk was replaced, and the others lag too far")
+		return
+	}
+	if leader == nil && w.noFailsafeMemberStarts() {
+		w.leaveToOperator(exemptFailsafeStuck, "no member of /failsafe can start")
 		return
 	}
 	if leader == nil {
