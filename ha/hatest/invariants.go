@@ -139,8 +139,12 @@ func (w *World) checkEnd() {
 // each. The others wait for their positions.
 func (w *World) noFailsafeMemberStarts() bool {
 	c, err := w.cluster()
-	starts := func(n *node) bool { return c.Failsafe[n.memberName] != "" && n.mayStart() }
-	return err == nil && len(c.Failsafe) > 0 && !slices.ContainsFunc(w.nodes, starts)
+	for name := range c.Failsafe {
+		if !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.memberName == name && !n.mayStart() }) {
+			return false
+		}
+	}
+	return err == nil && len(c.Failsafe) > 0
 }
 
 // checkPrimaryEnd checks that there is one writable leader, from which all others stream.
