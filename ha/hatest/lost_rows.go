@@ -206,7 +206,7 @@ func (w *World) whyPassedOver(n *node, a *agent) exemption {
 		return exemptNamesake
 	case wasPolled && (p.isOpen || !p.answer.Reachable):
 		return exemptUnreachable
-	case w.keysBar(&c, n) || a.seesFormerTag(n), !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
+	case w.keysBar(&c, n) || a.seesFormerTag(n) || !n.mayLead() || p.answer.WatchdogFailed || p.answer.Unfit != "":
 		return exemptMayNotLead
 	case wasPolled && (p.answer.Position.LSN == 0 || p.answer.LowerBound):
 		return exemptNoPosition

@@ -170,7 +170,7 @@ func (s *setup) mayTakeOver(m *member) bool {
 }
 
 // candidate is a standby that may lead, a synchronous one if there is one. A cascaded standby is
-// never synchronous, and so cannot take over in that mode.
+// synchronous only while its upstream leads, so it is not chosen in that mode.
 func (s *setup) candidate(ctx context.Context) *member {
 	var found *member
 	for _, m := range s.members {
