@@ -21,6 +21,7 @@ type result struct {
 	Backlog      int64   `json:"backlog_bytes"` // the most that the standby had to replay in the outage
 	Cached       float64 `json:"cached"`        // share of the hot pages that is cached after it
 	HandedOver   bool    `json:"handed_over"`
+	Rejoin       float64 `json:"rejoin_s"` // from the end of the outage until the other member streams
 	Acknowledged int     `json:"acknowledged"`
 	Lost         int     `json:"lost"`
 	Two          float64 `json:"two_servers_s"`
@@ -57,12 +58,14 @@ func (s series) median(of func(result) float64) float64 { return stats.Median(s.
 
 func outage(r result) float64 { return r.Outage }
 
-// outages is the median with the shortest and the longest round.
-func (s series) outages() string {
+func rejoin(r result) float64 { return r.Rejoin }
+
+// spread is the median with the shortest and the longest round.
+func (s series) spread(of func(result) float64) string {
 	if len(s) == 0 {
 		return ""
 	}
-	all := s.values(outage)
+	all := s.values(of)
 	return fmt.Sprintf("%.2f s (%.2f to %.2f)", stats.Median(all), slices.Min(all), slices.Max(all))
 }
 
@@ -70,6 +73,7 @@ func (s series) outages() string {
 func report(out io.Writer, results []result) error {
 	printOutages(out, results)
 	printPlanned(out, results)
+	printRejoins(out, results)
 	var acknowledged, lost, unsafe int
 	for _, r := range results {
 		acknowledged, lost = acknowledged+r.Acknowledged, lost+r.Lost
@@ -100,7 +104,7 @@ func printOutages(out io.Writer, results []result) {
 			}
 			moved := slices.DeleteFunc(slices.Clone(ours), func(r result) bool { return !r.HandedOver })
 			fmt.Fprintf(out, "| %s | %s | %d | %s | %s | %s | %d of %d |\n",
-				e, m, ours[0].Rate, ours.outages(), theirs.outages(), ratio, len(moved), len(ours))
+				e, m, ours[0].Rate, ours.spread(outage), theirs.spread(outage), ratio, len(moved), len(ours))
 		}
 	}
 }
@@ -121,6 +125,21 @@ func printPlanned(out io.Writer, results []result) {
 					s.median(func(r result) float64 { return float64(r.Backlog) / 1e6 }),
 					s.median(func(r result) float64 { return 100 * r.Cached }),
 					s.median(func(r result) float64 { return 100 * r.Steps.own() / r.Outage }))
+			}
+		}
+	}
+}
+
+// printRejoins covers only the rounds in which the primary has changed.
+func printRejoins(out io.Writer, results []result) {
+	results = slices.DeleteFunc(slices.Clone(results), func(r result) bool { return !r.HandedOver })
+	fmt.Fprint(out, "\n| the former primary streams again after | replication | tanist | Patroni |\n"+
+		"| --- | --- | --- | --- |\n")
+	for _, m := range []mode{asynchronous, synchronous} {
+		for _, e := range []event{switchover, crash} {
+			ours, theirs := seriesOf(results, m, e, tanist), seriesOf(results, m, e, patroni)
+			if len(ours) > 0 {
+				fmt.Fprintf(out, "| %s | %s | %s | %s |\n", e, m, ours.spread(rejoin), theirs.spread(rejoin))
 			}
 		}
 	}

@@ -106,9 +106,27 @@ func (r *round) run(ctx context.Context, phase float64) error {
 	}); waitErr != nil || err != nil {
 		return fmt.Errorf("wait for the end of the outage: %w", errors.Join(err, waitErr))
 	}
+	rejoining, cancel := context.WithCancel(ctx)
+	defer cancel()
+	rejoined := make(chan error, 1)
+	go func() { rejoined <- r.timeRejoin(rejoining) }()
 	if err = r.resumeLoad(ctx, cache); err == nil && !ended {
 		err = <-done
 	}
+	if err != nil {
+		return err
+	}
+	return <-rejoined
+}
+
+// timeRejoin measures how long the other member takes to stream again, unless it was stopped.
+func (r *round) timeRejoin(ctx context.Context) error {
+	if r.Event == stop {
+		return nil
+	}
+	began := time.Now()
+	_, err := r.WaitStreaming(ctx)
+	r.Rejoin = time.Since(began).Seconds()
 	return err
 }
 
