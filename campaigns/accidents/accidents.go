@@ -8,6 +8,8 @@
 //	go run ./campaigns accidents [-cells REGEXP] [-parallel N] [-programs DIR | -patroni DIR]
 //
 // It needs root. The exit code is 1 if a cell has failed, and otherwise 3 if a set-up has failed.
+//
+// [RunTTL] measures shorter values of ttl on the same hosts.
 package accidents
 
 import (
@@ -52,10 +54,7 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		printPlan(out, cells)
 		return nil
 	}
-	if os.Getuid() != 0 {
-		return errors.New("the test hosts need namespaces and loop devices (hint: run as root)")
-	}
-	env, err := harness.Prepare(ctx, o.pgBin)
+	env, err := prepare(ctx, o.pgBin)
 	if err != nil {
 		return err
 	}
@@ -69,6 +68,13 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	}
 	printTable(out, cells, c.results)
 	return errors.Join(err, verdict(cells, c.results))
+}
+
+func prepare(ctx context.Context, pgBin string) (*harness.Env, error) {
+	if os.Getuid() != 0 {
+		return nil, errors.New("the test hosts need namespaces and loop devices (hint: run as root)")
+	}
+	return harness.Prepare(ctx, pgBin)
 }
 
 func parseOptions(args []string, errOut io.Writer) (o options, err error) {
@@ -115,7 +121,8 @@ var requiresMounts = regexp.MustCompile(`(?m)^RequiresMountsFor=.*/var/lib/postg
 
 func newCampaign(env *harness.Env, o options, progress io.Writer) (c *campaign, err error) {
 	j := job{Programs: env.Programs, PGBin: env.PGBin, Patroni: o.patroni != "", Slack: o.slack}
-	if j.Patroni {
+	if j.TTL = harness.GeneratedTTL; j.Patroni {
+		j.TTL = patroniTTL
 		j.Programs, err = env.Patroni(o.patroni)
 	} else if o.programs != "" {
 		j.Programs, err = env.Release(o.programs)

@@ -85,6 +85,16 @@ func TestPauses(t *testing.T) {
 	}
 }
 
+func TestOnlyLaterPromotionsAreCounted(t *testing.T) {
+	const s = time.Second
+	acks := slices.Concat(commits(1, 0, 5*s), commits(2, 10*s, 25*s), commits(3, 30*s, 35*s), commits(5, 40*s, 45*s))
+	for began, want := range map[time.Duration]int{s: 3, 20 * s: 2, 41 * s: 0} {
+		if got := (timeline{began: began}).promotions(acks); got != want {
+			t.Errorf("from %v: got %d promotions, want %d", began, got, want)
+		}
+	}
+}
+
 func TestOnlyTheFormerPrimarysLastCommitsAreExcused(t *testing.T) {
 	const s = time.Second
 	excuse := timeline{began: 20 * s}.lastCommits(slices.Concat(commits(1, 0, 25*s), commits(2, 30*s, 40*s)), 10*s)

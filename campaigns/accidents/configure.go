@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -33,6 +34,10 @@ bootstrap:
 `
 	strictSettings = "bootstrap: {dcs: {synchronous_mode: true, synchronous_mode_strict: true}}\n"
 
+	// shortTTLSettings follow docs/failover-time.md.
+	shortTTLSettings = `embedetcd: {heartbeat_interval: 50, election_timeout: 500}
+bootstrap: {dcs: {ttl: %[1]d, loop_wait: 1, retry_timeout: %[2]d, tanist: {minimum_ttl: %[1]d}}}
+`
 	archiveSettings = `bootstrap:
   dcs:
     postgresql:
@@ -145,6 +150,9 @@ func (s *site) addSettings(n *testcluster.Node) (err error) {
 	}
 	if s.cell.setup.has(strict) {
 		files["etc/30-strict.yml"] = strictSettings
+	}
+	if ttl := int(s.ttl().Seconds()); s.ttl() < harness.GeneratedTTL {
+		files["etc/35-ttl.yml"] = fmt.Sprintf(shortTTLSettings, ttl, (ttl-1)/2)
 	}
 	if s.repository != nil {
 		spool := "n"

@@ -22,14 +22,15 @@ import (
 // jobVariable hands a job to the child process that runs it.
 const jobVariable = "TANIST_ACCIDENTS_JOB"
 
-// job is one cell on one set of binaries.
+// job is one cell, or one trial, on one set of binaries.
 type job struct {
 	Cell, Logs   string
 	Programs     testcluster.Programs
 	PGBin        string
 	Patroni      bool
 	RequiresDisk bool // the unit waits for the data volume
-	Slack        time.Duration
+	TTL, Slack   time.Duration
+	Trial        *trial // instead of a cell
 	Scratch      string // an empty directory
 }
 
@@ -73,11 +74,22 @@ func runJob(ctx context.Context, encoded string, out io.Writer) error {
 	if err := json.Unmarshal([]byte(encoded), &j); err != nil {
 		return fmt.Errorf("read %s: %w", jobVariable, err)
 	}
+	if err := j.prepareProcess(); err != nil {
+		return err
+	}
+	if j.Trial != nil {
+		r, err := playTrial(ctx, j)
+		return errors.Join(err, json.NewEncoder(out).Encode(r))
+	}
 	cells := plan()
 	i := slices.IndexFunc(cells, func(c cell) bool { return c.name() == j.Cell })
 	if i < 0 {
 		return fmt.Errorf("there is no cell %q", j.Cell)
 	}
+	return json.NewEncoder(out).Encode(play(ctx, j, cells[i]))
+}
+
+func (j job) prepareProcess() error {
 	// The disks' images are in memory, so that one cell's I/O does not slow down another's.
 	err := errors.Join(
 		unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""),
@@ -89,5 +101,5 @@ func runJob(ctx context.Context, encoded string, out io.Writer) error {
 	// The limits of the packaged unit. A container may forbid them, and the agent then warns.
 	_ = unix.Setrlimit(unix.RLIMIT_RTPRIO, &unix.Rlimit{Cur: 1, Max: 1})
 	_ = unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unix.Rlimit{Cur: 64 << 20, Max: 64 << 20})
-	return json.NewEncoder(out).Encode(play(ctx, j, cells[i]))
+	return nil
 }

@@ -49,12 +49,7 @@ func newSite(ctx context.Context, j job, c cell) (s *site, err error) {
 	return s, err
 }
 
-func (s *site) ttl() time.Duration {
-	if s.job.Patroni {
-		return patroniTTL
-	}
-	return harness.GeneratedTTL
-}
+func (s *site) ttl() time.Duration { return s.job.TTL }
 
 // patience is how long the cluster may take to heal before it counts as needing an operator.
 func (s *site) patience() time.Duration { return 4*s.ttl() + 30*time.Second }

@@ -33,6 +33,7 @@ var Campaigns = []cli.Command{
 	{Name: "setups", Run: setups.Run, Summary: "run operations on every pair of configuration traits"},
 	{Name: "sick", Run: sick.Run, Summary: "check the handling of servers that run but are unhealthy"},
 	{Name: "sites", Run: sites.Run, Summary: "lose each of three sites, and check that no commit is lost"},
+	{Name: "ttl", Run: accidents.RunTTL, Summary: "measure outages and false failovers with a ttl of 3, 5 and 10"},
 }
 
 // runCheck adapts package check, which must not import any code of this module.

@@ -34,3 +34,7 @@ bench-route: packages-route
 ## what each recipe of docs/applications.md costs; root
 bench-recipes: packages-recipes
 	$(GORUN) ./bench recipes $(BENCH)
+
+## lost hosts and false failovers with a ttl of 3, 5 and 10; root, over an hour (BENCH='-for 5m')
+bench-ttl: packages-test
+	$(GORUN) ./campaigns ttl -out $(OUT)/ttl $(BENCH)

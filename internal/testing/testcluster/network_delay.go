@@ -51,7 +51,8 @@ func (c *Cluster) delayLinks() (err error) {
 }
 
 // LosePackets drops that percentage of the packets between the node and the other hosts, at random
-// and in both directions. 0 ends it. It applies to one node at a time, and not with RoundTrip.
+// and in both directions. 0 ends it. All nodes share one percentage, and calls must not overlap.
+// It does not work with RoundTrip.
 func (n *Node) LosePackets(percent int) (err error) {
 	c := n.c
 	if err := c.addTap(); err != nil {
