@@ -117,6 +117,28 @@ func (b *backedUp) checkNoCopyIsLeft() {
 	}
 }
 
+// TestRestoreBeforeDropDatabase has no commit between the target and the DROP, so PostgreSQL
+// replays all of the DROP but its commit.
+func TestRestoreBeforeDropDatabase(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	b := startBackedUp(t, "custom", 1, nil)
+	b.query(b.leader, "create database shop")
+	b.backUp()
+	beforeCommit := b.now()
+	b.query(b.leader, "create table last_commit ()")
+	beforeDrop := b.now()
+	b.query(b.leader, "drop database shop")
+	b.archive("dropped")
+
+	const warning = "Warning: the database shop is NOT restored"
+	checkContains(t, b.ctl("restore", "--keep", "--to", beforeDrop), warning)
+	b.ctl("restore", "--cancel")
+	if out := b.ctl("restore", "--verify", "--to", beforeCommit); strings.Contains(out, warning) {
+		t.Errorf("the hint does not help:\n%s", out)
+	}
+}
+
 // TestVerifyRestoreRefusals has the cases in which a restore would harm the member or mislead.
 func TestVerifyRestoreRefusals(t *testing.T) {
 	tier.NeedAll(t)

@@ -46,6 +46,7 @@ type RestoredCopy struct {
 	End        postgres.Position // of the replayed WAL
 	Took       time.Duration
 	Checks     []string // what was checked, for people
+	Warnings   []string // what the copy unexpectedly lacks, for people
 	Conninfo   string   // connects to a copy that was kept, on the member's host
 }
 
@@ -53,7 +54,7 @@ func copyOf(r *memberRestore) RestoredCopy {
 	got := r.status.Result
 	return RestoredCopy{
 		Member: r.member.Name, LastCommit: got.LastCommit, End: got.End, Took: got.Took, Checks: got.Checks,
-		Conninfo: got.Conninfo,
+		Warnings: got.Warnings, Conninfo: got.Conninfo,
 	}
 }
 

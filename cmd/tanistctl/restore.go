@@ -189,4 +189,7 @@ func (a *app) printRestored(c operate.RestoredCopy) {
 	for _, check := range c.Checks {
 		fmt.Fprintf(a.out, "  checks:      %s\n", check)
 	}
+	for _, warning := range c.Warnings {
+		fmt.Fprintf(a.out, "Warning: %s\n", warning)
+	}
 }

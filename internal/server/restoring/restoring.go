@@ -189,6 +189,7 @@ type Result struct {
 	End        postgres.Position `json:"end"` // of the replayed WAL
 	Took       time.Duration     `json:"took_ns"`
 	Checks     []string          `json:"checks,omitempty"`   // those that have passed, for people
+	Warnings   []string          `json:"warnings,omitempty"` // what the copy lacks, for people
 	Conninfo   string            `json:"conninfo,omitempty"` // of a copy that keeps running
 	// Stop is PostgreSQL's description of the record at which the replay has reached its target.
 	Stop   string  `json:"stop,omitempty"`

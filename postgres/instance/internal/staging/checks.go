@@ -170,11 +170,33 @@ func (j *job) readResult(ctx context.Context, server *privateServer) error {
 	if len(history) == 0 {
 		return errors.New("the history file of the copy's new timeline cannot be read")
 	}
+	if err := j.warnOfDroppedDatabases(ctx, conn); err != nil {
+		return err
+	}
 	last := history[len(history)-1]
 	j.result.End = postgres.Position{Timeline: last.Parent, LSN: last.LSN}
 	if at, name := server.log.lastRequest(); !j.Target.IsSet() && at < j.segmentStart(j.Until) {
 		return fmt.Errorf("the WAL replay ended at %s, but the cluster had reached %s: segment %s is missing from "+
 			"the archive, or damaged (hint: check archive_command, and take a new backup)", last.LSN, j.Until, name)
+	}
+	return nil
+}
+
+// halfDropped is the datconnlimit of a database whose DROP has begun, and was not committed.
+const halfDropped = "-2"
+
+// warnOfDroppedDatabases reports what a time just before a DROP DATABASE cannot bring back. The
+// replay stops only at the next commit, and by then the DROP has deleted the files. It is no error,
+// because the cluster itself may have had such a database.
+func (j *job) warnOfDroppedDatabases(ctx context.Context, conn postgres.Conn) error {
+	names, err := conn.Query(ctx, "SELECT datname FROM pg_database WHERE datconnlimit = "+halfDropped)
+	if err != nil {
+		return fmt.Errorf("list the databases of the copy: %w", err)
+	}
+	for _, name := range names {
+		j.result.Warnings = append(j.result.Warnings, fmt.Sprintf("the database %s is NOT restored: its DROP "+
+			"DATABASE had begun before the replay stopped (hint: choose a time before the last commit that "+
+			"precedes the DROP, or an LSN before the DROP)", *name[0]))
 	}
 	return nil
 }
@@ -197,8 +219,8 @@ func (j *job) checkDatabases(ctx context.Context, server *privateServer) error {
 		defer sqlresult.Close(conn)
 		return conn.Query(ctx, sql)
 	}
-	// -2 marks a database whose DROP was interrupted.
-	names, err := query(j.Roles.Database, "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")
+	names, err := query(j.Roles.Database,
+		"SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> "+halfDropped)
 	if err != nil {
 		return fmt.Errorf("list the databases of the copy: %w", err)
 	}
