@@ -81,9 +81,21 @@ func reapInheritedChildren() {
 		pids, _ := os.ReadFile(list) // the thread may have ended
 		for field := range strings.FieldsSeq(string(pids)) {
 			pid, _ := strconv.Atoi(field)
+			killIfCallback(pid)
 			if child, err := os.FindProcess(pid); err == nil {
 				go func() { _, _ = child.Wait() }() // ends with the child; the instance may reap the server first
 			}
 		}
+	}
+}
+
+// killIfCallback ends a callback, as an agent that exits does. This program does not know it, so no
+// later event would. A callback leads a process group, and its last arguments are the action, the
+// role and the scope.
+func killIfCallback(child int) {
+	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)) // it may have ended
+	args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
+	if len(args) > 3 && strings.HasPrefix(args[len(args)-3], "on_") {
+		_ = syscall.Kill(-child, syscall.SIGKILL) // it may have ended
 	}
 }
