@@ -15,6 +15,9 @@ func DecidesFailure(now time.Time, v *View) bool {
 	return isFailure
 }
 
+// StatusAt is the status that a node with this view publishes.
+func StatusAt(now time.Time, v *View) *Status { return statusAt(v.state(), now, now, &Machine{}) }
+
 // Member is the member key of a node whose server runs.
 func Member(v *View) dcs.MemberData { return rules.MemberAs(v.state(), dcs.StateRunning) }
 

@@ -92,6 +92,20 @@ func TestFencesAndDemotionsAreCounted(t *testing.T) {
 	}
 }
 
+// A guard that has fired is missed only while there is a primary to guard.
+func TestStandbyDoesNotMissItsGuard(t *testing.T) {
+	for text, want := range map[string]bool{
+		"me a\nlocal primary\nlease held\nfence armed": true,
+		"me a\nlocal standby\nleader b":                false,
+	} {
+		s := situation(t, text, nil)
+		s.View = ha.Fold(s.Now, s.View, ha.FenceLost{Loss: ha.FenceLoss{Cause: "it has fired", Fired: true}})
+		if status := ha.StatusAt(s.Now, &s.View); status.FenceDown != want {
+			t.Errorf("%q: the fence is %q, and down is %t", text, status.Fence, !want)
+		}
+	}
+}
+
 // No decision depends on the wall clock. But a machine that was frozen reports the jump, and checks
 // at once whether it still leads.
 func TestClockJump(t *testing.T) {

@@ -132,7 +132,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 	}
 	s.Unpublished = !rules.IsPublished(v, &s.Member)
 	s.NoSession = v.Session.ID == "" && !v.Session.Failed.IsZero()
-	s.FenceDown = !v.Fence.Unguarded.IsZero() || v.Fence.Lost != "" || !v.Fence.Armed && v.Fence.Problem != ""
+	s.FenceDown = !v.Fence.Unguarded.IsZero() || missesFence(v) || !v.Fence.Armed && v.Fence.Problem != ""
 	s.WatchdogProblem = v.WatchdogProblem(now)
 	s.CommitsBlockedSince = v.CommitsBlocked
 	s.Replaced, s.Unswept = v.Internal.Data.Withheld, v.Local.Unswept
@@ -186,11 +186,15 @@ func whyUnapplied(v *state.View) string {
 	return "it is applying its settings"
 }
 
+// missesFence reports whether the loss of the fence still matters. A standby needs none, and arms a
+// new one before its promotion.
+func missesFence(v *state.View) bool { return v.Fence.Lost != "" && (v.MayWrite() || v.HoldsKey()) }
+
 func describeFence(v *state.View) string {
 	switch {
 	case !v.Fence.Unguarded.IsZero():
 		return v.Self.Fence + ": the server has had no guard since " + v.Fence.Unguarded.Format(time.RFC3339Nano)
-	case v.Fence.Lost != "":
+	case missesFence(v):
 		return "lost: " + v.Fence.Lost
 	case v.Fence.Armed && v.Self.Fence != (Unfenced{}).Describe():
 		return v.Self.Fence + ", armed until " + v.Fence.Order.Kill.Format(time.RFC3339Nano)
