@@ -139,6 +139,26 @@ func TestRestoreBeforeDropDatabase(t *testing.T) {
 	}
 }
 
+// TestRestoreWithoutHistoryFile has a repository that was created after the last promotion.
+func TestRestoreWithoutHistoryFile(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	b := startBackedUp(t, "custom", 2, nil)
+	b.ctl("switchover", "--force")
+	b.leader = b.awaitHealthy()
+	b.archive("promoted")
+	b.must(os.Remove(fmt.Sprintf(b.segments, "00000002.history")))
+	b.query(b.leader, "create table beats (at timestamptz)")
+	b.backUp()
+	b.query(b.leader, "create table orders as select generate_series(1, 1000) n")
+	beforeDrop := b.now()
+	b.query(b.leader, "drop table orders")
+
+	checkContains(t, b.ctl("restore", "--verify"), "Success")
+	b.switchData("--to", beforeDrop)
+	b.checkEverywhere("1000|500500", ordersQuery)
+}
+
 // TestVerifyRestoreRefusals has the cases in which a restore would harm the member or mislead.
 func TestVerifyRestoreRefusals(t *testing.T) {
 	tier.NeedAll(t)

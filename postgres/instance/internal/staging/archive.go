@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -48,28 +50,45 @@ func (j *job) awaitArchive(ctx context.Context) error {
 
 // fetchSegment fails unless the archive returns the segment that holds l on the job's timeline.
 func (j *job) fetchSegment(ctx context.Context, l postgres.LSN) error {
+	history, err := j.fetchHistory(ctx)
+	if err != nil {
+		return err
+	}
 	timeline := max(j.Timeline, 1)
-	if timeline > 1 {
-		if err := j.fetch(ctx, postgres.HistoryFileName(timeline)); err != nil {
-			return err
-		}
-		raw, errRead := os.ReadFile(j.data.Under(fetchedFile))
-		history, errParse := postgres.ParseHistory(string(raw))
-		if err := errors.Join(errRead, errParse); err != nil {
-			return err
-		}
-		for _, sw := range history {
-			if sw.LSN > l {
-				timeline = sw.Parent
-				break
-			}
-		}
+	if i := slices.IndexFunc(history, func(sw postgres.Switch) bool { return sw.LSN > l }); i >= 0 {
+		timeline = history[i].Parent
 	}
 	name, err := postgres.WALFileName(timeline, l, j.control.WALSegmentSize)
 	if err != nil {
 		return err
 	}
 	return j.fetch(ctx, name)
+}
+
+// fetchHistory returns the history of the job's timeline, as far as the replay needs it.
+func (j *job) fetchHistory(ctx context.Context) (postgres.History, error) {
+	if j.Timeline <= 1 || j.staysOnTimeline() {
+		return nil, nil
+	}
+	if err := j.fetch(ctx, postgres.HistoryFileName(j.Timeline)); err != nil {
+		return nil, err
+	}
+	raw, errRead := os.ReadFile(j.data.Under(fetchedFile))
+	history, errParse := postgres.ParseHistory(string(raw))
+	return history, errors.Join(errRead, errParse)
+}
+
+// staysOnTimeline reports whether the backup was taken on the timeline to follow. The replay then
+// needs no history file, and a repository that was created on that timeline has none.
+func (j *job) staysOnTimeline() bool { return j.Timeline == j.control.Timeline }
+
+// supplyHistory gives such a copy the member's own history file, if there is one, so that the
+// restored cluster still knows its earlier timelines. PostgreSQL prefers the archive's.
+func (j *job) supplyHistory(ctx context.Context) error {
+	if j.Timeline <= 1 || !j.staysOnTimeline() || j.systemID(ctx) != j.SystemID {
+		return nil
+	}
+	return disk.Copy(j.Data.HistoryPath(j.Timeline), j.data.HistoryPath(j.Timeline), j.data.FileMode())
 }
 
 // freeTimeline is the first of two numbers that the archive does not have. The promotion after the

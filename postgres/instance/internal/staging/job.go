@@ -90,6 +90,9 @@ func (j *job) restoreBackup(ctx context.Context) (err error) {
 	if err := j.checkBackup(ctx); err != nil {
 		return fmt.Errorf("the backup cannot be used: %w", err)
 	}
+	if err := j.supplyHistory(ctx); err != nil {
+		return fmt.Errorf("copy the timeline history: %w", err)
+	}
 	return j.awaitArchive(ctx)
 }
 

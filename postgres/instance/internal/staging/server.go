@@ -124,7 +124,9 @@ func (p *privateServer) settings() map[string]string {
 	if j.data.Major() >= 17 {
 		s["event_triggers"] = "off"
 	}
-	if j.Timeline != 0 {
+	if j.staysOnTimeline() {
+		s["recovery_target_timeline"] = "current"
+	} else if j.Timeline != 0 {
 		s["recovery_target_timeline"] = strconv.FormatUint(uint64(j.Timeline), 10)
 	}
 	if kind, value := j.Target.Setting(); kind != "" {
