@@ -240,6 +240,7 @@ func TestMajorUpgradeRollback(t *testing.T) {
 	})
 	u.checkCtlFails("the same WAL archive", u.upgradeArgs("--check")...)
 	_, keeper := u.roles()
+	outdated := u.outdatePassword(u.leader)
 	u.ctl(u.upgradeArgs("--same-archive")...)
 	u.query(u.leader, "insert into kept values (0)")
 	u.archiveNow(u.leader)
@@ -251,6 +252,7 @@ func TestMajorUpgradeRollback(t *testing.T) {
 		t.Errorf("%s leads, want %s", u.leader.Name, keeper.Name)
 	}
 	u.checkVersion(u.old, u.Nodes...)
+	u.checkPasswordRenewed(u.leader, outdated)
 	u.archiveNow(u.leader)
 	if kept, _ := filepath.Glob(upgraded.DataDir + ".old-*/global/pg_control"); len(kept) != 1 {
 		t.Errorf("%s has not kept the data of the new version: %v", upgraded.Name, kept)

@@ -165,6 +165,7 @@ func TestRestoreAndRollBack(t *testing.T) {
 	b.query(b.leader, "create table orders as select generate_series(1, 1000) n")
 	beforeDrop := b.now()
 	b.query(b.leader, "drop table orders")
+	outdated := b.outdatePassword(b.leader)
 
 	b.checkCtlFails("discard all later commits?", "restore", "--to", beforeDrop)
 	b.checkNoCopyIsLeft()
@@ -179,8 +180,24 @@ func TestRestoreAndRollBack(t *testing.T) {
 	b.must(os.Remove(hang))
 	b.switchData("--rollback")
 	b.checkEverywhere("true", "select to_regclass('orders') is null")
+	b.checkPasswordRenewed(b.leader, outdated)
 	b.ctl("restore", "--finish", "--force")
 	b.checkNoFormerDataAreLeft()
+}
+
+const replicatorPassword = "select rolpassword from pg_authid where rolname = 'replicator'"
+
+// outdatePassword leaves the data with another replication password than the members' files, as a
+// later change of the password would. It returns the hash.
+func (c *cluster) outdatePassword(primary *testcluster.Node) string {
+	c.query(primary, "alter role replicator password 'outdated'")
+	return c.query(primary, replicatorPassword)
+}
+
+func (c *cluster) checkPasswordRenewed(primary *testcluster.Node, outdated string) {
+	if c.query(primary, replicatorPassword) == outdated {
+		c.t.Error("the rollback has brought back the former replication password")
+	}
 }
 
 // TestRestoreToTheEndOfASegment stops at a segment switch, so that the new timeline has no part of

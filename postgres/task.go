@@ -195,6 +195,9 @@ type Task struct {
 	// LostLeader (promote) names the former leader, if it has not stopped in order. Its WAL may be
 	// missing from the archive.
 	LostLeader string `json:",omitempty"`
+	// RenewRoles (promote) then gives the agent's roles their present passwords. The data from
+	// before a restore or an upgrade may have older ones, with which no standby could connect.
+	RenewRoles bool `json:",omitempty"`
 	// Members (find member) are those that the store shows now, this one included.
 	Members []Upstream `json:",omitempty"`
 	// WithoutArchive keeps a slow archive out of the downtime of a restore. A stop does not wait

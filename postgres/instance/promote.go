@@ -201,6 +201,12 @@ func (i *Instance) isStillStarting() bool {
 // settings from the files. They have no effect on a primary, so it does not wait for the reload. A
 // failure here does not undo the promotion: EnsureSlots and Configure repeat the work.
 func (i *Instance) afterPromotion(ctx context.Context, r *process.Run, t postgres.Task) {
+	if t.RenewRoles {
+		if err := i.renewRoles(ctx); err != nil {
+			i.log.Warn("after the rollback, the agent's roles may still have their former passwords "+
+				"(hint: if standbys cannot log in, set the passwords with ALTER ROLE)", "error", err)
+		}
+	}
 	if len(t.Slots) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, slotCreationTimeout)
 		defer cancel()

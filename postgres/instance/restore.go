@@ -3,9 +3,12 @@ package instance
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // Restorer gives package agent what it needs for the endpoint /restore. Call it once.
@@ -32,4 +35,22 @@ func (i *Instance) switchData(ctx context.Context, to *postgres.DataSwitch) erro
 	i.data.Resolve()
 	i.loadStateFromDisk()
 	return i.stager.Complete(to.ID, i.conf.AdoptCopy)
+}
+
+const renewRolesTimeout = 10 * time.Second
+
+// renewRoles gives the agent's roles their present passwords on the member's own server.
+func (i *Instance) renewRoles(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, renewRolesTimeout)
+	defer cancel()
+	conn, err := i.stager.LocalConn.Connect(ctx, session.NoTimeout)
+	if err != nil {
+		return err
+	}
+	defer sqlresult.Close(conn)
+	// No standby can confirm the commit before it has happened.
+	if err := conn.Exec(ctx, "SET synchronous_commit = local; SET default_transaction_read_only = off"); err != nil {
+		return err
+	}
+	return i.bootstrapper.MakeRoles(ctx, conn)
 }

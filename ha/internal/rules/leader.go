@@ -431,6 +431,7 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 
 			SkipArchiveAfter: skipArchiveAfter(v),
 			LostLeader:       v.Succession.Internal.Lost,
+			RenewRoles:       isFirstPrimaryAfterRollback(v),
 		}})
 }
 

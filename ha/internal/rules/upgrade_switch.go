@@ -138,6 +138,16 @@ func hasPrimaryRunSinceUpgrade(v *state.View) bool {
 	return runs || c.Status.Leader != "" || len(c.History) > 0
 }
 
+// isFirstPrimaryAfterRollback reports whether the cluster has returned to the data from before a
+// restore or a major upgrade, and no primary has run on them since.
+func isFirstPrimaryAfterRollback(v *state.View) bool {
+	if r := v.CurrentRestore(); r != nil && r.Undoes != "" && v.Store.Cluster.Status.Timeline <= r.Timeline {
+		return true
+	}
+	u := v.ManagedUpgrade()
+	return u != nil && u.Rollback && !hasPrimaryRunSinceUpgrade(v)
+}
+
 func awaitUpgradedMember(v *state.View) Verdict {
 	u := v.ManagedUpgrade()
 	return wait("%s: waiting for %s to start it (hint: if it cannot, %s)", upgradeCause(v), u.Member,
