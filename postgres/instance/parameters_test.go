@@ -51,6 +51,7 @@ func TestParameters(t *testing.T) {
 	a.configure(s)
 	a.sql("ALTER SYSTEM SET work_mem = '5MB'")
 	a.sql("ALTER SYSTEM SET temp_buffers = '9MB'")
+	a.sql("ALTER SYSTEM SET listen_addresses = 'localhost'") // the command line wins at each start
 	appendTo(t, a.conf.Path(".base.conf"), "maintenance_work_mem = '70MB'\n")
 	a.ReloadNext()
 	a.configure(s)

@@ -135,7 +135,8 @@ func (c *comparison) compare(r *sqlresult.Row) (p postgres.Parameter, given bool
 	}
 	p.Runs, p.FreeText = show(setting), kind == "string"
 	want, isGiven := c.given[name]
-	switch _, onCommandLine := c.command[name]; {
+	_, onCommandLine := c.command[name]
+	switch {
 	case isGiven:
 		p.Wanted, p.WantedFrom = show(want), postgres.FromAgent
 		if c.isUserConfigured(name) {
@@ -151,7 +152,7 @@ func (c *comparison) compare(r *sqlresult.Row) (p postgres.Parameter, given bool
 	default:
 		p.Wanted, p.WantedFrom = show(builtIn), postgres.FromDefault
 	}
-	if pending && in.alter != nil {
+	if pending && in.alter != nil && !onCommandLine { // the command line wins at each start
 		p.Wanted, p.WantedFrom = show(in.alter.value), postgres.FromAlterSystem
 	}
 	p.Differs = p.Runs != p.Wanted && (source == "command line" || !in.inForce(want, isGiven))
