@@ -17,13 +17,15 @@ var supportedMajors = []string{"19", "18", "17", "16", "15", "14"}
 // ProgramFolder returns the directory of PostgreSQL's programs. That is bin_dir if it is set, and
 // empty if the programs are on PATH. Otherwise it is the distribution's directory for the version
 // of the data directory, or for the newest installed version. If those programs do not match the
-// data, and others that do are installed, it is their directory.
+// data, and others that do are installed, it is their directory. Without data, a newer version
+// stands in for a bin_dir that was uninstalled.
 func (p PostgreSQL) ProgramFolder() string {
 	folder, major := p.configuredFolder(), binaries.OfData(p.DataDir)
-	if major == 0 {
-		return folder
-	}
 	server := cmp.Or(p.BinName["postgres"], "postgres")
+	if major == 0 {
+		_, newer := binaries.Successor(folder, server)
+		return cmp.Or(newer, folder)
+	}
 	if v, err := binaries.Version(filepath.Join(folder, server)); err == nil && v.Major() == major {
 		return folder
 	}

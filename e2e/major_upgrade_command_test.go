@@ -352,3 +352,29 @@ func TestMajorUpgradeRefusals(t *testing.T) {
 		})
 	}
 }
+
+// TestMajorUpgradeOutdatesBinDir has members without data, whose bin_dir still names the old
+// version. The first restores data of the new one. On the second, the old one is uninstalled.
+func TestMajorUpgradeOutdatesBinDir(t *testing.T) {
+	t.Parallel()
+	versions := majorUpgrades(t)[0]
+	c := newCluster(t, testcluster.Options{
+		Nodes: 2, PGBin: versions.old.bin, Env: []string{"PATH=" + versions.new.bin + ":" + os.Getenv("PATH")},
+		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+			cfg, err := testcluster.BaseConfig(c, n)
+			testcluster.Set(cfg, "bootstrap.method", "restore")
+			testcluster.Set(cfg, "bootstrap.restore", map[string]any{
+				"command": versions.new.bin + "/initdb -N -U postgres -D " + n.DataDir, "no_params": true,
+			})
+			if n.Name == "n2" {
+				testcluster.Set(cfg, "bootstrap.create_cluster", false)
+				testcluster.Set(cfg, "postgresql.bin_dir", fmt.Sprintf("/uninstalled/%d/bin", versions.old.major))
+			}
+			return cfg, err
+		},
+	})
+	c.must(c.StartAll())
+	c.awaitHealthy()
+	c.awaitQuery(c.Nodes[1], fmt.Sprint(versions.new.major),
+		"select current_setting('server_version_num')::int / 10000")
+}

@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -48,9 +49,10 @@ func New(cfg Config) (*Instance, error) {
 	}
 	programs := &program.Set{Dir: cfg.BinDir, Names: cfg.BinNames}
 	major, err := programs.Major()
+	newer, _ := binaries.Successor(cfg.BinDir, programs.Name(program.Postgres))
 	if err != nil {
 		// bin_dir may name a version that was removed after an upgrade.
-		if _, errData := programs.Find(binaries.OfData(cfg.DataDir)); errData != nil {
+		if _, errData := programs.Find(cmp.Or(binaries.OfData(cfg.DataDir), newer)); errData != nil {
 			return nil, err
 		}
 	}
@@ -60,6 +62,9 @@ func New(cfg Config) (*Instance, error) {
 	}
 	i := assemble(cfg, major)
 	i.data.Displaced = displaced
+	if newer != 0 && binaries.OfData(cfg.DataDir) == 0 {
+		_ = i.data.UseVersion(newer) // it was found above
+	}
 	_ = i.data.FollowData() // observations report a mismatch
 	if err := i.data.Lock(); err != nil {
 		return nil, err

@@ -3,7 +3,9 @@ package binaries
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,6 +46,22 @@ func Find(binDir, server string, major int) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("PostgreSQL %d is not installed in %s", major, strings.Join(tried, ", "))
+}
+
+// Successor returns the newest installed major version and its directory, if binDir is named after
+// an older one that has been removed. Otherwise it returns 0. It serves a member without data.
+func Successor(binDir, server string) (major int, folder string) {
+	named, _, _ := strings.Cut(versionIn(binDir), ".")
+	removed, err := strconv.Atoi(named)
+	if _, errStat := os.Stat(filepath.Join(binDir, server)); err != nil || !errors.Is(errStat, fs.ErrNotExist) {
+		return 0, ""
+	}
+	for major := postgres.MaxMajor; major > removed; major-- {
+		if folder, err := Find(binDir, server, major); err == nil {
+			return major, folder
+		}
+	}
+	return 0, ""
 }
 
 // Version asks a program for its version.

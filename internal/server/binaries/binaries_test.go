@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-func TestFind(t *testing.T) {
+// install fills a new working directory with servers, and returns it.
+func install(t *testing.T) string {
 	root := t.TempDir()
 	t.Chdir(root)
 	for folder, version := range map[string]string{
@@ -29,6 +30,20 @@ func TestFind(t *testing.T) {
 	Distributions = []string{"system/%/bin"}
 	t.Cleanup(func() { Distributions = before })
 	t.Setenv("PATH", filepath.Join(root, "pg19/bin"))
+	return root
+}
+
+func TestSuccessor(t *testing.T) {
+	install(t)
+	for binDir, want := range map[string]int{"pg14/bin": 19, "pg15/bin": 0, "nowhere": 0, "": 0, "v19.1/bin": 0} {
+		if got, folder := Successor(binDir, "postgres"); got != want {
+			t.Errorf("%q: got %d in %q, want %d", binDir, got, folder, want)
+		}
+	}
+}
+
+func TestFind(t *testing.T) {
+	root := install(t)
 	for _, c := range []struct {
 		name, binDir string
 		major        int

@@ -59,6 +59,9 @@ func (f *Bootstrapper) createCluster(ctx context.Context, phase func(postgres.Ph
 	if stopTracking(); err != nil {
 		return out, err
 	}
+	if err := f.Data.FollowData(); err != nil { // a backup may have another version than bin_dir
+		return out, fmt.Errorf("choose the binaries for the restored data: %w", err)
+	}
 	f.Conf.UseEnglishMessages(true)
 	if err := f.Conf.PrepareFirstStart(f.Method != nil); err != nil {
 		return out, err
@@ -91,6 +94,10 @@ func (f *Bootstrapper) createCluster(ctx context.Context, phase func(postgres.Ph
 }
 
 func (f *Bootstrapper) initDB(ctx context.Context) error {
+	if f.Data.Configured == 0 { // no data decide on the version, so another one must not stand in
+		return fmt.Errorf("create a new cluster: PostgreSQL is not installed in %s (hint: install it, or change "+
+			"postgresql.bin_dir, and restart the agent)", f.Data.Programs.Dir)
+	}
 	// Without --no-clean initdb would delete by name, even if another volume has been mounted
 	// there.
 	args := []string{"--pgdata=" + f.Data.Path, "--username=" + f.Roles.Superuser.Username, "--no-sync", "--no-clean"}

@@ -45,7 +45,7 @@ func (d *Dir) choose(major int) error {
 	d.Programs.Use(folder)
 	d.chosen.Store(int32(major))
 	if !d.isOther {
-		d.Log.Info("using the PostgreSQL binaries that match the data", "version", major, "bin_dir", folder)
+		d.Log.Info("using the PostgreSQL binaries of another version", "version", major, "bin_dir", folder)
 	}
 	return nil
 }
