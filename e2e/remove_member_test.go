@@ -29,6 +29,7 @@ func TestRemoveLostMember(t *testing.T) {
 		all := c.query(staying, slots)
 		return strings.Contains(all, lost.Name), all
 	})
+	c.ctl("pause", "--member", lost.Name)
 	c.mustDo(stopped.Stop)
 	c.mustDo(lost.KillHost)
 	eventually(t, "the member is missed", func() (bool, string) {

@@ -31,9 +31,9 @@ type RemoveMemberOptions struct {
 // replication slot from all members, and the finding that it is gone. It returns when /sync and
 // /failsafe do not name it either. It refuses a member that leads or runs, and needs a leader.
 //
-// An entry for the slot in the dynamic configuration is deleted. Members of Patroni or of a release
-// before 0.4.0, and all members under such a leader, keep the slot for member_slots_ttl. A call
-// that has failed or was interrupted may be repeated.
+// An entry for the slot in the dynamic configuration is deleted, and so is the member's pause.
+// Members of Patroni or of a release before 0.4.0, and all members under such a leader, keep the
+// slot for member_slots_ttl. A call that has failed or was interrupted may be repeated.
 func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error {
 	if o.Member == "" {
 		return refuse(InvalidOptions, "no member is named")
@@ -73,6 +73,9 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 	// By the record the members drop the slot, and a later call knows the member.
 	if err = c.recordRemoval(ctx, o.Member); err == nil {
 		err = c.releaseSlot(ctx, o.Member, report)
+	}
+	if err == nil && isMemberPaused(keys, o.Member) { // a new member of that name would never be cloned
+		err = fromMember(c.operator(keys).ResumeMember(ctx, o.Member))
 	}
 	if err != nil {
 		return withHint(fmt.Errorf("the removal of %s is incomplete: %w", o.Member, err), "repeat the command")
