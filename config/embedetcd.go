@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -255,13 +257,16 @@ func (e *EmbedEtcd) check(s *document.Section) {
 	}
 }
 
-// withoutInitialState returns a copy of e without initial_cluster_state. A reload applies that,
-// so a change of it asks for no restart.
+// withoutInitialState returns a copy of e without the keys whose change asks for no restart. A
+// reload applies initial_cluster_state, and a member that has joined ignores initial_cluster.
 func (e *EmbedEtcd) withoutInitialState() *EmbedEtcd {
 	if e == nil {
 		return nil
 	}
 	p := *e
 	p.InitialClusterState = ""
+	if _, err := os.Stat(filepath.Join(e.DataDir, "member", "wal")); err == nil {
+		p.InitialCluster = nil
+	}
 	return &p
 }

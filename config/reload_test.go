@@ -1,6 +1,7 @@
 package config
 
 import (
+	"os"
 	"reflect"
 	"testing"
 )
@@ -56,6 +57,22 @@ func TestInitialClusterStateNeedsNoRestart(t *testing.T) {
 	}
 	if old.RestartNeeded(&Config{EmbedEtcd: &EmbedEtcd{DataDir: "/other"}}) == nil {
 		t.Error("another data_dir needs no restart")
+	}
+}
+
+// The manual tells users to take a removed member out of the other members' files.
+func TestInitialClusterNeedsRestartOnlyBeforeJoining(t *testing.T) {
+	dir := t.TempDir()
+	old := &Config{EmbedEtcd: &EmbedEtcd{DataDir: dir}}
+	next := &Config{EmbedEtcd: &EmbedEtcd{DataDir: dir, InitialCluster: []EtcdMember{{Name: "node1"}}}}
+	if old.RestartNeeded(next) == nil {
+		t.Error("an empty member needs no restart")
+	}
+	if err := os.MkdirAll(dir+"/member/wal", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got := old.RestartNeeded(next); got != nil {
+		t.Errorf("a member that has joined needs a restart: %q", got)
 	}
 }
 
