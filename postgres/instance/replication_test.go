@@ -35,6 +35,7 @@ func TestHandOver(t *testing.T) {
 	if o := b.observe(); o.DataDir != postgres.DataDirReady || !o.Standby {
 		t.Fatalf("after the clone: %+v", o)
 	}
+	b.checkNoSegmentAwaitsArchive()
 	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	wantError(t, err, "has never run")
 	up.Slot = "node_b"
@@ -388,4 +389,14 @@ func TestLineageMakesOurSlot(t *testing.T) {
 			t.Errorf("the upstream's log (%v):\n%s", err, log)
 		}
 	})
+}
+
+// checkNoSegmentAwaitsArchive fails if a promotion would archive a segment of a new clone again.
+func (n *node) checkNoSegmentAwaitsArchive() {
+	n.t.Helper()
+	segments, _ := filepath.Glob(n.cfg.DataDir + "/pg_wal/" + strings.Repeat("?", 24))
+	done, _ := filepath.Glob(n.cfg.DataDir + "/pg_wal/archive_status/" + strings.Repeat("?", 24) + ".done")
+	if len(segments) == 0 || len(done) != len(segments) {
+		n.t.Errorf("the clone has %q, and only %q", segments, done)
+	}
 }

@@ -42,3 +42,21 @@ func (d *Dir) ExcludeSuperseded() error {
 	}
 	return errors.Join(errs...)
 }
+
+// MarkReceived marks the segments of a new clone as archived, as a standby does with all that it
+// receives. pg_basebackup leaves the last one without a status, so a promotion would archive it a
+// second time. An archive_command that refuses to replace a file would then block the archiver.
+func (d *Dir) MarkReceived() error {
+	folder := filepath.Join(d.Path, "pg_wal")
+	entries, err := os.ReadDir(folder)
+	for _, e := range entries {
+		if segmentName.MatchString(e.Name()) {
+			status := filepath.Join(folder, "archive_status", e.Name())
+			err = errors.Join(err, os.WriteFile(status+".done", nil, d.FileMode()))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("mark the WAL of the clone as archived: %w", err)
+	}
+	return nil
+}

@@ -133,7 +133,7 @@ func (c *Copier) copyFromServer(ctx context.Context, t postgres.Task, phase func
 	err = c.baseBackup(ctx, u, phase)
 	stopTracking()
 	if err == nil {
-		return nil
+		return c.Data.MarkReceived()
 	}
 	// pg_basebackup runs with --no-clean, because it would delete by name, even if another volume
 	// has been mounted there since.
