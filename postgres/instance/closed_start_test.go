@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -81,6 +83,32 @@ func TestCrashedPrimaryComesBackClosed(t *testing.T) {
 		n.mustRun(postgres.Task{Kind: next})
 		if stays := next == postgres.TaskPromote; n.observe().Held != stays || (login() != "") != stays {
 			t.Errorf("after %s: closed %v, a client gets %q", next, n.observe().Held, login())
+		}
+	}
+}
+
+// TestTypoInHBADoesNotKeepTheServerClosed: it opens with the lines that it has last accepted,
+// whether or not a running server has seen the typo.
+func TestTypoInHBADoesNotKeepTheServerClosed(t *testing.T) {
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
+	accepted, _ := os.ReadFile(n.conf.HBAPath())
+	good := n.settings()
+	for address, isSeen := range map[string]bool{"10.0.1.5": true, "10.0.1.6": false} {
+		typo := good
+		typo.HBA = append(slices.Clone(good.HBA), "host all report "+address+" scram-sha-256")
+		if isSeen {
+			n.configure(typo)
+		}
+		n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+		n.conf.Set(typo)
+		n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
+		n.eventually("it answers", func(o postgres.Observation) bool { return o.SQL != nil })
+		n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
+		if now, _ := os.ReadFile(n.conf.HBAPath()); n.observe().Held || string(now) != string(accepted) {
+			t.Errorf("%s: held is %t, and the rules are:\n%s", address, n.observe().Held, now)
+		}
+		if left, _ := filepath.Glob(n.conf.HBAPath() + ".accepted"); len(left) > 0 {
+			t.Errorf("%s: %v is left", address, left)
 		}
 	}
 }

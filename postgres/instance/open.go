@@ -43,7 +43,7 @@ func (i *Instance) open(ctx context.Context) error {
 	}
 	if problem, err := conf.HBAProblem(ctx, query); err == nil && problem != "" {
 		// the server would keep the rules that it has
-		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), closeAgain())
+		return i.openWithAcceptedHBA(ctx, problem, closeAgain)
 	}
 	if ctx.Err() != nil { // the file may be unchecked
 		return errors.Join(context.Cause(ctx), closeAgain())
@@ -68,4 +68,17 @@ func (i *Instance) open(ctx context.Context) error {
 	})
 	i.log.Info("opened the server for clients", "hba", filepath.Base(i.conf.HBAPath()))
 	return nil
+}
+
+// openWithAcceptedHBA opens the server with its previous rules, as a reload would keep them. A typo
+// must not cost the primary after a crash.
+func (i *Instance) openWithAcceptedHBA(ctx context.Context, problem string, closeAgain func() error) error {
+	hasOthers, err := false, closeAgain()
+	if err == nil {
+		hasOthers, err = i.conf.RejectHBA(problem)
+	}
+	if err != nil || !hasOthers {
+		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), err)
+	}
+	return i.open(ctx)
 }

@@ -51,13 +51,9 @@ func (cf *Files) writeAccess(s postgres.Settings) (bool, error) {
 	if cf.closed.Load() {
 		hba += OpenSuffix
 	}
-	changed := false
-	if len(s.HBA) > 0 && cf.ownsHBA(s) {
-		c, err := disk.WriteIfChanged(hba, renderLines(s.HBA), cf.Data.FileMode())
-		if err != nil {
-			return false, fmt.Errorf("write %s: %w", hba, err)
-		}
-		changed = c
+	changed, err := cf.writeHBA(hba, s)
+	if err != nil {
+		return false, err
 	}
 	if len(s.Ident) > 0 && cf.ownsIdent(s) && !cf.closed.Load() {
 		c, err := disk.WriteIfChanged(cf.identPath(), renderLines(s.Ident), cf.Data.FileMode())
@@ -134,8 +130,15 @@ func (cf *Files) SetOpen() {
 	cf.restored.Store(false)
 }
 
-// OpenAccess puts the real files in place.
-func (cf *Files) OpenAccess(s postgres.Settings) error {
+// OpenAccess puts the real files in place, without lines that the server has rejected.
+func (cf *Files) OpenAccess() error {
+	s, _ := cf.Current()
+	if cf.validation.hasRejected(hbaKey, s.HBA) {
+		s.HBA = nil
+	}
+	if cf.validation.hasRejected(identKey, s.Ident) {
+		s.Ident = nil
+	}
 	if len(s.Ident) > 0 && cf.ownsIdent(s) {
 		if err := disk.Write(cf.identPath(), renderLines(s.Ident), cf.Data.FileMode()); err != nil {
 			return err

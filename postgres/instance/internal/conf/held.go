@@ -106,12 +106,11 @@ func rejectsOrdinaryClients(hba []byte) bool {
 
 // Unhold restores the files, so that the next server to start does not keep clients out.
 func (cf *Files) Unhold() error {
-	s, _ := cf.Current()
-	if err := cf.OpenAccess(s); err != nil {
+	if err := cf.OpenAccess(); err != nil {
 		return err
 	}
 	cf.SetOpen()
-	cf.DropSaved()
+	cf.dropOpenFiles()
 	return nil
 }
 
@@ -129,6 +128,11 @@ func (cf *Files) ReopenCopy() {
 
 // DropSaved removes the saved access files once the server is open.
 func (cf *Files) DropSaved() {
+	cf.dropOpenFiles()
+	cf.dropAcceptedHBA()
+}
+
+func (cf *Files) dropOpenFiles() {
 	_, _ = os.Remove(cf.HBAPath()+OpenSuffix), os.Remove(cf.identPath()+OpenSuffix)
 }
 

@@ -25,8 +25,7 @@ func (cf *Files) BeginOpening() error {
 			return err
 		}
 	}
-	s, _ := cf.Current()
-	return cf.OpenAccess(s)
+	return cf.OpenAccess()
 }
 
 // EndOpening records that the server was told to read its files, or is started with them.

@@ -120,6 +120,9 @@ func (cf *Files) StartFailed(s postgres.Settings, isFallback bool, why string) {
 // StartSucceeded remembers the settings of a successful start. The file need not reach the disk:
 // the agent also works without it.
 func (cf *Files) StartSucceeded(s postgres.Settings, isFallback bool) {
+	if !cf.Closed() {
+		cf.dropAcceptedHBA()
+	}
 	if b := cf.fallback.Load(); isFallback && b != nil {
 		now := *b
 		now.hasStarted = true

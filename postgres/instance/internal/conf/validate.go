@@ -109,6 +109,13 @@ func (v *validation) recordRejection(name, value, why string) {
 	v.rejectedAtRuntime[name], v.input = [2]string{value, why}, nil
 }
 
+// hasRejected reports whether a running server has refused these lines of an access file.
+func (v *validation) hasRejected(name string, lines []string) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return len(lines) > 0 && v.rejectedAtRuntime[name][0] == strings.Join(lines, "\n")
+}
+
 // clearRejections allows a new check by the running server: a missing library may exist by now.
 func (v *validation) clearRejections() {
 	v.mu.Lock()

@@ -1,0 +1,65 @@
+package conf
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+)
+
+// Only a running server can check pg_hba.conf, and only the file that is in place. So new lines are
+// unchecked while the server is down or held, and the last accepted ones are kept until it opens.
+
+func (cf *Files) acceptedHBAPath() string { return cf.HBAPath() + ".accepted" }
+
+// writeHBA writes the lines of s to path. Without any, the file keeps its last accepted lines.
+func (cf *Files) writeHBA(path string, s postgres.Settings) (changed bool, err error) {
+	if !cf.ownsHBA(s) {
+		return false, nil
+	}
+	content := renderLines(s.HBA)
+	if len(s.HBA) == 0 {
+		if content, err = os.ReadFile(cf.acceptedHBAPath()); errors.Is(err, fs.ErrNotExist) {
+			return false, nil
+		}
+	} else if cf.Held() || !cf.Closed() && !cf.Running() {
+		err = cf.keepAcceptedHBA(path, content)
+	}
+	if err == nil {
+		changed, err = disk.WriteIfChanged(path, content, cf.Data.FileMode())
+	}
+	if err != nil {
+		return false, fmt.Errorf("write %s: %w", path, err)
+	}
+	return changed, nil
+}
+
+// keepAcceptedHBA copies path before its first replacement by unchecked lines.
+func (cf *Files) keepAcceptedHBA(path string, next []byte) error {
+	now, err := os.ReadFile(path)
+	if err != nil || bytes.Equal(now, next) || rejectsOrdinaryClients(now) || disk.Exists(cf.acceptedHBAPath()) {
+		return nil // there is nothing to return to
+	}
+	return disk.Write(cf.acceptedHBAPath(), now, cf.Data.FileMode())
+}
+
+// dropAcceptedHBA is called when a server has loaded the file that is in place.
+func (cf *Files) dropAcceptedHBA() {
+	_ = os.Remove(cf.acceptedHBAPath()) // mostly there is none
+}
+
+// RejectHBA returns to the last accepted lines after a held server has found that problem in the
+// configured ones. It reports whether there were any. The server must be held again.
+func (cf *Files) RejectHBA(problem string) (hasOthers bool, err error) {
+	s, _ := cf.Current()
+	if !cf.Held() || len(s.HBA) == 0 || !disk.Exists(cf.acceptedHBAPath()) {
+		return false, nil
+	}
+	cf.validation.recordRejection(hbaKey, strings.Join(s.HBA, "\n"), problem)
+	return cf.rewrite()
+}
