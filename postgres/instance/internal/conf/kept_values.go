@@ -22,7 +22,9 @@ func (cf *Files) withKeptValues(s postgres.Settings) (postgres.Settings, error) 
 		return s, fmt.Errorf("read the settings that have to stay: %w", err)
 	}
 	text := string(raw)
-	if names := parseSettings(text)[syncNames]; s.KeepSyncNames && names != "" && strings.HasPrefix(text, agentMark) {
+	// The file of a restored backup names the standbys of another cluster.
+	isOurs := strings.HasPrefix(text, agentMark) && !cf.restored.Load()
+	if names := parseSettings(text)[syncNames]; s.KeepSyncNames && names != "" && isOurs {
 		parameters := map[string]string{}
 		maps.Copy(parameters, s.Parameters)
 		parameters[syncNames] = names

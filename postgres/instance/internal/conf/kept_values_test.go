@@ -28,3 +28,16 @@ func TestUnreadableValuesAreNotDropped(t *testing.T) {
 		t.Error("the values count as empty")
 	}
 }
+
+// TestRestoredBackupKeepsNoSyncNames: the standbys of its source will never connect.
+func TestRestoredBackupKeepsNoSyncNames(t *testing.T) {
+	cf := newTestFiles(t, 17)
+	if _, err := cf.writeConf(postgres.Settings{Parameters: map[string]string{syncNames: "b"}}, nil); err != nil {
+		t.Fatal(err)
+	}
+	cf.restored.Store(true)
+	s, err := cf.withKeptValues(postgres.Settings{KeepSyncNames: true})
+	if err != nil || s.Parameters[syncNames] != "" {
+		t.Errorf("got %v, %v", s.Parameters, err)
+	}
+}
