@@ -10,6 +10,18 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
+// TestSetupCascadeCannotBecomeSynchronous checks that the commands which need that say so.
+func TestSetupCascadeCannotBecomeSynchronous(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	c := startCluster(t, testcluster.Options{Nodes: 3, Dynamic: strictMode()})
+	relay, last := c.standbys(c.awaitHealthy())
+	c.setTags(last, map[string]any{"replicatefrom": relay.Name})
+	c.awaitStreamsTo(relay, last)
+	c.awaitCtlOutput("streams from "+relay.Name, "switchover", "--candidate", last.Name, "--dry-run")
+	c.checkCtlFails("until you remove its tag replicatefrom", "pause", "--member", relay.Name)
+}
+
 // TestSetupCascadeAfterReinit replaces the upstream of a cascading standby by a copy that lacks the
 // WAL that this standby needs. The standby gets it from the leader, and returns without a restart.
 func TestSetupCascadeAfterReinit(t *testing.T) {

@@ -85,8 +85,13 @@ func checkSafeToStop(keys dcs.Cluster, name string) error {
 	case !confirmsMemberPause(keys, name):
 		return errors.New(name + " has not confirmed the pause: its agent is down, or is still working on the server")
 	case synchronous.KeyOf(keys.Sync).Voters.Has(name):
-		return errors.New(name +
-			" is still a synchronous standby: commits wait for it until another one takes its place")
+		why := name + " is still a synchronous standby: commits wait for it until another one takes its place"
+		for _, m := range keys.Members {
+			if cascadesFrom(m) == name {
+				why += "; " + m.Name + " cannot do that until you remove its tag replicatefrom"
+			}
+		}
+		return errors.New(why)
 	}
 	return nil
 }

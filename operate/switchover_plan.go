@@ -9,8 +9,10 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/rest/restjson"
 )
 
 // HandoverPlan says what a switchover or failover would do now.
@@ -56,6 +58,7 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 		return HandoverPlan{}, err
 	}
 	a.ExcludeUnfollowable(c.tryLogins(ctx, a.Cluster))
+	c.excludeCascading(ctx, &a)
 	plan := HandoverPlan{Successors: successors(a), Standbys: standbysOf(a)}
 	if choice := a.Choice(); c.Site != "" && choice != "" {
 		plan.Successors = []string{choice}
@@ -78,6 +81,36 @@ func (c leaderChange) assess(ctx context.Context, keys dcs.Cluster) (handover.As
 		},
 		Peers: c.client, Load: c.Keys, Settings: new(overview.SettingsOf(keys.Config)), Everybody: true,
 	}.Assess(ctx, keys)
+}
+
+// excludeCascading objects to an asynchronous candidate that streams from another standby. The
+// leader would have to make it synchronous first, and cannot.
+func (c leaderChange) excludeCascading(ctx context.Context, a *handover.Assessment) {
+	leader, ok := memberNamed(a.Cluster, a.Cluster.LeaderName())
+	if !ok || c.action != handover.Switchover {
+		return
+	}
+	for i := range a.Prospects {
+		p := &a.Prospects[i]
+		name, from := p.Member.Name, cascadesFrom(p.Member)
+		if from == "" || p.Objection.Stands() || !handover.IsAsynchronous(a.Cluster, name) {
+			continue
+		}
+		// The member ignores its tag while that standby is down, so only the leader knows.
+		st, err := c.statusOf(ctx, leader)
+		isSender := func(r restjson.Replication) bool { return postgres.IsApplicationOf(r.Application, name) }
+		if err == nil && !slices.ContainsFunc(st.Replication, isSender) {
+			p.Objection = takeover.Objection{
+				Kind: takeover.NotSynchronous, Text: "is asynchronous, and streams from " + from + " (replicatefrom)",
+			}
+		}
+	}
+}
+
+// cascadesFrom returns the member's tag replicatefrom, or "".
+func cascadesFrom(m dcs.Member) string {
+	from, _ := m.Data.Tags["replicatefrom"].(string)
+	return from
 }
 
 // whyCandidateRequired returns why the change is refused for want of a candidate, or "".
