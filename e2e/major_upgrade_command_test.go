@@ -245,6 +245,10 @@ func TestMajorUpgradeRollback(t *testing.T) {
 	u.query(u.leader, "insert into kept values (0)")
 	u.archiveNow(u.leader)
 
+	u.ctl("edit-config", "--force", "-p", "shared_preload_libraries=only_in_the_new_version")
+	u.awaitCtlOutput("after a rollback, n1 would not start", "upgrade", "--rollback")
+	u.ctl("edit-config", "--force", "-p", "shared_preload_libraries=plpgsql")
+	u.awaitCtlOutput("Roll the upgrade back?", "upgrade", "--rollback")
 	out := u.ctl("upgrade", "--rollback", "--force")
 	checkContains(t, out, "everything that was written on PostgreSQL", "unlogged tables will be empty")
 	upgraded := u.leader

@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -68,6 +69,8 @@ type upgradeRollback struct {
 	hasRun bool     // the new version may have accepted writes
 	intact []string // the members that have usable old data
 	cloned []string
+
+	unstartable []string // a sentence for each member on which the old version would fail
 }
 
 // openUpgrade returns the last upgrade or rollback of the agents, or a refusal if there is none.
@@ -106,9 +109,12 @@ func (c *Cluster) planUpgradeRollback(
 	plan.hasRun = keys.LedSinceUpgrade() && !last.Rollback
 	first, best := "", 0
 	for _, m := range members {
-		s, err := c.askUpgrade(ctx, m.Member, http.MethodGet, "", nil)
+		s, err := c.askUpgrade(ctx, m.Member, http.MethodGet, fmt.Sprint("?major=", last.Former.Major), nil)
 		if err != nil {
 			return keys, plan, err
+		}
+		if s.Unstartable != "" {
+			plan.unstartable = append(plan.unstartable, m.Name+" would not start: "+s.Unstartable)
 		}
 		if !hasOldData(keys, s) {
 			plan.cloned = append(plan.cloned, m.Name)
@@ -121,6 +127,10 @@ func (c *Cluster) planUpgradeRollback(
 	}
 	if first == "" {
 		return keys, plan, noOldData(keys)
+	}
+	if n := len(plan.unstartable); n > 0 && n >= len(members)-1 { // at most one server would run
+		return keys, plan, refuse(Unsafe, "after a rollback, %s", strings.Join(plan.unstartable, "; ")).
+			hinted("install what is missing, or change the setting; no restart is needed before the rollback")
 	}
 	if plan.record = keys.Reversed(id, first); first == last.Member {
 		plan.record.Checkpoint, plan.hasRun = last.Former.Checkpoint, len(plan.cloned) > 0 && plan.hasRun
@@ -177,6 +187,9 @@ func (p upgradeRollback) describe(keys dcs.Cluster, report reporter) {
 	}
 	if u.Checkpoint == 0 {
 		report.printf(Warning, "", "unlogged tables will be empty")
+	}
+	for _, why := range p.unstartable {
+		report.printf(Warning, "", "%s", why)
 	}
 	if len(p.cloned) > 0 {
 		report.printf(Notice, "", "%s will be cloned, and will keep the present data until tanistctl upgrade --finish",

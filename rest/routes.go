@@ -143,8 +143,9 @@ func routeTable() []route {
 				"`/upgrade` may change with each release.",
 			(*Handler).postUpgrade},
 		{"GET", "upgrade", guarded,
-			"The progress or the result of those checks. With `?catalog=TOKEN`, a standby downloads the new catalog " +
-				"from the leader; that works only between the end of `pg_upgrade` and the commit of that upgrade.",
+			"The progress or the result of those checks. `?major=N` adds why that version would not start here. " +
+				"With `?catalog=TOKEN`, a standby downloads the new catalog from the leader; that works only " +
+				"between the end of `pg_upgrade` and the commit of that upgrade.",
 			(*Handler).getUpgrade},
 		{"DELETE", "upgrade", guarded,
 			"Ends those checks, and deletes their files. `?former=1` deletes the data directories of the other " +

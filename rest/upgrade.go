@@ -3,6 +3,7 @@ package rest
 import (
 	"encoding/json"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/output/redact"
@@ -31,13 +32,21 @@ func (h *Handler) postUpgrade(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) getUpgrade(w http.ResponseWriter, r *http.Request) {
-	switch token := query(r.URL.RawQuery).get("catalog"); {
-	case !h.canUpgrade(w):
-	case token != "":
-		h.sendCatalog(w, r, token)
-	default:
-		h.writeUpgradeOutcome(w, r, nil)
+	if !h.canUpgrade(w) {
+		return
 	}
+	q := query(r.URL.RawQuery)
+	if token := q.get("catalog"); token != "" {
+		h.sendCatalog(w, r, token)
+		return
+	}
+	status := h.Upgrade.Status(r.Context())
+	if major, err := strconv.Atoi(q.get("major")); err == nil {
+		if err := h.Upgrade.CheckStartable(r.Context(), major); err != nil {
+			status.Unstartable = redact.Text(err.Error())
+		}
+	}
+	writeJSON(w, http.StatusOK, status)
 }
 
 // sendCatalog breaks the connection after a late failure, so that the client sees no end of file.

@@ -13,6 +13,8 @@ type Service interface {
 	Check(ctx context.Context, c Check) error
 	// Status describes the last check, and the member's data directories.
 	Status(ctx context.Context) Status
+	// CheckStartable fails if that major version is known not to start with the member's settings.
+	CheckStartable(ctx context.Context, major int) error
 	// Discard ends the check with that ID, or any if id is empty, and deletes what it has made.
 	Discard(ctx context.Context, id string) error
 	// Send writes the new catalog for a standby, from the end of pg_upgrade until the commit.
@@ -83,6 +85,8 @@ type Status struct {
 	Local      Local `json:"local,omitzero"`
 	// Unstarted means that Local is Built, and that its new version has never run on this member.
 	Unstarted bool `json:"unstarted,omitempty"`
+	// Unstartable is why the version in the query, major=N, would not start on this member.
+	Unstartable string `json:"unstartable,omitempty"`
 	// SystemID is that of the data directory, if that can be started.
 	SystemID string `json:"system_id,omitempty"`
 }
