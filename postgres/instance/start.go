@@ -57,7 +57,7 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 		w.Started(r.ID)
 	}
 	i.conf.StartSucceeded(s, isFallback)
-	if i.conf.UseEnglishMessages(false) || isFallback {
+	if i.conf.UseEnglishMessages(false) || isFallback || i.conf.HasUncheckedLibraries() {
 		i.applyConfiguredSettings(ctx, r)
 	}
 	end.Archive(ctx)

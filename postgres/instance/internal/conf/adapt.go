@@ -100,19 +100,32 @@ func firstError(ctx context.Context, ask QueryFunc, query string) (string, error
 	return "line " + v.Text() + ": " + redact.Text(v.Text()), nil
 }
 
+const sessionLibraries = "session_preload_libraries"
+
+// HasUncheckedLibraries reports whether the sessions load libraries that no running server has
+// found since the agent's start. Adapt checks them.
+func (cf *Files) HasUncheckedLibraries() bool {
+	s, _ := cf.Current()
+	value, loaded := s.Parameters[sessionLibraries], cf.loadedLibraries.Load()
+	return value != "" && (loaded == nil || *loaded != value)
+}
+
 // checkSessionLibraries loads the libraries that each session will load after the reload. If one is
 // missing, only the agent could still log in.
 func (cf *Files) checkSessionLibraries(ctx context.Context, s postgres.Settings) {
-	const name = "session_preload_libraries"
-	value := s.Parameters[name]
-	if written, _ := cf.readConf(); value == "" || value == written[name] {
+	if !cf.HasUncheckedLibraries() {
 		return
 	}
+	value, isLoaded := s.Parameters[sessionLibraries], true
 	for library := range strings.SplitSeq(value, ",") {
 		_, err := cf.Query(ctx, "LOAD "+postgres.QuoteLiteral(strings.Trim(strings.TrimSpace(library), `"`)))
 		if sqlresult.Code(err) == postgres.CodeUndefinedFile {
-			cf.validation.recordRejection(name, value, err.Error())
+			cf.validation.recordRejection(sessionLibraries, value, err.Error())
 			return
 		}
+		isLoaded = isLoaded && err == nil
+	}
+	if isLoaded {
+		cf.loadedLibraries.Store(&value)
 	}
 }

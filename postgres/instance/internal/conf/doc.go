@@ -26,6 +26,8 @@ type Files struct {
 	changeCount atomic.Uint64 // counts the calls of Set
 	validation  validation
 	fallback    atomic.Pointer[startFallback] // nil unless a start failed after the settings changed
+	// loadedLibraries is the value of session_preload_libraries that a server has last loaded.
+	loadedLibraries atomic.Pointer[string]
 
 	standby  atomic.Bool // the files were written for a standby last
 	closed   atomic.Bool // the server that runs keeps ordinary clients out
