@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -110,6 +111,34 @@ func TestTypoInHBADoesNotKeepTheServerClosed(t *testing.T) {
 		if left, _ := filepath.Glob(n.conf.HBAPath() + ".accepted"); len(left) > 0 {
 			t.Errorf("%s: %v is left", address, left)
 		}
+	}
+
+	// The last start has recorded no lines to fall back to.
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+	good.HBA = append(slices.Clone(good.HBA), "host all report 10.0.1.7 scram-sha-256")
+	n.conf.Set(good)
+	if _, err := n.tryRun(postgres.Task{Kind: postgres.TaskStart}); err == nil {
+		t.Fatal("the server has started with the typo")
+	}
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	if now, _ := os.ReadFile(n.conf.HBAPath()); string(now) != string(accepted) {
+		t.Errorf("after a failed start the rules are:\n%s", now)
+	}
+}
+
+// TestMissingSessionLibraryAtTheStart: a new agent has not seen a running server reject it.
+func TestMissingSessionLibraryAtTheStart(t *testing.T) {
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+	s := n.settings()
+	s.Parameters["session_preload_libraries"] = "auto_explian"
+	n.conf.Set(s)
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	if written, _ := os.ReadFile(n.conf.Path(".conf")); strings.Contains(string(written), "auto_explian") {
+		t.Errorf("each session would fail:\n%s", written)
+	}
+	if left := n.conf.LeftOut(); len(left) != 1 {
+		t.Errorf("the agent reports %q", left)
 	}
 }
 
