@@ -77,9 +77,15 @@ func checkServerRoles(t *testing.T, server *pgtest.Cluster, args []string) {
 		t.Fatal("roles were created without --create-roles")
 	}
 	args = append(args, "--create-roles")
-	roles := mustGenerate(t, nil, args...).PostgreSQL.Authentication
+	server.Query(t, "revoke connect on database postgres from public")
+	server.Query(t, "alter system set password_encryption = md5")
+	server.Query(t, "select pg_reload_conf()::text")
+	file := mustGenerate(t, nil, args...)
+	file.checkHas(t, `"tanist_replication" all md5`) // a changed password would get that hash
+	roles := file.PostgreSQL.Authentication
 	before := server.Query(t, hashes)
-	const mayRewind = "select has_function_privilege('tanist_rewind', 'pg_read_binary_file(text)', 'execute')::text"
+	const mayRewind = "select (has_function_privilege('tanist_rewind', 'pg_read_binary_file(text)', 'execute') " +
+		"and has_database_privilege('tanist_rewind', 'postgres', 'connect'))::text"
 	if strings.Count(before, "SCRAM-SHA-256") != 2 || server.Query(t, mayRewind) != "true" {
 		t.Errorf("the roles are incomplete: %s", before)
 	}

@@ -14,6 +14,7 @@ type Role struct {
 	Name string
 
 	password  string
+	database  string // to which pg_rewind connects
 	isReplica bool // standbys stream with it; otherwise it is for pg_rewind
 }
 
@@ -27,6 +28,9 @@ func (f *File) setClusterRoles(s facts) (missing []Role, rules []string, err err
 		at, variable := roles+r.key, "PATRONI_"+strings.ToUpper(r.key)
 		f.setDefault(at+".username", r.name)
 		name, isReplica, method := f.text(at+".username"), r.key == "replication", scram
+		if s.Running["password_encryption"] == "md5" { // a changed password will be stored that way
+			method = "md5"
+		}
 		existing, exists := s.Roles[name]
 		if !exists {
 			f.setDefault(at+".password", newPassword())
@@ -35,7 +39,7 @@ func (f *File) setClusterRoles(s facts) (missing []Role, rules []string, err err
 		case err != nil:
 			return nil, nil, err
 		case !exists:
-			missing = append(missing, Role{name, password, isReplica})
+			missing = append(missing, Role{name, password, s.Database, isReplica})
 		case password == "":
 			return nil, nil, fmt.Errorf("the role %s exists, and its password is not known; "+
 				"give it in %s_PASSWORD, or another name in %[2]s_USERNAME", name, variable)
@@ -65,6 +69,7 @@ func RolesSQL(roles []Role) (string, error) {
 			continue
 		}
 		fmt.Fprintf(&sql, "CREATE ROLE %s LOGIN PASSWORD %s;\n", name, password)
+		fmt.Fprintf(&sql, "GRANT CONNECT ON DATABASE %s TO %s;\n", postgres.QuoteIdent(r.database), name)
 		for _, function := range libpq.RewindFunctions {
 			fmt.Fprintf(&sql, "GRANT EXECUTE ON FUNCTION pg_catalog.%s TO %s;\n", function, name)
 		}
