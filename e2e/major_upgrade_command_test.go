@@ -239,6 +239,12 @@ func TestMajorUpgradeRollback(t *testing.T) {
 		},
 	})
 	u.checkCtlFails("the same WAL archive", u.upgradeArgs("--check")...)
+	u.must(os.Chmod(u.Dir+"/archive", 0o500))
+	u.query(u.leader, "select pg_switch_wal()::text")
+	u.awaitQuery(u.leader, "true", "select failed_count > 0 from pg_stat_archiver")
+	u.checkCtlFails("WAL files wait for the archive", u.upgradeArgs("--check", "--same-archive")...)
+	u.must(os.Chmod(u.Dir+"/archive", 0o700))
+	u.archiveNow(u.leader)
 	_, keeper := u.roles()
 	outdated := u.outdatePassword(u.leader)
 	u.ctl(u.upgradeArgs("--same-archive")...)

@@ -76,7 +76,10 @@ func (c *check) liveLogin() (postgres.Conninfo, error) {
 }
 
 func (c *check) loginHint(err error) string {
-	if !strings.Contains(err.Error(), `connection to server on socket "`+c.LocalConn.SocketDir()+"/") {
+	text := err.Error()
+	isRefused := strings.Contains(text, "authentication failed") || strings.Contains(text, "pg_hba.conf") ||
+		strings.Contains(text, "password")
+	if !isRefused || !strings.Contains(text, `connection to server on socket "`+c.LocalConn.SocketDir()+"/") {
 		return ""
 	}
 	method := "peer" // the agent knows no password of another role

@@ -153,6 +153,13 @@ func (u *Upgrades) check(ctx context.Context, c upgrading.Check) (upgrading.Repo
 // maxArchiveBacklog is how many WAL files may wait for the archive. The shutdown waits for them.
 const maxArchiveBacklog = 8
 
+// isArchiverFailing reports whether the archiver's last attempt is known to have failed.
+func (u *Upgrades) isArchiverFailing(ctx context.Context) bool {
+	rows, err := u.Stager.LocalConn.Query(ctx, `SELECT 1 FROM pg_catalog.pg_stat_archiver
+		WHERE last_failed_time > coalesce(last_archived_time, '-infinity')`)
+	return err == nil && len(rows) > 0
+}
+
 // checkArchive reads the commands from the server, and returns only their kind: they may hold
 // secrets.
 func (u *Upgrades) checkArchive(ctx context.Context, leads bool) (upgrading.Archive, []upgrading.Problem, error) {
@@ -167,7 +174,7 @@ func (u *Upgrades) checkArchive(ctx context.Context, leads bool) (upgrading.Arch
 		kinds = append(kinds, archiveKind(*row[0], *row[1]))
 	}
 	var problems []upgrading.Problem
-	if n := len(u.Stager.Data.Unarchived()); leads && n > maxArchiveBacklog {
+	if n := len(u.Stager.Data.Unarchived()); leads && (n > maxArchiveBacklog || n > 0 && u.isArchiverFailing(ctx)) {
 		problems = append(problems, upgrading.Problem{
 			Text: fmt.Sprintf("%d WAL files wait for the archive, and the new version could not archive them", n),
 			Hint: "let archive_command catch up first",
