@@ -168,7 +168,7 @@ func TestVerifyRestoreRefusals(t *testing.T) {
 	b.backUp()
 	b.archive("later")
 	b.checkCtlFails("after the target", "restore", "--verify", "--to", "2001-01-01 00:00Z")
-	b.checkCtlFails("before configured recovery target", "restore", "--verify", "--to", "name:it's missing")
+	b.checkCtlFails("name an older backup with --backup", "restore", "--verify", "--to", "name:it's missing")
 
 	// Without a manifest, only the page checksums show the damage.
 	b.query(b.leader, "create table orders with (autovacuum_enabled = off) "+ // its WAL would repair the page

@@ -3,6 +3,7 @@ package staging
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -75,6 +76,10 @@ var replayHints = [][2]string{
 	{"recovery target timeline", "the archive does not return the history file of that timeline"},
 }
 
+// restorePointHint goes first for a named target, by which no backup tool can choose a backup.
+var restorePointHint = [2]string{"before configured recovery target", "if the restore point is older than the " +
+	"newest backup, name an older backup with --backup; otherwise it is misspelled, or not in the archive yet"}
+
 // failure explains why the server has ended during the replay. exit is the error of its process.
 func (l *replayLog) failure(exit error) error {
 	l.mu.Lock()
@@ -89,7 +94,11 @@ func (l *replayLog) failure(exit error) error {
 	if l.lastCommit != "" {
 		text += "; the last replayed commit is from " + l.lastCommit
 	}
-	for _, h := range replayHints {
+	hints := replayHints
+	if l.job.Target.Name != "" && l.job.Backup == "" {
+		hints = slices.Insert(slices.Clone(hints), 0, restorePointHint)
+	}
+	for _, h := range hints {
 		if strings.Contains(l.fatal, h[0]) {
 			text += " (hint: " + h[1] + ")"
 			break
