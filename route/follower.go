@@ -2,7 +2,9 @@ package route
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
@@ -24,9 +26,11 @@ type follower struct {
 	primary     report    // the last claim of the member in use; zero at the start
 	confirmedAt time.Time // when that came
 	isDemoted   bool      // that member has since said that its server is a standby
-	phase       phase
-	holdEnds    <-chan time.Time // nil: never
-	acknowledge func()           // of the member in use, to call when the pool is idle; nil if none
+	// earlyStandbys were standbys before any primary was seen. The pool may have used one of them.
+	earlyStandbys []*memberStream
+	phase         phase
+	holdEnds      <-chan time.Time // nil: never
+	acknowledge   func()           // of the member in use, to call when the pool is idle; nil if none
 
 	endCall  context.CancelFunc
 	callDone chan struct{} // closed when the call of the pool has returned; nil if that was seen
@@ -72,6 +76,9 @@ func (f *follower) handle(ctx context.Context, r report) {
 			f.use(ctx, gaveUp)
 		}
 	}
+	if r.isStandby && f.primary.member == nil && !slices.Contains(f.earlyStandbys, r.member) {
+		f.earlyStandbys = append(f.earlyStandbys, r.member)
+	}
 	switch {
 	case r.state == restapi.RoutePrimary:
 		f.handleClaim(ctx, r)
@@ -102,12 +109,20 @@ func (f *follower) handleClaim(ctx context.Context, r report) {
 		f.log.Info("using the primary", "address", r.address, "timeline", r.timeline)
 		f.use(ctx, using)
 	}
+	f.earlyStandbys = nil
 }
 
 func (f *follower) use(ctx context.Context, next phase) {
 	f.acknowledgeDrain()
+	direct := f.endOfHold()
+	if pool, ok := f.pool.(Refuser); ok && f.phase != holding && slices.Contains(f.earlyStandbys, f.primary.member) {
+		// PgBouncer tells clients what it learned at its first login, until the address changes. So
+		// it would call the promoted server read-only for ever.
+		use := direct
+		direct = func(ctx context.Context) error { return errors.Join(pool.Refuse(ctx), use(ctx)) }
+	}
 	f.phase, f.holdEnds = next, nil
-	f.call(ctx, "direct the pool", f.endOfHold())
+	f.call(ctx, "direct the pool", direct)
 }
 
 // endOfHold returns the call of the pool that lets clients go on. On a standby they would read old

@@ -320,3 +320,18 @@ func TestFormerPrimaryGetsNoClients(t *testing.T) {
 		})
 	}
 }
+
+// The pool may have pointed at the first primary while that was still a standby.
+func TestPromotedMemberIsUsedAfresh(t *testing.T) {
+	a, b := &memberStream{url: &url.URL{}}, &memberStream{url: &url.URL{}}
+	for standby, want := range map[*memberStream][]string{a: {"refuse", "use a:1"}, b: {"use a:1"}} {
+		p := &scriptedPool{t: t, calls: make(chan string, 10)}
+		f := follower{pool: p, log: slog.New(slog.DiscardHandler), holdTimeout: time.Hour}
+		f.handle(t.Context(), report{member: standby, state: restapi.RouteNone, isStandby: true})
+		f.handle(t.Context(), report{member: a, state: restapi.RoutePrimary, timeline: 1, address: "a:1"})
+		for _, call := range want {
+			p.want(call)
+		}
+		f.stopCall()
+	}
+}
