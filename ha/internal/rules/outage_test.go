@@ -49,3 +49,17 @@ func TestOutageOfLeaderChange(t *testing.T) {
 		}
 	}
 }
+
+// A cluster that moves to an empty DCS in maintenance mode has no outage.
+func TestNoOutageOfARunningPrimary(t *testing.T) {
+	v := &state.View{Self: state.Self{Name: "b"}, Settings: settings.DefaultSettings()}
+	v.Settings.Paused, v.Vacancy.Since, v.Local.Known = true, time.Unix(1000, 0), true
+	v.Local.Obs = postgres.Observation{
+		DataDir: postgres.DataDirReady, Postmaster: &postgres.Postmaster{PID: 1},
+		SQL: &postgres.SQLFacts{}, Accepting: postgres.AcceptingYes,
+	}
+	v.Succession = NewSuccession(time.Unix(1010, 0), v, "paused.acquire")
+	if e := leaderChangeEvent(time.Unix(1017, 0), v); e.Vacant != 0 || e.Promoted != 0 || e.Unwritable != 0 {
+		t.Errorf("got %+v", e)
+	}
+}

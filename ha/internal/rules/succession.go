@@ -16,6 +16,10 @@ import (
 // key.
 func NewSuccession(now time.Time, v *state.View, rule state.RuleID) state.Succession {
 	s := state.Succession{Rule: rule, Former: v.Vacancy.LastName, Asked: now}
+	if s.Former == "" && v.Settings.Paused && IsAcceptingWrites(v) { // as after a move to another DCS
+		s.Cause, s.Internal.WasPrimary = "its server was already the primary, in maintenance mode", true
+		return s
+	}
 	s.Cause, s.Silent = WhyVacant(now, v)
 	s.Internal.HasAllCommits, s.Internal.Lost = hasAllCommits(now, v), lostLeader(v)
 	s.OutageStart, s.Estimated = outageStart(v, s.Silent)
@@ -100,6 +104,9 @@ func leaderChangeEvent(now time.Time, v *state.View) dcs.Event {
 	}
 	if s.LeftBehind > 0 {
 		cause += fmt.Sprintf("; at least %d bytes of WAL were left behind", s.LeftBehind)
+	}
+	if s.Internal.WasPrimary { // the event is written only after maintenance mode
+		now = s.Asked
 	}
 	// Date the event by the promotion or start: the former leader's reply may have come later.
 	for _, kind := range []postgres.TaskKind{postgres.TaskPromote, postgres.TaskStart} {

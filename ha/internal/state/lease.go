@@ -177,4 +177,6 @@ type SuccessionInternal struct {
 	// HasAllCommits says that /sync or the last leader proved that our server has every
 	// acknowledged commit.
 	HasAllCommits bool `json:",omitempty"`
+	// WasPrimary says that our server accepted writes all along, and that nobody led before.
+	WasPrimary bool `json:",omitempty"`
 }
