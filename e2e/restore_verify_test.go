@@ -134,6 +134,7 @@ func TestRestoreBeforeDropDatabase(t *testing.T) {
 	const warning = "Warning: the database shop is NOT restored"
 	checkContains(t, b.ctl("restore", "--keep", "--to", beforeDrop), warning)
 	b.ctl("restore", "--cancel")
+	b.checkCtlFails("the copy is incomplete", "restore", "--force", "--to", beforeDrop)
 	if out := b.ctl("restore", "--verify", "--to", beforeCommit); strings.Contains(out, warning) {
 		t.Errorf("the hint does not help:\n%s", out)
 	}

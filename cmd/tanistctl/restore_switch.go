@@ -18,10 +18,16 @@ func (a *app) restoreCluster(
 		Target: target, Member: o.member, AssumeStopped: o.stopped, Progress: a.printProgress,
 		Confirm: func(p operate.RestorePlan) error {
 			a.printRestorePlan(p)
-			if ask == nil {
-				return nil
+			switch {
+			case ask != nil:
+				return ask()
+			case len(p.Copy.Warnings) > 0 && o.to != "latest": // the latest data lack that too
+				return &hintedError{
+					errors.New("the copy is incomplete, so the cluster was not changed"),
+					"choose another target, or leave out --force and confirm this one",
+				}
 			}
-			return ask()
+			return nil
 		},
 	})
 	if err == nil {
