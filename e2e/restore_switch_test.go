@@ -191,12 +191,13 @@ const replicatorPassword = "select rolpassword from pg_authid where rolname = 'r
 // later change of the password would. It returns the hash.
 func (c *cluster) outdatePassword(primary *testcluster.Node) string {
 	c.query(primary, "alter role replicator password 'outdated'")
+	c.query(primary, "alter system set password_encryption = md5") // the role must keep SCRAM all the same
 	return c.query(primary, replicatorPassword)
 }
 
 func (c *cluster) checkPasswordRenewed(primary *testcluster.Node, outdated string) {
-	if c.query(primary, replicatorPassword) == outdated {
-		c.t.Error("the rollback has brought back the former replication password")
+	if hash := c.query(primary, replicatorPassword); hash == outdated || !strings.HasPrefix(hash, "SCRAM") {
+		c.t.Errorf("after the rollback the replication password is %s; before it was %s", hash, outdated)
 	}
 }
 

@@ -226,16 +226,23 @@ func MakeRole(ctx context.Context, conn postgres.Conn, c session.Role, options .
 
 // storedPassword returns the password as it is sent to the server. The server would convert a
 // non-ASCII password to the database encoding, if it can at all, and logins would then fail. So
-// such a password is sent as a verifier.
+// such a password is sent as a verifier. So is that of a role with SCRAM on a server that would
+// store MD5, which its rule in pg_hba.conf may refuse.
 func storedPassword(ctx context.Context, conn postgres.Conn, c session.Role) (string, error) {
-	if rolepassword.IsASCII(c.Password) {
-		return c.Password, nil
+	if c.Password == "" {
+		return "", nil
 	}
-	rows, err := conn.Query(ctx, "SHOW password_encryption")
+	rows, err := conn.Query(ctx, "SELECT m, coalesce((SELECT 'scram-sha-256' FROM pg_catalog.pg_authid WHERE "+
+		"rolname = "+postgres.QuoteLiteral(c.Username)+" AND rolpassword LIKE 'SCRAM%'), m) "+
+		"FROM pg_catalog.current_setting('password_encryption') m")
 	if err != nil {
 		return "", err
 	}
-	return rolepassword.Verifier(*rows[0][0], c.Username, c.Password)
+	configured, method := *rows[0][0], *rows[0][1]
+	if method == configured && rolepassword.IsASCII(c.Password) {
+		return c.Password, nil
+	}
+	return rolepassword.Verifier(method, c.Username, c.Password)
 }
 
 // postBootstrap runs the user's script against the closed server: over the socket, where the
