@@ -128,9 +128,10 @@ func (c *Cluster) planUpgradeRollback(
 	if first == "" {
 		return keys, plan, noOldData(keys)
 	}
-	if n := len(plan.unstartable); n > 0 && n >= len(members)-1 { // at most one server would run
+	sync := overview.SettingsOf(keys.Config).Sync
+	if n := len(plan.unstartable); n > 0 && n >= len(members)-1 && sync.On() && sync.Strict { // no commits
 		return keys, plan, refuse(Unsafe, "after a rollback, %s", strings.Join(plan.unstartable, "; ")).
-			hinted("install what is missing, or change the setting; no restart is needed before the rollback")
+			hinted("install what is missing, change the setting, or turn synchronous_mode_strict off")
 	}
 	if plan.record = keys.Reversed(id, first); first == last.Member {
 		plan.record.Checkpoint, plan.hasRun = last.Former.Checkpoint, len(plan.cloned) > 0 && plan.hasRun

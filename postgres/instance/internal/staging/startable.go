@@ -19,8 +19,11 @@ func (u *Upgrades) CheckStartable(ctx context.Context, major int) error {
 	}
 	s, _ := u.Stager.Conf.Current()
 	libraries := s.Parameters["shared_preload_libraries"]
-	if libraries == "" || s.Parameters["dynamic_library_path"] != "" {
+	if libraries == "" {
 		return nil
+	}
+	if path, err := u.Stager.Conf.QuerySetting(ctx, "dynamic_library_path"); err == nil && path != "$libdir" {
+		return nil // they may be anywhere
 	}
 	var libDir string
 	c := program.Command{
