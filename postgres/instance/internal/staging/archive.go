@@ -80,7 +80,9 @@ func (j *job) fetchHistory(ctx context.Context) (postgres.History, error) {
 
 // staysOnTimeline reports whether the backup was taken on the timeline to follow. The replay then
 // needs no history file, and a repository that was created on that timeline has none.
-func (j *job) staysOnTimeline() bool { return j.Timeline == j.control.Timeline }
+func (j *job) staysOnTimeline() bool {
+	return j.Timeline == j.control.Timeline && j.control.MinRecoveryTimeline <= j.Timeline
+}
 
 // supplyHistory gives such a copy the member's own history file, if there is one, so that the
 // restored cluster still knows its earlier timelines. PostgreSQL prefers the archive's.
