@@ -129,13 +129,15 @@ func TestTypoInHBADoesNotKeepTheServerClosed(t *testing.T) {
 // TestMissingSessionLibraryAtTheStart: a new agent has not seen a running server reject it.
 func TestMissingSessionLibraryAtTheStart(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
+	n.configureWith(map[string]string{"session_preload_libraries": "plpgsql"})
 	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
 	s := n.settings()
-	s.Parameters["session_preload_libraries"] = "auto_explian"
+	s.Parameters["session_preload_libraries"] = "plpgsql,auto_explian"
 	n.conf.Set(s)
 	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
-	if written, _ := os.ReadFile(n.conf.Path(".conf")); strings.Contains(string(written), "auto_explian") {
-		t.Errorf("each session would fail:\n%s", written)
+	written, _ := os.ReadFile(n.conf.Path(".conf"))
+	if !strings.Contains(string(written), "session_preload_libraries = 'plpgsql'\n") {
+		t.Errorf("the previous value is not kept:\n%s", written)
 	}
 	if left := n.conf.LeftOut(); len(left) != 1 {
 		t.Errorf("the agent reports %q", left)

@@ -2,6 +2,7 @@ package conf
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,11 +24,15 @@ func (cf *Files) writeHBA(path string, s postgres.Settings) (changed bool, err e
 		return false, nil
 	}
 	content := renderLines(s.HBA)
+	isUnchecked := cf.Held() || !cf.Closed() && !cf.Running()
 	if len(s.HBA) == 0 {
+		if !isUnchecked {
+			return false, nil
+		}
 		if content, err = os.ReadFile(cf.acceptedHBAPath()); errors.Is(err, fs.ErrNotExist) {
 			return false, nil
 		}
-	} else if cf.Held() || !cf.Closed() && !cf.Running() {
+	} else if isUnchecked {
 		err = cf.keepAcceptedHBA(path, content)
 	}
 	if err == nil {
@@ -51,6 +56,16 @@ func (cf *Files) keepAcceptedHBA(path string, next []byte) error {
 // dropAcceptedHBA is called when a server has loaded the file that is in place.
 func (cf *Files) dropAcceptedHBA() {
 	_ = os.Remove(cf.acceptedHBAPath()) // mostly there is none
+}
+
+// dropOutdatedHBA does that for an earlier agent, which has died before its server was open.
+func (cf *Files) dropOutdatedHBA(ctx context.Context) {
+	if cf.Closed() || !disk.Exists(cf.acceptedHBAPath()) {
+		return
+	}
+	if problem, err := cf.hbaProblem(ctx); err == nil && problem == "" {
+		cf.dropAcceptedHBA()
+	}
 }
 
 // RejectHBA returns to the last accepted lines after a held server has found that problem in the

@@ -19,6 +19,7 @@ import (
 func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	s, _ := cf.Current()
 	cf.checkSessionLibraries(ctx, s)
+	cf.dropOutdatedHBA(ctx)
 	files := []accessFile{
 		{hbaKey, cf.HBAPath(), s.HBA, cf.hbaProblem, nil},
 		{identKey, cf.identPath(), s.Ident, cf.identProblem, nil},

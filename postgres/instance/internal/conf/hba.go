@@ -189,6 +189,7 @@ func (cf *Files) PrepareFirstStart(restored bool) error {
 	if err := cf.PrepareDir(); err != nil {
 		return err
 	}
+	cf.dropAcceptedHBA() // a backup may have one
 	if err := cf.EnsureAccessFiles(); err != nil {
 		return err
 	}

@@ -36,6 +36,7 @@ type validation struct {
 	accepted          map[string]string    // what is written, some with their previous value
 	rejected          map[string]string    // by name: what was done instead, and why
 	rejectedAtRuntime map[string][2]string // by name: a value that a running server rejected, and why
+	previousLibraries string               // of session_preload_libraries, before the requested ones were written
 
 	// Observations read these without waiting for mu.
 	messages atomic.Pointer[[]string]          // rejected, as messages for people
@@ -109,6 +110,16 @@ func (v *validation) recordRejection(name, value, why string) {
 	v.rejectedAtRuntime[name], v.input = [2]string{value, why}, nil
 }
 
+// recallLibraries puts the previous session_preload_libraries into written, if the requested ones
+// have replaced them there. A start writes them before a server can check them. v.mu is held.
+func (v *validation) recallLibraries(written map[string]string, requested string) {
+	if value := written[sessionLibraries]; value != requested {
+		v.previousLibraries = value
+	} else if v.previousLibraries != "" {
+		written[sessionLibraries] = v.previousLibraries
+	}
+}
+
 // hasRejected reports whether a running server has refused these lines of an access file.
 func (v *validation) hasRejected(name string, lines []string) bool {
 	v.mu.Lock()
@@ -136,6 +147,7 @@ func (cf *Files) validateSettings(
 ) (granted, refused map[string]string) {
 	granted, refused = maps.Clone(requested), map[string]string{}
 	before, ours := cf.readConf()
+	cf.validation.recallLibraries(before, requested[sessionLibraries])
 	refuse := func(name, why string) {
 		old, had := before[name]
 		near := nearestValidValue(granted[name], why)
