@@ -113,8 +113,8 @@ func TestTypoInHBADoesNotKeepTheServerClosed(t *testing.T) {
 		}
 	}
 
-	// The last start has recorded no lines to fall back to.
 	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+	mustWrite(t, n.cfg.DataDir+".started", "") // as after a power failure
 	good.HBA = append(slices.Clone(good.HBA), "host all report 10.0.1.7 scram-sha-256")
 	n.conf.Set(good)
 	if _, err := n.tryRun(postgres.Task{Kind: postgres.TaskStart}); err == nil {

@@ -108,12 +108,16 @@ func (cf *Files) StartFailed(s postgres.Settings, isFallback bool, why string) {
 		return
 	}
 	var before startSettings
+	failed := startSettingsOf(cf.usableSettings(s))
 	raw, err := os.ReadFile(cf.startedPath())
 	if err != nil || json.Unmarshal(raw, &before) != nil {
-		return // no earlier start succeeded
+		before = failed // no earlier start succeeded, or a power failure has lost the file
+	}
+	if disk.Exists(cf.acceptedHBAPath()) {
+		before.HBA = nil // that file has later lines than the last start, and a server has read them
 	}
 	before.Parameters = withoutAlwaysCurrent(before.Parameters) // earlier releases have saved them
-	if changed := startSettingsOf(cf.usableSettings(s)).changes(before); len(changed) > 0 {
+	if changed := failed.changes(before); len(changed) > 0 {
 		cf.fallback.Store(&startFallback{wanted: startSettingsOf(s), before: before, changed: changed, why: why})
 	}
 }
@@ -133,11 +137,7 @@ func (cf *Files) StartSucceeded(s postgres.Settings, isFallback bool) {
 		return
 	}
 	cf.fallback.Store(nil)
-	started := startSettingsOf(cf.usableSettings(s))
-	if disk.Exists(cf.acceptedHBAPath()) {
-		started.HBA = nil // a held server has not read the new lines
-	}
-	raw, err := json.Marshal(started)
+	raw, err := json.Marshal(startSettingsOf(cf.usableSettings(s)))
 	if err == nil {
 		err = os.WriteFile(cf.startedPath(), raw, 0o600)
 	}
