@@ -46,6 +46,9 @@ func (s *service) reexec(ctx context.Context, accept func(release string)) error
 	if err != nil {
 		return err
 	}
+	if err := checkFindsBinaries(release, a.File().PostgreSQL); err != nil {
+		return err
+	}
 	away := takeoverMargin + 2*time.Since(began)
 	// Two loops hold a renewal, which a leader may have to wait for.
 	ctx, cancel := context.WithTimeout(ctx, max(2*a.Node().Status().Settings.LoopWait, 5*time.Second))

@@ -60,6 +60,17 @@ func (s *service) runReexecCheck(ctx context.Context) (release string, err error
 	return "", fmt.Errorf("the installed binary %s could not take over: %s", s.program.path, why)
 }
 
+// checkFindsBinaries refuses to go back to a release that would stop the server. Those before 0.5.0
+// run only the binaries of bin_dir, which a major upgrade leaves at the old version.
+func checkFindsBinaries(release string, pg config.PostgreSQL) error {
+	isOld := strings.HasPrefix(release, "0.3.") || strings.HasPrefix(release, "0.4.")
+	if folder := pg.ProgramFolder(); isOld && pg.BinDir != "" && folder != pg.BinDir {
+		return fmt.Errorf("tanist %s would use the binaries in %s, which do not match the data (hint: set "+
+			"postgresql.bin_dir to %s, and restart the agent)", release, pg.BinDir, folder)
+	}
+	return nil
+}
+
 // checkReexec is the installed program's side of the check. It does what an agent does at its
 // start, as far as that changes nothing.
 func checkReexec(ctx context.Context, from config.Options, out io.Writer) error {

@@ -3,9 +3,13 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/tanist-ha/tanist/config"
 )
 
 func TestOnlyInheritedCallbacksAreKilled(t *testing.T) {
@@ -24,6 +28,27 @@ func TestOnlyInheritedCallbacksAreKilled(t *testing.T) {
 		_ = child.Process.Signal(syscall.SIGTERM) // it may have been killed
 		if err := child.Wait(); child.ProcessState.Sys().(syscall.WaitStatus).Signal() != want {
 			t.Errorf("the child with %s has ended with %v, want %v", action, err, want)
+		}
+	}
+}
+
+func TestOldReleaseNeedsTheRightBinDir(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{
+		"pg15/postgres": "#!/bin/sh\necho 'postgres (PostgreSQL) 15.4'", "data/PG_VERSION": "17\n",
+		"pg17/postgres": "#!/bin/sh\necho 'postgres (PostgreSQL) 17.2'",
+	} {
+		if err := cmp.Or(os.Mkdir(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o700)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		release, binDir string
+		isRefused       bool
+	}{{"0.4.0", "pg15", true}, {"0.4.0", "pg17", false}, {"0.5.0", "pg15", false}} {
+		err := checkFindsBinaries(c.release, config.PostgreSQL{BinDir: c.binDir, DataDir: "data"})
+		if (err != nil) != c.isRefused {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }
