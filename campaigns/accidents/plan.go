@@ -138,6 +138,8 @@ func planProcesses(add addCells) {
 	add(killAll, primary, failover, async, strict)
 	add(crashLoop, primary, restart, async)
 	add(crashLoop, standby, shortPause, strict)
+	add(crashAfterTypo, primary, handover, strict)
+	add(powerCutAfterTypo, allHosts, limit{ttls: 2, plus: 5 * time.Second}, strict)
 }
 
 func planDisks(add addCells) {
