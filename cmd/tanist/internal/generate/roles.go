@@ -15,7 +15,7 @@ type Role struct {
 
 	password  string
 	database  string // to which pg_rewind connects
-	isReplica bool // standbys stream with it; otherwise it is for pg_rewind
+	isReplica bool   // standbys stream with it; otherwise it is for pg_rewind
 }
 
 // setClusterRoles chooses the roles with which other members connect. The superuser does not serve
