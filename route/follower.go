@@ -115,14 +115,29 @@ func (f *follower) handleClaim(ctx context.Context, r report) {
 func (f *follower) use(ctx context.Context, next phase) {
 	f.acknowledgeDrain()
 	direct := f.endOfHold()
-	if pool, ok := f.pool.(Refuser); ok && f.phase != holding && slices.Contains(f.earlyStandbys, f.primary.member) {
-		// PgBouncer tells clients what it learned at its first login, until the address changes. So
-		// it would call the promoted server read-only for ever.
-		use := direct
-		direct = func(ctx context.Context) error { return errors.Join(pool.Refuse(ctx), use(ctx)) }
+	if pool, ok := f.pool.(forgetter); ok && f.phase != holding && slices.Contains(f.earlyStandbys, f.primary.member) {
+		direct = forgetFirst(pool, direct)
 	}
 	f.phase, f.holdEnds = next, nil
 	f.call(ctx, "direct the pool", direct)
+}
+
+// forgetter is a pool that tells clients what it has learned at its first login to an address. It
+// would call a server read-only for ever that it has met as a standby.
+type forgetter interface {
+	ForgetServer(ctx context.Context) error
+}
+
+// forgetFirst repeats ForgetServer only until that has succeeded, and runs use in any case.
+func forgetFirst(pool forgetter, use func(context.Context) error) func(context.Context) error {
+	hasForgotten := false
+	return func(ctx context.Context) (err error) {
+		if !hasForgotten {
+			err = pool.ForgetServer(ctx)
+			hasForgotten = err == nil
+		}
+		return errors.Join(err, use(ctx))
+	}
 }
 
 // endOfHold returns the call of the pool that lets clients go on. On a standby they would read old

@@ -94,6 +94,11 @@ func (p *scriptedPool) Refuse(context.Context) error {
 	return nil
 }
 
+func (p *scriptedPool) ForgetServer(context.Context) error {
+	p.calls <- "forget"
+	return nil
+}
+
 func (p *scriptedPool) want(call string) {
 	p.t.Helper()
 	if got := receive(p.t, p.calls); got != call {
@@ -324,7 +329,7 @@ func TestFormerPrimaryGetsNoClients(t *testing.T) {
 // The pool may have pointed at the first primary while that was still a standby.
 func TestPromotedMemberIsUsedAfresh(t *testing.T) {
 	a, b := &memberStream{url: &url.URL{}}, &memberStream{url: &url.URL{}}
-	for standby, want := range map[*memberStream][]string{a: {"refuse", "use a:1"}, b: {"use a:1"}} {
+	for standby, want := range map[*memberStream][]string{a: {"forget", "use a:1"}, b: {"use a:1"}} {
 		p := &scriptedPool{t: t, calls: make(chan string, 10)}
 		f := follower{pool: p, log: slog.New(slog.DiscardHandler), holdTimeout: time.Hour}
 		f.handle(t.Context(), report{member: standby, state: restapi.RouteNone, isStandby: true})

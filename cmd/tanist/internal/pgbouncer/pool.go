@@ -120,6 +120,19 @@ const noPrimary = "/dev/null/no-primary"
 // clients, and lasts through a restart of PgBouncer.
 func (p *Pool) Refuse(ctx context.Context) error { return p.Use(ctx, noPrimary+":5432") }
 
+// ForgetServer makes PgBouncer drop what its first login has told it, such as in_hot_standby. Only
+// a change of the address does that. Use must follow.
+func (p *Pool) ForgetServer(ctx context.Context) error {
+	databases, err := p.show(ctx, "DATABASES", "name")
+	if err == nil {
+		_, err = p.write(ctx, databases, noPrimary, "5432")
+	}
+	if err != nil {
+		return err
+	}
+	return p.reload(ctx)
+}
+
 // redirect makes the file and PgBouncer name address, and ends connections to any other.
 func (p *Pool) redirect(ctx context.Context, databases map[string]row, address string) error {
 	host, port, err := net.SplitHostPort(address)
