@@ -148,7 +148,9 @@ func (cf *Files) AdoptCopy() error {
 	if err := cf.PrepareDir(); err != nil {
 		return err
 	}
-	cf.dropAcceptedHBA() // it may be the source's
+	if cf.Dir == cf.Data.Path {
+		cf.dropAcceptedHBA() // it may be the source's
+	}
 	if cf.Dir == cf.Data.Path && cf.ranElsewhere() {
 		for _, path := range []string{cf.HBAPath(), cf.identPath(), cf.Path(".base.conf")} {
 			if isLink(path) || slices.Contains(cf.SavedLinks(), path) {

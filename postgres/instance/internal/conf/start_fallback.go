@@ -137,7 +137,11 @@ func (cf *Files) StartSucceeded(s postgres.Settings, isFallback bool) {
 		return
 	}
 	cf.fallback.Store(nil)
-	raw, err := json.Marshal(startSettingsOf(cf.usableSettings(s)))
+	started := startSettingsOf(cf.usableSettings(s))
+	if disk.Exists(cf.acceptedHBAPath()) {
+		started.HBA = nil // a held server has not read the new lines
+	}
+	raw, err := json.Marshal(started)
 	if err == nil {
 		err = os.WriteFile(cf.startedPath(), raw, 0o600)
 	}
