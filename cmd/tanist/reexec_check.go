@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,12 +62,13 @@ func (s *service) runReexecCheck(ctx context.Context) (release string, err error
 }
 
 // checkFindsBinaries refuses to go back to a release that would stop the server. Those before 0.5.0
-// run only the binaries of bin_dir, which a major upgrade leaves at the old version.
+// run only the binaries of bin_dir or PATH, which a major upgrade leaves at the old version.
 func checkFindsBinaries(release string, pg config.PostgreSQL) error {
 	isOld := strings.HasPrefix(release, "0.3.") || strings.HasPrefix(release, "0.4.")
-	if folder := pg.ProgramFolder(); isOld && pg.BinDir != "" && folder != pg.BinDir {
+	isFixed := pg.BinDir != "" || config.PostgreSQL{}.ProgramFolder() == "" // the latter means PATH
+	if folder := pg.ProgramFolder(); isOld && isFixed && folder != pg.BinDir {
 		return fmt.Errorf("tanist %s would use the binaries in %s, which do not match the data (hint: set "+
-			"postgresql.bin_dir to %s, and restart the agent)", release, pg.BinDir, folder)
+			"postgresql.bin_dir to %s, and restart the agent)", release, cmp.Or(pg.BinDir, "PATH"), folder)
 	}
 	return nil
 }
