@@ -87,7 +87,7 @@ func checkSafeToStop(keys dcs.Cluster, name string) error {
 	case synchronous.KeyOf(keys.Sync).Voters.Has(name):
 		why := name + " is still a synchronous standby: commits wait for it until another one takes its place"
 		for _, m := range keys.Members {
-			if cascadesFrom(m) == name {
+			if tags.ReplicateFrom(m.Data.Tags) == name {
 				why += "; " + m.Name + " cannot do that until you remove its tag replicatefrom"
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres"
@@ -92,7 +93,7 @@ func (c leaderChange) excludeCascading(ctx context.Context, a *handover.Assessme
 	}
 	for i := range a.Prospects {
 		p := &a.Prospects[i]
-		name, from := p.Member.Name, cascadesFrom(p.Member)
+		name, from := p.Member.Name, tags.ReplicateFrom(p.Member.Data.Tags)
 		if from == "" || p.Objection.Stands() || !handover.IsAsynchronous(a.Cluster, name) {
 			continue
 		}
@@ -105,12 +106,6 @@ func (c leaderChange) excludeCascading(ctx context.Context, a *handover.Assessme
 			}
 		}
 	}
-}
-
-// cascadesFrom returns the member's tag replicatefrom, or "".
-func cascadesFrom(m dcs.Member) string {
-	from, _ := m.Data.Tags["replicatefrom"].(string)
-	return from
 }
 
 // whyCandidateRequired returns why the change is refused for want of a candidate, or "".

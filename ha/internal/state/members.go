@@ -64,10 +64,7 @@ func (v *View) NameChecked() bool {
 }
 
 // ReplicateFrom returns a member's tag replicatefrom; empty if it has none.
-func ReplicateFrom(m *dcs.Member) string {
-	from, _ := m.Data.Tags["replicatefrom"].(string)
-	return from
-}
+func ReplicateFrom(m *dcs.Member) string { return tags.ReplicateFrom(m.Data.Tags) }
 
 // NeverStreams reports whether a member never streams. Those of the first release do, whatever
 // their tag says.

@@ -43,3 +43,9 @@ func parseInteger(tag any) (int64, bool) {
 	}
 	return document.IntegerOf(tag, "")
 }
+
+// ReplicateFrom reads the name of the member to stream from, or returns "".
+func ReplicateFrom(all map[string]any) string {
+	from, _ := all["replicatefrom"].(string)
+	return from
+}
