@@ -18,13 +18,16 @@ SLOW_INSTANCE_TESTS := \
 SLOW_SIM_TESTS := Mutants
 # Whole packages in `make test-slow`. The longest come first.
 CAMPAIGNS := ./campaigns/... ./bench/... ./internal/testing/testcluster/...
-SLOW_SERVERS := ./dcs/embedetcd ./dcs/etcd3 ./dcs/zookeeper ./ha/guard ./dcs/consul \
-	./internal/testing/modeltest ./internal/assembly/etcdmember ./internal/assembly/wire
+SLOW_SERVERS := ./dcs/embedetcd ./dcs/etcd3 ./ha/guard ./dcs/zookeeper \
+	./internal/assembly/etcdmember ./internal/assembly/wire
+# These follow the campaigns, so that all jobs of `make test-slow` end at about the same time.
+LATE_SERVERS := ./dcs/consul ./internal/testing/modeltest
 
 SIM := ./ha/hatest/...
 CHECKS := ./internal/check/layering ./internal/check/released
 # All other packages are in `make test`.
-OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) $(CAMPAIGNS) $(SLOW_SERVERS)
+OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) $(CAMPAIGNS) \
+	$(SLOW_SERVERS) $(LATE_SERVERS)
 
 pattern = '^Test($(subst $() ,|,$(strip $(1))))$$'
 QUICK_INITDB := $(GORUN) ./internal/testing/quickinitdb
@@ -103,13 +106,14 @@ tools: $(TOOLS)
 slow-clusters: tools
 	$(TESTS) -count=1 -skip $(call pattern,$(CORE_CLUSTER_TESTS)) ./e2e
 
-## the slowest tests of postgres/instance, then those of campaigns, benchmarks and their harness
+## the slowest tests of postgres/instance; campaigns, benchmarks, Consul and the model of PostgreSQL
 # One after the other: more servers at once would miss their deadlines on two cores.
 slow-campaigns: tools race-build
 	$(RACE_TESTS) -count=1 -run $(call pattern,$(SLOW_INSTANCE_TESTS)) ./postgres/instance
 	$(TESTS) -count=1 -p 1 $(CAMPAIGNS)
+	$(RACE_TESTS) -count=1 -p 1 $(LATE_SERVERS)
 
-## each DCS, the guard and the model of PostgreSQL, under the race detector
+## etcd, ZooKeeper and the guard, under the race detector
 slow-servers: tools race-build
 	$(RACE_TESTS) -count=1 -p 2 $(SLOW_SERVERS)
 
