@@ -228,6 +228,35 @@ func TestPlanRestartAgreesWithRestart(t *testing.T) {
 	}
 }
 
+func TestChangeOfLeaderWarnsOfAScheduledSwitchover(t *testing.T) {
+	t.Parallel()
+	_, fleet := start(t)
+	c, ctx := fleet.Cluster("main"), t.Context()
+	warnings := 0
+	count := func(p operate.Progress) {
+		if p.Kind == operate.Warning && strings.Contains(p.Message, "cancels the switchover") {
+			warnings++
+		}
+	}
+	check := func(what string, want int, err error) {
+		t.Helper()
+		if must(t, err); warnings != want {
+			t.Errorf("%s: %d warnings, want %d", what, warnings, want)
+		}
+		warnings = 0
+	}
+	tomorrow := time.Now().Add(24 * time.Hour)
+	check("the schedule", 0, c.Switchover(ctx, operate.HandoverOptions{At: tomorrow, Progress: count}))
+	_, err := c.PlanRestart(ctx, operate.RestartOptions{Progress: count})
+	check("a restart in place", 0, err)
+	_, err = c.PlanRestart(ctx, operate.RestartOptions{Rolling: true, Progress: count})
+	check("a rolling restart", 1, err)
+	check("a switchover", 1, c.Switchover(ctx, operate.HandoverOptions{Progress: count}))
+	if at := overviewOf(t, c).SwitchoverAt; !at.IsZero() {
+		t.Errorf("the switchover is still scheduled for %v", at)
+	}
+}
+
 func TestWrongLoginIsAMembersRefusal(t *testing.T) {
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)

@@ -152,7 +152,11 @@ func (c *Cluster) planRestart(ctx context.Context, o RestartOptions) (restartPla
 	if why != "" && len(plan.members) > 0 {
 		report.printf(Notice, "", "%s", why)
 	}
-	return plan, checkSuccessor(plan.keys, plan.phases)
+	if !handsOver(plan.keys, plan.phases) {
+		return plan, nil
+	}
+	warnOfScheduledSwitchover(plan.keys, report)
+	return plan, checkSuccessor(plan.keys)
 }
 
 // beforeRestart returns why the restart must stop before the member's turn, or nil.

@@ -88,12 +88,18 @@ func (t *rollingRestart) stop(ctx context.Context, phases []restartPhase, name s
 	return &MembersError{Failed: map[string]error{name: err}, NotTried: others, cause: ctx.Err()}
 }
 
-// checkSuccessor fails if the leader has to hand over and no member can take its place.
-// Only lasting reasons count: a standby's own restart may mend the others.
-func checkSuccessor(keys dcs.Cluster, phases []restartPhase) error {
+// handsOver reports whether the leader has to hand over in one of the phases.
+func handsOver(keys dcs.Cluster, phases []restartPhase) bool {
 	leads := func(m dcs.Member) bool { return m.Name == keys.LeaderName() }
-	handsOver := func(p restartPhase) bool { return !p.inPlace && slices.ContainsFunc(p.members, leads) }
-	if slices.ContainsFunc(phases, handsOver) && len(handover.Eligible(keys)) == 0 {
+	return slices.ContainsFunc(phases, func(p restartPhase) bool {
+		return !p.inPlace && slices.ContainsFunc(p.members, leads)
+	})
+}
+
+// checkSuccessor fails if no member can take the leader's place. Only lasting reasons count: a
+// standby's own restart may mend the others.
+func checkSuccessor(keys dcs.Cluster) error {
+	if len(handover.Eligible(keys)) == 0 {
 		return noSuccessor(keys, handover.Exclusions(keys))
 	}
 	return nil

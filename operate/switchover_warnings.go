@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
@@ -24,6 +25,16 @@ func (c leaderChange) warn(ctx context.Context, keys dcs.Cluster) {
 	}
 	c.warnOfSlotLoss(ctx, keys)
 	c.warnOfSelfChecks(keys)
+	warnOfScheduledSwitchover(keys, c.report())
+}
+
+// warnOfScheduledSwitchover is for a caller that is about to request a change of leader. The store
+// holds only one request.
+func warnOfScheduledSwitchover(keys dcs.Cluster, report reporter) {
+	if f := keys.Failover; f != nil && f.ScheduledAt != nil {
+		report.printf(Warning, "", "this cancels the switchover that is scheduled for %s",
+			f.ScheduledAt.Format(time.RFC3339))
+	}
 }
 
 // mayLoseSlots reports whether the change goes ahead although the candidate lacks logical slots.
