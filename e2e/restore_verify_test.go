@@ -28,6 +28,8 @@ func TestVerifyRestore(t *testing.T) {
 			started := b.query(b.leader, "select pg_postmaster_start_time()::text")
 			// pgBackRest bundles files of up to 2 MB.
 			b.query(b.leader, "create table orders as select generate_series(1, 100000) n")
+			// The checks of the copy must not inherit a database's defaults.
+			b.query(b.leader, "alter database template1 set role = pg_monitor")
 			b.backUp()
 			b.query(b.leader, "insert into orders values (0)")
 			gap := b.archive("first")

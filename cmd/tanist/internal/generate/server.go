@@ -87,7 +87,7 @@ func Inspect(ctx context.Context, dsn string, environ []string) (*Server, error)
 
 func connect(ctx context.Context, login postgres.Conninfo) (postgres.Conn, error) {
 	return pgxdriver.Connector{}.Connect(ctx, postgres.ConnectParams{Conninfo: login, Session: map[string]string{
-		"search_path": "pg_catalog", "client_encoding": "UTF8", "default_transaction_read_only": "off",
+		"role": "none", "search_path": "pg_catalog", "client_encoding": "UTF8", "default_transaction_read_only": "off",
 	}})
 }
 

@@ -147,7 +147,7 @@ type queryFunc func(q query, number string) ([][]*string, error)
 func (s *Server) withSession(ctx context.Context, to postgres.ConnectParams, use func(queryFunc) error) error {
 	to.Session = map[string]string{"application_name": "tanist shadow"}
 	if !to.Replication {
-		to.Session["default_transaction_read_only"] = "on"
+		to.Session["role"], to.Session["default_transaction_read_only"] = "none", "on"
 	}
 	conn, err := s.Connector.Connect(ctx, to)
 	if err != nil {

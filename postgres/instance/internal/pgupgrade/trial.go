@@ -20,6 +20,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // Each member tries the new version on an empty cluster. That shows what no list of removed
@@ -141,12 +142,7 @@ func (c *check) loadDictionaries(ctx context.Context) error {
 }
 
 func (c *check) queryTrial(ctx context.Context, query string) ([][]*string, error) {
-	conn, err := c.Roles.Connector.Connect(ctx, postgres.ConnectParams{
-		Conninfo: c.trialLogin("template1"),
-		Session: map[string]string{
-			"session_preload_libraries": "", "local_preload_libraries": "", "statement_timeout": "0",
-		},
-	})
+	conn, err := c.Roles.OpenSession(ctx, c.trialLogin("template1"), session.NoTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the server of the check: %w", err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // privateServer is the PostgreSQL server that runs on the copy.
@@ -161,13 +162,7 @@ func (p *privateServer) conninfo(database string) postgres.Conninfo {
 }
 
 func (p *privateServer) connect(ctx context.Context, database string) (postgres.Conn, error) {
-	conn, err := p.job.Roles.Connector.Connect(ctx, postgres.ConnectParams{
-		Conninfo: p.conninfo(database),
-		Session: map[string]string{
-			"search_path": "pg_catalog", "statement_timeout": "0", "default_transaction_read_only": "off",
-			"timezone": "UTC", "datestyle": "ISO",
-		},
-	})
+	conn, err := p.job.Roles.OpenSession(ctx, p.conninfo(database), session.NoTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the database %s of the copy: %w", database, err)
 	}
