@@ -16,6 +16,7 @@ type callbackState struct {
 	since        time.Time // when that was seen first
 	hasNotified  bool      // this run of the agent has sent a notification
 	isRestarting bool      // the server was stopped for a restart
+	hasCrashed   bool      // the server has ended, and the agent did not stop it
 
 	reloads uint64 // reloads of the server that were notified or do not matter
 }
@@ -26,15 +27,16 @@ type callbackState struct {
 //   - on_stop, with the role that it had, when the agent has stopped it, and on_restart in place of
 //     both when an operator has asked for a restart;
 //   - on_role_change alone when it came up in another role than a primary's (a demoted leader
-//     follows), when it was promoted, and, with "demoted", when a primary failed to start and its
-//     leader key is about to be released;
+//     follows), when it was promoted, and, with "demoted", when a primary has crashed or failed
+//     to start and its leader key is about to be released;
 //   - on_reload when the server that runs was reloaded for changed settings, or because the agent
 //     was.
 //
 // There is no notification while the server is still closed, or while a task is changing it.
 func (c callbackState) next(v *state.View) ([]Notification, callbackState) {
 	led := c.role == dcs.RolePrimary || c.role == dcs.RoleStandbyLeader
-	if led && v.Lease.Giving && !v.IsRunning() && v.Local.StartFailures > 0 { // it cannot wait for an observation
+	hasFailed := c.hasCrashed || v.Local.StartFailures > 0
+	if led && v.Lease.Giving && !v.IsRunning() && hasFailed { // it cannot wait for an observation
 		c.role, c.isUp = dcs.RoleDemoted, false
 		return notificationFor(v, "on_role_change", dcs.RoleDemoted), c
 	}
@@ -58,7 +60,7 @@ func (c callbackState) next(v *state.View) ([]Notification, callbackState) {
 		return nil, c
 	case c.isUp:
 		return c.serverStopped(v)
-	case c.role == dcs.RolePrimary && role == dcs.RoleDemoted && v.Local.StartFailures > 0:
+	case c.role == dcs.RolePrimary && role == dcs.RoleDemoted && hasFailed:
 		c.role = dcs.RoleDemoted
 		return notificationFor(v, "on_role_change", dcs.RoleDemoted), c
 	}
@@ -78,11 +80,12 @@ func (c callbackState) serverStarted(v *state.View, role dcs.Role) ([]Notificati
 }
 
 // serverStopped keeps the role, so that a leader that comes back as a standby has changed it. A
-// crash causes no notification.
+// crash causes no notification while the node keeps the leader key.
 func (c callbackState) serverStopped(v *state.View) ([]Notification, callbackState) {
 	c.isUp = false
 	l := v.LastResult(postgres.TaskStop)
 	if l == nil || l.Fault != nil || !l.At.After(c.since) {
+		c.hasCrashed = true
 		return nil, c
 	}
 	if c.isRestarting = l.Why == WhyRestart; !c.isRestarting {

@@ -94,8 +94,10 @@ func TestCallbacks(t *testing.T) {
 			"released: on_role_change demoted, again, starting, standby: on_role_change replica",
 		"a failed start, unseen": "holds, primary: on_start primary, crashed, not started, unseen, " +
 			"releasing: on_role_change demoted, seen, released",
-		"a crash that is handed over": "holds, primary: on_start primary, crashed, released, again, " +
-			"starting, standby: on_role_change replica",
+		"a crash that is handed over": "holds, primary: on_start primary, crashed, " +
+			"released: on_role_change demoted, again, starting, standby: on_role_change replica",
+		"a crash, handed over before the next observation": "holds, primary: on_start primary, crashed, " +
+			"unseen, releasing: on_role_change demoted, seen, released",
 		"the agent ends": "holds, primary: on_start primary, shutdown, stopping, stopped: on_stop primary, " +
 			"released, again",
 		"a standby that never ran": "again, starting, not started, not started",
