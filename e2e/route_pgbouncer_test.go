@@ -54,10 +54,12 @@ func TestRoutePgBouncerSettings(t *testing.T) {
 	b := c.bouncer
 
 	c.replaceInFile(b.IniFile, "server_login_retry = .*", "server_login_retry = 0\nmin_pool_size = 1")
+	c.replaceInFile(b.IniFile, "tcp_keepidle = .*", "tcp_keepidle = 0")
 	c.console("RELOAD")
 	c.replaceInFile(b.FollowerFile, "postgres: pool_size=8", "postgres: poolsize=9\n    added: size=1")
 	c.replaceInFile(b.FollowerFile, "pool_size=2", "pool_size=3")
-	c.restartFollower("server_login_retry is 0", "gets min_pool_size=0", "keeps its previous settings", "is left out")
+	c.restartFollower("server_login_retry is 0", "tcp_keepidle is not in force", "gets min_pool_size=0",
+		"keeps its previous settings", "is left out")
 	c.awaitDatabase("second-app", "pool_size", "3")
 
 	c.replaceInFile(b.IniFile, "min_pool_size = 1", "$0\nso_reuseport = 1")

@@ -46,6 +46,8 @@ log_disconnections = 0
 pool_mode = transaction
 server_login_retry = 0.25
 query_wait_timeout = 60
+tcp_keepidle = 5
+tcp_keepintvl = 5
 %s
 %%include %[3]s/databases.ini
 `

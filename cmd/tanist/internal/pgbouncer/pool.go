@@ -9,10 +9,8 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
-	"time"
 )
 
 // Pool is a route.Refuser. It remembers nothing about PgBouncer, and asks it at each change, so
@@ -186,39 +184,6 @@ func (p *Pool) reload(ctx context.Context) error {
 
 func (p *Pool) includeHint() string {
 	return fmt.Sprintf("(hint: end its configuration with `%%include %s`, and see its log)", p.cfg.file)
-}
-
-// killStale drops the connections of databases that still wait for a former primary. After the loss
-// of its host they would hang for minutes, and fill the pool. Idle ones PgBouncer closes itself.
-func (p *Pool) killStale(ctx context.Context, host, port string) error {
-	servers, err := p.control.run(ctx, "SHOW SERVERS")
-	if err != nil {
-		return err
-	}
-	for _, name := range p.names() {
-		isStale := func(s row) bool {
-			// RECONNECT sets close_needed too, so the address has to differ as well.
-			return s["database"] == name && s["close_needed"] == "1" && s["state"] != "idle" && s["state"] != "used" &&
-				(s["port"] != port || !isAddressOf(ctx, host, s["addr"]))
-		}
-		if !slices.ContainsFunc(servers, isStale) {
-			continue
-		}
-		p.log.Warn("connections to the former primary remain: dropping all clients of the database", "database", name)
-		if _, err := p.control.run(ctx, "KILL "+quote(name)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// isAddressOf reports whether host, a name or an address, is known to have the address ip.
-func isAddressOf(ctx context.Context, host, ip string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-	defer cancel()
-	want, _ := netip.ParseAddr(ip)                             // an invalid one matches nothing
-	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // close_needed decides without an answer
-	return slices.ContainsFunc(all, func(a netip.Addr) bool { return a.Unmap() == want.Unmap() })
 }
 
 // resume resumes the databases that PAUSE or KILL has paused. For any other it would be an error.
