@@ -51,7 +51,8 @@ func (a *app) writeCertificates(folder, client string) error {
 	if err := checkReplaceable(ca.Trust(), folder, client); err != nil {
 		return err
 	}
-	if err := a.writePEM(folder, "ca.crt", ca.Trusted(), 0o644); err != nil || client == "" {
+	// The file outlives a rotation, so it must not trust the previous secret.
+	if err := a.writePEM(folder, "ca.crt", ca.Current(), 0o644); err != nil || client == "" {
 		return err
 	}
 	pair, err := ca.Client(client)

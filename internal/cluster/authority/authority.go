@@ -117,12 +117,15 @@ func (s *signer) sign(c x509.Certificate, key *ecdsa.PrivateKey) (*x509.Certific
 	return x509.ParseCertificate(der)
 }
 
+// Current returns the certificate of the current secret's authority, in PEM form.
+func (a *Authority) Current() []byte { return encode(a.current.cert) }
+
 // Trusted returns the certificates of the authorities, in PEM form.
 func (a *Authority) Trusted() []byte {
 	if a.previous == nil {
-		return encode(a.current.cert)
+		return a.Current()
 	}
-	return append(encode(a.current.cert), encode(a.previous.cert)...)
+	return append(a.Current(), encode(a.previous.cert)...)
 }
 
 // Pair is a certificate with its chain, and its key, in PEM form.
