@@ -257,6 +257,31 @@ func TestChangeOfLeaderWarnsOfAScheduledSwitchover(t *testing.T) {
 	}
 }
 
+func TestRestartWithoutLeaderInMaintenanceNamesTheNextStep(t *testing.T) {
+	t.Parallel()
+	nodes, fleet := start(t)
+	c, ctx := fleet.Cluster("main"), t.Context()
+	must(t, c.EditConfig(ctx, operate.EditConfigOptions{Patch: []byte(`{"loop_wait": 1}`)}))
+	must(t, c.Pause(ctx, operate.PauseOptions{}))
+	hasWarned := false
+	o := operate.RestartOptions{Members: []string{"a"}, InMaintenance: true, Progress: func(p operate.Progress) {
+		hasWarned = hasWarned || p.Kind == operate.Warning && strings.Contains(p.Message, "failover --candidate")
+	}}
+	if must(t, c.Restart(ctx, o)); hasWarned {
+		t.Error("a warning, although there is a leader")
+	}
+	nodes.Host("a").PowerOff() // only the server ends
+	nodes.Host("a").PowerOn()
+	for change, err := range fleet.Watch(ctx) {
+		if must(t, err); change.New.Leader == "" {
+			break
+		}
+	}
+	if must(t, c.Restart(ctx, o)); !hasWarned {
+		t.Error("no warning")
+	}
+}
+
 func TestWrongLoginIsAMembersRefusal(t *testing.T) {
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)

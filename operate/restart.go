@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/rest/restclient"
@@ -134,6 +135,13 @@ func (c *Cluster) planRestart(ctx context.Context, o RestartOptions) (restartPla
 	if !o.IncludePaused {
 		members = withoutPaused(keys, members, report)
 	}
+	if o.Rolling {
+		members = withoutKeeper(members, report)
+	}
+	if isPaused(keys) && keys.LeaderName() == "" {
+		report.printf(Warning, "", "the cluster has no leader, and there is no election in maintenance mode, so a "+
+			"former primary may start as a standby; to promote it then: tanistctl failover --candidate NAME")
+	}
 	plan := restartPlan{keys: keys, members: members}
 	if !o.At.IsZero() || len(members) == 0 { // a scheduled restart checks Pending when it runs
 		return plan, nil
@@ -207,6 +215,18 @@ func withoutPaused(keys dcs.Cluster, members []dcs.Member, report reporter) []dc
 		skipped := slices.Contains(paused, m.Name)
 		if skipped {
 			report.printf(Notice, m.Name, "%s is paused and is skipped; name it to include it", m.Name)
+		}
+		return skipped
+	})
+}
+
+// withoutKeeper leaves out a member whose server stays stopped for the rollback of an upgrade.
+func withoutKeeper(members []dcs.Member, report reporter) []dcs.Member {
+	isKept := func(f finding.Finding) bool { return f.Kind == finding.UpgradeKept }
+	return slices.DeleteFunc(members, func(m dcs.Member) bool {
+		skipped := slices.ContainsFunc(m.Data.TanistFindings, isKept)
+		if skipped {
+			report.printf(Notice, m.Name, "%s is skipped: it keeps its old data for a rollback of the upgrade", m.Name)
 		}
 		return skipped
 	})

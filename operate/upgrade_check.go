@@ -15,6 +15,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/internal/server/upgrading"
 )
 
@@ -156,7 +157,8 @@ func checkMemberAtRest(m switchMember, leads bool) *Refusal {
 }
 
 // assignParts chooses the keeper: the last standby that may lead, and whose absence still lets
-// commits be acknowledged.
+// commits be acknowledged. One from which another standby cascades is the last choice, because that
+// standby then gets no logical slots.
 func (k *upgradeCheck) assignParts(members []switchMember) {
 	o, p := k.options, &k.plan
 	p.To, p.Leader = o.Major, k.keys.LeaderName()
@@ -166,7 +168,9 @@ func (k *upgradeCheck) assignParts(members []switchMember) {
 		why = o.Keeper + " is not a standby that is eligible for promotion"
 	}
 	for _, m := range standbys {
+		cascades := func(other switchMember) bool { return tags.ReplicateFrom(other.Data.Tags) == m.Name }
 		switch {
+		case p.Keeper != "" && slices.ContainsFunc(standbys, cascades):
 		case o.NoKeeper || !m.mayLead() || o.Keeper != "" && o.Keeper != m.Name:
 		case !k.commitsWithout(m.Name, standbys):
 			why = "in strict synchronous mode, commits need " + m.Name
