@@ -38,6 +38,9 @@ A standby *follows the leader* unless it has diverged, its replay is paused unti
 streaming for ~ttl~ seconds although the leader is running. A standby that restores the leader's WAL from the archive
 does not have to stream.
 
+The lag is measured from the leader's last position that the member knows. A standby that is cut off from both the DCS
+and the leader therefore passes ~?lag=~ until its WAL receiver gives up, after ~wal_receiver_timeout~ (60 s).
+
 ~/primary~ is stricter than Patroni's, which returns 200 as long as the member holds the leader lock. tanist must also
 have confirmed that PostgreSQL accepts writes. So it returns 503 after the postmaster has exited, during crash recovery
 or a promotion, and while a bootstrap still rejects clients. It keeps returning 200 if the server accepts clients but
