@@ -97,8 +97,8 @@ func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, isFallb
 	return s, true
 }
 
-// StoppedOnPurpose lets the next start try the current settings again: the operator may have removed
-// the cause. After a crash, the server goes straight back to the settings that it ran with.
+// StoppedOnPurpose lets the next start try the current settings again: the operator may have
+// removed the cause. After a crash, the server returns to the settings that it ran with.
 func (cf *Files) StoppedOnPurpose() {
 	if b := cf.fallback.Load(); b != nil && b.hasStarted {
 		cf.fallback.CompareAndSwap(b, nil)
