@@ -73,7 +73,7 @@ groups:
           severity: critical
         annotations:
           summary: "The guard has stopped the server of {{ $labels.name }} of {{ $labels.scope }}."
-          remedy: "If TanistServerDemoted fires too, the server was slow to stop after its member lost the DCS, as in a network partition. Otherwise its agent was dead, frozen or starved of CPU time: look for a shortage of memory, a hung disk, or a paused virtual machine."
+          remedy: "Its agent was dead, frozen or starved of CPU time, or the server was slow to stop in a network partition. Look for a network failure, a shortage of memory, a hung disk, or a paused virtual machine."
 
       # The kinds that are left out here and in TanistFinding have an alert of their own.
       - alert: TanistCriticalFinding

@@ -20,7 +20,7 @@ func (p *Pool) check(ctx context.Context) error {
 	if err := p.checkLoginRetry(settings["server_login_retry"]["value"]); err != nil {
 		return err
 	}
-	// Such a host may come back as the primary, and its address then tells us nothing.
+	// If the same host is the primary again after a reset, killStale finds no connection to drop.
 	if settings["tcp_keepalive"]["value"] == "0" || settings["tcp_keepidle"]["value"] == "0" {
 		p.log.Warn("PgBouncer's tcp_keepidle is not in force: after a reset of the primary's host, dead connections " +
 			"may fill the pool for hours (hint: set tcp_keepidle = 5 and tcp_keepintvl = 5, and leave tcp_keepalive on)")

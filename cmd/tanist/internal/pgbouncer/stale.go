@@ -44,8 +44,10 @@ func (p *Pool) kill(ctx context.Context, database string, servers []row) error {
 		p.log.Warn("connections to the former primary remain: dropping their clients", "database", database,
 			"clients", len(servers))
 		for _, s := range servers {
-			// A refusal means that the client has left meanwhile.
-			if _, err := p.control.run(ctx, "KILL_CLIENT "+idOf(s)); err != nil && !errors.As(err, &commandError{}) {
+			_, err := p.control.run(ctx, "KILL_CLIENT "+idOf(s))
+			if errors.As(err, &commandError{}) {
+				p.log.Warn("a client could not be dropped; it may have left meanwhile", "error", err)
+			} else if err != nil {
 				return err
 			}
 		}
