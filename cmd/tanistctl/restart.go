@@ -150,6 +150,8 @@ func (a *app) printRemaining(ctx context.Context, scope string, o operate.Restar
 	advice := "Fix the cause, then continue"
 	if ctx.Err() != nil {
 		advice = "Continue"
+	} else if o.Pending { // without a reload, an agent does not try again what has failed to start
+		advice = "Fix the cause, run tanistctl reload, then continue"
 	}
 	fmt.Fprintf(a.out, "Not restarted: %s. %s with: %s\n", strings.Join(left, ", "), advice, command)
 }

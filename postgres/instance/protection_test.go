@@ -52,37 +52,6 @@ func TestFallbackKeepsProtection(t *testing.T) {
 	}
 }
 
-// TestRestartRetriesFailedSettings: the operator has removed the cause, and changed no setting.
-func TestRestartRetriesFailedSettings(t *testing.T) {
-	n := newPrimary(t, testConfig(t, needServer(t), "a"))
-	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}
-	start := postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}
-	setLevel := func(level string) {
-		s := n.settings()
-		s.Controlled = maps.Clone(s.Controlled)
-		s.Controlled["wal_level"] = level
-		if err := n.Configure(t.Context(), s); err != nil {
-			t.Fatal(err)
-		}
-	}
-	setLevel("logical")
-	n.mustRun(stop)
-	n.mustRun(start)
-	n.sql("select pg_create_logical_replication_slot('s', 'pgoutput')")
-	setLevel("replica")
-	n.mustRun(stop)
-	_, err := n.tryRun(start)
-	wantError(t, err, "wal_level")
-	n.mustRun(start)
-
-	n.sql("select pg_drop_replication_slot('s')")
-	n.mustRun(stop)
-	n.mustRun(start)
-	if level := n.sql("show wal_level"); level != "replica" {
-		t.Errorf("wal_level is %s", level)
-	}
-}
-
 // TestStartChecksSyncNames: a restarted agent keeps the names that the files have. If they were
 // replaced, no client may commit.
 func TestStartChecksSyncNames(t *testing.T) {

@@ -40,7 +40,6 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 	if err := i.server.Stop(ctx, r, order, phase); err != nil {
 		return postgres.Outcome{}, err
 	}
-	i.conf.StoppedOnPurpose()
 	return i.afterStop(ctx, r.Remembered())
 }
 

@@ -54,7 +54,8 @@ type startFallback struct {
 func (b *startFallback) String() string {
 	return inspection.FallbackPrefix + " (changed: " +
 		strings.Join(b.changed, ", ") + "); it was started with " +
-		"the previous settings, and changes that need a restart are postponed until the next one: " + b.why
+		"the previous settings, and changes that need a restart are postponed " +
+		"(reload the agent to retry them at the next start): " + b.why
 }
 
 // changes are the names of the settings that differ.
@@ -95,14 +96,6 @@ func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, isFallb
 	s.Parameters, s.Controlled, s.RecoveryConf = parameters, b.before.Controlled, b.before.RecoveryConf
 	s.HBA, s.Ident = b.before.HBA, b.before.Ident
 	return s, true
-}
-
-// StoppedOnPurpose lets the next start try the current settings again: the operator may have
-// removed the cause. After a crash, the server returns to the settings that it ran with.
-func (cf *Files) StoppedOnPurpose() {
-	if b := cf.fallback.Load(); b != nil && b.hasStarted {
-		cf.fallback.CompareAndSwap(b, nil)
-	}
 }
 
 func (cf *Files) startedPath() string { return cf.Data.Beside(".started") }
