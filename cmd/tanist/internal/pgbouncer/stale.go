@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -16,11 +17,13 @@ func (p *Pool) killStale(ctx context.Context, host, port string) error {
 	if err != nil {
 		return err
 	}
+	addresses := sync.OnceValue(func() []netip.Addr { return lookUp(ctx, host) }) // clients are waiting
 	for _, name := range p.names() {
 		stale := slices.DeleteFunc(slices.Clone(servers), func(s row) bool {
+			ip, _ := netip.ParseAddr(s["addr"]) // an invalid one matches nothing
 			// RECONNECT sets close_needed too, so the address has to differ as well.
 			return s["database"] != name || s["close_needed"] != "1" || s["state"] == "idle" || s["state"] == "used" ||
-				s["port"] == port && isAddressOf(ctx, host, s["addr"])
+				s["port"] == port && slices.Contains(addresses(), ip.Unmap())
 		})
 		if len(stale) == 0 {
 			continue
@@ -32,37 +35,52 @@ func (p *Pool) killStale(ctx context.Context, host, port string) error {
 	return nil
 }
 
-// kill ends the server connections of a database by dropping their clients. PgBouncer can drop a
-// single client since 1.24. A connection that is still logging in has none, and holds up the pool.
+// kill ends the server connections of a database by dropping their clients.
 func (p *Pool) kill(ctx context.Context, database string, servers []row) error {
 	clients, err := p.show(ctx, "CLIENTS", "ptr")
 	if err != nil {
 		return err
 	}
-	idOf := func(server row) string { return clients[server["link"]]["id"] }
-	if !slices.ContainsFunc(servers, func(s row) bool { return idOf(s) == "" }) {
-		p.log.Warn("connections to the former primary remain: dropping their clients", "database", database,
-			"clients", len(servers))
-		for _, s := range servers {
-			_, err := p.control.run(ctx, "KILL_CLIENT "+idOf(s))
-			if errors.As(err, &commandError{}) {
-				p.log.Warn("a client could not be dropped; it may have left meanwhile", "error", err)
-			} else if err != nil {
-				return err
-			}
-		}
-		return nil
+	ids, ok := clientIDs(servers, clients)
+	if !ok {
+		p.log.Warn("connections to the former primary remain: dropping all clients of the database",
+			"database", database)
+		_, err = p.control.run(ctx, "KILL "+quote(database))
+		return err
 	}
-	p.log.Warn("connections to the former primary remain: dropping all clients of the database", "database", database)
-	_, err = p.control.run(ctx, "KILL "+quote(database))
-	return err
+	p.log.Warn("connections to the former primary remain: dropping their clients", "database", database,
+		"clients", len(ids))
+	for _, id := range ids {
+		_, err := p.control.run(ctx, "KILL_CLIENT "+id)
+		if errors.As(err, &commandError{}) {
+			p.log.Warn("a client could not be dropped; it may have left meanwhile", "error", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// isAddressOf reports whether host, a name or an address, is known to have the address ip.
-func isAddressOf(ctx context.Context, host, ip string) bool {
+// clientIDs returns the clients of the server connections, if all are known. PgBouncer shows none
+// for its own checks and for auth_query, and no IDs before 1.24.
+func clientIDs(servers []row, clientsByPointer map[string]row) (ids []string, ok bool) {
+	for _, s := range servers {
+		client := clientsByPointer[s["link"]]
+		if client["id"] == "" || client["link"] != s["ptr"] { // a new client may have reused the pointer
+			return nil, false
+		}
+		ids = append(ids, client["id"])
+	}
+	return ids, true
+}
+
+// lookUp returns the addresses of host, a name or an address, that are known in time.
+func lookUp(ctx context.Context, host string) []netip.Addr {
 	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
-	want, _ := netip.ParseAddr(ip)                             // an invalid one matches nothing
 	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // close_needed decides without an answer
-	return slices.ContainsFunc(all, func(a netip.Addr) bool { return a.Unmap() == want.Unmap() })
+	for i, a := range all {
+		all[i] = a.Unmap()
+	}
+	return all
 }
