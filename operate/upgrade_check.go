@@ -168,7 +168,7 @@ func (k *upgradeCheck) assignParts(members []switchMember) {
 		why = o.Keeper + " is not a standby that is eligible for promotion"
 	}
 	for _, m := range standbys {
-		cascades := func(other switchMember) bool { return tags.ReplicateFrom(other.Data.Tags) == m.Name }
+		cascades := func(other switchMember) bool { return other.cascadesFrom(m) }
 		switch {
 		case p.Keeper != "" && slices.ContainsFunc(standbys, cascades):
 		case o.NoKeeper || !m.mayLead() || o.Keeper != "" && o.Keeper != m.Name:
@@ -190,15 +190,21 @@ func (k *upgradeCheck) assignParts(members []switchMember) {
 }
 
 // commitsWithout reports whether the leader has a synchronous standby without that one, if it needs
-// any.
+// any. A standby that cascades from a running one cannot be synchronous.
 func (k *upgradeCheck) commitsWithout(keeper string, standbys []switchMember) bool {
 	mode, site := overview.SettingsOf(k.keys.Config).Sync, ""
 	if leader := k.keys.Member(k.keys.LeaderName()); leader != nil {
 		site = leader.Data.Site
 	}
 	return !mode.On() || !mode.Strict || slices.ContainsFunc(standbys, func(m switchMember) bool {
-		return m.Name != keeper && !m.answer.Tags.NoSync && mode.Permits(site, m.Data.Site)
+		isUpstream := func(up switchMember) bool { return up.Name != keeper && m.cascadesFrom(up) }
+		return m.Name != keeper && !m.answer.Tags.NoSync && mode.Permits(site, m.Data.Site) &&
+			!slices.ContainsFunc(standbys, isUpstream)
 	})
+}
+
+func (m switchMember) cascadesFrom(up switchMember) bool {
+	return up.Name != m.Name && up.Name == tags.ReplicateFrom(m.Data.Tags)
 }
 
 func (k *upgradeCheck) beginChecks(ctx context.Context, members []switchMember) {
