@@ -16,7 +16,7 @@ type callbackState struct {
 	since        time.Time // when that was seen first
 	hasNotified  bool      // this run of the agent has sent a notification
 	isRestarting bool      // the server was stopped for a restart
-	hasCrashed   bool      // the server has ended, and the agent did not stop it
+	hasCrashed   bool      // the server has crashed, or was stopped by hand
 
 	reloads uint64 // reloads of the server that were notified or do not matter
 }
@@ -88,6 +88,7 @@ func (c callbackState) serverStopped(v *state.View) ([]Notification, callbackSta
 		c.hasCrashed = true
 		return nil, c
 	}
+	c.hasCrashed = l.Why == WhyCrash || l.Why == WhyOutside || l.Task.Leftovers // the agent only finished it
 	if c.isRestarting = l.Why == WhyRestart; !c.isRestarting {
 		return notificationFor(v, "on_stop", c.role), c
 	}

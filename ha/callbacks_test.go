@@ -25,6 +25,12 @@ var callbackSteps = map[string]func(v *state.View){
 		v.LastTask.Why = WhyRestart
 		setServerDown(v)
 	},
+	"swept": func(v *state.View) {
+		finishTask(v, postgres.TaskStop, nil)
+		v.LastTask.Why = WhyCrash
+		setServerDown(v)
+		v.Local.Crashed = v.Local.At
+	},
 	"not stopped": func(v *state.View) { finishTask(v, postgres.TaskStop, &Fault{Text: "it does not stop"}) },
 	"crashed":     func(v *state.View) { setServerDown(v); v.Local.Crashed = v.Local.At },
 	"holds":       func(v *state.View) { v.Lease.State = LeaseHeld },
@@ -96,6 +102,8 @@ func TestCallbacks(t *testing.T) {
 			"releasing: on_role_change demoted, seen, released",
 		"a crash that is handed over": "holds, primary: on_start primary, crashed, " +
 			"released: on_role_change demoted, again, starting, standby: on_role_change replica",
+		"a crash with leftover processes": "holds, primary: on_start primary, stopping, swept: on_stop primary, " +
+			"again, released: on_role_change demoted, again, starting, standby: on_role_change replica",
 		"a crash, handed over before the next observation": "holds, primary: on_start primary, crashed, " +
 			"unseen, releasing: on_role_change demoted, seen, released",
 		"the agent ends": "holds, primary: on_start primary, shutdown, stopping, stopped: on_stop primary, " +
