@@ -126,6 +126,36 @@ func TestTypoInHBADoesNotKeepTheServerClosed(t *testing.T) {
 	}
 }
 
+// TestAcceptedHBAOutlastsARewind: neither the source's lines nor those of the last start return.
+func TestAcceptedHBAOutlastsARewind(t *testing.T) {
+	for name, isSeen := range map[string]bool{"a reload has rejected the typo": true, "the typo is unchecked": false} {
+		t.Run(name, func(t *testing.T) {
+			a := newPrimary(t, testConfig(t, needServer(t), "a"))
+			b := standbyOf(t, a, "b")
+			b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+			b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+			s := a.settings()
+			s.HBA = append(slices.Clone(s.HBA), "host all report 10.0.1.0/24 scram-sha-256")
+			a.configure(s)
+			accepted, _ := os.ReadFile(a.conf.HBAPath())
+			if s.HBA = append(slices.Clone(s.HBA), "host all report 10.0.2.5 scram-sha-256"); isSeen {
+				a.configure(s)
+			}
+			a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+			a.conf.Set(s)
+
+			a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+			start := postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()}
+			if _, err := a.tryRun(start); err != nil { // only a start shows that unchecked lines are invalid
+				a.mustRun(start)
+			}
+			if now, _ := os.ReadFile(a.conf.HBAPath()); string(now) != string(accepted) {
+				t.Errorf("after the rewind, the rules are:\n%s", now)
+			}
+		})
+	}
+}
+
 // TestMissingSessionLibraryAtTheStart: a new agent has not seen a running server reject it.
 func TestMissingSessionLibraryAtTheStart(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))

@@ -6,15 +6,15 @@ CORE_CLUSTER_TESTS := LifeCycle Synchronous Failsafe GuardWhenTheAgentDies Setup
 	HostCutOff StoreAway RouteSwitchover
 # The tests of postgres/instance and of the simulator in `make test-slow`.
 SLOW_INSTANCE_TESTS := \
-	AdoptMinimalWALLevel AnyConfiguration AnyPassword ArchiveOutOfReach BootstrapWithSeparateWALDir \
-	CloneWithTablespace ControlFileIsDecoded CopiesGetTheConfiguration DirectoryOfAnEarlierRelease \
-	FirstSkippedNumberIsArchivedLast SlowArchiveWithoutTheNextFile StartBeforeARewindKeepsWAL \
+	AcceptedHBAOutlastsARewind AdoptMinimalWALLevel AnyConfiguration AnyPassword ArchiveOutOfReach \
+	BootstrapWithSeparateWALDir CloneWithTablespace ControlFileIsDecoded CopiesGetTheConfiguration \
+	DirectoryOfAnEarlierRelease FirstSkippedNumberIsArchivedLast SlowArchiveWithoutTheNextFile \
 	HalfAFileInTheArchive HungArchiveIsSkipped KilledWhilePromoted LogicalSlots Majors NamedSlots \
 	NewLeaderCompletesTheArchive PositionAfterRestart PromotionAfterUnseenSwitch \
 	PromotionTakesReservedTimeline RefusedBackupWithTablespace RewindKeepsTwoPhaseTransactions \
 	RewindWithMissingWAL StartBeforeItsTimeline StopDescribesACrash StopDuringACheckpointKeepsTheStandby \
 	StopLimitSparesTheRestartpoint StopWithABackendThatDoesNotEnd StopWithClientsThatHang \
-	TimelineBesideAnIdleReceiver UnopenedStandby WipeChecksTheClone WipeInterrupted
+	StartBeforeARewindKeepsWAL TimelineBesideAnIdleReceiver UnopenedStandby WipeChecksTheClone WipeInterrupted
 SLOW_SIM_TESTS := Mutants
 # Whole packages in `make test-slow`. The longest come first.
 CAMPAIGNS := ./campaigns/... ./bench/... ./internal/testing/testcluster/...

@@ -56,6 +56,19 @@ func (cf *Files) keepAcceptedHBA(path string, next []byte) error {
 	return disk.Write(cf.acceptedHBAPath(), now, cf.Data.FileMode())
 }
 
+// SaveAcceptedHBA returns the file with this member's last accepted lines, which has to outlast a
+// rewind or a new clone. It exists only while the configured lines differ from those.
+func (cf *Files) SaveAcceptedHBA() (path string, err error) {
+	inForce := cf.HBAPath()
+	if cf.Held() {
+		inForce += OpenSuffix
+	}
+	if s, _ := cf.Current(); cf.ownsHBA(s) && len(s.HBA) > 0 {
+		err = cf.keepAcceptedHBA(inForce, renderLines(s.HBA))
+	}
+	return cf.acceptedHBAPath(), err
+}
+
 // dropAcceptedHBA is called when a server has loaded the file that is in place.
 func (cf *Files) dropAcceptedHBA() {
 	_ = os.Remove(cf.acceptedHBAPath()) // mostly there is none

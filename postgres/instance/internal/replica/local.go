@@ -24,7 +24,11 @@ func (c *Copier) KeepLocal(ctx context.Context) {
 		session.LogFailure(ctx, c.Log,
 			"could not read the TLS settings: certificates in the data directory are not kept", err)
 	}
-	files = slices.Concat(files, c.Data.OwnLinks(), c.Conf.IncludedLinks(), c.Conf.SavedLinks())
+	hba, err := c.Conf.SaveAcceptedHBA()
+	if err != nil {
+		c.Log.Warn("could not keep the last accepted lines of pg_hba.conf", "error", err)
+	}
+	files = slices.Concat(files, []string{hba}, c.Data.OwnLinks(), c.Conf.IncludedLinks(), c.Conf.SavedLinks())
 	if err := c.Data.SaveLocal(files); err != nil {
 		c.Log.Warn("could not keep this member's certificates, links and the location of its pg_wal", "error", err)
 	}

@@ -257,6 +257,7 @@ func (c *Copier) finishRewind(
 		return err
 	}
 	if err := errors.Join(
+		c.restoreLocal(), // again, as AdoptCopy takes the accepted lines of pg_hba.conf for the source's
 		c.Data.Remove("recovery.signal", "postmaster.pid"),
 		c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u))),
 	); err != nil {
