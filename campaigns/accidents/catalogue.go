@@ -39,6 +39,8 @@ var (
 	crashAfterTypo    = accident{name: "typo-then-kill-backend", fault: afterTypos(fault.BackendKilled.Begin)}
 	powerCutAfterTypo = accident{name: "typo-then-power-cut", fault: afterTypos(everywhereAndBack(fault.PowerCut))}
 
+	powerCutInMaintenance = accident{name: "power-cut-in-maintenance", fault: (*site).cutPowerInMaintenance}
+
 	fullDisk     = accident{name: "full-disk", fault: (*site).fillDisks, visible: true, lossy: true}
 	slowDisk     = accident{name: "slow-disk", fault: onTarget(fault.VolumeSlow(300 * time.Millisecond))}
 	hangingDisk  = accident{name: "hung-disk", fault: onTarget(fault.VolumeHangs), visible: true, lossy: true}

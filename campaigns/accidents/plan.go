@@ -117,6 +117,7 @@ func planHosts(add addCells) {
 	add(powerCut, standby, noPause, async)
 	add(powerCut, standby, shortPause, strict)
 	add(powerCut, allHosts, restart, async, strict|archive)
+	add(powerCutInMaintenance, primary, restart, strict)
 	add(reboot, primary, shortPause, async, strict|names)
 	add(reboot, standby, shortPause, strict)
 	add(reboot, allHosts, restart, async)
