@@ -26,7 +26,7 @@ func (v *View) Upstream() *postgres.Upstream {
 	if u != nil {
 		u.Primary = !v.Settings.StandbyCluster
 	}
-	if u != nil && v.Rejoin.Bypass.Active {
+	if u != nil && bypassesUpstream(v) {
 		u.Slot = "" // the leader keeps none for a member that cascades, or advances it itself
 	}
 	return u
@@ -35,7 +35,7 @@ func (v *View) Upstream() *postgres.Upstream {
 // cascadeUpstream is the member that our tag replicatefrom names, while it runs. It is nil if we
 // stream from the leader. So do members whose tags form a cycle, as none of them would get any WAL.
 func cascadeUpstream(v *View) *dcs.Member {
-	if v.Rejoin.Bypass.Active {
+	if bypassesUpstream(v) {
 		return nil
 	}
 	m := v.cascadeUpstreamOf(v.Self.Name, v.Settings.Tags.ReplicateFrom)
@@ -43,6 +43,18 @@ func cascadeUpstream(v *View) *dcs.Member {
 		return nil // we may be its synchronous standby, and m has nothing new for us yet
 	}
 	return m
+}
+
+// bypassesUpstream reports whether a cascading standby streams from the leader for now. After a
+// rewind it does so until it is consistent: its upstream may lack that WAL, and a server that
+// admits no sessions does not show whether it is stalled.
+func bypassesUpstream(v *View) bool {
+	if v.Rejoin.Bypass.Active || v.Rejoin.Rewound == 0 || !v.Local.Obs.NeverConsistent {
+		return v.Rejoin.Bypass.Active
+	}
+	hasSlotOnlyThere := v.Settings.Postgres.UseSlots && v.Settings.Slots.TTL == 0
+	m := v.cascadeUpstreamOf(v.Self.Name, v.Settings.Tags.ReplicateFrom)
+	return m != nil && m.Name != v.LeaderName() && !hasSlotOnlyThere
 }
 
 // catchesUpFromArchive reports whether a member that is meant to stream still reads the archive.
