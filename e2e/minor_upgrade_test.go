@@ -22,7 +22,8 @@ import (
 func TestSetupMinorUpgrade(t *testing.T) {
 	tier.NeedAll(t)
 	installed, older := pgtest.BinDir(t), os.Getenv("PG_OLDER_MINOR")
-	binDir := func(n *testcluster.Node) string { return filepath.Join(n.Dir, "programs") }
+	debianBinDir := fmt.Sprintf("usr/lib/postgresql/%d/bin", pgtest.Major(t, installed))
+	binDir := func(n *testcluster.Node) string { return filepath.Join(n.Dir, debianBinDir) }
 	settings := reexecSettings()
 	settings["synchronous_mode"] = true
 	c := newCluster(t, testcluster.Options{Dynamic: settings,
@@ -82,7 +83,7 @@ func (c *cluster) serverVersion(n *testcluster.Node) postgres.Version {
 // server and its tools.
 func (c *cluster) installOldPostgres(dir, older, installed string) {
 	c.t.Helper()
-	c.must(os.Mkdir(dir, 0o755))
+	c.must(os.MkdirAll(dir, 0o755))
 	if older != "" {
 		c.linkPrograms(older, dir)
 		return
@@ -92,8 +93,11 @@ func (c *cluster) installOldPostgres(dir, older, installed string) {
 	c.must(err)
 	c.must(os.Remove(filepath.Join(dir, "postgres")))
 	c.must(os.WriteFile(filepath.Join(dir, "postgres"), server, 0o755))
-	for _, beside := range []string{"lib", "share"} { // a relocatable build looks for them there
-		c.must(os.Symlink(filepath.Join(installed, "..", beside), filepath.Join(dir, "..", beside)))
+	installed, err = filepath.EvalSymlinks(installed)
+	c.must(err)
+	// A server that was moved looks for its files relative to itself. The last path is Debian's.
+	for _, path := range []string{"../lib", "../share", "../../../../share"} {
+		c.must(os.Symlink(filepath.Join(installed, path), filepath.Join(dir, path)))
 	}
 }
 
