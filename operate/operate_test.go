@@ -265,7 +265,7 @@ func TestRestartWithoutLeaderInMaintenanceNamesTheNextStep(t *testing.T) {
 	must(t, c.Pause(ctx, operate.PauseOptions{}))
 	hasWarned := false
 	o := operate.RestartOptions{Members: []string{"a"}, InMaintenance: true, Progress: func(p operate.Progress) {
-		hasWarned = hasWarned || p.Kind == operate.Warning && strings.Contains(p.Message, "failover --candidate")
+		hasWarned = hasWarned || p.Kind == operate.Warning && strings.Contains(p.Message, "tanistctl resume")
 	}}
 	if must(t, c.Restart(ctx, o)); hasWarned {
 		t.Error("a warning, although there is a leader")

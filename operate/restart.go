@@ -140,7 +140,7 @@ func (c *Cluster) planRestart(ctx context.Context, o RestartOptions) (restartPla
 	}
 	if isPaused(keys) && keys.LeaderName() == "" {
 		report.printf(Warning, "", "the cluster has no leader, and there is no election in maintenance mode, so a "+
-			"former primary may start as a standby; to promote it then: tanistctl failover --candidate NAME")
+			"former primary may start as a standby; to elect a primary then, run tanistctl resume")
 	}
 	plan := restartPlan{keys: keys, members: members}
 	if !o.At.IsZero() || len(members) == 0 { // a scheduled restart checks Pending when it runs

@@ -4,6 +4,7 @@ package accidents
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
@@ -15,8 +16,7 @@ import (
 func (s *site) cutPowerInMaintenance() fault.Fault {
 	return fault.Fault{
 		Begin: fault.Sequence(s.command("pause", "--wait"), fault.PowerCut.Begin),
-		End: fault.Sequence(fault.PowerCut.End, s.restartAfterBoot, s.promoteInMaintenance,
-			s.command("resume", "--wait")),
+		End:   fault.Sequence(fault.PowerCut.End, s.restartAfterBoot, s.command("resume", "--wait")),
 	}
 }
 
@@ -35,18 +35,9 @@ func (s *site) restartAfterBoot(ctx context.Context, n *testcluster.Node) error 
 		if err := s.command("restart", s.Scope, n.Name, "--force")(ctx, n); err != nil {
 			return err
 		}
-		_, err := s.SQL(ctx, n, "select 1") // patronictl also succeeds if the member has refused
-		return err
-	})
-}
-
-// promoteInMaintenance asks for a failover to n unless it has started as the primary.
-func (s *site) promoteInMaintenance(ctx context.Context, n *testcluster.Node) error {
-	return testcluster.AwaitEvery(ctx, time.Second, "a primary", func(ctx context.Context) error {
-		rows, err := s.SQL(ctx, n, "select 1 where pg_is_in_recovery()")
-		if err != nil || len(rows) == 0 {
-			return err
+		if _, runs := n.Postmaster(); !runs { // patronictl also succeeds if the member has refused
+			return errors.New("no server runs")
 		}
-		return s.command("failover", "--candidate", n.Name, "--force")(ctx, n)
+		return nil
 	})
 }
