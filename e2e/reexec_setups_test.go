@@ -45,7 +45,8 @@ func TestSetupReexecRefusals(t *testing.T) {
 	standby := f.standby(leader)
 	f.installEverywhere()
 
-	held, release := f.hold(standby, "control", 0)
+	f.addStopHold(standby)
+	held, release := f.hold(standby, "stop", 0)
 	restarted := make(chan error, 1)
 	go func() {
 		_, _, err := standby.RESTWithoutTimeout(t.Context(), http.MethodPost, "/restart", nil)
@@ -81,6 +82,19 @@ func TestSetupReexecRefusals(t *testing.T) {
 	f.reexec(2)
 	f.ctl("resume", "--wait")
 	run.checkUndisturbed()
+}
+
+// addStopHold adds the point "stop" to a node. An agent also passes "control" when it merely
+// observes its server, so that point does not show that a restart has begun.
+func (f *faultCluster) addStopHold(n *testcluster.Node) {
+	f.t.Helper()
+	cfg, err := f.config(f.Cluster, n)
+	f.must(err)
+	script, err := writeHoldScript(f.Cluster, n, "stop", "")
+	f.must(err)
+	testcluster.Set(cfg, "postgresql.before_stop", script)
+	f.must(n.WriteConfig(cfg))
+	f.ctl("reload", f.Scope, n.Name, "--force")
 }
 
 // checkReexecRefused checks that the agent refuses for one of the reasons.
