@@ -68,6 +68,7 @@ func (s *Server) copyFrom(up *Server, start postgres.Position) {
 	s.checkpoint, s.controlTL, s.minRecovery, s.backup = up.checkpoint, up.controlTL, up.minRecovery, &start
 	s.limits = connectionLimits{required: up.limits.required, replayed: start.LSN}
 	s.standby, s.isFreshCopy, s.neverConsistent, s.oldestSegment = true, true, true, up.oldestSegment
+	s.lacksSlots, s.hasOwnWAL = true, false
 }
 
 // recoverSingleUser runs crash recovery in single-user mode, so that the WAL ends with a shutdown

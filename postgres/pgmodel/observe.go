@@ -33,7 +33,7 @@ func (s *Server) Observe() postgres.Observation {
 	}
 	o.History = s.historyFiles[s.controlTL]
 	o.Standby, o.Closed, o.NeverConsistent = s.standby, s.closed, s.neverConsistent
-	o.Held, o.FailoverSlots = s.isHeld, s.set.FailoverSlot && !s.isFreshCopy
+	o.Held, o.FailoverSlots = s.isHeld, s.set.FailoverSlot && !s.lacksSlots
 	wasJustPromoted := s.state == postgres.ControlInProduction && s.minRecovery.Timeline > s.controlTL
 	if newest := s.newestHistoryFile(); (s.standby || wasJustPromoted) && newest > s.controlTL {
 		o.Target = &postgres.Lineage{Timeline: newest, History: s.historyFiles[newest]}

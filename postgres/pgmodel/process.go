@@ -60,7 +60,8 @@ func (s *Server) enterRecovery() {
 
 // finishStart makes the server accept connections.
 func (s *Server) finishStart(asPrimary bool) {
-	s.ready, s.inRecovery, s.readyAt, s.isFreshCopy, s.neverConsistent = true, !asPrimary, s.host.Now(), false, false
+	s.ready, s.inRecovery, s.readyAt = true, !asPrimary, s.host.Now()
+	s.isFreshCopy, s.lacksSlots, s.neverConsistent = false, false, false
 	if !asPrimary {
 		s.beginReread()
 		s.replay()

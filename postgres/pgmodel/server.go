@@ -37,6 +37,7 @@ type Server struct {
 	replaced        *postgres.Replaced // the mark of TaskMark
 	isRewound       bool               // backup is the label of pg_rewind
 	isFreshCopy     bool               // a clone or rewind that has never run; it may only start as a standby
+	lacksSlots      bool               // such a copy has no slots, unless pg_rewind has changed nothing
 	neverConsistent bool               // it is a copy that was never consistent
 	refusedTarget   bool               // see RefusesTimeline
 	standby         bool               // standby.signal

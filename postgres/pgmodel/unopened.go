@@ -7,7 +7,7 @@ import "github.com/tanist-ha/tanist/postgres"
 
 // awaitSnapshot takes the place of finishStart for such a standby.
 func (s *Server) awaitSnapshot() {
-	s.isUnopened, s.isFreshCopy, s.neverConsistent = true, false, false
+	s.isUnopened, s.isFreshCopy, s.lacksSlots, s.neverConsistent = true, false, false, false
 	s.replay()
 }
 
