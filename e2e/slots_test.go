@@ -146,6 +146,14 @@ func inheritedSlotIsDropped(c *cluster) {
 	for _, n := range c.Nodes {
 		c.awaitQuery(n, "0", countSlot("feed"))
 	}
+	// Until the leader's next loop, a switchover would be refused for lack of this slot.
+	eventually(c.t, "/status no longer has the slot", func() (bool, string) {
+		kv, err := c.Store.Get(c.t.Context(), c.Key("status"))
+		if err != nil || kv == nil {
+			return false, errText(err)
+		}
+		return !strings.Contains(string(kv.Value), "feed"), string(kv.Value)
+	})
 }
 
 // failoverSlotIsCopiedBack: the original of such a slot stays on a former leader, where it stops
