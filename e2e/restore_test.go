@@ -40,8 +40,14 @@ func (c *cluster) restoreCommand() string { return "cp " + c.Dir + "/archive/%f 
 func (c *cluster) archiveNow(n *testcluster.Node) {
 	c.t.Helper()
 	file := c.query(n, "select pg_walfile_name(pg_switch_wal() - 1)")
-	// In other collations a history file sorts after the segments of its timeline.
-	c.awaitQuery(n, "true", `select last_archived_wal collate "C" >= '`+file+"' from pg_stat_archiver")
+	c.awaitArchived(n, file)
+}
+
+// awaitArchived waits until the archiver has finished a closed segment. last_archived_wal cannot
+// tell: the history files of skipped timelines may be archived after that segment.
+func (c *cluster) awaitArchived(n *testcluster.Node, file string) {
+	c.t.Helper()
+	c.awaitQuery(n, "0", "select count(*) from pg_ls_archive_statusdir() where name = '"+file+".ready'")
 }
 
 // TestRestore bootstraps clusters from the backup of a standby. After that backup max_connections

@@ -73,11 +73,9 @@ func (c *cluster) archiveSegment(n *testcluster.Node) (name string) {
 	c.t.Helper()
 	c.query(n, "select pg_logical_emit_message(true, 'test', 'something to archive')")
 	name = c.query(n, "select pg_walfile_name(pg_switch_wal())")
-	eventually(c.t, name+" is archived", func() (bool, string) {
-		last := c.query(n, "select coalesce(last_archived_wal, '') from pg_stat_archiver")
-		_, err := os.Stat(filepath.Join(n.DataDir, "..", "wal_archive", name))
-		return last >= name && err == nil, last
-	})
+	c.awaitArchived(n, name)
+	_, err := os.Stat(filepath.Join(n.DataDir, "..", "wal_archive", name))
+	c.must(err)
 	return name
 }
 
