@@ -633,13 +633,22 @@ func TestBinaryIsReplaced(t *testing.T) {
 // it.
 func copiedServer(t *testing.T, binDir string) string {
 	t.Helper()
-	dir := filepath.Join(t.TempDir(), "bin")
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	binDir, err := filepath.EvalSymlinks(binDir)
+	if err != nil {
 		t.Fatal(err)
 	}
-	// The server looks for its libraries beside its folder.
-	if err := os.Symlink(filepath.Join(binDir, "../lib"), filepath.Join(dir, "../lib")); err != nil {
+	// A server that was moved finds its files relative to itself, if its path ends as it did.
+	dir := filepath.Join(t.TempDir(), binDir)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
+	}
+	for _, path := range []string{"../lib", "../share", "../../../../share"} { // the last is Debian's
+		if _, err := os.Stat(filepath.Join(binDir, path)); err != nil {
+			continue
+		}
+		if err := os.Symlink(filepath.Join(binDir, path), filepath.Join(dir, path)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	programs, err := filepath.Glob(filepath.Join(binDir, "*"))
 	if err != nil {
