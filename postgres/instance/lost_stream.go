@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/observe"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
@@ -135,7 +136,7 @@ const receiverQuery = `SELECT (SELECT pid FROM pg_stat_activity
   WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'),
  r.pid, (SELECT backend_start < now() - interval '1 s' FROM pg_stat_activity a WHERE a.pid = r.pid),
  pg_last_wal_receive_lsn()
-FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver r ON true`
+FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver r ON ` + observe.ReceiverIsConnected
 
 // wakeOnce ends the sleep of the startup process, and returns the pid of a WAL receiver that works.
 // A signal before the sleep would be used up by the wait for the refused receiver. A receiver that

@@ -58,7 +58,7 @@ func (i *Instance) reconnect(ctx context.Context, t postgres.Task) error {
 // keeps trying by itself.
 func (i *Instance) wakeUntilStreaming(ctx context.Context, conn postgres.Conn) error {
 	const waiting = `SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'
- AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver)`
+ AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver r WHERE ` + observe.ReceiverIsConnected + `)`
 	pause, end := proc.Backoff{Next: signalInterval, Limit: signalInterval}, time.Now().Add(wakeDuration)
 	for pause.Wait(ctx, nil) && time.Now().Before(end) {
 		pid, err := queryPID(ctx, conn, waiting)

@@ -259,16 +259,24 @@ func replaysOwnWAL(s *scenario) {
 
 func isPromoted(s *scenario) {
 	s.do("clone c from b", "start c from b", "stop a fast")
-	thawCheckpointer := s.freeze(s.pidOf("b", "checkpointer"))
 	thaw := s.freeze(s.pidOf("b", "startup"))
 	s.faults("b").LatePromote = holdTime
 	s.begin("promote b")
 	s.settle("told to promote")
-	thaw()
-	s.tasks.Wait()
-	s.must(s.model.Pass(holdTime))
-	s.settle("promoted, before its first checkpoint")
-	thawCheckpointer()
+	promote := func() {
+		thaw()
+		s.tasks.Wait()
+		s.must(s.model.Pass(holdTime))
+	}
+	if s.major >= 19 {
+		s.t.Log("the state before the first checkpoint is not compared: a frozen checkpointer holds up the promotion")
+		promote()
+	} else {
+		thawCheckpointer := s.freeze(s.pidOf("b", "checkpointer"))
+		promote()
+		s.settle("promoted, before its first checkpoint")
+		thawCheckpointer()
+	}
 	s.do("checkpoint b")
 }
 

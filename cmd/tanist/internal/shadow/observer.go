@@ -37,7 +37,7 @@ const (
  greatest((SELECT timeline_id FROM pg_control_checkpoint()), ` +
 		`(SELECT min_recovery_end_timeline FROM pg_control_recovery())),
  current_setting('server_version_num')
-FROM (SELECT pg_is_in_recovery() AS y) rec LEFT JOIN pg_stat_get_wal_receiver() r ON true`
+FROM (SELECT pg_is_in_recovery() AS y) rec LEFT JOIN pg_stat_get_wal_receiver() r ON r.status <> 'connecting'`
 	identityQuery query = "IDENTIFY_SYSTEM"
 	historyQuery  query = "TIMELINE_HISTORY " // and a number
 )

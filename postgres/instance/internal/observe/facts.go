@@ -63,7 +63,11 @@ SELECT rec.y,
  (SELECT json_agg(slot_name) FROM pg_replication_slots s WHERE temporary AND to_jsonb(s) @> '{"synced": true}'),
  CASE WHEN NOT rec.y THEN ` + oldestCommit + ` END,
  CASE WHEN NOT rec.y AND ` + commitsWait + ` THEN txid_current() END
-FROM (SELECT pg_is_in_recovery() AS y) rec LEFT JOIN pg_stat_get_wal_receiver() r ON true`
+FROM (SELECT pg_is_in_recovery() AS y) rec LEFT JOIN pg_stat_get_wal_receiver() r ON ` + ReceiverIsConnected
+
+// ReceiverIsConnected is false for the row r of pg_stat_wal_receiver while that receiver connects.
+// Before PostgreSQL 19 there is no row then, and the agent relies on that.
+const ReceiverIsConnected = `r.status <> 'connecting'`
 
 // AwaitsWAL is true while a standby has replayed all that it has, and asks for more.
 const AwaitsWAL = `EXISTS (SELECT FROM pg_stat_activity
