@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The layouts are those of PostgreSQL 15 to 18 on 64-bit machines (pg_shmem.h and dsm.c in its
+// The layouts are those of PostgreSQL 14 to 19 on 64-bit machines (pg_shmem.h and dsm.c in its
 // source). Memory with another layout is left alone.
 const (
 	headerMagic  = 679834894
@@ -18,12 +18,15 @@ const (
 	keysToTry = 4
 )
 
-// header is the content of the System V segment.
+// header is how the System V segment begins.
 type header struct {
-	Magic         uint32
-	_             [20]byte
-	Control       uint32 // the dynamic segment that lists the others
-	_             [12]byte
+	Magic   uint32
+	_       [20]byte
+	Control uint32 // the dynamic segment that lists the others
+}
+
+// owner is how that segment ends. What lies between depends on the version.
+type owner struct {
 	Device, Inode uint64 // of the data directory
 }
 
@@ -39,7 +42,7 @@ func Remove(dataDir string) {
 		if err != nil {
 			continue
 		}
-		if h := readHeader(id); h.Magic == headerMagic && h.Device == uint64(dir.Dev) && h.Inode == dir.Ino {
+		if h, o := readSegment(id); h.Magic == headerMagic && o == (owner{uint64(dir.Dev), dir.Ino}) {
 			removeDynamicSegments(h.Control)
 			_, _ = unix.SysvShmCtl(id, unix.IPC_RMID, nil)
 			return
@@ -47,13 +50,14 @@ func Remove(dataDir string) {
 	}
 }
 
-// readHeader returns zero if the segment cannot be read.
-func readHeader(id int) (h header) {
+// readSegment returns zeros if the segment cannot be read.
+func readSegment(id int) (h header, o owner) {
 	if raw, err := unix.SysvShmAttach(id, 0, unix.SHM_RDONLY); err == nil {
 		_, _ = binary.Decode(raw, binary.NativeEndian, &h)
+		_, _ = binary.Decode(raw[max(len(raw)-binary.Size(o), 0):], binary.NativeEndian, &o)
 		_ = unix.SysvShmDetach(raw)
 	}
-	return h
+	return h, o
 }
 
 // removeDynamicSegments removes a control segment, and the segments that it lists as in use.
