@@ -141,8 +141,12 @@ func testSQL(t *testing.T, c *pgtest.Cluster) {
 	if err := conn.Exec(deadline(t), "SELECT 1\x00"); err == nil {
 		t.Error("SQL with a zero byte was sent")
 	}
+	modes := []string{"on"}
+	if query(t, conn, "SELECT current_setting('server_version_num')::int < 190000") == "t" {
+		modes = append(modes, "off") // PostgreSQL 19 has removed it
+	}
 	for _, text := range []string{``, `a'b`, `a\'b\\`, "line\nbreak", `$$"%`} {
-		for _, mode := range []string{"on", "off"} {
+		for _, mode := range modes {
 			sql := "SET standard_conforming_strings = " + mode + "; SELECT " +
 				postgres.QuoteLiteral(text) + " AS " + postgres.QuoteIdent(text+`"x`)
 			if got := query(t, conn, sql); got != text {
