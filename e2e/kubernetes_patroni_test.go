@@ -91,8 +91,10 @@ func (r *rollout) setCopies(n int) {
 	})
 }
 
-// awaitOnlySynchronous returns the standby that /sync names, once it names only one.
+// awaitOnlySynchronous returns the standby that /sync names, once it names only one. Until the
+// server waits for only one too, the leader may still change its choice.
 func (r *rollout) awaitOnlySynchronous(leader *testcluster.Node) (standby *testcluster.Node) {
+	r.awaitQuery(leader, "1", "select count(*) from pg_stat_replication where sync_state = 'sync'")
 	r.await("/sync names one standby", func() (err error) {
 		for _, standby = range r.Nodes {
 			want := map[string]string{"leader": leader.Name, "sync_standby": standby.Name}
