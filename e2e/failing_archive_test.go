@@ -29,7 +29,11 @@ func TestSetupFailingArchive(t *testing.T) {
 	c.must(c.StartAll())
 	old := c.awaitHealthy()
 	next := c.syncStandby()
-	b.run(old, "stanza-create")
+	// The asynchronous archiver already tries, and holds the lock for a moment each time.
+	eventually(t, "the stanza is created", func() (bool, string) {
+		out, code, err := c.Run(t.Context(), strings.Fields(b.command(old, "stanza-create"))...)
+		return err == nil && code == 0, out + errText(err)
+	})
 	archive := filepath.Join(b.repository, "archive")
 	c.must(os.Rename(archive, archive+".away"))
 	var segments []string
