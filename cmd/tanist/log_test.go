@@ -22,11 +22,12 @@ func TestLogFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	log, _, _, err := newLogger(cfg.Log, &out)
+	log, _, end, err := newLogger(cfg.Log, &out)
 	if err != nil {
 		t.Fatal(err)
 	}
 	log.Error("x", slog.Int("a", 1))
+	end() // a call waits only briefly for its line
 	if want := `{"app":"pg","message":"x","severity":"ERROR","a":1}` + "\n"; out.String() != want {
 		t.Errorf("%s, want %s", &out, want)
 	}
