@@ -102,7 +102,8 @@ func TestNoWritesFromBeginToEnd(t *testing.T) {
 			return findKind(s.Member.TanistFindings, finding.NoWrites).Kind != ""
 		})
 		f, took := findKind(st.Findings, finding.NoWrites), st.At.Sub(began)
-		if took < st.Settings.TTL || took > st.Settings.TTL+st.Settings.LoopWait || f.Severity != finding.Critical ||
+		early := st.Settings.TTL - time.Microsecond // began may be a few events, so nanoseconds, late
+		if took < early || took > st.Settings.TTL+st.Settings.LoopWait || f.Severity != finding.Critical ||
 			f.Since.Sub(began).Abs() > time.Second || !strings.Contains(f.Message, "(rule leader.not-ready)") {
 			t.Errorf("after %v: %+v", took, f)
 		}
