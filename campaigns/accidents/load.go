@@ -23,6 +23,8 @@ const (
 		"savepoint s; insert into batch values ('undone'); rollback to s; release s"
 	batchInterval = 200 * time.Millisecond
 	batchSteps    = 100 // of a transaction; over 64 subtransactions overflow PostgreSQL's cache
+	// batchStepsKept limits the table to about 75 MB. An hour of steps would fill the disks.
+	batchStepsKept = 1500
 )
 
 // startClients starts clients that run until lifetime ends.
@@ -67,17 +69,27 @@ func (s *site) runBatches(ctx context.Context, n *testcluster.Node) error {
 	for step := 0; err == nil; step++ {
 		sql := batchStep
 		if step == 0 {
-			sql = "begin;" + sql
+			sql = s.beginBatch() + sql
 		} else if step%batchSteps == 0 {
-			sql = "commit; begin;" + sql
+			sql = "commit;" + s.beginBatch() + sql
 		}
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 		if err = conn.Exec(limited, sql).Close(); err == nil {
+			s.stepsInBatchTable++
 			err = harness.Sleep(ctx, batchInterval)
 		}
 		cancel()
 	}
 	return err
+}
+
+// beginBatch returns the SQL that begins a transaction, and first empties the table if it is large.
+func (s *site) beginBatch() string {
+	if s.stepsInBatchTable < batchStepsKept {
+		return "begin;"
+	}
+	s.stepsInBatchTable = 0
+	return "begin; truncate batch; commit; begin;"
 }
 
 // maxWALSize is in megabytes. PostgreSQL starts a checkpoint after about half of it.

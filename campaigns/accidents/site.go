@@ -32,6 +32,8 @@ type site struct {
 	repository  *testcluster.Disk // of pgBackRest; nil without an archive
 	ledger      *judge.Ledger
 
+	stepsInBatchTable int // only the client of runBatches uses it
+
 	primary, victim *testcluster.Node // before the accident
 	listTime        time.Duration     // that list took on the healthy cluster
 	result          result
