@@ -4,9 +4,11 @@ package large
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -148,6 +150,28 @@ func (c *cluster) useBuffers(ctx context.Context) error {
 	}
 	const replayed = "select pg_current_wal_lsn() - replay_lsn < 1e5 from pg_stat_replication"
 	return c.await(ctx, "the standby's replay", replayed)
+}
+
+// startSpreadCheckpoint returns while the leader runs a spread checkpoint, as a busy server does
+// most of the time. A round is too short for checkpoint_timeout, so a backup requests the
+// checkpoint, which goes on when that backup is aborted.
+func (c *cluster) startSpreadCheckpoint(ctx context.Context) error {
+	conn, err := c.connect(ctx, c.leader)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(context.WithoutCancel(ctx))
+	session, start := conn.PgConn(), "select pg_backup_start('bench', fast => false)"
+	if strings.HasPrefix(session.ParameterStatus("server_version"), "14.") {
+		start = "select pg_start_backup('bench', fast => false, exclusive => false)"
+	}
+	backup := session.Exec(ctx, start)
+	err = c.await(ctx, "a spread checkpoint", fmt.Sprintf("select pg_terminate_backend(pid) from pg_stat_activity "+
+		"where pid = %d and wait_event = 'CheckpointDone'", session.PID()))
+	if ended := backup.Close(); err != nil { // otherwise it only says that the session was terminated
+		return errors.Join(err, ended)
+	}
+	return nil
 }
 
 // buffers describes a server's cache. A page is a file's number and a block's, in one integer.

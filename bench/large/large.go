@@ -1,7 +1,8 @@
 //go:build linux
 
 // Package large measures switchover, orderly stop and crash of a leader that has 1 GB of buffers,
-// more than half of them dirty, and 300 connections of pgbench at half its maximum rate.
+// half of them dirty, a spread checkpoint in progress, and 300 connections of pgbench at half its
+// maximum rate.
 //
 //	make bench-large PATRONI=DIR
 //	go run ./bench large [-n 5] [-event LIST] [-mode LIST] [-patroni DIR]

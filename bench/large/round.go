@@ -58,6 +58,9 @@ func (c *cluster) play(ctx context.Context, p plan, rate int, phase float64) (_ 
 	if err := c.useBuffers(ctx); err != nil {
 		return result{}, err
 	}
+	if err := c.startSpreadCheckpoint(ctx); err != nil {
+		return result{}, err
+	}
 	r := &round{cluster: c, result: result{plan: p, Rate: rate}, old: c.leader, epoch: time.Now()}
 	if r.load, err = c.newLoad(fmt.Sprintf("%s-%s-%d", p.Mode, p.Event, p.Round), rate); err != nil {
 		return result{}, err

@@ -17,7 +17,7 @@ import (
 // steps are the parts of a planned outage, by the servers' logs. Times are in seconds.
 type steps struct {
 	Signal    float64 `json:"signal_s"`    // from the event to the signal that stops the server
-	Sessions  float64 `json:"sessions_s"`  // from the signal until the clients' backends have ended
+	Sessions  float64 `json:"sessions_s"`  // until the backends and any running checkpoint have ended
 	Shutdown  float64 `json:"shutdown_s"`  // the last checkpoint
 	Between   float64 `json:"between_s"`   // the agents' part: until the promotion begins
 	Promotion float64 `json:"promotion_s"` // until the new primary takes writes
