@@ -104,6 +104,7 @@ func (b *backedUp) usePgBackRest() {
 	b.backUp = func() {
 		repo.run(b.leader, "stanza-create")
 		repo.run(b.leader, "--type=full", "--start-fast", "backup")
+		b.awaitNextSecond()
 	}
 }
 
@@ -139,7 +140,14 @@ func (b *backedUp) useBarman() {
 	b.backUp = func() {
 		b.archive("before_the_backup") // Barman takes no backup before it has received WAL
 		b.run(program, "-c", file, "backup", "demo")
+		b.awaitNextSecond()
 	}
+}
+
+// awaitNextSecond makes each later time a valid target. pgBackRest and Barman give the end of a
+// backup in whole seconds, so a target within that second finds no backup.
+func (b *backedUp) awaitNextSecond() {
+	b.awaitQuery(b.leader, "true", "select date_trunc('second', clock_timestamp()) > '"+b.now()+"'")
 }
 
 // archive commits a message, and returns the path of its segment once that is in the archive.
