@@ -18,6 +18,7 @@ func TestSteps(t *testing.T) {
 	lines := strings.Split(`2026-01-01 10:00:00.000 UTC [1] LOG:  received fast shutdown request
 2026-01-01 10:01:01.000 UTC [2] LOG:  checkpoint complete: wrote 70000 buffers (53.4%)
 2026-01-01 10:01:02.000 UTC [1] LOG:  received fast shutdown request
+2026-01-01 10:01:02.400 UTC [2] LOG:  checkpoint complete: wrote 66001 buffers (50.4%)
 2026-01-01 10:01:02.400 UTC [2] LOG:  checkpoint starting: shutdown immediate
 2026-01-01 10:01:02.600 UTC [2] LOG:  checkpoint complete: wrote 812 buffers (0.6%)
 2026-01-01 10:01:02.700 UTC [1] LOG:  database system is shut down
@@ -29,7 +30,7 @@ func TestSteps(t *testing.T) {
 	if diff := cmp.Diff(want, got, cmpopts.EquateApprox(0, 1e-9)); diff != "" || err != nil {
 		t.Errorf("%v; want -, got +:\n%s", err, diff)
 	}
-	if _, err := parseSteps(lines[:6], since); err == nil {
+	if _, err := parseSteps(lines[:7], since); err == nil {
 		t.Error("a missing promotion is no error")
 	}
 }

@@ -54,12 +54,12 @@ func stampOf(line string) string { return line[:min(len(line), len(stampLayout))
 
 // parseSteps finds the first hand-over since the given time.
 func parseSteps(lines []string, since time.Time) (s steps, err error) {
-	// next returns the first line with the message that is not older than the one before.
+	// next returns the first line with the message after the one before.
 	next := func(message string) (elapsed float64, rest string) {
-		for _, line := range lines {
+		for i, line := range lines {
 			at, notATime := time.ParseInLocation(stampLayout, stampOf(line), time.Local)
 			if _, rest, found := strings.Cut(line, message); found && notATime == nil && !at.Before(since) {
-				elapsed, since = at.Sub(since).Seconds(), at
+				elapsed, since, lines = at.Sub(since).Seconds(), at, lines[i+1:]
 				return elapsed, rest
 			}
 		}
