@@ -52,8 +52,7 @@ func (s *Stager) removeStaleMarkers() (err error) {
 	for _, e := range entries {
 		name, ok := strings.CutSuffix(e.Name(), markerSuffix)
 		suffix, isOurs := strings.CutPrefix(name, filepath.Base(base))
-		if ok && isOurs && slices.ContainsFunc([]string{preparedInfix, formerInfix, oldVersionInfix},
-			func(infix string) bool { return strings.HasPrefix(suffix, infix) }) {
+		if ok && isOurs && slices.ContainsFunc(infixes, func(x string) bool { return strings.HasPrefix(suffix, x) }) {
 			err = errors.Join(err, unmark(base+suffix))
 		}
 	}

@@ -14,12 +14,6 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// oldVersionInfix is followed by the ID of the upgrade or rollback that has put the directory
-// aside.
-const oldVersionInfix = ".old-"
-
-func (u *Upgrades) oldPath(id string) string { return u.base() + oldVersionInfix + id }
-
 // Staged describes the new directory for an observation. It is nil if there is none beside the data
 // directory.
 func (u *Upgrades) Staged() (*postgres.StagedUpgrade, error) {
@@ -66,6 +60,10 @@ func (u *Upgrades) Run(ctx context.Context, t postgres.UpgradeTask, step func(st
 		return err
 	case postgres.UpgradeLink:
 		return u.link(ctx, t)
+	}
+	u.Stager.renaming.Lock()
+	defer u.Stager.renaming.Unlock()
+	switch t.Step {
 	case postgres.UpgradeRevert:
 		return u.revert(ctx)
 	case postgres.UpgradeSwitch:
@@ -91,11 +89,9 @@ func (u *Upgrades) switchVersion(ctx context.Context, t postgres.UpgradeTask) er
 	if err != nil {
 		return err
 	}
+	old := u.Stager.oldPath(t.ID)
 	if l.Stage == upgrading.Built && l.ID == t.ID && u.isBeside() {
-		if err := u.Stager.putAside(u.oldPath(t.ID)); err != nil {
-			return err
-		}
-		return u.replaceEmpty(u.Upgrader.NewPath())
+		return u.Stager.exchange(u.Upgrader.NewPath(), old, nil)
 	}
 	if l.Stage == upgrading.Built && l.ID == t.Undoes {
 		switch hasStarted, err := u.Upgrader.HasStarted(); {
@@ -111,19 +107,11 @@ func (u *Upgrades) switchVersion(ctx context.Context, t postgres.UpgradeTask) er
 	if err := u.Upgrader.Forget(); err != nil {
 		return err
 	}
-	if disk.Exists(u.oldPath(t.ID)) && disk.Exists(u.Stager.Data.ControlPath()) {
+	if disk.Exists(old) && disk.Exists(u.Stager.Data.ControlPath()) {
 		return fmt.Errorf("%s already exists (hint: move the contents of %s elsewhere, and the member is cloned)",
-			u.oldPath(t.ID), u.base())
+			old, u.base())
 	}
-	return u.Stager.makeRoomForClone(u.oldPath(t.ID))
-}
-
-// replaceEmpty renames source to the data directory, which must be empty or absent.
-func (u *Upgrades) replaceEmpty(source string) error {
-	if err := os.Remove(u.base()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return rename(source, u.base())
+	return u.Stager.makeRoomForClone(old)
 }
 
 // revert undoes as much of a switch as was done, and then the upgrade itself.
@@ -132,24 +120,16 @@ func (u *Upgrades) revert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if old := u.oldPath(l.ID); l.Stage == upgrading.Built && disk.Exists(old) {
+	if old := u.Stager.oldPath(l.ID); l.Stage == upgrading.Built && disk.Exists(old) {
 		switch hasStarted, err := u.Upgrader.HasStarted(); {
 		case err != nil:
 			return err
 		case hasStarted:
 			return fmt.Errorf("the new version has run on the files of %s", old)
 		}
-		if !u.isBeside() {
-			if err := rename(u.base(), u.Upgrader.NewPath()); err != nil {
-				return err
-			}
-		}
-		if err := u.replaceEmpty(old); err != nil {
+		if err := u.Stager.exchange(old, u.Upgrader.NewPath(), nil); err != nil {
 			return err
 		}
-	}
-	if err := unmark(u.oldPath(l.ID)); err != nil {
-		return err
 	}
 	return u.Upgrader.Revert(ctx)
 }
@@ -171,11 +151,5 @@ func (u *Upgrades) RemoveFormer(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, id := range u.Stager.idsOf(oldVersionInfix) {
-		u.Stager.Log.Info("deleting a data directory of another major version", "path", u.oldPath(id))
-		if err := u.Stager.removeDataDir(u.Stager.dirAt(u.oldPath(id))); err != nil {
-			return err
-		}
-	}
-	return nil
+	return u.Stager.removeKept(oldVersionInfix, u.Stager.idsOf(oldVersionInfix)...)
 }

@@ -1,0 +1,81 @@
+package staging
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+)
+
+// Directories beside the data directory, each followed by the ID of the operation that has made it.
+const (
+	preparedInfix   = ".restored-" // a complete copy that waits for the switch
+	formerInfix     = ".before-"   // the data directory from before a restore or its rollback
+	oldVersionInfix = ".old-"      // the one from before an upgrade or its rollback
+)
+
+var infixes = []string{preparedInfix, formerInfix, oldVersionInfix}
+
+func (s *Stager) base() string { return s.Data.Base() }
+
+func (s *Stager) preparedPath(id string) string { return s.base() + preparedInfix + id }
+func (s *Stager) formerPath(id string) string   { return s.base() + formerInfix + id }
+func (s *Stager) oldPath(id string) string      { return s.base() + oldVersionInfix + id }
+
+// idsOf lists the IDs of the directories with that infix that the agent has made.
+func (s *Stager) idsOf(infix string) (ids []string) {
+	entries, _ := os.ReadDir(filepath.Dir(s.base())) // the agent makes none where it cannot read
+	for _, e := range entries {
+		id, ok := strings.CutPrefix(e.Name(), filepath.Base(s.base())+infix)
+		if ok && e.IsDir() && isMarked(s.base()+infix+id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// removeKept deletes the directories with that infix and those IDs.
+func (s *Stager) removeKept(infix string, ids ...string) error {
+	for _, id := range ids {
+		path := s.base() + infix + id
+		s.Log.Info("deleting a data directory that is no longer needed", "path", path)
+		if err := s.removeDataDir(s.dirAt(path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeDataDir deletes pg_control first, so that what an interruption leaves is never started,
+// and no switch takes the directory while it is being deleted.
+func (s *Stager) removeDataDir(d *datadir.Dir) error {
+	if isServed(d) {
+		return fmt.Errorf("a server is running on %s (hint: stop it)", d.Path)
+	}
+	s.renaming.Lock()
+	err := os.Remove(d.ControlPath())
+	s.renaming.Unlock()
+	if err == nil {
+		err = disk.SyncFolder(filepath.Dir(d.ControlPath()))
+	}
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = cmp.Or(os.RemoveAll(d.Path), d.RemoveMarker(), unmark(d.Path))
+	}
+	if err != nil {
+		return fmt.Errorf("delete %s: %w", d.Path, err)
+	}
+	return nil
+}
+
+// isServed reports whether an operator has started a server on a directory, or may have.
+func isServed(d *datadir.Dir) bool {
+	pids, err := process.New(process.Config{Data: d, Log: d.Log}).Orphans()
+	return err != nil || len(pids) > 0
+}
