@@ -41,6 +41,43 @@ func (s *Stager) idsOf(infix string) (ids []string) {
 	return ids
 }
 
+// KeptKind says why the agent keeps a directory.
+type KeptKind int
+
+// The kinds.
+const (
+	KeptCopy       KeptKind = iota // the workspace of a restore, which may be in progress
+	KeptPrepared                   // a restored copy that waits for the switch
+	KeptFormer                     // the data from before a restore or its rollback
+	KeptUpgrade                    // the workspace of an upgrade, which may be in progress
+	KeptOldVersion                 // the data from before an upgrade or its rollback
+)
+
+// Kept is a set of data that the agent keeps beside the member's own.
+type Kept struct {
+	Kind KeptKind
+	ID   string // of the operation; empty for a workspace
+	// Paths has the directory beside the data directory, and then those on other volumes.
+	Paths []string
+}
+
+// Kept lists every directory that restores and upgrades have made and not deleted.
+func (u *Upgrades) Kept() (all []Kept) {
+	s := u.Stager
+	if w := s.workspace(); w.isOurs() {
+		all = append(all, Kept{Kind: KeptCopy, Paths: []string{w.path}})
+	}
+	if path := filepath.Dir(u.Upgrader.NewPath()); (workspace{path: path}).isOurs() {
+		all = append(all, Kept{Kind: KeptUpgrade, Paths: []string{path}})
+	}
+	for n, kind := range []KeptKind{KeptPrepared, KeptFormer, KeptOldVersion} {
+		for _, id := range s.idsOf(infixes[n]) {
+			all = append(all, Kept{Kind: kind, ID: id, Paths: []string{s.base() + infixes[n] + id}})
+		}
+	}
+	return all
+}
+
 // removeKept deletes the directories with that infix and those IDs.
 func (s *Stager) removeKept(infix string, ids ...string) error {
 	for _, id := range ids {
