@@ -119,6 +119,7 @@ func (a *app) root() *cobra.Command {
 		a.demoteClusterCommand(), a.promoteClusterCommand(),
 		a.versionCommand(), manpage.Command("tanist"),
 	)
+	checkFlagValues(root)
 	return root
 }
 

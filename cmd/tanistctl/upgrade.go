@@ -49,7 +49,7 @@ Install the new version and your extensions on all members first. docs/major-upg
 	f.BoolVar(&o.check, "check", false, "only run the checks, and show the plan")
 	f.StringVar(&o.Keeper, "keeper", "", "`NAME` of the standby that keeps its old data; by default one is chosen")
 	f.BoolVar(&o.NoKeeper, "no-rollback", false, "upgrade all members, and keep no way back after the first start")
-	f.DurationVar(&o.Timeout, "timeout", 0,
+	f.Var((*duration)(&o.Timeout), "timeout",
 		"return to the old version after this much downtime; by default five times the estimate, at least 2m")
 	f.BoolVar(&o.DropSlots, "allow-slot-loss", false, "accept the loss of logical slots that pg_upgrade cannot keep")
 	f.BoolVar(&o.SameArchive, "same-archive", false, "accept a WAL archive that may not keep the versions apart")
