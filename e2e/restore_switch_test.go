@@ -60,7 +60,7 @@ func TestRestoreToTime(t *testing.T) {
 
 			b.switchData("--rollback")
 			b.checkEverywhere("true", "select to_regclass('orders') is null")
-			checkContains(t, b.ctl("restore", "--rollback"), "nothing to do")
+			checkContains(t, b.ctl("restore", "--rollback"), "Nothing to do")
 
 			b.switchData("--to", beforeFailover)
 			b.checkEverywhere("1001|500501", ordersQuery)

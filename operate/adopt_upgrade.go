@@ -55,7 +55,7 @@ func (c *Cluster) AdoptUpgrade(ctx context.Context, o AdoptUpgradeOptions) error
 			return err
 		}
 		if plan != shown {
-			return upgradeConflict()
+			return changedMeanwhile()
 		}
 	}
 	m, _ := memberNamed(keys, o.Member)
@@ -110,10 +110,6 @@ func (c *Cluster) isReleasingKey(ctx context.Context, keys dcs.Cluster, self str
 	return err == nil && isDown(status.State)
 }
 
-func upgradeConflict() error {
-	return refuse(Conflict, "the cluster has changed meanwhile").hinted("check tanistctl list, and repeat the command")
-}
-
 // putUpgrade sends the transaction. If the reply is lost, a read shows whether it was applied.
 func (c *Cluster) putUpgrade(ctx context.Context, prev *dcs.Cluster, u dcs.Upgrade, apiURL string) error {
 	write, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -121,7 +117,7 @@ func (c *Cluster) putUpgrade(ctx context.Context, prev *dcs.Cluster, u dcs.Upgra
 	err := c.keys.PutUpgrade(write, prev, u, apiURL)
 	switch {
 	case errors.Is(err, dcs.ErrConflict):
-		return upgradeConflict()
+		return changedMeanwhile()
 	case !errors.Is(err, dcs.ErrUnknown):
 		return err
 	}

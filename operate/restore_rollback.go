@@ -3,7 +3,6 @@ package operate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -55,7 +54,7 @@ func (c *Cluster) RollBackRestore(ctx context.Context, o RollBackRestoreOptions)
 		return err
 	}
 	r := rollbackOf(undone)
-	r.ID, r.Timeline = c.newRestoreID(), uint32(nextFreeTimeline(keys, members))
+	r.ID, r.Timeline = c.newSwitchID(), uint32(nextFreeTimeline(keys, members))
 	if undone.Undoes != "" {
 		if err := repeatRollback(keys, members, &r, o.Member); err != nil {
 			return err
@@ -286,22 +285,15 @@ func (c *Cluster) reportFormerData(ctx context.Context, members []dcs.Member, re
 // markFinished rules out a rollback of the restore that keys show. The agents delete nothing before
 // they see that (safety 21.6).
 func (c *Cluster) markFinished(ctx context.Context, keys dcs.Cluster) error {
+	if err := checkNoSwitchPending(&keys); err != nil {
+		return err
+	}
 	leader, ok := memberNamed(keys, keys.LeaderName())
 	switch last := keys.CurrentRestore(); {
-	case keys.PendingRestore() != nil:
-		return refuse(Conflict, "the leader is switching to other data").
-			hinted("wait for it, or run tanistctl restore --cancel")
 	case !ok || !c.client.Poll(ctx, []dcs.Member{leader})[0].Writable:
 		return refuse(Unsafe, "cluster %s has no primary, so its former data may still be needed", c.name)
 	case last == nil || last.Finished:
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	err := c.keys.FinishRestore(ctx, &keys)
-	if errors.Is(err, dcs.ErrConflict) {
-		return refuse(Conflict, "the cluster has changed its leader or its data meanwhile, and nothing was deleted").
-			hinted("check the cluster, and repeat the command")
-	}
-	return err
+	return writeKeys(ctx, func(ctx context.Context) error { return c.keys.FinishRestore(ctx, &keys) }, mayRepeat)
 }

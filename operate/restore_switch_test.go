@@ -36,7 +36,7 @@ func TestInterruptAfterTheCommitIsExplained(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, err := range []error{
-		c.awaitNewPrimary(ctx, dcs.Restore{Member: "a"}, nil, report),
+		c.awaitNewPrimary(ctx, newData{first: "a"}, report),
 		c.awaitVersion(ctx, dcs.Upgrade{Member: "a"}, nil, report),
 	} {
 		if !errors.Is(err, context.Canceled) {

@@ -2,9 +2,7 @@ package operate
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -101,7 +99,7 @@ func (c *Cluster) planRestore(
 	}
 	end := c.endOfWAL(ctx, keys)
 	r = restoring.Request{
-		ID:      c.newRestoreID(),
+		ID:      c.newSwitchID(),
 		Purpose: restoring.Verify, Target: restoring.Target{Time: t.Time, LSN: t.LSN, Name: t.Name},
 		Backup: t.Backup, SystemID: keys.Initialize.SystemID, Timeline: end.Timeline,
 	}
@@ -118,11 +116,6 @@ func (c *Cluster) planRestore(
 			hinted("check its time zone")
 	}
 	return keys, r, nil
-}
-
-// newRestoreID begins with the time, so that an operator can tell the directories apart.
-func (c *Cluster) newRestoreID() string {
-	return c.now().UTC().Format("20060102T150405Z-") + strings.ToLower(rand.Text()[:4])
 }
 
 // endOfWAL is the position of the primary, or else the last one that a primary has published. It is

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/server/upgrading"
 )
 
@@ -92,23 +92,24 @@ func (c *Cluster) Upgrade(ctx context.Context, o UpgradeOptions) error {
 	return nil
 }
 
-const upgradeUnknownHint = "the members may still carry it out: tanistctl list and explain show whether they have, " +
-	"and tanistctl upgrade --cancel withdraws the request if not"
+var upgradeRequests = requestKey{
+	command: "upgrade", name: "major upgrade", withdraw: (*dcs.Client).WithdrawUpgrade,
+	read: func(keys *dcs.Cluster) (string, dcs.Version) {
+		r := cmp.Or(keys.UpgradeRequest, &dcs.UpgradeRequest{})
+		return r.Upgrade.ID, r.Version
+	},
+	isPending: func(keys *dcs.Cluster) bool { return keys.PendingUpgrade() != nil },
+	isCommitted: func(keys *dcs.Cluster, id string) bool {
+		return keys.Upgrade != nil && (keys.Upgrade.ID == id || keys.Upgrade.Undoes == id)
+	},
+}
 
-// commitUpgrade sends a request to the leader, and waits until that is committed. If the request
-// has become void, or ctx ends first, it is withdrawn.
+// commitUpgrade has the leader commit r, and reports the members' steps meanwhile.
 func (c *Cluster) commitUpgrade(ctx context.Context, prev *dcs.Cluster, r dcs.UpgradeRequest, report reporter) error {
-	write, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout) // so that its outcome is known
-	defer cancel()
-	if err := c.keys.RequestUpgrade(write, prev, r); errors.Is(err, dcs.ErrConflict) {
-		return upgradeConflict()
-	} else if err != nil {
-		return withHint(err, upgradeUnknownHint)
-	}
 	report.printf(Step, prev.LeaderName(), "%s: stopping PostgreSQL", prev.LeaderName())
 	id, problem, steps := r.Upgrade.ID, "", map[string]dcs.UpgradeStep{}
-	_, _ = poll(ctx, switchPollInterval, noLimit, func() (bool, error) { // the next read shows the outcome
-		keys, err := c.Keys(ctx)
+	write := func(ctx context.Context) error { return c.keys.RequestUpgrade(ctx, prev, r) }
+	isCommitted, err := c.requestSwitch(ctx, upgradeRequests, id, write, func(keys *dcs.Cluster) {
 		for _, m := range keys.Members {
 			p := keys.UpgradeProgress(id, m.Name)
 			if text := describeUpgradeStep(&r, m.Name, p.Step); text != "" && steps[m.Name] != p.Step {
@@ -116,13 +117,9 @@ func (c *Cluster) commitUpgrade(ctx context.Context, prev *dcs.Cluster, r dcs.Up
 			}
 			steps[m.Name], problem = p.Step, cmp.Or(problem, p.Problem)
 		}
-		return err == nil && keys.PendingUpgrade() == nil, nil
 	})
-	switch keys, err := c.withdrawUpgrade(context.WithoutCancel(ctx), id); {
-	case err != nil:
-		return withHint(err, upgradeUnknownHint)
-	case keys.Upgrade != nil && (keys.Upgrade.ID == id || keys.Upgrade.Undoes == id):
-		return nil
+	if isCommitted || err != nil {
+		return err
 	}
 	problem = cmp.Or(problem, "the leader, its agent or the configuration has changed, or the request was withdrawn")
 	if r.Upgrade.Rollback {
@@ -154,74 +151,21 @@ func describeUpgradeStep(r *dcs.UpgradeRequest, name string, step dcs.UpgradeSte
 	return ""
 }
 
-// withdrawUpgrade deletes the request with that ID, or any if id is empty. It returns keys that no
-// longer have it.
-func (c *Cluster) withdrawUpgrade(ctx context.Context, id string) (dcs.Cluster, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*storeTimeout)
-	defer cancel()
-	for {
-		keys, err := c.load(ctx)
-		r := keys.UpgradeRequest
-		if err != nil || r == nil || id != "" && r.Upgrade.ID != id {
-			return keys, err
-		}
-		if err := c.keys.WithdrawUpgrade(ctx, r.Version); err != nil && !errors.Is(err, dcs.ErrConflict) {
-			return keys, err
-		}
-	}
-}
-
 // awaitVersion waits until the cluster accepts writes on the data of u, and the standbys stream.
 func (c *Cluster) awaitVersion(ctx context.Context, u dcs.Upgrade, standbys []string, report reporter) error {
 	report.printf(Step, u.Member, "%s: starting PostgreSQL %d", u.Member, u.Major)
-	waitingFor, says, reportedAt := u.Member, "", time.Now()
-	done, err := poll(ctx, switchPollInterval, newPrimaryTimeout, func() (bool, error) {
-		keys, err := c.Keys(ctx)
-		if err != nil {
-			return false, nil // the agents go on without us
-		}
+	d := newData{first: u.Member, standbys: standbys, runsOn: hasClusterVersion}
+	d.undone = func(keys *dcs.Cluster) error {
 		if now := keys.Upgrade; now != nil && now.Undoes == u.ID {
-			return false, upgradeUndone(ctx, cmp.Or(now.Cause, "it was rolled back"))
+			return upgradeUndone(ctx, cmp.Or(now.Cause, "it was rolled back"))
 		}
-		waitingFor, says = c.firstWithoutVersion(ctx, keys, u.Member, standbys)
-		if waitingFor != "" && time.Since(reportedAt) > restoreReportInterval {
-			reportedAt = time.Now()
-			report.printf(Step, waitingFor, "%s: %s", waitingFor, says)
-		}
-		return waitingFor == "", nil
-	})
-	switch {
-	case errors.Is(err, ErrUpgradeUndone):
-		return err
-	case err != nil:
-		return leaveToAgents(err, report)
-	case !done && waitingFor != u.Member:
-		report.printf(Warning, waitingFor, "%s is not ready yet: %s", waitingFor, says)
-	case !done:
-		err = fmt.Errorf("the cluster has switched to PostgreSQL %d, but has no primary yet: %s", u.Major, says)
-		return withHint(err, "the agents keep trying, and tanistctl explain says what you can do")
+		return nil
 	}
-	return nil
+	return c.awaitNewPrimary(ctx, d, report)
 }
 
-// firstWithoutVersion names the leader, or else one of the standbys, that does not work on the
-// cluster's data yet, with the reason that its agent gives.
-func (c *Cluster) firstWithoutVersion(
-	ctx context.Context, keys dcs.Cluster, first string, standbys []string,
-) (name, says string) {
-	leader := cmp.Or(keys.LeaderName(), first)
-	for _, name := range append([]string{leader}, standbys...) {
-		m, ok := memberNamed(keys, name)
-		if !ok || keys.Initialize == nil {
-			return name, "it has no member key"
-		}
-		a := c.client.Poll(ctx, []dcs.Member{m})[0]
-		works := a.Writable && m.Data.Role == dcs.RolePrimary || name != leader && a.InRecovery && !a.NotStreaming
-		if !works || a.Position.LSN == 0 || a.SystemID != keys.Initialize.SystemID {
-			return name, strings.TrimSpace(cmp.Or(a.Says, a.Problem))
-		}
-	}
-	return "", ""
+func hasClusterVersion(keys *dcs.Cluster, a ha.PeerAnswer) bool {
+	return keys.Initialize != nil && a.SystemID == keys.Initialize.SystemID && a.Position.LSN != 0
 }
 
 // awaitStatistics follows the work that the new primary has begun by itself. Clients work by then,
@@ -251,7 +195,7 @@ func (c *Cluster) awaitStatistics(ctx context.Context, leader dcs.Member, report
 // CancelUpgrade withdraws an upgrade or a rollback that the leader has not committed yet, and ends
 // the members' checks. The members then start the version that they had.
 func (c *Cluster) CancelUpgrade(ctx context.Context, progress func(Progress)) error {
-	keys, err := c.withdrawUpgrade(ctx, "")
+	keys, err := c.withdrawRequest(ctx, upgradeRequests, "")
 	if err != nil {
 		return err
 	}

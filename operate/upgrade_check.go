@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,7 +30,7 @@ type upgradeCheck struct {
 }
 
 func (c *Cluster) newUpgradeCheck(o UpgradeOptions) *upgradeCheck {
-	return &upgradeCheck{cluster: c, options: o, id: c.newRestoreID()}
+	return &upgradeCheck{cluster: c, options: o, id: c.newSwitchID()}
 }
 
 func (k *upgradeCheck) refuse(r *Refusal) { k.refusals = append(k.refusals, r) }
@@ -72,8 +71,7 @@ func checkNoUpgradeObstacle(keys *dcs.Cluster, major int) error {
 		return refuse(WrongState, "pg_upgrade cannot upgrade a standby cluster").
 			hinted("upgrade its source cluster, and then rebuild the standby cluster")
 	case keys.PendingUpgrade() != nil:
-		return refuse(Conflict, "a major upgrade or its rollback is in progress").
-			hinted("wait for it, or run tanistctl upgrade --cancel")
+		return checkNoSwitchPending(keys)
 	case last != nil && last.Major == major:
 		return refuse(AlreadyDone, "the cluster already has the data of PostgreSQL %d", major)
 	case last != nil && last.ID != "" && !last.Finished:
@@ -86,50 +84,18 @@ func checkNoUpgradeObstacle(keys *dcs.Cluster, major int) error {
 }
 
 // checkMembers returns those that can take part. It refuses for each of the others.
-func (k *upgradeCheck) checkMembers(ctx context.Context) (members []switchMember) {
-	keys := &k.keys
-	if err := checkClusterAtRest(keys); err != nil {
-		k.refuse(err)
-	}
-	var silent []string
-	mentioned := mentionedMembers(keys)
-	for i, answer := range k.cluster.client.Poll(ctx, mentioned) {
-		name := mentioned[i].Name
-		m, hasKey := memberNamed(*keys, name)
-		switch leads := name == keys.LeaderName(); {
-		case !answer.Reachable && (leads || hasKey):
-			k.refuse(refuse(WrongState, "the agent of %s does not answer: %s", name, answer.Problem))
-		case !answer.Reachable && !slices.Contains(k.options.AssumeStopped, name):
-			silent = append(silent, name)
-		case !answer.Reachable:
-		case !hasKey:
-			k.refuse(refuse(WrongState, "the agent of %s runs, but has no key in the DCS", name))
-		default:
-			if err := checkMemberAtRest(switchMember{Member: m, answer: answer}, leads); err != nil {
-				k.refuse(err)
-			}
-			members = append(members, switchMember{Member: m, answer: answer})
-		}
-	}
-	if err := checkAllAnswer(ctx, silent); err != nil {
+func (k *upgradeCheck) checkMembers(ctx context.Context) []switchMember {
+	if err := checkClusterAtRest(&k.keys); err != nil {
 		k.refusals = append(k.refusals, err)
 	}
-	return members
-}
-
-// checkClusterAtRest refuses while another operation is in progress.
-func checkClusterAtRest(keys *dcs.Cluster) *Refusal {
-	switch settings := overview.SettingsOf(keys.Config); {
-	case settings.Paused || len(settings.PausedMembers) > 0:
-		return refuse(WrongState, "the cluster or one of its members is in maintenance mode").
-			hinted("run tanistctl resume first")
-	case keys.PendingRestore() != nil:
-		return refuse(Conflict, "the leader is switching to a restored backup")
-	case keys.Failover != nil:
-		return refuse(Conflict, "a switchover or failover is requested").
-			hinted("wait for it, or cancel it with tanistctl flush")
+	members, refusals := k.cluster.pollMembers(ctx, &k.keys, k.options.AssumeStopped, namesOf(k.keys.Members))
+	for _, m := range members {
+		if err := checkMemberAtRest(m, m.Name == k.keys.LeaderName()); err != nil {
+			k.refuse(err)
+		}
 	}
-	return nil
+	k.refusals = append(k.refusals, refusals...)
+	return members
 }
 
 // maxUpgradeReplay is how much WAL a standby may have to replay. It does so during the downtime.
@@ -316,7 +282,7 @@ func (k *upgradeCheck) request(ctx context.Context) (keys dcs.Cluster, r dcs.Upg
 	}
 	if k.keys.Leader.Meta.Created != seen.Leader.Meta.Created || configVersion(k.keys) != configVersion(seen) ||
 		len(members) != len(k.asked) || slices.ContainsFunc(members, isNew) {
-		k.refusals = append(k.refusals, upgradeConflict())
+		k.refusals = append(k.refusals, changedMeanwhile())
 	}
 	former := k.keys.AsFormer()
 	former.Major = p.From
@@ -343,32 +309,4 @@ func (k *upgradeCheck) discard(ctx context.Context) {
 				"tanistctl upgrade --cancel deletes it: %v", m.Name, err)
 		}
 	}
-}
-
-// askUpgrade sends one request to a member's /upgrade. body may be nil.
-func (c *Cluster) askUpgrade(
-	ctx context.Context, m dcs.Member, method, query string, body []byte,
-) (status upgrading.Status, err error) {
-	limit := restoreRequestTimeout
-	if method == http.MethodGet {
-		limit = memberTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	a, err := c.client.ForMember(m.Name).Do(ctx, method, m.Data.APIURL, "/upgrade"+query, body)
-	reason, hint := splitHint(strings.TrimSpace(string(a.Body)))
-	switch {
-	case err != nil:
-		return status, fmt.Errorf("ask %s: %w", m.Name, err)
-	case a.Code == http.StatusUnauthorized || a.Code == http.StatusForbidden:
-		return status, refuse(Unauthorized, "%s has rejected the request with status %d: %.300s", m.Name, a.Code,
-			reason).hinted(cmp.Or(hint, "use the credentials from the members' restapi.authentication, on a host in "+
-			"their allowlist"))
-	case a.Code == http.StatusConflict:
-		return status, refuse(ByMember, "%s: %s", m.Name, reason).hinted(hint)
-	case json.Unmarshal(a.Body, &status) != nil || status.Check.State == "": // older agents send a health check
-		return status, refuse(Unsafe, "the agent of %s does not support major upgrades (status %d)", m.Name, a.Code).
-			hinted("all members must run tanist 0.5.0 or newer")
-	}
-	return status, nil
 }

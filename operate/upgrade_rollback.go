@@ -32,7 +32,7 @@ type RollBackUpgradeOptions struct {
 // If the member with the old data is lost before it has become the primary, call it again with that
 // member in AssumeStopped. That undoes the rollback.
 func (c *Cluster) RollBackUpgrade(ctx context.Context, o RollBackUpgradeOptions) error {
-	id := c.newRestoreID()
+	id := c.newSwitchID()
 	keys, plan, err := c.planUpgradeRollback(ctx, id, o.AssumeStopped)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (c *Cluster) RollBackUpgrade(ctx context.Context, o RollBackUpgradeOptions)
 		}
 		if plan.record.Member != shown.record.Member || plan.record.Undoes != shown.record.Undoes ||
 			plan.hasRun != shown.hasRun {
-			return upgradeConflict()
+			return changedMeanwhile()
 		}
 	}
 	if keys.Leader != nil {
@@ -75,16 +75,12 @@ type upgradeRollback struct {
 
 // openUpgrade returns the last upgrade or rollback of the agents, or a refusal if there is none.
 func (c *Cluster) openUpgrade(keys dcs.Cluster) (*dcs.Upgrade, error) {
-	switch u := keys.CurrentUpgrade(); {
-	case u == nil || u.ID == "":
+	u := keys.CurrentUpgrade()
+	if u == nil || u.ID == "" {
 		return nil, refuse(WrongState, "cluster %s has not been upgraded with tanistctl upgrade", c.name).
 			hinted("tanistctl upgrade --cancel withdraws an upgrade that is not committed yet")
-	case keys.PendingUpgrade() != nil:
-		return nil, refuse(Conflict, "a major upgrade or its rollback is in progress").
-			hinted("wait for it, or run tanistctl upgrade --cancel")
-	default:
-		return u, nil
 	}
+	return u, checkNoSwitchPending(&keys)
 }
 
 func (c *Cluster) planUpgradeRollback(
@@ -217,15 +213,12 @@ func (c *Cluster) FinishUpgrade(ctx context.Context, confirmation func() error, 
 		return err
 	}
 	if keys.Upgrade.ID != seen.Upgrade.ID {
-		return upgradeConflict()
+		return changedMeanwhile()
 	}
 	if !keys.Upgrade.Finished {
-		write, cancel := context.WithTimeout(ctx, storeTimeout)
-		defer cancel()
-		if err := c.keys.FinishUpgrade(write, &keys); errors.Is(err, dcs.ErrConflict) {
-			return upgradeConflict()
-		} else if err != nil {
-			return withHint(err, "repeat the command, which is safe")
+		write := func(ctx context.Context) error { return c.keys.FinishUpgrade(ctx, &keys) }
+		if err := writeKeys(ctx, write, mayRepeat); err != nil {
+			return err
 		}
 	}
 	return memberWork{name: "delete the old data", report: progress, do: func(m dcs.Member) (result, error) {
@@ -245,7 +238,8 @@ func (c *Cluster) checkFinish(ctx context.Context) (dcs.Cluster, error) {
 	if err := checkClusterAtRest(&keys); err != nil {
 		return keys, err
 	}
-	if name, says := c.firstWithoutVersion(ctx, keys, keys.Upgrade.Member, nil); name != "" || keys.Leader == nil {
+	d := newData{first: keys.Upgrade.Member, runsOn: hasClusterVersion}
+	if name, says := c.firstUnready(ctx, &keys, d); name != "" || keys.Leader == nil {
 		return keys, refuse(Unsafe, "cluster %s has no primary, so its old data may still be needed: %s", c.name, says)
 	}
 	return keys, nil

@@ -127,30 +127,30 @@ func routeTable() []route {
 		{"POST", "restore", guarded,
 			"Begins to restore a backup beside this member's data directory, for `tanistctl restore`. It returns " +
 				"202, or 409 with the reason. The bodies of `/restore` may change with each release.",
-			(*Handler).postRestore},
+			(*Handler).serveRestore},
 		{"GET", "restore", guarded,
 			"The progress or the result of this member's last restore. `?inventory=1` adds its data directories.",
-			(*Handler).getRestore},
+			(*Handler).serveRestore},
 		{"PUT", "restore", guarded,
 			"Completes the copy of a standby, named by `?id=`, with the timeline of the leader's copy.",
-			(*Handler).putRestore},
+			(*Handler).serveRestore},
 		{"DELETE", "restore", guarded,
 			"Ends this member's restore, and deletes its copy. With `?id=`, it does so only for that restore. " +
 				"`?former=1` deletes the data directories from before a restore instead.",
-			(*Handler).deleteRestore},
+			(*Handler).serveRestore},
 		{"POST", "upgrade", guarded,
 			"Begins this member's checks for `tanistctl upgrade`, or returns 409 with the reason. The bodies of " +
 				"`/upgrade` may change with each release.",
-			(*Handler).postUpgrade},
+			(*Handler).serveUpgrade},
 		{"GET", "upgrade", guarded,
 			"The progress or the result of those checks. `?major=N` adds why that version would not start here. " +
 				"With `?catalog=TOKEN`, a standby downloads the new catalog from the leader; that works only " +
 				"between the end of `pg_upgrade` and the commit of that upgrade.",
-			(*Handler).getUpgrade},
+			(*Handler).serveUpgrade},
 		{"DELETE", "upgrade", guarded,
 			"Ends those checks, and deletes their files. `?former=1` deletes the data directories of the other " +
 				"major version instead, if the DCS shows the upgrade as finished.",
-			(*Handler).deleteUpgrade},
+			(*Handler).serveUpgrade},
 		{"GET", "explain", open,
 			"The agent's current decision: the rule that applies, its reason, and why the earlier rules did not " +
 				"apply; with `absent=ask`, also the result of probing members whose keys have disappeared from the " +

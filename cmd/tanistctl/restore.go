@@ -74,7 +74,7 @@ The agents need postgresql.backup_tool and a restore_command. docs/backups.md de
 }
 
 // check rejects options that do not go together.
-func (o restoreOptions) check(cmd *cobra.Command) (err error) {
+func (o restoreOptions) check(cmd *cobra.Command) error {
 	mode, allowed := "--to", "to backup timeline member force assume-stopped"
 	switch {
 	case cmd.Flags().Changed("to") && o.to == "":
@@ -92,8 +92,13 @@ func (o restoreOptions) check(cmd *cobra.Command) (err error) {
 	case o.to == "":
 		return errors.New("give --verify, --keep, --to, --rollback, --finish or --cancel")
 	}
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if !slices.Contains(strings.Fields(allowed), f.Name) {
+	return onlyFlags(cmd, mode, allowed)
+}
+
+// onlyFlags rejects the options of cmd that are not among the words of allowed.
+func onlyFlags(cmd *cobra.Command, mode, allowed string) (err error) {
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && !slices.Contains(strings.Fields(allowed), f.Name) {
 			err = fmt.Errorf("--%s cannot be used with %s", f.Name, mode)
 		}
 	})
@@ -122,7 +127,7 @@ func (a *app) restore(ctx context.Context, args []string, o restoreOptions) erro
 			}
 		}))
 	case o.rollback:
-		return a.rollBackRestore(ctx, cluster, o)
+		return a.reportRefusals(a.rollBackRestore(ctx, cluster, o))
 	case o.verify || o.keep:
 		return a.verifyRestore(ctx, cluster, target, o)
 	}

@@ -53,14 +53,9 @@ func (a *app) rollBackRestore(ctx context.Context, cluster *operate.Cluster, o r
 		Before: o.before, Member: o.member, AssumeStopped: o.stopped, Progress: a.printUnstamped,
 		Confirm: a.confirmation(ctx, o.force, "Continue?"),
 	})
-	switch no, ok := errors.AsType[*operate.Refusal](err); {
-	case ok && no.Kind == operate.AlreadyDone:
-		fmt.Fprintf(a.out, "%s: nothing to do\n", no.Reason)
-	case err != nil:
-		return err
-	default:
+	if err == nil {
 		fmt.Fprintf(a.out, "Success: cluster %s runs on its former data. Take a new backup.\n"+
 			"The restored data are kept until tanistctl restore --finish.\n", cluster.Name())
 	}
-	return nil
+	return err
 }

@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/tanist-ha/tanist/operate"
 )
@@ -64,28 +61,20 @@ Install the new version and your extensions on all members first. docs/major-upg
 }
 
 // checkFlags rejects options that do not go together.
-func (o upgradeOptions) checkFlags(cmd *cobra.Command) (err error) {
-	var mode, allowed string
+func (o upgradeOptions) checkFlags(cmd *cobra.Command) error {
 	switch {
 	case o.cancel:
-		mode, allowed = "--cancel", "cancel"
+		return onlyFlags(cmd, "--cancel", "cancel")
 	case o.finish:
-		mode, allowed = "--finish", "finish force"
+		return onlyFlags(cmd, "--finish", "finish force")
 	case o.rollback:
-		mode, allowed = "--rollback", "rollback force assume-stopped"
+		return onlyFlags(cmd, "--rollback", "rollback force assume-stopped")
 	case o.Major <= 0:
 		return errors.New("give --new-version, --rollback, --finish or --cancel")
 	case o.NoKeeper && o.Keeper != "":
 		return errors.New("--keeper cannot be used with --no-rollback")
-	default:
-		return nil
 	}
-	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed && !slices.Contains(strings.Fields(allowed), f.Name) {
-			err = fmt.Errorf("--%s cannot be used with %s", f.Name, mode)
-		}
-	})
-	return err
+	return nil
 }
 
 func (a *app) upgrade(ctx context.Context, args []string, o upgradeOptions) error {

@@ -125,8 +125,14 @@ func (o *Operator) do(ctx context.Context, method, apiURL, target string, body a
 			return Answer{}, fmt.Errorf("encode the request to %s: %w", target, err)
 		}
 	}
+	return o.Do(ctx, method, apiURL, target, raw)
+}
+
+// Do is like [Client.Do], for a request that may take any time. It ends with [ErrSilent] when the
+// member stops answering its liveness checks.
+func (o *Operator) Do(ctx context.Context, method, apiURL, target string, body []byte) (Answer, error) {
 	return o.callWhileAlive(ctx, apiURL, func(ctx context.Context) (Answer, error) {
-		return o.client.Do(ctx, method, apiURL, target, raw)
+		return o.client.Do(ctx, method, apiURL, target, body)
 	})
 }
 
