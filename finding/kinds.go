@@ -59,6 +59,7 @@ const (
 	SecretNotApplied   Kind = "secret-not-applied"
 	SecretWeak         Kind = "secret-weak"
 	SlotNotCopied      Kind = "slot-not-copied"
+	StaleRegistration  Kind = "stale-registration"
 	StartWouldFail     Kind = "start-would-fail"
 	StoreOpen          Kind = "store-open"
 	StoreRefusesWrites Kind = "store-refuses-writes"

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/server/debian"
 )
 
 // A server that a packaged service starts has no guard, and a former primary comes up writable. The
@@ -17,9 +19,8 @@ import (
 // otherStarters finds the services below the folder root that would start a server on data.
 func otherStarters(member, root, data string) (all []finding.Finding) {
 	enabled := enabledUnits(root, "postgresql")
-	for _, dir := range debianClusters(root, data) {
-		start := filepath.Join(dir, "start.conf")
-		unit := "postgresql@" + filepath.Base(filepath.Dir(dir)) + "-" + filepath.Base(dir) + ".service"
+	for _, c := range debian.Registered(filepath.Join(root, debian.DefaultRoot), data) {
+		start, unit := filepath.Join(c.Dir, "start.conf"), fmt.Sprintf("postgresql@%d-%s.service", c.Major, c.Name)
 		mode := lastMatch(startMode, start)
 		switch isAuto := mode == "auto" || mode == ""; {
 		case slices.Contains(enabled, unit) && mode != "disabled":
@@ -48,24 +49,10 @@ func startedAtBoot(member, unit, remedy string) finding.Finding {
 
 var (
 	startMode     = regexp.MustCompile(`(?m)^\s*(\w+)`)
-	dataDirectory = regexp.MustCompile(`(?m)^\s*data_directory\s*=?\s*'([^']*)'`)
 	pgData        = regexp.MustCompile(`(?m)^\s*Environment\s*=.*\bPGDATA="?([^"'\s]+)`)
 	execStart     = regexp.MustCompile(`(?m)^\s*ExecStart\s*=\s*(\S+)`)
 	serverProgram = regexp.MustCompile(`/(postgres|postmaster|pg_ctl)$`)
 )
-
-// debianClusters lists the folders of postgresql-common that describe data.
-func debianClusters(root, data string) (dirs []string) {
-	for _, conf := range glob(root, "etc/postgresql/*/*/postgresql.conf") {
-		dir := filepath.Dir(conf)
-		// An agent with this config_dir has renamed the package's file, and includes it.
-		named := lastMatch(dataDirectory, filepath.Join(dir, "postgresql.base.conf"), conf)
-		if isSameFile(named, data) || named == "" && isSameFile(filepath.Join(dir, "pgdata"), data) {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
-}
 
 // enabledUnits lists the services that systemd starts at boot, and whose names begin with prefix.
 func enabledUnits(root, prefix string) (units []string) {

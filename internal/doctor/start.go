@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/server/debian"
 	"github.com/tanist-ha/tanist/internal/server/inspection"
 )
 
@@ -20,7 +21,8 @@ func (m *Member) checkStart(ctx context.Context, st *ha.Status) Check {
 	check := Check{Name: Start, Member: st.Name}
 	ofAgent, isRead := unlessHung(ctx, &m.onDisk[readsAgentFiles], func() []finding.Finding {
 		data := m.Server.DataDir()
-		findings := append(otherStarters(st.Name, "/", data), otherAgents(st.Name, "/", data)...)
+		findings := slices.Concat(otherStarters(st.Name, "/", data), otherAgents(st.Name, "/", data),
+			staleRegistrations(st.Name, debian.Root(), data))
 		if m.CheckStart != nil {
 			findings = append(wouldNotStart("agent", st.Name, m.CheckStart()), findings...)
 		}

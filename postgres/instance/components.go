@@ -74,7 +74,7 @@ func assemble(cfg Config, major int) *Instance {
 	}, cfg.Settings)
 	i.server = process.New(process.Config{
 		Data:       i.data,
-		ConfigFile: i.conf.Path(".conf"),
+		ConfigFile: i.conf.MainFile,
 		LogFile:    cfg.LogFile,
 		Hints:      i.hints,
 		Life:       i.life,

@@ -26,6 +26,9 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	if err != nil {
 		return err
 	}
+	if err := i.conf.NameMainFile(); err != nil {
+		return err
+	}
 	end, err := i.archiver.PrepareEnd(ctx, t, control)
 	if err != nil {
 		return fmt.Errorf("mark the end of the WAL for the archive: %w", err)

@@ -161,6 +161,12 @@ var doctorEntries = []Entry{{
 		"Only `doctor` looks for it.",
 	Remedy: "disable that service; on Debian, write manual into the cluster's start.conf",
 }, {
+	Kind: "stale-registration", Severity: warning,
+	Meaning: "After a major upgrade, Debian still takes the data directory for a cluster of the old version. " +
+		"pg_dropcluster or a purge of that version would delete the data. Only `doctor` looks for it.",
+	Remedy: "restart PostgreSQL if that cluster's directory is the member's config_dir; otherwise rename the " +
+		"postgresql.conf in it",
+}, {
 	Kind: "versions-differ", Severity: info,
 	Meaning: "The members run different versions of tanist or PostgreSQL. Only `doctor` looks for it.",
 	Remedy:  "finish the upgrade",

@@ -15,7 +15,7 @@ import (
 // there, so that no file can override them.
 func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control, standby bool) []string {
 	// A data_directory in the files would win over -D, and a clone has the files of its source.
-	args := []string{"-D", cf.Data.Path, "--config_file=" + cf.Path(".conf"), "--data_directory=" + cf.Data.Path}
+	args := []string{"-D", cf.Data.Path, "--config_file=" + cf.MainFile(), "--data_directory=" + cf.Data.Path}
 	settings := cf.Controlled(s, control, standby)
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		args = append(args, "--"+name+"="+settings[name])

@@ -95,7 +95,7 @@ func (cf *Files) addSettingLine(all map[string]*settingLines, r *sqlresult.Row) 
 		all[name] = &settingLines{}
 	}
 	switch {
-	case l.file == cf.Path(".conf"):
+	case l.file == cf.MainFile():
 		all[name].agent = l
 	case strings.HasSuffix(l.file, "/postgresql.auto.conf"):
 		all[name].alter = l

@@ -212,9 +212,9 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	changed, err := disk.WriteIfChanged(cf.Path(".conf"), content, cf.Data.FileMode())
+	changed, err := disk.WriteIfChanged(cf.MainFile(), content, cf.Data.FileMode())
 	if err != nil {
-		return false, fmt.Errorf("write %s: %w", cf.Path(".conf"), err)
+		return false, fmt.Errorf("write %s: %w", cf.MainFile(), err)
 	}
 	if st == nil && cf.Data.RestoredByHand() {
 		return changed, nil // what the restore has written there is needed until the first start
@@ -234,7 +234,7 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 // postgresql.conf that the agent finds becomes that file. The original is saved even if a custom
 // file is included instead, because ours overwrites it.
 func (cf *Files) prepareBaseConf() error {
-	conf, base := cf.Path(".conf"), cf.Path(".base.conf")
+	conf, base := cf.MainFile(), cf.Path(".base.conf")
 	if disk.Exists(base) {
 		return nil
 	}
@@ -297,7 +297,7 @@ func (cf *Files) readStream() Stream {
 // readConf reads the lines of postgresql.conf as writeParameters writes them. It reports whether an
 // agent has written the file, which may be Patroni.
 func (cf *Files) readConf() (written map[string]string, ours bool) {
-	return readSettings(cf.Path(".conf"))
+	return readSettings(cf.MainFile())
 }
 
 func readSettings(path string) (written map[string]string, ours bool) {

@@ -49,7 +49,9 @@ func (cf *Files) BackUpConf() {
 	}
 	for _, p := range paths {
 		to := cf.Data.Under(filepath.Base(p) + backupSuffix)
-		if cf.Closed() && disk.Exists(p+OpenSuffix) {
+		if p == cf.Path(".conf") {
+			p = cf.MainFile()
+		} else if cf.Closed() && disk.Exists(p+OpenSuffix) {
 			p += OpenSuffix
 		}
 		if err := disk.Copy(p, to, cf.Data.FileMode()); err != nil {

@@ -17,7 +17,7 @@ func (cf *Files) withKeptValues(s postgres.Settings) (postgres.Settings, error) 
 	if !s.KeepSyncNames && !s.KeepStandbySlots {
 		return s, nil
 	}
-	raw, err := os.ReadFile(cf.Path(".conf"))
+	raw, err := os.ReadFile(cf.MainFile())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s, fmt.Errorf("read the settings that have to stay: %w", err)
 	}

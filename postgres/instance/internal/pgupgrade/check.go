@@ -105,6 +105,7 @@ func (c *check) run(ctx context.Context) error {
 		return nil
 	}
 	c.checkReplication()
+	c.noteDebian()
 	c.step(fmt.Sprintf("starting PostgreSQL %d with this member's configuration", c.Major))
 	if err := c.initdb(ctx, trialFolder); err != nil {
 		c.refuse("", "%v", err)

@@ -40,7 +40,7 @@ func (j *job) prepareServers() (err error) {
 		oldConf: j.own, newConf: j.file(newFolder), trialConf: j.file(trialFolder),
 	} {
 		files[name] = fmt.Sprintf("include %s\ndata_directory = %s\n",
-			postgres.QuoteGUC(j.Conf.Path(".conf")), postgres.QuoteGUC(dataDir))
+			postgres.QuoteGUC(j.Conf.MainFile()), postgres.QuoteGUC(dataDir))
 	}
 	for name, text := range files {
 		err = cmp.Or(err, os.WriteFile(j.file(name), []byte(text), 0o600))

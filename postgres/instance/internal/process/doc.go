@@ -30,8 +30,8 @@ type Supervisor struct {
 // Config is what a Supervisor needs.
 type Config struct {
 	Data       *datadir.Dir
-	ConfigFile string // postgresql.conf
-	LogFile    string // receives the server's stderr; "inherit" uses the agent's
+	ConfigFile func() string // postgresql.conf
+	LogFile    string        // receives the server's stderr; "inherit" uses the agent's
 	Hints      *hints.Server
 	Life       *background.Group
 	Log        *slog.Logger

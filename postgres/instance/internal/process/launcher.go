@@ -116,5 +116,5 @@ func (k *Supervisor) isHeldAtGate(pid int) bool {
 	}
 	args := proc.Arguments(pid)
 	n := slices.Index(args, "-D")
-	return n > 0 && n+2 < len(args) && args[n+1] == k.Data.Path && args[n+2] == "--config_file="+k.ConfigFile
+	return n > 0 && n+2 < len(args) && args[n+1] == k.Data.Path && args[n+2] == "--config_file="+k.ConfigFile()
 }

@@ -23,14 +23,15 @@ import (
 // user's command it knows only whether the program exists.
 func (c *Copier) CheckClone(ctx context.Context, t postgres.Task) error {
 	methods, err := c.methods(t)
-	if err == nil {
-		_, err = c.checkMajor(ctx, t.Upstream)
+	if err != nil {
+		return err
 	}
+	major, err := c.checkMajor(ctx, t.Upstream)
 	if err != nil {
 		return err
 	}
 	var failed error
-	for _, m := range methods {
+	for _, m := range c.withoutOutdatedScript(methods, major) {
 		err := c.checkMethod(ctx, t, m)
 		if err == nil {
 			return nil

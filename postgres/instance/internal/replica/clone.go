@@ -30,6 +30,7 @@ func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres
 	if err != nil {
 		return err
 	}
+	methods = c.withoutOutdatedScript(methods, major)
 	if err := c.prepareClone(ctx, t.Upstream, major); err != nil {
 		return err
 	}

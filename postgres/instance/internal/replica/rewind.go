@@ -322,7 +322,7 @@ func (c *Copier) rewindArguments(ctx context.Context, as session.Role, t postgre
 	}
 	s, _ := c.Conf.Current()
 	args = append(args, s.Rewind...)
-	file := c.Conf.Path(".conf")
+	file := c.Conf.MainFile()
 	inPlace := file == filepath.Join(c.Data.Path, "postgresql.conf")
 	switch archive, err := c.Conf.QuerySetting(ctx, "restore_command"); {
 	case err != nil:
