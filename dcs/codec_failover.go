@@ -16,7 +16,11 @@ func (f Failover) MarshalJSON() ([]byte, error) {
 		ScheduledAt string `json:"scheduled_at,omitempty"`
 		Site        string `json:"site,omitempty"`
 		SlotLoss    bool   `json:"tanist_allow_slot_loss,omitempty"`
+
+		Stopped   string  `json:"tanist_assume_stopped,omitempty"`
+		AssumedAt Version `json:"tanist_assumed_at,omitempty"`
 	}
+	out.Stopped, out.AssumedAt = f.AssumeStopped, f.AssumedAt
 	out.Leader, out.Candidate, out.Site, out.SlotLoss = f.Leader, f.Candidate, f.Site, f.AllowSlotLoss
 	if f.ScheduledAt != nil {
 		layout := "2006-01-02T15:04:05-07:00"
@@ -45,6 +49,7 @@ func decodeFailover(value []byte) (*Failover, []string) {
 	}
 	r := &Failover{Leader: f.str("leader"), Candidate: f.str("member"), Site: f.str("site")}
 	f.read("tanist_allow_slot_loss", &r.AllowSlotLoss)
+	r.AssumeStopped, r.AssumedAt = f.str("tanist_assume_stopped"), Version(f.number("tanist_assumed_at"))
 	if at := f.str("scheduled_at"); at != "" {
 		if t, ok := parseTime(at); ok {
 			r.ScheduledAt = &t

@@ -257,6 +257,12 @@ type Failover struct {
 	Site string `json:"site,omitempty"`
 	// AllowSlotLoss lets a switchover go to a candidate that lacks logical slots of the leader.
 	AllowSlotLoss bool `json:"tanist_allow_slot_loss,omitempty"`
+	// AssumeStopped has the comma-separated names of members that are down, as an operator asserts.
+	// Patroni and releases before 0.6.0 ignore it.
+	AssumeStopped string `json:"tanist_assume_stopped,omitempty"`
+	// AssumedAt is the [Cluster.Version] of the read without a leader that AssumeStopped refers to.
+	// The request is void once a member has acquired the leader key after that read.
+	AssumedAt Version `json:"tanist_assumed_at,omitempty"`
 }
 
 // Sync is Patroni's /sync key. This release reads it and never acts against it.

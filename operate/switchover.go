@@ -31,6 +31,10 @@ type HandoverOptions struct {
 	At time.Time
 	// AllowSlotLoss lets a switchover go to a candidate that lacks logical slots of the leader.
 	AllowSlotLoss bool
+	// AssumeStopped asserts that PostgreSQL and the agent of these members are down. A failover
+	// needs that if the candidate is not in /failsafe, and cannot reach a member that is. If such a
+	// member still runs as the primary, the result is split brain.
+	AssumeStopped []string
 	// Timeout bounds the wait for the result if no member answers, so that the request has to go
 	// through the store. If zero, it is a minute, or six times loop_wait if that is more.
 	Timeout time.Duration
@@ -112,7 +116,15 @@ func (c leaderChange) loadAndCheck(ctx context.Context) (dcs.Cluster, error) {
 	if err != nil {
 		return keys, err
 	}
-	return keys, cmp.Or(c.checkSite(), c.checkLeader(keys), c.checkCandidate(keys), c.checkTime(keys))
+	return keys, cmp.Or(c.checkSite(), c.checkLeader(keys), c.checkCandidate(keys), c.checkTime(keys),
+		c.checkAssumption(keys))
+}
+
+func (c leaderChange) checkAssumption(keys dcs.Cluster) error {
+	if why := handover.WhyCannotAssume(keys, c.action, c.Candidate, c.AssumeStopped); why != "" {
+		return refuse(WrongState, "%s", why)
+	}
+	return nil
 }
 
 func (c leaderChange) checkSite() error {
@@ -226,7 +238,7 @@ func (c leaderChange) send(ctx context.Context, keys dcs.Cluster) (message strin
 		return "", fmt.Errorf("member %s has no member key in the DCS, so its address is not known", name)
 	}
 	req := restclient.HandoverRequest{Leader: c.Leader, Candidate: c.Candidate, AllowSlotLoss: c.AllowSlotLoss}
-	if !c.At.IsZero() {
+	if req.AssumeStopped = strings.Join(c.AssumeStopped, ","); !c.At.IsZero() {
 		req.ScheduledAt = c.At.Format("2006-01-02T15:04:05-07:00")
 	}
 	op := c.client.Operator(m.Data.APIURL)
@@ -246,6 +258,9 @@ func (c leaderChange) write(ctx context.Context, keys dcs.Cluster) error {
 	request := dcs.Failover{Leader: c.Leader, Candidate: c.Candidate, AllowSlotLoss: c.AllowSlotLoss}
 	if !c.At.IsZero() {
 		request.ScheduledAt = &c.At
+	}
+	if len(c.AssumeStopped) > 0 {
+		request.AssumeStopped, request.AssumedAt = strings.Join(c.AssumeStopped, ","), keys.Version
 	}
 	if err := c.keys.PutFailover(ctx, prev, request); err != nil {
 		return withHint(fmt.Errorf("write the %s request: %w", c.action, err),

@@ -70,8 +70,22 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 	case len(plan.Successors) == 0:
 		plan.Refusal = refuse(NoCandidate, "%s", cmp.Or(a.Refusal, "no member is eligible for "+
 			"promotion")).against(a.Objections())
+	default:
+		plan.Refusal = c.predictRefusal(ctx, a.Cluster)
 	}
 	return plan, ctx.Err()
+}
+
+// predictRefusal returns the refusal of a change whose candidate is eligible, or nil.
+func (c leaderChange) predictRefusal(ctx context.Context, keys dcs.Cluster) *Refusal {
+	why := handover.WhyCannotAssume(keys, c.action, c.Candidate, c.AssumeStopped)
+	if why == "" && c.action == handover.Failover {
+		why = handover.WhyFailsafeRefuses(ctx, c.client, keys, c.Candidate, c.AssumeStopped)
+	}
+	if why == "" {
+		return nil
+	}
+	return refuse(WrongState, "%s", why)
 }
 
 // assess finds out what the leader would say about each member.

@@ -23,6 +23,10 @@ func (c leaderChange) warn(ctx context.Context, keys dcs.Cluster) {
 			c.report().printf(Warning, c.Candidate, "%s", loss)
 		}
 	}
+	for _, name := range c.AssumeStopped {
+		c.report().printf(Warning, name, "%s is assumed to be stopped: if it still runs as the primary, this "+
+			"causes split brain", name)
+	}
 	c.warnOfSlotLoss(ctx, keys)
 	c.warnOfSelfChecks(keys)
 	warnOfScheduledSwitchover(keys, c.report())

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -24,6 +25,7 @@ type leaderChange struct {
 	site              string // in which a candidate is chosen
 	scheduledAt       *time.Time
 	allowSlotLoss     bool
+	assumeStopped     string // comma-separated names
 }
 
 // finalResponse is a response that ends a request. The zero value means that the request continues.
@@ -55,6 +57,7 @@ func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action s
 		Site        string `json:"site"`
 		ScheduledAt string `json:"scheduled_at"`
 		SlotLoss    bool   `json:"allow_slot_loss"`
+		Stopped     string `json:"assume_stopped"`
 	}
 	if err := json.Unmarshal(raw, &body); err != nil {
 		writeErrorPage(w, http.StatusBadRequest, "read the request: "+err.Error())
@@ -64,7 +67,7 @@ func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action s
 		body.Candidate = body.Member
 	}
 	h.Logger.Info("received a request", "action", action, "leader", body.Leader, "candidate", body.Candidate,
-		"scheduled_at", body.ScheduledAt, "client", r.RemoteAddr)
+		"scheduled_at", body.ScheduledAt, "assume_stopped", body.Stopped, "client", r.RemoteAddr)
 	c, err := h.load(r.Context())
 	if err != nil {
 		writeText(w, http.StatusServiceUnavailable, "the DCS does not answer: "+err.Error())
@@ -72,12 +75,15 @@ func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action s
 	}
 	isPaused := overview.SettingsOf(c.Config).Paused
 	req := leaderChange{action: action, leader: body.Leader, candidate: body.Candidate, allowSlotLoss: body.SlotLoss}
-	if req.candidate == "" {
+	if req.assumeStopped = body.Stopped; req.candidate == "" {
 		req.site = body.Site
 	}
 	req, resp := h.parseLeaderChange(req, body.ScheduledAt, isPaused)
 	if resp == (finalResponse{}) && (req.scheduledAt == nil || req.site != "") {
 		c, resp = h.checkCandidates(w, r, c, &req)
+	}
+	if resp == (finalResponse{}) {
+		resp = checkAssumption(c, req)
 	}
 	if resp == (finalResponse{}) {
 		resp = h.executeLeaderChange(w, r, c, req)
@@ -129,6 +135,17 @@ func (h *Handler) parseLeaderChange(req leaderChange, at string, isPaused bool) 
 	return req, finalResponse{}
 }
 
+// checkAssumption refuses assume_stopped where it cannot apply.
+func checkAssumption(c dcs.Cluster, req leaderChange) finalResponse {
+	if req.assumeStopped == "" {
+		return finalResponse{}
+	}
+	if why := handover.WhyCannotAssume(c, req.action, req.candidate, strings.Split(req.assumeStopped, ",")); why != "" {
+		return finalResponse{code: http.StatusPreconditionFailed, text: why}
+	}
+	return finalResponse{}
+}
+
 // parseSchedule parses the time of a scheduled action.
 func parseSchedule(action, at string, now time.Time) (time.Time, finalResponse) {
 	t, zoned, err := moment.Parse(at, time.UTC)
@@ -157,7 +174,9 @@ func (h *Handler) executeLeaderChange(
 	w http.ResponseWriter, r *http.Request, before dcs.Cluster, req leaderChange,
 ) finalResponse {
 	failover := dcs.Failover{Leader: req.leader, Candidate: req.candidate, ScheduledAt: req.scheduledAt}
-	failover.AllowSlotLoss = req.allowSlotLoss
+	if failover.AllowSlotLoss = req.allowSlotLoss; req.assumeStopped != "" {
+		failover.AssumeStopped, failover.AssumedAt = req.assumeStopped, before.Version
+	}
 	started := h.Node.Now() // the node may refuse before the write returns
 	before, err := h.putFailover(r.Context(), before, failover)
 	if err != nil {
@@ -169,6 +188,9 @@ func (h *Handler) executeLeaderChange(
 	}
 	settings := h.status().Settings
 	idleLimit := handover.Timeout(settings.LoopWait)
+	if before.Leader == nil {
+		idleLimit += settings.TTL // the candidate may wait that long for other members
+	}
 	// The server's write timeout is meant for immediate responses.
 	response := http.NewResponseController(w)
 	_ = response.SetWriteDeadline(time.Time{})
@@ -248,7 +270,8 @@ func (h *Handler) replaceFailover(ctx context.Context, before dcs.Cluster, failo
 	if readErr != nil {
 		return errors.Join(err, readErr)
 	}
-	if f := c.Failover; f != nil && f.Leader == failover.Leader && f.Candidate == failover.Candidate {
+	if f := c.Failover; f != nil && f.Leader == failover.Leader && f.Candidate == failover.Candidate &&
+		f.AssumeStopped == failover.AssumeStopped {
 		return nil
 	}
 	if c.LeaderName() != before.LeaderName() {

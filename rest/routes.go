@@ -75,7 +75,9 @@ func routeTable() []route {
 			"Promotes the candidate, even if the cluster has no leader: `{\"candidate\":…}`. It responds when the " +
 				"new leader is running. If the response is `status unknown`, the request stays in the DCS and " +
 				"decides the next election, until you cancel it with `tanistctl flush CLUSTER switchover`. If a " +
-				"leader is still running in failsafe mode, the agent cancels the request and reports that.",
+				"leader may still be running in failsafe mode, the request is refused and withdrawn. With " +
+				"`\"assume_stopped\":\"NAME,…\"`, you assert that [those members are " +
+				"down](failsafe.md#a-listed-member-is-lost).",
 			(*Handler).postFailover},
 		{"DELETE", "switchover", guarded,
 			"Cancels a scheduled switchover; 404 if there is none, 409 if the leader has already started it.",

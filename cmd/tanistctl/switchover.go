@@ -30,6 +30,7 @@ type leaderChange struct {
 	force         bool
 	dryRun        bool // print what would happen, and do nothing
 	allowSlotLoss bool // the candidate may lack logical slots
+	assumeStopped []string
 }
 
 func (a *app) switchoverCommand() *cobra.Command {
@@ -77,7 +78,8 @@ func (a *app) failoverCommand() *cobra.Command {
 		Use:   "failover [OPTIONS] [CLUSTER]",
 		Short: "Promote a member, even if there is no leader",
 		Example: `  tanistctl failover --candidate node2
-  tanistctl failover batman --candidate node2 --force`,
+  tanistctl failover batman --candidate node2 --force
+  tanistctl failover --candidate node2 --assume-stopped node1   # only if node1 is powered off`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,6 +90,8 @@ func (a *app) failoverCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&c.force, "force", false, "ask nothing")
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false,
 		"only show whether that member could be promoted, and why the others would not be")
+	cmd.Flags().StringSliceVar(&c.assumeStopped, "assume-stopped", nil, "assert that PostgreSQL and the agent of "+
+		"the member `NAME` are down (may be repeated); if it still runs as the primary, this causes split brain")
 	_ = cmd.RegisterFlagCompletionFunc("candidate", a.completeMembers) // the flag exists
 	return cmd
 }
@@ -114,7 +118,7 @@ func (a *app) changeLeader(ctx context.Context, args []string, c leaderChange) e
 	}
 	o := operate.HandoverOptions{
 		Leader: c.leader, Candidate: c.candidate, Site: c.site, AllowSlotLoss: c.allowSlotLoss,
-		Timeout: a.changeTimeout, Progress: a.printProgress,
+		AssumeStopped: c.assumeStopped, Timeout: a.changeTimeout, Progress: a.printProgress,
 	}
 	if c.dryRun {
 		return a.dryRun(ctx, cluster, c.action, o)

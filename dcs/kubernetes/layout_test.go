@@ -213,6 +213,17 @@ func TestOperatorsEditAnnotations(t *testing.T) {
 	if f := a.load().Failover; f.AllowSlotLoss || f.Candidate != "c" {
 		t.Errorf("the next request is %+v", f)
 	}
+
+	assuming := dcs.Failover{Candidate: "b", AssumeStopped: "a", AssumedAt: 7}
+	w.must(a.PutFailover(ctx, a.load().Failover.Version, assuming))
+	w.expectEqual("member", w.annotations("demo-failover")["member"], "b")
+	if f := a.load().Failover; f.AssumeStopped != "a" || f.AssumedAt != 7 {
+		t.Errorf("the request with an assumption is %+v", f)
+	}
+	w.annotate(w.ns.Objects, "demo-failover", kubetest.Object{"member": "c"})
+	if f := a.load().Failover; f.AssumeStopped != "" || f.Candidate != "c" {
+		t.Errorf("the request after it is %+v", f)
+	}
 }
 
 func TestMajorUpgrade(t *testing.T) {

@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -273,8 +274,8 @@ func (s *situationBuilder) parsePeerKind(name string, w *wordScanner) ha.PeerVie
 // failoverVersion is the version of the request in every situation.
 const failoverVersion = 50
 
-// parseFailover: [leader NAME] [candidate NAME] [scheduled] [allow-slot-loss] [seen TIME]: what an
-// operator asks for.
+// parseFailover: [leader NAME] [candidate NAME] [scheduled] [allow-slot-loss]
+// [assume-stopped NAME,...] [seen TIME]: what an operator asks for.
 func parseFailover(s *situationBuilder, w *wordScanner) {
 	f := &dcs.Failover{Version: failoverVersion}
 	for w.hasMore() {
@@ -290,6 +291,8 @@ func parseFailover(s *situationBuilder, w *wordScanner) {
 			f.Site = w.next()
 		case "allow-slot-loss":
 			f.AllowSlotLoss = true
+		case "assume-stopped":
+			f.AssumeStopped, f.AssumedAt = w.next(), math.MaxInt32 // later than every key
 		case "seen":
 			s.v.RequestSeen = w.time()
 		default:

@@ -96,7 +96,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	store backup|restore  what it held then is what it holds
 //	end-session NODE      the store ends the node's session early
 //	delete KEY            an operator deletes a key of the cluster
-//	switchover NODE [NODE] and failover NODE: what an operator asks for
+//	switchover NODE [NODE] and failover NODE [assume-stopped NODE,...]: what an operator asks for
 //	promote NODE          an operator promotes the server by hand
 //	fail starts|stops|promotes|pre_promotes|rewinds|configures NODE COUNT
 //	stuck NODE            its server has a backend that ignores a fast shutdown
@@ -174,7 +174,14 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"switchover": nodeCommand(func(s *Story, w *wordScanner, n *node) {
 		s.putFailover(dcs.Failover{Leader: n.name, Candidate: w.restOfLine()})
 	}),
-	"failover": nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.putFailover(dcs.Failover{Candidate: n.name}) }),
+	"failover": nodeCommand(func(s *Story, w *wordScanner, n *node) {
+		f := dcs.Failover{Candidate: n.name}
+		if w.hasMore() && w.rest[0] == "assume-stopped" {
+			w.next()
+			f.AssumeStopped = w.next()
+		}
+		s.putFailover(f)
+	}),
 	"end-session": nodeCommand(func(s *Story, _ *wordScanner, n *node) {
 		if n.agent != nil {
 			s.w.store.EndSession(n.agent.machine.View().Session.ID)
@@ -331,8 +338,12 @@ func (s *Story) setLinkCut(w *wordScanner, n *node, cut bool) {
 // putFailover writes an operator's request.
 func (s *Story) putFailover(f dcs.Failover) {
 	prev := dcs.Version(0)
-	if c, err := s.w.cluster(); err == nil && c.Failover != nil {
+	c, err := s.w.cluster()
+	if err == nil && c.Failover != nil {
 		prev = c.Failover.Version
+	}
+	if f.AssumeStopped != "" {
+		f.AssumedAt = c.Version
 	}
 	s.w.noteFailoverRequest(f)
 	_ = s.w.admin.PutFailover(context.Background(), prev, f)

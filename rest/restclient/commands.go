@@ -25,6 +25,9 @@ type HandoverRequest struct {
 
 	// AllowSlotLoss lets a switchover go to a candidate that lacks logical slots of the leader.
 	AllowSlotLoss bool `json:"allow_slot_loss,omitempty"`
+	// AssumeStopped has the comma-separated names of members that the caller of a failover asserts
+	// to be down. If one of them still runs as the primary, the result is split brain.
+	AssumeStopped string `json:"assume_stopped,omitempty"`
 }
 
 // Switchover asks the member at apiURL to hand the leadership over, and returns when that is done

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -17,6 +18,7 @@ type writers struct {
 	since      time.Time      // a denial counts if it was requested at or after this time
 	until      time.Time      // when they have stopped for certain; zero if nothing stops them
 	operator   bool           // a manual failover to this node releases the entry
+	assumable  bool           // such a failover may assume that a silent member is stopped
 	mayRestart bool           // they need no leader key to start a crashed primary again
 	search     []state.Action // looks for members that cannot be polled
 	why        string         // what the node waits for; {member} stands for a member's name
@@ -33,11 +35,54 @@ var unknownLeader = formerWriters{"the last leader": nil}
 // ask returns a member that has not denied that it writes, if any, and the polls that are due.
 func (w writers) ask(now time.Time, v *state.View) (name string, polls []state.Action) {
 	for _, n := range slices.Sorted(maps.Keys(w.members)) {
-		if !w.isDeniedBy(v, n) {
+		if !w.isCleared(now, v, n) {
 			name, polls = n, append(polls, ask(now, v, w.members[n], w.since, maxAwaitedAge)...)
 		}
 	}
 	return name, append(polls, w.search...)
+}
+
+// isCleared reports whether the entry no longer waits for a member. A member that has accepted a
+// leader in failsafe mode contradicts an operator who assumes that this leader is stopped.
+func (w writers) isCleared(now time.Time, v *state.View, name string) bool {
+	if !w.assumable || len(assumedStopped(v)) == 0 {
+		return w.isDeniedBy(v, name)
+	}
+	return isAssumedStopped(now, v, name) || w.isDeniedBy(v, name) && !v.Peers[name].Answer.FailsafeActive
+}
+
+// whoMayLeadInFailsafeMode completes the text of a wait for the members of /failsafe. It names the
+// command that ends the wait, unless a member reports that there is a primary.
+func (w writers) whoMayLeadInFailsafeMode(v *state.View) string {
+	var silent []string
+	for _, name := range slices.Sorted(maps.Keys(w.members)) {
+		switch a := v.Peers[name].Answer; {
+		case !hasAnswer(v, name, v.Vacancy.Since):
+			return "{member} may still be the primary"
+		case !a.Reachable:
+			silent = append(silent, name)
+		case !state.DeniesWriting(&a, w.mayRestart):
+			return name + " reports that it is the primary"
+		case a.FailsafeActive && len(assumedStopped(v)) > 0:
+			return name + " has accepted a leader in failsafe mode less than ttl ago"
+		}
+	}
+	if len(silent) == 0 {
+		return "{member} may still be the primary"
+	}
+	return fmt.Sprintf("%s may still be the primary (hint: if PostgreSQL and the agent are down there, "+
+		"tanistctl failover --candidate %s --assume-stopped %s promotes this node, and may lose commits)",
+		strings.Join(silent, " or "), v.Self.Name, strings.Join(silent, ","))
+}
+
+// haveAllAnswered reports whether a poll of each member has ended, with or without a response.
+func (w writers) haveAllAnswered(v *state.View) bool {
+	for name := range w.members {
+		if !hasAnswer(v, name, w.since) {
+			return false
+		}
+	}
+	return true
 }
 
 // isDeniedBy reports whether the member has denied in time that it writes. Silence is no denial

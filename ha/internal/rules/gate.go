@@ -118,28 +118,6 @@ func startsStandbyCluster(_ time.Time, v *state.View) bool {
 	return v.Settings.StandbyCluster && v.Internal.CacheWasEmpty && v.Store.Cluster.Initialize == nil
 }
 
-// isFailoverCandidate reports whether an operator's request to fail over to this node is in force.
-func isFailoverCandidate(now time.Time, v *state.View) bool {
-	return isRequestedCandidate(now, v) && v.Store.Cluster.Failover.Leader == "" && whyFailoverIsOver(now, v) == ""
-}
-
-// whyFailoverIsOver is empty while the request in /failover may waive checks. The operator has
-// judged one situation: the vacancy at that time, or the one after the leader at that time. The
-// versions of the keys show whether that has passed, whichever program wrote the request.
-func whyFailoverIsOver(now time.Time, v *state.View) string {
-	const lifetime = 10 // in W; a candidate that needs longer to start has to be named again
-	c := &v.Store.Cluster
-	switch f := c.Failover; {
-	case !v.RequestDue(now, f) || f.Leader != "":
-	case max(c.Reserved.Version, c.HistoryVersion) > f.Version && v.IsVacant() &&
-		(v.Vacancy.LastName != f.Candidate || v.Vacancy.Unseen): // the candidate may try again
-		return "there has been a new leader since it was requested"
-	case !v.Before(now, v.RequestSeen.Add(lifetime*v.LongestTTL(now))):
-		return "it was not carried out within ten times ttl"
-	}
-	return ""
-}
-
 // writerRules are the list of possible writers: the members that may still accept writes although
 // there is no leader key. It is empty after an ordinary expiry of the key, because the guard has
 // stopped the last leader by then. Each row is one reason why that may not be true.
@@ -184,19 +162,26 @@ func vacantPromised(now time.Time, v *state.View) writers {
 
 // vacantNotInFailsafe waits for every member of /failsafe to report that it is not a primary, if
 // this node is not listed there: a leader that is cut off from the DCS does not ask for its
-// promise. An operator who knows that none of them can accept writes may delete that key.
-func vacantNotInFailsafe(_ time.Time, v *state.View) writers {
+// promise. A manual failover is refused meanwhile, unless it names each silent member with
+// --assume-stopped. That counts only while no member reports a leader in failsafe mode.
+func vacantNotInFailsafe(now time.Time, v *state.View) writers {
 	all := failsafeVoters(v)
 	if !isUnlisted(all, v.Self.Name) {
 		return writers{}
 	}
-	w := writers{members: failsafeMembers(v), since: v.Vacancy.Since, mayRestart: true,
-		why: "this node is not in /failsafe, and {member} may still be the primary in failsafe mode without " +
-			"contacting this node (if you are sure that it is not, delete /failsafe by hand)"}
-	if !maps.Equal(all, v.Store.Cluster.Failsafe) { // there is no key that an operator could delete
+	w := writers{members: failsafeMembers(v), since: v.Vacancy.Since, mayRestart: true}
+	if !maps.Equal(all, v.Store.Cluster.Failsafe) {
 		w.operator = true
 		w.why = "this node was not in /failsafe when the DCS lost that key, and {member} may still be the primary " +
 			"in failsafe mode (if you are sure that it is not: tanistctl failover --candidate " + v.Self.Name + ")"
+		return w
+	}
+	if isFailoverCandidate(now, v) {
+		w.since, w.assumable = latest(w.since, v.RequestSeen), true
+	}
+	w.why = "this node is not in /failsafe, and " + w.whoMayLeadInFailsafeMode(v)
+	if w.assumable && w.haveAllAnswered(v) && !wasReleasedForUs(now, v) {
+		w.refusal = w.why
 	}
 	return w
 }
@@ -208,7 +193,7 @@ func vacantFailsafeStart(now time.Time, v *state.View) writers {
 		return writers{}
 	}
 	return writers{members: failsafeMembers(v), since: v.Self.Started, mayRestart: true,
-		until: v.Self.Started.Add(v.LongestTTL(now)),
+		until: v.Self.Started.Add(v.LongestTTL(now)), assumable: isUnlisted(v.Store.Cluster.Failsafe, v.Self.Name),
 		why: "this node may have accepted a leader in failsafe mode before this agent started, and {member} may " +
 			"be that leader"}
 }
@@ -321,7 +306,7 @@ func vacantResumed(now time.Time, v *state.View) writers {
 }
 
 // check waits until the entry is released: by its deadline, by an operator if it allows that, or by
-// the denial of each of its members.
+// the denial of each of its members. Where the entry allows it, --assume-stopped replaces a denial.
 func (r writerRule) check(now time.Time, v *state.View) Verdict {
 	w := r.entry(now, v)
 	switch {
@@ -340,8 +325,7 @@ func (r writerRule) check(now time.Time, v *state.View) Verdict {
 	case needsObservationAfterHandover(now, v):
 		return act("the leader has handed over to us: has this node received all of its WAL?", state.Observe{})
 	case refusal != "":
-		return act("the failover is refused: "+refusal,
-			state.ClearFailover{Version: v.Store.Cluster.Failover.Version, Why: refusal})
+		return refuseFailover(v, refusal)
 	case len(polls) > 0:
 		return act(why, polls...)
 	}
@@ -377,13 +361,6 @@ func whyMustNotWrite(now time.Time, v *state.View) string {
 		return "the guard is not armed"
 	}
 	return ""
-}
-
-func vacantIDs(names string) (ids []state.RuleID) {
-	for name := range strings.FieldsSeq(names) {
-		ids = append(ids, state.RuleID("vacant."+name))
-	}
-	return ids
 }
 
 func writerIDs() (ids []state.RuleID) {

@@ -21,6 +21,9 @@ func whyRequestInvalid(now time.Time, v *state.View, f *dcs.Failover) (text, why
 		return "the request is done: this node is the leader", "done"
 	case f.Leader != "" && f.Leader != v.Self.Name:
 		return "the request names another leader: " + f.Leader, "leader name does not match"
+	case f.AssumeStopped != "":
+		return "--assume-stopped is for a cluster without a leader, and " + v.Self.Name + " is the leader",
+			"there is a leader"
 	case !v.RequestDue(now, f):
 		return "", ""
 	case f.Candidate == "" && f.Site != "":

@@ -67,7 +67,7 @@ func electionRules() []Rule {
 			if why := waiverOf(now, v, "", r.ID); why != "" {
 				return pass(why)
 			}
-			return r.Check(now, v)
+			return refuseInsteadOfWaiting(now, v, r.ID, r.Check(now, v))
 		}
 	}
 	return all

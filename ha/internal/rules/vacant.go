@@ -26,6 +26,7 @@ func vacantApplies(_ time.Time, v *state.View) (bool, string) {
 // vacantFailoverExpired clears a manual failover after ten times W, or if there has been a new
 // leader since it was requested. The operator accepted the loss of commits for an earlier
 // situation. A candidate that runs Patroni or an earlier release would still act on the request.
+// A request is also cleared if a member comes back that was absent, or was assumed to be stopped.
 func vacantFailoverExpired(now time.Time, v *state.View) Verdict {
 	f, why := v.Store.Cluster.Failover, whyFailoverIsOver(now, v)
 	if why == "" || v.Store.Urgent {

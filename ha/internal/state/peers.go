@@ -34,6 +34,8 @@ type PeerInternal struct {
 	BacklogShrank time.Time `json:",omitzero"` // when LeastBacklog last fell
 	// Denied is since when, in this vacancy, each of its responses has denied that it writes.
 	Denied time.Time `json:",omitzero"`
+	// Reached is when the last poll began to which it responded.
+	Reached time.Time `json:",omitzero"`
 }
 
 // UnreachableAnswerMaxAge is how long the result of a failed poll stays valid. Such a poll takes
@@ -64,6 +66,9 @@ func (p *PeerView) recordAnswer(now time.Time, e *PeerAnswered) {
 	}
 	if !p.Answer.Reachable || p.Answer.StartID != a.StartID || hasGap {
 		p.Internal.Answering = now
+	}
+	if a.Reachable {
+		p.Internal.Reached = e.Sent
 	}
 	// A replay that only keeps pace, as a delayed one does, would be waited for without end.
 	const step = 1 << 20

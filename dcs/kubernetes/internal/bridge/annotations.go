@@ -92,11 +92,14 @@ func (fs fields) decode(annotations map[string]string) []byte {
 	return value
 }
 
-// failover adds our own field to Patroni's. Patroni leaves an annotation that it does not know when
-// it writes the next request, so the annotation names the request that it belongs to.
+// failover adds our own fields to Patroni's. Patroni leaves an annotation that it does not know
+// when it writes the next request, so each one names the request that it belongs to.
 type failover struct{ fields }
 
-const allowSlotLoss = "tanist_allow_slot_loss"
+const (
+	allowSlotLoss = "tanist_allow_slot_loss"
+	assumeStopped = "tanist_assume_stopped" // its annotation has the whole request
+)
 
 func (f failover) encode(value []byte) api.Changes {
 	changes := f.fields.encode(value)
@@ -104,11 +107,18 @@ func (f failover) encode(value []byte) api.Changes {
 	if changes[allowSlotLoss] = nil; (fields{{allowSlotLoss, false}}).encode(value).Values()[allowSlotLoss] == "true" {
 		changes.Set(allowSlotLoss, string(request))
 	}
+	if changes[assumeStopped] = nil; (fields{{assumeStopped, true}}).encode(value).Values()[assumeStopped] != "" {
+		changes.Set(assumeStopped, string(value))
+	}
 	return changes
 }
 
 func (f failover) decode(annotations map[string]string) []byte {
 	request := f.fields.decode(annotations)
+	if own := []byte(annotations[assumeStopped]); request != nil &&
+		sameValue(f.fields.decode(f.fields.encode(own).Values()), request) {
+		return own
+	}
 	if request == nil || annotations[allowSlotLoss] != string(request) {
 		return request
 	}
