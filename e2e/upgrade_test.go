@@ -110,9 +110,7 @@ func (u *upgrade) play() {
 // replacePrograms restarts a standby cleanly with other programs.
 func (u *upgrade) replacePrograms(n *testcluster.Node, to testcluster.Programs) {
 	u.t.Helper()
-	u.must(n.Install(to))
-	u.mustDo(n.Stop)
-	u.must(n.Start())
+	u.restartNodeWith(n, to)
 	u.awaitHealthy()
 }
 

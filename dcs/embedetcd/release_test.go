@@ -20,9 +20,13 @@ import (
 // killed while it led, after a restart; a second member key and a request for a switchover were put
 // by hand. Format 2 is of 0.2.0: two nodes in synchronous and failsafe mode, with a permanent slot,
 // killed after two switchovers and with a third one scheduled. Formats 3 and 4 are the same of
-// 0.3.0 and 0.4.0, with a logical slot too.
+// 0.3.0 and 0.4.0, with a logical slot too. Format 5 is the same of 0.5.0, with sites and a
+// verified backup. That cluster was then restored, and later upgraded with a keeper; its data were
+// taken before each --finish.
 func TestDataOfAnEarlierRelease(t *testing.T) {
-	for _, name := range []string{"release-1", "release-2", "release-3", "release-4"} {
+	for _, name := range []string{
+		"release-1", "release-2", "release-3", "release-4", "release-5", "release-5-restored", "release-5-keeper",
+	} {
 		t.Run(name, func(t *testing.T) { openReleased(t, "testdata/"+name) })
 	}
 }

@@ -11,9 +11,9 @@ test-kubernetes: packages-test $(APISERVER)
 # What the two commands above run, as DIRECTORY.TEST.
 KUBERNETES_TESTS := ^internal/testing/kubetest\.|^dcs/kubernetes[./]|^(packaging|e2e)\.Test(Kubernetes|Manifests)
 
-## rolling upgrades from each release, on each store (RELEASE=c1d8c39)
+## rolling upgrades from each release, on each store (RELEASE=c1d8c39; with a keeper if PG_BINS=DIR15:DIR17)
 test-upgrade: packages-test tools $(APISERVER) $(RELEASE:%=bin/release/%/tanist)
-	CI=true TIER=all TANIST_RELEASE=$(RELEASE_DIRS) $(GOTEST) -timeout 0 -count=1 -v -run TestUpgrade ./e2e
+	CI=true TIER=all TANIST_RELEASE=$(RELEASE_DIRS) PG_BINS= UPGRADE_BINS="$(PG_BINS)" $(GOTEST) -timeout 0 -count=1 -v -run TestUpgrade ./e2e
 
 ## the tests that run PostgreSQL, on other versions (PG_BINS=DIR:DIR)
 test-majors: packages-test tools

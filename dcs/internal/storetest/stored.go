@@ -18,12 +18,16 @@ func CheckStored(t testing.TB, c dcs.Cluster, file string) {
 	for _, m := range c.Members {
 		members[m.Name] = m.Data
 	}
-	got, err := json.MarshalIndent(map[string]any{
+	keys := map[string]any{
 		"initialize": c.Initialize.SystemID, "leader": c.Leader.Name, "members": members,
 		"config": c.Config.Raw, "status": c.Status,
 		"history": c.History, "failover": c.Failover, "problems": c.Problems,
 		"sync": c.Sync, "failsafe": c.Failsafe, "events": c.Events, "reserved": c.Reserved,
-	}, "", "  ")
+	}
+	if c.Verified != nil || c.Restore != nil || c.Upgrade != nil { // since 0.5.0
+		keys["verified"], keys["restore"], keys["upgrade"] = c.Verified, c.CurrentRestore(), c.CurrentUpgrade()
+	}
+	got, err := json.MarshalIndent(keys, "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,12 +25,12 @@ func accessTraits() []Trait {
 		{
 			Name: "secret", About: "the same from tls.secret, which leaves an external store as it is",
 			choice: "kind of TLS", apply: applySecret,
-			excludes: map[string]string{"predecessor": "only 0.4.0 or later reads that key"},
+			excludes: originsBefore("0.4.0"),
 		},
 		{
 			Name: "password-files", About: "the passwords of the superuser and of replication come from files",
 			apply:    applyPasswordFiles,
-			excludes: map[string]string{"predecessor": "only 0.5.0 or later reads those keys"},
+			excludes: originsBefore("0.5.0"),
 		},
 		{
 			Name: "hba-bootstrap", About: "access rules from bootstrap.pg_hba, as without such a trait",

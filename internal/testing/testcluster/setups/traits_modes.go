@@ -23,7 +23,7 @@ func modeTraits() []Trait {
 		synchronousTrait("quorum-strict", "quorum", true),
 		{
 			Name: "sites", About: "a site for each member, and remote_only in synchronous mode", apply: applySites,
-			excludes: map[string]string{"predecessor": "only 0.5.0 or later reads those keys"},
+			excludes: originsBefore("0.5.0"),
 		},
 		{Name: "failsafe", About: "failsafe_mode", apply: applyFailsafe},
 		{Name: "remove-data", About: "both remove_data_directory_* settings", apply: applyRemoveData},

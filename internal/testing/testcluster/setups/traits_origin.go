@@ -36,7 +36,20 @@ func originTraits() []Trait {
 		patroni, first, second,
 		originTrait("from-0.3.0", "858ce62f", (*setup).upgrade),
 		originTrait("from-0.4.0", "a7129f04", (*setup).upgrade),
+		originTrait("from-0.5.0", "7e98a92a", (*setup).upgrade),
 	}
+}
+
+// originsBefore excludes the predecessors that do not read the keys of a trait.
+func originsBefore(release string) map[string]string {
+	excludes := map[string]string{}
+	for _, origin := range originTraits() {
+		if origin.Name == "from-"+release {
+			break
+		}
+		excludes[origin.Name] = "only " + release + " or later reads its keys"
+	}
+	return excludes
 }
 
 func originTrait(name, predecessor string, move action) Trait {
