@@ -100,6 +100,8 @@ type (
 	EndHandover = state.EndHandover
 	// ForgetClaim forgets the right to bootstrap the cluster.
 	ForgetClaim = state.ForgetClaim
+	// AbortUpgrade ends this member's part in the major upgrade.
+	AbortUpgrade = state.AbortUpgrade
 	// SetSyncNames sets the wanted value of synchronous_standby_names. Without Managed, the user's
 	// own value applies again.
 	SetSyncNames = state.SetSyncNames

@@ -17,7 +17,7 @@ const checkpointInterrupted = "other work on the server goes first"
 func (m *Machine) request(now time.Time, id uint64, a Action) (Request, bool) {
 	call := &m.view.Internal.CheckpointCall
 	switch x := a.(type) {
-	case EndHandover, ForgetClaim, SetSyncNames, SetOrder, ScheduleRestart:
+	case EndHandover, ForgetClaim, AbortUpgrade, SetSyncNames, SetOrder, ScheduleRestart:
 		return Request{}, false // they concern the view alone
 	case RunCheckpoint:
 		if call.ID != 0 {

@@ -196,7 +196,7 @@ func isNoteworthy(do []Action) bool {
 		case EndDrain:
 			return a.Late
 		case RunTask, RunCheckpoint, CancelTask, KillServer, AcquireKey, ReleaseKey, ClaimInitialize, DropInitialize,
-			ClearFailover, EndHandover, SetOrder, ScheduleRestart, Quit:
+			ClearFailover, EndHandover, SetOrder, ScheduleRestart, AbortUpgrade, Quit:
 			return true
 		}
 	}

@@ -27,7 +27,7 @@ var (
 		ha.PollPeer{}, ha.AwaitPeer{}, ha.PromptPeer{}, ha.AskFailsafe{}, ha.EndDrain{},
 		ha.ArmFence{}, ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
 		ha.EndHandover{}, ha.ForgetClaim{}, ha.SetSyncNames{}, ha.SetOrder{}, ha.ScheduleRestart{},
-		ha.Reply{}, ha.Quit{}, ha.RunCheckpoint{},
+		ha.Reply{}, ha.Quit{}, ha.RunCheckpoint{}, ha.AbortUpgrade{},
 	)
 	commands = typesByName[ha.Command](
 		ha.Look{}, ha.Refresh{}, ha.Await{}, ha.Failsafe{}, ha.Restart{}, ha.CancelRestart{}, ha.Reinitialize{},

@@ -9,8 +9,9 @@ import (
 )
 
 // parseUpgrading: [at LSN] [has-checkpoint] [working] [built] [failed] [committing] [rollback]
-// [MEMBER STEP]: a request in which a leads, b links its files and c keeps its old data. The words
-// say what this node knows or has, and what the members have published.
+// [committed] [late] [since TIME] [MEMBER STEP]: a request in which a leads, b links its files and
+// c keeps its old data. The words say what this node knows or has, and what the members have
+// published.
 func parseUpgrading(s *situationBuilder, w *wordScanner) {
 	const id = "u1"
 	v := &s.v
@@ -22,6 +23,7 @@ func parseUpgrading(s *situationBuilder, w *wordScanner) {
 	if c.UpgradeRequest, *u = r, (state.UpgradeView{ID: id, Since: v.Local.Sent}); c.Leader != nil {
 		r.Leader, r.Session, r.Reserved = c.Leader.Meta.Created, c.Leader.Meta.Session, c.Reserved.Version
 	}
+	v.Local.Obs.Upgrade = &postgres.StagedUpgrade{ID: id, Stage: postgres.UpgradeChecked}
 	if c.Config != nil {
 		r.Config = c.Config.Version
 	}
@@ -36,6 +38,13 @@ func parseUpgrading(s *situationBuilder, w *wordScanner) {
 			v.Local.Obs.Upgrade = &postgres.StagedUpgrade{ID: id, Stage: postgres.UpgradeBuilt}
 		case x == "failed":
 			u.Problem, u.FailedAt = "b has left the cluster", v.Store.Sent
+		case x == "committed":
+			*u = state.UpgradeView{}
+		case x == "late":
+			u.IsLate = true
+		case x == "since":
+			u.Since = w.time()
+			u.StoppedAt = u.Since
 		case x == "committing":
 			u.MayCommit = true
 		case x == "working":
@@ -46,6 +55,9 @@ func parseUpgrading(s *situationBuilder, w *wordScanner) {
 			r.Upgrade.Rollback, *u = true, state.UpgradeView{}
 		case c.Member(x) != nil:
 			c.Member(x).Data.TanistUpgrade = dcs.UpgradeProgress{ID: id, Step: dcs.UpgradeStep(w.next())}
+			if p := &c.Member(x).Data.TanistUpgrade; p.Step == dcs.UpgradeFailed {
+				p.Problem = x + ": the disk is full"
+			}
 		default:
 			w.failUnknownWord(x)
 		}

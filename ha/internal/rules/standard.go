@@ -14,6 +14,7 @@ func Standard() []Section {
 	return []Section{
 		{Name: "authority", Applies: authorityApplies, Rules: authorityRules, Beside: true},
 		{Name: "watchdog", Applies: watchdogApplies, Rules: watchdogRules, Beside: true},
+		{Name: "abort", Applies: abortApplies, Rules: abortRules},
 		{Name: "pulse", Applies: always, Rules: pulseRules, Beside: true, Custom: evenPaused},
 		{Name: "drain", Applies: drainApplies, Rules: drainRules, Beside: true, Custom: evenPaused},
 		{Name: "pause", Applies: pauseApplies, Rules: pauseRules, Beside: true, Custom: evenPaused},

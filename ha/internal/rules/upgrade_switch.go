@@ -60,7 +60,7 @@ func upgradeWorking(_ time.Time, v *state.View) Verdict {
 	}
 	builds := v.RunsUpgradeStep(postgres.UpgradeConvert) || v.RunsUpgradeStep(postgres.UpgradeLink)
 	if why := v.Internal.Upgrade.Problem; builds && why != "" && t.Cancelled == "" {
-		return act("giving up the major upgrade: "+why, state.CancelTask{Task: t.ID, Cause: why}).asFailure()
+		return act("the major upgrade was given up: cancelling its work", state.CancelTask{Task: t.ID, Cause: why})
 	}
 	return waitBecause("major upgrade: "+string(t.Task.Upgrade.Step)+" in progress", t.Text).until(upgradeDeadline(v))
 }
@@ -232,7 +232,6 @@ func upgradeStop(now time.Time, v *state.View) Verdict {
 		return pass("no primary has to stop for a major upgrade")
 	}
 	if name := firstBehind(v, r, func(_ string, s dcs.UpgradeStep) bool { return s != "" }); name != "" {
-		v.Before(now, v.Internal.Upgrade.Since.Add(v.Settings.TTL))
 		return pass(why + ", and " + name + " has not seen that yet")
 	}
 	return stopToSwitchVersion(now, v, why)
@@ -271,7 +270,7 @@ func upgradeConvert(now time.Time, v *state.View) Verdict {
 // upgradeCommit records the new system identifier in the DCS and releases the leader key, in one
 // transaction. It waits until each standby has built its new data directory, and the standby that
 // keeps its old data has all WAL. From then on, no member becomes the leader with the old data.
-func upgradeCommit(now time.Time, v *state.View) Verdict {
+func upgradeCommit(_ time.Time, v *state.View) Verdict {
 	r := leadsUpgrade(v)
 	if r == nil || !v.HasBuilt(r.Upgrade.ID) {
 		return pass("pg_upgrade has not been run here")
@@ -281,7 +280,6 @@ func upgradeCommit(now time.Time, v *state.View) Verdict {
 	}
 	switch name := firstBehind(v, r, isDone); {
 	case name != "":
-		v.Before(now, v.Internal.Upgrade.StoppedAt.Add(v.Settings.TTL))
 		return wait("major upgrade: waiting for %s", name).until(upgradeDeadline(v))
 	case v.Store.Urgent || v.Lease.State != state.LeaseHeld:
 		return act("is the major upgrade still requested?", state.LoadCluster{})
@@ -317,7 +315,6 @@ func upgradeLink(now time.Time, v *state.View) Verdict {
 	case !u.HasCheckpoint:
 		return waitAndObserve(now, v, awaitPollInterval, "major upgrade: waiting for the leader's shutdown checkpoint")
 	case !links || v.HasBuilt(u.ID) || leader == nil || leader.Data.TanistUpgrade.Step != dcs.UpgradeBuilt:
-		v.Before(now, upgradeDeadline(v))
 		return wait("major upgrade: waiting for %s", r.Upgrade.Member)
 	case !v.HasData():
 		return waitAndObserve(now, v, state.RetryInterval, "major upgrade: "+v.Local.Obs.Problem)

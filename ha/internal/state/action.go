@@ -170,6 +170,8 @@ type (
 	EndHandover struct{ Why string }
 	// ForgetClaim forgets the right to bootstrap the cluster.
 	ForgetClaim struct{}
+	// AbortUpgrade ends this member's part in the major upgrade.
+	AbortUpgrade struct{ Why string }
 	// SetSyncNames sets the wanted value of synchronous_standby_names. Without Managed, the user's
 	// own value applies again.
 	SetSyncNames struct {
@@ -285,6 +287,8 @@ func (EndHandover) lane() Lane { return LaneNow }
 
 func (ForgetClaim) lane() Lane { return LaneNow }
 
+func (AbortUpgrade) lane() Lane { return LaneNow }
+
 func (SetOrder) lane() Lane { return LaneNow }
 
 func (ScheduleRestart) lane() Lane { return LaneNow }
@@ -357,6 +361,9 @@ func (Quit) Name() string { return "quit" }
 func (EndHandover) Name() string { return "end hand-over" }
 
 func (ForgetClaim) Name() string { return "forget claim" }
+
+// Name implements [Action].
+func (AbortUpgrade) Name() string { return "abort upgrade" }
 
 func (SetOrder) Name() string { return "set order" }
 
