@@ -42,7 +42,7 @@ func isServedByOther(v *state.View) bool {
 func isLaterVacancy(first *dcs.Event, v *state.View) bool {
 	events := v.Store.Cluster.Events
 	hasHadPrimary := v.WroteUntil.After(first.At) || len(events) > 0 && events[len(events)-1].At.After(first.At)
-	return !first.At.IsZero() && v.Vacancy.Since.After(first.At) && !v.Vacancy.Unseen && !hasHadPrimary
+	return !first.At.IsZero() && v.Vacancy.Since.After(first.At) && !rules.MayHaveMissedLeader(v) && !hasHadPrimary
 }
 
 // sinceOutage makes the event of our change of leader begin where the outage began.

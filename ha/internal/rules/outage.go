@@ -26,12 +26,21 @@ func WroteUntil(now time.Time, v *state.View) time.Time {
 // PublishedWroteUntil is [state.View.WroteUntil] as the member key has it.
 func PublishedWroteUntil(v *state.View) uint64 { return uint64(max(v.WroteUntil.UnixMilli(), 0)) }
 
+// MayHaveMissedLeader reports whether a member may have led since the last leader that we saw. The
+// commit of a restore or an upgrade writes the same keys as an acquire, and does not count.
+func MayHaveMissedLeader(v *state.View) bool {
+	c := &v.Store.Cluster
+	isUpgraded := v.CurrentUpgrade() != nil && !c.LedSinceUpgrade()
+	isRestored := v.CurrentRestore() != nil && !c.LedSinceRestore()
+	return v.Vacancy.Unseen && !isUpgraded && !isRestored
+}
+
 // outageStart is when the former leader last accepted writes, or zero if that is unknown. If it did
 // not say so itself, estimated is true, and the result is its last sign of life.
 func outageStart(v *state.View, silent bool) (at time.Time, estimated bool) {
 	last := &v.Vacancy
 	switch {
-	case last.Unseen || last.LastName == "" || last.Since.IsZero():
+	case MayHaveMissedLeader(v) || last.LastName == "" || last.Since.IsZero():
 		return time.Time{}, false
 	case last.LastName == v.Self.Name:
 		return v.WroteUntil, false
