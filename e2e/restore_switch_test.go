@@ -229,11 +229,7 @@ func TestRestoreWithoutData(t *testing.T) {
 	}
 }
 
-func (b *backedUp) checkRestoreWithoutData() {
-	b.backUp()
-	b.query(b.leader, "create table orders as select generate_series(1, 1000) n")
-	b.query(b.leader, "alter role replicator nologin")
-	b.archive("last")
+func (b *backedUp) loseAllData() {
 	for _, n := range b.Nodes {
 		b.mustDo(n.KillHost)
 		b.must(os.RemoveAll(n.DataDir))
@@ -243,6 +239,14 @@ func (b *backedUp) checkRestoreWithoutData() {
 		out, _, _ := b.Ctl(b.t.Context(), "explain")
 		return strings.Count(out, "tanistctl restore --to latest") >= len(b.Nodes), out
 	})
+}
+
+func (b *backedUp) checkRestoreWithoutData() {
+	b.backUp()
+	b.query(b.leader, "create table orders as select generate_series(1, 1000) n")
+	b.query(b.leader, "alter role replicator nologin")
+	b.archive("last")
+	b.loseAllData()
 	checkContains(b.t, b.ctl("restore", "--to", "latest", "--force"), "Standbys that will be cloned: n2")
 	b.awaitHealthy()
 	for _, n := range b.Nodes {

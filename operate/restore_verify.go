@@ -46,13 +46,15 @@ type RestoredCopy struct {
 	Checks     []string // what was checked, for people
 	Warnings   []string // what the copy unexpectedly lacks, for people
 	Conninfo   string   // connects to a copy that was kept, on the member's host
+	// ToolWarnings are those of the backup tool, of restore_command and of the copy's server.
+	ToolWarnings []string
 }
 
 func copyOf(r *memberRestore) RestoredCopy {
 	got := r.status.Result
 	return RestoredCopy{
 		Member: r.member.Name, LastCommit: got.LastCommit, End: got.End, Took: got.Took, Checks: got.Checks,
-		Warnings: got.Warnings, Conninfo: got.Conninfo,
+		Warnings: got.Warnings, Conninfo: got.Conninfo, ToolWarnings: got.ToolWarnings,
 	}
 }
 

@@ -194,7 +194,7 @@ func (a *app) printRestored(c operate.RestoredCopy) {
 	for _, check := range c.Checks {
 		fmt.Fprintf(a.out, "  checks:      %s\n", check)
 	}
-	for _, warning := range c.Warnings {
+	for _, warning := range slices.Concat(c.ToolWarnings, c.Warnings) {
 		fmt.Fprintf(a.out, "Warning: %s\n", warning)
 	}
 }

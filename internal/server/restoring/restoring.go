@@ -191,6 +191,8 @@ type Result struct {
 	Checks     []string          `json:"checks,omitempty"`   // those that have passed, for people
 	Warnings   []string          `json:"warnings,omitempty"` // what the copy lacks, for people
 	Conninfo   string            `json:"conninfo,omitempty"` // of a copy that keeps running
+	// ToolWarnings are those of the backup tool, of restore_command and of the copy's server.
+	ToolWarnings []string `json:"tool_warnings,omitempty"`
 	// Stop is PostgreSQL's description of the record at which the replay has reached its target.
 	Stop   string  `json:"stop,omitempty"`
 	Branch *Branch `json:"branch,omitempty"` // for the purpose Lead

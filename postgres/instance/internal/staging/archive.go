@@ -6,20 +6,21 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/server/restoring"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
 // archiveDelay is how long a completed segment may take to appear in the archive. Barman takes new
 // files in once a minute.
 const archiveDelay = 90 * time.Second
+
+// archivePatience is how long the archive may fail before a restore does.
+const archivePatience = 2 * time.Minute
 
 // segmentStart is the beginning of the segment that holds l.
 func (j *job) segmentStart(l postgres.LSN) postgres.LSN {
@@ -62,7 +63,7 @@ func (j *job) fetchSegment(ctx context.Context, l postgres.LSN) error {
 	if err != nil {
 		return err
 	}
-	return j.fetch(ctx, name)
+	return j.archive.try(ctx, name, fetchedFile)
 }
 
 // fetchHistory returns the history of the job's timeline, as far as the replay needs it.
@@ -70,7 +71,7 @@ func (j *job) fetchHistory(ctx context.Context) (postgres.History, error) {
 	if j.Timeline <= 1 || j.staysOnTimeline() {
 		return nil, nil
 	}
-	if err := j.fetch(ctx, postgres.HistoryFileName(j.Timeline)); err != nil {
+	if err := j.archive.try(ctx, postgres.HistoryFileName(j.Timeline), fetchedFile); err != nil {
 		return nil, err
 	}
 	raw, errRead := os.ReadFile(j.data.Under(fetchedFile))
@@ -95,32 +96,33 @@ func (j *job) supplyHistory(ctx context.Context) error {
 
 // freeTimeline is the first of two numbers that the archive does not have. The promotion after the
 // switch takes the second one, and does not ask the archive.
-func (j *job) freeTimeline(ctx context.Context) postgres.Timeline {
-	isUsed := func(t postgres.Timeline) bool { return j.fetch(ctx, postgres.HistoryFileName(t)) == nil }
-	t := j.NewTimeline
-	for isUsed(t) || isUsed(t+1) {
-		t++
+func (j *job) freeTimeline(ctx context.Context) (postgres.Timeline, error) {
+	first := j.NewTimeline
+	for t := first; t <= first+1; t++ {
+		switch missing, err := j.archive.fetch(ctx, postgres.HistoryFileName(t), fetchedFile); {
+		case err != nil:
+			return 0, fmt.Errorf("look for an unused timeline: %w", err)
+		case missing == nil:
+			first = t + 1
+		}
 	}
-	return t
+	return first, nil
 }
 
 // fetchedFile is the name that PostgreSQL gives to a restored file, and deletes before the next.
 const fetchedFile = "pg_wal/RECOVERYXLOG"
 
-// fetch runs restore_command as the private server would.
-func (j *job) fetch(ctx context.Context, name string) error {
-	if err := j.data.Remove(fetchedFile); err != nil {
-		return err
+// newFetcher needs the backup's pg_control.
+func (j *job) newFetcher() (*fetcher, error) {
+	f := &fetcher{
+		command: j.restoreCommand, dir: j.data.Path, output: j.file("restore_command.log"), env: j.environment(),
+		patience: archivePatience, warnings: j.warnings,
+		progress: func(text string) { j.update(func(st *restoring.Status) { st.Detail = redact.Text(text) }) },
 	}
-	keepAll := strings.Repeat("0", len(name))
-	line := strings.NewReplacer("%%", "%", "%p", fetchedFile, "%f", name, "%r", keepAll).Replace(j.restoreCommand)
-	c := program.Command{
-		Path: "/bin/sh", Args: []string{"-c", line}, Env: j.environment(), Dir: j.data.Path, EndWith: unix.SIGTERM,
-		Expendable: true,
+	if j.tool.name != custom {
+		f.missingStatus = 1
 	}
-	if err := c.Run(ctx); err != nil {
-		j.Log.Debug("the archive does not return a file", "file", name, "error", err)
-		return fmt.Errorf("restore_command does not return %s", name)
-	}
-	return nil
+	var err error
+	f.known, err = postgres.WALFileName(j.control.Timeline, j.control.Checkpoint, j.control.WALSegmentSize)
+	return f, err
 }

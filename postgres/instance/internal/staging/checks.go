@@ -175,11 +175,7 @@ func (j *job) readResult(ctx context.Context, server *privateServer) error {
 	}
 	last := history[len(history)-1]
 	j.result.End = postgres.Position{Timeline: last.Parent, LSN: last.LSN}
-	if at, name := server.log.lastRequest(); !j.Target.IsSet() && at < j.segmentStart(j.Until) {
-		return fmt.Errorf("the WAL replay ended at %s, but the cluster had reached %s: segment %s is missing from "+
-			"the archive, or damaged (hint: check archive_command, and take a new backup)", last.LSN, j.Until, name)
-	}
-	return nil
+	return j.checkArchiveEnd(ctx, server)
 }
 
 // halfDropped is the datconnlimit of a database whose DROP has begun, and was not committed.

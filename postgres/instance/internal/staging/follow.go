@@ -123,7 +123,7 @@ func (j *job) writeSegments(t postgres.Timeline, start postgres.LSN, wal []byte)
 // strict cluster would wait after the switch for up to max_wal_size of WAL to be replayed again.
 func (j *job) replayCheckpoint(ctx context.Context, fork postgres.Position) error {
 	again := *j
-	again.Timeline, again.Target, again.restoreCommand = fork.Timeline, restoring.Target{LSN: fork.LSN}, "exit 1"
+	again.Timeline, again.Target, again.archive = fork.Timeline, restoring.Target{LSN: fork.LSN}, nil
 	server, err := again.startServer(ctx)
 	if err != nil {
 		return err

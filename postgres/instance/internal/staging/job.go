@@ -19,6 +19,8 @@ type job struct {
 	settings       postgres.Settings
 	tool           tool
 	restoreCommand string
+	archive        *fetcher // nil until the backup is restored, and for a server that must not read it
+	warnings       *toolWarnings
 	control        *postgres.Control // of the backup, before the replay
 	result         restoring.Result
 }
@@ -28,7 +30,7 @@ func (s *Stager) newJob(ctx context.Context, r restoring.Request) (j *job, err e
 	if err := r.Validate(); err != nil {
 		return nil, err
 	}
-	j = &job{Stager: s, workspace: s.workspace(), Request: r}
+	j = &job{Stager: s, workspace: s.workspace(), Request: r, warnings: &toolWarnings{log: s.Log}}
 	j.settings, _ = s.Conf.Current()
 	if j.tool, err = newTool(j.settings.Backup, s.Conf.Scope); err != nil {
 		return nil, err
@@ -58,7 +60,7 @@ func (j *job) run(ctx context.Context) (restoring.Result, error) {
 		}
 		return j.replayAndCheck(ctx, began)
 	})
-	j.result.Took = time.Since(began)
+	j.result.Took, j.result.ToolWarnings = time.Since(began), j.warnings.all()
 	if err == nil && j.Purpose == restoring.Follow {
 		return j.result, nil // its copy waits for Branch
 	}
@@ -93,6 +95,9 @@ func (j *job) restoreBackup(ctx context.Context) (err error) {
 	if err := j.supplyHistory(ctx); err != nil {
 		return fmt.Errorf("copy the timeline history: %w", err)
 	}
+	if j.archive, err = j.newFetcher(); err != nil {
+		return err
+	}
 	return j.awaitArchive(ctx)
 }
 
@@ -100,7 +105,11 @@ func (j *job) restoreBackup(ctx context.Context) (err error) {
 func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 	j.step("replaying WAL")
 	if j.Purpose == restoring.Lead {
-		if err := j.data.ReserveTimeline(j.Timeline, j.freeTimeline(ctx)); err != nil {
+		timeline, err := j.freeTimeline(ctx)
+		if err == nil {
+			err = j.data.ReserveTimeline(j.Timeline, timeline)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -137,6 +146,7 @@ func (j *job) usePromoted(ctx context.Context, server *privateServer, began time
 	}
 	if j.Purpose == restoring.Keep {
 		j.result.Conninfo, j.result.Took = server.conninfo(j.Roles.Database).Format(), time.Since(began)
+		j.result.ToolWarnings = j.warnings.all()
 		j.finish(j.result, nil)
 		<-server.ended
 		return errors.New("the server of the copy has stopped")

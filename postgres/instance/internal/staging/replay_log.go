@@ -1,6 +1,7 @@
 package staging
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,36 +9,22 @@ import (
 	"sync"
 
 	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/postgres"
 )
-
-// fetchMark precedes each file name that the private server asks the archive for, in its log.
-// PostgreSQL does not log a request that fails, and takes it for the end of the WAL.
-const fetchMark = "tanist-fetches:"
 
 // replayLog follows the private server's log.
 type replayLog struct {
 	job *job
 
 	mu         sync.Mutex
-	furthest   postgres.LSN // the start of the last segment that was requested
-	segment    string       // its name on the newest timeline
-	fatal      string       // the first error that has ended the server
+	fatal      string // the first error that has ended the server
 	lastCommit string
+	lastRecord string // the LSN at which the last replayed record begins
 	stop       string // the record at which the replay has reached its target
 }
 
 func (l *replayLog) read(line string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, name, ok := strings.Cut(line, fetchMark); ok {
-		if _, at, err := postgres.ParseWALFileName(name, l.job.control.WALSegmentSize); err == nil && at > l.furthest {
-			l.furthest, l.segment = at, name
-			l.job.update(func(st *restoring.Status) { st.Detail = "segment " + name })
-		}
-		return
-	}
 	l.job.Log.Debug("output of the server of the copy", "line", redact.Text(line))
 	if at, ok := strings.CutPrefix(line, "LOG:  last completed transaction was at log time "); ok {
 		l.lastCommit = at
@@ -45,18 +32,24 @@ func (l *replayLog) read(line string) {
 	if at, ok := strings.CutPrefix(line, "LOG:  recovery stopping "); ok {
 		l.stop = at
 	}
+	if rest, ok := strings.CutPrefix(line, "LOG:  redo done at "); ok {
+		l.lastRecord, _, _ = strings.Cut(rest, " ")
+	}
 	level, text, _ := strings.Cut(line, ":  ")
+	if level == "WARNING" {
+		l.job.warnings.read("PostgreSQL", line)
+	}
 	isRefusal := strings.HasPrefix(text, "the database system is") // of a client
 	if (level == "FATAL" || level == "PANIC") && l.fatal == "" && !isRefusal {
 		l.fatal = redact.Text(text)
 	}
 }
 
-// lastRequest returns the start and the name of the last segment that was requested.
-func (l *replayLog) lastRequest() (postgres.LSN, string) {
+// lastReplayed is the recovery target at which another replay would stop where this one has ended.
+func (l *replayLog) lastReplayed() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.furthest, l.segment
+	return cmp.Or(l.lastRecord, "LSN")
 }
 
 // stopPoint is PostgreSQL's description of where the replay has reached its target, or "".
@@ -81,15 +74,22 @@ var restorePointHint = [2]string{"before configured recovery target", "if the re
 	"newest backup, name an older backup with --backup; otherwise it is misspelled, or not in the archive yet"}
 
 // failure explains why the server has ended during the replay. exit is the error of its process.
-func (l *replayLog) failure(exit error) error {
+func (l *replayLog) failure(exit error, feed *replayFeed) error {
+	missing, err := feed.outcome()
+	if err != nil {
+		return fmt.Errorf("the WAL replay has failed: %w", err)
+	}
+	_, segment := feed.lastRequest()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.fatal == "" {
 		return errors.Join(errors.New("the server of the copy has ended during the WAL replay"), exit)
 	}
 	text := l.fatal
-	if l.segment != "" {
-		text += "; the last segment that it asked the archive for is " + l.segment
+	if missing != nil {
+		text += "; " + missing.Error()
+	} else if segment != "" {
+		text += "; the last segment that it asked the archive for is " + segment
 	}
 	if l.lastCommit != "" {
 		text += "; the last replayed commit is from " + l.lastCommit

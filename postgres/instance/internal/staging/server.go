@@ -28,6 +28,7 @@ type privateServer struct {
 	job    *job
 	socket string // the folder of its socket
 	log    replayLog
+	feed   replayFeed
 	cancel context.CancelFunc
 	ended  chan struct{}
 	err    error // why it has ended; valid once ended is closed
@@ -52,19 +53,29 @@ func (j *job) startServer(ctx context.Context) (p *privateServer, err error) {
 			return nil, fmt.Errorf("create a directory for the socket: %w", err)
 		}
 	}
-	if err := p.writeFiles(); err != nil {
+	if err = p.writeFiles(); err == nil {
+		err = p.feed.open(j)
+	}
+	if err != nil {
 		p.removeSocket()
 		return nil, fmt.Errorf("configure the server of the copy: %w", err)
 	}
 	c := program.Command{
 		Path: j.data.Programs.Path(program.Postgres),
 		Args: []string{"-D", j.data.Path, "--config_file=" + j.file("postgresql.conf")},
-		Env:  j.environment(), Line: p.log.read, EndWith: unix.SIGQUIT, Expendable: true,
+		Env:  j.environment(), EndWith: unix.SIGQUIT, Expendable: true,
 	}
 	ctx, p.cancel = context.WithCancel(ctx)
+	c.Line = func(line string) {
+		if !p.feed.serve(ctx, line) {
+			p.log.read(line)
+		}
+	}
 	go func() {
 		defer close(p.ended)
 		p.err = c.Run(ctx)
+		p.cancel()
+		p.feed.close()
 	}()
 	return p, nil
 }
@@ -116,7 +127,7 @@ func (p *privateServer) settings() map[string]string {
 		"huge_pages": "off",
 		// An extension may be needed to replay its WAL, or to read its tables.
 		"shared_preload_libraries": j.settings.Parameters["shared_preload_libraries"],
-		"restore_command":          "echo " + fetchMark + "%f >&2; " + j.restoreCommand,
+		"restore_command":          askAgent,
 		"recovery_target_action":   "promote",
 	})
 	if j.Purpose == restoring.Follow {
@@ -144,13 +155,13 @@ func (p *privateServer) awaitPromotion(ctx context.Context) error {
 		}
 	}
 	<-p.ended
-	return p.log.failure(p.err)
+	return p.log.failure(p.err, &p.feed)
 }
 
 // awaitShutdown waits until the server has stopped at its recovery target.
 func (p *privateServer) awaitShutdown() error {
 	if <-p.ended; p.err != nil || p.log.stopPoint() == "" {
-		return p.log.failure(p.err)
+		return p.log.failure(p.err, &p.feed)
 	}
 	return nil
 }

@@ -97,7 +97,10 @@ func (t tool) command(j *job, args, env []string) program.Command {
 
 func (t tool) run(ctx context.Context, j *job, args, env []string) error {
 	c := t.command(j, args, env)
-	c.Line = func(line string) { j.Log.Info("output of the backup tool", "line", redact.Text(line)) }
+	c.Line = func(line string) {
+		j.Log.Info("output of the backup tool", "line", redact.Text(line))
+		j.warnings.read("the backup tool", line)
+	}
 	return c.Run(ctx)
 }
 

@@ -56,7 +56,7 @@ func TestToolDoesNotInheritFromTheMember(t *testing.T) {
 }
 
 func TestArgumentsAreQuotedForSSH(t *testing.T) {
-	j := &job{workspace: workspace{data: &datadir.Dir{}}}
+	j := &job{warnings: &toolWarnings{}, workspace: workspace{data: &datadir.Dir{}}}
 	got := tool{words: []string{"/usr/bin/ssh", "backup", "barman"}}.command(j, []string{"it's; a name"}, nil).Args
 	if want := []string{"backup", "barman", `'it'\''s; a name'`}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

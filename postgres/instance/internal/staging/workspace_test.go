@@ -133,7 +133,7 @@ func TestSecretsAreNotLogged(t *testing.T) {
 	l := replayLog{job: j}
 	l.read("FATAL:  fetch --password=hunter2 has failed")
 	j.finish(restoring.Result{}, errors.New("token=hunter2"))
-	if all := logged.String() + l.failure(nil).Error(); strings.Contains(all, "hunter2") ||
+	if all := logged.String() + l.failure(nil, &replayFeed{}).Error(); strings.Contains(all, "hunter2") ||
 		strings.Count(all, "***") != 3 {
 		t.Errorf("got %s", all)
 	}
