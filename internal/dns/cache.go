@@ -80,7 +80,7 @@ func (c *cache) begin(query []byte, server string) entry {
 	if e.running == nil {
 		f := &flight{began: time.Now(), done: make(chan struct{})}
 		e.running = f
-		go func() { c.finish(e, exchange(query, c.servers(server))) }()
+		go func() { c.correct(e, exchange(query, c.servers(server), func(r reply) { c.finish(e, r) })) }()
 	}
 	return *e
 }
@@ -88,7 +88,7 @@ func (c *cache) begin(query []byte, server string) entry {
 func (c *cache) finish(e *entry, r reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r.rank > 0 && !r.failed() && !hasRecords(r.response) && hasRecords(e.last) {
+	if r.isDoubtful() && hasRecords(e.last) {
 		r.response = e.last // a fallback server is often public, and does not know internal names
 	}
 	if !r.failed() {
@@ -97,6 +97,15 @@ func (c *cache) finish(e *entry, r reply) {
 	e.running.reply = r
 	close(e.running.done)
 	e.isSlow, e.running = time.Since(e.running.began) >= staleAfter, nil
+}
+
+// correct replaces a fallback server's empty answer with the late response of another, if any.
+func (c *cache) correct(e *entry, response []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if response != nil && !hasRecords(e.last) {
+		e.last = response
+	}
 }
 
 // makeRoom drops a random entry from a full cache. c.mu is held.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
 )
@@ -168,6 +170,35 @@ func TestNextServerCannotRemoveAName(t *testing.T) {
 		public.set(failure(code))
 		c.wantSettled("192.0.2.1")
 	}
+}
+
+func TestEmptyAnswerOfNextServerWaitsForTheFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const header = "ID\x81\x80\x00\x01\x00"
+		responses := []string{header + "\x01\x00\x00\x00\x00", header + "\x00\x00\x00\x00\x00"}
+		replies := make(chan reply, len(responses))
+		got, _ := firstUseful(replies, len(responses), func(rank int) {
+			if rank == 0 {
+				time.Sleep(notFoundDelay / 2)
+			}
+			replies <- reply{rank: rank, response: []byte(responses[rank])}
+		})
+		if got.rank != 0 {
+			t.Error("the empty answer was chosen")
+		}
+	})
+}
+
+func TestVeryLateFirstServerCorrectsTheNext(t *testing.T) {
+	late := make(chan struct{})
+	internal := newNameServer(t, after(late, address("192.0.2.1")))
+	c := newClient(t, internal, newNameServer(t, failure(dnsmessage.RCodeSuccess)))
+	if got, err := c.resolve(t.Context()); err == nil {
+		t.Fatalf("got %v before the response", got)
+	}
+	internal.set(silence(t))
+	close(late)
+	c.wantSettled("192.0.2.1")
 }
 
 func TestLastResponseOutlastsAnOutage(t *testing.T) {

@@ -12,9 +12,12 @@ import (
 const (
 	// headStart is how long a name server is queried alone, before the next one is queried too.
 	headStart = 200 * time.Millisecond
-	// notFoundDelay is how long earlier name servers may still contradict a later one's NXDOMAIN.
-	// The later one is often a public resolver that does not know internal names.
+	// notFoundDelay is how long earlier name servers may still contradict a later one's NXDOMAIN or
+	// empty answer. The later one is often a public resolver that does not know internal names.
 	notFoundDelay = time.Second
+	// correctionTimeout is how much longer they may do so for the benefit of the next lookup. The
+	// sum is the timeout of the C library.
+	correctionTimeout = 4 * time.Second
 	// resendInterval is the time after which a query or its response is considered lost. Two more
 	// attempts fit into notFoundDelay.
 	resendInterval = 400 * time.Millisecond
@@ -36,39 +39,58 @@ func (r reply) failed() bool {
 	return r.err != nil || responseCode(r.response) != noError && responseCode(r.response) != nameError
 }
 
-// exchange queries the servers in order, and returns the first useful reply, or else the last.
-func exchange(query []byte, servers []string) reply {
+// isDoubtful reports whether a fallback server has found nothing.
+func (r reply) isDoubtful() bool { return r.rank > 0 && !r.failed() && !hasRecords(r.response) }
+
+// exchange queries the servers in order, and calls finish with the first useful reply, or else the
+// last. If that reply is doubtful, it returns the records that another server still sends, or nil.
+func exchange(query []byte, servers []string, finish func(reply)) (correction []byte) {
 	ctx, cancel := context.WithTimeout(context.Background(), exchangeTimeout)
 	defer cancel()
 	replies := make(chan reply, len(servers))
+	r, pending := firstUseful(replies, len(servers), func(rank int) {
+		replies <- ask(ctx, query, servers[rank], rank)
+	})
+	if finish(r); !r.isDoubtful() {
+		return nil
+	}
+	defer time.AfterFunc(correctionTimeout, cancel).Stop()
+	for range pending {
+		if late := <-replies; !late.failed() && hasRecords(late.response) {
+			return late.response
+		}
+	}
+	return nil
+}
+
+// firstUseful starts up to count queries, and chooses one of their replies. It also returns how
+// many replies are still to come.
+func firstUseful(replies <-chan reply, count int, query func(rank int)) (chosen reply, pending int) {
 	began := time.Now()
-	var last, notFound reply
 	var acceptNotFound <-chan time.Time
-	for started, ended := 0, 0; ended < len(servers); {
+	for started := 0; started < count || pending > 0; {
 		var next <-chan time.Time
-		if rank := started; rank < len(servers) {
-			go func() { replies <- ask(ctx, query, servers[rank], rank) }()
-			started, next = started+1, time.After(headStart)
+		if started < count {
+			go query(started)
+			started, pending, next = started+1, pending+1, time.After(headStart)
 		}
 		select {
 		case <-next:
 		case <-acceptNotFound:
-			return notFound
-		case last = <-replies:
-			ended++
+			return chosen, pending
+		case r := <-replies:
+			pending--
 			switch {
-			case last.failed():
-			case responseCode(last.response) == noError || last.rank == 0:
-				return last
-			default:
-				notFound, acceptNotFound = last, time.After(notFoundDelay-time.Since(began))
+			case r.isDoubtful():
+				chosen, acceptNotFound = r, time.After(notFoundDelay-time.Since(began))
+			case !r.failed():
+				return r, pending
+			case acceptNotFound == nil:
+				chosen = r
 			}
 		}
 	}
-	if acceptNotFound != nil {
-		return notFound
-	}
-	return last
+	return chosen, 0
 }
 
 // ask sends query to one server until it responds or ctx ends.
