@@ -37,6 +37,7 @@ func loadFor(o Options, isWitness bool) (*Config, []Warning, error) {
 	}
 	root.Done()
 	c.applyTLS(isWitness)
+	c.checkRoles(r)
 	c.checkSettings(r)
 	c.checkSizes(r)
 	return c, sortWarnings(append(warnings, r.Warnings...)), document.JoinProblems(r.Problems)

@@ -50,6 +50,27 @@ func (c *Config) checkLogins(r *document.Reader, refuse bool) {
 	}
 }
 
+// checkRoles warns about roles that are defined twice. A role has only one password.
+func (c *Config) checkRoles(r *document.Reader) {
+	auth := c.PostgreSQL.Authentication
+	keys := []string{"superuser", "replication", "rewind"}
+	roles := []Credentials{auth.Superuser, auth.Replication, auth.Rewind}
+	for n, role := range roles {
+		conflicts := func(o Credentials) bool {
+			return o.Username == role.Username && o.Password != role.Password && o.Password != "" && role.Password != ""
+		}
+		if other := slices.IndexFunc(roles[:n], conflicts); other >= 0 {
+			r.Warn(keyPath("postgresql.authentication."+keys[n]),
+				"names the same role as "+keys[other]+", but another password, so one of the two logins fails",
+				"use two roles, or one password")
+		}
+		if slices.ContainsFunc(c.Bootstrap.Users, func(u User) bool { return u.Name == role.Username }) {
+			r.Ignore([]string{"bootstrap", "users", role.Username},
+				"is skipped, because postgresql.authentication."+keys[n]+" defines that role", "remove the entry")
+		}
+	}
+}
+
 // isFileSkipped reports whether libpq connects without the file of key because it does not exist.
 func isFileSkipped(o postgres.Conninfo, key string) bool {
 	needed := key == "sslrootcert" && libpq.RootFile(o) != ""

@@ -51,3 +51,15 @@ func TestLoginsThatCannotWork(t *testing.T) {
 		}
 	}
 }
+
+func TestRoleThatIsDefinedTwice(t *testing.T) {
+	const roles = "postgresql: {authentication: {superuser: {username: a, password: x}, replication: "
+	for text, want := range map[string]string{
+		roles + "{username: a, password: y}}}":                            "same role as superuser",
+		roles + "{username: b}}}\nbootstrap: {users: {b: {password: y}}}": "bootstrap.users.b: is skipped",
+	} {
+		if _, warnings, err := loadWithEnv(text); err != nil || !strings.Contains(fmt.Sprint(warnings), want) {
+			t.Errorf("%s: %v, %v", text, warnings, err)
+		}
+	}
+}

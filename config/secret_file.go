@@ -68,6 +68,7 @@ func readSecretFiles(r *document.Reader, isWitness bool) {
 	eachSecret(r.Tree.Values, nil, func(section map[string]any, path []string, key string) {
 		fileKey := key + secretfile.Suffix
 		if section[fileKey] == nil {
+			warnOfPath(r, below(path, key), section[key])
 			return
 		}
 		at := below(path, fileKey)
@@ -78,6 +79,9 @@ func readSecretFiles(r *document.Reader, isWitness bool) {
 			r.Fail(below(path, key), "is set together with "+fileKey, "remove one of the two")
 		case err != nil && (!isWitness || path[0] == "tls"): // a witness may share the file of an agent
 			r.Fail(at, err.Error(), secretfile.Hint)
+		case secretfile.Hidden(value) != "":
+			r.Warn(at, "the file has "+secretfile.Hidden(value)+", which becomes part of the value",
+				secretfile.HiddenHint)
 		}
 		if err != nil {
 			// An empty value would turn the protection off for a caller that goes on regardless.
@@ -91,6 +95,14 @@ func readSecretFiles(r *document.Reader, isWitness bool) {
 		section[key] = value
 		delete(section, fileKey)
 	})
+}
+
+// warnOfPath warns about a password that looks like an absolute path. readTLS judges the secrets.
+func warnOfPath(r *document.Reader, at []string, value any) {
+	if text, _ := value.(string); at[0] != "tls" && strings.HasPrefix(text, "/") && secretfile.IsPath(text) {
+		r.Warn(at, "looks like the path of a file, but is used as the password itself",
+			"to read the file, add "+secretfile.Suffix+" to the key")
+	}
 }
 
 // withFileVars adds the variable NAME_FILE for each one that holds a secret.

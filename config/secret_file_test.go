@@ -57,8 +57,35 @@ func TestContentOfASecretFile(t *testing.T) {
 		c, warnings, err := loadWithEnv("postgresql: {authentication: {superuser: {password_file: " + file + "}}}")
 		got := string(c.PostgreSQL.Authentication.Superuser.Password)
 		if err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush")) ||
-			err == nil && got != want || len(warnings) > 0 {
+			err == nil && got != want || (len(warnings) > 0) != (got == " hush ") {
 			t.Errorf("%q: %q, %v, %v; want %q", content, got, warnings, err, want)
+		}
+	}
+}
+
+// Running clusters depend on each byte, so the value stays as earlier releases have read it.
+func TestHiddenCharactersInASecretFile(t *testing.T) {
+	for value, want := range map[string]string{
+		"\ufeffhush": "byte-order mark", "hush ": "a space", "hush\t": "a tab", "hush\u00a0": "no-break space",
+		"hush\x1a": "U+001A", "hush\xe4": "not UTF-8", "husha\u0308": "NFD", "hush ä": "",
+	} {
+		file := writeIn(t, t.TempDir(), "password", value+"\r\n")
+		c, warnings, err := loadWithEnv("postgresql: {authentication: {superuser: {password_file: " + file + "}}}")
+		got, said := string(c.PostgreSQL.Authentication.Superuser.Password), fmt.Sprint(warnings)
+		if err != nil || got != value || len(warnings) != min(len(want), 1) || !strings.Contains(said, want) ||
+			strings.Contains(said, "hush") {
+			t.Errorf("%q: %q, %v, %v; want %q", value, got, warnings, err, want)
+		}
+	}
+}
+
+func TestPathInPlaceOfASecret(t *testing.T) {
+	for _, text := range []string{
+		"tls: {secret: /etc/patroni/secrets/tls}",
+		"restapi: {authentication: {username: u, password: /etc/patroni/secrets/restapi}}",
+	} {
+		if _, warnings, err := loadWithEnv(text); err != nil || !strings.Contains(fmt.Sprint(warnings), "_file") {
+			t.Errorf("%s: %v, %v", text, warnings, err)
 		}
 	}
 }

@@ -23,6 +23,8 @@ const (
 	StandbyNotSynchronous Kind = "standby-not-synchronous"
 	StandbyStalled        Kind = "standby-stalled"
 	SiteMissing           Kind = "site-missing"
+	SiteNamesSimilar      Kind = "site-names-similar"
+	SecretFileUnclean     Kind = "secret-file-unclean"
 )
 
 // Kinds that each agent looks for regularly, and tanistctl doctor at once. [Catalog] describes

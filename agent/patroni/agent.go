@@ -111,10 +111,10 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 	if err := a.live.placeTLSFiles(); err != nil {
 		return err
 	}
-	if err := wire.CheckNewSecret(a.cfg); err != nil {
+	if err := cmp.Or(wire.CheckNewSecret(a.cfg), wire.CheckNewEtcdMember(a.cfg, c.Warnings)); err != nil {
 		return err
 	}
-	a.noNewCluster = newClusterRefusal(a.cfg)
+	a.noNewCluster = newClusterRefusal(a.cfg, c.Warnings)
 	if err := wire.IssueFiles(a.cfg); err != nil {
 		return err
 	}

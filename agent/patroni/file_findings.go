@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/assembly/wire"
 	"github.com/tanist-ha/tanist/internal/input/secretfile"
 )
 
@@ -21,9 +22,21 @@ var (
 	plainKey = regexp.MustCompile(`^[\w.-]+$`)
 )
 
-// fileFindings has one finding if the warnings about a member's file matter. It names only their
-// places: findings are public, and a warning may quote a value.
+// fileFindings reports the warnings about a member's file that matter. It names only their places:
+// findings are public, and a warning may quote a value.
 func fileFindings(cfg *config.Config, warnings []config.Warning) []finding.Finding {
+	all := ignoredSettings(cfg, warnings)
+	for _, w := range warnings {
+		if wire.HasHiddenCharacters(w) {
+			all = append(all, finding.Newf(finding.SecretFileUnclean, cfg.Name,
+				"the file that %s names on %s has hidden characters (hint: tanist --validate-config FILE says which)",
+				placeOf(w), cfg.Name))
+		}
+	}
+	return all
+}
+
+func ignoredSettings(cfg *config.Config, warnings []config.Warning) []finding.Finding {
 	var places []string
 	member := cfg.Name
 	for _, w := range warnings {

@@ -89,8 +89,8 @@ func reloadableSecrets(c *config.Config) map[string]config.Secret {
 
 // newClusterRefusal says why this member must not create a cluster, or is nil. A member with a
 // cached dynamic configuration is part of a cluster already, even if the DCS has lost it.
-func newClusterRefusal(cfg *config.Config) error {
-	if err := wire.CheckSecretIsRandom(cfg.TLS); err != nil && cfg.Cache().Load() == nil {
+func newClusterRefusal(cfg *config.Config, warnings []config.Warning) error {
+	if err := wire.CheckFitForNewCluster(cfg, warnings); err != nil && cfg.Cache().Load() == nil {
 		return fmt.Errorf("refusing to create the cluster %s: %w", cfg.Scope, err)
 	}
 	return nil

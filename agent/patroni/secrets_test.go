@@ -67,8 +67,58 @@ func TestWeakSecretIsRefusedOnlyIfItIsNew(t *testing.T) {
 		if err := wire.CheckNewSecret(now); (err != nil) != c.isRefused {
 			t.Errorf("start, %+v: %v", c, err)
 		}
-		if err := newClusterRefusal(now); (err != nil) != (c.before == noData) {
+		if err := newClusterRefusal(now, nil); (err != nil) != (c.before == noData) {
 			t.Errorf("bootstrap, %+v: %v", c, err)
+		}
+	}
+}
+
+func TestSlipInASecretRefusesOnlyANewCluster(t *testing.T) {
+	const marked = "\ufeffMRZXK4TFMFWGY6LSMFXGI33NGE"
+	file := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(file, []byte(marked+"\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		keys, variable, refusal string
+		kind                    finding.Kind
+	}{
+		{"tls: {secret: /etc/patroni/secrets/tls}", "", "path of a file", ""},
+		{"tls: {secret_file: FILE}", "", "byte-order mark", finding.SecretFileUnclean},
+		{"restapi: {authentication: {username: u, password_file: FILE}}", "", "byte-order", finding.SecretFileUnclean},
+		{"tls: {secretfile: FILE}", "", "is not set", finding.ConfigIgnored},
+		{"tls: {key: FILE}", "", "is not set", finding.ConfigIgnored},
+		{"tsl: {secret_file: FILE}", "", "is not set", finding.ConfigIgnored},
+		{"tls: , secret_file: FILE", "", "is not set", finding.ConfigIgnored},
+		{"restapi: {tls: {secret_file: FILE}}", "", "is not set", finding.ConfigIgnored},
+		{"", "PATRONI_TLS_SECRET_PATH=/secret", "is not set", finding.ConfigIgnored},
+		{"", "PATRONI_TLS_SERCET_FILE=/secret", "is not set", finding.ConfigIgnored},
+		{"", "PATRONI_TLS_SERVICE_HOST=192.0.2.1", "", finding.ConfigIgnored}, // of a Service in Kubernetes
+		{"tls: {" + randomSecret + ", extranames: db}", "", "", finding.ConfigIgnored},
+	} {
+		dir := t.TempDir()
+		text := "{name: n, postgresql: {data_dir: " + dir + "}, " + strings.ReplaceAll(c.keys, "FILE", file) + "}"
+		if err := os.WriteFile(dir+"/n.yml", []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cfg, warnings, err := config.Load(config.Options{Path: dir + "/n.yml", Environ: []string{c.variable}})
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		err = newClusterRefusal(cfg, warnings)
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("a new cluster, %+v: %v", c, err)
+		}
+		cfg.EmbedEtcd = &config.EmbedEtcd{DataDir: dir}
+		if err := wire.CheckNewEtcdMember(cfg, warnings); (err != nil) != (c.refusal == "is not set") {
+			t.Errorf("a new etcd member, %+v: %v", c, err)
+		}
+		err = os.WriteFile(filepath.Join(dir, config.CacheFile), []byte("{}"), 0o600)
+		err = errors.Join(err, wire.CheckNewSecret(cfg), wire.CheckNewEtcdMember(cfg, warnings),
+			newClusterRefusal(cfg, warnings))
+		found := fileFindings(cfg, warnings)
+		if err != nil || c.kind != "" && (len(found) != 1 || found[0].Kind != c.kind) {
+			t.Errorf("an existing cluster, %+v: %v, %v", c, err, found)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -104,7 +105,7 @@ func runWitness(ctx context.Context, from config.Options, checks config.Checks, 
 	if systemMounts.awaitVolumes(ctx, cfg, w.log) != nil {
 		return shutdownError(ctx)
 	}
-	if err := wire.CheckNewSecret(cfg); err != nil {
+	if err := cmp.Or(wire.CheckNewSecret(cfg), wire.CheckNewEtcdMember(cfg, warnings)); err != nil {
 		return err
 	}
 	if err := wire.IssueFiles(cfg); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 )
 
 // SiteLoss says what would happen if a site were lost now. Package operate describes the fields.
@@ -29,7 +30,9 @@ func siteLosses(c dcs.Cluster, s *ha.Settings, replies []Reply, answers map[stri
 	members := map[string][]string{}
 	for _, m := range c.Members {
 		if m.Data.Site != "" {
-			members[m.Data.Site] = append(members[m.Data.Site], m.Name)
+			isSame := func(o dcs.Member) bool { return keyfindings.SameSite(o.Data.Site, m.Data.Site) }
+			site := c.Members[slices.IndexFunc(c.Members, isSame)].Data.Site // one spelling stands for all
+			members[site] = append(members[site], m.Name)
 		}
 	}
 	voters := storeVoters(replies)
@@ -71,7 +74,7 @@ func quorumWithout(c *dcs.Cluster, voters map[string]bool, site string) (Outcome
 		case !voters[name]:
 		case m == nil || m.Data.Site == "":
 			anywhere = append(anywhere, name)
-		case m.Data.Site != site:
+		case !keyfindings.SameSite(m.Data.Site, site):
 			left++
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tanist-ha/tanist/internal/input/secretfile"
 )
 
 // Trust says which secrets a member has, by the names of their authorities. The names are in each
@@ -74,6 +76,8 @@ func Weakness(secret string) string {
 		return "one repeated character"
 	case unexpanded.MatchString(string(text)):
 		return "a variable, command or template that was not expanded"
+	case secretfile.IsPath(string(text)):
+		return "the path of a file (that belongs in a key with the suffix _file)"
 	}
 	return ""
 }

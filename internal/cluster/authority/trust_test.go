@@ -1,6 +1,8 @@
 package authority_test
 
 import (
+	"encoding/base64"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -18,6 +20,13 @@ func TestWeakness(t *testing.T) {
 		"{{ vault_tanist_tls_secret }}":       true,
 		strings.Repeat("ä", 24) + " ":         true,
 		strings.Repeat(" ", 24):               true,
+		"/etc/patroni/secrets/tls":            true,
+		"/run/credentials/My Cluster":         true,
+		"/pgdata/Secrets/cluster.key":         true,
+		"secrets/production/tls-secret":       true,
+		"file:///etc/patroni/secret":          true,
+		"$CREDENTIALS_DIRECTORY/tls":          true,
+		"/k3vQ9xT1/B7wL5cR2yH8abc/efGHijk":    false,
 		"":                                    false,
 		"MRZXK4TFMFWGY6LSMFXGI33NGE":          false,
 		"k$(9#Lq)z{T!w${x^7}&Ub{{3rV":         false,
@@ -25,6 +34,16 @@ func TestWeakness(t *testing.T) {
 	} {
 		if why := authority.Weakness(secret); (why != "") != isWeak {
 			t.Errorf("%q: %q", secret, why)
+		}
+	}
+}
+
+func TestRandomSecretIsNotWeak(t *testing.T) {
+	random, raw := rand.NewChaCha8([32]byte{}), make([]byte, 24)
+	for range 50_000 {
+		_, _ = random.Read(raw)
+		if secret := base64.StdEncoding.EncodeToString(raw); authority.Weakness(secret) != "" {
+			t.Errorf("%s is %s", secret, authority.Weakness(secret))
 		}
 	}
 }

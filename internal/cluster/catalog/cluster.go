@@ -98,6 +98,17 @@ var clusterEntries = []Entry{{
 	Remedy: "set site in the configuration file of NAME and reload it; before that, upgrade a member that runs " +
 		"Patroni or a release before 0.5.0",
 }, {
+	Kind: "site-names-similar", Severity: warning, Patient: true, InStore: true,
+	Meaning: "Two sites, or two values of the tag in synchronous_per, differ only in case or punctuation, or by a " +
+		"likely typo. If they are one location, a synchronous standby that counts as remote is next to the primary.",
+	Remedy: "if they are one location, use one spelling in the configuration files and reload the agents",
+}, {
+	Kind: "secret-file-unclean", Severity: warning,
+	Meaning: "A file with a password or secret has characters that an editor does not show, such as a byte-order " +
+		"mark or a trailing space. They are part of the value, so a retyped copy of it is rejected.",
+	Remedy: "if the cluster works with this value, rotate the secret or change the password as docs/security.md " +
+		"describes, because saving the file again changes the value; otherwise save it as UTF-8 without them",
+}, {
 	Kind: "standby-stalled", Severity: warning,
 	Meaning: "A synchronous standby has stopped acknowledging WAL, so other standbys are preferred.",
 	Remedy:  "check its network connection and its disk",

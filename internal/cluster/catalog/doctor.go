@@ -69,8 +69,8 @@ var doctorEntries = []Entry{{
 		"spaces around the secret count",
 }, {
 	Kind: "secret-weak", Severity: critical,
-	Meaning: "tls.secret or tls.previous_secret is an unexpanded variable, command or template, or one repeated " +
-		"character. Only `doctor` looks for it.",
+	Meaning: "tls.secret or tls.previous_secret is the path of a file, an unexpanded variable, command or " +
+		"template, or one repeated character. Only `doctor` looks for it.",
 	Remedy: "rotate the secret as docs/security.md describes, and finish by removing previous_secret",
 }, {
 	Kind: "old-secret-trusted", Severity: warning,

@@ -25,15 +25,16 @@ type SiteLoss struct {
 }
 
 // LoseSite answers "what if this site is lost?". answers are those of one poll, by member. A member
-// without a site may be anywhere, so no commit counts as safe because of it.
+// without a site may be anywhere, so no commit counts as safe because of it. Another spelling of
+// the site's name is taken for the same site.
 func LoseSite(c dcs.Cluster, s *ha.Settings, answers map[string]ha.PeerAnswer, site string) (l SiteLoss) {
 	left := maps.Clone(answers)
-	maps.DeleteFunc(left, func(name string, _ ha.PeerAnswer) bool { return siteOf(&c, name) == site })
+	maps.DeleteFunc(left, func(name string, _ ha.PeerAnswer) bool { return isIn(&c, name, site) })
 	leader := c.LeaderName()
-	if at := siteOf(&c, leader); at == site || at == "" {
+	if isIn(&c, leader, site) || siteOf(&c, leader) == "" {
 		l.Risk = riskWithLeader(&c, s, site)
 	}
-	if leader != "" && siteOf(&c, leader) != site {
+	if leader != "" && !isIn(&c, leader, site) {
 		l.Leaders = []string{leader}
 	} else if !s.Paused {
 		objections := Objections(c, s, left)
@@ -48,6 +49,8 @@ func LoseSite(c dcs.Cluster, s *ha.Settings, answers map[string]ha.PeerAnswer, s
 	return l
 }
 
+func isIn(c *dcs.Cluster, name, site string) bool { return keyfindings.SameSite(siteOf(c, name), site) }
+
 func siteOf(c *dcs.Cluster, name string) string {
 	if m := c.Member(name); m != nil {
 		return m.Data.Site
@@ -59,7 +62,7 @@ func siteOf(c *dcs.Cluster, name string) string {
 func riskWithLeader(c *dcs.Cluster, s *ha.Settings, site string) string {
 	key := synchronous.KeyOf(c.Sync)
 	inside := slices.DeleteFunc(slices.Clone(key.Voters), func(name string) bool {
-		return siteOf(c, name) != site && siteOf(c, name) != ""
+		return !isIn(c, name, site) && siteOf(c, name) != ""
 	})
 	switch {
 	case !s.Sync.On():

@@ -9,6 +9,24 @@ import (
 	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
+func TestAnotherSpellingOfASiteIsLostWithIt(t *testing.T) {
+	c := dcs.Cluster{
+		Leader: &dcs.Leader{Name: "a"},
+		Sync:   &dcs.Sync{Leader: "a", Standby: "b"},
+		Members: []dcs.Member{
+			{Name: "a", Data: dcs.MemberData{Site: "seoul"}},
+			{Name: "b", Data: dcs.MemberData{Site: "Seoul"}},
+		},
+	}
+	s := ha.DefaultSettings()
+	s.Sync.Mode = synchronous.Priority
+	for _, site := range []string{"seoul", "Seoul"} {
+		if l := LoseSite(c, &s, nil, site); l.Risk == "" || len(l.Leaders) > 0 {
+			t.Errorf("%s: %+v", site, l)
+		}
+	}
+}
+
 func TestEarlyCommitsAreLostWithTheLeadersSite(t *testing.T) {
 	c := dcs.Cluster{
 		Leader: &dcs.Leader{Name: "a"},

@@ -8,10 +8,12 @@ import (
 	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
-// OfSites reports the members without a site, if the choice of synchronous standbys needs one.
-func OfSites(c *dcs.Cluster, s *nodeapi.SyncSettings) (all []finding.Finding) {
+// OfSites reports sites with nearly equal names. It also reports the members without a site, if the
+// choice of synchronous standbys needs one.
+func OfSites(c *dcs.Cluster, s *nodeapi.SyncSettings) []finding.Finding {
+	all := similarPlaces(c, s)
 	if !s.On() || !s.CrossSite.UsesSites() {
-		return nil
+		return all
 	}
 	for i := range c.Members {
 		m := &c.Members[i]

@@ -10,8 +10,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // Suffix turns the key of a secret into the key that names its file.
@@ -43,9 +47,43 @@ func Read(name string) (string, error) {
 		return "", errors.New("the file is too large")
 	case strings.TrimSpace(line) == "": // perhaps it is being written; it must not mean "no password"
 		return "", errors.New("the file is empty")
-	case strings.ContainsAny(line, "\r\n\x00"):
-		return "", errors.New("the file has more than one line, or a zero byte")
+	case strings.Contains(line, "\x00"):
+		return "", errors.New("the file has a zero byte: it is binary, or saved as UTF-16 (Unicode) instead of UTF-8")
+	case strings.ContainsAny(line, "\r\n"):
+		return "", errors.New("the file has more than one line")
 	default:
 		return line, nil
 	}
 }
+
+// HiddenHint goes with a warning about what [Hidden] has found in a file.
+const HiddenHint = "a new cluster is refused until the file is saved as plain UTF-8; " +
+	"in an existing cluster, saving it changes the value"
+
+// Hidden says what a value has that an editor does not show, without quoting the value. It is empty
+// if there is nothing. [Read] must not remove such characters: running clusters have derived their
+// certificates and their roles' passwords from them.
+func Hidden(value string) string {
+	switch invisible := document.DescribeInvisible(value); {
+	case !utf8.ValidString(value):
+		return "bytes that are not UTF-8"
+	case invisible != "":
+		return invisible
+	case strings.TrimSpace(value) != value:
+		return "a space at its beginning or end"
+	case !norm.NFC.IsNormalString(value):
+		return "a decomposed accent (Unicode NFD)"
+	}
+	return ""
+}
+
+// pathPattern must not match random secrets: base64 has slashes too. Without a well-known first
+// directory, it demands a lack of capitals, or a character that base64 does not have.
+var pathPattern = regexp.MustCompile(`^(file:/*)?(` +
+	`/(etc|run|var|opt|srv|mnt|usr|tmp|home|root|data|vault|secrets?)/.*|` +
+	`[a-z0-9_.~%-]*(/[a-z0-9_.@-]+)+|` +
+	`[~.]*/[\w/@-]*[._-][\w./@-]*|` +
+	`\$[A-Z_]{4,}/[\w./@-]+)$`)
+
+// IsPath reports whether a value looks like the name of a file, as if [Suffix] had been forgotten.
+func IsPath(value string) bool { return pathPattern.MatchString(value) }

@@ -70,6 +70,8 @@ func readPassword(s *document.Section) string {
 	password, err := secretfile.Read(s.Text(fileKey, ""))
 	if err != nil {
 		s.Reader.Fail(s.At(fileKey), err.Error(), secretfile.Hint)
+	} else if hidden := secretfile.Hidden(password); hidden != "" {
+		s.Reader.Warn(s.At(fileKey), "the file has "+hidden+", which becomes part of the value", "")
 	}
 	return password
 }

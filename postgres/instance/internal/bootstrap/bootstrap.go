@@ -100,7 +100,7 @@ func (f *Bootstrapper) initDB(ctx context.Context) error {
 	}
 	// Without --no-clean initdb would delete by name, even if another volume has been mounted
 	// there.
-	args := []string{"--pgdata=" + f.Data.Path, "--username=" + f.Roles.Superuser.Username, "--no-sync", "--no-clean"}
+	args := []string{"--pgdata=" + f.Data.Path, "--no-sync", "--no-clean"}
 	if p := f.Roles.WithCurrentPassword(f.Roles.Superuser).Password; p != "" {
 		file := f.Data.Beside(".pwfile")
 		if err := disk.Write(file, []byte(p+"\n"), 0o600); err != nil {
@@ -114,7 +114,8 @@ func (f *Bootstrapper) initDB(ctx context.Context) error {
 	}
 	c := program.Command{
 		Path: f.Data.Programs.Path(program.InitDB),
-		Args: append(args, f.InitDB...),
+		// The last option counts, and the agent can log in only as its own superuser.
+		Args: slices.Concat(args, f.InitDB, []string{"--username=" + f.Roles.Superuser.Username}),
 		Env:  program.Environment(),
 	}
 	if err := c.Run(ctx); err != nil {
@@ -186,7 +187,13 @@ func (f *Bootstrapper) makeUsers(ctx context.Context, conn postgres.Conn) error 
 		f.Log.Warn("bootstrap.users is honoured, but Patroni dropped it in version 4: " +
 			"move these roles to post_bootstrap")
 	}
+	own := []string{f.Roles.Superuser.Username, f.Roles.Replication.Username, f.Roles.Rewind.Username}
 	for _, u := range f.Users {
+		if slices.Contains(own, u.Name) {
+			f.Log.Warn("skipping an entry of bootstrap.users: postgresql.authentication defines that role",
+				"role", u.Name)
+			continue
+		}
 		options := []string{"LOGIN"}
 		for _, o := range u.Options {
 			if strings.EqualFold(o, "nologin") {
