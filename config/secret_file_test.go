@@ -51,6 +51,7 @@ func TestEverySecretCanComeFromAFile(t *testing.T) {
 func TestContentOfASecretFile(t *testing.T) {
 	for content, want := range map[string]string{
 		"hush": "hush", "hush\n": "hush", "hush\r\n": "hush", "\nhush\n\n": "hush", " hush \n": " hush ",
+		" \nhush\r\n\t\n ": "hush", "\xff\xfeh\x00": "UTF-16",
 		"0123": "0123", "": "is empty", " \n": "is empty", "hush\nhush": "more than one line", "hu\x00": "zero byte",
 	} {
 		file := writeIn(t, t.TempDir(), "password", content)

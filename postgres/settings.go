@@ -14,6 +14,9 @@ type Settings struct {
 	// removed.
 	OwnSyncNames bool              `json:",omitempty"`
 	Controlled   map[string]string // the GUCs that are the same on all members; given on the command line
+	// DefaultLocks means that nobody has set max_locks_per_transaction, so that its default may
+	// depend on the server's version.
+	DefaultLocks bool `json:",omitempty"`
 	// Mistyped lists the names in Controlled whose configured value is invalid. The server keeps
 	// its previous value, if it has one.
 	Mistyped     []string `json:",omitempty"`

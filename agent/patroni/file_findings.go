@@ -29,8 +29,7 @@ func fileFindings(cfg *config.Config, warnings []config.Warning) []finding.Findi
 	for _, w := range warnings {
 		if wire.HasHiddenCharacters(w) {
 			all = append(all, finding.Newf(finding.SecretFileUnclean, cfg.Name,
-				"the file that %s names on %s has hidden characters (hint: tanist --validate-config FILE says which)",
-				placeOf(w), cfg.Name))
+				"the file that %s names on %s has hidden characters", placeOf(w), cfg.Name))
 		}
 	}
 	return all

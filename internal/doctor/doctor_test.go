@@ -37,6 +37,8 @@ type fakeServer struct {
 	logins int
 }
 
+func (s *fakeServer) OtherDirs() map[string]string { return nil }
+
 func (s *fakeServer) DataDir() string { return "/data" }
 
 func (s *fakeServer) LogInForReplication(context.Context, string, int) error {

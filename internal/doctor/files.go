@@ -19,8 +19,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// checkDisks looks at the file systems of the data directory, of pg_wal and of the tablespaces.
-func (m *Member) checkDisks(st *ha.Status) Check {
+// checkDisks looks at the file systems of the data directory, of pg_wal, of the tablespaces, and of
+// the other files that the server needs. s is nil if the server does not answer.
+func (m *Member) checkDisks(st *ha.Status, s serverSettings) Check {
 	check, data := Check{Name: Disks, Member: st.Name}, m.Server.DataDir()
 	type place struct{ what, path string }
 	places := []place{{"the data directory", data}, {"pg_wal", filepath.Join(data, "pg_wal")}}
@@ -28,8 +29,17 @@ func (m *Member) checkDisks(st *ha.Status) Check {
 	if err != nil {
 		return check.unknown("list the tablespaces: %v", err)
 	}
-	for _, s := range spaces {
-		places = append(places, place{"the tablespace " + s.Name(), filepath.Join(data, "pg_tblspc", s.Name())})
+	for _, e := range spaces {
+		places = append(places, place{"the tablespace " + e.Name(), filepath.Join(data, "pg_tblspc", e.Name())})
+	}
+	others := map[string]string{}
+	if maps.Copy(others, m.Server.OtherDirs()); s["logging_collector"] == "on" {
+		others["log_directory"] = m.inDataDir(s["log_directory"])
+	}
+	for _, what := range slices.Sorted(maps.Keys(others)) {
+		if _, err := diskOf(others[what]); err == nil { // it may not exist yet, or be in memory
+			places = append(places, place{what, others[what]})
+		}
 	}
 	var details []string
 	var findings []finding.Finding
@@ -86,6 +96,9 @@ func (d disk) findings(what, member string) []finding.Finding {
 		return nil
 	}
 	f := finding.Newf(finding.DiskLow, member, "the disk of %s on %s has only %s", what, member, d)
+	if d.free == 0 {
+		f.Message = fmt.Sprintf("the disk of %s on %s is full", what, member)
+	}
 	return []finding.Finding{f}
 }
 

@@ -32,7 +32,7 @@ func (m *Member) serverSettings(ctx context.Context) (serverSettings, error) {
 	return m.querySettings(ctx, `SELECT name, setting FROM pg_settings WHERE name IN (
 		'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file', 'ssl_crl_file', 'ssl_dh_params_file',
 		'archive_mode', 'archive_command', 'archive_library', 'restore_command',
-		'data_checksums', 'wal_log_hints', 'full_page_writes')
+		'data_checksums', 'wal_log_hints', 'full_page_writes', 'logging_collector', 'log_directory')
 		UNION ALL SELECT '`+lastArchived+`', last_archived_wal FROM pg_stat_archiver
 		UNION ALL (SELECT lower(name), setting FROM pg_file_settings WHERE lower(name) = '`+readOnly+`'
 			ORDER BY seqno DESC LIMIT 1)`)
@@ -80,14 +80,14 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 			checks = append(checks, Check{Name: name, Member: st.Name}.unknown("%v", err))
 		}
 		return append(checks, m.onFiles(ctx, readsDataDir, []Name{Disks}, func() []Check {
-			return []Check{m.checkDisks(st)}
+			return []Check{m.checkDisks(st, nil)}
 		})...), nil
 	}
 	var data, programs []Check
 	var all sync.WaitGroup
 	all.Go(func() {
 		data = m.onFiles(ctx, readsDataDir, []Name{Disks, Rewind}, func() []Check {
-			return []Check{m.checkDisks(st), m.checkRewind(st, settings)}
+			return []Check{m.checkDisks(st, settings), m.checkRewind(st, settings)}
 		})
 	})
 	all.Go(func() {

@@ -18,7 +18,13 @@ import (
 
 func TestBootstrapStaysClosedUntilOpened(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
-	cfg.BootstrapUsers = []User{{Name: "admin", Password: "admin", Options: []string{"createrole", "createdb"}}}
+	cfg.BootstrapUsers = []User{
+		{Name: "admin", Password: "admin", Options: []string{"createrole", "createdb"}},
+		// The agent's own roles are left out.
+		{Name: "replicator", Password: "stale", Options: []string{"createdb"}},
+		{Name: "rewinder", Options: []string{"rewind"}},
+	}
+	cfg.InitDB = append(cfg.InitDB, "--username=another")
 	script := filepath.Join(filepath.Dir(cfg.DataDir), "post.sh")
 	mustWrite(t, script, "#!/bin/sh\nexec "+cfg.BinDir+"/psql -X -d \"$1\" -c 'CREATE TABLE made (n int)'\n")
 	cfg.PostBootstrap = script

@@ -120,6 +120,7 @@ func (i *Instance) assembleSQLClients(cfg Config) {
 		Name:        cfg.Name,
 		Database:    cfg.Database,
 		PgPass:      cfg.PgPass,
+		SparePgPass: i.data.Beside(".pgpass-spare"),
 		KrbSrvName:  cfg.KrbSrvName,
 		Major:       i.data.Major,
 		Connector:   cfg.Connector,

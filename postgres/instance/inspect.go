@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,6 +26,10 @@ func (i *Instance) Inspector() inspection.Server { return inspector{i} }
 type inspector struct{ i *Instance }
 
 func (s inspector) DataDir() string { return s.i.cfg.DataDir }
+
+func (s inspector) OtherDirs() map[string]string {
+	return map[string]string{"config_dir": s.i.cfg.ConfigDir, "the password file": filepath.Dir(s.i.cfg.PgPass)}
+}
 
 func (s inspector) Program(name string) string { return s.i.programs.Path(name) }
 

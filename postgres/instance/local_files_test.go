@@ -10,7 +10,8 @@ import (
 )
 
 // TestLocalFilesOutliveCopies: a read-only key, a link to a certificate and a linked pg_wal are as
-// before after a rewind, and after a clone by a later agent that has wiped once more.
+// before after a rewind, and after a clone by a later agent that has wiped once more. So are the
+// member's logs and core files.
 func TestLocalFilesOutliveCopies(t *testing.T) {
 	cfg, elsewhere := testConfig(t, needServer(t), "a"), t.TempDir()
 	cfg.Settings.Parameters["wal_keep_size"] = "128MB"
@@ -31,8 +32,22 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 		os.Rename(at("pg_wal"), cfg.DataDir+"-wal"), os.Symlink(cfg.DataDir+"-wal", at("pg_wal"))); err != nil {
 		t.Fatal(err)
 	}
+	logs := []string{"log/postgresql.log", "var/logs/postgresql.csv", "core.1234"}
+	for _, name := range logs {
+		mustWrite(t, at(name), "of a")
+		mustWrite(t, b.data.Under(name), "of b")
+	}
+	mustWrite(t, b.data.Under("log/later.log"), "of b")
 	check := func(after string) {
 		t.Helper()
+		for _, name := range logs {
+			if log, err := os.ReadFile(at(name)); string(log) != "of a" {
+				t.Errorf("after the %s: %s has %q, %v", after, name, log, err)
+			}
+		}
+		if disk.Exists(at("log/later.log")) || disk.Exists(a.data.Beside(".own-logs")) {
+			t.Errorf("after the %s: logs of the source, or logs beside the data directory, are left", after)
+		}
 		key, _ := os.ReadFile(at("server.key"))
 		cert, _ := os.ReadFile(at("server.crt"))
 		link, _ := os.Readlink(at("server.crt"))
@@ -42,7 +57,7 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 		}
 	}
 	// each copy undoes it, so no server reads the files
-	useTLS := func() { mustWrite(t, at("postgresql.auto.conf"), "ssl = on\n") }
+	useTLS := func() { mustWrite(t, at("postgresql.auto.conf"), "ssl = on\nlog_directory = 'var/logs'\n") }
 
 	useTLS()
 	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})

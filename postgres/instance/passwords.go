@@ -23,5 +23,5 @@ func (i *Instance) ChangePasswords(passwords map[string]string) error {
 	if err != nil {
 		return fmt.Errorf("read the server's upstream: port: %w", err)
 	}
-	return i.roles.WritePassFile(to["host"], port)
+	return i.roles.UpdatePassFile(to["host"], port, to["passfile"])
 }

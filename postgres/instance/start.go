@@ -170,6 +170,7 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 	if err := i.data.CheckWhole(control, true); err != nil {
 		return nil, err
 	}
+	i.data.PutLogsBack(false) // if an agent has died after moving them aside
 	if err := i.data.DropSkipped(); err != nil {
 		return nil, err
 	}

@@ -20,9 +20,11 @@ import (
 func DefaultSettings() Settings {
 	controlled, _ := postgres.ControlledValues(nil) // cannot fail without input
 	s := Settings{
-		Sync:     SyncSettings{Mode: synchronous.Off},
-		Tags:     Tags{FailoverPriority: 1, SyncPriority: 1},
-		Postgres: postgres.Settings{Controlled: controlled, UsePgRewind: true, UseSlots: true, CtlTimeout: time.Minute},
+		Sync: SyncSettings{Mode: synchronous.Off},
+		Tags: Tags{FailoverPriority: 1, SyncPriority: 1},
+		Postgres: postgres.Settings{
+			Controlled: controlled, DefaultLocks: true, UsePgRewind: true, UseSlots: true, CtlTimeout: time.Minute,
+		},
 	}
 	empty := (&document.Reader{Tree: document.NewTree("")}).Root()
 	readScalars(&s, empty, empty.Sub("tanist"), empty.Sub("postgresql"))

@@ -93,8 +93,12 @@ func postgresqlSection(p postgres.Settings) map[string]any {
 	for name, command := range p.Callbacks {
 		callbacks[name] = command
 	}
+	controlled := maps.Clone(p.Controlled)
+	if defaults, _ := postgres.ControlledValues(nil); p.DefaultLocks && controlled[maxLocks] == defaults[maxLocks] {
+		delete(controlled, maxLocks) // or it would count as set
+	}
 	section := map[string]any{
-		"parameters":    combineLowerCase(p.Controlled, p.Parameters, p.RecoveryConf),
+		"parameters":    combineLowerCase(controlled, p.Parameters, p.RecoveryConf),
 		"callbacks":     callbacks,
 		"pg_hba":        p.HBA,
 		"pg_ident":      p.Ident,

@@ -10,6 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
+const maxLocks = "max_locks_per_transaction"
+
 // readPostgres reads the settings of the server. dyn is the dynamic configuration. The returned
 // reader holds the problems of the merged values.
 func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
@@ -23,6 +25,7 @@ func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 	sr.reportUnsupported(s)
 	pg := &sr.result.Postgres
 	pg.Controlled, pg.Mistyped = controlled, mistyped
+	pg.DefaultLocks = params[maxLocks] == ""
 	pg.HBA, pg.Ident = sr.readAccessRules(s, "pg_hba"), s.Texts("pg_ident")
 	pg.UsePgRewind = s.Boolean("use_pg_rewind", s.Has("pg_rewind"))
 	pg.UseSlots = fromDynamic.Boolean("use_slots", true)

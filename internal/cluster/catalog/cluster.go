@@ -106,8 +106,8 @@ var clusterEntries = []Entry{{
 	Kind: "secret-file-unclean", Severity: warning,
 	Meaning: "A file with a password or secret has characters that an editor does not show, such as a byte-order " +
 		"mark or a trailing space. They are part of the value, so a retyped copy of it is rejected.",
-	Remedy: "if the cluster works with this value, rotate the secret or change the password as docs/security.md " +
-		"describes, because saving the file again changes the value; otherwise save it as UTF-8 without them",
+	Remedy: "tanist --validate-config FILE names them; removing them changes the value, so if the cluster works, " +
+		"rotate the secret or change the password as docs/security.md describes",
 }, {
 	Kind: "standby-stalled", Severity: warning,
 	Meaning: "A synchronous standby has stopped acknowledging WAL, so other standbys are preferred.",

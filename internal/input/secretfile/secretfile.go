@@ -29,8 +29,10 @@ func IsKey(key string) bool { return fileKey.MatchString(key) }
 
 var fileKey = regexp.MustCompile(`(?i)(password|secret|token|auth_data\.\w+)` + Suffix + `$`)
 
-// Read returns the one line of a file, without the line breaks around it. Spaces are part of the
-// value. An error quotes neither the content nor the name: that may be a misplaced password.
+var blankLines = regexp.MustCompile(`\A[ \t\r\n]*[\r\n]|[\r\n][ \t\r\n]*\z`)
+
+// Read returns the one line of a file, without the blank lines around it. Its spaces are part of
+// the value. An error quotes neither the content nor the name: that may be a misplaced password.
 func Read(name string) (string, error) {
 	if !filepath.IsAbs(name) { // the agent and tanistctl run in different directories
 		return "", errors.New("is not an absolute path")
@@ -42,7 +44,7 @@ func Read(name string) (string, error) {
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		return "", fmt.Errorf("the file cannot be read: %w", failed.Err)
 	}
-	switch line := strings.Trim(string(content), "\r\n"); {
+	switch line := blankLines.ReplaceAllString(string(content), ""); {
 	case err != nil:
 		return "", errors.New("the file is too large")
 	case strings.TrimSpace(line) == "": // perhaps it is being written; it must not mean "no password"

@@ -14,6 +14,8 @@ import (
 type Server interface {
 	// DataDir is the path of the data directory.
 	DataDir() string
+	// OtherDirs are the other directories that the agent writes to before a start, by their use.
+	OtherDirs() map[string]string
 	// Program is the path of one of PostgreSQL's programs.
 	Program(name string) string
 	// TLSOptions are libpq's settings of each role, by its key in postgresql.authentication.

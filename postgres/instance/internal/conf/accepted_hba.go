@@ -36,7 +36,7 @@ func (cf *Files) writeHBA(path string, s postgres.Settings) (changed bool, err e
 		err = cf.keepAcceptedHBA(path, content)
 	}
 	if err == nil {
-		changed, err = disk.WriteIfChanged(path, content, cf.Data.FileMode())
+		changed, err = cf.writeIfChanged(path, content)
 	}
 	if err != nil {
 		return false, fmt.Errorf("write %s: %w", path, err)
@@ -53,7 +53,7 @@ func (cf *Files) keepAcceptedHBA(path string, next []byte) error {
 	if err != nil || bytes.Equal(now, next) || rejectsOrdinaryClients(now) || disk.Exists(cf.acceptedHBAPath()) {
 		return nil // there is nothing to return to
 	}
-	return disk.Write(cf.acceptedHBAPath(), now, cf.Data.FileMode())
+	return cf.writeFile(cf.acceptedHBAPath(), now)
 }
 
 // SaveAcceptedHBA returns the file with this member's last accepted lines, which has to outlast a

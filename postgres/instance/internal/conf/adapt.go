@@ -9,7 +9,6 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
 // Some settings can be validated only by a running server. That happens before it reloads them.
@@ -68,7 +67,7 @@ func (cf *Files) revertIfInvalid(ctx context.Context, f accessFile) (bool, error
 	cf.validation.recordRejection(f.name, strings.Join(f.lines, "\n"), problem)
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
-	return true, disk.Write(f.path, f.before, cf.Data.FileMode())
+	return true, cf.writeFile(f.path, f.before)
 }
 
 // HBAProblem is the first error of pg_hba.conf. A hostssl line on a server without TLS (hostgssenc

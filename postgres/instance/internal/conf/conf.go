@@ -208,11 +208,7 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 			}
 		}
 	}
-	content, err := cf.renderConf(cf.defaults(s), cf.parameters(s), recovery)
-	if err != nil {
-		return false, err
-	}
-	changed, err := disk.WriteIfChanged(cf.MainFile(), content, cf.Data.FileMode())
+	changed, err := cf.writeSettings(cf.defaults(s), cf.parameters(s), recovery)
 	if err != nil {
 		return false, fmt.Errorf("write %s: %w", cf.MainFile(), err)
 	}
@@ -266,7 +262,7 @@ func (cf *Files) keepAsBase(from, mark string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", from, err)
 	}
-	return true, disk.Write(cf.Path(".base.conf"), raw, cf.Data.FileMode())
+	return true, disk.Write(cf.Path(".base.conf"), raw, cf.modeOf(from, cf.Data.FileMode()))
 }
 
 // stripAutoConf takes settings out of postgresql.auto.conf.
@@ -297,7 +293,12 @@ func (cf *Files) readStream() Stream {
 // readConf reads the lines of postgresql.conf as writeParameters writes them. It reports whether an
 // agent has written the file, which may be Patroni.
 func (cf *Files) readConf() (written map[string]string, ours bool) {
-	return readSettings(cf.MainFile())
+	written, ours = readSettings(cf.MainFile())
+	if raw, _ := os.ReadFile(cf.MainFile()); bytes.Contains(raw, []byte(cf.includePrivate())) {
+		private, _ := readSettings(cf.Path(privateSuffix))
+		maps.Copy(written, private)
+	}
+	return written, ours
 }
 
 func readSettings(path string) (written map[string]string, ours bool) {

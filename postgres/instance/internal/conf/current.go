@@ -20,10 +20,14 @@ func (cf *Files) Current() (postgres.Settings, Stream) {
 
 // settingsForRole are the settings for a server of that kind. cf.mu is held.
 func (cf *Files) settingsForRole(standby bool) postgres.Settings {
-	if standby {
-		return cf.keepMistyped(cf.settings.As(postgres.RoleReplica))
+	s := cf.settings
+	if cf.hasNewDefaults.Load() {
+		s = WithDefaultsOf(cf.Data.Major(), s)
 	}
-	return cf.keepMistyped(cf.settings.As(postgres.RolePrimary))
+	if standby {
+		return cf.keepMistyped(s.As(postgres.RoleReplica))
+	}
+	return cf.keepMistyped(s.As(postgres.RolePrimary))
 }
 
 // SetStream records a standby's upstream. The files are updated with the next change.
@@ -57,6 +61,7 @@ func (cf *Files) RetryRejected() {
 
 // LoadState reads from the files the state that an earlier agent left.
 func (cf *Files) LoadState() {
+	cf.readDefaults()
 	cf.mu.Lock()
 	cf.stream = cf.readStream()
 	cf.mu.Unlock()

@@ -36,6 +36,9 @@ type Files struct {
 	// useEnglishMessages is set during a start, so that the reason of a failure can be matched in
 	// the server's log. Once the server runs, it logs in the user's language again.
 	useEnglishMessages atomic.Bool
+
+	hasNewDefaults atomic.Bool // see readDefaults
+	warnOfLocks    sync.Once
 }
 
 // Config is what stays the same for the life of the files.

@@ -56,7 +56,7 @@ func (cf *Files) writeAccess(s postgres.Settings) (bool, error) {
 		return false, err
 	}
 	if len(s.Ident) > 0 && cf.ownsIdent(s) && !cf.closed.Load() {
-		c, err := disk.WriteIfChanged(cf.identPath(), renderLines(s.Ident), cf.Data.FileMode())
+		c, err := cf.writeIfChanged(cf.identPath(), renderLines(s.Ident))
 		if err != nil {
 			return false, fmt.Errorf("write %s: %w", cf.identPath(), err)
 		}
@@ -84,10 +84,10 @@ func (cf *Files) CloseAccess() error {
 	}
 	lines := mark + "local all " + super + " peer map=" + identMap + "\n" +
 		"local replication " + super + " peer map=" + identMap + "\n"
-	if err := disk.Write(cf.identPath(), []byte(ident), cf.Data.FileMode()); err != nil {
+	if err := cf.writeFile(cf.identPath(), []byte(ident)); err != nil {
 		return err
 	}
-	if err := disk.Write(cf.HBAPath(), []byte(lines), cf.Data.FileMode()); err != nil {
+	if err := cf.writeFile(cf.HBAPath(), []byte(lines)); err != nil {
 		return err
 	}
 	cf.closed.Store(true)
@@ -120,7 +120,7 @@ func (cf *Files) copyAccessFile(from, to string, content []byte) error {
 	if target, err := os.Readlink(from); err == nil {
 		return disk.Link(target, to)
 	}
-	return disk.Write(to, content, cf.Data.FileMode())
+	return cf.writeFile(to, content)
 }
 
 // SetOpen notes that ordinary clients may be let in from now on.
@@ -140,7 +140,7 @@ func (cf *Files) OpenAccess() error {
 		s.Ident = nil
 	}
 	if len(s.Ident) > 0 && cf.ownsIdent(s) {
-		if err := disk.Write(cf.identPath(), renderLines(s.Ident), cf.Data.FileMode()); err != nil {
+		if err := cf.writeFile(cf.identPath(), renderLines(s.Ident)); err != nil {
 			return err
 		}
 	} else {
@@ -153,7 +153,7 @@ func (cf *Files) OpenAccess() error {
 		}
 	}
 	if len(s.HBA) > 0 && cf.ownsHBA(s) {
-		return disk.Write(cf.HBAPath(), renderLines(s.HBA), cf.Data.FileMode())
+		return cf.writeFile(cf.HBAPath(), renderLines(s.HBA))
 	}
 	raw, err := os.ReadFile(cf.HBAPath() + OpenSuffix)
 	if err != nil {
@@ -207,7 +207,7 @@ func (cf *Files) PrepareFirstStart(restored bool) error {
 			return err
 		}
 		all := string(raw) + "\n" + strings.Join(cf.BootstrapHBA, "\n") + "\n"
-		if err := disk.Write(cf.HBAPath(), []byte(all), cf.Data.FileMode()); err != nil {
+		if err := cf.writeFile(cf.HBAPath(), []byte(all)); err != nil {
 			return err
 		}
 	}

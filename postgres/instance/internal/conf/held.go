@@ -47,7 +47,7 @@ func (cf *Files) Hold() error {
 			return nil
 		}
 		// An earlier agent died while it opened the server.
-		return disk.Write(cf.identPath(), []byte(ident+"\n"+entry), cf.Data.FileMode())
+		return cf.writeFile(cf.identPath(), []byte(ident+"\n"+entry))
 	}
 	rules, err := cf.replicationRules(string(open))
 	if err != nil {
@@ -64,10 +64,10 @@ func (cf *Files) Hold() error {
 	); err != nil {
 		return err
 	}
-	if err := disk.Write(cf.identPath(), []byte(ident+"\n"+entry), cf.Data.FileMode()); err != nil {
+	if err := cf.writeFile(cf.identPath(), []byte(ident+"\n"+entry)); err != nil {
 		return err
 	}
-	return disk.Write(cf.HBAPath(), []byte(strings.Join(append(own, rules...), "\n")+"\n"), cf.Data.FileMode())
+	return cf.writeFile(cf.HBAPath(), []byte(strings.Join(append(own, rules...), "\n")+"\n"))
 }
 
 // agentEntry is the line of pg_ident.conf by which the account that runs the agent is let in to a

@@ -43,7 +43,7 @@ func (cf *Files) PrepareDirEarly() error {
 // BackUpConf copies the configuration into the data directory. Of a closed server it copies the
 // access files that it will be opened with.
 func (cf *Files) BackUpConf() {
-	paths := []string{cf.Path(".conf"), cf.HBAPath(), cf.identPath()}
+	paths := []string{cf.Path(".conf"), cf.Path(privateSuffix), cf.HBAPath(), cf.identPath()}
 	if cf.Custom == "" {
 		paths = append(paths, cf.Path(".base.conf"))
 	}
@@ -108,7 +108,7 @@ func (cf *Files) inherit(path string) (bool, error) {
 			return false, err
 		}
 	}
-	return true, disk.Write(path, raw, cf.Data.FileMode())
+	return true, cf.writeFile(path, raw)
 }
 
 var includedFolder = regexp.MustCompile(`(?mi)^\s*include_dir\s*=?\s*'([^'/][^']*)'`)
@@ -135,7 +135,7 @@ func (cf *Files) EnsureAccessFiles() error {
 		}
 		found, err := cf.inherit(path)
 		if err == nil && !found && path == cf.identPath() {
-			err = disk.Write(path, nil, cf.Data.FileMode())
+			err = cf.writeFile(path, nil)
 		}
 		if err != nil {
 			return fmt.Errorf("create %s: %w", path, err)
@@ -188,7 +188,7 @@ func (cf *Files) AddBootstrapRules() error {
 		return nil
 	}
 	cf.Log.Info("adding lines of bootstrap.pg_hba that the source has", "file", cf.HBAPath(), "lines", len(missing))
-	return disk.Write(cf.HBAPath(), []byte(string(ours)+"\n"+strings.Join(missing, "\n")+"\n"), cf.Data.FileMode())
+	return cf.writeFile(cf.HBAPath(), []byte(string(ours)+"\n"+strings.Join(missing, "\n")+"\n"))
 }
 
 // missingRules lists the lines of bootstrap that the source has and ours lacks, in the source's

@@ -44,7 +44,7 @@ func (cf *Files) NeedsReload(loaded time.Time) (bool, error) {
 		return false, cf.undoOpening()
 	}
 	cf.EndOpening()
-	changed := newer(cf.MainFile()) || newer(cf.HBAPath())
+	changed := newer(cf.MainFile()) || newer(cf.Path(privateSuffix)) || newer(cf.HBAPath())
 	if s, _ := cf.Current(); filepath.IsAbs(s.Parameters["ssl_cert_file"]) { // this agent may have issued it
 		changed = changed || newer(s.Parameters["ssl_cert_file"])
 	}

@@ -60,6 +60,7 @@ func (cf *Files) WriteRole(st *Stream) error {
 // lockUsable locks cf.mu and returns the validated settings for that role. The lock is not held
 // during validation.
 func (cf *Files) lockUsable(standby bool) postgres.Settings {
+	cf.readDefaults()
 	for {
 		cf.mu.Lock()
 		cf.standby.Store(standby)

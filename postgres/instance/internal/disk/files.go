@@ -7,11 +7,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
+
+	"golang.org/x/sys/unix"
 )
 
 // Write replaces a file so that a crash leaves the old content or the new: temporary file, fsync,
-// rename, fsync of the folder.
+// rename, fsync of the folder. If mode gives the group access, the file keeps its group.
 func Write(path string, content []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".tmp*")
 	if err != nil {
@@ -19,6 +22,9 @@ func Write(path string, content []byte, mode fs.FileMode) error {
 	}
 	defer os.Remove(f.Name()) // fails after the rename, as it should
 	_, err = f.Write(content)
+	if old := (unix.Stat_t{}); mode&0o070 != 0 && unix.Stat(path, &old) == nil {
+		_ = f.Chown(-1, int(old.Gid)) // allowed only if our user is in that group
+	}
 	if err == nil {
 		err = f.Chmod(mode)
 	}
@@ -41,6 +47,33 @@ func WriteIfChanged(path string, content []byte, mode fs.FileMode) (bool, error)
 		return false, nil
 	}
 	return true, Write(path, content, mode)
+}
+
+// IsFull reports whether a write has failed for lack of space.
+func IsFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+
+// Overwrite changes a text file in place, which needs no free space while it fits into its blocks.
+// Unlike Write, it is not atomic if the power fails.
+func Overwrite(path string, text []byte) (err error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	// Growing comes first, so that its failure changes nothing. Blank lines are valid meanwhile.
+	blanks := func(n int64) []byte { return bytes.Repeat([]byte("\n"), int(max(n, 0))) }
+	size := int64(len(text))
+	if _, err := f.WriteAt(blanks(size-info.Size()), info.Size()); err != nil {
+		return errors.Join(err, f.Truncate(info.Size()))
+	}
+	if _, err := f.WriteAt(slices.Concat(text, blanks(info.Size()-size)), 0); err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(size), f.Sync())
 }
 
 // Together runs writes whose order does not matter side by side, so that they share their waits

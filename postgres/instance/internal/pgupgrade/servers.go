@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
@@ -55,6 +56,9 @@ var plainValue = regexp.MustCompile(`^[\w.-]*$`)
 // but its own data directory, and from competing for memory with the member's server.
 func (j *job) isolation(major int, configFile string) map[string]string {
 	settings, _ := j.Conf.Current()
+	if major != j.from {
+		settings = conf.WithDefaultsOf(major, settings)
+	}
 	s := j.Conf.Controlled(settings, nil, false) // those that pg_control records must stay the same
 	maps.DeleteFunc(s, func(name, value string) bool {
 		return name == "port" || name == "cluster_name" || !plainValue.MatchString(value)

@@ -168,6 +168,7 @@ func (c *Copier) finishClone(ctx context.Context) error {
 	if err := c.restoreLocal(); err != nil {
 		return err
 	}
+	c.Data.PutLogsBack(true)
 	c.Conf.ReopenCopy()
 	if err := c.Conf.AddBootstrapRules(); err != nil {
 		return err

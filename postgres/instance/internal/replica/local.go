@@ -32,6 +32,10 @@ func (c *Copier) KeepLocal(ctx context.Context) {
 	if err := c.Data.SaveLocal(files); err != nil {
 		c.Log.Warn("could not keep this member's certificates, links and the location of its pg_wal", "error", err)
 	}
+	logDirectory, _ := c.Conf.QuerySetting(ctx, "log_directory") // the usual ones are kept anyway
+	if err := c.Data.MoveLogsAside(logDirectory); err != nil {
+		c.Log.Warn("could not keep all of this member's logs in the data directory", "error", err)
+	}
 }
 
 // tlsFiles are the files that the server reads for TLS. By default they are in the data directory.

@@ -239,8 +239,10 @@ func (c *Copier) runRewind(
 	}
 	switch {
 	case err == nil:
+		c.Data.PutLogsBack(true)
 		return c.finishRewind(ctx, u, before, held, phase)
 	case !begun:
+		c.Data.PutLogsBack(false)
 		return errors.Join(fmt.Errorf("rewind to %s: %w", u.Name, err), c.Data.RemoveMarker())
 	}
 	return c.logRewindFailure(fmt.Errorf("rewind to %s was interrupted while it changed files, "+

@@ -27,7 +27,7 @@ func (r *Roles) LogInWithLibpq(ctx context.Context, psql string, c Role, u *post
 		return err
 	}
 	r.passFile.mu.Lock()
-	err := r.writeServiceFile()
+	err := r.writeServiceFile(r.passFilePath())
 	r.passFile.mu.Unlock()
 	if err != nil {
 		return err

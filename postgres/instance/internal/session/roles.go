@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
@@ -36,13 +37,14 @@ func (c Role) LogValue() slog.Value { return slog.StringValue(c.Username) }
 type Roles struct {
 	Superuser, Replication, Rewind Role
 
-	Name       string // of the member: application_name of its WAL receiver
-	Database   string // that the agent connects to
-	PgPass     string // the password file
-	KrbSrvName string
-	Major      func() int // of the server
-	Connector  postgres.Connector
-	Log        *slog.Logger
+	Name        string // of the member: application_name of its WAL receiver
+	Database    string // that the agent connects to
+	PgPass      string // the password file
+	SparePgPass string // takes its place while its disk is full or read-only
+	KrbSrvName  string
+	Major       func() int // of the server
+	Connector   postgres.Connector
+	Log         *slog.Logger
 
 	noSuperuser atomic.Bool                       // the superuser role may not set superuser-only parameters
 	passwords   atomic.Pointer[map[string]string] // by role: those that have changed since the start
@@ -97,7 +99,7 @@ func (r *Roles) PrimaryConninfo(u *postgres.Upstream) string {
 	}
 	maps.Copy(ci, receiverOptions(r.Replication))
 	if r.WithCurrentPassword(r.Replication).Password != "" {
-		ci["passfile"] = r.PgPass
+		ci["passfile"] = r.passFilePath()
 	}
 	if r.KrbSrvName != "" {
 		ci["krbsrvname"] = r.KrbSrvName
@@ -125,8 +127,36 @@ func (r *Roles) ToolConninfo(c Role, u *postgres.Upstream, database string) post
 }
 
 // WritePassFile writes the password file for the roles that connect to host, and what else Secrets
-// names.
+// names. It may choose another file than before, so PrimaryConninfo must be called afterwards.
 func (r *Roles) WritePassFile(host string, port int) error {
+	r.passFile.mu.Lock()
+	defer r.passFile.mu.Unlock()
+	r.setPassLines(host, port)
+	err := r.writeSecrets(r.PgPass)
+	isUnwritable := disk.IsFull(err) || errors.Is(err, syscall.EROFS)
+	if isUnwritable && r.SparePgPass != "" && r.writeSecrets(r.SparePgPass) == nil {
+		r.Log.Warn("the password file cannot be written, so another one is used", "file", r.SparePgPass, "error", err)
+		r.passFile.usesSpare.Store(true)
+		return nil
+	}
+	if err == nil && r.SparePgPass != "" {
+		r.passFile.usesSpare.Store(false)
+		_, _ = os.Remove(r.SparePgPass), os.Remove(r.SparePgPass+serviceSuffix) // mostly there are none
+	}
+	return err
+}
+
+// UpdatePassFile is WritePassFile for a standby that already uses the password file inUse.
+func (r *Roles) UpdatePassFile(host string, port int, inUse string) error {
+	r.passFile.mu.Lock()
+	defer r.passFile.mu.Unlock()
+	r.setPassLines(host, port)
+	r.passFile.usesSpare.Store(inUse != "" && inUse == r.SparePgPass)
+	return r.writeSecrets(r.passFilePath())
+}
+
+// setPassLines decides on the agent's lines of the password file. passFile.mu is held.
+func (r *Roles) setPassLines(host string, port int) {
 	var lines, comments bytes.Buffer
 	var done []string
 	hosts := strings.Split(host, ",")
@@ -145,35 +175,32 @@ func (r *Roles) WritePassFile(host string, port int) error {
 			fmt.Fprintln(&comments, ownLinePrefix+key)
 		}
 	}
-	r.passFile.mu.Lock()
-	defer r.passFile.mu.Unlock()
 	r.passFile.lines, r.passFile.comments = lines.Bytes(), comments.Bytes()
-	return r.writeSecrets()
 }
 
-// writeSecrets writes the files that Secrets names. passFile.mu is held.
-func (r *Roles) writeSecrets() error {
-	disk.MakeMissing(filepath.Dir(r.PgPass), 0o755, r.Log)
-	old, err := os.ReadFile(r.PgPass)
+// writeSecrets writes a password file and its service file. passFile.mu is held.
+func (r *Roles) writeSecrets(path string) error {
+	disk.MakeMissing(filepath.Dir(path), 0o755, r.Log)
+	old, err := os.ReadFile(path)
 	if err != nil {
-		r.keepUnreadablePassFile(err)
+		r.keepUnreadablePassFile(path, err)
 	}
 	content := slices.Concat(r.passFile.lines, r.passFile.comments, othersLines(old))
-	if _, err := disk.WriteIfChanged(r.PgPass, content, 0o600); err != nil {
+	if _, err := disk.WriteIfChanged(path, content, 0o600); err != nil {
 		return fmt.Errorf("write the password file: %w (hint: postgresql.pgpass must name a file in a directory that "+
 			"the agent may write to)", err)
 	}
-	if err := os.Chmod(r.PgPass, 0o600); err != nil { // libpq ignores a file that others may read
+	if err := os.Chmod(path, 0o600); err != nil { // libpq ignores a file that others may read
 		return err
 	}
-	return r.writeServiceFile()
+	return r.writeServiceFile(path)
 }
 
 // keepUnreadablePassFile renames a password file that is about to be replaced, as it may have the
 // lines of others. If the rename fails, so does the replacement, which reports it.
-func (r *Roles) keepUnreadablePassFile(why error) {
-	kept := r.PgPass + ".unreadable"
-	if info, err := os.Stat(r.PgPass); err == nil && info.Mode().IsRegular() && os.Rename(r.PgPass, kept) == nil {
+func (r *Roles) keepUnreadablePassFile(path string, why error) {
+	kept := path + ".unreadable"
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && os.Rename(path, kept) == nil {
 		r.Log.Warn("the password file could not be read, and is replaced", "error", why, "kept_as", kept)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -29,14 +30,24 @@ func (r *Roles) WithoutSecrets(ci postgres.Conninfo) postgres.Conninfo {
 
 // Secrets are the variables by which libpq finds what WritePassFile has written.
 func (r *Roles) Secrets() []string {
-	env := []string{"PGPASSFILE=" + r.PgPass}
+	path := r.passFilePath()
+	env := []string{"PGPASSFILE=" + path}
 	if len(r.passphrases()) > 0 {
-		env = append(env, "PGSERVICEFILE="+r.serviceFile())
+		env = append(env, "PGSERVICEFILE="+path+serviceSuffix)
 	}
 	return env
 }
 
-func (r *Roles) serviceFile() string { return r.PgPass + ".service" }
+// passFilePath is the password file that is in use.
+func (r *Roles) passFilePath() string {
+	if r.passFile.usesSpare.Load() {
+		return r.SparePgPass
+	}
+	return r.PgPass
+}
+
+// serviceSuffix turns the name of a password file into that of its service file.
+const serviceSuffix = ".service"
 
 func service(n int) string { return fmt.Sprintf("tanist%d", n) }
 
@@ -53,7 +64,7 @@ func (r *Roles) passphrases() (all []string) {
 	return all
 }
 
-func (r *Roles) writeServiceFile() error {
+func (r *Roles) writeServiceFile(passFile string) error {
 	var b bytes.Buffer
 	for n, p := range r.passphrases() {
 		fmt.Fprintf(&b, "[%s]\nsslpassword=%s\n", service(n), p)
@@ -61,10 +72,10 @@ func (r *Roles) writeServiceFile() error {
 	if b.Len() == 0 {
 		return nil
 	}
-	if _, err := disk.WriteIfChanged(r.serviceFile(), b.Bytes(), 0o600); err != nil {
+	if _, err := disk.WriteIfChanged(passFile+serviceSuffix, b.Bytes(), 0o600); err != nil {
 		return fmt.Errorf("write the passphrases of TLS keys: %w", err)
 	}
-	return os.Chmod(r.serviceFile(), 0o600)
+	return os.Chmod(passFile+serviceSuffix, 0o600)
 }
 
 // passFile is what WritePassFile has written last.
@@ -72,6 +83,8 @@ type passFile struct {
 	mu       sync.Mutex
 	lines    []byte
 	comments []byte // one for each line, see ownLinePrefix
+
+	usesSpare atomic.Bool
 }
 
 // EnsurePassFile writes the password file again if libpq would no longer find our lines in it, and
@@ -82,10 +95,11 @@ func (r *Roles) EnsurePassFile() (lost bool, err error) {
 	if len(r.passFile.lines) == 0 {
 		return false, nil
 	}
-	raw, readErr := os.ReadFile(r.PgPass)
-	info, statErr := os.Stat(r.PgPass)
+	path := r.passFilePath()
+	raw, readErr := os.ReadFile(path)
+	info, statErr := os.Stat(path)
 	if readErr == nil && statErr == nil && info.Mode().Perm()&0o077 == 0 && bytes.Contains(raw, r.passFile.lines) {
 		return false, nil
 	}
-	return true, r.writeSecrets()
+	return true, r.writeSecrets(path)
 }

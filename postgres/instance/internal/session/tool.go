@@ -20,5 +20,5 @@ func (d *LocalConn) ToolLogin() (to postgres.Conninfo, env []string, err error) 
 	}
 	d.Roles.passFile.mu.Lock()
 	defer d.Roles.passFile.mu.Unlock()
-	return d.Roles.WithoutSecrets(to), env, d.Roles.writeServiceFile()
+	return d.Roles.WithoutSecrets(to), env, d.Roles.writeServiceFile(d.Roles.passFilePath())
 }
