@@ -2,6 +2,7 @@ package instance
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -24,8 +25,8 @@ func TestPrivateSettingsAreInForce(t *testing.T) {
 	n.wantDifferences("after the reload", map[string]postgres.Parameter{})
 }
 
-// TestDefaultsAreThoseOfTheServer: only what replication and pg_rewind need differs. A cluster keeps
-// the max_locks_per_transaction that an earlier release has given it.
+// TestDefaultsAreThoseOfTheServer: only what replication and pg_rewind need differs. A cluster
+// keeps the max_locks_per_transaction that an earlier release has given it.
 func TestDefaultsAreThoseOfTheServer(t *testing.T) {
 	needServer(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
@@ -49,6 +50,24 @@ func TestDefaultsAreThoseOfTheServer(t *testing.T) {
 				t.Errorf("with DefaultLocks %t: %s", cfg.Settings.DefaultLocks, got)
 			}
 			n.wantDifferences("after a restart", map[string]postgres.Parameter{})
+		}
+	})
+}
+
+func TestMajorUpgradeTakesTheNewDefaults(t *testing.T) {
+	forEachUpgrade(t, func(t *testing.T, v versions) {
+		cfg := upgradeConfig(t, v)
+		cfg.Settings.Controlled, _ = postgres.ControlledValues(nil)
+		cfg.Settings.DefaultLocks, cfg.ConfigDir = true, t.TempDir()
+		a := newPrimary(t, cfg)
+		a.passCheck(v.request(true))
+		stopInOrder(a)
+		a.convert(v)
+		a.switchToNew()
+		a.startAsPrimary()
+		got := a.sql("SELECT setting, boot_val FROM pg_settings WHERE name = 'max_locks_per_transaction'")
+		if runs, usual, _ := strings.Cut(got, "|"); runs != usual {
+			t.Errorf("max_locks_per_transaction is %s, want %s", runs, usual)
 		}
 	})
 }

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/tanist-ha/tanist/internal/input/bounded"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
@@ -73,11 +71,14 @@ func Hidden(value string) string {
 		return invisible
 	case strings.TrimSpace(value) != value:
 		return "a space at its beginning or end"
-	case !norm.NFC.IsNormalString(value):
-		return "a decomposed accent (Unicode NFD)"
+	case decomposed.MatchString(value):
+		return "a decomposed letter (Unicode NFD)"
 	}
 	return ""
 }
+
+// decomposed matches the second part of an accented letter, a Hangul syllable or a voiced kana.
+var decomposed = regexp.MustCompile(`[\x{0300}-\x{036F}\x{1161}-\x{11C2}\x{3099}\x{309A}]`)
 
 // pathPattern must not match random secrets: base64 has slashes too. Without a well-known first
 // directory, it demands a lack of capitals, or a character that base64 does not have.

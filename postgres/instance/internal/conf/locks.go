@@ -10,7 +10,7 @@ import (
 
 // PostgreSQL 19 needs twice the max_locks_per_transaction for the same number of locks, and has
 // doubled its default. A cluster that already runs with the old value keeps it: a primary with a
-// higher value would force its standbys to restart. pg_control tells, and is the same on all members.
+// higher value would force its standbys to restart. All members find it in pg_control.
 
 const (
 	maxLocks           = "max_locks_per_transaction"
@@ -50,8 +50,8 @@ func (cf *Files) readDefaults() {
 	if !isNew {
 		cf.warnOfLocks.Do(func() {
 			cf.Log.Warn("the cluster runs with max_locks_per_transaction = 64, which allows only half as many locks " +
-				"as before PostgreSQL 19 (hint: tanistctl edit-config --pg max_locks_per_transaction=128, and restart " +
-				"the standbys before the primary)")
+				"as before PostgreSQL 19 (hint: tanistctl edit-config --pg max_locks_per_transaction=128, and " +
+				"restart the standbys before the primary)")
 		})
 	}
 }
