@@ -21,6 +21,7 @@ func (k restoreKeys) RecordVerified(ctx context.Context, r restoring.Result) err
 	_, name := k.store.Identity()
 	return k.store.PutVerified(ctx, dcs.Verified{
 		At: time.Now().UTC().Truncate(time.Second), Took: r.Took.Round(time.Millisecond), Member: name,
+		SystemID: r.SystemID,
 	})
 }
 

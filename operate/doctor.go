@@ -20,7 +20,8 @@ type Diagnosis struct {
 	Findings     []finding.Finding `json:"findings"` // the most urgent first
 	Checks       []Check           `json:"checks"`
 	Certificates []Certificate     `json:"certificates"`
-	// Verified is the last success of [Cluster.VerifyRestore], or nil if there was none.
+	// Verified is the last success of [Cluster.VerifyRestore], or nil if there was none since the
+	// last major upgrade.
 	Verified *dcs.Verified `json:"restore_verified,omitempty"`
 	// Sites has an entry for each site of the members. It has no effect on Status.
 	Sites []SiteLoss `json:"sites,omitempty"`
@@ -110,7 +111,7 @@ func (c *Cluster) Doctor(ctx context.Context) (Diagnosis, error) {
 		return Diagnosis{}, err
 	}
 	diagnosis := diagnosisOf(d)
-	diagnosis.Verified = keys.Verified
+	diagnosis.Verified = keys.CurrentVerified()
 	return diagnosis, nil
 }
 

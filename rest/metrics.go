@@ -257,7 +257,7 @@ func (s scrape) addLeaderChange() {
 
 // addVerifiedRestore adds the last test restore. There are no samples until one has succeeded.
 func (s scrape) addVerifiedRestore() {
-	if v := s.st.Cluster.Verified; v != nil {
+	if v := s.st.Cluster.CurrentVerified(); v != nil {
 		s.gauge("tanist_restore_verified_timestamp_seconds",
 			"Epoch seconds of the cluster's last successful tanistctl restore --verify.", epochSeconds(v.At))
 		s.gauge("tanist_restore_verified_duration_seconds", "Seconds that this test restore took.", v.Took.Seconds())

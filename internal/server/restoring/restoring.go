@@ -184,6 +184,7 @@ type Branch struct {
 
 // Result describes a copy whose WAL was replayed.
 type Result struct {
+	SystemID string `json:"system_id,omitempty"`
 	// LastCommit is the time of the last replayed transaction, or zero if none was replayed.
 	LastCommit time.Time         `json:"last_commit,omitzero"`
 	End        postgres.Position `json:"end"` // of the replayed WAL

@@ -120,7 +120,7 @@ func modesOf(s Snapshot) []Mode {
 	if f := s.Cluster.Failover; f != nil && f.ScheduledAt != nil {
 		add(true, Info, "switchover at "+isotime.Seconds(*f.ScheduledAt))
 	}
-	if v := s.Cluster.Verified; v != nil {
+	if v := s.Cluster.CurrentVerified(); v != nil {
 		took := v.Took.Round(time.Second)
 		add(true, Unknown, fmt.Sprintf("restore verified at %s, in %v", isotime.Seconds(v.At), took))
 	}

@@ -126,7 +126,7 @@ func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 	if err != nil {
 		return err
 	}
-	j.result.Stop = server.log.stopPoint()
+	j.result.SystemID, j.result.Stop = j.control.SystemID, server.log.stopPoint()
 	if err := j.checkPages(ctx); err != nil {
 		return err
 	}
