@@ -230,7 +230,9 @@ func (k *upgradeCheck) completePlan(statuses map[string]upgrading.Status) {
 		for _, problem := range s.Report.Problems {
 			k.refuse(refuse(ByMember, "%s: %s", m.Name, problem.Text).hinted(problem.Hint))
 		}
-		if s.Report.From != 0 && statuses[p.Leader].Report.Checksums && !s.Report.Checksums && m.Name != p.Keeper {
+		// A check that has found a problem may have ended before it read pg_control.
+		hasLooked := s.Report.From != 0 && len(s.Report.Problems) == 0
+		if hasLooked && statuses[p.Leader].Report.Checksums && !s.Report.Checksums && m.Name != p.Keeper {
 			k.refuse(refuse(Unsafe, "the leader has data checksums, and %s has none", m.Name).
 				hinted("reinitialize it with tanistctl reinit"))
 		}

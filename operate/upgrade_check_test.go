@@ -1,9 +1,11 @@
 package operate
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/server/upgrading"
 )
 
 // The leader is a, and d cascades from c.
@@ -24,6 +26,21 @@ func TestChoiceOfTheKeeper(t *testing.T) {
 		k := upgradeCheck{keys: dcs.Cluster{Leader: &dcs.Leader{Name: "a"}, Config: &dcs.Config{Raw: []byte(c.config)}}}
 		if k.assignParts(members); k.plan.Keeper != c.want {
 			t.Errorf("%s: the keeper is %q, want %s", name, k.plan.Keeper, c.want)
+		}
+	}
+}
+
+func TestChecksumsCountOnlyIfTheyWereRead(t *testing.T) {
+	for want, problems := range map[string][]upgrading.Problem{
+		"b has none": nil, "b: no binaries": {{Text: "no binaries"}},
+	} {
+		k := upgradeCheck{plan: UpgradePlan{Leader: "a"}, asked: []dcs.Member{{Name: "a"}, {Name: "b"}}}
+		k.completePlan(map[string]upgrading.Status{
+			"a": {Report: upgrading.Report{From: 15, Checksums: true}},
+			"b": {Report: upgrading.Report{From: 15, Problems: problems}},
+		})
+		if len(k.refusals) != 1 || !strings.Contains(k.refusals[0].Error(), want) {
+			t.Errorf("got %v, want only %q", k.refusals, want)
 		}
 	}
 }
