@@ -114,6 +114,9 @@ func (a *app) restore(ctx context.Context, args []string, o restoreOptions) erro
 	if err != nil {
 		return err
 	}
+	if o.to != "" {
+		a.printTarget(target)
+	}
 	switch {
 	case o.cancel:
 		return reported(cluster.CancelRestore(ctx, a.printUnmarked))
@@ -148,17 +151,30 @@ func (a *app) recoveryTarget(o restoreOptions) (operate.RecoveryTarget, error) {
 		t.LSN = lsn
 		return t, nil
 	}
-	at, zoned, err := moment.Parse(o.to, a.now().Location())
+	at, _, err := moment.Parse(o.to, a.now().Location())
 	if err != nil || at.IsZero() {
 		return t, &hintedError{
 			fmt.Errorf("%q is not a recovery target", o.to),
 			"give a time such as '2027-01-05 14:30:00+01', an LSN such as 0/5000028, name:RESTORE_POINT, or latest",
 		}
 	}
-	if t.Time = at; !zoned {
-		fmt.Fprintf(a.out, "Notice: the target has no time zone, and is read as %s\n", restoring.FormatTime(at))
-	}
+	t.Time = at
 	return t, nil
+}
+
+// printTarget shows how --to was understood. A time is also shown on the local clock, by which one
+// without a zone is read.
+func (a *app) printTarget(t operate.RecoveryTarget) {
+	text := "the end of the archive"
+	switch local := t.Time.In(a.now().Location()); {
+	case !t.Time.IsZero():
+		text = restoring.FormatTime(t.Time) + local.Format(" (local time: 2006-01-02 15:04:05.999999 MST)")
+	case t.LSN != 0:
+		text = "the LSN " + t.LSN.String()
+	case t.Name != "":
+		text = fmt.Sprintf("the restore point %q", t.Name)
+	}
+	fmt.Fprintln(a.out, "Recovery target:", text)
 }
 
 func (a *app) verifyRestore(

@@ -99,10 +99,21 @@ func tryLayouts(plain string, local *time.Location) (t time.Time, hasOffset, ok 
 			}
 			for _, layout := range layouts {
 				if t, err := time.ParseInLocation(layout, plain, local); err == nil {
-					return t, offset != "", true
+					return t, offset != "", offset == "" || isClearOffset(plain, clock, t)
 				}
 			}
 		}
 	}
 	return time.Time{}, false, false
+}
+
+// hyphenated matches an ending that is either a negative offset or a part of the time.
+var hyphenated = regexp.MustCompile(`\d-[\d:]+$`)
+
+// isClearOffset refuses the times in file names, such as "2024-03-05 14-15" and 20240305-1415. A
+// hyphen is a sign only after the minutes or a space, and only in the range of real time zones.
+func isClearOffset(plain, clock string, t time.Time) bool {
+	_, offset := t.Zone()
+	hasMinutes := strings.Contains(clock, "04")
+	return offset >= -12*3600 && (hasMinutes || !hyphenated.MatchString(plain))
 }
