@@ -85,6 +85,9 @@ func (b *backedUp) checkKeep() {
 	if err != nil || rows != "100001|off||off|1000\n" {
 		b.t.Errorf("the copy has %q, %v", rows, err)
 	}
+	out, _, err = b.Ctl(b.t.Context(), "doctor")
+	b.must(err)
+	checkContains(b.t, out, "keeps the copy of a restore in "+b.leader.DataDir+".restoring: ", "restore --cancel")
 	b.checkCtlFails("its copy is still running", "restore", "--verify")
 	b.ctl("restore", "--cancel")
 }

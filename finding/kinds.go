@@ -49,6 +49,7 @@ const (
 	ArchiveDiffers     Kind = "archive-differs"
 	ClocksDiffer       Kind = "clocks-differ"
 	CollationsDiffer   Kind = "collations-differ"
+	DirectoryKept      Kind = "directory-kept"
 	DiskLow            Kind = "disk-low"
 	MemberSilent       Kind = "member-silent"
 	OldSecretTrusted   Kind = "old-secret-trusted"

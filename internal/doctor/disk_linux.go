@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strconv"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -47,4 +48,12 @@ func checkKeyAccess(file string) error {
 			file, st.Mode&0o777)
 	}
 	return nil
+}
+
+// unsharedSize is 0 for a file that has another hard link.
+func unsharedSize(file fs.FileInfo) int64 {
+	if s, ok := file.Sys().(*syscall.Stat_t); ok && s.Nlink > 1 {
+		return 0
+	}
+	return file.Size()
 }

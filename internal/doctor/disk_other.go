@@ -2,7 +2,10 @@
 
 package doctor
 
-import "errors"
+import (
+	"errors"
+	"io/fs"
+)
 
 // Only tanistctl runs on other systems, and it checks no files.
 
@@ -11,3 +14,5 @@ func diskOf(string) (disk, error) { return disk{}, errors.ErrUnsupported }
 func isDenied(string) bool { return false }
 
 func checkKeyAccess(string) error { return nil }
+
+func unsharedSize(file fs.FileInfo) int64 { return file.Size() }

@@ -103,11 +103,7 @@ func (d disk) findings(what, member string) []finding.Finding {
 }
 
 func (d disk) String() string {
-	free := fmt.Sprintf("%d MB", d.free>>20)
-	if d.free >= 10<<30 {
-		free = fmt.Sprintf("%d GB", d.free>>30)
-	}
-	return fmt.Sprintf("%s free (%d %%)", free, d.free*100/max(d.size, 1))
+	return fmt.Sprintf("%s free (%d %%)", formatSize(d.free), d.free*100/max(d.size, 1))
 }
 
 // checkRewind looks for what would keep the member from following another one after it has led.

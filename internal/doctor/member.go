@@ -82,7 +82,7 @@ type Member struct {
 	StoreVoters func(ctx context.Context) map[string]bool
 
 	certificates atomic.Pointer[[]Certificate]
-	onDisk       [6]sync.Mutex // held while a check of files runs: see unlessHung
+	onDisk       [7]sync.Mutex // held while a check of files runs: see unlessHung
 }
 
 var _ Service = (*Member)(nil)
@@ -95,6 +95,7 @@ const (
 	readsAgentFiles
 	readsServerFiles
 	readsSecrets
+	readsKept
 )
 
 // localTimeout bounds the checks that involve no other member.
@@ -136,7 +137,7 @@ func (m *Member) checkEverything(ctx context.Context, st *ha.Status, r Request, 
 	local, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	var (
-		contacts, server             []Check
+		contacts, server, kept       []Check
 		certs, start, store, secrets Check
 		ofStore                      []finding.Finding
 		all                          sync.WaitGroup
@@ -152,13 +153,14 @@ func (m *Member) checkEverything(ctx context.Context, st *ha.Status, r Request, 
 	if m.StoreVoters != nil && slices.ContainsFunc(st.Cluster.Members, hasSite) {
 		all.Go(func() { report.StoreVoters = m.StoreVoters(local) })
 	}
+	all.Go(func() { kept = m.checkKept(local, st.Name) })
 	all.Go(func() { start = m.checkStart(local, st) })
 	all.Wait()
 	if len(ofStore) > 0 {
 		store = store.judged("", append(store.Findings, ofStore...)...)
 	}
 	report.Clients = &ClientFacts{ExtraNames: m.ExtraNames, HasMonitor: r.HasMonitor}
-	report.Checks = slices.Concat(contacts, server,
+	report.Checks = slices.Concat(contacts, server, kept,
 		[]Check{start, certs, store, checkAPI(st, r.OpenAPI), secrets, checkGuard(st), checkWatchdog(st)})
 }
 

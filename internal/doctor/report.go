@@ -73,6 +73,7 @@ const (
 	Programs         Name = "programs"
 	Start            Name = "start"
 	Disks            Name = "disks"
+	KeptDirectories  Name = "kept-directories" // only if there are any
 	Store            Name = "store"
 	API              Name = "api"
 	Secrets          Name = "secrets"

@@ -109,6 +109,11 @@ var doctorEntries = []Entry{{
 	Remedy: "run the same operating system release on all members; if a member with another release has been the " +
 		"primary, rebuild the indexes on text",
 }, {
+	Kind: "directory-kept", Severity: info,
+	Meaning: "A member keeps data beside its data directory, such as a restored copy, or the data from before a " +
+		"restore or an upgrade. The size is what its deletion would free. Only `doctor` looks for it.",
+	Remedy: "run the command that the finding names, when you no longer need those data",
+}, {
 	Kind: "disk-low", Severity: warning,
 	Meaning: "Less than a tenth of a disk is free, and less than 50 GB. Only `doctor` looks for it.",
 	Remedy:  "free or add space, but never delete files in pg_wal",

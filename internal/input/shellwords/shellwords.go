@@ -3,6 +3,7 @@ package shellwords
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 )
 
@@ -57,4 +58,14 @@ func Split(s string) ([]string, error) {
 		words = append(words, word.String())
 	}
 	return words, nil
+}
+
+var plainWord = regexp.MustCompile(`^[\w./@%+=:,-]+$`)
+
+// Quote returns word as a POSIX shell needs it.
+func Quote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -16,6 +16,8 @@ type Server interface {
 	DataDir() string
 	// OtherDirs are the other directories that the agent writes to before a start, by their use.
 	OtherDirs() map[string]string
+	// Kept lists the directories with data that the agent keeps beside it.
+	Kept() []Kept
 	// Program is the path of one of PostgreSQL's programs.
 	Program(name string) string
 	// TLSOptions are libpq's settings of each role, by its key in postgresql.authentication.
@@ -42,6 +44,13 @@ type Server interface {
 	LogInForRewind(ctx context.Context, host string, port int) (denied []string, err error)
 	// LogInWithLibpq logs in to another server through libpq itself, and leaves.
 	LogInWithLibpq(ctx context.Context, l Login) error
+}
+
+// Kept is a set of data that takes up space until an operator has it deleted.
+type Kept struct {
+	Paths        []string
+	What, Remedy string // for people
+	IsInTheWay   bool   // of an operation
 }
 
 // Login describes a connection of a WAL receiver, or else of pg_rewind.

@@ -86,7 +86,7 @@ func (t tool) command(j *job, args, env []string) program.Command {
 	all := slices.Clone(t.words[1:])
 	for _, arg := range args {
 		if t.isRemote() { // ssh joins its arguments for a shell
-			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+			arg = shellwords.Quote(arg)
 		}
 		all = append(all, arg)
 	}
