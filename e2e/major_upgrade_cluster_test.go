@@ -147,7 +147,13 @@ func (u *upgradeCluster) play(n *testcluster.Node, heading string) string {
 	u.t.Helper()
 	page, err := os.ReadFile("../docs/reference/major-upgrade-by-hand.md")
 	u.must(err)
-	_, section, _ := strings.Cut(string(page), "\n### "+heading+"\n")
+	return u.shell(n, commandsBelow(u.t, string(page), heading))
+}
+
+// commandsBelow returns the commands in a section of a page.
+func commandsBelow(t testing.TB, page, heading string) string {
+	t.Helper()
+	_, section, _ := strings.Cut(page, "\n### "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	var script strings.Builder
 	for line := range strings.Lines(section) {
@@ -156,9 +162,9 @@ func (u *upgradeCluster) play(n *testcluster.Node, heading string) string {
 		}
 	}
 	if script.Len() == 0 {
-		u.t.Fatalf("the page has no commands below %q", heading)
+		t.Fatalf("the page has no commands below %q", heading)
 	}
-	return u.shell(n, script.String())
+	return script.String()
 }
 
 // stopAndUpgrade is steps 1 to 5.

@@ -42,7 +42,7 @@ func strictMode() map[string]any {
 func startCommandCluster(t *testing.T, versions versionPair, o testcluster.Options) *commandCluster {
 	o.PGBin = versions.old.bin
 	// Only the binaries of the new version have to be found, wherever they are installed.
-	o.Env = append(o.Env, "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin:"+versions.new.bin)
+	o.Env = append(o.Env, "PATH="+versions.new.bin+":"+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	u := &commandCluster{cluster: startCluster(t, o), versionPair: versions}
 	if u.leader = u.awaitHealthy(); len(u.Nodes) > 1 {
 		u.switchOver()
@@ -119,16 +119,18 @@ func (u *commandCluster) checkFiles(n *testcluster.Node) {
 }
 
 // TestMajorUpgradeCommand upgrades a strict cluster of three under clients of PgBouncer.
-// UPGRADE_MEGABYTES sets the size of its tables.
+// UPGRADE_MEGABYTES sets the size of its tables, and UPGRADE_TABLES adds that many small ones.
 func TestMajorUpgradeCommand(t *testing.T) {
 	megabytes, _ := strconv.Atoi(os.Getenv("UPGRADE_MEGABYTES"))
-	if megabytes == 0 { // else its times are wanted
+	tables, _ := strconv.Atoi(os.Getenv("UPGRADE_TABLES"))
+	if megabytes+tables == 0 { // else its times are wanted
 		t.Parallel()
 	}
 	for _, versions := range majorUpgrades(t) {
 		t.Run(versions.String(), func(t *testing.T) {
 			u := startCommandCluster(t, versions, testcluster.Options{Dynamic: strictMode()})
 			u.addBallast(megabytes)
+			u.addTables(tables)
 			linked, keeper := u.roles()
 			t.Log(u.ctl(u.upgradeArgs("--check")...))
 			u.checkNothingIsLeft()
@@ -169,6 +171,16 @@ func (u *commandCluster) addBallast(megabytes int) {
 	}
 }
 
+// addTables adds tables with an index and a TOAST table each.
+func (u *commandCluster) addTables(count int) {
+	const step = 250 // all their locks fit
+	for i := 0; i < count; i += step {
+		u.query(u.leader, fmt.Sprintf(`do $$ begin for n in %d..%d loop
+			execute format('create table small%%s (n int primary key, v text)', n); end loop; end $$`,
+			i+1, min(i+step, count)))
+	}
+}
+
 // upgradeUnderClients checks that no transaction fails and no row is lost. It logs for how long
 // writes were held, beside the time of pg_upgrade.
 func (u *commandCluster) upgradeUnderClients() {
@@ -196,8 +208,9 @@ func (u *commandCluster) upgradeUnderClients() {
 	}
 	linked, _ := u.roles()
 	size := u.query(u.leader, "select pg_size_pretty(pg_database_size('postgres'))")
-	u.t.Logf("database: %s; pg_upgrade alone: %v; the standby has received %d bytes", size,
-		u.localUpgrade(u.leader).Took.Round(10*time.Millisecond), u.localUpgrade(linked).Bytes)
+	u.t.Logf("database: %s; pg_upgrade alone: %v; the standby has received %d bytes, and linked in %v", size,
+		u.localUpgrade(u.leader).Took.Round(10*time.Millisecond), u.localUpgrade(linked).Bytes,
+		u.localUpgrade(linked).Took.Round(10*time.Millisecond))
 }
 
 func (u *commandCluster) localUpgrade(n *testcluster.Node) upgrading.Local {

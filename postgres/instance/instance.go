@@ -77,11 +77,11 @@ func New(cfg Config) (*Instance, error) {
 		i.log.Warn("an interrupted major upgrade could not be reverted", "error", err)
 	}
 	i.server.SweepTools()
+	i.stager.RemoveLeftovers()
 	i.loadStateFromDisk()
 	i.server.Running()
 	i.life.Go(i.watchTablespaces)
 	i.archiver.Resume()
-	i.stager.RemoveLeftovers()
 	return i, nil
 }
 

@@ -76,9 +76,9 @@ func upgradeRefusals(v versions, location string) []refusal {
 		undo: []string{"SELECT pg_drop_replication_slot('feed')"},
 		want: []string{"logical replication slots", "feed"},
 	}, {
-		name: "a tablespace",
+		name: "a tablespace whose location has files of the new version",
 		do:   []string{"CREATE TABLESPACE s LOCATION '" + location + "'"}, undo: []string{"DROP TABLESPACE s"},
-		want: []string{"a tablespace in " + location, "by hand"},
+		want: []string{"the new version needs the name " + location, "move that directory elsewhere"},
 	}, {
 		name: "a database without connections",
 		do:   []string{"CREATE DATABASE closed ALLOW_CONNECTIONS false"}, undo: []string{"DROP DATABASE closed"},
@@ -98,7 +98,9 @@ func TestMajorUpgradeRefusals(t *testing.T) {
 		cfg := upgradeConfig(t, v)
 		cfg.Settings.Controlled["wal_level"], cfg.Settings.Controlled["max_prepared_transactions"] = "logical", "2"
 		a := newPrimary(t, cfg)
-		for _, c := range slices.DeleteFunc(upgradeRefusals(v, t.TempDir()), func(c refusal) bool { return c.skip }) {
+		location := t.TempDir()
+		a.must(os.Mkdir(fmt.Sprintf("%s/PG_%d_1", location, v.to), 0o700))
+		for _, c := range slices.DeleteFunc(upgradeRefusals(v, location), func(c refusal) bool { return c.skip }) {
 			t.Log(c.name)
 			for _, statement := range c.do {
 				a.sql(statement)

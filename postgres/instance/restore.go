@@ -37,6 +37,16 @@ func (i *Instance) switchData(ctx context.Context, to *postgres.DataSwitch) erro
 	return i.stager.Complete(to.ID, i.conf.AdoptCopy)
 }
 
+// resumeMove keeps the tasks that write to the data off directories that a switch has half moved.
+func (i *Instance) resumeMove(kind postgres.TaskKind) error {
+	switch kind {
+	case postgres.TaskBootstrap, postgres.TaskClone, postgres.TaskStart, postgres.TaskRecover, postgres.TaskRewind,
+		postgres.TaskWipe:
+		return i.stager.ResumeMove()
+	}
+	return nil
+}
+
 const renewRolesTimeout = 10 * time.Second
 
 // renewRoles gives the agent's roles their present passwords on the member's own server.

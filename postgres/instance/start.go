@@ -268,6 +268,7 @@ func (i *Instance) afterSuccessfulStart() {
 	if err := errors.Join(i.data.RemoveMarker(), i.data.ForgetLocal()); err != nil {
 		i.log.Warn("leftovers could not be removed after the start", "error", err)
 	}
+	i.copier.WarnOfMisplacedWAL()
 	i.conf.BackUpConf()
 	i.archiver.Resume() // the data directory may have been empty until now
 }

@@ -32,6 +32,9 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	phase, stopRepeating := repeatProgress(t.Kind, phase)
 	defer stopRepeating()
 	t.By = i.monotonicDeadline(t)
+	if err := i.resumeMove(t.Kind); err != nil {
+		return postgres.Outcome{}, fmt.Errorf("%s: %w", t.Kind, err)
+	}
 	var out postgres.Outcome
 	var err error
 	switch t.Kind {

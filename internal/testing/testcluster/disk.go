@@ -117,6 +117,14 @@ func (d *Disk) Detach() error {
 	return unix.IoctlSetPointerInt(int(f.Fd()), shutdown, withoutFlush)
 }
 
+// Reattach mounts the disk again after Detach, when all processes of the host have been killed.
+func (d *Disk) Reattach(ctx context.Context) error {
+	if err := d.unmount(ctx); err != nil {
+		return err
+	}
+	return d.mount()
+}
+
 // Fail makes the file system read-only, as the kernel does after an error, until Renew.
 func (d *Disk) Fail() error {
 	raw, err := os.ReadFile("/proc/self/mounts")

@@ -108,6 +108,9 @@ func (d *Dir) FileMode() fs.FileMode {
 	return 0o600
 }
 
+// FolderMode is FileMode for directories.
+func (d *Dir) FolderMode() fs.FileMode { return d.FileMode() | d.FileMode()>>2&0o110 }
+
 // Touch makes an empty file in the data directory, durably.
 func (d *Dir) Touch(name string) error {
 	path := filepath.Join(d.Path, name)

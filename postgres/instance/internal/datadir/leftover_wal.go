@@ -12,8 +12,6 @@ import (
 	"strconv"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
@@ -69,7 +67,7 @@ func unusableWALDir(folder string, why error) error {
 }
 
 func (d *Dir) checkLeftWAL(folder string, entries []fs.DirEntry, systemID string) error {
-	if user := d.usedByAnother(folder); user != "" {
+	if user := d.UsedByAnother(folder); user != "" {
 		return errors.New("it is in use by " + user)
 	}
 	for _, e := range entries {
@@ -116,7 +114,7 @@ func (d *Dir) makeAside(folder string) (string, error) {
 	suffix := ".left-" + time.Now().UTC().Format("20060102T150405.000")
 	places := []string{real + suffix, d.Beside(".wal" + suffix)}
 	// The parent of a mount point may be small, or a container's own layer.
-	if !sameDevice(real, filepath.Dir(real)) || within(d.Real(), places[0]) {
+	if !disk.SameDevice(real, filepath.Dir(real)) || within(d.Real(), places[0]) {
 		places = places[1:]
 	}
 	var refusals error
@@ -136,7 +134,7 @@ func (d *Dir) makeAside(folder string) (string, error) {
 // checkAsideSpace refuses a place in which the files of folder would not last, or take half of the
 // free space.
 func (d *Dir) checkAsideSpace(folder, place string) error {
-	if sameDevice(folder, place) {
+	if disk.SameDevice(folder, place) {
 		return nil
 	}
 	if !d.IsStateDurable() {
@@ -147,11 +145,6 @@ func (d *Dir) checkAsideSpace(folder, place string) error {
 		return fmt.Errorf("%d MB would take more than half of the free space in %s", need>>20, place)
 	}
 	return nil
-}
-
-func sameDevice(a, b string) bool {
-	var x, y unix.Stat_t
-	return unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev == y.Dev
 }
 
 func moveEntries(from, to string, entries []fs.DirEntry) error {

@@ -67,7 +67,7 @@ func (d *Dir) RecordTablespaces() error {
 		names, _ := filepath.Glob(filepath.Join(l.path, "PG_*")) // a malformed pattern matches nothing
 		for _, name := range names {
 			f, err := identify(name)
-			if err == nil && !m.has(f) && l.isPostgresEntry(filepath.Base(name)) && d.usedByAnother(l.path) == "" {
+			if err == nil && !m.has(f) && l.isPostgresEntry(filepath.Base(name)) && d.UsedByAnother(l.path) == "" {
 				m.Made = append(m.Made, f)
 			}
 		}
@@ -140,9 +140,9 @@ func (d *Dir) RemoveCreated() error {
 	return nil
 }
 
-// usedByAnother names a local server on another data directory that has its pg_wal or a tablespace
+// UsedByAnother names a local server on another data directory that has its pg_wal or a tablespace
 // in folder. A copy of that server's data directory links to the same folders.
-func (d *Dir) usedByAnother(folder string) string {
+func (d *Dir) UsedByAnother(folder string) string {
 	real, err := filepath.EvalSymlinks(folder)
 	if err != nil {
 		return ""

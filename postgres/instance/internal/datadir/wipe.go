@@ -61,7 +61,7 @@ func (d *Dir) Empty() error {
 		return fmt.Errorf("the data directory is not emptied: %w", err)
 	}
 	for _, target := range d.linkedFolders() {
-		if other := d.usedByAnother(target.path); other != "" {
+		if other := d.UsedByAnother(target.path); other != "" {
 			d.Log.Warn("the data directory links to a directory of another server; only the link is removed",
 				"folder", target.path, "owner", other)
 			continue
@@ -130,6 +130,9 @@ type linkedFolder struct {
 var walEntryPattern = regexp.MustCompile(`^([0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?|` +
 	`[0-9A-F]{8}\.history(\.tmp\d*)?|` +
 	`xlogtemp.*|RECOVERYXLOG|RECOVERYHISTORY|archive_status|summaries|\.wal-[ge]|walg_data)$`)
+
+// IsWALEntry reports whether walEntryPattern matches a name.
+func IsWALEntry(name string) bool { return walEntryPattern.MatchString(name) }
 
 // linkedFolders finds a pg_wal that is a link, and tablespaces; in those, only our major's folder
 // is ours (PostgreSQL documentation, "Database File Layout").

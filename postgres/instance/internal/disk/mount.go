@@ -16,3 +16,9 @@ func IsMountPoint(path string) bool {
 	return own.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 ||
 		own.Dev_major != parent.Dev_major || own.Dev_minor != parent.Dev_minor
 }
+
+// SameDevice reports whether two paths exist on one file system.
+func SameDevice(a, b string) bool {
+	var x, y unix.Stat_t
+	return unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev == y.Dev
+}

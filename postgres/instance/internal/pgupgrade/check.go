@@ -69,7 +69,8 @@ var neededPrograms = []string{
 // checkHost makes the checks that need no server.
 func (c *check) checkHost() {
 	if err := c.checkLayout(); err != nil {
-		c.refuse(byHand, "%v", err)
+		text, hint, _ := strings.Cut(strings.TrimSuffix(err.Error(), ")"), " (hint: ")
+		c.refuse(cmp.Or(hint, byHand), "%s", text)
 	}
 	if c.Major <= c.from {
 		c.refuse("", "PostgreSQL %d is not newer than the data directory, which has version %d", c.Major, c.from)

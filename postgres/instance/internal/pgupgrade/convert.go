@@ -61,8 +61,10 @@ func (j *job) convert(ctx context.Context) (r record, err error) {
 		return r, errors.New("this member has not passed the check as the leader since its agent has started")
 	}
 	// On a full disk the old server would crash, which empties the unlogged tables.
-	if free := disk.Free(j.path); free != nil && *free < p.Space {
-		return r, fmt.Errorf("%s has only %d MB free, and pg_upgrade needs %d MB", j.path, *free>>20, p.Space>>20)
+	for _, folder := range j.volumes() {
+		if free := disk.Free(folder); free != nil && *free < p.Space {
+			return r, fmt.Errorf("%s has only %d MB free, and pg_upgrade needs %d MB", folder, *free>>20, p.Space>>20)
+		}
 	}
 	control, err := j.stoppedControl(ctx)
 	if err != nil {
@@ -84,7 +86,10 @@ func (j *job) convert(ctx context.Context) (r record, err error) {
 	if err := cmp.Or(j.checkLayout(), j.findPrograms(), j.prepareServers(), os.Remove(j.file(planFile))); err != nil {
 		return r, err
 	}
-	if err := cmp.Or(j.carry(j.file(newFolder), linkFile), j.enter(upgrading.Building, &r)); err != nil {
+	if err := cmp.Or(j.carry(j.file(newFolder), linkFile), j.placeWAL(), j.claimTablespaces(j.Major)); err != nil {
+		return r, err
+	}
+	if err := j.enter(upgrading.Building, &r); err != nil {
 		return r, err
 	}
 	j.step("running pg_upgrade")

@@ -16,10 +16,10 @@
 //
 // # What a crash leaves
 //
-// All files are in the workspace DATADIR.upgrading. A record there has the stage. The two
-// directories share files, so at most one of them can be started: the old one has lost its
-// global/pg_control before the record says Built, and the new one its own before Revert gives the
-// old one back.
+// All files are in the workspace DATADIR.upgrading, or claimed there (see package layout). A record
+// in it has the stage. The two directories share files, so at most one of them can be started: the
+// old one has lost its global/pg_control before the record says Built, and the new one its own
+// before Revert gives the old one back.
 //
 //	Untouched  The data directory is usable. Recover deletes the workspace.
 //	Building   The data directory may be disabled. Recover reverts.

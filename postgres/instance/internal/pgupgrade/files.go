@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
 // stateFile matches the names of files that describe the old data, or a server that ran on them.
@@ -118,17 +119,22 @@ func createFile(path string, content io.Reader, mode fs.FileMode) error {
 // writes.
 func flushNew(dataDir string) error {
 	var paths []string
-	err := filepath.WalkDir(dataDir, func(path string, e fs.DirEntry, err error) error {
-		var st unix.Stat_t
-		if err == nil && e.Type().IsRegular() {
-			err = unix.Lstat(path, &st)
-		}
-		if err == nil && (e.IsDir() || st.Nlink == 1) {
-			paths = append(paths, path)
-		}
-		return err
-	})
-	if err = cmp.Or(err, flushAll(append(paths, filepath.Dir(dataDir)))); err != nil {
+	parts, err := layout.Parts(dataDir)
+	for _, part := range append(parts, ".") {
+		paths = append(paths, filepath.Join(dataDir, part)+"/..") // not cleaned: the parent behind a link
+		err = cmp.Or(err, walk(dataDir, part, func(name string, e fs.DirEntry, err error) error {
+			path := filepath.Join(dataDir, name)
+			var st unix.Stat_t
+			if err == nil && e.Type().IsRegular() {
+				err = unix.Lstat(path, &st)
+			}
+			if err == nil && (e.IsDir() || st.Nlink == 1) {
+				paths = append(paths, path)
+			}
+			return err
+		}))
+	}
+	if err = cmp.Or(err, flushAll(paths)); err != nil {
 		return fmt.Errorf("flush %s to disk: %w", dataDir, err)
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/server/upgrading"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
 // IsAt fails unless the stopped standby has replayed exactly up to that shutdown checkpoint. Its
@@ -84,7 +85,8 @@ func (u *Upgrader) receive(ctx context.Context, id string, from *countingReader)
 	}
 	r.Folders = nil // only the leader sends
 	building := record{Local: upgrading.Local{ID: id, From: r.From, To: r.To, Checkpoint: r.Checkpoint}}
-	if err := b.enter(upgrading.Building, &building); err != nil {
+	b.major = r.To
+	if err := cmp.Or(b.claimTablespaces(r.To), b.enter(upgrading.Building, &building)); err != nil {
 		return r, err
 	}
 	control, err := b.build(ctx)
@@ -133,12 +135,14 @@ func readLine[T record | entry](in *bufio.Reader, into *T) error {
 	return json.Unmarshal(line, into)
 }
 
-// builder fills a standby's new directory. That has no symbolic links while the stream is read, and
-// no existing file is opened, so nothing is written outside of it, or through a hard link.
+// builder fills a standby's new directory. While the stream is read, its only symbolic links are
+// those of tablespaces, and no existing file is opened. So nothing is written outside of it and the
+// new version's subdirectories there, or through a hard link.
 type builder struct {
 	workspace
-	in   *bufio.Reader
-	mode fs.FileMode // of files
+	in    *bufio.Reader
+	mode  fs.FileMode // of files
+	major int         // the new version
 }
 
 // build reads the stream to its end, and returns the content of pg_control.
@@ -164,6 +168,13 @@ func (b builder) build(ctx context.Context) ([]byte, error) {
 func (b builder) add(e entry) error {
 	switch {
 	case !filepath.IsLocal(e.Path) || filepath.Clean(e.Path) != e.Path:
+	case e.Kind == tablespaceEntry && filepath.Dir(e.Path) == layout.Tablespaces:
+		location, err := os.Readlink(filepath.Join(b.own, e.Path))
+		if err != nil {
+			return fmt.Errorf("the leader has a tablespace that this member lacks: %w", err)
+		}
+		return os.Symlink(location, b.file(newFolder, e.Path))
+	case b.leavesNewParts(e.Path):
 	case e.Kind == folderEntry:
 		return b.makeFolder(e.Path)
 	case e.Kind == relationEntry && isFirstFile(e.Path) && isFirstFile(e.From):
@@ -178,6 +189,14 @@ func (b builder) add(e entry) error {
 		return os.Truncate(path, e.Size)
 	}
 	return fmt.Errorf("the leader has sent an invalid entry: %+v", e)
+}
+
+// leavesNewParts reports whether a path leads into a tablespace, but not into the subdirectory of
+// the new version.
+func (b builder) leavesNewParts(path string) bool {
+	rest, isInTablespace := strings.CutPrefix(path, layout.Tablespaces+"/")
+	_, rest, _ = strings.Cut(rest, "/")
+	return isInTablespace && !strings.HasPrefix(rest, fmt.Sprintf("PG_%d_", b.major))
 }
 
 // makeFolder sets the mode explicitly, since that of the data directory decides about group access.
@@ -209,7 +228,7 @@ func (b builder) linkRelation(e entry) error {
 // its pg_control.
 func (b builder) finish(control []byte) error {
 	data := b.file(newFolder)
-	if err := b.carry(data, linkFile); err != nil {
+	if err := cmp.Or(b.carry(data, linkFile), b.placeWAL()); err != nil {
 		return err
 	}
 	if err := cmp.Or(os.WriteFile(data+"/standby.signal", nil, b.mode), flushNew(data)); err != nil {

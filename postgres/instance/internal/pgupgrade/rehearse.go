@@ -106,6 +106,8 @@ func (c *check) checkLocks() bool {
 func (c *check) copySchema(ctx context.Context, server postgres.Conninfo) error {
 	dump := c.file(trialFolder, "schema.dump")
 	common := []string{"--binary-upgrade", "--quote-all-identifiers", "--no-sync", "--no-password", "--file=" + dump}
+	// The trial would create its subdirectories in the locations of the running server.
+	common = append(common, "--no-tablespaces")
 	err := c.runAll(ctx,
 		c.command("pg_dumpall", append(common, "--globals-only", "--dbname="+server.Format())...),
 		c.command("psql", "--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=on", "--output=/dev/null", "--file="+dump,
@@ -131,7 +133,7 @@ func (c *check) copySchema(ctx context.Context, server postgres.Conninfo) error 
 }
 
 func (c *check) restoreOptions(database string) []string {
-	args, through := []string{"--create", "--exit-on-error"}, "template1"
+	args, through := []string{"--create", "--exit-on-error", "--no-tablespaces"}, "template1"
 	if database == "template1" {
 		through = "postgres"
 	}

@@ -13,6 +13,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +22,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
 // Send writes what a standby needs to build its new directory. It must end before the new directory
@@ -51,7 +53,24 @@ type sender struct {
 	data     *datadir.Dir // the new one
 	out      io.Writer
 	control  *postgres.Control
-	oldPaths map[uint64]string // of the first files of relations, by inode
+	oldPaths map[inode]string // of the first files of relations
+}
+
+// inode identifies a file. The number alone does not: tablespaces are on other file systems.
+type inode struct{ device, number uint64 }
+
+func inodeOf(path string) (inode, error) {
+	var st unix.Stat_t
+	if err := unix.Lstat(path, &st); err != nil {
+		return inode{}, &fs.PathError{Op: "lstat", Path: path, Err: err}
+	}
+	return inode{uint64(st.Dev), st.Ino}, nil
+}
+
+// tablespaceParts lists the subdirectories that a data directory has in its tablespaces.
+func tablespaceParts(dataDir string) ([]string, error) {
+	parts, err := layout.Parts(dataDir)
+	return slices.DeleteFunc(parts, func(part string) bool { return part == layout.WAL }), err
 }
 
 // survey reads what decides how each file is sent.
@@ -65,29 +84,32 @@ func (s *sender) survey(ctx context.Context, old string) (err error) {
 	if s.control.CheckpointEnd == 0 {
 		return errors.New("the shutdown checkpoint of the new cluster cannot be read")
 	}
-	s.oldPaths = map[uint64]string{}
-	note := func(path string, _ fs.DirEntry, err error) error {
-		if name := strings.TrimPrefix(path, old+"/"); err == nil && isFirstFile(name) {
-			var st unix.Stat_t
-			if err = unix.Lstat(path, &st); err == nil {
-				s.oldPaths[st.Ino] = name
+	s.oldPaths = map[inode]string{}
+	parts, err := tablespaceParts(old)
+	for _, folder := range append(parts, "base", "global") {
+		err = cmp.Or(err, walk(old, folder, func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || !isFirstFile(name) {
+				return err
 			}
-		}
-		return err
+			file, err := inodeOf(filepath.Join(old, name))
+			s.oldPaths[file] = name
+			return err
+		}))
 	}
-	return cmp.Or(filepath.WalkDir(old+"/base", note), filepath.WalkDir(old+"/global", note))
+	return err
 }
 
 func (s *sender) sendAll(ctx context.Context, r record) error {
-	if err := json.NewEncoder(s.out).Encode(r); err != nil {
+	parts, err := tablespaceParts(s.data.Path)
+	if err = cmp.Or(err, json.NewEncoder(s.out).Encode(r)); err != nil {
 		return err
 	}
-	for _, folder := range r.Folders {
-		err := filepath.WalkDir(s.data.Under(folder), func(path string, e fs.DirEntry, err error) error {
+	for _, folder := range slices.Concat(r.Folders, parts) {
+		err := walk(s.data.Path, folder, func(name string, e fs.DirEntry, err error) error {
 			if err := cmp.Or(err, context.Cause(ctx)); err != nil {
 				return err
 			}
-			return s.sendEntry(strings.TrimPrefix(path, s.data.Path+"/"), e)
+			return s.sendEntry(name, e)
 		})
 		if err != nil {
 			return err
@@ -106,6 +128,8 @@ func (s *sender) sendEntry(name string, e fs.DirEntry) error {
 		return nil // slots are the leader's own
 	case e.IsDir():
 		return s.describe(entry{Kind: folderEntry, Path: name})
+	case top == layout.Tablespaces && e.Type()&fs.ModeSymlink != 0:
+		return s.describe(entry{Kind: tablespaceEntry, Path: name})
 	case top == "pg_wal" || top == "pg_stat":
 		return nil
 	}
@@ -117,11 +141,11 @@ func (s *sender) sendEntry(name string, e fs.DirEntry) error {
 	if disk.Exists(first + "_init") {
 		return nil // a standby has only that fork of an unlogged relation
 	}
-	var st unix.Stat_t
-	if err := unix.Lstat(first, &st); err != nil {
-		return &fs.PathError{Op: "lstat", Path: first, Err: err}
+	file, err := inodeOf(first)
+	if err != nil {
+		return err
 	}
-	from, isLinked := s.oldPaths[st.Ino]
+	from, isLinked := s.oldPaths[file]
 	if !isLinked {
 		return s.sendFile(name, math.MaxInt64)
 	}

@@ -17,6 +17,8 @@ type entryKind string
 const (
 	folderEntry entryKind = "folder"
 	fileEntry   entryKind = "file"
+	// tablespaceEntry is a link in pg_tblspc. The standby makes it lead to its own location.
+	tablespaceEntry entryKind = "tablespace"
 	// relationEntry stands for all forks and segments of a table or index. The standby links its
 	// own. They may differ from the leader's in all that WAL does not record: hint bits, the free
 	// space map, and unused pages at the end.
@@ -34,7 +36,8 @@ type entry struct {
 }
 
 // relationFile matches the path of a relation's file, and captures that of its first one.
-var relationFile = regexp.MustCompile(`^((?:base/\d+|global)/\d+)(?:_fsm|_vm)?(?:\.\d+)?$`)
+var relationFile = regexp.MustCompile(
+	`^((?:base/\d+|global|pg_tblspc/\d+/PG_\d+_\d+/\d+)/\d+)(?:_fsm|_vm)?(?:\.\d+)?$`)
 
 // isFirstFile reports whether path is the first segment of a relation's main fork.
 func isFirstFile(path string) bool {

@@ -15,13 +15,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
 // workspace is the directory DATADIR.upgrading.
 type workspace struct {
-	own  string // the data directory, with links resolved
-	path string
+	member *datadir.Dir
+	own    string // the data directory, with links resolved
+	path   string
 }
 
 // What the workspace holds.
@@ -36,6 +39,8 @@ const (
 	builtFile    = "built"
 )
 
+const workspaceSuffix = ".upgrading"
+
 const controlFile = "global/pg_control"
 
 // disabledControlFile is where pg_upgrade moves controlFile.
@@ -43,7 +48,12 @@ const disabledControlFile = controlFile + ".old"
 
 func (u *Upgrader) workspace() workspace {
 	own := u.Data.Base()
-	return workspace{own: own, path: own + ".upgrading"}
+	return workspace{member: u.Data, own: own, path: own + workspaceSuffix}
+}
+
+// draft is the new directory.
+func (w workspace) draft() layout.Draft {
+	return layout.Draft{Own: w.member, Path: w.file(newFolder), Suffix: workspaceSuffix}
 }
 
 func (w workspace) file(names ...string) string {
@@ -72,6 +82,9 @@ func (w workspace) create() error {
 // remove deletes the workspace, and its marker last, so that the next attempt can finish the work.
 func (w workspace) remove() error {
 	w.removeSocketFolder()
+	if err := layout.RemoveParts(w.member, w.file(newFolder)); err != nil {
+		return err
+	}
 	entries, err := os.ReadDir(w.path)
 	for _, e := range entries {
 		if e.Name() != ownMarker {

@@ -104,3 +104,11 @@ func (c *Copier) restoreLocal() error {
 	}
 	return c.Data.RestoreLocal(l)
 }
+
+// WarnOfMisplacedWAL is for data that a restore has put there without the link of pg_wal.
+func (c *Copier) WarnOfMisplacedWAL() {
+	if folder := c.walDir(); folder != "" && c.Data.LinkedWAL() == "" {
+		c.Log.Warn("pg_wal is in the data directory, though postgresql.basebackup has a waldir (hint: to move it "+
+			"there, stop the agent, move its files and make the link)", "waldir", folder)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
@@ -109,10 +110,11 @@ func (j *job) publish(b restoring.Branch, unarchived []string) error {
 		j.writeHistories(b),
 		j.markForArchive(unarchived),
 		j.removeBackupState(),
+		j.draft().RemoveUnlinked(),
 		j.data.Touch("standby.signal"),
 	)
 	if err = cmp.Or(err, j.data.Sync()); err == nil {
-		err = mark(j.preparedPath(j.ID))
+		err = layout.Mark(j.preparedPath(j.ID))
 	}
 	if err == nil {
 		err = rename(j.data.Path, j.preparedPath(j.ID))

@@ -33,7 +33,10 @@ func (j *job) checkBackup(ctx context.Context) (err error) {
 		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, not %s "+
 			"(hint: after a major upgrade or its rollback, take a new backup)", j.control.SystemID, j.SystemID)
 	}
-	if err := cmp.Or(j.checkSelfContained(), j.checkOlderThanTarget(ctx)); err != nil || j.Purpose == restoring.Keep {
+	if err := j.checkSelfContained(); err != nil {
+		return err
+	}
+	if err := cmp.Or(j.adoptTablespaces(), j.checkOlderThanTarget(ctx)); err != nil || j.Purpose == restoring.Keep {
 		return err // rows can be fetched from a damaged backup too
 	}
 	return j.checkManifest(ctx)
@@ -42,12 +45,6 @@ func (j *job) checkBackup(ctx context.Context) (err error) {
 // checkSelfContained refuses a copy through which the private server would write to other
 // directories. They may be those of the member's own server.
 func (j *job) checkSelfContained() error {
-	places, _ := os.ReadFile(j.data.Under("tablespace_map")) // each line has an OID and a location
-	first, _, _ := strings.Cut(strings.TrimSpace(string(places)), "\n")
-	_, mapped, _ := strings.Cut(first, " ")
-	if location := cmp.Or(mapped, first, linkedTablespace(j.data)); location != "" {
-		return tablespaceError("it", location)
-	}
 	entries, err := os.ReadDir(j.data.Path)
 	for _, e := range entries {
 		isData := e.Name() == "base" || e.Name() == "global" ||
@@ -95,7 +92,7 @@ var (
 	backupStart = regexp.MustCompile(`START WAL LOCATION: (\S+)`)
 	// dataFile matches a complaint of pg_verifybackup about data. Backup tools add and edit
 	// configuration files, which it reports too.
-	dataFile = regexp.MustCompile(`"(base|global|pg_xact|pg_multixact|pg_commit_ts|pg_twophase)/`)
+	dataFile = regexp.MustCompile(`"(base|global|pg_tblspc|pg_xact|pg_multixact|pg_commit_ts|pg_twophase)/`)
 )
 
 // ownManifest returns the manifest that pg_basebackup made for the backup, or "" if there is none.

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
 // exchange is the switch of a restore, of an upgrade, and of their rollbacks. It renames the data
@@ -17,6 +17,9 @@ import (
 // continues wherever an earlier attempt was interrupted. s.renaming is held.
 func (s *Stager) exchange(source, aside string, between func() error) error {
 	own := s.base()
+	if _, err := layout.Parts(source); err != nil {
+		return err
+	}
 	if err := s.putAside(aside); err != nil {
 		return err
 	}
@@ -28,19 +31,18 @@ func (s *Stager) exchange(source, aside string, between func() error) error {
 			return err
 		}
 	}
-	if err := moveDataDir(s.dirAt(source), s.Data, source, own); err != nil {
+	if err := moveDataDir(s.dirAt(source), s.Data, func() error { return layout.MoveIn(s.Data, source) }); err != nil {
 		return err
 	}
-	return unmark(source)
+	return layout.Unmark(source)
 }
 
 // makeRoomForClone puts the data directory aside, and leaves an empty one.
 func (s *Stager) makeRoomForClone(aside string) error {
-	// The command has not checked a member that was stopped. Its clone could write to the same
-	// locations as the former data.
-	if err := s.checkNoLinkedData(); err != nil && !disk.Exists(aside) {
-		return fmt.Errorf("the data directory cannot be kept as a whole: %w (hint: move the contents of %s and of "+
-			"that location elsewhere, and the member is cloned)", err, s.base())
+	if saved, _ := s.Data.ReadLocal(); s.Data.LinkedWAL() != "" && s.Data.LinkedWAL() != saved.WAL {
+		if err := s.Data.SaveLocal(nil); err != nil { // the clone puts its WAL there too
+			return fmt.Errorf("record the location of pg_wal: %w", err)
+		}
 	}
 	if err := s.putAside(aside); err != nil {
 		return err
@@ -60,22 +62,22 @@ func (s *Stager) putAside(aside string) error {
 	if disk.Exists(aside) {
 		return nil
 	}
-	if err := mark(aside); err != nil {
+	if err := layout.Mark(aside); err != nil {
 		return fmt.Errorf("keep the former data directory: %w", err)
 	}
 	if !disk.Exists(own) {
 		return disk.MakeFolder(aside)
 	}
-	if err := moveDataDir(s.Data, s.dirAt(aside), own, aside); err != nil {
-		return fmt.Errorf("keep the former data directory: %w (hint: move the contents of %s elsewhere, and the "+
-			"member is cloned)", err, own)
+	if err := moveDataDir(s.Data, s.dirAt(aside), func() error { return layout.MoveOut(s.Data, aside) }); err != nil {
+		return fmt.Errorf("keep the former data directory: %w (hint: move the contents of %s and of its "+
+			"tablespaces elsewhere, and the member is cloned)", err, own)
 	}
 	return nil
 }
 
-// moveDataDir renames a data directory; the paths have links resolved. The marker of unfinished
-// work is at the new place first, so that no crash leaves the directory without it.
-func moveDataDir(from, to *datadir.Dir, fromPath, toPath string) error {
+// moveDataDir calls move. The marker of unfinished work is at the new place first, so that no crash
+// leaves the directory without it.
+func moveDataDir(from, to *datadir.Dir, move func() error) error {
 	if err := to.RemoveMarker(); err != nil {
 		return err
 	}
@@ -88,31 +90,16 @@ func moveDataDir(from, to *datadir.Dir, fromPath, toPath string) error {
 	if err := disk.SyncFolder(to.StateDir); err != nil {
 		return err
 	}
-	if err := rename(fromPath, toPath); err != nil {
+	if err := move(); err != nil {
 		return err
 	}
 	return from.RemoveMarker()
 }
 
-// checkNoLinkedData fails if a part of the data is outside of the data directory.
-func (s *Stager) checkNoLinkedData() error {
-	if wal := s.Data.LinkedWAL(); wal != "" {
-		return fmt.Errorf("its pg_wal is a link to %s", wal)
-	}
-	if location := linkedTablespace(s.Data); location != "" {
-		return fmt.Errorf("it has a tablespace in %s", location)
-	}
-	return nil
-}
-
-// checkRenamable fails if a switch could not put the data directory aside as a whole.
-func (s *Stager) checkRenamable() error {
-	own := s.base()
-	if err := s.checkNoLinkedData(); err != nil {
-		return err
-	}
-	if disk.IsMountPoint(own) {
-		return fmt.Errorf("its data directory %s is a mount point, which cannot be renamed", own)
-	}
-	return disk.MakeWritable(filepath.Dir(own))
+// ResumeMove completes a move of the directories that was interrupted. Until it has succeeded, an
+// absent data directory does not mean that its WAL directory and tablespaces are free.
+func (s *Stager) ResumeMove() error {
+	s.renaming.Lock()
+	defer s.renaming.Unlock()
+	return layout.Resume(s.Data)
 }

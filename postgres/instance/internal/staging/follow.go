@@ -129,5 +129,8 @@ func (j *job) replayCheckpoint(ctx context.Context, fork postgres.Position) erro
 		return err
 	}
 	defer server.close()
-	return cmp.Or(server.awaitShutdown(), ctx.Err())
+	if err := cmp.Or(server.awaitShutdown(), ctx.Err()); err != nil {
+		return err
+	}
+	return j.unlockTablespaces()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/server/restoring"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
 // job is one restore.
@@ -23,6 +24,10 @@ type job struct {
 	warnings       *toolWarnings
 	control        *postgres.Control // of the backup, before the replay
 	result         restoring.Result
+	// locations are those of the member beside which the copy has its WAL and its tablespaces.
+	locations []layout.Location
+	// tablespaces are those of the backup, where the tool has put them.
+	tablespaces []layout.Location
 }
 
 // newJob makes the checks that need no backup.
@@ -39,7 +44,7 @@ func (s *Stager) newJob(ctx context.Context, r restoring.Request) (j *job, err e
 		return nil, errors.Join(errors.New("there is no restore_command to read the WAL archive "+
 			"(hint: set postgresql.recovery_conf.restore_command)"), err)
 	}
-	return j, cmp.Or(checkNoTablespace(s.Data), j.checkAvailable(), j.checkSpace())
+	return j, cmp.Or(j.chooseLocations(), j.checkAvailable(), j.checkSpace())
 }
 
 // step publishes what the job is doing.
@@ -86,11 +91,17 @@ func (j *job) protecting(ctx context.Context, work func(context.Context) error) 
 // restoreBackup fills the copy, and checks it as far as possible without a server.
 func (j *job) restoreBackup(ctx context.Context) (err error) {
 	j.step("restoring the backup into " + j.data.Path)
+	if err := j.makeTablespaces(); err != nil {
+		return fmt.Errorf("create the tablespaces of the copy: %w", err)
+	}
 	if err := cmp.Or(j.tool.restore(ctx, j), j.server.EndScripts()); err != nil {
 		return fmt.Errorf("restore the backup: %w", err)
 	}
 	if err := j.checkBackup(ctx); err != nil {
 		return fmt.Errorf("the backup cannot be used: %w", err)
+	}
+	if err := j.placeWAL(); err != nil {
+		return err
 	}
 	if err := j.supplyHistory(ctx); err != nil {
 		return fmt.Errorf("copy the timeline history: %w", err)
@@ -119,7 +130,7 @@ func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 	}
 	defer server.close()
 	if j.Purpose == restoring.Follow {
-		err = cmp.Or(server.awaitShutdown(), j.checkCopyStaysInside())
+		err = server.awaitShutdown()
 	} else {
 		err = j.usePromoted(ctx, server, began)
 	}
@@ -127,6 +138,9 @@ func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 		return err
 	}
 	j.result.SystemID, j.result.Stop = j.control.SystemID, server.log.stopPoint()
+	if err := j.unlockTablespaces(); err != nil {
+		return err
+	}
 	if err := j.checkPages(ctx); err != nil {
 		return err
 	}
@@ -138,7 +152,7 @@ func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 
 // usePromoted works with the private server after its replay, and stops it.
 func (j *job) usePromoted(ctx context.Context, server *privateServer, began time.Time) error {
-	if err := cmp.Or(server.awaitPromotion(ctx), ctx.Err(), j.checkCopyStaysInside()); err != nil {
+	if err := cmp.Or(server.awaitPromotion(ctx), ctx.Err()); err != nil {
 		return err
 	}
 	if err := j.readResult(ctx, server); err != nil {

@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
@@ -34,7 +36,7 @@ func (s *Stager) idsOf(infix string) (ids []string) {
 	entries, _ := os.ReadDir(filepath.Dir(s.base())) // the agent makes none where it cannot read
 	for _, e := range entries {
 		id, ok := strings.CutPrefix(e.Name(), filepath.Base(s.base())+infix)
-		if ok && e.IsDir() && isMarked(s.base()+infix+id) {
+		if ok && e.IsDir() && layout.IsMarked(s.base()+infix+id) {
 			ids = append(ids, id)
 		}
 	}
@@ -65,17 +67,23 @@ type Kept struct {
 func (u *Upgrades) Kept() (all []Kept) {
 	s := u.Stager
 	if w := s.workspace(); w.isOurs() {
-		all = append(all, Kept{Kind: KeptCopy, Paths: []string{w.path}})
+		all = append(all, Kept{Kind: KeptCopy, Paths: s.withParts(w.path, w.data.Path)})
 	}
 	if path := filepath.Dir(u.Upgrader.NewPath()); (workspace{path: path}).isOurs() {
-		all = append(all, Kept{Kind: KeptUpgrade, Paths: []string{path}})
+		all = append(all, Kept{Kind: KeptUpgrade, Paths: s.withParts(path, u.Upgrader.NewPath())})
 	}
 	for n, kind := range []KeptKind{KeptPrepared, KeptFormer, KeptOldVersion} {
 		for _, id := range s.idsOf(infixes[n]) {
-			all = append(all, Kept{Kind: kind, ID: id, Paths: []string{s.base() + infixes[n] + id}})
+			path := s.base() + infixes[n] + id
+			all = append(all, Kept{Kind: kind, ID: id, Paths: s.withParts(path, path)})
 		}
 	}
 	return all
+}
+
+// withParts returns path, and what the data directory in it has on other volumes.
+func (s *Stager) withParts(path, dataDir string) []string {
+	return append([]string{path}, layout.Owned(s.Data, dataDir)...)
 }
 
 // removeKept deletes the directories with that infix and those IDs.
@@ -97,13 +105,16 @@ func (s *Stager) removeDataDir(d *datadir.Dir) error {
 		return fmt.Errorf("a server is running on %s (hint: stop it)", d.Path)
 	}
 	s.renaming.Lock()
-	err := os.Remove(d.ControlPath())
+	err := layout.Resume(s.Data)
+	if err == nil {
+		err = disable(d)
+	}
 	s.renaming.Unlock()
 	if err == nil {
-		err = disk.SyncFolder(filepath.Dir(d.ControlPath()))
+		err = layout.RemoveParts(s.Data, d.Path)
 	}
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = cmp.Or(os.RemoveAll(d.Path), d.RemoveMarker(), unmark(d.Path))
+	if err == nil {
+		err = cmp.Or(os.RemoveAll(d.Path), d.RemoveMarker(), layout.Unmark(d.Path))
 	}
 	if err != nil {
 		return fmt.Errorf("delete %s: %w", d.Path, err)
@@ -111,8 +122,31 @@ func (s *Stager) removeDataDir(d *datadir.Dir) error {
 	return nil
 }
 
+func disable(d *datadir.Dir) error {
+	if err := os.Remove(d.ControlPath()); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return disk.SyncFolder(filepath.Dir(d.ControlPath()))
+}
+
 // isServed reports whether an operator has started a server on a directory, or may have.
 func isServed(d *datadir.Dir) bool {
 	pids, err := process.New(process.Config{Data: d, Log: d.Log}).Orphans()
 	return err != nil || len(pids) > 0
+}
+
+// removeStaleMarkers deletes the markers that have outlived their directories in a crash.
+func (s *Stager) removeStaleMarkers() (err error) {
+	base := s.base()
+	entries, _ := os.ReadDir(filepath.Dir(base)) // the agent makes none where it cannot read
+	for _, e := range entries {
+		name, ok := strings.CutSuffix(e.Name(), layout.MarkerSuffix)
+		suffix, isOurs := strings.CutPrefix(name, filepath.Base(base))
+		if ok && isOurs && slices.ContainsFunc(infixes, func(x string) bool { return strings.HasPrefix(suffix, x) }) {
+			err = errors.Join(err, layout.Unmark(base+suffix))
+		}
+	}
+	return err
 }

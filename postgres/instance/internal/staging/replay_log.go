@@ -35,6 +35,9 @@ func (l *replayLog) read(line string) {
 	if rest, ok := strings.CutPrefix(line, "LOG:  redo done at "); ok {
 		l.lastRecord, _, _ = strings.Cut(rest, " ")
 	}
+	if _, what, ok := strings.Cut(line, " for Tablespace/CREATE: "); ok && l.fatal != "" {
+		l.fatal = createsTablespace + what
+	}
 	level, text, _ := strings.Cut(line, ":  ")
 	if level == "WARNING" {
 		l.job.warnings.read("PostgreSQL", line)
@@ -59,8 +62,13 @@ func (l *replayLog) stopPoint() string {
 	return l.stop
 }
 
+// createsTablespace replaces the error with which lockTablespaces ends such a replay.
+const createsTablespace = "after the backup began, a tablespace was created with the OID and location "
+
 // replayHints are by a part of PostgreSQL's message.
 var replayHints = [][2]string{
+	{createsTablespace, "a copy cannot replay that beside the member's own files; take a new backup, or choose a " +
+		"target before the last commit that precedes CREATE TABLESPACE, or restore by hand"},
 	{"before configured recovery target", "either WAL is missing from the archive, or nothing after the target " +
 		"has been archived yet; in that case commit something on the primary, and call pg_switch_wal()"},
 	{"before consistent recovery point", "the backup is newer than the target; name an older one with --backup"},

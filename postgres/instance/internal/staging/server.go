@@ -53,7 +53,7 @@ func (j *job) startServer(ctx context.Context) (p *privateServer, err error) {
 			return nil, fmt.Errorf("create a directory for the socket: %w", err)
 		}
 	}
-	if err = p.writeFiles(); err == nil {
+	if err = cmp.Or(p.writeFiles(), j.lockTablespaces()); err == nil {
 		err = p.feed.open(j)
 	}
 	if err != nil {

@@ -116,11 +116,14 @@ func (s *Stager) Discard(ctx context.Context, id string) error {
 	return s.removePrepared(ctx, id)
 }
 
-// RemoveLeftovers deletes, in the background, a copy that an earlier agent did not finish.
+// RemoveLeftovers completes a move that an earlier agent did not finish, and deletes its unfinished
+// copy in the background.
 func (s *Stager) RemoveLeftovers() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	if err := s.removeStaleMarkers(); err != nil {
+	if err := s.ResumeMove(); err != nil { // the next task tries again
+		s.Log.Warn("the switch of the data directory could not be completed", "error", err)
+	} else if err := s.removeStaleMarkers(); err != nil {
 		s.Log.Warn("the marker of a deleted directory could not be removed", "error", err)
 	}
 	w := s.workspace()

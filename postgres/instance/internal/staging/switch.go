@@ -11,9 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
-// Switch carries out TaskSwitch. No server may be running. It only renames whole directories, and
+// Switch carries out TaskSwitch. No server may be running. It only renames directories, and
 // continues wherever an earlier attempt was interrupted: the data directory is the former one,
 // absent, or the new one.
 func (s *Stager) Switch(ctx context.Context, t postgres.DataSwitch) error {
@@ -22,6 +23,9 @@ func (s *Stager) Switch(ctx context.Context, t postgres.DataSwitch) error {
 	}
 	s.renaming.Lock()
 	defer s.renaming.Unlock()
+	if err := layout.Resume(s.Data); err != nil {
+		return err
+	}
 	own, aside, source := s.base(), s.formerPath(t.ID), s.preparedPath(t.ID)
 	if t.Undoes != "" {
 		source = s.formerPath(t.Undoes)
@@ -121,10 +125,10 @@ func (s *Stager) Inventory(ctx context.Context) restoring.Inventory {
 		if end, ok := endOf(ctx, s.dirAt(s.formerPath(id))); ok {
 			all.Former[id] = end
 		}
-		all.Kept = append(all.Kept, s.formerPath(id))
+		all.Kept = append(all.Kept, s.withParts(s.formerPath(id), s.formerPath(id))...)
 		all.Unarchived += len(s.dirAt(s.formerPath(id)).Unarchived())
 	}
-	if err := s.checkRenamable(); err != nil {
+	if err := layout.Check(s.Data); err != nil {
 		all.Obstacle = err.Error()
 	}
 	return all

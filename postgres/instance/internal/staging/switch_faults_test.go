@@ -135,14 +135,20 @@ func TestRollbackReturnsTheMarker(t *testing.T) {
 	}
 }
 
-func TestLateMemberKeepsLinkedData(t *testing.T) {
-	for link, want := range map[string]string{"pg_wal": "pg_wal is a link", "pg_tblspc/16384": "has a tablespace"} {
-		s := stagerIn(t.TempDir())
-		makeData(t, s.base(), "old")
-		must(t, os.Mkdir(s.Data.Under("pg_tblspc"), 0o700))
-		must(t, os.Symlink(t.TempDir(), s.Data.Under(link)))
-		checkError(t, s.Switch(t.Context(), restoreR1), want)
-		checkData(t, s.base(), "old")
+func TestLateMemberMakesRoomOnAllVolumes(t *testing.T) {
+	j, wal := jobIn(t), t.TempDir()+"/wal"
+	location := addTablespace(t, j)
+	must(t, os.MkdirAll(wal+"/archive_status", 0o700))
+	must(t, os.Symlink(wal, j.Data.Under("pg_wal")))
+	must(t, j.Switch(t.Context(), restoreR1))
+	for folder, part := range map[string]string{wal: "archive_status", location: "PG_15_1"} {
+		entries, err := os.ReadDir(folder)
+		if err != nil || len(entries) > 0 || !disk.Exists(folder+".before-r1/"+part) {
+			t.Errorf("%s has %v (%v), or its former files are not beside it", folder, entries, err)
+		}
+	}
+	if saved, err := j.Data.ReadLocal(); saved.WAL != wal {
+		t.Errorf("the clone will put its WAL into %q (%v)", saved.WAL, err)
 	}
 }
 

@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,7 +66,7 @@ func newTool(b postgres.BackupTool, scope string) (t tool, err error) {
 func (t tool) restore(ctx context.Context, j *job) error {
 	switch t.name {
 	case pgBackRest:
-		return t.run(ctx, j, pgBackRestArguments(j), nil)
+		return t.restoreWithPgBackRest(ctx, j)
 	case barman:
 		backup, err := t.barmanBackup(ctx, j)
 		if err != nil {
@@ -74,9 +76,9 @@ func (t tool) restore(ctx context.Context, j *job) error {
 		if err != nil {
 			return err
 		}
-		return t.run(ctx, j, args, nil)
+		return t.logged(j, args, nil).Run(ctx)
 	}
-	return t.run(ctx, j, nil, customVariables(j))
+	return t.logged(j, nil, customVariables(j)).Run(ctx)
 }
 
 // isRemote reports whether the tool runs on another host.
@@ -95,13 +97,14 @@ func (t tool) command(j *job, args, env []string) program.Command {
 	}
 }
 
-func (t tool) run(ctx context.Context, j *job, args, env []string) error {
+// logged is command, with the output in the agent's log.
+func (t tool) logged(j *job, args, env []string) program.Command {
 	c := t.command(j, args, env)
 	c.Line = func(line string) {
 		j.Log.Info("output of the backup tool", "line", redact.Text(line))
 		j.warnings.read("the backup tool", line)
 	}
-	return c.Run(ctx)
+	return c
 }
 
 // environment is for all programs that work on the copy. It keeps the tool, also as
@@ -112,11 +115,47 @@ func (j *job) environment(extra ...string) []string {
 		"PGBACKREST_PG1_PATH="+j.data.Path, "PGBACKREST_ARCHIVE_ASYNC=n", "PGBACKREST_SPOOL_PATH="+j.file("spool"))...)
 }
 
-func pgBackRestArguments(j *job) []string {
-	// Links and tablespaces would lead into the directories of the member's server.
+// unknownTablespace matches the error for a mapping of a tablespace that the backup does not have.
+var unknownTablespace = regexp.MustCompile(`unable to remap invalid tablespace '(\d+)'`)
+
+// restoreWithPgBackRest maps all tablespaces of the member, and then leaves out one after the other
+// that is newer than the backup. Only pgBackRest knows which backup it chooses, and it refuses such
+// a mapping before it writes anything.
+func (t tool) restoreWithPgBackRest(ctx context.Context, j *job) error {
+	if slices.ContainsFunc(t.words, func(word string) bool { return strings.HasPrefix(word, "--tablespace-map") }) {
+		return errors.New("postgresql.backup_tool_command must not map tablespaces: the agent does that for the copy")
+	}
+	for places := j.tablespacePlaces(); ; {
+		var unknown string
+		c := t.logged(j, pgBackRestArguments(j, places), nil)
+		log := c.Line
+		c.Line = func(line string) {
+			if m := unknownTablespace.FindStringSubmatch(line); m != nil {
+				unknown = m[1]
+			}
+			if !strings.Contains(line, "link 'pg_wal' will be restored in a directory") { // see placeWAL
+				log(line)
+			}
+		}
+		if err := c.Run(ctx); err == nil || places[unknown] == "" {
+			return err
+		}
+		j.Log.Info("restore: the backup is older than a tablespace; restoring without it", "oid", unknown)
+		delete(places, unknown)
+	}
+}
+
+func pgBackRestArguments(j *job, places map[string]string) []string {
+	// Links and unmapped tablespaces would lead into the directories of the member's server.
 	args := []string{
-		"--pg1-path=" + j.data.Path, "--no-link-all", "--reset-link-map", "--reset-tablespace-map",
-		"--tablespace-map-all=" + j.file("tablespaces"),
+		"--pg1-path=" + j.data.Path, "--no-link-all", "--reset-link-map",
+		"--tablespace-map-all=" + j.file(tablespacesFolder),
+	}
+	for _, oid := range slices.Sorted(maps.Keys(places)) { // they replace those of its configuration file
+		args = append(args, "--tablespace-map="+oid+"="+places[oid])
+	}
+	if len(places) == 0 {
+		args = append(args, "--reset-tablespace-map")
 	}
 	if j.Backup != "" {
 		args = append(args, "--set="+j.Backup)
@@ -130,8 +169,19 @@ func pgBackRestArguments(j *job) []string {
 	return append(args, "restore")
 }
 
-func (t tool) barmanArguments(j *job, backup string) ([]string, error) {
+func (t tool) barmanArguments(j *job, backup barmanListed) ([]string, error) {
 	args := []string{"recover", "--get-wal"}
+	// Barman overwrites the original location of a tablespace that is not mapped. It refuses a name
+	// that the backup does not have.
+	places := j.tablespacePlaces()
+	for _, space := range backup.Tablespaces {
+		if space.OID == 0 || space.Name == "" || strings.Contains(space.Name, ":") {
+			return nil, fmt.Errorf("the tablespace %q of the backup %s cannot be relocated by Barman", space.Name,
+				backup.ID)
+		}
+		oid := strconv.FormatUint(uint64(space.OID), 10)
+		args = append(args, "--tablespace="+space.Name+":"+cmp.Or(places[oid], j.file(tablespacesFolder+"/"+oid)))
+	}
 	if t.isRemote() {
 		me, err := user.Current()
 		if err != nil {
@@ -139,7 +189,7 @@ func (t tool) barmanArguments(j *job, backup string) ([]string, error) {
 		}
 		args = append(args, "--remote-ssh-command=ssh "+me.Username+"@"+j.Host)
 	}
-	return append(args, t.server, backup, j.data.Path), nil
+	return append(args, t.server, backup.ID, j.data.Path), nil
 }
 
 // barmanListed is a backup as "barman -f json" prints it, for list-backup and show-backup.
@@ -149,7 +199,8 @@ type barmanListed struct {
 	End    string `json:"end_time_timestamp"`
 	// Tablespaces is nil if Barman has not told.
 	Tablespaces []struct {
-		Location string `json:"location"`
+		Name string `json:"name"`
+		OID  uint32 `json:"oid"` // only show-backup has it
 	} `json:"tablespaces"`
 }
 
@@ -173,34 +224,26 @@ func askBarman[T barmanListed | []barmanListed](ctx context.Context, t tool, j *
 	return answer, nil
 }
 
-// barmanBackup chooses the backup, and returns its ID. Older releases of Barman cannot choose one
-// by the target. A backup with a tablespace is refused: Barman would overwrite its location.
-func (t tool) barmanBackup(ctx context.Context, j *job) (string, error) {
-	backups, err := askBarman[[]barmanListed](ctx, t, j, "list-backup", t.server)
-	if err != nil {
-		return "", err
-	}
+// barmanBackup chooses the backup. Older releases of Barman cannot choose one by the target.
+func (t tool) barmanBackup(ctx context.Context, j *job) (barmanListed, error) {
 	chosen := barmanListed{ID: j.Backup}
-	if chosen.ID == "" {
-		if chosen.ID, err = newestBefore(backups, j.Target.Time); err != nil {
-			return "", err
-		}
+	backups, err := askBarman[[]barmanListed](ctx, t, j, "list-backup", t.server)
+	if err == nil && chosen.ID == "" {
+		chosen.ID, err = newestBefore(backups, j.Target.Time)
+	}
+	if err != nil {
+		return chosen, err
 	}
 	if i := slices.IndexFunc(backups, func(b barmanListed) bool { return b.ID == chosen.ID }); i >= 0 {
 		chosen = backups[i]
 	}
-	if chosen.Tablespaces == nil { // it was named by an alias, or the list does not have them
-		if chosen, err = askBarman[barmanListed](ctx, t, j, "show-backup", t.server, chosen.ID); err != nil {
-			return "", err
-		}
+	if chosen.Tablespaces == nil || len(chosen.Tablespaces) > 0 { // it was named by an alias, or OIDs are needed
+		chosen, err = askBarman[barmanListed](ctx, t, j, "show-backup", t.server, chosen.ID)
 	}
-	switch {
-	case chosen.Tablespaces == nil:
-		return "", fmt.Errorf("the tablespaces of the backup %s (%s) are unknown", chosen.ID, chosen.Status)
-	case len(chosen.Tablespaces) > 0:
-		return "", tablespaceError("the backup "+chosen.ID, chosen.Tablespaces[0].Location)
+	if err == nil && chosen.Tablespaces == nil {
+		err = fmt.Errorf("the tablespaces of the backup %s (%s) are unknown", chosen.ID, chosen.Status)
 	}
-	return chosen.ID, nil
+	return chosen, err
 }
 
 // newestBefore returns the newest complete backup that ended before the target, if there is one.

@@ -26,19 +26,22 @@ func TestBarmanBackupEndsBeforeTheTarget(t *testing.T) {
 func TestBarmanIsAskedForTablespacesFirst(t *testing.T) {
 	const script = `case "$3 $5" in
 	"list-backup ") echo '{"_WARNING": ["old"], "demo": [
-		{"backup_id": "b3", "status": "DONE", "end_time_timestamp": "3", "tablespaces": [{"location": "/ts"}]},
+		{"backup_id": "b3", "status": "DONE", "end_time_timestamp": "3", "tablespaces": [{"name": "a"}]},
 		{"backup_id": "b2", "status": "DONE", "end_time_timestamp": "2", "tablespaces": []},
 		{"backup_id": "b1", "status": "DONE", "end_time_timestamp": "1"}]}';;
-	"show-backup b1") echo '{"demo": {"backup_id": "b1", "tablespaces": [{"location": "/old"}]}}';;
+	"show-backup b3") echo '{"demo": {"backup_id": "b3", "tablespaces": [{"name": "a", "oid": 16384}]}}';;
+	"show-backup b1") echo '{"demo": {"backup_id": "b1", "tablespaces": [{"name": "gone", "oid": 7}]}}';;
+	"show-backup odd") echo '{"demo": {"backup_id": "b4", "tablespaces": [{"name": "a:b", "oid": 8}]}}';;
 	"show-backup alias") echo '{"demo": {"backup_id": "b2", "tablespaces": []}}';;
 	"show-backup failed") echo '{"demo": {"backup_id": "b0", "status": "FAILED"}}';;
-	*) echo "recovered $4"; exit 1;;
+	*) echo "$@"; exit 1;;
 	esac`
 	for backup, want := range map[string]string{
-		"": "b3 has a tablespace in /ts", "b1": "b1 has a tablespace in /old", "failed": "are unknown",
-		"b2": "recovered b2", "alias": "recovered b2",
+		"": "/space.restored-r1 demo b3", "b1": "/tablespaces/7 demo b1", "failed": "are unknown",
+		"b2": "--get-wal demo b2", "alias": "--get-wal demo b2", "odd": "cannot be relocated",
 	} {
 		j := jobIn(t)
+		addTablespace(t, j)
 		j.Backup = backup
 		err := tool{name: barman, server: "demo", words: []string{"sh", "-c", script, "barman"}}.restore(t.Context(), j)
 		checkError(t, err, want)

@@ -8,10 +8,12 @@ import (
 	"net/url"
 	"os"
 
+	"github.com/tanist-ha/tanist/internal/server/binaries"
 	"github.com/tanist-ha/tanist/internal/server/restoring"
 	"github.com/tanist-ha/tanist/internal/server/upgrading"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
 // Staged describes the new directory for an observation. It is nil if there is none beside the data
@@ -63,6 +65,9 @@ func (u *Upgrades) Run(ctx context.Context, t postgres.UpgradeTask, step func(st
 	}
 	u.Stager.renaming.Lock()
 	defer u.Stager.renaming.Unlock()
+	if err := layout.Resume(u.Stager.Data); err != nil {
+		return err
+	}
 	switch t.Step {
 	case postgres.UpgradeRevert:
 		return u.revert(ctx)
@@ -90,8 +95,11 @@ func (u *Upgrades) switchVersion(ctx context.Context, t postgres.UpgradeTask) er
 		return err
 	}
 	old := u.Stager.oldPath(t.ID)
-	if l.Stage == upgrading.Built && l.ID == t.ID && u.isBeside() {
+	switch isBuilt := l.Stage == upgrading.Built && l.ID == t.ID; {
+	case isBuilt && u.isBeside():
 		return u.Stager.exchange(u.Upgrader.NewPath(), old, nil)
+	case isBuilt && binaries.OfData(u.base()) == l.To:
+		return nil // an interrupted move has just been completed
 	}
 	if l.Stage == upgrading.Built && l.ID == t.Undoes {
 		switch hasStarted, err := u.Upgrader.HasStarted(); {

@@ -8,13 +8,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
@@ -22,12 +23,13 @@ import (
 // Nothing in it survives the agent.
 type workspace struct {
 	path   string
+	own    *datadir.Dir        // the member's
 	data   *datadir.Dir        // the copy
 	server *process.Supervisor // finds the processes that work on the copy
 }
 
 func (s *Stager) workspace() workspace {
-	w := workspace{path: s.base() + ".restoring"}
+	w := workspace{path: s.base() + ".restoring", own: s.Data}
 	w.data = s.dirAt(w.file("data"))
 	w.server = process.New(process.Config{Data: w.data, Log: s.Log})
 	return w
@@ -101,6 +103,12 @@ func (w workspace) remove() error {
 
 // removeFiles deletes the marker last, so that the next attempt can finish an interrupted one.
 func (w workspace) removeFiles() error {
+	if err := layout.RemoveParts(w.own, w.data.Path); err != nil {
+		return err
+	}
+	if info, err := os.Lstat(w.data.Under(layout.Tablespaces)); err == nil && info.IsDir() {
+		_ = os.Chmod(w.data.Under(layout.Tablespaces), 0o700) // see lockTablespaces; RemoveAll reports a failure
+	}
 	entries, err := os.ReadDir(w.path)
 	for _, e := range entries {
 		if e.Name() != workspaceMarker {
@@ -124,21 +132,46 @@ func reserve(folder string) int64 {
 	return min(max(int64(s.Blocks)*int64(s.Bsize)/20, least), most)
 }
 
+// volumes has a directory on each file system that the copy is written to.
+func (j *job) volumes() []string {
+	folders := []string{filepath.Dir(j.path)}
+	for _, l := range j.locations {
+		folders = append(folders, l.Real())
+	}
+	return folders
+}
+
 // checkSpace refuses a restore if a copy as large as the member's data would not fit.
 func (j *job) checkSpace() error {
 	parent := filepath.Dir(j.path)
 	if err := disk.MakeWritable(parent); err != nil {
 		return fmt.Errorf("the copy is restored beside the data directory: %w", err)
 	}
-	needed := reserve(parent)
-	if !disk.Compresses(parent) {
-		needed += treeSize(j.Data.Under("base"))
+	sizes := map[string]int64{parent: treeSize(j.Data.Under("base"))} // by the directory in volumes
+	all, err := layout.Locations(j.Data.Path)
+	for _, l := range all {
+		part, errPart := l.Part(j.Data.Major())
+		switch {
+		case l.IsWAL() || errPart != nil:
+		case slices.Contains(j.locations, l):
+			sizes[l.Real()] = treeSize(filepath.Join(l.Path, part))
+		default:
+			sizes[parent] += treeSize(filepath.Join(l.Path, part))
+		}
 	}
-	if free := disk.Free(parent); free != nil && *free < needed {
-		return fmt.Errorf("%s has %d MB free, and a second copy of the data needs %d MB (hint: free some space, "+
-			"or restore by hand, as docs/reference/backups.md describes)", parent, *free>>20, needed>>20)
+	for _, folder := range j.volumes() {
+		needed := reserve(folder)
+		for other, size := range sizes {
+			if disk.SameDevice(folder, other) && !disk.Compresses(folder) {
+				needed += size
+			}
+		}
+		if free := disk.Free(folder); free != nil && *free < needed {
+			return fmt.Errorf("%s has %d MB free, and a second copy of the data needs %d MB (hint: free some space, "+
+				"or restore by hand, as docs/reference/backups.md describes)", folder, *free>>20, needed>>20)
+		}
 	}
-	return nil
+	return err
 }
 
 // treeSize adds up the files below a folder. What cannot be read counts as nothing.
@@ -154,52 +187,17 @@ func treeSize(folder string) (size int64) {
 	return size
 }
 
-// linkedTablespace returns the location of a tablespace outside of d, or "" if there is none.
-func linkedTablespace(d *datadir.Dir) string {
-	entries, _ := os.ReadDir(d.Under("pg_tblspc")) // an empty data directory has none
-	for _, e := range entries {
-		if to, err := os.Readlink(d.Under("pg_tblspc/" + e.Name())); err == nil {
-			return to
-		}
-	}
-	return ""
-}
-
-// checkNoTablespace refuses a cluster with tablespaces. Both the backup and the WAL name their
-// locations, so the copy would overwrite the files of the member's server.
-func checkNoTablespace(d *datadir.Dir) error {
-	if location := linkedTablespace(d); location != "" {
-		return fmt.Errorf("there is a tablespace in %s, which a second copy on this host would overwrite "+
-			"(hint: restore by hand, as docs/reference/backups.md describes)", location)
-	}
-	return nil
-}
-
-// tablespaceError refuses a backup, or its WAL, that has a tablespace.
-func tablespaceError(subject, location string) error {
-	return fmt.Errorf("%s has a tablespace in %s, outside of the copy (hint: use a backup from after it was "+
-		"dropped, or restore by hand, as docs/reference/backups.md describes)", subject, location)
-}
-
-// checkCopyStaysInside fails if the tool or the replay has created a tablespace outside of the
-// workspace. What they have written there is not deleted.
-func (w workspace) checkCopyStaysInside() error {
-	if location := linkedTablespace(w.data); location != "" && !strings.HasPrefix(location, w.path+"/") {
-		return tablespaceError("the backup or its WAL", location)
-	}
-	return nil
-}
-
 // protectMember cancels the job before it harms the member's server, and as soon as the copy
 // reaches into another directory.
 func (j *job) protectMember(ctx context.Context, cancel context.CancelCauseFunc) {
-	parent := filepath.Dir(j.path)
-	least := reserve(parent)
+	volumes := j.volumes()
 	for ticks := time.Tick(50 * time.Millisecond); ; {
-		if free := disk.Free(parent); free != nil && *free < least {
-			cancel(fmt.Errorf("the restore was stopped, because %s has only %d MB free", parent, *free>>20))
+		for _, folder := range volumes {
+			if free := disk.Free(folder); free != nil && *free < reserve(folder) {
+				cancel(fmt.Errorf("the restore was stopped, because %s has only %d MB free", folder, *free>>20))
+			}
 		}
-		if err := cmp.Or(checkNoTablespace(j.Data), j.checkCopyStaysInside()); err != nil {
+		if err := cmp.Or(j.checkToolKnowsTablespaces(), j.checkCopyStaysInside()); err != nil {
 			cancel(err)
 		}
 		select {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/server/restoring"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
 
 // jobIn returns a job with a new workspace.
@@ -105,11 +107,11 @@ func TestOwnDirectoriesAreDeleted(t *testing.T) {
 
 	prepare(t, j, "r2")
 	must(t, s.Switch(t.Context(), postgres.DataSwitch{ID: "r2", NeedsData: true}))
-	checkNames(t, s, "data", "data.before-r2", "data.before-r2"+markerSuffix)
+	checkNames(t, s, "data", "data.before-r2", "data.before-r2"+layout.MarkerSuffix)
 	must(t, s.Switch(t.Context(), postgres.DataSwitch{ID: "r3", Undoes: "r2", NeedsData: true}))
-	must(t, mark(s.preparedPath("r2"))) // as a crash just after its rename leaves it
+	must(t, layout.Mark(s.preparedPath("r2"))) // as a crash just after its rename leaves it
 	s.RemoveLeftovers()
-	checkNames(t, s, "data", "data.before-r3", "data.before-r3"+markerSuffix)
+	checkNames(t, s, "data", "data.before-r3", "data.before-r3"+layout.MarkerSuffix)
 	must(t, s.RemoveFormer(t.Context()))
 	checkNames(t, s, "data")
 }
@@ -122,8 +124,32 @@ func TestTablespaceOfTheCopyStopsTheJob(t *testing.T) {
 	j.protectMember(ctx, cancel)
 	checkError(t, context.Cause(ctx), "a tablespace in "+location)
 
+	must(t, os.Remove(j.data.Under("pg_tblspc/16384")))
 	must(t, os.WriteFile(j.data.Under("tablespace_map"), []byte("16384 /srv/my space\n"), 0o600))
-	checkError(t, j.checkSelfContained(), "a tablespace in /srv/my space,")
+	checkError(t, j.adoptTablespaces(), "a tablespace in /srv/my space,")
+}
+
+// addTablespace gives the member of a job the tablespace with the OID 16384.
+func addTablespace(t *testing.T, j *job) (location string) {
+	location = t.TempDir() + "/space"
+	makeData(t, j.base(), "old")
+	must(t, os.MkdirAll(location+"/PG_15_1", 0o700))
+	must(t, os.Mkdir(j.Data.Under("pg_tblspc"), 0o700))
+	must(t, os.Symlink(location, j.Data.Under("pg_tblspc/16384")))
+	j.ID = "r1"
+	must(t, j.chooseLocations())
+	return location
+}
+
+func TestSiblingsGoWithTheWorkspace(t *testing.T) {
+	j := jobIn(t)
+	location := addTablespace(t, j)
+	must(t, j.makeTablespaces())
+	must(t, os.Mkdir(location+".restored-r1/PG_15_1", 0o700))
+	must(t, j.remove())
+	if left, _ := filepath.Glob(location + ".*"); len(left) > 0 || !disk.Exists(location+"/PG_15_1") {
+		t.Errorf("%q are left, or the member's tablespace has gone", left)
+	}
 }
 
 func TestSecretsAreNotLogged(t *testing.T) {

@@ -1,0 +1,101 @@
+package layout
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+)
+
+// RemoveParts deletes what a directory beside the member's has on other volumes. The caller deletes
+// that directory afterwards: once it is gone or has been renamed, nothing is deleted for it.
+func RemoveParts(own *datadir.Dir, dataDir string) error {
+	claims, err := claimsOf(own, dataDir)
+	if err != nil {
+		return err
+	}
+	return remove(own, claims)
+}
+
+// Owned lists the directories that RemoveParts would delete, as far as they can be found.
+func Owned(own *datadir.Dir, dataDir string) (paths []string) {
+	claims, _ := claimsOf(own, dataDir)
+	for _, c := range claims {
+		found, _ := c.paths()
+		paths = append(paths, slices.DeleteFunc(found, func(path string) bool { return !disk.Exists(path) })...)
+	}
+	return paths
+}
+
+func claimsOf(own *datadir.Dir, dataDir string) ([]claim, error) {
+	if !disk.Exists(dataDir) {
+		return nil, nil
+	}
+	claims, errClaims := readClaims(dataDir)
+	linked, err := Locations(dataDir)
+	for _, l := range linked {
+		if _, isSibling := homeOf(own, dataDir, l); isSibling && !slices.Contains(claims, claim{Path: l.Path}) {
+			claims = append(claims, claim{Path: l.Path})
+		}
+	}
+	return claims, cmp.Or(err, errClaims)
+}
+
+func (c claim) paths() (paths []string, err error) {
+	if c.Major == 0 && IsMarked(c.Path) {
+		return []string{c.Path}, nil
+	}
+	if c.Major == 0 {
+		return nil, nil
+	}
+	entries, err := os.ReadDir(c.Path)
+	for _, e := range ofVersion(entries, c.Major) {
+		paths = append(paths, filepath.Join(c.Path, e.Name()))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return paths, err
+}
+
+func remove(own *datadir.Dir, claims []claim) error {
+	for _, c := range claims { // all of them first, so that a refusal leaves the data whole
+		if err := c.checkUnused(own); err != nil {
+			return err
+		}
+	}
+	for _, c := range claims {
+		paths, err := c.paths()
+		for _, path := range paths {
+			err = cmp.Or(err, os.RemoveAll(path), disk.SyncFolder(filepath.Dir(path)), Unmark(path))
+		}
+		if err != nil {
+			return fmt.Errorf("delete the files in %s: %w", c.Path, err)
+		}
+	}
+	return nil
+}
+
+// checkUnused is for an operator who has renamed directories or changed links by hand.
+func (c claim) checkUnused(own *datadir.Dir) error {
+	live, err := Locations(own.Path)
+	if c.Major != 0 && c.Major != majorOf(own) {
+		return err
+	}
+	real := Location{Path: c.Path}.Real()
+	for _, l := range append(live, Location{Path: own.Path}) {
+		if overlap(l.Real(), real) {
+			return fmt.Errorf("%s is not deleted, because the member's data directory uses %s", c.Path, l.Path)
+		}
+	}
+	if other := own.UsedByAnother(real); other != "" {
+		return fmt.Errorf("%s is not deleted, because it is used by %s", c.Path, other)
+	}
+	return err
+}

@@ -1,0 +1,182 @@
+package staging
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
+)
+
+// Both a backup and its WAL name the locations of tablespaces, and the member's server is using
+// them. So the tool is told another place for each, the links are checked before a server runs on
+// the copy, and that server cannot add a link.
+
+// tablespacesFolder is in the workspace, for tablespaces that have no place beside the member's.
+const tablespacesFolder = "tablespaces"
+
+const restoreByHand = "restore by hand, as docs/reference/backups.md describes"
+
+func (j *job) draft() layout.Draft {
+	return layout.Draft{Own: j.Data, Path: j.data.Path, Suffix: preparedInfix + j.ID}
+}
+
+// isForSwitch reports whether the copy is to become the member's data directory.
+func (j *job) isForSwitch() bool { return j.Purpose == restoring.Lead || j.Purpose == restoring.Follow }
+
+// chooseLocations sets j.locations. A copy that is only looked at needs none of them: it has its
+// WAL in the workspace, and there also each tablespace that can have no sibling.
+func (j *job) chooseLocations() error {
+	all, err := layout.Locations(j.Data.Path)
+	for _, l := range all {
+		switch problem := l.Check(j.Data); {
+		case j.isForSwitch() && problem != nil:
+			return problem
+		case j.isForSwitch() || problem == nil && !l.IsWAL():
+			j.locations = append(j.locations, l)
+		}
+	}
+	return cmp.Or(err, j.checkToolKnowsTablespaces())
+}
+
+// checkToolKnowsTablespaces fails if the member has a tablespace that the tool might overwrite.
+func (j *job) checkToolKnowsTablespaces() error {
+	if j.tool.name != custom {
+		return nil
+	}
+	all, err := layout.Locations(j.Data.Path)
+	if i := slices.IndexFunc(all, func(l layout.Location) bool { return !l.IsWAL() }); i >= 0 {
+		return fmt.Errorf("there is a tablespace in %s, which a custom backup tool might overwrite (hint: use "+
+			"pgBackRest or Barman, or %s)", all[i].Path, restoreByHand)
+	}
+	return err
+}
+
+// tablespacePlaces has the siblings for the copy's tablespaces, by OID.
+func (j *job) tablespacePlaces() map[string]string {
+	places := map[string]string{}
+	for _, l := range j.locations {
+		if !l.IsWAL() {
+			places[l.OID()] = l.Sibling(j.draft().Suffix)
+		}
+	}
+	return places
+}
+
+func (j *job) makeTablespaces() error {
+	for _, l := range j.locations {
+		if l.IsWAL() {
+			continue
+		}
+		if err := j.draft().MakeSibling(l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// placeWAL moves the copy's pg_wal to the volume of the member's.
+func (j *job) placeWAL() error {
+	if i := slices.IndexFunc(j.locations, layout.Location.IsWAL); i >= 0 {
+		return j.draft().MoveWAL(j.locations[i])
+	}
+	return nil
+}
+
+// tablespacesOfCopy lists the copy's links in pg_tblspc.
+func (j *job) tablespacesOfCopy() ([]layout.Location, error) {
+	all, err := layout.Locations(j.data.Path)
+	return slices.DeleteFunc(all, layout.Location.IsWAL), err
+}
+
+// checkCopyStaysInside fails if the tool has put a tablespace anywhere but in the place for it.
+// What it has written elsewhere is not deleted.
+func (j *job) checkCopyStaysInside() error {
+	all, err := j.tablespacesOfCopy()
+	places := j.tablespacePlaces()
+	for _, l := range all {
+		switch {
+		case l.Real() == places[l.OID()]:
+		case !j.dirAt(j.path).Contains(l.Path):
+			return tablespaceError(l.Path)
+		case j.isForSwitch():
+			return fmt.Errorf("the backup has a tablespace with the OID %s, for which this member has no location "+
+				"(hint: use a backup from after it was dropped, or %s)", l.OID(), restoreByHand)
+		}
+	}
+	return err
+}
+
+func tablespaceError(location string) error {
+	return fmt.Errorf("the backup has a tablespace in %s, outside of the copy (hint: use a backup from after it was "+
+		"dropped, or %s)", location, restoreByHand)
+}
+
+// adoptTablespaces checks the links that the tool has made, and sets j.tablespaces. It deletes
+// tablespace_map, from which PostgreSQL would link to the original locations again.
+func (j *job) adoptTablespaces() (err error) {
+	if j.tablespaces, err = j.tablespacesOfCopy(); err != nil {
+		return err
+	}
+	if err := j.checkCopyStaysInside(); err != nil {
+		return err
+	}
+	for _, l := range j.tablespaces {
+		if _, err := l.Part(j.data.Major()); err != nil {
+			return fmt.Errorf("the backup tool has not restored the tablespace with the OID %s", l.OID())
+		}
+	}
+	listed, _ := os.ReadFile(j.data.Under("tablespace_map")) // Remove reports more than its absence
+	for line := range strings.Lines(string(listed)) {
+		oid, location, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if !slices.ContainsFunc(j.tablespaces, func(l layout.Location) bool { return l.OID() == oid }) {
+			return tablespaceError(location)
+		}
+	}
+	return j.data.Remove("tablespace_map")
+}
+
+// lockTablespaces makes pg_tblspc read-only before a server runs on the copy. The replay of CREATE
+// TABLESPACE would link to the recorded location, accept the member's files there, and write into
+// them. Now it fails at the link, which ends the server. The replay of DROP TABLESPACE only logs
+// that its link stays.
+func (j *job) lockTablespaces() error {
+	folder := j.data.Under(layout.Tablespaces)
+	err := os.MkdirAll(folder, 0o700)
+	for _, l := range j.tablespaces { // a second replay may begin before a DROP
+		err = cmp.Or(err, disk.Link(l.Path, j.data.Under(l.Link)))
+	}
+	// Before it fails, that replay gives the location the mode of its own data directory.
+	if state, _ := j.Data.Condition(); state == postgres.DataDirReady && len(j.tablespacePlaces()) > 0 {
+		err = cmp.Or(err, os.Chmod(j.data.Path, j.Data.FolderMode()))
+	}
+	if err = cmp.Or(err, os.Chmod(folder, 0o500)); err != nil {
+		return err
+	}
+	probe := folder + "/tanist.probe"
+	if err := os.Symlink("probe", probe); !errors.Is(err, fs.ErrPermission) {
+		_ = os.Remove(probe) // the copy is about to be deleted
+		return fmt.Errorf("%s stays writable without write permission, so the replay could link to a live "+
+			"tablespace (hint: run the agent without CAP_DAC_OVERRIDE, or %s)", folder, restoreByHand)
+	}
+	return nil
+}
+
+// unlockTablespaces completes the replay of each DROP TABLESPACE. The server must have stopped.
+func (j *job) unlockTablespaces() error {
+	err := os.Chmod(j.data.Under(layout.Tablespaces), j.data.FolderMode())
+	for _, l := range j.tablespaces {
+		entries, errRead := os.ReadDir(l.Path)
+		if err = cmp.Or(err, errRead); err == nil && len(entries) == 0 {
+			err = os.Remove(j.data.Under(l.Link))
+		}
+	}
+	return err
+}
