@@ -158,7 +158,8 @@ func (a *Agent) Node() *ha.Node { return a.node }
 // reach it at Config.Node.APIURL.
 func (a *Agent) Handler() http.Handler { return a.handler }
 
-// Store returns the node's store client.
+// Store returns the node's store client. Use its Watch to follow the cluster: the channel of Hints
+// belongs to the node.
 func (a *Agent) Store() *dcs.Client { return a.store }
 
 // ReloadREST applies the access rules and headers of api, and the certificates and client

@@ -55,14 +55,15 @@ type Client struct {
 	storedFailsafe    []byte         // /failsafe as we wrote it; nil if unknown
 
 	// State for running without the member watch (see needsMemberWatch), guarded by sessionLock.
-	announcedMember      []byte  // our member key without positions, as last announced in /news
+	announcedMember      []byte  // storedMember without positions, if /news has announced it
 	keepalivesSinceCheck int     // keepalives since the last successful leader check
 	versionAtCheck       Version // the store's version at that check
 
 	pod atomic.Pointer[string] // the uid of this node's pod, once it is known; see InPod
 
 	formerLocationChecked atomic.Bool // no keys of this cluster are elsewhere, see checkFormerLocation
-	lastLoad              loadSummary // what Load saw last
+	hasNode               atomic.Bool // a read was marked by ForNode
+	lastLoad              loadSummary // what the node's Load saw last
 	decoder               decoder
 }
 
@@ -157,8 +158,27 @@ func (c *Client) lockSession(ctx context.Context, op string) error {
 
 func (c *Client) unlockSession() { <-c.sessionLock }
 
+// nodeReadKey marks the context of a node's own read.
+type nodeReadKey struct{}
+
+// ForNode marks a [Client.Load] as one of the node that owns the client. Package ha does that.
+//
+// The client compares the store with the last read to tell when the node must read again. Once it
+// has seen this mark, reads without it no longer count, because the node does not get their result.
+// So a REST API or a monitor can share the node's client.
+func ForNode(ctx context.Context) context.Context { return context.WithValue(ctx, nodeReadKey{}, true) }
+
 // Load reads the whole cluster, linearizably. It needs no session.
 func (c *Client) Load(ctx context.Context) (Cluster, error) {
+	isForNode := ctx.Value(nodeReadKey{}) != nil
+	if isForNode {
+		c.hasNode.Store(true)
+	}
+	return c.load(ctx, isForNode)
+}
+
+// load is Load. The session's own requests pass true, as a node does.
+func (c *Client) load(ctx context.Context, isForNode bool) (Cluster, error) {
 	snap, err := c.backend.Read(ctx, c.prefix)
 	if err != nil {
 		return Cluster{}, c.wrapError("read", "", err, "")
@@ -173,8 +193,10 @@ func (c *Client) Load(ctx context.Context) (Cluster, error) {
 	defer c.mu.Unlock()
 	cluster := c.decoder.decode(c.prefix, snap)
 	cluster.Pod = c.podUID()
-	c.recordLoad(&cluster, snap)
-	c.hints.setMemberWatch(c.needsMemberWatch(&cluster))
+	if isForNode || !c.hasNode.Load() {
+		c.recordLoad(&cluster, snap)
+		c.hints.setMemberWatch(c.needsMemberWatch(&cluster))
+	}
 	return cluster, nil
 }
 
@@ -245,7 +267,7 @@ func (c *Client) stillHoldsLockKeys(ctx context.Context) (bool, error) {
 	if err := c.resolvePendingRebind(ctx); err != nil {
 		return true, err
 	}
-	cluster, err := c.Load(ctx)
+	cluster, err := c.load(ctx, true)
 	if err != nil {
 		return true, err
 	}

@@ -138,7 +138,7 @@ func (c *Client) putMember(ctx context.Context, m MemberData, data []byte) error
 // written.
 func (c *Client) putMemberWithCheck(ctx context.Context, m MemberData, data []byte, check *leaderCheck) error {
 	if !c.hasWrittenMember {
-		if _, err := c.Load(ctx); err != nil {
+		if _, err := c.load(ctx, true); err != nil {
 			return err
 		}
 		if c.hasKeysOfEarlierRun() {
@@ -157,8 +157,8 @@ func (c *Client) putMemberWithCheck(ctx context.Context, m MemberData, data []by
 		if err != nil {
 			return c.wrapError("write", keyMembers+c.name, err, "")
 		}
-		onCommit()
 		c.recordMemberStored(data)
+		onCommit()
 	}
 	if len(c.oldSessions) > 0 {
 		c.closeOldSessions(ctx)
@@ -182,7 +182,7 @@ func (c *Client) isMemberStored(data []byte) bool {
 func (c *Client) recordMemberStored(data []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hasWrittenMember, c.storedMember = true, data
+	c.hasWrittenMember, c.storedMember, c.announcedMember = true, data, nil
 }
 
 // handleWriteError drops the state that a failed write has made invalid or uncertain.

@@ -129,7 +129,7 @@ func versionCond(key string, v Version) Cond {
 
 // readLeader reads the leader key back after a write that may have started a new incarnation.
 func (c *Client) readLeader(ctx context.Context) (Meta, error) {
-	cluster, err := c.Load(ctx)
+	cluster, err := c.load(ctx, true)
 	if err != nil {
 		return Meta{}, c.wrapError("read back", keyLeader, fmt.Errorf("%w (%w)", ErrUnknown, err), "")
 	}

@@ -12,9 +12,9 @@ import (
 //
 // Otherwise the watch is too costly: with fifteen members that write their position once per loop,
 // these notifications are most of what the store sends. Three things make up for it. A member
-// writes /news, which all nodes watch, when more than its position changes. Deletions are always
-// reported. And the leader counts the members with each renewal (Held.Unheard), so that a new
-// Patroni member gets its slot.
+// writes /news, which all nodes watch, when it creates its key or changes more than its position.
+// Deletions are always reported. And the leader counts the members with each renewal
+// (Held.Unheard), so that a new Patroni member gets its slot.
 func (c *Client) needsMemberWatch(cluster *Cluster) bool {
 	l := cluster.Leader
 	if l == nil || cluster.Failover != nil {
@@ -57,8 +57,9 @@ func (c *Client) Attentive() bool {
 	return !c.hints.skipMembers
 }
 
-// addNewsWrite adds a write of /news to tx if more than the member's position has changed. That
-// notifies the nodes that do not watch member keys. Call onCommit after tx succeeded.
+// addNewsWrite adds a write of /news to tx if more than the member's position has changed, or if
+// its key may be gone. That notifies the nodes that do not watch member keys. Call onCommit after
+// tx succeeded, and after recordMemberStored.
 func (c *Client) addNewsWrite(m MemberData, tx *Txn) (onCommit func(), err error) {
 	if c.quietWatcher() == nil {
 		return func() {}, nil
@@ -68,7 +69,10 @@ func (c *Client) addNewsWrite(m MemberData, tx *Txn) (onCommit func(), err error
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.Equal(data, c.announcedMember) {
+	c.mu.Lock()
+	isStored := c.storedMember != nil
+	c.mu.Unlock()
+	if !isStored || !bytes.Equal(data, c.announcedMember) {
 		tx.Do = append(tx.Do, Write{Key: c.prefix + keyNews, Value: []byte(c.name)})
 	}
 	return func() { c.announcedMember = data }, nil

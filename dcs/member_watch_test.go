@@ -1,6 +1,7 @@
 package dcs_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -127,5 +128,59 @@ func TestLeaderCheckSharesMemberWrite(t *testing.T) {
 		if m.Name == "b" && m.Data.XLogLocation != 105 {
 			t.Errorf("the position that was written with a failed proof is %d", m.Data.XLogLocation)
 		}
+	}
+}
+
+// A member key that comes back as it was is news to those who have seen it go.
+func TestRecreatedMemberKeyIsAnnounced(t *testing.T) {
+	for name, lose := range map[string]func(*testEnv, *node){
+		"expired": func(w *testEnv, _ *node) { w.advance(2 * ttl) },
+		"deleted": func(w *testEnv, b *node) { w.store.Delete(folder + "members/b"); b.load() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, _, b, _ := newStableCluster(t)
+			lose(w, b)
+			announcements := 0
+			b.fate = func(_ int, op memory.Op) memory.Fate {
+				isNews := func(write dcs.Write) bool { return write.Key == folder+"news" }
+				if op.Txn != nil && slices.ContainsFunc(op.Txn.Do, isNews) {
+					announcements++
+				}
+				return memory.Served
+			}
+			keepAliveAt(b, 1)
+			w.equal(announcements, 1)
+			keepAliveAt(b, 2)
+			w.equal(announcements, 1)
+		})
+	}
+}
+
+// What a monitor reads through the node's client, the node has still to learn.
+func TestReaderHidesNothingFromTheNode(t *testing.T) {
+	w, a, b, h := newStableCluster(t)
+	for _, n := range []*node{a, b} {
+		if _, err := n.Load(dcs.ForNode(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.store.Put(folder+"members/p", []byte(`{"conn_url":"c","api_url":"a","state":"running","role":"replica"}`))
+	a.load()
+	if h = renewAt(a, h, 1); !h.Unheard {
+		t.Error("the leader does not miss the new member")
+	}
+
+	w.store.Put(folder+"leader", []byte("x"))
+	hasNoticed := false
+	for i := range uint64(6) {
+		b.fate = func(_ int, op memory.Op) memory.Fate {
+			hasNoticed = hasNoticed || op.Txn != nil && len(op.Txn.If) > 0 && op.Txn.If[0].Version == h.Leader.Version
+			return memory.Served
+		}
+		b.load()
+		keepAliveAt(b, i+2)
+	}
+	if !hasNoticed {
+		t.Error("the standby does not compare the leader key with the one that its node has read")
 	}
 }

@@ -88,7 +88,7 @@ func (c *Client) resolvePendingRebind(ctx context.Context) error {
 	if m == nil {
 		return nil
 	}
-	cluster, err := c.Load(ctx)
+	cluster, err := c.load(ctx, true)
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func (c *Client) addMemberWrite(r Renew, tx *Txn) (onCommit func(), err error) {
 	tx.Do = append(tx.Do, c.memberWrite(data))
 	c.addDepartureDelete(tx)
 	onNewsCommit, err := c.addNewsWrite(r.Member, tx)
-	return func() { onNewsCommit(); c.recordMemberStored(data) }, err
+	return func() { c.recordMemberStored(data); onNewsCommit() }, err
 }
 
 // addStatusAndFailsafeWrites adds writes of /status and /failsafe to tx if they have changed. It

@@ -77,7 +77,7 @@ func (l *StoreLane) write(ctx context.Context, a Action) error {
 // load reads the cluster, and parses its dynamic configuration if that has changed. What cannot be
 // parsed leaves the settings as they are, and the event says so.
 func (l *StoreLane) load(ctx context.Context, r Request) Event {
-	c, err := l.Store.Load(ctx)
+	c, err := l.Store.Load(dcs.ForNode(ctx))
 	c.Members = withOwnScheme(c.Members, l.name, l.apiURL)
 	e := Loaded{ID: r.ID, Sent: r.Sent, Cluster: c, Fault: faultOf(err)}
 	if err != nil || c.Config == nil || bytes.Equal(c.Config.Raw, l.Raw) {

@@ -113,6 +113,7 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 			if fate == memory.Served && (a.n.storeCut || w.storeDown) {
 				fate = memory.RequestLost
 			}
+			a.serveReader()
 			first := true
 			a.backend.Inject(func(op memory.Op) memory.Fate {
 				if fate == memory.ReplyLost && !first && w.rng.IntN(2) == 0 {

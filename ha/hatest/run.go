@@ -60,7 +60,8 @@ type Options struct {
 	// apart.
 	Record func(run string, e ha.RecordEntry)
 
-	defect defect
+	defect       defect
+	swapsReaders bool // see hasReaders
 }
 
 // defect is a mutant of a part that the simulator plays itself.
