@@ -25,3 +25,17 @@ jobs:
         run: '"$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba'
       - name: Run all tests
         run: sudo -H env "PATH=$PATH:$RUNNER_TEMP/mamba/bin" make test-all
+
+  # Each night has a million seeds of its own, from YYMMDD000000 on. The log shows the command.
+  sim:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - name: Simulate histories that have never run
+        run: make sim SEED="$(date -u +%y%m%d)000000"

@@ -1,12 +1,12 @@
 ### Campaigns: long, and they pass or fail; most resume (SEED=7, BENCH=-h for their flags)
 
-## many histories in the simulator, about 3.5 times SEEDS (SEEDS=20000)
+## many histories in the simulator, about 3.5 times SEEDS, from seed SEED on (SEEDS=20000)
 # It resumes while the code is the same; SIM_RECORD=FILE goes on with the record of another version.
 SEEDS ?= 20000
 SIM_RECORD ?= out/sim/$(shell GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 $(GO) list -test -export -f '{{.BuildID}}' $(SIM) | cksum | cut -d' ' -f1).jsonl
 sim:
-	$(GOTEST) -timeout 0 -count=1 -run 'TestSeeds|TestUnfiredRules|TestMutants' -v $(SIM) \
-		-args -sim.seeds=$(SEEDS) -sim.record=$(abspath $(SIM_RECORD))
+	$(GOTEST) -timeout 0 -count=1 -run 'TestSeeds|TestUnfiredRules|TestMutants|TestReaders' -v $(SIM) \
+		-args -sim.first=$(SEED) -sim.seeds=$(SEEDS) -sim.record=$(abspath $(SIM_RECORD))
 
 ## the hashes of 20 histories of each profile; a refactoring changes none
 sim-hashes:
