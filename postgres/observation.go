@@ -169,6 +169,8 @@ type SQLFacts struct {
 	LatestEnd    LSN        `json:",omitempty"` // standby: the sender's position as last reported to the receiver
 	ReplayedAt   *time.Time `json:",omitempty"` // commit time of the last replayed transaction
 	ReplayPaused bool       `json:",omitempty"`
+	// ReplayBlocked means that a standby's replay waits for a query that conflicts with it.
+	ReplayBlocked bool `json:",omitempty"`
 	// AwaitsWAL means that a standby has replayed all its WAL and waits for more.
 	AwaitsWAL bool      `json:",omitempty"`
 	Receiver  *Receiver `json:",omitempty"` // nil: no WAL receiver

@@ -59,6 +59,9 @@ const (
 	// TaskSkipArchive ends a standby's restore_command until it streams. It fails unless Upstream
 	// has the WAL of Timeline from End on.
 	TaskSkipArchive TaskKind = "skip-archive"
+	// TaskUnblockReplay terminates the sessions that may block a standby's replay, as a promotion
+	// does. It is used only if SQLFacts.ReplayBlocked is set.
+	TaskUnblockReplay TaskKind = "unblock replay"
 	// TaskMark puts the mark Replaced on the data directory, or removes the mark if that is nil.
 	TaskMark TaskKind = "mark"
 	// TaskCheckName checks whether Upstream, the primary of another cluster, has a member with one

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -65,6 +66,8 @@ func parseMember(s *situationBuilder, w *wordScanner) {
 			m.Data.TanistHeir = w.next()
 		case "starved": // its replay is paused until a restart
 			m.Data.TanistPaused, m.Data.TanistOutdated = true, "its replay is paused until a restart"
+		case "commits-blocked":
+			m.Data.TanistFindings = []finding.Finding{{Kind: finding.CommitsBlocked, Member: name}}
 		case "checkpointing":
 			no := false
 			m.Data.CheckpointAfterPromote = &no

@@ -221,6 +221,10 @@ func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 		o.SQL, o.SQLError, o.Refused = nil, "sorry, too many clients already", true
 	case "silent-stream": // it has replayed all, and its receiver gets nothing
 		o.SQL.Receiver.Silent, o.SQL.AwaitsWAL = true, true
+	case "streaming-from": // NAME
+		o.SQL.Receiver = &postgres.Receiver{Status: "streaming", Timeline: o.SQL.Timeline, Host: w.next(), Port: 5432}
+	case "replay-blocked": // by a query
+		o.SQL.ReplayBlocked = true
 	case "prompted":
 		s.v.Local.Prompted = w.time()
 	case "streaming":

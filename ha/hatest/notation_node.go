@@ -45,7 +45,7 @@ func parseMe(s *situationBuilder, w *wordScanner) {
 func connURL(name string) string { return "postgres://" + name + ":5432/postgres" }
 func apiURL(name string) string  { return "http://" + name + ":8008/patroni" }
 
-// parseTags: [nofailover] [nostream] [priority N] [from NAME] [site NAME].
+// parseTags: [nofailover] [nosync] [nostream] [priority N] [from NAME] [site NAME].
 func parseTags(s *situationBuilder, w *wordScanner) {
 	for w.hasMore() {
 		switch x := w.next(); x {
@@ -55,6 +55,8 @@ func parseTags(s *situationBuilder, w *wordScanner) {
 			s.v.Settings.Tags.ReplicateFrom = w.next()
 		case "site":
 			s.v.Settings.Site = w.next()
+		case "nosync":
+			s.v.Settings.Tags.NoSync = true
 		case "nostream":
 			s.v.Settings.Tags.NoStream = true
 		case "priority":

@@ -167,6 +167,7 @@ func (i *Instance) awaitProduction(
 	poll := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
 	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
 	watch := promotionWatch{i: i, r: r, task: t, phase: phase, began: time.Now()}
+	watch.replay = replayWatch{i: i, r: r, waitSQL: promotionWaitsSQL, purpose: "the promotion"}
 	for poll.Wait(ctx, r.Ended) {
 		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction &&
 			!i.isStillStarting() {

@@ -6,11 +6,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // A promotion first replays all WAL, which may take hours. But it also waits without a limit for
@@ -19,21 +17,13 @@ import (
 
 const (
 	stallSampleAfter    = 250 * time.Millisecond // most promotions are over by then
-	replayStallTimeout  = time.Second            // then sessions are ended
-	sessionEndTimeout   = 10 * time.Second       // then a session that does not end takes the server with it
 	restoreWarningDelay = 3 * time.Second        // then the log names the restore_command
 )
 
-// replayWaitSQL is the replay position if the startup process waits for another process, else NULL.
-// The names of those wait events differ from version to version.
-const replayWaitSQL = `SELECT (SELECT pg_last_wal_replay_lsn() FROM pg_stat_activity
+// promotionWaitsSQL is true while the startup process waits for another process. A promotion ends a
+// pause and a delay, so all such waits count.
+const promotionWaitsSQL = `EXISTS (SELECT FROM pg_stat_activity
 WHERE backend_type = 'startup' AND wait_event_type NOT IN ('IO', 'LWLock'))`
-
-// endBlockersSQL ends each session that may block the replay, and lists them. Only a conflict over
-// a lock would name its session.
-const endBlockersSQL = `SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity
-WHERE backend_type NOT IN ('startup', 'walsender') AND application_name <> '` + session.Heartbeat + `'
- AND (backend_xmin IS NOT NULL OR pid IN (SELECT pid FROM pg_locks WHERE granted AND locktype = 'relation'))`
 
 // promotionWatch follows one promotion.
 type promotionWatch struct {
@@ -46,9 +36,7 @@ type promotionWatch struct {
 	reportedCommand int  // the shell of the restore_command that the task's text names; 0 for none
 	skipsArchive    bool // for the rest of this promotion
 
-	stalledAt    string            // the position at which the replay waits; empty if it does not
-	stalledSince time.Time         // since when
-	toldToEnd    map[int]time.Time // sessions, during this stall
+	replay replayWatch
 }
 
 // check takes the next step against a stall, if there is one.
@@ -60,10 +48,10 @@ func (w *promotionWatch) check(ctx context.Context, now time.Time) error {
 		w.endSlotSync()
 	}
 	if w.checkRestoreCommand() {
-		w.stalledAt = ""
+		w.replay.stalledAt = ""
 		return nil
 	}
-	return w.checkReplay(ctx, now)
+	return w.replay.check(ctx, now)
 }
 
 // endSlotSync ends the slot sync worker, which the promotion would end anyway. In some releases of
@@ -115,48 +103,4 @@ func (w *promotionWatch) skipRestoreCommand() {
 	if c := w.i.runningRestoreCommand(w.r); c != nil {
 		c.end() // if its shell is not ready for that, the next call does it
 	}
-}
-
-// checkReplay ends the sessions that may block a replay which stands still. PostgreSQL waits for
-// them as long as max_standby_streaming_delay allows, and for ever for one that does not end.
-func (w *promotionWatch) checkReplay(ctx context.Context, now time.Time) error {
-	rows := w.query(ctx, replayWaitSQL)
-	if len(rows) == 0 {
-		return nil
-	}
-	if at := (&sqlresult.Row{Cols: rows[0]}).Text(); at != w.stalledAt || at == "" {
-		w.stalledAt, w.stalledSince, w.toldToEnd = at, now, map[int]time.Time{}
-	}
-	if now.Sub(w.stalledSince) < replayStallTimeout {
-		return nil
-	}
-	known := len(w.toldToEnd)
-	for _, cols := range w.query(ctx, endBlockersSQL) {
-		pid := (&sqlresult.Row{Cols: cols}).Int()
-		switch told, wasTold := w.toldToEnd[pid]; {
-		case !wasTold:
-			w.toldToEnd[pid] = now
-		case now.Sub(told) >= sessionEndTimeout:
-			return w.i.server.Kill("a session blocks the promotion, and does not " +
-				"terminate: " + proc.Describe([]int{pid}))
-		}
-	}
-	if ended := len(w.toldToEnd) - known; ended > 0 {
-		w.i.log.Warn("terminated sessions whose queries may block the promotion",
-			"sessions", ended, "event", "sessions-ended")
-	}
-	return nil
-}
-
-// query uses the observer's session: readers may have taken all connections. It returns no rows
-// after an error. The next check tries again, and the observer reports an unresponsive server.
-func (w *promotionWatch) query(ctx context.Context, sql string) [][]*string {
-	ctx, cancel := context.WithTimeout(ctx, session.ShortTimeout)
-	defer cancel()
-	rows, err := w.i.observer.Borrow(w.r)(ctx, sql)
-	if err != nil {
-		w.i.log.Debug("could not look for sessions that block the promotion", "error", err)
-		return nil
-	}
-	return rows
 }

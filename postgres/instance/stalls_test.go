@@ -33,16 +33,20 @@ func (n *node) freeze(query string) int {
 }
 
 // client opens a session, which runs sql and stays until the test ends.
-func (n *node) client(sql string) {
+func (n *node) client(sql string) postgres.Conn {
 	n.t.Helper()
 	conn, err := n.localConn.Connect(n.t.Context(), session.NoTimeout)
 	if err == nil {
 		n.t.Cleanup(func() { sqlresult.Close(conn) })
-		err = conn.Exec(n.t.Context(), "SET application_name = client; "+sql)
+		err = conn.Exec(n.t.Context(), "SET application_name = client")
+	}
+	if err == nil {
+		err = conn.Exec(n.t.Context(), sql)
 	}
 	if err != nil {
 		n.t.Fatal(err)
 	}
+	return conn
 }
 
 const clientPID = "SELECT pid FROM pg_stat_activity WHERE application_name = 'client'"

@@ -70,6 +70,8 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 		err = i.endSender(ctx, t)
 	case postgres.TaskSkipArchive:
 		err = i.skipArchive(ctx, t)
+	case postgres.TaskUnblockReplay:
+		err = i.unblockReplay(ctx)
 	case postgres.TaskCheckName:
 		err = i.checkName(ctx, t)
 	case postgres.TaskFindMember:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -14,6 +15,29 @@ import (
 
 // awaitsWAL reports whether the standby has replayed all that it has, and asks for more.
 func awaitsWAL(v *state.View) bool { return v.IsStandby() && v.Local.Obs.SQL.AwaitsWAL }
+
+// streamsFromUpstream reports whether the standby streams from its upstream. A receiver stays
+// connected to a lost primary until wal_receiver_timeout.
+func streamsFromUpstream(v *state.View) bool {
+	r, u := v.Local.Obs.SQL.Receiver, v.Local.Upstream
+	return r != nil && u != nil && r.Status == "streaming" && r.Host == u.Host && r.Port == u.Port
+}
+
+// couldBeSynchronous reports whether the leader may choose this standby once it streams.
+func couldBeSynchronous(v *state.View, leader *dcs.Member) bool {
+	s, u := &v.Settings, v.Local.Upstream
+	return s.Sync.On() && !s.Tags.NoSync && u != nil && !u.NoStream && u.Name == leader.Name &&
+		s.Sync.Permits(leader.Data.Site, s.Site) && v.SyncNameProblem(v.Self.Name) == ""
+}
+
+func reportsBlockedCommits(m *dcs.Member) bool {
+	for _, f := range m.Data.TanistFindings {
+		if postgres.AilmentKind(f.Kind) == postgres.CommitsBlocked {
+			return true
+		}
+	}
+	return false
+}
 
 // HasApplyDelay reports whether the standby has WAL to replay, and a recovery_min_apply_delay that
 // holds it back. After a start it does not stream until it has replayed that.

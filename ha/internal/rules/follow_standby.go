@@ -18,6 +18,7 @@ var standbyRules = []Rule{
 	{"follow.starved", unlessPaused, followStarved},
 	{"follow.upstream", evenPaused, followUpstream},
 	{"follow.reconnect", unlessPaused, followReconnect},
+	{"follow.replay-blocked", unlessPaused, followReplayBlocked},
 	{"follow.archive-hangs", unlessPaused, reportsFailure(followArchiveHangs)},
 	{"follow.stuck", unlessPaused, reportsFailure(followStuck)},
 	{"follow.slots", unlessPaused, followSlots},
@@ -190,6 +191,32 @@ func followReconnect(now time.Time, v *state.View) Verdict {
 	t := postgres.Task{Kind: postgres.TaskReconnect, Upstream: l.Upstream, End: l.Obs.SQL.Received}
 	return act("commits are waiting, and the "+
 		"stream from "+l.Upstream.Name+" is silent: reconnecting", state.RunTask{Task: t})
+}
+
+// followReplayBlocked terminates the queries that block WAL replay, if commits on the primary are
+// blocked and this standby could acknowledge them. PostgreSQL connects to a new upstream, or
+// connects again, only when it has replayed all its WAL. In all other cases
+// max_standby_streaming_delay decides.
+func followReplayBlocked(now time.Time, v *state.View) Verdict {
+	leader, last := v.LeaderMember(), v.LastResult(postgres.TaskUnblockReplay)
+	switch s := &v.Store; {
+	case !v.IsStandby() || !v.Local.Obs.SQL.ReplayBlocked || streamsFromUpstream(v):
+		return pass("no query keeps this standby from streaming")
+	case leader == nil || !couldBeSynchronous(v, leader):
+		return pass("this standby would not become synchronous")
+	case last != nil && v.Before(now, last.At.Add(time.Second)):
+		return pass("the queries were terminated a moment ago")
+	case s.Problem != "" || !reportsBlockedCommits(leader) && !s.Stale && !s.Drifted:
+		return pass("the leader is not known to have blocked commits")
+	case !v.Before(now, s.Sent.Add(time.Second)):
+		return act("a query blocks WAL replay; are commits waiting for this standby?", state.LoadCluster{})
+	case !reportsBlockedCommits(leader):
+		return pass("the leader reports no blocked commits")
+	case !v.Before(now, v.Local.Sent.Add(time.Second)):
+		return act("commits are blocked; does a query still block WAL replay?", state.Observe{})
+	}
+	return act("commits on "+leader.Name+" are blocked, and a query keeps this standby from streaming: terminating it",
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskUnblockReplay}})
 }
 
 // followArchiveHangs terminates a hanging restore_command that keeps the standby from streaming, if

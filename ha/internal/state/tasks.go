@@ -71,5 +71,6 @@ const StartTooSlow = "primary_start_timeout"
 // LeavesServerAlone reports whether a task leaves the server's state and role as they are.
 func LeavesServerAlone(kind postgres.TaskKind) bool {
 	return kind == postgres.TaskReconnect || kind == postgres.TaskEndSender || kind == postgres.TaskSkipArchive ||
-		kind == postgres.TaskMark || kind == postgres.TaskCheckName || kind == postgres.TaskFindMember
+		kind == postgres.TaskMark || kind == postgres.TaskCheckName || kind == postgres.TaskFindMember ||
+		kind == postgres.TaskUnblockReplay
 }

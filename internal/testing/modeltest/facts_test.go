@@ -149,6 +149,7 @@ var facts = map[string]fact{
 	"SQL.Stored":                  relativePosition,
 	"SQL.LowerBound":              exact,
 	"SQL.ReplayPaused":            exact,
+	"SQL.ReplayBlocked":           testedBy("TestUnblockReplay"),
 	"SQL.AwaitsWAL":               exact,
 	"SQL.Restores":                exact,
 	"SQL.StartedAt":               nonZero,

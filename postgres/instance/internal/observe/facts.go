@@ -58,7 +58,7 @@ SELECT rec.y,
   'ArchiveFailed', (SELECT last_failed_wal FROM pg_stat_archiver ` +
 	`WHERE last_failed_time > greatest(last_archived_time, pg_postmaster_start_time())),
   'BadPages', (SELECT sum(checksum_failures) FROM pg_stat_database)),
- rec.y AND ` + AwaitsWAL + `, ` + ReceiverIsSilent + `,
+ rec.y AND ` + ReplayIsBlocked + `, rec.y AND ` + AwaitsWAL + `, ` + ReceiverIsSilent + `,
  NOT rec.y AND current_setting('synchronized_standby_slots', true) = '',
  (SELECT json_agg(slot_name) FROM pg_replication_slots s WHERE temporary AND to_jsonb(s) @> '{"synced": true}'),
  CASE WHEN NOT rec.y THEN ` + oldestCommit + ` END,
@@ -72,6 +72,11 @@ const ReceiverIsConnected = `r.status <> 'connecting'`
 // AwaitsWAL is true while a standby has replayed all that it has, and asks for more.
 const AwaitsWAL = `EXISTS (SELECT FROM pg_stat_activity
  WHERE backend_type = 'startup' AND wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval'))`
+
+// ReplayIsBlocked is true while the replay waits for a lock, a buffer pin, a snapshot or temporary
+// files of a query. PostgreSQL 19 has renamed BufferPin.
+const ReplayIsBlocked = `EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event IN
+ ('relation', 'BufferPin', 'BufferCleanup', 'RecoveryConflictSnapshot', 'RecoveryConflictTablespace'))`
 
 // ReceiverIsSilent is postgres.Receiver.Silent for the row r of pg_stat_wal_receiver. A receiver
 // that waits for its disk is not silent.
@@ -190,7 +195,7 @@ func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	return e.conn.Query(ctx, "EXECUTE tanist_facts")
 }
 
-const factsColumns = 31
+const factsColumns = 32
 
 func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*string) (*postgres.SQLFacts, error) {
 	if len(rows) != 1 || len(rows[0]) != factsColumns {
@@ -225,7 +230,7 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 	e.loaded, f.Restores = r.Text(), r.Bool()
 	idle, checkpointer := r.Bool(), r.Int()
 	r.JSON(&f.Health)
-	f.AwaitsWAL, rcv.Silent = r.Bool(), r.Bool()
+	f.ReplayBlocked, f.AwaitsWAL, rcv.Silent = r.Bool(), r.Bool(), r.Bool()
 	f.NoStandbySlots = r.Bool()
 	r.JSON(&f.PendingCopies)
 	f.OldestCommit = r.Text()
