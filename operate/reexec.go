@@ -117,6 +117,8 @@ func (c *Cluster) awaitNewAgent(ctx context.Context, before agentState, o Reexec
 // lacks says what the agent does not have yet of the state before its move.
 func (s agentState) lacks(before agentState) error {
 	was, is := before.status, s.status
+	// A failover may happen meanwhile, and a promotion may restart the server.
+	isElected := !was.TanistLeads && is.TanistLeads && is.State == dcs.StateRunning && isLeader(is)
 	switch {
 	case is.TanistStart == was.TanistStart:
 		return errors.New("the old binary is still running")
@@ -124,9 +126,9 @@ func (s agentState) lacks(before agentState) error {
 		return errors.New("the new binary has not taken over the member key")
 	case was.TanistLeads && !is.TanistLeads:
 		return errors.New("it is no longer the leader")
-	case was.State == dcs.StateRunning && (is.State != was.State || is.Role != was.Role):
+	case !isElected && was.State == dcs.StateRunning && (is.State != was.State || is.Role != was.Role):
 		return fmt.Errorf("it was running as %s, and is %s as %s", was.Role, is.State, is.Role)
-	case was.PostmasterStartTime != "" && is.PostmasterStartTime != was.PostmasterStartTime:
+	case !isElected && was.PostmasterStartTime != "" && is.PostmasterStartTime != was.PostmasterStartTime:
 		return errors.New("its server does not answer, or was restarted")
 	case before.key.Data.TanistWatchdog == dcs.WatchdogArmed && s.key.Data.TanistWatchdog != dcs.WatchdogArmed:
 		return errors.New("its watchdog is not armed")
