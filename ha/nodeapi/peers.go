@@ -76,6 +76,8 @@ type PeerAnswer struct {
 	// Receivers are the application names that its server streams WAL to. They are only for
 	// display: no decision depends on them, and flight records leave them out.
 	Receivers []string `json:"-"`
+	// ServerVersion is that of its running server; 0: unknown. It is only for display, too.
+	ServerVersion postgres.Version `json:"-"`
 }
 
 // Account describes the member's response, as part of a sentence that begins with its name.

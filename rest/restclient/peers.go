@@ -100,6 +100,8 @@ type peerStatus struct {
 	Timeline *uint32        `json:"timeline"`
 	Tags     map[string]any `json:"tags"`
 
+	ServerVersion postgres.Version `json:"server_version"`
+
 	WatchdogFailed bool   `json:"watchdog_failed"`
 	SystemID       string `json:"database_system_identifier"`
 	Tanist         string `json:"tanist"`
@@ -165,6 +167,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		Age:            time.Duration(s.Age * float64(time.Second)),
 		LoginAge:       time.Duration(s.LoginAge * float64(time.Second)),
 		Receivers:      s.receivers(),
+		ServerVersion:  s.ServerVersion,
 	}
 	for _, a := range s.HealthProblems {
 		if a.Kind.Disk() {

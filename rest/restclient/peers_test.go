@@ -31,7 +31,7 @@ func TestPollReadsAnswers(t *testing.T) {
 			ha.PeerAnswer{
 				Reachable: true, Scope: "demo", SelfName: "m", Role: "primary", State: "running",
 				Writable: true, Position: postgres.Position{Timeline: 4, LSN: 0x6000000},
-				SystemID: "7543210987654321001",
+				SystemID: "7543210987654321001", ServerVersion: 170005,
 			},
 		},
 		"replica of Patroni": {

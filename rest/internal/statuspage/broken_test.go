@@ -1,6 +1,7 @@
 package statuspage
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 const strict = `{"synchronous_mode":true,"synchronous_mode_strict":true}`
@@ -60,6 +62,40 @@ func TestHeadlineSaysWhetherWritesAreTaken(t *testing.T) {
 		if got := tc.cluster.report().Verdict.Writes; got != tc.want {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)
 		}
+	}
+}
+
+// Just after a failover, the verdict must agree with the rows below it.
+func TestVerdictAgreesWithTheStandbys(t *testing.T) {
+	for name, tc := range map[string]struct {
+		timeline postgres.Timeline // of the standbys; the primary has 4, and reports no standby
+		state    string
+		waits    bool
+	}{
+		"the primary's observation is older":   {4, "streaming", false},
+		"they still wait for the lost primary": {3, "not streaming", true},
+	} {
+		f := three().config(strict)
+		for _, standby := range []string{"n2", "n3"} {
+			f.disconnect(standby).answer(standby, func(a *ha.PeerAnswer) { a.Position.Timeline = tc.timeline })
+		}
+		r := f.report()
+		waits := strings.HasPrefix(r.Verdict.Detail, "No standby streams")
+		if waits != tc.waits || (r.Verdict.Writes == takesNoWrites) != tc.waits || r.Members[1].State != tc.state {
+			t.Errorf("%s: %+v, with %+v", name, r.Verdict, r.Members[1])
+		}
+	}
+}
+
+func TestVersionAndStrictModeAreShown(t *testing.T) {
+	r := three().config(strict).answer("n1", func(a *ha.PeerAnswer) { a.ServerVersion = 170005 }).report()
+	if r.Members[0].Server != "PostgreSQL 17.5" || r.Members[1].Server != "" {
+		t.Errorf("the servers are %q and %q", r.Members[0].Server, r.Members[1].Server)
+	}
+	strictMode := Mode{"strict mode", Unknown}
+	ineffective := three().config(`{"synchronous_mode_strict":true}`).report()
+	if !slices.Contains(r.Modes, strictMode) || slices.Contains(ineffective.Modes, strictMode) {
+		t.Errorf("the modes are %v, and without synchronous_mode %v", r.Modes, ineffective.Modes)
 	}
 }
 

@@ -28,6 +28,7 @@ type Member struct {
 	Address  string `json:"address,omitempty"`
 	Site     string `json:"site,omitempty"`
 	Agent    string `json:"agent,omitempty"`
+	Server   string `json:"server,omitempty"` // such as "PostgreSQL 17.5"
 	Timeline uint32 `json:"timeline,omitempty"`
 	// Lag is how many bytes of the leader's WAL it lacks; nil if that is unknown.
 	Lag        *uint64   `json:"lag,omitempty"`
@@ -151,6 +152,9 @@ func memberOf(s Snapshot, row overview.Member) Member {
 	case answer.NotStreaming && (m.State == "streaming" || m.State == "running") && !row.Leads():
 		m.State = "not streaming"
 	}
+	if answer.ServerVersion != 0 {
+		m.Server = "PostgreSQL " + answer.ServerVersion.String()
+	}
 	if row.Host != "" {
 		m.Address = net.JoinHostPort(row.Host, strconv.Itoa(cmp.Or(row.Port, 5432)))
 	}
@@ -190,11 +194,7 @@ func notesOf(row overview.Member) (notes []string) {
 // upstreamOf finds the member whose server sends WAL to this one. Tags only say what should be.
 func upstreamOf(s Snapshot, row overview.Member) (string, Link) {
 	own := s.Answers[row.Name]
-	sends := func(name string) bool {
-		return name != row.Name && slices.ContainsFunc(s.Answers[name].Receivers, func(application string) bool {
-			return postgres.IsApplicationOf(application, row.Name)
-		})
-	}
+	isSender := func(m dcs.Member) bool { return sends(s, m.Name, row.Name) }
 	wanted := s.Cluster.LeaderName()
 	if from, _ := row.Tags["replicatefrom"].(string); from != row.Name && s.Cluster.Member(from) != nil {
 		wanted = from
@@ -202,9 +202,9 @@ func upstreamOf(s Snapshot, row overview.Member) (string, Link) {
 	// A WAL sender can outlive its receiver, so the standby's own answer counts first.
 	stopped := own.Reachable && (own.NotStreaming || own.Position.LSN == 0 || !own.InRecovery)
 	upstream, link := wanted, Asynchronous
-	if i := slices.IndexFunc(s.Cluster.Members, func(m dcs.Member) bool { return sends(m.Name) }); i < 0 || stopped {
+	if i := slices.IndexFunc(s.Cluster.Members, isSender); i < 0 || stopped {
 		link = Unconfirmed
-	} else if !sends(wanted) {
+	} else if !sends(s, wanted, row.Name) {
 		upstream = s.Cluster.Members[i].Name
 	}
 	switch {
@@ -216,6 +216,17 @@ func upstreamOf(s Snapshot, row overview.Member) (string, Link) {
 		return upstream, Synchronous
 	}
 	return upstream, link
+}
+
+// sends reports whether the server of one member says that it sends WAL to another.
+func sends(s Snapshot, from, to string) bool {
+	return from != to && slices.ContainsFunc(s.Answers[from].Receivers, func(application string) bool {
+		return postgres.IsApplicationOf(application, to)
+	})
+}
+
+func hasSender(s Snapshot, name string) bool {
+	return slices.ContainsFunc(s.Cluster.Members, func(m dcs.Member) bool { return sends(s, m.Name, name) })
 }
 
 // breakCycles makes the links a forest. Tags may form a cycle, and so may answers during a change.

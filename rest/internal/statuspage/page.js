@@ -205,8 +205,8 @@ function drawLinks(indented) {
 function memberFacts(m) {
   return [
     roles[m.role], m.site && "site " + m.site, m.state, m.timeline && "timeline " + m.timeline,
-    m.lag > 0 && bytes(m.lag) + " behind", m.unreplayed > 0 && bytes(m.unreplayed) + " to replay", m.agent,
-    ...m.notes ?? [],
+    m.lag > 0 && bytes(m.lag) + " behind", m.unreplayed > 0 && bytes(m.unreplayed) + " to replay", m.server,
+    m.agent, ...m.notes ?? [],
   ].filter(Boolean).join(" · ");
 }
 

@@ -67,6 +67,7 @@ type Mode struct {
 // ReportOf judges a snapshot.
 func ReportOf(s Snapshot) Report {
 	s.Answers = withoutOldPositions(s.Answers)
+	markDeadStreams(s)
 	findings := findingsOf(s)
 	r := Report{
 		Cluster: s.Self.Scope, Agent: s.Self.Name, At: s.At, StoreAt: s.ClusterAt, StoreProblem: s.StoreProblem,
@@ -91,6 +92,18 @@ func withoutOldPositions(answers map[string]ha.PeerAnswer) map[string]ha.PeerAns
 	return answers
 }
 
+// markDeadStreams corrects the answers of standbys that are still on an older timeline, and to
+// which no member sends WAL. A receiver notices a lost primary only after wal_receiver_timeout.
+func markDeadStreams(s Snapshot) {
+	current := s.Answers[primaryOf(s)].Position.Timeline
+	for name, a := range s.Answers {
+		if a.InRecovery && a.Position.Timeline != 0 && a.Position.Timeline < current && !hasSender(s, name) {
+			a.NotStreaming = true
+			s.Answers[name] = a
+		}
+	}
+}
+
 // findingsOf returns the cluster's findings. An agent that cannot write to the store cannot publish
 // its own, so they are then taken from its status.
 func findingsOf(s Snapshot) []finding.Finding {
@@ -112,6 +125,7 @@ func modesOf(s Snapshot) []Mode {
 	settings := overview.SettingsOf(s.Cluster.Config)
 	add(settings.Sync.Mode == synchronous.Quorum, Unknown, "quorum commit")
 	add(settings.Sync.On() && settings.Sync.Mode != synchronous.Quorum, Unknown, "synchronous")
+	add(settings.Sync.On() && settings.Sync.Strict, Unknown, "strict mode")
 	add(!settings.Sync.On() && s.Cluster.Config != nil, Unknown, "asynchronous")
 	add(settings.StandbyCluster, Info, "standby cluster")
 	add(settings.Paused && settings.PausedUntil.IsZero(), Warning, "maintenance mode")

@@ -94,8 +94,18 @@ func primaryOf(s Snapshot) (name string) {
 }
 
 // awaitsStandby reports whether a primary in strict mode has no standby at all. Its own finding
-// comes only when that has lasted.
+// comes only when that has lasted. The answers rest on observations of different ages, so a standby
+// may report its stream before the primary does.
 func awaitsStandby(s Snapshot, primary string) bool {
 	sync := overview.SettingsOf(s.Cluster.Config).Sync
-	return sync.On() && sync.Strict && len(s.Answers[primary].Receivers) == 0
+	if !sync.On() || !sync.Strict || len(s.Answers[primary].Receivers) > 0 {
+		return false
+	}
+	for name, a := range s.Answers {
+		// A sender would be another standby.
+		if a.Reachable && a.InRecovery && a.Position.LSN != 0 && !a.NotStreaming && !hasSender(s, name) {
+			return false
+		}
+	}
+	return true
 }
