@@ -174,6 +174,8 @@ func parseStore(s *situationBuilder, w *wordScanner) {
 			t.Tried = w.time()
 		case "failed":
 			t.FailedAt = w.time()
+		case "refused": // TIME: when a request last failed
+			t.Refused = w.time()
 		case "write-failed":
 			t.WriteFailed = w.time()
 		case "problem":

@@ -25,11 +25,14 @@ func followOwnKey(now time.Time, v *state.View) Verdict {
 			"delete the key /leader of this cluster")
 	}
 	// That session belongs to an earlier run of this agent, which ended before this run began, or
-	// to another agent.
-	end := v.Self.Started.Add(max(v.LongestTTL(now), publishedTTL(v, v.Self.Name)))
+	// to another agent. A store that comes back gives each session its whole ttl again, and a
+	// request may have waited for that without failing.
+	since := latest(v.Self.Started, v.Store.Refused).Add(v.Settings.RetryTimeout)
+	end := since.Add(max(v.LongestTTL(now), publishedTTL(v, v.Self.Name)))
 	if !v.Before(now, end) {
-		return wait("the leader key names this node, but under a session that is not ours; another agent with this " +
-			"name is renewing it, or it was restored from a backup of the DCS: waiting for it to expire")
+		return wait("the leader key names this node, but under a session that is not ours and has outlived its ttl: " +
+			"waiting for it to expire; unless the DCS was restarted or restored, " +
+			"look for a second agent with this name")
 	}
 	return wait("the leader key names this node, but under a session that is not ours: " +
 		"waiting for it to expire").until(end)
