@@ -117,8 +117,8 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 		}
 	}
 	n.Clock = a.clock
-	n.Store = a.store
-	n.Postgres = a.postgres
+	n.Store = wrapped[ha.Store](a.store, cfg.WrapStore)
+	n.Postgres = wrapped[ha.Postgres](a.postgres, cfg.WrapPostgres)
 	n.Fence = a.fence.Fence
 	if a.node, err = ha.NewNode(n); err != nil {
 		return err
@@ -143,6 +143,14 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	serve.Handler = a.handler
 	a.server, err = rest.Listen(ctx, serve)
 	return err
+}
+
+// wrapped applies the caller's wrapper, which may be nil.
+func wrapped[Port any](port Port, wrap func(Port) Port) Port {
+	if wrap == nil {
+		return port
+	}
+	return wrap(port)
 }
 
 // isSynchronous reports whether /sync names this member. Call it only once a.node is set.

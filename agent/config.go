@@ -45,6 +45,12 @@ type Config struct {
 	// for "{}" here: the node may bootstrap the cluster, with Settings. That differs from
 	// ha.NewNode, where a node with nil never bootstraps one. NeverBootstrap forbids it in both.
 	Node ha.Config
+	// WrapPostgres and WrapStore return what the node uses in place of the agent's own ports, for
+	// example to trace its calls. Give a wrapper the method Unwrap, as docs/reference/embedding.md
+	// describes. The REST API uses the ports directly. Both may be nil. Node.Postgres, Node.Store
+	// and Node.Clock are ignored, with a warning.
+	WrapPostgres func(ha.Postgres) ha.Postgres
+	WrapStore    func(ha.Store) ha.Store
 	// REST configures the API, and Server its HTTP server. By default that listens on port 8008 of
 	// Host, and anyone who reaches it may change the cluster. Give all members the same login in
 	// REST.Access: the default Node.Peers sends it, as failsafe mode needs.
@@ -95,6 +101,7 @@ func (c Config) withDefaults(base *baseSettings) (Config, error) {
 		return c, fmt.Errorf("agent: %w", err)
 	}
 	log := logqueue.Wrap(cmp.Or(c.Logger, c.Node.Logger, slog.Default()))
+	c.warnOfIgnoredParts(log)
 	if c.Node.Parse == nil {
 		c.Node.Parse = base.parse
 	}
@@ -136,6 +143,31 @@ func (c Config) withDefaults(base *baseSettings) (Config, error) {
 	}
 	n.Peers = peersForCluster(n.Peers, c.Scope, log)
 	return c, nil
+}
+
+// warnOfIgnoredParts names the parts that the caller has set, and that the agent replaces.
+func (c *Config) warnOfIgnoredParts(log *slog.Logger) {
+	const own = "the agent needs its own"
+	for _, part := range []struct {
+		name  string
+		isSet bool
+		hint  string
+	}{
+		{"Node.Postgres", c.Node.Postgres != nil, "use WrapPostgres"},
+		{"Node.Store", c.Node.Store != nil, "use Store or WrapStore"},
+		{"Node.Clock", c.Node.Clock != nil, own},
+		{"Postgres.Launcher", c.Postgres.Launcher != nil, "implement instance.Launcher in Node.Fence"},
+		{"REST.Node", c.REST.Node != nil, own},
+		{"REST.Store", c.REST.Store != nil, own},
+		{"REST.Peers", c.REST.Peers != nil, "use Node.Peers"},
+		{"REST.Parameters", c.REST.Parameters != nil, own},
+		{"REST.Warm", c.REST.Warm != nil, own},
+		{"Server.Handler", c.Server.Handler != nil, "set OwnServer, and wrap Agent.Handler"},
+	} {
+		if part.isSet {
+			log.Warn("agent.Config." + part.name + " is ignored (hint: " + part.hint + ")")
+		}
+	}
 }
 
 // peersForCluster makes a REST client reject the answers of other clusters' agents. A client inside
