@@ -30,6 +30,7 @@ type Overview struct {
 // Member is one member in an [Overview], as its agent has last published it.
 type Member struct {
 	Name string
+	Site string // empty if it has none
 	Role Role
 	// State is the column of tanistctl list: "streaming", "running", "stopped", "not following" and
 	// so on.
@@ -86,7 +87,7 @@ func overviewOf(name string, keys dcs.Cluster, now time.Time) Overview {
 	}
 	for _, row := range overview.Of(name, keys).Members {
 		m := Member{
-			Name: row.Name, Role: Role(row.Role), State: row.State,
+			Name: row.Name, Site: row.Site, Role: Role(row.Role), State: row.State,
 			Host: row.Host, Port: row.Port, APIURL: row.APIURL, Timeline: row.Timeline,
 			PendingRestart: row.PendingRestart, Paused: slices.Contains(settings.PausedMembers, row.Name),
 		}

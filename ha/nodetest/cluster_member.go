@@ -75,7 +75,10 @@ func (c *Cluster) assemble(m *member, name string) (err error) {
 	if m.node, err = ha.NewNode(cfg); err != nil || m.server == nil {
 		return err
 	}
-	m.handler, err = rest.NewHandler(rest.Config{Node: m.node, Store: m.client, Peers: cfg.Peers, Logger: cfg.Logger})
+	m.handler, err = rest.NewHandler(rest.Config{
+		Node: m.node, Store: m.client, Peers: cfg.Peers, Logger: cfg.Logger,
+		Restore: &restorer{host: host, store: m.client}, Upgrade: &upgrader{host: host},
+	})
 	return err
 }
 

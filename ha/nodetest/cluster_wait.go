@@ -14,7 +14,8 @@ import (
 
 // WaitForLeader waits until a running member accepts writes, all other running members stream from
 // it, and the store shows that. It returns the leader's name. If names are given, the leader must
-// be one of them. The error for an ended ctx has the last decision of each node.
+// be one of them. The keeper of a major upgrade is not waited for. The error for an ended ctx has
+// the last decision of each node.
 func (c *Cluster) WaitForLeader(ctx context.Context, names ...string) (string, error) {
 	if len(names) == 0 {
 		names = slices.Sorted(maps.Keys(c.members))
@@ -35,7 +36,7 @@ func (c *Cluster) waitForLeader(ctx context.Context, names []string) (string, er
 			return "", fmt.Errorf("read the store: %w", err)
 		}
 		// Ask the nodes too: a key may be that of an earlier node on the same host.
-		if leader := keys.LeaderName(); slices.Contains(names, leader) && c.keysFollow(&keys) && c.nodesFollow(leader) {
+		if leader := keys.LeaderName(); slices.Contains(names, leader) && c.keysFollow(&keys) && c.nodesFollow(&keys) {
 			return leader, nil
 		}
 		select {
@@ -78,6 +79,9 @@ func (c *Cluster) keysFollow(keys *dcs.Cluster) bool {
 		return false
 	}
 	for name := range c.members {
+		if isKeeper(keys, name) {
+			continue
+		}
 		m := keys.Member(name)
 		if m == nil || m.Data.State != dcs.StateRunning || m.Data.Timeline != leader.Data.Timeline {
 			return false
@@ -89,18 +93,25 @@ func (c *Cluster) keysFollow(keys *dcs.Cluster) bool {
 	return true
 }
 
-// nodesFollow reports whether leader accepts writes, and all other running members stream.
-func (c *Cluster) nodesFollow(leader string) bool {
+// nodesFollow reports whether the leader accepts writes, and all other running members stream.
+func (c *Cluster) nodesFollow(keys *dcs.Cluster) bool {
+	leader := keys.LeaderName()
 	for name, m := range c.members {
 		s := m.node.Status()
 		sql := s.Observed.SQL
 		streams := s.Cluster.LeaderName() == leader && sql != nil && sql.Replication() == "streaming"
-		if name != leader && !streams {
+		if name != leader && !streams && !isKeeper(keys, name) {
 			return false
 		}
 	}
 	node := c.Node(leader)
 	return node != nil && node.Status().Writable(node.Now())
+}
+
+// isKeeper reports whether a member stays stopped on its data from before a major upgrade.
+func isKeeper(keys *dcs.Cluster, name string) bool {
+	u := keys.CurrentUpgrade()
+	return u != nil && u.Keeper == name && !u.Finished
 }
 
 // decisions returns a line for each running node.

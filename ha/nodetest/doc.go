@@ -28,6 +28,10 @@
 // synchronous_standby_names, and max_connections, which is the same for all hosts of a network.
 // Change that one to make the servers wait for a restart.
 //
+// The REST API of a Cluster serves restores and major upgrades. The backup has all rows, and a
+// restore to a time needs a row that was written after it. There are no restore points. The servers
+// begin as PostgreSQL 15, and pass the checks for each newer version.
+//
 // There is no fence: pass [ha.Unfenced]. In the REST API of a Cluster, /reload, /reexec, /settings
 // and /doctor answer 501. To test custom rules under faults such as partitions and frozen hosts,
 // use package hatest.

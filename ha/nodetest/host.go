@@ -34,6 +34,9 @@ type Host struct {
 	node   ha.Asker // answers the peers; nil if none does
 	task   *task    // the latest one; nil if there was none
 	isOff  bool
+	// The IDs of restores: those whose copies are ready, and those that have put data aside.
+	prepared []string
+	switches map[string]bool
 }
 
 // Postgres returns the host's server, for [ha.Config].
@@ -91,6 +94,9 @@ func (h *Host) commit(row int) error {
 		return errors.New("the server does not accept writes")
 	}
 	h.server.Write(row)
+	wal := h.server.Log()
+	h.network.commits = append(h.network.commits,
+		commit{record: wal[len(wal)-1], at: h.network.now, end: h.server.Position().LSN, systemID: h.systemID()})
 	h.network.replicate()
 	if !h.server.Acknowledges(h.server.Position().LSN) {
 		return errors.New("the commit waits for a synchronous standby")

@@ -20,9 +20,11 @@ type Network struct {
 	now      time.Time  // the servers' time: the clock's, or that of the event being run
 	servers  pgmodel.Set
 	hosts    []*Host
-	events   []event       // sorted by time
-	changed  chan struct{} // closed and replaced when an event is added or a task makes progress
-	modelErr error         // the first violation that the model has reported
+	events   []event        // sorted by time
+	changed  chan struct{}  // closed and replaced when an event is added or a task makes progress
+	commits  []commit       // of all hosts, in order
+	majors   map[string]int // of upgraded data, by system identifier
+	modelErr error          // the first violation that the model has reported
 }
 
 // event is a step that a server takes at a later time.
@@ -33,7 +35,7 @@ type event struct {
 
 // NewNetwork returns a network without hosts, whose servers use clock.
 func NewNetwork(clock ha.Clock) *Network {
-	n := &Network{clock: clock, changed: make(chan struct{})}
+	n := &Network{clock: clock, changed: make(chan struct{}), majors: map[string]int{}}
 	n.servers.MaxConnections = 100
 	n.servers.Broken = func(format string, args ...any) {
 		if n.modelErr == nil {
@@ -50,7 +52,7 @@ func (n *Network) Host(name string) (h *Host) {
 		if h = n.findHost(name); h != nil {
 			return
 		}
-		h = &Host{network: n, name: name, exits: make(chan postgres.Exit, exitBuffer)}
+		h = &Host{network: n, name: name, exits: make(chan postgres.Exit, exitBuffer), switches: map[string]bool{}}
 		h.server = n.servers.Add(modelHost{h})
 		n.hosts = append(n.hosts, h)
 	})

@@ -13,7 +13,11 @@ import (
 type postgresPort struct{ host *Host }
 
 func (p postgresPort) Observe(context.Context) (o postgres.Observation) {
-	p.host.network.update(func() { o = p.host.server.Observe() })
+	p.host.network.update(func() {
+		if o = p.host.server.Observe(); o.SQL != nil {
+			o.SQL.ServerVersion = 10000 * p.host.network.majorOf(p.host.systemID())
+		}
+	})
 	return o
 }
 
@@ -55,6 +59,9 @@ func (p postgresPort) Run(ctx context.Context, t postgres.Task, report func(post
 			}
 		}
 		if progress.result != nil {
+			if progress.result.err == nil {
+				network.update(func() { p.host.recordTask(t) })
+			}
 			return progress.result.outcome, progress.result.err
 		}
 		var timer <-chan struct{}
