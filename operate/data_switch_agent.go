@@ -63,9 +63,20 @@ func (c *Cluster) askAgent(
 		return refuse(ByMember, "%s: %s", m.Name, reason).hinted(hint)
 	case !decode(a.Body):
 		return refuse(Unsafe, "the agent of %s does not support %ss (status %d)", m.Name, k.name, a.Code).
-			hinted("all members must run tanist 0.5.0 or newer")
+			hinted(unsupportedHint(m, a.Code))
 	}
 	return nil
+}
+
+// unsupportedHint says why an agent does not serve restores or upgrades.
+func unsupportedHint(m dcs.Member, code int) string {
+	switch release := m.Data.Tanist; {
+	case release == "" || isBeforeRelease030(release) || release == "0.3.0" || release == "0.4.0":
+		return "all members must run tanist 0.5.0 or newer"
+	case code == http.StatusNotImplemented:
+		return "its program assembles the node by hand; build it on package agent, which can wrap the node's ports"
+	}
+	return "check that " + m.Data.APIURL + " reaches that agent, and read its log"
 }
 
 // splitHint separates the advice at the end of an agent's message.

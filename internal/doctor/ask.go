@@ -68,7 +68,8 @@ func askMember(ctx context.Context, get Get, m dcs.Member, only Selection) Reply
 	case m.Data.Tanist == "":
 		r.HasNoChecks, r.Problem = true, "it is run by Patroni, which does not support these checks"
 	case code == http.StatusNotImplemented:
-		r.HasNoChecks, r.Problem = true, "its agent does not support these checks"
+		r.HasNoChecks, r.Problem = true, "its agent does not support these checks: a program that embeds tanist "+
+			"needs package agent for them"
 	default:
 		r.HasNoChecks = code < http.StatusInternalServerError
 		r.Problem = "it runs tanist " + m.Data.Tanist + ", and has sent no report: the checks need 0.3.0 or later"
