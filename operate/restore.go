@@ -137,6 +137,11 @@ func (p *preparation) run(
 	if err := p.branch(ctx, lead, standbys, branch); err != nil {
 		return dcs.Restore{}, err
 	}
+	d := p.cluster.findDependents(ctx, &keys, members)
+	if own := lead.status.Result.Replication; own != nil && own.Problem == "" {
+		d.subscriptions = own.Subscriptions
+	}
+	d.warnOfDiscardedWAL(standbysRewind, p.report)
 	p.completePlan(keys, members, lead, request)
 	return dcs.Restore{
 		ID: request.ID, SystemID: request.SystemID, Member: first.Name, Timeline: uint32(branch.Timeline),
@@ -195,7 +200,6 @@ func (p *preparation) completePlan(keys dcs.Cluster, members []switchMember, lea
 			p.plan.Cloned = append(p.plan.Cloned, m.Name)
 		}
 	}
-	p.report.printf(Warning, "", "%s", resyncConsumers)
 	open := openRestore(keys)
 	if open != nil && uint32(r.Timeline) >= open.Timeline {
 		p.report.printf(Warning, "", "the copy has none of the commits that the restore %s has discarded: to reach "+

@@ -68,7 +68,7 @@ func (c *Cluster) RollBackRestore(ctx context.Context, o RollBackRestoreOptions)
 	if err := reportRollback(first, r, o); err != nil {
 		return err
 	}
-	reporter(o.Progress).printf(Warning, "", "%s", resyncConsumers)
+	c.findDependents(ctx, &keys, members).warnOfDiscardedWAL(standbysRewind, o.Progress)
 	if err := confirm(o.Confirm); err != nil {
 		return err
 	}

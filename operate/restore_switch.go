@@ -107,10 +107,6 @@ func checkStillPossible(seen, keys dcs.Cluster, members []switchMember, r dcs.Re
 	return nil
 }
 
-// resyncConsumers is the warning before each switch to data with an earlier WAL position.
-const resyncConsumers = "if the cluster has logical replication consumers, resynchronize them from scratch " +
-	"afterwards: they would keep discarded rows, and skip new commits without an error"
-
 // hasDataOf reports whether the member has the data that r switches to.
 func (m switchMember) hasDataOf(r dcs.Restore) bool {
 	if r.Undoes == "" {

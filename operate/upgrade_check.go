@@ -61,6 +61,9 @@ func (k *upgradeCheck) run(ctx context.Context) (err error) {
 		return err
 	}
 	k.completePlan(statuses)
+	for _, text := range k.cluster.findDependents(ctx, &k.keys, members).standbyWarnings(standbysStop) {
+		k.plan.Notes = append(k.plan.Notes, strings.ToUpper(text[:1])+text[1:]+".")
+	}
 	return errors.Join(k.refusals...)
 }
 

@@ -71,6 +71,7 @@ type upgradeRollback struct {
 	cloned []string
 
 	unstartable []string // a sentence for each member on which the old version would fail
+	dependents  dependents
 }
 
 // openUpgrade returns the last upgrade or rollback of the agents, or a refusal if there is none.
@@ -103,6 +104,7 @@ func (c *Cluster) planUpgradeRollback(
 		return keys, plan, err
 	}
 	plan.hasRun = keys.LedSinceUpgrade() && !last.Rollback
+	plan.dependents = c.findDependents(ctx, &keys, members)
 	first, best := "", 0
 	for _, m := range members {
 		s, err := c.askUpgrade(ctx, m.Member, http.MethodGet, fmt.Sprint("?major=", last.Former.Major), nil)
@@ -180,7 +182,7 @@ func (p upgradeRollback) describe(keys dcs.Cluster, report reporter) {
 		"from before the switch to %d.", u.Major, u.Member, u.Former.Major)
 	if p.hasRun {
 		report.printf(Warning, "", "everything that was written on PostgreSQL %d will be lost", u.Former.Major)
-		report.printf(Warning, "", "%s", resyncConsumers)
+		p.dependents.warnOfDiscardedWAL(standbysStop, report)
 	}
 	if u.Checkpoint == 0 {
 		report.printf(Warning, "", "unlogged tables will be empty")

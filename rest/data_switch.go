@@ -37,6 +37,9 @@ func (h *Handler) serveRestore(w http.ResponseWriter, r *http.Request) {
 			if q.get("inventory") != "" {
 				s.Inventory = h.Restore.Inventory(ctx)
 			}
+			if q.get("replication") != "" {
+				s.Replication = h.Restore.Replication(ctx)
+			}
 			return s
 		})
 	}

@@ -131,7 +131,8 @@ func routeTable() []route {
 				"202, or 409 with the reason. The bodies of `/restore` may change with each release.",
 			(*Handler).serveRestore},
 		{"GET", "restore", guarded,
-			"The progress or the result of this member's last restore. `?inventory=1` adds its data directories.",
+			"The progress or the result of this member's last restore. `?inventory=1` adds its data directories, " +
+				"and `?replication=1` the replication consumers and subscriptions of its server.",
 			(*Handler).serveRestore},
 		{"PUT", "restore", guarded,
 			"Completes the copy of a standby, named by `?id=`, with the timeline of the leader's copy.",

@@ -26,6 +26,8 @@ type Service interface {
 	Branch(ctx context.Context, id string, b Branch) error
 	// Inventory lists the member's data directories.
 	Inventory(ctx context.Context) Inventory
+	// Replication asks the member's server for its consumers and subscriptions.
+	Replication(ctx context.Context) *Replication
 	// RemoveFormer deletes the data directories that switches have put aside, if the DCS shows that
 	// the last one is finished.
 	RemoveFormer(ctx context.Context) error
@@ -156,6 +158,8 @@ type Status struct {
 	// just completed, if it is a primary.
 	Until     postgres.LSN `json:"until,omitempty"`
 	Inventory Inventory    `json:"inventory,omitzero"` // only if it was asked for
+	// Replication is set only if it was asked for, and by agents from 0.6.0 on.
+	Replication *Replication `json:"replication,omitempty"`
 }
 
 // Inventory describes a member's data directories.
@@ -197,4 +201,6 @@ type Result struct {
 	// Stop is PostgreSQL's description of the record at which the replay has reached its target.
 	Stop   string  `json:"stop,omitempty"`
 	Branch *Branch `json:"branch,omitempty"` // for the purpose Lead
+	// Replication has the subscriptions of the copy.
+	Replication *Replication `json:"replication,omitempty"`
 }

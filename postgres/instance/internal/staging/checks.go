@@ -170,6 +170,7 @@ func (j *job) readResult(ctx context.Context, server *privateServer) error {
 	if err := j.warnOfDroppedDatabases(ctx, conn); err != nil {
 		return err
 	}
+	j.result.Replication = replicationOf(conn.Query(ctx, replicationQuery))
 	last := history[len(history)-1]
 	j.result.End = postgres.Position{Timeline: last.Parent, LSN: last.LSN}
 	return j.checkArchiveEnd(ctx, server)
