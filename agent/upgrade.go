@@ -27,7 +27,20 @@ func (c upgradeCluster) Keys(ctx context.Context) (k upgrading.Keys, err error) 
 	}
 	u := keys.CurrentUpgrade()
 	k.IsFinished = u != nil && u.Finished
+	if u != nil && u.Unanalyzed {
+		k.Unanalyzed = u.SystemID
+	}
 	return k, err
+}
+
+func (c upgradeCluster) MarkAnalyzed(ctx context.Context, systemID string) error {
+	ctx, cancel := context.WithTimeout(ctx, restoreStoreTimeout)
+	defer cancel()
+	keys, err := c.store.Load(ctx)
+	if u := keys.CurrentUpgrade(); err != nil || u == nil || u.SystemID != systemID || !u.Unanalyzed {
+		return err
+	}
+	return c.store.MarkUpgradeAnalyzed(ctx, *keys.Upgrade)
 }
 
 func (c upgradeCluster) Download(ctx context.Context, apiURL, query string) (io.ReadCloser, error) {

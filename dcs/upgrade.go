@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // Upgrade is tanist's record of the last change of the cluster's system identifier: a major upgrade
@@ -32,6 +33,8 @@ type Upgrade struct {
 	Finished bool   `json:"finished,omitempty"`
 	Undoes   string `json:"undoes,omitempty"` // the ID of the upgrade that was rolled back
 	Cause    string `json:"cause,omitempty"`  // why the leader has rolled it back by itself
+	// Unanalyzed means that the planner's statistics are not rebuilt yet. Each primary tries that.
+	Unanalyzed bool `json:"unanalyzed,omitempty"`
 }
 
 // FormerCluster is what the store held before an Upgrade, as far as the way back needs it.
@@ -42,6 +45,9 @@ type FormerCluster struct {
 	Major    int    `json:"major,omitempty"`    // 0 after an upgrade by hand
 	// Checkpoint is the last one in the former data directory of Upgrade.Member, or 0.
 	Checkpoint uint64 `json:"checkpoint,omitempty"`
+	// Earlier are the system identifiers that the cluster had before, separated by commas. A member
+	// that was down for more than one upgrade or rollback may still have such data.
+	Earlier string `json:"earlier,omitempty"`
 }
 
 // AsFormer returns the part of the next Upgrade that describes c.
@@ -52,6 +58,7 @@ func (c *Cluster) AsFormer() FormerCluster {
 	}
 	if u := c.CurrentUpgrade(); u != nil && u.ID != "" { // the archive may have the timelines of both
 		f.Timeline, f.Major = max(f.Timeline, u.Former.Timeline), u.Major
+		f.Earlier = strings.TrimSuffix(u.Former.SystemID+","+u.Former.Earlier, ",")
 	}
 	return f
 }

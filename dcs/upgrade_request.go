@@ -161,6 +161,17 @@ func (c *Client) FinishUpgrade(ctx context.Context, prev *Cluster) error {
 	return c.wrapError("write", keyUpgrade, err, "")
 }
 
+// MarkUpgradeAnalyzed clears Unanalyzed in u, which is from the last Load. It returns ErrConflict
+// if the record has changed since.
+func (c *Client) MarkUpgradeAnalyzed(ctx context.Context, u Upgrade) error {
+	u.Unanalyzed = false
+	value, err := Marshal(u)
+	if key := c.prefix + keyUpgrade; err == nil {
+		_, err = c.backend.Apply(ctx, Txn{If: []Cond{versionCond(key, u.Version)}, Do: []Write{{Key: key, Value: value}}})
+	}
+	return c.wrapError("write", keyUpgrade, err, "")
+}
+
 // unchangedUpgradeConds keep a request and the end of an upgrade from overtaking each other. A key
 // with an invalid value may be overwritten.
 func (c *Client) unchangedUpgradeConds(prev *Cluster) []Cond {

@@ -187,8 +187,8 @@ func (c *Cluster) awaitStatistics(ctx context.Context, leader dcs.Member, report
 		return status.Statistics.State == upgrading.Done, nil
 	})
 	if err != nil && ctx.Err() == nil {
-		report.printf(Warning, leader.Name, "the statistics may be missing, so run vacuumdb --all --analyze-only on "+
-			"the primary: %v", err)
+		report.printf(Warning, leader.Name, "the statistics are incomplete: %v; if the primary has changed or was "+
+			"restarted, it resumes the work, and otherwise run vacuumdb --all --analyze-only on it", err)
 	}
 }
 

@@ -259,3 +259,16 @@ func TestUpgradeLeaderLeavesBeforeItsFirstStart(t *testing.T) {
 	}
 	s.checkHealed("a is back")
 }
+
+// TestUpgradeTwiceWithoutAMember brings a member back whose data are older than those that the last
+// upgrade has replaced. It must be cloned like any other.
+func TestUpgradeTwiceWithoutAMember(t *testing.T) {
+	t.Parallel()
+	s := beginUpgrade(t, "", false)
+	s.mustDo("advance 12s", "kill host c", "upgrade finish", "advance 30s", "upgrade begin", "advance 12s",
+		"upgrade finish", "start c", "advance 70s")
+	c := s.w.node("c").server
+	if s.w.checkEnd(); s.w.violation != "" || c.Former(s.w.upgrades.committed) == nil {
+		s.fatalf("c has not put its data aside and rejoined: %s", s.w.violation)
+	}
+}

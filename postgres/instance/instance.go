@@ -118,9 +118,7 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 	o.Ails = append(o.Ails, i.archiver.Gaps(o.SQL)...)
 	if o.SQL != nil && !o.SQL.InRecovery {
 		i.archiver.ResumeInherited()
-		if o.Control != nil {
-			i.upgrades.AnalyzeOnce(o.Control.SystemID)
-		}
+		i.upgrades.AnalyzeOnce(&o)
 	}
 	i.watchStream(o)
 	return o

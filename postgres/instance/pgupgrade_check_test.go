@@ -181,7 +181,7 @@ func TestMajorUpgradeOfAnUnusualCluster(t *testing.T) {
 		a.convert(v)
 		a.switchToNew()
 		a.startAsPrimary()
-		a.must(a.upgrader().Analyze(t.Context(), nil))
+		a.must(a.upgrader().Analyze(t.Context(), true, nil))
 		if got := a.sql(upgradeDigest); got != want || a.data.FileMode() != 0o640 {
 			t.Errorf("got %s and mode %o, want %s and 640", got, a.data.FileMode(), want)
 		}

@@ -74,7 +74,7 @@ func TestMajorUpgradeOfPrimaryAndStandby(t *testing.T) {
 
 		a.startAsPrimary()
 		b.follow(a)
-		a.must(a.upgrader().Analyze(t.Context(), nil))
+		a.must(a.upgrader().Analyze(t.Context(), true, nil))
 		const facts = "SELECT current_setting('server_version_num')::int / 10000, current_setting('work_mem'), " +
 			"system_identifier FROM pg_control_system()"
 		for n, memory := range map[*node]string{a: "5MB", b: "6MB"} {

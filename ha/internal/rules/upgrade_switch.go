@@ -287,6 +287,7 @@ func upgradeCommit(_ time.Time, v *state.View) Verdict {
 	u, s := r.Upgrade, v.Local.Obs.Upgrade
 	u.SystemID, u.Checkpoint, u.Linked = s.SystemID, uint64(s.Checkpoint), state.JoinNames(r.Linking)
 	u.Former.Optime, u.Former.Checkpoint = uint64(v.Internal.Upgrade.Checkpoint), uint64(s.OldCheckpoint)
+	u.Unanalyzed = true
 	return commitUpgrade(v, "PostgreSQL was upgraded", u)
 }
 

@@ -13,7 +13,7 @@ import (
 // withoutStranger returns a, or the lack of an answer if it is not that of the member we asked.
 func (v *View) withoutStranger(a PeerAnswer) PeerAnswer {
 	asked := identity.Agent{Scope: v.Self.Scope, Name: a.Name, SystemID: v.SystemID()}
-	if u := v.Store.Cluster.Upgrade; u != nil && a.SystemID == u.Former.SystemID {
+	if u := v.Store.Cluster.Upgrade; u != nil && isReplacedBy(u, a.SystemID) {
 		asked.SystemID = "" // a member that was not upgraded yet
 	}
 	answers := identity.Agent{Scope: a.Scope, Name: a.SelfName, SystemID: a.SystemID}

@@ -1,6 +1,9 @@
 package state
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -57,11 +60,18 @@ func (v *View) MustSwitchVersion() bool {
 	return u != nil && (v.HasBuilt(u.ID) || v.FormerDataOrigin() != "")
 }
 
+// isReplacedBy reports whether the cluster had that system identifier at some time before u, and
+// has another one since.
+func isReplacedBy(u *dcs.Upgrade, systemID string) bool {
+	wasEarlier := systemID != "" && slices.Contains(strings.Split(u.Former.Earlier, ","), systemID)
+	return systemID == u.Former.SystemID || wasEarlier && systemID != u.SystemID
+}
+
 // FormerDataOrigin says where our data directory is from, if the last upgrade has replaced it. It
 // is empty otherwise.
 func (v *View) FormerDataOrigin() string {
 	switch u := v.CurrentUpgrade(); {
-	case u == nil || !v.HasData() || v.LocalSystemID() != u.Former.SystemID:
+	case u == nil || !v.HasData() || !isReplacedBy(u, v.LocalSystemID()):
 		return ""
 	case u.Rollback:
 		return "of a major upgrade that was rolled back"

@@ -26,6 +26,8 @@ type Service interface {
 // Cluster is what a Service needs of the DCS and of the other members.
 type Cluster interface {
 	Keys(ctx context.Context) (Keys, error)
+	// MarkAnalyzed records that the data with that system identifier have their statistics.
+	MarkAnalyzed(ctx context.Context, systemID string) error
 	// Download sends GET /upgrade?QUERY to the member at apiURL.
 	Download(ctx context.Context, apiURL, query string) (io.ReadCloser, error)
 }
@@ -34,6 +36,7 @@ type Cluster interface {
 type Keys struct {
 	Requested  string // the ID of an upgrade or rollback that the members are carrying out
 	IsFinished bool   // the last one that was committed has no way back any more
+	Unanalyzed string // the system identifier of upgraded data whose statistics are incomplete
 }
 
 // Check is the body of POST /upgrade.

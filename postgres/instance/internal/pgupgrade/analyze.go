@@ -12,9 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Analyze rebuilds the planner's statistics on the new primary: rough ones first, so that queries
-// get usable plans soon. From PostgreSQL 18 on, pg_upgrade has kept most of them.
-func (u *Upgrader) Analyze(ctx context.Context, step func(string)) error {
+// Analyze rebuilds the planner's statistics on the new primary. The first attempt makes rough ones
+// first, so that queries get usable plans soon. A later one must not replace good ones by those.
+// From PostgreSQL 18 on, pg_upgrade has kept most of them.
+func (u *Upgrader) Analyze(ctx context.Context, isFirst bool, step func(string)) error {
 	rows, err := u.LocalConn.Query(ctx, "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")
 	if err != nil {
 		return fmt.Errorf("list the databases: %w", err)
@@ -25,7 +26,7 @@ func (u *Upgrader) Analyze(ctx context.Context, step func(string)) error {
 	}
 	vacuumdb := program.Command{
 		Path: u.Data.Programs.Path("vacuumdb"), EndWith: unix.SIGINT, // which cancels its queries
-		Args: []string{"--all", "--analyze-in-stages", "--no-password", jobs(), "--maintenance-db=" + login.Format()},
+		Args: []string{"--all", "--analyze-only", "--no-password", jobs(), "--maintenance-db=" + login.Format()},
 		Env:  env,
 		Line: func(line string) {
 			if text, ok := strings.CutPrefix(line, "vacuumdb: "); ok && step != nil {
@@ -33,7 +34,10 @@ func (u *Upgrader) Analyze(ctx context.Context, step func(string)) error {
 			}
 		},
 	}
-	if u.Data.Major() >= 18 {
+	if isFirst {
+		vacuumdb.Args[1] = "--analyze-in-stages"
+	}
+	if isFirst && u.Data.Major() >= 18 { // later, rough statistics would count as present
 		vacuumdb.Args = append(vacuumdb.Args, "--missing-stats-only")
 	}
 	if err := vacuumdb.Run(ctx); err != nil || u.Data.Major() >= 18 {

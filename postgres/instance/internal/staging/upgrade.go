@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +15,6 @@ import (
 	"github.com/tanist-ha/tanist/internal/server/restoring"
 	"github.com/tanist-ha/tanist/internal/server/upgrading"
 	"github.com/tanist-ha/tanist/postgres"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/pgupgrade"
 )
 
@@ -34,7 +32,7 @@ type Upgrades struct {
 	mu       sync.Mutex // guards the rest
 	request  upgrading.Check
 	status   upgrading.Status
-	analyzed string // the system identifier for which AnalyzeOnce was last called
+	analyzed primaryRun // for which AnalyzeOnce was last called
 }
 
 func (u *Upgrades) base() string { return u.Stager.base() }
@@ -246,37 +244,4 @@ func (u *Upgrades) Send(ctx context.Context, token string, w io.Writer) error {
 		return cmp.Or(err, errors.New("the DCS does not ask for this upgrade"))
 	}
 	return u.Upgrader.Send(ctx, last.ID, w)
-}
-
-// analyzedSuffix names a link to the ID of the last upgrade whose statistics were rebuilt here.
-const analyzedSuffix = ".analyzed"
-
-// AnalyzeOnce rebuilds the planner's statistics in the background, if this member has run
-// pg_upgrade and has not done so yet. Call it whenever the server is seen as a primary.
-func (u *Upgrades) AnalyzeOnce(systemID string) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.analyzed == systemID {
-		return
-	}
-	u.analyzed = systemID
-	u.Stager.Life.Go(func(ctx context.Context) {
-		note := u.Stager.Data.Beside(analyzedSuffix)
-		l, err := u.Upgrader.Local()
-		if done, _ := os.Readlink(note); err != nil || l.SystemID != systemID || l.Bytes > 0 || done == l.ID {
-			return
-		}
-		step := func(text string) {
-			u.update(func(s *upgrading.Status) { s.Statistics = upgrading.Work{State: upgrading.Working, Step: text} })
-		}
-		step("")
-		if err = u.Upgrader.Analyze(ctx, step); err == nil {
-			err = disk.Link(l.ID, note)
-		}
-		if err != nil && ctx.Err() == nil {
-			u.Stager.Log.Warn("the planner's statistics were not rebuilt after the major upgrade", "error", err,
-				"hint", "run vacuumdb --all --analyze-only on the primary")
-		}
-		u.update(func(s *upgrading.Status) { s.Statistics = endOfWork(err) })
-	})
 }
