@@ -167,7 +167,8 @@ func (c *Client) MarkUpgradeAnalyzed(ctx context.Context, u Upgrade) error {
 	u.Unanalyzed = false
 	value, err := Marshal(u)
 	if key := c.prefix + keyUpgrade; err == nil {
-		_, err = c.backend.Apply(ctx, Txn{If: []Cond{versionCond(key, u.Version)}, Do: []Write{{Key: key, Value: value}}})
+		tx := Txn{If: []Cond{versionCond(key, u.Version)}, Do: []Write{{Key: key, Value: value}}}
+		_, err = c.backend.Apply(ctx, tx)
 	}
 	return c.wrapError("write", keyUpgrade, err, "")
 }

@@ -103,7 +103,8 @@ func (d dependents) warnOfDiscardedWAL(standbyEffect string, report reporter) {
 	}
 	if len(d.subscriptions) > 0 {
 		all = append(all, "the publishers of these subscriptions do not send the discarded rows again, so they are "+
-			"skipped without an error; copy the subscribed tables again afterwards: "+strings.Join(d.subscriptions, ", "))
+			"skipped without an error; copy the subscribed tables again afterwards: "+
+			strings.Join(d.subscriptions, ", "))
 	}
 	for _, text := range all {
 		report.printf(Warning, "", "%s", text)

@@ -27,6 +27,9 @@
 // cluster has shown that it works, or has said that it cannot. In the profile "lasting" one such
 // hold follows the other.
 //
+// In the profile "switching" an operator restores and upgrades the cluster, and rolls both back,
+// while faults happen. Its holds begin only between those operations.
+//
 // In the profile [Freezes] processes stop for a while, or for good, at the worst moments: agents
 // between a decision and its action, guards, whole machines. Guards are processes with a channel,
 // as real ones: messages wait while they are frozen, and they read before they fire.

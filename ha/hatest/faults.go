@@ -60,6 +60,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.operatorsFault(n)
 	case restarted:
 		return w.restartedFault(n)
+	case switching:
+		return w.switchingFault(n)
 	case routed:
 		return w.routedFault(n)
 	case Branches:

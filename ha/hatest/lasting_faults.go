@@ -68,7 +68,7 @@ func (w *World) harmAllowed() harm {
 		return harmless
 	case Planned, Mixed:
 		return delays
-	case Namesakes:
+	case Namesakes, switching:
 		return interrupts
 	}
 	return damages

@@ -150,7 +150,7 @@ func Run(o Options) Result {
 	switch o.Profile {
 	case Combined:
 		mix, o.Config = drawMix(o.Seed, o.Config)
-	case lasting:
+	case lasting, switching:
 		mix, o.Config = drawModes(o.Seed, o.Config)
 	case StandbyCluster:
 		o.Config = string(editJSON([]byte(o.Config), followSource))
@@ -190,7 +190,7 @@ func (o *Options) defaultNodes() int {
 		return 4
 	case sited:
 		return len(siteLayout(o.Seed))
-	case Operators, Synchronous, Mixed, Combined, lasting:
+	case Operators, Synchronous, Mixed, Combined, lasting, switching:
 		// The length is a prime, so that each size meets each configuration.
 		sizes := [29]int{3, 3, 2, 3, 4, 3, 2, 5, 3, 2, 3, 3, 2, 6, 3, 2, 3, 4, 3, 2, 3, 3, 2, 7, 3, 2, 3, 2, 3}
 		return sizes[o.Seed%uint64(len(sizes))]
@@ -203,6 +203,9 @@ func (w *World) play() {
 	w.logMix()
 	if w.hasProfile(StandbyCluster) {
 		w.source = newSource(w)
+	}
+	if w.hasProfile(switching) {
+		w.clock.After(0, w.attendSwitches)
 	}
 	if w.hasProfile(Combined) {
 		w.clock.After(0, w.supervise)

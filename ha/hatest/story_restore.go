@@ -23,6 +23,15 @@ type restores struct {
 	committed  string   // the ID of the last one that was seen in the store
 	former     []commit // the cluster's commits before the last restore, which its rollback brings back
 	discarded  []int    // acknowledged rows that no primary may have any more
+
+	// The others are those of the profile switching.
+	backup     *pgmodel.Copy // the target of the next restore
+	backupOf   string        // its system identifier
+	delaysHold bool          // see World.delaysHold
+	// isEndUnknown means that the last restore was made without a leader. Its rollback then brings
+	// back the rows of returnsTo, and no lost leader's.
+	isEndUnknown bool
+	returnsTo    *pgmodel.Copy
 }
 
 // storyRestore takes the steps of tanistctl restore.
@@ -99,7 +108,9 @@ func (w *World) followRestore() {
 			return !x.target.Has(w.rows[c.row-1].record)
 		})
 	} else {
-		w.commits = slices.Clone(x.former)
+		w.commits = slices.DeleteFunc(slices.Clone(x.former), func(c commit) bool {
+			return x.isEndUnknown && !x.returnsTo.Has(w.rows[c.row-1].record)
+		})
 	}
 	for _, c := range before {
 		if !slices.ContainsFunc(w.commits, func(kept commit) bool { return kept.row == c.row }) {

@@ -41,6 +41,9 @@ func (s *Server) Former(id string) *Copy { return s.beside.former[id] }
 // Has reports whether the WAL of the copy holds this very record.
 func (c *Copy) Has(r Record) bool { return c.data.Has(r) }
 
+// IsComplete reports whether the copy is a whole data directory.
+func (c *Copy) IsComplete() bool { return c.data.dir == postgres.DataDirReady }
+
 // withCopy returns a new map, in which id has the copy c. Snapshots share the old one.
 func withCopy(all map[string]*Copy, id string, c *Copy) map[string]*Copy {
 	changed := map[string]*Copy{}
@@ -57,7 +60,7 @@ func (j *Job) switchData() {
 		sources, id = &s.beside.former, t.Undoes
 	}
 	source, isAside := (*sources)[id], s.Former(t.ID) != nil
-	if source != nil && source.data.dir != postgres.DataDirReady {
+	if source != nil && !source.IsComplete() {
 		source = nil
 	}
 	step := func(f func()) { j.after(time.Millisecond, 10*time.Millisecond, f) }
