@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/pgupgrade"
 )
 
@@ -166,6 +167,54 @@ func revertFromBuilt(t *testing.T, a, b *node) {
 		n.must(n.upgrader().Revert(t.Context()))
 		n.wantUntouched()
 	}
+}
+
+// TestMajorUpgradeRevertsWithTablespaces goes back after a kill, and after the switch. Then it
+// starts the new version.
+func TestMajorUpgradeRevertsWithTablespaces(t *testing.T) {
+	forEachUpgrade(t, func(t *testing.T, v versions) {
+		cfg, volume := upgradeConfig(t, v), t.TempDir()
+		cfg.InitDB = append(cfg.InitDB, "--waldir="+volume+"/wal")
+		a := newPrimary(t, cfg)
+		a.must(os.Mkdir(volume+"/space", 0o700))
+		a.sql("CREATE TABLESPACE space LOCATION '" + volume + "/space'")
+		a.sql("CREATE DATABASE other TABLESPACE space")
+		a.sql("SET default_tablespace = space;" + upgradeSchema)
+		want := a.sql(upgradeDigest)
+		run := func(step postgres.UpgradeStep) {
+			a.mustRun(postgres.Task{Kind: postgres.TaskUpgrade, Upgrade: &postgres.UpgradeTask{Step: step, ID: "u1"}})
+		}
+		for _, goBack := range []func(){
+			func() {
+				a.killDuringConvert(v, a.data.Under("global/pg_control.old"))
+				a.must(a.upgrader().Recover(t.Context()))
+			},
+			func() {
+				a.convert(v)
+				run(postgres.UpgradeSwitch)
+				run(postgres.UpgradeRevert)
+			},
+		} {
+			a.passCheck(v.request(true))
+			stopInOrder(a)
+			goBack()
+			a.wantUntouched()
+			if all, parts := disk.Glob(volume, "*"), disk.Glob(volume+"/space", "*"); len(all) != 2 || len(parts) != 1 {
+				t.Errorf("the volume has %q, and the tablespace %q", all, parts)
+			}
+			a.startAsPrimary()
+			a.awaitResult(upgradeDigest, want)
+		}
+		a.passCheck(v.request(true))
+		stopInOrder(a)
+		a.convert(v)
+		run(postgres.UpgradeSwitch)
+		run(postgres.UpgradeSwitch) // as after a move that the task had to complete first
+		a.startAsPrimary()
+		if got := a.sql(upgradeDigest); got != want || a.Major() != v.to || a.data.LinkedWAL() != volume+"/wal" {
+			t.Errorf("version %d has %s, want %s; its WAL is in %q", a.Major(), got, want, a.data.LinkedWAL())
+		}
+	})
 }
 
 func TestMajorUpgradeNeedsTheLeadersFiles(t *testing.T) {

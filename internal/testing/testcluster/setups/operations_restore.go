@@ -19,7 +19,7 @@ func canRestore(traits []string) bool {
 	hasOneOf := func(names ...string) bool {
 		return slices.ContainsFunc(traits, func(t string) bool { return slices.Contains(names, t) })
 	}
-	isRefused := hasOneOf("tablespace", "linked-dirs", "closed-parent", "standby-cluster")
+	isRefused := hasOneOf("closed-parent", "standby-cluster")
 	// They have received the WAL that a restore discards, and must be set up from scratch.
 	hasConsumers := hasOneOf("slots", "slots-adopted", "receivewal", "subscriber")
 	return hasOneOf("pgbackrest", "pgbackrest-async") && !isRefused && !hasConsumers

@@ -15,8 +15,8 @@ const upgradeOperation = "major-upgrade"
 
 // upgradeRefusals are the traits that tanistctl upgrade has to refuse, with a part of its reason.
 var upgradeRefusals = map[string]string{
-	"tablespace": "tablespace", "linked-dirs": "pg_wal", "standby-cluster": "standby cluster",
-	"archive": "the same WAL archive", "prepared": "prepared transaction", "delayed": "replay",
+	"standby-cluster": "standby cluster", "archive": "the same WAL archive", "prepared": "prepared transaction",
+	"delayed": "replay",
 }
 
 // followsOldVersion begins the names of the traits whose programs would have to be moved to the new

@@ -94,7 +94,11 @@ func (d Draft) MoveWAL(l Location) error {
 		err = nil
 	}
 	for _, e := range entries {
-		err = cmp.Or(err, disk.Move(filepath.Join(wal, e.Name()), filepath.Join(sibling, e.Name())))
+		to, mode := filepath.Join(sibling, e.Name()), d.Own.FileMode()
+		if e.IsDir() {
+			mode = d.Own.FolderMode()
+		}
+		err = cmp.Or(err, disk.Move(filepath.Join(wal, e.Name()), to), os.Chmod(to, mode)) // a copy is private
 	}
 	if err = cmp.Or(err, disk.SyncFolder(sibling)); err != nil {
 		return fmt.Errorf("move the WAL to %s: %w", sibling, err)

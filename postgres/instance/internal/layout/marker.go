@@ -57,25 +57,24 @@ func Unmark(path string) error {
 // makeSibling creates an empty sibling, unless an earlier attempt has.
 func makeSibling(l Location, suffix string) error {
 	path := l.Sibling(suffix)
-	info, err := os.Stat(l.Path)
-	if err != nil {
-		return err
-	}
 	if IsMarked(path) {
 		_ = unix.Rmdir(path) // mark reports one that is not empty
 	}
 	if err := mark(path, siblingOf+l.Path); err != nil {
 		return err
 	}
-	return makeFolder(path, info.Mode().Perm())
+	return makeFolderLike(l.Path, path)
 }
 
-// makeFolder creates a directory durably, unless it exists. Unlike disk.MakeFolder it creates no
-// parent, which may be on a volume that is not mounted.
-func makeFolder(path string, mode fs.FileMode) error {
-	err := os.Mkdir(path, mode)
-	if err == nil {
-		err = os.Chmod(path, mode) // whatever the umask is
+// makeFolderLike creates a directory with the mode of another, unless it exists. Unlike
+// disk.MakeFolder it creates no parent, which may be on a volume that is not mounted.
+func makeFolderLike(model, path string) error {
+	info, err := os.Stat(model)
+	if err != nil {
+		return err
+	}
+	if err = os.Mkdir(path, 0o700); err == nil {
+		err = os.Chmod(path, info.Mode().Perm())
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

@@ -101,7 +101,7 @@ func prepareHome(home Location, sibling, to string) error {
 	if entries, _ := os.ReadDir(to); len(entries) > 0 { // the rename reports other problems
 		return fmt.Errorf("%s has files that are not this member's (hint: move them elsewhere)", to)
 	}
-	if err := makeFolder(home.Real(), 0o700); err != nil { // the other data may not have used it
+	if err := makeFolderLike(sibling, home.Real()); err != nil { // the other data may not have used it
 		return err
 	}
 	if disk.IsMountPoint(home.Real()) || !disk.CanRename(sibling, home.Real()) {
@@ -167,7 +167,7 @@ func (m move) outwardSteps() []func() error {
 	for _, p := range m.Parts {
 		steps = append(steps, p.run, func() error { return disk.Link(p.Target, filepath.Join(m.Data.To, p.Link)) })
 		if p.Link == WAL { // a clone puts the WAL only into a directory that exists
-			steps = append(steps, func() error { return makeFolder(p.From, 0o700) })
+			steps = append(steps, func() error { return makeFolderLike(p.To, p.From) })
 		}
 	}
 	return steps
