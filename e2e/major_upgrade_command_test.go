@@ -179,6 +179,14 @@ func (u *commandCluster) addTables(count int) {
 			execute format('create table small%%s (n int primary key, v text)', n); end loop; end $$`,
 			i+1, min(i+step, count)))
 	}
+	if count == 0 {
+		return
+	}
+	u.query(u.leader, "checkpoint")
+	u.writeAndAwait(u.leader, "after_tables", u.Nodes...)
+	for _, n := range u.leader.Others() { // or their shutdown would have to flush all those files
+		u.query(n, "checkpoint")
+	}
 }
 
 // upgradeUnderClients checks that no transaction fails and no row is lost. It logs for how long
