@@ -27,7 +27,8 @@ var (
 func TestLinksOfThePages(t *testing.T) {
 	root := filepath.Join("..", "..")
 	pages, _ := filepath.Glob(filepath.Join(root, "*.md"))
-	pages = slices.Compact(slices.Sorted(slices.Values(append(pages, manual.Pages(t, root)...))))
+	releases, _ := filepath.Glob(filepath.Join(root, "changelog", "*.md"))
+	pages = slices.Compact(slices.Sorted(slices.Values(slices.Concat(pages, releases, manual.Pages(t, root)))))
 	if len(pages) < 10 {
 		t.Fatalf("only %d pages", len(pages))
 	}
