@@ -1,5 +1,6 @@
-# `make` alone lists the targets: a line with ### begins a group, and one with ## describes the next
-# target. Nothing here needs more than Go, make and, to install what is missing, root or sudo.
+# `make help-all` lists the targets: a line with ### begins a group, and one with ## describes the
+# next target. `make` alone lists those in EVERYDAY.
+# Nothing here needs more than Go, make and, to install what is missing, root or sudo.
 
 export GO ?= go
 # Programs, checks and tests are compiled alike, so only the race detector compiles anything twice.
@@ -37,9 +38,14 @@ bench-dcs bench-failover setups test-dist: override export KUBE_APISERVER := \
 	$(if $(KUBE_APISERVER),$(APISERVER),$(wildcard $(KUBERNETES)))
 test-quick: override export KUBE_APISERVER :=
 
-help:
-	@awk -F: '/^### / { print "\n" substr($$0, 5) } /^## / { text = substr($$0, 4) } \
-		text && /^[a-z-]+:/ { printf "  %-19s %s\n", $$1, text; text = "" }' $(MAKEFILE_LIST)
+EVERYDAY := demo build dist clean test-quick test test-slow test-all check test-kubernetes \
+	sim setups accidents faults help-all
+
+help: ONLY := $(EVERYDAY)
+help help-all:
+	@awk -F: -v only='$(ONLY)' '/^### / { group = "\n" substr($$0, 5) "\n" } /^## / { text = substr($$0, 4) } \
+		text && /^[a-z-]+:/ { if (!only || index(" " only " ", " " $$1 " ")) \
+			{ printf "%s  %-19s %s\n", group, $$1, text; group = "" }; text = "" }' $(MAKEFILE_LIST)
 
 ### Start here
 
@@ -62,6 +68,9 @@ dist: bin/nfpm $(if $(SIGNING_KEY),packages-sign)
 ## remove bin and out
 clean:
 	rm -rf bin out
+
+## list all targets: the parts of the tests, more campaigns, and the benchmarks
+help-all:
 
 include scripts/make/tiers.mk scripts/make/parts.mk scripts/make/tests.mk \
 	scripts/make/campaigns.mk scripts/make/benchmarks.mk

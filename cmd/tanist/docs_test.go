@@ -137,9 +137,9 @@ func checkExample(t *testing.T, text string) {
 	}
 }
 
-// TestTargetsOfThePages checks that `make` alone lists each target that the documentation names.
+// TestTargetsOfThePages checks that `make help-all` lists each target that the documentation names.
 func TestTargetsOfThePages(t *testing.T) {
-	help, err := exec.Command("make", "-C", "../..").CombinedOutput()
+	help, err := exec.Command("make", "-C", "../..", "help-all").CombinedOutput()
 	if err != nil {
 		t.Fatalf("make: %v: %s", err, help)
 	}

@@ -44,7 +44,7 @@ test-clusters test-instance test-servers slow-clusters slow-campaigns slow-serve
 
 ### Parts of `make test`
 
-## vet, lint and cross
+## formatting, go vet, the linter, the import rules and the released API
 check: vet lint cross
 
 ## formatting and go vet
