@@ -9,6 +9,9 @@ import (
 
 // TestAutobase runs the playbooks of the autobase checkout in AUTOBASE with tanist, and with
 // Patroni as the control. Each scenario begins with a copy of the cluster that deploy has saved.
+//
+// The playbooks are unchanged. The hosts are Debian 13 roots with systemd and no route out, so the
+// variables in testdata turn off downloads and kernel tuning. The logs are in out/_autobase.
 func TestAutobase(t *testing.T) {
 	if os.Getenv("AUTOBASE") == "" {
 		t.Skip("needs a checkout of autobase: run make test-autobase AUTOBASE=DIR")

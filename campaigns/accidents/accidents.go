@@ -1,13 +1,22 @@
 //go:build linux
 
 // Package accidents puts the README's generated cluster through ordinary accidents, one at a time
-// and each on a new cluster, and prints a table of the results. docs/internals/accidents.md
-// describes the hosts, the load and the pass criteria.
+// and each on a new cluster, and prints a table of the results. docs/accidents.md describes the load,
+// the set-ups and the pass criteria.
 //
 //	make accidents
 //	go run ./campaigns accidents [-cells REGEXP] [-parallel N] [-programs DIR | -patroni DIR]
 //
-// It needs root. The exit code is 1 if a cell has failed, and otherwise 3 if a set-up has failed.
+// It needs root, loop devices, a writable cgroup v2 hierarchy, and about 2 GB of memory for each
+// running cell. The exit code is 1 if a cell has failed, and otherwise 3 if a set-up has failed.
+//
+// Each host has its own network namespace, resolv.conf, boot ID and ext4 volume, which loses all
+// unsynced writes in a power cut. The hosts have no systemd, so the campaign acts as the packaged
+// unit would: it restarts an agent after a second, sends SIGTERM only to the agent, and obeys
+// RequiresMountsFor.
+//
+// The results and the logs of failed cells go to out/accidents/tanist-HASH. The hash covers the
+// binaries under test, so a run resumes only as long as they are unchanged.
 //
 // [RunTTL] measures shorter values of ttl on the same hosts.
 package accidents

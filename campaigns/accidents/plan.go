@@ -58,15 +58,16 @@ type limit struct {
 
 func (l limit) at(ttl time.Duration) time.Duration { return time.Duration(l.ttls)*ttl + l.plus }
 
-// docs/internals/accidents.md gives the source of each.
+// The limits are those of docs/guarantees.md and docs/failover-time.md, or our reading of the
+// manual where it gives no figure. The flag -slack adds time for the promotion and the reconnection.
 var (
 	noPause    = limit{}
 	shortPause = limit{plus: 5 * time.Second}
 	handover   = limit{plus: 10 * time.Second}
 	failover   = limit{ttls: 1}
-	leftBehind = limit{ttls: 1, plus: 10 * time.Second}
-	hungDisk   = limit{ttls: 2, plus: 10 * time.Second}
-	restart    = limit{ttls: 2, afterRepair: true}
+	leftBehind = limit{ttls: 1, plus: 10 * time.Second} // standbys wait for the last WAL (C7)
+	hungDisk   = limit{ttls: 2, plus: 10 * time.Second} // see disk-hangs
+	restart    = limit{ttls: 2, afterRepair: true}      // an etcd election restarts the lease
 )
 
 // accident is something that goes wrong, and its repair.

@@ -81,7 +81,7 @@ func operationsOf(script Script) ([]Operation, error) {
 			return nil, fmt.Errorf("there is no operation %q (hint: -list names them)", name)
 		}
 		if !slices.Contains(OperationsFor(script.Traits), name) {
-			return nil, fmt.Errorf("%s cannot be played with these traits (hint: see docs/internals/setups.md)", name)
+			return nil, fmt.Errorf("%s cannot be played with these traits (hint: see setups.OperationsFor)", name)
 		}
 		found = append(found, all[i])
 	}
