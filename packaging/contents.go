@@ -40,7 +40,7 @@ var (
 		{"docs/reference/tanistctl.md", docDir + "/docs/reference"},
 	}
 	agentSources = []source{
-		{"*.md", docDir}, {"changelog/*.md", docDir + "/changelog"}, {"docs/*.md", docDir + "/docs"},
+		{"*.md", docDir}, {"release-notes/*.md", docDir + "/release-notes"}, {"docs/*.md", docDir + "/docs"},
 		{"docs/*.png", docDir + "/docs"}, {"docs/*.svg", docDir + "/docs"},
 		{"docs/reference/*.md", docDir + "/docs/reference"}, {"docs/internals/*.md", docDir + "/docs/internals"},
 		{"docs/internals/decisions/*.md", docDir + "/docs/internals/decisions"},

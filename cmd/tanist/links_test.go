@@ -27,7 +27,7 @@ var (
 func TestLinksOfThePages(t *testing.T) {
 	root := filepath.Join("..", "..")
 	pages, _ := filepath.Glob(filepath.Join(root, "*.md"))
-	releases, _ := filepath.Glob(filepath.Join(root, "changelog", "*.md"))
+	releases, _ := filepath.Glob(filepath.Join(root, "release-notes", "*.md"))
 	pages = slices.Compact(slices.Sorted(slices.Values(slices.Concat(pages, releases, manual.Pages(t, root)))))
 	if len(pages) < 10 {
 		t.Fatalf("only %d pages", len(pages))

@@ -34,7 +34,7 @@ func TestDocumentedCommandsParseAndAreTested(t *testing.T) {
 	run := commandsInScripts(t)
 	commands := regexp.MustCompile("(?m)^ {4}(?:sudo (?:-u postgres )?)?(tanistctl [^#&\n]*)|`(tanistctl [^`]*)`")
 	found := 0
-	releases, _ := filepath.Glob("../../changelog/*.md")
+	releases, _ := filepath.Glob("../../release-notes/*.md")
 	for _, page := range append(append(manual.Pages(t, "../.."), "../../CHANGELOG.md"), releases...) {
 		text, err := os.ReadFile(page)
 		if err != nil {
