@@ -78,6 +78,7 @@ const (
 	NameShared       Kind = "name-shared"
 	LockedOut        Kind = "locked-out"
 	NotFollowing     Kind = "not-following"
+	ReinitNeeded     Kind = "reinit-needed"
 	ClosedAfterCrash Kind = "closed-after-crash"
 	DataUnusable     Kind = "data-unusable"
 	CopyRunning      Kind = "copy-running"

@@ -91,6 +91,7 @@ const (
 	FaultSessionLost = state.FaultSessionLost
 	FaultRefused     = state.FaultRefused
 	FaultOutOfFiles  = state.FaultOutOfFiles
+	FaultWALGone     = state.FaultWALGone
 	FaultOther       = state.FaultOther
 )
 

@@ -11,8 +11,8 @@ import (
 // DecidesFailure reports whether the standard rules' decision is logged as a warning.
 func DecidesFailure(now time.Time, v *View) bool {
 	scratch := *v.state()
-	_, isFailure := StandardRules().decide(now, &scratch, nil)
-	return isFailure
+	_, verdict := StandardRules().decide(now, &scratch, nil)
+	return rules.IsFailure(verdict)
 }
 
 // StatusAt is the status that a node with this view publishes.

@@ -100,8 +100,10 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 			return requests, time.Time{}
 		}
 		m.scratchView = m.view
-		var isFailure bool
-		m.last, isFailure = m.rules.decide(now, &m.scratchView, m.last.Trace)
+		var verdict rules.Verdict
+		m.last, verdict = m.rules.decide(now, &m.scratchView, m.last.Trace)
+		isFailure := rules.IsFailure(verdict)
+		rules.NoteWait(now, &m.view, &verdict)
 		m.counts[m.last.Reason.Rule]++
 		m.chain = append(m.chain, m.last.Reason.Rule)
 		if len(m.last.Do) == 0 {

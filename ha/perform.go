@@ -201,6 +201,8 @@ func faultOf(err error) *Fault {
 	switch {
 	case errors.Is(err, postgres.ErrRefused):
 		f.Kind = FaultRefused
+	case errors.Is(err, postgres.ErrWALGone):
+		f.Kind = FaultWALGone
 	case errors.Is(err, dcs.ErrSessionLost):
 		f.Kind = FaultSessionLost
 	case errors.Is(err, dcs.ErrConflict):

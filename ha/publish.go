@@ -114,6 +114,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		Watchdog:     report.DescribeWatchdog(now, v),
 		NoWatchdog:   rules.YieldsLeaderKey(now, v),
 		Reason:       m.last.Reason,
+		Awaits:       v.AwaitedMember(now),
 		Ails:         report.HealthProblems(v),
 		EarlyCommits: report.EarlyCommitters(v),
 		NextLoop:     next,

@@ -90,7 +90,7 @@ func (b *Rulebook) Decide(now time.Time, v *View) Decision {
 
 // decide is Decide on a scratch view, in which it records when to decide again. It overwrites
 // trace, if one is given. isFailure is true if the decision reports a failure.
-func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (_ Decision, isFailure bool) {
+func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (Decision, rules.Verdict) {
 	v.Now, v.Due = now, now.Add(v.Settings.LoopWait)
 	trace = slices.Grow(trace[:0], 72)
 	clusterPaused, memberPaused := v.IsPaused(), rules.MemberPaused(v)
@@ -121,10 +121,10 @@ func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (_ Deci
 				continue
 			}
 			reason := Reason{Rule: r.ID, Text: prefix + d.Text}
-			return Decision{Reason: reason, Do: d.Do, Next: v.Due, Until: d.Until, Trace: trace}, rules.IsFailure(d)
+			return Decision{Reason: reason, Do: d.Do, Next: v.Due, Until: d.Until, Trace: trace}, d
 		}
 	}
-	return Decision{Reason: Reason{Rule: "none", Text: "no rule applies"}, Next: v.Due, Trace: trace}, false
+	return Decision{Reason: Reason{Rule: "none", Text: "no rule applies"}, Next: v.Due, Trace: trace}, rules.Verdict{}
 }
 
 // checkOf returns the check of a rule for the gate, which so follows [Rulebook.Replace]. A rule

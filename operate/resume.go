@@ -3,7 +3,6 @@ package operate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -147,12 +146,8 @@ func (c *Cluster) resumeAtLastLeader(ctx context.Context, keys dcs.Cluster) erro
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, resume.ErrPromoted):
-		return refuseFor(Unsafe, err).hinted("to keep the rows, run tanistctl edit-config -s standby_cluster=null " +
-			"first, and check that this member becomes the leader; to discard them, use --force")
 	case err != nil:
-		return refuseFor(Unsafe, err).hinted("a running agent confirms the pause within loop_wait; if the agent is " +
-			"permanently gone, make sure that its server is down and use --force")
+		return refuseFor(Unsafe, err).hinted(resume.Hint(err))
 	}
 	if err := checkNoUpgrade(keys, last.Name, statuses[last.Name]); err != nil {
 		return err

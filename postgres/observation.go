@@ -96,6 +96,9 @@ type Observation struct {
 	// describes.
 	StoppedOutside bool `json:",omitempty"`
 
+	// PrimaryLost says that no postmaster runs, and that the last stop had Task.PrimaryLost.
+	PrimaryLost bool `json:",omitempty"`
+
 	// UpgradeBegun says that no postmaster runs, and that the last one was pg_upgrade's. That stays
 	// so until the next start, however the upgrade has ended.
 	UpgradeBegun bool `json:",omitempty"`

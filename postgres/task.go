@@ -9,6 +9,9 @@ import (
 // received no promotion request.
 var ErrRefused = errors.New("pre_promote refused")
 
+// ErrWALGone is wrapped by the error of a task that needs WAL which its upstream has removed.
+var ErrWALGone = errors.New("no longer has the WAL")
+
 // TaskKind names a piece of work on the local server that takes time. At most one runs at once.
 type TaskKind string
 
@@ -207,6 +210,9 @@ type Task struct {
 	// for the archiver, and leaves its files in pg_wal. A standby that is started with it does not
 	// run restore_command until TaskFollow. One with an Upstream also runs it when it is promoted.
 	WithoutArchive bool `json:",omitempty"`
+	// PrimaryLost (stop) says that this standby's primary no longer responds. The observations
+	// report it until the next start, also to another agent.
+	PrimaryLost bool `json:",omitempty"`
 	// Switch is what TaskSwitch switches to.
 	Switch *DataSwitch `json:",omitempty"`
 	// Upgrade is what TaskUpgrade does.

@@ -130,6 +130,7 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		TanistReason:         statusReason(st),
 		TanistCause:          st.GaveUp,
 		TanistCauseKind:      string(st.GaveUpKind),
+		TanistAwaits:         st.Awaits,
 		TanistTask:           st.Task,
 		TanistProgress:       st.Progress,
 		ScheduledRestart:     scheduledRestart(st.Member.ScheduledRestart),

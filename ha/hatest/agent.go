@@ -40,6 +40,8 @@ type agent struct {
 	readTimeline              uint32          // the highest reservation that it has read
 	readTimelineAt            time.Time       // when it first read that
 	isExiting                 bool            // it was asked to end
+	hadLostPrimary            bool            // its primary was out of reach then
+	afterExit                 func()          // runs in place of its supervisor; may be nil
 	clusterAtAcquire          *dcs.Cluster    // the store when it acquired the key for a standby; nil otherwise
 	hungRequest               struct {        // the store request that gets no reply
 		id  uint64
@@ -100,6 +102,7 @@ func (n *node) startAgent() {
 	a.machine = ha.NewMachine(self, settings, config, rules)
 	a.machine.View().Internal.CacheWasEmpty = n.config == nil
 	n.agent = a
+	n.noteAgentStart()
 	if n.frozen { // it starts when its host resumes
 		n.pausedUntil = n.frozenUntil
 	}
@@ -173,6 +176,7 @@ func (a *agent) step(e ha.Event) {
 	}
 	w.logDecision(a, before)
 	w.checkWait(a)
+	w.checkNoCycle(a.n)
 	w.checkUnknownKeepsProtection(a, e, requests)
 	w.playRouters(a)
 	w.noteSeenPromotions(a)
@@ -195,6 +199,7 @@ func (a *agent) step(e ha.Event) {
 		w.checkCrashHandover(a, r.Action)
 		a.noteUnpublishedEnd(r.Action)
 		a.noteSilentSource(r.Action)
+		a.noteShutdown(r.Action)
 		a.checkIncompleteCopyIsServed(r.Action)
 		r.Deadline = a.toWorldTime(r.Deadline)
 		w.faultAtAction(a, r)
@@ -239,12 +244,16 @@ func (a *agent) quit(x ha.Quit) {
 	n.w.logf("%s agent ends %s", n.name, x.Problem)
 	n.orphanGuards(a)
 	n.watchdog.onAgentExit(a)
-	n.agent = nil
+	n.agent, n.exitProblem = nil, x.Problem
 	if x.Problem != "" && n.w.opts.Strict {
 		n.w.violate("%s ended by itself: %s", n.name, x.Problem)
 	}
 	if n.w.opts.Profile == scripted {
 		return // a story says when it starts again
+	}
+	if a.afterExit != nil {
+		a.afterExit()
+		return
 	}
 	back := n.w.randDuration(time.Second, 20*time.Second)
 	if a.isExiting {

@@ -39,7 +39,7 @@
 // failsafe mode, two agents with the same name, servers that restart or reject their agent's
 // connections, operators at work ([Operators]), synchronous replication ([Synchronous]), members of
 // Patroni ([Mixed]), standbys that are restarted just before an election ("restarted"), whole sites
-// that are lost ("sites").
+// that are lost ("sites"), agents that host the store, and lose its quorum ("embedded").
 //
 // In the profile [Combined] each seed draws a mix of several features, as most faults are found
 // where two of them meet. [StandbyCluster] copies a source cluster, and is promoted and demoted.
@@ -69,7 +69,7 @@
 //     than maximum_lag_on_failover allows, and nothing if there was no election.
 //   - With remote_only in strict mode, each acknowledged row is on a disk in another site.
 //   - A leader that cannot log in changes neither /sync nor its synchronous standbys.
-//   - No event causes an endless chain of decisions.
+//   - No event causes an endless chain of decisions, and no members wait for each other.
 //   - In failsafe mode, the primary stays writable while only the store is unreachable.
 //   - No authority by failsafe mode outlasts a member's promise.
 //   - No agent does what operators have forbidden or have scheduled for later.
@@ -78,6 +78,8 @@
 //
 // While faults are held, a commit that is due is acknowledged in time, and standbys stream if they
 // can. If no commit is due, an agent reports that the cluster takes no writes (safety 14.8).
+//
+// If only a person can end a wait, a finding names a command. The judge runs it, and goes on.
 //
 // At the end there is one writable leader, and all other members stream from it. No node waits, and
 // every command has had its reply. After a run with planned operations only, no row is missing.

@@ -153,21 +153,15 @@ func (n *node) isBarred() bool {
 
 func (d duty) whyCandidateCannot(n *node) exemption {
 	missedLastLeader := n.agent.readLeaderAt.Before(d.lastAcquireAt)
-	isSilentInFailsafe := func(o *node) bool {
-		return o != n && d.keys.Failsafe[o.memberName] != "" && !d.reportsPosition(o, n)
-	}
+	refusal, _ := d.whyNotElected(n)
 	isNewStore := d.storeLostAt.After(d.lastAcquireAt) || n.missedLeadersOfNewStore()
 	switch {
 	case n.server.RefusesTimeline():
 		return exemptTimelineRefused
 	case isNewStore && slices.ContainsFunc(d.nodes, d.isMissing):
 		return exemptStoreChanged
-	case d.keys.Failsafe[n.memberName] == "" && slices.ContainsFunc(d.nodes, isSilentInFailsafe):
-		return exemptFailsafeSilent
-	case !d.isProven(n):
-		return exemptUnproven
-	case d.lags(n):
-		return exemptLagging
+	case refusal != "":
+		return refusal
 	case d.keys.Sync == nil && missedLastLeader && slices.ContainsFunc(d.nodes, d.startsSlowly):
 		return exemptMayHaveLed
 	}

@@ -48,7 +48,7 @@ var (
 	exemptUnreachable = newExemption("loss-standby-unreachable", "risk 1",
 		"the winner's last poll of it had no answer")
 	exemptNoPosition = newExemption("loss-standby-without-position", "risk 1",
-		"its last answer had no exact position")
+		"its last answer had no exact position, and its agent was not about to start a sound server")
 	exemptUnknownStandby = newExemption("loss-standby-unknown", "C6",
 		"the winner has not read its member key yet, within 10 s of a fault")
 	exemptMayNotLead = newExemption("loss-standby-may-not-lead", "C6",
@@ -82,7 +82,7 @@ var (
 	exemptNoCandidate = newExemption("no-writes-no-candidate", "C12",
 		"no member has an agent, the store, a sound server and the right to lead")
 	exemptLagging = newExemption("no-writes-candidates-lag", "risk 1",
-		"each candidate lacks more than maximum_lag_on_failover")
+		"each candidate, or the newest timeline, lacks more than maximum_lag_on_failover")
 	exemptTimelineRefused = newExemption("no-writes-timeline-refused", "timeline limits",
 		"the candidate has the history of a branch that left an earlier timeline, and does not start")
 	exemptUnproven = newExemption("no-writes-candidates-unproven", "C17",
@@ -140,25 +140,16 @@ var (
 		"the leader lacks the store or SQL, or the standby cascades, exits or lacks the store")
 )
 
-// The history ends with work for an operator.
+// The history ends, because no command helps. No agent can notice the first two. In the others no
+// member has usable data.
 var (
 	exemptDuplicateTimeline = newExemption("end-duplicate-timeline", "C9",
 		"a manual promotion that the winner could not know of")
 	exemptReservationLost = newExemption("end-reservation-lost", "A8",
 		"the winner's agent started after the store had lost the reservation of the same timeline")
-	exemptConflictingBranches = newExemption("end-conflicting-branches", "C9",
-		"the newest timeline was made by hand, and lags too far")
 	exemptNewestCopyLost = newExemption("end-newest-copy-lost", "A10",
-		"the source is gone, silent or on another branch when the newest copy starts; all others lag or are incomplete")
-	exemptLeadersWALLost = newExemption("end-leaders-wal-lost", "risk 1",
-		"the last leader's disk was replaced, and each other candidate lacks more than maximum_lag_on_failover")
-	exemptFailsafeStuck = newExemption("end-failsafe-member-cannot-start", "C13",
-		"each member of /failsafe refuses to start for a timeline; until an operator names a candidate")
+		"each copy of a standby cluster is incomplete, and the source is gone or on another branch")
 	exemptStrayTimelines = newExemption("end-no-member-starts", "timeline limits", "in a standby cluster")
-	exemptReinit         = newExemption("end-standby-needs-reinit", "A10",
-		"its upstream lacks WAL that it needs, and its agent names the command")
-	exemptForcedResume = newExemption("end-resume-forced", "C18",
-		"only if the check still refuses a minute after the last fault")
 )
 
 // A healthy server is stopped.
@@ -195,7 +186,7 @@ func (w *World) exempt(e exemption) bool {
 	return e != ""
 }
 
-// leaveToOperator ends the history in a state that only a person can resolve.
+// leaveToOperator ends the history in a state that no command can resolve.
 func (w *World) leaveToOperator(e exemption, state string) {
 	w.exempt(e)
 	w.needsOperator = state

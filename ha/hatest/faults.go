@@ -1,7 +1,6 @@
 package hatest
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -70,6 +69,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		w.lateFault(n)
 	case evicted:
 		w.evictedFault(n)
+	case embedded:
+		w.embeddedFault(n)
 	case Watched:
 		w.watchdogFault(n)
 	case Odd:
@@ -292,13 +293,8 @@ func (w *World) requestHandover(n *node) {
 	if f.Candidate == c.Leader.Name {
 		return
 	}
-	prev := dcs.Version(0)
-	if c.Failover != nil {
-		prev = c.Failover.Version
-	}
-	w.noteFailoverRequest(f)
 	w.logf("operator: leader %q candidate %q", f.Leader, f.Candidate)
-	_ = w.admin.PutFailover(context.Background(), prev, f)
+	w.putFailover(f)
 }
 
 // stopAgent shuts an agent down cleanly. It is started again later.
@@ -308,6 +304,7 @@ func (w *World) stopAgent(n *node) {
 	}
 	w.logf("%s agent asked to end", n.name)
 	w.expectExit(n.agent, w.clock.Now)
+	n.agent.hadLostPrimary = !n.agent.isExiting && n.isPrimaryOutOfReach()
 	n.agent.isExiting = true
 	n.agent.deliver(ha.ShutdownAsked{})
 }
@@ -348,7 +345,7 @@ func (w *World) endFaults() {
 	for _, n := range w.nodes {
 		w.calmAt = laterOf(laterOf(w.calmAt, w.healedAt), n.slowWorkUntil())
 	}
-	w.storeDown, w.isLossy = false, false
+	w.storeDown, w.isLossy, w.quorum.isWitnessDown = false, false, false
 	w.removeDuplicateNode()
 	w.endUnusualFaults()
 	w.endMaintenance()

@@ -143,6 +143,7 @@ func formatTask(now time.Time, a ha.RunTask) string {
 		}
 	}
 	word(t.Stop != "", "%s", t.Stop)
+	word(t.PrimaryLost, "primary-lost")
 	word(a.Successor != "", "for %s", a.Successor)
 	word(t.AsPrimary, "as primary")
 	word(t.Closed, "closed")

@@ -6,7 +6,6 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/report"
-	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -26,6 +25,8 @@ type hold struct {
 	due       exemption // why no commit is due; empty if one is
 	dueSince  time.Time // when due last changed from or to empty
 	completed int
+
+	outageActs int // see actInOutage
 }
 
 // endFaultAfter ends a fault after d, or after the hold if one is on then.
@@ -96,9 +97,18 @@ func (w *World) addIncidents(count int) {
 		return
 	}
 	w.clock.After(time.Duration(w.rng.IntN(4))*w.randDuration(0, w.longestTTL), func() {
-		w.drawFault(incidents)
+		w.drawIncident()
 		w.addIncidents(count - 1)
 	})
+}
+
+// drawIncident plays a shared incident, or one that needs an embedded store.
+func (w *World) drawIncident() {
+	if w.isEmbedded && w.rng.IntN(2) == 0 {
+		w.drawFault(embeddedIncidents)
+		return
+	}
+	w.drawFault(incidents)
 }
 
 // beginJudging stops new faults, and the failures that are counted in attempts.
@@ -139,11 +149,16 @@ func (w *World) judgeHold() {
 	}
 	h.due = due
 	silence := now.Sub(laterOf(laterOf(h.since, h.dueSince), w.lastServedAt))
-	switch {
+	switch x := w.needInOutage(due); {
 	case w.followsSource():
 		w.endHold()
 	case w.lastServedAt.Sub(h.since) > w.longestTTL:
 		w.judgeStandbys()
+	case x != nil && now.Sub(h.since) <= maxVerdictTime:
+		if silence > w.recoveryTime() { // no wait with a deadline is left
+			w.callOperator(x)
+		}
+		w.clock.After(time.Second, w.judgeHold)
 	case due != "" && silence > w.longestTTL && w.isNoWritesReported(due):
 		w.exempt(due)
 		w.endHold()
@@ -160,6 +175,15 @@ func (w *World) judgeHold() {
 	default:
 		w.clock.After(time.Second, w.judgeHold)
 	}
+}
+
+// needInOutage is the need for a person while the faults are held, if that is why no commit is due.
+func (w *World) needInOutage(due exemption) *need {
+	c, err := w.cluster()
+	if err != nil || due == "" || due == exemptStoreChanged {
+		return nil
+	}
+	return duty{w, c, w.settings()}.needOfElection()
 }
 
 // lastChangeAt is when a fault last began or ended. Freezes and lost messages are not kept, so the
@@ -211,11 +235,10 @@ func (n *node) expectsWrites() bool {
 // reportsNoWrites reports whether the agent has the finding no-writes or commits-blocked. One that
 // cannot log in sees neither commits nor sessions, and can only say that it is locked out.
 func (a *agent) reportsNoWrites() bool {
-	v := (*state.View)(a.machine.View())
-	isLockedOut := func(f finding.Finding) bool { return f.Kind == finding.LockedOut }
-	return report.CommitsBlocked(v) != "" ||
-		len(report.NoWrites(a.now(), v, a.machine.Brief().Reason, rules.IsAcceptingWrites(v))) > 0 ||
-		a.n.server.Writable() && slices.ContainsFunc(report.Findings(a.now(), v), isLockedOut)
+	return report.CommitsBlocked((*state.View)(a.machine.View())) != "" ||
+		slices.ContainsFunc(a.findings(), func(f finding.Finding) bool {
+			return f.Kind == finding.NoWrites || f.Kind == finding.LockedOut && a.n.server.Writable()
+		})
 }
 
 // judgeStandbys follows the verdict that the cluster acknowledges commits: they must also get the
@@ -223,6 +246,11 @@ func (a *agent) reportsNoWrites() bool {
 func (w *World) judgeStandbys() {
 	w.hold.since = laterOf(w.hold.since, w.lastChangeAt())
 	switch lack, excused := w.missingCopy(); {
+	case w.needOfArchive() != nil:
+		if w.clock.Now.Sub(w.hold.since) > w.recoveryTime() {
+			w.callOperator(w.needOfArchive())
+		}
+		w.clock.After(time.Second, w.judgeStandbys)
 	case lack == "":
 		for _, e := range excused {
 			w.exempt(e)
@@ -256,5 +284,6 @@ func (w *World) endHold() {
 		w.endFaultAfter(w.randDuration(0, 5*time.Second), end)
 	}
 	w.faultsActive = true
+	clear(w.operator.attempts)
 	w.scheduleHold()
 }

@@ -96,8 +96,11 @@ func (c taskCaller) Done(o postgres.Outcome, err error) {
 	e := ha.TaskDone{ID: c.id, Outcome: o}
 	if err != nil {
 		e.Fault = &ha.Fault{Kind: ha.FaultOther, Text: err.Error()}
-		if errors.Is(err, postgres.ErrRefused) {
+		switch {
+		case errors.Is(err, postgres.ErrRefused):
 			e.Fault.Kind = ha.FaultRefused
+		case errors.Is(err, postgres.ErrWALGone):
+			e.Fault.Kind = ha.FaultWALGone
 		}
 	}
 	w := c.a.n.w

@@ -2,13 +2,10 @@ package hatest
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/postgres"
-	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
 // violate notes the first broken invariant; the run ends there.
@@ -21,6 +18,9 @@ func (w *World) violate(format string, args ...any) {
 
 // checkInvariants checks what must hold after every event.
 func (w *World) checkInvariants() {
+	if w.opts.Profile == embedded {
+		w.followQuorum()
+	}
 	w.followRestore()
 	w.followUpgrade()
 	first := (*node)(nil)
@@ -62,6 +62,7 @@ func (w *World) noteWritable(n *node) {
 		w.rivalsUnmanagedAt = w.clock.Now
 	}
 	w.leaderEnd, w.leaderLog = s.Position(), s.Log()
+	w.noteActivePrimary(n)
 }
 
 // faultAftermath is how long after the last fault its effects may still show.
@@ -106,27 +107,11 @@ func (w *World) areDisconnected(a, b *node) bool {
 		w.clock.Now.Before(a.pausedUntil) || w.clock.Now.Before(b.pausedUntil)
 }
 
-// needsReinit reports whether a standby waits to be reinitialized (A10) because up lacks WAL that
-// it needs, and its agent reports that.
-func (n *node) needsReinit(up *pgmodel.Server) bool {
-	if n.agent == nil || !strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit") {
-		return false
-	}
-	rewindLacksWAL := strings.Contains(n.agent.machine.View().Rejoin.Problem, "is not there any more")
-	return n.server.Unserved(up) || rewindLacksWAL
-}
-
-// awaitsReinit reports whether a standby of up may be left to an operator at the end.
-func (w *World) awaitsReinit(n *node, up *pgmodel.Server, leader *node) bool {
-	n.isLeftToOperator = n.needsReinit(up) || w.source != nil && n.copiedLostBranch(leader)
-	return n.isLeftToOperator && w.exempt(exemptReinit)
-}
-
 // checkEnd checks what must hold after three minutes without faults.
 func (w *World) checkEnd() {
 	switch {
-	case w.lostNewestCopy():
-		w.leaveToOperator(exemptNewestCopyLost, "the standby leader's copy is incomplete, and all others lag too far")
+	case w.hasNoCompleteCopy():
+		w.leaveToOperator(exemptNewestCopyLost, "no member of the standby cluster has a complete copy")
 	case w.followsSource():
 		w.checkStandbyEnd()
 	default:
@@ -139,18 +124,6 @@ func (w *World) checkEnd() {
 	}
 }
 
-// noFailsafeMemberStarts reports whether /failsafe has members, and PostgreSQL refuses the data of
-// each. The others wait for their positions.
-func (w *World) noFailsafeMemberStarts() bool {
-	c, err := w.cluster()
-	for name := range c.Failsafe {
-		if !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.memberName == name && !n.mayStart() }) {
-			return false
-		}
-	}
-	return err == nil && len(c.Failsafe) > 0
-}
-
 // checkPrimaryEnd checks that there is one writable leader, from which all others stream.
 func (w *World) checkPrimaryEnd() {
 	var leader *node
@@ -158,19 +131,6 @@ func (w *World) checkPrimaryEnd() {
 		if n.server.Writable() {
 			leader = n
 		}
-	}
-	if leader == nil && w.hasConflictingBranches() {
-		w.leaveToOperator(exemptConflictingBranches, "two branches have acknowledged rows, one of them made by hand")
-		return
-	}
-	lostLeadersDisk := w.replacedDisk != nil && w.replacedDisk == w.lastHolder
-	if leader == nil && lostLeadersDisk && w.whyNoCommitIsDue() == exemptLagging {
-		w.leaveToOperator(exemptLeadersWALLost, "the last leader's disk was replaced, and the others lag too far")
-		return
-	}
-	if leader == nil && w.noFailsafeMemberStarts() {
-		w.leaveToOperator(exemptFailsafeStuck, "no member of /failsafe can start")
-		return
 	}
 	if leader == nil {
 		w.violate("nobody is writable three minutes after the last fault: %s", w.describeNodes())
@@ -186,8 +146,7 @@ func (w *World) checkPrimaryEnd() {
 		if n != leader && !n.isRemoved && n.server.ReplayPaused() {
 			w.violate("the replay of %s is paused three minutes after the last fault: %s", n.name, w.describeNodes())
 		}
-		lacksStream := n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server)
-		if lacksStream && !w.awaitsReinit(n, leader.server, leader) {
+		if n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server) {
 			w.violate("%s does not stream from %s three minutes after the last fault: %s",
 				n.name, leader.name, w.describeNodes())
 		}

@@ -183,7 +183,14 @@ func (w *World) recordElection(a *agent) {
 	a.n.election = election{}
 	e.wasNamed = w.whyForced(a.n) == exemptNamedCandidate
 	for _, n := range w.nodes {
-		if _, isStandby := n.server.StandbySince(); !isStandby || n.memberName == a.n.memberName || n.agent == nil {
+		_, isStandby := n.server.StandbySince()
+		switch {
+		case n.memberName == a.n.memberName || n.agent == nil || n.hasOtherDatabaseThan(a.n):
+			continue
+		case w.isAboutToStart(n, a):
+			e.standbys = append(e.standbys, standbySnapshot{name: n.name, log: n.server.Log()})
+			continue
+		case !isStandby:
 			continue
 		}
 		s := standbySnapshot{n.name, n.server.Log(), w.whyPassedOver(n, a)}
@@ -193,6 +200,21 @@ func (w *World) recordElection(a *agent) {
 		e.standbys = append(e.standbys, s)
 	}
 	a.n.election = e
+}
+
+// isAboutToStart reports whether n has told a that its server is stopped, and nothing but its agent
+// keeps that server down. An asynchronous election must not discard its commits. Of a last leader,
+// only those count that it has published.
+func (w *World) isAboutToStart(n *node, a *agent) bool {
+	c, err := w.cluster()
+	p, d := a.polls[n.memberName], duty{w, c, w.settings()}
+	isStopped := p.answer.State == dcs.StateStopped && !p.answer.NoStore && !p.answer.WatchdogFailed
+	if err != nil || !isStopped || c.Sync != nil || d.set.StandbyCluster || n.isPatroni || a.n.isPatroni {
+		return false
+	}
+	isUnpublished := n == w.lastHolder && uint64(a.n.server.Position().LSN) >= c.Status.Optime
+	return d.isCandidate(n) && !isUnpublished && !w.keysBar(&c, n) && !w.hasRunningNamesake(n) &&
+		!w.areDisconnected(n, a.n) && n.election.at.Before(p.at)
 }
 
 // whyPassedOver returns the exemption under which a may lead although n has more WAL.

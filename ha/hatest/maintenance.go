@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -28,21 +29,27 @@ func (w *World) endMaintenance() {
 // forceResumeAfter is how long after the last fault the operator stops waiting for the check.
 const forceResumeAfter = time.Minute
 
-// mayResume is the check of tanistctl. The operator knows nothing else, and insists only when all
-// is calm and it still refuses.
+// mayResume is the check of tanistctl. The operator knows nothing else, and follows the hint of a
+// refusal only when all is calm and no primary has the leader key.
 func (w *World) mayResume(c dcs.Cluster) bool {
 	// The change goes through the agent that is asked, and fails if that cannot write it.
 	takesChange := func(m dcs.Member) bool {
 		return w.reachesStore(w.node(hostOf(m))) || w.opts.defect == resumesByMemberKey
 	}
-	if _, err := resume.Check(c, takesChange); err == nil {
-		return true
+	_, err := resume.Check(c, takesChange)
+	if err == nil || w.healedAt.IsZero() || w.clock.Now.Sub(w.healedAt) <= forceResumeAfter {
+		return err == nil
 	}
-	if w.healedAt.IsZero() || w.clock.Now.Sub(w.healedAt) <= forceResumeAfter {
-		return false
+	switch l := w.writableNode(); {
+	case l != nil && !w.followsSource() && c.Leader != nil && c.Leader.Name == l.memberName:
+		w.violate("tanistctl resume refuses, although %s leads and its agent runs: %v", l.name, err)
+	case !strings.Contains(resume.Hint(err), "--force"):
+		w.violate("tanistctl resume refuses, and names no way out: %v", err)
 	}
+	w.logf("operator: %v; runs: tanistctl resume --force", err)
+	w.remedies++
 	w.calmAt = laterOf(w.calmAt, w.clock.Now) // the cluster gets all its time from now
-	return w.exempt(exemptForcedResume)
+	return true
 }
 
 // checkGuardedAtEndOfPause checks that a primary's agent has its guard before it ends

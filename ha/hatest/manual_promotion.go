@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A manual promotion can lead to two states that only an operator can resolve (C9 of the
-// guarantees). A history that reaches one of them ends there, and is counted.
+// A manual promotion can lead to two servers on the same timeline, which no agent can notice (C9 of
+// the guarantees). A history ends there, and is counted.
 
 // manualPromotion is a promotion that reserved no timeline.
 type manualPromotion struct {
@@ -17,6 +17,16 @@ type manualPromotion struct {
 	at   postgres.Position
 	when time.Time
 	seen time.Time // since when its agent has known of it, and has had the store; zero before that
+}
+
+// promoteByHand runs pg_ctl promote on the host.
+func (n *node) promoteByHand() error {
+	err := n.server.PromoteByHand()
+	if err == nil {
+		p := manualPromotion{n: n, at: n.server.Position(), when: n.w.clock.Now}
+		n.w.manualPromotions = append(n.w.manualPromotions, p)
+	}
+	return err
 }
 
 // detectDuplicateTimeline ends the history if n was promoted to the same timeline and position as a
@@ -50,20 +60,6 @@ func (w *World) couldKnowOf(n *node, p manualPromotion) bool {
 	return slices.ContainsFunc(n.agent.machine.View().Store.Cluster.Members, func(m dcs.Member) bool {
 		timeline := max(uint64(m.Data.Timeline), m.Data.TanistTimeline)
 		return m.Name == p.n.memberName && (couldPublish || timeline >= uint64(p.at.Timeline))
-	})
-}
-
-// hasConflictingBranches reports whether the newest timeline was made by hand and lacks too much of
-// the last leader's WAL to lead.
-func (w *World) hasConflictingBranches() bool {
-	c, err := w.cluster()
-	return err == nil && slices.ContainsFunc(w.manualPromotions, func(p manualPromotion) bool {
-		at := p.n.server.Position()
-		newer := slices.ContainsFunc(w.nodes, func(n *node) bool {
-			return n.server.Position().Timeline > p.at.Timeline
-		})
-		return p.n.agent != nil && at.Timeline == p.at.Timeline && !newer &&
-			int64(c.Status.Optime)-int64(at.LSN) > p.n.agent.machine.View().Settings.MaximumLagOnFailover
 	})
 }
 

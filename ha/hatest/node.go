@@ -60,16 +60,18 @@ type node struct {
 	site          string         // where the host is; may be empty
 	isSiteHidden  bool           // its file has no site
 
-	election         election
-	namedUntil       time.Time     // a failover by an operator lets it lose rows until then
-	taggedUntil      time.Time     // when its settings last changed while it was tagged nofailover
-	checkedPID       int           // the last postmaster whose rows were checked
-	refusesAgent     bool          // its server refuses the logins of its agent
-	slowWorkEndsAt   time.Time     // see slowWorkUntil
-	snapshot         *pgmodel.Copy // of its disk; nil if none
-	addressHeir      *node         // who answers at its address while it is down; nil if nobody
-	startedAlone     bool          // its agent knew no other member when it last started the server
-	isLeftToOperator bool          // at the end
+	election       election
+	namedUntil     time.Time     // a failover by an operator lets it lose rows until then
+	taggedUntil    time.Time     // when its settings last changed while it was tagged nofailover
+	checkedPID     int           // the last postmaster whose rows were checked
+	refusesAgent   bool          // its server refuses the logins of its agent
+	slowWorkEndsAt time.Time     // see slowWorkUntil
+	snapshot       *pgmodel.Copy // of its disk; nil if none
+	addressHeir    *node         // who answers at its address while it is down; nil if nobody
+	startedAlone   bool          // its agent knew no other member when it last started the server
+	exitProblem    string        // why its last agent ended by itself; empty if it did not
+	inCycleSince   time.Time     // see checkNoCycle
+	shutdown       shutdownRecord
 }
 
 // killHost ends everything on the node.

@@ -237,6 +237,8 @@ func parsePeerAnswer(a *ha.PeerAnswer, x string, w *wordScanner) bool {
 		a.ReplayHeld = true
 	case "no-store":
 		a.NoStore = true
+	case "awaits":
+		a.Awaits = w.next()
 	case "unfit":
 		a.Unfit = "its disk is full"
 	case "calls-itself":

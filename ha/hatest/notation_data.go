@@ -7,8 +7,8 @@ import (
 
 // parseData: [stored N@LSN] [marked] [mark-until N@LSN] [replaced TIME] [until N@LSN] [withheld]
 // [forked] [name-taken] [name-unchecked] [knows-members] [searched TIME] [found NAME TIME]
-// [was-member] [stopped-first] [padding START]: what is known of our data directory. It follows the
-// line for local.
+// [was-member] [embedded-store] [stopped-first] [primary-lost] [padding START]: what is known of
+// our data directory. It follows the line for local.
 func parseData(s *situationBuilder, w *wordScanner) {
 	d, o := &s.v.Internal.Data, &s.v.Local.Obs
 	for w.hasMore() {
@@ -21,6 +21,10 @@ func parseData(s *situationBuilder, w *wordScanner) {
 			s.v.Internal.WasMember = true
 		case "stopped-first":
 			s.v.Internal.MissedWAL.IsPossible = true
+		case "embedded-store":
+			s.v.Self.EmbeddedStore = true
+		case "primary-lost":
+			s.v.Internal.MissedWAL.WasPrimaryLost = true
 		case "padding":
 			o.Control.Padding = o.Control.Checkpoint - w.lsn()
 		case "marked":

@@ -165,10 +165,7 @@ func (w *World) promoteByHand(n *node) {
 		isAway := holdsKey || x.frozen && x.server.PID() != 0
 		x.hasRivalPrimary = x == n || x.server.Writable() || isAway && !x.server.Observe().Standby
 	}
-	if n.server.PromoteByHand() == nil {
-		w.manualPromotions = append(w.manualPromotions,
-			manualPromotion{n: n, at: n.server.Position(), when: w.clock.Now})
-	}
+	_ = n.promoteByHand() // a refusal changes nothing
 }
 
 // mayBothWrite reports whether two servers may take writes: an operator has promoted one of them by
@@ -249,7 +246,7 @@ func removePause(doc map[string]any) {
 // checkCommandsAnswered checks that every command has had its reply once the faults are over.
 func (w *World) checkCommandsAnswered() {
 	for _, n := range w.nodes {
-		if n.agent == nil || n.isLeftToOperator { // its start never ends, and a restart waits for it
+		if n.agent == nil {
 			continue
 		}
 		for _, id := range slices.Sorted(maps.Keys(n.agent.pendingCommands)) {

@@ -156,52 +156,24 @@ func (w *World) checkStandbyEnd() {
 		if n == leader {
 			up = source
 		}
-		if (!n.server.StreamsFrom(up) || !w.hasSettledWAL(n.server, source)) && !w.awaitsReinit(n, up, leader) {
+		if !n.server.StreamsFrom(up) || !w.hasSettledWAL(n.server, source) {
 			w.violate("%s does not follow the source three minutes after the last fault: %s", n.name, w.describeNodes())
 		}
 	}
 }
 
-// lostNewestCopy reports whether a standby leader was rewound or cloned from the source, its copy
-// stays incomplete, and all other members, if there are any, lack too much to lead or are
-// incomplete too.
-func (w *World) lostNewestCopy() bool {
+// hasNoCompleteCopy reports whether each member of a standby cluster was being rewound or cloned
+// when its source was lost, or went to another branch.
+func (w *World) hasNoCompleteCopy() bool {
 	c, err := w.cluster()
-	if err != nil || w.source == nil || w.writableNode() != nil {
+	if best, _ := w.bestCompleteCopy(); err != nil || w.source == nil || best != nil {
 		return false
 	}
-	best, hasIncomplete := (*node)(nil), false
-	for _, n := range w.nodes {
-		switch o := n.server.Observe(); {
-		case n.agent == nil, o.DataDir != postgres.DataDirReady && w.followsSource(): // it can copy the source again
-			return false
-		case o.DataDir != postgres.DataDirReady || o.NeverConsistent:
-			hasIncomplete = true
-		case best == nil || isAhead(n, best):
-			best = n
-		}
-	}
-	switch {
-	case best == nil && w.followsSource():
-		return c.Leader == nil
-	case best == nil: // the promotion came too early, unless a member has served clients since
+	if !w.followsSource() { // the promotion came too early, unless a member has served clients since
 		return !w.lastServedAt.After(w.source.leftAt)
-	case !hasIncomplete || c.Leader != nil:
-		return false
 	}
-	rule := best.agent.machine.Brief().Reason.Rule
-	return rule == "vacant.lagging" || rule == "vacant.timeline" ||
-		int64(c.Status.Optime)-int64(best.server.Position().LSN) > w.settings().MaximumLagOnFailover
-}
-
-// copiedLostBranch reports whether a standby was cloned or rewound from a branch that its leader
-// has left since. Such a copy never becomes consistent, and its agent asks for a reinit (A10).
-func (n *node) copiedLostBranch(leader *node) bool {
-	if n == leader || n.agent == nil || !strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit") {
-		return false
-	}
-	log := n.server.Log()
-	return n.server.Observe().NeverConsistent && len(log) > 0 && !leader.server.Has(log[len(log)-1])
+	canCopyAgain := func(n *node) bool { return n.server.Observe().DataDir != postgres.DataDirReady }
+	return c.Leader == nil && !slices.ContainsFunc(w.nodes, canCopyAgain)
 }
 
 // mayStart is false for a standby with a restartpoint beyond a timeline switch that it knows of.

@@ -14,6 +14,7 @@ import (
 // runStats is what a part of a long run has shown.
 type runStats struct {
 	Part                            string
+	Remedies                        int
 	Seeds, Unfinished               uint64
 	Steps, Rows, Fenced, Violations int
 	Rules                           histogram
@@ -21,6 +22,7 @@ type runStats struct {
 }
 
 func (x *runStats) add(y runStats) {
+	x.Remedies += y.Remedies
 	x.Seeds, x.Unfinished, x.Violations = x.Seeds+y.Seeds, x.Unfinished+y.Unfinished, x.Violations+y.Violations
 	x.Steps, x.Rows, x.Fenced = x.Steps+y.Steps, x.Rows+y.Rows, x.Fenced+y.Fenced
 	x.Rules.add(y.Rules)
@@ -106,9 +108,9 @@ func TestSecondRunSkipsPassedParts(t *testing.T) {
 		for part, violations := range map[string]int{"good": 0, "bad": 1} {
 			x, err := r.playUnlessPassed(part, func() runStats {
 				played++
-				return runStats{Seeds: 7, Violations: violations, Exemptions: exemptionCounts{exemptReinit: 2}}
+				return runStats{Seeds: 7, Violations: violations, Exemptions: exemptionCounts{exemptLagging: 2}}
 			})
-			if err != nil || x.Seeds != 7 || x.Violations != violations || x.Exemptions[exemptReinit] != 2 {
+			if err != nil || x.Seeds != 7 || x.Violations != violations || x.Exemptions[exemptLagging] != 2 {
 				t.Fatalf("part %s: %+v, %v", part, x, err)
 			}
 		}

@@ -50,7 +50,8 @@ func (w *World) rollBackLeader(*node, time.Duration) {
 	if err != nil || n == nil || n.snapshot == nil {
 		return
 	}
-	if uint64(n.snapshot.Position().LSN) >= c.Status.Optime || !w.mayReplaceDisk(n) {
+	isShown := c.Status.Leader == n.memberName && uint64(n.snapshot.Position().LSN) < c.Status.Optime
+	if !isShown || !w.mayReplaceDisk(n) {
 		return
 	}
 	w.logf("%s is reverted to a snapshot at %s", n.name, n.snapshot.Position())

@@ -75,8 +75,8 @@ const (
 // Result is what a run has shown.
 type Result struct {
 	Violation string // empty if none
-	// NeedsPerson says why the history ended in a state that the guarantees leave to an operator.
-	// It is empty otherwise.
+	// NeedsPerson says why the history ended in a state that the guarantees leave to an operator,
+	// and that no command ends. It is empty otherwise.
 	NeedsPerson        string
 	Log                string // the whole history
 	Hash               string // of Log
@@ -85,6 +85,7 @@ type Result struct {
 	Resets             int // of machines, by their watchdogs
 	Rows               int
 
+	remedies   int                // commands that the judge has run as the operator
 	exemptions map[exemption]bool // that the history has needed
 }
 
@@ -113,6 +114,10 @@ func (o *Options) setDefaults() {
 	}
 	if o.Config == "" && (o.Profile == Stale || o.Profile == Elections || o.Profile == Cached || o.Profile == Mixed) {
 		o.Config = configs[0]
+	}
+	defer o.shortenTTL(o.Config == "")
+	if o.Config == "" && o.Profile == embedded {
+		o.Config = embeddedConfig(o.Seed)
 	}
 	if o.Config == "" && o.Profile == Touches {
 		o.setZooKeeperTimes()
@@ -143,6 +148,13 @@ func (o *Options) setDefaults() {
 	}
 }
 
+// shortenTTL gives a third of the seeds that have drawn a ttl of 5 the shortest one, which is 3.
+func (o *Options) shortenTTL(wasDrawn bool) {
+	if wasDrawn && o.Profile != embedded && o.Tick == 0 && o.Seed/12%3 == 1 && strings.Contains(o.Config, `"ttl":5`) {
+		o.Config = string(editJSON([]byte(o.Config), func(doc map[string]any) { doc["ttl"], doc["retry_timeout"] = 3, 1 }))
+	}
+}
+
 // Run plays one history.
 func Run(o Options) Result {
 	o.setDefaults()
@@ -150,7 +162,7 @@ func Run(o Options) Result {
 	switch o.Profile {
 	case Combined:
 		mix, o.Config = drawMix(o.Seed, o.Config)
-	case lasting, switching:
+	case lasting, switching, embedded:
 		mix, o.Config = drawModes(o.Seed, o.Config)
 	case StandbyCluster:
 		o.Config = string(editJSON([]byte(o.Config), followSource))
@@ -175,6 +187,7 @@ func Run(o Options) Result {
 		Fenced:      w.guardsFired,
 		Resets:      w.resets,
 		Rows:        len(w.rows),
+		remedies:    w.remedies,
 		exemptions:  w.exempted,
 	}
 }
@@ -188,6 +201,8 @@ func (o *Options) defaultNodes() int {
 	switch o.Profile {
 	case Namesakes:
 		return 4
+	case embedded:
+		return embeddedNodes(o.Seed)
 	case sited:
 		return len(siteLayout(o.Seed))
 	case Operators, Synchronous, Mixed, Combined, lasting, switching:
@@ -223,6 +238,9 @@ func (w *World) play() {
 	}
 	w.clock.After(first, w.nextFault)
 	w.scheduleHold()
+	if w.hasProfile(Operators) || w.opts.Profile == lasting || w.isEmbedded {
+		w.clock.After(first, w.actInOutage)
+	}
 	if w.harmAllowed() == damages {
 		w.takeCopies()
 	}
@@ -233,11 +251,26 @@ func (w *World) play() {
 	w.faultsActive = false
 	w.endFaults()
 	w.loseAllCopies()
-	for w.clock.Now.Before(w.calmAt.Add(w.opts.Calm)) && !w.isOver() { // a late operator moves it
-		w.runUntil(w.calmAt.Add(w.opts.Calm))
-	}
+	w.settle()
 	if !w.isOver() {
 		w.checkEnd()
+	}
+}
+
+// settle gives the cluster its time without faults, and again after each act of an operator.
+func (w *World) settle() {
+	clear(w.operator.attempts)
+	for !w.isOver() {
+		if end := w.calmAt.Add(w.opts.Calm); w.clock.Now.Before(end) {
+			w.runUntil(end)
+			continue
+		}
+		x := w.needOfPerson()
+		if x == nil {
+			return
+		}
+		w.callOperator(x)
+		w.calmAt = w.clock.Now
 	}
 }
 

@@ -56,7 +56,7 @@ func printHashes(n uint64) {
 var profiles = []Profile{
 	Combined, StandbyCluster, Everything, Planned, Founding, Odd, Late, Branches, Stuck, Lingering, Freezes,
 	Failsafe, Watched, Wiped, Terms, Touches, Stale, Elections, Cached, Namesakes, Resized, Backends,
-	Operators, Synchronous, Mixed, restarted, routed, lasting, evicted, sited, switching,
+	Operators, Synchronous, Mixed, restarted, routed, lasting, evicted, sited, switching, embedded,
 }
 
 // seedsForProfile is how many seeds a profile gets. Combined and StandbyCluster have the ordinary
@@ -88,8 +88,10 @@ func playProfile(t *testing.T, p Profile, first, n uint64) runStats {
 	if sum.Unfinished > 2+n/200 {
 		t.Errorf("%s: %d histories end with work for an operator: they prove too little", name, sum.Unfinished)
 	}
-	fmt.Printf("%s: %d seeds from %d, %d steps, %d rows acknowledged, fenced %d times, %d violations, %.1f s\n",
-		name, sum.Seeds, first, sum.Steps, sum.Rows, sum.Fenced, sum.Violations, time.Since(start).Seconds())
+	fmt.Printf("%s: %d seeds from %d, %d steps, %d rows acknowledged, fenced %d times, %d remedies, "+
+		"%d violations, %.1f s\n",
+		name, sum.Seeds, first, sum.Steps, sum.Rows, sum.Fenced, sum.Remedies, sum.Violations,
+		time.Since(start).Seconds())
 	return sum
 }
 
@@ -97,7 +99,7 @@ func playPart(t *testing.T, name string, p Profile, first, n uint64) runStats {
 	t.Helper()
 	part := newRunStats()
 	runSeeds(first, n, func(uint64) Options { return Options{Profile: p} }, func(seed uint64, r Result) bool {
-		part.add(runStats{Seeds: 1, Steps: r.Steps, Rows: r.Rows, Fenced: r.Fenced, Rules: r.Rules})
+		part.add(runStats{Seeds: 1, Steps: r.Steps, Rows: r.Rows, Fenced: r.Fenced, Remedies: r.remedies, Rules: r.Rules})
 		for e := range r.exemptions {
 			part.Exemptions[e]++
 		}

@@ -1,7 +1,6 @@
 package hatest
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -97,10 +96,12 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	end-session NODE      the store ends the node's session early
 //	delete KEY            an operator deletes a key of the cluster
 //	switchover NODE [NODE] and failover NODE [assume-stopped NODE,...]: what an operator asks for
+//	operator              an operator runs what the findings name, if only a person can help
 //	promote NODE          an operator promotes the server by hand
-//	fail starts|stops|promotes|pre_promotes|rewinds|configures NODE COUNT
+//	fail starts|stops|promotes|pre_promotes|rewinds|configures|guards NODE COUNT
 //	stuck NODE            its server has a backend that ignores a fast shutdown
 //	fill NODE             its disk is full
+//	hang-archive NODE     its restore_command hangs
 //	lock-out NODE         its server refuses the agent's logins
 //	overflow NODE on|off  a standby that starts there admits nobody, until it streams after off
 //	slow NODE TIME        starts, stops and clones take that much longer
@@ -147,16 +148,17 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 			n.startAgent()
 		}
 	}),
-	"stop":        nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.stopAgent(n) }),
-	"promote":     nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.server.PromoteByHand()) }),
-	"pause":       nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
-	"slow":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
-	"redo":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Redo = w.megabytes() }),
-	"stuck":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
-	"fill":        nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.DiskFull = true }),
-	"overflow":    nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Overflow = w.next() == "on" }),
-	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
-	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
+	"stop":         nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.stopAgent(n) }),
+	"promote":      nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.promoteByHand()) }),
+	"pause":        nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
+	"slow":         nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
+	"redo":         nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Redo = w.megabytes() }),
+	"stuck":        nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
+	"fill":         nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.DiskFull = true }),
+	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.HungArchive = true }),
+	"overflow":     nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Overflow = w.next() == "on" }),
+	"lock-out":     nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
+	"checkpoints":  nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
 	"tag": nodeCommand(func(_ *Story, w *wordScanner, n *node) {
 		if n.tags == nil {
 			n.tags = map[string]any{}
@@ -172,7 +174,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"cut":  nodeCommand(func(s *Story, w *wordScanner, n *node) { s.setLinkCut(w, n, true) }),
 	"mend": nodeCommand(func(s *Story, w *wordScanner, n *node) { s.setLinkCut(w, n, false) }),
 	"switchover": nodeCommand(func(s *Story, w *wordScanner, n *node) {
-		s.putFailover(dcs.Failover{Leader: n.name, Candidate: w.restOfLine()})
+		s.w.putFailover(dcs.Failover{Leader: n.name, Candidate: w.restOfLine()})
 	}),
 	"failover": nodeCommand(func(s *Story, w *wordScanner, n *node) {
 		f := dcs.Failover{Candidate: n.name}
@@ -180,8 +182,9 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 			w.next()
 			f.AssumeStopped = w.next()
 		}
-		s.putFailover(f)
+		s.w.putFailover(f)
 	}),
+	"operator": storyOperator,
 	"end-session": nodeCommand(func(s *Story, _ *wordScanner, n *node) {
 		if n.agent != nil {
 			s.w.store.EndSession(n.agent.machine.View().Session.ID)
@@ -295,6 +298,8 @@ func storyFail(s *Story, w *wordScanner) string {
 		n.server.Faults.Rewinds = count
 	case "configures":
 		n.configureFailures = count
+	case "guards":
+		n.guardStartFailures = count
 	case "pre_promotes":
 		n.server.Faults.PrePromotes = count
 	default:
@@ -310,7 +315,7 @@ func storyStore(s *Story, w *wordScanner) string {
 	case "embedded":
 		s.w.isEmbedded = true
 	case "wipe":
-		s.w.storeLostAt = s.w.clock.Now
+		s.w.storeLostAt, s.w.wipedAt = s.w.clock.Now, s.w.clock.Now
 		s.w.store.Wipe()
 	case "backup":
 		s.w.backup = s.w.store.Backup()
@@ -333,20 +338,6 @@ func (s *Story) setLinkCut(w *wordScanner, n *node, cut bool) {
 	if o := s.parseNode(w); o != nil {
 		n.cut[o.name], o.cut[n.name] = cut, cut
 	}
-}
-
-// putFailover writes an operator's request.
-func (s *Story) putFailover(f dcs.Failover) {
-	prev := dcs.Version(0)
-	c, err := s.w.cluster()
-	if err == nil && c.Failover != nil {
-		prev = c.Failover.Version
-	}
-	if f.AssumeStopped != "" {
-		f.AssumedAt = c.Version
-	}
-	s.w.noteFailoverRequest(f)
-	_ = s.w.admin.PutFailover(context.Background(), prev, f)
 }
 
 func storyAdvance(s *Story, w *wordScanner) string {

@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -51,5 +52,15 @@ func storyConfig(s *Story, w *wordScanner) string {
 	if err := s.w.admin.PutConfig(context.Background(), prev, s.w.config); err != nil {
 		w.fail(err)
 	}
+	return ""
+}
+
+// storyOperator lets the judge play the operator once.
+func storyOperator(s *Story, _ *wordScanner) string {
+	x := cmp.Or(s.w.needOfArchive(), s.w.needOfPerson())
+	if x == nil {
+		return "no person is needed\n"
+	}
+	s.w.callOperator(x)
 	return ""
 }

@@ -46,15 +46,11 @@ func (w *World) checkWait(a *agent) {
 // finalIdleWindow is the last part of a history. A node that is never idle in it waits forever.
 const finalIdleWindow = time.Minute
 
-// checkAllIdle checks that waits without a deadline end with their cause (C12). After the faults,
-// the only cause left is a standby that needs a reinit, and its agent must name that command.
+// checkAllIdle checks that waits without a deadline end with their cause (C12).
 func (w *World) checkAllIdle() {
 	for _, n := range w.nodes {
-		a := n.agent
-		if a == nil || w.clock.Now.Sub(a.lastIdleAt) < finalIdleWindow {
-			continue
-		}
-		if d := a.machine.Brief().Reason; !n.isLeftToOperator {
+		if a := n.agent; a != nil && w.clock.Now.Sub(a.lastIdleAt) >= finalIdleWindow {
+			d := a.machine.Brief().Reason
 			w.violate("%s still waits three minutes after the last fault: %s: %s", n.name, d.Rule, d.Text)
 		}
 	}

@@ -59,12 +59,14 @@ type World struct {
 	clients
 	leadership
 	hold         hold
+	operator     operator
+	quorum       quorum // of an embedded store
 	exempted     map[exemption]bool
 	baseBackup   *pgmodel.Copy // the last one; nil if none
 	replacedDisk *node         // its data were replaced, and have not caught up; nil if none
 
 	steps, storeOps, guardsFired int
-	resets                       int
+	resets, remedies             int
 	instant                      time.Time // the instant that stepsInInstant counts
 	stepsInInstant               int
 	second                       int64 // the second that stepsInSecond counts
@@ -97,6 +99,8 @@ var epoch = simclock.Epoch
 func newWorld(o Options) *World {
 	w := &World{opts: o, rng: rand.New(rand.NewPCG(o.Seed, 0x7461_6e69_7374)), ruleCounts: map[ha.RuleID]uint64{}}
 	w.clock.Now, w.exempted = epoch, map[exemption]bool{}
+	w.operator = operator{rng: rand.New(rand.NewPCG(o.Seed, 0x6f70)), attempts: map[string]int{}}
+	w.isEmbedded = o.Profile == embedded
 	w.servers = pgmodel.Set{MaxConnections: 100, Unswept: o.Mutant.Guard == NoSweep, Broken: w.violate}
 	w.config, w.lastConfig = []byte(o.Config), []byte(o.Config)
 	w.promotedAt = map[postgres.Position]time.Time{}

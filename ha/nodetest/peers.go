@@ -104,6 +104,7 @@ func peerAnswer(name string, node ha.Asker, o postgres.Observation) ha.PeerAnswe
 		Says:           status.Reason.Text,
 		GaveUp:         status.GaveUp,
 		GaveUpKind:     status.GaveUpKind,
+		Awaits:         status.Awaits,
 		Leads:          status.Leads(node.Now()),
 		Unswept:        status.Unswept,
 		Leaving:        status.ShuttingDown,

@@ -142,7 +142,7 @@ func (i *Instance) skipArchive(ctx context.Context, t postgres.Task) error {
 	case err != nil:
 		return err
 	case out.Lineage.Gone:
-		return fmt.Errorf("%s no longer has the WAL from %s on, so the archive is needed", t.Upstream.Name, t.End)
+		return fmt.Errorf("%s %w from %s on, so the archive is needed", t.Upstream.Name, postgres.ErrWALGone, t.End)
 	default:
 		return i.endRestoresUntilStreaming(ctx, r, out.Lineage.Timeline)
 	}

@@ -54,6 +54,7 @@ type Server struct {
 	inRecovery  bool
 	target      postgres.Timeline // the recovery target timeline
 	closed      bool
+	primaryLost bool // see postgres.Task.PrimaryLost
 	isHeld      bool // a restarted crashed primary that serves standbys, but no clients yet
 	stopping    bool // clients are disconnected
 	ready       bool
@@ -131,11 +132,11 @@ func (s *Server) StreamsFrom(up *Server) bool { return s.streaming && s.upstream
 // settings.
 func (s *Server) ReplayPaused() bool { return s.limits.paused }
 
-// Unserved reports whether the server is a new copy that follows up, and lacks WAL or a history
-// file that up does not have: it has to be reinitialized.
+// Unserved reports whether the server follows up, and lacks WAL or a history file that up does not
+// have. It has to be reinitialized, because it is a new copy or its archive hangs.
 func (s *Server) Unserved(up *Server) bool {
 	isNew := s.onConsistent != nil || s.replaced != nil
-	return isNew && s.upstream == up.host.Name() &&
+	return (isNew || s.Faults.HungArchive) && s.upstream == up.host.Name() &&
 		(!up.hasWALFrom(s.walEnd()) || s.needsRemovedWAL(up, postgres.Task{Timeline: s.tl, End: s.walEnd()}))
 }
 

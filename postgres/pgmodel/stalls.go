@@ -3,6 +3,7 @@ package pgmodel
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -59,7 +60,7 @@ func (j *Job) skipArchive() {
 		}
 		_, err := up.lineage()
 		if err == nil && j.s.needsRemovedWAL(up, j.task) {
-			err = errors.New("the upstream no longer has the WAL")
+			err = fmt.Errorf("the upstream %w", postgres.ErrWALGone)
 		}
 		if err == nil {
 			j.s.recovery.archiveSkippedAt = j.s.host.Now()

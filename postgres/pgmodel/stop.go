@@ -45,6 +45,7 @@ func (j *Job) stop() {
 			}
 		})
 	}
+	s.primaryLost = j.task.PrimaryLost
 	j.signal(pid)
 }
 

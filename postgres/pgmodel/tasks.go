@@ -196,6 +196,7 @@ func (j *Job) start() {
 		return
 	}
 	s.Sweep()
+	s.primaryLost = false
 	j.checkArchiveAttempted(j.task.Upstream != nil, "started as a standby")
 	s.isHeld = j.task.Closed || j.task.Synchronous && s.sync.written == ""
 	err := s.start(j.task.AsPrimary, j.task.Upstream, j.task.Newest)
@@ -306,8 +307,15 @@ func (j *Job) completePromotion(pid int) {
 	j.done(postgres.Outcome{})
 }
 
+// connectTimeout is how long a connection to a host without power takes to fail.
+const connectTimeout = 5 * time.Second
+
 func (j *Job) lineage() {
-	j.after(2*time.Millisecond, 30*time.Millisecond, func() {
+	var silence time.Duration
+	if up := j.source(); up != nil && up.links.poweredOff {
+		silence = connectTimeout
+	}
+	j.after(silence+2*time.Millisecond, silence+30*time.Millisecond, func() {
 		up := j.source()
 		if up == nil {
 			j.fail(errors.New("no route to the leader"))

@@ -110,6 +110,7 @@ type peerStatus struct {
 	Unswept        bool   `json:"tanist_unswept"`
 	Leaving        bool   `json:"tanist_leaving"`
 	NoStore        bool   `json:"tanist_no_store"`
+	Awaits         string `json:"tanist_awaits"`
 	FailsafeActive bool   `json:"failsafe_mode_is_active"`
 	Patroni        struct {
 		Scope string `json:"scope"`
@@ -157,6 +158,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		Unswept:        s.Unswept,
 		Leaving:        s.Leaving,
 		NoStore:        s.NoStore,
+		Awaits:         s.Awaits,
 		LogicalSlots:   s.LogicalSlots,
 		FailsafeActive: s.FailsafeActive,
 		Says:           s.Reason,

@@ -130,6 +130,12 @@ func TestPollReadsAnswers(t *testing.T) {
 				Leaving: true, NoStore: true,
 			},
 		},
+		"waiting for the commits of another member": {
+			`{"role":"replica","xlog":{"received_location":96},"tanist_wal":"exact","tanist_awaits":"n"}`,
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", InRecovery: true, Position: postgres.Position{LSN: 96}, Awaits: "n",
+			},
+		},
 		"leader whose server was stopped": {
 			`{"state":"stopped","role":"demoted","patroni":{"version":"4.1.4","scope":"demo","name":"m"},"tanist":"0.1.0","tanist_leads":true}`,
 			ha.PeerAnswer{

@@ -42,6 +42,16 @@ func dataFindings(v *state.View) (all []finding.Finding) {
 	return all
 }
 
+// reinitFindings repeat a rule's advice to reinitialize this standby. Other decisions come in
+// between, such as a comparison with the leader's WAL, so the advice counts for two loops.
+func reinitFindings(now time.Time, v *state.View) []finding.Finding {
+	advice := &v.Internal.Reinit
+	if advice.Text == "" || !v.HasData() || v.OtherLeader() == nil || now.Sub(advice.At) > 2*v.Settings.LoopWait {
+		return nil
+	}
+	return []finding.Finding{finding.New(finding.ReinitNeeded, v.Self.Name, v.Self.Name+" receives no WAL: "+advice.Text)}
+}
+
 // failedUpgradePeriod is how long the failure of an upgrade is reported.
 const failedUpgradePeriod = time.Hour
 

@@ -17,7 +17,7 @@ func Findings(now time.Time, v *state.View) []finding.Finding {
 	return slices.Concat(
 		causes(v).Findings(v.Self.Name), healthFindings(v), settingsFindings(v), nodeFindings(now, v),
 		watchdogFindings(now, v), pauseFindings(now, v), SlotFindings(v), syncFindings(v), standbyFindings(v),
-		upgradeFindings(v), failedUpgradeFindings(now, v), dataFindings(v),
+		upgradeFindings(v), failedUpgradeFindings(now, v), dataFindings(v), reinitFindings(now, v),
 	)
 }
 

@@ -143,6 +143,8 @@ func assessRival(now time.Time, v *state.View, r *race, m *dcs.Member) {
 	}
 	switch end := precedenceEnd(now, v, m.Name, r.self); {
 	case !end.IsZero() && !v.Before(now, end):
+	case isAhead && r.ahead != "" && end.Equal(r.aheadEnd) && comparePositions(theirs, r.aheadPosition) < 0:
+		// The furthest member is the one that has to learn that we wait for it.
 	case isAhead && (r.ahead == "" || endsNoEarlier(end, r.aheadEnd)):
 		r.ahead, r.aheadPosition, r.aheadEnd = m.Name, theirs, end
 	case !isAhead && (r.tied == "" || endsNoEarlier(end, r.tiedEnd)):
@@ -205,7 +207,7 @@ func exactPositionDeadline(now time.Time, v *state.View, name string) time.Time 
 		return time.Time{}
 	case catchingUp && mayLackWAL(v) && (last == "" || last == name) && a.GaveUpKind != nodeapi.GaveUpStartTimeout:
 		return since.Add(max(v.LongestTTL(now), v.Settings.PrimaryStartTimeout))
-	case catchingUp || mayLackWAL(v):
+	case catchingUp || mayLackWAL(v), a.State == dcs.StateStopped && !a.NoStore: // its agent is going to start it
 		return since.Add(v.LongestTTL(now))
 	}
 	return since.Add(state.StoppedServerGrace)

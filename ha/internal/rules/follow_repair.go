@@ -139,10 +139,10 @@ func followStopToRewind(now time.Time, v *state.View) Verdict {
 	if rewind, clone := canRepair(now, v, d); !rewind && !clone {
 		if failed := rewindProblem(v); failed != "" || state.IsForked(v) {
 			return wait("this standby diverged from the leader and cannot stream: %s%s; run: %s",
-				d.Reason, failed, reinitCommand(v))
+				d.Reason, failed, reinitCommand(v)).advisingReinit()
 		}
 		return wait("this standby diverged from the leader and cannot stream: %s; set use_pg_rewind, or run: %s",
-			d.Reason, reinitCommand(v))
+			d.Reason, reinitCommand(v)).advisingReinit()
 	}
 	return act("diverged from the leader: "+d.Reason, fastStop(now, v, state.WhyRejoin))
 }
@@ -257,7 +257,7 @@ func followIncomplete(now time.Time, v *state.View) Verdict {
 			d.Reason)
 	}
 	return wait("this standby has never reached consistency, and has diverged from the leader: %s; run: %s",
-		d.Reason, reinitCommand(v))
+		d.Reason, reinitCommand(v)).advisingReinit()
 }
 
 // rewindProblem says why the last rewind failed, as a suffix for a reason.

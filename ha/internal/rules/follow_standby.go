@@ -33,7 +33,8 @@ func followStart(now time.Time, v *state.View) Verdict {
 	}
 	if refusesTimelineHistory(v) && v.Local.StartFailed.After(v.Rejoin.Since) {
 		return wait("PostgreSQL cannot start on this data directory while %s is the leader: %s%s; run: %s",
-			v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinitCommand(v)).asFailure()
+			v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinitCommand(v)).
+			asFailure().advisingReinit()
 	}
 	if d := Duty(v); d.Upstream == nil {
 		return act("starting as a secondary without an upstream: "+d.Why+rewindProblem(v),
@@ -246,10 +247,13 @@ func followArchiveHangs(now time.Time, v *state.View) Verdict {
 // standby is reinitialized only if the leader no longer has the next WAL segment, and
 // remove_data_directory_on_diverged_timelines allows it.
 func followStuck(now time.Time, v *state.View) Verdict {
-	switch {
+	switch skip := v.LastResult(postgres.TaskSkipArchive); {
+	case v.Ailment(postgres.RestoreHangs) != nil && skip != nil && skip.Fault.Is(state.FaultWALGone):
+		return waitAndObserve(now, v, time.Second, "restore_command hangs, and the upstream no longer has the WAL "+
+			"that this standby needs; repair the archive, or run: "+reinitCommand(v)).advisingReinit()
 	case v.IsStandby() && v.LeaderLacksNeededWAL() && !v.Settings.Postgres.RemoveOnDiverged:
 		return waitAndObserve(now, v, time.Second,
-			"the leader no longer has the WAL that this standby needs; run: "+reinitCommand(v))
+			"the leader no longer has the WAL that this standby needs; run: "+reinitCommand(v)).advisingReinit()
 	case v.IsStandby() && v.LeaderLacksNeededWAL() && v.Rejoin.Lineage != nil:
 		// The wipe needs the leader's answer. Without one, the server would only start again.
 		return act("the leader no longer has the WAL that this standby needs: stopping the server to reinitialize it",
@@ -268,7 +272,7 @@ func followStuck(now time.Time, v *state.View) Verdict {
 			"this standby does not stream, and waits for the archive"+stallAdvice(v))
 	case v.Rejoin.Restarts >= 2:
 		return waitAndObserve(now, v, time.Second,
-			"this standby does not stream, and two restarts did not help"+stallAdvice(v))
+			"this standby does not stream, and two restarts did not help"+stallAdvice(v)).advisingReinit()
 	case !awaitsWAL(v):
 		return pass("the standby is not waiting for WAL right now")
 	}

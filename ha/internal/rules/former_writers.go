@@ -156,12 +156,25 @@ func lastLeader(now time.Time, v *state.View) formerWriters {
 	case lost != "":
 		return knownMember(v, lost)
 	case isHandoverComplete(now, v):
-	case l.Unseen || l.LastName == "":
-		return unknownLeader
+	case l.Unseen || l.LastName == "": // as after a reboot
+		return lastLeaderInStatus(v)
 	case !l.Ended && l.LastName != v.Self.Name:
 		return formerWriters{l.LastName: l.Last}
 	}
 	return nil
+}
+
+// lastLeaderInStatus is lastLeader for a node that has not seen the last leader key. The member
+// that wrote /status was the last leader if nobody has reserved a timeline since.
+func lastLeaderInStatus(v *state.View) formerWriters {
+	switch c := &v.Store.Cluster; {
+	case v.StoreChanged() || c.Status.Timeline != c.Reserved.Timeline || c.Status.Leader == "":
+		return unknownLeader
+	case c.Status.Leader == v.Self.Name:
+		return nil
+	default:
+		return formerWriters{c.Status.Leader: c.Member(c.Status.Leader)}
+	}
 }
 
 // knownMember returns a member as this store shows it, or else as it was last seen.

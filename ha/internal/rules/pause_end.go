@@ -2,7 +2,6 @@ package rules
 
 import (
 	"bytes"
-	"maps"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -65,18 +64,5 @@ func withoutPause(config []byte) []byte {
 // pausedLeader is the member that may still accept writes when maintenance mode has reached its end
 // time without a leader.
 func pausedLeader(now time.Time, v *state.View) writers {
-	w := writers{members: lastLeader(now, v), since: latest(v.Vacancy.Since, v.Settings.PausedUntil)}
-	if last := leaderInStatus(v); last != "" && maps.Equal(w.members, unknownLeader) { // as after a reboot of all hosts
-		w.members = formerWriters{last: v.Store.Cluster.Member(last)}
-		delete(w.members, v.Self.Name)
-	}
-	return w
-}
-
-// leaderInStatus names the member that wrote /status, if nobody has acquired the leader key since.
-func leaderInStatus(v *state.View) string {
-	if c := &v.Store.Cluster; !v.StoreChanged() && c.Status.Timeline == c.Reserved.Timeline {
-		return c.Status.Leader
-	}
-	return ""
+	return writers{members: lastLeader(now, v), since: latest(v.Vacancy.Since, v.Settings.PausedUntil)}
 }

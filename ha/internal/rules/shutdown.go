@@ -15,6 +15,7 @@ var shutdownRules = []Rule{
 	{"shutdown.leave", evenPaused, shutdownLeave},
 	{"shutdown.cancel", unlessPaused, shutdownCancel},
 	{"shutdown.prepare", unlessPaused, shutdownPrepare},
+	{"shutdown.ask-primary", unlessPaused, shutdownAskPrimary},
 	{"shutdown.stop", unlessPaused, shutdownStop},
 	{"shutdown.release", unlessPaused, shutdownRelease},
 	{"shutdown.publish", unlessPaused, shutdownPublish},
@@ -130,6 +131,18 @@ func awaitSuccessorReplay(now time.Time, v *state.View, name string, since time.
 	return pass("the successor has little WAL to replay, or the wait has timed out")
 }
 
+// shutdownAskPrimary checks that the primary still responds before an asynchronous standby with an
+// embedded DCS is stopped. If it does not, the stop records that, and the next agent takes part in
+// an election without waiting for that primary.
+func shutdownAskPrimary(now time.Time, v *state.View) Verdict {
+	m := lastPrimary(v)
+	if !checksPrimaryAtShutdown(v) || m == nil || hasAnswer(v, m.Name, v.Shutdown) {
+		return pass("the next agent need not know whether the primary is alive, or it was asked")
+	}
+	return act("shutting down: checking that "+m.Name+", the primary, still responds",
+		ask(now, v, m, v.Shutdown, anyAge)...)
+}
+
 // shutdownStop stops the server.
 func shutdownStop(now time.Time, v *state.View) Verdict {
 	if !v.Local.Known || observedBeforeTask(v) {
@@ -145,7 +158,9 @@ func shutdownStop(now time.Time, v *state.View) Verdict {
 	if c := &v.Internal.Checkpoint; c.Action.BeforeStop && c.Fault != nil { // no warning: systemd may stop it too
 		why += "; the checkpoint before the stop failed: " + c.Fault.Text
 	}
-	return act(why, state.RunTask{Task: withDrain(v, handOverStop(now, v, "")), Why: state.WhyShutdown})
+	stop := withDrain(v, handOverStop(now, v, ""))
+	stop.PrimaryLost = isPrimaryLost(v)
+	return act(why, state.RunTask{Task: stop, Why: state.WhyShutdown})
 }
 
 // shutdownRelease gives up a leader key that is still ours although the server is down.

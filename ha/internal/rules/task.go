@@ -21,10 +21,11 @@ func taskApplies(_ time.Time, v *state.View) (bool, string) {
 	return v.Task != nil, "no task runs on the server"
 }
 
-// taskPointless cancels work that is no longer useful: a clone or rewind whose source is gone while
-// another member is the leader, the clone of a standby leader when a member with data has to take
-// over, a start before a rewind that takes ten minutes, and a leader's start that exceeds
-// primary_start_timeout while another member could take over.
+// taskPointless cancels work that is no longer useful: work that keeps the server out of an
+// election, a clone or rewind whose source is gone while another member is the leader, the clone of
+// a standby leader when a member with data has to take over, a start before a rewind that takes ten
+// minutes, and a leader's start that exceeds primary_start_timeout while another member could take
+// over.
 func taskPointless(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
@@ -32,6 +33,9 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 		return pass("the task is ending")
 	case t.Task.Kind == postgres.TaskArchive && v.LeaderName() == "":
 		return act("there is no leader, and this node may be needed: postponing the archiving",
+			state.CancelTask{Task: t.ID, Cause: "there is no leader"})
+	case t.Task.Kind == postgres.TaskLineage && v.IsVacant() && v.AcceptedLeader() == nil && !v.Settings.StandbyCluster:
+		return act("there is no leader, and this node may be needed: cancelling the comparison with the last leader",
 			state.CancelTask{Task: t.ID, Cause: "there is no leader"})
 	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archiveTimeout)):
 		return act(state.ArchiveTooSlow+": this member rejoins without archiving it",
@@ -144,8 +148,12 @@ func taskRunning(now time.Time, v *state.View) Verdict {
 		if v.Before(now, end) {
 			return wait("start in progress")
 		}
-		return wait("start in progress: this standby has not replayed enough WAL to reach consistency; if "+
+		d := wait("start in progress: this standby has not replayed enough WAL to reach consistency; if "+
 			"PostgreSQL's own log says that a WAL segment has been removed, run: %s", reinitCommand(v))
+		if v.Before(now, t.Since.Add(time.Minute)) { // a sound start may take that long
+			return d
+		}
+		return d.advisingReinit()
 	}
 	return wait("%s in progress", t.Task.Kind)
 }

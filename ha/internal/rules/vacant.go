@@ -56,17 +56,28 @@ func vacantRestored(now time.Time, v *state.View) Verdict {
 const handedOverGrace = 5 * time.Second
 
 // vacantHandedOver gives another member time to acquire the leader key that this node has just
-// released.
+// released. The wait ends after a second if no member is about to: none is eligible, or they are
+// waiting for this node's commits. It never lasts more than half of W, which is how long they wait.
 func vacantHandedOver(now time.Time, v *state.View) Verdict {
-	end := v.Vacancy.Since.Add(handedOverGrace)
+	const why = "this node has released the leader key: waiting for the new leader"
+	end := v.Vacancy.Since.Add(min(handedOverGrace, v.LongestTTL(now)/2))
+	pollFrom := v.Vacancy.Since.Add(successorHeadStart)
 	// This server is ahead of the standby, so it would win again if it ran.
 	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp {
-		end = end.Add(v.LongestTTL(now))
+		end = v.Vacancy.Since.Add(handedOverGrace + v.LongestTTL(now))
+		pollFrom = end
 	}
-	if !v.Lease.Internal.Released || v.Vacancy.LastName != v.Self.Name || !v.Before(now, end) {
+	switch {
+	case !v.Lease.Internal.Released || v.Vacancy.LastName != v.Self.Name || !v.Before(now, end):
 		return pass("we have not just handed over")
+	case v.Before(now, pollFrom):
+		return wait(why).until(end)
 	}
-	return wait("this node has released the leader key: waiting for the new leader").until(end)
+	name, isKnown, polls := memberAboutToLead(now, v, pollFrom)
+	if isKnown && name == "" {
+		return pass("no other member is about to take over")
+	}
+	return act(why, polls...).until(end).yieldingTo(name)
 }
 
 // vacantUpgraded acquires the leader key before starting the server, if an operator has adopted

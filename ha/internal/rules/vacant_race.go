@@ -126,12 +126,30 @@ func vacantBehind(now time.Time, v *state.View) Verdict {
 		return pass("no eligible member is ahead, or it has not taken over and an operator named this node as the " +
 			"candidate")
 	}
-	d := r.waitFor("Wal position of %s is ahead of my wal position: it has %s, this node %s",
-		r.ahead, r.aheadPosition, r.self)
+	d := r.waitFor("Wal position of %s is ahead of my wal position: it has %s, this node %s%s",
+		r.ahead, r.aheadPosition, r.self, whyAheadMemberWaits(v, &r)).awaitingCommitsOf(r.ahead)
 	if isFailoverCandidate(now, v) {
 		return d.until(earliest(end, r.aheadEnd))
 	}
 	return d.until(r.aheadEnd)
+}
+
+// whyAheadMemberWaits ends the sentence of vacant.behind if the member that is ahead will not take
+// over by itself. It names a command only if that member's own message does not name a better one.
+func whyAheadMemberWaits(v *state.View, r *race) string {
+	c, limit := &v.Store.Cluster, v.Settings.MaximumLagOnFailover
+	switch awaited := v.Peers[r.ahead].Answer.Awaits; {
+	case !r.aheadEnd.IsZero():
+	case c.Member(r.ahead) == nil:
+		return ", but it is not registered in the DCS" +
+			failoverHint(v, "if "+r.ahead+" cannot reach the DCS again", "its additional commits")
+	case lagOf(c, r.aheadPosition) > limit && lagBehindLastLeader(v) <= limit:
+		return ", but its timeline is missing too many commits of the last leader" +
+			failoverHint(v, "to keep those commits", "the commits on the timeline of "+r.ahead)
+	case awaited != "" && c.Member(awaited) == nil:
+		return ", and it is waiting for " + awaited
+	}
+	return ""
 }
 
 // vacantAsynchronous excludes a node from the election if it may be missing commits that the leader
@@ -183,10 +201,11 @@ func vacantPriority(now time.Time, v *state.View) Verdict {
 		return pass("an operator named this node as the candidate, or both lag too far")
 	}
 	if site := v.Store.Cluster.Status.CurrentSite; site != "" && r.tiedSite == site && v.Settings.Site != site {
-		return r.waitFor("%s has as much WAL and is in the last leader's site, %s", r.tied, site).until(r.tiedEnd)
+		return r.waitFor("%s has as much WAL and is in the last leader's site, %s", r.tied, site).
+			until(r.tiedEnd).yieldingTo(r.tied)
 	}
 	line := report.PriorityLine(r.tied, r.tiedPriority, v.Settings.Tags.FailoverPriority)
-	return r.waitFor("%s", line).until(r.tiedEnd)
+	return r.waitFor("%s", line).until(r.tiedEnd).yieldingTo(r.tied)
 }
 
 // vacantListedFirst lets a member of /failsafe with as much WAL go before a node that is not
@@ -208,7 +227,7 @@ func vacantListedFirst(now time.Time, v *state.View) Verdict {
 		}
 		if end := p.Steady.Add(v.LongestTTL(now)); v.Before(now, end) {
 			return wait("this node is not in /failsafe: %s is listed there, has as much WAL, and goes first",
-				name).until(end)
+				name).until(end).yieldingTo(name)
 		}
 	}
 	return pass("no member of /failsafe with as much WAL is about to take over")
@@ -223,8 +242,14 @@ func vacantTimeline(now time.Time, v *state.View) Verdict {
 	if v.Settings.StandbyCluster || self.Timeline >= newest || self.Timeline == 0 {
 		return pass("no newer timeline is known")
 	}
-	if v.IsPrimary() || v.Settings.CheckTimeline {
-		return wait("our timeline %d is older than the cluster's, %d", self.Timeline, newest)
+	const why = "our timeline %d is older than the cluster's, %d%s"
+	switch {
+	case v.IsPrimary():
+		return wait(why, self.Timeline, newest, "")
+	case v.Settings.CheckTimeline:
+		return wait(why, self.Timeline, newest, " (hint: if no member on that timeline can come back, "+
+			"tanistctl edit-config "+v.Self.Scope+" -s check_timeline=false lets this node take over, and the commits "+
+			"on that timeline are lost)")
 	}
 	return pass("our timeline is older than the cluster's, but check_timeline is off")
 }
@@ -238,8 +263,8 @@ func vacantLagging(now time.Time, v *state.View) Verdict {
 	if mayLag || lagBehindLastLeader(v) <= v.Settings.MaximumLagOnFailover {
 		return pass("we are not too far behind the leader's last known position")
 	}
-	return wait("this node is %d bytes behind the last leader, more than maximum_lag_on_failover",
-		lagBehindLastLeader(v))
+	return wait("this node is %d bytes behind the last leader, more than maximum_lag_on_failover%s",
+		lagBehindLastLeader(v), failoverHint(v, "if no member with that WAL can come back", "the commits in it"))
 }
 
 // vacantUndecided waits for an eligible member that may be ahead, but whose server is still
@@ -258,7 +283,7 @@ func vacantUndecided(now time.Time, v *state.View) Verdict {
 	if name := failsafeMemberWithoutPosition(v); name != "" {
 		return r.waitFor("this node is not in /failsafe, and %s has not reported its WAL position (if its server "+
 			"cannot start: tanistctl failover --candidate %s promotes this node, and may lose commits)",
-			name, v.Self.Name)
+			name, v.Self.Name).awaitingCommitsOf(name)
 	}
 	if r.undecided == "" {
 		return pass("no member that is eligible for promotion is about to report its position")
@@ -267,7 +292,8 @@ func vacantUndecided(now time.Time, v *state.View) Verdict {
 	if a := v.Peers[r.undecided].Answer; a.Position.LSN == 0 {
 		what = fmt.Sprintf("has no WAL position yet (%s)", a.State)
 	}
-	return r.waitFor("%s %s, and may be ahead: waiting for it", r.undecided, what).until(r.undecidedEnd)
+	return r.waitFor("%s %s, and may be ahead: waiting for it", r.undecided, what).
+		until(r.undecidedEnd).awaitingCommitsOf(r.undecided)
 }
 
 // vacantAcquire asks for the leader key.

@@ -42,11 +42,11 @@ func vacantHeir(now time.Time, v *state.View) Verdict {
 	if last == nil || last.Data.TanistHeir == "" || last.Data.TanistHeir == v.Self.Name || !v.Before(now, end) {
 		return pass("the key was not released for another member, or was released a while ago")
 	}
-	return wait("%s has handed over to %s", last.Name, last.Data.TanistHeir).until(end)
+	return wait("%s has handed over to %s", last.Name, last.Data.TanistHeir).until(end).yieldingTo(last.Data.TanistHeir)
 }
 
 // vacantCandidateNamed lets the candidate of a switchover or failover go first, as long as it
-// responds as a standby that is eligible for promotion.
+// responds as a standby that is eligible for promotion, and is not waiting for this node.
 func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
 	if f == nil || f.Candidate == "" || f.Candidate == v.Self.Name ||
@@ -68,8 +68,9 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 		return pass("the named candidate " + f.Candidate + " is unreachable or is not a standby")
 	case asked && v.Candidate(m, &p.Answer).Barred() != "":
 		return pass("the named candidate " + f.Candidate + " " + v.Candidate(m, &p.Answer).Barred())
-	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0 && !switchesStandbyLeader(v):
-		// Its leader died before the switchover. Losing no rows matters more than the request.
+	case asked && comparePositions(p.Answer.Position, self) < 0 && !switchesStandbyLeader(v) &&
+		(f.Leader != "" || awaitsThisNode(v, f.Candidate)):
+		// Its leader died before the handover. Losing no rows matters more than the request.
 		return pass("the named candidate " + f.Candidate + " is behind this node")
 	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate &&
 		v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
@@ -79,7 +80,7 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 			return act("is the named candidate "+f.Candidate+" eligible for promotion?", polls...)
 		}
 	}
-	return wait("waiting for %s, the named candidate", f.Candidate).until(end)
+	return wait("waiting for %s, the named candidate", f.Candidate).until(end).yieldingTo(f.Candidate)
 }
 
 // vacantHandedToUs acquires a leader key that the last leader released for this node. That leader
@@ -92,14 +93,14 @@ func vacantHandedToUs(now time.Time, v *state.View) Verdict {
 }
 
 // vacantStoppedFirst applies to asynchronous clusters with an embedded DCS, after this node was
-// shut down cleanly. If that took the quorum away, the primary accepted more writes and could not
-// publish its position, so the lag of this node is unknown. The node waits without a time limit
-// until the last primary reports a position within maximum_lag_on_failover, or until an operator
-// names this node in a failover (safety 3.11).
+// shut down cleanly while the primary was running. If that took the quorum away, the primary
+// accepted more writes and could not publish its position, so the lag of this node is unknown. The
+// node waits without a time limit until the last primary reports a position within
+// maximum_lag_on_failover, or until an operator names this node in a failover (safety 3.11).
 func vacantStoppedFirst(now time.Time, v *state.View) Verdict {
 	last := cmp.Or(v.Vacancy.LastName, v.Store.Cluster.Status.Leader)
 	switch {
-	case !v.Internal.MissedWAL.IsPossible || last == "" || last == v.Self.Name:
+	case !mayHaveMissedWAL(v) || last == "" || last == v.Self.Name:
 		return pass("this node was not shut down before the last primary")
 	case v.SyncKey().Leader != "" || v.Settings.StandbyCluster:
 		return pass("no asynchronous commit is at stake")
@@ -120,14 +121,13 @@ func vacantStoppedFirst(now time.Time, v *state.View) Verdict {
 	if polls := ask(now, v, m, v.Vacancy.Since, maxAwaitedAge); len(polls) > 0 {
 		return act("asking "+last+", the last primary, for its WAL position", polls...)
 	}
-	const hint = "(hint: if %[1]s cannot come back, tanistctl failover --candidate %[2]s promotes this node, " +
-		"and those commits are lost)"
+	why := "this node was shut down while %[1]s was the primary: waiting for %[1]s, which may have accepted more " +
+		"commits%[2]s"
 	if isKnown {
-		return wait("%[1]s, the last primary, is ahead by more than maximum_lag_on_failover: "+
-			"waiting for it, as it has commits that this node is missing "+hint, last, v.Self.Name)
+		why = "%[1]s, the last primary, is ahead by more than maximum_lag_on_failover: waiting for it, as it has " +
+			"commits that this node is missing%[2]s"
 	}
-	return wait("this node was shut down while %[1]s was the primary: "+
-		"waiting for %[1]s, which may have accepted more commits "+hint, last, v.Self.Name)
+	return wait(why, last, failoverHint(v, "if "+last+" cannot come back", "those commits")).awaitingCommitsOf(last)
 }
 
 // hasLeftWithPublishedEnd reports whether a former leader could still reach the DCS when it shut
@@ -167,7 +167,7 @@ func vacantNewcomer(now time.Time, v *state.View) Verdict {
 func vacantLeftBehind(now time.Time, v *state.View) Verdict {
 	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
 	switch {
-	case !v.Vacancy.Ended || lagBehindLastLeader(v) <= 0:
+	case !v.Vacancy.Ended || last == v.Self.Name || lagBehindLastLeader(v) <= 0:
 		return pass("this node is not behind a leader whose agent was stopped")
 	case v.Store.Cluster.Member(last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
 		return pass(last + " has not come back")
@@ -175,5 +175,5 @@ func vacantLeftBehind(now time.Time, v *state.View) Verdict {
 	why := fmt.Sprintf("%s has shut down with %d bytes of WAL that this node has not received: waiting for it to "+
 		"come back",
 		last, lagBehindLastLeader(v))
-	return waitAndObserve(now, v, time.Second, why).until(end)
+	return waitAndObserve(now, v, time.Second, why).until(end).awaitingCommitsOf(last)
 }

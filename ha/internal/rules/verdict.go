@@ -22,6 +22,9 @@ type Verdict struct {
 	// Until is the latest end of this wait (safety section 15). It is zero if this is not a wait,
 	// or if only another actor can end it.
 	Until time.Time
+
+	yield         state.Yield // see yield.go
+	advisesReinit bool
 }
 
 // pass says that the rule does not apply, and why.

@@ -11,6 +11,7 @@ const (
 	FaultSessionLost FaultKind = "session lost" // the session is lost, and its keys with it
 	FaultRefused     FaultKind = "refused"      // a command of the user forbids it; nothing was done
 	FaultOutOfFiles  FaultKind = "out of files" // the process had no file descriptor left
+	FaultWALGone     FaultKind = "WAL gone"     // the upstream has removed WAL that the task needs
 	FaultOther       FaultKind = "error"
 )
 

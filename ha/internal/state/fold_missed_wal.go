@@ -7,10 +7,12 @@ package state
 // MissedWAL tracks whether the last leader may have written WAL that neither this member nor the
 // DCS knows about.
 type MissedWAL struct {
-	IsChecked  bool   `json:",omitempty"` // the data directory was observed since the agent started
-	IsPossible bool   `json:",omitempty"` // it was shut down cleanly, and no leader was active since
-	IsRead     bool   `json:",omitempty"` // Optime is set
-	Optime     uint64 `json:",omitempty"` // the position in /status when IsPossible was set
+	IsChecked  bool `json:",omitempty"` // the data directory was observed since the agent started
+	IsPossible bool `json:",omitempty"` // it was shut down cleanly, and no leader was active since
+	// WasPrimaryLost means that its primary no longer responded when it was shut down.
+	WasPrimaryLost bool   `json:",omitempty"`
+	IsRead         bool   `json:",omitempty"` // Optime is set
+	Optime         uint64 `json:",omitempty"` // the position in /status when IsPossible was set
 }
 
 // foldMissedWAL sets IsPossible when the agent starts, and clears it at the first sign of an active
@@ -19,6 +21,7 @@ func foldMissedWAL(v *View) {
 	m := &v.Internal.MissedWAL
 	if v.Self.EmbeddedStore && !m.IsChecked && v.HasData() {
 		m.IsChecked, m.IsPossible = true, !v.IsRunning() && v.ShutDownCleanly()
+		m.WasPrimaryLost = v.Local.Obs.PrimaryLost
 	}
 	if !m.IsPossible || !v.Store.Known {
 		return

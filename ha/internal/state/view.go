@@ -123,6 +123,9 @@ type ViewInternal struct {
 	Outside OutsideMember `json:",omitzero"`
 	// MissedWAL is whether the last leader may have written on after this member was shut down.
 	MissedWAL MissedWAL `json:",omitzero"`
+	// Yield is the member that this node last let go first in an election.
+	Yield  Yield        `json:",omitzero"`
+	Reinit ReinitAdvice `json:",omitzero"`
 	// Upgrade is our part in the last major upgrade that was requested.
 	Upgrade UpgradeView `json:",omitzero"`
 	// WasMember means that the agent found a cached dynamic configuration when it started, so its

@@ -27,8 +27,13 @@ var memberEntries = []Entry{{
 	Follows: []Link{{SameMember, []string{
 		"log-gone", "replication-login-fails", "restore-fails", "restore-hangs", "archive-forked",
 		"former-data", "data-unusable", "copy-failed", "disk-full", "disk-fails", "disk-hangs",
-		"disk-read-only", "volume-missing", "standby-unopened",
+		"disk-read-only", "volume-missing", "standby-unopened", "reinit-needed",
 	}}},
+}, {
+	Kind: "reinit-needed", Severity: warning, Patient: true, QuotesStep: true,
+	Meaning: "A standby cannot follow the leader, and its agent cannot repair that.",
+	Remedy:  "the message names the cause, and the command that clones the member again",
+	Follows: []Link{{SameMember, []string{"log-gone", "restore-hangs"}}},
 }, {
 	Kind: "closed-after-crash", Severity: critical, Obstacle: Closed,
 	Meaning: "A primary in synchronous mode rejects client connections after a crash, because no synchronous " +

@@ -42,6 +42,16 @@ func Check(c dcs.Cluster, answers func(dcs.Member) bool) (dcs.Member, error) {
 	return c.Members[at], nil
 }
 
+// Hint says what an operator can do about an error of [Check].
+func Hint(err error) string {
+	if errors.Is(err, ErrPromoted) {
+		return "to keep the rows, run tanistctl edit-config -s standby_cluster=null first, and check that this " +
+			"member becomes the leader; to discard them, use --force"
+	}
+	return "a running agent confirms the pause within loop_wait; if the agent is permanently gone, make sure that " +
+		"its server is down and use --force"
+}
+
 // checkStandbys is Check for a standby cluster whose last leader no key names. Its next leader
 // accepts no writes. The last one may, if it was promoted, so each member must show that it is not.
 func checkStandbys(members []dcs.Member, answers func(dcs.Member) bool) (dcs.Member, error) {

@@ -87,6 +87,7 @@ var facts = map[string]fact{
 	"LoginAge":       testedBy("TestFailingSessionsAreObserved"),
 	"Older":          testedBy("TestSlowLogin"),
 	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),
+	"PrimaryLost":    testedBy("TestLostPrimaryIsRememberedUntilTheNextStart"),
 	"BootstrapPause": testedBy("TestPauseAfterFailedBootstraps"),
 	"UpgradeBegun":   testedBy("TestServersManagedByOtherTools"),
 	"Unopened":       testedBy("TestUnopenedStandby"),

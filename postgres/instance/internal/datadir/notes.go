@@ -122,3 +122,16 @@ func (d *Dir) Switched() string {
 	id, _ := os.Readlink(d.Beside(switchedSuffix)) // without it, the switch is only repeated
 	return id
 }
+
+// primaryLostNote is a file in the data directory of a standby that was stopped after its primary
+// was lost.
+const primaryLostNote = "tanist.primary-lost"
+
+// NotePrimaryLost writes that note.
+func (d *Dir) NotePrimaryLost() error { return d.Touch(primaryLostNote) }
+
+// ForgetPrimaryLost removes that note.
+func (d *Dir) ForgetPrimaryLost() error { return d.Remove(primaryLostNote) }
+
+// WasPrimaryLost reports whether that note exists.
+func (d *Dir) WasPrimaryLost() bool { return disk.Exists(d.Under(primaryLostNote)) }

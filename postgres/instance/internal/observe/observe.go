@@ -123,6 +123,7 @@ type diskFacts struct {
 
 	upgradeBegun   bool   // read only without a status
 	bootstrapPause string // read only without data
+	primaryLost    bool
 
 	knowsMembers bool
 	switched     string
@@ -155,7 +156,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	e.checkup.Begin(r != nil)
 	if r == nil {
 		o.Restored, o.Stored, o.UpgradeBegun = d.restored, d.stored, d.upgradeBegun
-		o.Unarchived = len(d.unarchived)
+		o.Unarchived, o.PrimaryLost = len(d.unarchived), d.primaryLost
 		o.Ails = slices.Concat(e.checkup.Disks(), missingVolume(d.incomplete), e.crashes.problems(time.Now()))
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.cancelRequest()
@@ -252,6 +253,7 @@ func (e *Observer) observeDisk(ctx context.Context) diskFacts {
 		e.Life.Go(func(context.Context) {
 			d := e.readDisk(ctx)
 			d.upgradeBegun = d.status == "" && e.Data.LastStartedByUpgrade() // also of a disabled directory
+			d.primaryLost = d.dataDir == postgres.DataDirReady && e.Data.WasPrimaryLost()
 			e.diskMu.Lock()
 			e.disk = nil
 			e.diskMu.Unlock()

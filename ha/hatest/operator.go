@@ -1,0 +1,180 @@
+package hatest
+
+import (
+	"context"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/report"
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// When the world shows that a person is needed (operator_needs.go), the judge plays that person. It
+// reads the findings, runs a command that they name, and the history goes on (safety 14.9).
+
+// operator is the state of that person.
+type operator struct {
+	// rng is not the world's, so that a history stays the same until the operator acts.
+	rng         *rand.Rand
+	attempts    map[string]int // commands for each need that has not gone away
+	lastRequest *dcs.Failover  // that asserts nothing, and so may be repeated
+}
+
+// maxAttempts leaves room for a command that is refused, and names a stronger one.
+const maxAttempts = 3
+
+// need is a state that only a person can end.
+type need struct {
+	why string
+	// command matches the text that tells the operator what to do.
+	command *regexp.Regexp
+	// run carries out a match of command.
+	run func(match []string)
+}
+
+// findings are those of the agent that can name a command.
+func (a *agent) findings() []finding.Finding {
+	v, last := (*state.View)(a.machine.View()), a.machine.Brief().Reason
+	if h := a.machine.History(); len(h) > 0 {
+		last = ha.Reason{Rule: h[len(h)-1].Rule, Text: h[len(h)-1].Sentence}
+	}
+	return append(report.NoWrites(a.now(), v, last, rules.IsAcceptingWrites(v)), report.Findings(a.now(), v)...)
+}
+
+// messages are all that the cluster tells an operator: its findings, and why agents have exited.
+func (w *World) messages() (all []string) {
+	for _, n := range w.nodes {
+		if n.agent != nil {
+			all = append(all, report.Sentences(n.agent.findings())...)
+		}
+		all = append(all, n.exitProblem)
+	}
+	return all
+}
+
+// callOperator runs one of the commands that the cluster names for a need. Each of them must work,
+// so the choice is random.
+func (w *World) callOperator(x *need) {
+	op := &w.operator
+	named := x.command.FindAllStringSubmatch(strings.Join(w.messages(), "\n"), -1)
+	op.attempts[x.why]++
+	switch {
+	case len(named) == 0:
+		w.violate("%s, and no finding names a command for that: %s", x.why, w.describeNodes())
+	case op.attempts[x.why] > maxAttempts:
+		w.violate("%s, and the commands that the findings name do not help: %s", x.why, w.describeNodes())
+	default:
+		match := named[op.rng.IntN(len(named))]
+		w.logf("operator: %s; runs: %s", x.why, match[0])
+		w.remedies++
+		w.markAllFaulted()
+		x.run(match)
+	}
+}
+
+var electionCommand = regexp.MustCompile(`tanistctl failover --candidate (\w+)((?: --assume-stopped \w+(?:,\w+)*)*)` +
+	`|tanistctl edit-config sim -s check_timeline=false`)
+
+// electionNeed is the need for a person to choose a leader, at the cost of commits.
+func (w *World) electionNeed(why string) *need {
+	return &need{why, electionCommand, func(match []string) {
+		if match[1] == "" {
+			w.patchConfig(func(doc map[string]any) { delete(doc, "check_timeline") })
+			return
+		}
+		stopped := strings.Fields(strings.NewReplacer("--assume-stopped", "", ",", " ").Replace(match[2]))
+		for _, name := range stopped {
+			w.switchOff(w.node(name))
+		}
+		w.putFailover(dcs.Failover{Candidate: match[1], AssumeStopped: strings.Join(stopped, ",")})
+	}}
+}
+
+// switchOff makes true what the operator is about to assert with --assume-stopped.
+func (w *World) switchOff(n *node) {
+	if n != nil {
+		w.loseHost(n, time.Minute)
+	}
+}
+
+// putFailover writes an operator's request.
+func (w *World) putFailover(f dcs.Failover) {
+	prev := dcs.Version(0)
+	c, err := w.cluster()
+	if err == nil && c.Failover != nil {
+		prev = c.Failover.Version
+	}
+	if f.AssumeStopped != "" {
+		f.AssumedAt = c.Version
+	} else {
+		w.operator.lastRequest = &f
+	}
+	w.noteFailoverRequest(f)
+	_ = w.admin.PutFailover(context.Background(), prev, f)
+}
+
+// reinitNeed is the need for a new clone of a standby.
+func (w *World) reinitNeed(n *node, why string) *need {
+	command := regexp.MustCompile(`tanistctl reinit sim ` + n.memberName + `\b`)
+	return &need{n.name + " " + why, command, func([]string) { w.sendCommand(n, ha.Reinitialize{Force: true}) }}
+}
+
+// otherDatabaseNeed is the need to put the data of a member aside, which no command does for a
+// database that the cluster does not know. The agent says so when it exits.
+func (w *World) otherDatabaseNeed(n *node) *need {
+	advice := regexp.MustCompile(`node ` + n.memberName + ` belongs to a different cluster.* move it elsewhere`)
+	return &need{n.name + " has another database", advice, func([]string) {
+		n.killHost()
+		n.server.Run(sourceTaskCaller{w, func(error) { n.startAgentIfDown() }},
+			postgres.Task{Kind: postgres.TaskWipe, Rename: true})
+	}}
+}
+
+// actInOutage lets the operator do what people do when the database is down, whether it helps or
+// not. In a hold, the operator soon gives that up, so that the judge gets a verdict.
+func (w *World) actInOutage() {
+	op := &w.operator
+	if !w.healedAt.IsZero() {
+		return
+	}
+	w.clock.After(time.Second+time.Duration(op.rng.Int64N(int64(w.settings().TTL))), w.actInOutage)
+	n := w.nodes[op.rng.IntN(len(w.nodes))]
+	mayAct := w.faultsActive || w.hold.isOn && w.hold.outageActs < 2
+	if !mayAct || !w.isEstablished || w.writableNode() != nil || w.followsSource() || n.agent == nil ||
+		w.failsafe.wantsCleanOutage || slices.ContainsFunc(w.nodes, (*node).isExemptFromFaults) {
+		return
+	}
+	switch op.rng.IntN(6) {
+	case 0, 1:
+		w.logf("operator: restarts the agent of %s", n.name)
+		w.stopAgentAnd(n, func() { w.clock.After(100*time.Millisecond, n.startAgentIfDown) })
+	case 2:
+		w.logf("operator: reboots %s", n.name)
+		w.stopAgentAnd(n, func() { n.killHost(); w.clock.After(10*time.Second, n.startAgentIfDown) })
+	case 3:
+		if f := op.lastRequest; f != nil && w.reachesStore(n) {
+			w.logf("operator: repeats leader %q candidate %q", f.Leader, f.Candidate)
+			w.putFailover(*f)
+		}
+	default:
+		return
+	}
+	n.lastFaultAt = w.clock.Now
+	w.hold.outageActs++
+}
+
+// stopAgentAnd shuts an agent down, and runs next in place of its supervisor.
+func (w *World) stopAgentAnd(n *node, next func()) {
+	if n.agent != nil && !n.agent.isExiting {
+		n.agent.afterExit = next
+		w.stopAgent(n)
+	}
+}

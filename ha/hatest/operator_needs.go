@@ -1,0 +1,179 @@
+package hatest
+
+import (
+	"slices"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/pgmodel"
+)
+
+// Whether a person is needed is read from the world, like whether a commit is due. A wait for which
+// this file finds no need is a violation.
+
+// needOfPerson returns the first state that only a person can end, after the last fault. It is nil
+// if there is none.
+func (w *World) needOfPerson() *need {
+	c, err := w.cluster()
+	if err != nil {
+		return nil
+	}
+	d := duty{w, c, w.settings()}
+	if c.Leader == nil {
+		return d.needOfElection()
+	}
+	leader := w.node(c.Leader.Name)
+	for _, n := range w.nodes {
+		switch {
+		case n == leader || n.isRemoved || n.server.StreamsFrom(leader.server):
+		case n.hasOtherDatabaseThan(leader):
+			return w.otherDatabaseNeed(n)
+		case n.server.Unserved(leader.server):
+			return w.reinitNeed(n, "needs WAL that its upstream has removed")
+		case n.copiedLostBranch(leader.server):
+			return w.reinitNeed(n, "is an incomplete copy of a branch that the leader has left")
+		}
+	}
+	return nil
+}
+
+// needOfElection is the need for an operator to choose a leader. It is nil while another fault
+// would keep that choice from working: the operator repairs that first.
+func (d duty) needOfElection() *need {
+	if d.keys.Leader != nil || d.set.Paused || d.incumbent() != nil || !d.areLiveMembersSound() {
+		return nil
+	}
+	if d.source != nil && d.lagsBehindIncompleteCopy() {
+		return d.electionNeed("the newest copy is incomplete, and all others lag too far")
+	}
+	var why string
+	for _, n := range d.nodes {
+		if !d.isCandidate(n) || n.server.RefusesTimeline() {
+			continue
+		}
+		if _, why = d.whyNotElected(n); why == "" {
+			return nil
+		}
+	}
+	if why == "" || d.followsSource() {
+		return nil
+	}
+	return d.electionNeed(why)
+}
+
+// areLiveMembersSound reports whether the only faults are members that are down.
+func (d duty) areLiveMembersSound() bool {
+	isTroubled := func(n *node) bool {
+		isCut := func(o *node) bool { return o.agent != nil && !n.Reaches(o.name) }
+		return n.agent != nil && (n.isPatroni || !d.isSound(n) || !d.reachesStore(n) ||
+			n.server.Faults.HungArchive || slices.ContainsFunc(d.nodes, isCut))
+	}
+	return !d.hasFaultyNamesake() && !d.storeReadOnly && !slices.ContainsFunc(d.nodes, isTroubled)
+}
+
+// whyNotElected says why no election chooses a candidate unless an operator accepts a loss of
+// commits, and which exemption applies until then. Both are empty if an election may choose it.
+func (d duty) whyNotElected(n *node) (exemption, string) {
+	isSilentInFailsafe := func(o *node) bool {
+		return o != n && d.keys.Failsafe[o.memberName] != "" && !d.reportsPosition(o, n)
+	}
+	isOrHidesBehind := func(blocked func(*node) bool) bool {
+		return slices.ContainsFunc(d.nodes, func(o *node) bool {
+			return (o == n || d.reportsPosition(o, n) && isAhead(o, n) && !o.isBarred()) && blocked(o)
+		})
+	}
+	switch {
+	case d.keys.Failsafe[n.memberName] == "" && slices.ContainsFunc(d.nodes, isSilentInFailsafe):
+		return exemptFailsafeSilent, "a member of /failsafe reports no position"
+	case !d.isProven(n):
+		return exemptUnproven, "/sync and the votes prove no candidate"
+	case d.lags(n):
+		return exemptLagging, "the candidates lag too far"
+	case isOrHidesBehind(d.isOnUnknownBranch):
+		return exemptLagging, "two branches have acknowledged commits, and the newer one lags too far"
+	case isOrHidesBehind(d.wasStoppedBeforeLostPrimary):
+		return exemptNoCandidate, "a standby was shut down before the primary, which is lost"
+	}
+	return "", ""
+}
+
+// isOnUnknownBranch reports whether n lags too far on a timeline that is newer than the last
+// leader's in the store. That takes a promotion by hand, or a store that has forgotten one.
+func (d duty) isOnUnknownBranch(n *node) bool {
+	at, status := n.server.Position(), d.keys.Status
+	return (len(d.manualPromotions) > 0 || !d.storeLostAt.IsZero()) && uint32(at.Timeline) > status.Timeline &&
+		int64(status.Optime)-int64(at.LSN) > d.set.MaximumLagOnFailover
+}
+
+// wasStoppedBeforeLostPrimary reports whether n has to wait for a last primary that reports no
+// position (safety 3.11).
+func (d duty) wasStoppedBeforeLostPrimary(n *node) bool {
+	isLost := func(p *node) bool { return p != nil && p != n && !d.reportsPosition(p, n) }
+	isOutdated := uint32(n.server.Position().Timeline) < d.keys.Reserved.Timeline
+	s := &n.shutdown
+	return s.wasClean && (!s.followedLoss || isOutdated) && syncKeyOf(d.keys.Sync).Leader == "" &&
+		(isLost(d.lastHolder) || isLost(d.node(d.keys.Status.Leader)))
+}
+
+// lagsBehindIncompleteCopy reports whether a standby leader was rewound or cloned from the source,
+// its copy stays incomplete, and the best of the other members lacks too much to lead.
+func (d duty) lagsBehindIncompleteCopy() bool {
+	best, hasIncomplete := d.bestCompleteCopy()
+	if best == nil || !hasIncomplete {
+		return false
+	}
+	at, status := best.server.Position(), d.keys.Status
+	return uint32(at.Timeline) < status.Timeline || int64(status.Optime)-int64(at.LSN) > d.set.MaximumLagOnFailover
+}
+
+// bestCompleteCopy is the member with the most WAL among those whose data have been consistent.
+func (w *World) bestCompleteCopy() (best *node, hasIncomplete bool) {
+	for _, n := range w.nodes {
+		switch o := n.server.Observe(); {
+		case o.DataDir != postgres.DataDirReady || o.NeverConsistent:
+			hasIncomplete = true
+		case best == nil || isAhead(n, best):
+			best = n
+		}
+	}
+	return best, hasIncomplete
+}
+
+// needOfArchive is the need of a standby whose next WAL is only in an archive that hangs, while the
+// faults are held. It is nil if there is no such standby, or if a clone could not be made.
+func (w *World) needOfArchive() *need {
+	c, err := w.cluster()
+	d := duty{w, c, w.settings()}
+	l := d.incumbent()
+	if err != nil || l == nil || d.set.Paused || d.hasFaultyNamesake() || !d.reachesStore(l) || !d.isSound(l) {
+		return nil
+	}
+	for _, n := range w.nodes {
+		_, runs := n.server.StandbySince()
+		if runs && n.server.Faults.HungArchive && n.server.Unserved(l.server) &&
+			d.isSound(n) && d.reachesStore(n) && n.Reaches(l.name) {
+			return w.reinitNeed(n, "needs WAL that only a hanging archive has")
+		}
+	}
+	return nil
+}
+
+// copiedLostBranch reports whether a standby was cloned or rewound from a branch that its leader
+// has left since. Such a copy never becomes consistent (A10).
+func (n *node) copiedLostBranch(leader *pgmodel.Server) bool {
+	log := n.server.Log()
+	return n.server.Observe().NeverConsistent && len(log) > 0 && !leader.Has(log[len(log)-1])
+}
+
+// systemID identifies the database of n. It is empty if there is none.
+func (n *node) systemID() string {
+	if c := n.server.Observe().Control; c != nil {
+		return c.SystemID
+	}
+	return ""
+}
+
+// hasOtherDatabaseThan reports whether two members were bootstrapped separately, and a wiped store
+// has let both open their databases.
+func (n *node) hasOtherDatabaseThan(o *node) bool {
+	return !n.w.wipedAt.IsZero() && n.systemID() != "" && o.systemID() != "" && n.systemID() != o.systemID()
+}
