@@ -83,6 +83,9 @@ func (r *restorer) Inventory(context.Context) (all restoring.Inventory) {
 	return all
 }
 
+// Replication is empty: the model has no consumers and no subscriptions.
+func (*restorer) Replication(context.Context) *restoring.Replication { return &restoring.Replication{} }
+
 func (r *restorer) RemoveFormer(context.Context) error {
 	r.host.network.update(func() { clear(r.host.switches) })
 	return nil
