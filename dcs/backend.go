@@ -123,6 +123,8 @@ type Backend interface {
 
 // Operable is an optional interface for a Backend that knows how operators remove a key with the
 // store's own tool.
+//
+// Deprecated: hints name a command of tanistctl instead, and nothing calls this interface.
 type Operable interface {
 	// DeleteCommand is a command line that deletes key, as hints show it.
 	DeleteCommand(key string) string

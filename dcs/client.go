@@ -98,9 +98,6 @@ func NewClient(b Backend, o Options) *Client {
 		c.backend = scopelessBackend{b}
 	}
 	c.hints.client, c.hints.out = c, make(chan Hint, hintBufferSize)
-	if o, ok := b.(Operable); ok {
-		c.decoder.deleteCommand = o.DeleteCommand
-	}
 	return c
 }
 

@@ -2,6 +2,7 @@ package dcs_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -255,38 +256,40 @@ func TestDecodeWrongTypes(t *testing.T) {
 	}
 }
 
-// operable is a store with a tool of its own.
-type operable struct{ *memory.Backend }
-
-func (operable) DeleteCommand(key string) string { return "store-tool rm " + key }
-
-// TestWithoutSession checks safety claim 2.8: keys that never expire are reported, with how to
-// clear them.
+// TestWithoutSession checks safety claim 2.8: keys that never expire are reported, and can be
+// deleted unless they have been written since.
 func TestWithoutSession(t *testing.T) {
 	store := memory.New(memory.Options{})
-	for _, key := range []string{"leader", "members/b"} {
-		store.Put(folder+key, []byte("ghost"))
+	backend := store.Backend()
+	defer backend.Close()
+	client := dcs.NewClient(backend, dcs.Options{Scope: "batman"})
+	load := func() *dcs.Cluster {
+		c, err := client.Load(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &c
 	}
-	for name, tc := range map[string]struct {
-		backend dcs.Backend
-		command bool
-	}{"a store with a tool": {operable{store.Backend()}, true}, "another": {store.Backend(), false}} {
-		t.Run(name, func(t *testing.T) {
-			defer tc.backend.Close()
-			c, err := dcs.NewClient(tc.backend, dcs.Options{Scope: "batman"}).Load(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, key := range []string{"leader", "members/b"} {
-				reported := slices.ContainsFunc(c.Problems, func(p string) bool {
-					return strings.Contains(p, folder+key) && strings.Contains(p, "no session") &&
-						strings.Contains(p, "(store-tool rm "+folder+key+")") == tc.command
-				})
-				if !reported {
-					t.Errorf("no problem tells of %s: %q", key, c.Problems)
-				}
-			}
-		})
+	for key, command := range map[string]string{"leader": "failover", "members/ghost": "remove-member"} {
+		store.Put(folder+key, []byte("ghost"))
+		tells := func(p string) bool {
+			return strings.Contains(p, folder+key) && strings.Contains(p, "tanistctl "+command)
+		}
+		if problems := load().Problems; !slices.ContainsFunc(problems, tells) {
+			t.Errorf("no problem tells of %s: %q", key, problems)
+		}
+	}
+	outdated := load()
+	store.Put(folder+"leader", []byte("ghost"))
+	if err := client.DeleteKeysWithoutSession(t.Context(), outdated, "ghost"); !errors.Is(err, dcs.ErrConflict) {
+		t.Errorf("a key that was written since: %v", err)
+	}
+	if err := client.DeleteKeysWithoutSession(t.Context(), load(), "other"); err != nil || load().Leader == nil {
+		t.Errorf("another name: %v", err)
+	}
+	err := client.DeleteKeysWithoutSession(t.Context(), load(), "ghost")
+	if c := load(); err != nil || c.Leader != nil || len(c.Members) > 0 {
+		t.Errorf("%v, with %+v", err, c)
 	}
 }
 

@@ -18,8 +18,7 @@ func Decode(prefix string, snap Snapshot) Cluster {
 
 // decoder caches decoded values, so that an unchanged value costs only a comparison.
 type decoder struct {
-	cache         map[string]cacheEntry
-	deleteCommand func(key string) string // returns the command that deletes a key; may be nil
+	cache map[string]cacheEntry
 }
 
 // cacheEntry is a raw value with the result of decoding it.
@@ -87,7 +86,7 @@ func (d *decoder) decode(prefix string, snap Snapshot) Cluster {
 	if optime != nil && !status {
 		c.Status = decodeCached(d, &c, optime, decodeStatus)
 	}
-	d.reportKeysWithoutSession(&c, prefix)
+	reportKeysWithoutSession(&c, prefix)
 	return c
 }
 
@@ -175,31 +174,4 @@ func ValidSystemID(s string) bool {
 		return false
 	}
 	return strings.Trim(s, "0123456789") == ""
-}
-
-// reportKeysWithoutSession reports leader and member keys that never expire.
-func (d *decoder) reportKeysWithoutSession(c *Cluster, prefix string) {
-	if l := c.Leader; l != nil && l.Meta.Session == "" {
-		key := prefix + keyLeader
-		c.addProblems(key, []string{fmt.Sprintf(
-			"it has no session, so it never expires and nobody else can lead; "+
-				"if %s does not lead, delete this key with the store's own tool%s",
-			quote(l.Name), d.deleteHint(key))})
-	}
-	for _, m := range c.Members {
-		if key := prefix + keyMembers + m.Name; m.Meta.Session == "" {
-			c.addProblems(key, []string{fmt.Sprintf(
-				"it has no session, so it stays when the node is gone; "+
-					"if no agent %s runs, delete this key with the store's own tool%s",
-				quote(m.Name), d.deleteHint(key))})
-		}
-	}
-}
-
-// deleteHint returns the command that deletes key, in parentheses, or "" if it is unknown.
-func (d *decoder) deleteHint(key string) string {
-	if d.deleteCommand == nil {
-		return ""
-	}
-	return " (" + d.deleteCommand(key) + ")"
 }

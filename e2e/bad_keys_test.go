@@ -58,28 +58,26 @@ func TestDeadBootstrap(t *testing.T) {
 		ctx, cancel := c.ctx()
 		defer cancel()
 		out, code, err := c.Ctl(ctx, "explain", c.Scope, c.Nodes[0].Name)
-		return err == nil && code == 0 && strings.Contains(out, "initialize"), out
+		return err == nil && code == 0 && strings.Contains(out, "tanistctl remove "+c.Scope), out
 	})
-	c.mustDo(func(ctx context.Context) error { return c.Etcd.Delete(ctx, c.Key("initialize")) })
+	c.run("sh", "-c", `printf '%s\nYes I am aware\n' "$3" | "$1" -c "$2" remove "$3"`,
+		"sh", c.Programs.Tanistctl(), c.Nodes[0].ConfigFile, c.Scope)
 	c.awaitHealthy()
 }
 
 // TestLeaderKeyWithoutSession: a key that an operator puts by hand never expires, in any store
 // (safety 2.8).
 func TestLeaderKeyWithoutSession(t *testing.T) {
-	for kind, remedy := range map[testcluster.Kind]string{
-		testcluster.EtcdStore:      "etcdctl del /service/",
-		testcluster.ConsulStore:    "consul kv delete service/",
-		testcluster.ZooKeeperStore: "zkCli.sh deleteall /service/",
-	} {
+	kinds := []testcluster.Kind{testcluster.EtcdStore, testcluster.ConsulStore, testcluster.ZooKeeperStore}
+	for _, kind := range kinds {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			checkLeaderKeyWithoutSession(t, kind, remedy)
+			checkLeaderKeyWithoutSession(t, kind)
 		})
 	}
 }
 
-func checkLeaderKeyWithoutSession(t *testing.T, kind testcluster.Kind, remedy string) {
+func checkLeaderKeyWithoutSession(t *testing.T, kind testcluster.Kind) {
 	c := startCluster(t, testcluster.Options{Kind: kind, Nodes: 1, Dynamic: shortTimeouts()})
 	n := c.awaitHealthy()
 	c.mustDo(n.Stop)
@@ -90,12 +88,13 @@ func checkLeaderKeyWithoutSession(t *testing.T, kind testcluster.Kind, remedy st
 		defer cancel()
 		out, _, _ := c.Ctl(ctx, "explain", c.Scope, n.Name)
 		explained := strings.Contains(out, "ghost") && strings.Contains(out, "never expires")
-		return explained && strings.Contains(out, remedy), out
+		return explained && strings.Contains(out, "tanistctl failover"), out
 	})
 	if table := c.ctl("list"); !strings.Contains(table, "ghost") {
 		t.Errorf("list does not show it:\n%s", table)
 	}
-	c.mustDo(func(ctx context.Context) error { return c.Store.Delete(ctx, c.Key("leader")) })
+	c.awaitCtlOutput("| "+n.Name+" ", "list")
+	c.ctl("failover", "--candidate", n.Name, "--force")
 	c.awaitHealthy()
 }
 

@@ -86,21 +86,14 @@ func startStoreTest(t *testing.T, kind testcluster.Kind) *storeTest {
 	return &storeTest{&faultCluster{cluster: startCluster(t, o)}, kind}
 }
 
-// keyWithoutSession: a key that an operator puts by hand never expires. list shows how to remove it
-// with the store's own tool.
+// keyWithoutSession: a key that is put by hand never expires. list shows how to remove it.
 func (st *storeTest) keyWithoutSession() {
 	key := st.Key("members/ghost")
 	st.mustDo(func(ctx context.Context) error { return st.Store.Put(ctx, key, "{}") })
-	command := map[testcluster.Kind]string{
-		testcluster.EtcdStore:      "etcdctl del " + key,
-		testcluster.EmbedEtcdStore: "etcdctl del " + key,
-		testcluster.ConsulStore:    "consul kv delete " + strings.TrimPrefix(key, "/"),
-		testcluster.ZooKeeperStore: "zkCli.sh deleteall " + key,
-	}[st.kind]
-	if table := st.ctl("list"); !strings.Contains(table, "no session") || !strings.Contains(table, "("+command+")") {
-		st.t.Errorf("tanistctl list does not say how to delete it (%s):\n%s", command, table)
+	if table := st.ctl("list"); !strings.Contains(table, "no session") || !strings.Contains(table, "remove-member") {
+		st.t.Errorf("tanistctl list does not say how to delete it:\n%s", table)
 	}
-	st.mustDo(func(ctx context.Context) error { return st.Store.Delete(ctx, key) })
+	st.ctl("remove-member", "ghost", "--force")
 	if table := st.ctl("list"); strings.Contains(table, "ghost") {
 		st.t.Errorf("tanistctl list still shows it:\n%s", table)
 	}

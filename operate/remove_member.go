@@ -50,6 +50,9 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 	if err := confirm(o.Confirm); err != nil {
 		return err
 	}
+	if err := c.deleteDeadKey(ctx, keys, o.Member); err != nil {
+		return err
+	}
 	if err := c.awaitUnlisted(ctx, keys, o.Member); err != nil {
 		return err
 	}
@@ -93,7 +96,7 @@ func (c *Cluster) checkRemoval(ctx context.Context, name string) (keys dcs.Clust
 	case keys.LeaderName() == name:
 		return keys, false, refuse(WrongState, "%s leads cluster %s", name, c.name).
 			hinted("run tanistctl switchover, and stop its agent")
-	case keys.Member(name) != nil:
+	case keys.Member(name) != nil && keys.Member(name).Meta.Session != "":
 		return keys, false, refuse(WrongState, "%s is still a member of cluster %s", name, c.name).
 			hinted("stop its agent; the member key of a lost machine expires within ttl")
 	case keys.Leader == nil || keys.Config == nil:
@@ -109,7 +112,15 @@ func (c *Cluster) checkRemoval(ctx context.Context, name string) (keys dcs.Clust
 	isRemembered, err := c.checkSilent(ctx, keys, name)
 	hasRecord := slices.ContainsFunc(keys.Left, func(d dcs.Departure) bool { return d.Name == name })
 	hasSlot := slices.Contains(keys.Status.RetainSlots, postgres.SlotName(name)) && !sharesSlot(keys, name)
-	return keys, isRemembered || hasRecord || hasSlot || keyThatLists(keys, name) != "", err
+	hasKey := keys.Member(name) != nil || keyThatLists(keys, name) != ""
+	return keys, isRemembered || hasRecord || hasSlot || hasKey, err
+}
+
+// deleteDeadKey deletes the member's key if that has no session, and so would never expire.
+func (c *Cluster) deleteDeadKey(ctx context.Context, keys dcs.Cluster, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return c.keys.DeleteKeysWithoutSession(ctx, &keys, name)
 }
 
 // namesake returns a known member that has the same slot name, if no member has exactly that name.
@@ -141,6 +152,9 @@ func (c *Cluster) namesake(ctx context.Context, keys dcs.Cluster, name string) s
 // Only the other members know its address then.
 func (c *Cluster) checkSilent(ctx context.Context, keys dcs.Cluster, name string) (isRemembered bool, err error) {
 	apiURL := keys.Failsafe[name]
+	if m := keys.Member(name); m != nil {
+		apiURL = m.Data.APIURL
+	}
 	for _, m := range keys.Members {
 		gone, ok := c.absentAt(ctx, m, name)
 		if gone.Streams { // perhaps by an observation from before its stop

@@ -116,8 +116,36 @@ func (c leaderChange) loadAndCheck(ctx context.Context) (dcs.Cluster, error) {
 	if err != nil {
 		return keys, err
 	}
-	return keys, cmp.Or(c.checkSite(), c.checkLeader(keys), c.checkCandidate(keys), c.checkTime(keys),
-		c.checkAssumption(keys))
+	return keys, cmp.Or(c.checkSite(), c.checkLeader(keys), c.checkCandidate(c.withoutDeadKey(keys)),
+		c.checkTime(keys), c.checkAssumption(keys))
+}
+
+// replacesDeadKey reports whether this is a failover, and the leader key has no session. No agent
+// holds or releases such a key, and it never expires.
+func (c leaderChange) replacesDeadKey(keys dcs.Cluster) bool {
+	return c.action == handover.Failover && keys.Leader != nil && keys.Leader.Meta.Session == ""
+}
+
+func (c leaderChange) withoutDeadKey(keys dcs.Cluster) dcs.Cluster {
+	if c.replacesDeadKey(keys) {
+		keys.Leader = nil
+	}
+	return keys
+}
+
+// replaceDeadKey writes the request first, so that it decides the election that follows.
+func (c leaderChange) replaceDeadKey(ctx context.Context, keys dcs.Cluster) (message string, err error) {
+	if err := c.write(ctx, keys); err != nil {
+		return "", err
+	}
+	short, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	// Its member key stays: the candidates wait for a member that shows as a primary.
+	if err := c.keys.DeleteKeysWithoutSession(short, &dcs.Cluster{Leader: keys.Leader}, keys.Leader.Name); err != nil {
+		return "", withHint(err, "check with tanistctl list whether there is a leader before asking again")
+	}
+	c.report().printf(Step, "", "Deleted the leader key of %s, which had no session", keys.Leader.Name)
+	return c.awaitOutcome(ctx, c.withoutDeadKey(keys))
 }
 
 func (c leaderChange) checkAssumption(keys dcs.Cluster) error {
@@ -200,26 +228,34 @@ func (c leaderChange) checkTime(keys dcs.Cluster) error {
 	return nil
 }
 
-// request sends the change to a member. If that does not respond, it writes the request to the
-// store, where the members find it.
-func (c leaderChange) request(ctx context.Context, keys dcs.Cluster) error {
-	message, err := c.sendAndWatch(ctx, keys)
-	_, isAnswer := errors.AsType[*restclient.Refusal](err)
-	switch {
+// deliver sends the change to a member. If that does not respond, it writes the request to the
+// store, where the members find it. The message is empty if that has only scheduled the change.
+func (c leaderChange) deliver(ctx context.Context, keys dcs.Cluster) (message string, err error) {
+	if c.replacesDeadKey(keys) {
+		return c.replaceDeadKey(ctx, keys)
+	}
+	message, err = c.sendAndWatch(ctx, keys)
+	switch _, isAnswer := errors.AsType[*restclient.Refusal](err); {
 	case err == nil:
+		return message, nil
 	case ctx.Err() != nil:
-		return ctx.Err()
+		return "", ctx.Err()
 	case isAnswer:
-		return fromMember(err)
-	default:
-		c.report().printf(Warning, "", "%v", err)
-		c.report().printf(Step, "", "Could not %s using Patroni api, falling back to DCS", c.action)
-		if err := c.write(ctx, keys); err != nil || !c.At.IsZero() {
-			return err
-		}
-		if message, err = c.awaitOutcome(ctx, keys); err != nil {
-			return err
-		}
+		return "", fromMember(err)
+	}
+	c.report().printf(Warning, "", "%v", err)
+	c.report().printf(Step, "", "Could not %s using Patroni api, falling back to DCS", c.action)
+	if err := c.write(ctx, keys); err != nil || !c.At.IsZero() {
+		return "", err
+	}
+	return c.awaitOutcome(ctx, keys)
+}
+
+// request delivers the change, and reports its outcome.
+func (c leaderChange) request(ctx context.Context, keys dcs.Cluster) error {
+	message, err := c.deliver(ctx, keys)
+	if err != nil || message == "" {
+		return err
 	}
 	c.report().printf(Step, "", "%s", message)
 	if handover.WentElsewhere(message) {

@@ -54,7 +54,7 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 	if err != nil {
 		return HandoverPlan{}, err
 	}
-	a, err := c.assess(ctx, keys)
+	a, err := c.assess(ctx, c.withoutDeadKey(keys))
 	if err != nil {
 		return HandoverPlan{}, err
 	}

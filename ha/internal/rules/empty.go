@@ -130,8 +130,8 @@ func emptyInitializeStale(now time.Time, v *state.View) Verdict {
 			return wait("waiting for leader to bootstrap (%s may be doing it)", m.Name)
 		}
 	}
-	return wait("/initialize is empty and no bootstrap is in progress: the bootstrapping node has probably died; " +
-		"if so, delete the key /initialize of this cluster")
+	return wait("/initialize is empty and no bootstrap is in progress: the bootstrapping node has probably died; "+
+		"if so, tanistctl remove %s lets the bootstrap begin again", v.Self.Scope)
 }
 
 // emptyClone clones a member: one tagged clonefrom, or else the leader. A source that has failed is

@@ -22,7 +22,7 @@ func followOwnKey(now time.Time, v *state.View) Verdict {
 	}
 	if l.Meta.Session == "" {
 		return wait("the leader key names this node but has no session: it never expires; " +
-			"delete the key /leader of this cluster")
+			"tanistctl failover --candidate NAME replaces it")
 	}
 	// That session belongs to an earlier run of this agent, which ended before this run began, or
 	// to another agent. A store that comes back gives each session its whole ttl again, and a
@@ -54,7 +54,7 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 		return wait("no leader is known")
 	case m == nil && l.Meta.Session == "":
 		return wait("the leader key names %q, which has no member key, and has no session: it never expires; "+
-			"delete the key /leader of this cluster", l.Name)
+			"tanistctl failover --candidate NAME replaces it", l.Name)
 	case m == nil:
 		return wait("the leader %s has no member key", l.Name)
 	case v.IsRunning() && !v.NeedsNewUpstream():

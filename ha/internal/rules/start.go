@@ -230,8 +230,8 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 	problem := "system ID mismatch, node " + v.Self.Name +
 		" belongs to a different cluster: " + theirs + " != " + mine +
 		"; the data directory is untouched: move it elsewhere to reinitialize this node. If all of " + v.Self.Scope +
-		" was restored or bootstrapped again: stop its members, and delete the keys of the old cluster from the " +
-		"DCS, or choose another scope. If pg_upgrade made this directory: run tanistctl adopt-upgrade here " +
+		" was restored or bootstrapped again: stop its members, and run tanistctl remove " + v.Self.Scope +
+		", or choose another scope. If pg_upgrade made this directory: run tanistctl adopt-upgrade here " +
 		"first"
 	return act("system ID mismatch", state.Quit{Problem: problem})
 }

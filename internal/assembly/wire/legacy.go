@@ -49,5 +49,5 @@ func (e *LegacyError) Error() string {
 // Hint returns the fix.
 func (e *LegacyError) Hint() string {
 	return "stop Patroni on all members; then rename the section etcd to etcd3, " +
-		"or remove the old keys: ETCDCTL_API=2 etcdctl rm -r " + e.Folder
+		"or remove the old keys with patronictl remove " + e.Scope
 }

@@ -56,11 +56,11 @@ var clusterEntries = []Entry{{
 }, {
 	Kind: "leader-not-member", Severity: critical, Patient: true, InStore: true,
 	Meaning: "The leader key names a node that has no member key.",
-	Remedy:  "wait until the key expires; delete it if it has no session",
+	Remedy:  "wait until the key expires; if it has no session, run tanistctl failover",
 }, {
 	Kind: "store-key-invalid", Severity: warning, InStore: true,
 	Meaning: "A key in the DCS has a value that cannot be used.",
-	Remedy:  "find out what has written the key; correct or delete it if it stays",
+	Remedy:  "find out what has written the key; if the message names a command, run it",
 }, {
 	Kind: "store-replaced", Severity: warning, Patient: true, Shared: true,
 	Meaning: "The DCS was wiped, restored or replaced, and has no leader yet.",

@@ -26,6 +26,8 @@ func WhyCannotAssume(c dcs.Cluster, action, candidate string, stopped []string) 
 		return "the name of a member that is assumed to be stopped is empty"
 	case slices.Contains(stopped, candidate):
 		return "the candidate " + candidate + " cannot be assumed to be stopped"
+	case c.Leader != nil && c.Leader.Meta.Session == "":
+		return "the leader key has no session: run the failover without --assume-stopped first"
 	case c.Leader != nil:
 		return "--assume-stopped is for a cluster without a leader, and " + c.Leader.Name + " holds the leader " +
 			"key; if that member is down, the key expires within ttl"
