@@ -35,3 +35,9 @@ func PatroniLog() func(v *View, chain ...RuleID) string {
 		return text
 	}
 }
+
+// PassesCheck reports whether the gate would get past the check id.
+func (b *Rulebook) PassesCheck(id RuleID, now time.Time, v *View) bool {
+	d := b.checkOf(id)(now, v.state())
+	return !rules.ResolveVerdict(now, v.state(), &d, false)
+}

@@ -45,6 +45,8 @@ func TestMachineRefusesWritesWithoutLeaseAndGuard(t *testing.T) {
 		"in maintenance mode":  {standby, pause, promote, ""},
 		"opening":              {leader, nil, postgres.Task{Kind: postgres.TaskOpen}, "the guard is not armed"},
 		"start as the primary": {leader, nil, postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}, "not armed"},
+		"a new kind of task":   {standby, nil, postgres.Task{Kind: "new"}, "no valid leader lease"},
+		"a new kind, guarded":  {leader + "fence armed", nil, postgres.Task{Kind: "new"}, ""},
 		"start as a standby":   {standby, nil, postgres.Task{Kind: postgres.TaskStart}, ""},
 		"stop":                 {standby, nil, postgres.Task{Kind: postgres.TaskStop}, ""},
 	} {

@@ -3,6 +3,7 @@ package ha
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/rules"
@@ -127,8 +128,9 @@ func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (Decisi
 	return Decision{Reason: Reason{Rule: "none", Text: "no rule applies"}, Next: v.Due, Trace: trace}, rules.Verdict{}
 }
 
-// checkOf returns the check of a rule for the gate, which so follows [Rulebook.Replace]. A rule
-// that was removed from the book passes.
+// checkOf returns the check of a rule for the gate, which so follows [Rulebook.Replace]. A
+// standard rule that an embedder has removed from the book passes. A check that no rulebook has
+// is a bug, and refuses.
 func (b *Rulebook) checkOf(id RuleID) func(time.Time, *state.View) Verdict {
 	for _, s := range b.Sections {
 		for _, r := range s.Rules {
@@ -137,8 +139,14 @@ func (b *Rulebook) checkOf(id RuleID) func(time.Time, *state.View) Verdict {
 			}
 		}
 	}
-	return func(time.Time, *state.View) Verdict { return Pass("the rulebook does not have this rule") }
+	verdict := Wait("refusing to request the leader key: the check "+string(id)+" does not exist", time.Time{})
+	if slices.Contains(standardIDs(), id) {
+		verdict = Pass("this rule was removed from the rulebook")
+	}
+	return func(time.Time, *state.View) Verdict { return verdict }
 }
+
+var standardIDs = sync.OnceValue(func() []RuleID { return StandardRules().IDs() })
 
 // IDs lists the rules in order.
 func (b *Rulebook) IDs() []RuleID {

@@ -122,6 +122,8 @@ func foundAcquire(now time.Time, v *state.View) Verdict {
 		return pass("the leader key is ours")
 	case v.Lease.State == state.LeaseDoubt || v.Store.Urgent:
 		return act("is the leader key ours?", state.LoadCluster{})
+	case v.Initialize.Mine == nil:
+		return wait("this node has lost /initialize")
 	}
 	r := acquireRequest(v)
 	r.Expect.IgnoreInitialize, r.Expect.InitializeCreated = false, v.Initialize.Mine.Entry.Created

@@ -25,11 +25,19 @@ func Gate(now time.Time, v *state.View, rule state.RuleID, d Verdict, checkOf fu
 	if !slices.ContainsFunc(d.Do, func(a state.Action) bool { _, ok := a.(state.AcquireKey); return ok }) {
 		return d
 	}
+	// The request of such a rule is built for its reason, and is not that of an election.
+	for _, w := range waivers {
+		if slices.Contains(w.rules, rule) && !w.holds(now, v) {
+			return wait("refusing to request the leader key, as it is not true that %s", w.why).asFailure()
+		}
+	}
 	for _, id := range allChecks {
 		if waiverOf(now, v, rule, id) != "" {
 			continue
 		}
-		if objection := checkOf(id)(now, v); ResolveVerdict(now, v, &objection, false) {
+		objection := checkOf(id)(now, v)
+		objection.parallel = false // a check that cannot act has not passed
+		if ResolveVerdict(now, v, &objection, false) {
 			if rule == "vacant.resume" { // the server starts as a standby, and an election follows
 				return pass("this node could not take part in an election now")
 			}
@@ -58,12 +66,12 @@ var (
 	allChecks = slices.Concat(eligibility, noOtherWriter, hasCommits)
 )
 
-// waiver lifts checks of the gate: for the requests of some rules, or for all while holds is true.
-// Other requests, such as that of vacant.acquire, must pass every check.
+// waiver lifts checks of the gate while its reason is true. A request without a waiver must pass
+// every check.
 type waiver struct {
 	name   string
-	holds  func(now time.Time, v *state.View) bool
-	rules  []state.RuleID
+	holds  func(now time.Time, v *state.View) bool // evaluates why
+	rules  []state.RuleID                          // whose requests it applies to; nil for all
 	checks []state.RuleID
 	why    string
 }
@@ -83,26 +91,26 @@ var waivers = []waiver{
 		"the server already accepts writes, and is stopped unless it gets the key"},
 	{"new standby cluster", startsStandbyCluster, nil, vacantIDs("not-founded"),
 		"a standby leader accepts no writes, and the former members may be its source"},
-	{"restart", nil, []state.RuleID{"vacant.resume"}, append(vacantIDs("unproven"), hasCommits...),
+	{"restart", isLoneLastLeader, []state.RuleID{"vacant.resume"}, append(vacantIDs("unproven"), hasCommits...),
 		"the DCS shows this node as the last leader and only member, and its shutdown as the end of the WAL"},
-	{"upgrade", nil, []state.RuleID{"vacant.upgraded"}, append(vacantIDs("unproven resumed"), hasCommits...),
+	{"upgrade", hasUpgradedData, []state.RuleID{"vacant.upgraded"}, append(vacantIDs("unproven resumed"), hasCommits...),
 		"the last leader was stopped for a major upgrade, and the DCS names this data directory"},
-	{"bootstrap", nil, []state.RuleID{"found.acquire"},
+	{"bootstrap", hasBootstrapped, []state.RuleID{"found.acquire"},
 		slices.Concat(eligibility, hasCommits,
 			vacantIDs("not-in-failsafe store-changed pause-lost not-founded unproven resumed")),
 		"this node holds /initialize, and creates a new cluster"},
-	{"agent restart", nil, []state.RuleID{"start.take-over"}, allChecks,
+	{"agent restart", hasKeyOfEarlierRun, []state.RuleID{"start.take-over"}, allChecks,
 		"the key still exists and is provably this member's, so nobody was elected"},
-	{"running lease", nil, []state.RuleID{"failsafe.acquire", "wiped.acquire"}, allChecks,
+	{"running lease", hasRunningLease, []state.RuleID{"failsafe.acquire", "wiped.acquire"}, allChecks,
 		"this primary's leader lease is still valid, and the other members wait for it"},
-	{"maintenance mode", nil, []state.RuleID{"paused.acquire"}, allChecks,
+	{"maintenance mode", isPausedPrimary, []state.RuleID{"paused.acquire"}, allChecks,
 		"the server accepts writes with or without the key, until an operator stops it"},
 }
 
 // waiverOf says why a check does not apply to a rule's request. It is empty if the check applies.
 func waiverOf(now time.Time, v *state.View, rule, check state.RuleID) string {
 	for _, w := range waivers {
-		if slices.Contains(w.checks, check) && (slices.Contains(w.rules, rule) || w.holds != nil && w.holds(now, v)) {
+		if slices.Contains(w.checks, check) && (w.rules == nil || slices.Contains(w.rules, rule)) && w.holds(now, v) {
 			return w.why
 		}
 	}
@@ -116,6 +124,38 @@ func isOpenPrimary(_ time.Time, v *state.View) bool { return v.IsPrimary() && !v
 // empty. A member of an existing cluster with a mistyped scope has a cached configuration.
 func startsStandbyCluster(_ time.Time, v *state.View) bool {
 	return v.Settings.StandbyCluster && v.Internal.CacheWasEmpty && v.Store.Cluster.Initialize == nil
+}
+
+func isLoneLastLeader(_ time.Time, v *state.View) bool {
+	return v.IsVacant() && whyCannotResume(v) == ""
+}
+
+func hasUpgradedData(_ time.Time, v *state.View) bool { return v.IsVacant() && awaitsFirstStart(v) }
+
+// hasBootstrapped reports whether this node has created a cluster that is still the only one.
+func hasBootstrapped(_ time.Time, v *state.View) bool {
+	return v.Initialize.Mine != nil && v.HasData() && v.Problem == "" && v.OtherLeader() == nil &&
+		!v.StoreHasOtherCluster() && memberWithData(v) == nil
+}
+
+// hasKeyOfEarlierRun has the conditions of safety 1.6. A key from a backup proves nothing.
+func hasKeyOfEarlierRun(_ time.Time, v *state.View) bool {
+	return v.IsKeyFromEarlierRun() && !v.StoreChanged() &&
+		v.HasData() && v.SystemID() != "" && v.SystemID() == v.LocalSystemID()
+}
+
+// hasRunningLease reports whether the members wait for this primary although its key is gone. They
+// have promised that in failsafe mode, or they are all in this DCS and know that it has changed.
+func hasRunningLease(now time.Time, v *state.View) bool {
+	if v.LeadsByPromises(now) {
+		return true
+	}
+	return v.HoldsKey() && v.HasAuthority(now) && v.MayWrite() && v.StoreChanged() && !v.StoreHasOtherCluster() &&
+		(len(missingMembers(v)) == 0 || isFailoverCandidate(now, v))
+}
+
+func isPausedPrimary(now time.Time, v *state.View) bool {
+	return v.IsPaused() && isOpenPrimary(now, v) && !v.StoreHasOtherCluster()
 }
 
 // writerRules are the list of possible writers: the members that may still accept writes although
@@ -342,11 +382,19 @@ func noCommitsSince(now time.Time, v *state.View) time.Time {
 	return since
 }
 
-// WhyRefused says why an action must not begin, whichever rule has decided on it: it would let the
+// harmlessTasks let no client write, unless they have AsPrimary. A bootstrap leaves its server
+// closed to clients. Every other kind of task needs a leader lease and a guard.
+var harmlessTasks = []postgres.TaskKind{
+	postgres.TaskBootstrap, postgres.TaskClone, postgres.TaskStart, postgres.TaskStop, postgres.TaskFollow,
+	postgres.TaskLineage, postgres.TaskRecover, postgres.TaskRewind, postgres.TaskWipe, postgres.TaskCheckpoint,
+	postgres.TaskArchive, postgres.TaskReconnect, postgres.TaskEndSender, postgres.TaskSkipArchive,
+	postgres.TaskMark, postgres.TaskCheckName, postgres.TaskFindMember, postgres.TaskSwitch, postgres.TaskUpgrade,
+}
+
+// WhyRefused says why an action must not begin, whichever rule has decided on it: it might let the
 // server accept writes that nothing stops in time. The result is empty for all other actions.
 func WhyRefused(now time.Time, v *state.View, a state.Action) string {
-	t, _ := a.(state.RunTask)
-	if kind := t.Task.Kind; kind == postgres.TaskPromote || kind == postgres.TaskOpen || t.Task.AsPrimary {
+	if t, isTask := a.(state.RunTask); isTask && (t.Task.AsPrimary || !slices.Contains(harmlessTasks, t.Task.Kind)) {
 		return whyMustNotWrite(now, v)
 	}
 	return ""

@@ -94,8 +94,11 @@ func TestGateAppliesEachCheckThatIsNotWaived(t *testing.T) {
 	var v state.View
 	v.Session = state.SessionView{ID: "s", Sent: testTime, TTL: time.Minute}
 	requesters := []state.RuleID{"vacant.acquire", "own.rule"}
-	for _, w := range waivers {
+	standard := slices.Clone(waivers)
+	t.Cleanup(func() { waivers = standard })
+	for i, w := range waivers {
 		requesters = append(requesters, w.rules...)
+		waivers[i].holds = func(time.Time, *state.View) bool { return w.rules != nil }
 	}
 	for _, rule := range requesters {
 		for _, failing := range allChecks {
@@ -109,6 +112,21 @@ func TestGateAppliesEachCheckThatIsNotWaived(t *testing.T) {
 				t.Errorf("%s, with %s failing: requests the key: %t, want %t", rule, failing, requests, isWaived)
 			}
 		}
+	}
+}
+
+// A rule may let later ones run while its lane is busy. As a check, it has not passed then.
+func TestCheckWithBusyLaneRefuses(t *testing.T) {
+	var v state.View
+	v.Session = state.SessionView{ID: "s", Sent: testTime, TTL: time.Minute}
+	v.Apply(testTime, state.Begun{ID: 1, Sent: testTime, Action: state.Observe{}})
+	d := Gate(testTime, &v, "vacant.acquire", requestKey("wanted", dcs.Acquire{}), func(state.RuleID) checkFunc {
+		return func(time.Time, *state.View) Verdict {
+			return Verdict{matched: true, parallel: true, Text: "observing", Do: []state.Action{state.Observe{}}}
+		}
+	})
+	if !d.matched || len(d.Do) > 0 {
+		t.Errorf("the verdict is %+v, want a wait", d)
 	}
 }
 
