@@ -43,6 +43,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.freezeFault(n)
 	case Failsafe:
 		return w.failsafeFault(n)
+	case unlisted:
+		return w.unlistedFault(n)
 	case Stale:
 		return w.staleFault()
 	case Cached:

@@ -1,6 +1,9 @@
 package hatest
 
 import (
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,6 +36,9 @@ var failsafeMutants = []mutant{
 	}},
 	{"failsafe believed after a no", func(*testing.T) Options {
 		return Options{Profile: Failsafe, Mutant: Mutant{Believe: treatLostKeyAsUnknown}}
+	}},
+	{"a failover assumes that every member is stopped", func(*testing.T) Options { // 3.13
+		return Options{Profile: unlisted, Mutant: Mutant{Event: assumeAllStopped}}
 	}},
 	{"failsafe never asked", func(t *testing.T) Options {
 		return Options{Profile: Failsafe, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{"pulse.failsafe": alwaysPass})}
@@ -86,4 +92,16 @@ func treatLostKeyAsUnknown(v *ha.View, e ha.Event) ha.Event {
 		return x
 	}
 	return e
+}
+
+// assumeAllStopped extends each failover to all members of /failsafe, whichever it has named.
+func assumeAllStopped(_ time.Time, e ha.Event) ha.Event {
+	read, ok := e.(ha.Loaded)
+	if !ok || read.Cluster.Failover == nil {
+		return e
+	}
+	f := *read.Cluster.Failover
+	f.AssumeStopped, f.AssumedAt = strings.Join(slices.Sorted(maps.Keys(read.Cluster.Failsafe)), ","), f.Version
+	read.Cluster.Failover = &f
+	return read
 }

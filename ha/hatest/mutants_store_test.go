@@ -1,12 +1,11 @@
 package hatest
 
 import (
+	"slices"
 	"testing"
-	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // storeMutants break a node's handling of the store's replies, and the preconditions of an
@@ -29,10 +28,8 @@ var storeMutants = []mutant{
 	{"cache believed for an acquire", func(*testing.T) Options {
 		return Options{Profile: Cached, Mutant: Mutant{Store: StoreMutant{Cache: true, AnyGrounds: true}}}
 	}},
-	{"name taken for proof", func(t *testing.T) Options { // 1.6
-		return Options{Profile: Namesakes, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
-			"start.take-over": takenOverByName,
-		})}
+	{"name taken for proof", func(*testing.T) Options { // 1.6
+		return Options{Profile: Namesakes, Mutant: Mutant{Believe: takenOverByName}}
 	}},
 	{"an early end of the session is an expiry", withoutRules(evicted, "vacant.ended-early")}, // 3.9
 	{"empty store is a vacancy", func(t *testing.T) Options { // 2.7
@@ -56,22 +53,13 @@ func forgetStoreChange(v *ha.View) { v.Changed = ha.StoreChange{} }
 
 // takenOverByName assumes that a leader key with this node's name is from an earlier run of its
 // agent, whatever its session and the address in the member key.
-func takenOverByName(now time.Time, v *ha.View) ha.Verdict {
-	l := v.Store.Cluster.Leader
-	switch {
-	case l == nil || l.Name != v.Self.Name || l.Meta.Session == v.Session.ID,
-		v.TookOver || v.Lease.State != ha.LeaseNone:
-		return standardVerdict("start.take-over", now, v)
-	case v.Local.Obs.DataDir != postgres.DataDirReady || v.Session.ID == "" || v.Lanes[ha.LaneStore].ID != 0:
-		return standardVerdict("start.take-over", now, v)
+func takenOverByName(v *ha.View, e ha.Event) ha.Event {
+	read, ok := e.(ha.Loaded)
+	l := read.Cluster.Leader
+	if !ok || l == nil || l.Name != v.Self.Name || v.Session.ID == "" || l.Meta.Session == v.Session.ID {
+		return e
 	}
-	c := &v.Store.Cluster
-	e := dcs.Expect{
-		Failsafe:         c.FailsafeVersion,
-		History:          c.HistoryVersion,
-		Reserved:         c.Reserved.Version,
-		IgnoreInitialize: true,
-	}
-	request := dcs.Acquire{Expect: e, Takeover: l, Member: v.Store.Member}
-	return ha.Act("mutant: it has our name", ha.AcquireKey{Request: request})
+	others := slices.DeleteFunc(slices.Clone(read.Cluster.Members), func(m dcs.Member) bool { return m.Name == l.Name })
+	read.Cluster.Members = append(others, dcs.Member{Name: l.Name, Meta: l.Meta, Data: v.Store.Member})
+	return read
 }

@@ -128,7 +128,7 @@ func (o *Options) setDefaults() {
 	if o.Config == "" && o.Profile == routed {
 		o.Config = routedConfig(o.Seed)
 	}
-	if o.Config == "" && o.Profile == Failsafe {
+	if o.Config == "" && (o.Profile == Failsafe || o.Profile == unlisted) {
 		o.Config = failsafeConfig(o.Seed)
 	}
 	if o.Config == "" && o.Profile == Synchronous {
@@ -205,7 +205,7 @@ func (o *Options) defaultNodes() int {
 		return embeddedNodes(o.Seed)
 	case sited:
 		return len(siteLayout(o.Seed))
-	case Operators, Synchronous, Mixed, Combined, lasting, switching:
+	case Operators, Synchronous, Mixed, Combined, lasting, switching, unlisted:
 		// The length is a prime, so that each size meets each configuration.
 		sizes := [29]int{3, 3, 2, 3, 4, 3, 2, 5, 3, 2, 3, 3, 2, 6, 3, 2, 3, 4, 3, 2, 3, 3, 2, 7, 3, 2, 3, 2, 3}
 		return sizes[o.Seed%uint64(len(sizes))]
