@@ -103,10 +103,10 @@ var refusingChecks = vacantIDs("restored not-allowed watchdog primary-alive time
 
 // refuseInsteadOfWaiting turns the wait of such a check into the refusal of a failover to this
 // node. The request would otherwise fire when the obstacle goes, long after its command has failed.
-// The facts must have had the time to be read again.
+// The facts must have had the time to be read again, and a server the time to start.
 func refuseInsteadOfWaiting(now time.Time, v *state.View, id state.RuleID, d Verdict) Verdict {
 	if !d.matched || len(d.Do) > 0 || !slices.Contains(refusingChecks, id) || !isFailoverCandidate(now, v) ||
-		v.Before(now, latest(v.RequestSeen, v.Vacancy.Since).Add(maxReplyAge)) {
+		v.IsRunning() && v.Local.Obs.SQL == nil || v.Before(now, latest(v.RequestSeen, v.Vacancy.Since).Add(maxReplyAge)) {
 		return d
 	}
 	return refuseFailover(v, d.Text)
