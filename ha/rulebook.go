@@ -3,7 +3,6 @@ package ha
 import (
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/rules"
@@ -140,13 +139,13 @@ func (b *Rulebook) checkOf(id RuleID) func(time.Time, *state.View) Verdict {
 		}
 	}
 	verdict := Wait("refusing to request the leader key: the check "+string(id)+" does not exist", time.Time{})
-	if slices.Contains(standardIDs(), id) {
+	if slices.Contains(standardIDs, id) {
 		verdict = Pass("this rule was removed from the rulebook")
 	}
 	return func(time.Time, *state.View) Verdict { return verdict }
 }
 
-var standardIDs = sync.OnceValue(func() []RuleID { return StandardRules().IDs() })
+var standardIDs = StandardRules().IDs()
 
 // IDs lists the rules in order.
 func (b *Rulebook) IDs() []RuleID {

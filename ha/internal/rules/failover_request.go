@@ -95,7 +95,8 @@ func isAssumedStopped(now time.Time, v *state.View, name string) bool {
 
 // refuseFailover clears the request in /failover. Its sender gets the text.
 func refuseFailover(v *state.View, why string) Verdict {
-	return act("the failover is refused: "+why, state.ClearFailover{Version: v.Store.Cluster.Failover.Version, Why: why})
+	f := v.Store.Cluster.Failover
+	return act("the failover is refused: "+why, state.ClearFailover{Version: f.Version, Why: why})
 }
 
 // refusingChecks wait without a time limit, and no failover lifts them.
@@ -105,8 +106,11 @@ var refusingChecks = vacantIDs("restored not-allowed watchdog primary-alive time
 // node. The request would otherwise fire when the obstacle goes, long after its command has failed.
 // The facts must have had the time to be read again, and a server the time to start.
 func refuseInsteadOfWaiting(now time.Time, v *state.View, id state.RuleID, d Verdict) Verdict {
-	if !d.matched || len(d.Do) > 0 || !slices.Contains(refusingChecks, id) || !isFailoverCandidate(now, v) ||
-		v.IsRunning() && v.Local.Obs.SQL == nil || v.Before(now, latest(v.RequestSeen, v.Vacancy.Since).Add(maxReplyAge)) {
+	if !d.matched || len(d.Do) > 0 || !slices.Contains(refusingChecks, id) || !isFailoverCandidate(now, v) {
+		return d
+	}
+	isStarting := v.IsRunning() && v.Local.Obs.SQL == nil
+	if isStarting || v.Before(now, latest(v.RequestSeen, v.Vacancy.Since).Add(maxReplyAge)) {
 		return d
 	}
 	return refuseFailover(v, d.Text)

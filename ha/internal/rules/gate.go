@@ -93,7 +93,8 @@ var waivers = []waiver{
 		"a standby leader accepts no writes, and the former members may be its source"},
 	{"restart", isLoneLastLeader, []state.RuleID{"vacant.resume"}, append(vacantIDs("unproven"), hasCommits...),
 		"the DCS shows this node as the last leader and only member, and its shutdown as the end of the WAL"},
-	{"upgrade", hasUpgradedData, []state.RuleID{"vacant.upgraded"}, append(vacantIDs("unproven resumed"), hasCommits...),
+	{"upgrade", hasUpgradedData, []state.RuleID{"vacant.upgraded"},
+		append(vacantIDs("unproven resumed"), hasCommits...),
 		"the last leader was stopped for a major upgrade, and the DCS names this data directory"},
 	{"bootstrap", hasBootstrapped, []state.RuleID{"found.acquire"},
 		slices.Concat(eligibility, hasCommits,
@@ -389,6 +390,7 @@ var harmlessTasks = []postgres.TaskKind{
 	postgres.TaskLineage, postgres.TaskRecover, postgres.TaskRewind, postgres.TaskWipe, postgres.TaskCheckpoint,
 	postgres.TaskArchive, postgres.TaskReconnect, postgres.TaskEndSender, postgres.TaskSkipArchive,
 	postgres.TaskMark, postgres.TaskCheckName, postgres.TaskFindMember, postgres.TaskSwitch, postgres.TaskUpgrade,
+	postgres.TaskUnblockReplay,
 }
 
 // WhyRefused says why an action must not begin, whichever rule has decided on it: it might let the

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // A second place that builds the request would bypass the checks of the gate.
@@ -127,6 +129,23 @@ func TestCheckWithBusyLaneRefuses(t *testing.T) {
 	})
 	if !d.matched || len(d.Do) > 0 {
 		t.Errorf("the verdict is %+v, want a wait", d)
+	}
+}
+
+// A kind of task that was forgotten would never run on a standby.
+func TestEachTaskIsHarmlessOrMakesAPrimary(t *testing.T) {
+	source, err := os.ReadFile("../../../postgres/task.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var others []string
+	for _, found := range regexp.MustCompile(`TaskKind = "(.+)"`).FindAllStringSubmatch(string(source), -1) {
+		if !slices.Contains(harmlessTasks, postgres.TaskKind(found[1])) {
+			others = append(others, found[1])
+		}
+	}
+	if want := []string{"open", "promote"}; !slices.Equal(others, want) {
+		t.Errorf("%q need a lease and a guard, want %q: add a harmless one to harmlessTasks", others, want)
 	}
 }
 
