@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -88,6 +89,7 @@ func (c *Cluster) Upgrade(ctx context.Context, o UpgradeOptions) error {
 	if err := c.awaitVersion(ctx, request.Upgrade, request.Linking, report); err != nil {
 		return err
 	}
+	c.reportLateWarnings(ctx, *keys.Member(request.Upgrade.Member), check.plan, report)
 	c.awaitStatistics(ctx, *keys.Member(request.Upgrade.Member), report)
 	return nil
 }
@@ -166,6 +168,19 @@ func (c *Cluster) awaitVersion(ctx context.Context, u dcs.Upgrade, standbys []st
 
 func hasClusterVersion(keys *dcs.Cluster, a ha.PeerAnswer) bool {
 	return keys.Initialize != nil && a.SystemID == keys.Initialize.SystemID && a.Position.LSN != 0
+}
+
+// reportLateWarnings passes on the warnings of pg_upgrade that its check has not given.
+func (c *Cluster) reportLateWarnings(ctx context.Context, leader dcs.Member, plan UpgradePlan, report reporter) {
+	status, err := c.askUpgrade(ctx, leader, http.MethodGet, "", nil)
+	if err != nil {
+		report.printf(Warning, leader.Name, "look for warnings of pg_upgrade in the log of %s: %v", leader.Name, err)
+	}
+	for _, text := range status.Local.Warnings {
+		if !slices.Contains(plan.Notes, text) {
+			report.printf(Warning, leader.Name, "%s", text)
+		}
+	}
 }
 
 // awaitStatistics follows the work that the new primary has begun by itself. Clients work by then,

@@ -91,7 +91,7 @@ func (d *dataDir) refuseForeignEtcd() error {
 
 // hasWAL reports whether a member has ever run on this directory. Like etcd, it checks for a WAL.
 func (d *dataDir) hasWAL() (bool, error) {
-	logs, err := filepath.Glob(filepath.Join(d.path, "member", "wal", "*.wal"))
+	logs, err := fs.Glob(os.DirFS(d.path), "member/wal/*.wal") // d.path is no pattern
 	return len(logs) > 0, err
 }
 

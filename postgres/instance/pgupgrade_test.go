@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -63,7 +64,7 @@ func TestMajorUpgradeOfPrimaryAndStandby(t *testing.T) {
 		if now, _ := filepath.Glob(archive + "/*"); !slices.Equal(now, archived) {
 			t.Errorf("a private server has archived: %v, before %v", now, archived)
 		}
-		if again := a.convert(v); again != done || done.LastCheckpoint <= done.Checkpoint {
+		if again := a.convert(v); !reflect.DeepEqual(again, done) || done.LastCheckpoint <= done.Checkpoint {
 			t.Errorf("first result %+v, second %+v", done, again)
 		}
 		for _, n := range []*node{a, b} {

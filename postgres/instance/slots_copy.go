@@ -127,8 +127,7 @@ func (i *Instance) hasWALFrom(control *postgres.Control, from postgres.LSN) bool
 	if err != nil {
 		return false
 	}
-	there, err := filepath.Glob(filepath.Join(i.cfg.DataDir, "pg_wal", "????????"+file[8:])) // any timeline
-	return err == nil && len(there) > 0
+	return len(disk.Glob(i.data.Under("pg_wal"), "????????"+file[8:])) > 0 // on any timeline
 }
 
 // maxSnapshotBytes bounds a snapshot file, which has four bytes for each recent change of the

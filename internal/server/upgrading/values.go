@@ -73,6 +73,7 @@ type Local struct {
 	// LastCheckpoint is that of the leader's old directory, after pg_upgrade's own server has
 	// stopped.
 	LastCheckpoint postgres.LSN  `json:"last_checkpoint,omitempty"`
-	Took           time.Duration `json:"took_ns,omitempty"` // by pg_upgrade, or by a standby's links
-	Bytes          int64         `json:"bytes,omitempty"`   // that a standby has received
+	Took           time.Duration `json:"took_ns,omitempty"`  // by pg_upgrade, or by a standby's links
+	Bytes          int64         `json:"bytes,omitempty"`    // that a standby has received
+	Warnings       []string      `json:"warnings,omitempty"` // of pg_upgrade
 }

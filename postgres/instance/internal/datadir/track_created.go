@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -30,7 +31,7 @@ func (d *Dir) RecordCreated(m *Marker, places []string) {
 	known, version := len(m.Made), d.recordVersionFile(m)
 	for _, place := range places {
 		// A path that is a malformed pattern matches nothing, and is left alone.
-		names, _ := filepath.Glob(filepath.Join(place, "PG_*"))
+		names := disk.Glob(place, "PG_*")
 		for _, name := range names {
 			f, err := identify(name)
 			if err == nil && !m.has(f) && d.isMadeByWork(m, f) {
@@ -64,7 +65,7 @@ func (d *Dir) RecordTablespaces() error {
 		return err
 	}
 	for _, l := range d.linkedFolders() {
-		names, _ := filepath.Glob(filepath.Join(l.path, "PG_*")) // a malformed pattern matches nothing
+		names := disk.Glob(l.path, "PG_*")
 		for _, name := range names {
 			f, err := identify(name)
 			if err == nil && !m.has(f) && l.isPostgresEntry(filepath.Base(name)) && d.UsedByAnother(l.path) == "" {

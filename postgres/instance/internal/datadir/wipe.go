@@ -141,7 +141,7 @@ func (d *Dir) linkedFolders() []linkedFolder {
 	if to, err := os.Readlink(filepath.Join(d.Path, "pg_wal")); err == nil {
 		found = append(found, linkedFolder{d.Under(to), walEntryPattern.MatchString})
 	}
-	links, _ := filepath.Glob(filepath.Join(d.Path, "pg_tblspc", "*")) // the pattern is well formed
+	links := disk.Glob(d.Under("pg_tblspc"), "*")
 	spaces := func(name string) bool { return strings.HasPrefix(name, d.TablespacePrefix()) }
 	for _, l := range links {
 		if to, err := os.Readlink(l); err == nil {

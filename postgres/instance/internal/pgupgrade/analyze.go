@@ -16,9 +16,9 @@ import (
 // first, so that queries get usable plans soon. A later one must not replace good ones by those.
 // From PostgreSQL 18 on, pg_upgrade has kept most of them.
 func (u *Upgrader) Analyze(ctx context.Context, isFirst bool, step func(string)) error {
-	rows, err := u.LocalConn.Query(ctx, "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")
+	databases, err := u.LocalConn.Databases(ctx)
 	if err != nil {
-		return fmt.Errorf("list the databases: %w", err)
+		return err
 	}
 	login, env, err := u.LocalConn.ToolLogin()
 	if err != nil {
@@ -27,7 +27,7 @@ func (u *Upgrader) Analyze(ctx context.Context, isFirst bool, step func(string))
 	vacuumdb := program.Command{
 		Path: u.Data.Programs.Path("vacuumdb"), EndWith: unix.SIGINT, // which cancels its queries
 		Args: []string{"--all", "--analyze-only", "--no-password", jobs(), "--maintenance-db=" + login.Format()},
-		Env:  env,
+		Env:  append(env, "PGCLIENTENCODING=SQL_ASCII"), // as in a raw session
 		Line: func(line string) {
 			if text, ok := strings.CutPrefix(line, "vacuumdb: "); ok && step != nil {
 				step(text)
@@ -43,9 +43,9 @@ func (u *Upgrader) Analyze(ctx context.Context, isFirst bool, step func(string))
 	if err := vacuumdb.Run(ctx); err != nil || u.Data.Major() >= 18 {
 		return err
 	}
-	for _, row := range rows {
-		if err := u.analyzePartitioned(ctx, *row[0]); err != nil {
-			return fmt.Errorf("analyze the partitioned tables of the database %s: %w", *row[0], err)
+	for _, name := range databases {
+		if err := u.analyzePartitioned(ctx, name); err != nil {
+			return fmt.Errorf("analyze the partitioned tables of the database %s: %w", name, err)
 		}
 	}
 	return nil

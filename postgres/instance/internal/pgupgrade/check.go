@@ -102,6 +102,7 @@ func (c *check) run(ctx context.Context) error {
 	if c.report.Checksums = c.control.Checksums; c.Leads && c.facts.IsStandby {
 		c.refuse(byHand, "pg_upgrade needs a primary, and this server is a standby")
 	}
+	c.checkOrigins()
 	if c.checkSpace(); len(c.report.Problems) > 0 {
 		return nil
 	}

@@ -95,7 +95,7 @@ func (j *job) convert(ctx context.Context) (r record, err error) {
 	j.step("running pg_upgrade")
 	args := append(serverOptions(j.oldSettings(), j.newSettings(newConf)),
 		"--no-sync", jobs(), "--old-port="+privatePort, "--new-port="+privatePort)
-	if err := j.runPgUpgrade(ctx, p.Superuser, newFolder, args...); err != nil {
+	if r.Warnings, err = j.runPgUpgrade(ctx, p.Superuser, newFolder, args...); err != nil {
 		return r, err
 	}
 	if err := j.complete(ctx, &r); err != nil {

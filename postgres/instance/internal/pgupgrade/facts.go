@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
@@ -23,14 +25,15 @@ type facts struct {
 		Datcollate, Datctype                                 string
 		Datlocprovider, Daticulocale, Datlocale, Daticurules string
 	}
-	Encoding      string
-	DatabaseNames []string
-	Slots         []slot
+	Encoding string
+	Slots    []slot
 	// Preloaded are lists of the libraries that sessions or the archiver load.
 	Preloaded     []string
 	Subscriptions []string
 	TLSFiles      map[string]string // by parameter
 	MayPrepare    bool
+	Origins       int // that the subscriptions and extensions use for replication
+	MaxSlots      int
 }
 
 type slot struct {
@@ -47,8 +50,6 @@ const factsQuery = `SELECT json_build_object(
 	'Locks', current_setting('max_locks_per_transaction')::bigint *
 		(current_setting('max_connections')::int + current_setting('max_prepared_transactions')::int),
 	'Template', to_json(d), 'Encoding', pg_encoding_to_char(encoding),
-	'DatabaseNames', (SELECT json_agg(datname ORDER BY datname <> 'template1', datname) FROM pg_database
-		WHERE datallowconn AND datconnlimit <> -2 AND datname <> 'template0'),
 	'Slots', (SELECT json_agg(json_build_object('Name', slot_name, 'Plugin', plugin, 'IsActive', active,
 			'Application', application_name) ORDER BY slot_name)
 		FROM pg_replication_slots s LEFT JOIN pg_stat_activity ON pid = active_pid
@@ -61,6 +62,8 @@ const factsQuery = `SELECT json_build_object(
 	'Subscriptions', (SELECT json_agg(subname ORDER BY subname) FROM pg_subscription),
 	'TLSFiles', (SELECT json_object_agg(name, setting) FROM pg_settings
 		WHERE name ~ '^ssl_.*_(file|dir)$' AND setting <> ''),
+	'Origins', (SELECT count(*) FROM pg_replication_origin),
+	'MaxSlots', current_setting('max_replication_slots')::int,
 	'MayPrepare', current_setting('max_prepared_transactions') <> '0')
 FROM pg_database d WHERE datname IN ('template0', '%s') ORDER BY datname DESC LIMIT 1`
 
@@ -75,7 +78,6 @@ type database struct {
 }
 
 const databaseQuery = `SELECT json_build_object(
-	'Name', current_database(),
 	'Tables', count(*) FILTER (WHERE oid >= 16384 AND relkind IN ('r', 'p')),
 	'Relations', count(*) FILTER (WHERE oid >= 16384 AND relkind IN ('r', 'i', 'S', 't', 'm')),
 	'CatalogBytes', sum(pg_total_relation_size(oid))
@@ -93,15 +95,23 @@ func (c *check) readFacts(ctx context.Context) error {
 	if c.Major == 15 {
 		template = "template1"
 	}
-	conn, err := c.LocalConn.Connect(ctx, session.NoTimeout)
+	conn, err := c.LocalConn.ConnectRaw(ctx)
 	if err != nil {
 		return err
 	}
 	if err := queryOnce(ctx, conn, fmt.Sprintf(factsQuery, template), &c.facts); err != nil {
 		return fmt.Errorf("read the server's settings: %w", err)
 	}
-	c.databases = make([]database, len(c.facts.DatabaseNames))
-	for n, name := range c.facts.DatabaseNames {
+	names, err := c.LocalConn.Databases(ctx)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "template0" })
+	c.databases = make([]database, len(names))
+	for n, name := range names {
+		if c.databases[n].Name = name; strings.ContainsAny(name, "\r\n") {
+			c.refuse("rename it", "pg_upgrade fails at the line break in the name of the database %q", name)
+		}
 		conn, err := c.LocalConn.ConnectTo(ctx, name, session.NoTimeout)
 		if err != nil {
 			return fmt.Errorf("%w (hint: pg_hba.conf must let %s into each database)", err, c.Roles.Superuser.Username)

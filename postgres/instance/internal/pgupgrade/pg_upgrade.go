@@ -13,27 +13,51 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// runPgUpgrade runs pg_upgrade from the member's data directory to one in the workspace.
-func (j *job) runPgUpgrade(ctx context.Context, superuser, folder string, args ...string) error {
-	c := j.command("pg_upgrade", append(args, "--link", "--username="+superuser, "--socketdir="+j.socket,
+// runPgUpgrade runs pg_upgrade from the member's data directory to one in the workspace, and
+// returns its warnings.
+func (j *job) runPgUpgrade(ctx context.Context, superuser, folder string, args ...string) ([]string, error) {
+	from, errFrom := j.plainPath(j.own)
+	to, errTo := j.plainPath(j.file(folder))
+	if err := cmp.Or(errFrom, errTo); err != nil {
+		return nil, err
+	}
+	// Without --retain, it deletes the lists that its warnings refer to.
+	c := j.command("pg_upgrade", append(args, "--link", "--retain", "--username="+superuser, "--socketdir="+j.socket,
 		"--old-bindir="+filepath.Dir(j.Data.Programs.Path(program.Postgres)), "--new-bindir="+j.programs.Dir,
-		"--old-datadir="+j.own, "--new-datadir="+j.file(folder),
+		"--old-datadir="+from, "--new-datadir="+to,
 	)...)
 	c.Env = append(c.Env, "PGCTLTIMEOUT=3600") // ctx is the limit
-	var last []string                          // since the last step that has passed
+	var output []string
+	passed := 0 // lines up to the last step that has passed
 	c.Line = func(line string) {
-		if last = append(last, line); strings.HasSuffix(line, " ok") {
-			last = nil
+		if output = append(output, line); strings.HasSuffix(" "+line, " ok") {
+			passed = len(output)
 		}
 	}
-	err := c.Run(ctx)
-	if err == nil || ctx.Err() != nil || len(last) == 0 {
-		return err
+	switch err := c.Run(ctx); {
+	case err == nil:
+		return j.warnings(output, to), os.RemoveAll(j.file(folder, outputFolder))
+	case ctx.Err() != nil || passed == len(output):
+		return nil, err
 	}
-	return errors.New("pg_upgrade: " + redact.Text(explain(last, j.file(folder))))
+	return nil, errors.New("pg_upgrade: " + redact.Text(explain(output[passed:], to)))
+}
+
+// plainPath returns a name for a data directory that pg_upgrade can give to a shell. It only puts
+// double quotes around a path, in which the shell would still expand variables and run commands.
+func (j *job) plainPath(dataDir string) (string, error) {
+	if !strings.ContainsAny(dataDir, "\"$`\\") {
+		return dataDir, nil
+	}
+	link := filepath.Join(j.socket, "new") // that folder always has a plain name
+	if dataDir == j.own {
+		link = filepath.Join(j.socket, "old")
+	}
+	return link, disk.Link(dataDir, link)
 }
 
 // serverOptions are the arguments with which pg_upgrade passes settings to its servers.
@@ -63,7 +87,7 @@ func explain(lines []string, dataDir string) string {
 	}
 	text := strings.Join(slices.DeleteFunc(lines, filler.MatchString), " ")
 	text = strings.Join(strings.Fields(text), " ")
-	_ = filepath.WalkDir(dataDir+"/pg_upgrade_output.d", func(path string, e fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(filepath.Join(dataDir, outputFolder), func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || !strings.Contains(all, e.Name()) {
 			return nil // the text must do without it
 		}
@@ -82,11 +106,12 @@ func explain(lines []string, dataDir string) string {
 	return cmp.Or(text, all)
 }
 
+const mostListed = 20
+
 // abridge joins the first items of a list.
 func abridge(items []string) string {
-	const most = 20
-	if len(items) > most {
-		items = append(slices.Clip(items[:most]), fmt.Sprintf("and %d more", len(items)-most))
+	if len(items) > mostListed {
+		items = append(slices.Clip(items[:mostListed]), fmt.Sprintf("and %d more", len(items)-mostListed))
 	}
 	return strings.Join(strings.Fields(strings.Join(items, "; ")), " ")
 }

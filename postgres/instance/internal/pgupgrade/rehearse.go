@@ -57,7 +57,9 @@ func (c *check) checkLive(ctx context.Context, port string) error {
 	unstartable := map[string]string{"config_file": "the-old-server-must-be-running"}
 	args := append(serverOptions(unstartable, c.newSettings(trialConf)),
 		"--check", "--old-port="+port, "--new-port="+newPort)
-	return c.runPgUpgrade(ctx, c.facts.Superuser, trialFolder, args...)
+	warnings, err := c.runPgUpgrade(ctx, c.facts.Superuser, trialFolder, args...)
+	c.report.Notes = append(c.report.Notes, warnings...)
+	return err
 }
 
 // liveLogin returns how pg_upgrade reaches the running server, or nil after a refusal.

@@ -100,6 +100,9 @@ func (j *job) oldSettings() map[string]string {
 func (j *job) newSettings(configFile string) map[string]string {
 	s := j.trusting(j.Major, configFile)
 	s["archive_mode"], s["wal_keep_size"] = "off", "0"
+	if value, ok := j.gainsMaxOrigins(); ok && plainValue.MatchString(value) {
+		s[maxOrigins] = value
+	}
 	return s
 }
 

@@ -142,7 +142,7 @@ func (c *check) loadDictionaries(ctx context.Context) error {
 }
 
 func (c *check) queryTrial(ctx context.Context, query string) ([][]*string, error) {
-	conn, err := c.Roles.OpenSession(ctx, c.trialLogin("template1"), session.NoTimeout)
+	conn, err := c.Roles.OpenRawSession(ctx, c.trialLogin("template1"), session.NoTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the server of the check: %w", err)
 	}

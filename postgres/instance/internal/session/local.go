@@ -49,7 +49,7 @@ func (d *LocalConn) conninfo(c Role, w route, database string) postgres.Conninfo
 	return QuickLogin.Set(d.Roles.WithCurrentPassword(c).Conninfo(w.host, w.port, database))
 }
 
-// ConnectTo opens a connection to another database of the local server, by the route that worked
+// ConnectTo opens a raw session in another database of the local server, by the route that worked
 // before.
 func (d *LocalConn) ConnectTo(ctx context.Context, database string, statement time.Duration) (postgres.Conn, error) {
 	in := d.lastRoute.Load()
@@ -57,7 +57,7 @@ func (d *LocalConn) ConnectTo(ctx context.Context, database string, statement ti
 		return nil, errors.New("no working connection to the server is known yet")
 	}
 	conninfo := d.conninfo(d.Roles.Superuser, in.route, database)
-	conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
+	conn, err := d.Roles.OpenRawSession(ctx, conninfo, statement)
 	if err == nil {
 		err = d.verifyOwnServer(ctx, in.route, conn)
 	}

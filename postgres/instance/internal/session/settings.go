@@ -86,8 +86,14 @@ func (r *Roles) superuserSettings() map[string]string {
 // OpenSession connects as the superuser with our settings. If the server rejects a superuser-only
 // setting because the role is not a superuser, only the settings that any role may set are used.
 func (r *Roles) OpenSession(ctx context.Context, to postgres.Conninfo, statement time.Duration) (postgres.Conn, error) {
+	return r.openSession(ctx, to, statement, "UTF8")
+}
+
+func (r *Roles) openSession(
+	ctx context.Context, to postgres.Conninfo, statement time.Duration, encoding string,
+) (postgres.Conn, error) {
 	open := func(settings map[string]string) (postgres.Conn, error) {
-		settings["application_name"] = Heartbeat
+		settings["application_name"], settings["client_encoding"] = Heartbeat, encoding
 		settings["statement_timeout"] = strconv.Itoa(int(statement.Milliseconds()))
 		return r.Connector.Connect(ctx, postgres.ConnectParams{Conninfo: to, Session: settings})
 	}

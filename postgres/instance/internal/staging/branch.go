@@ -54,9 +54,9 @@ func (s *Stager) flushWAL(ctx context.Context) (postgres.LSN, error) {
 
 // renewRoles gives the agent's roles their present passwords. The backup may have older ones.
 func (j *job) renewRoles(ctx context.Context, server *privateServer) error {
-	conn, err := server.connect(ctx, j.Roles.Database)
+	conn, err := j.Roles.OpenSession(ctx, server.conninfo(j.Roles.Database), session.NoTimeout)
 	if err != nil {
-		return err
+		return fmt.Errorf("connect to the copy: %w", err)
 	}
 	defer sqlresult.Close(conn)
 	return j.MakeRoles(ctx, conn)

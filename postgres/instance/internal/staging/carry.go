@@ -53,8 +53,7 @@ func carryFolder(from, to string) error {
 	if err = cmp.Or(err, os.MkdirAll(to, 0o700)); err != nil {
 		return err
 	}
-	outdated, _ := filepath.Glob(filepath.Join(to, "*.conf")) // include_dir would read them
-	for _, path := range outdated {
+	for _, path := range disk.Glob(to, "*.conf") { // include_dir would read them
 		err = cmp.Or(err, os.Remove(path))
 	}
 	for _, e := range entries {

@@ -63,7 +63,7 @@ func (j *job) cutWAL(ctx context.Context, fork postgres.LSN, b restoring.Branch)
 		return fmt.Errorf("it is %s at %s, and the timeline begins at %s", control.State, control.MinRecoveryEnd, fork)
 	}
 	start, source := j.segmentStart(fork), ""
-	files, _ := filepath.Glob(j.data.Under("pg_wal/*")) // sorted, so the newest timeline comes last
+	files := disk.Glob(j.data.Under("pg_wal"), "*") // sorted, so the newest timeline comes last
 	var beyond []string
 	for _, path := range files {
 		_, at, err := postgres.ParseWALFileName(filepath.Base(path), control.WALSegmentSize)

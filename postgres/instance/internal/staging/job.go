@@ -18,6 +18,7 @@ type job struct {
 	workspace
 	restoring.Request
 	settings       postgres.Settings
+	parameters     map[string]string // see memberParameters
 	tool           tool
 	restoreCommand string
 	archive        *fetcher // nil until the backup is restored, and for a server that must not read it
@@ -37,6 +38,7 @@ func (s *Stager) newJob(ctx context.Context, r restoring.Request) (j *job, err e
 	}
 	j = &job{Stager: s, workspace: s.workspace(), Request: r, warnings: &toolWarnings{log: s.Log}}
 	j.settings, _ = s.Conf.Current()
+	j.parameters = j.memberParameters(ctx)
 	if j.tool, err = newTool(j.settings.Backup, s.Conf.Scope); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,14 +42,15 @@ const (
 	autoConfAside = autoConf + ".aside"
 )
 
-// maxSocketFolder leaves room for the socket's name in the 107 bytes that Linux allows.
-const maxSocketFolder = 90
+// plainSocketFolder needs no quoting in a list, a connection string or a shell, and leaves room for
+// the socket's name in the 107 bytes that Linux allows.
+var plainSocketFolder = regexp.MustCompile(`^[\w./-]{1,90}$`)
 
 // startServer begins the replay. The server ends with ctx.
 func (j *job) startServer(ctx context.Context) (p *privateServer, err error) {
 	p = &privateServer{job: j, socket: j.path, ended: make(chan struct{})}
 	p.log.job = j
-	if len(p.socket) > maxSocketFolder || strings.ContainsAny(p.socket, `," `) {
+	if !plainSocketFolder.MatchString(p.socket) {
 		if p.socket, err = os.MkdirTemp("/tmp", "tanist-restore-"); err != nil {
 			return nil, fmt.Errorf("create a directory for the socket: %w", err)
 		}
@@ -109,14 +111,7 @@ func (p *privateServer) writeFiles() error {
 // that could write anywhere else.
 func (p *privateServer) settings() map[string]string {
 	j := p.job
-	s := map[string]string{}
-	maps.Copy(s, j.settings.Controlled)
-	const prepared = "max_prepared_transactions"
-	configured, _ := strconv.Atoi(s[prepared]) // its default is 0
-	s[prepared] = strconv.Itoa(max(configured, j.control.MaxPreparedXacts))
-	if method := j.settings.Parameters["password_encryption"]; method != "" {
-		s["password_encryption"] = method
-	}
+	s := j.inheritedSettings()
 	maps.Copy(s, map[string]string{
 		"listen_addresses": "", "port": "5432", "unix_socket_directories": p.socket, "cluster_name": "restore",
 		"hba_file": j.file("pg_hba.conf"), "ident_file": j.file("pg_ident.conf"),
@@ -124,11 +119,9 @@ func (p *privateServer) settings() map[string]string {
 		"fsync": "off", "wal_recycle": "off", "lc_messages": "C", "log_line_prefix": "",
 		"hot_standby": "off",
 		// The member's server needs the huge pages at its next start.
-		"huge_pages": "off",
-		// An extension may be needed to replay its WAL, or to read its tables.
-		"shared_preload_libraries": j.settings.Parameters["shared_preload_libraries"],
-		"restore_command":          askAgent,
-		"recovery_target_action":   "promote",
+		"huge_pages":             "off",
+		"restore_command":        askAgent,
+		"recovery_target_action": "promote",
 	})
 	if j.Purpose == restoring.Follow {
 		s["recovery_target_action"] = "shutdown"
@@ -172,8 +165,9 @@ func (p *privateServer) conninfo(database string) postgres.Conninfo {
 	}
 }
 
+// connect opens a raw session.
 func (p *privateServer) connect(ctx context.Context, database string) (postgres.Conn, error) {
-	conn, err := p.job.Roles.OpenSession(ctx, p.conninfo(database), session.NoTimeout)
+	conn, err := p.job.Roles.OpenRawSession(ctx, p.conninfo(database), session.NoTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the database %s of the copy: %w", database, err)
 	}
