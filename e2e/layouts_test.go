@@ -282,6 +282,9 @@ func TestRestoreOfTablespaces(t *testing.T) {
 				s.must(err)
 				s.late, sources = path+"/data", append(sources, source+"/data")
 				s.run("mkdir", source+"/data")
+				if tool == "pgbackrest" { // as for clones; a copy must not follow it
+					s.run("sed", "-i", "$a delta=y\\ntablespace-map=one="+on(n, "one"), n.Dir+"/pgbackrest.conf")
+				}
 			}
 			s.fill()
 			s.startLoad()
@@ -321,22 +324,37 @@ func (s *spread) checkLateTablespace(onLeader string) {
 	s.checkOnlyLiveData()
 }
 
-// TestVerifyOfADroppedTablespace restores it into the workspace, and replays its DROP.
-func TestVerifyOfADroppedTablespace(t *testing.T) {
+// TestRestoreOfADroppedTablespace restores it into the workspace, and replays its DROP.
+func TestRestoreOfADroppedTablespace(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
-	b := startBackedUp(t, "barman", 1, map[string]any{"ttl": 20, "retry_timeout": 8})
-	location, err := b.leader.MakeDir("space", 0o700)
-	b.must(err)
-	b.query(b.leader, "create tablespace space location '"+location+"'")
-	b.query(b.leader, "create table gone tablespace space as select 1 n")
+	if os.Getuid() != 0 {
+		t.Skip("needs root, to mount file systems")
+	}
+	b := newBackedUp(t, 2, map[string]any{"ttl": 20, "loop_wait": 2, "retry_timeout": 8})
+	var path string
+	for _, n := range b.Nodes {
+		var err error
+		path, _, err = n.MountVolume("space")
+		b.must(err)
+	}
+	b.start("barman")
+	location := b.leader.Dir + "/space" // what the leader has at path
+	b.query(b.leader, "create tablespace space location '"+path+"'")
+	b.query(b.leader, "create table orders tablespace space as select 1 n")
 	b.backUp()
-	b.query(b.leader, "drop table gone")
+	b.query(b.leader, "insert into orders values (2)")
+	beforeDrop := b.now()
+	b.query(b.leader, "alter table orders set tablespace pg_default")
 	b.query(b.leader, "drop tablespace space")
+	afterDrop := b.now()
+	b.query(b.leader, "drop table orders")
 	b.archive("dropped")
 	checkContains(t, b.ctl("restore", "--verify"), "all page checksums are valid")
-	b.checkCtlFails("for which this member has no location", "restore", "--force", "--to", "latest")
+	b.checkCtlFails("for which this member has no location", "restore", "--force", "--to", beforeDrop)
 	b.checkNoCopyIsLeft()
+	checkContains(t, b.ctl("restore", "--force", "--to", afterDrop), "Standbys that have a copy too: n")
+	b.checkEverywhere("2|3", ordersQuery)
 	if entries, err := os.ReadDir(location); err != nil || len(entries) > 0 {
 		t.Errorf("the former location has %v: %v", entries, err)
 	}

@@ -31,7 +31,11 @@ type member struct {
 }
 
 func newMember(t *testing.T) member {
-	root := t.TempDir()
+	root, err := os.MkdirTemp("/dev/shm", "layout") // the tests flush thousands of directories
+	if err != nil {
+		root = t.TempDir()
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(root) })
 	m := member{t, root, &datadir.Dir{
 		Path: root + "/data", StateDir: root, Configured: 15, Log: slog.New(slog.DiscardHandler),
 		Programs: &program.Set{},
@@ -236,6 +240,15 @@ func TestPartsOfARollbackByHandStay(t *testing.T) {
 	m.must(errors.Join(os.RemoveAll(own), os.Rename(kept, own)))
 	m.must(RemoveParts(m.own, kept))
 	m.check(own, "former")
+}
+
+func TestRemovalWaitsForAVolume(t *testing.T) {
+	m := newMember(t)
+	kept := m.draft(".before-1", "former").Path
+	m.must(os.Rename(m.root+"/volume", m.root+"/unmounted"))
+	m.wantError(RemoveParts(m.own, kept), "is its volume mounted?")
+	m.must(os.Rename(m.root+"/unmounted", m.root+"/volume"))
+	m.check(kept, "former")
 }
 
 func TestClaimedVersionIsDeletedUnlessLive(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -42,6 +43,12 @@ func claimsOf(own *datadir.Dir, dataDir string) ([]claim, error) {
 	for _, l := range linked {
 		if _, isSibling := homeOf(own, dataDir, l); isSibling && !slices.Contains(claims, claim{Path: l.Path}) {
 			claims = append(claims, claim{Path: l.Path})
+		}
+		// Without the link, nothing would know of that sibling any more.
+		beside, _ := os.ReadDir(filepath.Dir(l.Path))
+		if len(beside) == 0 && strings.HasSuffix(l.Path, suffixOf(own, dataDir)) {
+			err = fmt.Errorf("%s cannot be found (hint: is its volume mounted? If it is gone for good, delete the "+
+				"link %s)", l, filepath.Join(dataDir, l.Link))
 		}
 	}
 	return claims, cmp.Or(err, errClaims)

@@ -106,12 +106,16 @@ func (j *job) checkCopyStaysInside() error {
 		case l.Real() == places[l.OID()]:
 		case !j.dirAt(j.path).Contains(l.Path):
 			return tablespaceError(l.Path)
-		case j.isForSwitch():
-			return fmt.Errorf("the backup has a tablespace with the OID %s, for which this member has no location "+
-				"(hint: use a backup from after it was dropped, or %s)", l.OID(), restoreByHand)
+		case j.isForSwitch() && !disk.Exists(j.Data.ControlPath()): // do not wait hours for an unlikely DROP
+			return noLocationError(l)
 		}
 	}
 	return err
+}
+
+func noLocationError(l layout.Location) error {
+	return fmt.Errorf("the restored data have a tablespace with the OID %s, for which this member has no location "+
+		"(hint: choose a target after it was dropped, or %s)", l.OID(), restoreByHand)
 }
 
 func tablespaceError(location string) error {
@@ -169,13 +173,18 @@ func (j *job) lockTablespaces() error {
 	return nil
 }
 
-// unlockTablespaces completes the replay of each DROP TABLESPACE. The server must have stopped.
+// unlockTablespaces completes the replay of each DROP TABLESPACE. Other tablespaces must not go
+// with the workspace if the copy is to stay. The server must have stopped.
 func (j *job) unlockTablespaces() error {
 	err := os.Chmod(j.data.Under(layout.Tablespaces), j.data.FolderMode())
 	for _, l := range j.tablespaces {
 		entries, errRead := os.ReadDir(l.Path)
-		if err = cmp.Or(err, errRead); err == nil && len(entries) == 0 {
+		switch err = cmp.Or(err, errRead); {
+		case err != nil:
+		case len(entries) == 0:
 			err = os.Remove(j.data.Under(l.Link))
+		case j.isForSwitch() && l.Real() != j.tablespacePlaces()[l.OID()]:
+			err = noLocationError(l)
 		}
 	}
 	return err
