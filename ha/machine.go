@@ -160,6 +160,8 @@ func (m *Machine) beginAction(now time.Time, a Action) (Request, bool) {
 	case AcquireKey:
 		if x.Request.Takeover == nil {
 			m.view.Succession = rules.NewSuccession(now, &m.view, m.last.Reason.Rule)
+		} else { // the previous agent may have died before its promotion
+			m.view.Succession.Internal.HasAllCommits = rules.HasAllCommits(now, &m.view)
 		}
 	}
 	lane := state.LaneOf(a)

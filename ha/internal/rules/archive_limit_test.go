@@ -91,7 +91,7 @@ func TestArchiveLimitIsSetLater(t *testing.T) {
 func TestVoterOfRestoredStoreWaitsForTheArchive(t *testing.T) {
 	v := state.View{Self: state.Self{Name: "a"}}
 	v.Store.Cluster.Sync, v.Changed.Since = &dcs.Sync{Leader: "b", Standby: "a"}, time.Unix(1, 0)
-	if hasAllCommits(time.Time{}, &v) {
+	if HasAllCommits(time.Time{}, &v) {
 		t.Error("it may skip an archive that hangs")
 	}
 }
@@ -100,10 +100,10 @@ func TestVoterOfRestoredStoreWaitsForTheArchive(t *testing.T) {
 func TestReplacedVoterWaitsForTheArchive(t *testing.T) {
 	v := state.View{Self: state.Self{Name: "a"}}
 	v.Store.Cluster.Sync, v.Store.Cluster.Failover = &dcs.Sync{Leader: "b", Standby: "a"}, &dcs.Failover{Candidate: "a"}
-	if !hasAllCommits(time.Time{}, &v) {
+	if !HasAllCommits(time.Time{}, &v) {
 		t.Error("a voter may not skip an archive that hangs")
 	}
-	if v.Internal.Data.Replaced = "it was restored"; hasAllCommits(time.Time{}, &v) {
+	if v.Internal.Data.Replaced = "it was restored"; HasAllCommits(time.Time{}, &v) {
 		t.Error("a restored voter may skip an archive that hangs")
 	}
 }

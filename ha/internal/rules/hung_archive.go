@@ -9,11 +9,11 @@ import (
 // The archive is often lost together with the leader's host, and restore_command then hangs. A
 // member does without it only if another source is proven to have what it needs.
 
-// hasAllCommits reports whether this node, which is about to request the leader key, is proven to
+// HasAllCommits reports whether this node, which is about to request the leader key, is proven to
 // have every acknowledged commit: the last leader has handed over to it, or the election by /sync
 // has chosen it. Neither says anything of the source of a standby cluster, and a /sync that a
 // backup has brought back proves nothing.
-func hasAllCommits(now time.Time, v *state.View) bool {
+func HasAllCommits(now time.Time, v *state.View) bool {
 	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
 	isHeir := last != nil && last.Data.TanistHeir == v.Self.Name && isHandoverComplete(now, v)
 	isForced, key := f != nil && f.Leader == "" && f.Candidate == v.Self.Name, v.SyncKey()

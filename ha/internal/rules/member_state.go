@@ -86,6 +86,8 @@ func State(v *state.View) dcs.State {
 		return dcs.StateStopped
 	case v.Local.StartFailures > 0:
 		return dcs.StateStartFailed
+	case v.LastTask != nil && v.LastTask.Why == state.WhyCatchUp: // standbys would wait for a stopped leader
+		return dcs.StateCrashed
 	case !v.Local.Crashed.IsZero() && v.Local.Halted.IsZero():
 		return dcs.StateCrashed
 	}

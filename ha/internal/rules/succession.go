@@ -21,7 +21,7 @@ func NewSuccession(now time.Time, v *state.View, rule state.RuleID) state.Succes
 		return s
 	}
 	s.Cause, s.Silent = WhyVacant(now, v)
-	s.Internal.HasAllCommits, s.Internal.Lost = hasAllCommits(now, v), lostLeader(v)
+	s.Internal.HasAllCommits, s.Internal.Lost = HasAllCommits(now, v), lostLeader(v)
 	s.OutageStart, s.Estimated = outageStart(v, s.Silent)
 	if sql := v.Local.Obs.SQL; sql != nil && !sql.LowerBound && v.SystemID() != "" {
 		s.LeftBehind = max(lagBehindLastLeader(v), 0)

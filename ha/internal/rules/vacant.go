@@ -57,7 +57,8 @@ const handedOverGrace = 5 * time.Second
 
 // vacantHandedOver gives another member time to acquire the leader key that this node has just
 // released. The wait ends after a second if no member is about to: none is eligible, or they are
-// waiting for this node's commits. It never lasts more than half of W, which is how long they wait.
+// waiting for this node's commits. As they wait only for W, it lasts half of that at most, unless a
+// crashed primary has made way for its synchronous standby.
 func vacantHandedOver(now time.Time, v *state.View) Verdict {
 	const why = "this node has released the leader key: waiting for the new leader"
 	end := v.Vacancy.Since.Add(min(handedOverGrace, v.LongestTTL(now)/2))
@@ -65,7 +66,6 @@ func vacantHandedOver(now time.Time, v *state.View) Verdict {
 	// This server is ahead of the standby, so it would win again if it ran.
 	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp {
 		end = v.Vacancy.Since.Add(handedOverGrace + v.LongestTTL(now))
-		pollFrom = end
 	}
 	switch {
 	case !v.Lease.Internal.Released || v.Vacancy.LastName != v.Self.Name || !v.Before(now, end):
