@@ -82,6 +82,7 @@ const (
 	ClosedAfterCrash Kind = "closed-after-crash"
 	DataUnusable     Kind = "data-unusable"
 	CopyRunning      Kind = "copy-running"
+	CopyStarting     Kind = "copy-starting"
 	CopyFailed       Kind = "copy-failed"
 	WALNotArchived   Kind = "wal-not-archived"
 	RestartPending   Kind = "restart-pending"

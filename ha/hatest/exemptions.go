@@ -80,7 +80,7 @@ var exemptUnarchived = newExemption("archive-hole", "C16",
 var (
 	exemptMaintenance = newExemption("no-writes-maintenance", "C18", "while the cluster is paused; needs no finding")
 	exemptNoCandidate = newExemption("no-writes-no-candidate", "C12",
-		"no member has an agent, the store, a sound server and the right to lead")
+		"no member has an agent, the store, a sound server and the right to lead (safety 3.11 may withhold it)")
 	exemptLagging = newExemption("no-writes-candidates-lag", "risk 1",
 		"each candidate, or the newest timeline, lacks more than maximum_lag_on_failover")
 	exemptTimelineRefused = newExemption("no-writes-timeline-refused", "timeline limits",

@@ -108,7 +108,8 @@ func (d duty) isOnUnknownBranch(n *node) bool {
 // position (safety 3.11).
 func (d duty) wasStoppedBeforeLostPrimary(n *node) bool {
 	isLost := func(p *node) bool { return p != nil && p != n && !d.reportsPosition(p, n) }
-	isOutdated := uint32(n.server.Position().Timeline) < d.keys.Reserved.Timeline
+	at := n.server.Position()
+	isOutdated := uint32(at.Timeline) < d.keys.Reserved.Timeline || uint64(at.LSN) < d.keys.Status.Optime
 	s := &n.shutdown
 	return s.wasClean && (!s.followedLoss || isOutdated) && syncKeyOf(d.keys.Sync).Leader == "" &&
 		(isLost(d.lastHolder) || isLost(d.node(d.keys.Status.Leader)))

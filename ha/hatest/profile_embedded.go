@@ -144,12 +144,13 @@ type shutdownRecord struct {
 	isNoted      bool // the last stop was such a shutdown
 }
 
-// isPrimaryOutOfReach reports whether the last leader, of which n knows, has no agent that n could
-// ask.
+// isPrimaryOutOfReach reports whether the last leader, of which n knows, has neither an
+// agent nor a server that n could hear from.
 func (n *node) isPrimaryOutOfReach() bool {
 	p := n.w.lastHolder
 	return p != nil && p != n && n.agent.readLeaderAt.After(n.w.lastAcquireAt) &&
-		(p.agent == nil && p.addressHeir == nil || !n.Reaches(p.name))
+		!n.w.clock.Now.Before(n.slowUntil) &&
+		(p.agent == nil && p.server.PID() == 0 && p.addressHeir == nil || !n.Reaches(p.name))
 }
 
 // noteShutdown follows the tasks that an agent begins.

@@ -171,7 +171,7 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 		return nil, err
 	}
 	i.data.PutLogsBack(false) // if an agent has died after moving them aside
-	if err := errors.Join(i.data.DropSkipped(), i.data.ForgetPrimaryLost()); err != nil {
+	if err := errors.Join(i.data.DropSkipped(), i.data.NotePrimaryLost(false)); err != nil {
 		return nil, err
 	}
 	if t.AsPrimary {

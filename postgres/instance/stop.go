@@ -40,10 +40,8 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 	if err := i.server.Stop(ctx, r, order, phase); err != nil {
 		return postgres.Outcome{}, err
 	}
-	if t.PrimaryLost {
-		if err := i.data.NotePrimaryLost(); err != nil {
-			i.log.Warn("the loss of the primary could not be recorded: the next agent may wait for it", "error", err)
-		}
+	if err := i.data.NotePrimaryLost(t.PrimaryLost); err != nil {
+		i.log.Warn("the next agent will not know whether the primary was alive at this stop", "error", err)
 	}
 	return i.afterStop(ctx, r.Remembered())
 }

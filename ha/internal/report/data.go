@@ -49,7 +49,14 @@ func reinitFindings(now time.Time, v *state.View) []finding.Finding {
 	if advice.Text == "" || !v.HasData() || v.OtherLeader() == nil || now.Sub(advice.At) > 2*v.Settings.LoopWait {
 		return nil
 	}
-	return []finding.Finding{finding.New(finding.ReinitNeeded, v.Self.Name, v.Self.Name+" receives no WAL: "+advice.Text)}
+	me := v.Self.Name
+	switch {
+	case advice.IsStarting && v.Task == nil:
+		return nil
+	case advice.IsStarting: // only PostgreSQL's log shows whether it is stuck
+		return []finding.Finding{finding.New(finding.CopyStarting, me, me+": "+advice.Text)}
+	}
+	return []finding.Finding{finding.New(finding.ReinitNeeded, me, me+" receives no WAL: "+advice.Text)}
 }
 
 // failedUpgradePeriod is how long the failure of an upgrade is reported.

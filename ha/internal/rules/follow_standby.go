@@ -209,7 +209,7 @@ func followReplayBlocked(now time.Time, v *state.View) Verdict {
 		return pass("the queries were terminated a moment ago")
 	case s.Problem != "" || !reportsBlockedCommits(leader) && !s.Stale && !s.Drifted:
 		return pass("the leader is not known to have blocked commits")
-	case !v.Before(now, s.Sent.Add(time.Second)):
+	case !v.Before(now, s.At.Add(time.Second)):
 		return act("a query blocks WAL replay; are commits waiting for this standby?", state.LoadCluster{})
 	case !reportsBlockedCommits(leader):
 		return pass("the leader reports no blocked commits")

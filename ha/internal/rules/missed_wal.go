@@ -2,6 +2,7 @@ package rules
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -11,11 +12,12 @@ import (
 // One that was shut down after the primary was lost has missed nothing by that (safety 3.11).
 
 // mayHaveMissedWAL reports whether a primary may have accepted writes while this member was shut
-// down. That its own primary was lost proves nothing about a later one.
+// down. A primary that was lost may have come back, and there may have been a later one.
 func mayHaveMissedWAL(v *state.View) bool {
 	m := &v.Internal.MissedWAL
 	self, _ := state.LocalPosition(&v.Local)
-	return m.IsPossible && (!m.WasPrimaryLost || self.Timeline < state.NewestTimeline(&v.Store.Cluster))
+	hasMovedOn := lagBehindLastLeader(v) > 0 || self.Timeline < state.NewestTimeline(&v.Store.Cluster)
+	return m.IsPossible && (!m.WasPrimaryLost || hasMovedOn)
 }
 
 // checksPrimaryAtShutdown reports whether the next agent needs to know if the primary was alive.
@@ -32,15 +34,25 @@ func lastPrimary(v *state.View) *dcs.Member {
 	return nil
 }
 
-// isPrimaryLost reports whether the primary was out of reach when this agent began to shut down.
-// A stream proves nothing, as it outlasts a lost host by up to wal_receiver_timeout.
-func isPrimaryLost(v *state.View) bool {
-	switch m := lastPrimary(v); {
-	case !checksPrimaryAtShutdown(v):
-		return false
-	case m == nil:
-		return v.OtherLeader() == nil && v.Local.Obs.SQL.Receiver == nil
-	default:
-		return hasAnswer(v, m.Name, v.Shutdown) && !v.Peers[m.Name].Answer.Reachable
+// isPrimarysAgentSilent reports whether the primary's agent has failed to answer since this agent
+// began to shut down, or there is no primary to ask.
+func isPrimarysAgentSilent(v *state.View) bool {
+	m := lastPrimary(v)
+	if m == nil {
+		return v.OtherLeader() == nil
 	}
+	return hasAnswer(v, m.Name, v.Shutdown) && !v.Peers[m.Name].Answer.Reachable
 }
+
+// isPrimaryLost reports whether neither the primary's agent nor its server is heard from. A stream
+// alone proves nothing, as it outlasts a lost host by up to wal_receiver_timeout.
+func isPrimaryLost(v *state.View) bool {
+	if !checksPrimaryAtShutdown(v) || !isPrimarysAgentSilent(v) || v.Local.Sent.Before(v.Shutdown) {
+		return false
+	}
+	receiver := v.Local.Obs.SQL.Receiver
+	return receiver == nil || receiver.Silent
+}
+
+// streamSilenceTimeout is how long the stream of a lost primary takes to be shown as silent.
+const streamSilenceTimeout = 2500 * time.Millisecond

@@ -131,16 +131,20 @@ func awaitSuccessorReplay(now time.Time, v *state.View, name string, since time.
 	return pass("the successor has little WAL to replay, or the wait has timed out")
 }
 
-// shutdownAskPrimary checks that the primary still responds before an asynchronous standby with an
-// embedded DCS is stopped. If it does not, the stop records that, and the next agent takes part in
-// an election without waiting for that primary.
+// shutdownAskPrimary checks that the primary is alive before an asynchronous standby with an
+// embedded DCS is stopped. If its agent does not answer and its stream has gone silent, the stop
+// records that, and the next agent takes part in an election without waiting for that primary.
 func shutdownAskPrimary(now time.Time, v *state.View) Verdict {
-	m := lastPrimary(v)
-	if !checksPrimaryAtShutdown(v) || m == nil || hasAnswer(v, m.Name, v.Shutdown) {
-		return pass("the next agent need not know whether the primary is alive, or it was asked")
+	const why = "shutting down: checking whether the primary is alive"
+	switch m, end := lastPrimary(v), v.Shutdown.Add(streamSilenceTimeout); {
+	case !checksPrimaryAtShutdown(v):
+		return pass("the next agent need not know whether the primary is alive")
+	case m != nil && !hasAnswer(v, m.Name, v.Shutdown):
+		return act(why, ask(now, v, m, v.Shutdown, anyAge)...)
+	case isPrimarysAgentSilent(v) && !isPrimaryLost(v) && v.Before(now, end):
+		return waitAndObserve(now, v, state.RetryInterval, why).until(end)
 	}
-	return act("shutting down: checking that "+m.Name+", the primary, still responds",
-		ask(now, v, m, v.Shutdown, anyAge)...)
+	return pass("the primary has answered, is lost, or still sends WAL")
 }
 
 // shutdownStop stops the server.

@@ -148,12 +148,8 @@ func taskRunning(now time.Time, v *state.View) Verdict {
 		if v.Before(now, end) {
 			return wait("start in progress")
 		}
-		d := wait("start in progress: this standby has not replayed enough WAL to reach consistency; if "+
-			"PostgreSQL's own log says that a WAL segment has been removed, run: %s", reinitCommand(v))
-		if v.Before(now, t.Since.Add(time.Minute)) { // a sound start may take that long
-			return d
-		}
-		return d.advisingReinit()
+		return wait("start in progress: this standby has not replayed enough WAL to reach consistency; if "+
+			"PostgreSQL's own log says that a WAL segment has been removed, run: %s", reinitCommand(v)).advisingReinit()
 	}
 	return wait("%s in progress", t.Task.Kind)
 }

@@ -28,7 +28,7 @@ func NoteWait(now time.Time, v *state.View, d *Verdict) {
 		v.Internal.Yield, v.Internal.Yield.At = d.yield, now
 	}
 	if d.advisesReinit {
-		v.Internal.Reinit = state.ReinitAdvice{Text: d.Text, At: now}
+		v.Internal.Reinit = state.ReinitAdvice{Text: d.Text, At: now, IsStarting: v.Task != nil}
 	}
 }
 

@@ -28,4 +28,6 @@ func (v *View) AwaitedMember(now time.Time) string {
 type ReinitAdvice struct {
 	Text string    `json:",omitempty"`
 	At   time.Time `json:",omitzero"`
+	// IsStarting means that a new copy is slow to reach consistency, and may still be sound.
+	IsStarting bool `json:",omitempty"`
 }

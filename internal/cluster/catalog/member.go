@@ -49,6 +49,11 @@ var memberEntries = []Entry{{
 	Remedy:  "wait until it has finished",
 	Message: "cloning NAME: ",
 }, {
+	Kind: "copy-starting", Severity: info, Patient: true, QuotesStep: true,
+	Meaning: "A standby that was cloned or rewound is slow to reach consistency. That is normal if it has much WAL " +
+		"to replay, and never ends if some of that WAL has been removed.",
+	Remedy: "wait, unless PostgreSQL's log reports missing WAL",
+}, {
 	Kind: "copy-failed", Severity: warning, Patient: true,
 	Meaning: "The last attempt to clone the member, or to restore it from a backup, has failed.",
 	Remedy:  "fix the cause; the agent tries again",

@@ -127,11 +127,13 @@ func (d *Dir) Switched() string {
 // was lost.
 const primaryLostNote = "tanist.primary-lost"
 
-// NotePrimaryLost writes that note.
-func (d *Dir) NotePrimaryLost() error { return d.Touch(primaryLostNote) }
-
-// ForgetPrimaryLost removes that note.
-func (d *Dir) ForgetPrimaryLost() error { return d.Remove(primaryLostNote) }
+// NotePrimaryLost writes or removes that note.
+func (d *Dir) NotePrimaryLost(isLost bool) error {
+	if isLost {
+		return d.Touch(primaryLostNote)
+	}
+	return d.Remove(primaryLostNote)
+}
 
 // WasPrimaryLost reports whether that note exists.
 func (d *Dir) WasPrimaryLost() bool { return disk.Exists(d.Under(primaryLostNote)) }
