@@ -1,8 +1,8 @@
 package dcs
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 )
@@ -82,12 +82,12 @@ func (c *Cluster) PendingRestore() *RestoreRequest {
 
 // requestFor ties r to the present keys. There must be a leader.
 func (c *Cluster) requestFor(r Restore) RestoreRequest {
-	request := RestoreRequest{Restore: r, Leader: c.Leader.Meta.Created, Reserved: c.Reserved.Version}
-	if c.Config != nil {
-		request.Config = c.Config.Version
+	return RestoreRequest{
+		Restore: r, Leader: c.Leader.Meta.Created, Config: c.configVersion(), Reserved: c.Reserved.Version,
 	}
-	return request
 }
+
+func (r RestoreRequest) isValid() bool { return r.Restore.isValid() }
 
 func (r Restore) isValid() bool {
 	return r.ID != "" && r.Member != "" && r.Timeline != 0 && ValidSystemID(r.SystemID)
@@ -97,33 +97,15 @@ func (r Restore) isValid() bool {
 func (d *decoder) decodeRestoreKey(c *Cluster, name string, e *Entry) {
 	switch name {
 	case keyVerified:
-		c.Verified = decodeCached(d, c, e, decodeVerified)
+		c.Verified = decodeRecord[Verified](d, c, e, "the record of a test restore")
 	case keyRestore:
-		c.Restore, c.RestoreVersion = decodeCached(d, c, e, decodeRestore), e.Version
+		c.Restore, c.RestoreVersion = decodeRecord[Restore](d, c, e, "the record of a restore"), e.Version
 	case keyRestoreRequest:
-		if r := decodeCached(d, c, e, decodeRestoreRequest); r != nil {
+		if r := decodeRecord[RestoreRequest](d, c, e, "a request for a restore"); r != nil {
 			c.RestoreRequest = new(*r)
 			c.RestoreRequest.Version = e.Version
 		}
 	}
-}
-
-// decodeRestore reads /restore. An invalid value counts as absent.
-func decodeRestore(value []byte) (*Restore, []string) {
-	var r Restore
-	if json.Unmarshal(value, &r) != nil || !r.isValid() {
-		return nil, []string{"its value is not the record of a restore; it is ignored"}
-	}
-	return &r, nil
-}
-
-// decodeRestoreRequest reads /restore-request. An invalid value counts as absent.
-func decodeRestoreRequest(value []byte) (*RestoreRequest, []string) {
-	var r RestoreRequest
-	if json.Unmarshal(value, &r) != nil || !r.Restore.isValid() {
-		return nil, []string{"its value is not a request for a restore; it is ignored"}
-	}
-	return &r, nil
 }
 
 // PutRestore switches the cluster to the data that r describes. If there is a leader, it writes a
@@ -141,19 +123,16 @@ func (c *Client) PutRestore(ctx context.Context, prev *Cluster, r Restore) error
 	if last := prev.CurrentRestore(); r.Undoes != "" && last != nil && last.Finished {
 		return c.wrapError("write", keyRestore, errors.New("a finished restore cannot be rolled back"), "")
 	}
-	tx := Txn{If: []Cond{
+	conds := []Cond{
 		c.unchangedLeaderCond(prev), versionCond(c.prefix+keyTanist, prev.Reserved.Version),
 		versionCond(c.prefix+keyRestore, prev.RestoreVersion),
-	}}
-	var err error
-	if prev.Leader == nil {
-		tx.Do, err = c.restoreWrites(r, prev.Sync != nil)
-	} else {
-		tx.Do = []Write{{Key: c.prefix + keyRestoreRequest}}
-		tx.Do[0].Value, err = Marshal(prev.requestFor(r))
 	}
+	if prev.Leader != nil {
+		return c.putRecord(ctx, keyRestoreRequest, prev.requestFor(r), conds)
+	}
+	writes, err := c.restoreWrites(r, prev.Sync != nil)
 	if err == nil {
-		_, err = c.backend.Apply(ctx, tx)
+		_, err = c.backend.Apply(ctx, Txn{If: conds, Do: writes})
 	}
 	return c.wrapError("write", keyRestore, err, "")
 }
@@ -165,30 +144,18 @@ func (c *Client) FinishRestore(ctx context.Context, prev *Cluster) error {
 	if prev.Restore == nil || prev.PendingRestore() != nil {
 		return c.wrapError("write", keyRestore, errors.New("there is no restore, or another one is requested"), "")
 	}
-	r, key, request := *prev.Restore, c.prefix+keyRestore, c.prefix+keyRestoreRequest
+	r, requested := *prev.Restore, cmp.Or(prev.RestoreRequest, &RestoreRequest{}).Version
 	r.Finished, r.Earlier = true, nil
-	record, err := Marshal(r)
-	if err != nil {
-		return c.wrapError("write", keyRestore, err, "")
-	}
-	var requested Version
-	if prev.RestoreRequest != nil {
-		requested = prev.RestoreRequest.Version
-	}
-	_, err = c.backend.Apply(ctx, Txn{
-		If: []Cond{c.unchangedLeaderCond(prev), versionCond(key, prev.RestoreVersion), versionCond(request, requested)},
-		// The leader may not have seen yet that a request is void.
-		Do: []Write{{Key: key, Value: record}, {Key: request, Delete: true}},
-	})
-	return c.wrapError("write", keyRestore, err, "")
+	return c.putRecord(ctx, keyRestore, r, []Cond{
+		c.unchangedLeaderCond(prev), versionCond(c.prefix+keyRestore, prev.RestoreVersion),
+		versionCond(c.prefix+keyRestoreRequest, requested),
+	}, keyRestoreRequest) // the leader may not have seen yet that a request is void
 }
 
 // WithdrawRestore deletes the request at version prev. It returns ErrConflict if the request has
 // changed, or was committed.
 func (c *Client) WithdrawRestore(ctx context.Context, prev Version) error {
-	key := c.prefix + keyRestoreRequest
-	_, err := c.backend.Apply(ctx, Txn{If: []Cond{{Key: key, Version: prev}}, Do: []Write{{Key: key, Delete: true}}})
-	return c.wrapError("delete", keyRestoreRequest, err, "")
+	return c.withdrawRequest(ctx, keyRestoreRequest, prev)
 }
 
 // restoreWrites commit r: they drop all that describes the former WAL, and reserve r.Timeline.

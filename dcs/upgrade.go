@@ -2,7 +2,6 @@ package dcs
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -92,24 +91,17 @@ func (c *Cluster) LedSinceUpgrade() bool {
 // decodeUpgradeKey decodes one of the keys of a major upgrade.
 func (d *decoder) decodeUpgradeKey(c *Cluster, name string, e *Entry) {
 	if name == keyUpgradeRequest {
-		if r := decodeCached(d, c, e, decodeUpgradeRequest); r != nil {
+		if r := decodeRecord[UpgradeRequest](d, c, e, "a request for a major upgrade"); r != nil {
 			c.UpgradeRequest = new(*r)
 			c.UpgradeRequest.Version = e.Version
 		}
-	} else if u := decodeCached(d, c, e, decodeUpgrade); u != nil {
+	} else if u := decodeRecord[Upgrade](d, c, e, "the record of a major upgrade"); u != nil {
 		c.Upgrade = new(*u)
 		c.Upgrade.Version = e.Version
 	}
 }
 
-// decodeUpgrade reads /upgrade. An invalid value counts as absent.
-func decodeUpgrade(value []byte) (*Upgrade, []string) {
-	var u Upgrade
-	if json.Unmarshal(value, &u) != nil || !ValidSystemID(u.SystemID) || !ValidSystemID(u.Former.SystemID) {
-		return nil, []string{"its value is not the record of a major upgrade; it is ignored"}
-	}
-	return &u, nil
-}
+func (u Upgrade) isValid() bool { return ValidSystemID(u.SystemID) && ValidSystemID(u.Former.SystemID) }
 
 // PutUpgrade makes the data directory of u.Member the cluster's, in one transaction. It replaces
 // /initialize, drops what describes the former WAL, and reduces /sync and /failsafe to that member,
@@ -129,7 +121,7 @@ func (c *Client) PutUpgrade(ctx context.Context, prev *Cluster, u Upgrade, apiUR
 
 func (c *Client) upgradeTxn(prev *Cluster, u Upgrade, apiURL string) (Txn, error) {
 	switch {
-	case u.Member == "" || !ValidSystemID(u.SystemID) || !ValidSystemID(u.Former.SystemID):
+	case u.Member == "" || !u.isValid():
 		return Txn{}, errors.New("the member or a system identifier is missing")
 	case prev.Initialize == nil:
 		return Txn{}, errors.New("the cluster has no /initialize")

@@ -2,7 +2,6 @@ package dcs
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -96,23 +95,12 @@ func (c *Cluster) PendingUpgrade() *UpgradeRequest {
 
 // tieUpgrade ties r to the present keys. There must be a leader.
 func (c *Cluster) tieUpgrade(r UpgradeRequest) UpgradeRequest {
-	r.Leader, r.Session, r.Config, r.Reserved = c.Leader.Meta.Created, c.Leader.Meta.Session, 0, c.Reserved.Version
-	if c.Config != nil {
-		r.Config = c.Config.Version
-	}
+	r.Leader, r.Session = c.Leader.Meta.Created, c.Leader.Meta.Session
+	r.Config, r.Reserved = c.configVersion(), c.Reserved.Version
 	return r
 }
 
-// decodeUpgradeRequest reads /upgrade-request. An invalid value counts as absent.
-func decodeUpgradeRequest(value []byte) (*UpgradeRequest, []string) {
-	var r UpgradeRequest
-	if json.Unmarshal(value, &r) != nil || !r.isValid() {
-		return nil, []string{"its value is not a request for a major upgrade; it is ignored"}
-	}
-	return &r, nil
-}
-
-func (r *UpgradeRequest) isValid() bool {
+func (r UpgradeRequest) isValid() bool {
 	u := &r.Upgrade
 	return u.ID != "" && u.Member != "" && ValidSystemID(u.Former.SystemID) &&
 		(u.Rollback && ValidSystemID(u.SystemID) || !u.Rollback && r.Timeout > 0)
@@ -125,22 +113,13 @@ func (c *Client) RequestUpgrade(ctx context.Context, prev *Cluster, r UpgradeReq
 	if prev.Leader == nil || !r.isValid() {
 		return c.wrapError("write", keyUpgradeRequest, errors.New("there is no leader, or a field is missing"), "")
 	}
-	value, err := Marshal(prev.tieUpgrade(r))
-	if err == nil {
-		_, err = c.backend.Apply(ctx, Txn{
-			If: c.unchangedUpgradeConds(prev),
-			Do: []Write{{Key: c.prefix + keyUpgradeRequest, Value: value}},
-		})
-	}
-	return c.wrapError("write", keyUpgradeRequest, err, "")
+	return c.putRecord(ctx, keyUpgradeRequest, prev.tieUpgrade(r), c.unchangedUpgradeConds(prev))
 }
 
 // WithdrawUpgrade deletes the request at version prev. It returns ErrConflict if the request has
 // changed, or was committed.
 func (c *Client) WithdrawUpgrade(ctx context.Context, prev Version) error {
-	key := c.prefix + keyUpgradeRequest
-	_, err := c.backend.Apply(ctx, Txn{If: []Cond{{Key: key, Version: prev}}, Do: []Write{{Key: key, Delete: true}}})
-	return c.wrapError("delete", keyUpgradeRequest, err, "")
+	return c.withdrawRequest(ctx, keyUpgradeRequest, prev)
 }
 
 // FinishUpgrade sets Finished in prev.Upgrade. prev is the result of the last Load, and must show a
@@ -151,26 +130,14 @@ func (c *Client) FinishUpgrade(ctx context.Context, prev *Cluster) error {
 	}
 	u := *prev.Upgrade
 	u.Finished = true
-	value, err := Marshal(u)
-	if err == nil {
-		_, err = c.backend.Apply(ctx, Txn{
-			If: c.unchangedUpgradeConds(prev),
-			Do: []Write{{Key: c.prefix + keyUpgrade, Value: value}, {Key: c.prefix + keyUpgradeRequest, Delete: true}},
-		})
-	}
-	return c.wrapError("write", keyUpgrade, err, "")
+	return c.putRecord(ctx, keyUpgrade, u, c.unchangedUpgradeConds(prev), keyUpgradeRequest)
 }
 
 // MarkUpgradeAnalyzed clears Unanalyzed in u, which is from the last Load. It returns ErrConflict
 // if the record has changed since.
 func (c *Client) MarkUpgradeAnalyzed(ctx context.Context, u Upgrade) error {
 	u.Unanalyzed = false
-	value, err := Marshal(u)
-	if key := c.prefix + keyUpgrade; err == nil {
-		tx := Txn{If: []Cond{versionCond(key, u.Version)}, Do: []Write{{Key: key, Value: value}}}
-		_, err = c.backend.Apply(ctx, tx)
-	}
-	return c.wrapError("write", keyUpgrade, err, "")
+	return c.putRecord(ctx, keyUpgrade, u, []Cond{versionCond(c.prefix+keyUpgrade, u.Version)})
 }
 
 // unchangedUpgradeConds keep a request and the end of an upgrade from overtaking each other. A key

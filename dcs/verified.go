@@ -2,8 +2,6 @@ package dcs
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"strconv"
 	"time"
 )
@@ -35,21 +33,9 @@ func initdbTime(systemID string) time.Time {
 	return time.Unix(int64(id>>32), 0)
 }
 
-// decodeVerified reads /verified. An invalid value counts as absent.
-func decodeVerified(value []byte) (*Verified, []string) {
-	var v Verified
-	if json.Unmarshal(value, &v) != nil || v.At.IsZero() {
-		return nil, []string{"its value is not the record of a test restore; it is ignored"}
-	}
-	return &v, nil
-}
+func (v Verified) isValid() bool { return !v.At.IsZero() }
 
 // PutVerified replaces the record of the last test restore.
 func (c *Client) PutVerified(ctx context.Context, v Verified) error {
-	value, err := Marshal(v)
-	if err != nil {
-		return fmt.Errorf("encode /%s: %w", keyVerified, err)
-	}
-	_, err = c.backend.Apply(ctx, Txn{Do: []Write{{Key: c.prefix + keyVerified, Value: value}}})
-	return c.wrapError("write", keyVerified, err, "")
+	return c.putRecord(ctx, keyVerified, v, nil)
 }

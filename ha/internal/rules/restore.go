@@ -25,34 +25,23 @@ func restoreApplies(_ time.Time, v *state.View) (bool, string) {
 // hold their clients. If the leader key is lost before restore.commit, the request is void, and the
 // cluster keeps its data.
 func restoreStop(now time.Time, v *state.View) Verdict {
-	const why = "a restore is requested"
 	if !v.IsRunning() {
 		return pass("the server is down")
 	}
-	if v.IsPrimary() {
-		if d := prepareStop(now, v, preparation{why: why}); d.matched {
-			return d
-		}
-	}
-	stop := fastStop(now, v, state.WhyRestore).Task
-	stop.WithoutArchive = true // unarchived WAL stays with the former data
-	return preparedStop(v, why+": stopping the server", stop, state.WhyRestore)
+	return stopForSwitch(now, v, "a restore is requested", state.WhyRestore)
 }
 
 // restoreCommit records the restore in the DCS and releases the leader key, in one transaction.
 // From then on, no member becomes the leader with the former data.
-func restoreCommit(now time.Time, v *state.View) Verdict {
-	switch {
-	case v.Local.Unswept:
-		return wait("a restore is requested: leftover server processes are not killed yet")
-	case v.Store.Urgent:
-		return act("is the restore still requested?", state.LoadCluster{})
+func restoreCommit(_ time.Time, v *state.View) Verdict {
+	if v.IsRunning() {
+		return pass("the server still runs")
 	}
-	release := Release(v, dcs.StateStopped)
-	r, request, end := &release.Request, *v.Store.Cluster.PendingRestore(), endOfCommits(&v.Local.Obs)
+	request, end := *v.Store.Cluster.PendingRestore(), endOfCommits(&v.Local.Obs)
 	request.Restore.RaiseFormerEnd(uint32(end.Timeline), uint64(end.LSN))
-	r.Restore, r.Status, r.Sync = &request, nil, v.Store.Cluster.Sync
-	return act(restoreCause(&request.Restore)+": recording that, and releasing the leader key", release)
+	return commitSwitch(v, restoreCause(&request.Restore), func(r *dcs.Release) {
+		r.Restore, r.Sync = &request, v.Store.Cluster.Sync
+	})
 }
 
 // endOfCommits is a position that no commit of a stopped server lies beyond, or zero if unknown.

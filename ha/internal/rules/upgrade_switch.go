@@ -234,21 +234,7 @@ func upgradeStop(now time.Time, v *state.View) Verdict {
 	if name := firstBehind(v, r, func(_ string, s dcs.UpgradeStep) bool { return s != "" }); name != "" {
 		return pass(why + ", and " + name + " has not seen that yet")
 	}
-	return stopToSwitchVersion(now, v, why)
-}
-
-// stopToSwitchVersion passes during the checkpoint, so that the leader does its duties meanwhile.
-func stopToSwitchVersion(now time.Time, v *state.View, why string) Verdict {
-	if v.IsPrimary() {
-		if d := prepareStop(now, v, preparation{why: why}); d.matched && len(d.Do) == 0 {
-			return pass(d.Text)
-		} else if d.matched {
-			return d
-		}
-	}
-	stop := fastStop(now, v, state.WhyUpgrade).Task
-	stop.KeepAside, stop.Heirs = false, nil // all standbys need the end of the WAL, and the archive too
-	return preparedStop(v, why+": stopping the server", stop, state.WhyUpgrade)
+	return stopForSwitch(now, v, why, state.WhyUpgrade)
 }
 
 // upgradeConvert runs pg_upgrade --link on the stopped leader.
@@ -281,7 +267,7 @@ func upgradeCommit(_ time.Time, v *state.View) Verdict {
 	switch name := firstBehind(v, r, isDone); {
 	case name != "":
 		return wait("major upgrade: waiting for %s", name).until(upgradeDeadline(v))
-	case v.Store.Urgent || v.Lease.State != state.LeaseHeld:
+	case v.Lease.State != state.LeaseHeld:
 		return act("is the major upgrade still requested?", state.LoadCluster{})
 	}
 	u, s := r.Upgrade, v.Local.Obs.Upgrade
@@ -292,10 +278,7 @@ func upgradeCommit(_ time.Time, v *state.View) Verdict {
 }
 
 func commitUpgrade(v *state.View, why string, u dcs.Upgrade) Verdict {
-	release := Release(v, dcs.StateStopped)
-	r := &release.Request
-	r.Upgrade, r.Status, r.Sync = v.Store.Cluster.CommitOf(u), nil, nil
-	return act(why+": recording that, and releasing the leader key", release)
+	return commitSwitch(v, why, func(r *dcs.Release) { r.Upgrade = v.Store.Cluster.CommitOf(u) })
 }
 
 // upgradeLink stops a standby when it has replayed the leader's shutdown checkpoint. After
@@ -336,11 +319,7 @@ func upgradeRollBack(now time.Time, v *state.View) Verdict {
 	case v.Task != nil:
 		return pass(why + ", and a task has to end first")
 	case v.IsRunning():
-		return stopToSwitchVersion(now, v, why)
-	case v.Local.Unswept:
-		return wait(why + ": leftover server processes are not killed yet")
-	case v.Store.Urgent:
-		return act("is the rollback still requested?", state.LoadCluster{})
+		return stopForSwitch(now, v, why, state.WhyUpgrade)
 	}
 	return commitUpgrade(v, "the major upgrade is rolled back", r.Upgrade)
 }
