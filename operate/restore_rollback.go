@@ -157,15 +157,17 @@ func refuseFinished() error {
 }
 
 // formerEnd is how far the member's data from before the restore that r undoes reach. It is zero if
-// the member has none. A member that has missed the restore still has them in place.
+// the member has none. A member that has missed the restore still has them in place. One that has
+// followed the new primary before it learned of the restore may have put later data aside.
 func (m switchMember) formerEnd(r dcs.Restore) postgres.Position {
-	if end, ok := m.has.Former[r.Undoes]; ok {
-		return end
+	end, isAside := m.has.Former[r.Undoes]
+	if !isAside {
+		end = m.has.Own
 	}
-	if m.has.Own.Timeline < postgres.Timeline(r.UndoneTimeline) {
-		return m.has.Own
+	if end.Timeline >= postgres.Timeline(r.UndoneTimeline) {
+		return postgres.Position{}
 	}
-	return postgres.Position{}
+	return end
 }
 
 // chooseFormerData returns the member of that name, or else the one whose former data reach

@@ -74,3 +74,15 @@ func TestRollbackLosesCommitsOnlyWithConsent(t *testing.T) {
 		}
 	}
 }
+
+// b has followed the restored cluster without a switch, and put those data aside after a crash.
+// They have the most WAL, and none of the commits that the restore has discarded.
+func TestRollbackIgnoresLaterDataThatWerePutAside(t *testing.T) {
+	members := formerMembers(800, 0)
+	members[1].has.Former = map[string]postgres.Position{"r1": {Timeline: 3, LSN: 950}}
+	keys := dcs.Cluster{Initialize: &dcs.Initialize{}, Restore: &dcs.Restore{Member: "a", Timeline: 2}}
+	got, err := chooseFormerData(keys, members, dcs.Restore{Undoes: "r1", UndoneTimeline: 2}, "")
+	if got.Name != "a" || err != nil {
+		t.Errorf("got %q, %v", got.Name, err)
+	}
+}

@@ -59,7 +59,8 @@ func (w *World) beginHold() {
 	switch {
 	case !w.faultsActive:
 		return
-	case w.failsafe.expectedPrimary != nil, w.delaysHold(): // no other fault may fall into a clean outage
+	case w.failsafe.expectedPrimary != nil, // no other fault may fall into a clean outage
+		w.delaysHold():
 		w.clock.After(time.Second, w.beginHold)
 		return
 	}

@@ -158,10 +158,11 @@ func (op *switchOperator) rollBackRestore() bool {
 	r.FormerEnd, r.FormerTimeline = last.FormerEnd, last.FormerTimeline
 	for _, n := range op.members {
 		former := n.server.Former(last.ID)
-		if _, end := dataOf(n); former == nil && end.LSN != 0 && uint32(end.Timeline) < last.Timeline {
+		if former == nil {
 			former = n.server.Snapshot()
 		}
-		if former != nil && former.IsComplete() && isEligible(n) && comparePositions(former.Position(), best) > 0 {
+		isFormer := former.IsComplete() && uint32(former.Position().Timeline) < last.Timeline
+		if isFormer && isEligible(n) && comparePositions(former.Position(), best) > 0 {
 			r.Member, best, op.restores.returnsTo = n.name, former.Position(), former
 		}
 	}

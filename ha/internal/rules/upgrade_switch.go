@@ -135,7 +135,8 @@ func upgradeKeep(now time.Time, v *state.View) Verdict {
 func hasPrimaryRunSinceUpgrade(v *state.View) bool {
 	c, m := &v.Store.Cluster, v.LeaderMember()
 	runs := state.RunsAsPrimary(m) && m.Data.Role != dcs.RolePromoted && m.Data.XLogLocation != 0
-	return runs || c.Status.Leader != "" || len(c.History) > 0
+	isRestored := v.CurrentRestore() != nil && !c.Upgrade.Rollback // that empties /status and /history
+	return runs || isRestored || c.Status.Leader != "" || len(c.History) > 0
 }
 
 // isFirstPrimaryAfterRollback reports whether the cluster has returned to the data from before a
