@@ -16,7 +16,8 @@ func TestStaleRegistration(t *testing.T) {
 			"15/main/postgresql.conf": "data_directory = 'DATA_DIR'\n", "14/other/postgresql.conf": "",
 		})
 		writeTree(t, data, data, map[string]string{
-			"PG_VERSION": c.version + "\n", "postmaster.opts": `postgres "--config_file=` + root + "/" + c.configFile + `"`,
+			"PG_VERSION":      c.version + "\n",
+			"postmaster.opts": `postgres "--config_file=` + root + "/" + c.configFile + `"`,
 		})
 		got := staleRegistrations("a", root, data)
 		if c.remedy == "" && len(got) == 0 {
