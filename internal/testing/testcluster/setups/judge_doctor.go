@@ -52,6 +52,7 @@ func (s *setup) allowBaseDiagnoses() {
 	s.allowDiagnosis(finding.WatchdogMissing) // a test must not reset the machine
 	s.allowDiagnosis(finding.DiskLow)         // the disk is the machine's
 	s.allowDiagnosis(finding.GuardMayBeLate)  // so are the limits
+	s.allowDiagnosis(finding.DirectoryKept)   // a former leader keeps the WAL that it has discarded
 	if s.has("secret") {
 		return
 	}
