@@ -268,3 +268,37 @@ func TestClaimedVersionIsDeletedUnlessLive(t *testing.T) {
 		t.Error("the subdirectory of the new version is left")
 	}
 }
+
+// TestMoveThatCannotBeginIsWithdrawn stands for a data directory that is a mount point.
+func TestMoveThatCannotBeginIsWithdrawn(t *testing.T) {
+	m := newMember(t)
+	aside := m.own.Path + ".before-1"
+	m.write(aside+"/obstacle", "")
+	m.wantError(MoveOut(m.own, aside), "rename")
+	m.must(Resume(m.own)) // or the member could neither start nor be cloned
+	m.check(m.own.Path, "live")
+
+	m.must(os.RemoveAll(aside))
+	m.must(MoveOut(m.own, aside))
+	m.check(aside, "live")
+}
+
+func TestClaimedVersionWaitsForAVolume(t *testing.T) {
+	for _, isDropped := range []bool{false, true} {
+		m := newMember(t)
+		d := Draft{Own: m.own, Path: m.own.Path + ".upgrading", Suffix: ".upgrading"}
+		m.must(os.Mkdir(d.Path, 0o700))
+		m.must(d.ClaimVersion(Location{"pg_tblspc/2", m.root + "/two"}, 17))
+		m.write(m.root+"/two/PG_17_1/table", "new")
+		m.must(os.Rename(m.root+"/volume", m.root+"/unmounted"))
+		m.wantError(RemoveParts(m.own, d.Path), "is its volume mounted?")
+		if isDropped {
+			m.must(m.own.Remove("pg_tblspc/2"))
+		} else {
+			m.must(os.Rename(m.root+"/unmounted", m.root+"/volume"))
+		}
+		if m.remove(d.Path); disk.Exists(m.root + "/two/PG_17_1") {
+			t.Error("the subdirectory of the new version is left")
+		}
+	}
+}

@@ -136,8 +136,9 @@ func Resume(own *datadir.Dir) error {
 	if err = cmp.Or(err, json.Unmarshal(raw, &m)); err == nil {
 		err = m.run()
 	}
-	if err == nil {
-		err = cmp.Or(os.Remove(journal), disk.SyncFolder(filepath.Dir(journal)))
+	// If the data directory has not left, nothing has moved, and the journal would only block it.
+	if err == nil || !m.IsInward && m.Data.isAt(m.Data.From) {
+		err = cmp.Or(err, os.Remove(journal), disk.SyncFolder(filepath.Dir(journal)))
 	}
 	if err != nil {
 		return fmt.Errorf("complete the move that %s records: %w", journal, err)

@@ -73,7 +73,7 @@ func (c claim) paths() (paths []string, err error) {
 
 func remove(own *datadir.Dir, claims []claim) error {
 	for _, c := range claims { // all of them first, so that a refusal leaves the data whole
-		if err := c.checkUnused(own); err != nil {
+		if err := cmp.Or(c.checkUnused(own), c.checkMounted(own)); err != nil {
 			return err
 		}
 	}
@@ -85,6 +85,18 @@ func remove(own *datadir.Dir, claims []claim) error {
 		if err != nil {
 			return fmt.Errorf("delete the files in %s: %w", c.Path, err)
 		}
+	}
+	return nil
+}
+
+// checkMounted keeps the claim of a subdirectory while its location is empty, and the member misses
+// a tablespace too. Without the claim, that subdirectory would stay in the location for ever.
+func (c claim) checkMounted(own *datadir.Dir) error {
+	if entries, _ := os.ReadDir(c.Path); c.Major == 0 || len(entries) > 0 { // paths reports other errors
+		return nil
+	}
+	if _, err := Parts(own.Path); errors.Is(err, errMissing) {
+		return fmt.Errorf("%s %w (hint: is its volume mounted?)", c.Path, errMissing)
 	}
 	return nil
 }

@@ -68,11 +68,12 @@ func (s *Stager) putAside(aside string) error {
 	if !disk.Exists(own) {
 		return disk.MakeFolder(aside)
 	}
-	if err := moveDataDir(s.Data, s.dirAt(aside), func() error { return layout.MoveOut(s.Data, aside) }); err != nil {
+	err := moveDataDir(s.Data, s.dirAt(aside), func() error { return layout.MoveOut(s.Data, aside) })
+	if err != nil && !disk.Exists(aside) { // a move that has begun needs each directory where it is
 		return fmt.Errorf("keep the former data directory: %w (hint: move the contents of %s and of its "+
 			"tablespaces elsewhere, and the member is cloned)", err, own)
 	}
-	return nil
+	return err
 }
 
 // moveDataDir calls move. The marker of unfinished work is at the new place first, so that no crash
