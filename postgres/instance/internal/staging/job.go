@@ -29,6 +29,8 @@ type job struct {
 	locations []layout.Location
 	// tablespaces are those of the backup, where the tool has put them.
 	tablespaces []layout.Location
+	// cannotLock means that permissions do not stop the agent, so lockTablespaces has no effect.
+	cannotLock bool
 }
 
 // newJob makes the checks that need no backup.
@@ -58,10 +60,14 @@ func (j *job) step(text string) {
 // run does the whole job, and removes its workspace unless that is still needed.
 func (j *job) run(ctx context.Context) (restoring.Result, error) {
 	began := time.Now()
-	if err := j.create(); err != nil {
+	err := j.create()
+	if err == nil {
+		err = j.probePermissions()
+	}
+	if err != nil {
 		return j.result, errors.Join(err, j.remove())
 	}
-	err := j.protecting(ctx, func(ctx context.Context) error {
+	err = j.protecting(ctx, func(ctx context.Context) error {
 		if err := j.restoreBackup(ctx); err != nil {
 			return err
 		}

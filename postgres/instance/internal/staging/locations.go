@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -43,20 +44,41 @@ func (j *job) chooseLocations() error {
 			j.locations = append(j.locations, l)
 		}
 	}
-	return cmp.Or(err, j.checkToolKnowsTablespaces())
+	return cmp.Or(err, j.checkTablespacesAreSafe())
 }
 
-// checkToolKnowsTablespaces fails if the member has a tablespace that the tool might overwrite.
-func (j *job) checkToolKnowsTablespaces() error {
-	if j.tool.name != custom {
+// checkTablespacesAreSafe fails if the member has a tablespace that the tool or the replay might
+// overwrite.
+func (j *job) checkTablespacesAreSafe() error {
+	if j.tool.name != custom && !j.cannotLock {
 		return nil
 	}
 	all, err := layout.Locations(j.Data.Path)
-	if i := slices.IndexFunc(all, func(l layout.Location) bool { return !l.IsWAL() }); i >= 0 {
+	switch i := slices.IndexFunc(all, func(l layout.Location) bool { return !l.IsWAL() }); {
+	case i < 0:
+		return err
+	case j.cannotLock:
+		return noLockError(all[i])
+	default:
 		return fmt.Errorf("there is a tablespace in %s, which a custom backup tool might overwrite (hint: use "+
 			"pgBackRest or Barman, or %s)", all[i].Path, restoreByHand)
 	}
-	return err
+}
+
+// probePermissions sets j.cannotLock. A cluster without tablespaces is restored all the same, and
+// protectMember ends that as soon as the member or the copy has one.
+func (j *job) probePermissions() error {
+	folder := j.file("probe")
+	if err := os.Mkdir(folder, 0o500); err != nil {
+		return err
+	}
+	j.cannotLock = !errors.Is(os.Symlink("probe", folder+"/link"), fs.ErrPermission)
+	return cmp.Or(os.RemoveAll(folder), j.checkTablespacesAreSafe())
+}
+
+func noLockError(l layout.Location) error {
+	return fmt.Errorf("the replay cannot be kept out of live tablespaces, because the agent can write to a read-only "+
+		"directory, and there is %s (hint: run the agent without CAP_DAC_OVERRIDE, or %s)", l, restoreByHand)
 }
 
 // tablespacePlaces has the siblings for the copy's tablespaces, by OID.
@@ -161,14 +183,24 @@ func (j *job) lockTablespaces() error {
 	if state, _ := j.Data.Condition(); state == postgres.DataDirReady && len(j.tablespacePlaces()) > 0 {
 		err = cmp.Or(err, os.Chmod(j.data.Path, j.Data.FolderMode()))
 	}
-	if err = cmp.Or(err, os.Chmod(folder, 0o500)); err != nil {
-		return err
+	if j.cannotLock && len(j.tablespaces) > 0 {
+		return noLockError(j.tablespaces[0])
 	}
-	probe := folder + "/tanist.probe"
-	if err := os.Symlink("probe", probe); !errors.Is(err, fs.ErrPermission) {
-		_ = os.Remove(probe) // the copy is about to be deleted
-		return fmt.Errorf("%s stays writable without write permission, so the replay could link to a live "+
-			"tablespace (hint: run the agent without CAP_DAC_OVERRIDE, or %s)", folder, restoreByHand)
+	return cmp.Or(err, j.checkLossStaysVisible(), os.Chmod(folder, 0o500))
+}
+
+// checkLossStaysVisible fails if the member has lost a tablespace that is newer than the backup.
+// Before the replay of its creation fails, it would make the subdirectory anew. The member would
+// then no longer miss it, and would start without those tables.
+func (j *job) checkLossStaysVisible() error {
+	all, _ := layout.Locations(j.Data.Path) // chooseLocations has reported that
+	part := fmt.Sprintf("%s%d", j.data.TablespacePrefix(), j.control.CatalogVersion)
+	for _, l := range all {
+		isInBackup := slices.ContainsFunc(j.tablespaces, func(own layout.Location) bool { return own.Link == l.Link })
+		if !l.IsWAL() && !isInBackup && disk.Exists(l.Path+"/.") && !disk.Exists(filepath.Join(l.Path, part)) {
+			return fmt.Errorf("%s has lost its files, and is newer than the backup (hint: is its volume mounted? "+
+				"Otherwise %s)", l, restoreByHand)
+		}
 	}
 	return nil
 }
@@ -187,5 +219,5 @@ func (j *job) unlockTablespaces() error {
 			err = noLocationError(l)
 		}
 	}
-	return err
+	return cmp.Or(err, j.checkCopyStaysInside()) // without the lock, the last record may have added a link
 }

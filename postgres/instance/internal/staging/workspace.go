@@ -197,7 +197,7 @@ func (j *job) protectMember(ctx context.Context, cancel context.CancelCauseFunc)
 				cancel(fmt.Errorf("the restore was stopped, because %s has only %d MB free", folder, *free>>20))
 			}
 		}
-		if err := cmp.Or(j.checkToolKnowsTablespaces(), j.checkCopyStaysInside()); err != nil {
+		if err := cmp.Or(j.checkTablespacesAreSafe(), j.checkCopyStaysInside()); err != nil {
 			cancel(err)
 		}
 		select {

@@ -164,3 +164,45 @@ func TestSecretsAreNotLogged(t *testing.T) {
 		t.Errorf("got %s", all)
 	}
 }
+
+// TestCopyWithoutTablespacesNeedsNoLock matters when root runs it, whom permissions do not stop.
+func TestCopyWithoutTablespacesNeedsNoLock(t *testing.T) {
+	j := jobIn(t)
+	makeData(t, j.base(), "old")
+	must(t, j.probePermissions())
+	must(t, j.lockTablespaces())
+	must(t, j.unlockTablespaces())
+	if want := os.Geteuid() == 0; j.cannotLock != want {
+		t.Errorf("cannotLock is %v", j.cannotLock)
+	}
+}
+
+func TestNoTablespaceWithoutTheLock(t *testing.T) {
+	j := jobIn(t)
+	addTablespace(t, j)
+	j.cannotLock = true
+	checkError(t, j.checkTablespacesAreSafe(), "CAP_DAC_OVERRIDE")
+
+	must(t, j.Data.Remove("pg_tblspc/16384"))
+	must(t, j.checkTablespacesAreSafe())
+	must(t, j.lockTablespaces())
+	must(t, os.Chmod(j.data.Under("pg_tblspc"), 0o700))
+	must(t, os.Symlink(t.TempDir(), j.data.Under("pg_tblspc/16385"))) // too late for protectMember
+	checkError(t, j.unlockTablespaces(), "outside of the copy")
+	checkError(t, j.adoptTablespaces(), "outside of the copy")
+	checkError(t, j.lockTablespaces(), "CAP_DAC_OVERRIDE")
+}
+
+func TestReplayDoesNotHideALostTablespace(t *testing.T) {
+	j := jobIn(t)
+	j.control.CatalogVersion = 1
+	location := addTablespace(t, j)
+	t.Cleanup(func() { must(t, j.remove()) })
+	must(t, j.lockTablespaces())
+	must(t, os.Remove(location+"/PG_15_1"))
+	checkError(t, j.lockTablespaces(), "has lost its files")
+
+	must(t, j.unlockTablespaces())
+	j.tablespaces = []layout.Location{{Link: "pg_tblspc/16384", Path: j.file("tablespaces/16384")}}
+	must(t, j.lockTablespaces()) // the backup has it, so the replay does not create it
+}
