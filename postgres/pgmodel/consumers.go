@@ -5,7 +5,7 @@ import "github.com/tanist-ha/tanist/postgres"
 // noteOwnWAL records, before a start, that the server last ran as a primary.
 func (s *Server) noteOwnWAL() {
 	if s.state != postgres.ControlArchiveRecovery && s.state != postgres.ControlShutDownInRecovery {
-		s.hasOwnWAL = !s.lacksSlots
+		s.hasOwnWAL = !s.lacksSlots && !s.closed // no client has used a cluster that was never opened
 	}
 }
 
