@@ -1,8 +1,8 @@
 //go:build linux
 
 // Package accidents puts the README's generated cluster through ordinary accidents, one at a time
-// and each on a new cluster, and prints a table of the results. docs/accidents.md describes the load,
-// the set-ups and the pass criteria.
+// and each on a new cluster, and prints a table of the results. docs/accidents.md describes the
+// load, the set-ups and the pass criteria.
 //
 //	make accidents
 //	go run ./campaigns accidents [-cells REGEXP] [-parallel N] [-programs DIR | -patroni DIR]

@@ -59,7 +59,7 @@ type limit struct {
 func (l limit) at(ttl time.Duration) time.Duration { return time.Duration(l.ttls)*ttl + l.plus }
 
 // The limits are those of docs/guarantees.md and docs/failover-time.md, or our reading of the
-// manual where it gives no figure. The flag -slack adds time for the promotion and the reconnection.
+// manual where it gives no figure. The flag -slack adds time to promote and to reconnect.
 var (
 	noPause    = limit{}
 	shortPause = limit{plus: 5 * time.Second}

@@ -151,7 +151,8 @@ func (o *Options) setDefaults() {
 // shortenTTL gives a third of the seeds that have drawn a ttl of 5 the shortest one, which is 3.
 func (o *Options) shortenTTL(wasDrawn bool) {
 	if wasDrawn && o.Profile != embedded && o.Tick == 0 && o.Seed/12%3 == 1 && strings.Contains(o.Config, `"ttl":5`) {
-		o.Config = string(editJSON([]byte(o.Config), func(doc map[string]any) { doc["ttl"], doc["retry_timeout"] = 3, 1 }))
+		shorten := func(doc map[string]any) { doc["ttl"], doc["retry_timeout"] = 3, 1 }
+		o.Config = string(editJSON([]byte(o.Config), shorten))
 	}
 }
 

@@ -100,7 +100,9 @@ func playPart(t *testing.T, name string, p Profile, first, n uint64) runStats {
 	t.Helper()
 	part := newRunStats()
 	runSeeds(first, n, func(uint64) Options { return Options{Profile: p} }, func(seed uint64, r Result) bool {
-		part.add(runStats{Seeds: 1, Steps: r.Steps, Rows: r.Rows, Fenced: r.Fenced, Remedies: r.remedies, Rules: r.Rules})
+		part.add(runStats{
+			Seeds: 1, Steps: r.Steps, Rows: r.Rows, Fenced: r.Fenced, Remedies: r.remedies, Rules: r.Rules,
+		})
 		for e := range r.exemptions {
 			part.Exemptions[e]++
 		}

@@ -148,17 +148,19 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 			n.startAgent()
 		}
 	}),
-	"stop":         nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.stopAgent(n) }),
-	"promote":      nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.promoteByHand()) }),
-	"pause":        nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
-	"slow":         nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
-	"redo":         nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Redo = w.megabytes() }),
-	"stuck":        nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
-	"fill":         nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.DiskFull = true }),
-	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.HungArchive = true }),
-	"overflow":     nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Overflow = w.next() == "on" }),
-	"lock-out":     nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
-	"checkpoints":  nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
+	"stop":        nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.stopAgent(n) }),
+	"promote":     nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.promoteByHand()) }),
+	"pause":       nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
+	"slow":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
+	"redo":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Redo = w.megabytes() }),
+	"stuck":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
+	"fill":        nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.DiskFull = true }),
+	"overflow":    nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Overflow = w.next() == "on" }),
+	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
+	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
+	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
+		n.server.Faults.HungArchive = true
+	}),
 	"tag": nodeCommand(func(_ *Story, w *wordScanner, n *node) {
 		if n.tags == nil {
 			n.tags = map[string]any{}

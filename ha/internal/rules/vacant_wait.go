@@ -72,6 +72,8 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 		(f.Leader != "" || awaitsThisNode(v, f.Candidate)):
 		// Its leader died before the handover. Losing no rows matters more than the request.
 		return pass("the named candidate " + f.Candidate + " is behind this node")
+	case awaitsThisNode(v, f.Candidate) && v.Local.Sent.Before(p.AskedAt):
+		return act(f.Candidate+", the named candidate, is waiting for this node: is it behind?", state.Observe{})
 	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate &&
 		v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
 		// It has just replied to the last leader, and a poll would only delay it.

@@ -39,7 +39,9 @@ func awaitsThisNode(v *state.View, name string) bool {
 
 // memberAboutToLead names a member that may take the leader key without this node, by its answer
 // from since on. isKnown is false while answers are missing.
-func memberAboutToLead(now time.Time, v *state.View, since time.Time) (name string, isKnown bool, polls []state.Action) {
+func memberAboutToLead(
+	now time.Time, v *state.View, since time.Time,
+) (name string, isKnown bool, polls []state.Action) {
 	isKnown = true
 	for _, m := range requestCandidates(v, "") {
 		polls = append(polls, ask(now, v, &m, since, maxAwaitedAge)...)

@@ -49,8 +49,8 @@ const (
 	steadyTime = time.Second
 	// UndecidedPollInterval is the time between two polls of a member without an exact position.
 	UndecidedPollInterval = 5 * RetryInterval
-	// StoppedServerGrace is how long an election waits for a server that is unresponsive, or is down
-	// while its agent cannot reach the DCS.
+	// StoppedServerGrace is how long an election waits for a server that is unresponsive, or is
+	// down while its agent cannot reach the DCS.
 	StoppedServerGrace = 2 * time.Second
 )
 
