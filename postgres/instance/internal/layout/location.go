@@ -151,6 +151,22 @@ func (l Location) Check(own *datadir.Dir) error {
 	if _, err := l.Part(majorOf(own)); err != nil {
 		return err
 	}
+	return l.checkPlace(own)
+}
+
+// CheckUnused is Check for a location that the member has no link to yet.
+func (l Location) CheckUnused(own *datadir.Dir) error {
+	switch entries, err := os.ReadDir(l.Path); {
+	case err != nil:
+		return fmt.Errorf("%w (hint: is its volume mounted?)", err)
+	case len(entries) > 0:
+		return fmt.Errorf("%s is not empty (hint: its files may have commits that were not archived; move them "+
+			"elsewhere, and restore again)", l)
+	}
+	return l.checkPlace(own)
+}
+
+func (l Location) checkPlace(own *datadir.Dir) error {
 	real := l.Real()
 	if disk.IsMountPoint(real) {
 		return fmt.Errorf("%s is a mount point, so nothing can be kept beside it %s", l, howToMove)

@@ -68,8 +68,8 @@ func walOption(options []string, l datadir.Local) []string {
 	return []string{"--waldir=" + l.WAL}
 }
 
-// walDir is the folder that the options name for the WAL, if any.
-func (c *Copier) walDir() (folder string) {
+// WALDir is the folder that the options name for the WAL, if any.
+func (c *Copier) WALDir() (folder string) {
 	s, _ := c.Conf.Current()
 	for _, option := range s.BaseBackup {
 		if value, ok := strings.CutPrefix(option, "--waldir="); ok {
@@ -81,7 +81,7 @@ func (c *Copier) walDir() (folder string) {
 
 // clearWALDir makes the folder that the options name for the WAL acceptable to pg_basebackup.
 func (c *Copier) clearWALDir(ctx context.Context, t postgres.Task) error {
-	folder := c.walDir()
+	folder := c.WALDir()
 	if !filepath.IsAbs(folder) { // there is none, or pg_basebackup refuses it
 		return nil
 	}
@@ -107,7 +107,7 @@ func (c *Copier) restoreLocal() error {
 
 // WarnOfMisplacedWAL is for data that a restore has put there without the link of pg_wal.
 func (c *Copier) WarnOfMisplacedWAL() {
-	if folder := c.walDir(); folder != "" && c.Data.LinkedWAL() == "" {
+	if folder := c.WALDir(); folder != "" && c.Data.LinkedWAL() == "" {
 		c.Log.Warn("pg_wal is in the data directory, though postgresql.basebackup has a waldir (hint: to move it "+
 			"there, stop the agent, move its files and make the link)", "waldir", folder)
 	}

@@ -44,7 +44,25 @@ func (j *job) chooseLocations() error {
 			j.locations = append(j.locations, l)
 		}
 	}
+	if j.isForSwitch() && !disk.Exists(j.Data.ControlPath()) && !slices.ContainsFunc(all, layout.Location.IsWAL) {
+		j.chooseConfiguredWAL()
+	}
 	return cmp.Or(err, j.checkTablespacesAreSafe())
+}
+
+// chooseConfiguredWAL gives a member without data the WAL directory that a clone would get. A
+// recovery from total loss is not refused if that is impossible.
+func (j *job) chooseConfiguredWAL() {
+	if j.WALDir == nil || j.WALDir() == "" {
+		return
+	}
+	l := layout.Location{Link: layout.WAL, Path: j.WALDir()}
+	if err := l.CheckUnused(j.Data); err != nil {
+		j.warnings.add("pg_wal will be in the data directory, although postgresql.basebackup has a waldir: " +
+			err.Error())
+		return
+	}
+	j.locations = append(j.locations, l)
 }
 
 // checkTablespacesAreSafe fails if the member has a tablespace that the tool or the replay might

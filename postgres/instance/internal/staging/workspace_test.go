@@ -206,3 +206,26 @@ func TestReplayDoesNotHideALostTablespace(t *testing.T) {
 	j.tablespaces = []layout.Location{{Link: "pg_tblspc/16384", Path: j.file("tablespaces/16384")}}
 	must(t, j.lockTablespaces()) // the backup has it, so the replay does not create it
 }
+
+func TestRestoreWithoutDataUsesTheConfiguredWALDirectory(t *testing.T) {
+	j, wal := jobIn(t), t.TempDir()+"/wal"
+	j.ID, j.Purpose, j.WALDir = "r1", restoring.Lead, func() string { return wal }
+	j.warnings = &toolWarnings{log: j.Log}
+	must(t, os.MkdirAll(wal+"/archive_status", 0o700))
+	must(t, j.chooseLocations())
+	if w := j.warnings.all(); len(j.locations) > 0 || len(w) != 1 || !strings.Contains(w[0], wal+" is not empty") {
+		t.Fatalf("beside old WAL, the locations are %v, and the warnings %q", j.locations, w)
+	}
+
+	must(t, os.Remove(wal+"/archive_status"))
+	must(t, j.chooseLocations())
+	makeData(t, j.data.Path, "r1")
+	must(t, os.MkdirAll(j.data.Under("pg_wal/archive_status"), 0o700))
+	must(t, j.placeWAL())
+	must(t, j.publish(restoring.Branch{Timeline: 2}, nil))
+	must(t, j.remove())
+	must(t, j.Switch(t.Context(), postgres.DataSwitch{ID: "r1", NeedsData: true}))
+	if j.Data.LinkedWAL() != wal || !disk.Exists(wal+"/archive_status") {
+		t.Errorf("pg_wal links to %q, want %s with the copy's files", j.Data.LinkedWAL(), wal)
+	}
+}
