@@ -1,9 +1,11 @@
 package hatest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // switching is the profile of tanistctl restore and upgrade, with their rollbacks, under a mix of
@@ -28,7 +30,15 @@ func (w *World) switchingFault(n *node) time.Duration {
 		return w.randDuration(time.Second, 5*time.Second)
 	}
 	for range w.rng.IntN(3) {
-		w.clock.After(w.randDuration(0, time.Duration(1+w.rng.IntN(4))*500*time.Millisecond), w.disturbSwitch)
+		switch end := w.clock.Now.Add(5 * time.Second); w.rng.IntN(8) {
+		case 0:
+			w.when(w.hasStandbyLinked, end, 0, w.pauseSwitch)
+		case 1, 2, 3:
+			isDown := func() bool { return w.writableNode() == nil }
+			w.when(isDown, end, w.randDuration(0, 800*time.Millisecond), w.disturbSwitch)
+		default:
+			w.clock.After(w.randDuration(0, 2*time.Second), w.disturbSwitch)
+		}
 	}
 	return w.randDuration(time.Second, 30*time.Second)
 }
@@ -36,13 +46,15 @@ func (w *World) switchingFault(n *node) time.Duration {
 // prepareAccident gives a member a fault that shows only at a later step of a command.
 func (w *World) prepareAccident(n *node) {
 	n.lastFaultAt = w.clock.Now
-	switch f, d := &n.server.Faults, w.randDuration(5*time.Second, 40*time.Second); w.rng.IntN(4) {
+	switch f, d := &n.server.Faults, w.randDuration(5*time.Second, 40*time.Second); w.rng.IntN(5) {
 	case 0:
 		f.Starts = 1 + w.rng.IntN(4)
 		w.logf("%s fails its next %d starts", n.name, f.Starts)
 	case 1:
 		w.logf("%s receives nothing for %s", n.name, d)
 		n.slowUntil = w.clock.Now.Add(d)
+	case 2:
+		w.setServerFlag(n, &f.DiskFull, "disk is full", d)
 	default:
 		f.Slow = max(f.Slow, w.randDuration(0, 20*time.Second))
 		w.logf("%s is slow by %s for %s", n.name, f.Slow, d)
@@ -50,28 +62,55 @@ func (w *World) prepareAccident(n *node) {
 	}
 }
 
+// when aims a disturbance at a short step, if that is reached before end.
+func (w *World) when(isReached func() bool, end time.Time, delay time.Duration, disturb func()) {
+	switch {
+	case isReached():
+		w.clock.After(delay, disturb)
+	case w.clock.Now.Before(end):
+		w.clock.After(5*time.Millisecond, func() { w.when(isReached, end, delay, disturb) })
+	}
+}
+
+func (w *World) hasStandbyLinked() bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool {
+		s := n.server.Observe().Upgrade
+		return n != w.lastHolder && s != nil && s.Stage == postgres.UpgradeBuilt
+	})
+}
+
+func (w *World) mayDisturb() bool { return w.faultsActive && !w.hold.isOn && !w.isLeavingMaintenance() }
+
+func (w *World) pauseSwitch() {
+	if w.mayDisturb() {
+		w.patchConfig(func(doc map[string]any) { doc["pause"] = true })
+		w.clock.After(w.randDuration(time.Second, 30*time.Second), w.endMaintenance)
+	}
+}
+
 // disturbSwitch plays a fault, or what another operator may do meanwhile.
 func (w *World) disturbSwitch() {
-	if !w.faultsActive || w.hold.isOn || w.isLeavingMaintenance() {
+	if !w.mayDisturb() {
 		return
 	}
 	n, d := w.leaderOr(w.randNode()), w.randDuration(time.Second, 30*time.Second)
 	n.lastFaultAt = w.clock.Now
 	switch w.rng.IntN(16) {
-	case 0:
+	case 0, 1:
 		w.sendCommand(n, ha.Restart{})
-	case 1, 9, 10:
-		w.patchConfig(func(doc map[string]any) { doc["pause"] = true })
-		w.clock.After(d, w.endMaintenance)
 	case 2:
+		w.pauseSwitch()
+	case 3, 4:
+		w.stopAgent(n)
+	case 5:
 		if op := w.newSwitchOperator(); op != nil {
 			op.cancel()
 		}
-	case 3:
-		w.setServerFlag(n, &n.server.Faults.DiskFull, "disk is full", d)
-	case 4, 5:
+	case 6:
+		w.replaceAgent(n, d)
+	case 7, 8:
 		w.drawFault(conditions)
-	case 6, 7, 8:
+	case 9, 10, 11:
 		w.drawFault(incidents)
 	default:
 		w.ordinaryFault(n)
@@ -96,15 +135,19 @@ func (w *World) attendSwitches() {
 	}
 }
 
-// delaysHold reports whether a switch is requested, has no primary yet, or is an unfinished
-// upgrade. The operator then begins no other, but may roll it back.
+// delaysHold reports whether a switch is requested, has not reached all members yet, or is an
+// unfinished upgrade. The operator then begins no other, but may roll it back.
 func (w *World) delaysHold() bool {
 	c, err := w.cluster()
 	if w.opts.Profile != switching || err != nil {
 		return false
 	}
 	r, u := c.CurrentRestore(), c.CurrentUpgrade()
-	isOpen := c.PendingRestore() != nil || c.PendingUpgrade() != nil || u != nil && !u.Finished
-	w.restores.delaysHold = isOpen || (r != nil || u != nil) && c.Status.Leader == ""
+	lacksNewData := func(n *node) bool {
+		id, end := dataOf(n)
+		return (r != nil || u != nil) && id != c.Initialize.SystemID || r != nil && uint32(end.Timeline) <= r.Timeline
+	}
+	w.restores.delaysHold = c.PendingRestore() != nil || c.PendingUpgrade() != nil || u != nil && !u.Finished ||
+		slices.ContainsFunc(w.nodes, lacksNewData)
 	return w.restores.delaysHold
 }

@@ -80,8 +80,9 @@ func mayOutrunNextLeader(v *state.View) bool {
 	return (!wasStandby || o.Held) && !leadsAlone(v)
 }
 
-// leadsAlone reports whether we hold the leader key, and know no member that could lead next.
-func leadsAlone(v *state.View) bool {
-	isOther := func(m dcs.Member) bool { return m.Name != v.Self.Name }
+// leadsAlone reports whether we hold the leader key, and know no member that could lead next, other
+// than those named.
+func leadsAlone(v *state.View, except ...string) bool {
+	isOther := func(m dcs.Member) bool { return m.Name != v.Self.Name && !slices.Contains(except, m.Name) }
 	return v.HoldsKey() && !slices.ContainsFunc(v.Store.Cluster.Members, isOther) && len(v.SyncKey().Voters) == 0
 }

@@ -114,8 +114,10 @@ func syncOpen(now time.Time, v *state.View) Verdict {
 	case !v.Settings.Sync.On():
 		return act("synchronous mode was switched off: accepting client connections",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyCrash})
-	case v.Local.Obs.FailoverSlots && leadsAlone(v) && v.SyncKey().Leader == v.Self.Name && !v.StoreChanged():
+	case v.Local.Obs.FailoverSlots && leadsAlone(v, v.Keeper()) && v.SyncKey().Leader == v.Self.Name &&
+		!v.StoreChanged():
 		// An earlier agent has closed it to keep consumers out, unless /sync has lost its voters.
+		// The keeper of an upgrade cannot catch up, and --finish needs an open primary.
 		return act("/sync names no standby, and there is no other member: accepting client connections",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}})
 	case !syncStandbysCaughtUp(now, v):
