@@ -36,7 +36,7 @@ type Status struct {
 	Reason       Reason             // of the last decision
 	GaveUp       string             // why this node last stopped leading; empty if it leads or never did
 	GaveUpKind   nodeapi.GaveUpKind // the kind of GaveUp
-	Awaits       string             // the member whose commits this node waits for in an election
+	Awaits       string             // the member that this node lets go first in an election
 	Ails         []postgres.Ailment // health problems of the server and its disks
 	// Findings are what an operator should know, the most urgent first: about this member, and what
 	// the store shows about the cluster.

@@ -62,8 +62,8 @@ type PeerAnswer struct {
 	// NoStore says that its last request did not reach the store.
 	NoStore bool `json:",omitempty"`
 
-	// Awaits names the member whose commits keep it from asking for the leader key; empty if there
-	// is none, or it does not report that.
+	// Awaits names the member that it lets go first in an election; empty if there is none, or it
+	// does not report that.
 	Awaits string `json:",omitempty"`
 
 	// LoginAge is that of the observation that the answer rests on; 0: no login is known to work.

@@ -130,7 +130,7 @@ func TestPollReadsAnswers(t *testing.T) {
 				Leaving: true, NoStore: true,
 			},
 		},
-		"waiting for the commits of another member": {
+		"waiting for another member": {
 			`{"role":"replica","xlog":{"received_location":96},"tanist_wal":"exact","tanist_awaits":"n"}`,
 			ha.PeerAnswer{
 				Reachable: true, Role: "replica", InRecovery: true, Position: postgres.Position{LSN: 96}, Awaits: "n",

@@ -42,7 +42,7 @@ type Status struct {
 	TanistLeads bool `json:"tanist_leads,omitempty"`
 	// TanistUnswept means that the primary has crashed, and leftover backends may still commit.
 	TanistUnswept bool `json:"tanist_unswept,omitempty"`
-	// TanistAwaits names the member whose commits this one waits for in an election.
+	// TanistAwaits names the member that this one lets go first in an election.
 	TanistAwaits string `json:"tanist_awaits,omitempty"`
 	// TanistCauseKind classifies TanistCause: "start-timeout" or "other".
 	TanistCauseKind string `json:"tanist_cause_kind,omitempty"`

@@ -57,7 +57,7 @@ const handedOverGrace = 5 * time.Second
 
 // vacantHandedOver gives another member time to acquire the leader key that this node has just
 // released. The wait ends after a second if no member is about to: none is eligible, or they are
-// waiting for this node's commits. As they wait only for W, it lasts half of that at most, unless a
+// waiting for this node. As they may wait only for W, it lasts half of that at most, unless a
 // crashed primary has made way for its synchronous standby.
 func vacantHandedOver(now time.Time, v *state.View) Verdict {
 	const why = "this node has released the leader key: waiting for the new leader"

@@ -127,7 +127,7 @@ func vacantBehind(now time.Time, v *state.View) Verdict {
 			"candidate")
 	}
 	d := r.waitFor("Wal position of %s is ahead of my wal position: it has %s, this node %s%s",
-		r.ahead, r.aheadPosition, r.self, whyAheadMemberWaits(v, &r)).awaitingCommitsOf(r.ahead)
+		r.ahead, r.aheadPosition, r.self, whyAheadMemberWaits(v, &r)).yieldingTo(r.ahead)
 	if isFailoverCandidate(now, v) {
 		return d.until(earliest(end, r.aheadEnd))
 	}
@@ -283,7 +283,7 @@ func vacantUndecided(now time.Time, v *state.View) Verdict {
 	if name := failsafeMemberWithoutPosition(v); name != "" {
 		return r.waitFor("this node is not in /failsafe, and %s has not reported its WAL position (if its server "+
 			"cannot start: tanistctl failover --candidate %s promotes this node, and may lose commits)",
-			name, v.Self.Name).awaitingCommitsOf(name)
+			name, v.Self.Name).yieldingTo(name)
 	}
 	if r.undecided == "" {
 		return pass("no member that is eligible for promotion is about to report its position")
@@ -293,7 +293,7 @@ func vacantUndecided(now time.Time, v *state.View) Verdict {
 		what = fmt.Sprintf("has no WAL position yet (%s)", a.State)
 	}
 	return r.waitFor("%s %s, and may be ahead: waiting for it", r.undecided, what).
-		until(r.undecidedEnd).awaitingCommitsOf(r.undecided)
+		until(r.undecidedEnd).yieldingTo(r.undecided)
 }
 
 // vacantAcquire asks for the leader key.

@@ -129,7 +129,7 @@ func vacantStoppedFirst(now time.Time, v *state.View) Verdict {
 		why = "%[1]s, the last primary, is ahead by more than maximum_lag_on_failover: waiting for it, as it has " +
 			"commits that this node is missing%[2]s"
 	}
-	return wait(why, last, failoverHint(v, "if "+last+" cannot come back", "those commits")).awaitingCommitsOf(last)
+	return wait(why, last, failoverHint(v, "if "+last+" cannot come back", "those commits")).yieldingTo(last)
 }
 
 // hasLeftWithPublishedEnd reports whether a former leader could still reach the DCS when it shut
@@ -177,5 +177,5 @@ func vacantLeftBehind(now time.Time, v *state.View) Verdict {
 	why := fmt.Sprintf("%s has shut down with %d bytes of WAL that this node has not received: waiting for it to "+
 		"come back",
 		last, lagBehindLastLeader(v))
-	return waitAndObserve(now, v, time.Second, why).until(end).awaitingCommitsOf(last)
+	return waitAndObserve(now, v, time.Second, why).until(end).yieldingTo(last)
 }

@@ -23,7 +23,7 @@ type Verdict struct {
 	// or if only another actor can end it.
 	Until time.Time
 
-	yield         state.Yield // see yield.go
+	yieldsTo      string // see yield.go
 	advisesReinit bool
 }
 

@@ -7,25 +7,19 @@ import (
 )
 
 // Members never wait for each other (safety 15.1). A rule that lets another member go first says
-// so in its verdict. A wait for commits is published, and a wait that only gives way ends when the
+// so in its verdict, and the node publishes that. A wait that protects no commit ends when the
 // other member turns out to wait for this node.
 
-// yieldingTo marks the verdict as giving way to a member that is preferred.
-func (d Verdict) yieldingTo(name string) Verdict { d.yield = state.Yield{To: name}; return d }
-
-// awaitingCommitsOf marks the verdict as a wait for a member that may have more WAL.
-func (d Verdict) awaitingCommitsOf(name string) Verdict {
-	d.yield = state.Yield{To: name, ForCommits: true}
-	return d
-}
+// yieldingTo marks the verdict as a wait for a member that goes first.
+func (d Verdict) yieldingTo(name string) Verdict { d.yieldsTo = name; return d }
 
 // advisingReinit marks the verdict as a wait that only tanistctl reinit may end.
 func (d Verdict) advisingReinit() Verdict { d.advisesReinit = true; return d }
 
 // NoteWait records in the view what other members and operators have to know about a verdict.
 func NoteWait(now time.Time, v *state.View, d *Verdict) {
-	if d.yield.To != "" {
-		v.Internal.Yield, v.Internal.Yield.At = d.yield, now
+	if d.yieldsTo != "" {
+		v.Internal.Yield = state.Yield{To: d.yieldsTo, At: now}
 	}
 	if d.advisesReinit {
 		v.Internal.Reinit = state.ReinitAdvice{Text: d.Text, At: now, IsStarting: v.Task != nil}

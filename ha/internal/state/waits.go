@@ -4,21 +4,18 @@ import "time"
 
 // Yield says which member this node lets go first in an election. Each decision to wait renews it.
 type Yield struct {
-	To string `json:",omitempty"`
-	// ForCommits means that the member has, or may have, commits that this node is missing.
-	// Otherwise the member is only preferred, and this node could take its place.
-	ForCommits bool      `json:",omitempty"`
-	At         time.Time `json:",omitzero"`
+	To string    `json:",omitempty"`
+	At time.Time `json:",omitzero"`
 }
 
 // YieldLifetime is how long a [Yield] counts without renewal. It bridges the decisions in between,
 // which poll the members.
 const YieldLifetime = 3 * time.Second
 
-// AwaitedMember names the member whose commits keep this node from asking for the leader key. The
-// other members read it in GET /patroni (safety 15.1).
+// AwaitedMember names the member that this node lets go first now. The other members read it in
+// GET /patroni (safety 15.1).
 func (v *View) AwaitedMember(now time.Time) string {
-	if y := &v.Internal.Yield; y.ForCommits && v.IsVacant() && now.Sub(y.At) < YieldLifetime {
+	if y := &v.Internal.Yield; v.IsVacant() && now.Sub(y.At) < YieldLifetime {
 		return y.To
 	}
 	return ""
