@@ -146,12 +146,13 @@ func (w *World) actInOutage() {
 		return
 	}
 	w.clock.After(time.Second+time.Duration(op.rng.Int64N(int64(w.settings().TTL))), w.actInOutage)
-	n := w.nodes[op.rng.IntN(len(w.nodes))]
+	running := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.agent == nil })
 	mayAct := w.faultsActive || w.hold.isOn && w.hold.outageActs < 2
-	if !mayAct || !w.isEstablished || w.writableNode() != nil || w.followsSource() || n.agent == nil ||
+	if !mayAct || !w.isEstablished || w.writableNode() != nil || w.followsSource() || len(running) == 0 ||
 		w.failsafe.wantsCleanOutage || slices.ContainsFunc(w.nodes, (*node).isExemptFromFaults) {
 		return
 	}
+	n := running[op.rng.IntN(len(running))]
 	switch op.rng.IntN(6) {
 	case 0, 1:
 		w.logf("operator: restarts the agent of %s", n.name)

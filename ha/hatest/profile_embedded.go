@@ -1,6 +1,8 @@
 package hatest
 
 import (
+	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
@@ -17,6 +19,17 @@ func embeddedConfig(seed uint64) string {
 		`{"ttl":5,"loop_wait":1,"retry_timeout":2}`,
 		`{"ttl":10,"loop_wait":2,"retry_timeout":3}`,
 	}[seed%3]
+}
+
+// drawEmbeddedModes is drawModes for this profile. Most of its clusters are asynchronous and in
+// failsafe mode, as the generated one is.
+func drawEmbeddedModes(seed uint64, config string) (mix []feature, _ string) {
+	rng := rand.New(rand.NewPCG(seed, 0x6d_6978))
+	mix = slices.DeleteFunc(features(), func(f feature) bool {
+		isRare := rng.IntN(4) == 0
+		return !(f.name == Synchronous && isRare || f.name == Failsafe && !isRare)
+	})
+	return mix, configOfMix(rng, mix, config)
 }
 
 func embeddedNodes(seed uint64) int { return []int{3, 2, 3, 3, 2, 3, 5}[seed%7] }

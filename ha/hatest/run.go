@@ -163,7 +163,9 @@ func Run(o Options) Result {
 	switch o.Profile {
 	case Combined:
 		mix, o.Config = drawMix(o.Seed, o.Config)
-	case lasting, switching, embedded:
+	case embedded:
+		mix, o.Config = drawEmbeddedModes(o.Seed, o.Config)
+	case lasting, switching:
 		mix, o.Config = drawModes(o.Seed, o.Config)
 	case StandbyCluster:
 		o.Config = string(editJSON([]byte(o.Config), followSource))

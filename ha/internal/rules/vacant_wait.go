@@ -117,7 +117,7 @@ func vacantStoppedFirst(now time.Time, v *state.View) Verdict {
 	}
 	isKnown := hasAnswered && state.HasExactPositionSince(&p, v.Vacancy.Since)
 	lag := int64(p.Answer.Position.LSN) - int64(self.LSN)
-	if isKnown && lag <= v.Settings.MaximumLagOnFailover {
+	if isKnown && (lag <= v.Settings.MaximumLagOnFailover || comparePositions(p.Answer.Position, self) < 0) {
 		return pass(last + " has reported its WAL position, and this node is close enough")
 	}
 	if polls := ask(now, v, m, v.Vacancy.Since, maxAwaitedAge); len(polls) > 0 {
