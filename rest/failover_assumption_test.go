@@ -25,7 +25,7 @@ func TestFailoverAssumesStopped(t *testing.T) {
 	} {
 		st := primary()
 		st.Cluster.Version, st.Cluster.Member("n2").Data.Tanist = 77, tc.release
-		if !tc.hasLeader {
+		if st.Cluster.Leader.Meta.Session = "s1"; !tc.hasLeader {
 			st.Cluster.Leader = nil
 		}
 		store := resttest.NewStore(st.Cluster)

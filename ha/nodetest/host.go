@@ -34,7 +34,12 @@ type Host struct {
 	node   ha.Asker // answers the peers; nil if none does
 	task   *task    // the latest one; nil if there was none
 	isOff  bool
-	// The IDs of restores: those whose copies are ready, and those that have put data aside.
+	// It is a pointer, because Host was released as a comparable type.
+	restores *restoreIDs
+}
+
+// restoreIDs are the restores whose copies are ready, and those that have put data aside.
+type restoreIDs struct {
 	prepared []string
 	switches map[string]bool
 }

@@ -52,7 +52,8 @@ func (n *Network) Host(name string) (h *Host) {
 		if h = n.findHost(name); h != nil {
 			return
 		}
-		h = &Host{network: n, name: name, exits: make(chan postgres.Exit, exitBuffer), switches: map[string]bool{}}
+		h = &Host{network: n, name: name, exits: make(chan postgres.Exit, exitBuffer)}
+		h.restores = &restoreIDs{switches: map[string]bool{}}
 		h.server = n.servers.Add(modelHost{h})
 		n.hosts = append(n.hosts, h)
 	})

@@ -57,7 +57,7 @@ func (r *restorer) Status() (s restoring.Status) {
 func (r *restorer) Discard(_ context.Context, id string) error {
 	r.host.network.update(func() {
 		matches := func(other string) bool { return id == "" || id == other }
-		if r.host.prepared = slices.DeleteFunc(r.host.prepared, matches); matches(r.status.ID) {
+		if r.host.restores.prepared = slices.DeleteFunc(r.host.restores.prepared, matches); matches(r.status.ID) {
 			r.status = restoring.Status{}
 		}
 	})
@@ -70,11 +70,11 @@ func (*restorer) Branch(context.Context, string, restoring.Branch) error { retur
 func (r *restorer) Inventory(context.Context) (all restoring.Inventory) {
 	h := r.host
 	h.network.update(func() {
-		all.Prepared, all.Former = slices.Clone(h.prepared), map[string]postgres.Position{}
+		all.Prepared, all.Former = slices.Clone(h.restores.prepared), map[string]postgres.Position{}
 		if all.SystemID = h.systemID(); all.SystemID != "" {
 			all.Own = h.server.Position()
 		}
-		for _, id := range slices.Sorted(maps.Keys(h.switches)) {
+		for _, id := range slices.Sorted(maps.Keys(h.restores.switches)) {
 			if former := h.server.Former(id); former != nil {
 				all.Former[id], all.Kept = former.Position(), append(all.Kept, "DATADIR.before-"+id)
 			}
@@ -87,7 +87,7 @@ func (r *restorer) Inventory(context.Context) (all restoring.Inventory) {
 func (*restorer) Replication(context.Context) *restoring.Replication { return &restoring.Replication{} }
 
 func (r *restorer) RemoveFormer(context.Context) error {
-	r.host.network.update(func() { clear(r.host.switches) })
+	r.host.network.update(func() { clear(r.host.restores.switches) })
 	return nil
 }
 
@@ -117,7 +117,7 @@ func (h *Host) restore(request restoring.Request) (restoring.Result, error) {
 	default:
 		return result, nil
 	}
-	h.prepared = append(h.prepared, request.ID)
+	h.restores.prepared = append(h.restores.prepared, request.ID)
 	return result, nil
 }
 

@@ -75,7 +75,7 @@ func (n *Network) majorOf(systemID string) int { return cmp.Or(n.majors[systemID
 func (h *Host) recordTask(t postgres.Task) {
 	switch {
 	case t.Kind == postgres.TaskSwitch:
-		h.switches[t.Switch.ID] = true
+		h.restores.switches[t.Switch.ID] = true
 	case t.Kind == postgres.TaskUpgrade && t.Upgrade.Step == postgres.UpgradeConvert:
 		if built := h.server.Observe().Upgrade; built != nil {
 			h.network.majors[built.SystemID] = t.Upgrade.Major
