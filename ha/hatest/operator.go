@@ -127,6 +127,17 @@ func (w *World) reinitNeed(n *node, why string) *need {
 	return &need{n.name + " " + why, command, func([]string) { w.sendCommand(n, ha.Reinitialize{Force: true}) }}
 }
 
+var rollbackCommand = regexp.MustCompile(`tanistctl restore --rollback`)
+
+// rollbackNeed is the need to repeat a rollback with the former data of another member.
+func (w *World) rollbackNeed(op *switchOperator) *need {
+	return &need{"the first leader of a rollback cannot start", rollbackCommand, func([]string) {
+		if !op.pollMembers() || !op.rollBackRestore() {
+			w.logf("operator: the rollback is refused")
+		}
+	}}
+}
+
 // otherDatabaseNeed is the need to put the data of a member aside, which no command does for a
 // database that the cluster does not know. The agent says so when it exits.
 func (w *World) otherDatabaseNeed(n *node) *need {

@@ -18,6 +18,9 @@ func (w *World) needOfPerson() *need {
 		return nil
 	}
 	d := duty{w, c, w.settings()}
+	if op := w.newSwitchOperator(); op != nil && op.isRollbackStuck() {
+		return w.rollbackNeed(op)
+	}
 	if c.Leader == nil {
 		return d.needOfElection()
 	}
@@ -44,6 +47,12 @@ func (d duty) needOfElection() *need {
 	}
 	if d.source != nil && d.lagsBehindIncompleteCopy() {
 		return d.electionNeed("the newest copy is incomplete, and all others lag too far")
+	}
+	if r := d.keys.CurrentRestore(); r != nil && !d.keys.LedSinceRestore() { // no other member is elected
+		if d.node(r.Member).server.Observe().Replaced == nil || d.keys.Sync == nil {
+			return nil
+		}
+		return d.electionNeed("the first leader of a rollback has a new clone, which lacks commits")
 	}
 	var why string
 	for _, n := range d.nodes {

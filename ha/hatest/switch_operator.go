@@ -148,20 +148,34 @@ func comparePositions(a, b postgres.Position) int {
 	return cmp.Or(cmp.Compare(a.Timeline, b.Timeline), cmp.Compare(a.LSN, b.LSN))
 }
 
+// isRollbackStuck reports whether PostgreSQL refuses to start on the former data of the first
+// leader of a rollback, because they have fetched a history file of the restore.
+func (op *switchOperator) isRollbackStuck() bool {
+	r := op.keys.CurrentRestore()
+	if r == nil || r.Undoes == "" || op.keys.Leader != nil || op.keys.LedSinceRestore() {
+		return false
+	}
+	s := op.node(r.Member).server
+	return s.Observe().Switched == r.ID && s.RefusesTimeline()
+}
+
 func (op *switchOperator) rollBackRestore() bool {
 	last := op.keys.CurrentRestore()
-	if last == nil || last.Undoes != "" || last.ID != op.restores.committed {
+	if last == nil || last.Undoes != "" && !op.isRollbackStuck() || last.ID != op.restores.committed {
 		return false
 	}
 	r, best := op.newRestore(), postgres.Position{}
-	r.Undoes, r.UndoneTimeline = last.ID, last.Timeline
+	r.Undoes, r.UndoneTimeline = cmp.Or(last.Undoes, last.ID), cmp.Or(last.UndoneTimeline, last.Timeline)
 	r.FormerEnd, r.FormerTimeline = last.FormerEnd, last.FormerTimeline
 	for _, n := range op.members {
-		former := n.server.Former(last.ID)
+		if last.Undoes != "" && n.name == last.Member {
+			continue
+		}
+		former := n.server.Former(r.Undoes)
 		if former == nil {
 			former = n.server.Snapshot()
 		}
-		isFormer := former.IsComplete() && uint32(former.Position().Timeline) < last.Timeline
+		isFormer := former.IsComplete() && uint32(former.Position().Timeline) < r.UndoneTimeline
 		if isFormer && isEligible(n) && comparePositions(former.Position(), best) > 0 {
 			r.Member, best, op.restores.returnsTo = n.name, former.Position(), former
 		}

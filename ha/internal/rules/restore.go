@@ -52,6 +52,18 @@ func endOfCommits(o *postgres.Observation) postgres.Position {
 	return o.Stored
 }
 
+// hasAllFormerData reports whether this node leads first after a rollback, and its WAL reaches as
+// far as the cluster's did before the restore. That its data were a new clone then no longer
+// matters, and no leader could end their mark.
+func hasAllFormerData(v *state.View) bool {
+	r := v.CurrentRestore()
+	if r == nil || r.Undoes == "" || r.FormerEnd == 0 || !v.LeadsFirstAfterRestore() || state.IsForked(v) {
+		return false
+	}
+	self, _ := state.LocalPosition(&v.Local)
+	return uint32(self.Timeline) == r.FormerTimeline && uint64(self.LSN) >= r.FormerEnd
+}
+
 // restoreCause says why the cluster has other data.
 func restoreCause(r *dcs.Restore) string {
 	if r.Undoes != "" {

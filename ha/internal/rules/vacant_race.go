@@ -154,15 +154,16 @@ func whyAheadMemberWaits(v *state.View, r *race) string {
 
 // vacantAsynchronous excludes a node from the election if it may be missing commits that the leader
 // acknowledged in synchronous mode. That includes a node in /sync whose data directory was
-// replaced. Such a node is promoted only if an operator names it as the candidate. A node that has
-// received all WAL of a leader that handed over is missing nothing: it is promoted if the intended
-// successor has not taken over within handover_timeout.
+// replaced, unless a rollback has chosen it and it has all WAL from before the restore. Such a node
+// is promoted only if an operator names it as the candidate. A node that has received all WAL of a
+// leader that handed over is missing nothing: it is promoted if the intended successor has not
+// taken over within handover_timeout.
 func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	key := v.SyncKey()
 	if key.Leader == "" && !state.IsForked(v) {
 		return pass("replication was asynchronous")
 	}
-	if v.Internal.Data.Withheld {
+	if v.Internal.Data.Withheld && !hasAllFormerData(v) {
 		return wait("this node is not eligible for promotion: %s, and may be missing acknowledged commits; if no "+
 			"member has them, tanistctl failover --candidate %s promotes it anyway, and those commits are lost",
 			v.Internal.Data.Replaced, v.Self.Name)
