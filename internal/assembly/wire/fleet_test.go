@@ -73,6 +73,11 @@ func TestWatchOfAFleetInEtcd(t *testing.T) {
 		return handled["Range"]
 	}
 	one := newLeaderClient(ctx, t, at(server.Endpoint), "one", "a")
+	// The first write of the member key after an election is announced in /news.
+	first := dcs.KeepAlive{TTL: time.Minute, Member: dcs.MemberData{XLogLocation: 1000}}
+	if _, err := one.KeepAlive(ctx, first); err != nil {
+		t.Fatal(err)
+	}
 	await := watchOf(ctx, t, at(proxy.Addr()))
 	await("one", "a")
 	for position := range uint64(100) {
