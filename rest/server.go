@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -83,11 +84,26 @@ func Listen(ctx context.Context, cfg ServerConfig) (*Server, error) {
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, connKey{}, c)
 		},
-		ErrorLog:  slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		ErrorLog:  newServerLog(cfg.Logger),
 		Protocols: new(http.Protocols),
 	}
 	s.http.Protocols.SetHTTP1(true)
 	return s, nil
+}
+
+// serverLog takes the messages of net/http. Most are about clients, but a panic of a handler is a
+// bug, of which the client sees only a closed connection.
+type serverLog struct{ log *slog.Logger }
+
+func newServerLog(to *slog.Logger) *log.Logger { return log.New(serverLog{to}, "", 0) }
+
+func (l serverLog) Write(line []byte) (int, error) {
+	if text := strings.TrimSpace(string(line)); strings.HasPrefix(text, "http: panic serving") {
+		l.log.Error("a request has failed because of a bug (hint: please report it)", "error", text)
+	} else {
+		l.log.Debug(text)
+	}
+	return len(line), nil
 }
 
 // open listens on each address of list.
