@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -18,6 +19,16 @@ import (
 // A data directory that was emptied by hand leaves its WAL directory full, and pg_basebackup
 // refuses that. The files are never deleted: a volume that is not mounted looks empty too, and its
 // cluster needs them.
+
+// WALDirOption is the directory that the options of pg_basebackup name for the WAL, if any.
+func WALDirOption(options []string) (folder string) {
+	for _, option := range options {
+		if value, ok := strings.CutPrefix(option, "--waldir="); ok {
+			folder = value
+		}
+	}
+	return folder
+}
 
 // MoveWALAside empties a WAL directory for a clone of the cluster systemID. It refuses one that a
 // server uses, or that holds anything but WAL of that cluster.

@@ -67,7 +67,7 @@ func (c *Copier) checkBaseBackup(ctx context.Context, t postgres.Task) error {
 	if err != nil {
 		return fmt.Errorf("log in to %s for replication: %w", t.Upstream.Name, err)
 	}
-	if folder := c.WALDir(); folder != "" {
+	if folder := c.walDir(); folder != "" {
 		if err := checkWritable(folder); err != nil {
 			return fmt.Errorf("waldir in postgresql.basebackup: %w", err)
 		}

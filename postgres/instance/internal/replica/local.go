@@ -68,20 +68,15 @@ func walOption(options []string, l datadir.Local) []string {
 	return []string{"--waldir=" + l.WAL}
 }
 
-// WALDir is the folder that the options name for the WAL, if any.
-func (c *Copier) WALDir() (folder string) {
+// walDir is the folder that the options name for the WAL, if any.
+func (c *Copier) walDir() string {
 	s, _ := c.Conf.Current()
-	for _, option := range s.BaseBackup {
-		if value, ok := strings.CutPrefix(option, "--waldir="); ok {
-			folder = value
-		}
-	}
-	return folder
+	return datadir.WALDirOption(s.BaseBackup)
 }
 
 // clearWALDir makes the folder that the options name for the WAL acceptable to pg_basebackup.
 func (c *Copier) clearWALDir(ctx context.Context, t postgres.Task) error {
-	folder := c.WALDir()
+	folder := c.walDir()
 	if !filepath.IsAbs(folder) { // there is none, or pg_basebackup refuses it
 		return nil
 	}
@@ -107,7 +102,7 @@ func (c *Copier) restoreLocal() error {
 
 // WarnOfMisplacedWAL is for data that a restore has put there without the link of pg_wal.
 func (c *Copier) WarnOfMisplacedWAL() {
-	if folder := c.WALDir(); folder != "" && c.Data.LinkedWAL() == "" {
+	if folder := c.walDir(); folder != "" && c.Data.LinkedWAL() == "" {
 		c.Log.Warn("pg_wal is in the data directory, though postgresql.basebackup has a waldir (hint: to move it "+
 			"there, stop the agent, move its files and make the link)", "waldir", folder)
 	}

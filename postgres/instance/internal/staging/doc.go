@@ -27,11 +27,9 @@ type Stager struct {
 	LocalConn *session.LocalConn
 	// MakeRoles gives the agent's roles their present passwords.
 	MakeRoles func(context.Context, postgres.Conn) error
-	// WALDir returns the waldir of postgresql.basebackup, or "". It may be nil.
-	WALDir func() string
-	Host   string // at which a backup server reaches this machine
-	Life   *background.Group
-	Log    *slog.Logger
+	Host      string // at which a backup server reaches this machine
+	Life      *background.Group
+	Log       *slog.Logger
 	// Cluster is set before the first request.
 	Cluster restoring.Cluster
 

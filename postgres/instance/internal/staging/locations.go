@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/server/restoring"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
@@ -53,10 +54,10 @@ func (j *job) chooseLocations() error {
 // chooseConfiguredWAL gives a member without data the WAL directory that a clone would get. A
 // recovery from total loss is not refused if that is impossible.
 func (j *job) chooseConfiguredWAL() {
-	if j.WALDir == nil || j.WALDir() == "" {
+	l := layout.Location{Link: layout.WAL, Path: datadir.WALDirOption(j.settings.BaseBackup)}
+	if l.Path == "" {
 		return
 	}
-	l := layout.Location{Link: layout.WAL, Path: j.WALDir()}
 	if err := l.CheckUnused(j.Data); err != nil {
 		j.warnings.add("pg_wal will be in the data directory, although postgresql.basebackup has a waldir: " +
 			err.Error())

@@ -209,7 +209,7 @@ func TestReplayDoesNotHideALostTablespace(t *testing.T) {
 
 func TestRestoreWithoutDataUsesTheConfiguredWALDirectory(t *testing.T) {
 	j, wal := jobIn(t), t.TempDir()+"/wal"
-	j.ID, j.Purpose, j.WALDir = "r1", restoring.Lead, func() string { return wal }
+	j.ID, j.Purpose, j.settings.BaseBackup = "r1", restoring.Lead, []string{"--waldir=" + wal}
 	j.warnings = &toolWarnings{log: j.Log}
 	must(t, os.MkdirAll(wal+"/archive_status", 0o700))
 	must(t, j.chooseLocations())
