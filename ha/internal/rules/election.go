@@ -197,6 +197,7 @@ func exactPositionDeadline(now time.Time, v *state.View, name string) time.Time 
 	if since.Before(electionSince(v)) || a.GaveUp != "" && a.State == dcs.StateStopped {
 		since = electionSince(v)
 	}
+	since = latest(since, endOfLongOutage(v)) // without the DCS, its agent could not start it
 	catchingUp := mayReportPositionSoon(a)
 	switch {
 	case a.NoData, a.State == dcs.StateCreating, a.State == dcs.StateStartFailed:

@@ -36,14 +36,19 @@ func precedenceEnd(now time.Time, v *state.View, name string, self postgres.Posi
 // precedenceStart is when a member could first have taken the leader key, as far as we know. After
 // a long outage of the store, the members write their keys again one by one.
 func precedenceStart(v *state.View, name string) time.Time {
-	start := electionSince(v)
-	if o := v.Store.Outage; o.To.Sub(o.From) > v.Settings.TTL/2 {
-		start = latest(start, o.To)
-	}
+	start := latest(electionSince(v), endOfLongOutage(v))
 	if name != v.Vacancy.LastName {
 		start = latest(start, v.Peers[name].Internal.Answering)
 	}
 	return start
+}
+
+// endOfLongOutage is when the DCS came back, or zero if its last outage was brief.
+func endOfLongOutage(v *state.View) time.Time {
+	if o := v.Store.Outage; o.To.Sub(o.From) > v.Settings.TTL/2 {
+		return o.To
+	}
+	return time.Time{}
 }
 
 // addsNoAcknowledgedCommit reports whether an election loses no acknowledged commit without the WAL

@@ -194,6 +194,9 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	if awaitsFirstStart(v) && !v.Store.Cluster.Upgrade.Rollback {
 		return pass("no other member has the upgraded data")
 	}
+	if awaitsFirstStart(v) && n < maxFirstStarts { // vacant.upgraded would acquire the key again at once
+		return pass("the old version gets three attempts after a rollback")
+	}
 	if l := &v.Local.Internal; n == 1 && l.StartTook < v.Settings.TTL && l.StartFault != state.StartOverdue {
 		return pass("the standbys may be behind, and a start with the previous settings may work")
 	}
