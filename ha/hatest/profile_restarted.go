@@ -81,7 +81,7 @@ func (w *World) checkHasRestartedRows(n *node) {
 		return
 	}
 	for _, r := range e.log {
-		if r.Row > 0 && !n.server.Has(r) && !w.isIneligible(e.name) {
+		if r.Row > 0 && !n.server.Has(r) && !w.isIneligible(e.name) && !w.exempt(w.whyForced(n)) {
 			w.violate("%s was promoted and lacks row %d, which %s has had since before its restart",
 				n.name, r.Row, e.name)
 			return
