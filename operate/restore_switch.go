@@ -55,6 +55,23 @@ func nextFreeTimeline(keys dcs.Cluster, members []switchMember) postgres.Timelin
 	return postgres.Timeline(newest + 1)
 }
 
+// recordFormerEnd notes in r how far the cluster has got, which a rollback has to bring back.
+func recordFormerEnd(r *dcs.Restore, keys dcs.Cluster, members []switchMember) {
+	last := keys.CurrentRestore()
+	if r.Undoes == "" && keys.Leader == nil && last != nil && last.Undoes != "" && !keys.LedSinceRestore() {
+		// A member that has missed that rollback still has the data that it undoes, on the newest
+		// timeline of all. With the end unknown, the next rollback has to name its member.
+		return
+	}
+	r.RaiseFormerEnd(keys.Status.Timeline, keys.Status.Optime)
+	if keys.Leader != nil { // it records where its WAL ends
+		return
+	}
+	for _, m := range members {
+		r.RaiseFormerEnd(uint32(m.has.Own.Timeline), uint64(m.has.Own.LSN))
+	}
+}
+
 // switchData checks again what was planned with the keys seen, switches the cluster to the data of
 // r, and waits for its primary and for standbys.
 func (c *Cluster) switchData(
@@ -71,13 +88,9 @@ func (c *Cluster) switchData(
 	if r.Undoes == "" {
 		r.Earlier = openRestore(keys)
 	}
-	r.RaiseFormerEnd(keys.Status.Timeline, keys.Status.Optime)
-	if keys.Leader != nil { // it records where its WAL ends
+	recordFormerEnd(&r, keys, members)
+	if keys.Leader != nil {
 		report.printf(Step, keys.LeaderName(), "%s: stopping PostgreSQL", keys.LeaderName())
-	} else {
-		for _, m := range members {
-			r.RaiseFormerEnd(uint32(m.has.Own.Timeline), uint64(m.has.Own.LSN))
-		}
 	}
 	write := func(ctx context.Context) error { return c.keys.PutRestore(ctx, &keys, r) }
 	if isCommitted, err := c.requestSwitch(ctx, restoreRequests, r.ID, write, func(*dcs.Cluster) {}); !isCommitted {

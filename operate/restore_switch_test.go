@@ -47,3 +47,14 @@ func TestInterruptAfterTheCommitIsExplained(t *testing.T) {
 		t.Errorf("the reports are %q", said)
 	}
 }
+
+func TestFormerEndIsUnknownDuringARollback(t *testing.T) {
+	for reserved, want := range map[uint32]uint64{4: 0, 5: 700} { // a leader has reserved 5
+		keys := dcs.Cluster{Initialize: &dcs.Initialize{}, Restore: &dcs.Restore{Timeline: 4, Undoes: "r1"}}
+		keys.Reserved.Timeline = reserved
+		var r dcs.Restore
+		if recordFormerEnd(&r, keys, formerMembers(800)); r.FormerEnd != want {
+			t.Errorf("with timeline %d reserved, the former end is %d, want %d", reserved, r.FormerEnd, want)
+		}
+	}
+}

@@ -140,6 +140,9 @@ func (op *switchOperator) restore() bool {
 		}
 	}
 	x.isEndUnknown = c.Leader == nil
+	if last := c.CurrentRestore(); c.Leader == nil && last != nil && last.Undoes != "" && !c.LedSinceRestore() {
+		r.FormerTimeline, r.FormerEnd = 0, 0 // a member may still have the data that the rollback has undone
+	}
 	return op.wrote(op.admin.PutRestore(context.Background(), c, r),
 		"restore %s to %s, on timeline %d of %s; copies: %v", r.ID, x.target.Position(), r.Timeline, r.Member, copies)
 }
