@@ -42,6 +42,8 @@ type PromiseInternal struct {
 	// shows a newer leader key.
 	ConnURL  string            `json:",omitempty"`
 	Position postgres.Position `json:",omitzero"` // how far its WAL reached; zero if it did not say
+	// SystemID identifies the database of Position.
+	SystemID string `json:",omitempty"`
 }
 
 // Leads reports whether there is authority to lose: the store last showed the leader key as ours,

@@ -134,14 +134,18 @@ func foldPromiseMade(now time.Time, v *View, p *Promise) {
 		v.Rejoin = Rejoin{Since: now}
 	}
 	v.Failsafe.Promise = *p
+	v.Failsafe.Promise.Internal.SystemID = v.SystemID()
 }
 
 // foldAcceptedLeader forgets the accepted leader when the promise is over. Its position counts in
-// place of an older one in /status, until the store shows a newer timeline.
+// place of an older one in /status, until the store shows a newer timeline or another database.
 func foldAcceptedLeader(now time.Time, v *View) {
 	p, c := &v.Failsafe.Promise, &v.Store.Cluster
 	if !now.Before(p.Until) {
 		p.Internal.ConnURL = ""
+	}
+	if id := p.Internal.SystemID; id != "" && v.SystemID() != "" && id != v.SystemID() {
+		return // a major upgrade was made or rolled back
 	}
 	if p.Internal.Position.Timeline >= max(postgres.Timeline(c.Reserved.Timeline), LastTimeline(c.History)) {
 		c.Status.Optime = max(c.Status.Optime, uint64(p.Internal.Position.LSN))
