@@ -200,6 +200,7 @@ func (a *agent) step(e ha.Event) {
 		a.noteUnpublishedEnd(r.Action)
 		a.noteSilentSource(r.Action)
 		a.noteShutdown(r.Action)
+		w.noteRefusal(r.Action)
 		a.checkIncompleteCopyIsServed(r.Action)
 		r.Deadline = a.toWorldTime(r.Deadline)
 		w.faultAtAction(a, r)

@@ -25,6 +25,7 @@ type operator struct {
 	// rng is not the world's, so that a history stays the same until the operator acts.
 	rng         *rand.Rand
 	attempts    map[string]int // commands for each need that has not gone away
+	refusal     string         // of the last request, until the operator has read it
 	lastRequest *dcs.Failover  // that asserts nothing, and so may be repeated
 }
 
@@ -49,6 +50,13 @@ func (a *agent) findings() []finding.Finding {
 	return append(report.NoWrites(a.now(), v, last, rules.IsAcceptingWrites(v)), report.Findings(a.now(), v)...)
 }
 
+// noteRefusal keeps the text that tanistctl would print for a request that an agent withdraws.
+func (w *World) noteRefusal(action ha.Action) {
+	if x, ok := action.(ha.ClearFailover); ok {
+		w.operator.refusal = x.Why
+	}
+}
+
 // messages are all that the cluster tells an operator: its findings, and why agents have exited.
 func (w *World) messages() (all []string) {
 	for _, n := range w.nodes {
@@ -61,10 +69,13 @@ func (w *World) messages() (all []string) {
 }
 
 // callOperator runs one of the commands that the cluster names for a need. Each of them must work,
-// so the choice is random.
+// so the choice is random. If the last one was refused, the command in that refusal goes first.
 func (w *World) callOperator(x *need) {
 	op := &w.operator
-	named := x.command.FindAllStringSubmatch(strings.Join(w.messages(), "\n"), -1)
+	named := x.command.FindAllStringSubmatch(op.refusal, -1)
+	if op.refusal = ""; len(named) == 0 || op.attempts[x.why] == 0 {
+		named = x.command.FindAllStringSubmatch(strings.Join(w.messages(), "\n"), -1)
+	}
 	op.attempts[x.why]++
 	switch {
 	case len(named) == 0:
