@@ -146,9 +146,12 @@ func TestWatchdog(t *testing.T) {
 	if leader := c.awaitNewLeader(second); leader != first {
 		t.Errorf("%s leads", leader.Name)
 	}
-	if written := two.received()[frozen:]; written != "" {
+	// One keepalive may have been on its way when the signal was sent.
+	written := two.received()[frozen:]
+	if written != "" && written != "1" {
 		t.Errorf("a frozen agent tells its watchdog %q", written)
 	}
+	frozen += len(written)
 	c.must(second.ThawAgent())
 	two.awaitWrites(c, "it is stopped once it is seen that nothing can write", frozen, `V`)
 	c.awaitHealthy()
