@@ -168,12 +168,15 @@ func (i *Instance) awaitProduction(
 	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
 	watch := promotionWatch{i: i, r: r, task: t, phase: phase, began: time.Now()}
 	watch.replay = replayWatch{i: i, r: r, waitSQL: promotionWaitsSQL, purpose: "the promotion"}
+	shortcut := archiveShortcut{i: i, r: r, task: t}
+	defer shortcut.close()
 	for poll.Wait(ctx, r.Ended) {
 		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction &&
 			!i.isStillStarting() {
 			return nil
 		}
 		watch.skipRestoreCommand()
+		shortcut.step(ctx)
 		if now := time.Now(); now.After(nextWake) {
 			wakeStartupProcess(r, i.conf.ClusterName())
 			pause = min(2*pause, time.Second)

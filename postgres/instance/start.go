@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -234,7 +235,8 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	if err := i.conf.NoteSource(u); err != nil {
 		return err
 	}
-	if err := i.data.Remove(datadir.PromotionNote); err != nil {
+	err := errors.Join(i.data.Remove(datadir.PromotionNote), os.RemoveAll(i.data.Under(conf.AheadFolder)))
+	if err != nil {
 		return err
 	}
 	stream := conf.Following(u, i.roles.PrimaryConninfo(u))

@@ -20,6 +20,7 @@ var standbyRules = []Rule{
 	{"follow.reconnect", unlessPaused, followReconnect},
 	{"follow.replay-blocked", unlessPaused, followReplayBlocked},
 	{"follow.archive-hangs", unlessPaused, reportsFailure(followArchiveHangs)},
+	{"follow.archive-slow", unlessPaused, followArchiveSlow},
 	{"follow.stuck", unlessPaused, reportsFailure(followStuck)},
 	{"follow.slots", unlessPaused, followSlots},
 	{"follow.sync-names", unlessPaused, followSyncNames},
@@ -233,12 +234,47 @@ func followArchiveHangs(now time.Time, v *state.View) Verdict {
 	case last != nil && last.Fault != nil && v.Before(now, last.At.Add(v.Settings.LoopWait)):
 		return pass("the archive could not be skipped: " + last.Fault.Text)
 	}
-	s, why := v.Local.Obs.SQL, "restore_command hangs: terminating it, to stream from "+u.Name
+	why := "restore_command hangs: terminating it, to stream from " + u.Name
 	if last != nil && last.Fault != nil {
 		why += "; the last attempt failed: " + last.Fault.Text
 	}
-	t := postgres.Task{Kind: postgres.TaskSkipArchive, Upstream: u, Timeline: s.Timeline, End: s.Position().LSN}
-	return act(why, state.RunTask{Task: t})
+	return act(why, skipArchiveTask(v))
+}
+
+const (
+	// slowArchiveGrace is how long a standby may take to stream from a new upstream by itself.
+	slowArchiveGrace = 250 * time.Millisecond
+	// newUpstreamFor is how long an upstream counts as new.
+	newUpstreamFor = 5 * time.Second
+)
+
+// followArchiveSlow terminates restore_command until the standby streams from a new leader, in
+// strict synchronous mode, if that leader has the missing WAL. PostgreSQL first asks the archive
+// for several files, and the leader acknowledges no commit meanwhile.
+func followArchiveSlow(now time.Time, v *state.View) Verdict {
+	leader, follow, skip := v.LeaderMember(), v.LastResult(postgres.TaskFollow), v.LastResult(postgres.TaskSkipArchive)
+	switch {
+	case !v.IsStandby() || !v.Local.Obs.SQL.Restores || streamsFromUpstream(v) || !knowsRevision1(v):
+		return pass("no restore_command keeps this standby from streaming")
+	case !v.Settings.Sync.Strict || leader == nil || !couldBeSynchronous(v, leader) ||
+		leader.Data.Role != dcs.RolePrimary:
+		return pass("commits do not wait for this standby")
+	case follow == nil || skip != nil && skip.At.After(follow.At) || !v.Before(now, follow.At.Add(newUpstreamFor)):
+		return pass("the upstream is not new")
+	case v.Before(now, follow.At.Add(slowArchiveGrace)):
+		return pass("the standby may be about to stream")
+	case v.Local.Sent.Before(follow.At.Add(slowArchiveGrace)):
+		return act("does the standby stream from "+leader.Name+"?", state.Observe{})
+	}
+	return act("commits wait for a standby: skipping the archive, to stream from "+leader.Name, skipArchiveTask(v))
+}
+
+// skipArchiveTask lets a running standby get past restore_command to its upstream.
+func skipArchiveTask(v *state.View) state.RunTask {
+	s := v.Local.Obs.SQL
+	return state.RunTask{Task: postgres.Task{
+		Kind: postgres.TaskSkipArchive, Upstream: v.Local.Upstream, Timeline: s.Timeline, End: s.Position().LSN,
+	}}
 }
 
 // followStuck restarts a stalled standby at most twice, although no divergence from the leader was

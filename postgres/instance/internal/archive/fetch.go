@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
 // fetchTimeout is how long restore_command may take to answer a question of the agent.
@@ -41,9 +43,7 @@ func (a *Archiver) fetch(ctx context.Context, name string, use func(io.Reader)) 
 	if err != nil {
 		return false, err
 	}
-	keepAll := strings.Repeat("0", len("000000010000000000000001"))
-	text := strings.NewReplacer("%%", "%", "%p", path+"/RECOVERYXLOG", "%f", name, "%r", keepAll).Replace(line)
-	if err := a.shell(text, besideServer).Run(ctx); ctx.Err() != nil {
+	if err := a.restore(line, name, path+"/RECOVERYXLOG").Run(ctx); ctx.Err() != nil {
 		return false, fmt.Errorf("restore_command: %w", context.Cause(ctx))
 	} else if err != nil {
 		a.Log.Debug("the archive does not return a file", "file", name, "error", err)
@@ -58,6 +58,12 @@ func (a *Archiver) fetch(ctx context.Context, name string, use func(io.Reader)) 
 		use(f)
 	}
 	return true, nil
+}
+
+// restore prepares the restore_command line for one file.
+func (a *Archiver) restore(line, name, path string) program.Command {
+	keepAll := strings.Repeat("0", len("000000010000000000000001"))
+	return a.shell(strings.NewReplacer("%%", "%", "%p", path, "%f", name, "%r", keepAll).Replace(line), besideServer)
 }
 
 // hasCopy reports whether the archive returns a file with the name and content of path.

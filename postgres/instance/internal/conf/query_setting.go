@@ -49,12 +49,17 @@ func (cf *Files) QueryPrimarySetting(ctx context.Context, name string) (string, 
 	return cf.QuerySetting(ctx, name)
 }
 
-// RestoreCommand returns the user's restore_command in any role, or "" if there is none.
-func (cf *Files) RestoreCommand(ctx context.Context) (string, error) {
+// ConfiguredRestoreCommand returns the restore_command of the settings in any role, or "".
+func (cf *Files) ConfiguredRestoreCommand() string {
 	cf.mu.Lock()
 	s := cf.settingsForRole(true)
 	cf.mu.Unlock()
-	if line := cf.recoverySection(s, Stream{})["restore_command"]; line != "" {
+	return cf.recoverySection(s, Stream{})["restore_command"]
+}
+
+// RestoreCommand returns the user's restore_command in any role, or "" if there is none.
+func (cf *Files) RestoreCommand(ctx context.Context) (string, error) {
+	if line := cf.ConfiguredRestoreCommand(); line != "" {
 		return line, nil
 	}
 	line, err := cf.QuerySetting(ctx, "restore_command")

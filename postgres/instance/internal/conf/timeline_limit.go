@@ -84,11 +84,15 @@ func (a knownHistories) command(own string, onlySource bool) string {
 	if own == "" {
 		return ""
 	}
+	isHidden := strings.HasPrefix(own, hideAlways)
 	if a.newest != 0 {
 		own = fmt.Sprintf("%s%d%s%s", limitBegin, a.newest, limitEnd, own)
 	}
 	if onlySource {
 		return recordErrors + own
+	}
+	if command := maskErrors + skipMissing + own; !isHidden && fitsLimit(command) {
+		return command
 	}
 	return maskErrors + own
 }
@@ -122,7 +126,7 @@ func unwrapRestoreCommand(command string) string {
 	if strings.HasPrefix(strings.TrimPrefix(command, EndOnSignal), trapBegin) {
 		_, command, _ = strings.Cut(command, trapEnd)
 	}
-	if strings.HasPrefix(command, limitBegin) {
+	if command = strings.TrimPrefix(command, skipMissing); strings.HasPrefix(command, limitBegin) {
 		_, command, _ = strings.Cut(command, limitEnd)
 	}
 	return strings.TrimPrefix(strings.TrimPrefix(command, hideAlways), hideUntilPromotion)

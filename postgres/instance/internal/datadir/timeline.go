@@ -203,20 +203,25 @@ func (d *Dir) ConfirmTimeline(want postgres.Timeline) error {
 // PostgreSQL would take the last of them for the newest timeline, and refuse to start a standby
 // that is not on it.
 func (d *Dir) DropSkipped() error {
-	files := d.historyFiles()
-	newest := postgres.Timeline(1)
-	for t, skipped := range files {
-		if !skipped {
-			newest = max(newest, t)
-		}
-	}
+	newest := d.NewestUsedTimeline()
 	var errs []error
-	for t, skipped := range files {
+	for t, skipped := range d.historyFiles() {
 		if skipped && t > newest {
 			errs = append(errs, os.Remove(d.HistoryPath(t)))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// NewestUsedTimeline is the newest timeline with a history file in pg_wal that was not skipped.
+func (d *Dir) NewestUsedTimeline() postgres.Timeline {
+	newest := postgres.Timeline(1)
+	for t, skipped := range d.historyFiles() {
+		if !skipped {
+			newest = max(newest, t)
+		}
+	}
+	return newest
 }
 
 // historyFiles lists the timelines that have a history file in pg_wal, and whether they were
