@@ -6,7 +6,7 @@
 //
 //	go run ./bench failover [-store consul] [-case switchover,stop] [-n 3] [-json rows.jsonl]
 //		[-list] [-against DIR] [-patroni DIR] [-alone] [-sabotage no-guard]
-//		[-generated] [-round-trip 70ms]
+//		[-generated] [-round-trip 70ms] [-slow-archive 2s]
 //
 // On each server, a persistent connection commits a row every 10 ms, and a new connection does so
 // every 2 s. One more client knows all hosts, and GET /primary is polled on each node. Their share
@@ -38,6 +38,8 @@
 // The exit code is 1 if a safety goal was missed: an acknowledged row was lost where none may be,
 // two servers acknowledged, a commit came after the authority had ended, or a cluster did not
 // recover. A missed speed goal is printed as MISSED.
+//
+// With -slow-archive D, all clusters archive their WAL, and each call of restore_command takes D.
 //
 // With -against DIR the benchmark compares two versions. Each repetition runs with tanist and
 // tanistctl from DIR and with the current ones, on separate clusters and in alternating order. Both
@@ -99,9 +101,12 @@ type options struct {
 	together  bool     // both versions of a repetition run at the same time
 	slower    int      // factor for the clients' interval between two rows
 	sync      bool     // synchronous_mode is on
+	strict    bool     // and synchronous_mode_strict
 	pgbench   int      // rounds of pgbench after the cases
 	store     testcluster.Kind
 	setup     harness.Setup
+
+	slowArchive time.Duration // what each call of restore_command takes; 0 for no archive
 }
 
 // parseOptions parses and validates the command line.
@@ -129,11 +134,14 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	flags.IntVar(&o.slower, "slower", 2,
 		"clients wait `N` times 5 ms between two rows, to leave the processor to other runs")
 	flags.BoolVar(&o.sync, "sync", false, "run with synchronous_mode: no case may lose a row")
+	flags.BoolVar(&o.strict, "strict", false, "as -sync, with synchronous_mode_strict")
+	flags.DurationVar(&o.slowArchive, "slow-archive", 0, "archive the WAL, with a restore_command that takes so long")
 	flags.IntVar(&o.pgbench, "pgbench", 0,
 		"after the cases, compare `N` rounds of pgbench with the cluster that has no agents")
 	if err := cli.Parse(flags, args); err != nil {
 		return o, err
 	}
+	o.sync = o.sync || o.strict
 	if o.slower < 1 {
 		return o, fmt.Errorf("-slower %d: it is a factor, 1 or more", o.slower)
 	}
@@ -143,9 +151,9 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	if o.alone && (o.against != "" || o.pgbench > 0) {
 		return o, errors.New("-alone compares nothing: leave -against and -pgbench out")
 	}
-	if o.setup.Generated && (o.against+o.patroni+o.sabotage != "" || o.pgbench > 0 || o.sync) {
+	if o.setup.Generated && (o.against+o.patroni+o.sabotage != "" || o.pgbench > 0 || o.sync || o.slowArchive > 0) {
 		return o, errors.New("-generated runs the files as they are: " +
-			"leave -against, -patroni, -sabotage, -pgbench and -sync out")
+			"leave -against, -patroni, -sabotage, -pgbench, -sync and -slow-archive out")
 	}
 	if o.together && o.against == "" {
 		return o, errors.New("-together needs -against")
@@ -173,6 +181,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 	}
 	for i := range chosen {
 		chosen[i].goals.lossless = chosen[i].goals.lossless || o.sync
+		chosen[i].strict = chosen[i].strict || o.strict
 	}
 	if o.list {
 		for _, t := range chosen {
@@ -316,6 +325,9 @@ func (o options) startCluster(
 	}
 	if o.sync && who != sideBaseline {
 		how.Dynamic = map[string]any{"synchronous_mode": true}
+	}
+	if o.slowArchive > 0 {
+		how.Config = withSlowArchive(o.slowArchive)
 	}
 	o.setup.NoTLS = who == sideNoTLS
 	c, err := testcluster.New(ctx, o.setup.Apply(ctx, how))
