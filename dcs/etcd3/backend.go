@@ -73,6 +73,25 @@ func (b *Backend) SetCredentials(user, password string) {
 	}
 }
 
+// SetEndpoints replaces Config.Endpoints, for a program that learns of new members before
+// Config.FollowMembers would. New ones are used at once. Former ones are dropped only by
+// FollowMembers, when etcd does not list them either.
+func (b *Backend) SetEndpoints(endpoints []string) error {
+	if len(endpoints) == 0 || b.pool.client != nil || b.pool.srv != nil {
+		return errors.New("etcd: only a list of endpoints can be replaced, and only by another")
+	}
+	_, end, err := b.life.Begin(context.Background(), "set endpoints")
+	if err != nil {
+		return err
+	}
+	defer end()
+	given, err := parseEndpoints(endpoints, b.pool.tlsFiles != nil)
+	if err != nil {
+		return err
+	}
+	return b.pool.setSeeds(given)
+}
+
 // Apply carries out tx. With writes it is sent once.
 func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	ctx, end, err := b.life.Begin(ctx, "apply")

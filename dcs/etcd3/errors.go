@@ -43,7 +43,7 @@ func classifyError(err error) errorClass {
 	case errors.Is(cause, rpctypes.ErrInvalidAuthToken), errors.Is(cause, rpctypes.ErrAuthOldRevision),
 		errors.Is(cause, rpctypes.ErrUserEmpty):
 		return tokenRejected
-	case errors.Is(cause, rpctypes.ErrNoLeader): // checked before the request is processed
+	case errors.Is(cause, rpctypes.ErrNoLeader), isLearnerRefusal(err): // checked before the request is processed
 		return failedNoEffect
 	case errors.Is(cause, rpctypes.ErrAuthFailed), errors.Is(cause, rpctypes.ErrPermissionDenied),
 		errors.Is(cause, rpctypes.ErrRequestTooLarge), errors.Is(cause, rpctypes.ErrTooManyOps),
@@ -60,12 +60,18 @@ func classifyError(err error) errorClass {
 	return failedMaybeApplied
 }
 
+// isLearnerRefusal compares the text, because etcd's client library has no value for this error.
+func isLearnerRefusal(err error) bool {
+	return rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)
+}
+
 // errorHints are what the operator can do about an error, found by what is in its text: gRPC keeps
 // no error of the connection below it.
 var errorHints = slices.Concat(reach.Hints{
 	{"invalid user ID or password", "check username and password of the etcd section"},
 	{"user name is empty", "etcd asks for a user: set username and password in the etcd section"},
 	{"etcdserver: permission denied", "grant the etcd user readwrite on the prefix of the namespace"},
+	{"not supported for learner", "this etcd member has no vote, and no voting member answers"},
 	{"database space exceeded", "etcd's quota is used up: compact, defragment, then `etcdctl alarm disarm`"},
 	{
 		"certificate signed by unknown authority",

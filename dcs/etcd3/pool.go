@@ -62,16 +62,12 @@ func newPool(cfg Config) (*pool, error) {
 		p.srv = newSRVDiscovery(cfg, p.clientAddrsFromPeers)
 		return p, nil
 	}
-	var given []address
+	given, err := parseEndpoints(cfg.Endpoints, cfg.TLS != nil)
+	if err != nil {
+		return nil, err
+	}
 	if cfg.Client != nil {
 		given = addressesOf(cfg.Client)
-	}
-	for _, text := range cfg.Endpoints {
-		a, err := parseEndpoint(text, cfg.TLS != nil)
-		if err != nil {
-			return nil, err
-		}
-		given = append(given, a)
 	}
 	if !cfg.InOrder {
 		rand.Shuffle(len(given), func(i, j int) { given[i], given[j] = given[j], given[i] })
@@ -80,6 +76,17 @@ func newPool(cfg Config) (*pool, error) {
 		return nil, errors.Join(err, p.close())
 	}
 	return p, nil
+}
+
+func parseEndpoints(texts []string, hasTLS bool) (all []address, _ error) {
+	for _, text := range texts {
+		a, err := parseEndpoint(text, hasTLS)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, a)
+	}
+	return all, nil
 }
 
 // size is how many endpoints there are.
