@@ -26,7 +26,7 @@ import (
 //	  peer_listen: 10.0.0.1:2380       # required
 //	  client_advertise: 10.0.0.1:2379  # what others connect to; client_listen unless set
 //	  peer_advertise: 10.0.0.1:2380    # peer_listen unless set
-//	  initial_cluster:                 # the same on all members: a mapping, or a list of NAME=URL
+//	  initial_cluster:                 # a mapping, or a list of NAME=URL; for new, the same on all
 //	    node1: 10.0.0.1:2380
 //	    node2: 10.0.0.2:2380
 //	    node3: 10.0.0.3:2380
@@ -236,7 +236,7 @@ func (e *EmbedEtcd) check(s *document.Section) {
 	case len(e.InitialCluster) > 0 && !named:
 		s.Reader.Fail(s.At("initial_cluster"), fmt.Sprintf("does not contain this member, %q", e.Name),
 			"add it, or set embedetcd.name")
-	case len(e.InitialCluster) == 2:
+	case len(e.InitialCluster) == 2 && e.InitialClusterState != "existing": // then it only supplies addresses
 		s.Reader.Warn(s.At("initial_cluster"), "a cluster of two members stops when either one fails",
 			"use three; the third may be a machine without PostgreSQL")
 	}

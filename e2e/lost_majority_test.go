@@ -188,14 +188,15 @@ func (m *lostMajority) checkKept(past []string) {
 	}
 }
 
-// awaitJoined waits until hosts stream from the survivor, and have a vote in its store.
+// awaitJoined waits until hosts stream from the survivor, and have a vote in its store, unless
+// there is only one.
 func (m *lostMajority) awaitJoined(hosts ...*testcluster.Node) {
 	m.t.Helper()
 	eventually(m.t, "the hosts have rejoined", func() (bool, string) {
 		list, _ := m.ctlOn(m.survivor, "etcd", "members")
 		streams, err := m.SQL(m.t.Context(), m.survivor, "select 1 from pg_stat_replication where state = 'streaming'")
-		return err == nil && len(streams) == len(hosts) &&
-			strings.Count(list, "healthy") == len(hosts)+1 && !strings.Contains(list, "learner"), list
+		return err == nil && len(streams) == len(hosts) && strings.Count(list, "healthy") == len(hosts)+1 &&
+			strings.Contains(list, "learner") == (len(hosts) == 1), list
 	})
 }
 

@@ -224,6 +224,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer stopServices()
 	if a.embeddedEtcd != nil {
 		work.Go(func() { a.embeddedEtcd.Run(services) })
+		work.Go(func() { a.followEtcdMembers(services) })
 		work.Go(func() { a.embeddedEtcd.WatchMajority(services, a.Node()) })
 		work.Go(func() { a.embeddedEtcd.WatchOutage(services, a.Node()) })
 		work.Go(func() { a.embeddedEtcd.AvoidLeadership(services, a.Node()) })

@@ -151,8 +151,7 @@ func (a *app) removeEtcdMember(ctx context.Context, name string, force bool) err
 		case err != nil:
 			return err
 		}
-		fmt.Fprintf(a.out, "%s (%x) is removed; delete it from initial_cluster and hosts on the other machines\n",
-			name, m.ID)
+		fmt.Fprintf(a.out, "%s (%x) is removed\n", name, m.ID)
 		return nil
 	})
 }

@@ -29,20 +29,25 @@ func (s *Server) RecordAgent(ctx context.Context, agent members.Agent) error {
 // Agents returns what the members have recorded, as far as it has reached this one. It needs no
 // majority.
 func (s *Server) Agents(ctx context.Context) ([]members.Agent, error) {
-	var all []members.Agent
+	return whileOpen(ctx, s, func() ([]members.Agent, error) { return s.readAgents(ctx) })
+}
+
+// whileOpen runs f, unless etcd is stopping. etcd keeps its database open until f has ended.
+func whileOpen[T any](ctx context.Context, s *Server, f func() (T, error)) (T, error) {
+	var result, none T
 	done := make(chan error, 1)
-	s.etcd.Server.GoAttach(func() { // etcd keeps its database open until this ends
+	s.etcd.Server.GoAttach(func() {
 		var err error
-		all, err = s.readAgents(ctx)
+		result, err = f()
 		done <- err
 	})
 	select {
 	case err := <-done:
-		return all, err
+		return result, err
 	case <-s.done:
-		return nil, fmt.Errorf("embedded etcd: %w", s.Err())
+		return none, fmt.Errorf("embedded etcd: %w", s.Err())
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return none, context.Cause(ctx)
 	}
 }
 

@@ -34,12 +34,16 @@ type Config struct {
 	InitialCluster []Peer
 	Token          string // distinguishes clusters with the same addresses; default "tanist"
 	// Existing forbids a bootstrap: with an empty data directory, the member waits for a running
-	// cluster and joins it.
+	// cluster and joins it. PermitBootstrap makes one exception.
 	Existing bool
 	// MembersFile is where the member keeps the list of its cluster's members. It should outlast
 	// DataDir: with an empty one, the member also asks those that InitialCluster lacks, and
-	// bootstraps only if they are empty too. If it is "", nothing is remembered.
+	// bootstraps only if they are empty too. If it is "", the list is kept in DataDir only.
 	MembersFile string
+	// AvoidTwoVoters keeps one of two members a learner, so that the cluster survives its loss. With
+	// two voters it survives neither loss. See [Server.ClaimVote] and [ErrRejoining]. A cluster that
+	// was bootstrapped with two members keeps both votes.
+	AvoidTwoVoters bool
 
 	ClientTLS, PeerTLS *TLS // needed for https addresses
 	// AnyPeerSource accepts a member's certificate from any address. Otherwise the certificate must
@@ -104,7 +108,10 @@ func (c Config) toEtcdConfig() (*embed.Config, error) {
 	}
 	e.ClientTLSInfo, e.PeerTLSInfo = tlsInfo(c.ClientTLS), tlsInfo(c.PeerTLS)
 	e.PeerTLSInfo.SkipClientSANVerify = c.AnyPeerSource
-	e.InitialCluster = c.initialCluster(addError)
+	if !slices.ContainsFunc(c.peers(), func(p Peer) bool { return p.Name == c.Name }) {
+		addError("the initial cluster does not contain this member, %q", c.Name)
+	}
+	e.InitialCluster = c.initialCluster()
 	c.applyTiming(e, addError)
 	c.applySizeLimits(e, addError)
 	return e, errors.Join(errs...)
@@ -135,11 +142,8 @@ func (c Config) peers() []Peer {
 	return out
 }
 
-func (c Config) initialCluster(addError func(string, ...any)) string {
+func (c Config) initialCluster() string {
 	peers := c.peers()
-	if !slices.ContainsFunc(peers, func(p Peer) bool { return p.Name == c.Name }) {
-		addError("the initial cluster does not contain this member, %q", c.Name)
-	}
 	parts := make([]string, len(peers))
 	for i, p := range peers {
 		parts[i] = p.Name + "=" + p.URL

@@ -107,14 +107,19 @@ func storedMembers(ctx context.Context, dir string) ([]*membership.Member, error
 	}
 }
 
-func eachStoredMember(dir string, visit func(membership.Member)) error {
+// viewDatabase reads a database that no etcd has open.
+func viewDatabase(dir string, read func(*bolt.Tx) error) error {
 	path := filepath.Join(dir, "member", "snap", "db")
 	db, err := bolt.Open(path, 0, &bolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return fmt.Errorf("open etcd's database: %w", err)
 	}
 	defer db.Close()
-	return db.View(func(tx *bolt.Tx) error {
+	return db.View(read)
+}
+
+func eachStoredMember(dir string, visit func(membership.Member)) error {
+	return viewDatabase(dir, func(tx *bolt.Tx) error {
 		bucket := tx.Bucket(schema.Members.Name())
 		if bucket == nil {
 			return nil
@@ -128,16 +133,11 @@ func eachStoredMember(dir string, visit func(membership.Member)) error {
 	})
 }
 
-// extend adds conversionPath to what etcd serves to the other members.
-func (c *conversion) extend(etcd http.Handler) http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("/", etcd)
-	mux.HandleFunc("GET "+conversionPath, func(w http.ResponseWriter, _ *http.Request) {
-		if !c.reachesAll.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-	})
-	return mux
+// handleQuestion serves conversionPath.
+func (c *conversion) handleQuestion(w http.ResponseWriter, _ *http.Request) {
+	if !c.reachesAll.Load() {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
 }
 
 // convert waits for this member's turn, and then ends the member with ErrConverted.

@@ -1,6 +1,7 @@
 package embedetcd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/output/atomicfile"
 )
 
 // dataDir is a member's data directory, locked against a second process.
@@ -95,15 +98,90 @@ func (d *dataDir) hasWAL() (bool, error) {
 	return len(logs) > 0, err
 }
 
-// moveAside renames etcd's files, if there are any, and returns their new folder.
+// hasMember reports whether the directory has data that a member can and must resume from. Without
+// a WAL, or before it has caught up, a member has never voted. A bootstrap that a crash has cut
+// short may have left a WAL without any member in it.
+func (d *dataDir) hasMember() (bool, error) {
+	if hasWAL, err := d.hasWAL(); !hasWAL {
+		return false, err
+	}
+	if isJoining, err := exists(d.joiningFile()); isJoining || err != nil {
+		return false, err
+	}
+	if isPermitted, err := exists(d.permitFile()); !isPermitted {
+		return true, err
+	}
+	stored, err := storedMembers(context.Background(), d.path) // our caller gives up if the disk hangs
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return len(stored) > 0, err
+}
+
+// joiningFile exists from before a new learner's first start until it has caught up. Such a member
+// starts from scratch after a crash: it does not know its cluster yet, and may have been removed.
+func (d *dataDir) joiningFile() string { return filepath.Join(d.path, "member", "tanist.joining") }
+
+func (d *dataDir) markJoining() error {
+	if err := os.MkdirAll(filepath.Dir(d.joiningFile()), 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Replace(d.joiningFile(), nil, 0o600)
+}
+
+// moveAside renames etcd's files, if there are any, and returns their new folder. It deletes those
+// that were set aside earlier for the same reason, which would otherwise fill the disk.
 func (d *dataDir) moveAside(why string) (string, error) {
+	earlier, err := fs.Glob(os.DirFS(d.path), "member."+why+"-*")
+	if err != nil {
+		return "", err
+	}
 	from := filepath.Join(d.path, "member")
 	to := fmt.Sprintf("%s.%s-%d", from, why, time.Now().UnixNano())
-	err := os.Rename(from, to)
-	if errors.Is(err, fs.ErrNotExist) {
+	if err = os.Rename(from, to); errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
+	for _, name := range earlier {
+		if err == nil {
+			err = os.RemoveAll(filepath.Join(d.path, name))
+		}
+	}
 	return to, err
+}
+
+func exists(path string) (bool, error) {
+	_, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// removeDurably succeeds if there is no such file.
+func removeDurably(path string) error {
+	if has, err := exists(path); !has {
+		return err
+	}
+	if err := os.Remove(path); err != nil {
+		return err
+	}
+	folder, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(folder.Sync(), folder.Close())
+}
+
+// onDisk runs f, and gives up with ctx, as the disk may hang.
+func onDisk(ctx context.Context, f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 func (d *dataDir) close() { d.lock.Close() }

@@ -19,6 +19,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/zap"
+
+	"github.com/tanist-ha/tanist/internal/server/etcdlist"
 )
 
 // hello is the message that members with empty data directories exchange on their peer addresses.
@@ -46,6 +48,7 @@ const (
 // discovery finds out whether an empty member bootstraps a cluster or joins one. It queries the
 // other members, and replies to them on the peer addresses until etcd takes those over.
 type discovery struct {
+	cfg           Config
 	ownHello      hello
 	peerURLs      map[string][]string // name to addresses
 	bootstrapView clusterView         // the cluster that a bootstrap by the initial members produces
@@ -53,13 +56,13 @@ type discovery struct {
 	servers       []*http.Server
 	serving       sync.WaitGroup
 
-	membersFile string
-	formerID    string             // of the cluster that membersFile describes
-	unlisted    []rememberedMember // its members that the initial cluster lacks
+	formerID string            // of the cluster in the saved member list
+	unlisted []etcdlist.Member // its members that the initial cluster lacks
 
 	mu            sync.Mutex
 	emptyPeers    map[string]bool // members that have reported an empty data directory
 	emptyUnlisted map[string]bool // the same for unlisted
+	callers       []string        // the addresses of running members that have called this one
 }
 
 // clusterView is a cluster as a running member reports it.
@@ -76,21 +79,19 @@ func newDiscovery(
 	if err != nil {
 		return nil, err
 	}
-	d := &discovery{
-		ownHello: hello{
-			Name:    c.Name,
-			Token:   c.token(),
-			Members: sortInitialCluster(initial),
-			StartID: rand.Text(),
-			Joins:   c.Existing,
-		},
-		peerURLs:      map[string][]string{},
-		emptyPeers:    map[string]bool{},
-		emptyUnlisted: map[string]bool{},
-		membersFile:   c.MembersFile,
-		formerID:      former.ClusterID,
-		unlisted:      former.unlisted(c),
+	d, err := newCaller(c, helloTimeout)
+	if err != nil {
+		return nil, err
 	}
+	d.ownHello = hello{
+		Name:    c.Name,
+		Token:   c.token(),
+		Members: sortInitialCluster(initial),
+		StartID: rand.Text(),
+		Joins:   c.Existing,
+	}
+	d.peerURLs, d.emptyPeers, d.emptyUnlisted = map[string][]string{}, map[string]bool{}, map[string]bool{}
+	d.formerID, d.unlisted = former.ClusterID, unlistedMembers(former, c)
 	for _, p := range c.peers() {
 		if p.Name != c.Name {
 			d.peerURLs[p.Name] = append(d.peerURLs[p.Name], p.URL)
@@ -98,14 +99,6 @@ func newDiscovery(
 	}
 	if d.bootstrapView, err = viewAfterBootstrap(c.token(), initial); err != nil {
 		return nil, err
-	}
-	clientTLS, err := tlsInfo(c.PeerTLS).ClientConfig()
-	if err != nil {
-		return nil, fmt.Errorf("read the certificates for members: %w", err)
-	}
-	d.client = &http.Client{
-		Timeout:   helloTimeout,
-		Transport: &http.Transport{TLSClientConfig: clientTLS, DisableKeepAlives: true},
 	}
 	all := newConnections("members", log)
 	for _, u := range listen {
@@ -115,6 +108,17 @@ func newDiscovery(
 		}
 	}
 	return d, nil
+}
+
+// newCaller returns a discovery that only sends requests. Its hello consents to no bootstrap.
+func newCaller(c Config, timeout time.Duration) (*discovery, error) {
+	clientTLS, err := tlsInfo(c.PeerTLS).ClientConfig()
+	if err != nil {
+		return nil, fmt.Errorf("read the certificates for members: %w", err)
+	}
+	return &discovery{cfg: c, ownHello: hello{Name: c.Name, Joins: true}, client: &http.Client{
+		Timeout: timeout, Transport: &http.Transport{TLSClientConfig: clientTLS, DisableKeepAlives: true},
+	}}, nil
 }
 
 func (d *discovery) listen(ctx context.Context, u url.URL, files *TLS, all *connections) error {
@@ -134,7 +138,7 @@ func (d *discovery) listen(ctx context.Context, u url.URL, files *TLS, all *conn
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+helloPath, d.handleHello)
-	mux.HandleFunc("/", replyUnavailable)
+	mux.HandleFunc("/", d.replyUnavailable)
 	srv := &http.Server{Handler: mux, ReadHeaderTimeout: helloTimeout}
 	d.servers = append(d.servers, srv)
 	d.serving.Go(func() { _ = srv.Serve(l) })
@@ -159,7 +163,8 @@ func (d *discovery) close() {
 // replyUnavailable handles the requests of running members. The status must not be "not found": if
 // this was the address of etcd's leader, followers send session renewals here until they have
 // elected another, and would take that status for the end of the session.
-func replyUnavailable(w http.ResponseWriter, _ *http.Request) {
+func (d *discovery) replyUnavailable(w http.ResponseWriter, r *http.Request) {
+	d.noteCaller(r)
 	http.Error(w, "an etcd member waits here to take part in a cluster", http.StatusServiceUnavailable)
 }
 
@@ -208,57 +213,55 @@ func (d *discovery) checkCompatible(h hello) error {
 // errBootstrap signals that this member is to bootstrap a cluster with the others.
 var errBootstrap = errors.New("a new cluster")
 
-// decide polls the other members until the outcome is certain. It returns errBootstrap for a
-// bootstrap, or else a view of the cluster to join. A bootstrap requires that every initial member
-// has reported an empty data directory during this run. So a member that lost its disk can never
-// vote again under its old identity, whichever other members are down.
-func (d *discovery) decide(ctx context.Context, logWait func(error)) (view clusterView, err error) {
-	for {
-		view, err = d.queryPeers(ctx)
-		if err == nil || errors.Is(err, errBootstrap) {
-			return view, err
-		}
-		logWait(err)
-		select {
-		case <-ctx.Done():
-			return view, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		case <-time.After(helloInterval):
-		}
-	}
+// queryResult is what one member has said. With neither a view nor an error, it is empty.
+type queryResult struct {
+	peer     Peer
+	isListed bool // in the initial cluster
+	view     *clusterView
+	err      error
 }
 
-// queryPeers queries each of the other members once.
-func (d *discovery) queryPeers(ctx context.Context) (clusterView, error) {
-	type result struct {
-		name string
-		view *clusterView
-		err  error
-	}
-	hasConsented := len(d.awaitedMembers()) == 0 // in every hello of this round
-	count := len(d.peerURLs) + len(d.unlisted)
-	results := make(chan result, count)
+// queryAll queries each of the other members once, at the same time.
+func (d *discovery) queryAll(ctx context.Context) []queryResult {
+	all := make([]queryResult, len(d.peerURLs)+len(d.unlisted))
+	results := make(chan queryResult, len(all))
 	for _, m := range d.unlisted {
 		go func() {
 			view, err := d.queryUnlisted(ctx, m)
-			results <- result{view: view, err: err}
+			results <- queryResult{Peer{m.Name, strings.Join(m.PeerURLs, ",")}, false, view, err}
 		}()
 	}
 	for name, urls := range d.peerURLs {
 		go func() { // ends with its requests, which have a timeout
 			view, err := d.queryPeer(ctx, name, urls)
-			results <- result{name, view, err}
+			results <- queryResult{Peer{name, strings.Join(urls, ",")}, true, view, err}
 		}()
 	}
+	for i := range all {
+		all[i] = <-results
+	}
+	return all
+}
+
+// queryPeers queries the other members once. It returns a view of the cluster to join, or
+// errBootstrap, or the reason to ask again. A bootstrap requires that every initial member has
+// reported an empty data directory during this run. So a member that lost its disk can never vote
+// again under its old identity, whichever other members are down.
+func (d *discovery) queryPeers(ctx context.Context) (clusterView, error) {
+	hasConsented := len(d.awaitedMembers()) == 0 // in every hello of this round
 	var existing *clusterView
 	var missing []error
-	for range count {
-		switch r := <-results; {
-		case r.view != nil && !(d.isKnownEmpty(r.name) && d.bootstrapView.equal(*r.view)):
+	for _, r := range d.queryAll(ctx) {
+		switch {
+		case r.view != nil && !(r.isListed && d.isKnownEmpty(r.peer.Name) && d.bootstrapView.equal(*r.view)):
 			existing = r.view // a cluster that was there before
 		case r.view != nil: // it was empty like us, and has bootstrapped the cluster with us in it
 		case r.err != nil:
 			missing = append(missing, r.err)
 		}
+	}
+	if existing == nil {
+		existing = d.queryCallers(ctx)
 	}
 	switch {
 	case existing != nil:
@@ -271,9 +274,8 @@ func (d *discovery) queryPeers(ctx context.Context) (clusterView, error) {
 			errors.Join(missing...))
 	case d.ownHello.Joins:
 		return clusterView{}, errors.New(
-			"no member of a running cluster answers at the addresses of the initial cluster (hint: with " +
-				"initial_cluster_state: existing a member only joins; if all members are meant to begin with an " +
-				"empty DCS, set it to new)")
+			"it has no data, and no member of a running cluster answers (hint: start one, or mount the disk of " +
+				"embedetcd.data_dir; if all members have lost their data, run tanistctl etcd recover on one)")
 	case !hasConsented:
 		return clusterView{}, errors.New("the remembered members are empty too: telling the others")
 	}

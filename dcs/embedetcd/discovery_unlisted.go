@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/tanist-ha/tanist/internal/server/etcdlist"
 )
 
 // The initial cluster may be out of date: it lacks the members that were added since. They hold the
@@ -24,13 +26,13 @@ func (d *discovery) awaitedMembers() (awaited []string) {
 
 // queryUnlisted returns the cluster if m runs it. It returns nil, nil once m has said that it is
 // empty, even if it is gone now: other members may already have bootstrapped with our consent.
-func (d *discovery) queryUnlisted(ctx context.Context, m rememberedMember) (*clusterView, error) {
+func (d *discovery) queryUnlisted(ctx context.Context, m etcdlist.Member) (*clusterView, error) {
 	var errs []error
 	for _, u := range m.PeerURLs {
 		switch h, view, err := d.sendHello(ctx, u); {
 		case err != nil:
 			errs = append(errs, err)
-		case view != nil && view.id == d.formerID:
+		case view != nil && (view.id == d.formerID || view.replaces(ctx, d.cfg, d.formerID)):
 			return view, nil
 		case view != nil: // the address may have been given away
 			errs = append(errs, errors.New("another etcd cluster runs there"))
@@ -48,5 +50,5 @@ func (d *discovery) queryUnlisted(ctx context.Context, m rememberedMember) (*clu
 		return nil, nil
 	}
 	return nil, fmt.Errorf("%s was a member too, and may have the cluster's data: %w "+
-		"(hint: if it is permanently gone, delete %s and restart this member)", m, errors.Join(errs...), d.membersFile)
+		"(hint: if no member with data is left, run tanistctl etcd recover here)", m, errors.Join(errs...))
 }

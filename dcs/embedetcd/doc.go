@@ -29,7 +29,8 @@
 // A member allocates disk space ahead, and keeps running when others fill its file system. That
 // does not work on a copy-on-write file system, such as ZFS or Btrfs.
 //
-// Clusters of one or two members survive no failure. Three survive one, and five survive two.
+// Clusters of one or two voters survive no failure. Three survive one, and five survive two. With
+// Config.AvoidTwoVoters, a cluster of two members survives the loss of the one that is a learner.
 //
 // # Bootstrapping, joining, replacing
 //
@@ -44,12 +45,16 @@
 // the member joins them if they run, and takes part in no bootstrap until they have replied that
 // they are empty.
 //
+// With Config.Existing a member never bootstraps, except once after [PermitBootstrap]. A cluster
+// that begins so needs no change of any configuration later. Members join one at a time, and a
+// learner that does not answer is removed when it keeps another one out.
+//
 // A member with data resumes. If it was removed meanwhile, it does not start, and reports that.
 //
 // # A lost majority
 //
-// [Server.Recover] lets one survivor continue alone. A member that it has dropped finds that out
-// at its next start, sets its data aside, and joins.
+// [Server.Recover] lets one survivor continue alone, even a learner. A member that it has dropped
+// finds that out at its next start, sets its data aside, and joins.
 //
 // # From http to https
 //

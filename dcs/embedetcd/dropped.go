@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"google.golang.org/grpc"
@@ -15,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/internal/server/etcdlist"
 )
 
 // followRecoveries completes this member's own recovery, or gives way to that of another. hasLeft
@@ -32,19 +35,31 @@ func followRecoveries(ctx context.Context, cfg Config, e *embed.Config, dir *dat
 	return hasLeft, err
 }
 
-// leaveIfDropped sets the member's data aside if the cluster was recovered without it, and reports
-// that. It runs before etcd does, so that members which return together never form their old
-// majority. If no answer comes, the member starts: etcd stops it when it reaches the recovered
-// cluster, and the next start asks again. It fails for a member that an operator has removed.
+// dropReason says why a cluster has dropped a member that it wants back.
+type dropReason string
+
+const (
+	notDropped      dropReason = ""
+	leftByItself    dropReason = "left" // the value of its droppedKey
+	droppedByOthers dropReason = "dropped"
+)
+
+// leaveIfDropped sets the member's data aside if the cluster has dropped it, and reports that. It
+// runs before etcd does, so that members which return together never form their old majority. If
+// no answer comes, the member starts: etcd stops it when it reaches the recovered cluster, and the
+// next start asks again. It fails for a member that an operator has removed.
 func leaveIfDropped(ctx context.Context, cfg Config, e *embed.Config, dir *dataDir) (bool, error) {
-	if isDropped, err := askIfDropped(ctx, cfg, e); err != nil || !isDropped {
+	reason, err := askIfDropped(ctx, cfg, e)
+	if err != nil || reason == notDropped {
 		return false, err
 	}
-	kept, err := dir.moveAside("dropped")
+	kept, err := dir.moveAside(string(reason))
 	if err != nil {
-		return false, fmt.Errorf("set aside the data of the DCS that was recovered elsewhere: %w", err)
+		return false, fmt.Errorf("set aside the data of a member that its cluster has dropped: %w", err)
 	}
-	cfg.logger().Warn("the DCS was recovered without this member: joining it", "old_data", kept)
+	if reason == droppedByOthers {
+		cfg.logger().Warn("the DCS has continued without this member: joining it again", "old_data", kept)
+	}
 	return true, nil
 }
 
@@ -67,19 +82,17 @@ var errRemoved = errors.New("this member was removed from its cluster")
 // rejoinHint says what to do about a member that its cluster does not know any more.
 const rejoinHint = "to let it join again, stop it and empty its data directory, embedetcd.data_dir"
 
-// askIfDropped asks the other members whether the cluster was recovered without this one. The error
-// is errRemoved if it lacks this member for another reason.
-func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (bool, error) {
-	stored, err := storedMembers(ctx, e.Dir)
+// askIfDropped asks the other members whether the cluster has dropped this one. The error is
+// errRemoved if it lacks this member for another reason.
+func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason, error) {
 	own := urlStrings(slices.Concat(e.AdvertisePeerUrls, plainTwins(e.AdvertisePeerUrls)))
-	i := slices.IndexFunc(stored, func(m *membership.Member) bool { return overlap(m.PeerURLs, own) })
-	if err != nil || i < 0 {
-		return false, context.Cause(ctx) // etcd reports what is wrong with its files
+	self, clusterID, others := storedIdentity(ctx, cfg, own)
+	if self == 0 {
+		return notDropped, context.Cause(ctx) // etcd reports what is wrong with its files
 	}
-	self := stored[i]
-	views, err := askMembers(ctx, cfg, slices.Delete(stored, i, i+1))
+	views, err := askMembers(ctx, cfg, others)
 	if err != nil {
-		return false, err
+		return notDropped, err
 	}
 	isOurs := func(m membership.Member) bool { return overlap(m.PeerURLs, own) }
 	var without *clusterView
@@ -87,29 +100,48 @@ func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (bool, error
 		if view == nil || slices.ContainsFunc(view.members, isOurs) {
 			continue
 		}
-		switch isDropped, err := view.hasKey(ctx, cfg, droppedKey(self.ID)); {
+		switch entry, err := view.lookUp(ctx, cfg, droppedKey(self)); {
 		case err != nil:
 			cfg.logger().Warn("cannot tell whether the DCS was recovered without this member", "error", err)
-		case isDropped:
-			return true, nil
+		case entry != nil && dropReason(entry.Value) == leftByItself:
+			return leftByItself, nil
+		case entry != nil, view.replaces(ctx, cfg, clusterID):
+			return droppedByOthers, nil
 		default:
 			without = view
 		}
 	}
 	if without != nil && without.majorityLacks(ctx, cfg, self) {
-		return false, fmt.Errorf("%w (hint: disable its service; or, %s: %s)", errRemoved, rejoinHint, e.Dir)
+		return notDropped, fmt.Errorf("%w (hint: disable its service; or, %s: %s)", errRemoved, rejoinHint, e.Dir)
 	}
-	return false, nil
+	return notDropped, nil
 }
 
-// majorityLacks reports whether a majority confirms that m is no member. The view alone may be from
-// before m has joined, and its member may need m to catch up.
-func (v *clusterView) majorityLacks(ctx context.Context, cfg Config, m *membership.Member) bool {
-	var endpoints []string
-	for _, other := range v.members {
-		endpoints = append(endpoints, other.ClientURLs...)
+// storedIdentity reads who the stopped member at the addresses own was. What is unknown stays zero.
+// A member that has applied its own removal is only in the saved member list.
+func storedIdentity(
+	ctx context.Context, cfg Config, own []string,
+) (self types.ID, clusterID string, others []*membership.Member) {
+	stored, err := storedMembers(ctx, cfg.DataDir)
+	if err != nil {
+		return 0, "", nil
 	}
-	cluster, err := members.Open(endpoints, cfg.ClientTLS)
+	saved, _ := etcdlist.Read(ctx, etcdlist.InDataDir(cfg.DataDir), cfg.token())
+	self, _ = types.IDFromString(saved.Self)
+	for _, m := range stored {
+		if overlap(m.PeerURLs, own) {
+			self = m.ID
+		} else {
+			others = append(others, m)
+		}
+	}
+	return self, saved.ClusterID, others
+}
+
+// majorityLacks reports whether a majority confirms that id is no member. The view alone may be from
+// before it has joined, and its member may need it to catch up.
+func (v *clusterView) majorityLacks(ctx context.Context, cfg Config, id types.ID) bool {
+	cluster, err := members.Open(v.endpoints(), cfg.ClientTLS)
 	if err != nil {
 		return false
 	}
@@ -117,44 +149,61 @@ func (v *clusterView) majorityLacks(ctx context.Context, cfg Config, m *membersh
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	all, err := cluster.List(ctx)
-	return err == nil && !slices.ContainsFunc(all, func(o members.Member) bool { return o.ID == uint64(m.ID) })
+	return err == nil && !slices.ContainsFunc(all, func(o members.Member) bool { return o.ID == uint64(id) })
 }
 
-// hasKey asks the members of the view until one replies. It needs no majority.
-func (v *clusterView) hasKey(ctx context.Context, cfg Config, key []byte) (bool, error) {
-	var errs []error
+// endpoints returns the client addresses of the members.
+func (v *clusterView) endpoints() []string {
+	var all []members.Member
 	for _, m := range v.members {
-		for _, address := range m.ClientURLs {
-			found, err := hasKeyAt(ctx, cfg, address, key)
-			if err == nil {
-				return found, nil
-			}
+		all = append(all, members.Member{ClientURLs: m.ClientURLs, Learner: m.IsLearner})
+	}
+	return clientURLs(all)
+}
+
+// lookUp asks the members of the view until one replies, and returns nil if there is no such key.
+// It needs no majority.
+func (v *clusterView) lookUp(ctx context.Context, cfg Config, key []byte) (*mvccpb.KeyValue, error) {
+	read := func(ctx context.Context, conn *grpc.ClientConn) (*pb.RangeResponse, error) {
+		return pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: key, Serializable: true})
+	}
+	var errs []error
+	for _, address := range v.endpoints() {
+		r, err := callAt(ctx, cfg, address, read)
+		switch {
+		case err != nil:
 			errs = append(errs, fmt.Errorf("%s: %w", address, err))
+		case len(r.Kvs) == 0:
+			return nil, nil
+		default:
+			return r.Kvs[0], nil
 		}
 	}
-	return false, errors.Join(errs...)
+	return nil, errors.Join(errs...)
 }
 
-func hasKeyAt(ctx context.Context, cfg Config, address string, key []byte) (bool, error) {
+// callAt sends one request to a client address.
+func callAt[T any](
+	ctx context.Context, cfg Config, address string, call func(context.Context, *grpc.ClientConn) (*T, error),
+) (*T, error) {
 	u, err := url.Parse(address)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	creds := insecure.NewCredentials()
 	if !isPlainURL(*u) {
 		clientTLS, err := tlsInfo(cfg.ClientTLS).ClientConfig()
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 		creds = credentials.NewTLS(clientTLS)
 	}
 	conn, err := grpc.NewClient("passthrough:///"+u.Host, grpc.WithTransportCredentials(creds))
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	r, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: key, Serializable: true, CountOnly: true})
-	return r.GetCount() > 0, err
+	return call(ctx, conn)
 }

@@ -55,12 +55,19 @@ func (s *Server) reserveSpace() error {
 	return errors.Join(err, db.Close())
 }
 
+func freeSpace(dir string) (bytes uint64, isKnown bool) {
+	var disk unix.Statfs_t
+	if unix.Statfs(dir, &disk) != nil || disk.Blocks == 0 {
+		return 0, false
+	}
+	return disk.Bavail * uint64(disk.Bsize), true
+}
+
 // deferSnapshotsIfFull lets a member start on a full disk. etcd writes a small file every 10,000
 // entries, and ends if it cannot. It would try that again right after each start. Without those
 // files, a start only has more WAL to replay.
 func deferSnapshotsIfFull(cfg Config, e *embed.Config) {
-	var disk unix.Statfs_t
-	if unix.Statfs(e.Dir, &disk) != nil || disk.Blocks == 0 || disk.Bavail*uint64(disk.Bsize) >= minSnapshotSpace {
+	if free, isKnown := freeSpace(e.Dir); !isKnown || free >= minSnapshotSpace {
 		return
 	}
 	cfg.logger().Warn("the disk of the embedded etcd is full: running on the space that it has reserved",

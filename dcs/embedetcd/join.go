@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -30,28 +32,52 @@ func (s *Server) bootstrapOrJoin(ctx context.Context, cfg Config, e *embed.Confi
 		}
 	}
 	for {
-		view, err := d.decide(ctx, logWait)
-		if errors.Is(err, errBootstrap) {
+		pause := helloInterval
+		view, err := s.findCluster(ctx, d)
+		switch {
+		case errors.Is(err, errBootstrapAlone):
+			bootstrapAlone(cfg, e)
+			return 0, nil
+		case errors.Is(err, errBootstrap):
 			e.ClusterState = embed.ClusterStateFlagNew
 			cfg.logger().Info(
 				"all members of the initial cluster are reachable and empty: bootstrapping the etcd cluster",
 				"members", e.InitialCluster)
 			return 0, nil
-		}
-		if err != nil {
-			return 0, err
-		}
-		id, err := join(ctx, cfg, e, d, view)
-		if err == nil {
-			return id, nil
+		case err == nil:
+			var id uint64
+			if id, err = join(ctx, cfg, e, d, view); err == nil {
+				return id, onDisk(ctx, s.dir.markJoining)
+			}
+			pause = joinRetryInterval
 		}
 		logWait(err)
 		select {
 		case <-ctx.Done():
 			return 0, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		case <-time.After(joinRetryInterval):
+		case <-time.After(pause):
 		}
 	}
+}
+
+// errBootstrapAlone signals that this member is to use the permission of PermitBootstrap.
+var errBootstrapAlone = errors.New("a new cluster of one")
+
+// findCluster is queryPeers with the permission of PermitBootstrap, which a running cluster ends.
+func (s *Server) findCluster(ctx context.Context, d *discovery) (clusterView, error) {
+	err := onDisk(ctx, func() error { _, err := os.Stat(s.dir.permitFile()); return err })
+	if errors.Is(err, fs.ErrNotExist) {
+		return d.queryPeers(ctx)
+	} else if err != nil {
+		return clusterView{}, fmt.Errorf("inspect the data directory: %w", err)
+	}
+	switch view, err := d.queryPeers(ctx); {
+	case err == nil:
+		return view, onDisk(ctx, func() error { return removeDurably(s.dir.permitFile()) })
+	case ctx.Err() != nil, errors.Is(err, errBootstrap): // the others count on us for that one
+		return view, err
+	}
+	return clusterView{}, errBootstrapAlone
 }
 
 // joinRetryInterval is the pause between attempts to join.
@@ -61,11 +87,7 @@ const joinRetryInterval = time.Second
 // the cluster knows at this member's address has lost its data, and is removed first. It must not
 // vote again, because it no longer knows how it has voted.
 func join(ctx context.Context, cfg Config, e *embed.Config, d *discovery, view clusterView) (uint64, error) {
-	var endpoints []string
-	for _, m := range view.members {
-		endpoints = append(endpoints, m.ClientURLs...)
-	}
-	cluster, err := members.Open(endpoints, cfg.ClientTLS)
+	cluster, err := members.Open(view.endpoints(), cfg.ClientTLS)
 	if err != nil {
 		return 0, err
 	}
@@ -85,7 +107,7 @@ func join(ctx context.Context, cfg Config, e *embed.Config, d *discovery, view c
 			}
 			continue
 		}
-		if err := d.checkOwnAddresses(ctx, own); err != nil {
+		if err := d.checkAddresses(ctx, own, d.ownHello.StartID); err != nil {
 			return 0, err
 		}
 		cfg.logger().Warn("the data directory is empty, and the cluster knows a member at this address: "+
@@ -95,9 +117,12 @@ func join(ctx context.Context, cfg Config, e *embed.Config, d *discovery, view c
 			return 0, err
 		}
 	}
+	if err := d.awaitTurn(ctx, cluster, own); err != nil {
+		return 0, err
+	}
 	id, all, err := cluster.AddLearner(ctx, own)
 	if err != nil {
-		return 0, addLearnerHint(err, list)
+		return 0, err
 	}
 	cfg.logger().Info("joining the etcd cluster, without a vote until this member has caught up",
 		"cluster", view.id, "id", fmt.Sprintf("%x", id))
@@ -105,28 +130,15 @@ func join(ctx context.Context, cfg Config, e *embed.Config, d *discovery, view c
 	return id, nil
 }
 
-// addLearnerHint explains why a member was not added: etcd allows one learner at a time, and waits
-// forever for one whose host was lost before it ran.
-func addLearnerHint(err error, list []members.Member) error {
-	for _, m := range list {
-		if m.Learner {
-			return fmt.Errorf("%w (hint: member %x at %s has no vote yet; "+
-				"if it is permanently gone, remove it: tanistctl etcd remove %x)",
-				err, m.ID, strings.Join(m.PeerURLs, ","), m.ID)
-		}
-	}
-	return err
-}
-
-// checkOwnAddresses verifies that this very process replies at urls. That proves that the member
-// which the cluster knows there is gone.
-func (d *discovery) checkOwnAddresses(ctx context.Context, urls []string) error {
+// checkAddresses verifies that the start with this ID replies at urls. For our own, that proves
+// that the member which the cluster knows there is gone.
+func (d *discovery) checkAddresses(ctx context.Context, urls []string, startID string) error {
 	for _, u := range urls {
 		h, view, err := d.sendHello(ctx, u)
 		switch {
 		case err != nil:
 			return fmt.Errorf("make sure that %s points to this member: %w", u, err)
-		case view != nil || h.StartID != d.ownHello.StartID:
+		case view != nil || h.StartID != startID:
 			return fmt.Errorf("another process answers at %s, which this member gives as its own address: "+
 				"correct peer_advertise", u)
 		}
@@ -151,47 +163,6 @@ func formatInitialCluster(name string, id uint64, all []members.Member) string {
 		}
 	}
 	return strings.Join(parts, ",")
-}
-
-// becomeVoter requests this learner's promotion until it succeeds or the member ends.
-func (s *Server) becomeVoter(cfg Config) {
-	defer close(s.promoted)
-	select {
-	case <-s.etcd.Server.ReadyNotify(): // before that, a new member does not know that it is a learner
-	case <-s.done:
-		return
-	}
-	logWait := newWaitLogger(cfg, "the embedded etcd member is waiting")
-	for s.etcd.Server.IsLearner() {
-		if err := s.requestPromotion(cfg); err != nil {
-			logWait(fmt.Errorf("it has no vote yet: %w", err))
-		}
-		select {
-		case <-s.done:
-			return
-		case <-time.After(joinRetryInterval / 2):
-		}
-	}
-}
-
-// promotionTimeout bounds one round of requests for the learner's promotion.
-const promotionTimeout = 10 * time.Second
-
-func (s *Server) requestPromotion(cfg Config) error {
-	ctx, cancel := context.WithTimeout(s.streamCtx, promotionTimeout)
-	defer cancel()
-	var endpoints []string
-	for _, m := range s.etcd.Server.Cluster().Members() {
-		if m.ID != s.etcd.Server.MemberID() && !m.IsLearner {
-			endpoints = append(endpoints, m.ClientURLs...)
-		}
-	}
-	cluster, err := members.Open(endpoints, cfg.ClientTLS)
-	if err != nil {
-		return err
-	}
-	defer cluster.Close()
-	return cluster.Promote(ctx, uint64(s.etcd.Server.MemberID()))
 }
 
 func urlStrings(urls []url.URL) []string {

@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
@@ -161,18 +162,27 @@ func (s *Server) Others(ctx context.Context) []members.Member {
 	return others
 }
 
+// Members returns all members as this one knows them, without their health. It needs no majority.
+// A member that has just joined knows none until it has caught up.
+func (s *Server) Members() []members.Member {
+	if !s.etcd.Server.IsMemberExist(s.etcd.Server.MemberID()) {
+		return nil // it may be replaying an old membership
+	}
+	return asMembers(s.etcd.Server.Cluster().Members())
+}
+
 // otherMembers returns the other members, as this one knows them.
 func (s *Server) otherMembers() []members.Member {
-	var out []members.Member
-	for _, m := range s.etcd.Server.Cluster().Members() {
-		if m.ID != s.etcd.Server.MemberID() {
-			out = append(out, members.Member{
-				ID:         uint64(m.ID),
-				Name:       m.Name,
-				ClientURLs: m.ClientURLs,
-				Learner:    m.IsLearner,
-			})
-		}
+	return slices.DeleteFunc(asMembers(s.etcd.Server.Cluster().Members()), func(m members.Member) bool {
+		return m.ID == uint64(s.etcd.Server.MemberID())
+	})
+}
+
+func asMembers(all []*membership.Member) (out []members.Member) {
+	for _, m := range all {
+		out = append(out, members.Member{
+			ID: uint64(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner,
+		})
 	}
 	return out
 }

@@ -1,11 +1,11 @@
 package embedetcd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -15,10 +15,17 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/atomicfile"
 )
 
+var errNotCaughtUp = errors.New("this member has no complete copy of the DCS (hint: recover on another one; " +
+	"if there is none, restart this one, and run the command again)")
+
 // CheckRecovery returns the other members if this one may continue without them: see
 // [Server.Recover]. It fails if the cluster has a majority, or if any other member answers. So of
 // two survivors that reach each other, at most one passes: each asks before it stops answering.
 func (s *Server) CheckRecovery(ctx context.Context) (lost []Peer, err error) {
+	self := s.etcd.Server.Cluster().Member(s.etcd.Server.MemberID())
+	if isJoining, err := exists(s.dir.joiningFile()); self == nil || isJoining || err != nil {
+		return nil, cmp.Or(err, errNotCaughtUp)
+	}
 	others := slices.DeleteFunc(s.etcd.Server.Cluster().Members(), func(m *membership.Member) bool {
 		return m.ID == s.etcd.Server.MemberID()
 	})
@@ -27,7 +34,10 @@ func (s *Server) CheckRecovery(ctx context.Context) (lost []Peer, err error) {
 		return nil, err
 	}
 	var running []string
-	voters, present := 1, 1
+	voters, present := 0, 0
+	if !self.IsLearner {
+		voters, present = 1, 1
+	}
 	for i, m := range others {
 		lost = append(lost, Peer{m.Name, strings.Join(m.PeerURLs, ",")})
 		if views[i] != nil {
@@ -41,9 +51,7 @@ func (s *Server) CheckRecovery(ctx context.Context) (lost []Peer, err error) {
 		}
 	}
 	switch {
-	case s.etcd.Server.IsLearner():
-		return nil, errors.New("this member has not caught up with the DCS (hint: recover on another one)")
-	case present > voters/2 || s.etcd.Server.Lead() != 0:
+	case present > voters/2 || s.etcd.Server.Lead() != 0 && !self.IsLearner: // a learner never forgets its leader
 		return nil, errors.New("the DCS has a majority, or had one a moment ago: there is nothing to recover")
 	case len(running) > 0:
 		return nil, fmt.Errorf("other members still answer: %s (hint: recover on the survivor with the most WAL, "+
@@ -55,13 +63,10 @@ func (s *Server) CheckRecovery(ctx context.Context) (lost []Peer, err error) {
 // askMembers returns the cluster as each of all reports it, or nil for one that runs no etcd or
 // does not answer.
 func askMembers(ctx context.Context, cfg Config, all []*membership.Member) ([]*clusterView, error) {
-	clientTLS, err := tlsInfo(cfg.PeerTLS).ClientConfig()
+	d, err := newCaller(cfg, helloTimeout)
 	if err != nil {
-		return nil, fmt.Errorf("read the certificates for members: %w", err)
+		return nil, err
 	}
-	d := &discovery{client: &http.Client{
-		Timeout: helloTimeout, Transport: &http.Transport{TLSClientConfig: clientTLS, DisableKeepAlives: true},
-	}}
 	views := make([]*clusterView, len(all))
 	var asking sync.WaitGroup
 	for i, m := range all {

@@ -38,8 +38,9 @@ func (d recoveryDecision) lost() []*membership.Member {
 // that it is set aside or deleted with them.
 func (d *dataDir) recoveryFile() string { return filepath.Join(d.path, "member", "tanist.recovering") }
 
-// droppedKey exists for a member that a recovery has dropped. Unlike one that an operator has
-// removed, it is wanted back. The key lies outside of all namespaces, which begin with a slash.
+// droppedKey exists for a member that a recovery has dropped, that has given up its vote, or that
+// was removed as a silent learner. Unlike one that an operator has removed, it is wanted back. The
+// key lies outside of all namespaces, which begin with a slash.
 func droppedKey(id types.ID) []byte { return []byte("tanist/dropped/" + id.String()) }
 
 // finishRecovery carries out a recovery that was decided, if there is one. hasLeft says that it has
@@ -128,6 +129,11 @@ func runRecovery(ctx context.Context, cfg Config, dir *dataDir, d recoveryDecisi
 	if err != nil {
 		return err
 	}
+	if d.Members[slices.IndexFunc(d.Members, d.isSurvivor)].IsLearner {
+		if err := promoteOffline(e.Dir, d.Survivor); err != nil {
+			return fmt.Errorf("give this learner a vote: %w", err)
+		}
+	}
 	s := &Server{done: make(chan struct{}), dir: dir}
 	e.ForceNewCluster, e.ListenClientUrls, e.ListenPeerUrls = true, nil, nil
 	hasEnded := func() bool { return s.Err() != nil }
@@ -149,17 +155,6 @@ func runRecovery(ctx context.Context, cfg Config, dir *dataDir, d recoveryDecisi
 		return err
 	}
 	return removeDurably(dir.recoveryFile()) // a repetition would drop members that join from now on
-}
-
-func removeDurably(path string) error {
-	if err := os.Remove(path); err != nil {
-		return err
-	}
-	folder, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
 }
 
 // timelineGap is how many promotions the lost members may have made without the survivor.

@@ -5,76 +5,50 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+
 	"github.com/tanist-ha/tanist/internal/output/atomicfile"
+	"github.com/tanist-ha/tanist/internal/server/etcdlist"
 )
 
-// remembered is the content of Config.MembersFile. Later releases read it, so its fields stay.
-type remembered struct {
-	Token     string             `json:"token"`
-	ClusterID string             `json:"cluster_id"`
-	Members   []rememberedMember `json:"members"`
-}
-
-type rememberedMember struct {
-	Name     string   `json:"name"` // empty if it was added and had not run yet
-	PeerURLs []string `json:"peer_urls"`
-}
-
-func (m rememberedMember) String() string {
-	return strings.TrimPrefix(m.Name+" at "+strings.Join(m.PeerURLs, ","), " at ")
-}
-
-// readRemembered returns nothing if there is no file, or if it is about a cluster with another
-// token. It gives up with ctx, as the disk may hang.
-func readRemembered(ctx context.Context, c Config) (remembered, error) {
+// membersFiles are the copies of the saved member list.
+func (c Config) membersFiles() []string {
 	if c.MembersFile == "" {
-		return remembered{}, nil
+		return []string{etcdlist.InDataDir(c.DataDir)}
 	}
-	var r remembered
-	read := make(chan error, 1)
-	go func() {
-		raw, err := os.ReadFile(c.MembersFile)
-		if err == nil {
-			err = json.Unmarshal(raw, &r)
-		}
-		read <- err
-	}()
-	select {
-	case <-ctx.Done():
-		return remembered{}, fmt.Errorf("the disk of %s does not answer: %w", c.MembersFile, context.Cause(ctx))
-	case err := <-read:
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return remembered{}, fmt.Errorf("read the members of the former etcd cluster: %w "+
-				"(hint: list all members in initial_cluster, and delete %s)", err, c.MembersFile)
-		}
-	}
-	if r.Token != c.token() {
-		return remembered{}, nil
-	}
-	return r, nil
+	return []string{c.MembersFile, etcdlist.InDataDir(c.DataDir)}
 }
 
-// unlisted returns the other members whose addresses the initial cluster lacks. They get its
+// readRemembered returns the first saved list that is about this cluster, if any.
+func readRemembered(ctx context.Context, c Config) (l etcdlist.List, err error) {
+	for _, path := range c.membersFiles() {
+		if l, err = etcdlist.Read(ctx, path, c.token()); err != nil || l.ClusterID != "" {
+			break
+		}
+	}
+	return l, err
+}
+
+// unlistedMembers returns the other members whose addresses the initial cluster lacks. They get its
 // scheme, because TLS may have been turned on since.
-func (r remembered) unlisted(c Config) (all []rememberedMember) {
+func unlistedMembers(saved etcdlist.List, c Config) (all []etcdlist.Member) {
 	peers := c.peers()
 	scheme, _, _ := strings.Cut(peers[0].URL, "://")
 	address := func(url string) string { _, rest, _ := strings.Cut(url, "://"); return rest }
 	isListed := func(url string) bool {
 		return slices.ContainsFunc(peers, func(p Peer) bool { return address(p.URL) == address(url) })
 	}
-	for _, m := range r.Members {
+	for _, m := range saved.Members {
 		if m.Name == c.Name || slices.ContainsFunc(m.PeerURLs, isListed) {
 			continue
 		}
-		other := rememberedMember{Name: m.Name}
+		other := etcdlist.Member{Name: m.Name}
 		for _, url := range m.PeerURLs {
 			other.PeerURLs = append(other.PeerURLs, scheme+"://"+address(url))
 		}
@@ -87,26 +61,29 @@ func (r remembered) unlisted(c Config) (all []rememberedMember) {
 // change, and the list is in memory.
 const membersCheckInterval = 250 * time.Millisecond
 
-// rememberMembers keeps Config.MembersFile current until the member ends.
+const notSavedMessage = "the members of the embedded etcd cannot be saved to disk, so this member may not find " +
+	"them after it has lost its data"
+
+// rememberMembers keeps the saved member list current until the member ends.
 func (s *Server) rememberMembers() {
 	defer close(s.remembered)
-	if s.cfg.MembersFile == "" {
-		return
-	}
 	select {
-	case <-s.etcd.Server.ReadyNotify(): // before that, it may be replaying an old membership
+	case <-s.caughtUp: // before that, it may be replaying an old membership
 	case <-s.done:
 		return
 	}
-	var written []byte
+	var saved etcdlist.List
 	var hasWarned bool
 	tick := time.NewTicker(membersCheckInterval)
 	defer tick.Stop()
 	for isLast := false; ; {
 		var err error
-		if written, err = s.writeMembers(written); err != nil && !hasWarned {
-			s.cfg.logger().Warn("the members of the embedded etcd cannot be saved to disk: keep all of them in "+
-				"initial_cluster, or set initial_cluster_state: existing", "error", err)
+		if list := s.currentList(); !reflect.DeepEqual(list, saved) {
+			if err = s.cfg.saveMembers(list); err == nil {
+				saved = list
+			} else if !hasWarned {
+				s.cfg.logger().Warn(notSavedMessage, "error", err)
+			}
 		}
 		if hasWarned = err != nil; isLast {
 			return
@@ -119,19 +96,29 @@ func (s *Server) rememberMembers() {
 	}
 }
 
-// writeMembers replaces the file unless its content would be old. It returns what it holds then.
-func (s *Server) writeMembers(old []byte) ([]byte, error) {
+func (s *Server) currentList() etcdlist.List {
 	cluster := s.etcd.Server.Cluster()
-	r := remembered{Token: s.cfg.token(), ClusterID: cluster.ID().String()}
+	l := etcdlist.List{Token: s.cfg.token(), ClusterID: cluster.ID().String(), Self: s.etcd.Server.MemberID().String()}
 	for _, m := range cluster.Members() {
-		r.Members = append(r.Members, rememberedMember{m.Name, m.PeerURLs})
+		l.Members = append(l.Members, asSaved(m))
 	}
-	raw, err := json.Marshal(r)
-	if err != nil || bytes.Equal(raw, old) {
-		return old, err
+	return l
+}
+
+func asSaved(m *membership.Member) etcdlist.Member {
+	return etcdlist.Member{Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
+}
+
+// saveMembers writes each copy that differs, even if another cannot be written.
+func (c Config) saveMembers(l etcdlist.List) error {
+	raw, err := json.Marshal(l)
+	if err != nil {
+		return err
 	}
-	if err := atomicfile.Replace(s.cfg.MembersFile, raw, 0o600); err != nil {
-		return nil, err
+	for _, path := range c.membersFiles() {
+		if old, _ := os.ReadFile(path); !bytes.Equal(old, raw) {
+			err = errors.Join(err, atomicfile.Replace(path, raw, 0o600))
+		}
 	}
-	return raw, nil
+	return err
 }

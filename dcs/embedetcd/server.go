@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
@@ -27,9 +29,15 @@ type Server struct {
 	cancelStreams context.CancelFunc
 
 	dir        *dataDir
-	promoted   chan struct{} // closed when the member has a vote, or has ended
+	caughtUp   chan struct{} // closed by completeStart
+	settled    chan struct{} // closed when the member has a vote, or is to stay a learner
+	settle     func()        // closes settled, once
+	managed    chan struct{} // closed when manageVotes has ended
 	remembered chan struct{} // closed when MembersFile is not written any more
 	reserved   chan struct{} // closed when keepSpaceReserved has ended
+
+	joinerSeen atomic.Pointer[time.Time] // when a member last said that it waits to be added
+	isLeaving  atomic.Bool               // the member has asked for its own removal
 
 	conversion *conversion // nil unless the member is changing to TLS
 
@@ -64,11 +72,14 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		cfg:         cfg,
 		done:        make(chan struct{}),
 		stopped:     make(chan struct{}),
-		promoted:    make(chan struct{}),
+		caughtUp:    make(chan struct{}),
+		settled:     make(chan struct{}),
+		managed:     make(chan struct{}),
 		remembered:  make(chan struct{}),
 		reserved:    make(chan struct{}),
 		defragWaits: map[uint64]int{},
 	}
+	s.settle = sync.OnceFunc(func() { close(s.settled) })
 	s.streamCtx, s.cancelStreams = context.WithCancel(context.Background())
 	for _, u := range e.AdvertiseClientUrls {
 		s.endpoints = append(s.endpoints, u.String())
@@ -112,7 +123,7 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 		go s.convert(urlStrings(e.AdvertisePeerUrls))
 	}
 	go s.watchForExit()
-	go s.becomeVoter(cfg)
+	go s.manageVotes()
 	go s.runMaintenance()
 	go s.keepSpaceReserved()
 	go s.rememberMembers()
@@ -135,11 +146,14 @@ func (s *Server) serve(ctx context.Context, e *embed.Config) (err error) {
 		s.peers.close()
 		return err
 	}
-	handler := etcdhttp.NewPeerHandler(log, s.etcd.Server)
+	mux := http.NewServeMux()
+	mux.Handle("/", etcdhttp.NewPeerHandler(log, s.etcd.Server))
+	mux.HandleFunc("POST "+waitingPath, s.handleWaiting)
+	mux.HandleFunc("GET "+tokenPath, s.handleToken)
 	if s.Converting() {
-		handler = s.conversion.extend(handler)
+		mux.HandleFunc("GET "+conversionPath, s.conversion.handleQuestion)
 	}
-	s.peers.serve(handler)
+	s.peers.serve(mux)
 	return nil
 }
 
@@ -173,15 +187,15 @@ func openDataDirCancellable(ctx context.Context, path string) (dir *dataDir, fre
 	}
 }
 
-// prepareDataDir opens the data directory and reports whether no member has run on it yet.
+// prepareDataDir opens the data directory and reports whether it has no data worth keeping.
 func prepareDataDir(path string) (*dataDir, bool, error) {
 	dir, err := openDataDir(path)
 	if err != nil {
 		return nil, false, err
 	}
-	started, err := dir.hasWAL()
+	started, err := dir.hasMember()
 	if err == nil && !started {
-		_, err = dir.moveAside("unfinished") // a member without a WAL has never voted
+		_, err = dir.moveAside("unfinished")
 	}
 	if err != nil {
 		dir.close()
@@ -312,17 +326,10 @@ func (s *cancellableStream) Context() context.Context { return s.ctx }
 func (s *Server) Endpoints() []string { return append([]string(nil), s.endpoints...) }
 
 // WaitReady waits until the member serves requests, which needs a majority of the cluster, and has
-// a vote.
+// a vote. With Config.AvoidTwoVoters, the second of two members is ready without one.
 func (s *Server) WaitReady(ctx context.Context) error {
 	select {
-	case <-s.etcd.Server.ReadyNotify():
-	case <-s.done:
-		return fmt.Errorf("embedded etcd: %w", s.Err())
-	case <-ctx.Done():
-		return fmt.Errorf("embedded etcd: wait for a majority of the members: %w", context.Cause(ctx))
-	}
-	select {
-	case <-s.promoted:
+	case <-s.settled:
 		return nil
 	case <-s.done:
 		return fmt.Errorf("embedded etcd: %w", s.Err())
@@ -341,7 +348,12 @@ func (s *Server) Err() error {
 	return s.err
 }
 
-func (s *Server) recordFatal(why string) { s.finish(fmt.Errorf("it shut itself down: %s", why)) }
+func (s *Server) recordFatal(why string) {
+	if s.isLeaving.Load() { // etcd may stop before the removal is confirmed to us
+		s.finish(ErrRejoining)
+	}
+	s.finish(fmt.Errorf("it shut itself down: %s", why))
+}
 
 func (s *Server) finish(err error) {
 	s.mu.Lock()
@@ -364,6 +376,7 @@ func (s *Server) Stop(ctx context.Context) error {
 			defer s.dir.close()
 			defer s.peers.close()
 			closeEtcd(s.etcd)
+			<-s.managed
 			<-s.remembered
 			<-s.reserved
 			s.recoverMu.Lock()

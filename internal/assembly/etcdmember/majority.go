@@ -13,7 +13,8 @@ import (
 
 const (
 	majorityInterval = 10 * time.Second
-	atRiskInterval   = time.Second // so that the finding ends as soon as a member has joined
+	atRiskInterval   = time.Second     // so that the finding ends as soon as a member has joined
+	tooFewGrace      = 2 * time.Second // a member that is replaced is missing for a moment
 	majorityTimeout  = 3 * time.Second
 )
 
@@ -22,25 +23,38 @@ const (
 // ends.
 func (m *Member) WatchMajority(ctx context.Context, node *ha.Node) {
 	var atRiskSince time.Time
-	for pause := majorityInterval; ; {
+	checkedAt := time.Now()
+	for ticks := time.Tick(atRiskInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-ticks:
 		}
+		grace := majorityInterval // one bad answer may be no more than a restart
+		if m.hasTooFewMembers() {
+			grace = tooFewGrace
+		} else if atRiskSince.IsZero() && time.Since(checkedAt) < majorityInterval {
+			continue
+		}
+		checkedAt = time.Now()
 		switch found := m.CheckMajority(ctx, node); {
 		case len(found) == 0:
-			atRiskSince, pause = time.Time{}, majorityInterval
+			atRiskSince = time.Time{}
 			node.SetFindings("embedetcd")
-		case atRiskSince.IsZero(): // one bad answer may be no more than a restart
-			atRiskSince, pause = time.Now(), atRiskInterval
-		case time.Since(atRiskSince) >= majorityInterval:
+		case atRiskSince.IsZero():
+			atRiskSince = time.Now()
+		case time.Since(atRiskSince) >= grace:
 			node.SetFindings("embedetcd", found...)
 		}
 		if st := node.Status(); st != nil {
 			node.SetFindings("embedetcd-election", judgeElection(st, m.config.Election)...)
 		}
 	}
+}
+
+func (m *Member) hasTooFewMembers() bool {
+	count := len(m.Members())
+	return count == 1 || count == 2
 }
 
 // Others returns the other members with their health. There are none while this one is not running.
@@ -61,6 +75,9 @@ func (m *Member) CheckMajority(ctx context.Context, node *ha.Node) []finding.Fin
 	}
 	ctx, cancel := context.WithTimeout(ctx, majorityTimeout)
 	defer cancel()
+	if count := len(server.Members(ctx)); count == 1 || count == 2 {
+		return noFailoverYet(st.Name)
+	}
 	others, err := server.Others(ctx)
 	if err != nil {
 		return []finding.Finding{notRunning(st.Name, err)}
@@ -81,7 +98,10 @@ func (m *Member) Voters(ctx context.Context, self string) map[string]bool {
 	if err != nil {
 		return nil // CheckMajority reports it
 	}
-	voters := map[string]bool{self: true}
+	voters := map[string]bool{}
+	if !m.isLearner() {
+		voters[self] = true
+	}
 	for _, o := range others {
 		if !o.Learner {
 			voters[o.Name] = o.Healthy
@@ -99,6 +119,11 @@ func judgeElection(st *ha.Status, election time.Duration) []finding.Finding {
 	}
 	return []finding.Finding{finding.Newf(finding.StoreElectionSlow, st.Name,
 		"ttl is %s, which is less than five times embedetcd.election_timeout of %s (%s)", ttl, st.Name, election)}
+}
+
+func noFailoverYet(leader string) []finding.Finding {
+	return []finding.Finding{finding.New(finding.StoreAtRisk, leader, "there is no automatic failover yet: "+
+		"the embedded etcd has fewer than three members (hint: add a member, or a witness, with tanist join)")}
 }
 
 // judgeMajority finds whether the other members of etcd are a majority without that of leader.
@@ -124,8 +149,7 @@ func judgeMajority(leader string, others []members.Member) []finding.Finding {
 		return []finding.Finding{finding.Newf(finding.StoreAtRisk, leader, message+
 			"a new member has no vote until it has caught up (hint: watch it with tanistctl etcd members)", leader)}
 	case len(others) < 2:
-		return []finding.Finding{finding.Newf(finding.StoreAtRisk, leader,
-			message+"it has fewer than three members (hint: add a member, or a witness)", leader)}
+		return noFailoverYet(leader)
 	}
 	return []finding.Finding{finding.Newf(finding.StoreAtRisk, leader,
 		message+"of its %d members, these are down: %s", leader, voters, strings.Join(down, ", "))}

@@ -64,7 +64,7 @@ func TestLostMajority(t *testing.T) {
 		"the others are not up":   {[]members.Member{{Name: "n2"}, {Name: "n3"}}, ""},
 		"one member has no peers": {nil, ""},
 	} {
-		found := judgeOutage("n1", tc.others)
+		found := judgeOutage("n1", false, tc.others)
 		if (len(found) == 0) != (tc.want == "") || !strings.Contains(fmt.Sprint(found), tc.want) {
 			t.Errorf("%s: %v, want %q", name, found, tc.want)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
+	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/internal/assembly/etcdprocess"
 )
 
@@ -28,6 +29,7 @@ type Member struct {
 	mu      sync.Mutex
 	server  *etcdprocess.Process // nil if none is running
 	down    downtime             // why none is running
+	members []members.Member     // see Members; replaced, never changed
 	once    sync.Once
 	started chan struct{} // closed when the server first joins its cluster
 	next    chan struct{} // closed and replaced at each start of the server
@@ -58,7 +60,7 @@ func toEtcdConfig(e *config.EmbedEtcd, log *slog.Logger) embedetcd.Config {
 		Name: e.Name, DataDir: e.DataDir,
 		ClientURLs: e.ClientListen, PeerURLs: e.PeerListen,
 		AdvertiseClientURLs: e.ClientAdvertise, AdvertisePeerURLs: e.PeerAdvertise,
-		Token: e.InitialClusterToken, Existing: isExisting(e),
+		Token: e.InitialClusterToken, Existing: isExisting(e), AvoidTwoVoters: true,
 		Heartbeat:  time.Duration(e.HeartbeatInterval) * time.Millisecond,
 		Election:   time.Duration(e.ElectionTime) * time.Millisecond,
 		QuotaBytes: e.QuotaBytes,
@@ -110,6 +112,10 @@ func (m *Member) Run(ctx context.Context) {
 			return
 		case errors.Is(err, embedetcd.ErrRecovering), errors.Is(err, errReconfigured):
 			continue
+		case errors.Is(err, embedetcd.ErrRejoining):
+			m.log.Info("the embedded etcd has only two members: rejoining it as a learner, so that the primary " +
+				"does not depend on this host")
+			continue
 		case errors.Is(err, embedetcd.ErrConverted):
 			m.log.Info("all members of the embedded etcd have TLS: restarting this one to refuse plain text")
 			continue
@@ -136,7 +142,7 @@ func (m *Member) serve(ctx context.Context) error {
 	m.log.Info("the embedded etcd member takes part in its cluster", "endpoints", member.Endpoints())
 	m.setServer(member)
 	defer m.setServer(nil)
-	go m.serveRecovery(ctx, member) // not awaited: the disk may hang
+	go m.serveRecovery(ctx, member.Done(), member) // not awaited: the disk may hang
 	go m.exchangeAgents(ctx, member)
 	select {
 	case <-ctx.Done():
@@ -150,12 +156,15 @@ func (m *Member) serve(ctx context.Context) error {
 var errReconfigured = errors.New("its configuration has changed")
 
 func (m *Member) start(ctx context.Context) (*etcdprocess.Process, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
+	starting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	// A member that waits has locked its data directory, so the socket there is ours.
+	offerRecovery := sync.OnceFunc(func() { go m.serveRecovery(ctx, starting.Done(), emptyMember{m.config}) })
 	cfg := m.config
 	cfg.Existing = m.joinsOnly.Load()
 	cfg.OnWait = func(reason error) {
 		m.recordWait(reason)
+		offerRecovery()
 		if cfg.Existing != m.joinsOnly.Load() {
 			cancel(errReconfigured)
 		}
@@ -163,7 +172,7 @@ func (m *Member) start(ctx context.Context) (*etcdprocess.Process, error) {
 	m.mu.Lock()
 	m.down.startedAt = time.Now()
 	m.mu.Unlock()
-	return etcdprocess.Start(ctx, cfg)
+	return etcdprocess.Start(starting, cfg)
 }
 
 // Reload applies initial_cluster_state, which is the only key of the section that needs no restart.

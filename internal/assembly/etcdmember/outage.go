@@ -2,6 +2,7 @@ package etcdmember
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -46,16 +47,19 @@ func (m *Member) checkOutage(ctx context.Context, node *ha.Node) []finding.Findi
 	if err != nil || node.Status().StoreProblem == "" {
 		return nil
 	}
-	return judgeOutage(st.Name, others)
+	return judgeOutage(st.Name, m.isLearner(), others)
 }
 
 // judgeOutage finds whether self and the others that answer are no majority.
-func judgeOutage(self string, others []members.Member) []finding.Finding {
+func judgeOutage(self string, isLearner bool, others []members.Member) []finding.Finding {
 	voters, hasRun := 1, false
+	if isLearner {
+		voters = 0
+	}
 	var silent []string
 	for _, m := range others {
-		if m.Healthy {
-			return nil // it knows a leader
+		if m.Healthy && !m.Learner {
+			return nil // it knows a leader; a learner never forgets the last one
 		}
 		if hasRun = hasRun || len(m.ClientURLs) > 0; m.Learner {
 			continue
@@ -67,7 +71,11 @@ func judgeOutage(self string, others []members.Member) []finding.Finding {
 	if voters-len(silent) > voters/2 || !hasRun { // a new cluster still waits for its members
 		return nil
 	}
+	missing := fmt.Sprintf("of its %d members, these do not answer", voters)
+	if voters == 1 {
+		missing = "its only voting member does not answer"
+	}
 	return []finding.Finding{finding.Newf(finding.StoreMajorityLost, self,
-		"the embedded etcd has lost its majority, as far as %s can see: of its %d members, these do not answer: %s",
-		self, voters, strings.Join(silent, ", "))}
+		"the embedded etcd has lost its majority, as far as %s can see: %s: %s",
+		self, missing, strings.Join(silent, ", "))}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/assembly/etcdprocess"
+	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/internal/server/etcdsocket"
 )
 
@@ -17,21 +17,47 @@ const recoveryTimeout = time.Minute
 var errRecoverySlow = errors.New("the recovery was decided, and the DCS is not running yet (hint: the member keeps " +
 	"trying, and its log says why)")
 
-// serveRecovery answers tanistctl etcd recover until s has ended.
-func (m *Member) serveRecovery(ctx context.Context, s *etcdprocess.Process) {
+var errChanged = errors.New("the member's state has changed since the question (hint: run the command again)")
+
+// survivor is a member that can continue without the others.
+type survivor interface {
+	CheckRecovery(context.Context) (lost []embedetcd.Peer, err error)
+	Recover(context.Context) error
+}
+
+// emptyMember waits for a cluster, and has no data. It recovers by bootstrapping a new one.
+type emptyMember struct{ config embedetcd.Config }
+
+func (e emptyMember) CheckRecovery(ctx context.Context) ([]embedetcd.Peer, error) {
+	return embedetcd.CheckBootstrap(ctx, e.config)
+}
+
+func (e emptyMember) Recover(ctx context.Context) error {
+	if _, err := e.CheckRecovery(ctx); err != nil {
+		return err
+	}
+	return embedetcd.PermitBootstrap(e.config.DataDir)
+}
+
+// serveRecovery answers tanistctl etcd recover until ended is closed.
+func (m *Member) serveRecovery(ctx context.Context, ended <-chan struct{}, s survivor) {
 	l, err := etcdsocket.Listen(m.config.DataDir)
 	if err == nil {
 		go func() {
-			<-s.Done()
+			<-ended
 			_ = l.Close()
 		}()
-		err = etcdsocket.Serve(l, func(r etcdsocket.Request) ([]string, error) {
+		err = etcdsocket.Serve(l, func(r etcdsocket.Request) (etcdsocket.Plan, error) {
 			ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 			defer cancel()
-			if r.Confirmed {
-				return nil, m.recoverStore(ctx, s)
+			plan, err := planRecovery(ctx, s)
+			switch {
+			case err != nil || !r.Confirmed:
+				return plan, err
+			case plan.IsEmpty != r.IsEmpty:
+				return plan, errChanged
 			}
-			return lostMembers(ctx, s)
+			return plan, m.recoverStore(ctx, s)
 		})
 	}
 	if !errors.Is(err, net.ErrClosed) {
@@ -39,16 +65,17 @@ func (m *Member) serveRecovery(ctx context.Context, s *etcdprocess.Process) {
 	}
 }
 
-func lostMembers(ctx context.Context, s *etcdprocess.Process) (lost []string, err error) {
+func planRecovery(ctx context.Context, s survivor) (plan etcdsocket.Plan, _ error) {
+	_, plan.IsEmpty = s.(emptyMember)
 	peers, err := s.CheckRecovery(ctx)
 	for _, p := range peers {
-		lost = append(lost, strings.TrimPrefix(p.Name+" at "+p.URL, " at "))
+		plan.Lost = append(plan.Lost, strings.TrimPrefix(p.Name+" at "+p.URL, " at "))
 	}
-	return lost, err
+	return plan, err
 }
 
 // recoverStore returns when the successor of s serves requests.
-func (m *Member) recoverStore(ctx context.Context, s *etcdprocess.Process) error {
+func (m *Member) recoverStore(ctx context.Context, s survivor) error {
 	m.mu.Lock()
 	restarted := m.next
 	m.mu.Unlock()
@@ -57,7 +84,7 @@ func (m *Member) recoverStore(ctx context.Context, s *etcdprocess.Process) error
 	}
 	select {
 	case <-restarted:
-		if s = m.currentServer(); s != nil && s.WaitReady(ctx) == nil {
+		if s := m.currentServer(); s != nil && s.WaitReady(ctx) == nil {
 			return nil
 		}
 	case <-ctx.Done():

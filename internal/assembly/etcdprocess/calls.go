@@ -110,6 +110,18 @@ func (p *Process) Others(ctx context.Context) ([]members.Member, error) {
 	return a.Members, err
 }
 
+// Members is embedetcd.Server.Members. There are none if the process does not answer.
+func (p *Process) Members(ctx context.Context) []members.Member {
+	a, _ := p.call(ctx, request{Method: allMembers})
+	return a.Members
+}
+
+// ClaimVote is embedetcd.Server.ClaimVote.
+func (p *Process) ClaimVote(ctx context.Context) error {
+	_, err := p.call(ctx, request{Method: claimVote})
+	return err
+}
+
 // Successor is embedetcd.Server.Successor. There is none if the process does not answer.
 func (p *Process) Successor(ctx context.Context) (members.Member, bool) {
 	if a, _ := p.call(ctx, request{Method: successor}); a.OK {

@@ -147,6 +147,10 @@ func answer(ctx context.Context, s *embedetcd.Server, r request) *reply {
 		a.Lost, err = s.CheckRecovery(ctx)
 	case recoverAlone:
 		err = s.Recover(ctx)
+	case allMembers:
+		a.Members = s.Members()
+	case claimVote:
+		err = s.ClaimVote(ctx)
 	}
 	a.Failure = toFailure(err)
 	return a

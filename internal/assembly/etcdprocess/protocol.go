@@ -47,6 +47,8 @@ const (
 	recordAgent
 	checkRecovery
 	recoverAlone
+	allMembers
+	claimVote
 )
 
 type request struct {
@@ -94,7 +96,9 @@ type logAttr struct {
 }
 
 // orderlyEnds are the errors after which etcd is intact. They keep their identity in the parent.
-var orderlyEnds = []error{embedetcd.ErrStopped, embedetcd.ErrRecovering, embedetcd.ErrConverted}
+var orderlyEnds = []error{
+	embedetcd.ErrStopped, embedetcd.ErrRecovering, embedetcd.ErrConverted, embedetcd.ErrRejoining,
+}
 
 // failure is an error on its way to the parent.
 type failure struct {

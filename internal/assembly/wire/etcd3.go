@@ -1,11 +1,27 @@
 package wire
 
 import (
+	"context"
 	"log/slog"
+	"time"
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/internal/server/etcdlist"
 )
+
+// savedMembersTimeout keeps a hung disk from holding up a client, which may not need that disk.
+const savedMembersTimeout = time.Second
+
+// addSavedMembers adds the current members to e.Hosts, if this host's member has saved them.
+func addSavedMembers(e *config.EmbedEtcd) {
+	ctx, cancel := context.WithTimeout(context.Background(), savedMembersTimeout)
+	defer cancel()
+	// Another user may not read the list, and has the configured addresses.
+	if saved, err := etcdlist.Read(ctx, etcdlist.InDataDir(e.DataDir), e.InitialClusterToken); err == nil {
+		e.Hosts = saved.Endpoints(e.Hosts)
+	}
+}
 
 // Etcd3 says how to reach the store of cfg: the etcd servers that it lists, or the etcd that the
 // agent runs itself.

@@ -81,8 +81,12 @@ func writeIfChanged(path string, content []byte) error {
 
 // AsClient makes cfg fit for a program that is no member, and may run on any machine as any user:
 // the names of the files that an agent issues are replaced by a client certificate in memory.
-// With allow_plain, it also tries the members of the embedded etcd without TLS.
+// On a member's host, it also tries the members of the embedded etcd that the file does not list.
+// With allow_plain, it tries them without TLS too.
 func AsClient(cfg *config.Config, name string) error {
+	if cfg.EmbedEtcd != nil {
+		addSavedMembers(cfg.EmbedEtcd)
+	}
 	if e := cfg.EmbedEtcd; e != nil && cfg.TLS.AllowPlain {
 		for _, u := range e.Hosts {
 			if plain := strings.Replace(u, "https://", "http://", 1); !slices.Contains(e.Hosts, plain) {

@@ -3,8 +3,9 @@ package catalog
 var storeEntries = []Entry{{
 	Kind: "store-at-risk", Severity: critical, RestatedAs: "store-at-risk", OfStore: true,
 	Meaning: "The embedded etcd would lose its majority if the leader's host failed, so no new leader could be " +
-		"elected.",
-	Remedy:  "start the agents and witnesses that are down; tanistctl etcd members lists them",
+		"elected. With fewer than three members, that is always so.",
+	Remedy: "start the agents and witnesses that are down, or add a third member; tanistctl etcd members " +
+		"lists them",
 	Follows: []Link{{NamesMember, []string{"member-gone"}}},
 }, {
 	Kind: "store-majority-lost", Severity: critical,
@@ -16,8 +17,8 @@ var storeEntries = []Entry{{
 	Kind: "store-member-down", Severity: warning, Patient: true,
 	Meaning: "A member's embedded etcd has failed, or has an empty data directory and waits for other members. " +
 		"The message has the reason. The agent keeps retrying.",
-	Remedy: "fix the cause in the message; if it names other members, start them, or correct " +
-		"embedetcd.initial_cluster on all members and restart the agents",
+	Remedy: "fix the cause in the message; if it names other members, start them; if all members have lost " +
+		"their etcd data, run tanistctl etcd recover on one",
 }, {
 	Kind: "store-election-slow", Severity: warning,
 	Meaning: "An etcd leader election in the embedded etcd may take longer than the primary's leader lease lasts, " +

@@ -19,12 +19,20 @@ import (
 // Request is one connection's question. Without Confirmed, the member only checks.
 type Request struct {
 	Confirmed bool `json:"confirmed"`
+	IsEmpty   bool `json:"empty,omitempty"` // as in the Plan that was confirmed
 }
 
-// reply names the members that a recovery drops, or says why there is none.
+// Plan says what a recovery would do.
+type Plan struct {
+	Lost []string `json:"lost"` // the members that do not answer
+	// IsEmpty says that the member has no data, and would bootstrap an empty DCS.
+	IsEmpty bool `json:"empty,omitempty"`
+}
+
+// reply has the plan, or says why there is no recovery.
 type reply struct {
-	Lost  []string `json:"lost"`
-	Error string   `json:"error,omitempty"`
+	Plan
+	Error string `json:"error,omitempty"`
 }
 
 // ErrNoMember is returned by Ask if nobody listens.
@@ -68,7 +76,7 @@ func Listen(dir string) (l *net.UnixListener, err error) {
 }
 
 // Serve answers each connection in its own goroutine, until l is closed.
-func Serve(l net.Listener, answer func(Request) (lost []string, err error)) error {
+func Serve(l net.Listener, answer func(Request) (Plan, error)) error {
 	for {
 		conn, err := l.Accept()
 		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
@@ -84,7 +92,7 @@ func Serve(l net.Listener, answer func(Request) (lost []string, err error)) erro
 			var result reply
 			err := json.NewDecoder(conn).Decode(&r)
 			if err == nil {
-				result.Lost, err = answer(r)
+				result.Plan, err = answer(r)
 			}
 			if err != nil {
 				result.Error = err.Error()
@@ -94,15 +102,15 @@ func Serve(l net.Listener, answer func(Request) (lost []string, err error)) erro
 	}
 }
 
-// Ask sends r to the member whose data directory is dir, and returns the lost members.
-func Ask(ctx context.Context, dir string, r Request) ([]string, error) {
+// Ask sends r to the member whose data directory is dir.
+func Ask(ctx context.Context, dir string, r Request) (Plan, error) {
 	var conn net.Conn
 	err := withAddress(dir, func(address string) (err error) {
 		conn, err = (&net.Dialer{}).DialContext(ctx, "unix", address)
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoMember, err)
+		return Plan{}, fmt.Errorf("%w: %w", ErrNoMember, err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
@@ -111,11 +119,11 @@ func Ask(ctx context.Context, dir string, r Request) ([]string, error) {
 		err = json.NewDecoder(conn).Decode(&result)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the member has not replied: %w (hint: run the command again; it is safe to repeat)",
+		return Plan{}, fmt.Errorf("the member has not replied: %w (hint: run the command again; it is safe to repeat)",
 			errors.Join(context.Cause(ctx), err))
 	}
 	if result.Error != "" {
-		return nil, errors.New(result.Error)
+		return Plan{}, errors.New(result.Error)
 	}
-	return result.Lost, nil
+	return result.Plan, nil
 }

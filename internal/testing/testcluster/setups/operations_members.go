@@ -66,22 +66,23 @@ func (s *setup) checkRemoved(ctx context.Context, removed *member) error {
 	if s.Kind != testcluster.EmbedEtcdStore {
 		return nil
 	}
-	return s.checkEtcdMembers(ctx)
+	return s.awaitEtcdMembers(ctx) // of two members, one gives up its vote
 }
 
-// checkEtcdMembers demands that the voters of the embedded etcd are the agents that run.
+// checkEtcdMembers demands that the members of the embedded etcd are the agents that run, and that
+// each votes, unless there are two.
 func (s *setup) checkEtcdMembers(ctx context.Context) error {
 	running := len(slices.DeleteFunc(slices.Clone(s.hosts()), func(m *member) bool { return !m.Running() }))
 	out, err := s.ctl(ctx, "etcd", "members")
 	if err == nil && (strings.Count(out, "://") != running || strings.Count(out, "healthy") != running ||
-		strings.Contains(out, "learner")) {
+		strings.Contains(out, "learner") != (running == 2)) {
 		return fmt.Errorf("%d agents run, and etcd has these members:\n%s", running, out)
 	}
 	return err
 }
 
 func (s *setup) awaitEtcdMembers(ctx context.Context) error {
-	return s.await(ctx, "each agent to have a vote in etcd", s.checkEtcdMembers)
+	return s.await(ctx, "each agent to be a member of etcd", s.checkEtcdMembers)
 }
 
 // standbySurvives brings the lost hosts back together: they are a majority of the old store.
