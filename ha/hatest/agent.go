@@ -35,6 +35,7 @@ type agent struct {
 	waits                     map[ha.RuleID]ruleWait
 	lastIdleAt                time.Time       // when it last had nothing to do or to wait for
 	polls                     map[string]poll // by member
+	shownMembers              map[string]bool // the member keys that the store has shown it
 	firstReadAt, readLeaderAt time.Time       // when it first read the store, and last read a leader key
 	readNewStoreAt            time.Time       // its first read after the store last lost keys
 	readTimeline              uint32          // the highest reservation that it has read

@@ -160,7 +160,10 @@ func (a *agent) noteRead(e ha.Event) {
 		return
 	}
 	if a.firstReadAt.IsZero() {
-		a.firstReadAt = a.n.w.clock.Now
+		a.firstReadAt, a.shownMembers = a.n.w.clock.Now, map[string]bool{}
+	}
+	for _, m := range x.Cluster.Members {
+		a.shownMembers[m.Name] = true
 	}
 	if a.readNewStoreAt.Before(a.n.w.storeLostAt) {
 		a.readNewStoreAt = a.n.w.clock.Now

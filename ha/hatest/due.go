@@ -196,6 +196,12 @@ func (d duty) reportsPosition(n, asker *node) bool {
 	return runs && n.agent != nil && !n.refusesAgent && n != d.replacedDisk && asker.Reaches(n.name)
 }
 
+// canLookUp reports whether the store has the address of o, or has ever shown it to the agent of n.
+func (d duty) canLookUp(n, o *node) bool {
+	return d.reachesStore(o) || d.keys.Member(o.memberName) != nil || d.keys.Failsafe[o.memberName] != "" ||
+		n.agent.shownMembers[o.memberName]
+}
+
 // isProven reports whether /sync and the votes that n can get let it lead.
 func (d duty) isProven(n *node) bool {
 	key := synchronous.KeyOf(d.bindingSyncKey())
@@ -207,7 +213,7 @@ func (d duty) isProven(n *node) bool {
 	}
 	votes := 0
 	for _, o := range d.nodes {
-		if o != n && key.Lists(o.memberName) && d.reportsPosition(o, n) && !isAhead(o, n) {
+		if o != n && key.Lists(o.memberName) && d.canLookUp(n, o) && d.reportsPosition(o, n) && !isAhead(o, n) {
 			votes++
 		}
 	}

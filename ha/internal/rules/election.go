@@ -61,17 +61,14 @@ func assessRace(now time.Time, v *state.View, since time.Time) (r race) {
 	return r
 }
 
-// onlyInFailsafe lists the members that this node knows only from /failsafe, if it is not listed
-// there itself. Their replies admitted it to the election. An agent replies before its member key
-// is written, and may have WAL that no other member has.
+// onlyInFailsafe lists the members that this node knows only from /failsafe: their keys had expired
+// before this agent started, or are not written yet. Such a member may have a vote that this node
+// needs, or WAL that no other member has.
 func onlyInFailsafe(v *state.View) (members []dcs.Member) {
 	all := v.Store.Cluster.Failsafe
-	if !isUnlisted(all, v.Self.Name) {
-		return nil
-	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		known := slices.ContainsFunc(v.Vacancy.Known, func(m dcs.Member) bool { return m.Name == name })
-		if !known && v.Store.Cluster.Member(name) == nil {
+		if name != v.Self.Name && !known && v.Store.Cluster.Member(name) == nil {
 			members = append(members, failsafePeer(v, name, all[name]))
 		}
 	}
@@ -208,10 +205,18 @@ func exactPositionDeadline(now time.Time, v *state.View, name string) time.Time 
 		return time.Time{}
 	case catchingUp && mayLackWAL(v) && (last == "" || last == name) && a.GaveUpKind != nodeapi.GaveUpStartTimeout:
 		return since.Add(max(v.LongestTTL(now), v.Settings.PrimaryStartTimeout))
-	case catchingUp || mayLackWAL(v), a.State == dcs.StateStopped && !a.NoStore: // its agent is going to start it
+	case catchingUp || mayLackWAL(v) || isGoingToStart(v, name):
 		return since.Add(v.LongestTTL(now))
 	}
 	return since.Add(state.StoppedServerGrace)
+}
+
+// isGoingToStart reports whether the agent of a member is about to start its server again. As the
+// last leader, Patroni may instead be staying out of the election, and would not say so.
+func isGoingToStart(v *state.View, name string) bool {
+	a, m := v.Peers[name].Answer, v.Store.Cluster.Member(name)
+	mayStayOut := name == v.Vacancy.LastName && m != nil && m.Data.Tanist == ""
+	return (a.State == dcs.StateStopping || a.State == dcs.StateStopped) && !a.NoStore && !mayStayOut
 }
 
 // assessUndecidedMember handles a member without an exact position. The election does not wait for

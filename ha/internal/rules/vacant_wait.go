@@ -78,7 +78,7 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 		v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
 		// It has just replied to the last leader, and a poll would only delay it.
 	default:
-		if polls := ask(now, v, m, v.Vacancy.Since, maxAwaitedAge); len(polls) > 0 {
+		if polls := askChainOfWaits(now, v, m.Name, v.Vacancy.Since); len(polls) > 0 {
 			return act("is the named candidate "+f.Candidate+" eligible for promotion?", polls...)
 		}
 	}

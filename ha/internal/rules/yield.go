@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
@@ -26,9 +27,32 @@ func NoteWait(now time.Time, v *state.View, d *Verdict) {
 	}
 }
 
-// awaitsThisNode reports whether a member has answered in this vacancy that it waits for us.
+// chainOfWaits lists the named member, the one that it waits for, and so on, by their answers in
+// this vacancy. The list ends with this node if it is reached.
+func chainOfWaits(v *state.View, name string) (chain []string) {
+	for name != "" && !slices.Contains(chain, name) {
+		chain = append(chain, name)
+		if name == v.Self.Name || !hasAnswer(v, name, v.Vacancy.Since) {
+			break
+		}
+		name = v.Peers[name].Answer.Awaits
+	}
+	return chain
+}
+
+// awaitsThisNode reports whether another member waits for us, directly or through others.
 func awaitsThisNode(v *state.View, name string) bool {
-	return hasAnswer(v, name, v.Vacancy.Since) && v.Peers[name].Answer.Awaits == v.Self.Name
+	return slices.Contains(chainOfWaits(v, name), v.Self.Name)
+}
+
+// askChainOfWaits returns the polls that keep the chain of waits from the named member up to date.
+func askChainOfWaits(now time.Time, v *state.View, name string, since time.Time) (polls []state.Action) {
+	for _, n := range chainOfWaits(v, name) {
+		if n != v.Self.Name {
+			polls = append(polls, ask(now, v, v.Store.Cluster.Member(n), since, maxAwaitedAge)...)
+		}
+	}
+	return polls
 }
 
 // memberAboutToLead names a member that may take the leader key without this node, by its answer
