@@ -17,6 +17,7 @@ type Config struct {
 	Namespace string // prefix of the keys in the store, without slashes around: "service" unless set; "/" for none
 	Name      string // of this member; unique in the cluster
 	Site      string // where this member runs, such as a region; may be empty
+	Witness   bool   // this member runs the embedded etcd, and no PostgreSQL
 
 	TLS        TLS
 	RestAPI    RestAPI
@@ -41,6 +42,7 @@ func (c *Config) readTopLevel(s *document.Section) {
 		c.Name = s.Sub("postgresql").Text("name", "") // as Patroni 1 had it
 	}
 	c.Scope, c.Site = s.Text("scope", ""), s.Text("site", "")
+	c.Witness = s.Boolean("witness", false)
 	if c.Namespace = strings.Trim(s.Text("namespace", dcs.DefaultNamespace), "/"); c.Namespace == "" {
 		c.Namespace = dcs.RootNamespace
 	}

@@ -36,7 +36,7 @@ func loadFor(o Options, isWitness bool) (*Config, []Warning, error) {
 		superuser.Username = environ(o.Environ).defaultRole()
 	}
 	root.Done()
-	c.applyTLS(isWitness)
+	c.applyTLS(isWitness || c.Witness)
 	c.checkRoles(r)
 	c.checkSettings(r)
 	c.checkSizes(r)

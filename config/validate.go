@@ -30,6 +30,10 @@ const reservedMemberName = "__patroni_strict_sync_replica_placeholder__"
 // Validate reports what an agent lacks. The error joins everything that keeps it from running.
 func (c *Config) Validate(checks Checks) ([]Warning, error) {
 	r := &document.Reader{Tree: c.sourceTree()}
+	if c.Witness {
+		r.Fail(keyPath("witness"), "is true, and a witness runs no PostgreSQL", "remove it, or run tanist witness")
+		return nil, document.JoinProblems(r.Problems)
+	}
 	c.checkRequired(r)
 	c.checkAddresses(r)
 	c.checkDirectories(r)

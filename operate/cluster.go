@@ -13,6 +13,7 @@ import (
 // Cluster is a handle for one cluster. [Fleet.Cluster] returns it.
 type Cluster struct {
 	name   string
+	store  dcs.Backend
 	keys   *dcs.Client
 	client *restclient.Client
 	now    func() time.Time

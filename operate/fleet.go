@@ -58,6 +58,7 @@ const namespaceHint = "check that the DCS is running, and that its user may read
 func (f *Fleet) Cluster(name string) *Cluster {
 	return &Cluster{
 		name:   name,
+		store:  f.store,
 		keys:   dcs.NewClient(f.store, dcs.Options{Namespace: f.opt.Namespace, Scope: name}),
 		client: f.opt.Client.ForCluster(name),
 		now:    f.opt.Now,

@@ -97,6 +97,7 @@ const (
 	toCommand privilege = iota
 	toAskFailsafe
 	toMonitor
+	toJoin // the handler checks the token
 )
 
 // authorize reports whether the request has that privilege. If not, it has sent the response.
@@ -105,7 +106,7 @@ func (h *Handler) authorize(g *accessPolicy, w http.ResponseWriter, r *http.Requ
 		writeText(w, http.StatusForbidden, "Access is denied")
 		return false
 	}
-	if g.RequireTLS && r.TLS == nil {
+	if (g.RequireTLS || need == toJoin) && r.TLS == nil {
 		writeText(w, http.StatusForbidden,
 			"this request needs https (hint: `tanistctl certificate` writes the CA certificate)")
 		return false
@@ -118,7 +119,7 @@ func (h *Handler) authorize(g *accessPolicy, w http.ResponseWriter, r *http.Requ
 		writeText(w, http.StatusForbidden, "client certificate required")
 		return false
 	}
-	if g.Username == "" {
+	if g.Username == "" || need == toJoin {
 		return true
 	}
 	if r.Header.Get("Authorization") == "" {

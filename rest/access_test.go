@@ -115,7 +115,7 @@ func TestRoutesAreGuarded(t *testing.T) {
 	for _, r := range routeTable() {
 		reads := r.method == "GET" || r.method == "HEAD" || r.method == "OPTIONS"
 		showsMore := r.name == "settings" || r.name == "doctor" || r.name == "restore" || r.name == "upgrade"
-		if (r.protection == guarded) != (!reads || showsMore) {
+		if (r.protection == guarded || r.protection == byToken) != (!reads || showsMore) {
 			t.Errorf("%s /%s: guarded: %q", r.method, r.name, r.protection)
 		}
 	}

@@ -60,6 +60,11 @@ type Config struct {
 	// refuse. If it is nil, the response is 501.
 	Reexec func(ctx context.Context, accept func(release string)) error
 
+	// Join serves POST /join. The request has come over TLS, and has passed Access.Allowlist and
+	// Access.Verify, but has no password: Join must authenticate it. If it is nil, the response
+	// is 501.
+	Join http.Handler
+
 	// Parameters serves GET /settings: it compares the server's active settings with the configured
 	// ones. If it is nil, the response is 501.
 	Parameters func(ctx context.Context) ([]postgres.Parameter, error)
@@ -178,6 +183,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				return
 			}
 			defer keepConnection(r)()
+		}
+		// Its sender may be a stranger, whose connection gets no precedence.
+		if rt.protection == byToken && !h.authorize(policy.access, w, r, rt.privilege()) {
+			return
 		}
 		rt.serve(h, w, r)
 		return

@@ -21,6 +21,7 @@ const (
 	open        protection = ""
 	guarded     protection = "yes"
 	returnsKeys protection = "with `tls.secret`" // see Access.GuardKeys
+	byToken     protection = "yes, with a token instead of the password"
 )
 
 // privilege is what a request needs when its protection applies.
@@ -28,6 +29,8 @@ func (rt route) privilege() privilege {
 	switch {
 	case rt.protection == returnsKeys:
 		return toMonitor
+	case rt.protection == byToken:
+		return toJoin
 	case rt.name == "failsafe":
 		return toAskFailsafe
 	}
@@ -106,6 +109,10 @@ func routeTable() []route {
 				"binary's release when the switch begins, 200 if the agent already runs that binary, and 503 with " +
 				"the reason if it refuses. An embedding program that does not support this returns 501.",
 			(*Handler).postReexec},
+		{"POST", "join", byToken,
+			"Exchanges a [join token](security.md#join-tokens) for the configuration of a new member, for " +
+				"`tanist join`. It needs TLS, and returns 404 while no token is outstanding.",
+			(*Handler).postJoin},
 		{"GET", "pending_restart", open,
 			"Whether a restart is pending, after this member has reread the DCS, applied the configuration, and " +
 				"queried its server: `{\"confirmed\":…, \"pending_restart_reason\":…}`. If that takes more than 5 " +

@@ -11,9 +11,11 @@ import (
 
 	"github.com/tanist-ha/tanist/agent"
 	"github.com/tanist-ha/tanist/agent/patroni"
+	"github.com/tanist-ha/tanist/cmd/tanist/internal/join"
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/flight"
 	"github.com/tanist-ha/tanist/internal/version"
 )
@@ -44,6 +46,9 @@ type agentFlags struct {
 // runAgent runs until a signal or an error stops it. It returns nil after a clean shutdown.
 func runAgent(ctx context.Context, from config.Options, flags agentFlags, stderr io.Writer) error {
 	cfg, warnings, err := config.LoadAgent(from, config.Checks{Programs: true, Files: true})
+	if cfg != nil && cfg.Witness {
+		return runWitness(ctx, from, config.Checks{Files: true}, stderr)
+	}
 	if err != nil {
 		return err
 	}
@@ -101,7 +106,8 @@ func (s *service) run(ctx context.Context, cfg patroni.Config, flags agentFlags,
 	if systemMounts.awaitVolumes(ctx, cfg.File, s.log) != nil {
 		return shutdownError(ctx)
 	}
-	cfg.Unfenced, cfg.Logger, cfg.Change = flags.unfenced, s.log, s.extendConfig
+	cfg.Unfenced, cfg.Logger = flags.unfenced, s.log
+	cfg.Change = func(c *agent.Config) { s.extendConfig(c, cfg.From) }
 	a, err := patroni.New(ctx, cfg)
 	switch guardErr := (*agent.GuardError)(nil); {
 	case err != nil && errors.Is(context.Cause(ctx), errShutdownRequested): // stopped during startup
@@ -136,11 +142,12 @@ func refuseRoot(uid int, dataDir string) error {
 }
 
 // extendConfig adds the flight recorder and the REST hooks to the configuration from the file.
-func (s *service) extendConfig(c *agent.Config) {
+func (s *service) extendConfig(c *agent.Config, from config.Options) {
 	if s.record != nil {
 		c.Node.Recorder = s.record
 	}
 	c.REST.Reload, c.REST.Reexec = s.reload, s.reexec
+	c.REST.Join = join.NewHandler(from, c.Store, dcs.Prefix(c.Namespace, c.Scope), c.Logger)
 }
 
 // openRecord opens the flight record, unless file is empty.

@@ -78,7 +78,7 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 		"append the agent's inputs and decisions to this file, as JSON lines")
 	generating.addTo(root)
 	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ), routeCommand())
-	root.AddCommand(manpage.Command("tanistctl"))
+	root.AddCommand(initCommand(environ), joinCommand(), manpage.Command("tanistctl"))
 	return root
 }
 
@@ -97,10 +97,13 @@ func versionCommand() *cobra.Command {
 func validateConfig(w io.Writer, from config.Options, ports bool) (*config.Config, error) {
 	checks := config.Checks{Programs: true, Files: true, Ports: ports, Logins: true, Slots: true}
 	cfg, warnings, err := config.LoadAgent(from, checks)
+	if cfg != nil && cfg.Witness {
+		cfg, warnings, err = loadWitness(from, checks)
+	}
 	for _, warning := range warnings {
 		fmt.Fprintf(w, "warning: %s\n", warning)
 	}
-	if err == nil {
+	if err == nil && !cfg.Witness {
 		settings, _ := cfg.Dynamic(nil) // Load has reported what cannot be used
 		for _, notice := range settings.Notices {
 			fmt.Fprintf(w, "warning: %s\n", notice)

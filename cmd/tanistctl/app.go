@@ -114,7 +114,7 @@ func (a *app) root() *cobra.Command {
 		a.adoptCommand(), a.upgradeCommand(), a.adoptUpgradeCommand(), a.restoreCommand(), a.etcdCommand(),
 		a.pauseCommand(), a.resumeCommand(),
 		a.restartCommand(), a.reinitCommand(), a.reloadCommand(), a.flushCommand(), a.removeCommand(),
-		a.removeMemberCommand(), a.reexecCommand(), a.certificateCommand(),
+		a.tokenCommand(), a.removeMemberCommand(), a.reexecCommand(), a.certificateCommand(),
 		a.dsnCommand(), a.queryCommand(),
 		a.demoteClusterCommand(), a.promoteClusterCommand(),
 		a.versionCommand(), manpage.Command("tanist"),

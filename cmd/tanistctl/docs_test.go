@@ -64,6 +64,8 @@ var testedElsewhere = map[string]string{
 	"tanistctl adopt":        "TestAdopt",
 	"tanistctl etcd members": "TestEtcdMembers",
 	"tanistctl etcd remove":  "TestEtcdMembers",
+
+	"tanistctl token create --replace": "TestFirstYear",
 }
 
 // commandsInScripts collects the results of parseCommandLine for each command that the scripts run.

@@ -73,14 +73,19 @@ func newSigner(secret string) (*signer, error) {
 	if err != nil {
 		return nil, err
 	}
+	s := &signer{secret: secret, key: key, cert: authorityTemplate(public)}
+	s.cert, err = s.sign(*s.cert, &key.PublicKey)
+	return s, err
+}
+
+// authorityTemplate describes the authority that has this public key.
+func authorityTemplate(public []byte) *x509.Certificate {
 	digest := sha256.Sum256(public)
-	s := &signer{secret: secret, key: key, cert: &x509.Certificate{
+	return &x509.Certificate{
 		Subject:  pkix.Name{CommonName: fmt.Sprintf("%s%x", namePrefix, digest[:6])},
 		IsCA:     true,
 		KeyUsage: x509.KeyUsageCertSign, SubjectKeyId: digest[:20],
-	}}
-	s.cert, err = s.sign(*s.cert, key)
-	return s, err
+	}
 }
 
 // deriveKey returns a key on P-256, which OpenSSL, Java and browsers all accept.
@@ -99,8 +104,8 @@ func deriveKey(secret, purpose string) (*ecdsa.PrivateKey, error) {
 }
 
 // sign issues c for the holder of key.
-func (s *signer) sign(c x509.Certificate, key *ecdsa.PrivateKey) (*x509.Certificate, error) {
-	public, err := key.PublicKey.Bytes()
+func (s *signer) sign(c x509.Certificate, key *ecdsa.PublicKey) (*x509.Certificate, error) {
+	public, err := key.Bytes()
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +115,7 @@ func (s *signer) sign(c x509.Certificate, key *ecdsa.PrivateKey) (*x509.Certific
 	// RFC 5280 reserves this end for a certificate that does not expire.
 	c.NotBefore, c.NotAfter = time.Unix(0, 0), time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 	// Without a source of randomness, the signature is the deterministic one of RFC 6979.
-	der, err := x509.CreateCertificate(nil, &c, s.cert, &key.PublicKey, s.key)
+	der, err := x509.CreateCertificate(nil, &c, s.cert, key, s.key)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +172,7 @@ func (a *Authority) issue(c x509.Certificate, name, purpose string) (_ Pair, err
 		return Pair{}, err
 	}
 	c.Subject, c.KeyUsage = pkix.Name{CommonName: name}, x509.KeyUsageDigitalSignature
-	leaf, err := a.current.sign(c, key)
+	leaf, err := a.current.sign(c, &key.PublicKey)
 	if err != nil {
 		return Pair{}, err
 	}
@@ -177,7 +182,7 @@ func (a *Authority) issue(c x509.Certificate, name, purpose string) (_ Pair, err
 	}
 	pair := Pair{encode(leaf), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})}
 	if a.previous != nil {
-		link, err := a.previous.sign(*a.current.cert, a.current.key)
+		link, err := a.previous.sign(*a.current.cert, &a.current.key.PublicKey)
 		if err != nil {
 			return Pair{}, err
 		}

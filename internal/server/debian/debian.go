@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/tanist-ha/tanist/internal/input/bounded"
@@ -36,15 +37,20 @@ func At(root, dir string) (c Cluster, ok bool) {
 	return Cluster{dir, major, filepath.Base(dir)}, err == nil && filepath.Dir(filepath.Dir(dir)) == root
 }
 
-// Registered lists the clusters below root that have data as their data directory.
-func Registered(root, data string) (all []Cluster) {
+// All lists the clusters below root.
+func All(root string) (all []Cluster) {
 	files, _ := filepath.Glob(root + "/*/*/postgresql.conf") // fails only for a malformed pattern
 	for _, file := range files {
-		if c, ok := At(root, filepath.Dir(file)); ok && isSameFile(c.dataDir(), data) {
+		if c, ok := At(root, filepath.Dir(file)); ok {
 			all = append(all, c)
 		}
 	}
 	return all
+}
+
+// Registered lists the clusters below root that have data as their data directory.
+func Registered(root, data string) []Cluster {
+	return slices.DeleteFunc(All(root), func(c Cluster) bool { return !isSameFile(c.DataDir(), data) })
 }
 
 // String is the name that pg_lsclusters shows.
@@ -58,7 +64,8 @@ func (c Cluster) Unregister() string { return fmt.Sprintf("mv %s %[1]s.old", c.F
 
 var dataDirectory = regexp.MustCompile(`(?m)^\s*data_directory\s*=?\s*'([^']*)'`)
 
-func (c Cluster) dataDir() string {
+// DataDir is the data directory that c names.
+func (c Cluster) DataDir() string {
 	path := filepath.Join(c.Dir, "pgdata")
 	// An agent with this config_dir has renamed the package's file, and includes it.
 	for _, file := range []string{filepath.Join(c.Dir, "postgresql.base.conf"), c.File()} {

@@ -31,6 +31,11 @@ func Derive(o Further) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+	return f.derive(first, o)
+}
+
+// derive turns f, which is the file of first, into that of a further member.
+func (f *File) derive(first *config.Config, o Further) (_ *File, err error) {
 	if o.Witness && first.EmbedEtcd == nil {
 		return nil, fmt.Errorf("%s has no section embedetcd; an external DCS needs no witness", o.From)
 	}
@@ -45,6 +50,7 @@ func Derive(o Further) (*File, error) {
 	}
 	if o.Witness {
 		f.keepOnly("scope", "name", "tls", "embedetcd", "log")
+		f.set("witness", true)
 		f.noteCertificates()
 		return f, f.check(config.LoadWitness)
 	}
@@ -76,8 +82,13 @@ func readOther(path string) (*config.Config, *File, error) {
 		if len(text) == 0 {
 			return nil, nil, fmt.Errorf("--from: %s is empty; did the command before the pipe fail?", path)
 		}
-		source = config.Options{Environ: []string{"PATRONI_CONFIGURATION=" + string(text)}}
+		source = inline(text)
 	}
+	return readSource(source, path)
+}
+
+// readSource is readOther for any source. path names it in errors.
+func readSource(source config.Options, path string) (*config.Config, *File, error) {
 	other, _, err := config.LoadAgent(source, config.Checks{})
 	if _, err = splitSecretFiles(err); err != nil {
 		if source.Path == "" {
@@ -108,7 +119,7 @@ func addressOf(o Further, first *config.Config) (string, error) {
 		}
 		return known[i].address, nil
 	}
-	address, err := parseAddress(o.Address)
+	address, err := ParseAddress(o.Address)
 	if err != nil {
 		return "", fmt.Errorf("--address: %w", err)
 	}
@@ -181,6 +192,8 @@ func (f *File) moveAddresses(first *config.Config, m move) {
 	}
 }
 
+const joinsRunningEtcd = " joins an etcd that already runs"
+
 func (f *File) moveEtcd(e *config.EmbedEtcd, name string, m move) {
 	f.remove("embedetcd.name")
 	listen := func(host string) string { return m.listenHosts(host)[0] }
@@ -206,7 +219,7 @@ func (f *File) moveEtcd(e *config.EmbedEtcd, name string, m move) {
 	}
 	f.setIn("embedetcd.initial_cluster", name, hostPort(m.to, peerPort))
 	f.set("embedetcd.initial_cluster_state", "existing")
-	f.notef("%s joins an etcd that already runs", name)
+	f.notef("%s"+joinsRunningEtcd, name)
 }
 
 // moveURLs replaces the hosts in a key of embedetcd, if the file has that key.

@@ -4,6 +4,7 @@ package generate
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,7 +24,8 @@ const schemaURL = "https://raw.githubusercontent.com/tanist-ha/tanist/main/confi
 type File struct {
 	Notes []string // what the operator has to know or do
 
-	root *yaml.Node // a mapping
+	root    *yaml.Node // a mapping
+	heading string     // replaces the comment on how to derive other files
 }
 
 func newFile() *File { return &File{root: &yaml.Node{Kind: yaml.MappingNode}} }
@@ -196,8 +198,9 @@ func (f *File) YAML() ([]byte, error) {
 		f.comment(path, comment)
 	}
 	f.explainTimeouts()
+	const howToDerive = "# Derive the file of another member: tanist --generate-config --from THIS_FILE --name NAME"
 	b := bytes.NewBufferString("# yaml-language-server: $schema=" + schemaURL + "\n" +
-		"# Derive the file of another member: tanist --generate-config --from THIS_FILE --name NAME\n")
+		cmp.Or(f.heading, howToDerive) + "\n")
 	e := yaml.NewEncoder(b)
 	e.SetIndent(2)
 	if err := errors.Join(e.Encode(f.root), e.Close()); err != nil {
@@ -216,8 +219,7 @@ func (f *File) check(load loader) error {
 	if err != nil {
 		return err
 	}
-	source := config.Options{Environ: []string{"PATRONI_CONFIGURATION=" + string(text)}}
-	_, warnings, err := load(source, config.Checks{})
+	_, warnings, err := load(inline(text), config.Checks{})
 	for _, w := range warnings {
 		w.Source = "" // nobody can look its lines up yet
 		f.notef("%s", w)

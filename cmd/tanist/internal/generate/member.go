@@ -115,7 +115,7 @@ func parseMembers(list []string) ([]member, error) {
 		if name = strings.TrimSpace(name); !ok || name == "" {
 			return nil, fmt.Errorf("--members: %q is not NAME=ADDRESS; write node1=10.0.0.1,node2=10.0.0.2", item)
 		}
-		address, err := parseAddress(address)
+		address, err := ParseAddress(address)
 		if err != nil {
 			return nil, fmt.Errorf("--members: %w", err)
 		}
@@ -135,8 +135,8 @@ func parseMembers(list []string) ([]member, error) {
 
 var hostName = regexp.MustCompile(`^([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?$`)
 
-// parseAddress reads an IP address or the name of a host.
-func parseAddress(text string) (string, error) {
+// ParseAddress reads an IP address or the name of a host.
+func ParseAddress(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	ip, err := netip.ParseAddr(strings.Trim(text, "[]"))
 	switch {
@@ -154,7 +154,7 @@ func parseAddress(text string) (string, error) {
 func (f *File) identify(self member, members []member) (member, error) {
 	var err error
 	if self.address != "" {
-		if self.address, err = parseAddress(self.address); err != nil {
+		if self.address, err = ParseAddress(self.address); err != nil {
 			return self, fmt.Errorf("--address: %w", err)
 		}
 	}
@@ -248,6 +248,9 @@ func folderOf(scope string) string {
 	return filepath.Join(home, strings.ReplaceAll(scope, "/", "-"))
 }
 
+const singleEtcdNote = "the DCS is a single etcd member on this machine; for high availability, add two more " +
+	"machines with tanist join, or name an external DCS with --store"
+
 func (f *File) setEmbeddedEtcd(scope string, self member, members []member) {
 	f.setDefault("embedetcd.data_dir", folderOf(scope)+".etcd")
 	if f.get("embedetcd.peer_listen") == nil {
@@ -258,8 +261,7 @@ func (f *File) setEmbeddedEtcd(scope string, self member, members []member) {
 		f.setIn("embedetcd.initial_cluster", m.name, hostPort(m.address, etcdPeerPort))
 	}
 	if f.get("embedetcd.initial_cluster") == nil {
-		f.notef("the DCS is a single etcd member on this machine; for high availability, name three machines with " +
-			"--members, or an external DCS with --store")
+		f.notef("%s", singleEtcdNote)
 	}
 	if !f.has("tls.secret") {
 		f.notef("the embedded etcd has no TLS: let only the members reach its ports (docs/security.md)")

@@ -17,16 +17,25 @@ const (
 
 // Sample returns the file of the first member of a new cluster, with random passwords.
 func Sample(o Options) (*File, error) {
-	f, self, err := startFile(o, defaultScope)
+	f, _, err := sample(o)
 	if err != nil {
 		return nil, err
+	}
+	return f, f.check(config.LoadAgent)
+}
+
+// sample is Sample without the validation.
+func sample(o Options) (*File, member, error) {
+	f, self, err := startFile(o, defaultScope)
+	if err != nil {
+		return nil, self, err
 	}
 	f.setClusterDefaults()
 	f.set("bootstrap.initdb", []any{map[string]string{"encoding": "UTF8"}, "data-checksums"})
 	f.setPostgresAddresses(self, hostPort(listenHost(self.address), postgresPort))
 	dataDir, err := filepath.Abs(cmp.Or(o.DataDir, f.text("postgresql.data_dir"), folderOf(f.text("scope"))))
 	if err != nil {
-		return nil, fmt.Errorf("resolve the data directory: %w", err)
+		return nil, self, fmt.Errorf("resolve the data directory: %w", err)
 	}
 	f.set("postgresql.data_dir", dataDir)
 	// Without it an empty member would take the newest version, once a second one is installed.
@@ -46,7 +55,7 @@ func Sample(o Options) (*File, error) {
 		hbaLine("replication", f.text(roles+"replication.username"), scram),
 		"host all all all " + scram,
 	})
-	return f, f.check(config.LoadAgent)
+	return f, self, nil
 }
 
 // setClusterDefaults writes the settings of the cluster that users most often look for.

@@ -1,0 +1,93 @@
+package generate
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/config"
+)
+
+// Source is a member's configuration, read once.
+type Source struct {
+	Config *config.Config
+	file   *File
+}
+
+// ReadSource reads the configuration of a running member, with its variables.
+func ReadSource(from config.Options) (*Source, error) {
+	text, err := config.Merged(from)
+	if err != nil {
+		return nil, err
+	}
+	cfg, f, err := readSource(inline(text), from.Path)
+	return &Source{cfg, f}, err
+}
+
+func inline(text []byte) config.Options {
+	return config.Options{Environ: []string{"PATRONI_CONFIGURATION=" + string(text)}}
+}
+
+// Joining returns the file of a host that joins the etcd members peers. It uses s up.
+func (s *Source) Joining(o Further, peers []config.EtcdMember) (*File, error) {
+	o.From = s.Config.Name
+	s.Config.EmbedEtcd.InitialCluster = peers // the file's own list is never brought up to date
+	s.file.remove("embedetcd.hosts")
+	f, err := s.file.derive(s.Config, o)
+	if err != nil {
+		return nil, err
+	}
+	f.Notes = slices.DeleteFunc(f.Notes, func(note string) bool { return strings.HasSuffix(note, joinsRunningEtcd) })
+	return f, nil
+}
+
+// Founding returns the file of a cluster's first member, whose etcd bootstraps only with the
+// permission of embedetcd.PermitBootstrap.
+func Founding(o Options) (*File, error) {
+	f, self, err := sample(o)
+	if err != nil || f.get("embedetcd") == nil { // the caller refuses another DCS
+		return f, err
+	}
+	peer, _, _ := strings.Cut(f.text("embedetcd.peer_advertise"), ",")
+	if peer == "" {
+		peer, _, _ = strings.Cut(f.text("embedetcd.peer_listen"), ",")
+	}
+	f.remove("embedetcd.initial_cluster")
+	f.setIn("embedetcd.initial_cluster", self.name, peer)
+	f.set("embedetcd.initial_cluster_state", "existing")
+	f.Notes = slices.DeleteFunc(f.Notes, func(note string) bool { return note == singleEtcdNote })
+	return f, f.check(config.LoadAgent)
+}
+
+// Parse reads the result of [File.YAML].
+func Parse(text []byte) (*File, error) { return readFile(inline(text)) }
+
+// Load checks the file as its agent or witness would.
+func (f *File) Load(checks config.Checks) (*config.Config, []config.Warning, error) {
+	text, err := f.YAML()
+	if err != nil {
+		return nil, nil, err
+	}
+	load := config.LoadAgent
+	if f.text("witness") == "true" {
+		load = config.LoadWitness
+	}
+	cfg, warnings, err := load(inline(text), checks)
+	renameSource(err, "")
+	return cfg, warnings, err
+}
+
+// SetHeading sets the comment at the top of the file.
+func (f *File) SetHeading(comment string) { f.heading = comment }
+
+// SetDataDir moves the member's data, with etcd's beside PostgreSQL's. dir must be absolute.
+func (f *File) SetDataDir(dir string) {
+	dir = filepath.Clean(dir)
+	f.set("embedetcd.data_dir", dir+".etcd")
+	if f.get("postgresql") != nil {
+		f.set("postgresql.data_dir", dir)
+	}
+}
+
+// SetBinDir names the directory of PostgreSQL's binaries.
+func (f *File) SetBinDir(dir string) { f.set("postgresql.bin_dir", dir) }

@@ -1,0 +1,186 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"github.com/tanist-ha/tanist/config"
+)
+
+// lockDirectory creates dir, and keeps a second command out of it.
+func lockDirectory(dir string) (unlock func(), _ error) {
+	if err := createReadable(dir); err != nil {
+		return nil, err
+	}
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, fmt.Errorf("lock the configuration's directory: %w", err)
+	}
+	unlock = func() { _ = f.Close() }
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		unlock()
+		return nil, errors.New("another tanist init or tanist join is running on this host")
+	} else if err != nil {
+		unlock()
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
+	}
+	return unlock, nil
+}
+
+// createReadable creates dir and its parents so that the agent can enter them, whatever the umask.
+func createReadable(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	err := createReadable(filepath.Dir(dir))
+	if err == nil {
+		err = os.Mkdir(dir, 0o755)
+	}
+	if err == nil {
+		err = os.Chmod(dir, 0o755)
+	}
+	if err != nil {
+		return fmt.Errorf("create a directory: %w", err)
+	}
+	return nil
+}
+
+// checkNoData refuses directories that are in use, and what an earlier member has left beside them.
+func (h *host) checkNoData(cfg *config.Config) error {
+	const hint = "nothing was deleted; move it away, or choose another directory with --data-dir"
+	data, etcd := cfg.PostgreSQL.DataDir, cfg.EmbedEtcd.DataDir
+	for _, dir := range []string{data, etcd} {
+		if dir == "" { // a witness
+			continue
+		}
+		if volume := h.MissingVolume(dir); volume != "" {
+			return refuse("mount it, and repeat the command", "the volume %s of %s is not mounted", volume, dir)
+		}
+		entries, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("look for existing data: %w", err)
+		}
+		// An interrupted init has left its permission to bootstrap, and no data.
+		isUsed := func(e fs.DirEntry) bool {
+			if dir == etcd && h.command == "init" {
+				return e.Name() == "member"
+			}
+			return !slices.Contains([]string{"lost+found", ".snapshot", ".zfs"}, e.Name())
+		}
+		if slices.ContainsFunc(entries, isUsed) {
+			return refuse(hint, "%s is not empty", dir)
+		}
+		for _, path := range []string{dir + ".etcd-members", dir + ".members"} {
+			if _, err := os.Lstat(path); err == nil && h.command == "init" {
+				return refuse(hint, "%s lists the members of a cluster that this host has belonged to", path)
+			}
+		}
+	}
+	return nil
+}
+
+// account is the user who runs the agent. -1 stands for the user of this command.
+type account struct{ uid, gid int }
+
+// agentUser returns the user postgres if root runs the command. A witness may have no PostgreSQL
+// package that would have created that user.
+func (h *host) agentUser(ctx context.Context, cfg *config.Config) (account, error) {
+	if os.Geteuid() != 0 {
+		return account{-1, -1}, nil
+	}
+	u, err := user.Lookup("postgres")
+	if _, isUnknown := errors.AsType[user.UnknownUserError](err); isUnknown && cfg.Witness && !h.NoStart {
+		_, err = runProgram(ctx, "useradd", "--system", "--user-group", "--home-dir", "/var/lib/postgresql", "postgres")
+		if err == nil {
+			h.printf("created the user postgres")
+			u, err = user.Lookup("postgres")
+		}
+	}
+	if err != nil {
+		return account{}, fmt.Errorf("find the user who runs the agent: %w", err)
+	}
+	uid, errUID := strconv.Atoi(u.Uid)
+	gid, errGID := strconv.Atoi(u.Gid)
+	return account{uid, gid}, errors.Join(errUID, errGID)
+}
+
+// createDirectories gives the agent its empty data directories, and their parents if they are new.
+func (a account) createDirectories(cfg *config.Config) error {
+	for _, dir := range []string{cfg.PostgreSQL.DataDir, cfg.EmbedEtcd.DataDir} {
+		if dir == "" {
+			continue
+		}
+		parent := filepath.Dir(filepath.Clean(dir))
+		_, err := os.Stat(parent)
+		if errors.Is(err, fs.ErrNotExist) {
+			if err = createReadable(parent); err == nil {
+				err = os.Lchown(parent, a.uid, a.gid)
+			}
+		}
+		if err == nil {
+			err = os.MkdirAll(dir, 0o700)
+		}
+		if err == nil {
+			err = errors.Join(os.Lchown(dir, a.uid, a.gid), syncPaths(dir, parent))
+		}
+		if err != nil {
+			return fmt.Errorf("prepare %s: %w", dir, err)
+		}
+	}
+	return nil
+}
+
+// giveFiles makes a the owner of the files in dir. It follows no link, as a may have planted one.
+func (a account) giveFiles(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if path := filepath.Join(dir, e.Name()); e.Type().IsRegular() {
+			err = errors.Join(err, os.Lchown(path, a.uid, a.gid), syncPaths(path))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("prepare %s: %w", dir, err)
+	}
+	return syncPaths(dir, filepath.Dir(dir)) // the configuration must not outlive what it relies on
+}
+
+// writeFile creates a private file, which a crash leaves complete or absent. The caller has locked
+// the directory.
+func (a account) writeFile(path string, text []byte) error {
+	draft := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".new")
+	_ = os.Remove(draft) // from an interrupted run; if it stays, the next step fails
+	f, err := os.OpenFile(draft, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	_, err = f.Write(text)
+	if err = errors.Join(err, f.Chown(a.uid, a.gid), f.Sync(), f.Close()); err == nil {
+		err = os.Rename(draft, path)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(draft))
+	}
+	return syncPaths(filepath.Dir(path))
+}
+
+// syncPaths makes files and directories durable.
+func syncPaths(paths ...string) error {
+	for _, path := range paths {
+		f, err := os.Open(path)
+		if err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+		if err != nil {
+			return fmt.Errorf("flush to disk: %w", err)
+		}
+	}
+	return nil
+}

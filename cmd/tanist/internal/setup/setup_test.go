@@ -1,0 +1,120 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/postgres/pgtest"
+)
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantError(t *testing.T, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}
+
+// newOptions are for a host in a temporary directory. Its address is one that no other test uses.
+func newOptions(t *testing.T) Options {
+	pgtest.BinDir(t)
+	dir := t.TempDir()
+	return Options{
+		File: dir + "/etc/patroni.yml", DataDir: dir + "/data", Name: "node1", Address: "127.77.0.1", NoStart: true,
+		MissingVolume: func(string) string { return "" }, Out: t.Output(),
+	}
+}
+
+func runInit(t *testing.T, o Options, scope string) error {
+	return Init(t.Context(), o, scope, []string{
+		"PATRONI_POSTGRESQL_LISTEN=127.77.0.1:15432", "PATRONI_POSTGRESQL_BIN_DIR=" + pgtest.BinDir(t),
+	})
+}
+
+func TestInitPermitsOneBootstrap(t *testing.T) {
+	o := newOptions(t)
+	wantError(t, runInit(t, o, "batman"), "")
+	wantError(t, os.Remove(o.File), "") // as if it was interrupted just before the file
+	wantError(t, runInit(t, o, "batman"), "")
+	first, err := os.ReadFile(o.File)
+	if entries, _ := os.ReadDir(o.DataDir + ".etcd"); err != nil || len(entries) != 1 {
+		t.Fatalf("%v; etcd's directory has %v", err, entries)
+	}
+
+	wantError(t, os.RemoveAll(o.DataDir+".etcd"), "") // the disk is lost
+	wantError(t, runInit(t, o, "batman"), "")
+	if _, err := os.Stat(o.DataDir + ".etcd"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the repetition permits a second cluster: %v", err)
+	}
+	wantError(t, runInit(t, o, "robin"), "does not match --scope robin")
+	wantError(t, Join(t.Context(), o, JoinOptions{Member: "127.77.0.2"}), "was not written by tanist join")
+	if now, err := os.ReadFile(o.File); err != nil || string(now) != string(first) {
+		t.Errorf("the file has changed: %v\n%s", err, now)
+	}
+}
+
+func TestInitLeavesExistingFilesAlone(t *testing.T) {
+	for path, want := range map[string]string{
+		"data/PG_VERSION":        "data is not empty",
+		"data.etcd/member/wal/0": "data.etcd is not empty",
+		"data.etcd-members":      "lists the members",
+		"etc/patroni.yml":        "was not written by tanist init",
+	} {
+		o := newOptions(t)
+		path = filepath.Join(filepath.Dir(o.DataDir), path)
+		write(t, path, "kept")
+		wantError(t, runInit(t, o, ""), want)
+		if text, err := os.ReadFile(path); string(text) != "kept" {
+			t.Errorf("%s: %q, %v", path, text, err)
+		}
+	}
+	o := newOptions(t)
+	o.MissingVolume = func(string) string { return "/srv" }
+	wantError(t, runInit(t, o, ""), "is not mounted")
+}
+
+func TestDistributionServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		file, port, start, state string
+		isStopped                bool
+		err                      string
+	}{
+		"as installed":          {"base/5/1259", "5432", "auto", "active", true, ""},
+		"down until a boot":     {"base/5/1259", "5432", "auto", "inactive", true, ""},
+		"a table":               {"base/5/16390", "5432", "auto", "active", false, "has databases or tables"},
+		"a database":            {"base/16384/1259", "5432", "auto", "inactive", false, "has databases or tables"},
+		"a table, another port": {"base/5/16390", "5433", "auto", "active", false, ""},
+		"a table, retired":      {"base/5/16390", "5432", "manual", "inactive", false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := distributionServer{"postgresql@17-main", dir + "/data", dir + "/postgresql.conf", dir + "/start.conf"}
+			write(t, s.dataDir+"/"+c.file, "")
+			write(t, s.configFile, "#port = 1\nport = "+c.port+"\t# comment\n")
+			write(t, s.startFile, "#   manual: by hand\n\n"+c.start+"\n")
+			var isStopped bool
+			h := host{Options: Options{Out: t.Output()}}
+			h.service = func(_ context.Context, args ...string) (string, error) {
+				isStopped = isStopped || slices.Equal(args, []string{"disable", "--now", s.unit})
+				return c.state, nil
+			}
+			wantError(t, h.retireDistributionServers(t.Context(), []distributionServer{s}, 5432), c.err)
+			starts := s.startsAtBoot(t.Context(), h.service)
+			if isStopped != c.isStopped || starts != (c.start == "auto" && !c.isStopped) {
+				t.Errorf("stopped: %t, starts at boot: %t", isStopped, starts)
+			}
+		})
+	}
+}
