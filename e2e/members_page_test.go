@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,10 +19,13 @@ import (
 )
 
 // memberGuides are the pages whose commands create a cluster and change its members.
-var memberGuides = []string{"first-cluster.md", "existing-server.md", "members.md"}
+var memberGuides = []string{"first-cluster.md", "existing-server.md", "members.md", "reference/members.md"}
 
-// newClusterHeading is above the commands that create an empty cluster.
-const newClusterHeading = "Generate the files and start the agents"
+// The headings above the commands that create an empty cluster.
+const (
+	initHeading      = "Create the cluster and add two hosts"
+	generatorHeading = "Generate the files"
+)
 
 // membersPage runs the commands of memberGuides on hosts of the harness. These have no systemd,
 // sudo or ssh: the harness starts and stops what systemctl would, runs everything as the cluster's
@@ -33,6 +37,8 @@ type membersPage struct {
 	env      []string // for the commands, not for the agents
 	replace  []string // pairs of the page's text and ours
 	stopUnit func()   // stops the server that PostgreSQL's unit runs on node1
+
+	isExternal bool // the DCS is not the embedded etcd, so that members cannot join with a token
 }
 
 func newMembersPage(t *testing.T, store testcluster.Kind, hosts int) *membersPage {
@@ -122,6 +128,11 @@ func (p *membersPage) playLine(n *testcluster.Node, line string) {
 	case line == "sudo systemctl enable --now tanist":
 		p.shell(n, "tanist --validate-config -i /etc/patroni/patroni.yml")
 		p.must(n.Start())
+	case strings.HasPrefix(line, "sudo tanist init "):
+		p.setUpMember(n, line+" --address "+n.Host)
+	case strings.HasPrefix(line, "sudo tanist join "):
+		token := p.shell(p.Nodes[0], "tanistctl token create 2>/dev/null")
+		p.setUpMember(n, "echo "+token+" | "+line)
 	case line == "sudo systemctl disable --now tanist":
 		p.mustDo(n.Stop)
 	case line == "sudo systemctl disable --now postgresql":
@@ -134,6 +145,18 @@ func (p *membersPage) playLine(n *testcluster.Node, line string) {
 	default:
 		p.shell(n, line)
 	}
+}
+
+// setUpMember runs tanist init or tanist join, and starts and waits as they would under systemd.
+func (p *membersPage) setUpMember(n *testcluster.Node, line string) {
+	p.t.Helper()
+	p.shell(n, line+" --name "+n.Name+" --no-start --config /etc/patroni/patroni.yml")
+	p.must(n.Start())
+	works := regexp.MustCompile(n.Name + ` .*(Leader +\| running|streaming)`)
+	eventually(p.t, n.Name+" is the primary or streams", func() (bool, string) {
+		out, _ := p.try(n, "tanistctl list")
+		return works.MatchString(out), out
+	})
 }
 
 // awaitHealthy first takes the login from each host's file, as a closed cluster shows its members

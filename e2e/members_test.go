@@ -54,20 +54,25 @@ func (p *membersPage) convertServer(configDir, system string) {
 		`-c "create table kept as select 1 as n" -c "create unlogged table unlogged as select 1" `+
 		`-c "select pg_create_physical_replication_slot('archiver', true)"`)
 	p.shell(first, "psql -c 'select pg_reload_conf()'")
-	p.play("Generate the files")
+	p.play("Generate the file")
 	p.play(system)
 	pidFile := p.hostPath(first, "data/postmaster.pid")
 	before, err := os.ReadFile(pidFile)
 	p.must(err)
-	start := p.blocks("Start the agents")
-	p.playBlocks(start[:2]...)
+	start := p.blocks("Start the agent")
+	p.playBlocks(start[0])
 	if leader := p.awaitNewLeader(nil); leader != first {
 		p.t.Fatalf("%s leads", leader.Name)
 	}
 	if after, err := os.ReadFile(pidFile); err != nil || string(after) != string(before) {
 		p.t.Errorf("the agent has not taken over the running server: %q became %q, %v", before, after, err)
 	}
-	p.playBlocks(start[2:]...)
+	p.playBlocks(start[1])
+	standbys := p.blocks("Add the standbys")
+	if system == "Debian and Ubuntu" {
+		p.playBlocks(standbys[0])
+	}
+	p.playBlocks(standbys[1])
 	if leader := p.awaitHealthy(); leader != first {
 		p.t.Fatalf("%s leads after the restart", leader.Name)
 	}
@@ -127,7 +132,7 @@ func TestMembersPageDerivedMemberWaits(t *testing.T) {
 	p := newMembersPage(t, testcluster.EtcdStore, 3)
 	p.useExternalStore()
 	p.env = append(p.env, "PATRONI_POSTGRESQL_DATA_DIR="+p.home+"/data", "PATRONI_POSTGRESQL_BIN_DIR="+p.PGBin)
-	p.playBlocks(p.blocks(newClusterHeading)[0])
+	p.playBlocks(p.blocks(generatorHeading)[0])
 	first, derived := p.Nodes[0], p.Nodes[1]
 	p.must(derived.Start())
 	p.mustDo(func(ctx context.Context) error { return derived.WaitLog(ctx, "rule=empty.waiting") })
@@ -140,15 +145,21 @@ func TestMembersPageDerivedMemberWaits(t *testing.T) {
 
 // useExternalStore changes the page's commands as its text says.
 func (p *membersPage) useExternalStore() {
+	p.isExternal = true
 	members := regexp.MustCompile(`--members \S+`)
 	p.text = members.ReplaceAllString(p.text, "--address 10.0.0.1 --store etcd3://"+p.Store.Addresses()[0])
 	p.text = regexp.MustCompile(`--name node([23])`).ReplaceAllString(p.text, "$0 --address 10.0.0.$1")
 }
 
-// createCluster plays newClusterHeading, and returns the leader. It has a table with one row.
+// createCluster follows the manual, and returns the leader. It has a table with one row.
 func (p *membersPage) createCluster() *testcluster.Node {
 	p.env = append(p.env, "PATRONI_POSTGRESQL_DATA_DIR="+p.home+"/data", "PATRONI_POSTGRESQL_BIN_DIR="+p.PGBin)
-	p.play(newClusterHeading)
+	if p.isExternal {
+		p.play(generatorHeading)
+	} else {
+		p.play(initHeading)
+		p.awaitEtcdMembers(3)
+	}
 	cfg, _, err := config.Load(config.Options{Path: p.Nodes[0].ConfigFile})
 	p.must(err)
 	p.Password = string(cfg.PostgreSQL.Authentication.Superuser.Password)
@@ -161,7 +172,13 @@ func (p *membersPage) createCluster() *testcluster.Node {
 }
 
 func (p *membersPage) addMember(leader *testcluster.Node) {
-	p.play("Add a member")
+	if p.isExternal {
+		p.shell(leader, "tanist --generate-config --from /etc/patroni/patroni.yml --name node4 --address 10.0.0.4 "+
+			p.Nodes[3].ConfigFile)
+		p.must(p.Nodes[3].Start())
+	} else {
+		p.play("Add a member")
+	}
 	if now := p.awaitHealthy(); now != leader {
 		p.t.Fatalf("%s leads instead of %s", now.Name, leader.Name)
 	}

@@ -143,19 +143,15 @@ func TestReadmeClusterIsClosed(t *testing.T) {
 	p.env = append(p.env, "PATRONI_POSTGRESQL_DATA_DIR="+p.home+"/data")
 	first, stranger := p.Nodes[0], p.Nodes[3]
 	blocks := p.blocks("Three nodes")
-	blocks[1][0] = "# on node1, node2, node3"
 	p.playBlocks(blocks[:2]...)
-	awaitStreaming := func() {
-		eventually(t, "two standbys stream", func() (bool, string) {
-			out, _ := p.try(first, "tanistctl list")
-			return strings.Count(out, "streaming") == 2, out
-		})
-	}
-	awaitStreaming()
+	p.awaitEtcdMembers(3)
 	for _, line := range blocks[2][1:] {
 		p.shell(first, line)
 	}
-	awaitStreaming()
+	eventually(t, "two standbys stream", func() (bool, string) {
+		out, _ := p.try(first, "tanistctl list")
+		return strings.Count(out, "streaming") == 2, out
+	})
 	if out, _ := p.try(first, "tanistctl doctor"); strings.Contains(out, "-open") || strings.Contains(out, "-fails") {
 		t.Errorf("doctor:\n%s", out)
 	}

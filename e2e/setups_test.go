@@ -107,7 +107,7 @@ func (c *cluster) loseAndRejoinLeader(old *testcluster.Node, lose func()) (leade
 // through the loss and return of its leader.
 func TestSetupOfTheFirstCluster(t *testing.T) {
 	t.Parallel()
-	guide, err := os.ReadFile("../docs/first-cluster.md")
+	guide, err := os.ReadFile("../docs/reference/members.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func TestUpgradeCloseAndChangeMembers(t *testing.T) {
 	t.Logf("%d commits, with at most %v between two", len(writer.Acks), writer.longestGap())
 }
 
-// createReleasedCluster plays newClusterHeading with the programs in dir. Later commands are of
+// createReleasedCluster plays generatorHeading with the programs in dir. Later commands are of
 // the present release.
 func (p *membersPage) createReleasedCluster(dir string) *testcluster.Node {
 	release, err := p.Programs.Replace(dir)
@@ -89,7 +89,7 @@ func (p *membersPage) createReleasedCluster(dir string) *testcluster.Node {
 	p.env = append(p.env, "PATRONI_POSTGRESQL_DATA_DIR="+p.home+"/data", "PATRONI_POSTGRESQL_BIN_DIR="+p.PGBin)
 	present := p.env
 	p.env = append(slices.Clone(present), "PATH="+release.Dir+":"+p.PGBin+":/usr/bin:/bin")
-	p.play(newClusterHeading)
+	p.play(generatorHeading)
 	p.env = present
 	cfg, _, err := config.Load(config.Options{Path: p.Nodes[0].ConfigFile})
 	p.must(err)

@@ -15,7 +15,7 @@ const (
 )
 
 // TestClosed follows the README on three machines. A fourth has the package, but not the file. The
-// control does the same with --no-tls, and shows that the attempts and the capture work.
+// control generates its files with --no-tls, and shows that the attempts and the capture work.
 func TestClosed(t *testing.T) {
 	distDir(t)
 	for name, flag := range map[string]string{"README": "", "control": " --no-tls"} {
@@ -37,9 +37,13 @@ type watchedCluster struct {
 }
 
 func (c watchedCluster) start(flag string) {
-	followReadme(c.t, c.hosts, func(command string) string {
-		return strings.Replace(command, " --scope", flag+" --scope", 1)
-	})
+	if flag == "" {
+		followReadme(c.t, c.hosts)
+	} else {
+		followGenerator(c.t, c.hosts, func(command string) string {
+			return strings.Replace(command, " --scope", flag+" --scope", 1)
+		})
+	}
 	leader := awaitCluster(c.t, c.hosts...)
 	leader.run("tanistctl edit-config --force -p archive_command='echo " + markedSetting + "'")
 	leader.sql("create table marked (mark text)")
@@ -154,6 +158,7 @@ func attemptsOn(address string) []attempt {
 		}
 		add("PATCH", "8008/config", `'{"ttl": 99}'`, false)
 		add("POST", "8008/reload", "{}", false)
+		add("POST", "8008/join", "{}", false)
 	}
 	return all
 }

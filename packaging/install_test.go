@@ -19,7 +19,7 @@ func TestInstall(t *testing.T) {
 	dir := distDir(t)
 	t.Run("embedded etcd", func(t *testing.T) {
 		hosts := bootMachines(t, "node1", "node2", "node3")
-		followReadme(t, hosts, func(command string) string { return command })
+		followReadme(t, hosts)
 		operate(t, dir, hosts)
 	})
 	t.Run("external etcd", func(t *testing.T) {
@@ -28,7 +28,7 @@ func TestInstall(t *testing.T) {
 		url := "http://" + store.address + ":2379"
 		store.write("/etc/default/etcd", "ETCD_LISTEN_CLIENT_URLS="+url+"\nETCD_ADVERTISE_CLIENT_URLS="+url+"\n")
 		store.run("systemctl start etcd")
-		followReadme(t, hosts, func(command string) string {
+		followGenerator(t, hosts, func(command string) string {
 			command = regexp.MustCompile(`--members \S+`).ReplaceAllString(command, "--store etcd3://"+store.address)
 			return regexp.MustCompile(`--name node(\d)`).ReplaceAllString(command, "$0 --address 10.0.0.$1")
 		})
@@ -192,8 +192,8 @@ func commandsOf(t *testing.T, page, heading string) []string {
 
 var overSSH = regexp.MustCompile(`^(.*)\| +ssh node(\d) (.*)$`)
 
-// followReadme installs the package and runs each command of "Three nodes" where its comment says.
-func followReadme(t *testing.T, hosts []*host, adapt func(string) string) {
+// installAsReadmeSays installs the package of the earlier version.
+func installAsReadmeSays(t *testing.T, hosts []*host) {
 	for _, h := range hosts {
 		h.download(earlierDir(t), nativeDeb)
 		h.confirm(commandsOf(t, "README.md", "Install")[0])
@@ -204,16 +204,36 @@ func followReadme(t *testing.T, hosts []*host, adapt func(string) string) {
 		h.run("systemd-analyze verify --man=no tanist.service tanist-pgbouncer.service")
 	}
 	hosts[2].run("dpkg --verify patroni && test -e /etc/patroni/dcs.yml")
+}
+
+var (
+	printedToken = regexp.MustCompile(`tanist1_\w+`)
+	nodeNumber   = regexp.MustCompile(`node(\d)`)
+)
+
+// followReadme installs the package and runs the commands of "Three nodes".
+func followReadme(t *testing.T, hosts []*host) {
+	installAsReadmeSays(t, hosts)
+	follow(t, hosts, commandsOf(t, "README.md", "Three nodes"), func(command string) string { return command })
+}
+
+// followGenerator is followReadme for a cluster whose files are generated in advance.
+func followGenerator(t *testing.T, hosts []*host, adapt func(string) string) {
+	installAsReadmeSays(t, hosts)
+	follow(t, hosts, commandsOf(t, "docs/reference/members.md", "Generate the files"), adapt)
+}
+
+// follow runs each command on the hosts that the comment above it names.
+func follow(t *testing.T, hosts []*host, commands []string, adapt func(string) string) {
 	var where []*host
-	for _, command := range commandsOf(t, "README.md", "Three nodes") {
+	var tokens []string
+	for _, command := range commands {
 		switch {
-		case command == "# on node1":
-			where = hosts[:1]
-		case command == "# on all three":
-			where = hosts
-		case strings.HasPrefix(command, "# on any"):
-			where = hosts[2:]
-			awaitCluster(t, hosts...)
+		case strings.HasPrefix(command, "# on node"):
+			where = nil
+			for _, m := range nodeNumber.FindAllStringSubmatch(command, -1) {
+				where = append(where, hosts[m[1][0]-'1'])
+			}
 		case strings.HasPrefix(command, "#"):
 			t.Fatalf("the test does not know where %q is", command)
 		case overSSH.MatchString(command): // the machines have no keys for each other
@@ -225,7 +245,13 @@ func followReadme(t *testing.T, hosts []*host, adapt func(string) string) {
 			mustRun(t, remote)
 		default:
 			for _, h := range where {
-				t.Logf("%s: %s\n%s", h.name, command, h.run(adapt(command)))
+				cmd := h.command(adapt(command))
+				if strings.Contains(command, "tanist join") {
+					cmd.Stdin, tokens = strings.NewReader(tokens[0]+"\n"), tokens[1:]
+				}
+				said := mustRun(t, cmd)
+				tokens = append(tokens, printedToken.FindAllString(said, -1)...)
+				t.Logf("%s: %s\n%s", h.name, command, said)
 			}
 		}
 	}
@@ -387,7 +413,6 @@ func TestArchiveBesideThePackage(t *testing.T) {
 
 // startAlone starts a cluster of one.
 func (h *host) startAlone() {
-	h.run(`tanist --generate-sample-config /etc/patroni/patroni.yml --scope batman --members node1=10.0.0.1
-		systemctl disable --now postgresql; systemctl stop 'postgresql@*'; systemctl enable --now tanist`)
+	h.run("tanist init --scope batman")
 	awaitCluster(h.t, h)
 }

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
 # A member's file, to be copied to /etc/patroni/patroni.yml (mode 0600, owner postgres).
-# `tanist --generate-sample-config` writes one with your addresses and random passwords instead.
+# `tanist init` writes one with your addresses and random passwords instead.
 # /usr/share/doc/tanist/docs/reference/keys.md has every key. Check the result: tanist --validate-config FILE
 
 scope: batman # the cluster
