@@ -80,21 +80,16 @@ postgresql:
 `
 )
 
-// configure writes the files of all hosts.
-func (s *site) configure(ctx context.Context) (err error) {
-	for _, n := range s.Nodes {
-		if n.ConfigFile, err = n.MakeDir("etc", 0o755); err != nil {
-			return err
-		}
-		write := s.generate
-		if s.job.Patroni {
-			write = s.configurePatroni
-		}
-		if err := errors.Join(write(ctx, n), s.addSettings(n)); err != nil {
-			return err
-		}
+// configure writes the files of a host. With tanist, the hosts before it must be running.
+func (s *site) configure(ctx context.Context, n *testcluster.Node) (err error) {
+	if n.ConfigFile, err = n.MakeDir("etc", 0o755); err != nil {
+		return err
 	}
-	return nil
+	write := s.initOrJoin
+	if s.job.Patroni {
+		write = s.configurePatroni
+	}
+	return errors.Join(write(ctx, n), s.addSettings(n))
 }
 
 // address is how the other members reach n.
@@ -116,18 +111,20 @@ func (s *site) members(format string) string {
 
 func etcdDir(n *testcluster.Node) string { return n.DataDir + ".etcd" }
 
-// generate runs the README's commands.
-func (s *site) generate(ctx context.Context, n *testcluster.Node) error {
+// initOrJoin runs the README's commands. The hosts have no systemd, so these start nothing.
+func (s *site) initOrJoin(ctx context.Context, n *testcluster.Node) error {
 	n.Scheme = "https"
-	file, first := filepath.Join(n.Dir, generatedFile), s.Nodes[0]
-	args := []string{"--generate-config", file, "--from", filepath.Join(first.Dir, generatedFile)}
-	if n == first {
-		args = []string{"--generate-sample-config", file, "--scope", s.Scope, "--members", s.members("%s=%s")}
+	first := s.Nodes[0]
+	args := []string{s.Programs.Tanist(), "init", "--scope", s.Scope}
+	if n != first {
+		const script = `"$1" -c "$2" token create | "$3" join "${@:4}"`
+		args = []string{
+			"bash", "-o", "pipefail", "-c", script, "bash",
+			s.Programs.Tanistctl(), first.ConfigFile, s.Programs.Tanist(), s.address(first),
+		}
 	}
-	if _, err := run(ctx, n, append([]string{s.Programs.Tanist(), "--name", n.Name}, args...)...); err != nil {
-		return err
-	}
-	_, err := n.WriteFile("etc/10-etcd.yml", fmt.Sprintf("embedetcd: {data_dir: %q}\n", etcdDir(n)))
+	_, err := run(ctx, n, append(args, "--name", n.Name, "--address", s.address(n), "--data-dir", n.DataDir,
+		"--no-start", "--config", filepath.Join(n.Dir, generatedFile))...)
 	return err
 }
 

@@ -74,8 +74,7 @@ func (s *site) setUp(ctx context.Context) error {
 		run  func(context.Context) error
 	}{
 		{"build the hosts", s.buildHosts},
-		{"write the configuration", s.configure},
-		{"boot", s.boot},
+		{"create the cluster", s.createCluster},
 		{"create the archive", s.createStanza},
 		{"start the clients", func(limited context.Context) error { return s.startClients(limited, ctx) }},
 		{"wait for a healthy cluster", s.awaitRest},
@@ -113,10 +112,21 @@ func (s *site) buildHosts(context.Context) (err error) {
 	return err
 }
 
-func (s *site) boot(ctx context.Context) (err error) {
+func (s *site) createCluster(ctx context.Context) (err error) {
 	for _, n := range s.Nodes {
+		if err := s.configure(ctx, n); err != nil {
+			return err
+		}
 		if err := n.Machine.Boot(); err != nil {
 			return err
+		}
+		if n == s.Nodes[0] && !s.job.Patroni { // tanist init waits for that before it prints tokens
+			if err := testcluster.Await(ctx, "the first member", func(ctx context.Context) error {
+				_, err := s.SQL(ctx, n, "select 1")
+				return err
+			}); err != nil {
+				return err
+			}
 		}
 	}
 	return testcluster.AwaitEvery(ctx, 500*time.Millisecond, "a primary and standbys", func(context.Context) error {
