@@ -94,7 +94,7 @@ func cutPowerAt(t *testing.T, cmd *exec.Cmd, text string, victim *host) {
 // TestJoinPowerCuts interrupts the second host's join after each of its steps, on either host.
 // Repeating the command must finish it. A cut here stops all processes, but loses no written data.
 func TestJoinPowerCuts(t *testing.T) {
-	steps := []string{"stopped and disabled", "wrote ", "started ", "bootstrap from"}
+	steps := []string{"stopped and disabled", "wrote ", "started ", "clone in progress"}
 	all := newMachines(t, "node1", "node2")
 	first, h := all[0], all[1]
 	first.provision()

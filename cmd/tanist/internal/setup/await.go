@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/config"
@@ -146,7 +145,7 @@ func (w *watcher) server(ctx context.Context) (observation, error) {
 	return observation{
 		isDone: st.State == dcs.StateRunning && st.TanistTask == "" && hasRole,
 		isBusy: st.TanistTask != "",
-		text:   strings.TrimSuffix(st.TanistReason+": "+st.TanistProgress, ": "),
+		text:   st.TanistReason, // it includes the progress of a task
 	}, nil
 }
 
