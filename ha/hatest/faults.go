@@ -65,6 +65,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.switchingFault(n)
 	case routed:
 		return w.routedFault(n)
+	case hungDisks:
+		return w.hungDiskFault(n)
 	case Branches:
 		return w.branchFault()
 	case Late, Touches:

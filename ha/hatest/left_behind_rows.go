@@ -48,7 +48,8 @@ func (w *World) isReleasedWALOutOfReach() bool {
 
 // mayLead reports whether n is a running standby that would take part in an election.
 func (n *node) mayLead() bool {
-	if _, standby := n.server.StandbySince(); !standby || n.agent == nil || n.noFailover || n.server.Faults.DiskFull {
+	if _, standby := n.server.StandbySince(); !standby || n.agent == nil || n.noFailover ||
+		n.server.Faults.DiskFull || n.server.Faults.HungDisk {
 		return false
 	}
 	v := n.agent.machine.View()

@@ -65,6 +65,7 @@ type node struct {
 	taggedUntil    time.Time     // when its settings last changed while it was tagged nofailover
 	checkedPID     int           // the last postmaster whose rows were checked
 	refusesAgent   bool          // its server refuses the logins of its agent
+	diskHangsUntil time.Time     // the end of the last hang of its disk
 	slowWorkEndsAt time.Time     // see slowWorkUntil
 	snapshot       *pgmodel.Copy // of its disk; nil if none
 	addressHeir    *node         // who answers at its address while it is down; nil if nobody

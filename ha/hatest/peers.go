@@ -109,8 +109,10 @@ func (n *node) statusReply() (p ha.PeerAnswer) {
 	p.Leads = (v.Lease.State == ha.LeaseHeld || v.Lease.State == ha.LeasePromised) && v.Lease.Auth.Holds(n.agent.now())
 	p.Unswept = !n.isPatroni && v.Local.Unswept
 	p.FailsafeActive = p.Leads && v.Lease.Auth.ByFailsafe || n.agent.now().Before(v.Failsafe.Promise.Until)
-	if n.server.Faults.DiskFull {
-		p.Unfit = "its disk is full"
+	for _, a := range o.Ails {
+		if a.Kind.Disk() {
+			p.Unfit = a.Cause
+		}
 	}
 	if o.Control != nil {
 		p.SystemID = o.Control.SystemID

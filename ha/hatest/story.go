@@ -101,6 +101,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	fail starts|stops|promotes|pre_promotes|rewinds|configures|guards NODE COUNT
 //	stuck NODE            its server has a backend that ignores a fast shutdown
 //	fill NODE             its disk is full
+//	hang-disk NODE TIME   its disk hangs
 //	hang-archive NODE     its restore_command hangs
 //	lock-out NODE         its server refuses the agent's logins
 //	overflow NODE on|off  a standby that starts there admits nobody, until it streams after off
@@ -158,6 +159,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"overflow":    nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Overflow = w.next() == "on" }),
 	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
+	"hang-disk":   nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.hangDisk(n, w.duration()) }),
 	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
 		n.server.Faults.HungArchive = true
 	}),

@@ -48,6 +48,9 @@ type Faults struct {
 	// DiskFull makes starts, clones and rewinds fail. A promotion ends the server before it has
 	// removed standby.signal. A primary that runs still has room in its present WAL file.
 	DiskFull bool
+	// HungDisk holds up a start, a promotion and every checkpoint. Commits go on, as if pg_wal were
+	// on another disk. [Server.HangDisk] sets it.
+	HungDisk bool
 	// RefusesSessions makes each new session fail, also for replication. Those that exist work.
 	RefusesSessions bool
 	// Namesake is the name of a member of the server's own cluster, for which it keeps a slot. A
@@ -111,7 +114,7 @@ func (s *Server) StopByHand() {
 // Crash ends the postmaster as SIGKILL does; its backends may live on, and continue answering their
 // clients.
 func (s *Server) Crash(orphans bool) {
-	s.Kill()
+	s.exit()
 	s.hasOrphans = orphans
 }
 
@@ -123,7 +126,7 @@ func (s *Server) PowerOff() {
 		}
 	}
 	s.hasOrphans = false
-	s.Kill()
+	s.exit()
 	s.links.poweredOff = true
 	s.boots++
 }

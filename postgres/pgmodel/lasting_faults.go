@@ -28,7 +28,7 @@ func (j *Job) afterCheckpoint(f func()) { j.awaitCheckpoint(0, f) }
 
 func (j *Job) awaitCheckpoint(hung time.Duration, f func()) {
 	switch limit := j.task.CheckpointStall; {
-	case !j.s.Faults.HungCheckpoint || !j.s.acceptsConnections():
+	case !j.s.Faults.HungCheckpoint && !j.s.Faults.HungDisk || !j.s.acceptsConnections():
 		f()
 	case j.task.Kind == postgres.TaskCheckpoint && limit > 0 && hung >= limit:
 		j.fail(errors.New("the checkpoint has stalled"))
@@ -47,6 +47,7 @@ func (j *Job) failsOnFullDisk() bool {
 
 // observeDisk adds the health of the disk to an observation.
 func (s *Server) observeDisk(o *postgres.Observation) {
+	s.observeHungDisk(o)
 	if s.Faults.DiskFull {
 		o.Ails = append(o.Ails, postgres.Ailment{Kind: postgres.DiskFull, Cause: errDiskFull.Error()})
 	}

@@ -76,6 +76,13 @@ func (s *Server) finishStart(asPrimary bool) {
 
 // Kill ends the postmaster without a shutdown checkpoint.
 func (s *Server) Kill() {
+	if s.pid != 0 && !s.defersKill() {
+		s.exit()
+	}
+}
+
+// exit is the end of the postmaster, if one runs.
+func (s *Server) exit() {
 	if s.pid == 0 {
 		return
 	}

@@ -83,6 +83,7 @@ type Server struct {
 	startedAt         time.Time
 	recovery          recovery
 	links             deadLinks
+	disk              hungDisk
 	unconfirmed       postgres.LSN // the end of the last commit that waits for a standby; 0 if none
 
 	unarchived       time.Duration // time needed to archive the remaining WAL; 0 if none remains

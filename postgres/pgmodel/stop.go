@@ -22,6 +22,11 @@ func (j *Job) stop() {
 		j.after(time.Millisecond, 10*time.Millisecond, func() { j.done(postgres.Outcome{Crash: s.readCrash()}) })
 		return
 	}
+	if s.isBeingKilled() {
+		j.onPostmasterExit(func() { j.done(postgres.Outcome{}) })
+		j.after(unkillableTimeout, unkillableTimeout, func() { j.fail(errUnkillable) })
+		return
+	}
 	if once := 1; j.task.Leftovers && j.injectFailure(&once, 10*time.Millisecond, "a server was started meanwhile") {
 		return
 	}
@@ -123,7 +128,11 @@ func (s *Server) lastCheckpoint(done func()) {
 	takes := s.host.Between(20*time.Millisecond, 400*time.Millisecond) + s.Faults.Slow + s.Faults.LastCheckpoint
 	s.host.Later(takes, s.afterHungClient(func() {
 		if s.pid == pid {
-			done()
+			s.whenOver(&s.Faults.HungDisk, func() {
+				if !s.isBeingKilled() {
+					done()
+				}
+			})
 		}
 	}))
 }

@@ -106,6 +106,9 @@ func (j *Job) finish(o postgres.Outcome, err error) {
 		return
 	}
 	j.isDone = true
+	if err == nil && j.task.Kind == postgres.TaskStop && j.s.isBeingKilled() {
+		err = errUnkillable
+	}
 	if err != nil {
 		o = postgres.Outcome{}
 	}
@@ -218,21 +221,27 @@ func (j *Job) start() {
 		j.fail(errors.New("cancelled"))
 	}
 	j.onPostmasterExit(func() { j.fail(errors.New("the postmaster ended")) })
-	s.host.Later(s.host.Between(30*time.Millisecond, 800*time.Millisecond)+s.Faults.Slow, func() {
-		// The postmaster continues by itself, whatever happens to the caller.
-		switch {
-		case s.pid != pid || s.stopping:
-			j.fail(errors.New("the postmaster ended"))
-		case err != nil:
-			s.Kill()
-			j.fail(err)
-		case j.task.AsPrimary:
-			s.finishStart(true)
-			j.done(postgres.Outcome{})
-		default:
-			j.recoverAsStandby(pid)
-		}
-	})
+	takes := s.host.Between(30*time.Millisecond, 800*time.Millisecond) + s.Faults.Slow
+	s.host.Later(takes, func() { j.completeStart(pid, err) })
+}
+
+// completeStart is the postmaster going on by itself, whatever has happened to the caller. err says
+// why its WAL cannot be replayed.
+func (j *Job) completeStart(pid int, err error) {
+	switch s := j.s; {
+	case s.pid != pid || s.stopping:
+		j.fail(errors.New("the postmaster ended"))
+	case s.Faults.HungDisk:
+		s.whenOver(&s.Faults.HungDisk, func() { j.completeStart(pid, err) })
+	case err != nil:
+		s.Kill()
+		j.fail(err)
+	case j.task.AsPrimary:
+		s.finishStart(true)
+		j.done(postgres.Outcome{})
+	default:
+		j.recoverAsStandby(pid)
+	}
 }
 
 // recoverAsStandby ends the start of a standby when the archive has answered and the data are
@@ -294,6 +303,9 @@ func (j *Job) completePromotion(pid int) {
 		return
 	case s.waitsForArchive():
 		j.awaitArchive(pid)
+		return
+	case s.Faults.HungDisk:
+		s.whenOver(&s.Faults.HungDisk, func() { j.completePromotion(pid) })
 		return
 	case s.Faults.DiskFull:
 		s.Kill()

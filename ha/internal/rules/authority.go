@@ -64,12 +64,12 @@ func authorityEnding(now time.Time, v *state.View) Verdict {
 	if v.Before(now, b.Rule) {
 		return pass("our leader lease is still valid")
 	}
+	if letsKeyExpire(v) {
+		return demote(now, v, b.Kill, "demoting self because "+diskProblem(v))
+	}
 	if w := &v.Watchdog; v.Lease.RenewFailed.IsZero() && b.End.Before(v.Lease.Auth.End()) {
 		return demote(now, v, b.Kill,
 			"demoting self before the watchdog resets the machine: it was not kept alive: "+w.Problem)
-	}
-	if letsKeyExpire(now, v) {
-		return demote(now, v, b.Kill, "demoting self because "+diskProblem(v))
 	}
 	return demote(now, v, b.Kill, "demoting self because DCS is not accessible and I was a leader"+failsafeProblem(v))
 }

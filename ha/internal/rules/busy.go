@@ -51,8 +51,8 @@ func busyLook(now time.Time, v *state.View) Verdict {
 // busyDisk polls the standbys if the disk hangs and blocks the running task. If one of them can
 // take over, the leader key is left to expire, as in leader.sick.
 func busyDisk(now time.Time, v *state.View) Verdict {
-	if a := lastingHealthProblem(now, v); a != nil && a.Kind == postgres.DiskHangs {
-		if polls, _ := candidatePolls(now, v); len(polls) > 0 {
+	if a := hungDisk(v); a != nil {
+		if polls := hungDiskPolls(now, v); len(polls) > 0 {
 			return act(a.Cause+": looking for a candidate", polls...)
 		}
 	}

@@ -100,24 +100,6 @@ func electableStandby(now time.Time, v *state.View) *dcs.Member {
 	return nil
 }
 
-// letsKeyExpire reports whether we stop renewing the leader key because the disk hangs. No signal
-// may reach the server then, and the key must not be released while the server lives. So the key
-// expires like that of a dead host, and before that the fence kills what it can.
-func letsKeyExpire(now time.Time, v *state.View) bool {
-	a := lastingHealthProblem(now, v)
-	if a == nil || a.Kind != postgres.DiskHangs {
-		return false
-	}
-	for _, m := range handoverCandidates(v, "") {
-		p := v.Peers[m.Name]
-		isStandby := p.AskedAt.After(v.Local.Incapable) && p.Answer.Reachable && p.Answer.InRecovery
-		if isStandby && v.ElectionCandidate(&m, &p.Answer).Barred() == "" {
-			return true
-		}
-	}
-	return false
-}
-
 // candidatePolls lists the polls needed to know which member could lead instead of us, and reports
 // whether replies are pending.
 func candidatePolls(now time.Time, v *state.View) (polls []state.Action, waiting bool) {

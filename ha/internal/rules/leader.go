@@ -113,12 +113,15 @@ func leaderCatchUpFailed(now time.Time, v *state.View) Verdict {
 
 // leaderSick handles a leader whose server is running but unhealthy. If its disk is full or
 // read-only, it hands over cleanly to an eligible standby. If the postmaster hangs, and queries
-// have gone unanswered for just as long, the server is restarted. If the disk hangs, the server is
-// stopped, or the leader key is left to expire. If every new connection fails with an internal
-// error, it hands over to a standby that accepts connections. If no other member could take over,
-// nothing changes.
+// have gone unanswered for just as long, the server is restarted. If the disk hangs, the leader
+// lease is left to expire, and is renewed again if the disk responds in time. If every new
+// connection fails with an internal error, it hands over to a standby that accepts connections. If
+// no other member could take over, nothing changes.
 func leaderSick(now time.Time, v *state.View) Verdict {
 	a := lastingHealthProblem(now, v)
+	if hang := hungDisk(v); a == nil && hang != nil {
+		return awaitHungDisk(now, v, hang)
+	}
 	if a == nil {
 		return pass("the server and its disks are healthy, or the problem has only just begun")
 	}

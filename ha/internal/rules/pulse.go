@@ -109,7 +109,7 @@ func pulseRenew(now time.Time, v *state.View) Verdict {
 		return pass("we do not hold the leader key")
 	case v.StoreChanged():
 		return pass("the DCS that granted the leader key was wiped, restored or replaced")
-	case letsKeyExpire(now, v):
+	case letsKeyExpire(v):
 		return pass("the disk hangs: leaving the leader key to others")
 	case isAboutToReleaseKey(v):
 		return pass("the leader key is about to be released")
@@ -142,6 +142,8 @@ func pulseFailsafe(now time.Time, v *state.View) Verdict {
 		return pass("this node is not the leader")
 	case !v.IsKeyUnconfirmed():
 		return pass("the DCS is reachable")
+	case letsKeyExpire(v):
+		return pass("the disk hangs: leaving the leader key to others")
 	case !listed:
 		return pass("we are not in /failsafe")
 	case v.Before(now, nextFailsafeRound(v)):

@@ -28,6 +28,24 @@ func whyNoSQL(v *state.View) string {
 	}
 }
 
+// diskProblem returns the disk problem that would prevent a promotion, or "" if there is none.
+func diskProblem(v *state.View) string {
+	for _, a := range v.Local.Obs.Ails {
+		if a.Kind.Disk() {
+			return a.Cause
+		}
+	}
+	return ""
+}
+
+// actionableHealthProblem returns the disabling problem, or nil. In maintenance mode there is none.
+func actionableHealthProblem(v *state.View) *postgres.Ailment {
+	if !v.Pause.Since.IsZero() || v.Local.Incapable.IsZero() {
+		return nil
+	}
+	return v.DisablingProblem()
+}
+
 // IsAcceptingWrites reports whether ordinary clients are known to be able to write (safety section
 // 12).
 func IsAcceptingWrites(v *state.View) bool {

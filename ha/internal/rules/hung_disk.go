@@ -1,0 +1,58 @@
+package rules
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// No signal may end a server whose disk hangs, and the leader key must not be released while the
+// server lives. So its leader stops renewing, and the key expires like that of a lost host. The
+// rest of the lease is the grace period: if the disk responds in time, renewals go on (safety 1.9).
+
+// hungDisk returns the problem of a disk that hangs. It is nil in maintenance mode.
+func hungDisk(v *state.View) *postgres.Ailment {
+	if a := actionableHealthProblem(v); a != nil && a.Kind == postgres.DiskHangs {
+		return a
+	}
+	return nil
+}
+
+// letsKeyExpire reports whether we do not renew our leader lease, because the disk hangs and the
+// last answer of a standby says that it can take over.
+func letsKeyExpire(v *state.View) bool {
+	return hungDisk(v) != nil && slices.ContainsFunc(handoverCandidates(v, ""), func(m dcs.Member) bool {
+		a := v.Peers[m.Name].Answer
+		return hasAnswer(v, m.Name, v.Local.Incapable) && a.Reachable && a.InRecovery &&
+			v.ElectionCandidate(&m, &a).Barred() == ""
+	})
+}
+
+// hungDiskPolls keep the standbys' answers recent. If they share our storage, they report a hang a
+// little later than we do.
+func hungDiskPolls(now time.Time, v *state.View) (polls []state.Action) {
+	for _, m := range handoverCandidates(v, "") {
+		polls = append(polls, ask(now, v, &m, v.Local.Incapable, maxAwaitedAge)...)
+	}
+	return polls
+}
+
+// hungDiskCheckInterval is how soon a leader notices that its disk responds again.
+const hungDiskCheckInterval = 5 * state.RetryInterval
+
+// awaitHungDisk is what a leader does during the grace period of a disk that hangs.
+func awaitHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
+	switch polls := hungDiskPolls(now, v); {
+	case v.Store.Sent.Before(v.Local.Incapable) && v.Store.Problem == "":
+		return act(a.Cause+": reading the current members", state.LoadCluster{})
+	case len(polls) > 0:
+		return act(a.Cause+": looking for a candidate", polls...)
+	case !letsKeyExpire(v):
+		return pass(a.Cause + ", but no other member is known to be able to take over")
+	}
+	why := a.Cause + ": letting the leader lease expire, unless the disk responds in time"
+	return waitAndObserve(now, v, hungDiskCheckInterval, why).until(v.Budget().Rule)
+}
