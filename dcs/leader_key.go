@@ -30,7 +30,7 @@ func (c *Client) Acquire(ctx context.Context, r Acquire) (Held, error) {
 		return Held{}, c.wrapError("acquire", keyLeader, ErrSessionLost, "")
 	}
 	tx, created := c.acquireTxn(r, data)
-	if err := c.addRenewalWrite(&tx); err != nil {
+	if err := c.addRenewalWrite(&tx, 0); err != nil {
 		return Held{}, err
 	}
 	a, age, err := c.applyAcquireTxn(ctx, tx)

@@ -40,7 +40,7 @@ func (c *Client) Renew(ctx context.Context, r Renew) (Held, error) {
 	if err != nil {
 		return Held{}, err
 	}
-	if err := c.addRenewalWrite(&tx); err != nil {
+	if err := c.addRenewalWrite(&tx, r.StopsWithin); err != nil {
 		return Held{}, err
 	}
 	if c.quietWatcher() != nil {

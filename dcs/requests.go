@@ -67,6 +67,9 @@ type Renew struct {
 	Member   MemberData        // written by a rebind, or with Publish
 	Publish  bool              // write Member if it differs from the stored value
 	Timeline uint32            `json:",omitempty"` // to reserve in the same transaction (see Reserved); 0: none
+	// StopsWithin is how soon a guard stops the server without this renewal; 0 if none would. It
+	// goes into the [Renewal], and may exceed the session's TTL.
+	StopsWithin time.Duration `json:",omitempty"`
 }
 
 // Release gives the leader key up, in one transaction with the last status and the member key

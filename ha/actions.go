@@ -36,6 +36,8 @@ type (
 	RenewKey = state.RenewKey
 	// ReleaseKey releases the leader key; from the moment it begins there is no authority.
 	ReleaseKey = state.ReleaseKey
+	// ExpireKey deletes the keys of another leader, whose recorded lease has expired.
+	ExpireKey = state.ExpireKey
 	// Publish writes the member key.
 	Publish = state.Publish
 	// ClaimInitialize takes the right to bootstrap the cluster.

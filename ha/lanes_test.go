@@ -20,7 +20,7 @@ func TestRepeatedActionBeginsOnce(t *testing.T) {
 	for _, a := range []ha.Action{
 		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{},
 		ha.ClaimInitialize{}, ha.WriteInitialize{}, ha.DropInitialize{},
-		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{},
+		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.ExpireKey{},
 		ha.RunTask{}, ha.CancelTask{Task: 7}, ha.GiveUpRequest{Request: 9},
 		ha.KillServer{}, ha.Observe{}, ha.Configure{}, ha.EnsureSlots{},
 		ha.PollPeer{Member: b}, ha.AwaitPeer{Member: b}, ha.AskFailsafe{},
@@ -56,7 +56,7 @@ func TestFailedActionBacksOff(t *testing.T) {
 	for _, a := range []ha.Action{
 		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{},
 		ha.ClaimInitialize{}, ha.WriteInitialize{}, ha.DropInitialize{},
-		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{},
+		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.ExpireKey{},
 		ha.RunTask{}, ha.RunTask{Why: ha.WhyDemote}, ha.Configure{}, ha.EnsureSlots{},
 		ha.ArmFence{}, ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
 	} {

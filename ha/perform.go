@@ -68,10 +68,25 @@ func (l *StoreLane) write(ctx context.Context, a Action) error {
 			return s.PutSync(ctx, a.Leader, a.Prev, a.Sync)
 		}
 		return errors.New("write /sync: this store client does not implement ha.SyncStore")
+	case ExpireKey:
+		return l.expire(ctx, a.Request)
 	case WriteHistory:
 		return l.Store.PutHistory(ctx, a.Leader, a.History)
 	}
 	panic("not a store action: " + a.Name())
+}
+
+// expire deletes the keys of a leader whose lease has expired. All standbys ask for that at once.
+// So a conflict is no failure, which would delay the next write of the one that is elected.
+func (l *StoreLane) expire(ctx context.Context, r dcs.Expire) error {
+	s, ok := wrapper.As[leaderExpirer](l.Store)
+	if !ok {
+		return errors.New("delete the expired leader key: this store client lacks the method ExpireLeader")
+	}
+	if err := s.ExpireLeader(ctx, r); !errors.Is(err, dcs.ErrConflict) {
+		return err
+	}
+	return nil
 }
 
 // load reads the cluster, and parses its dynamic configuration if that has changed. What cannot be

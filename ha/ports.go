@@ -12,6 +12,8 @@ import (
 // Store is the consistent store. dcs.Client implements it over any dcs.Backend. Errors wrap
 // dcs.ErrConflict, ErrUnknown, ErrUnavailable or ErrSessionLost; each method honours its context's
 // deadline.
+//
+// On Consul, a lost leader is replaced sooner if it also has the method [dcs.Client.ExpireLeader].
 type Store interface {
 	// Load reads the whole cluster, linearizably.
 	Load(ctx context.Context) (dcs.Cluster, error)

@@ -6,13 +6,17 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/wrapper"
 )
 
 // optionalInterfaces lists, by port, all that is looked up with wrapper.As.
 var optionalInterfaces = map[string][]reflect.Type{
 	"Clock": {reflect.TypeFor[WallClock]()},
-	"Store": {reflect.TypeFor[Identified](), reflect.TypeFor[EventStore](), reflect.TypeFor[SyncStore]()},
+	"Store": {
+		reflect.TypeFor[Identified](), reflect.TypeFor[EventStore](), reflect.TypeFor[SyncStore](),
+		reflect.TypeFor[leaderExpirer](),
+	},
 	"Postgres": {
 		reflect.TypeFor[Identified](), reflect.TypeFor[Guardable](), reflect.TypeFor[memberRecorder](),
 		reflect.TypeFor[SlotKeeper](), reflect.TypeFor[Reconfigurer](), reflect.TypeFor[CacheLister](),
@@ -27,6 +31,9 @@ type (
 	firingCounter interface{ FiredEarlier() uint64 }
 	prioritized   interface{ PriorityError() error }
 	startWaiter   interface{ WaitStarted(context.Context) }
+	leaderExpirer interface {
+		ExpireLeader(ctx context.Context, r dcs.Expire) error
+	}
 	// launcher is a Fence that can hold a server from its first moment on: instance.Launcher.
 	launcher interface {
 		Command(argv []string) (path string, args []string)

@@ -66,6 +66,9 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 			return err
 		}
 		x = &Session{backend: b, id: l.id, ttl: l.ttl, storeID: s.id}
+		if s.opts.HalfTTL {
+			x.ttl /= 2
+		}
 		return nil
 	})
 	if err != nil {

@@ -23,7 +23,8 @@ var _ dcs.Session = (*Session)(nil)
 // ID is the session's number, in hex.
 func (x *Session) ID() string { return x.id }
 
-// TTL returns the granted TTL: the requested one, but at least Options.MinTTL.
+// TTL returns the granted TTL: the requested one, but at least Options.MinTTL. With
+// Options.HalfTTL it is half of that.
 func (x *Session) TTL() time.Duration { return x.ttl }
 
 // KeepAlive restarts the TTL, from the store's present time.
@@ -86,7 +87,11 @@ func (x datedSession) Proven() time.Duration {
 // pass, because nothing here waits (see Options.Tick).
 func (x *Session) Pace() dcs.Pace {
 	o := &x.backend.store.opts
-	return dcs.Pace{Takes: o.Tick, Recorded: o.RecordRenewals}
+	p := dcs.Pace{Takes: o.Tick, Recorded: o.RecordRenewals}
+	if o.HalfTTL {
+		p.Every = x.ttl / 4
+	}
+	return p
 }
 
 // unwrapSession returns the Session behind x, if x belongs to this package.

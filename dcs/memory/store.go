@@ -33,6 +33,9 @@ type Options struct {
 	Tick time.Duration
 	// RecordRenewals makes sessions ask for a [dcs.Renewal], as those of Consul do.
 	RecordRenewals bool
+	// HalfTTL makes sessions promise only half of the time for which they last, and ask for a
+	// renewal after a quarter of that, as those of Consul do.
+	HalfTTL bool
 	// AnyTerm enables a deliberate defect: Confirm succeeds although its keepalive and its
 	// transaction were answered by different leaders of the store (see Deposed).
 	AnyTerm bool

@@ -21,7 +21,7 @@ var (
 	)
 	actions = typesByName[ha.Action](
 		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{},
-		ha.ClaimInitialize{}, ha.WriteInitialize{}, ha.DropInitialize{}, ha.GiveUpRequest{},
+		ha.ClaimInitialize{}, ha.WriteInitialize{}, ha.DropInitialize{}, ha.GiveUpRequest{}, ha.ExpireKey{},
 		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.WriteSync{}, ha.WriteEvent{},
 		ha.RunTask{}, ha.CancelTask{}, ha.KillServer{}, ha.Observe{}, ha.Configure{}, ha.EnsureSlots{},
 		ha.PollPeer{}, ha.AwaitPeer{}, ha.PromptPeer{}, ha.AskFailsafe{}, ha.EndDrain{},

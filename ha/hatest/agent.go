@@ -72,7 +72,7 @@ func (n *node) startAgent() {
 	w.agentCount++
 	a := &agent{n: n, id: w.agentCount, waits: map[ha.RuleID]ruleWait{}, backend: w.store.Backend()}
 	a.polls, n.addressHeir = map[string]poll{}, nil
-	a.client = dcs.NewClient(a.backend, dcs.Options{Scope: "sim", Name: n.memberName})
+	a.client = dcs.NewClient(n.clientBackend(a.backend), dcs.Options{Scope: "sim", Name: n.memberName})
 	a.lane = ha.StoreLane{Store: a.client, Parse: n.parseSettings}
 	self := ha.Self{
 		Name:     n.memberName,

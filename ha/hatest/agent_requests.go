@@ -106,7 +106,7 @@ func (a *agent) configure(r ha.Request, x ha.Configure) {
 // storeRequest sends one operation to the store: lost, late or served.
 func (w *World) storeRequest(a *agent, r ha.Request) {
 	fate, delay := w.drawRequestOutcome(a.n)
-	there, back := delay+w.delayAcquire(a, r), w.replyDelay(r)
+	there, back := delay+w.delayAcquire(a, r)+w.delayExpiry(r), w.replyDelay(r)
 	w.clock.After(there, func() {
 		r := w.refreshPreconditions(r)
 		once := func(r ha.Request) ha.Event {
@@ -125,7 +125,7 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 				}
 				return w.applyRefusal(op, fate)
 			})
-			ev := w.stripTanistFields(a, w.serveFromCache(a, a.lane.Do(context.Background(), r)))
+			ev := w.stripTanistFields(a, w.serveFromCache(a, w.serve(a, r)))
 			a.noteRead(ev)
 			w.noteHolder(a, r)
 			w.checkRelease(a, ev)
@@ -151,6 +151,14 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 		}
 		answer(once(r))
 	})
+}
+
+// serve is the store's side of a request.
+func (w *World) serve(a *agent, r ha.Request) ha.Event {
+	if x, ok := r.Action.(ha.ExpireKey); ok {
+		return w.serveExpiry(a, r, x)
+	}
+	return a.lane.Do(context.Background(), r)
 }
 
 // noteRead records what the store has shown to an agent.

@@ -65,14 +65,14 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.switchingFault(n)
 	case routed:
 		return w.routedFault(n)
+	case evicted:
+		return w.evictedFault(n)
 	case hungDisks:
 		return w.hungDiskFault(n)
 	case Branches:
 		return w.branchFault()
 	case Late, Touches:
 		w.lateFault(n)
-	case evicted:
-		w.evictedFault(n)
 	case embedded:
 		w.embeddedFault(n)
 	case Watched:

@@ -107,6 +107,8 @@ func formatStoreAction(a ha.Action) string {
 			s += ", " + formatSync(a.Request.Sync)
 		}
 		return s
+	case ha.ExpireKey:
+		return "delete the keys of " + a.Request.Name
 	case ha.Publish:
 		return fmt.Sprintf("publish %s %s", a.Member.Role, a.Member.State)
 	case ha.ClearFailover:

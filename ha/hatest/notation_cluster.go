@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// parseLeader: NAME [session ID | no-session]: who holds the leader key; none: nobody.
+// parseLeader: NAME [session ID | no-session] [version N]: who holds the leader key; none: nobody.
 func parseLeader(s *situationBuilder, w *wordScanner) {
 	name := w.next()
 	if name == "none" {
@@ -24,6 +24,8 @@ func parseLeader(s *situationBuilder, w *wordScanner) {
 		switch x := w.next(); x {
 		case "session":
 			l.Meta.Session = w.next()
+		case "version":
+			l.Meta.Version = dcs.Version(w.number())
 		case "no-session":
 			l.Meta.Session = ""
 		default:
@@ -35,8 +37,8 @@ func parseLeader(s *situationBuilder, w *wordScanner) {
 }
 
 // parseMember: NAME ROLE STATE [tl N] [lsn LSN] [session ID] [no-address] [ttl SECONDS]
-// [checkpointing] [tanist] [unfenced] [heir NAME] [starved] [streaming|in-archive-recovery] [tag
-// NAME=VALUE]. A STATE has hyphens.
+// [checkpointing] [tanist] [unfenced] [paused] [heir NAME] [starved]
+// [streaming|in-archive-recovery] [tag NAME=VALUE]. A STATE has hyphens.
 func parseMember(s *situationBuilder, w *wordScanner) {
 	name := w.next()
 	m := dcs.Member{Name: name, Meta: dcs.Meta{Version: 20, Created: 20, Session: "s-" + name}}
@@ -62,6 +64,8 @@ func parseMember(s *situationBuilder, w *wordScanner) {
 			m.Data.Tanist = "sim"
 		case "unfenced":
 			m.Data.TanistUnfenced = true
+		case "paused":
+			m.Data.Pause = true
 		case "heir":
 			m.Data.TanistHeir = w.next()
 		case "starved": // its replay is paused until a restart
@@ -136,10 +140,17 @@ func parseChanged(s *situationBuilder, w *wordScanner) {
 	}
 }
 
-// parseRenewal: NAME TTL TIME: the recorded renewal of a leader, and when it was first seen.
+// parseRenewal: NAME TTL TIME [guarded]: the recorded renewal of a leader, and when it was first
+// seen.
 func parseRenewal(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Renewal = dcs.Renewal{Version: 30, Leader: w.next(), TTL: w.duration()}
 	s.v.Internal.Renewal.Version, s.v.Internal.Renewal.At = 30, w.time()
+	for w.hasMore() {
+		if x := w.next(); x != "guarded" {
+			w.failUnknownWord(x)
+		}
+		s.v.Store.Cluster.Renewal.Guarded = true
+	}
 }
 
 // parseKnown: NAME: a member at the time of the last leader, whose key may have expired since.

@@ -176,6 +176,8 @@ func parseStore(s *situationBuilder, w *wordScanner) {
 			t.FailedAt = w.time()
 		case "refused": // TIME: when a request last failed
 			t.Refused = w.time()
+		case "away": // TIME: when a gap in our contact was last noticed
+			t.Away = w.time()
 		case "write-failed":
 			t.WriteFailed = w.time()
 		case "problem":

@@ -69,6 +69,7 @@ type defect string
 
 const (
 	reportsMarkedPosition defect = "GET /patroni has the position of replaced data"
+	expiresAnyRenewal     defect = "the deletion of an expired key does not compare the record"
 	resumesByMemberKey    defect = "tanistctl resume does not ask the last leader's agent"
 )
 
@@ -122,6 +123,9 @@ func (o *Options) setDefaults() {
 	if o.Config == "" && o.Profile == Touches {
 		o.setZooKeeperTimes()
 	}
+	if o.Config == "" && o.Profile == evicted { // Consul grants no shorter session
+		o.Config = configs[o.Seed%2]
+	}
 	if o.Config == "" && o.Profile == restarted {
 		o.Config = restartedConfig(o.Seed)
 	}
@@ -165,7 +169,7 @@ func Run(o Options) Result {
 		mix, o.Config = drawMix(o.Seed, o.Config)
 	case embedded:
 		mix, o.Config = drawEmbeddedModes(o.Seed, o.Config)
-	case lasting, switching, hungDisks:
+	case lasting, switching, hungDisks, evicted:
 		mix, o.Config = drawModes(o.Seed, o.Config)
 	case StandbyCluster:
 		o.Config = string(editJSON([]byte(o.Config), followSource))

@@ -254,6 +254,7 @@ func (w *World) storeOptions() memory.Options {
 		Tick:     w.opts.Tick,
 
 		RecordRenewals: w.recordsRenewals(),
+		HalfTTL:        w.recordsRenewals(),
 	}
 }
 

@@ -92,6 +92,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	mend NODE store|NODE
 //	store down|up|wipe    it answers nobody; it has lost everything
 //	store embedded        agents that start later treat it as an embedded etcd
+//	store consul          before any start: it records renewals, and sessions outlast leases
 //	store backup|restore  what it held then is what it holds
 //	end-session NODE      the store ends the node's session early
 //	delete KEY            an operator deletes a key of the cluster
@@ -318,6 +319,9 @@ func storyStore(s *Story, w *wordScanner) string {
 		s.w.storeDown = x == "down"
 	case "embedded":
 		s.w.isEmbedded = true
+	case "consul":
+		s.w.isConsul = true
+		s.w.openStore()
 	case "wipe":
 		s.w.storeLostAt, s.w.wipedAt = s.w.clock.Now, s.w.clock.Now
 		s.w.store.Wipe()

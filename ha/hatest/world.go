@@ -43,6 +43,7 @@ type World struct {
 	servers       pgmodel.Set
 	storeDown     bool
 	isEmbedded    bool      // the agents are told that they host the store
+	isConsul      bool      // a story has asked for a store that records renewals
 	storeRefuses  bool      // the store refuses every request
 	storeReadOnly bool      // the store has no room, and refuses every write
 	faultsActive  bool      // faults happen now
@@ -105,8 +106,7 @@ func newWorld(o Options) *World {
 	w.config, w.lastConfig = []byte(o.Config), []byte(o.Config)
 	w.promotedAt = map[postgres.Position]time.Time{}
 	w.servers.FailoverSlot = o.Seed%4 == 3
-	w.store = memory.New(w.storeOptions())
-	w.admin = dcs.NewClient(w.store.Backend(), dcs.Options{Scope: "sim"})
+	w.openStore()
 	w.settings()
 	for i := range o.Nodes {
 		n := &node{w: w, name: string(rune('a' + i)), cut: map[string]bool{}}
@@ -123,6 +123,12 @@ func newWorld(o Options) *World {
 		w.nodes[len(w.nodes)-1].memberName = w.nodes[0].memberName
 	}
 	return w
+}
+
+// openStore gives the world an empty store.
+func (w *World) openStore() {
+	w.store = memory.New(w.storeOptions())
+	w.admin = dcs.NewClient(w.store.Backend(), dcs.Options{Scope: "sim"})
 }
 
 // parseSettings reads the few dynamic settings that the simulator uses.

@@ -63,7 +63,7 @@ func storeBackoff(now time.Time, v *state.View, a state.Action) backoff {
 	case state.ClaimInitialize:
 		return backoff{until: v.Initialize.Failed.Add(time.Second)}
 	case state.WriteInitialize, state.DropInitialize, state.WriteConfig, state.ClearFailover,
-		state.WriteHistory, state.WriteSync, state.WriteEvent:
+		state.WriteHistory, state.WriteSync, state.WriteEvent, state.ExpireKey:
 		// A store that is full or read-only refuses each of these at once.
 		return backoff{until: s.WriteFailed.Add(time.Second)}
 	}

@@ -50,6 +50,9 @@ func outageStart(v *state.View, silent bool) (at time.Time, estimated bool) {
 		at = v.Store.Outage.From
 	case silent && !last.Ended:
 		at = last.Since.Add(-v.Settings.TTL) // the last renewal of its key
+		if v.Store.Cluster.Renewal.Leader == last.LastName {
+			at = latest(at, v.Internal.Renewal.At) // the key may have been deleted before its time
+		}
 	default:
 		return time.Time{}, false
 	}

@@ -62,11 +62,26 @@ func renewAction(now time.Time, v *state.View) state.RenewKey {
 		Failsafe: failsafeKeyUpdate(v),
 	}
 	r.Member.TanistTTL = ceilSeconds(ttl)
+	if v.Session.Pace.Recorded {
+		r.StopsWithin = guardStopsWithin(now, v)
+	}
 	r.Publish = renewalPublishes(now, v, r.Member)
 	if !v.Lease.RenewFailed.IsZero() {
 		r.Status, r.Publish = nil, false // a store that takes no writes may still prove that the key is ours
 	}
 	return state.RenewKey{Request: r}
+}
+
+// guardStopsWithin is how long our server may write without another renewal, even if this agent
+// dies. It is 0 if nothing would stop the server. A guard's deadline never moves earlier, so it may
+// still be that of a longer ttl, of failsafe mode, or of the previous agent (safety 3.14).
+func guardStopsWithin(now time.Time, v *state.View) time.Duration {
+	if !v.Self.Fenced || !v.Pause.Read.IsZero() || v.MayWrite() && !v.IsGuarded() {
+		return 0
+	}
+	inherited := state.NewBudget(state.Authority{Sent: v.Self.Started, TTL: v.LongestTTL(now)}, v.Settings.LoopWait)
+	drift := inherited.End.Sub(inherited.Kill)
+	return latest(v.Fence.Until.Add(drift), v.Lease.Auth.End(), inherited.End, now.Add(drift)).Sub(now)
 }
 
 // renewalPublishes reports whether the renewal also writes the member key, which saves a request.

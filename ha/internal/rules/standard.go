@@ -15,7 +15,7 @@ func Standard() []Section {
 		{Name: "authority", Applies: authorityApplies, Rules: authorityRules, Beside: true},
 		{Name: "watchdog", Applies: watchdogApplies, Rules: watchdogRules, Beside: true},
 		{Name: "abort", Applies: abortApplies, Rules: abortRules},
-		{Name: "pulse", Applies: always, Rules: pulseRules, Beside: true, Custom: evenPaused},
+		{Name: "pulse", Applies: always, Rules: slices.Concat(pulseRules, expiryRules), Beside: true, Custom: evenPaused},
 		{Name: "drain", Applies: drainApplies, Rules: drainRules, Beside: true, Custom: evenPaused},
 		{Name: "pause", Applies: pauseApplies, Rules: pauseRules, Beside: true, Custom: evenPaused},
 		{Name: "busy", Applies: busyApplies, Rules: busyRules, Beside: true},

@@ -46,6 +46,8 @@ type (
 	RenewKey struct{ Request dcs.Renew }
 	// ReleaseKey releases the leader key; from the moment it begins there is no authority.
 	ReleaseKey struct{ Request dcs.Release }
+	// ExpireKey deletes the keys of another leader, whose recorded lease has expired.
+	ExpireKey struct{ Request dcs.Expire }
 	// Publish writes the member key.
 	Publish struct{ Member dcs.MemberData }
 	// ClaimInitialize takes the right to bootstrap the cluster.
@@ -229,6 +231,8 @@ func (RenewKey) lane() Lane { return LaneStore }
 
 func (ReleaseKey) lane() Lane { return LaneStore }
 
+func (ExpireKey) lane() Lane { return LaneStore }
+
 func (Publish) lane() Lane { return LaneStore }
 
 func (ClaimInitialize) lane() Lane { return LaneStore }
@@ -303,6 +307,8 @@ func (AcquireKey) Name() string { return "acquire" }
 func (RenewKey) Name() string { return "renew" }
 
 func (ReleaseKey) Name() string { return "release" }
+
+func (ExpireKey) Name() string { return "expire" }
 
 func (Publish) Name() string { return "publish" }
 

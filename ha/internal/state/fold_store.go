@@ -18,7 +18,7 @@ func (e Hinted) fold(now time.Time, v *View) {
 	}
 	switch {
 	case v.Store.coversHint(e.Hint):
-	case key == "tanist-renewal": // it decides nothing while the leader key exists
+	case key == "tanist-renewal": // the store is read only when this is overdue
 		v.Internal.Renewal.see(now, e.Hint.Version)
 	case isMember:
 		foldMemberHint(v, member, e.Hint.Put)
