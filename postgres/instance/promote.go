@@ -168,7 +168,7 @@ func (i *Instance) awaitProduction(
 	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
 	watch := promotionWatch{i: i, r: r, task: t, phase: phase, began: time.Now()}
 	watch.replay = replayWatch{i: i, r: r, waitSQL: promotionWaitsSQL, purpose: "the promotion"}
-	shortcut := archiveShortcut{i: i, r: r, task: t}
+	shortcut := archiveShortcut{i: i, r: r, task: t, requested: time.Now()}
 	defer shortcut.close()
 	for poll.Wait(ctx, r.Ended) {
 		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction &&

@@ -17,7 +17,7 @@ import (
 // A promotion runs restore_command five times in turn, and more often if it skips timelines. Only
 // two answers matter: whether the archive has more WAL, and whether the new timeline's number is
 // free. The agent asks for both at once, and ends the calls for files that the archive lacks. A
-// file that the archive has is left to PostgreSQL (safety 19.7).
+// file that the archive has is left to PostgreSQL, but no segment is fetched twice (safety 19.7).
 
 // slowRestoreAfter is the age of a call from which the agent asks too. A faster archive sees only
 // PostgreSQL's calls.
@@ -25,8 +25,9 @@ const slowRestoreAfter = 50 * time.Millisecond
 
 // archiveQuestions are the files that one promotion asks the archive for.
 type archiveQuestions struct {
-	// tail is the segment with the end of the WAL, or "" if that is unknown.
-	tail string
+	// tail are the segment with the end of the WAL, if that is known, and the next one. A primary
+	// that was cut off and has shut down may still have archived the first.
+	tail []string
 	// parent is the history of the present timeline. PostgreSQL copies it into the new one, and
 	// pg_wal has it too. Timeline 1 has none.
 	parent string
@@ -41,8 +42,10 @@ type archiveQuestions struct {
 // questionsOf lists them for a server on the timeline now, whose WAL segments have that size.
 func questionsOf(t postgres.Task, now postgres.Timeline, segmentSize int) archiveQuestions {
 	q := archiveQuestions{parent: postgres.HistoryFileName(now)}
-	if t.End != 0 {
-		q.tail, _ = postgres.WALFileName(now, t.End, segmentSize) // without it, PostgreSQL asks
+	for _, at := range []postgres.LSN{t.End, t.End + postgres.LSN(segmentSize)} {
+		if name, err := postgres.WALFileName(now, at, segmentSize); err == nil && t.End != 0 {
+			q.tail = append(q.tail, name)
+		}
 	}
 	for n := now + 1; n <= t.Timeline; n++ {
 		if name := postgres.HistoryFileName(n); n+1 >= t.Timeline {
@@ -59,6 +62,12 @@ type archiveShortcut struct {
 	i    *Instance
 	r    *process.Run
 	task postgres.Task
+	// requested is when the promotion was requested.
+	requested time.Time
+
+	// fetching is the segment of the server's last call that began since then, and shell its pid.
+	fetching string
+	shell    int
 
 	line    string             // the user's restore_command, once a call has been slow
 	startup int                // the pid of the startup process, once the agent asks
@@ -72,6 +81,10 @@ type archiveShortcut struct {
 // step begins to ask if the archive is slow, and ends a call that has been answered meanwhile.
 func (s *archiveShortcut) step(ctx context.Context) {
 	c := s.i.runningRestoreCommand(s.r)
+	if s.fetching != "" && c != nil && c.shell.PID != s.shell {
+		s.list(s.fetching) // it is in pg_wal now, or the archive lacks it
+		s.fetching = ""
+	}
 	if c == nil || s.cancel == nil && c.shell.Age() < slowRestoreAfter {
 		return
 	}
@@ -88,6 +101,8 @@ func (s *archiveShortcut) step(ctx context.Context) {
 		}
 	case s.isMissing(name):
 		c.end() // if its shell is not ready for that, the next step does it
+	case !strings.HasSuffix(name, ".history") && c.shell.Age() < time.Since(s.requested):
+		s.fetching, s.shell = name, c.shell.PID
 	}
 }
 
@@ -106,9 +121,13 @@ func (s *archiveShortcut) begin(ctx context.Context) error {
 	}
 	q := questionsOf(s.task, s.i.data.NewestUsedTimeline(), control.WALSegmentSize)
 	s.list(q.parent)
-	if q.tail != "" {
-		go s.ask(ctx, q.tail)
-	}
+	go func() {
+		for _, name := range q.tail {
+			if s.ask(ctx, name); ctx.Err() != nil || s.isMissing(name) {
+				return
+			}
+		}
+	}()
 	go func() {
 		var asking sync.WaitGroup
 		for _, name := range q.newest {

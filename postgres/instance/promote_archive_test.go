@@ -65,12 +65,7 @@ func TestPromotionUsesWhatASlowArchiveHas(t *testing.T) {
 		})
 	}
 	a.sql("INSERT INTO public.t VALUES (2)")
-	name := a.sql("SELECT pg_walfile_name(pg_switch_wal())")
-	segment, err := os.ReadFile(filepath.Join(a.cfg.DataDir, "pg_wal", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	mustWrite(t, filepath.Join(dir, name), string(segment))
+	a.copyLastSegment(dir)
 	for _, n := range standbys {
 		history := filepath.Join(dir, postgres.HistoryFileName(2))
 		// Without a parent, no standby switches to it before its promotion.
@@ -81,4 +76,35 @@ func TestPromotionUsesWhatASlowArchiveHas(t *testing.T) {
 			t.Errorf("%s: timeline and rows are %s, want timeline 3 and 2 rows; the promotion: %v", n.cfg.Name, got, err)
 		}
 	}
+}
+
+// A second call for the segment that the archive has would never return.
+func TestPromotionFetchesASegmentOnce(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	dir := t.TempDir()
+	// The server's first call lasts until the agent has asked for the next segment.
+	const once = "mkdir $d/%f.asked && [ -e $d/%f ] || sleep 600; " +
+		"until [ -e $d/next ]; do sleep 0.1; done; sleep 1; cp $d/%f %p"
+	const agent = "cp $d/%f %p || { case %f in *y) ;; *) touch $d/next;; esac; exit 1; }"
+	b := standbyWithArchive(t, a, "b", "d="+dir+"; "+duringPromotion(once, agent))
+	a.sql("CREATE TABLE public.t AS SELECT 1")
+	b.awaitRows("1")
+	a.freeze("SELECT pid FROM pg_stat_replication")
+	a.sql("INSERT INTO public.t VALUES (2)")
+	a.copyLastSegment(dir)
+	if err := b.promoteOrKill(postgres.Task{Timeline: 2, End: b.observe().SQL.Position().LSN}); err != nil {
+		t.Fatal(err)
+	}
+	b.awaitRows("2")
+}
+
+// copyLastSegment completes the present WAL segment, and copies it into dir.
+func (n *node) copyLastSegment(dir string) {
+	n.t.Helper()
+	name := n.sql("SELECT pg_walfile_name(pg_switch_wal())")
+	segment, err := os.ReadFile(filepath.Join(n.cfg.DataDir, "pg_wal", name))
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	mustWrite(n.t, filepath.Join(dir, name), string(segment))
 }
