@@ -39,6 +39,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/ha/watchdog"
+	"github.com/tanist-ha/tanist/internal/backups"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/rest"
@@ -55,6 +56,7 @@ type Agent struct {
 	hooks     *instance.Callbacks // nil if the caller provides the hooks
 	node      *ha.Node
 	doctor    *doctor.Member
+	backups   *backups.Scheduler
 	apiTLS    atomic.Pointer[rest.TLS] // the files that the REST API uses now
 	handler   *rest.Handler
 	server    *rest.Server // nil if the caller serves the handler
@@ -123,7 +125,7 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	if a.node, err = ha.NewNode(n); err != nil {
 		return err
 	}
-	a.doctor = a.newDoctor(cfg)
+	a.doctor, a.backups = a.newDoctor(cfg), a.newScheduler(cfg)
 	api := cfg.REST
 	api.Doctor = a.doctor
 	api.Node = a.node
@@ -132,6 +134,7 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	api.Parameters = a.postgres.Parameters
 	api.Warm = a.postgres.Warm
 	api.Restore = a.postgres.Restorer(restoreKeys{a.store})
+	api.BackupTool = a.postgres.BackupTool()
 	api.Upgrade = a.postgres.Upgrader(upgradeCluster{a.store, n.Peers})
 	if a.handler, err = rest.NewHandler(api); err != nil {
 		return err

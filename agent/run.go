@@ -49,6 +49,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	err := a.checkFormerNamespace(ctx)
 	if err == nil {
 		services.Go(func() { a.doctor.Watch(ctx) })
+		services.Go(func() { a.backups.Run(ctx) })
 		err = a.node.Run(ctx)
 	}
 	stop()

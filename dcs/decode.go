@@ -132,6 +132,8 @@ func (d *decoder) decodeKey(c *Cluster, name string, e *Entry) {
 		d.decodeUpgradeKey(c, name, e)
 	case keyVerified, keyRestore, keyRestoreRequest:
 		d.decodeRestoreKey(c, name, e)
+	case keyBackups:
+		c.Backups, c.BackupsVersion = decodeRecord[Backups](d, c, e, "the record of the backups"), e.Version
 	case keyFailsafe:
 		c.Failsafe, c.FailsafeVersion = decodeCached(d, c, e, decodeFailsafe), e.Version
 	default:

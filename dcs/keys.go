@@ -27,6 +27,7 @@ const (
 
 	keyRenewal  = "tanist-renewal" // see Renewal
 	keyVerified = "verified"       // see Verified
+	keyBackups  = "backups"        // see Backups
 
 	keyRestore        = "restore"         // see Restore
 	keyRestoreRequest = "restore-request" // see RestoreRequest

@@ -31,6 +31,8 @@ type Cluster struct {
 	RestoreVersion  Version         `json:",omitempty"`
 	RestoreRequest  *RestoreRequest `json:",omitempty"` // nil: absent or garbage; see PendingRestore
 	Verified        *Verified       `json:",omitempty"` // nil: absent or garbage
+	Backups         *Backups        `json:",omitempty"` // nil: absent or garbage
+	BackupsVersion  Version         `json:",omitempty"`
 	Renewal         Renewal         `json:",omitzero"`
 	Pod             string          `json:",omitempty"` // uid of the pod of the member that has read this; see InPod
 	Problems        []string        // sentences about keys that could not be understood, for people

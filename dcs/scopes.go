@@ -16,7 +16,7 @@ import (
 func isClusterKey(name string) bool {
 	switch name {
 	case keyInitialize, keyLeader, keyConfig, keyStatus, keyLegacyOptime, keyFailover, keyHistory, keySync,
-		keyFailsafe, keyNews, keyEvents, keyTanist, keyUpgrade, keyVerified,
+		keyFailsafe, keyNews, keyEvents, keyTanist, keyUpgrade, keyVerified, keyBackups,
 		keyRestore, keyRestoreRequest, keyUpgradeRequest, keyRenewal:
 		return true
 	}

@@ -150,6 +150,13 @@ const (
 	StoreElectionSlow Kind = "store-election-slow"
 )
 
+// The kinds about the backup schedule. [Catalog] describes them.
+const (
+	BackupFailed     Kind = "backup-failed"
+	BackupOverdue    Kind = "backup-overdue"
+	BackupExpiryHeld Kind = "backup-expiry-held"
+)
+
 // DataReplaced is the kind of a member whose data are not the ones that /sync relies on. [Catalog]
 // describes it.
 const DataReplaced Kind = "data-replaced"

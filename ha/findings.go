@@ -92,6 +92,7 @@ func (n *Node) updateFindings(now time.Time) []finding.Finding {
 		own,
 		keyfindings.OfCluster(now, &v.Store.Cluster, v.Settings.Postgres.UseSlots),
 		keyfindings.OfSites(&v.Store.Cluster, &v.Settings.Sync),
+		keyfindings.OfBackups(now, &v.Store.Cluster, &v.Settings),
 		n.absent.findings(now, &v.Store.Cluster, v.AcceptedLeader()),
 		n.memberPauseFindings(now),
 		n.refusalFindings(),

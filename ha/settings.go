@@ -51,6 +51,9 @@ type SlotMatcher = nodeapi.SlotMatcher
 // TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
 type Parse = nodeapi.Parse
 
+// BackupSettings say when the leader takes and tests backups. See [nodeapi.BackupSettings].
+type BackupSettings = nodeapi.BackupSettings
+
 // StandbySettings name the primary of another cluster (Host, Port, Slot) and its archive
 // (RestoreCommand). See [nodeapi.StandbySettings].
 type StandbySettings = nodeapi.StandbySettings

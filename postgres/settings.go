@@ -57,7 +57,7 @@ type Settings struct {
 	// KeepStandbySlots leaves synchronized_standby_slots unchanged in postgresql.conf, because the
 	// right value is not known yet.
 	KeepStandbySlots bool `json:",omitempty"`
-	// Backup is the tool with which tanistctl restore restores a backup.
+	// Backup is the tool that takes and restores backups.
 	Backup BackupTool `json:",omitzero"`
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/server/backingup"
 	"github.com/tanist-ha/tanist/internal/server/restoring"
 	"github.com/tanist-ha/tanist/internal/server/upgrading"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -75,6 +76,9 @@ type Config struct {
 
 	// Restore serves /restore. Package agent sets it. If it is nil, the response is 501.
 	Restore restoring.Service
+
+	// BackupTool serves POST /stanza. Package agent sets it. If it is nil, the response is 501.
+	BackupTool backingup.Service
 
 	// Upgrade serves /upgrade. Package agent sets it. If it is nil, the response is 501.
 	Upgrade upgrading.Service

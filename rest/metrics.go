@@ -26,6 +26,7 @@ func (h *Handler) getMetrics(w http.ResponseWriter, _ *http.Request) {
 	s.addAlertMetrics()
 	s.addFindings()
 	s.addLeaderChange()
+	s.addBackups()
 	s.addVerifiedRestore()
 	s.addCertificates(h.certificates())
 	w.Header().Set("Content-Type", metricsContentType)
@@ -252,6 +253,29 @@ func (s scrape) addLeaderChange() {
 		s.addSample(gaugeType, "tanist_leader_change_phase_seconds",
 			"Seconds that the election and the promotion took in the last change of leader.",
 			length.Seconds(), "phase", phase)
+	}
+}
+
+// addBackups adds the backups that the agents have taken, and the due times of the schedule.
+func (s scrape) addBackups() {
+	b := s.st.Cluster.Backups
+	if b == nil {
+		return
+	}
+	for _, kind := range dcs.BackupKinds() {
+		job := b.Job(kind)
+		if due := job.FirstUnmet(); !due.IsZero() {
+			s.addSample(gaugeType, "tanist_backup_due_timestamp_seconds",
+				"Epoch seconds of the oldest due time without a success, for the type full, incremental or verify. "+
+					"It is in the future if none is missing.", epochSeconds(due), "type", string(kind))
+		}
+		if last := job.Success; last.ID != "" && kind != dcs.BackupVerify {
+			s.addSample(gaugeType, "tanist_backup_success_timestamp_seconds",
+				"Epoch seconds at which the last successful backup of that type ended.",
+				epochSeconds(last.Ended), "type", string(kind))
+			s.addSample(gaugeType, "tanist_backup_duration_seconds", "Seconds that this backup took.",
+				last.Ended.Sub(last.Began).Seconds(), "type", string(kind))
+		}
 	}
 }
 

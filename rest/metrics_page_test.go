@@ -63,6 +63,7 @@ func scrapeAllMetrics(t *testing.T) []describedMetric {
 	status.Findings = []finding.Finding{finding.New(finding.CommitsBlocked, "n1", "commits wait")}
 	status.Cluster.Events = []dcs.Event{{At: now, Leader: "n1"}}
 	status.Cluster.Verified = &dcs.Verified{At: now}
+	status.Cluster.Backups = &dcs.Backups{Full: dcs.BackupJob{Next: now, Success: dcs.BackupRun{ID: "a", Ended: now}}}
 	status.RuleCounts = map[ha.RuleID]uint64{"sync.keep": 1}
 	handler, err := rest.NewHandler(rest.Config{
 		Node:   resttest.NewNode(now, status),

@@ -148,6 +148,10 @@ func routeTable() []route {
 			"Ends this member's restore, and deletes its copy. With `?id=`, it does so only for that restore. " +
 				"`?former=1` deletes the data directories from before a restore instead.",
 			(*Handler).serveRestore},
+		{"POST", "stanza", guarded,
+			"For `tanistctl backup --setup`: the leader creates pgBackRest's stanza, and a standby checks that it " +
+				"finds it. It returns 200, or 409 with the reason.",
+			(*Handler).postStanza},
 		{"POST", "upgrade", guarded,
 			"Begins this member's checks for `tanistctl upgrade`, or returns 409 with the reason. The bodies of " +
 				"`/upgrade` may change with each release.",

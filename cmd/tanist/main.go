@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"time"
+	_ "time/tzdata" // for the backup schedule, on hosts without the database
 
 	"github.com/tanist-ha/tanist/ha/guard"
 	"github.com/tanist-ha/tanist/internal/dns"

@@ -88,7 +88,10 @@ groups:
       - alert: TanistFinding
         expr: |
           group by (scope, member, kind) (
-            tanist_findings{severity="warning", kind!~"certificate-expires|early-commits|member-paused|pause-forgotten"}
+            tanist_findings{
+              severity="warning",
+              kind!~"backup-failed|backup-overdue|certificate-expires|early-commits|member-paused|pause-forgotten"
+            }
           )
         for: 10m
         labels:
@@ -178,6 +181,24 @@ groups:
         annotations:
           summary: "{{ $labels.name }} of {{ $labels.scope }} has a pending restart."
           remedy: "`tanistctl config diff` shows the old and new values. Then run `tanistctl restart --pending --rolling`."
+
+      - alert: TanistBackupFailed
+        expr: group by (scope) (tanist_findings{kind="backup-failed", severity="warning"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A scheduled backup or test restore of {{ $labels.scope }} has failed."
+          remedy: "`tanistctl backup --status` shows the tool's error. Fix the cause, and run `tanistctl backup` or `tanistctl restore --verify`."
+
+      - alert: TanistBackupOverdue
+        expr: group by (scope) (tanist_findings{kind="backup-overdue"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A scheduled backup or test restore of {{ $labels.scope }} is overdue."
+          remedy: "`tanistctl backup --status` shows what is running. Backups need the DCS and a primary."
 
       - alert: TanistMaintenanceForgotten
         expr: group by (scope) (patroni_is_paused == 1)

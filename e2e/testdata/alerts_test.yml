@@ -311,6 +311,22 @@ tests:
         exp_samples:
           - {value: 1, labels: 'ALERTS{alertname="TanistCertificateExpires",alertstate="firing",severity="warning",job="tanist",instance="a:8008",scope="demo",name="a",use="restapi"}'}
 
+  - name: a failed, an overdue and an interrupted backup
+    interval: 1m
+    input_series:
+      - {series: 'tanist_findings{job="tanist",instance="a:8008",scope="one",name="a",kind="backup-failed",severity="warning",member=""}', values: 1x15}
+      - {series: 'tanist_findings{job="tanist",instance="b:8008",scope="two",name="b",kind="backup-overdue",severity="warning",member=""}', values: 1x15}
+      - {series: 'tanist_findings{job="tanist",instance="c:8008",scope="three",name="c",kind="backup-failed",severity="info",member=""}', values: 1x15}
+    promql_expr_test:
+      - eval_time: 4m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples: []
+      - eval_time: 15m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertname="TanistBackupFailed",alertstate="firing",severity="warning",scope="one"}'}
+          - {value: 1, labels: 'ALERTS{alertname="TanistBackupOverdue",alertstate="firing",severity="warning",scope="two"}'}
+
   - name: what is left as it is for too long
     interval: 1m
     input_series:

@@ -46,6 +46,7 @@ type Settings struct {
 	Postgres postgres.Settings
 	Watchdog WatchdogSettings
 	Slots    SlotSettings
+	Backups  BackupSettings `json:",omitzero"`
 
 	// Notices describe settings that were adjusted or that this release does not honour. They are
 	// shown at each start, in list and in explain.

@@ -78,7 +78,10 @@ func toDocument(s Settings) map[string]any {
 	if s.Sync.CrossSite != "" {
 		doc["synchronous_cross_site"] = string(s.Sync.CrossSite)
 	}
-	sections := map[string]map[string]any{"": doc, "postgresql": pg, "tanist": own} // Merge takes Standby as a whole
+	backups := map[string]any{}
+	own["backups"] = backups
+	// Merge takes Standby as a whole.
+	sections := map[string]map[string]any{"": doc, "postgresql": pg, "tanist": own, "tanist.backups": backups}
 	for _, row := range document.Scalars(&s) {
 		if section, value := sections[row.Section], row.Value(); section != nil && value != nil {
 			section[row.Key] = value

@@ -31,7 +31,7 @@ func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	sr := &settingsReader{memberFile: member, Report: &document.Report{Cluster: cluster}}
 	root := r.Root()
 	own := root.Sub("tanist")
-	readScalars(&sr.result, root, own)
+	readScalars(&sr.result, root, own, own.Sub("backups"))
 	sr.readTimeouts(root, own)
 	sr.readSlots(root)
 	sr.readPause(own)
@@ -48,7 +48,7 @@ func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 func readScalars(into *Settings, sections ...*document.Section) {
 	for _, row := range document.Scalars(into) {
 		for _, s := range sections {
-			if row.Section == document.JoinPath(s.Path) {
+			if row.Section == strings.Join(s.Path, ".") {
 				row.Read(s)
 			}
 		}

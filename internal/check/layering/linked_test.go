@@ -17,10 +17,10 @@ func TestWhatAnImporterLinks(t *testing.T) {
 		{"dcs", nil},
 		{"dcs/kubernetes", []string{"golang.org/x/sys"}},
 		{"postgres", nil},
-		{"operate", []string{"golang.org/x/sys"}},
+		{"operate", []string{"github.com/netresearch/go-cron", "golang.org/x/sys"}},
 		{"agent", []string{
 			"github.com/jackc/pgpassfile", "github.com/jackc/pgservicefile", "github.com/jackc/pgx/v5",
-			"github.com/xdg-go/stringprep", "golang.org/x/sys", "golang.org/x/text",
+			"github.com/netresearch/go-cron", "github.com/xdg-go/stringprep", "golang.org/x/sys", "golang.org/x/text",
 		}},
 	} {
 		const format = "{{with .Module}}{{.Path}}{{end}}"

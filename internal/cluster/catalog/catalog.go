@@ -71,7 +71,8 @@ const (
 	NamesParameter   // both name the same parameter
 )
 
-var entries = slices.Concat(clusterEntries, doctorEntries, memberEntries, serverEntries, slotsEntries, storeEntries)
+var entries = slices.Concat(
+	backupEntries, clusterEntries, doctorEntries, memberEntries, serverEntries, slotsEntries, storeEntries)
 
 // All returns the entries, sorted by kind.
 func All() []Entry {

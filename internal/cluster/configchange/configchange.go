@@ -8,6 +8,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/backups"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
@@ -19,7 +21,7 @@ func Check(old, next []byte) error {
 	}
 	known := invalidValues(old)
 	added := slices.DeleteFunc(invalidValues(next), func(e document.Error) bool { return slices.Contains(known, e) })
-	return errors.Join(document.JoinProblems(added), document.CheckChange(old, next))
+	return errors.Join(document.JoinProblems(added), document.CheckChange(old, next), checkSchedule(old, next))
 }
 
 // invalidValues lists the values of raw that members would replace.
@@ -30,4 +32,14 @@ func invalidValues(raw []byte) []document.Error {
 	}
 	_, report := ha.ReadSettings(cluster, document.NewTree(""))
 	return slices.Concat(report.Problems, report.Replaced)
+}
+
+// checkSchedule refuses new mistakes in the backup schedule. The node's reader does not see them,
+// because it links no parser of cron expressions.
+func checkSchedule(old, next []byte) error {
+	_, known := backups.ParseSchedule(overview.SettingsOf(&dcs.Config{Raw: old}).Backups)
+	_, problems := backups.ParseSchedule(overview.SettingsOf(&dcs.Config{Raw: next}).Backups)
+	return errors.Join(slices.DeleteFunc(problems, func(problem error) bool {
+		return slices.ContainsFunc(known, func(e error) bool { return e.Error() == problem.Error() })
+	})...)
 }

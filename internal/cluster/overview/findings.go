@@ -35,7 +35,7 @@ func FindingsAt(now time.Time, c dcs.Cluster) []finding.Finding {
 	}
 	ofConfig, s := configFindings(c.Config)
 	all = slices.Concat(all, ofConfig, keyfindings.OfCluster(now, &c, s.Postgres.UseSlots),
-		keyfindings.OfSites(&c, &s.Sync), tagFindings(&c))
+		keyfindings.OfSites(&c, &s.Sync), keyfindings.OfBackups(now, &c, &s), tagFindings(&c))
 	all = merge(all, len(c.Members))
 	finding.Sort(all)
 	return all

@@ -78,7 +78,9 @@ func (s *Section) markKnown(section string, keys ...string) *Section {
 // CheckDynamicKeys warns of keys of the dynamic configuration that do nothing.
 func CheckDynamicKeys(dcs *Section) {
 	dcs.markKnown("", DynamicKeys...)
-	dcs.Sub("tanist").markKnown("tanist", "pause_until", "paused_members").Done()
+	own := dcs.Sub("tanist").markKnown("tanist", "pause_until", "paused_members")
+	own.Sub("backups").markKnown("tanist.backups").Done()
+	own.Done()
 	dcs.Optional("standby_cluster").markKnown("standby_cluster", "create_replica_methods").Done()
 	pg := dcs.Sub("postgresql")
 	MarkSettings(pg)

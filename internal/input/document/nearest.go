@@ -109,7 +109,7 @@ func misplacedParameterHint(name string, inDynamic bool) string {
 
 // misplacedKeys have a meaning in a member's file, or in a section of the dynamic configuration.
 var misplacedKeys = slices.Concat(LocalOnly, RoleKeys(), withScalars("tanist", "pause_until", "paused_members",
-	"scope", "namespace", "name", "log", "restapi", "ctl", "tls", "watchdog", "tags", "bootstrap", "dcs"))
+	"scope", "namespace", "name", "log", "restapi", "ctl", "tls", "watchdog", "tags", "bootstrap", "dcs", "backups"))
 
 // isDeployersKey reports whether a warning is about a top-level key of the dynamic configuration
 // that resembles no setting. Deployment tools keep their own data there, such as pg_cluster.

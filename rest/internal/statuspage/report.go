@@ -134,6 +134,14 @@ func modesOf(s Snapshot) []Mode {
 	if f := s.Cluster.Failover; f != nil && f.ScheduledAt != nil {
 		add(true, Info, "switchover at "+isotime.Seconds(*f.ScheduledAt))
 	}
+	if b := s.Cluster.Backups; b != nil {
+		last := b.Full.Success
+		if b.Incremental.Success.Ended.After(last.Ended) {
+			last = b.Incremental.Success
+		}
+		add(last.ID != "", Unknown, last.Kind.Noun()+" at "+isotime.Seconds(last.Ended))
+		add(b.Running.ID != "", Info, b.Running.Kind.Noun()+" running on "+b.Running.Member)
+	}
 	if v := s.Cluster.CurrentVerified(); v != nil {
 		took := v.Took.Round(time.Second)
 		add(true, Unknown, fmt.Sprintf("restore verified at %s, in %v", isotime.Seconds(v.At), took))

@@ -1,6 +1,7 @@
 // Package staging prepares a second data directory beside the member's own, while the member's
 // server keeps running. It restores a backup there, replays the archive in a private server, and
 // checks the result. For a restore of the whole cluster it then exchanges the two directories.
+// [Backups] takes those backups, with the same tools.
 //
 // The private server listens only on a socket in a directory of the agent. It reads none of the
 // backup's configuration files, archives nothing, and runs no background workers.

@@ -1,0 +1,52 @@
+package backups
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+	_ "time/tzdata"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+)
+
+func TestDueTimes(t *testing.T) {
+	for name, c := range map[string]struct{ cron, zone, after, want string }{
+		"UTC by default":       {"0 1 * * 0", "", "2027-01-01T00:00:00+09:00", "01-03 01:00 UTC, 01-10 01:00 UTC"},
+		"either day, as cron":  {"0 0 13 * 5", "", "2027-01-09T00:00:00Z", "01-13 00:00 UTC, 01-15 00:00 UTC"},
+		"a time that is lost":  {"30 2 * * *", "Europe/Berlin", "2027-03-27T12:00:00Z", "03-28 03:30 CEST, 03-29 02:30 CEST"},
+		"a time that repeats":  {"30 2 * * *", "Europe/Berlin", "2027-10-30T12:00:00Z", "10-31 02:30 CEST, 11-01 02:30 CET"},
+		"within the first one": {"30 2 * * *", "Europe/Berlin", "2027-10-31T00:45:00Z", "11-01 02:30 CET, 11-02 02:30 CET"},
+		"hourly, set back":     {"30 * * * *", "Europe/Berlin", "2027-10-31T00:00:00Z", "10-31 02:30 CEST, 10-31 02:30 CET"},
+	} {
+		s, problems := ParseSchedule(ha.BackupSettings{Full: c.cron, Timezone: c.zone})
+		after, err := time.Parse(time.RFC3339, c.after)
+		if err := errors.Join(err, errors.Join(problems...)); err != nil {
+			t.Fatal(err)
+		}
+		first := s[dcs.BackupFull].Next(after)
+		const layout = "01-02 15:04 MST"
+		if got := first.Format(layout) + ", " + s[dcs.BackupFull].Next(first).Format(layout); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestMistakesInTheSchedule(t *testing.T) {
+	for settings, want := range map[ha.BackupSettings]string{
+		{Full: "0 0 1 * * *"}:        "tanist.backups.full: \"0 0 1 * * *\" must have five fields",
+		{Verify: "@daily"}:           "five fields",
+		{Full: "TZ=UTC 1 * * *"}:     "five fields",
+		{Incremental: "0 24 * * *"}:  "is not a cron expression",
+		{Full: "0 0 30 2 *"}:         "is not a cron expression",
+		{Timezone: "Local"}:          "is not a time zone",
+		{Timezone: "Europe/Berlinn"}: "is not a time zone",
+		{Command: "sh -c 'backup"}:   "left open",
+	} {
+		s, problems := ParseSchedule(settings)
+		if len(s) > 0 || len(problems) != 1 || !strings.Contains(problems[0].Error(), want) {
+			t.Errorf("%+v: got %v and %v, want %s", settings, s, problems, want)
+		}
+	}
+}

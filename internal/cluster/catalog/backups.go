@@ -1,0 +1,19 @@
+package catalog
+
+var backupEntries = []Entry{{
+	Kind: "backup-failed", Severity: warning, InStore: true, Patient: true,
+	Meaning: "A scheduled backup or test restore has failed, and none has succeeded since. The message has the " +
+		"tool's error. The severity is info while one that a failover has interrupted is repeated.",
+	Remedy: "fix the cause; then run tanistctl backup, or tanistctl restore --verify for a test restore",
+}, {
+	Kind: "backup-overdue", Severity: warning, InStore: true,
+	Meaning: "A scheduled backup or test restore has not started five minutes after its time, or the one before " +
+		"it still runs. One that waits for a job of another kind is not overdue.",
+	Remedy: "tanistctl backup --status shows what runs; backups need the DCS, and a primary that runs tanist 0.6.0 " +
+		"or newer",
+}, {
+	Kind: "backup-expiry-held", Severity: info, InStore: true,
+	Meaning: "Scheduled backups delete no older ones, because a restore or a major upgrade is not finished. The " +
+		"repository grows, so this becomes a warning after a week.",
+	Remedy: "run tanistctl restore --finish or tanistctl upgrade --finish",
+}}

@@ -1,0 +1,74 @@
+package keyfindings
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
+)
+
+const (
+	// backupGrace is how late a job may start. It outlasts a failover.
+	backupGrace = 5 * time.Minute
+	// heldWarningAfter is when a repository in which nothing expires becomes a risk.
+	heldWarningAfter = 7 * 24 * time.Hour
+)
+
+// OfBackups reports the due times of the backup schedule that have no success.
+func OfBackups(now time.Time, c *dcs.Cluster, s *nodeapi.Settings) (all []finding.Finding) {
+	if !s.Backups.HasSchedule() || s.StandbyCluster {
+		return nil
+	}
+	if leader := c.Member(c.LeaderName()); leader != nil && leader.Data.Tanist == "" && leader.Data.Version != "" {
+		return []finding.Finding{finding.Newf(finding.BackupOverdue, "", "the leader %s runs Patroni, which ignores "+
+			"the backup schedule (hint: switch over to a member that runs tanist)", leader.Name)}
+	}
+	b := c.Backups
+	if b == nil {
+		return nil
+	}
+	for _, kind := range dcs.BackupKinds() {
+		if f, ok := ofBackupJob(now, b, kind, c.LeaderName()); ok {
+			all = append(all, f)
+		}
+	}
+	if command := c.UnfinishedSwitch(); command != "" && !b.HeldSince.IsZero() && s.Backups.TakesBackups() {
+		f := finding.Newf(finding.BackupExpiryHeld, "", "no backup expires before the last %s is finished "+
+			"(hint: run tanistctl %[1]s --finish when you no longer need a way back)", command)
+		if f.Since = b.HeldSince; now.Sub(b.HeldSince) >= heldWarningAfter {
+			f.Severity = finding.Warning
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+func ofBackupJob(now time.Time, b *dcs.Backups, kind dcs.BackupKind, leader string) (f finding.Finding, ok bool) {
+	job := b.Job(kind)
+	isBusy := b.Running.ID != "" && b.Running.Leader == leader
+	isLate := func(due time.Time) bool { return !due.IsZero() && now.Sub(due) > backupGrace }
+	last := job.Failure
+	hasFailed := !job.Due.IsZero() && last.ID != "" && !last.Ended.Before(job.Due)
+	// An interruption needs no operator while the next attempt is under way.
+	isResumed := last.Interrupted && job.Failures <= 1 && (isBusy || !isLate(last.Ended))
+	switch {
+	case isBusy && b.Running.Kind == kind && isLate(job.Next) && (!hasFailed || isResumed):
+		f = finding.Newf(finding.BackupOverdue, "", "the %s that began at %s on %s still runs, and the next one "+
+			"is due", kind.Noun(), stamp(b.Running.Began), b.Running.Member)
+		f.Since = job.Next
+	case hasFailed:
+		f = finding.Newf(finding.BackupFailed, "", "the %s that was due at %s has failed on %s: %s",
+			kind.Noun(), stamp(job.Due), last.Member, last.Error)
+		if f.Since = last.Ended; isResumed {
+			f.Severity = finding.Info
+		}
+	case !isBusy && isLate(job.FirstUnmet()):
+		f = finding.Newf(finding.BackupOverdue, "", "the %s that was due at %s has not started", kind.Noun(),
+			stamp(job.FirstUnmet()))
+		f.Since = job.FirstUnmet()
+	}
+	return f, f.Kind != ""
+}
+
+func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

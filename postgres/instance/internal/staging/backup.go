@@ -1,0 +1,212 @@
+package staging
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/server/backingup"
+	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+)
+
+// Backups implements backingup.Service, with the tools whose backups the Stager restores.
+type Backups struct{ Stager *Stager }
+
+// backupRun is one use of the tool.
+type backupRun struct {
+	tool
+	own     []string // the operator's own command for a backup, if there is one
+	dataDir string
+	out     *backupOutput
+}
+
+func (b Backups) newRun(settings postgres.BackupTool, command string) (r *backupRun, err error) {
+	s := b.Stager
+	r = &backupRun{dataDir: s.Data.Path, out: &backupOutput{log: s.Log}}
+	if r.own, err = shellwords.Split(command); err != nil {
+		return nil, fmt.Errorf("tanist.backups.command: %w", err)
+	}
+	if len(r.own) > 0 {
+		if _, err := exec.LookPath(r.own[0]); err != nil {
+			return nil, fmt.Errorf("find tanist.backups.command: %w", err)
+		}
+		if settings.Name == "" || settings.Name == custom {
+			return r, nil
+		}
+	}
+	if settings.Name == custom {
+		return nil, errors.New("the backup tool custom only restores (hint: set tanist.backups.command)")
+	}
+	r.tool, err = newTool(settings, s.Conf.Scope)
+	return r, err
+}
+
+// Check implements backingup.Service.
+func (b Backups) Check(settings postgres.BackupTool, command string) error {
+	_, err := b.newRun(settings, command)
+	return err
+}
+
+// Prepare implements backingup.Service.
+func (b Backups) Prepare(ctx context.Context, settings postgres.BackupTool, isPrimary bool) error {
+	if settings.Name != pgBackRest {
+		return fmt.Errorf("postgresql.backup_tool is %q here (hint: remove it from the member's file)", settings.Name)
+	}
+	r, err := b.newRun(settings, "")
+	if err != nil {
+		return err
+	}
+	if isPrimary {
+		return r.pgBackRest(ctx, "stanza-create")
+	}
+	var status string // info succeeds whatever it finds
+	err = r.runTool(ctx, func(line string) {
+		if text, ok := strings.CutPrefix(line, "status: "); ok {
+			status = text
+		}
+		r.out.read(line)
+	}, "info")
+	if err == nil && !strings.HasPrefix(status, "ok") && !strings.Contains(status, "no valid backups") {
+		return fmt.Errorf("pgBackRest does not find the stanza that the primary has created: %s "+
+			"(hint: all members must use the same repository)", r.out.cause())
+	}
+	return err
+}
+
+// Take implements backingup.Service.
+func (b Backups) Take(ctx context.Context, o backingup.Order) (backingup.Result, error) {
+	r, err := b.newRun(o.Tool, o.Command)
+	if err != nil {
+		return backingup.Result{Kept: o.Kept}, err
+	}
+	// A restore that is being prepared may read any backup.
+	o.KeepOld = o.KeepOld || b.Stager.Status().State == restoring.Working || len(b.Stager.idsOf(preparedInfix)) > 0
+	r.out.progress = o.Progress
+	switch {
+	case r.name == barman:
+		o.Kept, err = r.protectBarmanBackups(ctx, o)
+	case r.name == pgBackRest && o.AfterUpgrade:
+		err = r.pgBackRest(ctx, "stanza-upgrade")
+	}
+	if err == nil {
+		err = r.backUp(ctx, o)
+	}
+	return backingup.Result{Label: r.out.label, Warnings: r.out.warnings, Kept: o.Kept}, err
+}
+
+func (r *backupRun) backUp(ctx context.Context, o backingup.Order) error {
+	kind, expire := "full", "y"
+	if o.Incremental {
+		kind = "incr"
+	}
+	if o.KeepOld {
+		expire = "n"
+	}
+	switch {
+	case len(r.own) > 0:
+		return r.run(ctx, r.own, r.out.read, "BACKUP_TYPE="+kind, "BACKUP_EXPIRE="+expire)
+	case r.name == barman && o.Urgent:
+		return r.runTool(ctx, r.out.read, "backup", "--wait", "--immediate-checkpoint", r.server)
+	case r.name == barman:
+		return r.runTool(ctx, r.out.read, "backup", "--wait", r.server)
+	}
+	args := []string{"--type=" + kind}
+	if o.Urgent {
+		args = append(args, "--start-fast")
+	}
+	if o.KeepOld {
+		args = append(args, "--no-expire-auto")
+	}
+	if !slices.ContainsFunc(r.words, func(word string) bool { return strings.Contains(word, "log-level-console") }) {
+		args = append(args, "--log-level-console=detail") // for the progress
+	}
+	return r.pgBackRest(ctx, append(args, "backup")...)
+}
+
+const (
+	// lockedStatus is pgBackRest's exit status if another of its processes holds the lock.
+	lockedStatus = 50
+	// lockPatience outlasts an asynchronous archive-push, and a backup that is being killed.
+	lockPatience = 30 * time.Second
+)
+
+func (r *backupRun) pgBackRest(ctx context.Context, args ...string) error {
+	patience, cancel := context.WithTimeout(ctx, lockPatience)
+	defer cancel()
+	for pause := (proc.Backoff{Next: 200 * time.Millisecond, Limit: 3 * time.Second}); ; {
+		err := r.runTool(ctx, r.out.read, args...)
+		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != lockedStatus ||
+			!pause.Wait(patience, nil) {
+			return err
+		}
+	}
+}
+
+// protectBarmanBackups marks the backups that Barman's retention policy must spare, or removes
+// those marks. It returns the backups that have one of ours.
+func (r *backupRun) protectBarmanBackups(ctx context.Context, o backingup.Order) (kept []string, err error) {
+	if !o.KeepOld {
+		for _, id := range o.Kept {
+			if err := r.runTool(ctx, r.out.read, "keep", "--release", r.server, id); err != nil {
+				r.out.warn(fmt.Sprintf("the backup %s may be kept for ever: %v", id, err))
+				if !strings.Contains(err.Error(), "Unknown backup") {
+					kept = append(kept, id)
+				}
+			}
+		}
+		return kept, nil
+	}
+	var unprotected []string
+	err = r.runTool(ctx, func(line string) {
+		// Barman can keep only a complete backup that is not incremental.
+		if words := strings.Fields(line); len(words) > 1 && words[0] == r.server && slices.Contains(words, "Size:") &&
+			!strings.Contains(line, "KEEP") && !strings.Contains(line, "WAITING") && !slices.Contains(words, "I") {
+			unprotected = append(unprotected, words[1])
+		}
+		r.out.read(line)
+	}, "list-backup", r.server)
+	for kept = o.Kept; err == nil && len(unprotected) > 0; unprotected = unprotected[1:] {
+		kept = append(kept, unprotected[0])
+		err = r.runTool(ctx, r.out.read, "keep", "--target", "full", r.server, unprotected[0])
+	}
+	return kept, err
+}
+
+func (r *backupRun) runTool(ctx context.Context, line func(string), args ...string) error {
+	words := slices.Clone(r.words)
+	for _, arg := range args {
+		if r.isRemote() { // ssh joins its arguments for a shell
+			arg = shellwords.Quote(arg)
+		}
+		words = append(words, arg)
+	}
+	return r.run(ctx, words, line)
+}
+
+// supervise runs a command at a low priority. On SIGTERM, which the kernel also sends when the
+// agent dies, it ends the whole process group, so that no part overlaps with the next backup.
+const supervise = `trap 'trap "" TERM; kill -TERM 0; sleep 2; kill -KILL 0' TERM; nice "$@" & wait $!`
+
+func (r *backupRun) run(ctx context.Context, words []string, line func(string), env ...string) error {
+	r.out.last, r.out.errors = nil, nil
+	err := program.Command{
+		Path: "/bin/sh", Args: append([]string{"-c", supervise, "sh"}, words...), Line: line,
+		Env: program.Environment(append(env, "PGDATA="+r.dataDir)...), EndWith: unix.SIGTERM, Expendable: true,
+	}.Run(ctx)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return fmt.Errorf("%s: %w: %s", filepath.Base(words[0]), exit, cmp.Or(r.out.cause(), "no output"))
+	}
+	return err
+}
