@@ -58,6 +58,7 @@ func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	if err != nil {
 		return refuseFor(InvalidOptions, err).hinted("nothing was changed")
 	}
+	c.reportSchedule(keys.Config.Raw, next, report)
 	if err := confirm(o.Confirm); err != nil {
 		return err
 	}

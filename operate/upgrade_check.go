@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -258,9 +259,14 @@ func (k *upgradeCheck) completePlan(statuses map[string]upgrading.Status) {
 
 func (k *upgradeCheck) checkArchive(kind upgrading.Archive) {
 	note := "Take a new base backup: the new version cannot use those of the old one."
+	isScheduled := overview.SettingsOf(k.keys.Config).Backups.TakesBackups()
+	if isScheduled {
+		note = "The leader takes a full backup after the upgrade: tanistctl backup --status shows it."
+	}
 	switch {
-	case kind == upgrading.PgBackRest:
-		note = "Run pgbackrest stanza-upgrade right after the upgrade, and then take a full backup. Until then, " +
+	case kind == upgrading.PgBackRest && !isScheduled:
+		note = "Right after the upgrade, run tanistctl backup. Without postgresql.backup_tool, run pgbackrest " +
+			"--stanza=" + k.stanza() + " stanza-upgrade on the primary, and then take a full backup. Until then, " +
 			"archiving fails and WAL accumulates on the primary."
 	case kind == upgrading.SharedArchive && !k.options.SameArchive:
 		k.refuse(refuse(Unsafe, "both versions would use the same WAL archive, where their file names can collide").
@@ -270,6 +276,18 @@ func (k *upgradeCheck) checkArchive(kind upgrading.Archive) {
 		note = "Give the new version a WAL archive of its own right after the upgrade, and take a new base backup."
 	}
 	k.plan.Notes = append(k.plan.Notes, note)
+}
+
+var stanzaOption = regexp.MustCompile(`--stanza[= ]([\w.-]+)`)
+
+// stanza is pgBackRest's name for the cluster, as far as the dynamic configuration shows it.
+func (k *upgradeCheck) stanza() string {
+	if k.keys.Config != nil {
+		if m := stanzaOption.FindSubmatch(k.keys.Config.Raw); m != nil {
+			return string(m[1])
+		}
+	}
+	return k.cluster.name
 }
 
 // request checks once more what may have changed while the operator was asked.

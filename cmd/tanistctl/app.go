@@ -112,6 +112,7 @@ func (a *app) root() *cobra.Command {
 		a.configCommand(), a.showConfigCommand(), a.editConfigCommand(),
 		a.historyCommand(), a.eventsCommand(),
 		a.adoptCommand(), a.upgradeCommand(), a.adoptUpgradeCommand(), a.restoreCommand(), a.etcdCommand(),
+		a.backupCommand(),
 		a.pauseCommand(), a.resumeCommand(),
 		a.restartCommand(), a.reinitCommand(), a.reloadCommand(), a.flushCommand(), a.removeCommand(),
 		a.tokenCommand(), a.removeMemberCommand(), a.reexecCommand(), a.certificateCommand(),

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+	_ "time/tzdata" // for the backup schedule, on hosts without the database
 
 	"github.com/tanist-ha/tanist/internal/dns"
 )

@@ -31,9 +31,9 @@ func (a *app) restoreCluster(
 		},
 	})
 	if err == nil {
-		fmt.Fprintf(a.out, "Success: cluster %s runs on the restored data. Check them, and then take a new backup.\n"+
+		fmt.Fprintf(a.out, "Success: cluster %s runs on the restored data. %s\n"+
 			"The former data are kept: tanistctl restore --rollback returns to them, and --finish deletes them.\n",
-			cluster.Name())
+			cluster.Name(), backupAdvice(ctx, cluster))
 	}
 	return err
 }
@@ -54,8 +54,8 @@ func (a *app) rollBackRestore(ctx context.Context, cluster *operate.Cluster, o r
 		Confirm: a.confirmation(ctx, o.force, "Continue?"),
 	})
 	if err == nil {
-		fmt.Fprintf(a.out, "Success: cluster %s runs on its former data. Take a new backup.\n"+
-			"The restored data are kept until tanistctl restore --finish.\n", cluster.Name())
+		fmt.Fprintf(a.out, "Success: cluster %s runs on its former data. %s\n"+
+			"The restored data are kept until tanistctl restore --finish.\n", cluster.Name(), backupAdvice(ctx, cluster))
 	}
 	return err
 }

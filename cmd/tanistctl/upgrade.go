@@ -178,9 +178,9 @@ func (a *app) rollBackUpgrade(ctx context.Context, cluster *operate.Cluster, o u
 		Confirm: a.confirmation(ctx, o.force, "Roll the upgrade back?"),
 	})
 	if err == nil {
-		fmt.Fprintf(a.out, "Success: cluster %s runs on those data again. Take a new backup; with pgBackRest, "+
-			"run stanza-upgrade first.\nThe data of the other version are kept until tanistctl upgrade --finish.\n",
-			cluster.Name())
+		fmt.Fprintf(a.out, "Success: cluster %s runs on those data again. %s\n"+
+			"The data of the other version are kept until tanistctl upgrade --finish.\n",
+			cluster.Name(), backupAdvice(ctx, cluster))
 	}
 	return err
 }

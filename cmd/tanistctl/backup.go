@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tanist-ha/tanist/cmd/internal/table"
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/operate"
+)
+
+type backupOptions struct {
+	operate.SetUpBackupsOptions
+	kind                 string
+	status, setup, force bool
+	format               format
+}
+
+func (a *app) backupCommand() *cobra.Command {
+	o := backupOptions{format: table.Pretty}
+	cmd := &cobra.Command{
+		Use:   "backup [OPTIONS] [CLUSTER]",
+		Short: "Take a backup, show the last and next ones, or set up backups",
+		Long: `Has the leader take a backup now, with postgresql.backup_tool. Ctrl-C cancels it.
+
+--setup needs pgBackRest and its configuration file on each member. It creates the stanza, turns archiving on,
+sets the schedule, takes a full backup, and tests a restore. You can repeat it after a failure. To change the
+schedule later, set tanist.backups with edit-config.`,
+		Example: `  tanistctl backup --setup --timezone Europe/Berlin
+  tanistctl backup --type incremental
+  tanistctl backup --status`,
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
+		ValidArgsFunction: a.completeClusters(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.check(cmd); err != nil {
+				return &usageError{cmd, err}
+			}
+			return a.backup(cmd.Context(), args, o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.kind, "type", string(dcs.BackupFull), "`TYPE` of the backup: full or incremental")
+	f.BoolVar(&o.status, "status", false, "show the last and the next runs, and take no backup")
+	o.format.addFlag(cmd, "f")
+	f.BoolVar(&o.setup, "setup", false, "set up archiving and the schedule for pgBackRest")
+	f.StringVar(&o.Command, "command", "", "with --setup, the `COMMAND` to use for 'pgbackrest --stanza=CLUSTER'")
+	f.StringVar(&o.Full, "full", "", "with --setup, the `CRON` times of full backups (default '0 1 * * 0')")
+	f.StringVar(&o.Incremental, "incremental", "",
+		"with --setup, the `CRON` times of incremental backups (default '0 1 * * 1-6')")
+	f.StringVar(&o.Verify, "verify", "", "with --setup, the `CRON` times of test restores (default '0 4 * * 0')")
+	f.StringVar(&o.Timezone, "timezone", "", "with --setup, the time `ZONE` of the schedule (default UTC)")
+	f.BoolVar(&o.force, "force", false, "do not ask for confirmation")
+	return cmd
+}
+
+func (o backupOptions) check(cmd *cobra.Command) error {
+	switch {
+	case o.status:
+		return onlyFlags(cmd, "--status", "status format")
+	case o.setup:
+		return onlyFlags(cmd, "--setup", "setup command full incremental verify timezone force")
+	case o.kind != string(dcs.BackupFull) && o.kind != string(dcs.BackupIncremental):
+		return fmt.Errorf("--type %q is neither full nor incremental", o.kind)
+	}
+	return onlyFlags(cmd, "a single backup, which takes --type", "type force")
+}
+
+func (a *app) backup(ctx context.Context, args []string, o backupOptions) error {
+	cluster, err := a.existingCluster(ctx, args)
+	switch {
+	case err != nil:
+	case o.setup:
+		err = a.setUpBackups(ctx, cluster, o)
+	case !o.status:
+		var run dcs.BackupRun
+		run, err = cluster.BackUp(ctx, operate.BackUpOptions{
+			Incremental: o.kind == string(dcs.BackupIncremental), Progress: a.printProgress,
+		})
+		if err == nil {
+			fmt.Fprintf(a.out, "Success: %s on %s\n", strings.TrimSpace(run.Kind.Noun()+" "+run.Label), run.Member)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return a.printBackups(ctx, cluster, o)
+}
+
+func (a *app) setUpBackups(ctx context.Context, cluster *operate.Cluster, o backupOptions) error {
+	o.Progress = a.printProgress
+	o.Confirm = func(patch []byte) error {
+		text, err := asYAML(patch)
+		fmt.Fprintf(a.out, "%sIf archive_mode is off, the members are restarted. Writes pause for a switchover, or "+
+			"for the restart if no standby can take over.\n", text)
+		if ask := a.confirmation(ctx, o.force, "Apply these settings?"); err == nil && ask != nil {
+			return ask()
+		}
+		return err
+	}
+	restored, err := cluster.SetUpBackups(ctx, o.SetUpBackupsOptions)
+	if err == nil {
+		a.printRestored(restored)
+		fmt.Fprintf(a.out, "Success: cluster %s has a backup that can be restored, and a schedule.\n", cluster.Name())
+	}
+	return err
+}
+
+func (a *app) printBackups(ctx context.Context, cluster *operate.Cluster, o backupOptions) error {
+	all, err := cluster.Backups(ctx)
+	if err != nil {
+		return err
+	}
+	shown := string(o.format)
+	if err := table.Backups(all, shown).Print(a.out, shown); err != nil || !table.ForPeople(shown) {
+		return err
+	}
+	for _, s := range all {
+		if r := s.Running; r.ID != "" {
+			fmt.Fprintln(a.out, strings.TrimSuffix(fmt.Sprintf("The %s runs on %s since %s: %s", s.Kind.Noun(), r.Member,
+				isotime.Seconds(r.Began), r.Progress), ": "))
+		}
+		if r := s.Failure; r.ID != "" {
+			fmt.Fprintf(a.out, "The %s failed on %s at %s: %s\n", s.Kind.Noun(), r.Member, isotime.Seconds(r.Ended), r.Error)
+		}
+		for warning := range strings.Lines(s.Success.Warnings) {
+			if o.status { // otherwise they were just printed
+				fmt.Fprintf(a.out, "The last %s warned: %s\n", s.Kind.Noun(), strings.TrimSpace(warning))
+			}
+		}
+	}
+	return nil
+}
+
+// backupAdvice says who takes the backup that a restore, an upgrade or a rollback calls for.
+func backupAdvice(ctx context.Context, cluster *operate.Cluster) string {
+	keys, err := cluster.Keys(ctx)
+	if err == nil && overview.SettingsOf(keys.Config).Backups.TakesBackups() {
+		return "The leader takes a new backup now: tanistctl backup --status shows it."
+	}
+	return "Take a new backup: tanistctl backup also runs pgBackRest's stanza-upgrade if that is needed."
+}
