@@ -69,6 +69,11 @@ POINTS ?= 200
 points: packages-test
 	CI=true $(GOTEST) -timeout 0 -count=1 -v -run TestPoints ./e2e -args -points=$(POINTS) -points.seed=$(SEED)
 
+## a backup each minute, through failovers and outages of the DCS and the repository (MINUTES=30)
+MINUTES ?= 30
+backups: packages-test
+	CI=true $(GOTEST) -timeout 0 -count=1 -v -run TestBackupsUnderFaults ./e2e -args -backups.minutes=$(MINUTES)
+
 ## full and hanging disks, and other unhealthy servers (BENCH='-only disk-full')
 sick: packages-test
 	$(GORUN) ./campaigns sick $(BENCH)

@@ -48,6 +48,7 @@ func Operations() []Operation {
 		{"power-cut", "all hosts vanish during a transaction with many savepoints", turns{(*setup).cutPower}},
 		{"mistyped-scope", "a standby runs under another scope for a while", turns{(*setup).mistypeScope}},
 		{"deleted-files", "the leader's database folder is deleted", turns{(*setup).deleteFiles}},
+		{backupOperation, "with pgBackRest: an incremental backup, and a test restore", turns{(*setup).backUp}},
 		{restoreOperation, "with pgBackRest: a restore to a moment ago; then another one, and its rollback",
 			turns{(*setup).restore, (*setup).restoreAndRollBack}},
 		{"settings", "work_mem is changed", turns{(*setup).changeSettings}},
@@ -62,7 +63,8 @@ func OperationsFor(traits []string) (names []string) {
 	ownsStore := slices.Contains(traits, string(testcluster.EmbedEtcdStore)) &&
 		!slices.Contains(traits, "standby-cluster")
 	for _, o := range Operations() {
-		if (o.Name != lostMajorityOperation || ownsStore) && (o.Name != restoreOperation || canRestore(traits)) {
+		restores := o.Name == restoreOperation || o.Name == backupOperation
+		if (o.Name != lostMajorityOperation || ownsStore) && (!restores || canRestore(traits)) {
 			names = append(names, o.Name)
 		}
 	}

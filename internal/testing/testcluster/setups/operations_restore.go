@@ -12,7 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-const restoreOperation = "restore"
+const (
+	backupOperation  = "backup"
+	restoreOperation = "restore"
+)
 
 // canRestore reports whether a set-up has a backup, and no trait that rules tanistctl restore out.
 func canRestore(traits []string) bool {
@@ -25,7 +28,15 @@ func canRestore(traits []string) bool {
 	return hasOneOf("pgbackrest", "pgbackrest-async") && !isRefused && !hasConsumers
 }
 
-// restore takes the cluster back by a few commits, from the backup that was taken at its start.
+func (s *setup) backUp(ctx context.Context) error {
+	_, err := s.ctl(ctx, "backup", "--type", "incremental")
+	if err == nil {
+		_, err = s.ctl(ctx, "restore", "--verify")
+	}
+	return err
+}
+
+// restore takes the cluster back by a few commits, from its last backup.
 func (s *setup) restore(ctx context.Context) error {
 	if _, err := s.ctl(ctx, "restore", "--verify"); err != nil {
 		return err
