@@ -64,6 +64,7 @@ func TestMergeKeepsWhatIsSet(t *testing.T) {
 	base.Sync = ha.SyncSettings{
 		Mode: synchronous.Quorum, Strict: true, Count: 2, MaxLag: 5, Per: "dc", CatchUp: 12 * time.Second,
 	}
+	base.Backups = ha.BackupSettings{Full: "0 1 * * 0", Timezone: "Asia/Seoul", Command: "/b", Timeout: time.Hour}
 	base.Site = "seoul"
 	base.PausedMembers = []string{"a", "b"}
 	base.StandbyCluster, base.Standby = true, ha.StandbySettings{Host: "h", Port: 5433}
