@@ -394,11 +394,14 @@ func parseUpgrade(s *situationBuilder, w *wordScanner) {
 	}
 }
 
-// parseOptime: LSN [TIMELINE]: the leader's last known position.
+// parseOptime: LSN [TIMELINE [LEADER]]: the leader's last known position.
 func parseOptime(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Status.Optime = uint64(w.lsn())
 	if w.hasMore() {
 		s.v.Store.Cluster.Status.Timeline = uint32(w.number())
+	}
+	if w.hasMore() {
+		s.v.Store.Cluster.Status.Leader = w.next()
 	}
 }
 

@@ -211,12 +211,20 @@ func exactPositionDeadline(now time.Time, v *state.View, name string) time.Time 
 	return since.Add(state.StoppedServerGrace)
 }
 
-// isGoingToStart reports whether the agent of a member is about to start its server again. As the
-// last leader, Patroni may instead be staying out of the election, and would not say so.
+// isGoingToStart reports whether the agent of a member is about to start its server again. Patroni
+// does not say when it is shutting down for good, or stays out of the election as the last leader.
 func isGoingToStart(v *state.View, name string) bool {
 	a, m := v.Peers[name].Answer, v.Store.Cluster.Member(name)
-	mayStayOut := name == v.Vacancy.LastName && m != nil && m.Data.Tanist == ""
-	return (a.State == dcs.StateStopping || a.State == dcs.StateStopped) && !a.NoStore && !mayStayOut
+	if name == v.Vacancy.LastName {
+		m = v.Vacancy.Last
+	}
+	if a.NoStore {
+		return false
+	}
+	if m != nil && m.Data.Tanist == "" {
+		return a.State == dcs.StateStopped && name != v.Vacancy.LastName
+	}
+	return a.State == dcs.StateStopped || a.State == dcs.StateStopping
 }
 
 // assessUndecidedMember handles a member without an exact position. The election does not wait for

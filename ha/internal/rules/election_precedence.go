@@ -25,7 +25,7 @@ func precedenceEnd(now time.Time, v *state.View, name string, self postgres.Posi
 		return since.Add(2 * v.LongestTTL(now))
 	case !isCutOff:
 		return time.Time{}
-	case name == v.Vacancy.LastName || v.Settings.StandbyCluster:
+	case name == lastLeaderName(v) || v.Settings.StandbyCluster:
 		return since.Add(v.LongestTTL(now))
 	case v.SyncKey().Leader != "" || isTooFarAhead:
 		return time.Time{}

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -45,6 +46,12 @@ func isRequestedCandidate(now time.Time, v *state.View) bool {
 
 // announceTimeout is how long members get to announce themselves in a store that lists none.
 func announceTimeout(v *state.View) time.Duration { return min(v.Settings.RetryTimeout, 5*time.Second) }
+
+// lastLeaderName is the member that led last. An agent that has seen no leader takes it from
+// /status.
+func lastLeaderName(v *state.View) string {
+	return cmp.Or(v.Vacancy.LastName, v.Store.Cluster.Status.Leader)
+}
 
 // electionSince is when the election began. In maintenance mode no member starts its server or
 // takes the leader key, so that time uses up no wait for one.

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -69,10 +68,10 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	case asked && v.Candidate(m, &p.Answer).Barred() != "":
 		return pass("the named candidate " + f.Candidate + " " + v.Candidate(m, &p.Answer).Barred())
 	case asked && comparePositions(p.Answer.Position, self) < 0 && !switchesStandbyLeader(v) &&
-		(f.Leader != "" || awaitsThisNode(v, f.Candidate)):
+		(f.Leader != "" || awaitsThisNode(now, v, f.Candidate)):
 		// Its leader died before the handover. Losing no rows matters more than the request.
 		return pass("the named candidate " + f.Candidate + " is behind this node")
-	case awaitsThisNode(v, f.Candidate) && v.Local.Sent.Before(p.AskedAt):
+	case awaitsThisNode(now, v, f.Candidate) && v.Local.Sent.Before(p.AskedAt):
 		return act(f.Candidate+", the named candidate, is waiting for this node: is it behind?", state.Observe{})
 	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate &&
 		v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
@@ -100,7 +99,7 @@ func vacantHandedToUs(now time.Time, v *state.View) Verdict {
 // node waits without a time limit until the last primary reports a position within
 // maximum_lag_on_failover, or until an operator names this node in a failover (safety 3.11).
 func vacantStoppedFirst(now time.Time, v *state.View) Verdict {
-	last := cmp.Or(v.Vacancy.LastName, v.Store.Cluster.Status.Leader)
+	last := lastLeaderName(v)
 	switch {
 	case !mayHaveMissedWAL(v) || last == "" || last == v.Self.Name:
 		return pass("this node was not shut down before the last primary")

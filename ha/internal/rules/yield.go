@@ -27,12 +27,12 @@ func NoteWait(now time.Time, v *state.View, d *Verdict) {
 	}
 }
 
-// chainOfWaits lists the named member, the one that it waits for, and so on, by their answers in
-// this vacancy. The list ends with this node if it is reached.
-func chainOfWaits(v *state.View, name string) (chain []string) {
+// chainOfWaits lists the named member, the one that it waits for, and so on, by their recent
+// answers. The list ends with this node if it is reached.
+func chainOfWaits(now time.Time, v *state.View, name string) (chain []string) {
 	for name != "" && !slices.Contains(chain, name) {
 		chain = append(chain, name)
-		if name == v.Self.Name || !hasAnswer(v, name, v.Vacancy.Since) {
+		if name == v.Self.Name || !hasFreshAnswer(now, v, name, v.Vacancy.Since, state.YieldLifetime) {
 			break
 		}
 		name = v.Peers[name].Answer.Awaits
@@ -41,13 +41,13 @@ func chainOfWaits(v *state.View, name string) (chain []string) {
 }
 
 // awaitsThisNode reports whether another member waits for us, directly or through others.
-func awaitsThisNode(v *state.View, name string) bool {
-	return slices.Contains(chainOfWaits(v, name), v.Self.Name)
+func awaitsThisNode(now time.Time, v *state.View, name string) bool {
+	return slices.Contains(chainOfWaits(now, v, name), v.Self.Name)
 }
 
 // askChainOfWaits returns the polls that keep the chain of waits from the named member up to date.
 func askChainOfWaits(now time.Time, v *state.View, name string, since time.Time) (polls []state.Action) {
-	for _, n := range chainOfWaits(v, name) {
+	for _, n := range chainOfWaits(now, v, name) {
 		if n != v.Self.Name {
 			polls = append(polls, ask(now, v, v.Store.Cluster.Member(n), since, maxAwaitedAge)...)
 		}
@@ -66,7 +66,7 @@ func memberAboutToLead(
 		switch a := v.Peers[m.Name].Answer; {
 		case !hasAnswer(v, m.Name, since):
 			isKnown = false
-		case a.Reachable && !a.NoData && v.Candidate(&m, &a).Barred() == "" && !awaitsThisNode(v, m.Name):
+		case a.Reachable && !a.NoData && v.Candidate(&m, &a).Barred() == "" && !awaitsThisNode(now, v, m.Name):
 			name = m.Name
 		}
 	}
