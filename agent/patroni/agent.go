@@ -223,6 +223,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer work.Wait()
 	defer stopServices()
 	if a.embeddedEtcd != nil {
+		defer a.embeddedEtcd.HandOverVote(services, a.Node())
 		work.Go(func() { a.embeddedEtcd.Run(services) })
 		work.Go(func() { a.followEtcdMembers(services) })
 		work.Go(func() { a.embeddedEtcd.WatchMajority(services, a.Node()) })

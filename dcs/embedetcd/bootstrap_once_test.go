@@ -2,6 +2,7 @@ package embedetcd_test
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
@@ -58,6 +60,31 @@ func TestReinstalledFirstMemberFindsItsCluster(t *testing.T) {
 	}
 }
 
+// All hosts are reinstalled, and begin again on one that the first member's file does not list.
+func TestFirstMemberFollowsBootstrapElsewhere(t *testing.T) {
+	configs := joinedConfigs(t, 2)
+	removeAll(t, configs[0].DataDir)
+	log := &servertest.Log{}
+	configs[0].Logger = slog.New(slog.NewTextHandler(log, nil))
+	joined := make(chan error, 1)
+	go func() {
+		s, err := embedetcd.Start(within(t, testTimeout), configs[0])
+		if err == nil {
+			stopAfter(t, s)
+		}
+		joined <- err
+	}()
+	log.Wait(within(t, testTimeout), t, "no member of a running cluster answers")
+	if err := embedetcd.PermitBootstrap(configs[1].DataDir); err != nil {
+		t.Fatal(err)
+	}
+	second := startOne(t, configs[1])
+	if err := <-joined; err != nil {
+		t.Fatal(err)
+	}
+	awaitMembers(t, second, are("(m0) m1"))
+}
+
 // Two members have lost their data, and the third returns with its own after they have begun again.
 func TestBootstrapAfterLossOfData(t *testing.T) {
 	tier.NeedAll(t)
@@ -75,7 +102,8 @@ func TestBootstrapAfterLossOfData(t *testing.T) {
 	stop(t, servers[2])
 
 	giveUp := startUntilWaiting(t, configs[0], "was a member too")
-	if silent, err := embedetcd.CheckBootstrap(ctx, configs[1]); err != nil || len(silent) != 1 || silent[0].Name != "m2" {
+	silent, err := embedetcd.CheckBootstrap(ctx, configs[1])
+	if err != nil || len(silent) != 1 || silent[0].Name != "m2" {
 		t.Fatalf("these may have data: %v, %v", silent, err)
 	}
 	mustHaveWaited(t, giveUp)

@@ -40,9 +40,9 @@ type Config struct {
 	// DataDir: with an empty one, the member also asks those that InitialCluster lacks, and
 	// bootstraps only if they are empty too. If it is "", the list is kept in DataDir only.
 	MembersFile string
-	// AvoidTwoVoters keeps one of two members a learner, so that the cluster survives its loss. With
-	// two voters it survives neither loss. See [Server.ClaimVote] and [ErrRejoining]. A cluster that
-	// was bootstrapped with two members keeps both votes.
+	// AvoidTwoVoters keeps one of two members a learner, so that the cluster survives its loss.
+	// With two voters it survives neither loss. See [Server.ClaimVote] and [ErrRejoining]. A
+	// cluster that was bootstrapped with two members keeps both votes.
 	AvoidTwoVoters bool
 
 	ClientTLS, PeerTLS *TLS // needed for https addresses

@@ -63,6 +63,7 @@ type discovery struct {
 	emptyPeers    map[string]bool // members that have reported an empty data directory
 	emptyUnlisted map[string]bool // the same for unlisted
 	callers       []string        // the addresses of running members that have called this one
+	greeters      []string        // those of empty members that have sent a hello; only appended to
 }
 
 // clusterView is a cluster as a running member reports it.
@@ -174,6 +175,7 @@ func (d *discovery) handleHello(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	d.noteGreeter(h)
 	if d.checkCompatible(h) == nil {
 		d.mu.Lock()
 		d.emptyPeers[h.Name] = true

@@ -14,6 +14,7 @@ import (
 
 // A reinstalled host has no saved member list, and its initial cluster may list only itself, or
 // members that are long gone. But the running members keep calling its address, and name theirs.
+// So do empty members that list it, one of which may be about to bootstrap a cluster.
 
 // tokenPath returns Config.Token of a running member. Earlier releases reply "not found".
 const tokenPath = "/tanist/token" //nolint:gosec // the token only tells clusters apart
@@ -36,17 +37,35 @@ func (d *discovery) noteCaller(r *http.Request) {
 	}
 }
 
-// queryCallers returns a cluster that has called since the last round, if it has this member's
-// token, and knows its name. The address alone may have been given away.
+// noteGreeter records the address of an empty member whose initial cluster has this one's name.
+func (d *discovery) noteGreeter(h hello) {
+	urls := map[string]string{}
+	for member := range strings.SplitSeq(h.Members, ",") {
+		name, url, _ := strings.Cut(member, "=")
+		urls[name] = url
+	}
+	url, isKnown := urls[h.Name], d.peerURLs[h.Name] != nil || h.Name == d.ownHello.Name
+	if !d.ownHello.Joins || h.Token != d.ownHello.Token || urls[d.ownHello.Name] == "" || url == "" || isKnown {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.greeters) < maxCallers && !slices.Contains(d.greeters, url) {
+		d.greeters = append(d.greeters, url)
+	}
+}
+
+// queryCallers returns the cluster of a greeter, or one that has called since the last round. It
+// must have this member's token, and know its name: the address alone may have been given away.
 func (d *discovery) queryCallers(ctx context.Context) *clusterView {
 	d.mu.Lock()
-	callers := d.callers
+	callers, greeters := d.callers, d.greeters
 	d.callers = nil
 	d.mu.Unlock()
 	isOurs := func(m membership.Member) bool { return m.Name == d.ownHello.Name }
-	for _, url := range callers {
+	for i, url := range slices.Concat(callers, greeters) {
 		view, err := d.fetchMembers(ctx, url)
-		if err == nil && slices.ContainsFunc(view.members, isOurs) && d.hasOurToken(ctx, url) {
+		if err == nil && (i >= len(callers) || slices.ContainsFunc(view.members, isOurs)) && d.hasOurToken(ctx, url) {
 			d.adopt(ctx, view)
 			return view
 		}

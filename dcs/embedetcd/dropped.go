@@ -138,8 +138,8 @@ func storedIdentity(
 	return self, saved.ClusterID, others
 }
 
-// majorityLacks reports whether a majority confirms that id is no member. The view alone may be from
-// before it has joined, and its member may need it to catch up.
+// majorityLacks reports whether a majority confirms that id is no member. The view alone may be
+// from before it has joined, and its member may need it to catch up.
 func (v *clusterView) majorityLacks(ctx context.Context, cfg Config, id types.ID) bool {
 	cluster, err := members.Open(v.endpoints(), cfg.ClientTLS)
 	if err != nil {

@@ -34,7 +34,7 @@ type waitingJoiner struct {
 }
 
 const (
-	// joinerIsAlive is how recently a joiner must have called for a learner to become a second voter.
+	// joinerIsAlive is how recently a joiner must have called for a learner to take a vote.
 	joinerIsAlive = 3 * time.Second
 	// silentLearnerLimit is how long a learner that does not answer may keep another one out.
 	silentLearnerLimit = 30 * time.Second

@@ -16,7 +16,7 @@ import (
 )
 
 var errNotCaughtUp = errors.New("this member has no complete copy of the DCS (hint: recover on another one; " +
-	"if there is none, restart this one, and run the command again)")
+	"if there is none, restart this one with an empty embedetcd.data_dir, and run the command again)")
 
 // CheckRecovery returns the other members if this one may continue without them: see
 // [Server.Recover]. It fails if the cluster has a majority, or if any other member answers. So of

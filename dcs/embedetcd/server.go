@@ -36,8 +36,9 @@ type Server struct {
 	remembered chan struct{} // closed when MembersFile is not written any more
 	reserved   chan struct{} // closed when keepSpaceReserved has ended
 
-	joinerSeen atomic.Pointer[time.Time] // when a member last said that it waits to be added
-	isLeaving  atomic.Bool               // the member has asked for its own removal
+	isBootstrappedPair bool                      // its operator has asked for two voters
+	joinerSeen         atomic.Pointer[time.Time] // when a member last said that it waits to be added
+	isLeaving          atomic.Bool               // the member has asked for its own removal
 
 	conversion *conversion // nil unless the member is changing to TLS
 
@@ -119,6 +120,7 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	if got := uint64(s.etcd.Server.MemberID()); id != 0 && got != id {
 		s.recordFatal(fmt.Sprintf("it joined as %x, and was added as %x", got, id))
 	}
+	s.isBootstrappedPair = cfg.bootstrapsPair(s.etcd.Server.Cluster().ID().String())
 	if s.conversion != nil {
 		go s.convert(urlStrings(e.AdvertisePeerUrls))
 	}

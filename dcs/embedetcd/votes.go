@@ -9,7 +9,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 )
@@ -21,8 +20,8 @@ const (
 	votesInterval = 500 * time.Millisecond
 	// promotionTimeout bounds one attempt to change the membership.
 	promotionTimeout = 10 * time.Second
-	// connectedFor is how long etcd wants its voters to have been connected before it adds a member,
-	// with a margin. An earlier promotion would only prolong the time with two voters.
+	// connectedFor is how long etcd wants its voters to have been connected before it adds a
+	// member, with a margin. An earlier promotion would only prolong the time with two voters.
 	connectedFor = 6 * time.Second
 	// leaveAfter is how long a second voter waits for a third member to add itself.
 	leaveAfter = 5 * time.Second
@@ -32,47 +31,13 @@ const (
 // it, and start it again at once: it then joins as a learner.
 var ErrRejoining = errors.New("it has given up its vote, and must be started again")
 
-// claimKey holds the ID of the member that keeps its vote when there are only two.
-var claimKey = []byte("tanist/voter")
-
-// ClaimVote makes this member the one that votes while the cluster has only two members: see
-// Config.AvoidTwoVoters. Call it repeatedly on the primary's host. It writes only if another member
-// has the claim, and never if agents of several PostgreSQL clusters run the members, whose
-// primaries would pass the vote back and forth.
-func (s *Server) ClaimVote(ctx context.Context) error {
-	self := s.etcd.Server.MemberID()
-	if claimant, err := s.claimant(ctx); err != nil || claimant == self {
-		return err
-	}
-	agents, err := s.Agents(ctx)
-	if err != nil || slices.ContainsFunc(agents, func(a members.Agent) bool { return a.Scope != agents[0].Scope }) {
-		return err
-	}
-	if _, err := s.etcd.Server.Put(ctx, &pb.PutRequest{Key: claimKey, Value: []byte(self.String())}); err != nil {
-		return fmt.Errorf("embedded etcd: claim the vote: %w", err)
-	}
-	return nil
-}
-
-// claimant returns 0 if no member has called ClaimVote. It reads this member's copy.
-func (s *Server) claimant(ctx context.Context) (types.ID, error) {
-	return whileOpen(ctx, s, func() (types.ID, error) {
-		r, err := s.etcd.Server.Range(ctx, &pb.RangeRequest{Key: claimKey, Serializable: true})
-		if err != nil || len(r.Kvs) == 0 {
-			return 0, err
-		}
-		return types.IDFromString(string(r.Kvs[0].Value))
-	})
-}
-
 // votes is what manageVotes remembers between its checks.
 type votes struct {
 	*Server
-	readyAt      time.Time
-	secondSince  time.Time // since when this member is the second of two voters; zero if it is not
-	silentID     uint64    // the learner that has not answered since silentSince
-	silentSince  time.Time
-	startedAsTwo bool // the operator has bootstrapped a cluster of two voters
+	readyAt     time.Time
+	secondSince time.Time // since when this member is the second of two voters; zero if it is not
+	silentID    uint64    // the learner that has not answered since silentSince
+	silentSince time.Time
 }
 
 // manageVotes completes the start, and then keeps this member's vote as it should be. It ends with
@@ -82,7 +47,7 @@ func (s *Server) manageVotes() {
 	if !s.awaitCaughtUp() { // before that, it may be replaying an old membership
 		return
 	}
-	v := &votes{Server: s, readyAt: time.Now(), startedAsTwo: s.isBootstrappedPair()}
+	v := &votes{Server: s, readyAt: time.Now()}
 	logWait := newWaitLogger(s.cfg, "the embedded etcd member is waiting")
 	for isComplete := false; ; {
 		ctx, cancel := context.WithTimeout(s.streamCtx, promotionTimeout)
@@ -121,17 +86,15 @@ func (s *Server) completeStart(ctx context.Context) error {
 	return nil
 }
 
-// isBootstrappedPair reports whether the cluster was bootstrapped from an initial cluster of two.
-// Its ID depends on the addresses of that time, which may not have had TLS.
-func (s *Server) isBootstrappedPair() bool {
-	if len(s.cfg.peers()) != 2 {
-		return false
-	}
-	initial := s.cfg.initialCluster()
-	return slices.ContainsFunc([]string{initial, strings.ReplaceAll(initial, "https://", "http://")},
+// bootstrapsPair reports whether the cluster with this ID was bootstrapped from c, and has had two
+// voters from the start. The ID depends on the addresses of that time, which may not have had TLS.
+func (c Config) bootstrapsPair(clusterID string) bool {
+	initial := c.initialCluster()
+	return len(c.peers()) == 2 && slices.ContainsFunc(
+		[]string{initial, strings.ReplaceAll(initial, "https://", "http://")},
 		func(initial string) bool {
-			view, err := viewAfterBootstrap(s.cfg.token(), initial)
-			return err == nil && view.id == s.etcd.Server.Cluster().ID().String()
+			view, err := viewAfterBootstrap(c.token(), initial)
+			return err == nil && view.id == clusterID
 		})
 }
 
@@ -152,7 +115,7 @@ func (v *votes) check(ctx context.Context) error {
 	return v.checkSecondVoter(ctx, others[0])
 }
 
-func (v *votes) avoidsTwoVoters() bool { return v.cfg.AvoidTwoVoters && !v.startedAsTwo }
+func (s *Server) avoidsTwoVoters() bool { return s.cfg.AvoidTwoVoters && !s.isBootstrappedPair }
 
 // checkLearner asks for this member's vote, unless it would become a second voter without need.
 func (v *votes) checkLearner(ctx context.Context, voters []members.Member) error {
@@ -205,7 +168,8 @@ func (s *Server) leave(ctx context.Context, other members.Member) error {
 	if err := s.TransferLeadership(ctx, other); err != nil {
 		return err
 	}
-	if _, err := s.etcd.Server.Put(ctx, &pb.PutRequest{Key: droppedKey(self), Value: []byte(leftByItself)}); err != nil {
+	wantedBack := &pb.PutRequest{Key: droppedKey(self), Value: []byte(leftByItself)}
+	if _, err := s.etcd.Server.Put(ctx, wantedBack); err != nil {
 		return err
 	}
 	// The write has brought our copy up to date.

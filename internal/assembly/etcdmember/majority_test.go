@@ -47,6 +47,18 @@ func TestElectionTooSlowForTTL(t *testing.T) {
 	}
 }
 
+func TestLearnerReportsItsLostVoter(t *testing.T) {
+	voter := members.Member{Name: "n1", ClientURLs: []string{"http://other"}}
+	found := judgeOutage("n2", true, []members.Member{voter})
+	if !strings.Contains(fmt.Sprint(found), "its only voting member does not answer: n1") {
+		t.Errorf("without the voter: %v", found)
+	}
+	voter.Version = "3"
+	if found := judgeOutage("n2", true, []members.Member{voter}); len(found) > 0 {
+		t.Errorf("while the voter elects itself: %v", found)
+	}
+}
+
 func TestLostMajority(t *testing.T) {
 	urls := []string{"http://other"}
 	silent, leaderless := members.Member{Name: "n2", ClientURLs: urls}, members.Member{Version: "3", ClientURLs: urls}

@@ -196,6 +196,24 @@ func (m *Member) setServer(member *etcdprocess.Process) {
 	}
 }
 
+// nextStart returns a channel that is closed when another server has started.
+func (m *Member) nextStart() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.next
+}
+
+// awaitReady reports whether a server has started and become ready before ctx ended.
+func (m *Member) awaitReady(ctx context.Context, started <-chan struct{}) bool {
+	select {
+	case <-started:
+		s := m.currentServer()
+		return s != nil && s.WaitReady(ctx) == nil
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // currentServer returns nil if none is running.
 func (m *Member) currentServer() *etcdprocess.Process {
 	m.mu.Lock()

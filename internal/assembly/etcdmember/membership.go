@@ -63,7 +63,8 @@ func (m *Member) checkMembers(ctx context.Context, node *ha.Node, use func(etcdl
 	former := m.members
 	m.members = all
 	m.mu.Unlock()
-	if !slices.EqualFunc(all, former, func(a, b members.Member) bool { return slices.Equal(a.ClientURLs, b.ClientURLs) }) {
+	isSame := func(a, b members.Member) bool { return slices.Equal(a.ClientURLs, b.ClientURLs) }
+	if !slices.EqualFunc(all, former, isSame) {
 		var list etcdlist.List
 		for _, o := range all {
 			list.Members = append(list.Members, etcdlist.Member{Name: o.Name, ClientURLs: o.ClientURLs})

@@ -76,18 +76,12 @@ func planRecovery(ctx context.Context, s survivor) (plan etcdsocket.Plan, _ erro
 
 // recoverStore returns when the successor of s serves requests.
 func (m *Member) recoverStore(ctx context.Context, s survivor) error {
-	m.mu.Lock()
-	restarted := m.next
-	m.mu.Unlock()
+	restarted := m.nextStart()
 	if err := s.Recover(ctx); err != nil {
 		return err
 	}
-	select {
-	case <-restarted:
-		if s := m.currentServer(); s != nil && s.WaitReady(ctx) == nil {
-			return nil
-		}
-	case <-ctx.Done():
+	if !m.awaitReady(ctx, restarted) {
+		return errRecoverySlow
 	}
-	return errRecoverySlow
+	return nil
 }

@@ -122,6 +122,12 @@ func (p *Process) ClaimVote(ctx context.Context) error {
 	return err
 }
 
+// AwaitHandover is embedetcd.Server.AwaitHandover.
+func (p *Process) AwaitHandover(ctx context.Context) error {
+	_, err := p.call(ctx, request{Method: awaitHandover})
+	return err
+}
+
 // Successor is embedetcd.Server.Successor. There is none if the process does not answer.
 func (p *Process) Successor(ctx context.Context) (members.Member, bool) {
 	if a, _ := p.call(ctx, request{Method: successor}); a.OK {

@@ -41,6 +41,21 @@ type Process struct {
 
 // Start is embedetcd.Start in a new child process. After an error that process has ended.
 func Start(ctx context.Context, cfg embedetcd.Config) (*Process, error) {
+	p := launch(cfg)
+	var err error
+	select {
+	case <-p.started:
+		return p, nil
+	case <-p.done:
+		err = p.err
+	case <-ctx.Done():
+		err = fmt.Errorf("embedded etcd: start: %w", context.Cause(ctx))
+	}
+	return nil, errors.Join(err, p.Stop())
+}
+
+// launch starts the child, and does not wait for it.
+func launch(cfg embedetcd.Config) *Process {
 	p := &Process{
 		log: logqueue.Wrap(cfg.Logger), onWait: cfg.OnWait,
 		requests: make(chan request), pending: map[uint64]chan *reply{},
@@ -56,16 +71,7 @@ func Start(ctx context.Context, cfg embedetcd.Config) (*Process, error) {
 		defer kill()
 		p.finish(p.run(life, wanted.Done(), cfg))
 	}()
-	var err error
-	select {
-	case <-p.started:
-		return p, nil
-	case <-p.done:
-		err = p.err
-	case <-ctx.Done():
-		err = fmt.Errorf("embedded etcd: start: %w", context.Cause(ctx))
-	}
-	return nil, errors.Join(err, p.Stop())
+	return p
 }
 
 // run starts the child, kills it when life ends, and returns how it has exited.

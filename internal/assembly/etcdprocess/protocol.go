@@ -49,6 +49,7 @@ const (
 	recoverAlone
 	allMembers
 	claimVote
+	awaitHandover
 )
 
 type request struct {
