@@ -129,7 +129,7 @@ func describeToken(r jointoken.Record) Token {
 	t := Token{r.ID, TokenUnused, r.Expires, r.Replaces, r.Claim.Name, r.Claim.Address}
 	if r.Claim.Done {
 		t.State = TokenUsed
-	} else if r.Claim.Name != "" {
+	} else if r.Claim.Attempt != nil {
 		t.State = TokenClaimed
 	}
 	return t

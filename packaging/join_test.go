@@ -73,8 +73,18 @@ func TestJoinRefusals(t *testing.T) {
 	h.wantNoTokenInLogs()
 }
 
-// cutPowerAt switches victim off as soon as cmd has printed text, and waits for the end of cmd.
-func cutPowerAt(t *testing.T, cmd *exec.Cmd, text string, victim *host) {
+// heldSystemctl keeps a command from getting past a step, before the power is cut.
+const heldSystemctl = `#!/bin/sh
+while grep -qsx "$1" /run/hold; do sleep 0.2; done
+exec /usr/bin/systemctl "$@"
+`
+
+// cutPowerAt switches victim off as soon as cmd has printed text on h, and waits for its end.
+func (h *host) cutPowerAt(cmd *exec.Cmd, text string, victim *host) {
+	t := h.t
+	h.write("/usr/local/bin/systemctl", heldSystemctl)
+	h.run("chmod +x /usr/local/bin/systemctl; echo >/run/hold " +
+		map[string]string{"disabling ": "disable", "wrote ": "enable"}[text])
 	out, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
@@ -84,6 +94,7 @@ func cutPowerAt(t *testing.T, cmd *exec.Cmd, text string, victim *host) {
 			isCut = true
 			victim.powerOff()
 			victim.boot()
+			h.run("rm -f /run/hold")
 		}
 	}
 	if err := cmd.Wait(); !isCut {
@@ -94,13 +105,13 @@ func cutPowerAt(t *testing.T, cmd *exec.Cmd, text string, victim *host) {
 // TestJoinPowerCuts interrupts the second host's join after each of its steps, on either host.
 // Repeating the command must finish it. A cut here stops all processes, but loses no written data.
 func TestJoinPowerCuts(t *testing.T) {
-	steps := []string{"stopped and disabled", "wrote ", "started ", "clone in progress"}
+	steps := []string{"disabling ", "wrote ", "started ", "clone in progress"}
 	all := newMachines(t, "node1", "node2")
 	first, h := all[0], all[1]
 	first.provision()
 	h.provision()
 	for _, step := range steps[:3] {
-		cutPowerAt(t, first.command("tanist init --scope batman 2>&1"), step, first)
+		first.cutPowerAt(first.command("tanist init --scope batman 2>&1"), step, first)
 		first.run("tanist init --scope batman")
 		if step != steps[2] {
 			first.forgetCluster()
@@ -112,7 +123,7 @@ func TestJoinPowerCuts(t *testing.T) {
 			t.Logf("%s loses power after %q", victim.name, step)
 			token := first.newToken("")
 			first.sql("create table if not exists ballast as select generate_series(1, 1000000)") // slows the clone
-			cutPowerAt(t, h.join(token, ""), step, victim)
+			h.cutPowerAt(h.join(token, ""), step, victim)
 			awaitPrimary(first)
 			t.Log(mustRun(t, h.join(token, "")))
 			must(t, h.answers("select count(*) from rows", "1"))

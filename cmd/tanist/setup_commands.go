@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,18 +64,23 @@ func joinCommand() *cobra.Command {
 	cmd.Flags().StringVar(&with.CertFile, "cert", "", "a client certificate `FILE`, if the member has verify_client")
 	cmd.Flags().StringVar(&with.KeyFile, "key", "", "the `FILE` with the key of --cert")
 	cmd.MarkFlagsMutuallyExclusive("site", "witness")
+	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cmp.Or(refuseTokenIn(os.Args), err) })
 	return cmd
 }
 
 func joinArguments(_ *cobra.Command, args []string) error {
-	switch {
-	case slices.ContainsFunc(args, jointoken.IsIn):
-		return &hintedError{errors.New("the token must not be an argument, because sudo and the shell log arguments"),
-			"revoke it with tanistctl token revoke, create another one, and enter that at the prompt"}
-	case len(args) != 1:
-		return errors.New("give the address of one member, as in: tanist join 10.0.0.1")
+	if err := refuseTokenIn(args); err != nil || len(args) == 1 {
+		return err
 	}
-	return nil
+	return errors.New("give the address of one member, as in: tanist join 10.0.0.1")
+}
+
+func refuseTokenIn(args []string) error {
+	if !slices.ContainsFunc(args, jointoken.IsIn) {
+		return nil
+	}
+	return &hintedError{errors.New("the token must not be an argument, because sudo and the shell log arguments"),
+		"revoke it with tanistctl token revoke, create another one, and enter that at the prompt"}
 }
 
 func addSetupFlags(cmd *cobra.Command, o *setup.Options, defaultAddress string) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/cluster/jointoken"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -22,6 +24,9 @@ func (a *app) tokenCommand() *cobra.Command {
 		Use:   "token",
 		Short: "Create, list or revoke the tokens with which new hosts join",
 		Args: asUsageError(func(cmd *cobra.Command, args []string) error {
+			if slices.ContainsFunc(args, jointoken.IsIn) { // the error below would print it
+				return errors.New("a token is not a command; enter it at the prompt of tanist join")
+			}
 			if len(args) > 0 {
 				return unknownCommandError(cmd, args[0])
 			}
@@ -98,12 +103,16 @@ func (a *app) createToken(ctx context.Context, o operate.CreateTokenOptions) err
 
 // checkReplaceableMember finds a mistyped name early. The member checks again when a host joins.
 func (a *app) checkReplaceableMember(ctx context.Context, name string) error {
-	return a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, _ *etcd.TLS) error {
+	return a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, files *etcd.TLS) error {
 		all, err := c.List(ctx)
-		for _, m := range all {
-			if m.Name == name {
-				return nil
+		for i, m := range all {
+			if m.Name != name {
+				continue
 			}
+			if etcd.Look(ctx, all[i:i+1], files); all[i].Healthy {
+				return &hintedError{fmt.Errorf("%s still responds", name), "only a lost or stopped member is replaced"}
+			}
+			return nil
 		}
 		return cmp.Or[error](err, &hintedError{fmt.Errorf("the embedded etcd has no member %s", name),
 			"tanistctl etcd members shows the names; if that member was removed, omit --replace"})

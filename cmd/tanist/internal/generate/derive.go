@@ -125,8 +125,8 @@ func addressOf(o Further, first *config.Config) (string, error) {
 	}
 	for _, m := range known {
 		if (m.name == o.Name) != (m.address == address) {
-			return "", fmt.Errorf("%s has %s at %s; correct --name or --address, or, if %[2]s was removed, delete it "+
-				"from embedetcd.initial_cluster in that file", o.From, m.name, m.address)
+			return "", fmt.Errorf("%s has %s at %s; correct --name or --address, or, if %[2]s was removed, add the "+
+				"new member with tanist join", o.From, m.name, m.address)
 		}
 	}
 	return address, nil

@@ -1,7 +1,9 @@
 package generate
 
 import (
+	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -48,6 +50,9 @@ func Founding(o Options) (*File, error) {
 	if err != nil || f.get("embedetcd") == nil { // the caller refuses another DCS
 		return f, err
 	}
+	if err := CheckNames(self.name, f.text("site")); err != nil {
+		return nil, err
+	}
 	peer, _, _ := strings.Cut(f.text("embedetcd.peer_advertise"), ",")
 	if peer == "" {
 		peer, _, _ = strings.Cut(f.text("embedetcd.peer_listen"), ",")
@@ -57,6 +62,24 @@ func Founding(o Options) (*File, error) {
 	f.set("embedetcd.initial_cluster_state", "existing")
 	f.Notes = slices.DeleteFunc(f.Notes, func(note string) bool { return note == singleEtcdNote })
 	return f, f.check(config.LoadAgent)
+}
+
+var (
+	plainName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,62}$`)
+	plainSite = regexp.MustCompile(`^[\pL\pN][\pL\pN_. -]{0,62}$`)
+)
+
+// CheckNames accepts only a name and a site that work everywhere. The site may be empty. An agent
+// is more lenient, because existing clusters have other names.
+func CheckNames(name, site string) error {
+	const rule = "use up to 63 letters, digits, dots, - and _"
+	if !plainName.MatchString(name) {
+		return fmt.Errorf("%q is not a valid name for a member (hint: give --name, and %s)", name, rule)
+	}
+	if site != "" && !plainSite.MatchString(site) {
+		return fmt.Errorf("%q is not a valid name for a site (hint: %s)", site, rule)
+	}
+	return nil
 }
 
 // Parse reads the result of [File.YAML].

@@ -140,10 +140,12 @@ func ParseAddress(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	ip, err := netip.ParseAddr(strings.Trim(text, "[]"))
 	switch {
-	case err == nil && ip.IsUnspecified():
+	case err == nil && ip.Unmap().IsUnspecified():
 		return "", fmt.Errorf("%s is a wildcard address; give the one that other machines connect to", text)
+	case err == nil && (ip.IsMulticast() || ip.Unmap().String() == "255.255.255.255"):
+		return "", fmt.Errorf("%s is not the address of a single machine", text)
 	case err == nil:
-		return ip.String(), nil
+		return ip.Unmap().String(), nil
 	case !hostName.MatchString(text):
 		return "", fmt.Errorf("%q is neither an IP address nor a host's name; give it without a port", text)
 	}

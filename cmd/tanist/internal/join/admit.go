@@ -27,7 +27,7 @@ type candidate struct {
 }
 
 func conflict(hint, format string, args ...any) *Refusal {
-	return &Refusal{http.StatusConflict, fmt.Sprintf(format, args...), hint}
+	return &Refusal{Status: http.StatusConflict, Reason: fmt.Sprintf(format, args...), Advice: hint}
 }
 
 // admit settles the host's name and address, and returns its configuration.
@@ -36,7 +36,7 @@ func (c *candidate) admit() (a Answer, err error) {
 	if c.Address, err = generate.ParseAddress(c.Address); err != nil {
 		return a, conflict("correct --address", "%v", err)
 	}
-	if err := cmp.Or(c.checkRelease(), c.checkSite(), c.checkMembers(), c.checkClaims()); err != nil {
+	if err := cmp.Or(c.checkRelease(), c.checkIdentity(), c.checkMembers(), c.checkClaims()); err != nil {
 		return a, err
 	}
 	var peers []config.EtcdMember
@@ -89,8 +89,15 @@ func (c *candidate) checkRelease() error {
 	return nil
 }
 
-func (c *candidate) checkSite() error {
-	if own := c.own.Config; own.Site != "" && c.Site == "" && !c.Witness {
+func (c *candidate) checkIdentity() error {
+	own := c.own.Config
+	isLoopback := func(host string) bool { return config.HostPort{Host: host}.Loopback() }
+	switch err := generate.CheckNames(c.Name, c.Site); {
+	case err != nil:
+		return conflict("", "%v", err)
+	case isLoopback(c.Address) && !isLoopback(own.RestAPI.ConnectAddress.Host):
+		return conflict("give this host's address with --address", "the members cannot connect to %s", c.Address)
+	case own.Site != "" && c.Site == "" && !c.Witness:
 		return conflict("give this host's site with --site", "the cluster has sites: %s is in %s", own.Name, own.Site)
 	}
 	return nil

@@ -33,10 +33,19 @@ type Handler struct {
 	prefix string // of the cluster's keys
 	log    *slog.Logger
 
-	now        func() time.Time
-	listEtcd   func(ctx context.Context, own *config.Config, probe string) ([]members.Member, error)
-	slots      chan struct{}
-	lastLogged atomic.Int64 // the last refusal, in Unix seconds
+	now      func() time.Time
+	listEtcd func(ctx context.Context, own *config.Config, probe string) ([]members.Member, error)
+	slots    chan struct{}
+
+	strangers, failures throttle
+}
+
+// throttle limits how often a stranger can make the member log.
+type throttle struct{ last atomic.Int64 }
+
+func (t *throttle) allows(now time.Time) bool {
+	last := t.last.Load()
+	return now.Unix()-last >= 10 && t.last.CompareAndSwap(last, now.Unix())
 }
 
 // NewHandler returns the handler of the member whose configuration is in from.
@@ -49,39 +58,51 @@ func NewHandler(from config.Options, store dcs.Backend, prefix string, log *slog
 
 // The refusals that anybody can get. They tell nothing about the cluster.
 var (
-	errClosed      = &Refusal{http.StatusNotFound, "no join token is outstanding", newTokenHint}
-	errMalformed   = &Refusal{http.StatusBadRequest, "the request is malformed", ""}
-	errUnknown     = &Refusal{http.StatusForbidden, "the token is unknown: it may have been revoked", newTokenHint}
-	errUnavailable = &Refusal{http.StatusServiceUnavailable, "the member cannot answer now",
-		"see its log, and repeat the command"}
+	errClosed      = forAnybody(http.StatusNotFound, "no join token is outstanding", newTokenHint)
+	errMalformed   = forAnybody(http.StatusBadRequest, "the request is malformed", "")
+	errUnknown     = forAnybody(http.StatusForbidden, "the token is unknown: it may have been revoked", newTokenHint)
+	errUnavailable = forAnybody(http.StatusServiceUnavailable, "the member cannot answer now",
+		"see its log, and repeat the command")
 )
+
+func forAnybody(status int, reason, hint string) *Refusal {
+	return &Refusal{Status: status, Reason: reason, Advice: hint, isForAnybody: true}
+}
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var req Request
 	if json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes)).Decode(&req) != nil {
-		req = Request{} // refused below, unless the route is closed
+		req = Request{} // refused below
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	answer, err := h.serve(ctx, req, h.log.With("client", r.RemoteAddr))
+	log := h.log.With("client", r.RemoteAddr)
+	answer, err := h.serve(ctx, req, log)
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	if err == nil {
 		_ = json.NewEncoder(w).Encode(answer) // a host that does not get it asks again
 		return
 	}
-	if last, now := h.lastLogged.Load(), h.now().Unix(); now-last >= 10 && h.lastLogged.CompareAndSwap(last, now) {
-		h.log.Warn("refused a request to join", "client", r.RemoteAddr, "reason", err.Error())
-	}
 	refusal, ok := errors.AsType[*Refusal](err)
-	if !ok {
-		refusal = errUnavailable
+	switch token, _ := jointoken.Parse(req.Token); {
+	case !ok:
+		if refusal = errUnavailable; h.failures.allows(h.now()) {
+			log.Warn("could not answer a request to join", "error", err)
+		}
+	case !refusal.isForAnybody: // a second use of a token is the only sign that it was stolen
+		log.Warn("refused a request to join", "reason", refusal.Reason, "token_id", token.ID())
+	case h.strangers.allows(h.now()):
+		log.Warn("refused a request to join", "reason", refusal.Reason)
 	}
 	w.WriteHeader(refusal.Status)
 	_ = json.NewEncoder(w).Encode(refusal)
 }
 
 func (h *Handler) serve(ctx context.Context, req Request, log *slog.Logger) (Answer, error) {
+	if _, err := jointoken.Parse(req.Token); err != nil {
+		return Answer{}, errClosed // it costs the DCS nothing, and does not tell whether a token is out
+	}
 	select {
 	case h.slots <- struct{}{}:
 		defer func() { <-h.slots }()
@@ -111,7 +132,7 @@ func (h *Handler) redeem(ctx context.Context, req Request, log *slog.Logger) (an
 	}
 	c := candidate{Request: req, record: record, records: records, own: own}
 	if c.etcd, err = h.listEtcd(ctx, own.Config, record.Replaces); err != nil {
-		return Answer{}, &Refusal{http.StatusServiceUnavailable, err.Error(), "repeat the command"}
+		return Answer{}, &Refusal{Status: http.StatusServiceUnavailable, Reason: err.Error(), Advice: "try again"}
 	}
 	if answer, err = c.admit(); err != nil {
 		return Answer{}, err
@@ -158,8 +179,7 @@ func (h *Handler) authenticate(
 	case !record.Matches(ca, token):
 		return nil, nil, errUnknown
 	case claim.Done, claim.Attempt != nil && !bytes.Equal(claim.Attempt, digest(req.Attempt)):
-		return nil, nil, &Refusal{http.StatusForbidden,
-			fmt.Sprintf("the token was already used, by %s at %s", claim.Name, claim.Address), newTokenHint}
+		return nil, nil, conflict(newTokenHint, "the token was already used, by %s at %s", claim.Name, claim.Address)
 	case req.Done && claim.Attempt == nil:
 		return nil, nil, errMalformed
 	}
@@ -168,7 +188,7 @@ func (h *Handler) authenticate(
 
 func expired(t jointoken.Token) *Refusal {
 	at := t.Expires().Format(time.DateTime + " MST")
-	return &Refusal{http.StatusForbidden, "the token expired at " + at, newTokenHint}
+	return forAnybody(http.StatusForbidden, "the token expired at "+at, newTokenHint)
 }
 
 func digest(attempt string) []byte {

@@ -144,6 +144,7 @@ func TestTokenWorksOnce(t *testing.T) {
 	if again := f.accepts(token, r); again.Config != answer.Config {
 		t.Errorf("after a lost answer, the host gets:\n%s", again.Config)
 	}
+	f.refuses(token, Request{}, "malformed") // must not hide the next refusal in the log
 	f.refuses(token, hostRequest(3), "already used, by node3 at 10.0.0.3")
 	r.Done = true
 	f.accepts(token, r)
@@ -158,7 +159,7 @@ func TestTokenWorksOnce(t *testing.T) {
 	for _, e := range stored.Entries {
 		all += string(e.Value)
 	}
-	if jointoken.IsIn(all) || strings.Contains(all, r.Attempt) || !strings.Contains(f.log.String(), token.ID()) {
+	if jointoken.IsIn(all) || strings.Contains(all, r.Attempt) || !strings.Contains(all, `.3" token_id=`+token.ID()) {
 		t.Errorf("the log and the DCS have:\n%s", all)
 	}
 }
@@ -171,6 +172,10 @@ func TestBadTokens(t *testing.T) {
 	must(t, err)
 	f.refuses(revoked, hostRequest(3), "unknown")
 	f.refuses(newFixture(t).plainToken(), hostRequest(3), "unknown") // another cluster with the same secret
+	w := httptest.NewRecorder()
+	if f.handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/join", nil)); w.Code != http.StatusNotFound {
+		t.Errorf("without a token: %d %s", w.Code, w.Body)
+	}
 	f.refuses(valid, Request{Attempt: "1"}, "malformed")
 	f.refuses(valid, Request{Attempt: rand.Text(), Done: true}, "malformed")
 	f.handler.now = func() time.Time { return time.Now().Add(2 * time.Minute) }
@@ -214,7 +219,12 @@ func TestRefusalLeavesTheTokenUnused(t *testing.T) {
 		"10.0.0.2 belongs to the member node-2": func(r *Request) { r.Address = "10.0.0.2" },
 		"tanist 0.5.9, which is older":          func(r *Request) { r.Release = "0.5.9" },
 		"wildcard":                              func(r *Request) { r.Address = "0.0.0.0" },
-		"slash":                                 func(r *Request) { r.Name = "a/b" },
+		`"a=b" is not a valid name`:             func(r *Request) { r.Name = "a=b" },
+		`"" is not a valid name`:                func(r *Request) { r.Hostname = "" },
+		"valid name for a site":                 func(r *Request) { r.Site = "s\n# x" },
+		"a single machine":                      func(r *Request) { r.Address = "224.0.0.1" },
+		"cannot connect to localhost":           func(r *Request) { r.Address = "localhost" },
+		"10.0.0.1 belongs to the member node1":  func(r *Request) { r.Address = "::ffff:10.0.0.1" },
 	} {
 		r := hostRequest(3)
 		change(&r)

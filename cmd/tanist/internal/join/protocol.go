@@ -34,6 +34,8 @@ type Refusal struct {
 	Status int    `json:"-"`
 	Reason string `json:"reason"`
 	Advice string `json:"hint,omitempty"`
+
+	isForAnybody bool // it needs no valid token
 }
 
 func (r *Refusal) Error() string { return r.Reason }

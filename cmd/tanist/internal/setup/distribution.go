@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/tanist-ha/tanist/internal/input/bounded"
 	"github.com/tanist-ha/tanist/internal/output/atomicfile"
 	"github.com/tanist-ha/tanist/internal/server/binaries"
@@ -48,17 +50,17 @@ func (h *host) retireDistributionServers(ctx context.Context, all []distribution
 	})
 	for _, s := range all {
 		if hasObjects, err := s.hasUserObjects(); err != nil {
-			return fmt.Errorf("check whether %s is in use: %w", s.unit, err)
+			return refuse("if you do not need it, run: "+s.retirement(), "check whether %s is in use: %w", s.unit, err)
 		} else if hasObjects {
 			return refuse("to make it the cluster's primary, see docs/existing-server.md; if you do not need it, run: "+
 				s.retirement(), "%s uses port %d, and has databases or tables in %s", s.unit, port, s.dataDir)
 		}
 	}
 	for _, s := range all {
-		if err := s.retire(ctx, h.service); err != nil {
+		h.printf("disabling %s, which has no tables; its files stay in %s", s.unit, s.dataDir)
+		if err := h.retire(ctx, s); err != nil {
 			return fmt.Errorf("disable the distribution's server: %w", err)
 		}
-		h.printf("stopped and disabled %s, which has no tables; its files stay in %s", s.unit, s.dataDir)
 	}
 	return nil
 }
@@ -111,7 +113,8 @@ func (s distributionServer) hasUserObjects() (found bool, _ error) {
 			}
 			return nil
 		})
-		if found || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// Without base, the server's volume may just not be mounted.
+		if found || err != nil && (dir == "base" || !errors.Is(err, fs.ErrNotExist)) {
 			return found, err
 		}
 	}
@@ -127,19 +130,27 @@ func (s distributionServer) retirement() string {
 	return command
 }
 
-func (s distributionServer) retire(ctx context.Context, service systemd) error {
+func (h *host) retire(ctx context.Context, s distributionServer) error {
 	if s.startFile != "" {
-		text, err := os.ReadFile(s.startFile)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+		by := ownAccount
+		if h.owner.do(func() error { return unix.Access(filepath.Dir(s.startFile), unix.W_OK) }) == nil {
+			by = h.owner // as usual on Debian
 		}
-		if text = autoStart.ReplaceAll(text, []byte("\nmanual")); !notAuto.Match(text) {
-			text = append(text, "\nmanual\n"...)
-		}
-		if err := atomicfile.Replace(s.startFile, text, 0o644); err != nil {
+		if err := by.do(s.startManually); err != nil {
 			return err
 		}
 	}
-	_, err := service(ctx, "disable", "--now", s.unit) // its reload makes systemd read start.conf
+	_, err := h.service(ctx, "disable", "--now", s.unit) // its reload makes systemd read start.conf
 	return err
+}
+
+func (s distributionServer) startManually() error {
+	text, err := os.ReadFile(s.startFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if text = autoStart.ReplaceAll(text, []byte("\nmanual")); !notAuto.Match(text) {
+		text = append(text, "\nmanual\n"...)
+	}
+	return atomicfile.Replace(s.startFile, text, 0o644)
 }

@@ -1,15 +1,13 @@
 package setup
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
-	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/tanist-ha/tanist/config"
@@ -53,6 +51,9 @@ func createReadable(dir string) error {
 	return nil
 }
 
+// leftovers are the suffixes of what an agent keeps beside a data directory, and would act on.
+var leftovers = []string{".etcd-members", ".members", ".unarchived", ".moving", ".unfinished", ".diverged"}
+
 // checkNoData refuses directories that are in use, and what an earlier member has left beside them.
 func (h *host) checkNoData(cfg *config.Config) error {
 	const hint = "nothing was deleted; move it away, or choose another directory with --data-dir"
@@ -70,86 +71,19 @@ func (h *host) checkNoData(cfg *config.Config) error {
 		}
 		// An interrupted init has left its permission to bootstrap, and no data.
 		isUsed := func(e fs.DirEntry) bool {
-			if dir == etcd && h.command == "init" {
-				return e.Name() == "member"
-			}
-			return !slices.Contains([]string{"lost+found", ".snapshot", ".zfs"}, e.Name())
+			isPermission := dir == etcd && h.command == "init" && strings.HasPrefix(e.Name(), "tanist.bootstrap")
+			return !isPermission && !slices.Contains([]string{"lost+found", ".snapshot", ".zfs"}, e.Name())
 		}
 		if slices.ContainsFunc(entries, isUsed) {
 			return refuse(hint, "%s is not empty", dir)
 		}
-		for _, path := range []string{dir + ".etcd-members", dir + ".members"} {
-			if _, err := os.Lstat(path); err == nil && h.command == "init" {
-				return refuse(hint, "%s lists the members of a cluster that this host has belonged to", path)
+		for _, suffix := range leftovers {
+			if _, err := os.Lstat(filepath.Clean(dir) + suffix); err == nil {
+				return refuse(hint, "%s%s is left from a cluster that this host has belonged to", dir, suffix)
 			}
 		}
 	}
 	return nil
-}
-
-// account is the user who runs the agent. -1 stands for the user of this command.
-type account struct{ uid, gid int }
-
-// agentUser returns the user postgres if root runs the command. A witness may have no PostgreSQL
-// package that would have created that user.
-func (h *host) agentUser(ctx context.Context, cfg *config.Config) (account, error) {
-	if os.Geteuid() != 0 {
-		return account{-1, -1}, nil
-	}
-	u, err := user.Lookup("postgres")
-	if _, isUnknown := errors.AsType[user.UnknownUserError](err); isUnknown && cfg.Witness && !h.NoStart {
-		_, err = runProgram(ctx, "useradd", "--system", "--user-group", "--home-dir", "/var/lib/postgresql", "postgres")
-		if err == nil {
-			h.printf("created the user postgres")
-			u, err = user.Lookup("postgres")
-		}
-	}
-	if err != nil {
-		return account{}, fmt.Errorf("find the user who runs the agent: %w", err)
-	}
-	uid, errUID := strconv.Atoi(u.Uid)
-	gid, errGID := strconv.Atoi(u.Gid)
-	return account{uid, gid}, errors.Join(errUID, errGID)
-}
-
-// createDirectories gives the agent its empty data directories, and their parents if they are new.
-func (a account) createDirectories(cfg *config.Config) error {
-	for _, dir := range []string{cfg.PostgreSQL.DataDir, cfg.EmbedEtcd.DataDir} {
-		if dir == "" {
-			continue
-		}
-		parent := filepath.Dir(filepath.Clean(dir))
-		_, err := os.Stat(parent)
-		if errors.Is(err, fs.ErrNotExist) {
-			if err = createReadable(parent); err == nil {
-				err = os.Lchown(parent, a.uid, a.gid)
-			}
-		}
-		if err == nil {
-			err = os.MkdirAll(dir, 0o700)
-		}
-		if err == nil {
-			err = errors.Join(os.Lchown(dir, a.uid, a.gid), syncPaths(dir, parent))
-		}
-		if err != nil {
-			return fmt.Errorf("prepare %s: %w", dir, err)
-		}
-	}
-	return nil
-}
-
-// giveFiles makes a the owner of the files in dir. It follows no link, as a may have planted one.
-func (a account) giveFiles(dir string) error {
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		if path := filepath.Join(dir, e.Name()); e.Type().IsRegular() {
-			err = errors.Join(err, os.Lchown(path, a.uid, a.gid), syncPaths(path))
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("prepare %s: %w", dir, err)
-	}
-	return syncPaths(dir, filepath.Dir(dir)) // the configuration must not outlive what it relies on
 }
 
 // writeFile creates a private file, which a crash leaves complete or absent. The caller has locked

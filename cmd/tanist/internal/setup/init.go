@@ -19,6 +19,9 @@ func Init(ctx context.Context, o Options, scope string, environ []string) error 
 		file, err := generate.Founding(generate.Options{
 			Scope: scope, Name: h.Name, Address: h.Address, Site: h.Site, Environ: environ,
 		})
+		if err == nil {
+			err = h.findOwner(ctx, false)
+		}
 		if err != nil {
 			return err
 		}
@@ -27,7 +30,7 @@ func Init(ctx context.Context, o Options, scope string, environ []string) error 
 			if err := wire.CheckSecretIsRandom(cfg.TLS); err != nil {
 				return err
 			}
-			return embedetcd.PermitBootstrap(cfg.EmbedEtcd.DataDir)
+			return h.owner.do(func() error { return embedetcd.PermitBootstrap(cfg.EmbedEtcd.DataDir) })
 		})
 	}
 	cfg, err := h.run(ctx, configure, func(_ context.Context, cfg *config.Config) error {

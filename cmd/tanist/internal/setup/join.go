@@ -19,7 +19,9 @@ import (
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/join"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/cluster/authority"
 	"github.com/tanist-ha/tanist/internal/cluster/jointoken"
+	"github.com/tanist-ha/tanist/internal/input/secretfile"
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 	"github.com/tanist-ha/tanist/internal/server/binaries"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -78,7 +80,10 @@ func (j *joiner) configure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := j.accept(ctx, answer); err != nil {
+	if err := j.accept(ctx, token, answer); err != nil {
+		if strings.Contains(answer.Config, secretfile.Suffix+": ") {
+			j.printf("note: the cluster keeps secrets in separate files, which a token does not bring: %s", copyHint)
+		}
 		j.printf("This host has not joined. Until the token expires, you can repeat the command with it.")
 		return err
 	}
@@ -112,7 +117,7 @@ func (j *joiner) attempt() (string, error) {
 	saved, err := os.ReadFile(j.attemptFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		saved = []byte(rand.Text())
-		err = account{-1, -1}.writeFile(j.attemptFile(), saved)
+		err = ownAccount.writeFile(j.attemptFile(), saved)
 	}
 	if err != nil {
 		return "", fmt.Errorf("keep the ID of this attempt: %w", err)
@@ -128,18 +133,37 @@ func (j *joiner) forgetAttempt() error {
 }
 
 // accept fits the member's answer to this host, and installs it.
-func (j *joiner) accept(ctx context.Context, answer join.Answer) error {
+func (j *joiner) accept(ctx context.Context, token jointoken.Token, answer join.Answer) error {
 	file, err := generate.Parse([]byte(answer.Config))
 	if err != nil {
 		return fmt.Errorf("read the configuration from %s: %w", j.Member, err)
 	}
 	file.Notes = answer.Notes
+	if err := j.findOwner(ctx, j.Witness); err != nil {
+		return err
+	}
 	if !j.Witness {
-		if err := chooseBinaries(file, answer.Major); err != nil {
+		if err := j.owner.do(func() error { return chooseBinaries(file, answer.Major) }); err != nil {
 			return err
 		}
 	}
-	return j.install(ctx, file, func(cfg *config.Config) error { return j.removeReplaced(ctx, cfg, answer.Remove) })
+	return j.install(ctx, file, func(cfg *config.Config) error {
+		// tls.secret_file may name a file that this host has kept from another cluster.
+		if pin, err := pinOf(cfg); err != nil || pin != token.Pin() {
+			return cmp.Or(err, refuse(copyHint, "the secret in tls.secret_file on this host is not the cluster's"))
+		}
+		return j.removeReplaced(ctx, cfg, answer.Remove)
+	})
+}
+
+const copyHint = "copy the files that the member's configuration names to this host, for the user postgres"
+
+func pinOf(cfg *config.Config) (authority.Pin, error) {
+	ca, err := wire.Authority(cfg)
+	if err != nil {
+		return authority.Pin{}, err
+	}
+	return ca.Pin()
 }
 
 // chooseBinaries finds the cluster's major version on this host, whose distribution may differ.
@@ -200,11 +224,7 @@ func (j *joiner) resume(ctx context.Context, cfg *config.Config) error {
 	if j.Witness && !cfg.Witness {
 		return j.differs(cfg, "--witness")
 	}
-	ca, err := wire.Authority(cfg)
-	if err != nil {
-		return err
-	}
-	pin, err := ca.Pin()
+	pin, err := pinOf(cfg)
 	if err != nil {
 		return err
 	}

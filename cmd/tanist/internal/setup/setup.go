@@ -40,6 +40,7 @@ type host struct {
 	Options
 	command string // init or join
 	service systemd
+	owner   account // set by findOwner
 }
 
 // hintedError is an error with advice for the operator.
@@ -129,8 +130,8 @@ func (h *host) hasOwnFile() (bool, error) {
 	return false, refuse(startOverHint, "%s exists, and was not written by tanist %s", h.File, h.command)
 }
 
-const startOverHint = "if this host no longer belongs to that cluster, stop its agent, and move the file and " +
-	"the data directories away"
+const startOverHint = "if this host no longer belongs to that cluster, stop its agent, and move away that file, " +
+	"the data directory, and DATADIR.* beside it"
 
 // checkSameMember refuses a repetition whose options would have no effect.
 func (h *host) checkSameMember(cfg *config.Config) error {
@@ -163,41 +164,46 @@ func (h *host) install(ctx context.Context, file *generate.File, lastStep func(*
 	if h.DataDir != "" {
 		file.SetDataDir(h.DataDir)
 	}
-	cfg, _, err := file.Load(config.Checks{Programs: true, Files: true})
-	if err != nil {
+	var cfg *config.Config
+	if err := h.owner.do(func() (err error) {
+		cfg, _, err = file.Load(config.Checks{Programs: true, Files: true})
+		return err
+	}); err != nil {
 		return err
 	}
-	if err := errors.Join(wire.CheckJoinable(cfg), h.checkNoData(cfg)); err != nil {
+	if err := wire.CheckJoinable(cfg); err != nil {
 		return err
 	}
-	if !h.NoStart && !cfg.Witness {
-		if err := h.retireDistributionServers(ctx, distributionServers(), cfg.PostgreSQL.ListenPort); err != nil {
-			return err
-		}
+	if err := h.makeRoom(ctx, cfg); err != nil {
+		return err
 	}
 	if _, _, err := file.Load(config.Checks{Ports: true}); err != nil {
 		return err
 	}
-	owner, err := h.agentUser(ctx, cfg)
-	if err == nil {
-		err = owner.createDirectories(cfg)
-	}
-	if err == nil {
-		err = lastStep(cfg)
-	}
-	if err == nil {
-		err = owner.giveFiles(cfg.EmbedEtcd.DataDir)
-	}
-	if err != nil {
+	if err := lastStep(cfg); err != nil {
 		return err
 	}
-	return h.write(file, owner)
+	return h.write(file)
 }
 
-func (h *host) write(file *generate.File, owner account) error {
+// makeRoom provides the data directories and the port.
+func (h *host) makeRoom(ctx context.Context, cfg *config.Config) error {
+	if err := h.checkNoData(cfg); err != nil {
+		return err
+	}
+	if err := h.createDataDir(cfg.EmbedEtcd.DataDir); err != nil || cfg.Witness {
+		return err
+	}
+	if err := h.createDataDir(cfg.PostgreSQL.DataDir); err != nil || h.NoStart {
+		return err
+	}
+	return h.retireDistributionServers(ctx, distributionServers(), cfg.PostgreSQL.ListenPort)
+}
+
+func (h *host) write(file *generate.File) error {
 	text, err := file.YAML()
 	if err == nil {
-		err = owner.writeFile(h.File, text)
+		err = h.owner.writeFile(h.File, text)
 	}
 	if err != nil {
 		return err

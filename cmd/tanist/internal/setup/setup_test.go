@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres/pgtest"
@@ -31,6 +32,7 @@ func wantError(t *testing.T, err error, want string) {
 func newOptions(t *testing.T) Options {
 	pgtest.BinDir(t)
 	dir := t.TempDir()
+	wantError(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)), "") // for postgres
 	return Options{
 		File: dir + "/etc/patroni.yml", DataDir: dir + "/data", Name: "node1", Address: "127.77.0.1", NoStart: true,
 		MissingVolume: func(string) string { return "" }, Out: t.Output(),
@@ -69,7 +71,8 @@ func TestInitLeavesExistingFilesAlone(t *testing.T) {
 	for path, want := range map[string]string{
 		"data/PG_VERSION":        "data is not empty",
 		"data.etcd/member/wal/0": "data.etcd is not empty",
-		"data.etcd-members":      "lists the members",
+		"data.etcd/notes":        "data.etcd is not empty",
+		"data.etcd-members":      "is left from a cluster",
 		"etc/patroni.yml":        "was not written by tanist init",
 	} {
 		o := newOptions(t)
@@ -85,6 +88,39 @@ func TestInitLeavesExistingFilesAlone(t *testing.T) {
 	wantError(t, runInit(t, o, ""), "is not mounted")
 }
 
+func TestInitRefusesBadNames(t *testing.T) {
+	o := newOptions(t)
+	o.Name = "a=b"
+	wantError(t, runInit(t, o, ""), "is not a valid name")
+}
+
+// The user postgres may have planted a link, or have chosen the paths on another member.
+func TestRootGivesPostgresNothingElse(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	o := newOptions(t)
+	victim := filepath.Dir(o.DataDir) + "/victim"
+	wantError(t, errors.Join(os.Mkdir(victim, 0o755), os.Symlink(victim, o.DataDir+".etcd")), "")
+	wantError(t, runInit(t, o, ""), "prepare "+o.DataDir+".etcd")
+
+	var h host
+	wantError(t, h.findOwner(t.Context(), false), "")
+	wantError(t, h.createDataDir(victim), "not permitted")
+	wantError(t, h.createDataDir(victim+"/new"), "permission denied")
+	var info syscall.Stat_t
+	if entries, _ := os.ReadDir(victim); syscall.Stat(victim, &info) != nil || info.Uid != 0 || len(entries) > 0 {
+		t.Errorf("the directory belongs to %d, and has %v", info.Uid, entries)
+	}
+	wantError(t, h.owner.do(func() error {
+		name, err := runProgram(t.Context(), "id", "--user", "--name")
+		if name != "postgres" {
+			t.Errorf("a program runs as %s", name)
+		}
+		return err
+	}), "")
+}
+
 func TestDistributionServer(t *testing.T) {
 	for name, c := range map[string]struct {
 		file, port, start, state string
@@ -95,6 +131,7 @@ func TestDistributionServer(t *testing.T) {
 		"down until a boot":     {"base/5/1259", "5432", "auto", "inactive", true, ""},
 		"a table":               {"base/5/16390", "5432", "auto", "active", false, "has databases or tables"},
 		"a database":            {"base/16384/1259", "5432", "auto", "inactive", false, "has databases or tables"},
+		"an unmounted volume":   {"unrelated", "5432", "auto", "inactive", false, "check whether"},
 		"a table, another port": {"base/5/16390", "5433", "auto", "active", false, ""},
 		"a table, retired":      {"base/5/16390", "5432", "manual", "inactive", false, ""},
 	} {
@@ -105,7 +142,7 @@ func TestDistributionServer(t *testing.T) {
 			write(t, s.configFile, "#port = 1\nport = "+c.port+"\t# comment\n")
 			write(t, s.startFile, "#   manual: by hand\n\n"+c.start+"\n")
 			var isStopped bool
-			h := host{Options: Options{Out: t.Output()}}
+			h := host{Options: Options{Out: t.Output()}, owner: ownAccount}
 			h.service = func(_ context.Context, args ...string) (string, error) {
 				isStopped = isStopped || slices.Equal(args, []string{"disable", "--now", s.unit})
 				return c.state, nil
