@@ -120,12 +120,7 @@ func (y *year) backUp() {
 	for _, h := range y.members {
 		h.configureBackupTool()
 	}
-	y.ctl("edit-config --force -p 'archive_command=pgbackrest --stanza=batman archive-push %p' -p archive_mode=on " +
-		"-s 'postgresql.recovery_conf.restore_command=pgbackrest --stanza=batman archive-get %f %p' " +
-		"-s postgresql.backup_tool=pgbackrest")
-	y.typeIn(y.members[0], "sudo -u postgres pgbackrest --stanza=batman stanza-create", "")
-	y.ctl("restart --pending --force")
-	y.typeIn(awaitCluster(y.t, y.members...), "sudo -u postgres pgbackrest --stanza=batman --type=full backup", "")
+	y.ctl("backup --setup --force")
 }
 
 func (y *year) allowApplication() {
@@ -228,6 +223,9 @@ func (h *host) awaitGone(lost *host) {
 }
 
 func (y *year) remove(h *host) {
+	if awaitCluster(y.t, y.members...) == h {
+		y.ctl("switchover --force")
+	}
 	y.typeIn(h, "sudo systemctl disable --now tanist", "")
 	y.ctl("remove-member --force " + h.name)
 	y.members = without(y.members, h)
