@@ -50,6 +50,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if err == nil {
 		services.Go(func() { a.doctor.Watch(ctx) })
 		services.Go(func() { a.backups.Run(ctx) })
+		services.Go(func() { a.keepRoster(ctx) })
 		err = a.node.Run(ctx)
 	}
 	stop()

@@ -134,6 +134,8 @@ func (d *decoder) decodeKey(c *Cluster, name string, e *Entry) {
 		d.decodeRestoreKey(c, name, e)
 	case keyBackups:
 		c.Backups, c.BackupsVersion = decodeRecord[Backups](d, c, e, "the record of the backups"), e.Version
+	case keyRoster:
+		c.Roster, c.RosterVersion = decodeCached(d, c, e, decodeRoster), e.Version
 	case keyFailsafe:
 		c.Failsafe, c.FailsafeVersion = decodeCached(d, c, e, decodeFailsafe), e.Version
 	default:

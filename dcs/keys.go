@@ -28,6 +28,7 @@ const (
 	keyRenewal  = "tanist-renewal" // see Renewal
 	keyVerified = "verified"       // see Verified
 	keyBackups  = "backups"        // see Backups
+	keyRoster   = "tanist-roster"  // see RosterEntry
 
 	keyRestore        = "restore"         // see Restore
 	keyRestoreRequest = "restore-request" // see RestoreRequest

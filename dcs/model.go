@@ -34,6 +34,8 @@ type Cluster struct {
 	Backups         *Backups        `json:",omitempty"` // nil: absent or garbage
 	BackupsVersion  Version         `json:",omitempty"`
 	Renewal         Renewal         `json:",omitzero"`
+	Roster          []RosterEntry   `json:",omitempty"` // as stored; see AllMembers
+	RosterVersion   Version         `json:",omitempty"`
 	Pod             string          `json:",omitempty"` // uid of the pod of the member that has read this; see InPod
 	Problems        []string        // sentences about keys that could not be understood, for people
 }

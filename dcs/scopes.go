@@ -17,7 +17,7 @@ func isClusterKey(name string) bool {
 	switch name {
 	case keyInitialize, keyLeader, keyConfig, keyStatus, keyLegacyOptime, keyFailover, keyHistory, keySync,
 		keyFailsafe, keyNews, keyEvents, keyTanist, keyUpgrade, keyVerified, keyBackups,
-		keyRestore, keyRestoreRequest, keyUpgradeRequest, keyRenewal:
+		keyRestore, keyRestoreRequest, keyUpgradeRequest, keyRenewal, keyRoster:
 		return true
 	}
 	folder, _ := path.Split(name)

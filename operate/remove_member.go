@@ -112,7 +112,8 @@ func (c *Cluster) checkRemoval(ctx context.Context, name string) (keys dcs.Clust
 	isRemembered, err := c.checkSilent(ctx, keys, name)
 	hasRecord := slices.ContainsFunc(keys.Left, func(d dcs.Departure) bool { return d.Name == name })
 	hasSlot := slices.Contains(keys.Status.RetainSlots, postgres.SlotName(name)) && !sharesSlot(keys, name)
-	hasKey := keys.Member(name) != nil || keyThatLists(keys, name) != ""
+	hasKey := keys.Member(name) != nil || keyThatLists(keys, name) != "" ||
+		slices.ContainsFunc(keys.Roster, func(e dcs.RosterEntry) bool { return e.Name == name })
 	return keys, isRemembered || hasRecord || hasSlot || hasKey, err
 }
 

@@ -52,7 +52,7 @@ the agent's log report that situation.
 Only the first component of the path matters. Guarded requests must come from an address on the allowlist, and must
 have a client certificate and a password, as far as these are [configured](security.md#the-rest-api). If the cluster
 [uses ~tls.secret~](security.md#what-stays-readable), requests that return DCS keys are guarded too. Those
-requests and ~GET /route?drain~ also accept the credentials in ~restapi.monitor~.
+requests and ~GET /route?drain~ also accept the credentials of the monitor user.
 
 | request | guarded | response |
 | --- | --- | --- |

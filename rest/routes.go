@@ -65,6 +65,11 @@ func routeTable() []route {
 		{"GET", "metrics", open,
 			"Metrics for Prometheus, under Patroni's names.",
 			(*Handler).getMetrics},
+		{"GET", "targets", open,
+			"The members, for [Prometheus's HTTP service discovery](../monitoring.md#alerts-with-prometheus), with " +
+				"the labels `__meta_tanist_scope` and `__meta_tanist_name`. A lost member is listed until it is " +
+				"removed. It works during an outage of the DCS, and returns 503 if the agent has never read a member.",
+			(*Handler).getTargets},
 		{"POST", "switchover", guarded,
 			"Performs a switchover: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. It responds when the new " +
 				"leader is running. With `\"site\":…` instead of a candidate, it chooses a member of that site at " +
@@ -179,7 +184,8 @@ func routeTable() []route {
 			"Runs this member's checks for `tanistctl doctor`, within 5 s: `{\"checks\":[{\"name\":…, \"peer\":…, " +
 				"\"outcome\":…, \"findings\":…}, …], …}`. `?only=replication` tests only the member's replication " +
 				"connections, and `?only=access` only verifies the caller's credentials. `?only=source` compares " +
-				"the member's WAL position with that of `standby_cluster.host`.",
+				"the member's WAL position with that of `standby_cluster.host`. The selections `logins`, `names` " +
+				"and `archive` may change with each release.",
 			(*Handler).getDoctor},
 		{"GET", "route", open,
 			"A stream of JSON lines for [routers](applications.md#writing-a-router), sent immediately, at each " +
