@@ -52,6 +52,8 @@ func (k describedKey) where() string {
 	path := k.path()
 	isPostgres := path[0] == "postgresql"
 	switch {
+	case k.name == "tls.extra_names":
+		return "both"
 	case k.name == "postgresql.use_slots", !isPostgres && slices.Contains(document.DynamicKeys, path[0]):
 		return "shared"
 	case isPostgres && slices.Contains(both, path[1]) && !slices.Contains(fileOnly, path[1]):

@@ -2,9 +2,7 @@ package config
 
 import (
 	"fmt"
-	"net"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -64,7 +62,7 @@ func (c *Config) readTLS(s *document.Section) {
 		Secret:         readSecret(s, "secret"),
 		PreviousSecret: readSecret(s, "previous_secret"),
 		AllowPlain:     s.Boolean("allow_plain", false),
-		ExtraNames:     readExtraNames(s),
+		ExtraNames:     strings.Join(s.HostNames("extra_names"), " "),
 	}
 	for _, k := range []struct {
 		key   string
@@ -87,20 +85,6 @@ func (c *Config) readTLS(s *document.Section) {
 	}
 	c.TLS = t
 	s.Done()
-}
-
-// certificateName matches a host name, whose first label may be a wildcard.
-var certificateName = regexp.MustCompile(`^(\*\.)?[\w-]+(\.[\w-]+)*\.?$`)
-
-func readExtraNames(s *document.Section) string {
-	names := s.Words("extra_names")
-	for _, name := range names {
-		if net.ParseIP(name) == nil && !certificateName.MatchString(name) {
-			s.Reader.Fail(s.At("extra_names"), fmt.Sprintf("%q is neither a host name nor an IP address", name),
-				"write the host as clients do, without a port")
-		}
-	}
-	return strings.Join(slices.Sorted(slices.Values(names)), " ")
 }
 
 // applyTLS makes the sections that have no certificate use the one from the secret.

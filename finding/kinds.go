@@ -37,6 +37,7 @@ const (
 	SecretDiffers         Kind = "secret-differs"
 	CertificateExpires    Kind = "certificate-expires"
 	CertificateExpired    Kind = "certificate-expired"
+	CertificateLacksName  Kind = "certificate-lacks-name"
 	CertificateOverridden Kind = "certificate-overridden"
 	CertificateUnreadable Kind = "certificate-unreadable"
 )
@@ -47,6 +48,8 @@ const (
 	AccessRulesInvalid Kind = "access-rules-invalid"
 	APIOpen            Kind = "api-open"
 	ArchiveDiffers     Kind = "archive-differs"
+	ArchiveUnreachable Kind = "archive-unreachable"
+	ArchiveUntested    Kind = "archive-untested"
 	ClocksDiffer       Kind = "clocks-differ"
 	CollationsDiffer   Kind = "collations-differ"
 	DirectoryKept      Kind = "directory-kept"

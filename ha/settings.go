@@ -83,6 +83,9 @@ const (
 	WatchdogRequired  = nodeapi.WatchdogRequired
 )
 
+// MonitorUser is a user of the REST API that cannot send commands.
+type MonitorUser = nodeapi.MonitorUser
+
 // WatchdogSettings say how the watchdog is used: its Mode, and the SafetyMargin by which it resets
 // the machine before the leader's session ends.
 type WatchdogSettings = nodeapi.WatchdogSettings

@@ -25,6 +25,8 @@ type EditConfigOptions struct {
 	// Version, if not zero, is that of the configuration on which the change is based, from
 	// [Cluster.Keys]. The change is refused if somebody has written another one since.
 	Version dcs.Version
+	// SkipLoginTest keeps a change of pg_hba or pg_ident even if it locks a member out.
+	SkipLoginTest bool
 
 	// Confirm, if not nil, is called after the checks. Its error ends the call, and nothing is
 	// changed.
@@ -36,6 +38,9 @@ type EditConfigOptions struct {
 // members use it; one that does not confirm that within seconds is reported as a [Warning]. Some
 // settings of PostgreSQL then wait for [Cluster.Restart]. A change that changes nothing is reported
 // as [Skipped].
+//
+// After a change of pg_hba or pg_ident, the members try their logins. If PostgreSQL rejects the
+// rules, or a login has stopped working, the whole change is undone and refused as [Unsafe].
 func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	keys, err := c.load(ctx)
 	switch {
@@ -62,10 +67,20 @@ func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	if err := confirm(o.Confirm); err != nil {
 		return err
 	}
+	var trial *loginTrial
+	if !o.SkipLoginTest {
+		trial = c.beginLoginTrial(ctx, keys, next, report)
+	}
 	if err := c.writeConfig(ctx, keys.Config.Version, next); err != nil {
 		return err
 	}
 	c.awaitApplied(ctx, keys, report)
+	if trial != nil {
+		if err := trial.conclude(ctx); err != nil {
+			return err
+		}
+	}
+	c.awaitExtraNames(ctx, keys, next, report)
 	report.printf(Done, "", "Configuration changed")
 	return nil
 }

@@ -35,8 +35,9 @@ type Standby struct {
 }
 
 // PlanSwitchover is the dry run of [Cluster.Switchover]. It polls the members as the leader would,
-// has them try their logins to each other, and changes nothing. Like the leader, it waits up to
-// twice handover_timeout for a candidate that is about to be ready. It ignores At and Confirm.
+// has them try their logins to each other and their access to the WAL archive, and changes nothing.
+// Like the leader, it waits up to twice handover_timeout for a candidate that is about to be ready.
+// It ignores At and Confirm.
 func (c *Cluster) PlanSwitchover(ctx context.Context, o HandoverOptions) (HandoverPlan, error) {
 	return leaderChange{c, o, handover.Switchover}.plan(ctx)
 }
@@ -59,6 +60,7 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 		return HandoverPlan{}, err
 	}
 	a.ExcludeUnfollowable(c.tryLogins(ctx, a.Cluster))
+	c.tryArchive(ctx, a.Cluster)
 	c.excludeCascading(ctx, &a)
 	plan := HandoverPlan{Successors: successors(a), Standbys: standbysOf(a)}
 	if choice := a.Choice(); c.Site != "" && choice != "" {
@@ -155,6 +157,28 @@ func (c leaderChange) tryLogins(ctx context.Context, keys dcs.Cluster) map[strin
 		return nil
 	}
 	return unfollowable
+}
+
+// tryArchive reports the standbys that could not archive WAL after their promotion. That does not
+// stop a change of leader.
+func (c leaderChange) tryArchive(ctx context.Context, keys dcs.Cluster) {
+	asked := slices.DeleteFunc(slices.Clone(keys.Members), func(m dcs.Member) bool {
+		return c.Candidate != "" && m.Name != c.Candidate && m.Name != keys.LeaderName()
+	})
+	checks := doctor.CheckArchiveAccess(ctx, c.get, keys.LeaderName(), asked, doctor.SlowArchiveTimeout)
+	for _, f := range doctor.ArchiveFindings(checks) {
+		kind := Warning
+		if f.Severity == finding.Info {
+			kind = Notice
+		}
+		c.report().printf(kind, f.Member, "%v", f)
+	}
+	for _, check := range checks {
+		if check.Outcome == doctor.Unknown {
+			c.report().printf(Warning, check.Member, "it is unknown whether %s could archive WAL: %s",
+				check.Member, check.Detail)
+		}
+	}
 }
 
 // successors returns those of the fit members that the leader would prefer.

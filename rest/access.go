@@ -18,6 +18,7 @@ type Access struct {
 	// MonitorUsername and MonitorPassword are credentials for routers and monitoring tools. They
 	// replace Username, Password and the certificate of VerifyOptional, but only for GET /route
 	// with drain, and for the requests of GuardKeys. They are off if MonitorUsername is empty.
+	// The user in ha.Settings.Monitor is accepted as well.
 	MonitorUsername, MonitorPassword string
 	// Allowlist names the addresses, networks (CIDR) or hosts that may change something. If it is
 	// empty, all may.
@@ -111,7 +112,7 @@ func (h *Handler) authorize(g *accessPolicy, w http.ResponseWriter, r *http.Requ
 			"this request needs https (hint: `tanistctl certificate` writes the CA certificate)")
 		return false
 	}
-	if need == toMonitor && hasCredentials(r, g.MonitorUsername, g.MonitorPassword) {
+	if need == toMonitor && (hasCredentials(r, g.MonitorUsername, g.MonitorPassword) || h.isSharedMonitor(r)) {
 		return true
 	}
 	needsCert := g.Verify == VerifyOptional || g.Verify == VerifyRequired
@@ -136,6 +137,14 @@ func (h *Handler) authorize(g *accessPolicy, w http.ResponseWriter, r *http.Requ
 func hasCredentials(r *http.Request, wantUser, wantPassword string) bool {
 	user, password, ok := r.BasicAuth()
 	return ok && wantUser != "" && constantTimeEqual(user, wantUser) && constantTimeEqual(password, wantPassword)
+}
+
+// isSharedMonitor reports whether r has the credentials in the dynamic configuration.
+func (h *Handler) isSharedMonitor(r *http.Request) bool {
+	want := h.status().Settings.Monitor
+	user, password, ok := r.BasicAuth()
+	return ok && want.Username != "" && constantTimeEqual(user, want.Username) &&
+		constantTimeEqual(fmt.Sprintf("%x", sha256.Sum256([]byte(password))), want.PasswordSHA256)
 }
 
 func requestAuthentication(w http.ResponseWriter, why string) {

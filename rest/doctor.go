@@ -9,15 +9,20 @@ import (
 // getDoctor makes this member's checks. It is guarded because it logs in to the other members, and
 // shows access rules and paths.
 func (h *Handler) getDoctor(w http.ResponseWriter, r *http.Request) {
-	only := doctor.Selection(query(r.URL.RawQuery).get("only"))
+	q := query(r.URL.RawQuery)
+	only, file := doctor.Selection(q.get("only")), q.get("file")
 	switch {
 	case h.Doctor == nil:
 		writeErrorPage(w, http.StatusNotImplemented, "this node does not support these checks")
 	case !only.Valid():
-		writeErrorPage(w, http.StatusBadRequest, "only is not one of replication, source and access")
+		writeErrorPage(w, http.StatusBadRequest, "only is not one of replication, source, access, logins, names and archive")
+	case file != "" && !doctor.IsArchivedFile(file):
+		writeErrorPage(w, http.StatusBadRequest, "file is not the name of a WAL file")
 	default:
 		access := h.policy.Load().access
-		request := doctor.Request{Only: only, OpenAPI: access.isOpen(r), HasMonitor: access.MonitorUsername != ""}
+		request := doctor.Request{
+			Only: only, File: file, OpenAPI: access.isOpen(r), HasMonitor: access.MonitorUsername != "",
+		}
 		writeJSON(w, http.StatusOK, h.Doctor.Report(r.Context(), request))
 	}
 }

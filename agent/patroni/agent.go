@@ -118,6 +118,7 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 	if err := wire.IssueFiles(a.cfg); err != nil {
 		return err
 	}
+	a.issueCachedNames()
 	if a.cfg.EmbedEtcd != nil {
 		if a.embeddedEtcd, err = etcdmember.New(a.cfg.EmbedEtcd, a.log); err != nil {
 			return err
@@ -239,6 +240,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.cfg.TLS.Issues(a.cfg.RestAPI.CertFile) {
 		work.Go(func() { a.watchLeaderSecret(services) })
 	}
+	if a.cfg.TLS.PostgreSQL {
+		go a.watchExtraNames(services) // not awaited: a write of the certificate may hang
+	}
 	go a.watchPending(services) // not awaited: a read of the file may hang
 	if a.noNewCluster == nil {
 		return a.node.Run(ctx)
@@ -297,7 +301,8 @@ func (a *Agent) Reload() error {
 	if a.embeddedEtcd != nil {
 		a.embeddedEtcd.Reload(next.EmbedEtcd)
 	}
-	issueErr := wire.IssueFiles(a.cfg) // in case they were deleted
+	// In case the certificates were deleted.
+	issueErr := errors.Join(wire.IssueFiles(a.cfg), a.live.issueServerFile(a.live.issuedNames()))
 	err = a.live.deliver(func(s ha.Settings) error {
 		return a.node.Reload(s, passwords(next.PostgreSQL.Authentication))
 	})

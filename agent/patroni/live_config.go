@@ -20,6 +20,9 @@ type liveConfig struct {
 	mu          sync.Mutex
 	cfg         *config.Config
 	lastDynamic []byte // the dynamic configuration that was merged last
+	// serverFile is the certificate with serverNames, the cluster's tls.extra_names; "" without any.
+	serverFile  string
+	serverNames []string
 }
 
 func newLiveConfig(from config.Options, cfg *config.Config) *liveConfig {
@@ -61,7 +64,7 @@ func (l *liveConfig) Parse(raw []byte) (ha.Settings, error) {
 	if err == nil {
 		l.lastDynamic = raw
 	}
-	return withServerTLS(s, l.initial.TLS), err
+	return l.withServerTLS(s), err
 }
 
 // settings merges the local configuration with the dynamic one that was merged last.
@@ -69,7 +72,7 @@ func (l *liveConfig) settings() (s ha.Settings, dynamic []byte, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, err = l.cfg.Dynamic(l.lastDynamic)
-	return withServerTLS(s, l.initial.TLS), l.lastDynamic, err
+	return l.withServerTLS(s), l.lastDynamic, err
 }
 
 // deliver passes the current settings to apply. If the node parses another dynamic configuration

@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -17,13 +18,15 @@ import (
 )
 
 // withServerTLS adds the parameters with which PostgreSQL shows the certificate from the secret.
-func withServerTLS(s ha.Settings, t config.TLS) ha.Settings {
-	if !t.PostgreSQL {
+// l.mu is held.
+func (l *liveConfig) withServerTLS(s ha.Settings) ha.Settings {
+	if !l.initial.TLS.PostgreSQL {
 		return s
 	}
+	file := cmp.Or(l.serverFile, l.initial.TLS.MemberFile)
 	parameters := map[string]string{}
 	maps.Copy(parameters, s.Postgres.Parameters)
-	parameters["ssl"], parameters["ssl_cert_file"], parameters["ssl_key_file"] = "on", t.MemberFile, t.MemberFile
+	parameters["ssl"], parameters["ssl_cert_file"], parameters["ssl_key_file"] = "on", file, file
 	s.Postgres.Parameters = parameters
 	return s
 }

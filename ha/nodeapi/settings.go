@@ -68,6 +68,17 @@ type Settings struct {
 	// do not become leader, synchronous standby or a target for reads. A leader that is named here
 	// continues leading until it hands over.
 	PausedMembers []string `json:",omitempty"`
+
+	// ExtraNames are tls.extra_names of the dynamic configuration, sorted: host names and addresses
+	// that every server's certificate must have. Package agent/patroni issues such a certificate.
+	ExtraNames []string    `json:",omitempty"`
+	Monitor    MonitorUser `json:",omitzero"`
+}
+
+// MonitorUser is a user of the REST API for routers and monitoring tools. It cannot send commands.
+type MonitorUser struct {
+	Username       string // empty if there is none
+	PasswordSHA256 string // in lower-case hexadecimal digits
 }
 
 // WatchdogMode says what a node does about its watchdog.

@@ -26,6 +26,7 @@ type Reply struct {
 	HasNoChecks bool `json:"-"`
 
 	isSilent       bool // its agent did not respond at all
+	isLate         bool // that was a timeout
 	isLocked       bool // it runs, and the caller lacks the credentials for it
 	sent, received time.Time
 }
@@ -34,26 +35,33 @@ type Reply struct {
 func Ask(ctx context.Context, get Get, members []dcs.Member, only Selection) []Reply {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+	return askAll(ctx, get, members, only.target())
+}
+
+func (s Selection) target() string {
+	if s == Everything {
+		return "/doctor"
+	}
+	return "/doctor?only=" + string(s)
+}
+
+func askAll(ctx context.Context, get Get, members []dcs.Member, target string) []Reply {
 	replies := make([]Reply, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {
-		all.Go(func() { replies[i] = askMember(ctx, get, m, only) })
+		all.Go(func() { replies[i] = askMember(ctx, get, m, target) })
 	}
 	all.Wait()
 	return replies
 }
 
-func askMember(ctx context.Context, get Get, m dcs.Member, only Selection) Reply {
-	target := "/doctor"
-	if only != Everything {
-		target += "?only=" + string(only)
-	}
+func askMember(ctx context.Context, get Get, m dcs.Member, target string) Reply {
 	r := Reply{Member: m, sent: time.Now()}
 	code, body, err := get(ctx, m, target)
 	r.received = time.Now()
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		r.isSilent, r.Problem = true, "its agent does not answer in time"
+		r.isSilent, r.isLate, r.Problem = true, true, "its agent does not answer in time"
 	case authority.IsDistrust(err):
 		r.isLocked, r.Problem = true, "there is no TLS connection to it: "+describe(innermost(err))
 	case err != nil:
@@ -67,6 +75,8 @@ func askMember(ctx context.Context, get Get, m dcs.Member, only Selection) Reply
 		}
 	case m.Data.Tanist == "":
 		r.HasNoChecks, r.Problem = true, "it is run by Patroni, which does not support these checks"
+	case code == http.StatusBadRequest:
+		r.HasNoChecks, r.Problem = true, "it runs tanist "+m.Data.Tanist+", which does not have this check"
 	case code == http.StatusNotImplemented:
 		r.HasNoChecks, r.Problem = true, "its agent does not support these checks: a program that embeds tanist "+
 			"needs package agent for them"

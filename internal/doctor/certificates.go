@@ -49,6 +49,9 @@ func (m *Member) checkCertificates(ctx context.Context) (Check, []Certificate) {
 	}
 	certs, findings := readCertificates(st.Name, files, served)
 	findings = append(findings, judgeCertificates(time.Now(), certs)...)
+	if serverErr == nil {
+		findings = append(findings, findMissingNames(st, served)...)
+	}
 	overridden, err := m.findOverriddenCertificate(ctx, st, served)
 	findings, serverErr = append(findings, overridden...), cmp.Or(serverErr, err)
 	check := Check{Name: Certificates, Member: st.Name}

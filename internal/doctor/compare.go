@@ -90,8 +90,7 @@ func compareArchive(check Check, _ dcs.Cluster, standby, leader Reply) Check {
 	if standby.Server.Archives || !leader.Server.Archives {
 		return check
 	}
-	return check.judged("", finding.Newf(finding.ArchiveDiffers, check.Member,
-		"the leader %s archives its WAL, but %s would not after a promotion", leader.Member.Name, check.Member))
+	return check.judged("", archiveDiffers(leader.Member.Name, check.Member))
 }
 
 // checkCandidates finds the members that an election would accept if the leader failed now.

@@ -33,6 +33,9 @@ func isDenied(path string) bool {
 	return errors.Is(unix.Access(path, unix.R_OK|unix.W_OK), fs.ErrPermission)
 }
 
+// checkWritableDir says why this process cannot create a file in dir.
+func checkWritableDir(dir string) error { return unix.Access(dir, unix.W_OK|unix.X_OK) }
+
 // checkKeyAccess applies the server's rule for the owner and the mode of its private key.
 func checkKeyAccess(file string) error {
 	var st unix.Stat_t

@@ -13,6 +13,8 @@ func diskOf(string) (disk, error) { return disk{}, errors.ErrUnsupported }
 
 func isDenied(string) bool { return false }
 
+func checkWritableDir(string) error { return errors.ErrUnsupported }
+
 func checkKeyAccess(string) error { return nil }
 
 func unsharedSize(file fs.FileInfo) int64 { return file.Size() }

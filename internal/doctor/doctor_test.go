@@ -210,7 +210,7 @@ func TestMembersWithoutReportAreUnknown(t *testing.T) {
 		get := func(context.Context, dcs.Member, string) (int, []byte, error) {
 			return c.code, []byte(`{"state":"running","server_version":150018}`), c.err
 		}
-		check := checkAgent(dcs.Cluster{}, askMember(t.Context(), get, c.member, Everything))
+		check := checkAgent(dcs.Cluster{}, askMember(t.Context(), get, c.member, Everything.target()))
 		if check.Outcome != Unknown || !strings.Contains(check.Detail, want) {
 			t.Errorf("%s: %+v", want, check)
 		}

@@ -47,8 +47,17 @@ func Examine(ctx context.Context, peers ha.Peers, get Get, c dcs.Cluster, standi
 			answers[c.Members[i].Name] = answer
 		}
 	})
+	var archive []Check
+	polled.Go(func() { archive = CheckArchiveAccess(ctx, get, c.LeaderName(), c.Members, askTimeout) })
 	replies := Ask(ctx, get, c.Members, Everything)
 	polled.Wait()
+	for _, check := range archive {
+		for i, r := range replies {
+			if r.Member.Name == check.Member && r.Server != nil { // otherwise it has unknown checks already
+				replies[i].Checks = append(r.Checks, check)
+			}
+		}
+	}
 	return diagnose(c, replies, answers, standing)
 }
 

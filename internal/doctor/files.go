@@ -170,8 +170,7 @@ func (m *Member) checkPrograms(st *ha.Status, s serverSettings) Check {
 			if _, err := exec.LookPath(program); err == nil {
 				continue
 			}
-			f := finding.Newf(finding.ProgramMissing, st.Name,
-				"%s cannot run %s, which %s needs", st.Name, redact.Text(program), setting)
+			f := programMissing(st.Name, program, setting)
 			if setting == "pre_promote" {
 				f.Severity, f.Message = finding.Critical, f.Message+": it could not be promoted"
 			}
@@ -179,6 +178,11 @@ func (m *Member) checkPrograms(st *ha.Status, s serverSettings) Check {
 		}
 	}
 	return Check{Name: Programs, Member: st.Name}.judged("", findings...)
+}
+
+func programMissing(member, program, setting string) finding.Finding {
+	return finding.Newf(finding.ProgramMissing, member,
+		"%s cannot run %s, which %s needs", member, redact.Text(program), setting)
 }
 
 // neededPrograms lists programs by the setting that needs them.

@@ -28,8 +28,9 @@ type Service interface {
 // Request selects the checks of a report.
 type Request struct {
 	Only       Selection
-	OpenAPI    bool // the REST API takes commands from anybody
-	HasMonitor bool // it has credentials for routers and monitoring tools
+	File       string // for ArchiveProbe: what to fetch; see [IsArchivedFile]
+	OpenAPI    bool   // the REST API takes commands from anybody
+	HasMonitor bool   // it has credentials for routers and monitoring tools
 }
 
 // Selection is the parameter "only" of GET /doctor.
@@ -37,15 +38,18 @@ type Selection string
 
 // The selections.
 const (
-	Everything  Selection = ""
-	Replication Selection = "replication" // the logins for replication
-	Access      Selection = "access"      // nothing: the caller learns that it may send commands
-	Source      Selection = "source"      // no check, but Report.Source
+	Everything   Selection = ""
+	Replication  Selection = "replication" // the logins for replication
+	Access       Selection = "access"      // nothing: the caller learns that it may send commands
+	Source       Selection = "source"      // no check, but Report.Source
+	Logins       Selection = "logins"      // all logins that depend on pg_hba.conf
+	Names        Selection = "names"       // waits for a certificate with the cluster's tls.extra_names
+	ArchiveProbe Selection = "archive"     // no check, but Report.Archive
 )
 
 // Valid reports whether s is one of the selections.
 func (s Selection) Valid() bool {
-	return slices.Contains([]Selection{Everything, Replication, Access, Source}, s)
+	return slices.Contains([]Selection{Everything, Replication, Access, Source, Logins, Names, ArchiveProbe}, s)
 }
 
 // Node is the part of an ha.Node that the checks use.
@@ -82,7 +86,7 @@ type Member struct {
 	StoreVoters func(ctx context.Context) map[string]bool
 
 	certificates atomic.Pointer[[]Certificate]
-	onDisk       [7]sync.Mutex // held while a check of files runs: see unlessHung
+	onDisk       [readsArchive + 1]sync.Mutex // held while a check of files runs: see unlessHung
 }
 
 var _ Service = (*Member)(nil)
@@ -96,6 +100,7 @@ const (
 	readsServerFiles
 	readsSecrets
 	readsKept
+	readsArchive
 )
 
 // localTimeout bounds the checks that involve no other member.
@@ -120,6 +125,12 @@ func (m *Member) Report(ctx context.Context, r Request) Report {
 	case Access:
 	case Source:
 		report.Source = m.askSource(ctx, st)
+	case Logins:
+		report.Checks = m.checkLogins(ctx, st)
+	case Names:
+		report.Checks = []Check{m.awaitNames(ctx, st)}
+	case ArchiveProbe:
+		report.Archive = m.probeArchive(ctx, st, r.File)
 	case Replication:
 		wanted := slices.DeleteFunc(contactsOf(st), func(c contact) bool { return c.name != ReplicationLogin })
 		senders := make(chan []Check, 1)
@@ -159,7 +170,10 @@ func (m *Member) checkEverything(ctx context.Context, st *ha.Status, r Request, 
 	if len(ofStore) > 0 {
 		store = store.judged("", append(store.Findings, ofStore...)...)
 	}
-	report.Clients = &ClientFacts{ExtraNames: m.ExtraNames, HasMonitor: r.HasMonitor}
+	report.Clients = &ClientFacts{
+		ExtraNames: slices.Concat(m.ExtraNames, st.Settings.ExtraNames),
+		HasMonitor: r.HasMonitor || st.Settings.Monitor.Username != "",
+	}
 	report.Checks = slices.Concat(contacts, server, kept,
 		[]Check{start, certs, store, checkAPI(st, r.OpenAPI), secrets, checkGuard(st), checkWatchdog(st)})
 }

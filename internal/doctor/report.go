@@ -17,6 +17,7 @@ type Report struct {
 	Certificates  []Certificate `json:"certificates,omitempty"`
 	Server        *ServerFacts  `json:"server,omitempty"`  // nil: the server did not answer
 	Source        *SourceFacts  `json:"source,omitempty"`  // only for the selection Source
+	Archive       *ArchiveFacts `json:"archive,omitempty"` // only for the selection ArchiveProbe
 	Clients       *ClientFacts  `json:"clients,omitempty"` // nil before release 0.5.0
 	// StoreVoters says for each voting member of the embedded etcd whether it is healthy. It is
 	// left out if no member has a site.
@@ -83,11 +84,12 @@ const (
 
 // The checks that [Examine] adds.
 const (
-	Agent       Name = "agent"
-	Candidate   Name = "candidate"
-	Credentials Name = "credentials" // only if the caller lacks them
-	Versions    Name = "versions"
-	Clocks      Name = "clocks"
+	Agent         Name = "agent"
+	ArchiveAccess Name = "archive-access" // of each standby, if the leader archives
+	Candidate     Name = "candidate"
+	Credentials   Name = "credentials" // only if the caller lacks them
+	Versions      Name = "versions"
+	Clocks        Name = "clocks"
 )
 
 // Outcome says how a check has ended.

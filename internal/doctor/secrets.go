@@ -80,7 +80,7 @@ func compareClients(check Check, r Reply, replies []Reply) Check {
 	var findings []finding.Finding
 	if i := slices.IndexFunc(replies, hasMonitor); i >= 0 && !hasMonitor(r) {
 		findings = append(findings, withSeverity(finding.Warning, finding.Newf(finding.SecretDiffers, name,
-			"%s lacks restapi.monitor, which %s has (hint: add it to the file of every member, and reload the agents)",
+			"%s lacks restapi.monitor, which %s has (hint: tanistctl monitor-user creates one for all members)",
 			name, replies[i].Member.Name)))
 	}
 	// Members that each have a name that the other lacks may have been given their own on purpose.
@@ -97,8 +97,8 @@ func compareClients(check Check, r Reply, replies []Reply) Check {
 	}
 	if slices.Sort(lacks); len(lacks) > 0 {
 		findings = append(findings, withSeverity(severity, finding.Newf(finding.SecretDiffers, name,
-			"%s lacks these tls.extra_names of other members: %s (hint: give all members the same list, and run "+
-				"tanistctl reexec --force)", name, strings.Join(slices.Compact(lacks), ", "))))
+			"%s lacks these tls.extra_names of other members: %s (hint: set the list for all members, with "+
+				"tanistctl edit-config)", name, strings.Join(slices.Compact(lacks), ", "))))
 	}
 	if len(findings) > 0 && check.Outcome == Passed {
 		check.Outcome = Failed

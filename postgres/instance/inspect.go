@@ -83,6 +83,12 @@ func (s inspector) ServedCertificates(ctx context.Context) ([]*x509.Certificate,
 	return s.i.localConn.ServedCertificates(ctx)
 }
 
+func (s inspector) LogInOverSocket(ctx context.Context) error { return s.i.localConn.TrySocket(ctx) }
+
+func (s inspector) FetchFromArchive(ctx context.Context, name, fallback string) error {
+	return s.i.archiver.Probe(ctx, name, fallback)
+}
+
 func (s inspector) LogInForReplication(ctx context.Context, host string, port int) error {
 	r := s.i.roles
 	conn, err := r.OpenReplication(ctx, r.WithCurrentPassword(r.Replication).Conninfo(host, port, "replication"))

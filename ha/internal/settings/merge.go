@@ -72,6 +72,9 @@ func toDocument(s Settings) map[string]any {
 	doc := map[string]any{
 		"ignore_slots": ignoreSlotsList(s.Slots), "slots": slotsSection(s.Slots), "postgresql": pg, "tanist": own,
 	}
+	if len(s.ExtraNames) > 0 {
+		doc["tls"] = map[string]any{"extra_names": s.ExtraNames}
+	}
 	if s.Sync.Mode != "" {
 		doc["synchronous_mode"] = string(s.Sync.Mode)
 	}
@@ -134,6 +137,9 @@ func tanistSection(s Settings) map[string]any {
 	own := map[string]any{}
 	if !s.PausedUntil.IsZero() {
 		own["pause_until"] = isotime.Seconds(s.PausedUntil)
+	}
+	if m := s.Monitor; m.Username != "" {
+		own["monitor"] = map[string]any{"username": m.Username, "password_sha256": m.PasswordSHA256}
 	}
 	if len(s.PausedMembers) > 0 {
 		members := map[string]any{}

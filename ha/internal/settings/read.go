@@ -35,6 +35,8 @@ func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	sr.readTimeouts(root, own)
 	sr.readSlots(root)
 	sr.readPause(own)
+	sr.readExtraNames(root)
+	sr.readMonitor(own.Sub("monitor"))
 	sr.result.Sync.Mode, sr.result.Sync.Count = sr.readSyncMode(root), max(sr.result.Sync.Count, 1)
 	sr.readCrossSite(root)
 	sr.readStandbyCluster(root.Optional("standby_cluster"))

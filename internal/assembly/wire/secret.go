@@ -47,6 +47,24 @@ func IssueFiles(cfg *config.Config) error {
 	return nil
 }
 
+// IssueServerFile writes a certificate like the member's, with more names, and returns its path.
+// Call IssueFiles first.
+func IssueServerFile(cfg *config.Config, names []string) (path string, err error) {
+	ca, err := Authority(cfg)
+	if err != nil {
+		return "", err
+	}
+	pair, err := ca.Member(cfg.Name, append(hostsOf(cfg), names...))
+	if err != nil {
+		return "", err
+	}
+	path = filepath.Join(filepath.Dir(cfg.TLS.MemberFile), "postgresql.pem")
+	if err := writeIfChanged(path, pair.Joined()); err != nil {
+		return "", fmt.Errorf("write the certificate for tls.extra_names: %w", err)
+	}
+	return path, nil
+}
+
 // hostsOf lists the names and addresses by which clients reach the member of cfg.
 func hostsOf(cfg *config.Config) []string {
 	pg := cfg.PostgreSQL

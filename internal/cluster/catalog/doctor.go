@@ -99,6 +99,20 @@ var doctorEntries = []Entry{{
 	Meaning: "The leader archives its WAL, and a standby would not. Only `doctor` looks for it.",
 	Remedy:  "set archive_mode and archive_command for all members; archive_mode needs a restart",
 }, {
+	Kind: "archive-unreachable", Severity: warning,
+	Meaning: "A standby cannot reach the WAL archive, so archiving would fail after its promotion. `doctor`, " +
+		"`tanist join` and a dry run look for it.",
+	Remedy: "give NAME the backup tool's configuration, credentials and mounts, as the leader has them",
+}, {
+	Kind: "archive-untested", Severity: info,
+	Meaning: "The standbys' access to the WAL archive could not be tested.",
+	Remedy:  "set a restore_command that reads the archive, or test archiving with a switchover",
+}, {
+	Kind: "certificate-lacks-name", Severity: warning,
+	Meaning: "A server's certificate lacks a name from tls.extra_names in the dynamic configuration, so clients " +
+		"with sslmode=verify-full would reject that server. Only `doctor` looks for it.",
+	Remedy: "if the certificate is your own, add the name to it; otherwise the agent's log says why it was not reissued",
+}, {
 	Kind: "clocks-differ", Severity: warning,
 	Meaning: "The members' clocks differ, so scheduled operations run early or late. Only `doctor` looks for it.",
 	Remedy:  "synchronize the clocks, for example with chrony",

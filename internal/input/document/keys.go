@@ -80,7 +80,11 @@ func CheckDynamicKeys(dcs *Section) {
 	dcs.markKnown("", DynamicKeys...)
 	own := dcs.Sub("tanist").markKnown("tanist", "pause_until", "paused_members")
 	own.Sub("backups").markKnown("tanist.backups").Done()
+	own.Sub("monitor").markKnown("tanist.monitor", "username", "password_sha256").Done()
 	own.Done()
+	if dcs.IsMapping("tls") {
+		dcs.Sub("tls").markKnown("tls", "extra_names").Done()
+	}
 	dcs.Optional("standby_cluster").markKnown("standby_cluster", "create_replica_methods").Done()
 	pg := dcs.Sub("postgresql")
 	MarkSettings(pg)

@@ -58,6 +58,12 @@ func (s *Section) Get(key string) any {
 // Has reports whether key has a value.
 func (s *Section) Has(key string) bool { return s.Get(key) != nil }
 
+// IsMapping reports whether key has a mapping. It does not mark the key as known.
+func (s *Section) IsMapping(key string) bool {
+	_, ok := s.Values[key].(map[string]any)
+	return ok
+}
+
 // FailValue records what the value of key must be, and what it is.
 func (s *Section) FailValue(key, want, hint string) {
 	path := s.At(key)

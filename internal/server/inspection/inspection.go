@@ -32,6 +32,11 @@ type Server interface {
 	ReadConfiguration(ctx context.Context) error
 	// ServedCertificates is the chain that the local server shows to clients; nil without TLS.
 	ServedCertificates(ctx context.Context) ([]*x509.Certificate, error)
+	// LogInOverSocket logs in to the local server as the superuser, over its Unix socket.
+	LogInOverSocket(ctx context.Context) error
+	// FetchFromArchive fetches a file with restore_command, or else with fallback, and deletes the
+	// copy. Without either it returns [ErrNoRestoreCommand]. Only one call may run at a time.
+	FetchFromArchive(ctx context.Context, name, fallback string) error
 	// LogInForReplication logs in to another server as a WAL receiver does, and leaves.
 	LogInForReplication(ctx context.Context, host string, port int) error
 	// LogInForSlotSync logs in to another server as PostgreSQL's slot sync worker does, and leaves.
@@ -68,6 +73,9 @@ const FallbackPrefix = "PostgreSQL does not start with the current settings"
 
 // ErrOwnServer says that an address which should lead to another cluster does not.
 var ErrOwnServer = errors.New("it leads to a server of this very cluster")
+
+// ErrNoRestoreCommand says that the archive cannot be read.
+var ErrNoRestoreCommand = errors.New("there is no restore_command")
 
 // RejectedError has the server's complaint about its configuration files.
 type RejectedError struct{ Why string }

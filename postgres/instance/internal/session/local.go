@@ -77,6 +77,19 @@ func (d *LocalConn) Query(ctx context.Context, query string) ([][]*string, error
 	return conn.Query(ctx, query)
 }
 
+// TrySocket logs in as the superuser over the Unix socket, and leaves.
+func (d *LocalConn) TrySocket(ctx context.Context) error {
+	w := route{host: d.SocketDir(), port: d.localPort()}
+	if w.host == "" {
+		return errors.New("the server is down, or has no socket")
+	}
+	conn, err := d.Roles.OpenSession(ctx, d.conninfo(d.Roles.Superuser, w, d.Roles.Database), ShortTimeout)
+	if err == nil {
+		sqlresult.Close(conn)
+	}
+	return err
+}
+
 // ConnectReplication opens a walsender connection to the local server.
 func (d *LocalConn) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
 	var failed routeErrors

@@ -1,0 +1,167 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/internal/input/document"
+)
+
+// One wrong line of pg_hba.conf locks all members out of each other, and nothing shows it until the
+// next failover. Only the servers can tell what a rule does, so new rules are tried on them. That
+// is safe because open connections continue, and the way back needs only the DCS.
+
+// accessRulesOf returns the lists of pg_hba.conf and pg_ident.conf in a dynamic configuration.
+func accessRulesOf(raw []byte) map[string][]string {
+	s, _ := ha.Merge(ha.DefaultSettings(), raw) // members use nothing of an invalid one
+	lists := map[string][]string{"pg_hba": s.Postgres.HBA, "pg_ident": s.Postgres.Ident}
+	for role, r := range s.Postgres.Roles {
+		lists["pg_hba_"+role], lists["pg_ident_"+role] = r.HBA, r.Ident
+	}
+	maps.DeleteFunc(lists, func(_ string, lines []string) bool { return len(lines) == 0 })
+	return lists
+}
+
+// loginTrial compares the members' logins before and after a change of the dynamic configuration.
+type loginTrial struct {
+	*Cluster
+	old    dcs.Cluster
+	next   []byte
+	before []doctor.Reply
+	report reporter
+}
+
+// beginLoginTrial returns nil if next has the same access rules as the cluster.
+func (c *Cluster) beginLoginTrial(ctx context.Context, keys dcs.Cluster, next []byte, report reporter) *loginTrial {
+	if maps.EqualFunc(accessRulesOf(keys.Config.Raw), accessRulesOf(next), slices.Equal) {
+		return nil
+	}
+	t := &loginTrial{Cluster: c, old: keys, next: next, report: report}
+	t.before = t.tryLogins(ctx)
+	return t
+}
+
+func (t *loginTrial) tryLogins(ctx context.Context) []doctor.Reply {
+	return doctor.Ask(ctx, t.get, t.old.Members, doctor.Logins)
+}
+
+// broken tries the logins again, and describes those that have stopped working.
+func (t *loginTrial) broken(ctx context.Context) (after []doctor.Reply, broken []string) {
+	for range 2 { // a busy server may be too slow once
+		after = t.tryLogins(ctx)
+		if broken = doctor.BrokenLogins(t.before, after); len(broken) == 0 {
+			break
+		}
+	}
+	return after, broken
+}
+
+// conclude undoes the change if it has broken a login, or if ctx ends before that is known.
+func (t *loginTrial) conclude(ctx context.Context) error {
+	after, broken := t.broken(ctx)
+	if ctx.Err() == nil && len(broken) == 0 {
+		t.reportLimits(ctx, after)
+		return nil
+	}
+	err := t.undo(context.WithoutCancel(ctx))
+	switch {
+	case ctx.Err() != nil && err == nil:
+		t.report.printf(Warning, "", "the change was undone, because its test was interrupted")
+		return ctx.Err()
+	case ctx.Err() != nil:
+		t.report.printf(Warning, "", "the new access rules are untested, and could not be undone: %v", err)
+		return ctx.Err()
+	}
+	causes := "\n  " + strings.Join(broken, "\n  ")
+	const repair = "correct the rules with edit-config, which needs only the DCS"
+	if err != nil {
+		return withHint(fmt.Errorf("the new access rules do not work, and could not be undone (%w):%s", err, causes),
+			repair)
+	}
+	if _, still := t.broken(ctx); len(still) > 0 {
+		return withHint(fmt.Errorf("the change was undone, but these connections still fail:\n  %s",
+			strings.Join(still, "\n  ")),
+			"without postgresql.pg_hba a server keeps its last rules; "+repair)
+	}
+	return refuse(Unsafe, "the new access rules do not work, so the change was undone:%s", causes).
+		hinted("PostgreSQL uses the first rule that matches; the members need their replication and rewind roles, " +
+			"and the superuser a local rule")
+}
+
+// undo stores the previous configuration, and waits until the members use it.
+func (t *loginTrial) undo(ctx context.Context) error {
+	now, err := t.load(ctx)
+	if err != nil {
+		return err
+	}
+	if now.Config == nil || !document.Same(now.Config.Raw, t.next) {
+		return errors.New("somebody else has changed the dynamic configuration meanwhile")
+	}
+	if err := t.writeConfig(ctx, now.Config.Version, t.old.Config.Raw); err != nil {
+		return err
+	}
+	t.awaitApplied(ctx, now, t.report)
+	return nil
+}
+
+// reportLimits reports the members that the trial says nothing about, and what failed before it.
+func (t *loginTrial) reportLimits(ctx context.Context, after []doctor.Reply) {
+	for _, r := range after {
+		if r.Problem != "" {
+			t.report.printf(Warning, r.Member.Name, "the new access rules were not tested on %s: %s",
+				r.Member.Name, r.Problem)
+		}
+	}
+	for _, problem := range doctor.LoginProblems(after) {
+		t.report.printf(Warning, "", "%s", problem)
+	}
+	for _, m := range t.old.AllMembers() {
+		if t.old.Member(m.Name) == nil {
+			t.report.printf(Warning, m.Name, "the new access rules were not tested on %s, which is absent", m.Name)
+		}
+	}
+	now, err := t.load(ctx)
+	if err != nil {
+		return // tanistctl list shows these findings too
+	}
+	for _, m := range now.Members {
+		for _, f := range m.Data.TanistFindings {
+			if f.Kind == finding.ConfigOverridden && strings.Contains(f.Message, "postgresql.pg_hba") {
+				t.report.printf(Warning, m.Name, "%s ignores these rules until you remove postgresql.pg_hba from "+
+					"its file", m.Name)
+			}
+		}
+	}
+}
+
+// awaitExtraNames returns when the servers present certificates with the names in next, if those
+// have changed. It reports the members that do not.
+func (c *Cluster) awaitExtraNames(ctx context.Context, keys dcs.Cluster, next []byte, report reporter) {
+	names := overview.SettingsOf(&dcs.Config{Raw: next}).ExtraNames
+	if len(names) == 0 || slices.Equal(names, overview.SettingsOf(keys.Config).ExtraNames) {
+		return
+	}
+	for _, r := range doctor.Ask(ctx, c.get, keys.Members, doctor.Names) {
+		problem := r.Problem
+		for _, check := range r.Checks {
+			if check.Outcome == doctor.Unknown {
+				problem = check.Detail
+			}
+			for _, f := range check.Findings {
+				report.printf(Warning, f.Member, "%v", f)
+			}
+		}
+		if problem != "" && ctx.Err() == nil {
+			report.printf(Warning, r.Member.Name, "the certificate of %s was not checked: %s", r.Member.Name, problem)
+		}
+	}
+}
