@@ -101,22 +101,27 @@ type prometheus struct {
 
 func startPrometheus(c *cluster) *prometheus {
 	c.t.Helper()
-	rules, err := os.ReadFile(filepath.Join(monitoring.Folder, "alerts.yml"))
-	c.must(err)
-	_, err = c.WriteFile("alerts.yml", string(rules))
-	c.must(err)
 	var targets []string
 	for _, n := range c.Nodes {
 		targets = append(targets, n.RESTAddress())
 	}
+	return startPrometheusWith(c, `static_configs: [{targets: ["`+strings.Join(targets, `", "`)+`"]}]`)
+}
+
+// startPrometheusWith takes the line of the scrape job that finds the members.
+func startPrometheusWith(c *cluster, discovery string) *prometheus {
+	c.t.Helper()
+	rules, err := os.ReadFile(filepath.Join(monitoring.Folder, "alerts.yml"))
+	c.must(err)
+	_, err = c.WriteFile("alerts.yml", string(rules))
+	c.must(err)
 	config, err := c.WriteFile("prometheus.yml", fmt.Sprintf(`
 global: {scrape_interval: 2s, evaluation_interval: 2s}
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: tanist
-    static_configs:
-      - targets: [%s]
-`, strings.Join(targets, ", ")))
+    %s
+`, discovery))
 	c.must(err)
 	data, err := c.MakeDir("prometheus")
 	c.must(err)

@@ -57,18 +57,12 @@ func TestRouteRecipes(t *testing.T) {
 // promotionGate is a file that holds up each promotion while it exists.
 const promotionGate = "no-promotion"
 
-// TestRouteHAProxyOfTheGuide runs the guide's file, which is the README's with a part for readers.
+// TestRouteHAProxyOfTheGuide runs the file that tanistctl prints.
 func TestRouteHAProxyOfTheGuide(t *testing.T) {
 	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Config: behindHAProxy(false)})
-	guide, errGuide := recipetest.Block(t.Context(), recipetest.Manual, "listen primary")
-	readme, errReadme := recipetest.Block(t.Context(), recipetest.Readme, "listen primary")
-	c.must(errors.Join(errGuide, errReadme))
-	if !strings.HasPrefix(guide, strings.TrimPrefix(readme, "# example: haproxy\n")) {
-		t.Errorf("the guide's file does not begin with the README's:\n%s\n%s", guide, readme)
-	}
 	leader := c.awaitHealthy()
-	h := c.startHAProxyOf(recipetest.Manual)
+	h := c.startHAProxyOf(recipetest.Printed)
 	c.awaitRouteTo(h, "primary", leader)
 	c.mustDo(func(ctx context.Context) error { return h.WaitServers(ctx, "replicas", 2) })
 	c.awaitRouteNotTo(h, "replicas", leader)

@@ -29,7 +29,7 @@ func TestOwnCertificateThroughAllSteps(t *testing.T) {
 	leader := c.awaitHealthy()
 	c.awaitSynchronousStandby(leader)
 	c.query(leader, "create role app superuser login password 'app'")
-	proxy := c.startHAProxyOf(recipetest.Manual, "fall 2", "fall 10") // as the guide advises
+	proxy := c.startHAProxyOf(recipetest.Printed, "fall 2", "fall 10") // as the guide advises
 	conninfo := c.proxyConninfo(proxy, c.Address, c.Authority.CA()) + " user=app password=app"
 	cfg, err := pgconn.ParseConfig(conninfo)
 	c.must(err)
@@ -195,7 +195,7 @@ func TestStepsThatAreRefused(t *testing.T) {
 	c.reexec(2)
 	c.edit("tls", map[string]any{"secret": secondSecret, "extra_names": []string{"db.example.com"}})
 	c.reexec(3)
-	client := c.proxyConninfo(c.startHAProxyOf(recipetest.Manual), "db.example.com", c.clientFiles("app").CAFile)
+	client := c.proxyConninfo(c.startHAProxyOf(recipetest.Printed), "db.example.com", c.clientFiles("app").CAFile)
 	eventually(t, "a client verifies the name of the proxy", func() (bool, string) {
 		return c.tryPsql(client + " user=postgres sslcert=/nonexistent hostaddr=" + c.Address)
 	})

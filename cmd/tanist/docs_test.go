@@ -49,32 +49,6 @@ func TestExamplesOfThePages(t *testing.T) {
 	}
 }
 
-// TestProxyExample lets HAProxy read the configuration that the README offers.
-func TestProxyExample(t *testing.T) {
-	text, err := os.ReadFile("../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	block := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindSubmatch(text)
-	if block == nil {
-		t.Fatal("the README has no block for HAProxy")
-	}
-	program, err := exec.LookPath("haproxy")
-	if err != nil {
-		if program, err = exec.LookPath("/usr/sbin/haproxy"); err != nil {
-			pgtest.Missing(t, "haproxy: install the package haproxy")
-		}
-	}
-	file := filepath.Join(t.TempDir(), "haproxy.cfg")
-	if err := os.WriteFile(file, block[1], 0o600); err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.Command(program, "-c", "-f", file).CombinedOutput()
-	if err != nil || strings.Contains(string(out), "WARNING") {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
 func checkPgBouncerExample(t *testing.T, text string) {
 	text = strings.Replace(text, ", cacert: /etc/pgbouncer/tanist/ca.crt", "", 1) // it is not on this machine
 	file := filepath.Join(t.TempDir(), "tanist.yml")

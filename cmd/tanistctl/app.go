@@ -110,6 +110,7 @@ func (a *app) root() *cobra.Command {
 		a.listCommand(), a.topologyCommand(),
 		a.switchoverCommand(), a.failoverCommand(), a.explainCommand(), a.doctorCommand(),
 		a.configCommand(), a.showConfigCommand(), a.editConfigCommand(),
+		a.hbaCommand(), a.monitorUserCommand(), a.haproxyCommand(),
 		a.historyCommand(), a.eventsCommand(),
 		a.adoptCommand(), a.upgradeCommand(), a.adoptUpgradeCommand(), a.restoreCommand(), a.etcdCommand(),
 		a.backupCommand(),

@@ -32,7 +32,7 @@ func TestDocs(t *testing.T) {
 // options.
 func TestDocumentedCommandsParseAndAreTested(t *testing.T) {
 	run := commandsInScripts(t)
-	commands := regexp.MustCompile("(?m)^ {4}(?:sudo (?:-u postgres )?)?(tanistctl [^#&\n]*)|`(tanistctl [^`]*)`")
+	commands := regexp.MustCompile("(?m)^ {4}(?:sudo (?:-u postgres )?)?(tanistctl [^#&>\n]*)|`(tanistctl [^`]*)`")
 	found := 0
 	releases, _ := filepath.Glob("../../release-notes/*.md")
 	for _, page := range append(append(manual.Pages(t, "../.."), "../../CHANGELOG.md"), releases...) {

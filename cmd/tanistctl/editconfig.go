@@ -47,6 +47,7 @@ type editOptions struct {
 	set, pg        []string // KEY=VALUE
 	apply, replace string   // files, "-" for the standard input
 	force, quiet   bool
+	skipLoginTest  bool
 	draft          string // the file saved by the editor, empty if none was opened
 }
 
@@ -57,7 +58,8 @@ func (a *app) editConfigCommand() *cobra.Command {
 		Short: "Change the dynamic configuration",
 		Long: "Changes the dynamic configuration, which all members share. Without an option, it opens the " +
 			"configuration in $EDITOR.\n" +
-			"Settings that are invalid or have no effect are reported before anything is written.",
+			"Settings that are invalid or have no effect are reported before anything is written.\n" +
+			"A change of pg_hba or pg_ident is undone if it locks a member out.",
 		Example: `  tanistctl edit-config
   tanistctl edit-config -s ttl=20 -s failsafe_mode=true
   tanistctl edit-config -p work_mem=64MB -p log_statement=null   # null removes
@@ -75,6 +77,7 @@ func (a *app) editConfigCommand() *cobra.Command {
 	f.StringVar(&e.apply, "apply", "", "merge a file of changes, - for the standard input")
 	f.StringVar(&e.replace, "replace", "", "replace the whole configuration with a file, - for the standard input")
 	f.BoolVar(&e.force, "force", false, "ask nothing")
+	addLoginTestFlag(cmd, &e.skipLoginTest)
 	return cmd
 }
 
@@ -109,6 +112,11 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 	if err != nil {
 		return err
 	}
+	return a.storeConfig(ctx, scope, c, next, e)
+}
+
+// storeConfig shows how next differs from the configuration of c, and stores it.
+func (a *app) storeConfig(ctx context.Context, scope string, c dcs.Cluster, next []byte, e *editOptions) error {
 	if config.Same(c.Config.Raw, next) {
 		if !e.quiet {
 			fmt.Fprintln(a.out, "Not changed")
@@ -118,7 +126,7 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 	if err := dcs.CheckConfig(next); err != nil { // before a diff of that size is shown
 		return &hintedError{err, "nothing was changed"}
 	}
-	if err := a.reviewConfigChange(c.Config.Raw, next, before, e.quiet); err != nil {
+	if err := a.reviewConfigChange(c.Config.Raw, next, e.quiet); err != nil {
 		return err
 	}
 	cluster, err := a.cluster(ctx, scope)
@@ -126,16 +134,17 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 		return err
 	}
 	return cluster.EditConfig(ctx, operate.EditConfigOptions{
-		Replace: next, Version: c.Config.Version,
+		Replace: next, Version: c.Config.Version, SkipLoginTest: e.skipLoginTest,
 		Confirm: func() error { return a.confirmEdit(ctx, e) }, Progress: a.printUnmarked,
 	})
 }
 
 // reviewConfigChange prints the diff, rejects a configuration that is invalid beside the member's
 // own file, and warns of settings that would have no effect.
-func (a *app) reviewConfigChange(old, next []byte, before string, quiet bool) error {
+func (a *app) reviewConfigChange(old, next []byte, quiet bool) error {
+	before, errBefore := asYAML(old)
 	after, err := asYAML(next)
-	if err != nil {
+	if err = errors.Join(errBefore, err); err != nil {
 		return err
 	}
 	if !quiet {

@@ -18,7 +18,7 @@ import (
 const (
 	Manual    = "docs/applications.md"
 	Reference = "docs/reference/applications.md"
-	Readme    = "README.md"
+	Printed   = "tanistctl haproxy" // not a page: the guide tells the user to run this
 )
 
 // codeBlock matches a fenced block, whose text is group 1, or an indented one, which is group 2.

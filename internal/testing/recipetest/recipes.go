@@ -18,6 +18,8 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/haproxy"
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
@@ -143,7 +145,7 @@ func setUpFastHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, er
 }
 
 func setUpSlowHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
-	return clientOfHAProxy(ctx, c, Readme)
+	return clientOfHAProxy(ctx, c, Printed)
 }
 
 func clientOfHAProxy(ctx context.Context, c *testcluster.Cluster, page string, edits ...string) ([]string, error) {
@@ -158,7 +160,7 @@ func clientOfHAProxy(ctx context.Context, c *testcluster.Cluster, page string, e
 func StartHAProxy(
 	ctx context.Context, c *testcluster.Cluster, page string, edit *strings.Replacer,
 ) (*testcluster.HAProxy, error) {
-	text, err := Block(ctx, page, "listen primary")
+	text, err := haproxyFile(ctx, c, page)
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +171,24 @@ func StartHAProxy(
 		return nil, err
 	}
 	return h, h.WaitServers(ctx, "primary", 1)
+}
+
+func haproxyFile(ctx context.Context, c *testcluster.Cluster, page string) (string, error) {
+	if page != Printed {
+		return Block(ctx, page, "listen primary")
+	}
+	var members []dcs.RosterEntry
+	for _, n := range c.Nodes {
+		members = append(members,
+			dcs.RosterEntry{Name: n.Name, APIURL: "http://" + n.RESTAddress(), ConnURL: "postgres://" + n.PGAddress()})
+	}
+	text, err := haproxy.Config(members, haproxy.Default)
+	return Unprivileged(text), err
+}
+
+// Unprivileged lets a test's user, who cannot become another one, run a file from tanistctl haproxy.
+func Unprivileged(file string) string {
+	return strings.NewReplacer("  user haproxy\n", "", "  group haproxy\n", "").Replace(file)
 }
 
 func setUpServiceAddress(ctx context.Context, c *testcluster.Cluster) ([]string, error) {

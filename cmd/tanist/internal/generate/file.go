@@ -181,6 +181,7 @@ var comments = map[string]string{
 	"bootstrap.create_cluster": "This member does not bootstrap; it waits to clone the first member.",
 	"bootstrap.dcs.failsafe_mode": "If true, the primary keeps running without the DCS while it can reach " +
 		"all members.",
+	"bootstrap.dcs.postgresql.pg_hba":        "Later, use `tanistctl hba`.",
 	"bootstrap.dcs.postgresql.use_pg_rewind": "Lets a former primary rejoin as a standby.",
 }
 

@@ -197,8 +197,13 @@ func (f *File) setAccessRules(s facts, clusterRules []string) error {
 				file.lines = append(file.lines, r.String())
 			}
 		}
-		if len(file.lines) > 0 {
+		if slices.ContainsFunc(file.lines, func(line string) bool { return redact.Text(line) != line }) {
 			f.set("postgresql."+file.key, file.lines)
+			f.notef("%s contains a secret, so it stays in each member's file, where tanistctl cannot change it",
+				file.key)
+		} else if len(file.lines) > 0 {
+			f.remove("postgresql." + file.key)
+			f.set(shared+file.key, file.lines)
 		}
 		if managed := filepath.Join(filepath.Dir(s.Running["config_file"]), file.key+".conf"); path != managed {
 			f.notef("after its next restart the server reads %s instead of %s", managed, path)

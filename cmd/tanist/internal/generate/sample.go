@@ -50,11 +50,13 @@ func sample(o Options) (*File, member, error) {
 		f.setDefault(roles+"rewind.username", "rewind_user")
 		f.setDefault(roles+"rewind.password", newPassword())
 	}
-	f.setDefault("postgresql.pg_hba", []string{
-		"local all all peer",
-		hbaLine("replication", f.text(roles+"replication.username"), scram),
-		"host all all all " + scram,
-	})
+	if !f.has("postgresql.pg_hba") { // a local list would override the shared one
+		f.setDefault(shared+"pg_hba", []string{
+			"local all all peer",
+			hbaLine("replication", f.text(roles+"replication.username"), scram),
+			"host all all all " + scram,
+		})
+	}
 	return f, self, nil
 }
 

@@ -79,6 +79,9 @@ func applyIncludedRules(s *setup) {
 
 func applySecret(s *setup) {
 	const secret = "the-secret-of-every-set-up-in-a-test"
+	if !s.has("from-0.4.0") && !s.has("from-0.5.0") { // doctor checks that each server presents it
+		s.set("tls.extra_names", []string{"shared.example.com"})
+	}
 	s.eachHost(func(m *member) error {
 		m.set("tls.secret", secret)
 		m.set("tls.extra_names", []string{"db.example.com", "192.0.2.1"})
