@@ -16,8 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
-// TestMonitoringDiscovery runs HAProxy with the file that tanistctl prints, and Prometheus with only
-// the address of that proxy.
+// TestMonitoringDiscovery runs HAProxy with the file that tanistctl prints, and Prometheus with
+// only the address of that proxy.
 func TestMonitoringDiscovery(t *testing.T) {
 	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})

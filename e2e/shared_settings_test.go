@@ -117,7 +117,8 @@ func reissuesCertificates(c *cluster) {
 	proxy := c.startHAProxyOf(recipetest.Printed)
 	c.ctl("switchover", "--force")
 	c.awaitHealthy()
-	client := c.proxyConninfo(proxy, "db.example.com", ca) + login + " target_session_attrs=primary hostaddr=" + c.Address
+	client := c.proxyConninfo(proxy, "db.example.com", ca) + login +
+		" target_session_attrs=primary hostaddr=" + c.Address
 	eventually(c.t, "a client verifies a new member through the proxy", func() (bool, string) {
 		return c.tryPsql(client)
 	})

@@ -32,6 +32,9 @@ bootstrap:
     retry_timeout: 10
     postgresql:
       use_pg_rewind: true # a lost leader that comes back becomes a standby
+      pg_hba:
+      - local all all peer
+      - host all,replication all 10.0.0.0/24 scram-sha-256
 
 postgresql:
   listen: 10.0.0.1:5432
@@ -44,6 +47,3 @@ postgresql:
     replication:
       username: replicator
       password: # choose one, the same on all members
-  pg_hba:
-  - local all all peer
-  - host all,replication all 10.0.0.0/24 scram-sha-256

@@ -15,7 +15,8 @@ func (h *Handler) getDoctor(w http.ResponseWriter, r *http.Request) {
 	case h.Doctor == nil:
 		writeErrorPage(w, http.StatusNotImplemented, "this node does not support these checks")
 	case !only.Valid():
-		writeErrorPage(w, http.StatusBadRequest, "only is not one of replication, source, access, logins, names and archive")
+		writeErrorPage(w, http.StatusBadRequest,
+			"only is not one of replication, source, access, logins, names and archive")
 	case file != "" && !doctor.IsArchivedFile(file):
 		writeErrorPage(w, http.StatusBadRequest, "file is not the name of a WAL file")
 	default:

@@ -68,7 +68,8 @@ func routeTable() []route {
 		{"GET", "targets", open,
 			"The members, for [Prometheus's HTTP service discovery](../monitoring.md#alerts-with-prometheus), with " +
 				"the labels `__meta_tanist_scope` and `__meta_tanist_name`. A lost member is listed until it is " +
-				"removed. It works during an outage of the DCS, and returns 503 if the agent has never read a member.",
+				"removed. It works during an outage of the DCS, and returns 503 if the agent has never read a " +
+				"member.",
 			(*Handler).getTargets},
 		{"POST", "switchover", guarded,
 			"Performs a switchover: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. It responds when the new " +

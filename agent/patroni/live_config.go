@@ -20,7 +20,7 @@ type liveConfig struct {
 	mu          sync.Mutex
 	cfg         *config.Config
 	lastDynamic []byte // the dynamic configuration that was merged last
-	// serverFile is the certificate with serverNames, the cluster's tls.extra_names; "" without any.
+	// serverFile is the certificate for serverNames, the cluster's tls.extra_names; "" for none.
 	serverFile  string
 	serverNames []string
 }

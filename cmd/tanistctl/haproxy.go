@@ -23,7 +23,9 @@ Prometheus's service discovery. A lost member stays in it until you run remove-m
   tanistctl haproxy batman --bind 127.0.0.1 --port 6432`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.printHAProxy(cmd.Context(), args, o) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.printHAProxy(cmd.Context(), args, o)
+		},
 	}
 	cmd.Flags().StringVar(&o.Bind, "bind", o.Bind, "the `ADDRESS` that HAProxy listens on")
 	cmd.Flags().IntVar(&o.Port, "port", o.Port, "the `PORT` for the primary")

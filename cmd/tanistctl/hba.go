@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,8 +29,9 @@ func (a *app) hbaCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hba",
 		Short: "Show or change the pg_hba.conf rules of all members",
-		Long: `Shows or changes postgresql.pg_hba in the dynamic configuration. A change is undone if PostgreSQL rejects it,
-or if it keeps a member from connecting to another one, or the superuser from connecting locally.`,
+		Long: `Shows or changes postgresql.pg_hba in the dynamic configuration. A change is undone
+if PostgreSQL rejects it, or if it keeps a member from connecting to another one, or the superuser
+from connecting locally.`,
 		Example: `  tanistctl hba list
   tanistctl hba add hostssl app app 10.1.0.0/16 scram-sha-256
   tanistctl hba remove hostssl app app 10.1.0.0/16 scram-sha-256`,
@@ -133,10 +135,23 @@ func (a *app) changeRules(
 	return a.storeConfig(ctx, scope, c, next, &editOptions{force: true, skipLoginTest: o.skipLoginTest})
 }
 
-// isRule returns a test for the lines that equal rule, apart from spaces and comments.
+// isRule returns a test for the lines that equal rule, apart from spaces, comments and needless
+// quotes. Generated rules quote their role, and a shell removes those quotes from a pasted rule.
 func isRule(rule string) func(line string) bool {
-	want := hba.Lines(rule)
-	return func(line string) bool { return len(want) > 0 && slices.Equal(hba.Lines(line), want) }
+	normalized := func(line string) []string { return hba.Lines(quotedName.ReplaceAllStringFunc(line, unquote)) }
+	want := normalized(rule)
+	return func(line string) bool { return len(want) > 0 && slices.Equal(normalized(line), want) }
+}
+
+var quotedName = regexp.MustCompile(`"[\w-]+"`)
+
+// unquote keeps the quotes that make a keyword a name.
+func unquote(quoted string) string {
+	name := strings.Trim(quoted, `"`)
+	if name == "all" || name == "replication" || strings.HasPrefix(name, "same") {
+		return quoted
+	}
+	return name
 }
 
 func unknownRuleError(rule string) error {

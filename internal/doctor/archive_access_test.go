@@ -45,8 +45,8 @@ func TestArchiveAccess(t *testing.T) {
 			body, err := json.Marshal(Report{Checks: []Check{}, Archive: archive})
 			return http.StatusOK, body, err
 		}
-		got := ""
-		for _, check := range CheckArchiveAccess(t.Context(), get, "a", []dcs.Member{running("a"), running("b")}, time.Hour) {
+		got, members := "", []dcs.Member{running("a"), running("b")}
+		for _, check := range CheckArchiveAccess(t.Context(), get, "a", members, time.Hour) {
 			if got = string(check.Outcome); len(check.Findings) > 0 {
 				got = string(check.Findings[0].Kind)
 			}
@@ -79,6 +79,30 @@ func TestWhatIsTakenFromArchiveCommand(t *testing.T) {
 		if IsArchivedFile(name) {
 			t.Errorf("%q would reach a shell", name)
 		}
+	}
+}
+
+func TestExamineMemberKeepsToThatMember(t *testing.T) {
+	members := []dcs.Member{running("a"), running("b"), running("new")}
+	get := func(_ context.Context, to dcs.Member, _ string) (int, []byte, error) {
+		r := Report{Archive: &ArchiveFacts{Archives: to.Name == "a", IsArchiving: to.Name == "a"}}
+		for _, peer := range members {
+			if c := (contact{name: ReplicationLogin, from: to.Name, to: peer.Name, peer: &peer}); c.from != c.to {
+				r.Checks = append(r.Checks, c.failed("rejected", ""))
+			}
+		}
+		body, err := json.Marshal(r)
+		return http.StatusOK, body, err
+	}
+	d := ExamineMember(t.Context(), get, dcs.Cluster{Leader: &dcs.Leader{Name: "a"}, Members: members}, "new")
+	want := []string{
+		"a cannot log in to new for replication: rejected",
+		"b cannot log in to new for replication: rejected",
+		"new cannot log in to a, b for replication: rejected",
+		"the leader a archives its WAL, but new would not after a promotion",
+	}
+	if got := distinct(messagesOf(d.Findings)); !slices.Equal(got, want) || d.Status != StatusWarning {
+		t.Errorf("%s: %q", d.Status, got)
 	}
 }
 

@@ -355,8 +355,8 @@ func findingsOf(checks []Check) (all []finding.Finding) {
 	for i, c := range failed {
 		if c.Peer == "" {
 			for _, f := range c.Findings {
-				// Each member reports the secrets of all others, and other checks find some causes of
-				// ArchiveAccess too.
+				// Each member reports the secrets of all others, and other checks find some
+				// causes of ArchiveAccess too.
 				isSame := func(o finding.Finding) bool { return o.Kind == f.Kind && o.Message == f.Message }
 				if c.Name != Secrets && c.Name != ArchiveAccess || !slices.ContainsFunc(all, isSame) {
 					all = append(all, f)

@@ -23,7 +23,9 @@ const (
 
 // checkLogins tries all connections that depend on the cluster's pg_hba.conf.
 func (m *Member) checkLogins(ctx context.Context, st *ha.Status) []Check {
-	between := slices.DeleteFunc(contactsOf(m.withLatestMembers(ctx, st)), func(c contact) bool { return c.name == PeerAPI || c.peer == nil })
+	between := slices.DeleteFunc(contactsOf(m.withLatestMembers(ctx, st)), func(c contact) bool {
+		return c.name == PeerAPI || c.peer == nil
+	})
 	local, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	var agent, socket Check

@@ -111,7 +111,7 @@ var doctorEntries = []Entry{{
 	Kind: "certificate-lacks-name", Severity: warning,
 	Meaning: "A server's certificate lacks a name from tls.extra_names in the dynamic configuration, so clients " +
 		"with sslmode=verify-full would reject that server. Only `doctor` looks for it.",
-	Remedy: "if the certificate is your own, add the name to it; otherwise the agent's log says why it was not reissued",
+	Remedy: "if the certificate is your own, add the name to it; otherwise see the agent's log",
 }, {
 	Kind: "clocks-differ", Severity: warning,
 	Meaning: "The members' clocks differ, so scheduled operations run early or late. Only `doctor` looks for it.",

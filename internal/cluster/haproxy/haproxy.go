@@ -153,6 +153,8 @@ func serversOf(members []dcs.RosterEntry) (servers []server, mount string, err e
 	return servers, mount, nil
 }
 
+var defaultPorts = map[string]string{"http": "80", "https": "443"}
+
 func parseMember(m dcs.RosterEntry) (s server, mount string, ok bool) {
 	conn, errConn := postgres.ParseConninfo(m.ConnURL)
 	api, errAPI := url.Parse(m.APIURL)
@@ -162,7 +164,7 @@ func parseMember(m dcs.RosterEntry) (s server, mount string, ok bool) {
 	s = server{
 		name:     notInName.ReplaceAllString(m.Name, "_"),
 		postgres: address{conn["host"], cmp.Or(conn["port"], "5432")},
-		api:      address{api.Hostname(), cmp.Or(api.Port(), map[string]string{"http": "80", "https": "443"}[api.Scheme])},
+		api:      address{api.Hostname(), cmp.Or(api.Port(), defaultPorts[api.Scheme])},
 	}
 	mount = strings.TrimSuffix(strings.TrimSuffix(api.Path, "/"), "/patroni")
 	isValid := func(a address) bool { return isHost(a.host) && portText.MatchString(a.port) }

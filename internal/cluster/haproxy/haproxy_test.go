@@ -69,7 +69,7 @@ func TestBadInputIsRefused(t *testing.T) {
 	}{
 		"no members":      {nil, Default},
 		"several hosts":   {[]dcs.RosterEntry{member("a", "h1,h2", "http://h:8008")}, Default},
-		"a line break":    {[]dcs.RosterEntry{{Name: "a", ConnURL: "host='h\nlisten x'", APIURL: good.APIURL}}, Default},
+		"a line break":    {[]dcs.RosterEntry{{Name: "a", ConnURL: "host='h\nx'", APIURL: good.APIURL}}, Default},
 		"a space in path": {[]dcs.RosterEntry{member("a", "h", "http://h:8008/a%20b")}, Default},
 		"different paths": {[]dcs.RosterEntry{good, member("b", "i", "http://i:8008/db")}, Default},
 		"a port in bind":  {[]dcs.RosterEntry{good}, Options{Bind: "h:5000", Port: 5000}},

@@ -186,7 +186,7 @@ func haproxyFile(ctx context.Context, c *testcluster.Cluster, page string) (stri
 	return Unprivileged(text), err
 }
 
-// Unprivileged lets a test's user, who cannot become another one, run a file from tanistctl haproxy.
+// Unprivileged lets a user other than root run a file from tanistctl haproxy.
 func Unprivileged(file string) string {
 	return strings.NewReplacer("  user haproxy\n", "", "  group haproxy\n", "").Replace(file)
 }
