@@ -198,6 +198,9 @@ type Task struct {
 	// that long for one file. If it is 0 the promotion waits, as the archive may have commits that
 	// the server lacks.
 	SkipArchiveAfter time.Duration `json:",omitempty"`
+	// HasAllWAL (promote) says that the former primary has stopped, and that the server has its WAL
+	// to the end. So the archive is not asked for the segment with End.
+	HasAllWAL bool `json:",omitempty"`
 	// LostLeader (promote) names the former leader, if it has not stopped in order. Its WAL may be
 	// missing from the archive.
 	LostLeader string `json:",omitempty"`

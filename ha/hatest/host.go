@@ -66,7 +66,7 @@ func (a *agent) runTask(r ha.Request, t postgres.Task) {
 	if a.taskID != 0 {
 		a.n.w.violate("%s begins the task %s while another one runs", a.n.name, t.Kind)
 	}
-	a.taskID, a.maySkipArchive = r.ID, t.SkipArchiveAfter > 0
+	a.taskID, a.maySkipArchive = r.ID, t.SkipArchiveAfter > 0 || t.HasAllWAL
 	a.job = a.n.server.Run(taskCaller{a, r.ID}, t)
 }
 

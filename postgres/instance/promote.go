@@ -57,11 +57,13 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	}
 	inherited := i.archiver.Inherit(t.LostLeader)
 	defer inherited.Release()
-	if err := i.requestPromotion(r); err != nil {
+	needless := i.needlessSegment(ctx, t)
+	defer i.endSkipping()
+	if err := i.requestPromotion(r, func() { i.skipNeedlessCalls(r, t, needless) }); err != nil {
 		return err
 	}
 	phase(postgres.Phase{Name: postgres.PhaseSignalled})
-	if err := i.awaitProduction(ctx, r, t, control, phase); err != nil {
+	if err := i.awaitProduction(ctx, r, t, needless, control, phase); err != nil {
 		return errors.Join(err, i.data.DropSkipped())
 	}
 	phase(postgres.Phase{Name: postgres.PhaseReady})
@@ -120,9 +122,15 @@ func (i *Instance) confirmTimeline(want postgres.Timeline) error {
 // concern only this postmaster, so they need no fsync. The note comes first because the agent may
 // die at any time. Once the promote file exists, any SIGUSR1 promotes the server, even one from its
 // own processes, and a busy startup process may react minutes later.
-func (i *Instance) requestPromotion(r *process.Run) error {
+//
+// prepare runs after the note, unless this postmaster's promotion may have begun already.
+func (i *Instance) requestPromotion(r *process.Run, prepare func()) error {
+	earlier, unknown := i.data.PromotionRequested()
 	if err := i.data.NotePromotion(r.ID); err != nil {
 		return err
+	}
+	if unknown == nil && earlier != r.ID {
+		prepare()
 	}
 	if err := os.WriteFile(filepath.Join(i.cfg.DataDir, "promote"), nil, i.data.FileMode()); err != nil {
 		return errors.Join(fmt.Errorf("request the promotion: %w", err), i.data.Remove("promote"))
@@ -162,21 +170,20 @@ func wakeStartupProcess(r *process.Run, scope string) {
 // then sleep for the rest of wal_retrieve_retry_interval, 5 s by default: the wake-up was spent on
 // the lost stream (seen with PostgreSQL 15). A reload wakes it again and changes nothing else.
 func (i *Instance) awaitProduction(
-	ctx context.Context, r *process.Run, t postgres.Task, control *os.File, phase func(postgres.Phase),
+	ctx context.Context, r *process.Run, t postgres.Task, needless string, control *os.File,
+	phase func(postgres.Phase),
 ) error {
 	poll := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
 	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
 	watch := promotionWatch{i: i, r: r, task: t, phase: phase, began: time.Now()}
 	watch.replay = replayWatch{i: i, r: r, waitSQL: promotionWaitsSQL, purpose: "the promotion"}
-	shortcut := archiveShortcut{i: i, r: r, task: t, requested: time.Now()}
-	defer shortcut.close()
 	for poll.Wait(ctx, r.Ended) {
 		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction &&
 			!i.isStillStarting() {
 			return nil
 		}
 		watch.skipRestoreCommand()
-		shortcut.step(ctx)
+		i.endCallFor(r, needless)
 		if now := time.Now(); now.After(nextWake) {
 			wakeStartupProcess(r, i.conf.ClusterName())
 			pause = min(2*pause, time.Second)

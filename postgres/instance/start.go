@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -235,8 +234,7 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	if err := i.conf.NoteSource(u); err != nil {
 		return err
 	}
-	err := errors.Join(i.data.Remove(datadir.PromotionNote), os.RemoveAll(i.data.Under(conf.AheadFolder)))
-	if err != nil {
+	if err := errors.Join(i.data.Remove(datadir.PromotionNote), i.conf.EndSkipping()); err != nil {
 		return err
 	}
 	stream := conf.Following(u, i.roles.PrimaryConninfo(u))

@@ -14,11 +14,23 @@ import (
 // has chosen it. Neither says anything of the source of a standby cluster, and a /sync that a
 // backup has brought back proves nothing.
 func HasAllCommits(now time.Time, v *state.View) bool {
-	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
-	isHeir := last != nil && last.Data.TanistHeir == v.Self.Name && isHandoverComplete(now, v)
+	f := v.Store.Cluster.Failover
 	isForced, key := f != nil && f.Leader == "" && f.Candidate == v.Self.Name, v.SyncKey()
 	isVoter := key.Voters.Has(v.Self.Name) && (key.Quorum == 0 || !isForced) // nobody counts votes then
-	return !v.Settings.StandbyCluster && (isHeir || isVoter && v.Internal.Data.Replaced == "" && !v.StoreChanged())
+	return isHeir(now, v) ||
+		!v.Settings.StandbyCluster && isVoter && v.Internal.Data.Replaced == "" && !v.StoreChanged()
+}
+
+// isHeir reports whether the last primary has handed over to this node, which has all its WAL.
+func isHeir(now time.Time, v *state.View) bool {
+	last := v.Vacancy.Last
+	return !v.Settings.StandbyCluster && last != nil && last.Data.TanistHeir == v.Self.Name &&
+		isHandoverComplete(now, v)
+}
+
+// hasAllWAL reports whether the archive can have no WAL that our promotion needs.
+func hasAllWAL(v *state.View) bool {
+	return v.Succession.Internal.IsHeir && v.Succession.Internal.HasAllCommits
 }
 
 // skipArchiveAfter is how long a promotion waits for one file of the archive; 0 for ever.

@@ -36,5 +36,8 @@ func TestWhoMaySkipTheArchive(t *testing.T) {
 		if after := skipArchiveAfter(v); after > 0 != tt.may {
 			t.Errorf("%s: the archive is skipped after %v", name, after)
 		}
+		if hasAllWAL(v) {
+			t.Errorf("%s: the archive is not asked for WAL, although nobody has handed over", name)
+		}
 	}
 }

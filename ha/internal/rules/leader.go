@@ -436,6 +436,7 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 			End:      walEndForPromotion(v),
 
 			SkipArchiveAfter: skipArchiveAfter(v),
+			HasAllWAL:        hasAllWAL(v),
 			LostLeader:       v.Succession.Internal.Lost,
 			RenewRoles:       isFirstPrimaryAfterRollback(v),
 		}})

@@ -22,6 +22,7 @@ func NewSuccession(now time.Time, v *state.View, rule state.RuleID) state.Succes
 	}
 	s.Cause, s.Silent = WhyVacant(now, v)
 	s.Internal.HasAllCommits, s.Internal.Lost = HasAllCommits(now, v), lostLeader(v)
+	s.Internal.IsHeir = isHeir(now, v)
 	s.OutageStart, s.Estimated = outageStart(v, s.Silent)
 	if sql := v.Local.Obs.SQL; sql != nil && !sql.LowerBound && v.SystemID() != "" {
 		s.LeftBehind = max(lagBehindLastLeader(v), 0)

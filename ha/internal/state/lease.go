@@ -177,6 +177,8 @@ type SuccessionInternal struct {
 	// HasAllCommits says that /sync or the last leader proved that our server has every
 	// acknowledged commit.
 	HasAllCommits bool `json:",omitempty"`
+	// IsHeir says that the last leader has handed over to us, with all its WAL.
+	IsHeir bool `json:",omitempty"`
 	// WasPrimary says that our server accepted writes all along, and that nobody led before.
 	WasPrimary bool `json:",omitempty"`
 }

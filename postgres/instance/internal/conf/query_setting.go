@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// hasRestoreCommand reports whether the settings give a standby a restore_command.
-func (cf *Files) hasRestoreCommand() bool {
+// HasRestoreCommand reports whether the settings give a standby a restore_command.
+func (cf *Files) HasRestoreCommand() bool {
 	s, _ := cf.Current()
 	return cf.recoverySection(s, Stream{})["restore_command"] != ""
 }
@@ -49,26 +49,21 @@ func (cf *Files) QueryPrimarySetting(ctx context.Context, name string) (string, 
 	return cf.QuerySetting(ctx, name)
 }
 
-// ConfiguredRestoreCommand returns the restore_command of the settings in any role, or "".
-func (cf *Files) ConfiguredRestoreCommand() string {
+// RestoreCommand returns the user's restore_command in any role, or "" if there is none.
+func (cf *Files) RestoreCommand(ctx context.Context) (string, error) {
 	cf.mu.Lock()
 	s := cf.settingsForRole(true)
 	cf.mu.Unlock()
-	return cf.recoverySection(s, Stream{})["restore_command"]
-}
-
-// RestoreCommand returns the user's restore_command in any role, or "" if there is none.
-func (cf *Files) RestoreCommand(ctx context.Context) (string, error) {
-	if line := cf.ConfiguredRestoreCommand(); line != "" {
+	if line := cf.recoverySection(s, Stream{})["restore_command"]; line != "" {
 		return line, nil
 	}
 	line, err := cf.QuerySetting(ctx, "restore_command")
 	return unwrapRestoreCommand(line), err
 }
 
-// MayRestore is like hasRestoreCommand, but also queries PostgreSQL.
+// MayRestore is like HasRestoreCommand, but also queries PostgreSQL.
 func (cf *Files) MayRestore(ctx context.Context) bool {
-	if cf.hasRestoreCommand() {
+	if cf.HasRestoreCommand() {
 		return true
 	}
 	value, err := cf.QuerySetting(ctx, "restore_command")

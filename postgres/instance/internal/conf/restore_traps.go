@@ -19,8 +19,15 @@ import (
 // 125, such as 255 from ssh for an unreachable host, or that of a shell that cannot find the
 // program. All standbys would then exit when they lose their leader, and none could be promoted.
 // Status 143 (SIGTERM) is a request to stop, and is passed on.
-const maskErrors = EndOnSignal + trapBegin + `[ $s -le 125 ] || [ $s = 143 ] || exit 1; ` +
-	`cd "$tanist_dir"; ` + isRejected + ` && exit 1` + trapEnd
+const maskErrors = maskBegin + maskEnd
+
+// maskErrorsAndSkip also skips the needless calls of a promotion.
+const maskErrorsAndSkip = maskBegin + markCall + maskEnd + skipCall
+
+const (
+	maskBegin = EndOnSignal + trapBegin + `[ $s -le 125 ] || [ $s = 143 ] || exit 1; cd "$tanist_dir"; `
+	maskEnd   = isRejected + ` && exit 1` + trapEnd
+)
 
 // EndOnSignal lets SIGUSR1 end the command as if the file were missing. Any other end of the shell
 // by a signal is fatal to the server. A standby whose only source is the archive does not have it.

@@ -40,7 +40,7 @@ func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, t postgr
 	default:
 		a.newest = 0
 	}
-	if (a.failedOnFork || a.failedOnRestore) && a.externalCommand == "" && !cf.hasRestoreCommand() {
+	if (a.failedOnFork || a.failedOnRestore) && a.externalCommand == "" && !cf.HasRestoreCommand() {
 		a.externalCommand, _ = cf.QuerySetting(ctx, "restore_command") // without it all stays as it is
 	}
 	cf.mu.Lock()
@@ -84,14 +84,15 @@ func (a knownHistories) command(own string, onlySource bool) string {
 	if own == "" {
 		return ""
 	}
-	isHidden := strings.HasPrefix(own, hideAlways)
+	// A call that was hidden must not be marked as made.
+	isHidden := strings.HasPrefix(own, hideAlways) || strings.HasPrefix(own, hideUntilPromotion)
 	if a.newest != 0 {
 		own = fmt.Sprintf("%s%d%s%s", limitBegin, a.newest, limitEnd, own)
 	}
 	if onlySource {
 		return recordErrors + own
 	}
-	if command := maskErrors + skipMissing + own; !isHidden && fitsLimit(command) {
+	if command := maskErrorsAndSkip + own; !isHidden && fitsLimit(command) {
 		return command
 	}
 	return maskErrors + own
@@ -126,7 +127,7 @@ func unwrapRestoreCommand(command string) string {
 	if strings.HasPrefix(strings.TrimPrefix(command, EndOnSignal), trapBegin) {
 		_, command, _ = strings.Cut(command, trapEnd)
 	}
-	if command = strings.TrimPrefix(command, skipMissing); strings.HasPrefix(command, limitBegin) {
+	if command = strings.TrimPrefix(command, skipCall); strings.HasPrefix(command, limitBegin) {
 		_, command, _ = strings.Cut(command, limitEnd)
 	}
 	return strings.TrimPrefix(strings.TrimPrefix(command, hideAlways), hideUntilPromotion)
