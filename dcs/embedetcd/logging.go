@@ -150,6 +150,8 @@ func isRoutineWarning(message string) bool {
 		"skipped removing already removed",
 		// logged while two members join at once: the second asks again
 		"Validation on configuration change failed",
+		// logged until the members have been connected for five seconds: the sender asks again
+		"rejecting member add request", "rejecting member remove request",
 	}, func(part string) bool { return strings.Contains(message, part) })
 }
 
