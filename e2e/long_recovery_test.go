@@ -3,10 +3,15 @@
 package e2e
 
 import (
+	"context"
+	"errors"
+	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
@@ -17,8 +22,9 @@ func TestCrashWithLongRecovery(t *testing.T) {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	startForLongRecovery(t, 2).runPhases([]phase{
-		{"the standby lacks a row", recoversInPlace},
-		{"the standby has everything", handsOverAfterCrash},
+		{"the standby cannot replay the missing WAL", recoversInPlace},
+		{"the standby fetches the missing WAL", fetchesAfterCrash},
+		{"all processes get SIGTERM", fetchesAfterSIGTERM},
 	})
 }
 
@@ -37,10 +43,16 @@ func TestStrictCrashWithLongRecovery(t *testing.T) {
 
 func startForLongRecovery(t *testing.T, nodes int) *cluster {
 	c := startCluster(t, testcluster.Options{Nodes: nodes})
+	c.allowLongRecovery()
+	return c
+}
+
+// allowLongRecovery keeps checkpoints away, and gives a busy machine time for a fetch of WAL.
+func (c *cluster) allowLongRecovery() {
 	c.patchConfig(c.awaitHealthy(), map[string]any{
+		"tanist":     map[string]any{"handover_timeout": 30},
 		"postgresql": map[string]any{"parameters": map[string]any{"max_wal_size": "1GB", "autovacuum": "off"}},
 	})
-	return c
 }
 
 // prepareLongRecovery writes the WAL and then a table, and waits until the standby has both.
@@ -53,18 +65,62 @@ func (c *cluster) prepareLongRecovery(table string) (leader, standby *testcluste
 	return leader, c.standby(leader)
 }
 
-func recoversInPlace(c *cluster) {
-	leader, standby := c.prepareLongRecovery("before_the_first_crash")
+// writeUnsent commits a table that no standby gets.
+func (c *cluster) writeUnsent(leader *testcluster.Node, table string) {
 	if found, err := leader.FreezeBackends("walsender"); found == 0 || err != nil {
 		c.t.Fatalf("froze %d WAL senders: %v", found, err)
 	}
-	c.query(leader, "create table not_sent as select 42 as answer")
+	c.query(leader, "create table "+table+" as select 42 as answer")
+}
+
+func recoversInPlace(c *cluster) {
+	leader, standby := c.prepareLongRecovery("before_the_first_crash")
+	c.query(standby, "select pg_wal_replay_pause()")
+	c.writeUnsent(leader, "not_sent")
 	c.must(leader.KillPostmaster())
 	c.awaitLogLine(leader, "starting primary after failure")
+	c.query(standby, "select pg_wal_replay_resume()")
 	c.awaitRow(standby, "not_sent")
 	if now := c.awaitHealthy(); now != leader {
 		c.t.Errorf("%s leads, it was %s", now.Name, leader.Name)
 	}
+}
+
+func fetchesAfterCrash(c *cluster) {
+	old, _ := c.prepareLongRecovery("before_the_fetch")
+	c.writeUnsent(old, "fetched")
+	c.must(old.KillPostmaster())
+	c.checkFetched(old, "fetched")
+	if log := old.Log(); strings.Contains(log, "pg_rewind") || strings.Contains(log, "single user mode") {
+		c.t.Errorf("%s was recovered in single-user mode, or rewound", old.Name)
+	}
+	for _, path := range []string{"/wal?from=0/1000000", "/wal?from=0/1000000&token=guess"} {
+		if code, reply, err := old.REST(c.t.Context(), http.MethodGet, path, nil); code != http.StatusConflict {
+			c.t.Errorf("GET %s: %d, %.80q, %v", path, code, reply, err)
+		}
+	}
+}
+
+// checkFetched waits until the other member leads with the table, and old follows it.
+func (c *cluster) checkFetched(old *testcluster.Node, table string) {
+	leader := c.awaitNewLeader(old)
+	c.awaitRow(leader, table)
+	c.awaitLogLine(leader, "fetched the last WAL")
+	c.must(fault.StartAgents(old))
+	c.awaitHealthy()
+	c.checkReplication(leader, "after_"+table)
+}
+
+// fetchesAfterSIGTERM ends the WAL sender, so the standby does not stream the shutdown checkpoint.
+func fetchesAfterSIGTERM(c *cluster) {
+	old := c.awaitHealthy()
+	c.query(old, "create table terminated as select 42 as answer")
+	old.SignalAll(syscall.SIGTERM)
+	c.mustDo(func(ctx context.Context) error { _, err := old.Exit(ctx); return err })
+	if strings.Contains(old.Log(), "no standby has all WAL") {
+		c.t.Fatalf("%s has not handed over", old.Name)
+	}
+	c.checkFetched(old, "terminated")
 }
 
 func handsOverAfterCrash(c *cluster) {
@@ -77,4 +133,22 @@ func handsOverAfterCrash(c *cluster) {
 	if events := c.ctl("events"); !strings.Contains(events, "PostgreSQL crashed, and its recovery would replay") {
 		c.t.Errorf("the events do not name the cause:\n%s", events)
 	}
+}
+
+// TestUpgradeLeavesFetchOut has a standby of 0.5.0, which cannot fetch WAL.
+func TestUpgradeLeavesFetchOut(t *testing.T) {
+	release, err := builtPrograms(t).Replace(releaseDir(t, "7e98a92a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release.Remove)
+	c := startForLongRecovery(t, 2)
+	standby := c.standby(c.awaitHealthy())
+	c.mustDo(standby.Stop)
+	c.must(errors.Join(standby.Install(release), standby.Start()))
+	leader, _ := c.prepareLongRecovery("before_the_crash")
+	c.writeUnsent(leader, "not_sent")
+	c.must(leader.KillPostmaster())
+	c.awaitLogLine(leader, "(?s)its agent lacks POST /wal.*starting primary after failure")
+	c.awaitRow(standby, "not_sent")
 }

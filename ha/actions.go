@@ -145,6 +145,9 @@ type Request = state.Request
 // PromptPeer is PollPeer that also tells a standby that commits wait for its stalled stream.
 type PromptPeer = state.PromptPeer
 
+// OfferWAL lets a standby fetch the WAL of our stopped server up to End, and then polls it.
+type OfferWAL = state.OfferWAL
+
 // RunCheckpoint makes the server write its changed pages. It occupies no lane: the next [RunTask]
 // or RunCheckpoint cancels it. A [Machine] requests it as a RunTask with postgres.TaskCheckpoint.
 type RunCheckpoint = state.RunCheckpoint

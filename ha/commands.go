@@ -24,6 +24,10 @@ type Reinitialize = nodeapi.Reinitialize
 // It is only a hint: the standby checks this itself.
 type CheckStream = nodeapi.CheckStream
 
+// FetchWAL asks a standby to fetch the WAL up to End from the agent of its Leader, whose server is
+// down, with that Token. It is answered when that WAL is replayed.
+type FetchWAL = nodeapi.FetchWAL
+
 // CommandFor is a [Command] whose reply is an R.
 type CommandFor[R any] = nodeapi.CommandFor[R]
 

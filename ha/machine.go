@@ -200,7 +200,7 @@ func isNoteworthy(do []Action) bool {
 		case EndDrain:
 			return a.Late
 		case RunTask, RunCheckpoint, CancelTask, KillServer, AcquireKey, ReleaseKey, ClaimInitialize, DropInitialize,
-			ExpireKey, ClearFailover, EndHandover, SetOrder, ScheduleRestart, AbortUpgrade, Quit:
+			ExpireKey, ClearFailover, EndHandover, SetOrder, ScheduleRestart, AbortUpgrade, OfferWAL, Quit:
 			return true
 		}
 	}

@@ -56,6 +56,7 @@ type Node struct {
 	cached          cachedConfig
 	findings        nodeFindings
 	routers         routers
+	walOffers       sync.Map // the postgres.Position up to which each token gets WAL
 	// loggedHarmless are the current notices about harmless keys, which were logged.
 	loggedHarmless []string
 	wrapperNotices []string // about wrappers that hide methods of a port

@@ -126,6 +126,8 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 		return PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: n.poll(ctx, a)}
 	case PromptPeer:
 		return PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: n.prompt(ctx, a)}
+	case OfferWAL:
+		return PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: n.offerWAL(ctx, a)}
 	case AwaitPeer:
 		answer, err := n.cfg.Peers.Await(ctx, a.Member, a.LSN)
 		if err != nil {
@@ -154,6 +156,9 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 
 // runTask carries out a task. A checkpoint ends only with the warming that runs beside it.
 func (n *Node) runTask(ctx context.Context, r Request, a RunTask) TaskDone {
+	if a.Task.Kind == postgres.TaskFetchWAL {
+		return TaskDone{ID: r.ID, Fault: faultOf(n.fetchWAL(ctx, a))}
+	}
 	var warming sync.WaitGroup
 	defer warming.Wait()
 	if a.Warm != nil {

@@ -241,7 +241,7 @@ func (s *source) begins(name string) []string {
 func actionName(typ string, lit *ast.CompositeLit) string {
 	if typ != "RunTask" {
 		var b strings.Builder
-		for i, r := range typ {
+		for i, r := range strings.ReplaceAll(typ, "WAL", "Wal") {
 			if r >= 'A' && r <= 'Z' {
 				if i > 0 {
 					b.WriteByte(' ')
@@ -250,7 +250,7 @@ func actionName(typ string, lit *ast.CompositeLit) string {
 			}
 			b.WriteRune(r)
 		}
-		return b.String()
+		return strings.ReplaceAll(b.String(), " wal", " WAL")
 	}
 	kind := ""
 	ast.Inspect(lit, func(n ast.Node) bool {

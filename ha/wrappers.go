@@ -20,8 +20,12 @@ var optionalInterfaces = map[string][]reflect.Type{
 	"Postgres": {
 		reflect.TypeFor[Identified](), reflect.TypeFor[Guardable](), reflect.TypeFor[memberRecorder](),
 		reflect.TypeFor[SlotKeeper](), reflect.TypeFor[Reconfigurer](), reflect.TypeFor[CacheLister](),
+		reflect.TypeFor[walServer](),
 	},
-	"Peers": {reflect.TypeFor[Prompter](), reflect.TypeFor[Warmer](), reflect.TypeFor[explainer]()},
+	"Peers": {
+		reflect.TypeFor[Prompter](), reflect.TypeFor[Warmer](), reflect.TypeFor[explainer](),
+		reflect.TypeFor[walPeers](),
+	},
 	"Fence": {reflect.TypeFor[launcher](), reflect.TypeFor[firingCounter](), reflect.TypeFor[prioritized]()},
 	"Hooks": {reflect.TypeFor[startWaiter]()},
 }

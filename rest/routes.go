@@ -105,6 +105,13 @@ func routeTable() []route {
 				"cache: `{\"database\":…, \"files\":…}`. It responds after about a second with its progress, or " +
 				"with 503 and the reason.",
 			(*Handler).postWarm},
+		{"POST", "wal", guarded,
+			"Sent by a leader whose server is down, so that this standby fetches the WAL that it is missing. It " +
+				"responds when that is replayed, or with 503 and the reason.",
+			(*Handler).postWAL},
+		{"GET", "wal", guarded,
+			"That WAL, for the token that the leader has just sent to the standby; otherwise 409.",
+			(*Handler).getWAL},
 		{"POST", "reload", guarded,
 			"Rereads the agent's configuration file, as SIGHUP does, and then waits as `GET /pending_restart` does. " +
 				"It returns 202. If part of the file is invalid, it returns 500 with the reason, and the previous " +

@@ -27,11 +27,11 @@ var (
 		ha.PollPeer{}, ha.AwaitPeer{}, ha.PromptPeer{}, ha.AskFailsafe{}, ha.EndDrain{},
 		ha.ArmFence{}, ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
 		ha.EndHandover{}, ha.ForgetClaim{}, ha.SetSyncNames{}, ha.SetOrder{}, ha.ScheduleRestart{},
-		ha.Reply{}, ha.Quit{}, ha.RunCheckpoint{}, ha.AbortUpgrade{},
+		ha.Reply{}, ha.Quit{}, ha.RunCheckpoint{}, ha.AbortUpgrade{}, ha.OfferWAL{},
 	)
 	commands = typesByName[ha.Command](
 		ha.Look{}, ha.Refresh{}, ha.Await{}, ha.Failsafe{}, ha.Restart{}, ha.CancelRestart{}, ha.Reinitialize{},
-		ha.CheckStream{},
+		ha.CheckStream{}, ha.FetchWAL{},
 	)
 
 	unions = map[reflect.Type]map[string]reflect.Type{

@@ -52,6 +52,10 @@ type agent struct {
 	job    *pgmodel.Job
 	routes agentRoutes
 
+	walOffers      int    // how many of its offers of WAL are open
+	failsToSendWAL bool   // at the next request
+	walSource      string // the host that its last fetch of WAL asks
+
 	maySkipArchive bool // its last task is a promotion with that permission
 
 	replyHandlers   map[uint64]func(ha.Reply) // by command id
@@ -198,6 +202,7 @@ func (a *agent) step(e ha.Event) {
 		}
 		w.checkLossIsReported(a, r.Action)
 		w.checkCrashHandover(a, r.Action)
+		w.checkUnrecoveredFollower(a, r.Action)
 		a.noteUnpublishedEnd(r.Action)
 		a.noteSilentSource(r.Action)
 		a.noteShutdown(r.Action)

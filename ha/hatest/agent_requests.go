@@ -53,6 +53,8 @@ func (a *agent) startRequest(r ha.Request) {
 		w.pollPeer(a, r, x.Member, 0)
 	case ha.AwaitPeer:
 		w.pollPeer(a, r, x.Member, x.LSN)
+	case ha.OfferWAL:
+		w.offerWAL(a, r, x)
 	case ha.ArmFence:
 		a.fence.arm(r, x.Order)
 	case ha.DisarmFence:
@@ -73,6 +75,9 @@ func (a *agent) startRequest(r ha.Request) {
 			a.hungRequest.end()
 		}
 	case ha.RunTask:
+		if x.Source != nil {
+			a.walSource = hostOf(*x.Source)
+		}
 		a.runTask(r, x.Task)
 		a.warm(r, x)
 	case ha.Quit:

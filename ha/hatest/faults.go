@@ -73,6 +73,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.branchFault()
 	case Late, Touches:
 		w.lateFault(n)
+	case fetching:
+		w.fetchingFault(n)
 	case embedded:
 		w.embeddedFault(n)
 	case Watched:
@@ -169,7 +171,11 @@ func (w *World) ordinaryFault(n *node) {
 	case 11:
 		w.requestHandover(n)
 	case 12:
-		w.stopAgent(n)
+		if n.server.Writable() && n.server.PID()%2 == 1 && !n.isPatroni {
+			w.terminateHost(n)
+		} else {
+			w.stopAgent(n)
+		}
 	case 13:
 		w.endSession()
 	}

@@ -231,7 +231,11 @@ func (g *guard) fire(now time.Time) {
 func (n *node) crash() {
 	orphans := n.server.Writable() && n.w.rng.IntN(2) == 0
 	n.drawRedo()
-	n.server.Crash(orphans)
+	if n.server.PID()%4 == 3 { // half of those with a long recovery
+		n.server.CrashUnflushed(orphans)
+	} else {
+		n.server.Crash(orphans)
+	}
 	if orphans {
 		n.w.logf("%s backends live on", n.name)
 	}

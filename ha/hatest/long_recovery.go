@@ -35,3 +35,20 @@ func (w *World) checkCrashHandover(a *agent, action ha.Action) {
 		w.violate("%s hands over after a crash, and %s lacks a part of its WAL (C8)", a.n.name, heir)
 	}
 }
+
+// checkUnrecoveredFollower checks that a crashed primary gets an upstream without a recovery in
+// single-user mode only if that upstream has all of its WAL (safety 8).
+func (w *World) checkUnrecoveredFollower(a *agent, action ha.Action) {
+	x, _ := action.(ha.RunTask)
+	if x.Task.Kind != postgres.TaskStart || x.Task.Upstream == nil {
+		return
+	}
+	s, leader := a.n.server, w.node(x.Task.Upstream.Host)
+	o := s.Observe()
+	if o.Control == nil || o.Control.State != postgres.ControlInProduction || o.Standby || leader == nil {
+		return
+	}
+	if leader.server.Writable() && !leader.server.Has(s.Log()[len(s.Log())-1]) {
+		w.violate("%s has crashed, and follows %s, which lacks a part of its WAL", a.n.name, leader.name)
+	}
+}

@@ -67,7 +67,7 @@ func TestMutants(t *testing.T) {
 	allMutants := slices.Concat(mutants, lastingMutants, fenceMutants, watchdogMutants, failsafeMutants,
 		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants, identityMutants, stallMutants,
 		dataMutants, holdMutants, sessionMutants, switchingMutants, waitMutants, hungDiskMutants,
-		expiryMutants)
+		expiryMutants, fetchMutants)
 	seeds := readMutantSeeds(t)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {

@@ -191,6 +191,8 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			p.Seen = w.time()
 		case "prompted": // when it was asked
 			p.Sent, p.Prompted = p.AskedAt, p.AskedAt
+		case "offered": // TIME: when it was offered our WAL
+			p.Internal.Offered = w.time()
 		case "sender-ended":
 			p.SenderEnded = w.time()
 		case "logged-in": // TIME: when its agent last opened a new session

@@ -447,7 +447,7 @@ func parseBusy(s *situationBuilder, w *wordScanner) {
 func parseShutdown(s *situationBuilder, w *wordScanner) { s.v.Shutdown = w.time() }
 
 // parseCommand: look | refresh | await LSN | failsafe NAME | restart [WORDS] | cancel-restart |
-// reinitialize [force] [from-leader], then [at TIME].
+// reinitialize [force] [from-leader] | fetch-wal LEADER LSN, then [at TIME].
 func parseCommand(s *situationBuilder, w *wordScanner) {
 	c := ha.PendingCommand{ID: 5, At: s.now}
 	switch x := w.next(); x {
@@ -457,6 +457,8 @@ func parseCommand(s *situationBuilder, w *wordScanner) {
 		c.Command = ha.Refresh{}
 	case "await":
 		c.Command = ha.Await{LSN: w.lsn()}
+	case "fetch-wal":
+		c.Command = ha.FetchWAL{Leader: w.next(), End: postgres.Position{Timeline: 1, LSN: w.lsn()}}
 	case "failsafe":
 		c.Command = ha.Failsafe{Ask: ha.FailsafeAsk{Name: w.next()}}
 	case "restart":

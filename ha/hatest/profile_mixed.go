@@ -23,7 +23,7 @@ const Mixed Profile = "mixed"
 var patroniRules = sync.OnceValue(func() *ha.Rulebook {
 	lacks := []ha.RuleID{
 		"vacant.heir", "vacant.handed-to-us", "vacant.lease-alive",
-		"vacant.left-behind", "vacant.newcomer", "leader.event", "leader.long-recovery",
+		"vacant.left-behind", "vacant.newcomer", "leader.event", "leader.long-recovery", "handover.offer",
 	}
 	b := ha.StandardRules()
 	for i := range b.Sections {

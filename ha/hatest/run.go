@@ -70,6 +70,7 @@ type defect string
 const (
 	reportsMarkedPosition defect = "GET /patroni has the position of replaced data"
 	expiresAnyRenewal     defect = "the deletion of an expired key does not compare the record"
+	sendsUnflushedWAL     defect = "an agent sends the WAL of its crashed server without a flush"
 	resumesByMemberKey    defect = "tanistctl resume does not ask the last leader's agent"
 )
 
@@ -169,7 +170,7 @@ func Run(o Options) Result {
 		mix, o.Config = drawMix(o.Seed, o.Config)
 	case embedded:
 		mix, o.Config = drawEmbeddedModes(o.Seed, o.Config)
-	case lasting, switching, hungDisks, evicted:
+	case lasting, switching, hungDisks, evicted, fetching:
 		mix, o.Config = drawModes(o.Seed, o.Config)
 	case StandbyCluster:
 		o.Config = string(editJSON([]byte(o.Config), followSource))

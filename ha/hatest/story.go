@@ -85,7 +85,9 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //
 //	start NODE            its agent starts
 //	stop NODE             its agent is asked to end
+//	terminate NODE        its agent and all processes of its server get SIGTERM
 //	kill agent|server|host|guard NODE
+//	kill busy-server NODE as kill server, with WAL that was neither flushed nor sent
 //	pause NODE TIME       its agent is frozen
 //	freeze guard|host NODE TIME: its guard, or agent, guard and server together
 //	cut NODE store|NODE   no messages between the two
@@ -151,6 +153,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 		}
 	}),
 	"stop":        nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.stopAgent(n) }),
+	"terminate":   nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.terminateHost(n) }),
 	"promote":     nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.promoteByHand()) }),
 	"pause":       nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
 	"slow":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
@@ -261,6 +264,8 @@ func storyKill(s *Story, w *wordScanner) string {
 		n.killAgent()
 	case "server":
 		n.server.Kill()
+	case "busy-server":
+		n.server.CrashUnflushed(false)
 	case "host":
 		n.killHost()
 	case "guard":

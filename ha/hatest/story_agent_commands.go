@@ -20,17 +20,13 @@ func (w *World) sendCommand(n *node, c ha.Command) {
 		w.logf("%s has no agent that could be asked", n.name)
 		return
 	}
-	w.failsafe.lastCommandID++
-	id := w.failsafe.lastCommandID
-	if a.replyHandlers == nil {
-		a.replyHandlers = map[uint64]func(ha.Reply){}
-	}
+	id := w.failsafe.lastCommandID + 1
 	if a.pendingCommands == nil {
 		a.pendingCommands = map[uint64]ha.Command{}
 	}
 	a.pendingCommands[id] = c
 	pid := n.server.PID()
-	a.replyHandlers[id] = func(r ha.Reply) {
+	a.submit(c, func(r ha.Reply) {
 		delete(a.pendingCommands, id)
 		if r.Refused != "" {
 			w.logf("%s answers: refused: %s", n.name, r.Refused)
@@ -38,8 +34,7 @@ func (w *World) sendCommand(n *node, c ha.Command) {
 		}
 		w.logf("%s answers: done", n.name)
 		w.checkCommandDone(a, c, pid)
-	}
-	a.deliver(ha.Commanded{ID: id, Command: c})
+	})
 }
 
 // storyConfig writes the dynamic configuration.

@@ -61,6 +61,14 @@ type CheckStream struct{}
 // section 10).
 type Failsafe struct{ Ask FailsafeAsk }
 
+// FetchWAL asks a standby to fetch the WAL up to End from the agent of its leader, whose server is
+// down (safety 7.10). It is answered when that WAL is replayed.
+type FetchWAL struct {
+	Leader string
+	End    postgres.Position
+	Token  string `json:"-"` // the leader sends its WAL only for this
+}
+
 // Answer is the reply to any [Command]. ha.Ask returns a type for each kind of command instead.
 type Answer struct {
 	Observed   postgres.Observation // Look, Await; Failsafe: the last one
@@ -84,7 +92,7 @@ type FailsafeReply struct {
 	Off      bool                 // it has refused because the mode is off
 }
 
-// OrderReply answers [Restart], [CancelRestart] and [Reinitialize].
+// OrderReply answers [Restart], [CancelRestart], [Reinitialize] and [FetchWAL].
 type OrderReply struct {
 	Refused string // why the order is refused; empty if it is not
 }
@@ -100,12 +108,15 @@ func (Refresh) command()       {}
 func (Await) command()         {}
 func (CheckStream) command()   {}
 func (Failsafe) command()      {}
+func (FetchWAL) command()      {}
 
 func (Restart) reply(a Answer) OrderReply { return OrderReply{a.Refused} }
 
 func (CancelRestart) reply(a Answer) OrderReply { return OrderReply{a.Refused} }
 
 func (Reinitialize) reply(a Answer) OrderReply { return OrderReply{a.Refused} }
+
+func (FetchWAL) reply(a Answer) OrderReply { return OrderReply{a.Refused} }
 
 func (Look) reply(a Answer) LookReply { return LookReply{a.Observed, a.ObservedAt} }
 

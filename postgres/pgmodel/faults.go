@@ -127,6 +127,7 @@ func (s *Server) PowerOff() {
 	}
 	s.hasOrphans = false
 	s.exit()
+	s.loseUnflushed()
 	s.links.poweredOff = true
 	s.boots++
 }

@@ -19,6 +19,7 @@ func (s *Server) start(asPrimary bool, up *postgres.Upstream, newest postgres.Ti
 	if s.dir != postgres.DataDirReady {
 		s.set.Broken("%s is started on a data directory that is %s", s.host.Name(), s.dir)
 	}
+	s.FlushWAL()
 	s.dropSkipped()
 	s.dropBeyond()
 	if !asPrimary && up == nil {

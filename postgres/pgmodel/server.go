@@ -24,6 +24,7 @@ type Server struct {
 	unfinished postgres.TaskKind
 	sysid      string
 	wal        []Record
+	unflushed  int // the id of a record that a crash has left unflushed
 	// historyFiles are those in pg_wal. That of a skipped timeline number is empty.
 	historyFiles    map[postgres.Timeline]postgres.History
 	history         postgres.History  // that of tl

@@ -19,7 +19,7 @@ func (j *Job) stop() {
 	s, pid, deadline := j.s, j.s.pid, j.task.By
 	if pid == 0 {
 		s.Sweep()
-		j.after(time.Millisecond, 10*time.Millisecond, func() { j.done(postgres.Outcome{Crash: s.readCrash()}) })
+		j.after(time.Millisecond, 10*time.Millisecond, func() { j.done(s.readEnd()) })
 		return
 	}
 	if s.isBeingKilled() {
@@ -52,6 +52,14 @@ func (j *Job) stop() {
 	}
 	s.primaryLost = j.task.PrimaryLost
 	j.signal(pid)
+}
+
+// readEnd describes how a server that is down has ended.
+func (s *Server) readEnd() postgres.Outcome {
+	if s.pid == 0 && s.state == postgres.ControlShutDown {
+		return postgres.Outcome{Clean: true, End: s.walEnd()}
+	}
+	return postgres.Outcome{Crash: s.readCrash()}
 }
 
 // readCrash describes a crashed primary. It is nil for any other server.
@@ -88,7 +96,7 @@ func (j *Job) onSignalled(pid int) {
 	case j.isDone:
 		return
 	case s.pid != pid:
-		j.done(postgres.Outcome{}) // it died before the signal
+		j.done(s.readEnd()) // it died before the signal
 		return
 	case !s.ready && !s.isUnopened:
 		s.Kill() // a server that starts ends at once
@@ -99,7 +107,9 @@ func (j *Job) onSignalled(pid int) {
 	j.caller.Reached(postgres.Phase{Name: postgres.PhaseSignalled})
 	var ended postgres.Outcome
 	j.onPostmasterExit(func() {
-		ended.Crash = s.readCrash()
+		if !ended.Clean { // it has crashed, or an earlier signal has shut it down
+			ended = s.readEnd()
+		}
 		j.done(ended)
 	})
 	j.releaseHungClients()

@@ -49,6 +49,8 @@ func (s *Server) Run(by Caller, t postgres.Task) *Job {
 		j.wipe()
 	case postgres.TaskSkipArchive:
 		j.skipArchive()
+	case postgres.TaskFetchWAL:
+		j.fetchWAL()
 	case postgres.TaskCheckName:
 		j.checkName()
 	case postgres.TaskSwitch:

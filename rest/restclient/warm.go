@@ -24,11 +24,8 @@ func (c *Client) Warm(ctx context.Context, m dcs.Member, pages postgres.CachedPa
 		return warmed, err
 	case a.Code == http.StatusNotImplemented:
 		return warmed, fmt.Errorf("%w on %s: its agent lacks POST /warm", errors.ErrUnsupported, m.Name)
-	case a.Code == http.StatusUnauthorized || a.Code == http.StatusForbidden:
-		return warmed, fmt.Errorf("POST /warm: status %d: %s (hint: the members need the same "+
-			"restapi.authentication, and must be in each other's allowlist)", a.Code, shortMessage(a.Body))
 	case a.Code != http.StatusOK:
-		return warmed, fmt.Errorf("POST /warm: status %d: %s", a.Code, shortMessage(a.Body))
+		return warmed, fmt.Errorf("POST /warm: status %d: %s%s", a.Code, shortMessage(a.Body), memberAccessHint(a.Code))
 	}
 	if err := json.Unmarshal(a.Body, &warmed); err != nil {
 		return warmed, fmt.Errorf("read the answer to POST /warm: %w", err)

@@ -38,6 +38,8 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 		return now.Add(pollTimeout)
 	case state.AwaitPeer:
 		return now.Add(awaitTimeout)
+	case state.OfferWAL:
+		return now.Add(fetchTimeout(v))
 	case state.AskFailsafe:
 		return now.Add(min(pollTimeout, max(v.Budget().Rule.Sub(now)/2, 2*state.RetryInterval)))
 	case state.ArmFence:
@@ -47,6 +49,9 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 	case state.EnsureSlots:
 		return now.Add(slotsTimeout)
 	case state.RunTask:
+		if a.Task.Kind == postgres.TaskFetchWAL {
+			return now.Add(fetchTimeout(v))
+		}
 		if a.Task.Kind == postgres.TaskLineage || state.LeavesServerAlone(a.Task.Kind) {
 			return now.Add(slotsTimeout)
 		}
@@ -61,6 +66,12 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 		return now.Add(storeTimeout(now, v, a))
 	}
 	return time.Time{}
+}
+
+// fetchTimeout is how long a standby gets to fetch and replay the WAL. Clients wait meanwhile, so a
+// handover_timeout that was raised for a slow stream counts only up to half a minute.
+func fetchTimeout(v *state.View) time.Duration {
+	return min(v.Settings.HandoverTimeout, 30*time.Second)
 }
 
 // storeTimeout limits one request to the store. Some requests are inherently slow: a renewal on

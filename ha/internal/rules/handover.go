@@ -17,6 +17,7 @@ var handoverRules = []Rule{
 	{"handover.expired", evenPaused, reportsFailure(handoverExpired)},
 	{"handover.stopping", evenPaused, handoverStopping},
 	{"handover.release", evenPaused, handoverRelease},
+	{"handover.offer", evenPaused, handoverOffer},
 	{"handover.await", evenPaused, handoverAwait},
 	{"handover.give-up", evenPaused, reportsFailure(handoverGiveUp)},
 	{"handover.release-short", evenPaused, handoverReleaseShort},
@@ -135,6 +136,36 @@ func handoverRelease(now time.Time, v *state.View) Verdict {
 		}
 	}
 	return act(v.Handover.Reached+" has all WAL: releasing the leader key", Release(v, dcs.StateStopping))
+}
+
+// handoverOffer lets the standbys fetch the rest of our WAL from this agent when it shuts down, and
+// the server has stopped without sending it. That happens if all processes get SIGTERM at once.
+func handoverOffer(now time.Time, v *state.View) Verdict {
+	h, c := v.Handover, v.Local.Obs.Control
+	switch {
+	case h.Why != state.WhyShutdown || v.Lease.State != state.LeaseHeld || !v.Before(now, handoverDeadline(v)):
+		return pass("no agent that shuts down is waiting for a standby")
+	case h.Reached != "" && !awaitsSyncSuccessor(now, v):
+		return pass(h.Reached + " has all WAL")
+	case c == nil || c.State != postgres.ControlShutDown:
+		return pass("the shutdown checkpoint was not observed yet")
+	}
+	// After an ordinary stop, an answer is on its way.
+	hasExited := v.Task == nil && v.LastTask != nil && !v.Before(now, v.LastTask.At.Add(higherPriorityReplyTimeout))
+	var offers []state.Action
+	for _, m := range handoverCandidates(v, "") {
+		p, hasAnswered := v.Peers[m.Name], hasAnswer(v, m.Name, h.EndAt)
+		switch {
+		case !canFetchWAL(&m) || hasAnswered && (p.Answer.Leaving || p.Answer.Position.LSN >= h.End):
+		case wasOfferedWAL(v, m.Name, h.EndAt) && (p.Asking != 0 || v.Before(now, p.Internal.Offered.Add(time.Second))):
+		case hasAnswered && p.Answer.NotStreaming, hasExited && !hasAnswered:
+			offers = append(offers, state.OfferWAL{Member: m, End: postgres.Position{Timeline: c.Timeline, LSN: h.End}})
+		}
+	}
+	if len(offers) == 0 {
+		return pass("the standbys may still be receiving our WAL, or were offered it")
+	}
+	return act("the server has stopped without sending all WAL: letting the standbys fetch it", offers...)
 }
 
 // handoverAwait asks the candidates to report as soon as they have received all of our WAL.

@@ -35,6 +35,9 @@ func handOverCrashed(now time.Time, v *state.View, swept time.Time, crash *postg
 		stop.Heirs = []string{s.best}
 		return act(why+": handing over to "+s.best+", which has all of it",
 			state.RunTask{Task: stop, Why: state.WhySwitchover, Ailment: why, Successor: s.best})
+	case s.fetcher != nil && (!s.isOpen || !v.Before(now, swept.Add(higherPriorityReplyTimeout))):
+		return act(why+": letting "+s.fetcher.Name+" fetch the WAL that it is missing",
+			state.OfferWAL{Member: *s.fetcher, End: crash.End})
 	case len(s.polls) > 0:
 		return act(why+": asking whether a standby has all of it", s.polls...)
 	case s.isOpen:
@@ -51,7 +54,7 @@ func whyRecoversInPlace(now time.Time, v *state.View) string {
 		return "no primary has just crashed"
 	case l.Outcome.Crash.Replay < longRecovery:
 		return "the crash recovery is short"
-	case !v.Before(now, l.At.Add(crashSuccessorTimeout)):
+	case !v.Before(now, crashSearchEnd(v, l.At)):
 		return "no standby has reported all WAL in time"
 	case v.Lease.Late || v.Local.Obs.Standby || v.Internal.Data.Replaced != "":
 		return "this data directory may not have the cluster's newest data"
@@ -67,11 +70,34 @@ func whyRecoversInPlace(now time.Time, v *state.View) string {
 	return ""
 }
 
+// crashSearchEnd is when the server recovers in place. A fetch of WAL extends the search.
+func crashSearchEnd(v *state.View, swept time.Time) time.Time {
+	end := swept.Add(crashSuccessorTimeout)
+	for name, p := range v.Peers {
+		if wasOfferedWAL(v, name, swept) {
+			end = latest(end, p.Internal.Offered.Add(fetchTimeout(v)))
+		}
+	}
+	return end
+}
+
+// hasOfferedWAL reports whether a standby was offered our WAL since the sweep. Only one is: WAL
+// that has crashed the primary may crash a standby too.
+func hasOfferedWAL(v *state.View, swept time.Time) bool {
+	for name := range v.Peers {
+		if wasOfferedWAL(v, name, swept) {
+			return true
+		}
+	}
+	return false
+}
+
 // successorSearch summarizes the standbys' answers after a crash.
 type successorSearch struct {
-	best   string // of those that can take over without a loss
-	isOpen bool   // another one may still turn out to
-	polls  []state.Action
+	best    string      // of those that can take over without a loss
+	fetcher *dcs.Member // the best of those that could, if they fetched the rest of the WAL
+	isOpen  bool        // another one may still turn out to
+	polls   []state.Action
 }
 
 // searchCrashSuccessor counts only answers from after the sweep. A standby that still streams may
@@ -87,16 +113,24 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 		mayLead := v.ElectionCandidate(&m, nil).Barred() == "" &&
 			slices.ContainsFunc(handoverCandidates(v, ""), func(c dcs.Member) bool { return c.Name == m.Name })
 		a, isFresh := v.Peers[m.Name].Answer, hasAnswer(v, m.Name, swept)
+		lacksWAL, isOffered := a.Position.LSN < crash.End.LSN, wasOfferedWAL(v, m.Name, swept)
 		switch {
 		case !mayLead && (!isStrict || !maySync(v, &m)):
-		case !isFresh || a.InRecovery && !a.NotStreaming && a.Position.LSN < crash.End.LSN:
+		case isOffered && isBeingAsked(v, m.Name):
+			s.isOpen = true
+		case !isFresh || a.InRecovery && !a.NotStreaming && lacksWAL:
 			s.isOpen = true
 			s.polls = append(s.polls, ask(now, v, &m, swept, state.RetryInterval)...)
 		case !mayLead || !canReplaceCrashed(now, v, &m, crash):
+		case lacksWAL && (hasOfferedWAL(v, swept) || !canFetchWAL(&m) || a.ReplayHeld):
 		case isStrict && !slices.ContainsFunc(confirmers(v, m.Name, swept, crash), hasReplayedAll):
 			for _, c := range confirmers(v, m.Name, swept, crash) {
 				s.isOpen = true
 				s.polls = append(s.polls, ask(now, v, &c, swept, state.RetryInterval)...)
+			}
+		case lacksWAL:
+			if s.fetcher == nil || v.IsBetterSuccessor(m.Name, s.fetcher.Name) {
+				s.fetcher = &m
 			}
 		case s.best == "" || v.IsBetterSuccessor(m.Name, s.best):
 			s.best = m.Name
@@ -105,8 +139,8 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 	return s
 }
 
-// canReplaceCrashed reports whether a member has answered that it has all which a recovery would
-// bring back, and would accept writes sooner.
+// canReplaceCrashed reports whether a member, once it has all of our WAL, has all which a recovery
+// would bring back, and would accept writes sooner.
 func canReplaceCrashed(now time.Time, v *state.View, m *dcs.Member, crash *postgres.Crash) bool {
 	a, terms := v.Peers[m.Name].Answer, v.RequestTerms(&dcs.Failover{Leader: v.Self.Name})
 	ofMembers := v.WantedMemberSlots(now)
@@ -114,9 +148,12 @@ func canReplaceCrashed(now time.Time, v *state.View, m *dcs.Member, crash *postg
 		return !slices.Contains(ofMembers, slot) && !v.IsPermanentPhysicalSlot(slot) &&
 			!slices.Contains(a.LogicalSlots, slot)
 	}
-	hasAllWAL := a.Position.Timeline == crash.End.Timeline && a.Position.LSN >= crash.End.LSN
-	return hasAllWAL && !terms.Objection(m, &a).Stands() && !slices.ContainsFunc(crash.Slots, isLost) &&
-		takeover.Backlog(&a) <= crash.Replay/replayAdvantage
+	if a.Position.Timeline != crash.End.Timeline || a.Position.LSN == 0 {
+		return false
+	}
+	toReplay := takeover.Backlog(&a) + uint64(max(a.Position.LSN, crash.End.LSN)-a.Position.LSN)
+	return !terms.Objection(m, &a).Stands() && !slices.ContainsFunc(crash.Slots, isLost) &&
+		toReplay <= crash.Replay/replayAdvantage
 }
 
 // maySync reports whether another member's key lets it be a synchronous standby.

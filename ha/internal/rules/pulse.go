@@ -1,9 +1,11 @@
 package rules
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // pulseRules keep the node's information, leases and member key up to date. Their actions run in
@@ -22,6 +24,7 @@ var pulseRules = []Rule{
 	{"pulse.publish", evenPaused, inParallel(state.LaneStore, pulsePublish)},
 	{"pulse.slots", evenPaused, inParallel(state.LaneSlots, pulseSlots)},
 	{"pulse.answer", evenPaused, pulseAnswer},
+	{"pulse.fetch-wal", evenPaused, inParallel(state.LanePostgres, pulseFetchWAL)},
 	{"pulse.promise", evenPaused, pulsePromise},
 }
 
@@ -322,6 +325,36 @@ func pulseAnswer(now time.Time, v *state.View) Verdict {
 		}
 	}
 	return rest
+}
+
+// pulseFetchWAL fetches the WAL that this standby is missing from the agent of a leader whose
+// server is down, when that leader offers it. It responds when the WAL is replayed, or with the
+// reason why not.
+func pulseFetchWAL(_ time.Time, v *state.View) Verdict {
+	for _, c := range v.Commands {
+		offer, isOffer := c.Command.(state.FetchWAL)
+		if !isOffer {
+			continue
+		}
+		if last := v.LastResult(postgres.TaskFetchWAL); last != nil && !last.At.Before(c.At) {
+			reply := state.Reply{Command: c.ID}
+			if last.Fault != nil {
+				reply.Refused = last.Fault.Text
+			}
+			return act("the fetch of the leader's last WAL has ended: "+cmp.Or(reply.Refused, "it is replayed"), reply)
+		}
+		if v.Local.Sent.Before(c.At) {
+			return act(offer.Leader+" offers its last WAL: checking the server", state.Observe{})
+		}
+		if why := whyNoFetch(v, offer); why != "" {
+			return act("not fetching the leader's last WAL: "+why, state.Reply{Command: c.ID, Refused: why})
+		}
+		source := *v.LeaderMember()
+		t := postgres.Task{Kind: postgres.TaskFetchWAL, Timeline: offer.End.Timeline, End: offer.End.LSN}
+		return act("fetching the last WAL of "+offer.Leader+", whose server is down",
+			state.RunTask{Task: t, Source: &source, Token: offer.Token})
+	}
+	return pass("no leader offers its last WAL")
 }
 
 // pulsePromise responds to a leader's failsafe request. A member that accepts the leader stays out

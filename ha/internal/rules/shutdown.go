@@ -152,6 +152,10 @@ func shutdownStop(now time.Time, v *state.View) Verdict {
 	if !v.Local.Known || observedBeforeTask(v) {
 		return wait("shutting down: checking whether the server runs")
 	}
+	if hasStoppedBeforeAgent(v) { // the task reports the end of the WAL
+		return act("shutting down: the server has already stopped; handing over",
+			state.RunTask{Task: handOverStop(now, v, ""), Why: state.WhyShutdown})
+	}
 	if !v.IsRunning() {
 		return pass("the server is down")
 	}
@@ -165,6 +169,15 @@ func shutdownStop(now time.Time, v *state.View) Verdict {
 	stop := withDrain(v, handOverStop(now, v, ""))
 	stop.PrimaryLost = isPrimaryLost(v)
 	return act(why, state.RunTask{Task: stop, Why: state.WhyShutdown})
+}
+
+// hasStoppedBeforeAgent reports whether somebody else has shut our primary down, and no hand-over
+// was tried since. SIGTERM to all processes may end the server before the agent gets to it.
+func hasStoppedBeforeAgent(v *state.View) bool {
+	c, last := v.Local.Obs.Control, v.LastResult(postgres.TaskStop)
+	return !v.IsRunning() && !v.Local.Crashed.IsZero() && c != nil && c.State == postgres.ControlShutDown &&
+		v.Lease.State == state.LeaseHeld && !v.Lease.Late && v.Internal.Data.Replaced == "" &&
+		v.Store.Problem == "" && (last == nil || last.Why != state.WhyShutdown) && len(handoverCandidates(v, "")) > 0
 }
 
 // shutdownRelease gives up a leader key that is still ours although the server is down.

@@ -37,6 +37,9 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 	case t.Task.Kind == postgres.TaskLineage && v.IsVacant() && v.AcceptedLeader() == nil && !v.Settings.StandbyCluster:
 		return act("there is no leader, and this node may be needed: cancelling the comparison with the last leader",
 			state.CancelTask{Task: t.ID, Cause: "there is no leader"})
+	case t.Task.Kind == postgres.TaskFetchWAL && v.OtherLeader() == nil:
+		return act("there is no leader, and this node may be needed: ending the fetch of the last leader's WAL",
+			state.CancelTask{Task: t.ID, Cause: "there is no leader"})
 	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archiveTimeout)):
 		return act(state.ArchiveTooSlow+": this member rejoins without archiving it",
 			state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow, Overdue: true}).asFailure()

@@ -104,6 +104,9 @@ type (
 		// unless it is 0.
 		Warm    *dcs.Member   `json:",omitempty"`
 		WarmFor time.Duration `json:",omitempty"`
+		// Source (fetch WAL) is the leader whose agent sends the WAL for Token.
+		Source *dcs.Member `json:",omitempty"`
+		Token  string      `json:"-"`
 	}
 	// CancelTask asks the running task to end; it still ends by its own event.
 	CancelTask struct {

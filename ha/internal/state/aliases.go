@@ -13,6 +13,7 @@ type (
 	Refresh          = nodeapi.Refresh
 	Await            = nodeapi.Await
 	CheckStream      = nodeapi.CheckStream
+	FetchWAL         = nodeapi.FetchWAL
 	Failsafe         = nodeapi.Failsafe
 	PeerAnswer       = nodeapi.PeerAnswer
 	FailsafeAsk      = nodeapi.FailsafeAsk

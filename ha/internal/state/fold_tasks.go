@@ -263,6 +263,9 @@ func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
 	if h := v.Handover; h != nil && h.End == 0 && e.Outcome.Clean {
 		n := *h
 		n.End, n.EndAt, n.Internal.Padding = e.Outcome.End, now, e.Outcome.Padding
+		if n.Timeline == 0 && o.Control != nil && o.Control.State == postgres.ControlShutDown {
+			n.setTimeline(o, o.Control.Timeline) // it was down before the task
+		}
 		v.Handover = &n
 	}
 	if h, crash := v.Handover, e.Outcome.Crash; h != nil && crash != nil && handsOverCrashed(v, t) {

@@ -61,6 +61,9 @@ func (v *View) LineageVerdict() postgres.Verdict {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: "the leader was not asked yet"}
 	}
 	s, why, ok := postgres.StandingOf(v.Local.Obs)
+	if !ok && v.leaderContinuesHandedOverWAL() {
+		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "the leader has all WAL that we handed over"}
+	}
 	if !ok {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: why}
 	}

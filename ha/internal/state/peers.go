@@ -36,6 +36,8 @@ type PeerInternal struct {
 	Denied time.Time `json:",omitzero"`
 	// Reached is when the last poll began to which it responded.
 	Reached time.Time `json:",omitzero"`
+	// Offered is when it was last offered the WAL of our stopped server.
+	Offered time.Time `json:",omitzero"`
 }
 
 // UnreachableAnswerMaxAge is how long the result of a failed poll stays valid. Such a poll takes

@@ -34,7 +34,7 @@ func Scalars(s *nodeapi.Settings) []Scalar {
 		seconds("primary_race_backoff", &s.PrimaryRaceBackoff, 2, 0, MaxSeconds,
 			"How long candidates wait while WAL still arrives from a leader without a guard."),
 		seconds("tanist.handover_timeout", &s.HandoverTimeout, 5, 1, 3600,
-			"How long a leader that stops cleanly waits for a standby to receive the end of its WAL.",
+			"How long a leader whose server has stopped waits for a standby to get the end of its WAL.",
 		).zeroIsDefault(),
 		seconds("tanist.drain_timeout", &s.DrainTimeout, 2, 0, 20,
 			"How long a planned stop of the primary waits for [routers](applications.md) to finish their transactions. If no router is connected, it does not wait."),

@@ -24,8 +24,9 @@ func (d *Dir) RecoveryRange(
 }
 
 // ReadCrash describes a crashed primary, of which no process may be left. It returns nil for any
-// other server, for one that has not finished a checkpoint since its promotion, and if the WAL may
-// end within a record: no restarted server would report that position again.
+// other server, and for one that has not finished a checkpoint since its promotion. It fails if the
+// WAL may end within a record: no restarted server would report that position again, and a standby
+// that has the first pages could not follow the next timeline until that has grown as far.
 func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Crash, error) {
 	wasPrimary := c.State == postgres.ControlInProduction || c.State == postgres.ControlShuttingDown
 	if !wasPrimary || c.MinRecoveryTimeline > c.Timeline || d.IsRestored() {
@@ -38,7 +39,7 @@ func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Cra
 	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: c.Timeline, segmentSize: c.WALSegmentSize}
 	defer r.close()
 	if end.LSN%walPageSize == 0 && r.load(end.LSN-walPageSize) == nil { // else a switch has padded it
-		return nil, nil
+		return nil, fmt.Errorf("it may end within a record, at %s", end.LSN)
 	}
 	crash := &postgres.Crash{End: end}
 	if crash.Replay, err = r.usedBytes(redo, end.LSN); err != nil {

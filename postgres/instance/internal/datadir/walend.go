@@ -94,6 +94,10 @@ type walReader struct {
 	history     postgres.History // of timeline, if the WAL of its ancestors is read too
 	segmentSize int
 
+	// excerpt, if set, is read instead of dir. It has the WAL from the page excerptAt on.
+	excerpt   io.ReaderAt
+	excerptAt postgres.LSN
+
 	file   *os.File
 	fileAt postgres.LSN
 	page   [walPageSize]byte
@@ -139,6 +143,20 @@ func (r *walReader) checkStart(from postgres.LSN) error {
 		}
 	}
 	return nil
+}
+
+// endOfRecords returns where the chain of valid records that begins at a position ends.
+func (r *walReader) endOfRecords(at postgres.LSN) (postgres.LSN, error) {
+	for previous := postgres.LSN(0); ; {
+		next, err := r.record(at)
+		if errors.Is(err, errNoRecord) || err == nil && previous != 0 && next.previous != previous {
+			return at, nil
+		}
+		if err != nil {
+			return at, err
+		}
+		at, previous = next.end, next.start
+	}
 }
 
 // record reads the record that begins at a position, or after the page header there.
@@ -192,7 +210,7 @@ func (r *walReader) complete(header []byte, sum uint32, start, end postgres.LSN)
 
 // pageData is the position after the header of the current page.
 func (r *walReader) pageData() postgres.LSN {
-	if r.pageAt == r.fileAt {
+	if r.pageAt%postgres.LSN(r.segmentSize) == 0 {
 		return r.pageAt + walLongHeader
 	}
 	return r.pageAt + walShortHeader
@@ -204,10 +222,7 @@ func (r *walReader) load(at postgres.LSN) error {
 		return nil
 	}
 	r.pageAt = 0
-	if err := r.open(at - at%postgres.LSN(r.segmentSize)); err != nil {
-		return err
-	}
-	switch _, err := r.file.ReadAt(r.page[:], int64(at-r.fileAt)); {
+	switch err := r.readPage(at); {
 	case errors.Is(err, io.EOF):
 		return errNoRecord
 	case err != nil:
@@ -217,6 +232,16 @@ func (r *walReader) load(at postgres.LSN) error {
 	}
 	r.pageAt = at
 	return nil
+}
+
+// readPage reads the page at a position, whatever it contains.
+func (r *walReader) readPage(at postgres.LSN) (err error) {
+	if r.excerpt != nil {
+		_, err = r.excerpt.ReadAt(r.page[:], int64(at-r.excerptAt))
+	} else if err = r.open(at - at%postgres.LSN(r.segmentSize)); err == nil {
+		_, err = r.file.ReadAt(r.page[:], int64(at-r.fileAt))
+	}
+	return err
 }
 
 // open makes the segment that begins at a position the current one.
