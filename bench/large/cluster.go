@@ -34,6 +34,7 @@ type cluster struct {
 	*testcluster.Cluster
 	leader, standby *testcluster.Node
 	mode            mode
+	longRecovery    int64 // bytes of WAL that crashLong leaves to recover
 }
 
 func newCluster(ctx context.Context, p testcluster.Programs, pgBin string) (*cluster, error) {
@@ -148,6 +149,10 @@ func (c *cluster) useBuffers(ctx context.Context) error {
 		"select pg_prewarm('written')", "update written set n = n + 1"); err != nil {
 		return err
 	}
+	return c.awaitReplay(ctx)
+}
+
+func (c *cluster) awaitReplay(ctx context.Context) error {
 	const replayed = "select pg_current_wal_lsn() - replay_lsn < 1e5 from pg_stat_replication"
 	return c.await(ctx, "the standby's replay", replayed)
 }
@@ -172,6 +177,31 @@ func (c *cluster) startSpreadCheckpoint(ctx context.Context) error {
 		return errors.Join(err, ended)
 	}
 	return nil
+}
+
+// writeWAL writes longRecovery bytes of WAL, at the pace of the standby's replay. The rows are
+// dropped again, so that the cache and the disk stay as in the other rounds.
+func (c *cluster) writeWAL(ctx context.Context) error {
+	const rows, rowSize = 100_000, 500 // a row's record is a little longer
+	batch := fmt.Sprintf("insert into ballast select repeat('x', %d) from generate_series(1, %d)", rowSize, rows)
+	for written := int64(0); written < c.longRecovery; written += rows * rowSize {
+		if err := c.exec(ctx, "create table ballast (filler text)", batch, "drop table ballast"); err != nil {
+			return err
+		}
+		if err := c.awaitReplay(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// walSinceRedo is how many bytes a crash recovery of the leader would replay now.
+func (c *cluster) walSinceRedo(ctx context.Context) (int64, error) {
+	rows, err := c.SQL(ctx, c.leader, "select (pg_current_wal_lsn() - redo_lsn)::int8 from pg_control_checkpoint()")
+	if err != nil {
+		return 0, fmt.Errorf("measure the WAL since the last checkpoint: %w", err)
+	}
+	return strconv.ParseInt(rows[0][0], 10, 64)
 }
 
 // buffers describes a server's cache. A page is a file's number and a block's, in one integer.

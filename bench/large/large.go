@@ -51,7 +51,7 @@ type plan struct {
 }
 
 type options struct {
-	rounds, rate                  int
+	rounds, rate, recovery        int
 	events, modes                 string
 	pgBin, patroni, file, picture string
 }
@@ -62,7 +62,9 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags := cli.NewFlagSet("large", errOut)
 	flags.IntVar(&o.rounds, "n", 5, "rounds of each event")
 	flags.IntVar(&o.rate, "rate", 0, "transactions a second (default: half the maximum, measured for each mode)")
-	flags.StringVar(&o.events, "event", "switchover,stop,crash,crash-quiet,crash-behind", "events, with commas")
+	flags.StringVar(&o.events, "event", "switchover,stop,crash,crash-long,crash-quiet,crash-behind",
+		"events, with commas")
+	flags.IntVar(&o.recovery, "recovery", 2048, "megabytes of WAL that crash-long leaves to recover")
 	flags.StringVar(&o.modes, "mode", "asynchronous,synchronous", "kinds of replication, with commas")
 	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni's package, to measure it too")
 	flags.StringVar(&o.file, "json", "", "file that gets a line for each round; rounds that it has are skipped")
@@ -101,12 +103,12 @@ func (o options) plans() (plans []plan, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("-mode: %w", err)
 	}
-	events, err := parseList(o.events, switchover, stop, crash, crashQuiet, crashBehind)
+	chosen, err := parseList(o.events, events...)
 	if err != nil {
 		return nil, fmt.Errorf("-event: %w", err)
 	}
 	for _, m := range modes {
-		for _, e := range events {
+		for _, e := range chosen {
 			for round := 1; round <= o.rounds; round++ {
 				for _, s := range systems {
 					if !e.isStaged() || s == tanist && m == asynchronous {
@@ -206,7 +208,7 @@ func (r *runner) cluster(ctx context.Context, s system) (c *cluster, err error) 
 	if c, err = newCluster(ctx, agents, r.env.PGBin); err != nil {
 		return nil, err
 	}
-	r.clusters[s] = c
+	r.clusters[s], c.longRecovery = c, int64(r.recovery)<<20
 	if err := c.fill(ctx); err != nil {
 		return nil, errors.Join(err, harness.KeepLogs(c.Cluster, "large", r.errOut))
 	}

@@ -14,9 +14,10 @@ import (
 type result struct {
 	plan
 	Rate         int     `json:"rate"`
-	Dirty        int     `json:"dirty_pages"` // before the event
-	Until        float64 `json:"until_s"`     // from the event to the outage
-	Outage       float64 `json:"outage_s"`    // from the signal or the last commit to the next commit
+	Dirty        int     `json:"dirty_pages"`    // before the event
+	Recovery     int64   `json:"recovery_bytes"` // WAL since the last checkpoint, before the event
+	Until        float64 `json:"until_s"`        // from the event to the outage
+	Outage       float64 `json:"outage_s"`       // from the signal or the last commit to the next commit
 	Steps        steps   `json:"steps,omitzero"`
 	Backlog      int64   `json:"backlog_bytes"` // the most that the standby had to replay in the outage
 	Cached       float64 `json:"cached"`        // share of the hot pages that is cached after it
@@ -37,7 +38,7 @@ func (r result) String() string {
 		return text + fmt.Sprintf("; sessions %.2f, shutdown %.2f (%d pages), between %.2f, promotion %.2f",
 			s.Sessions, s.Shutdown, s.Pages, s.Between, s.Promotion)
 	}
-	return text + fmt.Sprintf("; handed over: %t", r.HandedOver)
+	return text + fmt.Sprintf("; %d MB to recover, handed over: %t", r.Recovery>>20, r.HandedOver)
 }
 
 // series is the rounds of one system, mode and event.
@@ -93,7 +94,7 @@ func printOutages(out io.Writer, results []result) {
 	fmt.Fprint(out, "\n| event | replication | rate | tanist | Patroni | ratio | handed over |\n"+
 		"| --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, m := range []mode{asynchronous, synchronous} {
-		for _, e := range []event{switchover, stop, crash, crashQuiet, crashBehind} {
+		for _, e := range events {
 			ours, theirs := seriesOf(results, m, e, tanist), seriesOf(results, m, e, patroni)
 			if len(ours) == 0 {
 				continue
@@ -136,7 +137,7 @@ func printRejoins(out io.Writer, results []result) {
 	fmt.Fprint(out, "\n| the former primary streams again after | replication | tanist | Patroni |\n"+
 		"| --- | --- | --- | --- |\n")
 	for _, m := range []mode{asynchronous, synchronous} {
-		for _, e := range []event{switchover, crash} {
+		for _, e := range []event{switchover, crash, crashLong} {
 			ours, theirs := seriesOf(results, m, e, tanist), seriesOf(results, m, e, patroni)
 			if len(ours) > 0 {
 				fmt.Fprintf(out, "| %s | %s | %s | %s |\n", e, m, ours.spread(rejoin), theirs.spread(rejoin))

@@ -25,9 +25,13 @@ const (
 	switchover  event = "switchover"
 	stop        event = "stop"         // its agent gets SIGTERM
 	crash       event = "crash"        // its postmaster is killed
+	crashLong   event = "crash-long"   // the same with gigabytes of WAL to recover
 	crashQuiet  event = "crash-quiet"  // the same while pgbench pauses, so the standby has caught up
 	crashBehind event = "crash-behind" // the same while the standby receives nothing
 )
+
+// events lists them all, in the order of the report.
+var events = []event{switchover, stop, crash, crashLong, crashQuiet, crashBehind}
 
 // isStaged reports whether the event only sets up one side of a decision of tanist.
 func (e event) isStaged() bool { return e == crashQuiet || e == crashBehind }
@@ -61,6 +65,11 @@ func (c *cluster) play(ctx context.Context, p plan, rate int, phase float64) (_ 
 	if err := c.startSpreadCheckpoint(ctx); err != nil {
 		return result{}, err
 	}
+	if p.Event == crashLong {
+		if err := c.writeWAL(ctx); err != nil {
+			return result{}, fmt.Errorf("write the WAL to recover: %w", err)
+		}
+	}
 	r := &round{cluster: c, result: result{plan: p, Rate: rate}, old: c.leader, epoch: time.Now()}
 	if r.load, err = c.newLoad(fmt.Sprintf("%s-%s-%d", p.Mode, p.Event, p.Round), rate); err != nil {
 		return result{}, err
@@ -88,6 +97,12 @@ func (r *round) run(ctx context.Context, phase float64) error {
 	cache, err := r.reachSteadyLoad(ctx, phase)
 	if err != nil {
 		return err
+	}
+	if r.Recovery, err = r.walSinceRedo(ctx); err != nil {
+		return err
+	}
+	if r.Event == crashLong && r.Recovery < r.longRecovery {
+		return fmt.Errorf("a checkpoint has left only %d MB of WAL to recover", r.Recovery>>20)
 	}
 	timeline := r.newest.Load().Timeline
 	done := make(chan error, 1)
@@ -147,7 +162,7 @@ func (r *round) reachSteadyLoad(ctx context.Context, phase float64) (cache buffe
 	}
 	r.Dirty = cache.dirty
 	wait := before + time.Second // pgbench first catches up with its schedule
-	if r.System == patroni && r.Event == crash {
+	if r.System == patroni && !r.Event.isPlanned() {
 		wait += time.Duration(phase * float64(loopWait))
 	}
 	if err := harness.Sleep(ctx, wait); err != nil {
