@@ -94,7 +94,7 @@ func (h *host) run(
 		h.printf("%s already has the configuration of %s in cluster %s", h.File, cfg.Name, cfg.Scope)
 	}
 	if h.NoStart {
-		h.printf("start the agent as the owner of that file: tanist %s", h.File)
+		h.printf("to start the agent, repeat the command without --no-start, or run as postgres: tanist %s", h.File)
 		return nil, nil
 	}
 	return cfg, h.start(ctx, cfg)
