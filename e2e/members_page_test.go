@@ -78,6 +78,7 @@ func newMembersPage(t *testing.T, store testcluster.Kind, hosts int) *membersPag
 func (p *membersPage) commands(heading string) []string {
 	_, section, found := strings.Cut(p.text, "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
+	section = regexp.MustCompile("(?s)```.*?```").ReplaceAllString(section, "") // output
 	var lines []string
 	section = strings.NewReplacer("\\\n", "", "|\n", "|", " &&\n", "\n").Replace(section)
 	for line := range strings.Lines(section) {

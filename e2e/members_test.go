@@ -73,6 +73,7 @@ func (p *membersPage) convertServer(configDir, system string) {
 		p.playBlocks(standbys[0])
 	}
 	p.playBlocks(standbys[1])
+	p.awaitEtcdMembers(3)
 	if leader := p.awaitHealthy(); leader != first {
 		p.t.Fatalf("%s leads after the restart", leader.Name)
 	}

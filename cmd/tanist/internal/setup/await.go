@@ -49,7 +49,10 @@ func (h *host) start(ctx context.Context, cfg *config.Config) error {
 	if w.hosts < hostsForFailover {
 		h.printf("There is no automatic failover until the cluster has three hosts. The third may be a witness.")
 	}
-	return nil
+	if cfg.Witness || h.command == "init" {
+		return nil
+	}
+	return h.check(ctx, c.cluster, cfg.Name)
 }
 
 // observation is one look at the member.
