@@ -134,6 +134,8 @@ func (y *year) allowApplication() {
 }
 
 func (y *year) connectApplication() {
+	// The test's hosts may not create user namespaces.
+	y.proxy.write("/etc/systemd/system/prometheus.service.d/test.conf", "[Service]\nPrivateUsers=no\n")
 	y.proxy.boot()
 	y.ctl("edit-config --force -s 'tls.extra_names=[proxy]'")
 	y.ctl("certificate /srv/client")

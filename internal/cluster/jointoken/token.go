@@ -29,9 +29,9 @@ var encoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPaddin
 type Token struct{ fields fields }
 
 type fields struct {
+	Random  [16]byte // first, so that two tokens differ at a glance
+	Expires uint32   // Unix seconds
 	Pin     authority.Pin
-	Expires uint32 // Unix seconds
-	Random  [16]byte
 }
 
 // New returns a token for the cluster of ca.
