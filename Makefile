@@ -77,7 +77,7 @@ include scripts/make/tiers.mk scripts/make/parts.mk scripts/make/tests.mk \
 
 # The rest installs and builds what the targets need.
 
-packages-demo packages-test packages-route packages-recipes packages-monitoring packages-ui packages-dist packages-sign:
+packages-demo packages-test packages-route packages-recipes packages-repositories packages-monitoring packages-ui packages-dist packages-sign:
 	@scripts/install-packages $(@:packages-%=%)
 
 packages-recipes: packages-route
@@ -100,6 +100,9 @@ bin/release/%/tanist:
 
 $(KUBERNETES):
 	scripts/install-kubernetes $(CURDIR)/bin/kubernetes
+
+bin/minio/bin/minio:
+	scripts/install-minio $(CURDIR)/bin/minio
 
 /opt/tanist-tests/postgresql-%/bin/postgres:
 	scripts/install-postgres $* /opt/tanist-tests/postgresql-$*

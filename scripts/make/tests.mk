@@ -52,6 +52,11 @@ test-autobase test-pigsty: dist out/_deployer-root
 test-route: packages-recipes
 	CI=true TIER=all $(GOTEST) -count=1 -v -run TestRoute ./e2e
 
+## the recipes of docs/backup-repositories.md: S3, and Barman over SSH (MINIO=PATH)
+# Without a path, micromamba installs one. The servers run in network namespaces with no route out.
+test-repositories: packages-test packages-repositories $(or $(MINIO),bin/minio/bin/minio)
+	CI=true TIER=all PG_BINS= MINIO=$(abspath $(or $(MINIO),bin/minio/bin/minio)) $(GOTEST) -timeout 1h -count=1 -v -run TestRepository ./e2e
+
 ## the guides that create a cluster and change its members
 test-members: packages-test
 	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run TestMembersPage ./e2e

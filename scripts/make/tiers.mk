@@ -24,7 +24,7 @@ test-slow: packages-test evidence
 PG_OLDEST ?= /opt/tanist-tests/postgresql-14/bin
 PG_NEWEST ?= /opt/tanist-tests/postgresql-19/bin
 ALL_RECORD ?= out/all/$(shell { git rev-parse HEAD; git diff HEAD; git ls-files -oz --exclude-standard | xargs -0r cat; } | cksum | cut -d' ' -f1)
-PARTS ?= check newest oldest packaged test-dist explore points accidents-short sites-short sick explain divergences faults faults-synchronous faults-kubernetes
+PARTS ?= check newest oldest packaged test-repositories test-dist explore points accidents-short sites-short sick explain divergences faults faults-synchronous faults-kubernetes
 SHORT_ROUNDS := WORLDS=20000 WALKS=1000 POINTS=20 DIVERGENCES=5 FAULTS=15
 
 ## everything else that can fail, on PostgreSQL 14 and 19; root, hours, resumes (PARTS=oldest)
