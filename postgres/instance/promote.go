@@ -57,13 +57,13 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	}
 	inherited := i.archiver.Inherit(t.LostLeader)
 	defer inherited.Release()
-	needless := i.needlessSegment(ctx, t)
+	segment := i.lastSegment(ctx, t)
 	defer i.endSkipping()
-	if err := i.requestPromotion(r, func() { i.skipNeedlessCalls(r, t, needless) }); err != nil {
+	if err := i.requestPromotion(r, func() { i.skipNeedlessCalls(r, t, segment) }); err != nil {
 		return err
 	}
 	phase(postgres.Phase{Name: postgres.PhaseSignalled})
-	if err := i.awaitProduction(ctx, r, t, needless, control, phase); err != nil {
+	if err := i.awaitProduction(ctx, r, t, segment, control, phase); err != nil {
 		return errors.Join(err, i.data.DropSkipped())
 	}
 	phase(postgres.Phase{Name: postgres.PhaseReady})
@@ -131,6 +131,8 @@ func (i *Instance) requestPromotion(r *process.Run, prepare func()) error {
 	}
 	if unknown == nil && earlier != r.ID {
 		prepare()
+	} else {
+		i.endSkipping() // the marks of a killed agent may be outdated
 	}
 	if err := os.WriteFile(filepath.Join(i.cfg.DataDir, "promote"), nil, i.data.FileMode()); err != nil {
 		return errors.Join(fmt.Errorf("request the promotion: %w", err), i.data.Remove("promote"))
@@ -170,7 +172,7 @@ func wakeStartupProcess(r *process.Run, scope string) {
 // then sleep for the rest of wal_retrieve_retry_interval, 5 s by default: the wake-up was spent on
 // the lost stream (seen with PostgreSQL 15). A reload wakes it again and changes nothing else.
 func (i *Instance) awaitProduction(
-	ctx context.Context, r *process.Run, t postgres.Task, needless string, control *os.File,
+	ctx context.Context, r *process.Run, t postgres.Task, segment string, control *os.File,
 	phase func(postgres.Phase),
 ) error {
 	poll := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
@@ -183,7 +185,9 @@ func (i *Instance) awaitProduction(
 			return nil
 		}
 		watch.skipRestoreCommand()
-		i.endCallFor(r, needless)
+		if t.HasAllWAL {
+			i.endCallFor(r, segment)
+		}
 		if now := time.Now(); now.After(nextWake) {
 			wakeStartupProcess(r, i.conf.ClusterName())
 			pause = min(2*pause, time.Second)

@@ -14,16 +14,16 @@ import (
 // slowRestoreAfter is the age from which a needless call of restore_command is worth ending.
 const slowRestoreAfter = 50 * time.Millisecond
 
-// needlessSegment names the segment in which the WAL ends, if the archive cannot have more of it.
-func (i *Instance) needlessSegment(ctx context.Context, t postgres.Task) string {
-	if !t.HasAllWAL || t.End == 0 {
+// lastSegment names the segment with the last byte of the WAL, or is "" if that is unknown.
+func (i *Instance) lastSegment(ctx context.Context, t postgres.Task) string {
+	if t.End == 0 || !i.conf.HasRestoreCommand() {
 		return ""
 	}
 	control, err := i.data.ReadControl(ctx)
 	if err != nil { // PostgreSQL asks the archive then
 		return ""
 	}
-	name, _ := postgres.WALFileName(i.data.NewestUsedTimeline(), t.End, control.WALSegmentSize)
+	name, _ := postgres.WALFileName(i.data.NewestUsedTimeline(), t.End-1, control.WALSegmentSize)
 	return name
 }
 
@@ -33,7 +33,7 @@ func (i *Instance) skipNeedlessCalls(r *process.Run, t postgres.Task, segment st
 	if !i.conf.HasRestoreCommand() {
 		return
 	}
-	if err := i.conf.SkipCalls(startupProcess(r, i.conf.ClusterName()), t.Timeline, segment); err != nil {
+	if err := i.conf.SkipCalls(startupProcess(r, i.conf.ClusterName()), t, segment); err != nil {
 		i.log.Warn("the promotion waits for each call of restore_command", "error", err)
 	}
 }

@@ -26,6 +26,10 @@ import (
 // takes a second or two.
 const restoreHangsAfter = 10 * time.Second
 
+// cleanUpTime is how long the programs of a restore_command get to release their locks when the
+// agent ends it.
+const cleanUpTime = 250 * time.Millisecond
+
 // restoredFile is how the path for %p begins.
 const restoredFile = "pg_wal/RECOVERY"
 
@@ -75,6 +79,7 @@ func (c *restoreCommand) end() bool {
 		h.Signal(unix.SIGUSR1) != nil {
 		return false
 	}
+	proc.TerminateDescendants(h.PID, cleanUpTime)
 	for _, program := range proc.Children(h.PID) { // the trap runs when they have ended
 		proc.KillTree(program)
 		_ = unix.Kill(program, unix.SIGKILL) // it need not lead a process group

@@ -24,7 +24,7 @@ const skipFolder = "pg_wal/tanist.skip."
 const (
 	ownSkipFolder = skipFolder + "$PPID"
 	// skipCall stands before the user's command.
-	skipCall = "[ -d " + ownSkipFolder + " ] && /bin/sh " + ownSkipFolder + "/sh %f && exit 1; "
+	skipCall = "[ -d " + ownSkipFolder + " ] && /bin/sh " + ownSkipFolder + "/sh %f; [ $? = 3 ] && exit 1; "
 	// markCall is part of the trap, so it also marks a call that began before the promotion.
 	markCall = "[ -d " + ownSkipFolder + " ] && touch " + ownSkipFolder + "/%f; "
 )
@@ -42,13 +42,14 @@ func fitsLimit(command string) bool {
 	return len(command)+strings.Count(command, "%")*(segmentName-len("%f")) <= commandLimit
 }
 
-// SkipCalls prepares the promotion of the startup process with that pid to the timeline next. It
-// must precede the request. lastSegment, unless it is "", is known to be complete in pg_wal.
-func (cf *Files) SkipCalls(startup int, next postgres.Timeline, lastSegment string) error {
+// SkipCalls prepares the promotion of the startup process with that pid that t describes. It must
+// precede the request. lastSegment has the end of the server's WAL, and is "" if that is unknown.
+func (cf *Files) SkipCalls(startup int, t postgres.Task, lastSegment string) error {
 	present := cf.Data.NewestUsedTimeline()
-	next = max(next, present+1)
+	next := max(t.Timeline, present+1)
 	files := map[string]string{"sh": strings.NewReplacer(
 		"@SEGMENT@", lastSegment,
+		"@HAS_ALL_WAL@", strconv.FormatBool(t.HasAllWAL),
 		"@PRESENT@", postgres.HistoryFileName(present),
 		"@PREVIOUS@", postgres.HistoryFileName(next-1),
 		"@NEW@", postgres.HistoryFileName(next),
@@ -64,7 +65,7 @@ func (cf *Files) SkipCalls(startup int, next postgres.Timeline, lastSegment stri
 	for name, text := range files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(draft, name), []byte(text), cf.Data.FileMode()))
 	}
-	if err != nil { // half a script would skip everything
+	if err != nil {
 		return err
 	}
 	return os.Rename(draft, cf.Data.Under(skipFolder+strconv.Itoa(startup)))
