@@ -49,7 +49,6 @@ func newRemoteSite(t *testing.T) *remoteSite {
 		},
 		Env: []string{
 			"PATH=" + wrappers + ":/usr/sbin:/usr/bin:/sbin:/bin", "AWS_EC2_METADATA_DISABLED=true",
-			"AWS_ACCESS_KEY_ID=" + s3Key, "AWS_SECRET_ACCESS_KEY=" + s3Secret,
 		},
 	})}
 	s.must(os.Chmod(wrappers, 0o755))
@@ -82,8 +81,8 @@ func (s *remoteSite) awaitPort(address string) {
 	})
 }
 
-// startS3 starts MinIO on the backup host, with TLS and the bucket "backups". It returns its URL.
-func (s *remoteSite) startS3() string {
+// startS3 starts MinIO on the backup host, with TLS and the bucket "backups".
+func (s *remoteSite) startS3() {
 	program, err := testtools.InstallFile(os.Getenv("MINIO"), s.wrappers)
 	s.must(err)
 	files, err := s.Authority.Issue(s.Address, s.Address) // older pgBackRest compares only names
@@ -96,7 +95,6 @@ func (s *remoteSite) startS3() string {
 		program, "server", "--quiet", "--address", address, "--certs-dir", "certs", "s3")
 	s.must(err)
 	s.awaitPort(address)
-	return "https://" + address
 }
 
 // startSSH lets the cluster's user log in to each host. The backup host has the name "backup".

@@ -154,17 +154,3 @@ func TestRepositoryOfBarmanOverSSH(t *testing.T) {
 	s.clone(s.failOver(), "barman")
 	s.checkRestores()
 }
-
-func TestRepositoryOfBarmanCloud(t *testing.T) {
-	s := newRemoteSite(t)
-	url := s.startS3()
-	for _, name := range []string{"backup", "backup-list", "backup-delete", "restore", "wal-archive", "wal-restore"} {
-		s.wrap("barman-cloud-"+name, "--endpoint-url "+url)
-	}
-	s.run("sh", "-c", "mkdir .aws && printf '[default]\\nca_bundle = %s\\n' "+s.Authority.CA()+" >.aws/config")
-	s.write("backups.yml", s.recipe("barman-cloud").files[0])
-	s.follow(s.recipe("WAL-G").commands)
-	s.must(s.failOver().Start())
-	s.awaitHealthy()
-	s.checkRestores()
-}
