@@ -65,3 +65,11 @@ func TestOnlyItsKeyForbidsTheBootstrap(t *testing.T) {
 		}
 	}
 }
+
+func TestMistakeInTheBackupSchedule(t *testing.T) {
+	_, warnings, err := load(t, minimal+"bootstrap: {dcs: {tanist: {backups: {full: 0 0 1 * * *}}}}\n")
+	if err != nil || len(warnings) != 1 || warnings[0].Key != "bootstrap.dcs.tanist.backups.full" ||
+		warnings[0].Line == 0 {
+		t.Errorf("got %+v, %v", warnings, err)
+	}
+}

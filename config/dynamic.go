@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/backups"
 	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/internal/input/yamlfile"
 )
@@ -57,7 +58,12 @@ func (c *Config) bootstrapTree() *document.Tree {
 // checkSettings checks the settings of the local file and of bootstrap.dcs at load time. An invalid
 // local value is an error. It is a warning if the cluster would continue with a default.
 func (c *Config) checkSettings(r *document.Reader) {
-	_, report := c.settings(c.bootstrapTree())
+	tree := c.bootstrapTree()
+	s, report := c.settings(tree)
+	_, mistakes := backups.ParseSchedule(s.Backups)
+	for _, p := range mistakes {
+		r.Warnings = append(r.Warnings, Warning{Where: tree.Where([]string{"tanist", "backups", p.Key}), What: p.What})
+	}
 	r.Problems = append(r.Problems, report.Fatal...)
 	for _, p := range report.Problems {
 		if p.OfMember() {

@@ -18,8 +18,8 @@ const (
 // Backups is the key /backups: what the leader has done about the backup schedule, and what it does
 // next. No election reads it.
 type Backups struct {
-	// Data identifies the data that the record is about. It changes with each restore, major upgrade
-	// and rollback.
+	// Data identifies the data that the record is about. It changes with each restore, major
+	// upgrade and rollback.
 	Data string `json:"data"`
 	// Outdated means that there has been no full backup since Data changed.
 	Outdated bool `json:"outdated,omitempty"`
@@ -33,8 +33,8 @@ type Backups struct {
 	Verify      BackupJob `json:"verify,omitzero"`
 
 	Running BackupRun `json:"running,omitzero"`
-	// Request is a backup that an operator waits for. It gets the ID of the request, and is cancelled
-	// if the request is deleted. Answer is the last of those that has ended.
+	// Request is a backup that an operator waits for. It gets the ID of the request, and is
+	// cancelled if the request is deleted. Answer is the last of those that has ended.
 	Request BackupRun `json:"request,omitzero"`
 	Answer  BackupRun `json:"answer,omitzero"`
 }
@@ -64,7 +64,7 @@ type BackupRun struct {
 	Label    string     `json:"label,omitempty"`    // the backup's name in the tool, if that is known
 	Warnings string     `json:"warnings,omitempty"` // of the tool, one per line
 	Error    string     `json:"error,omitempty"`
-	// Interrupted means that the cause of Error is a change of the leader, or the end of its agent.
+	// Interrupted means that the cause of Error is a restore, or the end of a leader or its agent.
 	Interrupted bool `json:"interrupted,omitempty"`
 }
 

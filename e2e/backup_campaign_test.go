@@ -37,12 +37,13 @@ func (s *scheduled) backupFaults() []backupFault {
 	chmod := func(mode os.FileMode) fault.Step {
 		return fault.Do(func() error { return os.Chmod(s.repository, mode) })
 	}
+	noRepository, outage := fault.Fault{Begin: chmod(0), End: chmod(0o755)}, fault.Wait(75*time.Second)
 	return []backupFault{
 		{"power cut", true, during(fault.HostLost, fault.AwaitSuccessor)},
 		{"agent killed and restarted", true, during(fault.AgentKilled, fault.Wait(3*time.Second))},
-		{"outage of the DCS", false, during(fault.StoreKilled(), fault.Wait(75*time.Second))},
+		{"outage of the DCS", false, during(fault.StoreKilled(), outage)},
 		{"switchover", true, fault.Switchover},
-		{"outage of the repository", false, during(fault.Fault{Begin: chmod(0), End: chmod(0o755)}, fault.Wait(75*time.Second))},
+		{"outage of the repository", false, during(noRepository, outage)},
 		{"agent killed for good", true, during(fault.AgentKilled, fault.AwaitSuccessor)},
 		{"power cut", false, during(fault.HostLost, fault.AwaitSuccessor)},
 	}
@@ -166,7 +167,9 @@ func (h backupHistory) judge(t *testing.T, first, end time.Time, faults []span) 
 	counts := map[string]int{}
 	for due := first; due.Before(end); due = due.Add(time.Minute) {
 		next := due.Add(time.Minute)
-		isDisturbed := slices.ContainsFunc(faults, func(f span) bool { return f.began.Before(next) && f.end.After(due) })
+		isDisturbed := slices.ContainsFunc(faults, func(f span) bool {
+			return f.began.Before(next) && f.end.After(due)
+		})
 		outcome, isGood := h.outcome(runs, due)
 		group := map[bool]string{false: "undisturbed", true: "disturbed"}[isDisturbed]
 		if counts[group+": "+outcome]++; !isGood || !isDisturbed && outcome != atOnce {

@@ -24,12 +24,14 @@ type scheduled struct {
 	command string // calls pgBackRest on any member
 }
 
-// pgBackRestScript gives each host its own file. Each process of a backup holds a lock that all hosts
-// share, so the file overlaps shows whether two backups have run at once.
+// pgBackRestScript gives each host its own file. The processes of a backup hold a lock that all
+// hosts share, so the file overlaps shows whether two backups have run at once. A backup that
+// would expire older ones waits while the file hold exists.
 const pgBackRestScript = `#!/bin/sh
 case "$*" in *" backup")
 	exec 9>>%[1]s/backup.lock
 	flock -n 9 || echo "$(date) $TESTNODE" >>%[1]s/overlaps
+	case "$*" in *no-expire-auto*) ;; *) while [ -e %[1]s/hold ]; do sleep 0.1; done; esac
 esac
 export PGBACKREST_START_FAST=y PGBACKREST_COMPRESS_TYPE=lz4 PGBACKREST_REPO1_RETENTION_FULL=1
 exec %[2]s --config="$TESTNODE/pgbackrest.conf" --stanza=demo "$@"
@@ -68,7 +70,8 @@ const never = "0 0 29 2 *"
 
 func (s *scheduled) setUpArgs() []string {
 	return []string{
-		"backup", "--setup", "--force", "--command", s.command, "--full", never, "--incremental", never, "--verify", never,
+		"backup", "--setup", "--force", "--command", s.command,
+		"--full", never, "--incremental", never, "--verify", never,
 	}
 }
 
@@ -123,7 +126,8 @@ func TestBackupSetup(t *testing.T) {
 	s.writeConf(standby)
 	out := s.ctl(s.setUpArgs()...)
 	t.Log(out)
-	checkContains(t, out, "the next full backups are due on", "Success: full backup 2", "has a backup that can be restored")
+	checkContains(t, out, "the next full backups are due on", "Success: full backup 2",
+		"has a backup that can be restored")
 	checkContains(t, s.ctl("backup", "--type", "incremental"), "Success: incremental backup 2", "| "+never+" |")
 	for path, want := range map[string]string{
 		"/metrics": `type="incremental"`, "/ui/data": "incremental backup at ",
@@ -150,7 +154,18 @@ func TestBackupAfterARestore(t *testing.T) {
 	target := s.query(n, "select clock_timestamp()::text")
 	s.query(n, "drop table orders")
 
+	// A backup that began before the restore must not go on to expire the first one.
+	hold, err := s.WriteFile("hold", "")
+	s.must(err)
+	log, _, err := s.Spawn("backup", s.Programs.Tanistctl(), "-c", n.ConfigFile, "backup")
+	s.must(err)
+	eventually(t, "the backup runs", func() (bool, string) { return s.backups().Running.ID != "", "" })
 	checkContains(t, s.ctl("restore", "--force", "--to", target), "The leader takes a new backup")
+	s.must(os.Remove(hold))
+	eventually(t, "it was cancelled", func() (bool, string) {
+		out, _ := os.ReadFile(log)
+		return strings.Contains(string(out), "a restore of the cluster has begun"), string(out)
+	})
 	restored := s.awaitFullBackup(first)
 	s.ctl("restore", "--force", "--rollback")
 	rolledBack := s.awaitFullBackup(restored)
@@ -215,7 +230,8 @@ func TestBackupCommandEndsWithItsAgent(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: longTTL()})
 	n, pidFile := c.Nodes[0], c.Dir+"/backup.pid"
-	script, err := c.WriteFile("backup.sh", `[ "$BACKUP_TYPE $BACKUP_EXPIRE" = "full y" ] && [ -e "$PGDATA/base" ] || exit 1
+	script, err := c.WriteFile("backup.sh", `
+[ "$BACKUP_TYPE $BACKUP_EXPIRE" = "full y" ] && [ -e "$PGDATA/base" ] || exit 1
 (trap "" TERM; exec sleep 600) &
 echo $! >`+pidFile+".new && mv "+pidFile+".new "+pidFile+"\nwait\n")
 	c.must(err)

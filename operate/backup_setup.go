@@ -26,8 +26,8 @@ import (
 type SetUpBackupsOptions struct {
 	// Command calls pgBackRest on each member. The default is "pgbackrest --stanza=SCOPE".
 	Command string
-	// Full, Incremental and Verify are cron expressions. If the cluster has no schedule, the defaults
-	// are Sunday at 01:00, the other days at 01:00, and Sunday at 04:00.
+	// Full, Incremental and Verify are cron expressions. If the cluster has no schedule, the
+	// defaults are Sunday at 01:00, the other days at 01:00, and Sunday at 04:00.
 	Full, Incremental, Verify string
 	Timezone                  string // of those; the default is UTC
 
@@ -38,9 +38,9 @@ type SetUpBackupsOptions struct {
 }
 
 // SetUpBackups takes a running cluster whose members have pgBackRest's configuration file to a
-// verified backup. It creates the stanza, checks that each member finds it, turns archiving on, sets
-// the schedule, takes a full backup, and tests a restore. If archive_mode was off, it restarts the
-// members, with a switchover if there is a standby for that. After a failure it may be repeated.
+// verified backup. It creates the stanza, checks that each member finds it, turns archiving on,
+// sets the schedule, takes a full backup, and tests a restore. If archive_mode was off, it restarts
+// the members, with a switchover if there is a standby for that. It may be repeated after an error.
 func (c *Cluster) SetUpBackups(ctx context.Context, o SetUpBackupsOptions) (RestoredCopy, error) {
 	keys, err := c.load(ctx)
 	if err != nil {
@@ -137,8 +137,8 @@ func checkNoOtherArchive(pg postgres.Settings) error {
 	return nil
 }
 
-// addArchiving adds to the section postgresql of a patch. Commands that call pgBackRest already stay,
-// unless they are to be replaced.
+// addArchiving adds to the section postgresql of a patch. Commands that call pgBackRest already
+// stay, unless they are to be replaced.
 func addArchiving(section map[string]any, pg postgres.Settings, command string, replace bool) {
 	command = strings.ReplaceAll(command, "%", "%%")
 	parameters := map[string]string{"archive_timeout": cmp.Or(pg.Parameters["archive_timeout"], "60")}
@@ -148,7 +148,8 @@ func addArchiving(section map[string]any, pg postgres.Settings, command string, 
 	if replace || !strings.Contains(pg.Parameters["archive_command"], "pgbackrest") {
 		parameters["archive_command"] = command + " archive-push %p"
 	}
-	if section["parameters"] = parameters; replace || !strings.Contains(pg.RecoveryConf["restore_command"], "pgbackrest") {
+	section["parameters"] = parameters
+	if replace || !strings.Contains(pg.RecoveryConf["restore_command"], "pgbackrest") {
 		section["recovery_conf"] = map[string]string{"restore_command": command + ` archive-get %f "%p"`}
 	}
 }

@@ -121,11 +121,12 @@ func (a *app) printBackups(ctx context.Context, cluster *operate.Cluster, o back
 	}
 	for _, s := range all {
 		if r := s.Running; r.ID != "" {
-			fmt.Fprintln(a.out, strings.TrimSuffix(fmt.Sprintf("The %s runs on %s since %s: %s", s.Kind.Noun(), r.Member,
-				isotime.Seconds(r.Began), r.Progress), ": "))
+			fmt.Fprintf(a.out, "The %s has been running on %s since %s%s\n", s.Kind.Noun(), r.Member,
+				isotime.Seconds(r.Began), strings.TrimSuffix(": "+r.Progress, ": "))
 		}
 		if r := s.Failure; r.ID != "" {
-			fmt.Fprintf(a.out, "The %s failed on %s at %s: %s\n", s.Kind.Noun(), r.Member, isotime.Seconds(r.Ended), r.Error)
+			fmt.Fprintf(a.out, "The %s failed on %s at %s: %s\n", s.Kind.Noun(), r.Member,
+				isotime.Seconds(r.Ended), r.Error)
 		}
 		for warning := range strings.Lines(s.Success.Warnings) {
 			if o.status { // otherwise they were just printed

@@ -55,7 +55,8 @@ func (a *app) rollBackRestore(ctx context.Context, cluster *operate.Cluster, o r
 	})
 	if err == nil {
 		fmt.Fprintf(a.out, "Success: cluster %s runs on its former data. %s\n"+
-			"The restored data are kept until tanistctl restore --finish.\n", cluster.Name(), backupAdvice(ctx, cluster))
+			"The restored data are kept until tanistctl restore --finish.\n",
+			cluster.Name(), backupAdvice(ctx, cluster))
 	}
 	return err
 }

@@ -66,7 +66,9 @@ func applySchedule(b *dcs.Backups, s Schedule, now time.Time) {
 				settle(job)
 			}
 		case times.Text != job.Schedule, job.Next.After(times.Next(now.Add(maxClockSkew))):
-			job.Schedule, job.Next = times.Text, times.Next(now).UTC()
+			if job.Schedule = times.Text; job.Next.IsZero() || job.Next.After(now) { // else it is still due
+				job.Next = times.Next(now).UTC()
+			}
 		}
 		if job.TryAt.After(now.Add(maxClockSkew)) { // written by a clock that was wrong
 			job.TryAt = now
@@ -78,9 +80,13 @@ func applySchedule(b *dcs.Backups, s Schedule, now time.Time) {
 func noteData(b *dcs.Backups, keys *dcs.Cluster, s Schedule, now time.Time) {
 	if data := dataOf(keys); data != b.Data {
 		b.Data, b.Outdated = data, true
+		isVerifyDue := !b.Verify.Due.IsZero()
 		for _, kind := range dcs.BackupKinds() {
 			job := b.Job(kind)
 			*job = dcs.BackupJob{Schedule: job.Schedule, Next: job.Next}
+		}
+		if isVerifyDue {
+			makeDue(&b.Verify, now)
 		}
 	}
 	if b.Outdated && s.TakesBackups() && b.Full.Due.IsZero() {

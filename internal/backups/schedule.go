@@ -36,26 +36,32 @@ type Times struct {
 var crontab = cron.MustNewParser(
 	cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.DowOrDom | cron.StepWildcard | cron.StrictDays)
 
-// ParseSchedule returns the jobs whose settings are valid, and an error for each other setting.
-func ParseSchedule(s nodeapi.BackupSettings) (Schedule, []error) {
-	var problems []error
+// Problem is a setting that cannot be used.
+type Problem struct {
+	Key  string // below tanist.backups
+	What string
+}
+
+func (p Problem) Error() string { return "tanist.backups." + p.Key + ": " + p.What }
+
+// ParseSchedule returns the jobs whose settings are valid, and a problem for each other setting.
+func ParseSchedule(s nodeapi.BackupSettings) (all Schedule, problems []Problem) {
 	if problem := document.QuotingProblem(s.Command); problem != "" {
-		problems = append(problems, errors.New("tanist.backups.command: "+problem))
+		problems = append(problems, Problem{"command", problem})
 	}
 	zone, err := time.LoadLocation(cmp.Or(s.Timezone, "UTC"))
 	if err != nil || zone == time.Local { // the members' own zones may differ
 		zone = time.UTC // a backup at the wrong hour is better than none
-		problems = append(problems, fmt.Errorf("tanist.backups.timezone: %q is not a time zone such as Europe/Berlin",
-			s.Timezone))
+		what := fmt.Sprintf("%q is not a time zone such as Europe/Berlin", s.Timezone)
+		problems = append(problems, Problem{"timezone", what})
 	}
-	all := Schedule{}
+	all = Schedule{}
 	for _, kind := range dcs.BackupKinds() {
-		if text := s.Expression(kind); text == "" {
-			continue
-		} else if times, err := parseTimes(text, zone); err != nil {
-			problems = append(problems, fmt.Errorf("tanist.backups.%s: %q %w", kind, text, err))
-		} else {
+		text := s.Expression(kind)
+		if times, err := parseTimes(text, zone); err == nil {
 			all[kind] = times
+		} else if text != "" {
+			problems = append(problems, Problem{string(kind), fmt.Sprintf("%q %v", text, err)})
 		}
 	}
 	return all, problems

@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -12,18 +11,19 @@ import (
 )
 
 func TestDueTimes(t *testing.T) {
+	const berlin = "Europe/Berlin"
 	for name, c := range map[string]struct{ cron, zone, after, want string }{
-		"UTC by default":       {"0 1 * * 0", "", "2027-01-01T00:00:00+09:00", "01-03 01:00 UTC, 01-10 01:00 UTC"},
-		"either day, as cron":  {"0 0 13 * 5", "", "2027-01-09T00:00:00Z", "01-13 00:00 UTC, 01-15 00:00 UTC"},
-		"a time that is lost":  {"30 2 * * *", "Europe/Berlin", "2027-03-27T12:00:00Z", "03-28 03:30 CEST, 03-29 02:30 CEST"},
-		"a time that repeats":  {"30 2 * * *", "Europe/Berlin", "2027-10-30T12:00:00Z", "10-31 02:30 CEST, 11-01 02:30 CET"},
-		"within the first one": {"30 2 * * *", "Europe/Berlin", "2027-10-31T00:45:00Z", "11-01 02:30 CET, 11-02 02:30 CET"},
-		"hourly, set back":     {"30 * * * *", "Europe/Berlin", "2027-10-31T00:00:00Z", "10-31 02:30 CEST, 10-31 02:30 CET"},
+		"UTC by default": {"0 1 * * 0", "", "2027-01-01T00:00:00+09:00", "01-03 01:00 UTC, 01-10 01:00 UTC"},
+		"either day":     {"0 0 13 * 5", "", "2027-01-09T00:00:00Z", "01-13 00:00 UTC, 01-15 00:00 UTC"},
+		"skipped":        {"30 2 * * *", berlin, "2027-03-27T12:00:00Z", "03-28 03:30 CEST, 03-29 02:30 CEST"},
+		"repeated":       {"30 2 * * *", berlin, "2027-10-30T12:00:00Z", "10-31 02:30 CEST, 11-01 02:30 CET"},
+		"between both":   {"30 2 * * *", berlin, "2027-10-31T00:45:00Z", "11-01 02:30 CET, 11-02 02:30 CET"},
+		"hourly":         {"30 * * * *", berlin, "2027-10-31T00:00:00Z", "10-31 02:30 CEST, 10-31 02:30 CET"},
 	} {
 		s, problems := ParseSchedule(ha.BackupSettings{Full: c.cron, Timezone: c.zone})
 		after, err := time.Parse(time.RFC3339, c.after)
-		if err := errors.Join(err, errors.Join(problems...)); err != nil {
-			t.Fatal(err)
+		if err != nil || len(problems) > 0 {
+			t.Fatal(err, problems)
 		}
 		first := s[dcs.BackupFull].Next(after)
 		const layout = "01-02 15:04 MST"

@@ -40,7 +40,7 @@ type Scheduler struct {
 
 	settings  settings // from which schedule was read
 	schedule  Schedule
-	problems  []error // of the settings
+	problems  []Problem
 	checkedAt time.Time
 	work      *work // the run that this agent has started, until its end is recorded
 	isFailing bool  // the last request to the DCS has failed
@@ -126,7 +126,7 @@ func (s *Scheduler) readSettings(st *ha.Status) {
 	}
 	if s.schedule.TakesBackups() {
 		if err := s.Tool.Check(st.Settings.Postgres.Backup, s.settings.Command); err != nil {
-			all = append(all, finding.New(finding.ConfigIgnored, "", "backups cannot be taken: "+err.Error()))
+			all = append(all, finding.New(finding.ConfigIgnored, "", "backups cannot be taken: "+shorten(err.Error())))
 		}
 	}
 	s.Node.SetFindings("backups", all...)

@@ -187,7 +187,8 @@ func (w *world) job(ctx context.Context, what string) (err error) {
 }
 
 func TestEachDueTimeRunsOnce(t *testing.T) {
-	inWorld(t, ha.BackupSettings{Full: "20 * * * *", Incremental: "*/10 * * * *", Verify: "20 * * * *"}, func(w *world) {
+	s := ha.BackupSettings{Full: "20 * * * *", Incremental: "*/10 * * * *", Verify: "20 * * * *"}
+	inWorld(t, s, func(w *world) {
 		w.check("9m", "", "")
 		w.check("25m", "00:10 incr on a, 00:20 full on a, 00:20 verify on b", "")
 		w.at("26m", func() { w.keys.Leader = &dcs.Leader{Name: "b"} })
@@ -231,8 +232,8 @@ func TestBackupThatHangs(t *testing.T) {
 		w.at("0s", func() { w.takes = time.Hour })
 		w.check("24m", "00:10 full on a", "")
 		w.check("26m", "", "warning backup-overdue: the full backup that began at")
-		w.check("41m", "00:40 full on a", "warning backup-failed: the full backup that was due at 2000-01-01 00:10 UTC "+
-			"has failed on a: it has not ended within 30m0s")
+		w.check("41m", "00:40 full on a", "warning backup-failed: the full backup that was due at "+
+			"2000-01-01 00:10 UTC has failed on a: it has not ended within 30m0s")
 	})
 }
 
@@ -293,5 +294,23 @@ func TestClockThatWasAhead(t *testing.T) {
 			w.put(b)
 		})
 		w.check("11m", "00:10 full on a", "")
+	})
+}
+
+func TestJobThatHangsDoesNotSilenceTheOthers(t *testing.T) {
+	inWorld(t, ha.BackupSettings{Verify: "10 0 * * *", Incremental: "20 * * * *"}, func(w *world) {
+		w.at("0s", func() { w.takes = 2 * time.Hour })
+		w.check("1h", "00:10 verify on b", "")
+		w.check("1h11m", "", "warning backup-overdue: the incremental backup that was due at 2000-01-01 00:20 UTC "+
+			"waits for the test restore")
+		w.at("1h30m", func() { w.takes, w.settings.Backups.Incremental = time.Second, "0 12 * * *" })
+		w.check("2h15m", "02:10 incr on a", "") // the change has not dropped the due time
+	})
+}
+
+func TestLeaderWithoutAScheduler(t *testing.T) {
+	inWorld(t, ha.BackupSettings{}, func(w *world) {
+		w.at("1s", func() { w.keys.Leader, w.settings.Backups.Full = &dcs.Leader{Name: "old"}, "0 1 * * 0" })
+		w.check("1m", "", "warning backup-overdue: the leader old does not follow the schedule of full backups")
 	})
 }

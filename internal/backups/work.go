@@ -109,7 +109,7 @@ func (s *Scheduler) start(ctx context.Context, st *ha.Status, keys *dcs.Cluster,
 		Tool: st.Settings.Postgres.Backup, Command: s.settings.Command, Progress: w.progress,
 		Incremental: b.Running.Kind == dcs.BackupIncremental, Urgent: isRequested(b.Running),
 		AfterUpgrade: keys.CurrentUpgrade() != nil && b.Full.Success.ID == "" && b.Incremental.Success.ID == "",
-		KeepOld:      keys.UnfinishedSwitch() != "", Kept: strings.Fields(b.Kept),
+		KeepOld:      keys.UnfinishedSwitch() != "", Kept: strings.Fields(b.Kept), WillKeep: s.storeKept,
 	}
 	timeout := cmp.Or(s.settings.Timeout, defaultTimeout)
 	s.Log.Info("starting the "+b.Running.Kind.Noun(), "event", "backup", "member", b.Running.Member)
@@ -133,6 +133,23 @@ func (s *Scheduler) start(ctx context.Context, st *ha.Status, keys *dcs.Cluster,
 	return w
 }
 
+// storeKept implements Order.WillKeep.
+func (s *Scheduler) storeKept(ctx context.Context, kept []string) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	for {
+		keys, err := s.Store.Load(ctx)
+		if err == nil {
+			b := RecordOf(&keys)
+			b.Kept = strings.Join(kept, " ")
+			err = s.Store.PutBackups(ctx, &keys, b)
+		}
+		if !errors.Is(err, dcs.ErrConflict) {
+			return err
+		}
+	}
+}
+
 // perform runs the tool, and logs the result.
 func (s *Scheduler) perform(ctx context.Context, timeout time.Duration, run dcs.BackupRun, o backingup.Order) snapshot {
 	limited, cancel := context.WithTimeoutCause(ctx, timeout,
@@ -152,7 +169,8 @@ func (s *Scheduler) perform(ctx context.Context, timeout time.Duration, run dcs.
 	} else {
 		cause, st := context.Cause(ctx), s.Node.Status()
 		run.Error = shorten(cmp.Or(context.Cause(limited), err).Error())
-		run.Interrupted = cause != nil && !errors.Is(cause, errWithdrawn) || st.Draining || !st.Writable(s.Node.Now())
+		run.Interrupted = cause != nil && !errors.Is(cause, errWithdrawn) ||
+			errors.Is(err, backingup.ErrRestoreBegun) || st.Draining || !st.Writable(s.Node.Now())
 		s.Log.Warn("the "+run.Kind.Noun()+" has failed", "event", "backup", "error", run.Error)
 	}
 	return snapshot{run: run, kept: strings.Join(result.Kept, " "), hasEnded: true}

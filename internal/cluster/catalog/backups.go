@@ -6,9 +6,10 @@ var backupEntries = []Entry{{
 		"tool's error. The severity is info while one that a failover has interrupted is repeated.",
 	Remedy: "fix the cause; then run tanistctl backup, or tanistctl restore --verify for a test restore",
 }, {
-	Kind: "backup-overdue", Severity: warning, InStore: true,
+	Kind: "backup-overdue", Severity: warning, InStore: true, Patient: true,
 	Meaning: "A scheduled backup or test restore has not started five minutes after its time, or the one before " +
-		"it still runs. One that waits for a job of another kind is not overdue.",
+		"it still runs. It may wait for a job of another kind until that has run for an hour, and twice as long as " +
+		"the last time.",
 	Remedy: "tanistctl backup --status shows what runs; backups need the DCS, and a primary that runs tanist 0.6.0 " +
 		"or newer",
 }, {

@@ -36,10 +36,13 @@ func invalidValues(raw []byte) []document.Error {
 
 // checkSchedule refuses new mistakes in the backup schedule. The node's reader does not see them,
 // because it links no parser of cron expressions.
-func checkSchedule(old, next []byte) error {
+func checkSchedule(old, next []byte) (err error) {
 	_, known := backups.ParseSchedule(overview.SettingsOf(&dcs.Config{Raw: old}).Backups)
 	_, problems := backups.ParseSchedule(overview.SettingsOf(&dcs.Config{Raw: next}).Backups)
-	return errors.Join(slices.DeleteFunc(problems, func(problem error) bool {
-		return slices.ContainsFunc(known, func(e error) bool { return e.Error() == problem.Error() })
-	})...)
+	for _, p := range problems {
+		if !slices.Contains(known, p) {
+			err = errors.Join(err, p)
+		}
+	}
+	return err
 }

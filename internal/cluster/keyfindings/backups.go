@@ -1,6 +1,7 @@
 package keyfindings
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -20,16 +21,12 @@ func OfBackups(now time.Time, c *dcs.Cluster, s *nodeapi.Settings) (all []findin
 	if !s.Backups.HasSchedule() || s.StandbyCluster {
 		return nil
 	}
-	if leader := c.Member(c.LeaderName()); leader != nil && leader.Data.Tanist == "" && leader.Data.Version != "" {
-		return []finding.Finding{finding.Newf(finding.BackupOverdue, "", "the leader %s runs Patroni, which ignores "+
-			"the backup schedule (hint: switch over to a member that runs tanist)", leader.Name)}
-	}
-	b := c.Backups
-	if b == nil {
-		return nil
-	}
+	b, leader := cmp.Or(c.Backups, &dcs.Backups{}), c.LeaderName()
 	for _, kind := range dcs.BackupKinds() {
-		if f, ok := ofBackupJob(now, b, kind, c.LeaderName()); ok {
+		if s.Backups.Expression(kind) != "" && b.Job(kind).Schedule == "" && leader != "" {
+			all = append(all, finding.Newf(finding.BackupOverdue, "", "the leader %s does not follow the schedule "+
+				"of %ss", leader, kind.Noun()))
+		} else if f, ok := ofBackupJob(now, b, kind, leader); ok {
 			all = append(all, f)
 		}
 	}
@@ -63,12 +60,23 @@ func ofBackupJob(now time.Time, b *dcs.Backups, kind dcs.BackupKind, leader stri
 		if f.Since = last.Ended; isResumed {
 			f.Severity = finding.Info
 		}
+	case isBusy && b.Running.Kind != kind && isLate(job.FirstUnmet()) && takesLong(now, b):
+		f = finding.Newf(finding.BackupOverdue, "", "the %s that was due at %s waits for the %s that began at %s",
+			kind.Noun(), stamp(job.FirstUnmet()), b.Running.Kind.Noun(), stamp(b.Running.Began))
+		f.Since = job.FirstUnmet()
 	case !isBusy && isLate(job.FirstUnmet()):
 		f = finding.Newf(finding.BackupOverdue, "", "the %s that was due at %s has not started", kind.Noun(),
 			stamp(job.FirstUnmet()))
 		f.Since = job.FirstUnmet()
 	}
 	return f, f.Kind != ""
+}
+
+// takesLong reports whether the running job may hang. Others wait for a long one every time, which
+// must not raise an alert.
+func takesLong(now time.Time, b *dcs.Backups) bool {
+	last := b.Job(b.Running.Kind).Success
+	return now.Sub(b.Running.Began) > max(time.Hour, 2*last.Ended.Sub(last.Began))
 }
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

@@ -4,6 +4,7 @@ package backingup
 
 import (
 	"context"
+	"errors"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -20,6 +21,9 @@ type Service interface {
 	Take(ctx context.Context, o Order) (Result, error)
 }
 
+// ErrRestoreBegun ends a backup that might expire the one from which the cluster is restored.
+var ErrRestoreBegun = errors.New("a restore of the cluster has begun")
+
 // Order describes one backup.
 type Order struct {
 	Tool        postgres.BackupTool
@@ -29,8 +33,10 @@ type Order struct {
 	// AfterUpgrade means that the repository may not know the data's major version yet.
 	AfterUpgrade bool
 	// KeepOld forbids the expiry of older backups. Kept is that of the last Result.
-	KeepOld  bool
-	Kept     []string
+	KeepOld bool
+	Kept    []string
+	// WillKeep stores the next value of Kept, before Barman marks them: a crash must not lose one.
+	WillKeep func(ctx context.Context, kept []string) error
 	Progress func(string)
 }
 

@@ -39,6 +39,10 @@ func (b Backups) newRun(settings postgres.BackupTool, command string) (r *backup
 		return nil, fmt.Errorf("tanist.backups.command: %w", err)
 	}
 	if len(r.own) > 0 {
+		if strings.Contains(r.own[0], "=") { // the error below would quote what may be a password
+			return nil, errors.New("tanist.backups.command begins with a variable, and no shell runs it " +
+				"(hint: put env before it)")
+		}
 		if _, err := exec.LookPath(r.own[0]); err != nil {
 			return nil, fmt.Errorf("find tanist.backups.command: %w", err)
 		}
@@ -91,8 +95,11 @@ func (b Backups) Take(ctx context.Context, o backingup.Order) (backingup.Result,
 	if err != nil {
 		return backingup.Result{Kept: o.Kept}, err
 	}
-	// A restore that is being prepared may read any backup.
-	o.KeepOld = o.KeepOld || b.Stager.Status().State == restoring.Working || len(b.Stager.idsOf(preparedInfix)) > 0
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if o.KeepOld = o.KeepOld || b.Stager.preparesSwitch(); !o.KeepOld {
+		go b.yieldToRestore(ctx, cancel)
+	}
 	r.out.progress = o.Progress
 	switch {
 	case r.name == barman:
@@ -104,6 +111,23 @@ func (b Backups) Take(ctx context.Context, o backingup.Order) (backingup.Result,
 		err = r.backUp(ctx, o)
 	}
 	return backingup.Result{Label: r.out.label, Warnings: r.out.warnings, Kept: o.Kept}, err
+}
+
+// yieldToRestore cancels a backup that would expire older ones when it ends.
+func (b Backups) yieldToRestore(ctx context.Context, cancel context.CancelCauseFunc) {
+	for pause := (proc.Backoff{Next: time.Second, Limit: time.Second}); pause.Wait(ctx, nil); {
+		if b.Stager.preparesSwitch() {
+			cancel(backingup.ErrRestoreBegun)
+		}
+	}
+}
+
+// preparesSwitch reports whether a restore of the cluster is making its copy here, or has made it.
+func (s *Stager) preparesSwitch() bool {
+	s.mu.Lock()
+	isLeading := s.purpose == restoring.Lead && s.status.State == restoring.Working
+	s.mu.Unlock()
+	return isLeading || len(s.idsOf(preparedInfix)) > 0
 }
 
 func (r *backupRun) backUp(ctx context.Context, o backingup.Order) error {
@@ -177,11 +201,19 @@ func (r *backupRun) protectBarmanBackups(ctx context.Context, o backingup.Order)
 		}
 		r.out.read(line)
 	}, "list-backup", r.server)
-	for kept = o.Kept; err == nil && len(unprotected) > 0; unprotected = unprotected[1:] {
-		kept = append(kept, unprotected[0])
-		err = r.runTool(ctx, r.out.read, "keep", "--target", "full", r.server, unprotected[0])
+	if err != nil || len(unprotected) == 0 {
+		return o.Kept, err
 	}
-	return kept, err
+	kept = slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Kept, unprotected))))
+	if err := o.WillKeep(ctx, kept); err != nil {
+		return kept, fmt.Errorf("record which backups Barman is to keep: %w", err)
+	}
+	for _, id := range unprotected {
+		if err := r.runTool(ctx, r.out.read, "keep", "--target", "full", r.server, id); err != nil {
+			return kept, err
+		}
+	}
+	return kept, nil
 }
 
 func (r *backupRun) runTool(ctx context.Context, line func(string), args ...string) error {

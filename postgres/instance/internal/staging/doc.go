@@ -41,6 +41,7 @@ type Stager struct {
 
 	renaming sync.Mutex // held by Switch, and while a directory is made unusable for it
 
-	mu     sync.Mutex // guards status
-	status restoring.Status
+	mu      sync.Mutex // guards the next two
+	status  restoring.Status
+	purpose restoring.Purpose // of the last job
 }

@@ -53,7 +53,9 @@ func (s *Stager) Begin(ctx context.Context, r restoring.Request) (restoring.Stat
 			s.Log.Warn("the primary could not switch to a new WAL segment before the restore", "error", err)
 		}
 	}
-	s.update(func(st *restoring.Status) { *st = restoring.Status{State: restoring.Working, ID: r.ID, Until: j.Until} })
+	s.update(func(st *restoring.Status) {
+		*st, s.purpose = restoring.Status{State: restoring.Working, ID: r.ID, Until: j.Until}, r.Purpose
+	})
 	s.inBackground(func(ctx context.Context) { s.finish(j.run(ctx)) })
 	return s.Status(), nil
 }
