@@ -20,7 +20,7 @@ var opaqueTypes = []string{
 	"rules.Verdict",                                        // made by ha.Pass, ha.Wait and ha.Act
 	"document.Error", "document.Warning", "document.Where", // problems that package config reports
 	"document.Tree", "document.Report", // from package config to ha.ReadSettings
-	"doctor.Service", "inspection.Server", // between the parts that package agent assembles
+	"doctor.Service", "inspection.Server", "backingup.Service", // between the parts that package agent assembles
 	"restoring.Service", "restoring.Cluster", "upgrading.Service", "upgrading.Cluster", // likewise
 }
 
