@@ -58,14 +58,14 @@ func (s *Server) AwaitHandover(ctx context.Context) error {
 		if !s.avoidsTwoVoters() || len(s.otherMembers()) != 1 || me != nil && me.IsLearner {
 			return nil
 		}
-		others := s.Others(ctx)
+		others := s.othersAfterElection(ctx) // giving up the vote causes one
 		claimant, err := s.claimant(ctx)
 		if err != nil || len(others) != 1 {
 			return err
 		}
 		isClaimed := uint64(claimant) == others[0].ID
 		if !others[0].Healthy || !isClaimed && time.Since(began) > claimTimeout {
-			return nil
+			return context.Cause(ctx) // a request that was cancelled is no silence
 		}
 		select {
 		case <-s.done:
