@@ -129,20 +129,27 @@ func (d *dataDir) markJoining() error {
 	return atomicfile.Replace(d.joiningFile(), nil, 0o600)
 }
 
-// moveAside renames etcd's files, if there are any, and returns their new folder. It deletes those
-// that were set aside earlier for the same reason, which would otherwise fill the disk.
+// moveAside renames etcd's files, if there are any, and returns their new folder.
 func (d *dataDir) moveAside(why string) (string, error) {
+	from := filepath.Join(d.path, "member")
+	to := fmt.Sprintf("%s.%s-%d", from, why, time.Now().UnixNano())
+	err := os.Rename(from, to)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return to, err
+}
+
+// replaceAside is moveAside for files that hold nothing that the cluster lacks. It deletes those
+// that were set aside earlier for the same reason, which would otherwise fill the disk.
+func (d *dataDir) replaceAside(why string) (string, error) {
 	earlier, err := fs.Glob(os.DirFS(d.path), "member."+why+"-*")
 	if err != nil {
 		return "", err
 	}
-	from := filepath.Join(d.path, "member")
-	to := fmt.Sprintf("%s.%s-%d", from, why, time.Now().UnixNano())
-	if err = os.Rename(from, to); errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
+	to, err := d.moveAside(why)
 	for _, name := range earlier {
-		if err == nil {
+		if to != "" && err == nil {
 			err = os.RemoveAll(filepath.Join(d.path, name))
 		}
 	}

@@ -40,7 +40,7 @@ type dropReason string
 
 const (
 	notDropped      dropReason = ""
-	leftByItself    dropReason = "left" // the value of its droppedKey
+	leftByItself    dropReason = "left" // the value of its droppedKey; the cluster has all its data
 	droppedByOthers dropReason = "dropped"
 )
 
@@ -53,7 +53,11 @@ func leaveIfDropped(ctx context.Context, cfg Config, e *embed.Config, dir *dataD
 	if err != nil || reason == notDropped {
 		return false, err
 	}
-	kept, err := dir.moveAside(string(reason))
+	setAside := dir.moveAside
+	if reason == leftByItself {
+		setAside = dir.replaceAside
+	}
+	kept, err := setAside(string(reason))
 	if err != nil {
 		return false, fmt.Errorf("set aside the data of a member that its cluster has dropped: %w", err)
 	}
@@ -83,7 +87,7 @@ var errRemoved = errors.New("this member was removed from its cluster")
 const rejoinHint = "to let it join again, stop it and empty its data directory, embedetcd.data_dir"
 
 // askIfDropped asks the other members whether the cluster has dropped this one. The error is
-// errRemoved if it lacks this member for another reason.
+// errRemoved if it lacks this member for another reason, and has no other at its address.
 func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason, error) {
 	own := urlStrings(slices.Concat(e.AdvertisePeerUrls, plainTwins(e.AdvertisePeerUrls)))
 	self, clusterID, others := storedIdentity(ctx, cfg, own)
@@ -94,10 +98,12 @@ func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason,
 	if err != nil {
 		return notDropped, err
 	}
-	isOurs := func(m membership.Member) bool { return overlap(m.PeerURLs, own) }
+	// The address is no proof: this host may have joined anew while the disk with this data was
+	// missing. If the data is that of an only voter, it would run as a second cluster.
+	isSelf := func(m membership.Member) bool { return m.ID == self }
 	var without *clusterView
 	for _, view := range views {
-		if view == nil || slices.ContainsFunc(view.members, isOurs) {
+		if view == nil || slices.ContainsFunc(view.members, isSelf) {
 			continue
 		}
 		switch entry, err := view.lookUp(ctx, cfg, droppedKey(self)); {
@@ -111,10 +117,14 @@ func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason,
 			without = view
 		}
 	}
-	if without != nil && without.majorityLacks(ctx, cfg, self) {
-		return notDropped, fmt.Errorf("%w (hint: disable its service; or, %s: %s)", errRemoved, rejoinHint, e.Dir)
+	switch {
+	case without == nil || !without.majorityLacks(ctx, cfg, self):
+		return notDropped, nil
+	case slices.ContainsFunc(without.members, func(m membership.Member) bool { return overlap(m.PeerURLs, own) }):
+		return notDropped, fmt.Errorf("this member's data is out of date: the cluster knows another member at this "+
+			"address (hint: %s: %s)", rejoinHint, e.Dir)
 	}
-	return notDropped, nil
+	return notDropped, fmt.Errorf("%w (hint: disable its service; or, %s: %s)", errRemoved, rejoinHint, e.Dir)
 }
 
 // storedIdentity reads who the stopped member at the addresses own was. What is unknown stays zero.

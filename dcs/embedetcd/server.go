@@ -197,7 +197,7 @@ func prepareDataDir(path string) (*dataDir, bool, error) {
 	}
 	started, err := dir.hasMember()
 	if err == nil && !started {
-		_, err = dir.moveAside("unfinished")
+		_, err = dir.replaceAside("unfinished")
 	}
 	if err != nil {
 		dir.close()
