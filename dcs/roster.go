@@ -71,8 +71,9 @@ func (c *Cluster) isGoneForGood(e RosterEntry) bool {
 }
 
 // UpdateRoster brings the roster up to date with prev, the result of a Load. It returns ErrConflict
-// if the roster or the leader has changed since.
+// if the roster has changed since.
 func (c *Client) UpdateRoster(ctx context.Context, prev *Cluster) error {
-	return c.putRecord(ctx, keyRoster, prev.nextRoster(),
-		[]Cond{c.unchangedLeaderCond(prev), versionCond(c.prefix+keyRoster, prev.RosterVersion)})
+	// On Kubernetes, renewals wait for a request that compares the leader key. That comparison is
+	// not needed, because a leader corrects what a former one has written.
+	return c.putRecord(ctx, keyRoster, prev.nextRoster(), []Cond{versionCond(c.prefix+keyRoster, prev.RosterVersion)})
 }

@@ -1,6 +1,7 @@
 package dcs
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -52,5 +53,28 @@ func TestRosterForgetsTheOldestOfManyAbsentMembers(t *testing.T) {
 	}
 	if len(c.Roster) != maxAbsentInRoster+2 || c.Roster[0].Name != "leader" || c.Roster[1].Name != "pod199" {
 		t.Errorf("%d entries, beginning with %v", len(c.Roster), c.Roster[:2])
+	}
+}
+
+// txnRecorder is a Backend that only accepts transactions.
+type txnRecorder struct {
+	Backend
+	last Txn
+}
+
+func (r *txnRecorder) Apply(_ context.Context, tx Txn) (Applied, error) {
+	r.last = tx
+	return Applied{}, nil
+}
+
+// On Kubernetes, a hung request that compares the leader key would hold up the leader's renewals.
+func TestRosterIsWrittenWithoutTheLeaderKey(t *testing.T) {
+	var store txnRecorder
+	prev := Cluster{Members: []Member{rosterMember("a", "h1")}, RosterVersion: 7}
+	if err := NewClient(&store, Options{Scope: "s", Name: "a"}).UpdateRoster(t.Context(), &prev); err != nil {
+		t.Fatal(err)
+	}
+	if conds := store.last.If; len(conds) != 1 || conds[0].Key != "/service/s/tanist-roster" || conds[0].Version != 7 {
+		t.Errorf("the conditions are %+v", conds)
 	}
 }
