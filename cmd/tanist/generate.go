@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/generate"
+	"github.com/tanist-ha/tanist/cmd/tanist/internal/setup"
 	"github.com/tanist-ha/tanist/config"
 )
 
@@ -124,6 +125,9 @@ func (g *generateFlags) fromServer(cmd *cobra.Command, path string) error {
 		return err
 	}
 	sql, err := generate.RolesSQL(missing)
+	if err == nil && g.createRoles { // without it, the command changes nothing on this host
+		err = setup.BootstrapOnce(file)
+	}
 	if err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ func Founding(o Options) (*File, error) {
 	}
 	f.remove("embedetcd.initial_cluster")
 	f.setIn("embedetcd.initial_cluster", self.name, peer)
-	f.set("embedetcd.initial_cluster_state", "existing")
+	f.SetEtcdExisting()
 	f.Notes = slices.DeleteFunc(f.Notes, func(note string) bool { return note == singleEtcdNote })
 	return f, f.check(config.LoadAgent)
 }
@@ -111,6 +111,12 @@ func (f *File) SetDataDir(dir string) {
 		f.set("postgresql.data_dir", dir)
 	}
 }
+
+// HasEtcdState reports whether the file sets initial_cluster_state.
+func (f *File) HasEtcdState() bool { return f.hasAny("embedetcd.initial_cluster_state") }
+
+// SetEtcdExisting keeps the embedded etcd from bootstrapping without a permission.
+func (f *File) SetEtcdExisting() { f.set("embedetcd.initial_cluster_state", "existing") }
 
 // SetBinDir names the directory of PostgreSQL's binaries.
 func (f *File) SetBinDir(dir string) { f.set("postgresql.bin_dir", dir) }
