@@ -147,7 +147,7 @@ func (y *year) connectApplication() {
 // updateProxy installs HAProxy's configuration, and checks that the application gets through.
 func (y *year) updateProxy() {
 	y.typeIn(y.proxy, "sudo tee /etc/haproxy/haproxy.cfg >/dev/null", y.members[0].run("sudo tanistctl haproxy"))
-	y.typeIn(y.proxy, "sudo systemctl reload-or-restart haproxy", "")
+	y.typeIn(y.proxy, "sudo systemctl restart haproxy", "")
 	servers := y.proxy.run("cat /etc/haproxy/haproxy.cfg")
 	for _, h := range y.members {
 		wantIn(y.t, servers, h.address+":5432")
