@@ -125,11 +125,11 @@ func (g *generateFlags) fromServer(cmd *cobra.Command, path string) error {
 		return err
 	}
 	sql, err := generate.RolesSQL(missing)
-	if err == nil && g.createRoles { // without it, the command changes nothing on this host
-		err = setup.BootstrapOnce(file)
-	}
 	if err != nil {
 		return err
+	}
+	if g.createRoles { // without it, the command changes nothing on this host
+		setup.BootstrapOnce(file)
 	}
 	if err := writeGenerated(cmd, file, path); err != nil || len(missing) == 0 {
 		return err

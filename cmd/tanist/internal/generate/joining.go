@@ -112,8 +112,10 @@ func (f *File) SetDataDir(dir string) {
 	}
 }
 
-// HasEtcdState reports whether the file sets initial_cluster_state.
-func (f *File) HasEtcdState() bool { return f.hasAny("embedetcd.initial_cluster_state") }
+// HasDefaultEtcdState reports whether the file has an embedded etcd without initial_cluster_state.
+func (f *File) HasDefaultEtcdState() bool {
+	return f.hasAny("embedetcd") && !f.hasAny("embedetcd.initial_cluster_state")
+}
 
 // SetEtcdExisting keeps the embedded etcd from bootstrapping without a permission.
 func (f *File) SetEtcdExisting() { f.set("embedetcd.initial_cluster_state", "existing") }

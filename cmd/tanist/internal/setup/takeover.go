@@ -13,18 +13,23 @@ import (
 // BootstrapOnce does for the file of a running server what Init does for a new cluster, if its
 // embedded etcd begins with only this member. With initial_cluster_state: new, this host would
 // bootstrap a second DCS whenever it started without its disk, whoever had joined it since.
-func BootstrapOnce(file *generate.File) error {
-	cfg, _, err := file.Load(config.Checks{})
-	if err != nil || cfg.EmbedEtcd == nil || len(cfg.EmbedEtcd.InitialCluster) > 1 || file.HasEtcdState() {
-		return err
+func BootstrapOnce(file *generate.File) {
+	if !file.HasDefaultEtcdState() {
+		return
 	}
-	if err := permitAsOwner(cfg); err != nil { // the file still works
+	cfg, _, err := file.Load(config.Checks{}) // fails if a file with a secret is not there yet
+	if err == nil {
+		if len(cfg.EmbedEtcd.InitialCluster) > 1 {
+			return
+		}
+		err = permitAsOwner(cfg)
+	}
+	if err != nil { // the file still works
 		file.Notes = append(file.Notes, fmt.Sprintf("after the first start, set embedetcd.initial_cluster_state "+
-			"to existing, or this host bootstraps a second DCS if it starts without its disk (%v)", err))
-		return nil
+			"to existing, or this host may bootstrap a second DCS if it starts without its disk (%v)", err))
+		return
 	}
 	file.SetEtcdExisting()
-	return nil
 }
 
 // permitAsOwner refuses to create a directory that the agent could not use.

@@ -31,7 +31,7 @@ func TestBootstrapOnce(t *testing.T) {
 			if file.SetDataDir(dir); !c.isDataMissing {
 				write(t, dir+"/PG_VERSION", "17")
 			}
-			wantError(t, BootstrapOnce(file), "")
+			BootstrapOnce(file)
 			cfg, _, err := file.Load(config.Checks{})
 			if err != nil {
 				t.Fatal(err)
