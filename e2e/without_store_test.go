@@ -14,8 +14,7 @@ import (
 func TestToolsWithoutMajority(t *testing.T) {
 	p := newMembersPage(t, testcluster.EmbedEtcdStore, 3)
 	survivor := p.createCluster()
-	p.shell(survivor,
-		"tanistctl edit-config -s tanist.minimum_ttl=10 -s ttl=10 -s loop_wait=2 -s retry_timeout=4 --force")
+	p.shell(survivor, "tanistctl edit-config --ttl 10 --force")
 	var lost []*testcluster.Node
 	for _, n := range p.Nodes {
 		if n != survivor {

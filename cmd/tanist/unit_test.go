@@ -25,7 +25,7 @@ func TestServiceUnit(t *testing.T) {
 	}
 	unit := string(raw)
 	for _, setting := range []string{
-		"KillMode=process", "Restart=always", "StartLimitIntervalSec=0",
+		"KillMode=process", "Restart=always", "RestartSec=100ms", "StartLimitIntervalSec=0",
 		"TimeoutStopSec=infinity", "TimeoutStartSec=infinity", "RequiresMountsFor=/var/lib/postgresql /var/lib/pgsql",
 		"OOMPolicy=continue", "OOMScoreAdjust=-900", "ManagedOOMPreference=omit", "LimitMEMLOCK=64M", "LimitRTPRIO=1",
 	} {

@@ -53,6 +53,7 @@ type editOptions struct {
 
 func (a *app) editConfigCommand() *cobra.Command {
 	var e editOptions
+	var ttl int
 	cmd := &cobra.Command{
 		Use:   "edit-config [OPTIONS] [CLUSTER]",
 		Short: "Change the dynamic configuration",
@@ -61,12 +62,19 @@ func (a *app) editConfigCommand() *cobra.Command {
 			"Settings that are invalid or have no effect are reported before anything is written.\n" +
 			"A change of pg_hba or pg_ident is undone if it locks a member out.",
 		Example: `  tanistctl edit-config
-  tanistctl edit-config -s ttl=20 -s failsafe_mode=true
+  tanistctl edit-config --ttl 20 -s failsafe_mode=true
   tanistctl edit-config -p work_mem=64MB -p log_statement=null   # null removes
   tanistctl edit-config --apply changes.yml --force`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("ttl") {
+				timeouts, err := timeoutsForTTL(ttl)
+				if err != nil {
+					return err
+				}
+				e.set = append(timeouts, e.set...)
+			}
 			return a.editConfig(cmd.Context(), args, e)
 		},
 	}
@@ -74,6 +82,7 @@ func (a *app) editConfigCommand() *cobra.Command {
 	f.BoolVarP(&e.quiet, "quiet", "q", false, "do not show the diff")
 	f.StringArrayVarP(&e.set, "set", "s", nil, "set a value, as KEY=VALUE; dots separate sections")
 	f.StringArrayVarP(&e.pg, "pg", "p", nil, "set a PostgreSQL parameter, as NAME=VALUE")
+	f.IntVar(&ttl, "ttl", 0, "set ttl to `SECONDS`, with matching loop_wait, retry_timeout and tanist.minimum_ttl")
 	f.StringVar(&e.apply, "apply", "", "merge a file of changes, - for the standard input")
 	f.StringVar(&e.replace, "replace", "", "replace the whole configuration with a file, - for the standard input")
 	f.BoolVar(&e.force, "force", false, "ask nothing")

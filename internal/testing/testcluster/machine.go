@@ -14,8 +14,15 @@ import (
 	"time"
 )
 
-// restartDelay is RestartSec of the packaged unit.
-const restartDelay = time.Second
+// restartDelay is how long the packaged unit waits before it restarts p, which has ended: RestartSec,
+// and the sleep of ExecStopPost after an exit with an error.
+func restartDelay(p *process) time.Duration {
+	const restartSec = 100 * time.Millisecond
+	if p.cmd.ProcessState.ExitCode() > 0 {
+		return restartSec + time.Second
+	}
+	return restartSec
+}
 
 // Machine makes a node behave like a host with a service manager. It boots, shuts down and loses
 // power, and has its own data volume, boot ID, /dev/shm and resolv.conf. Its services run as under
@@ -201,7 +208,7 @@ func (s *service) supervise(disabled <-chan struct{}) {
 		select {
 		case <-disabled:
 			return
-		case <-time.After(restartDelay):
+		case <-time.After(restartDelay(s.current)):
 		}
 		if next, err := s.launch(); err == nil { // else the next round tries again
 			s.current = next
