@@ -5,12 +5,53 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // followRules say what a node does while another member is the leader.
 var followRules = []Rule{
+	{"follow.early-start", unlessPaused, followEarlyStart},
 	{"follow.own-key", evenPaused, followOwnKey},
 	{"follow.leader-unready", evenPaused, followLeaderUnready},
+}
+
+// followEarlyStart starts the server as a standby without an upstream if the agent has found it
+// down, and the holder of the leader key is not a running primary. After all hosts were down, the
+// servers then recover while the dead leader's key expires. They stream only after the usual
+// comparison with a leader's WAL.
+func followEarlyStart(now time.Time, v *state.View) Verdict {
+	l, o := v.OtherLeader(), &v.Local.Obs
+	switch {
+	case l == nil || v.IsRunning() || !v.Local.LastAlive.IsZero() || v.LastResult(postgres.TaskStart) != nil:
+		return pass("the server has run under this agent, or no other session holds the leader key")
+	case !v.HasData() || o.Control == nil || o.NeverConsistent || v.Local.Cloned:
+		return pass("the data directory may need an upstream to become consistent")
+	case v.StoreChanged() || !v.HasWALAfterRestore() || v.Store.Cluster.PendingUpgrade() != nil:
+		return pass("the DCS has changed, or a restore or a major upgrade is in progress")
+	}
+	why := whyLeaderSeemsDown(now, v, l)
+	if why == "" {
+		return pass("the leader may be running, or this server may still start as the primary")
+	}
+	return act(why+": starting as a secondary without an upstream", standbyStartFrom(v, nil, state.WhyRejoin))
+}
+
+// whyLeaderSeemsDown is empty if our server should not start yet. A former primary under another
+// member's key has to be recovered for a rewind instead. One under its own key starts only if it
+// has no chance to go on as the primary, as a start as a standby empties unlogged tables.
+func whyLeaderSeemsDown(now time.Time, v *state.View, l *dcs.Leader) string {
+	o := &v.Local.Obs
+	switch {
+	case l.Name == v.Self.Name && (v.IsKeyFromEarlierRun() || o.Control.State == postgres.ControlShutDown):
+	case l.Name == v.Self.Name:
+		return "the leader key with our name has to expire first"
+	case !o.Standby:
+	case v.Rejoin.Tries > 0 && v.LineageVerdict().Divergence == postgres.DivergenceUnknown:
+		return "the server of the leader " + l.Name + " does not answer as a primary"
+	case followLeaderUnready(now, v).matched && !v.Before(now, v.Rejoin.Since.Add(unreadyLeaderGrace)):
+		return "the leader " + l.Name + " does not run as primary"
+	}
+	return ""
 }
 
 // followOwnKey waits for the expiry of a leader key that has our name but belongs to another
