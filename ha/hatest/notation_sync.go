@@ -5,6 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -51,6 +52,9 @@ func parseSender(s *situationBuilder, w *wordScanner) {
 		switch word := w.next(); word {
 		case "lsn":
 			x.Flush = w.lsn()
+		case "still": // TIME: since when it has been at its position
+			x.PID = 200
+			s.v.Local.Internal.Senders = []state.SeenSender{{PID: x.PID, Flush: x.Flush, Since: w.time()}}
 		case "stalled": // TIME: since when commits have waited for it
 			x.PID, x.SyncPriority, sql.CommitsWait = 200, 1, true
 			s.v.Standbys = map[string]ha.StandbyProgress{name: {Flush: x.Flush, Since: w.time(), Lacks: sql.Flush}}

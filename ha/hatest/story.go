@@ -106,6 +106,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	fill NODE             its disk is full
 //	hang-disk NODE TIME   its disk hangs
 //	hang-archive NODE     its restore_command hangs
+//	retransmit-late NODE  its WAL senders outlive a standby's power cut, and hold the slot
 //	lock-out NODE         its server refuses the agent's logins
 //	overflow NODE on|off  a standby that starts there admits nobody, until it streams after off
 //	slow NODE TIME        starts, stops and clones take that much longer
@@ -166,6 +167,9 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"hang-disk":   nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.hangDisk(n, w.duration()) }),
 	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
 		n.server.Faults.HungArchive = true
+	}),
+	"retransmit-late": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
+		n.server.Faults.LateRetransmission = true
 	}),
 	"tag": nodeCommand(func(_ *Story, w *wordScanner, n *node) {
 		if n.tags == nil {

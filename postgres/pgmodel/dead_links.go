@@ -28,6 +28,7 @@ type deadLink struct {
 	host          string // where the peer was when the link died
 	until         time.Time
 	flush, replay postgres.LSN // as the standby last confirmed them
+	pid           int          // of a sender that holds its slot; see Faults.LateRetransmission
 }
 
 // loseLink ends the stream of a standby without telling either end.
@@ -37,7 +38,7 @@ func (s *Server) loseLink() {
 	}
 	up, until := s.set.server(s.upstream), s.host.Now().Add(linkTimeout)
 	s.streaming, s.links.up = false, &deadLink{peer: up, host: s.upstream, until: until}
-	up.links.down = append(up.links.down, deadLink{s, s.host.Name(), until, s.walEnd(), s.replayPosition()})
+	up.links.down = append(up.links.down, deadLink{s, s.host.Name(), until, s.walEnd(), s.replayPosition(), 0})
 }
 
 // receiverIsSilent is true only for a dead link. A real receiver is also silent while its upstream
@@ -50,10 +51,48 @@ func (s *Server) receiverIsSilent() bool {
 // dropDeadLinks forgets the streams whose end the server has noticed.
 func (s *Server) dropDeadLinks() {
 	noticed := func(l deadLink) bool {
-		return s.pid == 0 || !s.host.Now().Before(l.until) || !l.peer.links.poweredOff && s.host.Reaches(l.host)
+		isAnswered := l.pid == 0 && !l.peer.links.poweredOff && s.host.Reaches(l.host)
+		return s.pid == 0 || !s.host.Now().Before(l.until) || isAnswered
 	}
 	if l := s.links.up; l != nil && noticed(*l) {
 		s.links.up = nil
 	}
 	s.links.down = slices.DeleteFunc(s.links.down, noticed)
+}
+
+// keepSenderOf lets the sender of a standby that has lost power hold its slot, if that fault is set.
+func (s *Server) keepSenderOf(standby *Server) {
+	for i := range s.links.down {
+		if l := &s.links.down[i]; s.Faults.LateRetransmission && l.peer == standby {
+			l.pid = s.set.newPID()
+		}
+	}
+}
+
+// slotHolder is the pid of the sender that keeps a standby from streaming, or 0.
+func (s *Server) slotHolder(standby string) int {
+	i := slices.IndexFunc(s.links.down, func(l deadLink) bool { return l.host == standby && l.pid != 0 })
+	if i < 0 {
+		return 0
+	}
+	return s.links.down[i].pid
+}
+
+// observeHeldSlots adds such senders' pids, and their slots. The model shows no other slots.
+func (s *Server) observeHeldSlots(f *postgres.SQLFacts) {
+	for i := range f.Senders {
+		x := &f.Senders[i]
+		if x.PID = s.slotHolder(x.Application); x.PID != 0 {
+			slot := postgres.Slot{Name: postgres.SlotName(x.Application), Physical: true, Active: true}
+			f.Slots = append(f.Slots, slot)
+		}
+	}
+}
+
+func (j *Job) endSender() {
+	j.after(time.Millisecond, 20*time.Millisecond, func() {
+		links := &j.s.links
+		links.down = slices.DeleteFunc(links.down, func(l deadLink) bool { return l.pid == j.task.Sender })
+		j.done(postgres.Outcome{})
+	})
 }

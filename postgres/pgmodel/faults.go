@@ -51,6 +51,9 @@ type Faults struct {
 	// HungDisk holds up a start, a promotion and every checkpoint. Commits go on, as if pg_wal were
 	// on another disk. [Server.HangDisk] sets it.
 	HungDisk bool
+	// LateRetransmission keeps the WAL sender of a standby that loses power, until its timeout. It
+	// holds that standby's slot meanwhile.
+	LateRetransmission bool
 	// RefusesSessions makes each new session fail, also for replication. Those that exist work.
 	RefusesSessions bool
 	// Namesake is the name of a member of the server's own cluster, for which it keeps a slot. A
@@ -124,6 +127,9 @@ func (s *Server) PowerOff() {
 		if o == s || o.StreamsFrom(s) {
 			o.loseLink()
 		}
+	}
+	if up := s.set.server(s.upstream); up != nil {
+		up.keepSenderOf(s)
 	}
 	s.hasOrphans = false
 	s.exit()

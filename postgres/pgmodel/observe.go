@@ -74,6 +74,7 @@ func (s *Server) Observe() postgres.Observation {
 	}
 	s.observeLimits(&o)
 	s.observeSync(o.SQL)
+	s.observeHeldSlots(o.SQL)
 	o.SQL.Restores = s.inRecovery && s.Faults.HungArchive
 	s.observeRestore(&o)
 	return o

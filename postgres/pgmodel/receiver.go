@@ -87,7 +87,7 @@ func (s *Server) streamFrom(up *Server) {
 // canConnectTo reports whether a WAL receiver can connect to the upstream.
 func (s *Server) canConnectTo(up *Server, wasStreaming bool) bool {
 	switch {
-	case s.host.Now().Before(s.retryAt):
+	case s.host.Now().Before(s.retryAt), up.slotHolder(s.host.Name()) != 0:
 		return false
 	case s.onlyPrimary && up.inRecovery:
 		return false

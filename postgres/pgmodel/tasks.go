@@ -51,6 +51,8 @@ func (s *Server) Run(by Caller, t postgres.Task) *Job {
 		j.skipArchive()
 	case postgres.TaskFetchWAL:
 		j.fetchWAL()
+	case postgres.TaskEndSender:
+		j.endSender()
 	case postgres.TaskCheckName:
 		j.checkName()
 	case postgres.TaskSwitch:

@@ -54,6 +54,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldConsumersAhead(v)
 	foldWaitingCommit(v)
 	foldStandbyProgress(v)
+	foldSenders(now, v)
 	foldCommitsBlocked(v)
 	foldSyncBefore(v)
 	foldClosedPrimary(now, v)

@@ -97,6 +97,8 @@ type LocalInternal struct {
 	Unsynced []UnsyncedSlot `json:",omitempty"`
 	// HeldEnd is a position beyond which a closed server has no commit; zero if none is known.
 	HeldEnd postgres.Position `json:",omitzero"`
+	// Senders are the WAL senders of Obs.
+	Senders []SeenSender `json:",omitempty"`
 	// AdmittedAsLeader is when a new session last worked while we led.
 	AdmittedAsLeader time.Time `json:",omitzero"`
 }
