@@ -42,13 +42,12 @@ func (w *World) hangDisk(n *node, d time.Duration) {
 	}
 	w.logf("%s disk hangs for %s", n.name, d)
 	n.lastFaultAt, n.diskHangsUntil = w.clock.Now, w.clock.Now.Add(d)
-	n.server.HangDisk(w.rng.IntN(2) == 0)
+	var probeDelay time.Duration // the phase of a standby's loop against that of its leader
+	if !n.server.Writable() {
+		probeDelay = w.randDuration(0, w.settings().LoopWait)
+	}
+	n.server.HangDisk(probeDelay, w.rng.IntN(2) == 0)
 	w.clock.After(d, func() { n.server.Faults.HungDisk = false })
-}
-
-// isStopBlockedByDisk reports whether the server of n stops, and has had no chance to end.
-func (n *node) isStopBlockedByDisk() bool {
-	return n.server.Stopping() && n.w.clock.Now.Before(n.diskHangsUntil.Add(time.Second))
 }
 
 func (w *World) faultDuringHang(l *node) {
@@ -72,7 +71,7 @@ func (w *World) judgeHang(l *node, d time.Duration, hitsAll bool) {
 	}
 	b := ha.NewBudget(lease, s.LoopWait)
 	passes := pgmodel.DiskHangThreshold + b.Rule.Sub(began) - b.Period - time.Second
-	replaced := pgmodel.DiskHangThreshold + s.LoopWait + s.TTL + electionTime
+	replaced := pgmodel.DiskHangThreshold + s.LoopWait + b.Period + s.TTL + electionTime
 	switch {
 	case hitsAll || d < passes:
 		w.clock.After(d+s.TTL, func() {

@@ -230,7 +230,7 @@ func (d *watchdog) onAgentExit(a *agent) {
 func (d *watchdog) isResetJustified() bool {
 	n := d.n
 	return n.agent == nil || n.agent != d.owner || n.frozen || n.pausedUntil.After(d.keptAliveAt) ||
-		n.server.Orphaned() || d.failedAt.After(d.keptAliveAt) || n.isStopBlockedByDisk()
+		n.server.Orphaned() || d.failedAt.After(d.keptAliveAt) || n.server.BeingKilled()
 }
 
 // watchdogFault injects a fault of this profile, or an ordinary one.

@@ -22,11 +22,11 @@ type hungDisk struct {
 	killedPID     int // a postmaster that ends when the disk responds
 }
 
-// HangDisk sets [Faults.HungDisk]. With blocksSignals, a server that is killed serves no clients,
-// and ends only when the disk responds.
-func (s *Server) HangDisk(blocksSignals bool) {
+// HangDisk sets [Faults.HungDisk]. The agent's probe begins after probeDelay. With blocksSignals, a
+// server that is killed serves no clients, and ends only when the disk responds.
+func (s *Server) HangDisk(probeDelay time.Duration, blocksSignals bool) {
 	s.Faults.HungDisk = true
-	s.disk.since, s.disk.blocksSignals = s.host.Now(), blocksSignals
+	s.disk.since, s.disk.blocksSignals = s.host.Now().Add(probeDelay), blocksSignals
 }
 
 // defersKill reports whether the postmaster outlives SIGKILL, and makes it end later.
@@ -34,14 +34,15 @@ func (s *Server) defersKill() bool {
 	if !s.Faults.HungDisk || !s.disk.blocksSignals {
 		return false
 	}
-	if !s.isBeingKilled() {
+	if !s.BeingKilled() {
 		s.disk.killedPID, s.stopping, s.streaming, s.awaitsBackend = s.pid, true, false, false
 		s.whenOver(&s.Faults.HungDisk, s.exit)
 	}
 	return true
 }
 
-func (s *Server) isBeingKilled() bool { return s.pid != 0 && s.pid == s.disk.killedPID }
+// BeingKilled reports whether the postmaster has outlived SIGKILL.
+func (s *Server) BeingKilled() bool { return s.pid != 0 && s.pid == s.disk.killedPID }
 
 // observeHungDisk adds a disk that hangs to an observation.
 func (s *Server) observeHungDisk(o *postgres.Observation) {

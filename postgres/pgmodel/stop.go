@@ -22,7 +22,7 @@ func (j *Job) stop() {
 		j.after(time.Millisecond, 10*time.Millisecond, func() { j.done(s.readEnd()) })
 		return
 	}
-	if s.isBeingKilled() {
+	if s.BeingKilled() {
 		j.onPostmasterExit(func() { j.done(postgres.Outcome{}) })
 		j.after(unkillableTimeout, unkillableTimeout, func() { j.fail(errUnkillable) })
 		return
@@ -139,7 +139,7 @@ func (s *Server) lastCheckpoint(done func()) {
 	s.host.Later(takes, s.afterHungClient(func() {
 		if s.pid == pid {
 			s.whenOver(&s.Faults.HungDisk, func() {
-				if !s.isBeingKilled() {
+				if !s.BeingKilled() {
 					done()
 				}
 			})

@@ -110,7 +110,7 @@ func (j *Job) finish(o postgres.Outcome, err error) {
 		return
 	}
 	j.isDone = true
-	if err == nil && j.task.Kind == postgres.TaskStop && j.s.isBeingKilled() {
+	if err == nil && j.task.Kind == postgres.TaskStop && j.s.BeingKilled() {
 		err = errUnkillable
 	}
 	if err != nil {

@@ -1,10 +1,8 @@
 package rules
 
 import (
-	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -22,17 +20,32 @@ func hungDisk(v *state.View) *postgres.Ailment {
 }
 
 // letsKeyExpire reports whether we do not renew our leader lease, because the disk hangs and the
-// last answer of a standby says that it can take over.
+// last answers of the standbys say that one of them can be elected. The lease must last until they
+// would have reported a hang of shared storage too.
 func letsKeyExpire(v *state.View) bool {
-	return hungDisk(v) != nil && slices.ContainsFunc(handoverCandidates(v, ""), func(m dcs.Member) bool {
+	if hungDisk(v) == nil || v.Budget().Rule.Before(v.Local.Incapable.Add(sharedHangDelay(v))) {
+		return false
+	}
+	votes := 0
+	for _, m := range handoverCandidates(v, "") {
 		a := v.Peers[m.Name].Answer
-		return hasAnswer(v, m.Name, v.Local.Incapable) && a.Reachable && a.InRecovery &&
-			v.ElectionCandidate(&m, &a).Barred() == ""
-	})
+		if hasAnswer(v, m.Name, v.Local.Incapable) && a.Reachable && a.InRecovery &&
+			v.ElectionCandidate(&m, &a).Barred() == "" {
+			votes++
+		}
+	}
+	// A server that is being stopped serves nobody, and a manual failover needs no quorum.
+	isStopping := v.Task != nil && v.Task.Task.Kind == postgres.TaskStop
+	return votes > v.SyncKey().Quorum || votes > 0 && isStopping
 }
 
-// hungDiskPolls keep the standbys' answers recent. If they share our storage, they report a hang a
-// little later than we do.
+// sharedHangDelay is how much later than we a standby may report the same hang. Its probe begins
+// with its next observation, which our poll causes at the latest, and times out after 10 s.
+func sharedHangDelay(v *state.View) time.Duration {
+	return min(v.Settings.LoopWait, 10*time.Second) + 2*maxAwaitedAge
+}
+
+// hungDiskPolls keep the standbys' answers recent.
 func hungDiskPolls(now time.Time, v *state.View) (polls []state.Action) {
 	for _, m := range handoverCandidates(v, "") {
 		polls = append(polls, ask(now, v, &m, v.Local.Incapable, maxAwaitedAge)...)
@@ -51,7 +64,7 @@ func awaitHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
 	case len(polls) > 0:
 		return act(a.Cause+": looking for a candidate", polls...)
 	case !letsKeyExpire(v):
-		return pass(a.Cause + ", but no other member is known to be able to take over")
+		return pass(a.Cause + ", but it is not known yet that another member can take over")
 	}
 	why := a.Cause + ": letting the leader lease expire, unless the disk responds in time"
 	return waitAndObserve(now, v, hungDiskCheckInterval, why).until(v.Budget().Rule)
