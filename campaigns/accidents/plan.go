@@ -66,8 +66,9 @@ var (
 	handover   = limit{plus: 10 * time.Second}
 	failover   = limit{ttls: 1}
 	leftBehind = limit{ttls: 1, plus: 10 * time.Second} // standbys wait for the last WAL (C7)
-	hungDisk   = limit{ttls: 2, plus: 10 * time.Second} // see disk-hangs
-	restart    = limit{ttls: 2, afterRepair: true}      // an etcd election restarts the lease
+	hungDisk   = limit{ttls: 1, plus: 14 * time.Second} // see disk-hangs; the probe needs two loops
+	failedDisk = limit{ttls: 2, plus: 10 * time.Second}
+	restart    = limit{ttls: 2, afterRepair: true} // an etcd election restarts the lease
 )
 
 // accident is something that goes wrong, and its repair.
@@ -153,7 +154,7 @@ func planDisks(add addCells) {
 	add(hangingDisk, primary, hungDisk, async, strict)
 	add(hangingDisk, standby, shortPause, strict)
 	add(hangingDisk, allHosts, restart, async)
-	add(detachedDisk, primary, hungDisk, async, strict)
+	add(detachedDisk, primary, failedDisk, async, strict)
 	add(lateDisk, primary, shortPause, strict)
 	add(lateDisk, standby, noPause, async)
 }

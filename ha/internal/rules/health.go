@@ -18,7 +18,8 @@ func healthGracePeriod(v *state.View, a *postgres.Ailment) time.Duration {
 }
 
 // lastingHealthProblem returns the disabling problem that has outlasted its grace period, or nil.
-// That of a hung disk also ends with a leader lease that is left to expire.
+// That of a hung disk also ends with a leader lease that is left to expire. It matters only for a
+// server that is down or cannot write.
 func lastingHealthProblem(now time.Time, v *state.View) *postgres.Ailment {
 	a := actionableHealthProblem(v)
 	if a == nil {

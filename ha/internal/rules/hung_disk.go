@@ -56,7 +56,8 @@ func hungDiskPolls(now time.Time, v *state.View) (polls []state.Action) {
 // hungDiskCheckInterval is how soon a leader notices that its disk responds again.
 const hungDiskCheckInterval = 5 * state.RetryInterval
 
-// awaitHungDisk is what a leader does during the grace period of a disk that hangs.
+// awaitHungDisk is what a leader does while its disk hangs. It never stops the server at once,
+// however long the hang has lasted: a standby that has just recovered may share our storage.
 func awaitHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
 	switch polls := hungDiskPolls(now, v); {
 	case v.Store.Sent.Before(v.Local.Incapable) && v.Store.Problem == "":

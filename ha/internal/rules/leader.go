@@ -119,7 +119,7 @@ func leaderCatchUpFailed(now time.Time, v *state.View) Verdict {
 // no other member could take over, nothing changes.
 func leaderSick(now time.Time, v *state.View) Verdict {
 	a := lastingHealthProblem(now, v)
-	if hang := hungDisk(v); a == nil && hang != nil {
+	if hang := hungDisk(v); hang != nil && (a == nil || v.IsRunning() && v.MayWrite()) {
 		return awaitHungDisk(now, v, hang)
 	}
 	if a == nil {
@@ -137,7 +137,7 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 		return pass(a.Cause + ", and the server was recently stopped for the same kind of problem")
 	case a.Kind == postgres.ServerHangs && (silent.IsZero() || v.Before(now, silent.Add(healthGracePeriod(v, a)))):
 		return pass(a.Cause + ", but it has recently answered queries: clients may be unaffected")
-	case a.Kind != postgres.DiskHangs && v.IsPrimary() && v.RequestDue(now, v.Store.Cluster.Failover):
+	case v.IsPrimary() && v.RequestDue(now, v.Store.Cluster.Failover):
 		return pass(a.Cause + ", and a switchover is requested already")
 	case a.Kind == postgres.ServerHangs:
 		return act(a.Cause+": restarting the server", stopHungServer(now, v, a))
@@ -153,8 +153,6 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 		return wait("%s: waiting for the standbys to answer", a.Cause)
 	case !able:
 		return pass(a.Cause + ", but no other member can take over")
-	case a.Kind == postgres.DiskHangs:
-		return act(a.Cause+": stopping the server and leaving the leader key to others", stopHungServer(now, v, a))
 	}
 	return act(a.Cause+": demoting to hand over to a standby", state.RunTask{
 		Task: handOverStop(now, v, successor), Why: state.WhySwitchover, Ailment: a.Cause, Successor: successor,
@@ -164,15 +162,11 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 // sickLeaderSuccessor reports whether another member could lead instead. It names one only if not
 // every candidate will do.
 func sickLeaderSuccessor(now time.Time, v *state.View, kind postgres.AilmentKind) (name string, exists bool) {
-	switch kind {
-	case postgres.DiskHangs: // no standby gets the end of our WAL anyway
-		return "", electableStandby(now, v) != nil
-	case postgres.SessionsFail:
+	if kind == postgres.SessionsFail {
 		name = admittingCandidate(now, v)
 		return name, name != ""
-	default:
-		return "", hasStreamingCandidate(now, v)
 	}
+	return "", hasStreamingCandidate(now, v)
 }
 
 // stopHungServer is the task that stops a hung server.

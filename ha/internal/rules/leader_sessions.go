@@ -36,8 +36,6 @@ const healthStopInterval = 10 * time.Minute
 func mayStopAgain(now time.Time, v *state.View, kind postgres.AilmentKind) bool {
 	last := v.Local.StoppedFor[kind]
 	switch {
-	case kind == postgres.DiskHangs:
-		return true
 	case kind == postgres.SessionsFail && v.Local.Internal.AdmittedAsLeader.Before(last):
 		return false
 	case kind.Disk() && v.NewSessionsProblem() != nil:
