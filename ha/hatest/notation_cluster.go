@@ -193,6 +193,7 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			p.Sent, p.Prompted = p.AskedAt, p.AskedAt
 		case "offered": // TIME: when it was offered our WAL
 			p.Internal.Offered = w.time()
+			p.Sent = p.Internal.Offered
 		case "sender-ended":
 			p.SenderEnded = w.time()
 		case "logged-in": // TIME: when its agent last opened a new session

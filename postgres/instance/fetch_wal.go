@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/observe"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
@@ -90,11 +91,13 @@ func (i *Instance) addWAL(
 // pg_wal. PostgreSQL asks the archive first.
 const fetchedRestorePatience = 200 * time.Millisecond
 
-// awaitReplay wakes the startup process until it has replayed the WAL in pg_wal up to end.
+// awaitReplay wakes the startup process until it has replayed the WAL in pg_wal up to end. It
+// terminates queries that block the replay, as the promotion would.
 func (i *Instance) awaitReplay(ctx context.Context, r *process.Run, conn postgres.Conn, end postgres.LSN) error {
 	const progress = `SELECT pg_last_wal_replay_lsn(), (SELECT pid FROM pg_stat_activity
  WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval')`
 	var replayed postgres.LSN
+	watch := replayWatch{i: i, r: r, waitSQL: observe.ReplayIsBlocked, purpose: "the hand-over"}
 	for poll := (proc.Backoff{Next: time.Millisecond, Limit: 20 * time.Millisecond}); poll.Wait(ctx, r.Ended); {
 		rows, err := conn.Query(ctx, progress)
 		if err != nil {
@@ -112,6 +115,9 @@ func (i *Instance) awaitReplay(ctx context.Context, r *process.Run, conn postgre
 		}
 		if c := i.runningRestoreCommand(r); c != nil && c.shell.Age() >= fetchedRestorePatience {
 			c.end()
+		}
+		if err := watch.check(ctx, time.Now()); err != nil {
+			return err
 		}
 	}
 	if !r.Alive() {

@@ -19,7 +19,7 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 	if r == nil {
 		out, err := i.afterStop(ctx, nil)
 		if out.Crash != nil && t.Leftovers && len(t.Heirs) > 0 {
-			if obstacle := i.checkCrashHandOver(ctx); obstacle != nil {
+			if obstacle := i.prepareCrashHandOver(ctx, out.Crash.End); obstacle != nil {
 				i.log.Info("the crashed server is not handed over, and recovers in place", "cause", obstacle)
 				out.Crash = nil
 			}
@@ -46,16 +46,16 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 	return i.afterStop(ctx, r.Remembered())
 }
 
-// checkCrashHandOver fails if a crashed primary could not archive its WAL or rejoin after a
+// prepareCrashHandOver fails if a crashed primary could not archive its WAL or rejoin after a
 // hand-over. It runs programs, so a short recovery does not wait for it.
-func (i *Instance) checkCrashHandOver(ctx context.Context) error {
+func (i *Instance) prepareCrashHandOver(ctx context.Context, end postgres.Position) error {
 	switch value, err := i.conf.QueryPrimarySetting(ctx, "full_page_writes"); {
 	case err != nil:
 		return err
 	case value != "on":
 		return errors.New("pg_rewind needs full_page_writes")
 	}
-	return i.archiver.CheckCommand(ctx)
+	return i.archiver.TakeOverCrashed(ctx, end)
 }
 
 // beforeStop runs the steps that can still be cancelled: a checkpoint while clients work (to

@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"testing"
@@ -75,5 +76,32 @@ func checkObstacles(t *testing.T, a *node, dataDir string) {
 		if crash := a.mustRun(handOver).Crash; (crash == nil) != (obstacle != "") {
 			t.Errorf("with %q the crash is %+v", obstacle, crash)
 		}
+	}
+}
+
+// A server may die after it has switched a segment, and before it has marked it for the archive.
+func TestCrashHandOverMarksASwitchedSegment(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.Settings.Parameters["archive_mode"], cfg.Settings.Parameters["archive_command"] = "on", "false"
+	cfg.Settings.Parameters["autovacuum"], cfg.Settings.Parameters["bgwriter_delay"] = "off", "10s"
+	a := newPrimary(t, cfg)
+	handOver := postgres.Task{Kind: postgres.TaskStop, Leftovers: true, Heirs: []string{"b"}}
+	name := a.sql("SELECT pg_walfile_name(pg_switch_wal() - 1)")
+	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}).Crash.End
+	if end.LSN%(16<<20) != 0 { // the server has written a record since
+		last, err := postgres.WALFileName(1, end.LSN, 16<<20)
+		if err = errors.Join(err, os.Remove(cfg.DataDir+"/pg_wal/"+last)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mark := cfg.DataDir + "/pg_wal/archive_status/" + name + ".ready"
+	if err := os.Remove(mark); err != nil {
+		t.Fatal(err)
+	}
+	if a.mustRun(handOver).Crash == nil {
+		t.Fatal("the server is not handed over")
+	}
+	if _, err := os.Stat(mark); err != nil {
+		t.Errorf("the segment would never be archived: %v", err)
 	}
 }

@@ -70,12 +70,17 @@ func whyRecoversInPlace(now time.Time, v *state.View) string {
 	return ""
 }
 
-// crashSearchEnd is when the server recovers in place. A fetch of WAL extends the search.
+// crashSearchEnd is when the server recovers in place. A fetch of WAL extends the search until its
+// result is known.
 func crashSearchEnd(v *state.View, swept time.Time) time.Time {
 	end := swept.Add(crashSuccessorTimeout)
 	for name, p := range v.Peers {
-		if wasOfferedWAL(v, name, swept) {
+		switch {
+		case !wasOfferedWAL(v, name, swept) || p.Sent.After(p.Internal.Offered):
+		case p.Asking != 0:
 			end = latest(end, p.Internal.Offered.Add(fetchTimeout(v)))
+		case p.Answer.Reachable: // in strict mode a third member may have to be asked again
+			end = latest(end, p.At.Add(2*higherPriorityReplyTimeout))
 		}
 	}
 	return end

@@ -62,7 +62,8 @@ func (v *View) LineageVerdict() postgres.Verdict {
 	}
 	s, why, ok := postgres.StandingOf(v.Local.Obs)
 	if !ok && v.leaderContinuesHandedOverWAL() {
-		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "the leader has all WAL that we handed over"}
+		const why = "the leader has all WAL that we handed over"
+		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: why}
 	}
 	if !ok {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: why}

@@ -112,10 +112,24 @@ func (a *Archiver) report(ctx context.Context, files []string, err error) error 
 	return nil
 }
 
-// CheckCommand fails if archiving is on, and only a running server can do it.
-func (a *Archiver) CheckCommand(ctx context.Context) error {
-	_, err := a.archiveCommand(ctx)
-	return err
+// TakeOverCrashed prepares to archive the WAL of a crashed primary, which ends at end. It fails if
+// archiving is on, and only a running server can do it.
+//
+// A server that dies during a switch of segments leaves the completed one without a status. A
+// standby that fetches it takes it for archived, and no recovery as a primary will mark it.
+func (a *Archiver) TakeOverCrashed(ctx context.Context, end postgres.Position) error {
+	if line, err := a.archiveCommand(ctx); err != nil || line == "" {
+		return err
+	}
+	c, err := a.Data.ReadControl(ctx)
+	if err != nil || end.LSN%postgres.LSN(c.WALSegmentSize) != 0 {
+		return err
+	}
+	name, err := postgres.WALFileName(end.Timeline, end.LSN-1, c.WALSegmentSize)
+	if err != nil || a.hasStatus(name) {
+		return err
+	}
+	return disk.Write(statusPath(a.walFolder(), name)+".ready", nil, a.Data.FileMode())
 }
 
 // archiveCommand returns the server's archive_command, or "" if archiving is off.
