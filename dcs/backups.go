@@ -114,9 +114,11 @@ func (c *Cluster) UnfinishedSwitch() string {
 }
 
 // PutBackups replaces /backups. prev is the result of the last Load. It returns ErrConflict if that
-// key or the leader has changed since.
+// key has changed since, or if another leader was elected.
 func (c *Client) PutBackups(ctx context.Context, prev *Cluster, b Backups) error {
+	// Each election reserves a timeline. On Kubernetes, renewals would wait for a request that
+	// compares the leader key itself.
 	return c.putRecord(ctx, keyBackups, b, []Cond{
-		c.unchangedLeaderCond(prev), versionCond(c.prefix+keyBackups, prev.BackupsVersion),
+		versionCond(c.prefix+keyTanist, prev.Reserved.Version), versionCond(c.prefix+keyBackups, prev.BackupsVersion),
 	})
 }
