@@ -22,6 +22,8 @@ func writeIn(t *testing.T, dir, name, content string) string {
 }
 
 // A new key with a secret fails this test until it is in secretKeys.
+//
+//evidence:wrong-setting
 func TestEverySecretCanComeFromAFile(t *testing.T) {
 	file := writeIn(t, t.TempDir(), "secret", longSecret+"\n")
 	isSecret := regexp.MustCompile(`(password|secret|\.token|digest)$`)
@@ -91,6 +93,7 @@ func TestPathInPlaceOfASecret(t *testing.T) {
 	}
 }
 
+//evidence:wrong-setting
 func TestUnusableSecretFileNeverOpensTheCluster(t *testing.T) {
 	dir := t.TempDir()
 	for value, want := range map[string]string{

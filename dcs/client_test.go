@@ -348,6 +348,8 @@ func TestAcquireWithUnknownOutcome(t *testing.T) {
 
 // TestTakeover checks safety claim 1.6: the keys of an earlier run are rebound, but only with proof
 // that they were this node's.
+//
+//evidence:c5
 func TestTakeover(t *testing.T) {
 	w := newTestEnv(t)
 	first := w.node("a")
@@ -381,6 +383,7 @@ func TestTakeover(t *testing.T) {
 	w.requireErrorIs(err, dcs.ErrConflict)
 }
 
+//evidence:c5
 func TestTakeoverWithoutProof(t *testing.T) {
 	w := newTestEnv(t)
 	first := w.node("a")
@@ -644,6 +647,8 @@ func TestRebindArrivesLate(t *testing.T) {
 // A store that fills up during a rebind also rejects the write that would fence the attempt. None
 // is needed: the rejection shows that the attempt is over, and a read shows its outcome. The leader
 // continues under the session that holds the key.
+//
+//evidence:dcs-full
 func TestRebindInFullStore(t *testing.T) {
 	for fate, took := range map[memory.Fate]bool{memory.Full: false, memory.FullNow: true} {
 		t.Run(fmt.Sprint("carried out ", took), func(t *testing.T) {
@@ -790,6 +795,8 @@ func TestUnknownWriteIsWrittenAgain(t *testing.T) {
 
 // An acquire with unknown outcome may have bound the leader key to the session, so a change of the
 // ttl must not end that session.
+//
+//evidence:c4
 func TestUnknownAcquireKeepsTheSession(t *testing.T) {
 	w := newTestEnv(t)
 	a := w.node("a")

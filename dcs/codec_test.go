@@ -258,6 +258,8 @@ func TestDecodeWrongTypes(t *testing.T) {
 
 // TestWithoutSession checks safety claim 2.8: keys that never expire are reported, and can be
 // deleted unless they have been written since.
+//
+//evidence:c5
 func TestWithoutSession(t *testing.T) {
 	store := memory.New(memory.Options{})
 	backend := store.Backend()

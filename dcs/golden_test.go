@@ -46,6 +46,8 @@ func pairs(values map[string]string) (all []string) {
 
 // TestGoldenPatroni decodes what Patroni 4.1 writes without any problem, and writes the same bytes
 // for the same content.
+//
+//evidence:keys
 func TestGoldenPatroni(t *testing.T) {
 	values := readGoldenFiles(t, "patroni")
 	c := decodeKeys(pairs(values)...)
@@ -90,6 +92,8 @@ func TestGoldenPatroni(t *testing.T) {
 }
 
 // TestGoldenLegacy decodes what earlier versions of Patroni wrote, and the spellings of "nothing".
+//
+//evidence:keys
 func TestGoldenLegacy(t *testing.T) {
 	n1 := dcs.MemberData{ConnURL: "postgres://10.1.0.10:5432/postgres", APIURL: "http://10.1.0.10:8008/patroni"}
 	before4 := n1
@@ -138,6 +142,8 @@ func TestGoldenLegacy(t *testing.T) {
 
 // TestLayout compares what the client writes to an in-memory store with the golden files. The real
 // stores have tests of the same name.
+//
+//evidence:keys
 func TestLayout(t *testing.T) {
 	store := memory.New(memory.Options{})
 	dcstest.Layout(t, store.Backend(), nil, func(t testing.TB, folder string) map[string]dcstest.Stored {

@@ -55,6 +55,8 @@ func TestRenewalIsRecorded(t *testing.T) {
 }
 
 // Either a renewal succeeds, or the deletion of the expired keys does (safety 3.14).
+//
+//evidence:session-end
 func TestExpireLeader(t *testing.T) {
 	w := newTestEnv(t)
 	w.store = memory.New(memory.Options{Now: func() time.Time { return w.now }, RecordRenewals: true, HalfTTL: true})

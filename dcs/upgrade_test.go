@@ -3,6 +3,8 @@ package dcs
 import "testing"
 
 // A copy of the store writes the keys one by one, and /upgrade is the last by name.
+//
+//evidence:dcs-replaced
 func TestLedSinceUpgradeSurvivesCopy(t *testing.T) {
 	forward, back := &Upgrade{Version: 9}, &Upgrade{Version: 9, Rollback: true}
 	promoted := History{{Timeline: 1, LSN: 90}}

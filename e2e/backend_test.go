@@ -17,6 +17,8 @@ import (
 // survives, disconnects all clients, and reinitializes on the same data. loop_wait is two hours and
 // the test sends no health checks, which would trigger an observation. So the agents can notice the
 // crash only through an event.
+//
+//evidence:c11
 func TestBackendIsKilled(t *testing.T) {
 	t.Parallel()
 	slowLoop := map[string]any{"ttl": 36000, "loop_wait": 7200, "retry_timeout": 10}

@@ -94,6 +94,8 @@ func (l *losses) checkRestored(c *cluster) {
 
 // TestPgBackRestAfterLosses restores a backup from before a lost host and a wiped store, into
 // another data directory, as the manual does.
+//
+//evidence:c16 may-skip
 func TestPgBackRestAfterLosses(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -222,6 +224,8 @@ func (b *barman) checkRestore(recovery map[string]any) {
 }
 
 // TestBarman restores a backup from before a lost host and a wiped store.
+//
+//evidence:c16 may-skip
 func TestBarman(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -80,6 +80,8 @@ var mistakes = []mistake{
 
 // TestMistakes lets misconfigured nodes join a healthy cluster. Each reports its problem in one
 // sentence, and the cluster is not affected.
+//
+//evidence:wrong-setting store_out_of_reach
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 1, Config: withPasswords})

@@ -50,6 +50,8 @@ func TestGarbageInKeys(t *testing.T) {
 }
 
 // TestDeadBootstrap: a member created the initialize key and died.
+//
+//evidence:c10
 func TestDeadBootstrap(t *testing.T) {
 	c := newCluster(t, testcluster.Options{Nodes: 1})
 	c.mustDo(func(ctx context.Context) error { return c.Etcd.Put(ctx, c.Key("initialize"), "") })
@@ -67,6 +69,10 @@ func TestDeadBootstrap(t *testing.T) {
 
 // TestLeaderKeyWithoutSession: a key that an operator puts by hand never expires, in any store
 // (safety 2.8).
+//
+//evidence:sessionless-key etcd
+//evidence:sessionless-key consul
+//evidence:sessionless-key zookeeper
 func TestLeaderKeyWithoutSession(t *testing.T) {
 	kinds := []testcluster.Kind{testcluster.EtcdStore, testcluster.ConsulStore, testcluster.ZooKeeperStore}
 	for _, kind := range kinds {
@@ -100,6 +106,8 @@ func checkLeaderKeyWithoutSession(t *testing.T, kind testcluster.Kind) {
 
 // TestWrongStoreCredentials: a store that asks for a password, and agents that have none, a wrong
 // one, and the right one.
+//
+//evidence:wrong-setting
 func TestWrongStoreCredentials(t *testing.T) {
 	c := newCluster(t, testcluster.Options{Nodes: 1})
 	c.mustDo(func(ctx context.Context) error { return c.Etcd.EnableAuth(ctx, "the right one") })
@@ -132,6 +140,9 @@ func TestWrongStoreCredentials(t *testing.T) {
 // TestWrongStoreCertificates runs an etcd that requires a client certificate. The agent trusts
 // another authority, presents no certificate or one from another authority, does not use TLS, or
 // connects to something other than etcd. Finally it is configured correctly.
+//
+//evidence:wrong-setting
+//evidence:wrong-setting no_etcd
 func TestWrongStoreCertificates(t *testing.T) {
 	t.Parallel()
 	issue := func(a *testcluster.Authority, address string) (*testcluster.TLSFiles, error) {

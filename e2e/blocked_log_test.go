@@ -37,6 +37,8 @@ func startWithFullPipe(c *cluster, n *testcluster.Node) (closePipe func()) {
 }
 
 // TestBlockedLog: agents, servers and callbacks all write to a pipe that takes nothing.
+//
+//evidence:c3 may-skip
 func TestBlockedLog(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -51,6 +51,8 @@ func TestDiskFullWhileCloning(t *testing.T) {
 
 // TestCloneSourceDies loses the leader's host while a new member clones from it. The member clones
 // again from the next leader.
+//
+//evidence:c10
 func TestCloneSourceDies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})

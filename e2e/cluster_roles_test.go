@@ -26,6 +26,8 @@ func startTwoSites(t *testing.T) (first, second *cluster) {
 
 // TestRestoredStoreKeepsPromotion puts back the keys from before promote-cluster: once under the
 // running agent, and once while that is down.
+//
+//evidence:dcs-replaced may-skip
 func TestRestoredStoreKeepsPromotion(t *testing.T) {
 	tier.NeedAll(t)
 	_, c := startTwoSites(t)
@@ -67,6 +69,8 @@ func TestRestoredStoreKeepsPromotion(t *testing.T) {
 }
 
 // TestDemotionWaitsForOtherCluster exchanges the roles while the second cluster is behind.
+//
+//evidence:c15 may-skip
 func TestDemotionWaitsForOtherCluster(t *testing.T) {
 	tier.NeedAll(t)
 	first, second := startTwoSites(t)

@@ -13,6 +13,8 @@ import (
 
 // TestConsulEndsSessionOfIsolatedLeader (safety 3.9): Consul ends the session of a leader that is
 // cut off from everything, as its autopilot does. The standby must not lead while that one writes.
+//
+//evidence:session-end may-skip
 func TestConsulEndsSessionOfIsolatedLeader(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -18,6 +18,8 @@ import (
 // after a switchover, and Consul's own health check passes. A member disappears when it shuts down
 // cleanly, or when the setting is turned off by a reload or between two runs. tanistctl reaches the
 // cluster by the store's address.
+//
+//evidence:catalog
 func TestConsulCatalog(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a cluster")

@@ -93,6 +93,8 @@ func TestDoctorSeesStoreAtRiskAtOnce(t *testing.T) {
 }
 
 // TestDoctor breaks a cluster in each way of the table in package causes, and mends it again.
+//
+//evidence:wrong-setting may-skip
 func TestDoctor(t *testing.T) {
 	tier.NeedAll(t)
 	p := startPatient(t)

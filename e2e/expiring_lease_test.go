@@ -52,6 +52,8 @@ func (s *faultRun) awaitNewLine(n *testcluster.Node, mark logMarks, text string)
 }
 
 // TestHungDiskAtEachStep (safety 1.9).
+//
+//evidence:c3
 func TestHungDiskAtEachStep(t *testing.T) {
 	tier.NeedAll(t)
 	if os.Getuid() != 0 {
@@ -115,6 +117,8 @@ func TestHungDiskAtEachStep(t *testing.T) {
 }
 
 // TestExpiredLeaseOnConsulAtEachStep (safety 3.14).
+//
+//evidence:session-end
 func TestExpiredLeaseOnConsulAtEachStep(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -15,6 +15,8 @@ import (
 
 // TestSetupFailingArchive has two members in strict synchronous mode and asynchronous pgBackRest,
 // whose repository goes away before a switchover.
+//
+//evidence:c16 may-skip
 func TestSetupFailingArchive(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -18,6 +18,10 @@ import (
 
 // TestFailsafe cuts a cluster in failsafe mode off from the store for longer than ttl. The leader
 // continues exactly as long as every member accepts it (safety section 10).
+//
+//evidence:c13
+//evidence:partition
+//tier:core
 func TestFailsafe(t *testing.T) {
 	t.Parallel()
 	dynamic := shortTimeouts()

@@ -24,6 +24,9 @@ type scenario struct {
 // TestGuardWhenTheAgentDies kills or freezes the leader's agent at every step where its server
 // becomes or stays writable. That server must stop acknowledging commits before the next leader
 // starts to, and nothing that it acknowledged may be lost.
+//
+//evidence:c3
+//tier:core
 func TestGuardWhenTheAgentDies(t *testing.T) {
 	t.Parallel()
 	f := startFaultCluster(t, testcluster.Options{})

@@ -14,6 +14,8 @@ import (
 
 // TestGuardProcess disturbs the guard of a healthy leader, and hands a server from agent to agent.
 // Clients must not notice.
+//
+//evidence:c3
 func TestGuardProcess(t *testing.T) {
 	t.Parallel()
 	f := startFaultCluster(t, testcluster.Options{})

@@ -19,6 +19,8 @@ import (
 )
 
 // TestGuardAndTheServer tests the guard with servers that do not shut down properly.
+//
+//evidence:c3 may-skip
 func TestGuardAndTheServer(t *testing.T) {
 	t.Parallel()
 	f := startFaultCluster(t, testcluster.Options{})

@@ -36,6 +36,8 @@ func (c *cluster) checkLosslessSwitchover(from, to *testcluster.Node) {
 }
 
 // A standby that reads nothing has a full socket, and its WAL sender holds up the last checkpoint.
+//
+//evidence:c15 may-skip
 func TestSetupSwitchoverBesideSilentStandby(t *testing.T) {
 	c := startHandoverCluster(t, testcluster.Options{})
 	leader := c.awaitHealthy()
@@ -58,6 +60,8 @@ func TestSetupSwitchoverBesideSilentStandby(t *testing.T) {
 }
 
 // With an archive, the padding of the last segment takes longer than handover_timeout at 1 MB/s.
+//
+//evidence:c15 may-skip
 func TestSetupSwitchoverOverSlowLink(t *testing.T) {
 	var links []*faultproxy.Proxy
 	configs := map[*testcluster.Node]map[string]any{}
@@ -129,6 +133,8 @@ func TestSetupSwitchoverToAsynchronousStandby(t *testing.T) {
 }
 
 // Clients would wait for the whole replay after the stop.
+//
+//evidence:c15 may-skip
 func TestSetupSwitchoverWaitsForReplay(t *testing.T) {
 	c := startHandoverCluster(t, testcluster.Options{Nodes: 2})
 	leader := c.awaitHealthy()
@@ -153,6 +159,8 @@ func TestSetupSwitchoverWaitsForReplay(t *testing.T) {
 }
 
 // The table is only read, so the replay does not bring it into the candidate's cache.
+//
+//evidence:c15 may-skip
 func TestSetupHandoverWarmsTheCache(t *testing.T) {
 	c := startHandoverCluster(t, testcluster.Options{})
 	leader := c.awaitHealthy()

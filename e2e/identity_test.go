@@ -13,6 +13,8 @@ import (
 
 // TestCloneOfLeadersMachine starts a copy of the leader's files on another host. Both publish a
 // name that each host resolves to itself, so the copy cannot find the original.
+//
+//evidence:c5 may-skip
 func TestCloneOfLeadersMachine(t *testing.T) {
 	tier.NeedAll(t)
 	c := newCluster(t, testcluster.Options{Nodes: 1, Layout: testcluster.Namespaces,
@@ -51,6 +53,8 @@ func TestCloneOfLeadersMachine(t *testing.T) {
 
 // TestStrangerAtLeadersAddress gives the address of a lost leader to the primary of another
 // cluster, which has the same name.
+//
+//evidence:c5 may-skip
 func TestStrangerAtLeadersAddress(t *testing.T) {
 	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})
@@ -81,6 +85,8 @@ func TestStrangerAtLeadersAddress(t *testing.T) {
 }
 
 // TestResumeNeedsLeadersAgent ends maintenance mode while the member key of a dead agent lasts.
+//
+//evidence:c18 may-skip
 func TestResumeNeedsLeadersAgent(t *testing.T) {
 	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Nodes: 2})
@@ -94,6 +100,8 @@ func TestResumeNeedsLeadersAgent(t *testing.T) {
 }
 
 // TestGuardIsArmedWhenResumeReturns kills the leader's agent right after its response.
+//
+//evidence:c18 may-skip
 func TestGuardIsArmedWhenResumeReturns(t *testing.T) {
 	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Nodes: 1})

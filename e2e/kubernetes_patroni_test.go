@@ -15,6 +15,8 @@ import (
 // TestKubernetesPatroni changes the image of a StatefulSet from Patroni to tanist and back, in
 // synchronous mode, under a writing client. In each mixed state, a leader of each program is
 // killed. Each tool is used on the other's members, and awaitLayout must hold for both programs.
+//
+//evidence:kubernetes may-skip
 func TestKubernetesPatroni(t *testing.T) {
 	kubetest.Require(t)
 	patroni, tanist := patroniPrograms(t), builtPrograms(t)

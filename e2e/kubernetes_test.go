@@ -29,6 +29,13 @@ func kubeSettings(failsafe bool) map[string]any {
 }
 
 // TestKubernetes plays a cluster's life: on Endpoints, and with TIER=all on ConfigMaps too.
+//
+//evidence:kubernetes kubernetes-endpoints/the_same_pod_takes_over
+//evidence:kubernetes kubernetes-endpoints/a_replaced_pod_waits
+//evidence:kubernetes kubernetes-endpoints/the_leader_dies
+//evidence:kubernetes kubernetes-endpoints/layout
+//evidence:kubernetes kubernetes-endpoints/tanistctl
+//evidence:kubernetes kubernetes-endpoints/remove
 func TestKubernetes(t *testing.T) {
 	eachKubernetesKind(t, testcluster.EndpointsStore, func(t *testing.T, kind testcluster.Kind) {
 		c := startKubeCluster(t, testcluster.Options{Kind: kind, Dynamic: kubeSettings(false)})
@@ -144,6 +151,10 @@ func (c *kubeCluster) outages() []apiOutage {
 }
 
 // TestKubernetesOutages lets the API server fail for longer than ttl, in failsafe mode.
+//
+//evidence:kubernetes kubernetes/away
+//evidence:kubernetes kubernetes/slow
+//evidence:kubernetes kubernetes/forbidden
 func TestKubernetesOutages(t *testing.T) {
 	eachKubernetesKind(t, testcluster.ConfigMapsStore, func(t *testing.T, kind testcluster.Kind) {
 		c := startKubeCluster(t, testcluster.Options{Kind: kind, Dynamic: kubeSettings(true), APIProxies: true})
@@ -186,6 +197,8 @@ func TestKubernetesReadOnlyRole(t *testing.T) {
 }
 
 // TestKubernetesBudget lets it fail for five seconds, at the default settings.
+//
+//evidence:kubernetes may-skip
 func TestKubernetesBudget(t *testing.T) {
 	tier.NeedAll(t)
 	kubetest.Require(t)

@@ -26,6 +26,8 @@ func shortTimeoutsWith(modes ...string) map[string]any {
 }
 
 // TestStandbyOfAFailsafeLeader restarts the synchronous standby of a leader whose key has expired.
+//
+//evidence:c13 may-skip
 func TestStandbyOfAFailsafeLeader(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -47,6 +49,8 @@ func TestStandbyOfAFailsafeLeader(t *testing.T) {
 }
 
 // TestPreferredStandbyWithoutTheStore leaves the store to the standby with the lower priority.
+//
+//evidence:c12 may-skip
 func TestPreferredStandbyWithoutTheStore(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -69,6 +73,8 @@ func TestPreferredStandbyWithoutTheStore(t *testing.T) {
 }
 
 // TestLeaderAndVoterStopTogether leaves a standby that has all WAL, and is not in /sync.
+//
+//evidence:c12 may-skip
 func TestLeaderAndVoterStopTogether(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -84,6 +90,8 @@ func TestLeaderAndVoterStopTogether(t *testing.T) {
 
 // TestLeaderReturnsAfterAFailedPromotion: the standby has rewritten /sync, and its server has died
 // on a full disk before it took a write. It cannot stream from the former leader either.
+//
+//evidence:c12 may-skip
 func TestLeaderReturnsAfterAFailedPromotion(t *testing.T) {
 	tier.NeedAll(t)
 	if os.Getuid() != 0 {
@@ -111,6 +119,8 @@ func TestLeaderReturnsAfterAFailedPromotion(t *testing.T) {
 
 // TestCutOffLeaderAdmitsNoConsumer: in recovery its failover slot would wait for no standby. It
 // opens again as the standby of the next leader.
+//
+//evidence:consumers may-skip
 func TestCutOffLeaderAdmitsNoConsumer(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -19,6 +19,8 @@ import (
 )
 
 // TestLifeCycle takes one cluster through the main use cases, on each major version.
+//
+//tier:core
 func TestLifeCycle(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

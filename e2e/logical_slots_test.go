@@ -12,6 +12,8 @@ import (
 )
 
 // TestSetupLogicalSlots follows a slot that its consumer has made, as Debezium and Patroni do.
+//
+//evidence:consumers may-skip
 func TestSetupLogicalSlots(t *testing.T) {
 	t.Parallel()
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {

@@ -16,6 +16,8 @@ import (
 )
 
 // TestCrashWithLongRecovery kills a leader that has 70 MB of WAL since its last checkpoint.
+//
+//evidence:c8
 func TestCrashWithLongRecovery(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

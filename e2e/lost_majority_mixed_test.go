@@ -15,6 +15,8 @@ import (
 
 // Of two hosts and a witness, first a standby survives, and then only the witness. At last the
 // witness is removed for good.
+//
+//evidence:partition may-skip
 func TestLostMajorityWithWitness(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -53,6 +55,8 @@ func TestLostMajorityWithWitness(t *testing.T) {
 }
 
 // The lost hosts run 0.3.0, and return together. They cannot join by themselves, and say how.
+//
+//evidence:partition may-skip
 func TestLostMajorityEarlierReleaseReturns(t *testing.T) {
 	tier.NeedAll(t)
 	release, err := builtPrograms(t).Replace(releaseDir(t, "858ce62f"))

@@ -282,6 +282,8 @@ func (m *lostMajority) recoverWithoutLoss() {
 }
 
 // The leader survives in synchronous mode, and the others return one by one.
+//
+//evidence:partition may-skip
 func TestLostMajorityLeaderSurvives(t *testing.T) {
 	m := startLostMajority(t, generatedSettings(true))
 	m.choose(m.leader)
@@ -291,6 +293,8 @@ func TestLostMajorityLeaderSurvives(t *testing.T) {
 }
 
 // The synchronous standby survives and is elected, and the others return together.
+//
+//evidence:partition may-skip
 func TestLostMajorityStandbySurvives(t *testing.T) {
 	m := startLostMajority(t, generatedSettings(true))
 	m.choose(m.standbyThatIs("sync"))
@@ -299,6 +303,8 @@ func TestLostMajorityStandbySurvives(t *testing.T) {
 }
 
 // The minute also holds with ttl: 30, and for a survivor whose agent was started without the store.
+//
+//evidence:partition may-skip
 func TestLostMajorityWithDefaultTimeouts(t *testing.T) {
 	for _, name := range []string{"leader", "standby", "restarted standby"} {
 		t.Run(name, func(t *testing.T) {
@@ -324,6 +330,8 @@ func (m *lostMajority) standbyThatIs(state string) *testcluster.Node {
 }
 
 // A standby that /sync does not prove waits for the operator. The former leader returns first.
+//
+//evidence:partition may-skip
 func TestLostMajorityUnprovenSurvivor(t *testing.T) {
 	m := startLostMajority(t, generatedSettings(true))
 	other := m.standbyThatIs("sync")
@@ -346,6 +354,8 @@ func TestLostMajorityUnprovenSurvivor(t *testing.T) {
 
 // The assumption is broken: both hosts return without a link to the survivor, and elect a second
 // primary. When the link is back, the survivor's branch stays.
+//
+//evidence:partition may-skip
 func TestLostMajorityReturnsWithoutLink(t *testing.T) {
 	m := startLostMajority(t, generatedSettings(false))
 	m.choose(m.standby(m.leader))

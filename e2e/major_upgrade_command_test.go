@@ -120,6 +120,8 @@ func (u *commandCluster) checkFiles(n *testcluster.Node) {
 
 // TestMajorUpgradeCommand upgrades a strict cluster of three under clients of PgBouncer.
 // UPGRADE_MEGABYTES sets the size of its tables, and UPGRADE_TABLES adds that many small ones.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeCommand(t *testing.T) {
 	megabytes, _ := strconv.Atoi(os.Getenv("UPGRADE_MEGABYTES"))
 	tables, _ := strconv.Atoi(os.Getenv("UPGRADE_TABLES"))
@@ -243,6 +245,8 @@ func (u *commandCluster) checkKeeper(keeper *testcluster.Node) {
 
 // TestMajorUpgradeRollback goes back through the keeper, and upgrades again. Both versions share an
 // archive whose command refuses to replace a file.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeRollback(t *testing.T) {
 	t.Parallel()
 	u := startCommandCluster(t, majorUpgrades(t)[0], testcluster.Options{
@@ -294,6 +298,8 @@ func TestMajorUpgradeRollback(t *testing.T) {
 
 // TestMajorUpgradeGoesBack makes the upgrade fail before and after its commit. The old version must
 // come back by itself, as the same primary, and the command and explain must say why.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeGoesBack(t *testing.T) {
 	t.Parallel()
 	u := startCommandCluster(t, majorUpgrades(t)[0], testcluster.Options{Dynamic: strictMode()})
@@ -358,6 +364,8 @@ func (u *commandCluster) awaitEnd(command *testcluster.Program) {
 
 // TestMajorUpgradeRefusals gets all refusals of a strict cluster of two at once, and then upgrades
 // it on each of the other DCS.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeRefusals(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []testcluster.Kind{testcluster.ConsulStore, testcluster.ZooKeeperStore} {

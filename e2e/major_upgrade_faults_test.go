@@ -102,6 +102,8 @@ func (u *commandCluster) awaitOutcome() (version installed) {
 
 // TestMajorUpgradeIsInterrupted kills the command at each step, together with an agent or a host.
 // The simulator plays all combinations.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeIsInterrupted(t *testing.T) {
 	t.Parallel()
 	versions := majorUpgrades(t)[0]
@@ -123,6 +125,8 @@ func TestMajorUpgradeIsInterrupted(t *testing.T) {
 }
 
 // TestMajorUpgradeWithoutTheCommand kills only the command, as soon as the primary stops.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeWithoutTheCommand(t *testing.T) {
 	t.Parallel()
 	u := startCommandCluster(t, majorUpgrades(t)[0], testcluster.Options{Dynamic: strictMode()})
@@ -136,6 +140,8 @@ func TestMajorUpgradeWithoutTheCommand(t *testing.T) {
 
 // TestMajorUpgradeLosesItsLeader loses the leader's host for good, just after the commit. explain
 // must name the command that helps, and that must lose nothing.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeLosesItsLeader(t *testing.T) {
 	t.Parallel()
 	u := startCommandCluster(t, majorUpgrades(t)[0], testcluster.Options{Dynamic: strictMode()})
@@ -158,6 +164,8 @@ func TestMajorUpgradeLosesItsLeader(t *testing.T) {
 
 // TestMajorUpgradeOnAFullDisk fills a member's disk at each step, and frees it when the command has
 // ended or the member has met it.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	versions := majorUpgrades(t)[0]

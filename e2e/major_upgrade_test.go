@@ -89,6 +89,8 @@ func TestMajorUpgradeWithoutAgents(t *testing.T) {
 
 // TestMajorUpgradeMistakes: the command refuses what could lose data, and a member that has missed
 // the upgrade neither leads nor loses its data.
+//
+//evidence:c18 may-skip
 func TestMajorUpgradeMistakes(t *testing.T) {
 	u := startUpgradeCluster(t, majorUpgrades(t)[0], testcluster.EtcdStore, false)
 	present, away := u.standbys[0], u.standbys[1]

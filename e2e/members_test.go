@@ -100,6 +100,7 @@ func (p *membersPage) checkHealsItself(old *testcluster.Node) {
 	}
 }
 
+//evidence:wrong-setting may-skip
 func TestMembersPageAddAndRemove(t *testing.T) {
 	t.Run("external etcd", func(t *testing.T) {
 		p := newMembersPage(t, testcluster.EtcdStore, 4)

@@ -21,6 +21,8 @@ func failNewSessions(c *cluster, n *testcluster.Node) (repair func()) {
 
 // TestPrimaryWithoutNewSessions: while the standby fails too, the cluster only reports it. Once the
 // standby admits sessions, it takes over, even from an agent that never had a session.
+//
+//evidence:c12 may-skip
 func TestPrimaryWithoutNewSessions(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

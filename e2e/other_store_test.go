@@ -12,6 +12,8 @@ import (
 
 // TestMemberWithAnotherStore restarts the leader with a mistyped scope. It has never followed the
 // member that it hands over to.
+//
+//evidence:risk9 may-skip
 func TestMemberWithAnotherStore(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -13,6 +13,9 @@ import (
 
 // TestHostCutOff drops every packet of the leader's host. A client on that host keeps writing for a
 // while. It must be stopped before the new leader accepts writes.
+//
+//evidence:partition may-skip
+//tier:core
 func TestHostCutOff(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Dynamic: shortTimeouts()})
 	old := c.awaitHealthy()
@@ -48,6 +51,10 @@ func TestHostCutOff(t *testing.T) {
 }
 
 // TestStoreAway freezes etcd for less than a session and for longer.
+//
+//evidence:c4
+//evidence:partition
+//tier:core
 func TestStoreAway(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Dynamic: shortTimeouts()})
 	leader := c.awaitHealthy()

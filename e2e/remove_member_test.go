@@ -16,6 +16,8 @@ import (
 
 // TestRemoveLostMember removes a member whose host is lost, while another is only stopped. An
 // outage of the store then costs no leader.
+//
+//evidence:wrong-setting may-skip
 func TestRemoveLostMember(t *testing.T) {
 	tier.NeedAll(t)
 	settings := reexecSettings()

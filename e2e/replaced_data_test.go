@@ -50,6 +50,8 @@ func (c *cluster) restoreInPlace(n *testcluster.Node, from string) {
 
 // TestLeaderFromASnapshot rolls the leader's disk back, and starts its agent while the leader key
 // is still there. The standby has to lead, and the former leader catches up without a new copy.
+//
+//evidence:c17 may-skip
 func TestLeaderFromASnapshot(t *testing.T) {
 	c, leader, standby := startStrictPair(t)
 	snapshot := c.snapshot(leader)
@@ -70,6 +72,8 @@ func TestLeaderFromASnapshot(t *testing.T) {
 
 // TestSnapshotStartedByHand lets a primary run on a snapshot before its agent starts. It is
 // stopped, and does not lead under the next agent either, until an operator names it.
+//
+//evidence:c17 may-skip
 func TestSnapshotStartedByHand(t *testing.T) {
 	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Nodes: 1})
@@ -98,6 +102,8 @@ func TestSnapshotStartedByHand(t *testing.T) {
 
 // TestVoterFromABackup loses both hosts, and restores the synchronous standby from a backup. It
 // waits for the leader. When that has lost its disk too, an operator can let the backup lead.
+//
+//evidence:c17 may-skip
 func TestVoterFromABackup(t *testing.T) {
 	c, leader, standby := startStrictPair(t)
 	c.checkReplication(leader, "in_the_backup")
@@ -130,6 +136,8 @@ func TestVoterFromABackup(t *testing.T) {
 
 // TestTimelineOfATestRestore leaves a foreign timeline in the archive, with the number that the
 // next promotion reserves. After a power cut the cluster comes back with its own rows.
+//
+//evidence:c17 may-skip
 func TestTimelineOfATestRestore(t *testing.T) {
 	c, leader, standby := startStrictPair(t)
 	test := c.baseBackup(leader)
@@ -156,6 +164,8 @@ func TestTimelineOfATestRestore(t *testing.T) {
 
 // TestStandbyClusterPromotedWhileDown has a source that began a timeline meanwhile. No key of the
 // standby cluster records that timeline, and it must be replayed all the same.
+//
+//evidence:c17 may-skip
 func TestStandbyClusterPromotedWhileDown(t *testing.T) {
 	tier.NeedAll(t)
 	main, c := startArchivePair(t)
@@ -176,6 +186,8 @@ func TestStandbyClusterPromotedWhileDown(t *testing.T) {
 
 // TestStandbyLeaderWithANamesake sets two sites up from one template. The second must not stream
 // under the name of the first one's synchronous standby.
+//
+//evidence:c17 may-skip
 func TestStandbyLeaderWithANamesake(t *testing.T) {
 	first, leader, standby := startStrictPair(t)
 	second := newStandbyCluster(t, 2, map[string]any{"host": leader.Host, "port": leader.PGPort}, "")

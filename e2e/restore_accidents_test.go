@@ -46,6 +46,8 @@ type interrupted struct {
 
 // TestRestoreIsInterrupted kills the command, alone or with an agent or a host, when each step of a
 // restore or of its rollback has begun.
+//
+//evidence:restore may-skip
 func TestRestoreIsInterrupted(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -68,6 +70,8 @@ func TestRestoreIsInterrupted(t *testing.T) {
 
 // TestRestoreOnFullDisk fills a member's ext4 file system when each step has begun, and frees it
 // only when the cluster accepts writes again.
+//
+//evidence:restore may-skip
 func TestRestoreOnFullDisk(t *testing.T) {
 	tier.NeedAll(t)
 	if os.Geteuid() != 0 {

@@ -14,6 +14,8 @@ import (
 
 // TestMajorUpgradeAndRestore restores the new version while the keeper still has the old one. The
 // keeper must take no part, and must stay the way back from the upgrade.
+//
+//evidence:upgrade may-skip
 func TestMajorUpgradeAndRestore(t *testing.T) {
 	t.Parallel()
 	versions, dynamic := majorUpgrades(t)[0], shortTimeouts()

@@ -26,6 +26,8 @@ func strictWithLongTTL() map[string]any {
 // TestRestoreToTime restores a strict cluster to a time before a dropped table, from a backup that
 // is older than a failover. RESTORE_MEGABYTES sets the size of its tables, of which a quarter is
 // written just before the target.
+//
+//evidence:restore may-skip
 func TestRestoreToTime(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -157,6 +159,8 @@ func (b *backedUp) checkNoFormerDataAreLeft() {
 
 // TestRestoreAndRollBack is the short form that each commit must pass. The operator first declines.
 // The archive hangs from the moment that the copies are ready, which must not delay the commits.
+//
+//evidence:restore
 func TestRestoreAndRollBack(t *testing.T) {
 	t.Parallel()
 	b := startBackedUp(t, "custom", 2, strictWithLongTTL())
@@ -203,6 +207,8 @@ func (c *cluster) checkPasswordRenewed(primary *testcluster.Node, outdated strin
 
 // TestRestoreToTheEndOfASegment stops at a segment switch, so that the new timeline has no part of
 // an old segment.
+//
+//evidence:restore may-skip
 func TestRestoreToTheEndOfASegment(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -218,6 +224,8 @@ func TestRestoreToTheEndOfASegment(t *testing.T) {
 
 // TestRestoreWithoutData restores a cluster of which only the DCS and the backup are left. The
 // backup has an older replication password.
+//
+//evidence:restore may-skip
 func TestRestoreWithoutData(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -256,6 +264,8 @@ func (b *backedUp) checkRestoreWithoutData() {
 
 // TestRollbackOfTwoRestores restores again because the first target was wrong, and then returns to
 // the original data.
+//
+//evidence:restore may-skip
 func TestRollbackOfTwoRestores(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -282,6 +292,8 @@ func TestRollbackOfTwoRestores(t *testing.T) {
 
 // TestRollbackToALaggingStandby loses the former leader's data directory after a restore. The
 // former data of the standby lack a commit, which the operator must accept by name.
+//
+//evidence:restore may-skip
 func TestRollbackToALaggingStandby(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

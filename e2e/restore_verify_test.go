@@ -16,6 +16,9 @@ import (
 
 // TestVerifyRestore tests a backup with each tool: as it is, with a missing segment, and with a
 // damaged file. The cluster's server must keep running through all of it.
+//
+//evidence:restore custom
+//evidence:restore may-skip
 func TestVerifyRestore(t *testing.T) {
 	t.Parallel()
 	for tool := range backupTools {
@@ -166,6 +169,8 @@ func TestRestoreWithoutHistoryFile(t *testing.T) {
 }
 
 // TestVerifyRestoreRefusals has the cases in which a restore would harm the member or mislead.
+//
+//evidence:restore may-skip
 func TestVerifyRestoreRefusals(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -14,6 +14,8 @@ import (
 
 // TestResumeOfAWipedStandbyCluster: the store loses the configuration and all that names the last
 // leader. One resume waits for the first, and does without the second.
+//
+//evidence:c18 may-skip
 func TestResumeOfAWipedStandbyCluster(t *testing.T) {
 	tier.NeedAll(t)
 	main := startCluster(t, testcluster.Options{Nodes: 1})

@@ -125,6 +125,8 @@ func patientDrain() map[string]any {
 }
 
 // TestRouteSwitchover switches over while clients write through PgBouncer and pgx.
+//
+//tier:core
 func TestRouteSwitchover(t *testing.T) {
 	t.Parallel()
 	c := startRoutedCluster(t, patientDrain())

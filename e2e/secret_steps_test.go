@@ -23,6 +23,8 @@ import (
 // certificate through docs/security.md: it gets a secret, rotates it, and changes all its
 // passwords, each of them in a file. Meanwhile a client with verify-full writes through HAProxy, in
 // strict synchronous mode.
+//
+//evidence:wrong-setting may-skip
 func TestOwnCertificateThroughAllSteps(t *testing.T) {
 	tier.NeedAll(t)
 	c := startWithOwnCertificate(t)
@@ -165,6 +167,8 @@ func (c *cluster) checkPsql(conninfo string) {
 
 // TestStepsThatAreRefused makes mistakes in a cluster with the certificates from its secret. Its
 // agents may not enter their HOME, where libpq looks for a client certificate.
+//
+//evidence:wrong-setting may-skip
 func TestStepsThatAreRefused(t *testing.T) {
 	tier.NeedAll(t)
 	home := filepath.Join(t.TempDir(), "home")

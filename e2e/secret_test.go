@@ -23,6 +23,8 @@ const (
 
 // TestCloseAndRotate follows docs/security.md under a client that writes in synchronous mode: an
 // open cluster gets a secret, and then another.
+//
+//evidence:wrong-setting may-skip
 func TestCloseAndRotate(t *testing.T) {
 	tier.NeedAll(t)
 	settings := reexecSettings()
@@ -135,6 +137,8 @@ func (c *cluster) checkClosed(leader *testcluster.Node) {
 
 // TestReadmeClusterIsClosed runs the README's commands on three hosts. The fourth has no file, and
 // then one with another secret.
+//
+//evidence:wrong-setting may-skip
 func TestReadmeClusterIsClosed(t *testing.T) {
 	p := newMembersPage(t, testcluster.EmbedEtcdStore, 4)
 	text, err := os.ReadFile("../README.md")

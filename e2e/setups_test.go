@@ -105,6 +105,8 @@ func (c *cluster) loseAndRejoinLeader(old *testcluster.Node, lose func()) (leade
 
 // TestSetupOfTheFirstCluster runs the guide's hand-written file, with other addresses and paths,
 // through the loss and return of its leader.
+//
+//tier:core
 func TestSetupOfTheFirstCluster(t *testing.T) {
 	t.Parallel()
 	guide, err := os.ReadFile("../docs/reference/members.md")

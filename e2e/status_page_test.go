@@ -19,6 +19,8 @@ import (
 const markupName = `<img>&amp;"<marquee>`
 
 // TestStatusPage keeps one page open, below a path prefix, while the cluster changes.
+//
+//evidence:wrong-setting may-skip
 func TestStatusPage(t *testing.T) {
 	browser.Require(t)
 	dynamic := shortTimeouts()

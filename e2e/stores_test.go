@@ -27,6 +27,23 @@ type storeTest struct {
 // TestStores runs the same phases on each kind of store. A fault of the store must never cause a
 // second primary or lose an acknowledged row. It may demote the primary only if the store has lost
 // its majority.
+//
+//evidence:session-end etcd/session_ended_by_hand
+//evidence:session-end embedetcd/session_ended_by_hand
+//evidence:session-end consul/session_ended_by_hand
+//evidence:session-end zookeeper/session_ended_by_hand
+//evidence:partition etcd/store_majority_lost
+//evidence:partition embedetcd/store_majority_lost
+//evidence:partition consul/store_majority_lost
+//evidence:partition zookeeper/store_majority_lost
+//evidence:dcs-leader etcd/store_leader_killed
+//evidence:dcs-leader embedetcd/store_leader_killed
+//evidence:dcs-leader consul/store_leader_killed
+//evidence:dcs-leader zookeeper/store_leader_killed
+//evidence:dcs-replaced etcd/store_wiped
+//evidence:dcs-replaced embedetcd/store_wiped
+//evidence:dcs-replaced consul/store_wiped
+//evidence:dcs-replaced zookeeper/store_wiped
 func TestStores(t *testing.T) {
 	for _, kind := range testcluster.Kinds {
 		t.Run(string(kind), func(t *testing.T) {

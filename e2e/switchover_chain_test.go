@@ -13,6 +13,8 @@ import (
 
 // Each switchover is requested as soon as the one before it has been answered. So its candidate is
 // still stopped, or on the former timeline, and the keys are from before that change.
+//
+//evidence:c7 may-skip
 func TestSwitchoversWithoutPause(t *testing.T) {
 	tier.NeedAll(t)
 	for _, mode := range []string{"off", "on", "quorum"} {

@@ -17,6 +17,9 @@ import (
 
 // TestSynchronous takes hosts away from a cluster that asks for synchronous replication, while a
 // client writes: no acknowledged row is missing afterwards.
+//
+//evidence:c17
+//tier:core
 func TestSynchronous(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

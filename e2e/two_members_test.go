@@ -64,6 +64,8 @@ func (g growing) checkSurvives(primary, standby *testcluster.Node) {
 }
 
 // No file is edited in the whole life of this cluster.
+//
+//evidence:partition
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

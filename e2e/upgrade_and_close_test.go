@@ -16,6 +16,8 @@ import (
 // TestUpgradeCloseAndChangeMembers takes a cluster that release 0.3.0 has generated through the
 // manual, under a client that writes: it is upgraded and closed, its secret is rotated, a member is
 // added, and one of the first three is removed.
+//
+//evidence:wrong-setting may-skip
 func TestUpgradeCloseAndChangeMembers(t *testing.T) {
 	dir := releaseDir(t, "858ce62f")
 	p := newMembersPage(t, testcluster.EmbedEtcdStore, 4)

@@ -14,6 +14,8 @@ import (
 
 // Release 0.4.0 has no sites. Its leader ignores remote_only, and that is reported. Its standby is
 // not taken for one in another site.
+//
+//evidence:c19 may-skip
 func TestUpgradeToSites(t *testing.T) {
 	tier.NeedAll(t)
 	release, err := builtPrograms(t).Replace(releaseDir(t, "a7129f04"))

@@ -76,6 +76,8 @@ func (d *fakeWatchdog) awaitWrites(c *cluster, what string, from int, pattern st
 
 // TestWatchdog runs agents whose watchdog is required and is a named pipe. They write to it
 // everything that they would send to a real device.
+//
+//evidence:c3
 func TestWatchdog(t *testing.T) {
 	devices := map[*testcluster.Node]*fakeWatchdog{}
 	c := newCluster(t, testcluster.Options{Nodes: 2,

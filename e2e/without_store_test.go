@@ -11,6 +11,8 @@ import (
 )
 
 // TestToolsWithoutMajority loses two of three hosts of a generated cluster, and asks the survivor.
+//
+//evidence:wrong-setting may-skip
 func TestToolsWithoutMajority(t *testing.T) {
 	p := newMembersPage(t, testcluster.EmbedEtcdStore, 3)
 	survivor := p.createCluster()

@@ -17,6 +17,8 @@ import (
 
 // TestWitness: two PostgreSQL machines and a witness survive the loss of either machine; the
 // witness can be lost, too, also with its disk.
+//
+//evidence:partition
 func TestWitness(t *testing.T) {
 	t.Parallel()
 	dynamic := shortTimeouts()

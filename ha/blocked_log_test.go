@@ -19,6 +19,8 @@ func (w blockedWriter) Write(p []byte) (int, error) {
 }
 
 // An embedder's handler that blocks keeps the node neither from leading nor from ending.
+//
+//evidence:c3
 func TestNodeWithABlockedLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := make(blockedWriter)

@@ -100,6 +100,9 @@ failover leader b`
 
 // A standby on another timeline may have more WAL, but never gets ours, so the hand-over does not
 // go to it.
+//
+//evidence:c6
+//evidence:risk10
 func TestHandOverToAnotherBranch(t *testing.T) {
 	const text = `
 me a
@@ -165,6 +168,9 @@ func TestWritesThatAreRefused(t *testing.T) {
 // meanwhile, another member may already lead, so the stop is cancelled and the server ended in
 // time. A stop that has signalled the server cannot be cancelled. Then the server is killed in
 // time.
+//
+//evidence:c7
+//evidence:risk8
 func TestKeyLostDuringAPlannedStop(t *testing.T) {
 	for _, why := range []string{"switchover", "shutdown"} {
 		for _, lease := range []string{"lost cause gone", "none", "held sent -26s"} {
@@ -221,6 +227,8 @@ func TestMovedKeyIsNoLoss(t *testing.T) {
 
 // A release with unknown outcome may still happen, so a read that shows the key does not restore
 // it.
+//
+//evidence:c4
 func TestReleaseWithUnknownOutcome(t *testing.T) {
 	s := situation(t, "me a\nlocal standby\nlease held\nmember a replica running session s1", nil)
 	release := ha.ReleaseKey{Request: dcs.Release{Member: s.View.Store.Member}}
@@ -233,6 +241,8 @@ func TestReleaseWithUnknownOutcome(t *testing.T) {
 
 // A primary that was acquired late and promoted is the primary of its lease: after a crash it
 // starts in place.
+//
+//evidence:c6
 func TestRestartInPlaceAfterALateAcquire(t *testing.T) {
 	s := situation(t, "me a\nlocal standby\nlease held late -20s timeline 2\ntask promote since -1s", nil)
 	s.View = ha.Fold(s.Now, s.View, ha.TaskDone{ID: 7})

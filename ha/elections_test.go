@@ -111,6 +111,8 @@ func TestDemotedLeaderKeepsItsKey(t *testing.T) {
 }
 
 // The last leader answers with more WAL, and cannot reach the store.
+//
+//evidence:c6
 func TestCutOffLeaderBlocksNoElection(t *testing.T) {
 	for settings, wait := range map[string]string{"": "35s", `"synchronous_mode":"on"`: "10s"} {
 		s := newStory(t, settings, "b")
@@ -130,6 +132,7 @@ func TestShutdownFindsNewStandby(t *testing.T) {
 	s.requireStatus("leader key: c")
 }
 
+//evidence:c17
 func TestSynchronousStandbyIsPreferredSuccessor(t *testing.T) {
 	for name, tt := range map[string]struct {
 		commands []string

@@ -18,6 +18,7 @@ type priorityFence struct {
 
 func (f priorityFence) PriorityError() error { return f.problem }
 
+//evidence:c3
 func TestGuardWithoutPriorityIsReported(t *testing.T) {
 	refused := errors.New("operation not permitted")
 	for _, c := range []struct {

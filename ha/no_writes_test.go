@@ -14,6 +14,8 @@ import (
 )
 
 // Each situation has lasted for a ttl.
+//
+//evidence:c12
 func TestWhoReportsNoWrites(t *testing.T) {
 	const (
 		leader   = "me a\nlease held\n"
@@ -91,6 +93,8 @@ func TestNoWritesNamesTheLastFailure(t *testing.T) {
 }
 
 // The finding reaches the key and the log once, and ends with its cause.
+//
+//evidence:c12
 func TestNoWritesFromBeginToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &fakeServer{}

@@ -253,6 +253,8 @@ func TestWait(t *testing.T) {
 }
 
 // A disturbance between two observations is noticed at once, and so is its end.
+//
+//evidence:c11
 func TestDisturbance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &fakeServer{disturbed: make(chan postgres.Postmaster)}

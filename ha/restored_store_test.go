@@ -18,6 +18,8 @@ type configRead struct {
 }
 
 // A restored store undoes neither a promotion nor a demotion (safety 2.9).
+//
+//evidence:dcs-replaced
 func TestRestoredConfigKeepsTheRole(t *testing.T) {
 	const (
 		leader  = "me a\nlocal primary tl 25\nlease held\nreserved 25\nhistory 1@0/50"

@@ -25,6 +25,9 @@ import (
 //	  next +1.51s
 //
 // With -rewrite the answers are written anew; the difference is for review.
+//
+//evidence:c6
+//evidence:dcs-replaced
 func TestRules(t *testing.T) {
 	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
 		return hatest.FormatDecision(s.Now, ha.Decide(s.Now, &s.View))

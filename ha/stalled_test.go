@@ -10,6 +10,8 @@ import (
 )
 
 // TestProgressDisprovesAStall shows a standby that seemed stuck one more observation.
+//
+//evidence:c14
 func TestProgressDisprovesAStall(t *testing.T) {
 	const stuck = "me a\nsettings wipe\nlocal standby lsn 0/80 stalled -1h\nupstream b\nleader b\n" +
 		"member b primary running\nrejoin lineage tl 1 lsn 0/200 asked -2s"
@@ -43,6 +45,8 @@ func TestProgressDisprovesAStall(t *testing.T) {
 
 // TestDelayedUpstreamProvesNoDivergence has a member of a standby cluster that has followed the
 // archive to timeline 2, while its standby leader is still on timeline 1.
+//
+//evidence:c14
 func TestDelayedUpstreamProvesNoDivergence(t *testing.T) {
 	for leader, diverged := range map[postgres.LSN]bool{0x80: false, 0x98: true} {
 		s := situation(t, "me a\nsettings standby-cluster\nlocal standby tl 2 lsn 0/100 stalled -1m history 1@0/90\n"+

@@ -10,6 +10,8 @@ import (
 )
 
 // TestOutdated checks which running standbys count as outdated for readers.
+//
+//evidence:c11
 func TestOutdated(t *testing.T) {
 	const follows = "me a\nupstream b\nleader b\nmember b primary running\n"
 	const diverged = "rejoin lineage tl 2 lsn 0/200 switches 1@0/90\ntask lineage\n"

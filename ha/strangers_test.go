@@ -19,6 +19,8 @@ func parseSituation(t *testing.T, text string) *hatest.Situation {
 }
 
 // Whoever else answers at a member's address neither blocks an election nor votes (safety 11.4).
+//
+//evidence:c5
 func TestStrangerCountsAsSilence(t *testing.T) {
 	const (
 		lostLeader = "me b\nlocal standby lsn 0/90\nvacant since -1m\nmember a replica running\npeer a primary"
@@ -57,6 +59,8 @@ func TestStrangerCountsAsSilence(t *testing.T) {
 }
 
 // A promoted copy of the cluster that has got the leader's address must not cost a standby its WAL.
+//
+//evidence:c5
 func TestNoRewindFromStranger(t *testing.T) {
 	const situation = "me b\nlocal standby tl 1 lsn 0/90\nupstream none\nleader a\n" +
 		"member a primary running tl 2\nreserved 3"
@@ -78,6 +82,8 @@ func TestNoRewindFromStranger(t *testing.T) {
 
 // A copy of the leader's machine has its name, addresses and data, and may reach only itself at
 // those addresses (safety 1.6).
+//
+//evidence:c5
 func TestCopyOfLeaderTakesNoKey(t *testing.T) {
 	const situation = "me a started -1s\nlocal standby lsn 0/100\nupstream none\nleader a session old\n" +
 		"member a primary running session old\npeer a standby"

@@ -38,6 +38,7 @@ func (c *smallCandidate) Warm(_ context.Context, _ dcs.Member, p postgres.Cached
 	}
 }
 
+//evidence:c15
 func TestWarmingEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		list  listedPages

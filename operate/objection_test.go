@@ -179,6 +179,8 @@ func (p *pair) byDoctor() (refusal string) {
 }
 
 // One table of candidates gets the same answer from the leader, REST, a dry run and doctor.
+//
+//evidence:c7 may-skip
 func TestAllAgreeOnCandidates(t *testing.T) {
 	tier.NeedAll(t)
 	p := startPair(t)

@@ -24,6 +24,8 @@ func (s observedStore) Read(ctx context.Context, prefix string) (dcs.Snapshot, e
 }
 
 // A member key that is older than the last change must neither refuse the next one nor confirm it.
+//
+//evidence:c18
 func TestChangeWaitsForTheOneBefore(t *testing.T) {
 	const paused, pausedAlone = `,"pause":true`, `,"tags":{"tanist_maintenance":true}`
 	for _, tc := range []struct {

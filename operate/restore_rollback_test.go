@@ -50,6 +50,7 @@ func TestRollbackChoosesTheFormerData(t *testing.T) {
 	}
 }
 
+//evidence:restore
 func TestRollbackLosesCommitsOnlyWithConsent(t *testing.T) {
 	for _, c := range []struct {
 		reached                  uint64

@@ -16,6 +16,8 @@ const (
 
 // TestClosed follows the README on three machines. A fourth has the package, but not the file. The
 // control generates its files with --no-tls, and shows that the attempts and the capture work.
+//
+//evidence:wrong-setting may-skip
 func TestClosed(t *testing.T) {
 	distDir(t)
 	for name, flag := range map[string]string{"README": "", "control": " --no-tls"} {

@@ -24,6 +24,8 @@ const manifestsNamespace = "databases"
 
 // TestManifests applies contrib/kubernetes to a real API server, in a namespace that enforces the
 // restricted pod security standard.
+//
+//evidence:kubernetes
 func TestManifests(t *testing.T) {
 	d := deploy(t, kubetest.Start(t))
 	pod := d.createPod("postgres-0", "192.0.2.1")

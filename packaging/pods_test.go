@@ -16,6 +16,8 @@ import (
 
 // TestPods runs the pods of contrib/kubernetes under runc, on the image of TestContainer. Each has
 // the environment, the mounts and the service account that a kubelet would give it.
+//
+//evidence:kubernetes may-skip
 func TestPods(t *testing.T) {
 	dir := distDir(t)
 	kubetest.Require(t)

@@ -6,6 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
+//evidence:c16
 func TestLineageHolds(t *testing.T) {
 	const segment = 16 << 20
 	l := postgres.Lineage{

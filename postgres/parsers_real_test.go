@@ -150,6 +150,8 @@ func testVersions(t *testing.T, c *pgtest.Cluster, conn postgres.Conn) {
 }
 
 // TestDivergedReal checks Diverged on real servers, before and after pg_rewind.
+//
+//evidence:risk10
 func TestDivergedReal(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")

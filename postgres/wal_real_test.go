@@ -46,6 +46,8 @@ func readControl(t *testing.T, c *pgtest.Cluster) postgres.Control {
 
 // TestCheckpointEnd stops primaries with the shutdown checkpoint at chosen offsets in a page. It
 // compares the computed end with what a streaming standby received and with pg_waldump's output.
+//
+//evidence:c7
 func TestCheckpointEnd(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")

@@ -59,6 +59,8 @@ func TestConfigIsShownInEffect(t *testing.T) {
 }
 
 // An agent that has ended in maintenance mode guards nothing when that mode ends.
+//
+//evidence:c18
 func TestStoppedNodeConfirmsNoResume(t *testing.T) {
 	for paused, code := range map[bool]int{false: http.StatusOK, true: http.StatusServiceUnavailable} {
 		st := primary()

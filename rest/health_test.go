@@ -200,6 +200,8 @@ func TestLiveness(t *testing.T) {
 }
 
 // The body of a health check is made once for a status, and again for the next one.
+//
+//evidence:c11
 func TestHealthFollowsTheStatus(t *testing.T) {
 	st := primary()
 	h := handlerFor(t, st)

@@ -77,6 +77,8 @@ func TestEntry(t *testing.T) {
 
 // The entry is updated after each change of the section consul. That includes the token, which
 // Consul stores with the entry.
+//
+//evidence:catalog
 func TestEntryIsUpdatedAfterReload(t *testing.T) {
 	on := config.Consul{RegisterService: true, Token: "t"}
 	c := &catalog{agent: &Agent{cfg: &config.Config{Scope: "main", Name: "a"}}}

@@ -99,6 +99,8 @@ func TestReloadKeepsAConcurrentChange(t *testing.T) {
 }
 
 // A reload reads the file of a password again, and keeps the last password while the file is empty.
+//
+//evidence:wrong-setting
 func TestReloadReadsPasswordFiles(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "password")
 	from := config.Options{Environ: []string{"PATRONI_CONFIGURATION=scope: s\nname: n\netcd3: {host: 10.0.0.9}\n" +

@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
+//evidence:wrong-setting
 func TestCheckStartReadsFilesAndKeysAgain(t *testing.T) {
 	dir := t.TempDir()
 	must := func(err error) {

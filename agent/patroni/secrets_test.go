@@ -35,6 +35,7 @@ func withTLS(t *testing.T, dataDir, keys string) *config.Config {
 	return cfg
 }
 
+//evidence:wrong-setting
 func TestWeakSecretIsRefusedOnlyIfItIsNew(t *testing.T) {
 	const noData = "-"
 	for _, c := range []struct {
@@ -123,6 +124,7 @@ func TestSlipInASecretRefusesOnlyANewCluster(t *testing.T) {
 	}
 }
 
+//evidence:wrong-setting
 func TestDoctorNamesWhatIsLeft(t *testing.T) {
 	a := newAgent(t, t.TempDir()+"/data", "tls: {"+randomSecret+", previous_"+weakSecret+", allow_plain: true}")
 	check := func(want ...finding.Kind) {

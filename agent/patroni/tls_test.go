@@ -47,6 +47,8 @@ postgresql:
 }
 
 // Only a file with a secret keeps the store's keys from readers, and not while it is converted.
+//
+//evidence:wrong-setting
 func TestKeysNeedTheLoginInAClosedCluster(t *testing.T) {
 	for section, isClosed := range map[string]bool{
 		"":            false,

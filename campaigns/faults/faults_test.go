@@ -32,6 +32,8 @@ func TestShortRunKeepsGuarantees(t *testing.T) {
 
 // This test runs a part of `make faults-synchronous`. The independent checker must accept the
 // acknowledgement log, and reject it after a row that never existed is added.
+//
+//evidence:c17
 func TestShortSynchronousRunLosesNoRows(t *testing.T) {
 	t.Parallel()
 	acks := t.TempDir()

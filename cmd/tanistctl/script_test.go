@@ -41,6 +41,9 @@ var rewrite = flag.Bool("rewrite", false, "update the expected output in the scr
 //	reply LINE...                         what is typed at the prompts of the next run
 //	tanistctl ARGS...                     run the tool, whatever its exit code
 //	code N                                the exit code of the last run
+//
+//evidence:partition etcd_recover
+//evidence:wrong-setting removemember
 func TestScripts(t *testing.T) {
 	type command func(w *scriptEnv, ts *testscript.TestScript, args []string)
 	in := func(f command) func(*testscript.TestScript, bool, []string) {

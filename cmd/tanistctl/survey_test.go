@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
+//evidence:wrong-setting
 func TestNoRecoveryIsAdvisedWhileAnAgentHasTheStore(t *testing.T) {
 	cutOff := agentReport{
 		name:        "a",

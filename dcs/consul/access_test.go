@@ -24,6 +24,8 @@ import (
 
 // TestTLS: both sides present certificates. A mismatch gives an error with a hint, and renewed
 // files are picked up.
+//
+//evidence:wrong-setting
 func TestTLS(t *testing.T) {
 	ca, stranger := authority(t, "ca"), authority(t, "stranger")
 	client := issue(t, ca, "client")
@@ -110,6 +112,8 @@ func TestUnreachable(t *testing.T) {
 }
 
 // TestExpiredCertificate: an expired server certificate gives an error with a hint.
+//
+//evidence:wrong-setting
 func TestExpiredCertificate(t *testing.T) {
 	ca := authority(t, "ca")
 	expired, err := ca.Expired("server", "127.0.0.1")
@@ -131,6 +135,8 @@ func TestExpiredCertificate(t *testing.T) {
 
 // TestAccessControl: a token that may do what it must works; one that may not read does not make
 // the store look empty.
+//
+//evidence:wrong-setting
 func TestAccessControl(t *testing.T) {
 	srv := servertest.StartConsul(t, servertest.ConsulOptions{Token: "6b1b1f0e-9d3c-4c5b-8f5e-0c2f3a4b5c6d"})[0]
 	token := func(name, rules string) string {
@@ -198,6 +204,8 @@ func TestAccessControl(t *testing.T) {
 
 // TestSomethingElseListens: no response from another kind of server is taken for an empty store, a
 // lost session or a successful write.
+//
+//evidence:wrong-setting
 func TestSomethingElseListens(t *testing.T) {
 	servertest.SkipIfShort(t)
 	web := httptest.NewServer(http.NotFoundHandler())

@@ -13,6 +13,14 @@ import (
 // TestConformance runs the contract suite through proxies against one and three real servers. To
 // save time they allow shorter sessions than Consul's default. That changes neither how a ttl is
 // halved nor how late a session ends.
+//
+//evidence:contract one
+//evidence:contract three
+//evidence:renewal three
+//evidence:session-end three/waiting/race/linearizable-with-leases
+//evidence:partition three/waiting/fault/silent
+//evidence:dcs-slow three/waiting/fault/slow
+//evidence:dcs-slow three/waiting/fault/repeated-is-no-conflict
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")

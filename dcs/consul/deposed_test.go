@@ -16,6 +16,8 @@ import (
 // replaced still accepts renewals when it resumes, even for sessions that the new leader has ended.
 // Confirm keeps its promise anyway. A missing key is a conflict, and a session that was about to
 // expire at the new leader lives for its TTL.
+//
+//evidence:renewal
 func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three servers, elections, sessions that end")

@@ -53,6 +53,8 @@ func (m member) acquire() dcs.Held {
 
 // TestRenewalOutlivesItsNode (safety 3.9): the removal of a node, as by autopilot, ends its
 // sessions. The record of the last renewal stays.
+//
+//evidence:session-end
 func TestRenewalOutlivesItsNode(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts an agent beside the server")

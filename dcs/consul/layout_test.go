@@ -11,6 +11,8 @@ import (
 
 // TestLayout checks that the names (without the leading slash), values and sessions of a cluster's
 // keys match Patroni's, as Consul's own API shows them.
+//
+//evidence:keys
 func TestLayout(t *testing.T) {
 	s := sharedConsul(t)
 	name := func(key string) string { return key[1:] }

@@ -26,6 +26,8 @@ func (stubSession) Close(context.Context) error                           { retu
 
 // TestCompile shows transactions as Consul's operations, given some cached keys. A question mark is
 // an assumption.
+//
+//evidence:renewal
 func TestCompile(t *testing.T) {
 	known := map[string]*dcs.Entry{
 		"/mine":   {Key: "/mine", Value: []byte("v"), Version: 9, Created: 5, Session: "me"},

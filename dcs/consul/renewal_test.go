@@ -17,6 +17,8 @@ import (
 // TestRenewalAfterAGap (safety 2.1, 2.3): a renewal more than a TTL after the last trusted one may
 // have been accepted by a deposed leader, and so may the next. Each confirmation renews twice until
 // a transaction has succeeded between two renewals.
+//
+//evidence:renewal
 func TestRenewalAfterAGap(t *testing.T) {
 	var mu sync.Mutex
 	var asked []string

@@ -10,6 +10,8 @@ import (
 // TestRestoreIsNoticedAfterOtherWrites (safety 2.7): Consul's index continues after a restore, so
 // the next write hides it. The keys that went back show it. The snapshot has the leader key of a,
 // under a session that a still has: a replaces that session, which announces it and frees the key.
+//
+//evidence:dcs-replaced
 func TestRestoreIsNoticedAfterOtherWrites(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server")

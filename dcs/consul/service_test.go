@@ -30,6 +30,8 @@ func TestServiceName(t *testing.T) {
 
 // TestServiceInTheCatalog: the member is found by its role, checked by its health endpoint, follows
 // its role, and is gone when it is taken away.
+//
+//evidence:catalog
 func TestServiceInTheCatalog(t *testing.T) {
 	asked := make(chan string, 100)
 	api := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

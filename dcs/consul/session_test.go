@@ -19,6 +19,8 @@ import (
 // TestSessionAsConsulShowsIt (safety 2.3): the TTL is half of the ttl, or else the servers'
 // minimum, which is logged. Keys are deleted with the session, the lock delay is a millisecond, and
 // no check ends it.
+//
+//evidence:session-end
 func TestSessionAsConsulShowsIt(t *testing.T) {
 	srv := servertest.StartConsul(t, servertest.ConsulOptions{})[0]
 	var log servertest.Log
@@ -54,6 +56,8 @@ func TestSessionAsConsulShowsIt(t *testing.T) {
 
 // TestNodeCheckEndsNoSession (safety 2.3): when the agent's node fails, a session lives on, unless
 // checks were asked for.
+//
+//evidence:session-end
 func TestNodeCheckEndsNoSession(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a node to be noticed as failed")
@@ -74,6 +78,9 @@ func TestNodeCheckEndsNoSession(t *testing.T) {
 
 // TestChecks: a session ends as soon as a configured check fails. While that check is missing or
 // critical, no session opens, and the error says why.
+//
+//evidence:session-end
+//evidence:wrong-setting
 func TestChecks(t *testing.T) {
 	servertest.SkipIfShort(t)
 	srv := sharedConsul(t)
@@ -118,6 +125,8 @@ func TestChecks(t *testing.T) {
 
 // TestSessionEndsWithItsAgent (safety 1.7, 2.3): an agent that leaves gracefully removes its node,
 // and so its sessions. The watch reports it.
+//
+//evidence:session-end
 func TestSessionEndsWithItsAgent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts an agent beside the server")
@@ -135,6 +144,9 @@ func TestSessionEndsWithItsAgent(t *testing.T) {
 
 // TestSessionEndsAfterItsTTL (safety 2.3): never before one TTL after the last renewal was sent;
 // Consul takes up to two.
+//
+//evidence:risk9
+//evidence:session-end
 func TestSessionEndsAfterItsTTL(t *testing.T) {
 	srv := sharedConsul(t)
 	b := open(t, consul.Config{URL: srv.URL})
@@ -186,6 +198,8 @@ func TestNoLockDelay(t *testing.T) {
 
 // TestWipedUnderTheLeader (safety 2.7): a key that is missing in a different store is not a
 // conflict.
+//
+//evidence:dcs-replaced
 func TestWipedUnderTheLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server twice")
@@ -219,6 +233,8 @@ func TestWipedUnderTheLeader(t *testing.T) {
 
 // TestRestoredUnderTheLeader (safety 2.7): a store that was restored from a snapshot goes back, and
 // gets a new store id.
+//
+//evidence:dcs-replaced
 func TestRestoredUnderTheLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server")
@@ -244,6 +260,8 @@ func TestRestoredUnderTheLeader(t *testing.T) {
 
 // TestLeaderOfConsulKilled: renewals continue through an election, and the session and its key
 // survive it.
+//
+//evidence:dcs-leader
 func TestLeaderOfConsulKilled(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three servers")

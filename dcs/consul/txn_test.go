@@ -54,6 +54,8 @@ func TestSameValueIsAWrite(t *testing.T) {
 
 // TestTxnWithStaleCache: a transaction obeys its conditions even if another client has changed the
 // key and the cache is stale.
+//
+//evidence:renewal
 func TestTxnWithStaleCache(t *testing.T) {
 	srv := sharedConsul(t)
 	b, other := open(t, consul.Config{URL: srv.URL}), open(t, consul.Config{URL: srv.URL})
@@ -131,6 +133,8 @@ func TestLargeValues(t *testing.T) {
 
 // TestLostResponseIsUnknown: a write whose response is lost may have happened. A renewal without a
 // response does not lose the session. A write that was never sent certainly did not happen.
+//
+//evidence:partition
 func TestLostResponseIsUnknown(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for deadlines")
@@ -168,6 +172,9 @@ func TestLostResponseIsUnknown(t *testing.T) {
 
 // TestRequestWaitsForTheAgent: an agent that refuses connections for a while delays a request, but
 // does not fail it.
+//
+//evidence:partition
+//evidence:dcs-restart
 func TestRequestWaitsForTheAgent(t *testing.T) {
 	p := proxy(t, sharedConsul(t))
 	b := open(t, consul.Config{URL: "http://" + p.Addr()})

@@ -393,9 +393,14 @@ func relay(send func(chan dcs.Hint, dcs.Hint)) func(context.Context, <-chan dcs.
 }
 
 // TestTwins shows that each of worstMutants fails the tests that are meant to detect it.
+//
+//evidence:risk9
+//evidence:contract
 func TestTwins(t *testing.T) { runMutants(t, worstMutants) }
 
 // TestMutants shows the same for the other defects.
+//
+//evidence:contract
 func TestMutants(t *testing.T) { runMutants(t, mutants) }
 
 // runMutants runs each test that must detect a defect on a store that has it. The expected failure
@@ -436,6 +441,8 @@ func mustFail(t *testing.T, name, by string) {
 
 // TestNoMutant runs the whole suite on the same wrapper without a defect, to show that the wrapper
 // itself causes no failure.
+//
+//evidence:contract
 func TestNoMutant(t *testing.T) { runOn(t, time.Minute, func(*brokenBackend, *memory.Store) {}) }
 
 func runOn(t *testing.T, timeout time.Duration, mutate func(*brokenBackend, *memory.Store)) {

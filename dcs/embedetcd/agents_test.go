@@ -19,6 +19,7 @@ func recordAgent(t *testing.T, s *embedetcd.Server, name string) members.Agent {
 	return agent
 }
 
+//evidence:wrong-setting
 func TestAgentsAreKnownWithoutMajority(t *testing.T) {
 	t.Parallel()
 	configs, servers := bootstrapCluster(t, 2)
@@ -40,6 +41,8 @@ func TestAgentsAreKnownWithoutMajority(t *testing.T) {
 }
 
 // The member m3 has the agent d, and m4 an agent that records nothing.
+//
+//evidence:wrong-setting may-skip
 func TestRemoveMemberOfAgent(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -92,6 +92,8 @@ func (e *logEvent) wait(t *testing.T) {
 
 // A host with more connections than its share loses its oldest. An older one of another host stays,
 // and new ones are served.
+//
+//evidence:wrong-setting
 func TestConnectionsAreBounded(t *testing.T) {
 	servertest.SkipIfShort(t)
 	const files = 512
@@ -124,6 +126,8 @@ func TestConnectionsAreBounded(t *testing.T) {
 }
 
 // etcd's own TLS listener for members never accepts again after one failure.
+//
+//evidence:wrong-setting
 func TestPeerPortSurvivesLackOfDescriptors(t *testing.T) {
 	servertest.SkipIfShort(t)
 	configs, ca, files := tlsConfigs(t, 1)

@@ -29,6 +29,8 @@ func withoutTLS(secure []embedetcd.Config) (plain []embedetcd.Config) {
 
 // A running cluster gets TLS member by member. It takes writes after each step, waits for a member
 // whose certificate etcd would refuse, and in the end refuses plain text on every port.
+//
+//evidence:wrong-setting
 func TestConversionToTLS(t *testing.T) {
 	servertest.SkipIfShort(t)
 	secure, ca, files := tlsConfigs(t, 3)

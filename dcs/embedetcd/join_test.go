@@ -95,6 +95,8 @@ func get(t testing.TB, b dcs.Backend, key string) string {
 }
 
 // Two of three empty members do not bootstrap a cluster. All three do.
+//
+//evidence:dcs-replaced
 func TestBootstrapWaitsForAllMembers(t *testing.T) {
 	servertest.SkipIfShort(t)
 	configs, err := embedetcd.Local(3, t.TempDir(), nil)
@@ -131,6 +133,8 @@ func TestBootstrapWaitsForAllMembers(t *testing.T) {
 }
 
 // Members with different settings do not bootstrap a cluster, and log the difference.
+//
+//evidence:dcs-replaced
 func TestMismatchedSettingsPreventBootstrap(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change  func(*embedetcd.Config)
@@ -170,6 +174,9 @@ func TestMismatchedSettingsPreventBootstrap(t *testing.T) {
 
 // A member that lost its data directory rejoins under a new identity when it is started, gets the
 // data, and then a vote. Without a majority it waits instead of voting without its data.
+//
+//evidence:dcs-member
+//evidence:dcs-replaced
 func TestLostDisk(t *testing.T) {
 	servertest.SkipIfShort(t)
 	configs, servers := bootstrapCluster(t, 3)

@@ -24,6 +24,8 @@ import (
 
 // A database that has reached its quota accepts writes again after maintenance, which members do
 // one at a time and never as leader. Live data that does not fit is reported and kept.
+//
+//evidence:dcs-full
 func TestFullDatabase(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 16 MiB to three members")
@@ -283,6 +285,8 @@ func TestAlarmOfAMemberThatIsGone(t *testing.T) {
 
 // TestDistantMembers: with 50 ms of delay in each direction between the members and the recommended
 // settings, etcd keeps its leader, and the sessions of a ttl of 5 s live.
+//
+//evidence:dcs-leader
 func TestDistantMembers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes several elections' time")
@@ -336,6 +340,8 @@ func TestDistantMembers(t *testing.T) {
 
 // A leader transfers the leadership before it stops, so a client of another member continues at
 // once.
+//
+//evidence:dcs-leader
 func TestOrderlyStop(t *testing.T) {
 	servertest.SkipIfShort(t)
 	_, servers := bootstrapCluster(t, 3)

@@ -42,6 +42,8 @@ func decideRecovery(t *testing.T, s *embedetcd.Server) {
 }
 
 // Two of five members survive. Two of the dropped ones return together.
+//
+//evidence:partition may-skip
 func TestRecovery(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
@@ -119,6 +121,8 @@ func TestRecoveryOnTwoSurvivors(t *testing.T) {
 }
 
 // The survivor crashes after its decision, and the lost members are back before it.
+//
+//evidence:partition may-skip
 func TestInterruptedRecoveryGivesWay(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -19,6 +19,15 @@ import (
 
 // TestConformance runs the conformance suite on dcs/etcd3 against one and three embedded members,
 // each behind a proxy.
+//
+//evidence:contract one
+//evidence:contract three
+//evidence:renewal three
+//evidence:session-end one/waiting/session/lives-exactly-while-kept-alive
+//evidence:session-end three/waiting/fault/expiry-behind-a-cut
+//evidence:dcs-slow three/waiting/fault/slow
+//evidence:dcs-slow three/waiting/fault/repeated-is-no-conflict
+//evidence:keys one
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -90,6 +99,8 @@ func put(t testing.TB, b dcs.Backend, key, value string) {
 
 // TestRestart: the data is there again after a stop, and a stop does not wait for the watches of
 // clients.
+//
+//evidence:dcs-restart
 func TestRestart(t *testing.T) {
 	configs, err := embedetcd.Local(1, t.TempDir(), nil)
 	if err != nil {
@@ -126,6 +137,8 @@ func TestRestart(t *testing.T) {
 }
 
 // TestMajority: a member alone of three is started but not ready, and two of three serve.
+//
+//evidence:partition
 func TestMajority(t *testing.T) {
 	servertest.SkipIfShort(t)
 	configs, servers := bootstrapCluster(t, 3)
@@ -201,6 +214,8 @@ func TestAddressInUse(t *testing.T) {
 }
 
 // TestDamagedData: what ends a stand-alone etcd is an error here, not the end of the process.
+//
+//evidence:dcs-restart
 func TestDamagedData(t *testing.T) {
 	servertest.SkipIfShort(t)
 	for _, pattern := range []string{"member/wal/*.wal", "member/snap/db"} {

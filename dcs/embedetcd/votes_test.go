@@ -91,6 +91,7 @@ func awaitRejoining(t *testing.T, s *embedetcd.Server, cfg embedetcd.Config) *em
 	return startOne(t, cfg)
 }
 
+//evidence:partition
 func TestEitherOfTwoMembersMayBeLost(t *testing.T) {
 	configs := joinedConfigs(t, 3)
 	first := startOne(t, configs[0])
@@ -177,6 +178,7 @@ func TestVoteFollowsTheClaim(t *testing.T) {
 	}
 }
 
+//evidence:partition
 func TestConcurrentJoinsAndShrinking(t *testing.T) {
 	tier.NeedAll(t)
 	configs := joinedConfigs(t, 4)

@@ -16,6 +16,8 @@ import (
 
 // TestTLS: both sides present certificates. A mismatch gives an error with a hint, and renewed
 // files are picked up.
+//
+//evidence:wrong-setting
 func TestTLS(t *testing.T) {
 	servertest.SkipIfShort(t)
 	ca, stranger := authority(t, "ca"), authority(t, "stranger")
@@ -90,6 +92,8 @@ func replaceFile(t *testing.T, file, by string) {
 }
 
 // TestPassword: etcd's own authentication, with tokens that expire and are lost.
+//
+//evidence:wrong-setting
 func TestPassword(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--auth-token-ttl=1"}})

@@ -21,6 +21,8 @@ import (
 
 // TestWatchReportsRevocation: a session that an operator ends shows in the leader's watch at once,
 // as the deletion of the key (safety 1.7).
+//
+//evidence:session-end
 func TestWatchReportsRevocation(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -120,6 +122,8 @@ func TestCount(t *testing.T) {
 // TestLeaderKeyWithoutLease: a leader key that was put by hand, or restored without its lease,
 // never expires (safety 2.8). It is read as a key without a session. No node treats it as its own
 // or as vacant, whatever name it holds.
+//
+//evidence:sessionless-key
 func TestLeaderKeyWithoutLease(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	other := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -197,6 +201,8 @@ func TestRebind(t *testing.T) {
 // TestDeposedLeader freezes etcd's leader, which comes back as one that was deposed: a session that
 // is kept alive meanwhile is kept by the new one, and a confirmation holds in the new term (safety
 // 2.1).
+//
+//evidence:renewal
 func TestDeposedLeader(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -258,6 +264,8 @@ func TestIPv6(t *testing.T) {
 
 // TestPasswordChanges: a password that was changed in etcd is refused until it is changed here, and
 // then requests succeed again.
+//
+//evidence:wrong-setting
 func TestPasswordChanges(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
@@ -285,6 +293,8 @@ func TestPasswordChanges(t *testing.T) {
 }
 
 // TestExpiredCertificates: the client's, and the server's.
+//
+//evidence:wrong-setting
 func TestExpiredCertificates(t *testing.T) {
 	servertest.SkipIfShort(t)
 	ca := authority(t, "ca")
@@ -335,6 +345,8 @@ func TestServerWithoutTLS(t *testing.T) {
 }
 
 // TestOtherServers: the server behind the port is not etcd.
+//
+//evidence:wrong-setting
 func TestOtherServers(t *testing.T) {
 	servertest.SkipIfShort(t)
 	web := startHTTPStub(t, 200, "welcome")

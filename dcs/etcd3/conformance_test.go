@@ -13,6 +13,16 @@ import (
 // TestConformance runs the contract suite through proxies against one and three servers of the
 // distribution's etcd, and one of version 3.6. It also runs it on a supplied client with the
 // library's defaults.
+//
+//evidence:contract one
+//evidence:contract three
+//evidence:contract 3.6
+//evidence:session-end one/waiting/session/lives-exactly-while-kept-alive
+//evidence:session-end three/waiting/fault/expiry-behind-a-cut
+//evidence:session-end three/waiting/race/linearizable-with-leases
+//evidence:partition three/waiting/fault/silent
+//evidence:dcs-slow three/waiting/fault/slow
+//evidence:dcs-slow one/waiting/fault/repeated-is-no-conflict
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")

@@ -20,6 +20,8 @@ import (
 // successor has revoked (etcd before 3.4.31 and 3.5.13; later ones ask their peers first). What
 // Confirm promises holds all the same: a session that has ended is not confirmed, whatever is
 // compared, and one whose time was running out at the successor lives on for its TTL.
+//
+//evidence:renewal
 func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three members, elections, leases that end")

@@ -118,6 +118,8 @@ func (s *nameServer) answer(m *dnsmessage.Message) {
 // TestSRV finds etcd by DNS: by client records with and without a suffix, and by peer records.
 // Missing records give a clear error until they appear. The lookup is repeated when all servers
 // that DNS named are gone.
+//
+//evidence:dcs-member
 func TestSRV(t *testing.T) {
 	servertest.SkipIfShort(t)
 	dns := startNameServer(t)
@@ -159,6 +161,8 @@ func TestSRV(t *testing.T) {
 
 // TestSRVFailure: a name server that does not answer for the records of TLS is no reason to take
 // those without.
+//
+//evidence:dcs-member
 func TestSRVFailure(t *testing.T) {
 	dns := startNameServer(t)
 	dns.setFail()
@@ -172,6 +176,8 @@ func TestSRVFailure(t *testing.T) {
 
 // TestFollowMembers: an agent configured with one member of three continues when that one dies, and
 // discovers a replacement member.
+//
+//evidence:dcs-member
 func TestFollowMembers(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -204,6 +210,8 @@ func TestFollowMembers(t *testing.T) {
 
 // TestFollowIgnoresWrongAddress: a member's advertised address is not used if a different etcd
 // responds there.
+//
+//evidence:dcs-member
 func TestFollowIgnoresWrongAddress(t *testing.T) {
 	servertest.SkipIfShort(t)
 	stranger := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
@@ -223,6 +231,8 @@ func TestFollowIgnoresWrongAddress(t *testing.T) {
 
 // TestSRVOverTLS: DNS names the servers of TLS first, and where it does, those without are not
 // asked; the name in the record is the one that the certificate must bear.
+//
+//evidence:dcs-member
 func TestSRVOverTLS(t *testing.T) {
 	servertest.SkipIfShort(t)
 	dns := startNameServer(t)

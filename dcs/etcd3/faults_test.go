@@ -17,6 +17,8 @@ import (
 
 // TestLostReply: the request was applied but its response was lost. The outcome is unknown, never a
 // conflict.
+//
+//evidence:dcs-slow
 func TestLostReply(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
@@ -91,6 +93,8 @@ func TestUnreachable(t *testing.T) {
 
 // TestFailover: whatever is wrong with the endpoint in use, another one serves the request within
 // retry_timeout (safety 2.5).
+//
+//evidence:partition
 func TestFailover(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -126,6 +130,8 @@ func TestFailover(t *testing.T) {
 
 // TestWriteToSilentEndpoint: a write is not repeated elsewhere, and does not wait for all of its
 // deadline.
+//
+//evidence:dcs-slow
 func TestWriteToSilentEndpoint(t *testing.T) {
 	servertest.SkipIfShort(t)
 	b, proxies := openViaProxies(t, servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3}))
@@ -144,6 +150,8 @@ func TestWriteToSilentEndpoint(t *testing.T) {
 
 // TestFrozenMember: a stopped process keeps its connections open. Its cluster continues, and so
 // does the backend.
+//
+//evidence:partition
 func TestFrozenMember(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -246,6 +254,8 @@ func countReads(t *testing.T, servers []*servertest.Etcd) []int {
 
 // TestRequestsSurviveRestart: requests that are under way when the store comes back are served,
 // though it had been away for longer than the pauses between attempts grow.
+//
+//evidence:dcs-restart
 func TestRequestsSurviveRestart(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
@@ -274,6 +284,8 @@ func TestRequestsSurviveRestart(t *testing.T) {
 
 // TestEtcdLeaderChange: while members of etcd die one after the other and come back, a session that
 // is confirmed repeatedly never gets a conflict or a lost session.
+//
+//evidence:dcs-leader
 func TestEtcdLeaderChange(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -316,6 +328,8 @@ func TestEtcdLeaderChange(t *testing.T) {
 
 // TestMinority: a member without a majority of its cluster says so, and does not answer from what
 // it has.
+//
+//evidence:partition
 func TestMinority(t *testing.T) {
 	servertest.SkipIfShort(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})

@@ -15,6 +15,8 @@ import (
 
 // TestStoreTracker: an answer of a lower raft term is refused, one of another store is not, and a
 // revision that goes back is another store.
+//
+//evidence:dcs-replaced
 func TestStoreTracker(t *testing.T) {
 	e := &storeTracker{logger: slog.New(slog.DiscardHandler)}
 	for i, step := range []struct {

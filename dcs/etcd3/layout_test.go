@@ -13,6 +13,8 @@ import (
 
 // TestLayout holds names, values and leases of a cluster's keys to Patroni's, as etcd's own HTTP
 // interface shows them.
+//
+//evidence:keys
 func TestLayout(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})

@@ -19,6 +19,8 @@ import (
 // client configured with only the dead member continues, discovers the new one, and is served when
 // that one is needed for a majority. The store id stays the same, and the leader's confirmations
 // keep succeeding.
+//
+//evidence:dcs-member
 func TestMemberReplaced(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a look at etcd's members")

@@ -15,6 +15,10 @@ import (
 
 // TestGRPCProxy holds the backend to the contract behind etcd's own proxy, which keeps leases
 // alive, and watches, on behalf of its clients (etcd3.use_proxies).
+//
+//evidence:contract waiting/session/lives-exactly-while-kept-alive
+//evidence:contract session/confirm
+//evidence:contract txn/rebind
 func TestGRPCProxy(t *testing.T) {
 	servertest.SkipIfShort(t)
 	t.Parallel()

@@ -19,6 +19,8 @@ import (
 
 // TestNoSpace: an etcd whose quota is used up refuses writes, and the error says how to make room.
 // The leader's confirmations keep succeeding.
+//
+//evidence:dcs-full
 func TestNoSpace(t *testing.T) {
 	// etcd learns of its size when it commits to disk, by default every 100 ms: until then, any
 	// number of writes fits.
@@ -48,6 +50,8 @@ func TestNoSpace(t *testing.T) {
 // TestNoSpaceMayHideSuccess: etcd checks its quota before a write is proposed and again when it is
 // applied. A write that passes only the first check is applied, but gets the quota error (etcd's
 // issue 16659).
+//
+//evidence:dcs-full
 func TestNoSpaceMayHideSuccess(t *testing.T) {
 	smallQuota := []string{"--quota-backend-bytes", "2097152", "--backend-batch-limit", "1"}
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: smallQuota})
@@ -87,6 +91,8 @@ func TestNoSpaceMayHideSuccess(t *testing.T) {
 // TestRebindWithoutRoom: the quota runs out after a session with a new ttl is granted and before
 // the leader key moves to it. The leader keeps confirming under the old session, and moves the key
 // when there is room again.
+//
+//evidence:dcs-full
 func TestRebindWithoutRoom(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	admin := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})

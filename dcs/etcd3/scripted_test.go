@@ -134,6 +134,9 @@ func (s *scriptedServer) serveOn(t *testing.T, l net.Listener) {
 // TestConfirmNeedsOneTerm: a keepalive that was answered in another raft term than the transaction
 // after it proves nothing. Both are made again, the transaction without its writes. A keepalive of
 // a lower term than one seen before is not believed at all.
+//
+//evidence:risk9
+//evidence:renewal
 func TestConfirmNeedsOneTerm(t *testing.T) {
 	for name, c := range map[string]struct {
 		alive []uint64
@@ -176,6 +179,8 @@ func TestConfirmNeedsOneTerm(t *testing.T) {
 
 // TestWriteIsSentOnce: whatever a server says that may hide a success is unknown, at once; what
 // certainly changed nothing is sent again.
+//
+//evidence:dcs-slow
 func TestWriteIsSentOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		first error
@@ -220,6 +225,8 @@ func TestWriteIsSentOnce(t *testing.T) {
 
 // TestLeaseOfAnotherStore: a write whose lease is gone was refused by the store that granted it, or
 // by another one that knows no lease of ours: then nothing is known.
+//
+//evidence:dcs-replaced
 func TestLeaseOfAnotherStore(t *testing.T) {
 	for name, c := range map[string]struct {
 		other bool

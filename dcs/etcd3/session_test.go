@@ -27,6 +27,8 @@ func newEtcdClient(t testing.TB, cfg clientv3.Config) *clientv3.Client {
 
 // TestSessionIsALease: ids, revisions and the end of a session are those that other clients of etcd
 // see.
+//
+//evidence:session-end
 func TestSessionIsALease(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -66,6 +68,9 @@ func TestSessionIsALease(t *testing.T) {
 
 // TestConfirmSeesDeletion: a lease that lives proves nothing about a key that an operator deleted,
 // or put there without a lease.
+//
+//evidence:risk9
+//evidence:renewal
 func TestConfirmSeesDeletion(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -95,6 +100,9 @@ func TestConfirmSeesDeletion(t *testing.T) {
 }
 
 // TestWipedStore: an empty store at the old address says nothing about who leads.
+//
+//evidence:risk9
+//evidence:dcs-replaced
 func TestWipedStore(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -128,6 +136,8 @@ func TestWipedStore(t *testing.T) {
 // TestRequestCounts counts requests by etcd's own metrics: a keepalive is one, a confirmation two,
 // a read or a transaction one, and a watch one for its whole life. None of them counts as failed,
 // which operators have alerts for.
+//
+//evidence:renewal
 func TestRequestCounts(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})

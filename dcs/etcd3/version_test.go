@@ -24,6 +24,8 @@ func TestRevokesWhenDeposed(t *testing.T) {
 
 // TestOldVersionWarning: a server whose leases may end early (Debian 12's is one) is warned of
 // once, with a way out, and a newer one is not. Either is asked once.
+//
+//evidence:session-end
 func TestOldVersionWarning(t *testing.T) {
 	servertest.SkipIfShort(t)
 	for name, c := range map[string]struct {

@@ -123,6 +123,7 @@ func (x *trio) awaitHint(name string, fits func(dcs.Hint) bool) {
 	}
 }
 
+//evidence:kubernetes
 func TestCalmStandbyGetsNoRecord(t *testing.T) {
 	onBothKinds(t, func(t *testing.T, w *world) {
 		x := newTrio(w).calm()
@@ -147,6 +148,7 @@ func TestCalmStandbyGetsNoRecord(t *testing.T) {
 	})
 }
 
+//evidence:kubernetes
 func TestCalmWatchReportsChanges(t *testing.T) {
 	ctx := t.Context()
 	for _, c := range []struct {
@@ -179,6 +181,8 @@ func TestCalmWatchReportsChanges(t *testing.T) {
 
 // TestCountFromTheGate checks that a failover does not begin to count when it first sees the
 // record, and that a member that was lost with the leader is gone with it.
+//
+//evidence:kubernetes
 func TestCountFromTheGate(t *testing.T) {
 	x := newTrio(newWorld(t, kubetest.ConfigMaps)).calm()
 	x.a.link.set(func(c call, send sender) (*http.Response, error) {
@@ -202,6 +206,8 @@ func TestCountFromTheGate(t *testing.T) {
 
 // TestRenewalThatMissesTheGate checks that the beat in the gate ends no session that was renewed
 // since, and that the watch does not go on without the record.
+//
+//evidence:kubernetes
 func TestRenewalThatMissesTheGate(t *testing.T) {
 	x := newTrio(newWorld(t, kubetest.ConfigMaps)).calm()
 	x.c.kill()
@@ -222,6 +228,8 @@ func TestRenewalThatMissesTheGate(t *testing.T) {
 }
 
 // TestLatePositionUndoesNoNews delivers the write of a position after a change of the state.
+//
+//evidence:kubernetes
 func TestLatePositionUndoesNoNews(t *testing.T) {
 	x := newTrio(newWorld(t, kubetest.ConfigMaps)).calm()
 	var deliver func() (*http.Response, error)
@@ -249,6 +257,8 @@ func TestLatePositionUndoesNoNews(t *testing.T) {
 var markerAdditions = regexp.MustCompile(`,\\"beats\\":.*\\"statusVersion\\":\d+`)
 
 // TestLeaderOfAnEarlierRelease gives the leader the marker of 0.3.0, which has no beats.
+//
+//evidence:kubernetes
 func TestLeaderOfAnEarlierRelease(t *testing.T) {
 	x := newTrio(newWorld(t, kubetest.ConfigMaps)).calm()
 	x.a.link.set(func(c call, send sender) (*http.Response, error) {
@@ -261,6 +271,7 @@ func TestLeaderOfAnEarlierRelease(t *testing.T) {
 	x.expectEqual("watches without the record", x.tap.omitting.Load(), int32(1))
 }
 
+//evidence:kubernetes
 func TestCalmWatchGoesOnWithoutList(t *testing.T) {
 	t.Parallel() // it waits for the end of streams
 	var isShortened atomic.Bool

@@ -13,6 +13,8 @@ import (
 )
 
 // TestConformance runs the contract suite with Crunchy's rights. Each of its tests gets a cluster.
+//
+//evidence:kubernetes
 func TestConformance(t *testing.T) {
 	server := kubetest.Shared(t)
 	for kind, large := range map[kubetest.Resource]int{kubetest.ConfigMaps: 512 << 10, kubetest.Endpoints: 128 << 10} {

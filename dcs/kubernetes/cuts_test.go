@@ -296,6 +296,8 @@ func cutEverywhere(w *world, s step, f fault, m move, mutant hook) (trials int, 
 
 // TestCutAfterEachRequest shows that there are never two leaders, and that no stale /sync elects
 // one. TIER=all runs each fault with each rival on both kinds. Otherwise they take turns.
+//
+//evidence:kubernetes
 func TestCutAfterEachRequest(t *testing.T) {
 	kubetest.Shared(t)
 	for i, s := range steps {

@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/kubetest"
 )
 
+//evidence:kubernetes
 func TestExpiry(t *testing.T) {
 	for name, check := range map[string]func(*world, hook) error{
 		"a session lasts for its TTL":           checkSessionLasts,

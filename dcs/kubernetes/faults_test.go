@@ -154,6 +154,7 @@ func TestHintsOfPatronisChanges(t *testing.T) {
 	w.await("the lock has expired", func() bool { return a.load().Leader == nil })
 }
 
+//evidence:kubernetes
 func TestSilentWatch(t *testing.T) {
 	t.Parallel() // it waits for ten seconds
 	w := newWorld(t, kubetest.ConfigMaps)
@@ -183,6 +184,7 @@ func TestSilentWatch(t *testing.T) {
 	}
 }
 
+//evidence:kubernetes
 func TestEachObjectDeleted(t *testing.T) {
 	for _, object := range []string{"leader", "sync", "failover", "config", "tanist"} {
 		t.Run(object, func(t *testing.T) {
@@ -217,6 +219,8 @@ func TestEachObjectDeleted(t *testing.T) {
 }
 
 // TestOldCopyOfTheRecord: `kubectl replace` keeps the uid, and raises the version.
+//
+//evidence:kubernetes
 func TestOldCopyOfTheRecord(t *testing.T) {
 	onBothKinds(t, func(t *testing.T, w *world) {
 		ctx, a, b, path := t.Context(), w.bootstrap("a"), w.join("b"), w.ns.Path(w.ns.Objects, "demo-tanist")
@@ -263,6 +267,7 @@ func TestCloseEndsAllGoroutines(t *testing.T) {
 	w.await("they have ended", func() bool { return !running() })
 }
 
+//evidence:kubernetes
 func TestOnlyTheLeaderIgnoresRetryAfter(t *testing.T) {
 	w := newWorld(t, kubetest.ConfigMaps)
 	leader, standby := w.lead("a"), w.join("b")

@@ -72,6 +72,7 @@ func misread(real, seen string) hook {
 	}
 }
 
+//evidence:kubernetes
 func TestMutantsAreCaught(t *testing.T) {
 	const gate, sync = scope + "-leader", scope + "-sync"
 	cuts := func(s step, f fault, m move) func(*world, hook) error {

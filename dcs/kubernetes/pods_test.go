@@ -149,6 +149,7 @@ func (a *agent) countPodWrites() *atomic.Int32 {
 	return &n
 }
 
+//evidence:kubernetes
 func TestEndpointsFollowThePodsAddress(t *testing.T) {
 	w := newWorld(t, kubetest.Endpoints)
 	ctx, a, pod := t.Context(), w.lead("a"), w.pod("a")

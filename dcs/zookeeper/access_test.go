@@ -27,6 +27,8 @@ import (
 
 // TestDigest: nodes that belong to a digest are closed to other clients, which get an error with a
 // hint.
+//
+//evidence:wrong-setting
 func TestDigest(t *testing.T) {
 	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
 	hash := sha1.Sum([]byte("tanist:secret"))
@@ -83,6 +85,8 @@ func TestReadOnlyAncestor(t *testing.T) {
 }
 
 // TestTLS: with certificates on both sides, and each way in which they can be wrong.
+//
+//evidence:wrong-setting
 func TestTLS(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -210,6 +214,8 @@ func startTLSListener(t *testing.T, files testcert.Files) string {
 
 // TestNotZooKeeper: another kind of server behind the port is detected and reported. Its first
 // bytes are not taken for a packet length.
+//
+//evidence:wrong-setting
 func TestNotZooKeeper(t *testing.T) {
 	servertest.SkipIfShort(t)
 	const why = "something other than ZooKeeper listens there, or it requires TLS: check hosts and use_ssl"

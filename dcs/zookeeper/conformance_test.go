@@ -13,6 +13,15 @@ import (
 )
 
 // TestConformance runs the contract suite through proxies against one and three real servers.
+//
+//evidence:contract one
+//evidence:contract three
+//evidence:renewal three/waiting/session/confirm-prolongs
+//evidence:session-end three/waiting/session/lives-exactly-while-kept-alive
+//evidence:session-end three/waiting/race/linearizable-with-leases
+//evidence:partition three/waiting/fault/silent
+//evidence:dcs-slow three/waiting/fault/slow
+//evidence:dcs-slow three/waiting/fault/repeated-is-no-conflict
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")

@@ -16,6 +16,8 @@ import (
 
 // TestLostReply: the request was applied but its reply was lost. The outcome is unknown, never a
 // conflict.
+//
+//evidence:dcs-slow
 func TestLostReply(t *testing.T) {
 	servertest.SkipIfShort(t)
 	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
@@ -51,6 +53,8 @@ func TestLostReply(t *testing.T) {
 }
 
 // TestNothingListens: what was certainly not sent is unavailable, not unknown, and says why.
+//
+//evidence:wrong-setting
 func TestNothingListens(t *testing.T) {
 	servertest.SkipIfShort(t)
 	b := open(t, zookeeper.Config{Hosts: []string{servertest.FreeAddress(t), servertest.FreeAddress(t)}})
@@ -98,6 +102,8 @@ func TestUnreachable(t *testing.T) {
 
 // TestFailover: whatever is wrong with the server in use, another one serves the request within its
 // deadline, sessions move there with their keys, and watches end.
+//
+//evidence:partition
 func TestFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -142,6 +148,8 @@ func TestFailover(t *testing.T) {
 
 // TestLeaderOfZooKeeperDies: while members die and come back one after the other, repeated
 // confirmations never report a conflict or a lost session.
+//
+//evidence:dcs-leader
 func TestLeaderOfZooKeeperDies(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts three servers")
@@ -199,6 +207,9 @@ func TestLeaderOfZooKeeperDies(t *testing.T) {
 
 // TestMajorityLost: without a majority no request gets a definite result. With it, everything
 // continues.
+//
+//evidence:partition
+//evidence:dcs-restart
 func TestMajorityLost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -231,6 +242,8 @@ func TestMajorityLost(t *testing.T) {
 
 // TestRestoreBehindNewerTransactions: a restored ensemble has a higher epoch, so its last number
 // need not go back. Other writes have the same effect on one server.
+//
+//evidence:dcs-replaced
 func TestRestoreBehindNewerTransactions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server of its own")
@@ -271,6 +284,8 @@ func TestRestoreBehindNewerTransactions(t *testing.T) {
 // TestWiped: a store whose data is gone knows neither key nor session. Requests about the key have
 // an unknown outcome, the store id changes, and a keepalive reports the session as lost (safety
 // 2.7). A restored backup is a different store too.
+//
+//evidence:dcs-replaced
 func TestWiped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -332,6 +347,8 @@ func TestWiped(t *testing.T) {
 
 // TestSessionExpires: a session that is not kept alive ends, and all its requests then report it as
 // lost.
+//
+//evidence:session-end
 func TestSessionExpires(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")

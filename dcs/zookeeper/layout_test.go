@@ -16,6 +16,8 @@ import (
 
 // TestLayout checks that the names, values and lifetimes of a cluster's znodes match Patroni's, as
 // a minimal client sees them. The only addition is tanist-guard, which Patroni ignores.
+//
+//evidence:keys
 func TestLayout(t *testing.T) {
 	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Config: []string{"maxSessionTimeout=120000"}})
 	b := open(t, zookeeper.Config{Hosts: servertest.ZooKeeperAddrs(servers), Folder: "/tanist-layout/batman/"})

@@ -22,6 +22,8 @@ import (
 //
 // The follower freezes a moment after the reply, and the leader may ping it in that moment. So one
 // try may fail to show the early end.
+//
+//evidence:renewal
 func TestFrozenFollower(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")

@@ -17,6 +17,8 @@ func TestMain(m *testing.M) {
 }
 
 // TestStory runs the example on a real server.
+//
+//evidence:contract
 func TestStory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL")

@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
+//evidence:c3
 func TestFiresInOrder(t *testing.T) {
 	for gap := 200 * time.Millisecond; gap < 15*time.Second; gap *= 4 {
 		if firesInOrder(t, gap) {
@@ -54,6 +55,7 @@ func firesInOrder(t *testing.T, gap time.Duration) bool {
 	return true
 }
 
+//evidence:c3
 func TestServerIsStoppedAtDeadline(t *testing.T) {
 	skipIfShort(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {

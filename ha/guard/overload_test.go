@@ -12,6 +12,8 @@ import (
 
 // On an overloaded machine the postmaster passes a signal on too late. Here it never does: a tracer
 // holds it, which SIGCONT does not end.
+//
+//evidence:c3
 func TestBackendsEndWithoutThePostmaster(t *testing.T) {
 	c := startServer(t, pgtest.BinDir(t))
 	p := identify(t, c.PID())

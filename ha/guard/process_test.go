@@ -65,6 +65,8 @@ func thaw(t testing.TB, pid int) {
 
 // Claim 5.2: a guard that slept past its deadline finds a later one in its channel, and kills
 // nothing.
+//
+//evidence:c3
 func TestFrozenGuardReadsItsChannelBeforeItFires(t *testing.T) {
 	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
@@ -90,6 +92,8 @@ func TestFrozenGuardReadsItsChannelBeforeItFires(t *testing.T) {
 }
 
 // Claim 5.2: without a later deadline it fires at once.
+//
+//evidence:c3
 func TestFrozenGuardFiresWhenItThaws(t *testing.T) {
 	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
@@ -197,6 +201,8 @@ func TestRefusals(t *testing.T) {
 }
 
 // Claim 5.1: what a service manager sends to a whole group reaches the guard, too.
+//
+//evidence:c3
 func TestSignalsAreIgnored(t *testing.T) {
 	r := guard.StartRaw(t)
 	for sig := syscall.Signal(1); sig <= 64; sig++ {
@@ -245,6 +251,8 @@ func TestIdleGuardEndsWithItsAgent(t *testing.T) {
 }
 
 // Claim 5.2: an armed guard continues when its channel closes, and exits after its postmaster.
+//
+//evidence:c3
 func TestArmedGuardOutlivesItsAgent(t *testing.T) {
 	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
@@ -261,6 +269,8 @@ func TestArmedGuardOutlivesItsAgent(t *testing.T) {
 
 // A guard that was armed for a start becomes idle again if no process is attached before the
 // deadline.
+//
+//evidence:c3
 func TestAttachAfterDeadlineIsRefused(t *testing.T) {
 	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)

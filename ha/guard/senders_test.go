@@ -13,6 +13,8 @@ import (
 
 // A replication client that does not read blocks the server's last checkpoint, forever if there is
 // no wal_sender_timeout. The guard waits for it until a second after T_kill.
+//
+//evidence:c15
 func TestClientThatDoesNotRead(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)

@@ -123,6 +123,8 @@ func openServerProcesses(t testing.TB, postmaster int) []processHandle {
 
 // A long checkpoint after T_fast may finish, even after T_kill, because such a server serves no
 // client (claim 5.4). It does not matter how long refused clients stay connected.
+//
+//evidence:c3
 func TestCheckpointMayFinish(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)
@@ -172,6 +174,8 @@ func connectSilently(t *testing.T, c *pgtest.Cluster) (leave func()) {
 }
 
 // The same server with a backend that hangs is killed, all of it, at T_kill.
+//
+//evidence:c3
 func TestHungBackendIsKilled(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)
@@ -203,6 +207,8 @@ var busyQueries = map[string]string{
 
 // Claim 5.4: the children of a killed postmaster are killed at once, but a server that starts
 // afterwards is not.
+//
+//evidence:c3
 func TestOrphansAreSwept(t *testing.T) {
 	for name, sql := range busyQueries {
 		t.Run(name, func(t *testing.T) {
@@ -315,6 +321,8 @@ func (s *shimmedServer) awaitReady(t *testing.T, c *pgtest.Cluster) {
 
 // Claim 5.3: the shim becomes the server under its own pid only after its byte, and the guard holds
 // it before.
+//
+//evidence:c3
 func TestShim(t *testing.T) {
 	c := startServer(t, pgtest.BinDir(t))
 	c.Stop(t)
@@ -431,6 +439,7 @@ func startAgent(t *testing.T, pid int, fast, quit, kill time.Duration) (agent *e
 	return agent, guardPID
 }
 
+//evidence:c3
 func TestAgentIsKilled(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)
@@ -446,6 +455,8 @@ func TestAgentIsKilled(t *testing.T) {
 }
 
 // Claim 5.6: takeover from a guard that replies, one that is frozen, and one that was killed.
+//
+//evidence:c3
 func TestTakeover(t *testing.T) {
 	for _, state := range []string{"alive", "frozen", "killed"} {
 		t.Run(state, func(t *testing.T) { takeOver(t, state) })
@@ -524,6 +535,8 @@ func TestTakeoverFromFiredGuard(t *testing.T) {
 }
 
 // Claim 5.7.
+//
+//evidence:c3
 func TestGuardIsKilled(t *testing.T) {
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
@@ -574,6 +587,7 @@ func TestGuardIsKilledWhileItStarts(t *testing.T) {
 	}
 }
 
+//evidence:c3
 func TestSilentGuardIsReplaced(t *testing.T) {
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
@@ -611,6 +625,8 @@ func TestDisarmedGuardDoesNotFire(t *testing.T) {
 
 // The program's file is replaced under the server, as a package upgrade does, before the postmaster
 // dies.
+//
+//evidence:c3
 func TestBinaryIsReplaced(t *testing.T) {
 	bin := copiedServer(t, pgtest.BinDir(t))
 	c := startServer(t, bin)

@@ -60,6 +60,11 @@ var mutants = []mutant{
 
 // TestMutants looks for a seed that catches each mutant, and shows that the unchanged code passes
 // it; in a long run, all that were tried.
+//
+//evidence:c2
+//evidence:c13
+//evidence:c19
+//tier:slow
 func TestMutants(t *testing.T) {
 	if testing.Short() {
 		t.Skip("plays hundreds of histories")

@@ -9,6 +9,8 @@ import (
 
 // TestPauseDuringTheStopForASwitch pauses the cluster while its leader stops for a restore or for a
 // rollback. That voids the request, so the primary must run again.
+//
+//evidence:restore
 func TestPauseDuringTheStopForASwitch(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]switchoverStory{

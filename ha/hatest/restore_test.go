@@ -79,6 +79,8 @@ func (s restoreStory) checkHealed(what string) {
 // TestRestoreWithAccidents lets each accident happen at each step of a restore and of its rollback.
 // The judge checks that there is at most one primary, and that each has exactly the rows that the
 // store's record stands for.
+//
+//evidence:restore
 func TestRestoreWithAccidents(t *testing.T) {
 	for name, mode := range map[string]string{"asynchronous": "", "strict": strictRestore} {
 		for _, rollback := range []bool{false, true} {
@@ -108,6 +110,8 @@ func TestRestoreWithAccidents(t *testing.T) {
 
 // TestRestoreWithoutItsLeader loses the leader's host or fills its disk for good, at each step.
 // The cluster must get a primary by itself, or by the command that explain names.
+//
+//evidence:restore
 func TestRestoreWithoutItsLeader(t *testing.T) {
 	t.Parallel()
 	neededCommand := 0
@@ -138,6 +142,8 @@ func TestRestoreWithoutItsLeader(t *testing.T) {
 
 // TestRestoreDoesNotWaitForTheArchive lets restore_command hang from the moment of the request. A
 // strict cluster must commit again all the same, and its standby must get the archive back later.
+//
+//evidence:restore
 func TestRestoreDoesNotWaitForTheArchive(t *testing.T) {
 	t.Parallel()
 	s := beginRestore(t, strictRestore, false)
@@ -159,6 +165,8 @@ func TestRestoreDoesNotWaitForTheArchive(t *testing.T) {
 
 // TestRestoreRollbackLosesItsPrimary loses the first leader of a rollback after its promotion. The
 // other members were down meanwhile, so they must continue by the command that explain names.
+//
+//evidence:restore
 func TestRestoreRollbackLosesItsPrimary(t *testing.T) {
 	t.Parallel()
 	s := beginRestore(t, "", false)

@@ -14,6 +14,12 @@ import (
 // TestSeeds plays thousands of histories of ten simulated minutes each, and checks each against all
 // invariants. It prints which rules fired, because a simulation in which a rule never fires says
 // nothing about it.
+//
+//evidence:c1
+//evidence:c7
+//evidence:c12
+//evidence:c14
+//evidence:c19
 func TestSeeds(t *testing.T) {
 	if *seedFlag != 0 {
 		r := Run(Options{Seed: *seedFlag, Profile: Profile(*profileFlag)})

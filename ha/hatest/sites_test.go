@@ -62,6 +62,8 @@ func (s switchoverStory) isAnyCommitOnlyIn(site string) bool {
 }
 
 // TestDoctorPredictsTheLossOfASite loses each site in each mode.
+//
+//evidence:c19
 func TestDoctorPredictsTheLossOfASite(t *testing.T) {
 	all := []string{"any", "local_only", "remote_only", "prefer_local", "prefer_remote", "balanced"}
 	for mode, crossSites := range map[string][]string{"off": all[:1], "on": all, "quorum": all} {
@@ -83,6 +85,8 @@ func TestDoctorPredictsTheLossOfASite(t *testing.T) {
 
 // TestSiteIsLostDuringAChange loses a site at each step of a change. With remote_only in strict
 // mode no commit is lost, and commits resume without an operator.
+//
+//evidence:c19
 func TestSiteIsLostDuringAChange(t *testing.T) {
 	for _, c := range []struct {
 		mode   string

@@ -19,6 +19,9 @@ import (
 //
 // The first block may have the arguments nodes=N and config=JSON. With -rewrite the answers are
 // rewritten.
+//
+//evidence:c6
+//evidence:c17
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		t.Parallel()

@@ -120,6 +120,8 @@ func (s upgradeStory) hasAllOldRows(has func(pgmodel.Record) bool) bool {
 // TestUpgradeWithAccidents lets each accident happen at each step of an upgrade and of its
 // rollback. The judge checks that there is at most one primary, that it runs on the version that
 // the store names, and that no row is lost but by a rollback.
+//
+//evidence:upgrade
 func TestUpgradeWithAccidents(t *testing.T) {
 	for name, mode := range upgradeModes {
 		for rollback, major := range map[bool]int{false: 17, true: 15} {
@@ -150,6 +152,8 @@ func TestUpgradeWithAccidents(t *testing.T) {
 
 // TestUpgradeWithoutItsLeader loses the leader's host or fills a disk for good, at each step. The
 // cluster must get a primary by itself, or by the command that explain names.
+//
+//evidence:upgrade
 func TestUpgradeWithoutItsLeader(t *testing.T) {
 	t.Parallel()
 	neededCommand := 0
@@ -179,6 +183,8 @@ func TestUpgradeWithoutItsLeader(t *testing.T) {
 
 // TestUpgradeInterruptedByPause pauses the cluster at each step. No server may stay down before the
 // commit, and the upgrade goes on when the pause ends after it.
+//
+//evidence:upgrade
 func TestUpgradeInterruptedByPause(t *testing.T) {
 	t.Parallel()
 	for step := range beginUpgrade(t, "", false).play(-1) {
@@ -198,6 +204,8 @@ func TestUpgradeInterruptedByPause(t *testing.T) {
 // TestUpgradeRollbackLosesTheKeeper loses the keeper's host for good, at each step of a rollback
 // until it is the primary. The new version must stay, or come back by the command that explain
 // names.
+//
+//evidence:upgrade
 func TestUpgradeRollbackLosesTheKeeper(t *testing.T) {
 	t.Parallel()
 	neededCommand := 0
@@ -224,6 +232,8 @@ func TestUpgradeRollbackLosesTheKeeper(t *testing.T) {
 
 // TestUpgradeOutlastsAStandbysOutage cuts a standby off the DCS when it has linked its files, for
 // longer than ttl and the timeout. It must not need a clone.
+//
+//evidence:upgrade
 func TestUpgradeOutlastsAStandbysOutage(t *testing.T) {
 	t.Parallel()
 	s := beginUpgrade(t, "", false)
@@ -242,6 +252,8 @@ func TestUpgradeOutlastsAStandbysOutage(t *testing.T) {
 
 // TestUpgradeLeaderLeavesBeforeItsFirstStart stops the leader's agent after one failed start of the
 // new version. No primary has run, so the standby's old data must stay a way back (safety 22.5).
+//
+//evidence:upgrade
 func TestUpgradeLeaderLeavesBeforeItsFirstStart(t *testing.T) {
 	t.Parallel()
 	s := beginUpgrade(t, "", false)

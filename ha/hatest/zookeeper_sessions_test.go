@@ -35,6 +35,8 @@ func mustDo(t *testing.T, s *Story, line string) string {
 // TestShortestZooKeeperSessionIsRenewed: a session of five ticks, the shortest one that is granted,
 // is renewed for as long as the store serves, although the proof that a renewal counts takes a tick
 // (safety 2.4).
+//
+//evidence:renewal
 func TestShortestZooKeeperSessionIsRenewed(t *testing.T) {
 	t.Parallel()
 	s := newZooKeeperStory(t, 10*time.Second)
@@ -51,6 +53,8 @@ func TestShortestZooKeeperSessionIsRenewed(t *testing.T) {
 // TestPrimarySurvivesZooKeeperOutage: the primary survives each outage that ends when there is time
 // left for one renewal, whose proof takes a tick. Here the outage starts just before a renewal is
 // due, 10 s after the last one. The rules demote at 25.6 s.
+//
+//evidence:partition
 func TestPrimarySurvivesZooKeeperOutage(t *testing.T) {
 	t.Parallel()
 	for _, away := range []time.Duration{8 * time.Second, 10 * time.Second, 11 * time.Second} {

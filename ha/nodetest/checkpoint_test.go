@@ -32,6 +32,7 @@ func (p *endlessCheckpoints) Run(
 	return p.Postgres.Run(ctx, task, phase)
 }
 
+//evidence:c17
 func TestRulesRunBesideACheckpoint(t *testing.T) {
 	inCluster(t, `{"synchronous_mode":true}`, func(t *testing.T, c *cluster) {
 		c.adjust = func(cfg *ha.Config) { cfg.Postgres = &endlessCheckpoints{Postgres: cfg.Postgres, t: t} }

@@ -11,6 +11,8 @@ import (
 // TestNothingIsLost explores everything that may happen to a cluster. After each event it checks
 // whether a member that lacks an acknowledged commit may be elected. With
 // -synchronous.worlds=100000000 it visits all worlds of three members, which takes a minute.
+//
+//evidence:c17
 func TestNothingIsLost(t *testing.T) {
 	sum := 0
 	for _, wish := range wishes {
@@ -27,6 +29,8 @@ func TestNothingIsLost(t *testing.T) {
 
 // TestNothingIsLostAtRandom goes further, with more members and changing wishes. A path to a loss
 // is shrunk before it is reported.
+//
+//evidence:c17
 func TestNothingIsLostAtRandom(t *testing.T) {
 	moves, elections, known := 0, 0, map[world]bool{}
 	lots := rapid.SliceOf(rapid.Uint64())

@@ -51,12 +51,15 @@ func TestChooseBySite(t *testing.T) {
 
 // TestEachCommitIsInTwoSites walks through clusters in strict mode with remote_only. Any standby
 // may be chosen, as the candidate of a switchover is.
+//
+//evidence:c19
 func TestEachCommitIsInTwoSites(t *testing.T) {
 	if story := findExposedCommit(t); story != nil {
 		t.Fatal(strings.Join(story, "\n"))
 	}
 }
 
+//evidence:c19
 func TestSiteMutants(t *testing.T) {
 	for name, mutate := range map[string]func(){
 		"a promotion ignores the sites": func() {

@@ -71,6 +71,8 @@ func newPipeWatchdog(t *testing.T, path string) *Watchdog {
 }
 
 // The testing driver writes Patroni's messages: a newline after the timeout, none after the others.
+//
+//evidence:c3
 func TestPipe(t *testing.T) {
 	path, written, _ := newFifo(t)
 	w := newPipeWatchdog(t, path)
@@ -213,6 +215,7 @@ func (s *scriptedDevice) close(stop bool) error {
 	return s.call("close")
 }
 
+//evidence:c3
 func TestArm(t *testing.T) {
 	ok := func(timeout time.Duration) ha.WatchdogState { return ha.WatchdogState{Running: true, Timeout: timeout} }
 	endless := func(timeout time.Duration) ha.WatchdogState {
@@ -346,6 +349,8 @@ func TestUnstoppableDeviceStaysOpen(t *testing.T) {
 
 // A driver that hangs in the kernel does not hang the agent. A device that is opened after the
 // caller has given up is stopped again.
+//
+//evidence:c3
 func TestHungDriver(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

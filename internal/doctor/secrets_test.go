@@ -52,6 +52,7 @@ func serveWith(t *testing.T, ca *authority.Authority) string {
 	return s.URL
 }
 
+//evidence:wrong-setting
 func TestSecretsOfTwoMembers(t *testing.T) {
 	for _, c := range []struct{ a, b, want string }{
 		{"1", "1", ""},
@@ -83,6 +84,7 @@ func TestSecretsOfTwoMembers(t *testing.T) {
 	}
 }
 
+//evidence:wrong-setting
 func TestClusterOfAnotherSecretIsUnknown(t *testing.T) {
 	url := serveWith(t, authorityOf(t, "1"))
 	c := dcs.Cluster{Leader: &dcs.Leader{Name: "a"}, Members: []dcs.Member{running("a"), running("b")}}

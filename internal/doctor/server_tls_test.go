@@ -26,6 +26,7 @@ func (f fileSettings) Query(context.Context, string) (rows [][]*string, _ error)
 	return rows, nil
 }
 
+//evidence:wrong-setting
 func TestOwnCertificateIsFoundWhereverItIsSet(t *testing.T) {
 	const base, auto = "/data/postgresql.base.conf", "/data/postgresql.auto.conf"
 	type parameters = map[string]string

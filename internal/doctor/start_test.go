@@ -23,6 +23,7 @@ func writeTree(t *testing.T, root, data string, files map[string]string) {
 	}
 }
 
+//evidence:wrong-setting
 func TestPackagedServices(t *testing.T) {
 	const (
 		conf   = "etc/postgresql/17/main/postgresql.conf"

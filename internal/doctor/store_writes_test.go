@@ -14,6 +14,8 @@ import (
 )
 
 // TestStoreWithoutRoom fills a real etcd, which then still answers reads and renewals.
+//
+//evidence:wrong-setting
 func TestStoreWithoutRoom(t *testing.T) {
 	smallQuota := []string{"--quota-backend-bytes", "262144", "--backend-batch-limit", "1"}
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: smallQuota})

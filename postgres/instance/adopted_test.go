@@ -75,6 +75,8 @@ func TestReloadAfterAgentDeath(t *testing.T) {
 }
 
 // PostgreSQL starts no standby on WAL of that level, and a server that is down begins as one.
+//
+//tier:slow
 func TestAdoptMinimalWALLevel(t *testing.T) {
 	for _, mode := range []postgres.StopMode{postgres.StopFast, postgres.StopImmediate} {
 		t.Run(string(mode), func(t *testing.T) {

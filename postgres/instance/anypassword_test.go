@@ -54,6 +54,8 @@ var unusualPasswords = map[string]string{
 
 // TestAnyPassword: what PostgreSQL takes for a password works wherever the agent uses one: for a
 // new cluster, in SQL, for its own sessions, and for PostgreSQL's programs.
+//
+//tier:slow
 func TestAnyPassword(t *testing.T) {
 	odd := `²™ ｆ:\'"=%$` + "\u00a0"
 	cfg := testConfig(t, needServer(t), "a")

@@ -12,6 +12,8 @@ import (
 
 // TestArchiveBehind stops a primary whose archive_command hangs. After the last checkpoint, a
 // cancellation ends the server. TaskArchive archives the remaining files once the archive works.
+//
+//evidence:c16
 func TestArchiveBehind(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	dir := t.TempDir()

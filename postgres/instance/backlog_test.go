@@ -71,6 +71,8 @@ func (n *node) keepAside(leader *postgres.Lineage) (firstCopy string) {
 
 // TestBacklogIsMoved loses a primary with a backlog. Its rewind needs the WAL since the last common
 // checkpoint, which no archive has. Earlier attempts to keep the files were killed at each step.
+//
+//evidence:c16
 func TestBacklogIsMoved(t *testing.T) {
 	cfg, archive := backlogConfig(t)
 	a := newPrimary(t, cfg)
@@ -127,6 +129,8 @@ func TestBacklogIsMoved(t *testing.T) {
 }
 
 // TestNeededWALIsNotMoved has each reason for which PostgreSQL keeps WAL that is archived.
+//
+//evidence:c16
 func TestNeededWALIsNotMoved(t *testing.T) {
 	cfg, _ := backlogConfig(t)
 	n := newPrimary(t, cfg)

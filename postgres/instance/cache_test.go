@@ -33,6 +33,7 @@ func (n *node) warmFrom(from *node) (problems string, usage []uint8) {
 	return problems, usage
 }
 
+//evidence:c15
 func TestWarm(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	a, b := newPrimary(t, cfg), newNode(t, testConfig(t, cfg.BinDir, "b"))

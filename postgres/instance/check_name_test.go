@@ -9,6 +9,8 @@ import (
 
 // TestNameInTheSourceCluster lets the standby leader b stream from a source that later gets a
 // member of that name.
+//
+//evidence:c17
 func TestNameInTheSourceCluster(t *testing.T) {
 	needServer(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {

@@ -127,6 +127,8 @@ func TestTypoInHBADoesNotKeepTheServerClosed(t *testing.T) {
 }
 
 // TestAcceptedHBAOutlastsARewind: neither the source's lines nor those of the last start return.
+//
+//tier:slow
 func TestAcceptedHBAOutlastsARewind(t *testing.T) {
 	for name, isSeen := range map[string]bool{"a reload has rejected the typo": true, "the typo is unchecked": false} {
 		t.Run(name, func(t *testing.T) {

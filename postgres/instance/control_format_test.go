@@ -10,6 +10,8 @@ import (
 )
 
 // The agent decodes pg_control itself, and a new major version may move its fields.
+//
+//tier:slow
 func TestControlFileIsDecoded(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.InitDB = append(cfg.InitDB, "--data-checksums")

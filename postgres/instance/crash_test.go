@@ -23,6 +23,8 @@ import (
 
 // TestCrashWithOrphans kills only the postmaster. A backend in a loop keeps committing until the
 // next start kills it.
+//
+//evidence:c8
 func TestCrashWithOrphans(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	_, err := n.tryRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true})
@@ -73,6 +75,8 @@ func TestCrashWithOrphans(t *testing.T) {
 
 // TestBackendIsKilled: the postmaster survives and reinitializes. The only immediate sign of that
 // is the end of the agent's own session.
+//
+//evidence:c11
 func TestBackendIsKilled(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	n.observe() // from now on there is a session
@@ -202,6 +206,7 @@ func TestReusedPID(t *testing.T) {
 	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 }
 
+//evidence:c8
 func TestStartFailures(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	n := newPrimary(t, cfg)
@@ -263,6 +268,8 @@ func TestStartFailures(t *testing.T) {
 
 // TestStopEscalatesAtDeadline freezes the server. A fast shutdown cannot end it, but the deadline
 // does.
+//
+//evidence:risk8
 func TestStopEscalatesAtDeadline(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	pid := n.server.Running().ID.PID
@@ -334,6 +341,8 @@ func TestConfigure(t *testing.T) {
 }
 
 // TestMajors runs the life of a pair on each installed major.
+//
+//tier:slow
 func TestMajors(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")

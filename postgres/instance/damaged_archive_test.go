@@ -11,6 +11,8 @@ import (
 
 // TestDamagedSegment restarts a standby without its primary. One segment differs between its pg_wal
 // and the archive, and the copy with more valid WAL must be replayed.
+//
+//evidence:c17
 func TestDamagedSegment(t *testing.T) {
 	const page = 8192
 	bin := needServer(t)

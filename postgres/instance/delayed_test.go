@@ -8,6 +8,8 @@ import (
 
 // TestDelayedStandbyAwaitsNoWAL distinguishes a standby that waits out its delay from one that
 // lacks WAL.
+//
+//evidence:c14
 func TestDelayedStandbyAwaitsNoWAL(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")

@@ -16,6 +16,8 @@ import (
 
 // TestCloneWithTablespace: what an interrupted clone leaves in a tablespace's folder does not block
 // the next clone, and other servers' files there are not touched.
+//
+//tier:slow
 func TestCloneWithTablespace(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	space, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
@@ -79,6 +81,8 @@ func TestCloneWithTablespace(t *testing.T) {
 
 // TestRefusedBackupWithTablespace: pg_basebackup takes over from a method that has restored a
 // backup of another major over the member's data. Folders that were there before are kept.
+//
+//tier:slow
 func TestRefusedBackupWithTablespace(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	space, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
@@ -127,6 +131,8 @@ func TestRefusedBackupWithTablespace(t *testing.T) {
 
 // TestBootstrapWithSeparateWALDir: a failed bootstrap leaves nothing in the WAL directory that
 // blocks the next one.
+//
+//tier:slow
 func TestBootstrapWithSeparateWALDir(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.InitDB = append(cfg.InitDB, "--waldir="+filepath.Join(t.TempDir(), "log"))

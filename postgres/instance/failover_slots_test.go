@@ -8,6 +8,8 @@ import (
 )
 
 // The rules close a former primary by this fact, also when its agent has never seen it run.
+//
+//evidence:consumers
 func TestFailoverSlotsAreObserved(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"] = "logical"

@@ -15,6 +15,8 @@ const smallSegment = 1 << 20
 
 // TestFetchWAL crashes a primary whose standby is missing several segments, the first of which is
 // switched.
+//
+//evidence:c8
 func TestFetchWAL(t *testing.T) {
 	needServer(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {

@@ -9,6 +9,8 @@ import (
 )
 
 // Commits that wait for the only standby can use all ordinary connections until it has rewound.
+//
+//evidence:c12
 func TestRewindFromAFullLeader(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.BootstrapUsers = []User{{Name: "client", Password: "client"}}

@@ -59,6 +59,8 @@ func TestArchiveWithStrayHistory(t *testing.T) {
 // hangs: the promotion reports the process that it waits for, and continues when that is killed.
 // Then the command exits like ssh with an unreachable host, which is fatal to PostgreSQL. A standby
 // that has the command in a user's file tolerates that from its second start.
+//
+//tier:slow
 func TestArchiveOutOfReach(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	dir := t.TempDir()

@@ -14,6 +14,8 @@ import (
 
 // A WAL receiver that has reached the end of a timeline idles. It still shows that timeline while
 // replay continues with the next one from the archive.
+//
+//tier:slow
 func TestTimelineBesideAnIdleReceiver(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b, c := standbyOf(t, a, "b"), standbyOf(t, a, "c")

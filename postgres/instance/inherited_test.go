@@ -77,6 +77,9 @@ func must(t *testing.T, err error) {
 
 // TestNewLeaderCompletesTheArchive loses a leader whose archiver is behind. The archive has the
 // history of a number that is skipped. Then the old leader returns, and offers the same files.
+//
+//evidence:c16
+//tier:slow
 func TestNewLeaderCompletesTheArchive(t *testing.T) {
 	a, b, archive := archivingPair(t, true)
 	mustWrite(t, archive+"/fails", "")
@@ -101,6 +104,8 @@ func TestNewLeaderCompletesTheArchive(t *testing.T) {
 }
 
 // A recovery finds the skipped numbers only through the first, and must not end its search at one.
+//
+//tier:slow
 func TestFirstSkippedNumberIsArchivedLast(t *testing.T) {
 	a, b, archive := archivingPair(t, true)
 	must(t, a.Kill("the host is lost"))
@@ -122,6 +127,8 @@ func (n *node) mustLineage() *postgres.Lineage {
 
 // TestGapBeyondTheNewLeadersWAL promotes a standby that has removed all segments which the archive
 // lacks. The agent is restarted before it looks. Then the former leader closes the gap.
+//
+//evidence:c16
 func TestGapBeyondTheNewLeadersWAL(t *testing.T) {
 	a, b, archive := archivingPair(t, true)
 	mustWrite(t, archive+"/fails", "")
@@ -164,6 +171,8 @@ func TestOtherContentInTheArchive(t *testing.T) {
 
 // TestArchiveThatCannotBeAsked has no restore_command. The notice ends when the former leader
 // streams again.
+//
+//evidence:c16
 func TestArchiveThatCannotBeAsked(t *testing.T) {
 	a, b, _ := archivingPair(t, false)
 	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
@@ -177,6 +186,8 @@ func TestArchiveThatCannotBeAsked(t *testing.T) {
 
 // TestArchiveThatBeginsAtThePromotion: the former leader has never archived, so no base backup
 // needs the segments that the new leader has removed.
+//
+//evidence:c16
 func TestArchiveThatBeginsAtThePromotion(t *testing.T) {
 	a, b, archive := archivingPair(t, true)
 	mustWrite(t, archive+"/fails", "")
@@ -201,6 +212,8 @@ func TestArchiveThatBeginsAtThePromotion(t *testing.T) {
 
 // TestWALIsReusedWhileTheArchiveIsAsked overwrites the recycled segments before the archive gives
 // its first answer. The commands recognize the agent by the variable that it sets for pgBackRest.
+//
+//evidence:c16
 func TestWALIsReusedWhileTheArchiveIsAsked(t *testing.T) {
 	a, b, archive := archivingPair(t, true)
 	mustWrite(t, archive+"/fails", "")

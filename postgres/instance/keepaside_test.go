@@ -49,6 +49,8 @@ func repairUnderANewAgent(t *testing.T, n *node, archive string) {
 
 // TestUnarchivedWALIsKeptAside stops a primary whose archiver hangs. The next leader has left its
 // timeline in the third segment.
+//
+//evidence:c16
 func TestUnarchivedWALIsKeptAside(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	archive := flakyArchive(t, &cfg)
@@ -93,6 +95,8 @@ func TestUnarchivedWALIsKeptAside(t *testing.T) {
 
 // TestEndOfWALOutlivesTheAgent demotes a primary to a standby of an archive that fails. The agent
 // is replaced between the stop and the start, and again while the files wait.
+//
+//evidence:c16
 func TestEndOfWALOutlivesTheAgent(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	archive := flakyArchive(t, &cfg)

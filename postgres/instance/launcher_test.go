@@ -64,6 +64,7 @@ func newGuardedNode(t *testing.T, l *testLauncher) *node {
 	return n
 }
 
+//evidence:c3
 func TestGuardedStart(t *testing.T) {
 	l := &testLauncher{}
 	n := newGuardedNode(t, l)

@@ -21,6 +21,8 @@ func (n *node) cloneAndStream(up *node) {
 
 // TestCopiesGetTheConfiguration clones a member that keeps its configuration in config_dir, while
 // it is closed, into each other layout. The rules come from bootstrap.pg_hba alone.
+//
+//tier:slow
 func TestCopiesGetTheConfiguration(t *testing.T) {
 	binDir := needServer(t)
 	member := func(name, configDir string) Config {

@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
+//evidence:risk9
 func TestFindFormerMember(t *testing.T) {
 	needServer(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {

@@ -11,6 +11,8 @@ import (
 
 // TestFailingSessionsAreObserved: only a defect of the server counts, and the agent's open session
 // does not hide it.
+//
+//evidence:c12
 func TestFailingSessionsAreObserved(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Parameters["log_connections"] = "on"

@@ -8,6 +8,8 @@ import (
 
 // TestPaddingBeforeShutdownCheckpoint checks that the padding begins after the last commit, and
 // that there is none unless the shutdown has switched to a new segment.
+//
+//evidence:c7
 func TestPaddingBeforeShutdownCheckpoint(t *testing.T) {
 	for _, mode := range []string{"on", "off"} {
 		t.Run("archive_mode="+mode, func(t *testing.T) {

@@ -24,6 +24,8 @@ func protectParent(t *testing.T, cfg Config) {
 
 // TestParentIsNotWritable bootstraps, rewinds, wipes and clones there. The marker of the rewind is
 // found by an agent that has nothing but the data directory.
+//
+//evidence:c10
 func TestParentIsNotWritable(t *testing.T) {
 	cfg := testConfig(t, needServerAlone(t), "a")
 	t.Setenv("XDG_STATE_HOME", t.TempDir())

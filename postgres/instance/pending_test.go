@@ -43,6 +43,8 @@ func (n *node) wantPending(when string, want map[string][2]string) {
 // TestPendingRestart: a setting is pending exactly while its running value differs from the value
 // that a restart as a primary would give it. At the end, a standby replays the WAL of a primary
 // with a higher max_connections. PostgreSQL pauses replay there until a restart.
+//
+//evidence:c11
 func TestPendingRestart(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")

@@ -64,6 +64,8 @@ var startBreakingEntries = []configEntry{
 
 // TestAnyConfiguration applies seeded random dynamic configurations to one server. Each entry is
 // applied or reported, an invalid value changes nothing, and the server restarts.
+//
+//tier:slow
 func TestAnyConfiguration(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	base := ha.DefaultSettings()

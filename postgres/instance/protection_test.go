@@ -22,6 +22,8 @@ func (n *node) configureWith(parameters map[string]string) {
 
 // TestFallbackKeepsProtection: a start with the previous settings has the present synchronous
 // standbys from its first moment. A recovery of the fallback by a reload would be too late.
+//
+//evidence:c17
 func TestFallbackKeepsProtection(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}
@@ -54,6 +56,8 @@ func TestFallbackKeepsProtection(t *testing.T) {
 
 // TestStartChecksSyncNames: a restarted agent keeps the names that the files have. If they were
 // replaced, no client may commit.
+//
+//evidence:c17
 func TestStartChecksSyncNames(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}

@@ -12,6 +12,8 @@ import (
 // TestStoredWALOfACrashedServer crashes a primary with its WAL in various states. What is found in
 // pg_wal must never be less than what the server had flushed, or a sound leader would count as
 // rolled back. Nor may it be more, or a rollback would be missed.
+//
+//evidence:c17
 func TestStoredWALOfACrashedServer(t *testing.T) {
 	needServer(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {

@@ -21,6 +21,8 @@ import (
 
 // TestHandOver is a switchover by hand: clone, stream, stop under busy clients, promote, follow,
 // rewind-free return.
+//
+//evidence:c7
 func TestHandOver(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "node-a"))
 	if err := a.EnsureSlots(t.Context(), []string{"node_b", "node_c"}); err != nil {
@@ -175,6 +177,7 @@ func TestFollowAnotherUpstream(t *testing.T) {
 	}
 }
 
+//evidence:risk10
 func TestRewind(t *testing.T) {
 	cfg, archive := testConfig(t, needServer(t), "a"), t.TempDir()
 	cfg.Settings.Parameters["restore_command"] = "cp " + archive + "/%f %p"
@@ -224,6 +227,7 @@ func TestRewind(t *testing.T) {
 	}
 }
 
+//evidence:c10
 func TestRewindInterrupted(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	a := newPrimary(t, cfg)

@@ -83,6 +83,8 @@ func TestSlowSlotWork(t *testing.T) {
 
 // TestStandbySlots: the agent's synchronized_standby_slots survives its restart, yields to a user's
 // value, and does not hold up a stop while a consumer waits for a standby that is silent.
+//
+//evidence:consumers
 func TestStandbySlots(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.Parameters["wal_sender_timeout"] = "logical", "0"

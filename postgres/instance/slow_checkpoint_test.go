@@ -49,6 +49,8 @@ func (n *node) throttleCheckpointer() {
 	}()
 }
 
+//evidence:c15
+//tier:slow
 func TestStopDuringACheckpointKeepsTheStandby(t *testing.T) {
 	a, b := withChangedPages(t)
 	a.throttleCheckpointer()
@@ -65,6 +67,8 @@ func TestStopDuringACheckpointKeepsTheStandby(t *testing.T) {
 	}
 }
 
+//evidence:c15
+//tier:slow
 func TestStopLimitSparesTheRestartpoint(t *testing.T) {
 	a, b := withChangedPages(t)
 	a.sql("CHECKPOINT")
@@ -77,6 +81,7 @@ func TestStopLimitSparesTheRestartpoint(t *testing.T) {
 	}
 }
 
+//evidence:c15 may-skip
 func TestOnlyAStalledCheckpointIsDropped(t *testing.T) {
 	tier.NeedAll(t)
 	a, _ := withChangedPages(t)

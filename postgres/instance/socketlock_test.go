@@ -55,6 +55,8 @@ func underIdleParent(t *testing.T, argv ...string) {
 // TestZombiePostmaster: a restarted agent is not the parent of its server. A killed postmaster
 // stays a zombie until its parent reaps it, and PostgreSQL takes the pid in its lock files for a
 // live server.
+//
+//evidence:c8
 func TestZombiePostmaster(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	second := filepath.Join(cfg.Settings.Parameters[conf.SocketDirectories], "second")

@@ -59,6 +59,8 @@ func (n *node) promoteOrKill(t postgres.Task) error {
 	return err
 }
 
+//evidence:c15
+//tier:slow
 func TestStopWithABackendThatDoesNotEnd(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	n.client("CREATE TABLE public.t AS SELECT 1")
@@ -80,6 +82,8 @@ func TestStopWithABackendThatDoesNotEnd(t *testing.T) {
 
 // TestStopLimitSparesTheCheckpoint holds the checkpointer for longer than both limits. Without
 // titles, the standby's WAL sender looks like a client.
+//
+//evidence:c15
 func TestStopLimitSparesTheCheckpoint(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Parameters["update_process_title"] = "off"
@@ -121,6 +125,9 @@ func (n *node) awaitRows(count string) {
 
 // TestHungArchiveIsSkipped loses the archive together with the primary. The command retries in the
 // shell itself, so it is not enough to kill a program.
+//
+//evidence:c12
+//tier:slow
 func TestHungArchiveIsSkipped(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	away := filepath.Join(t.TempDir(), "away")
@@ -164,6 +171,8 @@ func TestHungArchiveAsTheOnlySource(t *testing.T) {
 
 // A standby that asks a slow archive in vain never sleeps between its attempts, so its wait event
 // does not show that it has run out of WAL.
+//
+//tier:slow
 func TestSlowArchiveWithoutTheNextFile(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyWithArchive(t, a, "b", "sleep 0.3; exit 1")
@@ -201,6 +210,9 @@ func TestSlowRecoveryEndCommand(t *testing.T) {
 }
 
 // TestHalfAFileInTheArchive: the primary was lost while it archived the standby's last segment.
+//
+//evidence:c12
+//tier:slow
 func TestHalfAFileInTheArchive(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	dir := t.TempDir()
@@ -224,6 +236,8 @@ func TestHalfAFileInTheArchive(t *testing.T) {
 
 // TestPromotionBehindTheSlotSyncWorker: the primary falls silent while the worker waits for it.
 // Only PostgreSQL 17.8, 17.9, 18.2 and 18.3 would wait for ever.
+//
+//evidence:c12 may-skip
 func TestPromotionBehindTheSlotSyncWorker(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"] = "logical"

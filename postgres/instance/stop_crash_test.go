@@ -11,6 +11,9 @@ import (
 )
 
 // TestStopDescribesACrash writes 3 MB of records, and as much padding, after a checkpoint.
+//
+//evidence:c8
+//tier:slow
 func TestStopDescribesACrash(t *testing.T) {
 	needServer(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {

@@ -17,6 +17,9 @@ import (
 
 // TestPromotionTakesReservedTimeline skips timeline numbers, restarts a standby whose promotion was
 // prepared but not carried out, and lets another standby follow across the gap.
+//
+//evidence:c9
+//tier:slow
 func TestPromotionTakesReservedTimeline(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -65,6 +68,8 @@ func TestPromotionTakesReservedTimeline(t *testing.T) {
 }
 
 // The shutdown of a standby ends with a restartpoint, which would remove WAL that pg_rewind needs.
+//
+//tier:slow
 func TestStartBeforeARewindKeepsWAL(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -117,6 +122,8 @@ func checkControlFileReader(t *testing.T, n *node) {
 
 // TestPromotionBeforeItsTimeline promotes a standby that has fetched a leader's history but none of
 // its WAL. The promotion is refused until a restart makes the server target its own timeline.
+//
+//evidence:risk10
 func TestPromotionBeforeItsTimeline(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -145,6 +152,8 @@ func TestPromotionBeforeItsTimeline(t *testing.T) {
 
 // TestPromotionAfterUnseenSwitch promotes a standby that has followed its upstream through two
 // timeline switches since it was observed, as a standby leader may. It keeps its history.
+//
+//tier:slow
 func TestPromotionAfterUnseenSwitch(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -198,6 +207,9 @@ func standbysWithoutPrimary(t *testing.T, ahead bool) (first, second *node, all 
 // TestStartBeforeItsTimeline kills a standby that has more of the old timeline than the new leader
 // had, and has fetched the new history. After a restart it must not continue on the new timeline,
 // and the comparison with the leader must show that it has diverged.
+//
+//evidence:risk10
+//tier:slow
 func TestStartBeforeItsTimeline(t *testing.T) {
 	b, c, all := standbysWithoutPrimary(t, true)
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
@@ -240,6 +252,9 @@ func TestStartBeforeItsTimeline(t *testing.T) {
 // record there (PostgreSQL source, StartupXLOG: XLogInitNewTimeline, writeTimeLineHistory). Another
 // member leads by then, on a timeline of its own number, which left the old one at the same place,
 // or before.
+//
+//evidence:timeline-switch
+//tier:slow
 func TestKilledWhilePromoted(t *testing.T) {
 	for name, want := range map[string]postgres.Divergence{
 		"as far as the other": postgres.DivergenceNone,

@@ -12,6 +12,8 @@ import (
 
 // TestVolumeIsNotMounted crashes a primary with a tablespace and a linked pg_wal. While either is
 // an empty folder, no server runs on the data. Afterwards all rows are there.
+//
+//evidence:c10
 func TestVolumeIsNotMounted(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	space, wal := cfg.DataDir+".space", cfg.DataDir+".wal"

@@ -12,6 +12,9 @@ import (
 // TestPositionAfterRestart restarts a standby that has flushed more than it has replayed.
 // PostgreSQL then reports no receive position, and the replay position must not be taken for the
 // end of its WAL.
+//
+//evidence:c6
+//tier:slow
 func TestPositionAfterRestart(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")

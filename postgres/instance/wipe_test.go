@@ -25,6 +25,9 @@ import (
 
 // TestWipeInterrupted kills an agent in the middle of a wipe (safety 13). The remains are never
 // started, and are replaced by a new clone (safety 15).
+//
+//evidence:c10
+//tier:slow
 func TestWipeInterrupted(t *testing.T) {
 	binDir := needServer(t)
 	t.Run("in a tablespace", func(t *testing.T) {

@@ -46,6 +46,7 @@ func (a *obligingAgent) received() (commands, connections []string) {
 	return a.commands, slices.Compact(slices.Clone(a.connections))
 }
 
+//evidence:c5
 func TestStrangerGetsNoRequest(t *testing.T) {
 	for _, c := range []struct {
 		scope, name string

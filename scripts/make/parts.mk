@@ -1,21 +1,13 @@
-# How the tests are divided between `make test` and `make test-slow`. Each list is used twice, to
-# select and to leave out, so every test runs in one of the two, even after it is renamed.
+# How the tests are divided between `make test` and `make test-slow`. Each selection is used twice,
+# to run and to leave out, so every test runs in one of the two.
 
+# $(call marked,MARK,DIRECTORY) matches the tests whose comment ends with //tier:MARK.
+marked = '$(or $(shell scripts/marked-tests $(1) $(2)),$(error cannot divide the tests of $(2)))'
 # The tests of e2e in `make test`. They must need neither Consul nor etcd 3.6 (`make tools`).
-CORE_CLUSTER_TESTS := LifeCycle Synchronous Failsafe GuardWhenTheAgentDies SetupOfTheFirstCluster \
-	HostCutOff StoreAway RouteSwitchover
+CORE_CLUSTER_TESTS = $(call marked,core,e2e)
 # The tests of postgres/instance and of the simulator in `make test-slow`.
-SLOW_INSTANCE_TESTS := \
-	AcceptedHBAOutlastsARewind AdoptMinimalWALLevel AnyConfiguration AnyPassword ArchiveOutOfReach \
-	BootstrapWithSeparateWALDir CloneWithTablespace ControlFileIsDecoded CopiesGetTheConfiguration \
-	DirectoryOfAnEarlierRelease FirstSkippedNumberIsArchivedLast SlowArchiveWithoutTheNextFile \
-	HalfAFileInTheArchive HungArchiveIsSkipped KilledWhilePromoted LogicalSlots Majors NamedSlots \
-	NewLeaderCompletesTheArchive PositionAfterRestart PromotionAfterUnseenSwitch \
-	PromotionTakesReservedTimeline RefusedBackupWithTablespace RewindKeepsTwoPhaseTransactions \
-	RewindWithMissingWAL StartBeforeItsTimeline StopDescribesACrash StopDuringACheckpointKeepsTheStandby \
-	StopLimitSparesTheRestartpoint StopWithABackendThatDoesNotEnd StopWithClientsThatHang \
-	StartBeforeARewindKeepsWAL TimelineBesideAnIdleReceiver UnopenedStandby WipeChecksTheClone WipeInterrupted
-SLOW_SIM_TESTS := Mutants
+SLOW_INSTANCE_TESTS = $(call marked,slow,postgres/instance)
+SLOW_SIM_TESTS = $(call marked,slow,ha/hatest)
 # Whole packages in `make test-slow`. The longest come first.
 CAMPAIGNS := ./campaigns/... ./bench/... ./internal/testing/testcluster/...
 SLOW_SERVERS := ./dcs/embedetcd ./dcs/etcd3 ./ha/guard ./dcs/zookeeper \
@@ -29,7 +21,6 @@ CHECKS := ./internal/check/layering ./internal/check/released
 OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) $(CAMPAIGNS) \
 	$(SLOW_SERVERS) $(LATE_SERVERS)
 
-pattern = '^Test($(subst $() ,|,$(strip $(1))))$$'
 QUICK_INITDB := $(GORUN) ./internal/testing/quickinitdb
 # `make vet` has made the checks that go test would repeat.
 TESTS = CI=true $(EVIDENCE) run $(RECORD) '$(CLAIMS)' -timeout 40m -vet=off
@@ -72,16 +63,16 @@ evidence:
 
 ## the core of the end-to-end tests
 test-clusters:
-	$(TESTS) -count=1 -run $(call pattern,$(CORE_CLUSTER_TESTS)) ./e2e
+	$(TESTS) -count=1 -run $(CORE_CLUSTER_TESTS) ./e2e
 
 ## postgres/instance without its slowest tests, under the race detector
 test-instance: race-build
-	$(RACE_TESTS) -count=1 -skip $(call pattern,$(SLOW_INSTANCE_TESTS)) ./postgres/instance
+	$(RACE_TESTS) -count=1 -skip $(SLOW_INSTANCE_TESTS) ./postgres/instance
 
 ## the simulator's scenarios and seeds
 test-sim:
 	@mkdir -p $(dir $(RECORD))
-	$(call SIM_TESTS,-skip $(call pattern,$(SLOW_SIM_TESTS)))
+	$(call SIM_TESTS,-skip $(SLOW_SIM_TESTS))
 
 ## all other packages, under the race detector
 # No `nice`: their stores have leases and elections, which fail if other work starves them.
@@ -104,12 +95,12 @@ tools: $(TOOLS)
 
 ## the other end-to-end tests
 slow-clusters: tools
-	$(TESTS) -count=1 -skip $(call pattern,$(CORE_CLUSTER_TESTS)) ./e2e
+	$(TESTS) -count=1 -skip $(CORE_CLUSTER_TESTS) ./e2e
 
 ## the slowest tests of postgres/instance; campaigns, benchmarks, Consul and the model of PostgreSQL
 # One after the other: more servers at once would miss their deadlines on two cores.
 slow-campaigns: tools race-build
-	$(RACE_TESTS) -count=1 -run $(call pattern,$(SLOW_INSTANCE_TESTS)) ./postgres/instance
+	$(RACE_TESTS) -count=1 -run $(SLOW_INSTANCE_TESTS) ./postgres/instance
 	$(TESTS) -count=1 -p 1 $(CAMPAIGNS)
 	$(RACE_TESTS) -count=1 -p 1 $(LATE_SERVERS)
 
@@ -120,4 +111,4 @@ slow-servers: tools race-build
 ## the simulator must catch each mutant of the rules
 slow-sim:
 	@mkdir -p $(dir $(RECORD))
-	$(call SIM_TESTS,-run $(call pattern,$(SLOW_SIM_TESTS)))
+	$(call SIM_TESTS,-run $(SLOW_SIM_TESTS))

@@ -19,6 +19,8 @@ func TestMain(m *testing.M) {
 }
 
 // TestConformance checks the contract of dcs.Backend. A new backend needs no other test.
+//
+//evidence:contract
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL and waits for sessions to end")
@@ -37,6 +39,8 @@ func TestConformance(t *testing.T) {
 
 // TestLayout checks that a cluster's keys match Patroni's: names and values pass through this store
 // unchanged.
+//
+//evidence:contract
 func TestLayout(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL")

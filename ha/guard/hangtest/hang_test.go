@@ -97,6 +97,8 @@ func guardOn(t *testing.T, d *mountedDisk) (*guard.Guard, *bootclock.Clock) {
 
 // Claim 5.8: the guard fires although the disk under its own program hangs and nothing of it but
 // what is locked is left in memory.
+//
+//evidence:c3 may-skip
 func TestDiskHangsUnderTheGuard(t *testing.T) {
 	needRoot(t)
 	d := mount(t)

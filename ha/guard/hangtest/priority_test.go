@@ -18,6 +18,8 @@ import (
 
 // Each thread of a guard has real-time priority where this process may give it. Elsewhere the guard
 // says so.
+//
+//evidence:c3
 func TestPriority(t *testing.T) {
 	other, _ := startTarget(t)
 	isAllowed := unix.SchedSetAttr(other.PID, &unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1}, 0) == nil

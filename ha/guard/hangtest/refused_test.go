@@ -75,6 +75,8 @@ func agentMain(target string) {
 }
 
 // Claim 5.10: Arm detects and reports what a platform lacks.
+//
+//evidence:c3 may-skip
 func TestRefused(t *testing.T) {
 	needRoot(t)
 	p, _ := startTarget(t)
@@ -117,6 +119,8 @@ func TestRefused(t *testing.T) {
 
 // Claim 5.10: a guard that can see its server but not signal it, as under a container's filter,
 // could not stop it at the deadline. So it refuses to be armed. Without a filter it accepts.
+//
+//evidence:c3 may-skip
 func TestRefusedSignals(t *testing.T) {
 	p, _ := startTarget(t)
 	for sandbox := range sandboxes {

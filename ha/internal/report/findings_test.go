@@ -58,6 +58,7 @@ func TestForgottenPause(t *testing.T) {
 	}
 }
 
+//evidence:versions
 func TestNewerMajorIsAFinding(t *testing.T) {
 	for major, want := range map[int]int{postgres.MaxMajor: 0, postgres.MaxMajor + 1: 1} {
 		var v state.View

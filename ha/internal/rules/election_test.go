@@ -61,6 +61,8 @@ func TestMissedLeaderStartsNewVacancy(t *testing.T) {
 // TestCleanLeaderShutdownIsRemembered checks that a leader that reported a clean stop counts as
 // ended, whatever its member key says when its agent starts again. That does not carry over to the
 // next leader. (Simulator, profile planned, seed 100.)
+//
+//evidence:c7
 func TestCleanLeaderShutdownIsRemembered(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	v := state.View{Self: state.Self{Name: "a"}, Settings: settings.DefaultSettings()}

@@ -10,6 +10,8 @@ import (
 
 // TestWhoMaySkipTheArchive: only a proof lets a promotion go on without WAL that the archive may
 // have.
+//
+//evidence:c12
 func TestWhoMaySkipTheArchive(t *testing.T) {
 	voter := func(v *state.View) { v.Store.Cluster.Sync = &dcs.Sync{Leader: "b", Standby: "a"} }
 	for name, tt := range map[string]struct {

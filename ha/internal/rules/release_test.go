@@ -37,6 +37,7 @@ func TestReleasePublishesTheEndOfTheWAL(t *testing.T) {
 	}
 }
 
+//evidence:c7
 func TestReleaseDoesNotPublishPadding(t *testing.T) {
 	const data, checkpoint, size = 900, 16<<20 + 40, 120
 	var v state.View

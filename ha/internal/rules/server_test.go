@@ -35,6 +35,8 @@ func TestAcceptingDuringAStop(t *testing.T) {
 
 // TestAcceptingFollowsObservations checks that the server's replies, and events between two
 // observations, decide whether clients may write (safety section 12).
+//
+//evidence:c11
 func TestAcceptingFollowsObservations(t *testing.T) {
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	pm := postgres.Postmaster{PID: 1}

@@ -120,6 +120,8 @@ func TestRestartForAnIdleFailoverSlot(t *testing.T) {
 }
 
 // A demoted primary with a failover slot may serve reads only if it was not holding consumers back.
+//
+//evidence:consumers
 func TestConsumersAheadOfAllStandbys(t *testing.T) {
 	v := leaderWithSlot()
 	observe := func(isListEmpty, want bool) {

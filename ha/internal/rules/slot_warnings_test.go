@@ -56,6 +56,8 @@ func TestSlotFailureIsShown(t *testing.T) {
 }
 
 // A restarted agent leaves synchronized_standby_slots alone until it knows what that should be.
+//
+//evidence:consumers
 func TestStandbySlotsAreKeptWhileUnknown(t *testing.T) {
 	for name, forget := range map[string]func(*state.View){
 		"store not read":    func(v *state.View) { v.Store.Known, v.Lease = false, state.Lease{} },
@@ -74,6 +76,8 @@ func TestStandbySlotsAreKeptWhileUnknown(t *testing.T) {
 
 // After the stop, a standby without the slot takes over only if that was allowed, and only as the
 // second choice.
+//
+//evidence:consumers
 func TestSuccessorWithTheSlotIsPreferred(t *testing.T) {
 	for _, c := range []struct {
 		allow       bool

@@ -35,6 +35,7 @@ func TestRewrittenNamesBecomeSynchronous(t *testing.T) {
 	}
 }
 
+//evidence:c17
 func TestNamesThatAreNeverSynchronous(t *testing.T) {
 	long := strings.Repeat("x", 63)
 	for _, members := range [][]string{

@@ -121,6 +121,8 @@ func (p *fakeSyncPrimary) want(t *testing.T, names, voters string) {
 
 // TestSyncReplacesAnyValue starts synchronous mode beside a busy consumer that confirms nothing and
 // a base backup, whatever synchronous_standby_names was before.
+//
+//evidence:c17
 func TestSyncReplacesAnyValue(t *testing.T) {
 	for _, before := range []string{"", "*", "ANY 2 (*)", "cdc", "b, cdc", "2 (b, b)", "backup", "gone"} {
 		t.Run(before, func(t *testing.T) {

@@ -22,6 +22,7 @@ func loadedPrimary(settings settings.SyncSettings, members ...string) *fakeSyncP
 	return p
 }
 
+//evidence:c17
 func TestStalledStandbyIsReplaced(t *testing.T) {
 	priority, quorum := synchronous.Priority, synchronous.Quorum
 	for name, tt := range map[string]struct {

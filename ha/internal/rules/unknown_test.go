@@ -24,6 +24,7 @@ func refusedLeader(since time.Duration) *state.View {
 	return v
 }
 
+//evidence:c17
 func TestRefusedAgentIsAFinding(t *testing.T) {
 	for since, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
 		all := report.Findings(testTime, refusedLeader(since))
@@ -34,6 +35,7 @@ func TestRefusedAgentIsAFinding(t *testing.T) {
 	}
 }
 
+//evidence:c17
 func TestRefusedAgentKeepsRestartAfterCrash(t *testing.T) {
 	if got := serverSettings(refusedLeader(0)).Parameters["restart_after_crash"]; got != "off" {
 		t.Errorf("restart_after_crash is %q: a crashed primary would come back open", got)

@@ -10,6 +10,8 @@ import (
 
 // The position of an accepted leader outlasts the promise and each read of an older /status. It
 // says nothing about a later leader, whose WAL may be shorter.
+//
+//evidence:c13
 func TestPositionOfAnAcceptedLeader(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	promise := Promise{

@@ -41,6 +41,7 @@ func judge(v *View) bool {
 	return v.Internal.Data.Replaced != ""
 }
 
+//evidence:c17
 func TestEvidenceOfReplacedData(t *testing.T) {
 	type step func(*View)
 	status := func(leader string, p postgres.Position) step {
@@ -111,6 +112,8 @@ func TestEvidenceOfReplacedData(t *testing.T) {
 
 // A backup brings the mark of the standby that it was taken from. Only a position that the leader
 // reports after the restore ends the new one.
+//
+//evidence:c17
 func TestEndOfTheMark(t *testing.T) {
 	v := crashedPrimary()
 	o := &v.Local.Obs

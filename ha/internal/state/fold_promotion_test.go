@@ -47,6 +47,8 @@ func (n *promotingNode) mayRestoreSync() bool {
 }
 
 // Only standby.signal, seen after the last process has ended, proves that no write was taken.
+//
+//evidence:c12
 func TestProofOfAFailedPromotion(t *testing.T) {
 	control := &postgres.Control{State: postgres.ControlArchiveRecovery}
 	withSignal := postgres.Observation{Standby: true, Control: control}

@@ -59,6 +59,7 @@ func TestLearnerReportsItsLostVoter(t *testing.T) {
 	}
 }
 
+//evidence:wrong-setting
 func TestLostMajority(t *testing.T) {
 	urls := []string{"http://other"}
 	silent, leaderless := members.Member{Name: "n2", ClientURLs: urls}, members.Member{Version: "3", ClientURLs: urls}

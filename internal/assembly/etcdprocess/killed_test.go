@@ -114,6 +114,8 @@ func (g *growing) await(primary int, want string) {
 
 // Each run bootstraps a cluster, adds a member, moves the vote, and adds a third member. It kills
 // one process at one step of each of these.
+//
+//evidence:partition
 func TestKilledAtEachStepOfGrowth(t *testing.T) {
 	tier.NeedAll(t)
 	const joining, published = "joining the etcd cluster", "published local member"

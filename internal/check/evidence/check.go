@@ -37,7 +37,7 @@ func check(module fs.FS, document, pattern string, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("read the tests: %w", err)
 	}
-	admitted, wrong := checkRows(text)
+	var wrong []string
 	if len(named) == 0 {
 		wrong = append(wrong, "it names no test: this check no longer sees them")
 	}
@@ -49,14 +49,14 @@ func check(module fs.FS, document, pattern string, out io.Writer) error {
 		}
 		for _, f := range found {
 			if f.needsAll || !willRun.MatchString(f.dir+"."+name) {
-				wrong = append(wrong, n.String()+" is not run by CI (hint: name it without its package)")
+				wrong = append(wrong, n.String()+" is not run by CI (hint: mark it as may-skip)")
 			}
 		}
 	}
 	if len(wrong) > 0 {
 		return fmt.Errorf("%s:\n  %s", document, strings.Join(wrong, "\n  "))
 	}
-	fmt.Fprintf(out, "evidence: %s names %d tests; %d rows say that there is none\n", document, len(named), admitted)
+	fmt.Fprintf(out, "evidence: %s names %d tests\n", document, len(named))
 	return nil
 }
 
@@ -66,19 +66,13 @@ func findTests(module fs.FS, named []namedTest) (map[namedTest][]testFunction, e
 	compiler.BuildTags = []string{"race"}
 	compiler.OpenFile = func(name string) (io.ReadCloser, error) { return module.Open(name) }
 	functions := map[namedTest][]testFunction{}
-	return functions, fs.WalkDir(module, ".", func(file string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if entry.IsDir() && slices.Contains([]string{".git", "bin", "demo", "out"}, file) {
-			return fs.SkipDir
-		}
+	return functions, walkTestFiles(module, func(file string) error {
 		dir := path.Dir(file)
 		isNamed := func(n namedTest) bool { return n.pkg == path.Base(dir) }
-		if !strings.HasSuffix(file, "_test.go") || !slices.ContainsFunc(named, isNamed) {
+		if !slices.ContainsFunc(named, isNamed) {
 			return nil
 		}
-		if isCompiled, err := compiler.MatchFile(dir, entry.Name()); !isCompiled {
+		if isCompiled, err := compiler.MatchFile(dir, path.Base(file)); !isCompiled {
 			return err
 		}
 		declared, err := parseFunctions(module, file)
@@ -87,6 +81,21 @@ func findTests(module fs.FS, named []namedTest) (map[namedTest][]testFunction, e
 			functions[key] = append(functions[key], testFunction{dir, slices.ContainsFunc(f.Body.List, isNeedAll)})
 		}
 		return err
+	})
+}
+
+// walkTestFiles calls visit for each file of tests in the module.
+func walkTestFiles(module fs.FS, visit func(file string) error) error {
+	return fs.WalkDir(module, ".", func(file string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && slices.Contains([]string{".git", "bin", "demo", "out"}, file):
+			return fs.SkipDir
+		case strings.HasSuffix(file, "_test.go"):
+			return visit(file)
+		}
+		return nil
 	})
 }
 

@@ -12,9 +12,6 @@ import (
 // of the package's import path.
 var testReference = regexp.MustCompile("`([a-z0-9]+)\\.(Test[A-Za-z0-9_]+(?:/[^`]+)?)`")
 
-// noTestMarker is the text in the last cell of a row that has no test.
-const noTestMarker = "no test"
-
 // namedTest is a test or subtest that a document names.
 type namedTest struct{ pkg, name string }
 
@@ -54,33 +51,4 @@ func namedTests(text string) (named []namedTest) {
 		}
 	}
 	return named
-}
-
-// checkRows reports the rows that neither name a test nor admit that there is none.
-func checkRows(text string) (admitted int, wrong []string) {
-	for i, line := range strings.Split(text, "\n") {
-		cells, ok := splitRow(line)
-		if !ok {
-			continue
-		}
-		switch last := cells[len(cells)-1]; {
-		case testReference.MatchString(last):
-		case strings.Contains(last, noTestMarker):
-			admitted++
-		default:
-			wrong = append(wrong,
-				fmt.Sprintf("line %d: the last cell names no test, and does not say %q", i+1, noTestMarker))
-		}
-	}
-	return admitted, wrong
-}
-
-// splitRow returns the cells of a row of evidence. Such a row begins with a bold word, and its last
-// cell names the tests.
-func splitRow(line string) ([]string, bool) {
-	line, ok := strings.CutPrefix(strings.TrimSpace(line), "| **")
-	if !ok {
-		return nil, false
-	}
-	return strings.Split(strings.TrimSuffix(line, "|"), "|"), true
 }

@@ -51,18 +51,14 @@ func TestCheck(t *testing.T) {
 		"dcs/etcd3/size_test.go": file("//go:build !race\n\npackage etcd3\nfunc TestSize(t *testing.T) {}"),
 		"dcs/consul/a_test.go":   file("package consul\nfunc TestACL(t *testing.T) {}"),
 	}
-	const noTest = "the last cell names no test"
 	for name, c := range map[string]struct{ document, want string }{
-		"exists":                      {sampleTable, ""},
-		"renamed":                     {"`etcd3.TestSplit/short`", "etcd3.TestSplit/short does not exist"},
-		"in another package":          {"`consul.TestPartition`", "does not exist"},
-		"not compiled":                {"`etcd3.TestSize`", "does not exist"},
-		"in the top tier":             {"`etcd3.TestLong`", "is not run by CI"},
-		"not selected":                {"`consul.TestACL`", "is not run by CI"},
-		"no test is named":            {sampleTable + "| **Consul** | fine |\n", noTest},
-		"which is admitted":           {sampleTable + "| **Consul** | fine | no test |\n", ""},
-		"the test is in another cell": {sampleTable + "| **Consul** | `etcd3.TestPartition/short` | |\n", noTest},
-		"no reference at all":         {"text\n", "no longer sees them"},
+		"exists":              {sampleTable, ""},
+		"renamed":             {"`etcd3.TestSplit/short`", "etcd3.TestSplit/short does not exist"},
+		"in another package":  {"`consul.TestPartition`", "does not exist"},
+		"not compiled":        {"`etcd3.TestSize`", "does not exist"},
+		"in the top tier":     {"`etcd3.TestLong`", "is not run by CI"},
+		"not selected":        {"`consul.TestACL`", "is not run by CI"},
+		"no reference at all": {"text\n", "no longer sees them"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wantError(t, check(module, writeTempFile(t, "doc.md", c.document), `^dcs/etcd3\.`, io.Discard), c.want)

@@ -22,7 +22,7 @@
 // fails if a test was skipped, unless the file LIST gives the reason.
 //
 // CI uses the first two, and `make test-all` the others. document.go describes how a document
-// names a test.
+// names a test, and page_test.go how docs/internals/evidence.md is generated.
 package main
 
 import (

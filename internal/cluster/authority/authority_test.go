@@ -76,6 +76,8 @@ func TestClientIsNoServer(t *testing.T) {
 }
 
 // Members that are one step of a rotation apart accept each other. Two steps apart they do not.
+//
+//evidence:wrong-setting
 func TestRotation(t *testing.T) {
 	steps := []*authority.Authority{
 		must(authority.New(one, "")), must(authority.New(two, one)), must(authority.New(two, "")),

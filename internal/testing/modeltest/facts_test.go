@@ -259,6 +259,8 @@ func fieldsOf(t reflect.Type, path string) []string {
 
 // TestEveryFactIsListed fails for a field that nothing checks, and for a reason that is no longer
 // true.
+//
+//evidence:versions
 func TestEveryFactIsListed(t *testing.T) {
 	fields := fieldsOf(reflect.TypeFor[postgres.Observation](), "")
 	for _, path := range fields {

@@ -34,6 +34,8 @@ func TestMain(m *testing.M) {
 }
 
 // TestModel lets the simulator's servers and real ones do the same, and compares.
+//
+//evidence:versions
 func TestModel(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")

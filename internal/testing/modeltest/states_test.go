@@ -30,6 +30,8 @@ var scenarios = map[string][]func(*scenario){
 }
 
 // TestStates compares all facts in states that pass too quickly for TestModel.
+//
+//evidence:versions
 func TestStates(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")

@@ -37,6 +37,7 @@ func (f *fixture) withoutStore() *fixture {
 	return f
 }
 
+//evidence:wrong-setting
 func TestHeadlineSaysWhetherWritesAreTaken(t *testing.T) {
 	demoted := func(a *ha.PeerAnswer) { a.Writable, a.InRecovery = false, true }
 	for name, tc := range map[string]struct {
@@ -108,6 +109,7 @@ func TestStoreThatRefusesWrites(t *testing.T) {
 	}
 }
 
+//evidence:wrong-setting
 func TestOneCauseIsOneCard(t *testing.T) {
 	cards := wrongPassword().finds("n1", finding.ArchiveFails, finding.Warning, "another cause").report().Cards
 	if len(cards) != 2 || cards[0].Kind != finding.ReplicationLoginFails || cards[1].Kind != finding.ArchiveFails {

@@ -120,6 +120,7 @@ func TestTwoServers(t *testing.T) {
 	}
 }
 
+//evidence:c11
 func TestFalseHealth(t *testing.T) {
 	acks := append(steadyAcks(0, 0, 1000*ms), steadyAcks(1, 1500*ms, 2000*ms)...)
 	checks := func(server int, from, to time.Duration) []Health {

@@ -16,6 +16,7 @@ func newDir(t *testing.T) *Dir {
 	return &Dir{Path: parent + "/data", StateDir: parent, Configured: 15}
 }
 
+//evidence:c14
 func TestHiddenDataIsNotEmpty(t *testing.T) {
 	for name, want := range map[string]postgres.DataDir{
 		".old/global/pg_control": postgres.DataDirForeign,
@@ -43,6 +44,8 @@ func TestHiddenDataIsNotEmpty(t *testing.T) {
 }
 
 // The marker of an interrupted rewind does not cover a folder that the remains were moved into.
+//
+//evidence:c14
 func TestHiddenDataUnderMarker(t *testing.T) {
 	d := newDir(t)
 	mustWrite(t, d.Path+"/PG_VERSION", "15\n")

@@ -54,6 +54,8 @@ func TestSubstitutesAreOutsideOfTheData(t *testing.T) {
 
 // TestMarkerOutlivesItsFile plays a container that is replaced during a rewind, and keeps only its
 // volume.
+//
+//evidence:c10 may-skip
 func TestMarkerOutlivesItsFile(t *testing.T) {
 	path := t.TempDir()
 	if err := unix.Setxattr(path, "user.probe", nil, 0); errors.Is(err, unix.ENOTSUP) {

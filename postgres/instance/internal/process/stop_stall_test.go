@@ -9,6 +9,8 @@ import (
 )
 
 // TestStallWatch gives a scan a second, each a list of pids, and finds the first that is overdue.
+//
+//evidence:c15
 func TestStallWatch(t *testing.T) {
 	stall, total := postgres.Task{StallTimeout: 3 * time.Second}, postgres.Task{StopTimeout: 3 * time.Second}
 	slowly := [][]int32{{1, 2, 3}, {1, 2, 3}, {1, 2, 3}, {1, 2}, {1, 2}, {1, 2}, {1}, {1}, {}}

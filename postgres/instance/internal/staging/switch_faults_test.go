@@ -42,6 +42,7 @@ type fixedCluster struct {
 
 func (c fixedCluster) Switches(context.Context) (restoring.Switches, error) { return c.keys, nil }
 
+//evidence:restore
 func TestFinishNeedsTheMarkInTheDCS(t *testing.T) {
 	s := restored(t)
 	must(t, s.Data.NoteSwitched("r1"))

@@ -61,6 +61,8 @@ func checkSwitched(t *testing.T, s *Stager) {
 }
 
 // TestSwitchContinues begins with each state that an interruption can leave.
+//
+//evidence:restore
 func TestSwitchContinues(t *testing.T) {
 	for _, isLink := range []bool{false, true} {
 		for done := range 4 {
@@ -120,6 +122,8 @@ func TestSettingsAreNotCarriedThroughALink(t *testing.T) {
 }
 
 // TestSwitchOnFullDisk needs root, to mount a small file system.
+//
+//evidence:restore may-skip
 func TestSwitchOnFullDisk(t *testing.T) {
 	parent := t.TempDir()
 	if err := unix.Mount("tmpfs", parent, "tmpfs", 0, "size=1m"); err != nil {
