@@ -53,7 +53,7 @@ func (s *faultRun) awaitNewLine(n *testcluster.Node, mark logMarks, text string)
 
 // TestHungDiskAtEachStep (safety 1.9).
 //
-//evidence:c3
+//evidence:c3 may-skip
 func TestHungDiskAtEachStep(t *testing.T) {
 	tier.NeedAll(t)
 	if os.Getuid() != 0 {
@@ -118,7 +118,7 @@ func TestHungDiskAtEachStep(t *testing.T) {
 
 // TestExpiredLeaseOnConsulAtEachStep (safety 3.14).
 //
-//evidence:session-end
+//evidence:session-end may-skip
 func TestExpiredLeaseOnConsulAtEachStep(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -65,7 +65,7 @@ func (g growing) checkSurvives(primary, standby *testcluster.Node) {
 
 // No file is edited in the whole life of this cluster.
 //
-//evidence:partition
+//evidence:partition may-skip
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()

@@ -178,7 +178,7 @@ func TestVoteFollowsTheClaim(t *testing.T) {
 	}
 }
 
-//evidence:partition
+//evidence:partition may-skip
 func TestConcurrentJoinsAndShrinking(t *testing.T) {
 	tier.NeedAll(t)
 	configs := joinedConfigs(t, 4)

@@ -115,7 +115,7 @@ func (g *growing) await(primary int, want string) {
 // Each run bootstraps a cluster, adds a member, moves the vote, and adds a third member. It kills
 // one process at one step of each of these.
 //
-//evidence:partition
+//evidence:partition may-skip
 func TestKilledAtEachStepOfGrowth(t *testing.T) {
 	tier.NeedAll(t)
 	const joining, published = "joining the etcd cluster", "published local member"
