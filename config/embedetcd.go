@@ -26,7 +26,7 @@ import (
 //	  peer_listen: 10.0.0.1:2380       # required
 //	  client_advertise: 10.0.0.1:2379  # what others connect to; client_listen unless set
 //	  peer_advertise: 10.0.0.1:2380    # peer_listen unless set
-//	  initial_cluster:                 # a mapping, or a list of NAME=URL; for new, the same on all
+//	  initial_cluster:                 # a mapping or a list of NAME=URL; for new, the same on all
 //	    node1: 10.0.0.1:2380
 //	    node2: 10.0.0.2:2380
 //	    node3: 10.0.0.3:2380

@@ -16,7 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
-// In these tests a leader lease runs out, and a kill or a power cut comes at each step. The clusters
+// In these tests a leader lease runs out, with a kill or a power cut at each step. The clusters
 // are synchronous, so no row may be lost.
 
 // leaseStep is one fault of such a test.

@@ -36,7 +36,8 @@ func (a *app) etcdRecoverCommand() *cobra.Command {
 			"member alone, and keeps its keys.\n" +
 			"No database is touched. The command refuses to run while another member answers. Members that come back " +
 			"rejoin automatically.\n" +
-			"If all members have lost their etcd data, run it on one of them: it creates an empty DCS.\n\n" + recoveryRisks,
+			"If all members have lost their etcd data, run it on one of them: it creates an empty DCS.\n\n" +
+			recoveryRisks,
 		Args: asUsageError(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.recoverEtcd(cmd.Context(), force) },
 	}

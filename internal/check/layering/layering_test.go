@@ -22,11 +22,12 @@ var impureFiles = []string{
 	"ports.go", "status.go", "unfenced.go", // declare ports, whose methods take a context
 	// run the machine, turn outcomes into events, and log
 	"node.go", "submit.go", "publish.go", "perform.go", "warm.go", "decision_log.go", "node_log.go", "roles.go",
-	"cache.go",    // writes the cached configuration beside the loop
-	"findings.go", // takes findings from other goroutines
-	"suspend.go",  // ends the loop from another goroutine
-	"routers.go",  // takes routers from other goroutines
-	"wrappers.go", // names the optional methods of the ports
+	"cache.go",     // writes the cached configuration beside the loop
+	"findings.go",  // takes findings from other goroutines
+	"suspend.go",   // ends the loop from another goroutine
+	"routers.go",   // takes routers from other goroutines
+	"wrappers.go",  // names the optional methods of the ports
+	"wal_offer.go", // carries WAL between the ports
 }
 
 // root is where the module begins.
