@@ -93,8 +93,8 @@ func isAdoptableSlot(v *View, s postgres.Slot, named []postgres.NamedSlot) bool 
 	return slices.Contains(v.LogicalSlots(), postgres.NamedSlot{Name: s.Name, Database: s.Database, Plugin: s.Plugin})
 }
 
-// minSlotAdvance is the smallest step by which a member's slot advances on a standby. PostgreSQL
-// removes whole WAL files, so less is useless, and an idle cluster causes no work.
+// minSlotAdvance is the smallest step by which a member's slot advances on a standby while WAL
+// arrives. PostgreSQL removes whole WAL files, so less would free nothing.
 const minSlotAdvance = 16 << 20
 
 // slotAdvanceTarget is how far an unused slot may advance; 0 if it stays. A standby follows the
@@ -117,8 +117,9 @@ func slotAdvances(v *View, a EnsureSlots, followed []string) map[string]postgres
 			continue
 		}
 		reached, at := slotAdvanceTarget(v, s), s.RestartLSN
+		isLastStep := v.leaderSlotPosition(s.Name) == v.Local.Obs.SQL.Replayed // writes have paused
 		follows := ContainsSlot(a.Named, s.Name) || v.IsReplicationRoot() && slices.Contains(a.Want, s.Name) ||
-			slices.Contains(followed, s.Name) && (s.HoldsRows || at+minSlotAdvance <= reached)
+			slices.Contains(followed, s.Name) && (s.HoldsRows || isLastStep || at+minSlotAdvance <= reached)
 		if !s.Physical {
 			at, follows = s.Confirmed, s.Named && !s.Synced && ContainsSlot(v.LogicalSlots(), s.Name)
 		}
