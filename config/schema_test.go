@@ -78,6 +78,10 @@ func TestSchemaAcceptsTheSamples(t *testing.T) {
 			}
 			for _, sample := range samples {
 				seen++
+				if bytes.Contains(sample, []byte("\ntanist:")) { // a dynamic configuration, for edit-config
+					nested := bytes.ReplaceAll(sample, []byte("\n"), []byte("\n    "))
+					sample = append([]byte("bootstrap:\n  dcs:\n    "), nested...)
+				}
 				if err := check(sample); err != nil {
 					t.Errorf("%s: %v", file, err)
 				}

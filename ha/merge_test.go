@@ -65,6 +65,8 @@ func TestMergeKeepsWhatIsSet(t *testing.T) {
 		Mode: synchronous.Quorum, Strict: true, Count: 2, MaxLag: 5, Per: "dc", CatchUp: 12 * time.Second,
 	}
 	base.Backups = ha.BackupSettings{Full: "0 1 * * 0", Timezone: "Asia/Seoul", Command: "/b", Timeout: time.Hour}
+	base.ExtraNames = []string{"10.0.0.9", "db.example.com"}
+	base.Monitor = nodeapi.MonitorUser{Username: "monitor", PasswordSHA256: strings.Repeat("ab", 32)}
 	base.Site = "seoul"
 	base.PausedMembers = []string{"a", "b"}
 	base.StandbyCluster, base.Standby = true, ha.StandbySettings{Host: "h", Port: 5433}

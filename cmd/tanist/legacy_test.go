@@ -102,6 +102,7 @@ func (w *scriptState) awaitKey(ts *testscript.TestScript, args []string) {
 				return
 			}
 			if _, open := <-hints; !open {
+				w.logAgents(ts)
 				ts.Fatalf("%s is %+v, want %s", args[1], snap.Entries, args[2])
 			}
 		}

@@ -118,6 +118,15 @@ type backgroundAgent struct {
 	more  chan struct{} // closed at the next line
 }
 
+// logAgents puts what each agent has written into the log of the test.
+func (w *scriptState) logAgents(ts *testscript.TestScript) {
+	for name, r := range w.agents {
+		r.mu.Lock()
+		ts.Logf("the output of %s:\n%s", name, strings.Join(r.lines, "\n"))
+		r.mu.Unlock()
+	}
+}
+
 func (w *scriptState) close() {
 	for _, r := range w.agents {
 		_ = r.cmd.Process.Kill() // it may have ended

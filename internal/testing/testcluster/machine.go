@@ -17,11 +17,11 @@ import (
 // restartDelay is how long the packaged unit waits before it restarts p, which has ended: RestartSec,
 // and the sleep of ExecStopPost after an exit with an error.
 func restartDelay(p *process) time.Duration {
-	const restartSec = 100 * time.Millisecond
+	const pause = 100 * time.Millisecond
 	if p.cmd.ProcessState.ExitCode() > 0 {
-		return restartSec + time.Second
+		return pause + time.Second
 	}
-	return restartSec
+	return pause
 }
 
 // Machine makes a node behave like a host with a service manager. It boots, shuts down and loses
