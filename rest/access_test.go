@@ -289,7 +289,7 @@ func TestMonitorOnlyReads(t *testing.T) {
 			path, want := "://n/"+rt.name, rt.protection == returnsKeys
 			if rt.name == "route" {
 				path, want = path+"?drain=", true // without a name, no stream begins
-			} else if rt.protection == open {
+			} else if rt.protection == open || rt.protection == byToken { // no password counts there
 				continue
 			}
 			if got := isAccepted(rt.method, "https"+path, "other"); got != want {

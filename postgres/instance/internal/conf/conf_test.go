@@ -71,7 +71,7 @@ func TestConfFiles(t *testing.T) {
 		"listen_addresses = '10.0.0.1,127.0.0.1'\nmax_connections = '50'\nport = '5432'\n\n# recovery.conf\n" +
 		"primary_conninfo = 'host=10.0.0.2 port=5433 passfile=/p'\nprimary_slot_name = 'a'\n" +
 		"recovery_target_timeline = 'latest'\nrestore_command = '" +
-		strings.ReplaceAll(maskErrors, "'", "''") + "cp %f %p'\nwal_retrieve_retry_interval = '1s'\n"
+		strings.ReplaceAll(maskErrorsAndSkip, "'", "''") + "cp %f %p'\nwal_retrieve_retry_interval = '1s'\n"
 	if diff := cmp.Diff(want, string(raw)); diff != "" {
 		t.Error(diff)
 	}
