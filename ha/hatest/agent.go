@@ -35,7 +35,6 @@ type agent struct {
 	waits                     map[ha.RuleID]ruleWait
 	lastIdleAt                time.Time       // when it last had nothing to do or to wait for
 	polls                     map[string]poll // by member
-	wasShownPause             bool            // the cluster was in maintenance mode at its last read
 	shownMembers              map[string]bool // the member keys that the store has shown it
 	firstReadAt, readLeaderAt time.Time       // when it first read the store, and last read a leader key
 	readNewStoreAt            time.Time       // its first read after the store last lost keys

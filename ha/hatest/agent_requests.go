@@ -175,7 +175,6 @@ func (a *agent) noteRead(e ha.Event) {
 	if a.firstReadAt.IsZero() {
 		a.firstReadAt, a.shownMembers = a.n.w.clock.Now, map[string]bool{}
 	}
-	a.wasShownPause = a.n.w.settings().Paused
 	for _, m := range x.Cluster.Members {
 		a.shownMembers[m.Name] = true
 	}

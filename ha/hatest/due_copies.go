@@ -17,7 +17,7 @@ func (w *World) missingCopy() (lack string, excused []exemption) {
 	switch {
 	case err != nil || l == nil || d.set.StandbyCluster: // no commits
 		return "", nil
-	case d.set.Paused, l.agent.wasShownPause && !w.reachesStore(l): // it cannot learn of the end
+	case d.set.Paused:
 		return "", []exemption{exemptCopyInMaintenance}
 	case w.hasFaultyNamesake():
 		return "", []exemption{exemptCopyOfNamesake}

@@ -234,7 +234,8 @@ func (w *World) changeFailsafeConfig() {
 	}
 	raw := fmt.Sprintf(`{"ttl":%d,"loop_wait":%d,"retry_timeout":2,"failsafe_mode":%v}`,
 		[]int{5, 20, 30}[w.rng.IntN(3)], 1+w.rng.IntN(3), w.rng.IntN(4) != 0)
-	if w.hasProfile(Combined) { // the other settings stay
+	// The other settings stay. Maintenance mode must end by the check of tanistctl resume (C18).
+	if w.hasProfile(Combined) || w.configHasPause(c.Config.Raw) {
 		w.patchConfig(func(doc map[string]any) { _ = json.Unmarshal([]byte(raw), &doc) })
 		return
 	}
