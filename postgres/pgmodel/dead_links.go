@@ -60,7 +60,7 @@ func (s *Server) dropDeadLinks() {
 	s.links.down = slices.DeleteFunc(s.links.down, noticed)
 }
 
-// keepSenderOf lets the sender of a standby that has lost power hold its slot, if that fault is set.
+// keepSenderOf lets the sender of a standby that has lost power hold its slot, under that fault.
 func (s *Server) keepSenderOf(standby *Server) {
 	for i := range s.links.down {
 		if l := &s.links.down[i]; s.Faults.LateRetransmission && l.peer == standby {

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// restartDelay is how long the packaged unit waits before it restarts p, which has ended: RestartSec,
+// restartDelay is how long the packaged unit waits before it restarts the ended p: RestartSec,
 // and the sleep of ExecStopPost after an exit with an error.
 func restartDelay(p *process) time.Duration {
 	const pause = 100 * time.Millisecond
