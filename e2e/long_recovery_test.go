@@ -26,6 +26,7 @@ func TestCrashWithLongRecovery(t *testing.T) {
 	startForLongRecovery(t, 2).runPhases([]phase{
 		{"the standby cannot replay the missing WAL", recoversInPlace},
 		{"the standby fetches the missing WAL", fetchesAfterCrash},
+		{"the WAL ends within a record", fetchesUpToUnfinishedRecord},
 		{"all processes get SIGTERM", fetchesAfterSIGTERM},
 	})
 }
@@ -101,6 +102,64 @@ func fetchesAfterCrash(c *cluster) {
 			c.t.Errorf("GET %s: %d, %.80q, %v", path, code, reply, err)
 		}
 	}
+}
+
+// nearlyFillSegment writes WAL until about 200 kB before the end of a segment.
+func (c *cluster) nearlyFillSegment(leader *testcluster.Node) {
+	c.query(leader, "select pg_switch_wal()")
+	c.query(leader, "select pg_logical_emit_message(true, 'x', repeat('x', (16 << 20) - 250000))")
+	c.awaitQuery(leader, "true", "select bool_and(replay_lsn = pg_current_wal_flush_lsn()) from pg_stat_replication")
+}
+
+// writeUnfinishedRecord leaves only the first pages of a record of 300 kB on the leader's disk, as
+// a busy server does.
+func (c *cluster) writeUnfinishedRecord(leader *testcluster.Node) {
+	const (
+		// Nothing flushes the last page of a transaction that has no ID, and fails.
+		write = "do $$ begin perform pg_logical_emit_message(false, 'x', repeat('x', 300000)); raise 'undone'; end $$"
+		isCut = "select (pg_walfile_name_offset(pg_current_wal_flush_lsn())).file_offset % 8192 = 0 " +
+			"and pg_current_wal_insert_lsn() - pg_current_wal_flush_lsn() between 1 and 8192"
+	)
+	if found, err := leader.FreezeBackends("background writer"); found == 0 || err != nil {
+		c.t.Fatalf("froze %d background writers: %v", found, err)
+	}
+	eventually(c.t, "WAL that ends within a record", func() (bool, string) {
+		if c.query(leader, "select pg_current_wal_insert_lsn() = pg_current_wal_flush_lsn()") == "true" {
+			ctx, cancel := c.ctx()
+			defer cancel()
+			if _, err := c.SQL(ctx, leader, write); !strings.Contains(errText(err), "undone") {
+				c.t.Fatalf("%s: %v", write, err)
+			}
+		}
+		return c.query(leader, isCut) == "true", "the WAL writer has not flushed the first pages"
+	})
+}
+
+func fetchesUpToUnfinishedRecord(c *cluster) {
+	old, _ := c.prepareLongRecovery("before_the_unfinished_record")
+	c.nearlyFillSegment(old)
+	c.writeUnsent(old, "finished")
+	c.writeUnfinishedRecord(old)
+	c.must(old.KillPostmaster())
+	c.checkFetched(old, "finished")
+}
+
+// TestCrashWithinARecord crashes a leader whose standbys have the first pages of a record. The one
+// that is not promoted must follow a timeline that begins before them.
+//
+//evidence:c8 may-skip
+func TestCrashWithinARecord(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	c := startForLongRecovery(t, 3)
+	old, _ := c.prepareLongRecovery("finished")
+	c.nearlyFillSegment(old)
+	c.writeUnfinishedRecord(old)
+	c.awaitQuery(old, "2", "select count(*) from pg_stat_replication where flush_lsn = pg_current_wal_flush_lsn()")
+	c.must(old.KillPostmaster())
+	leader := c.awaitNewLeader(old)
+	c.awaitHealthy()
+	c.checkReplication(leader, "after_the_hand_over")
 }
 
 // checkFetched waits until the other member leads with the table, and old follows it.

@@ -2,7 +2,7 @@ package postgres
 
 // Crash is what a crashed primary has left on its disk, read after its last process has ended.
 type Crash struct {
-	// End is how far its WAL reaches, flushed or not. A recovery would replay nothing beyond it.
+	// End is the end of its last complete record, flushed or not. A recovery would replay no more.
 	End Position
 	// Replay is how many bytes of WAL a recovery would replay. Counting may stop at 1 GB.
 	Replay uint64

@@ -53,6 +53,36 @@ func TestStopDescribesACrash(t *testing.T) {
 	})
 }
 
+// TestStopDescribesACrashWithinARecord takes more and more pages from a last record of 3 MB.
+//
+//evidence:c8
+func TestStopDescribesACrashWithinARecord(t *testing.T) {
+	const page = 8192
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	begin, err := postgres.ParseLSN(a.sql("SELECT pg_logical_emit_message(true, 'x', 'x')"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.sql("SELECT pg_logical_emit_message(true, 'x', repeat('x', 3 << 20))")
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	name, err := postgres.WALFileName(1, begin, 16<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, kept := range []postgres.LSN{2 << 20, 100 * page, 2 * page} {
+		cut, path := begin+kept-begin%page, a.cfg.DataDir+"/pg_wal/"+name
+		if err := errors.Join(os.Truncate(path, int64(cut%(16<<20))), os.Truncate(path, 16<<20)); err != nil {
+			t.Fatal(err)
+		}
+		crash := a.mustRun(postgres.Task{Kind: postgres.TaskStop}).Crash
+		// A commit, and perhaps a record of the background writer, lie between the two messages.
+		isAtLastRecord := crash != nil && crash.End.LSN > begin && crash.End.LSN < begin+page/2
+		if kept > 1<<20 && crash != nil || kept < 1<<20 && !isAtLastRecord {
+			t.Errorf("with WAL up to %s of a record after %s, the crash is %+v", cut, begin, crash)
+		}
+	}
+}
+
 // On a full disk, the shutdown checkpoint cannot write this file, and panics.
 func TestStopDescribesAFailedShutdownCheckpoint(t *testing.T) {
 	needServer(t)

@@ -2,6 +2,8 @@ package datadir
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,8 +11,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// maxCountedReplay bounds the reads of usedBytes, for which clients wait.
-const maxCountedReplay = 1 << 30
+const (
+	// maxCountedReplay bounds the reads of usedBytes, for which clients wait.
+	maxCountedReplay = 1 << 30
+	// maxUnfinishedRecord is how much of an unfinished record a hand-over may leave behind. A
+	// standby that has that part replays the next timeline only when it has grown as far.
+	maxUnfinishedRecord = 1 << 20
+)
 
 // RecoveryRange returns the WAL that a crash recovery replays. No server may be running.
 func (d *Dir) RecoveryRange(
@@ -24,9 +31,7 @@ func (d *Dir) RecoveryRange(
 }
 
 // ReadCrash describes a crashed primary, of which no process may be left. It returns nil for any
-// other server, and for one that has not finished a checkpoint since its promotion. It fails if the
-// WAL may end within a record: no restarted server would report that position again, and a standby
-// that has the first pages could not follow the next timeline until that has grown as far.
+// other server, and for one that has not finished a checkpoint since its promotion.
 func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Crash, error) {
 	wasPrimary := c.State == postgres.ControlInProduction || c.State == postgres.ControlShuttingDown
 	if !wasPrimary || c.MinRecoveryTimeline > c.Timeline || d.IsRestored() {
@@ -38,8 +43,8 @@ func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Cra
 	}
 	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: c.Timeline, segmentSize: c.WALSegmentSize}
 	defer r.close()
-	if end.LSN%walPageSize == 0 && r.load(end.LSN-walPageSize) == nil { // else a switch has padded it
-		return nil, fmt.Errorf("it may end within a record, at %s", end.LSN)
+	if end.LSN, err = r.lastRecordEnd(end.LSN); err != nil {
+		return nil, err
 	}
 	crash := &postgres.Crash{End: end}
 	if crash.Replay, err = r.usedBytes(redo, end.LSN); err != nil {
@@ -53,6 +58,36 @@ func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Cra
 		crash.Slots = append(crash.Slots, slot.Name())
 	}
 	return crash, nil
+}
+
+// lastRecordEnd returns the end of the last complete record in WAL that is stored up to end. A busy
+// server writes whole pages, so its WAL often ends within a record. No recovery can use that part.
+func (r *walReader) lastRecordEnd(end postgres.LSN) (postgres.LSN, error) {
+	if end%walPageSize != 0 {
+		return end, nil
+	}
+	for page := end - walPageSize; end-page <= maxUnfinishedRecord; page -= walPageSize {
+		switch err := r.load(page); {
+		case errors.Is(err, errNoRecord) && page == end-walPageSize: // a switch has padded the segment
+			return end, nil
+		case err != nil:
+			return 0, fmt.Errorf("read the WAL page at %s: %w", page, err)
+		}
+		if first := r.firstRecord(); first <= page+walPageSize {
+			return r.endOfRecords(first)
+		}
+	}
+	return 0, fmt.Errorf("it ends at %s, within a record of over %d MB", end, maxUnfinishedRecord>>20)
+}
+
+// firstRecord is the position after what the current page has of a record from earlier pages. It
+// lies beyond the page if that record goes on.
+func (r *walReader) firstRecord() postgres.LSN {
+	if binary.NativeEndian.Uint16(r.page[2:])&walContinues == 0 {
+		return r.pageAt
+	}
+	rest := postgres.LSN(binary.NativeEndian.Uint32(r.page[16:]))
+	return r.pageData() + (rest+7)&^7
 }
 
 // usedBytes measures the WAL between two positions without the padding after segment switches.
