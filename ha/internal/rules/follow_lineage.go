@@ -104,9 +104,14 @@ func wasJustDemoted(v *state.View) bool {
 		(start == nil || start.At.Before(stop.At))
 }
 
-// lineageBackoff grows with the number of failed attempts.
+// lineageBackoff grows with the number of failed attempts, until a leader that was still being
+// promoted reports that it is ready. In strict mode its commits wait for this standby.
 func lineageBackoff(v *state.View) time.Duration {
-	return min(time.Duration(max(v.Rejoin.Tries, 1))*3*state.RetryInterval, v.Settings.LoopWait)
+	tries := max(v.Rejoin.Tries, 1)
+	if l := v.Rejoin.Lineage; l != nil && l.InRecovery && v.LeaderReady() && !v.Settings.StandbyCluster {
+		tries = 1
+	}
+	return min(time.Duration(tries)*3*state.RetryInterval, v.Settings.LoopWait)
 }
 
 // notStreamingGrace is how long a running standby may be without a stream before its WAL is
