@@ -36,13 +36,13 @@ func pulseOldSender(now time.Time, v *state.View) Verdict {
 }
 
 // maySenderBeOld reports whether a sender stands still while m's slot is in use, although WAL is
-// waiting or m's key shows no stream. Without that slot, a name proves nothing: any client may have
-// it.
+// waiting or m's key shows no stream. Without that slot, or if m never streams, a name proves
+// nothing: any client may have it.
 func maySenderBeOld(v *state.View, s postgres.Sender, m *dcs.Member) bool {
 	sql := v.Local.Obs.SQL
 	since, isSeen := v.SenderStillSince(s)
 	isBusy := func(slot postgres.Slot) bool { return slot.Active && slot.Name == postgres.SlotName(m.Name) }
-	return isSeen && v.Local.Sent.Sub(since) >= state.StallTimeout && m.Name != v.Self.Name &&
+	return isSeen && v.Local.Sent.Sub(since) >= state.StallTimeout && m.Name != v.Self.Name && !state.NeverStreams(m) &&
 		(s.Flush < sql.Position().LSN || m.Data.ReplicationState != "streaming") &&
 		slices.ContainsFunc(sql.Slots, isBusy)
 }
