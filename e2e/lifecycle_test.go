@@ -27,14 +27,19 @@ func TestLifeCycle(t *testing.T) {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		c := startCluster(t, testcluster.Options{PGBin: binDir, Dynamic: shortTimeouts()})
+		// A busy machine may need longer to restart an agent than a short ttl allows.
+		patient := map[string]any{"ttl": 20, "loop_wait": 1, "retry_timeout": 5}
+		c := startCluster(t, testcluster.Options{PGBin: binDir, Dynamic: patient})
 		phases := slices.Concat([]phase{
 			{"bootstrap and replicate", bootstrapsAndReplicates},
 			{"switchover", switchesOver},
 			{"agent stopped in order", handsOver},
 			{"a shadow follows", shadowsAgree},
 			{"agent killed and started again", adoptsTheServer},
-			{"host lost, divergence, rewind", rewinds},
+			{"host lost, divergence, rewind", func(c *cluster) {
+				c.patchConfig(c.awaitHealthy(), shortTimeouts()) // the later phases wait for keys to expire
+				rewinds(c)
+			}},
 			{"second agent of one name", refusesDuplicateName},
 		}, operatorPhases)
 		if tier.IsAll() {

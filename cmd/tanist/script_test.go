@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/freeport"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -168,11 +169,11 @@ func (w *scriptState) checkExitCode(ts *testscript.TestScript, args []string) {
 }
 
 func (w *scriptState) port(ts *testscript.TestScript, args []string) {
-	for _, name := range args {
-		l, err := net.Listen("tcp4", "127.0.0.1:0")
-		ts.Check(err)
-		ts.Setenv(name, strconv.Itoa(l.Addr().(*net.TCPAddr).Port))
-		defer l.Close() // held until all are found, so that they differ
+	// Not the kernel's choice: a port in its range may go to any other connection or server.
+	ports, err := freeport.Get(len(args))
+	ts.Check(err)
+	for i, name := range args {
+		ts.Setenv(name, strconv.Itoa(ports[i]))
 	}
 }
 

@@ -39,7 +39,8 @@ func TestTimelineBesideAnIdleReceiver(t *testing.T) {
 	c.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()})
 	c.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	o := c.eventually("the replay of the archived segment", func(o postgres.Observation) bool {
-		return o.SQL != nil && o.SQL.Received != 0 && o.SQL.Replayed > o.SQL.Received
+		// On a busy machine the query of the timeline may time out, which leaves a lower bound.
+		return o.SQL != nil && o.SQL.Received != 0 && o.SQL.Replayed > o.SQL.Received && !o.SQL.LowerBound
 	})
 	if o.SQL.Receiver == nil || o.SQL.Timeline != 2 {
 		t.Errorf("timeline %d at %s, receiver %+v", o.SQL.Timeline, o.SQL.Replayed, o.SQL.Receiver)
