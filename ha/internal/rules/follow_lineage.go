@@ -3,6 +3,7 @@ package rules
 import (
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -105,10 +106,11 @@ func wasJustDemoted(v *state.View) bool {
 }
 
 // lineageBackoff grows with the number of failed attempts, until a leader that was still being
-// promoted reports that it is ready. In strict mode its commits wait for this standby.
+// promoted publishes that it is the primary. In strict mode its commits wait for this standby.
 func lineageBackoff(v *state.View) time.Duration {
 	tries := max(v.Rejoin.Tries, 1)
-	if l := v.Rejoin.Lineage; l != nil && l.InRecovery && v.LeaderReady() && !v.Settings.StandbyCluster {
+	l, leader := v.Rejoin.Lineage, v.LeaderMember()
+	if l != nil && l.InRecovery && leader != nil && leader.Data.Role == dcs.RolePrimary {
 		tries = 1
 	}
 	return min(time.Duration(tries)*3*state.RetryInterval, v.Settings.LoopWait)
