@@ -4,6 +4,8 @@ package postgres
 type Crash struct {
 	// End is the end of its last complete record, flushed or not. A recovery would replay no more.
 	End Position
+	// Unfinished reports that the first pages of another record follow End. Standbys may have them.
+	Unfinished bool `json:",omitempty"`
 	// Replay is how many bytes of WAL a recovery would replay. Counting may stop at 1 GB.
 	Replay uint64
 	// Slots are the names of all its replication slots.

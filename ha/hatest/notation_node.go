@@ -341,6 +341,8 @@ func parseLast(s *situationBuilder, w *wordScanner) {
 		case "crash": // LSN MB: where the WAL ends on timeline 1, and how much a recovery replays
 			end := postgres.Position{Timeline: 1, LSN: w.lsn()}
 			t.Outcome.Crash = &postgres.Crash{End: end, Replay: w.megabytes()}
+		case "unfinished": // its WAL ends within the next record
+			t.Outcome.Crash.Unfinished = true
 		case "slots": // of the crashed server
 			t.Outcome.Crash.Slots = strings.Split(w.next(), ",")
 		case "kept-data":

@@ -76,7 +76,7 @@ func TestStopDescribesACrashWithinARecord(t *testing.T) {
 		}
 		crash := a.mustRun(postgres.Task{Kind: postgres.TaskStop}).Crash
 		// A commit, and perhaps a record of the background writer, lie between the two messages.
-		isAtLastRecord := crash != nil && crash.End.LSN > begin && crash.End.LSN < begin+page/2
+		isAtLastRecord := crash != nil && crash.Unfinished && crash.End.LSN > begin && crash.End.LSN < begin+page/2
 		if kept > 1<<20 && crash != nil || kept < 1<<20 && !isAtLastRecord {
 			t.Errorf("with WAL up to %s of a record after %s, the crash is %+v", cut, begin, crash)
 		}

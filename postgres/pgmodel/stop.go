@@ -68,7 +68,9 @@ func (s *Server) readCrash() *postgres.Crash {
 	if s.pid != 0 || !wasPrimary || s.tl != s.controlTL || s.backup != nil {
 		return nil
 	}
-	return &postgres.Crash{End: s.Position(), Replay: s.Faults.Redo}
+	// The model has whole records only. Every other busy server claims to have begun one more.
+	unfinished := s.hasUnflushed() && s.unflushed%2 == 0
+	return &postgres.Crash{End: s.Position(), Unfinished: unfinished, Replay: s.Faults.Redo}
 }
 
 // signal tells the postmaster to stop, after the user's script.

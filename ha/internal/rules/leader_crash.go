@@ -114,6 +114,10 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 		a := v.Peers[m.Name].Answer
 		return takeover.Backlog(&a) == 0
 	}
+	holders, unheard := holdersOfUnfinished(v, swept, crash)
+	if len(unheard) > 0 {
+		return successorSearch{isOpen: true, polls: askAgain(now, v, unheard, swept)}
+	}
 	for _, m := range v.Store.Cluster.Members {
 		mayLead := v.ElectionCandidate(&m, nil).Barred() == "" &&
 			slices.ContainsFunc(handoverCandidates(v, ""), func(c dcs.Member) bool { return c.Name == m.Name })
@@ -127,12 +131,11 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 			s.isOpen = true
 			s.polls = append(s.polls, ask(now, v, &m, swept, state.RetryInterval)...)
 		case !mayLead || !canReplaceCrashed(now, v, &m, crash):
+		case slices.ContainsFunc(holders, func(name string) bool { return name != m.Name }):
 		case lacksWAL && (hasOfferedWAL(v, swept) || !canFetchWAL(&m) || a.ReplayHeld):
 		case isStrict && !slices.ContainsFunc(confirmers(v, m.Name, swept, crash), hasReplayedAll):
-			for _, c := range confirmers(v, m.Name, swept, crash) {
-				s.isOpen = true
-				s.polls = append(s.polls, ask(now, v, &c, swept, state.RetryInterval)...)
-			}
+			busy := confirmers(v, m.Name, swept, crash)
+			s.isOpen, s.polls = s.isOpen || len(busy) > 0, append(s.polls, askAgain(now, v, busy, swept)...)
 		case lacksWAL:
 			if s.fetcher == nil || v.IsBetterSuccessor(m.Name, s.fetcher.Name) {
 				s.fetcher = &m
@@ -142,6 +145,35 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 		}
 	}
 	return s
+}
+
+func askAgain(now time.Time, v *state.View, members []dcs.Member, swept time.Time) (polls []state.Action) {
+	for _, m := range members {
+		polls = append(polls, ask(now, v, &m, swept, state.RetryInterval)...)
+	}
+	return polls
+}
+
+// holdersOfUnfinished lists, in synchronous mode, the standbys that have or may have the first
+// pages of an unfinished last record, and those that have yet to say. Only the successor may have
+// them. Another standby would wait for the rest of the record until the next timeline has grown as
+// far, and meanwhile confirm no commits, or commits that its promotion would not replay.
+func holdersOfUnfinished(
+	v *state.View, swept time.Time, crash *postgres.Crash,
+) (holders []string, unheard []dcs.Member) {
+	if !crash.Unfinished || !v.Settings.Sync.On() {
+		return nil, nil
+	}
+	for _, m := range v.Store.Cluster.Members {
+		switch a := v.Peers[m.Name].Answer; {
+		case !maySync(v, &m) || wasOfferedWAL(v, m.Name, swept) && isBeingAsked(v, m.Name):
+		case !hasAnswer(v, m.Name, swept) || a.InRecovery && !a.NotStreaming:
+			unheard = append(unheard, m)
+		case a.Position.LSN == 0 || a.LowerBound || a.Position.LSN > crash.End.LSN:
+			holders = append(holders, m.Name)
+		}
+	}
+	return holders, unheard
 }
 
 // canReplaceCrashed reports whether a member, once it has all of our WAL, has all which a recovery

@@ -43,10 +43,11 @@ func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Cra
 	}
 	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: c.Timeline, segmentSize: c.WALSegmentSize}
 	defer r.close()
-	if end.LSN, err = r.lastRecordEnd(end.LSN); err != nil {
+	stored := end.LSN
+	if end.LSN, err = r.lastRecordEnd(stored); err != nil {
 		return nil, err
 	}
-	crash := &postgres.Crash{End: end}
+	crash := &postgres.Crash{End: end, Unfinished: end.LSN < stored}
 	if crash.Replay, err = r.usedBytes(redo, end.LSN); err != nil {
 		return nil, fmt.Errorf("measure the WAL since %s: %w", redo, err)
 	}
