@@ -83,9 +83,9 @@ func routeTable() []route {
 		{"POST", "failover", guarded,
 			"Promotes the candidate, even if the cluster has no leader: `{\"candidate\":…}`. It responds when the " +
 				"new leader is running. If the response is `status unknown`, the request stays in the DCS and " +
-				"decides the next election, until you cancel it with `tanistctl flush CLUSTER switchover`. If a " +
-				"leader may still be running in failsafe mode, the request is refused and withdrawn. With " +
-				"`\"assume_stopped\":\"NAME,…\"`, you assert that [those members are " +
+				"decides the next election. It expires after ten times `ttl`; `tanistctl flush CLUSTER switchover` " +
+				"cancels it. If a leader may still be running in failsafe mode, the request is refused and " +
+				"withdrawn. With `\"assume_stopped\":\"NAME,…\"`, you assert that [those members are " +
 				"down](failsafe.md#a-listed-member-is-lost).",
 			(*Handler).postFailover},
 		{"DELETE", "switchover", guarded,
