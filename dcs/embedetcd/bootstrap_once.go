@@ -103,5 +103,9 @@ func (s *Server) usePermit(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("record which etcd cluster this one replaces: %w", err)
 	}
-	return removeDurably(s.dir.permitFile())
+	if err := removeDurably(s.dir.permitFile()); err != nil {
+		return err
+	}
+	go s.invite(former)
+	return nil
 }

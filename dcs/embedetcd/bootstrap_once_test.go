@@ -2,7 +2,6 @@ package embedetcd_test
 
 import (
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
-	"github.com/tanist-ha/tanist/internal/testing/servertest"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
@@ -64,24 +62,34 @@ func TestReinstalledFirstMemberFindsItsCluster(t *testing.T) {
 func TestFirstMemberFollowsBootstrapElsewhere(t *testing.T) {
 	configs := joinedConfigs(t, 2)
 	removeAll(t, configs[0].DataDir)
-	log := &servertest.Log{}
-	configs[0].Logger = slog.New(slog.NewTextHandler(log, nil))
-	joined := make(chan error, 1)
-	go func() {
-		s, err := embedetcd.Start(within(t, testTimeout), configs[0])
-		if err == nil {
-			stopAfter(t, s)
-		}
-		joined <- err
-	}()
-	log.Wait(within(t, testTimeout), t, "no member of a running cluster answers")
 	if err := embedetcd.PermitBootstrap(configs[1].DataDir); err != nil {
 		t.Fatal(err)
 	}
 	second := startOne(t, configs[1])
-	if err := <-joined; err != nil {
+	startOne(t, configs[0])
+	awaitMembers(t, second, are("(m0) m1"))
+}
+
+// The first host is off during a recovery on a host that does not know which cluster it replaces.
+// The recovered member is restarted, so the first host has only its saved member list to go by.
+func TestFirstMemberReturnsAfterRecoveryWithoutSavedList(t *testing.T) {
+	configs := joinedConfigs(t, 2)
+	first, second := startOne(t, configs[0]), startOne(t, configs[1])
+	awaitMembers(t, first, are("m0 (m1)"))
+	stop(t, second)
+	stop(t, first)
+	removeAll(t, configs[0].DataDir, configs[1].DataDir, configs[1].MembersFile)
+	if err := embedetcd.PermitBootstrap(configs[1].DataDir); err != nil {
 		t.Fatal(err)
 	}
+	stop(t, startOne(t, configs[1]))
+	second = startOne(t, configs[1])
+
+	_, err := embedetcd.CheckBootstrap(within(t, testTimeout), configs[0])
+	if !strings.Contains(fmt.Sprint(err), "m1 is running etcd") {
+		t.Fatalf("a second recovery must be refused: %v", err)
+	}
+	startOne(t, configs[0])
 	awaitMembers(t, second, are("(m0) m1"))
 }
 

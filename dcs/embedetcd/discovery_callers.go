@@ -14,7 +14,7 @@ import (
 
 // A reinstalled host has no saved member list, and its initial cluster may list only itself, or
 // members that are long gone. But the running members keep calling its address, and name theirs.
-// So do empty members that list it, one of which may be about to bootstrap a cluster.
+// So do empty members that list it, and one that has bootstrapped a cluster without it.
 
 // tokenPath returns Config.Token of a running member. Earlier releases reply "not found".
 const tokenPath = "/tanist/token" //nolint:gosec // the token only tells clusters apart
@@ -37,7 +37,7 @@ func (d *discovery) noteCaller(r *http.Request) {
 	}
 }
 
-// noteGreeter records the address of an empty member whose initial cluster has this one's name.
+// noteGreeter records the address of a member whose hello lists this one's name.
 func (d *discovery) noteGreeter(h hello) {
 	urls := map[string]string{}
 	for member := range strings.SplitSeq(h.Members, ",") {

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"github.com/tanist-ha/tanist/internal/server/etcdlist"
 )
@@ -24,6 +27,15 @@ func (d *discovery) awaitedMembers() (awaited []string) {
 	return awaited
 }
 
+// isOurCluster reports whether the view, which came from m's address url, is the remembered cluster
+// or its successor. A member that has recovered without a saved list cannot name the cluster that
+// it has replaced, but it has our token, and is still m.
+func (d *discovery) isOurCluster(ctx context.Context, view *clusterView, m etcdlist.Member, url string) bool {
+	isSame := func(o membership.Member) bool { return o.Name == m.Name && slices.Contains(o.PeerURLs, url) }
+	return view.id == d.formerID || view.replaces(ctx, d.cfg, d.formerID) ||
+		slices.ContainsFunc(view.members, isSame) && d.hasOurToken(ctx, url)
+}
+
 // queryUnlisted returns the cluster if m runs it. It returns nil, nil once m has said that it is
 // empty, even if it is gone now: other members may already have bootstrapped with our consent.
 func (d *discovery) queryUnlisted(ctx context.Context, m etcdlist.Member) (*clusterView, error) {
@@ -32,7 +44,7 @@ func (d *discovery) queryUnlisted(ctx context.Context, m etcdlist.Member) (*clus
 		switch h, view, err := d.sendHello(ctx, u); {
 		case err != nil:
 			errs = append(errs, err)
-		case view != nil && (view.id == d.formerID || view.replaces(ctx, d.cfg, d.formerID)):
+		case view != nil && d.isOurCluster(ctx, view, m, u):
 			return view, nil
 		case view != nil: // the address may have been given away
 			errs = append(errs, errors.New("another etcd cluster runs there"))
