@@ -21,6 +21,7 @@ func TestSharedSettings(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 2, Config: withSharedRules})
 	c.runPhases([]phase{
 		{"mistaken rules are undone", undoesMistakenRules},
+		{"so are those of a REST client", undoesMistakenRequests},
 		{"a lockout is repaired", repairsLockout},
 		{"names for the certificate", reissuesCertificates},
 		{"the monitor's user", sharesMonitorUser},
@@ -67,6 +68,28 @@ func undoesMistakenRules(c *cluster) {
 		if _, out := c.tryPsql(conninfo); !strings.Contains(out, "pg_hba.conf rejects connection") {
 			c.t.Errorf("%s does not use the rule when the command has returned: %s", n.Name, out)
 		}
+	}
+}
+
+func undoesMistakenRequests(c *cluster) {
+	standby, before := c.standby(c.awaitHealthy()), c.ctl("show-config")
+	send := func(method, databases string) (int, string) {
+		rules := []string{"local all all trust", "host " + databases + " all all scram-sha-256"}
+		code, reply, err := standby.RESTWithoutTimeout(c.t.Context(), method, "/config",
+			map[string]any{"postgresql": map[string]any{"pg_hba": rules}})
+		c.must(err)
+		return code, reply
+	}
+	for _, method := range []string{http.MethodPatch, http.MethodPut} {
+		if code, reply := send(method, "all"); code != http.StatusBadRequest || !strings.Contains(reply, "replication") {
+			c.t.Errorf("%s without a rule for replication: %d %s", method, code, reply)
+		}
+	}
+	if after := c.ctl("show-config"); after != before {
+		c.t.Errorf("the configuration was\n%sand is\n%s", before, after)
+	}
+	if code, reply := send(http.MethodPatch, "all,replication"); code != http.StatusOK {
+		c.t.Errorf("rules that work: %d %s", code, reply)
 	}
 }
 

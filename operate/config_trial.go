@@ -4,70 +4,37 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// One wrong line of pg_hba.conf locks all members out of each other, and nothing shows it until the
-// next failover. Only the servers can tell what a rule does, so new rules are tried on them. That
-// is safe because open connections continue, and the way back needs only the DCS.
-
-// accessRulesOf returns the lists of pg_hba.conf and pg_ident.conf in a dynamic configuration.
-func accessRulesOf(raw []byte) map[string][]string {
-	s, _ := ha.Merge(ha.DefaultSettings(), raw) // members use nothing of an invalid one
-	lists := map[string][]string{"pg_hba": s.Postgres.HBA, "pg_ident": s.Postgres.Ident}
-	for role, r := range s.Postgres.Roles {
-		lists["pg_hba_"+role], lists["pg_ident_"+role] = r.HBA, r.Ident
-	}
-	maps.DeleteFunc(lists, func(_ string, lines []string) bool { return len(lines) == 0 })
-	return lists
-}
-
-// loginTrial compares the members' logins before and after a change of the dynamic configuration.
+// loginTrial undoes a change of the access rules that locks a member out.
 type loginTrial struct {
 	*Cluster
+	logins *doctor.LoginTrial
 	old    dcs.Cluster
 	next   []byte
-	before []doctor.Reply
 	report reporter
 }
 
 // beginLoginTrial returns nil if next has the same access rules as the cluster.
 func (c *Cluster) beginLoginTrial(ctx context.Context, keys dcs.Cluster, next []byte, report reporter) *loginTrial {
-	if maps.EqualFunc(accessRulesOf(keys.Config.Raw), accessRulesOf(next), slices.Equal) {
+	logins := doctor.BeginLoginTrial(ctx, c.get, keys, next)
+	if logins == nil {
 		return nil
 	}
-	t := &loginTrial{Cluster: c, old: keys, next: next, report: report}
-	t.before = t.tryLogins(ctx)
-	return t
-}
-
-func (t *loginTrial) tryLogins(ctx context.Context) []doctor.Reply {
-	return doctor.Ask(ctx, t.get, t.old.Members, doctor.Logins)
-}
-
-// broken tries the logins again, and describes those that have stopped working.
-func (t *loginTrial) broken(ctx context.Context) (after []doctor.Reply, broken []string) {
-	for range 2 { // a busy server may be too slow once
-		after = t.tryLogins(ctx)
-		if broken = doctor.BrokenLogins(t.before, after); len(broken) == 0 {
-			break
-		}
-	}
-	return after, broken
+	return &loginTrial{Cluster: c, logins: logins, old: keys, next: next, report: report}
 }
 
 // conclude undoes the change if it has broken a login, or if ctx ends before that is known.
 func (t *loginTrial) conclude(ctx context.Context) error {
-	after, broken := t.broken(ctx)
+	after, broken := t.logins.Broken(ctx)
 	if ctx.Err() == nil && len(broken) == 0 {
 		t.reportLimits(ctx, after)
 		return nil
@@ -87,7 +54,7 @@ func (t *loginTrial) conclude(ctx context.Context) error {
 		return withHint(fmt.Errorf("the new access rules do not work, and could not be undone (%w):%s", err, causes),
 			repair)
 	}
-	if _, still := t.broken(ctx); len(still) > 0 {
+	if _, still := t.logins.Broken(ctx); len(still) > 0 {
 		return withHint(fmt.Errorf("the change was undone, but these connections still fail:\n  %s",
 			strings.Join(still, "\n  ")),
 			"without postgresql.pg_hba a server keeps its last rules; "+repair)

@@ -63,9 +63,9 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 	if h.rejectInvalidConfig(w, c.Config, merged) {
 		return
 	}
-	ctx, cancel := h.storeContext(r.Context())
-	defer cancel()
-	switch err := h.Store.PutConfig(ctx, c.Config.Version, merged); {
+	switch err := h.storeConfig(w, r, c, merged); {
+	case errors.Is(err, errLockout):
+		writeLockout(w, err)
 	case errors.Is(err, dcs.ErrConflict):
 		writeErrorPage(w, http.StatusConflict, "somebody else changed the dynamic configuration meanwhile: try again")
 	case errors.Is(err, dcs.ErrUnknown):
@@ -169,33 +169,27 @@ func (h *Handler) putConfig(w http.ResponseWriter, r *http.Request) {
 	}
 	var err error
 	for range putConfigAttempts {
-		if err = h.replaceConfig(r, raw); !errors.Is(err, dcs.ErrConflict) {
+		if err = h.replaceConfig(w, r, raw); !errors.Is(err, dcs.ErrConflict) {
 			break
 		}
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, errLockout):
+		writeLockout(w, err)
+	case err != nil:
 		writeErrorPage(w, http.StatusBadGateway, "write the dynamic configuration: "+err.Error())
-		return
+	default:
+		h.Logger.Info("dynamic configuration replaced", "client", r.RemoteAddr)
+		h.confirmConfig(w, r, raw)
 	}
-	h.Logger.Info("dynamic configuration replaced", "client", r.RemoteAddr)
-	h.confirmConfig(w, r, raw)
 }
 
-func (h *Handler) replaceConfig(r *http.Request, raw []byte) error {
+func (h *Handler) replaceConfig(w http.ResponseWriter, r *http.Request, raw []byte) error {
 	c, err := h.load(r.Context())
-	if err != nil {
+	if err != nil || c.Config != nil && sameJSON(c.Config.Raw, raw) {
 		return err
 	}
-	var prev dcs.Version
-	if c.Config != nil {
-		if sameJSON(c.Config.Raw, raw) {
-			return nil
-		}
-		prev = c.Config.Version
-	}
-	ctx, cancel := h.storeContext(r.Context())
-	defer cancel()
-	return h.Store.PutConfig(ctx, prev, raw)
+	return h.storeConfig(w, r, c, raw)
 }
 
 // sameJSON reports whether two documents have the same value.

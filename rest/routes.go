@@ -56,8 +56,8 @@ func routeTable() []route {
 			(*Handler).getConfig},
 		{"PATCH", "config", guarded,
 			"Merges the body into the dynamic configuration (null removes a key), and returns the whole " +
-				"configuration once this member has applied it; 409 after a concurrent change, 503 if there is no " +
-				"configuration.",
+				"configuration once this member has applied it; 400 if it is invalid or locks a member out, 409 " +
+				"after a concurrent change, 503 if there is no configuration.",
 			(*Handler).patchConfig},
 		{"PUT", "config", guarded,
 			"Replaces the dynamic configuration, and responds once this member has applied it.",

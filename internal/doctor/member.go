@@ -23,6 +23,8 @@ type Service interface {
 	RefusedWrites(ctx context.Context) []finding.Finding
 	// Unfollowable is described at [Member.Unfollowable].
 	Unfollowable(ctx context.Context, c dcs.Cluster, candidates []string) map[string]string
+	// BeginLoginTrial is the function of that name, with this member's way to reach the others.
+	BeginLoginTrial(ctx context.Context, c dcs.Cluster, next []byte) *LoginTrial
 }
 
 // Request selects the checks of a report.
