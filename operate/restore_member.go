@@ -50,6 +50,7 @@ func (c *Cluster) lookAtRestore(ctx context.Context, r *memberRestore, report re
 	case now.ID != r.id:
 		return false, fmt.Errorf("the restore on %s was cancelled, or its agent was restarted", name)
 	case now.State == restoring.Failed:
+		r.status.State = now.State
 		reason, hint := splitHint(now.Problem)
 		return false, withHint(errors.New(name+": "+reason), hint)
 	}

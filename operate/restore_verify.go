@@ -2,10 +2,12 @@ package operate
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/backups"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/server/restoring"
 	"github.com/tanist-ha/tanist/postgres"
@@ -82,8 +84,26 @@ func (c *Cluster) VerifyRestore(ctx context.Context, o VerifyRestoreOptions) (Re
 	}
 	if ctx.Err() != nil && err != nil {
 		c.discardRestore(ctx, r, o.Progress)
+	} else if err != nil && r.status.State == restoring.Failed {
+		err = c.mentionBackup(ctx, keys, err)
 	}
 	return copyOf(r), err
+}
+
+// mentionBackup adds to the error of a restore that the cluster has been taking a backup since the
+// keys before were read. The tools expire a backup even while it is being restored.
+func (c *Cluster) mentionBackup(ctx context.Context, before dcs.Cluster, failure error) error {
+	after, err := c.load(ctx)
+	if err != nil {
+		return failure
+	}
+	was, is := backups.RecordOf(&before), backups.RecordOf(&after)
+	if (is.Running.ID == "" || is.Running.Kind == dcs.BackupVerify) &&
+		is.Full.Success.ID == was.Full.Success.ID && is.Incremental.Success.ID == was.Incremental.Success.ID {
+		return failure
+	}
+	return fmt.Errorf("%w; a backup was running meanwhile, and may have expired the one that was being restored, "+
+		"so try again after it has ended", failure)
 }
 
 // planRestore reads the store, and returns a request to verify the target.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/nodetest"
 	"github.com/tanist-ha/tanist/operate"
@@ -98,5 +99,23 @@ func TestOverviewHasSites(t *testing.T) {
 	o := overviewOf(t, operate.New(nodes.Backend(), operate.Options{}).Cluster("main"))
 	if o.Members[0].Site != "seoul" {
 		t.Errorf("the member is %+v", o.Members[0])
+	}
+}
+
+func TestFailedVerificationNamesConcurrentBackup(t *testing.T) {
+	t.Parallel()
+	nodes, fleet := start(t)
+	c, ctx := fleet.Cluster("main"), t.Context()
+	checkRows(t, nodes, 1)
+	o := operate.VerifyRestoreOptions{Target: operate.RecoveryTarget{Time: time.Now()}} // no commit follows
+	for running, isNamed := range map[dcs.BackupKind]bool{dcs.BackupFull: true, dcs.BackupVerify: false} {
+		keys, err := c.Keys(ctx)
+		must(t, err)
+		record := dcs.Backups{Data: "any", Running: dcs.BackupRun{ID: "1", Kind: running}}
+		must(t, nodes.Client().PutBackups(ctx, &keys, record))
+		_, err = c.VerifyRestore(ctx, o)
+		if err == nil || strings.Contains(err.Error(), "may have expired") != isNamed {
+			t.Errorf("beside a %s: %v", running.Noun(), err)
+		}
 	}
 }
