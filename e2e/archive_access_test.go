@@ -46,9 +46,10 @@ func TestMemberThatCannotArchive(t *testing.T) {
 			return slices.ContainsFunc(d.Findings, isUnreachable) == isFound &&
 				slices.ContainsFunc(d.Checks, hasPassed) != isFound, out
 		})
-		out := c.ctl("switchover", "--dry-run")
-		if strings.Contains(out, problem) != isFound || strings.Contains(out, "pgbackrest.conf") != isFound {
-			t.Errorf("the dry run must find it, and quote the tool: %t\n%s", isFound, out)
+		out, code, err := c.Ctl(t.Context(), "switchover", "--dry-run")
+		if err != nil || (code == 1) != isFound ||
+			strings.Contains(out, problem) != isFound || strings.Contains(out, "pgbackrest.conf") != isFound {
+			t.Errorf("the dry run must fail, and quote the tool: %t; exit %d, %v\n%s", isFound, code, err, out)
 		}
 	}
 	expect(true)

@@ -32,6 +32,9 @@ type Standby struct {
 	Objection Objection    // why it would not take over; zero if it could
 	LSN       postgres.LSN // the end of its WAL; zero if unknown
 	Behind    uint64       // the bytes from there to the end of all known WAL
+	// CannotArchive says that the leader archives its WAL, and this member could not. That does not
+	// stop a change of leader.
+	CannotArchive bool
 }
 
 // PlanSwitchover is the dry run of [Cluster.Switchover]. It polls the members as the leader would,
@@ -60,9 +63,12 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 		return HandoverPlan{}, err
 	}
 	a.ExcludeUnfollowable(c.tryLogins(ctx, a.Cluster))
-	c.tryArchive(ctx, a.Cluster)
+	cannotArchive := c.tryArchive(ctx, a.Cluster)
 	c.excludeCascading(ctx, &a)
 	plan := HandoverPlan{Successors: successors(a), Standbys: standbysOf(a)}
+	for i, s := range plan.Standbys {
+		plan.Standbys[i].CannotArchive = slices.Contains(cannotArchive, s.Name)
+	}
 	if choice := a.Choice(); c.Site != "" && choice != "" {
 		plan.Successors = []string{choice}
 	}
@@ -159,17 +165,16 @@ func (c leaderChange) tryLogins(ctx context.Context, keys dcs.Cluster) map[strin
 	return unfollowable
 }
 
-// tryArchive reports the standbys that could not archive WAL after their promotion. That does not
-// stop a change of leader.
-func (c leaderChange) tryArchive(ctx context.Context, keys dcs.Cluster) {
+// tryArchive reports and returns the standbys that could not archive WAL after their promotion.
+func (c leaderChange) tryArchive(ctx context.Context, keys dcs.Cluster) (unable []string) {
 	asked := slices.DeleteFunc(slices.Clone(keys.Members), func(m dcs.Member) bool {
 		return c.Candidate != "" && m.Name != c.Candidate && m.Name != keys.LeaderName()
 	})
 	checks := doctor.CheckArchiveAccess(ctx, c.get, keys.LeaderName(), asked, doctor.SlowArchiveTimeout)
 	for _, f := range doctor.ArchiveFindings(checks) {
-		kind := Warning
-		if f.Severity == finding.Info {
-			kind = Notice
+		kind := Notice
+		if f.Severity != finding.Info {
+			kind, unable = Warning, append(unable, f.Member)
 		}
 		c.report().printf(kind, f.Member, "%v", f)
 	}
@@ -179,6 +184,7 @@ func (c leaderChange) tryArchive(ctx context.Context, keys dcs.Cluster) {
 				check.Member, check.Detail)
 		}
 	}
+	return unable
 }
 
 // successors returns those of the fit members that the leader would prefer.
@@ -198,7 +204,9 @@ func standbysOf(a handover.Assessment) []Standby {
 	var all []Standby
 	for _, p := range a.Prospects {
 		if name, lsn := p.Member.Name, p.Answer.Position.LSN; name != a.Cluster.LeaderName() {
-			all = append(all, Standby{name, objectionOf(p.Objection), lsn, uint64(end - lsn)})
+			all = append(all, Standby{
+				Name: name, Objection: objectionOf(p.Objection), LSN: lsn, Behind: uint64(end - lsn),
+			})
 		}
 	}
 	slices.SortStableFunc(all, func(x, y Standby) int { return cmp.Compare(y.LSN, x.LSN) })

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
@@ -37,6 +38,9 @@ func (a *app) dryRun(ctx context.Context, cluster *operate.Cluster, action strin
 	}
 	for _, s := range plan.Standbys {
 		a.printStandby(s)
+		if s.CannotArchive && slices.Contains(plan.Successors, s.Name) {
+			err = errReported // a script must not go on to the real change
+		}
 	}
 	return err
 }
@@ -45,6 +49,8 @@ func (a *app) printStandby(s operate.Standby) {
 	switch {
 	case s.Objection.Text != "":
 		fmt.Fprintf(a.out, "  %s would not: it %s\n", s.Name, s.Objection.Text)
+	case s.CannotArchive:
+		fmt.Fprintf(a.out, "  %s is eligible, but WAL would no longer be archived\n", s.Name)
 	case s.Behind > 0:
 		fmt.Fprintf(a.out, "  %s is eligible: it has WAL up to %s, %d bytes behind\n", s.Name, s.LSN, s.Behind)
 	default:
