@@ -107,7 +107,7 @@ func (h *host) createDataDir(dir string) error {
 		return refuse("create that directory for the user postgres, or name one with --data-dir",
 			"prepare %s: %w", dir, err)
 	}
-	return syncPaths(filepath.Dir(dir))
+	return syncWithParents(dir)
 }
 
 // receive makes a the owner of dir, and of its parent if that is new. It follows no link at dir.

@@ -18,6 +18,9 @@ func lockDirectory(dir string) (unlock func(), _ error) {
 	if err := createReadable(dir); err != nil {
 		return nil, err
 	}
+	if err := syncWithParents(dir); err != nil {
+		return nil, err
+	}
 	f, err := os.Open(dir)
 	if err != nil {
 		return nil, fmt.Errorf("lock the configuration's directory: %w", err)
@@ -102,19 +105,36 @@ func (a account) writeFile(path string, text []byte) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(draft))
 	}
-	return syncPaths(filepath.Dir(path))
+	return syncDirectory(filepath.Dir(path))
 }
 
-// syncPaths makes files and directories durable.
-func syncPaths(paths ...string) error {
-	for _, path := range paths {
-		f, err := os.Open(path)
-		if err == nil {
-			err = errors.Join(f.Sync(), f.Close())
-		}
-		if err != nil {
-			return fmt.Errorf("flush to disk: %w", err)
-		}
+// syncWithParents makes dir durable, and the directories that lead to it on its file system. This
+// or an interrupted run may have created any of them, but none that it cannot read.
+func syncWithParents(dir string) error {
+	var own, parent syscall.Stat_t
+	up := filepath.Dir(dir)
+	if err := syncDirectory(dir); errors.Is(err, fs.ErrPermission) {
+		return nil
+	} else if err != nil || up == dir {
+		return err
+	}
+	if err := errors.Join(syscall.Stat(dir, &own), syscall.Stat(up, &parent)); err != nil {
+		return fmt.Errorf("flush %s to disk: %w", dir, err)
+	}
+	if own.Dev != parent.Dev {
+		return nil
+	}
+	return syncWithParents(up)
+}
+
+// syncDirectory makes the entries of dir durable, and its owner and mode.
+func syncDirectory(dir string) error {
+	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err == nil {
+		err = errors.Join(f.Sync(), f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("flush to disk: %w", err)
 	}
 	return nil
 }

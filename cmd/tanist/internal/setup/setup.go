@@ -1,8 +1,8 @@
 // Package setup turns this host into a member, for tanist init and tanist join.
 //
 // The configuration file is the commit point. Until it exists, a repeated command starts over, and
-// nothing has run that could have left data. Once it exists, a repeated command only starts the
-// service and waits.
+// nothing has run that could have left data. Once it exists, a repeated command only frees the
+// port, starts the service and waits.
 package setup
 
 import (
@@ -97,7 +97,21 @@ func (h *host) run(
 		h.printf("to start the agent, repeat the command without --no-start, or run as postgres: tanist %s", h.File)
 		return nil, nil
 	}
+	if isRepeated {
+		if err := h.freePort(ctx, cfg); err != nil {
+			return nil, err
+		}
+	}
 	return cfg, h.start(ctx, cfg)
+}
+
+// freePort is for a repeated command. The first run may have had NoStart, or a power cut may have
+// enabled the distribution's service again.
+func (h *host) freePort(ctx context.Context, cfg *config.Config) error {
+	if err := h.findOwner(ctx, cfg.Witness); err != nil || cfg.Witness {
+		return err
+	}
+	return h.retireDistributionServers(ctx, distributionServers(), cfg.PostgreSQL.ListenPort)
 }
 
 func (h *host) prepare(ctx context.Context) (err error) {

@@ -61,7 +61,7 @@ func (s systemd) enable(ctx context.Context) error {
 	if _, err := os.Stat(links); err != nil {
 		return nil // the unit was changed to another target
 	}
-	return syncPaths(links)
+	return syncDirectory(links)
 }
 
 // restarts counts how often the agent has exited and was started again. It is 0 if unknown.
