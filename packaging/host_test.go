@@ -18,6 +18,7 @@ type host struct {
 	id            string // of its container and its network namespace
 	bridge        string
 	dir, root     string
+	base          string // the Debian root, below the host's own changes
 	process       process
 	running       *exec.Cmd
 }
@@ -53,7 +54,7 @@ func newHostsFrom(t *testing.T, root, saved string, names ...string) []*host {
 	for i, name := range names {
 		h := &host{t: t, name: name, address: fmt.Sprint("10.0.0.", i+1), id: "tanist-" + rand.Text()[:8]}
 		h.bridge, h.dir = bridge, filepath.Join(scratch, h.id)
-		h.root = h.dir + "/root"
+		h.root, h.base = h.dir+"/root", debian
 		shell(t, `mkdir -p "$1"/{upper,work,root}; chmod 755 "$1"/upper
 			if [ -n "$3" ] && [ -d "$3/$4" ]; then cp -a "$3/$4/." "$1/upper"; fi
 			mount -t overlay overlay -o "lowerdir=$2,upperdir=$1/upper,workdir=$1/work" "$1/root"`,
@@ -67,7 +68,7 @@ func newHostsFrom(t *testing.T, root, saved string, names ...string) []*host {
 				t.Logf("%s:\n%s", name, h.log())
 			}
 			h.powerOff()
-			shell(t, `umount "$1/root"; rm -rf "$1"`, h.dir)
+			shell(t, `umount "$1/root"; if [ -d "$1/disk" ]; then umount "$1/disk"; fi; rm -rf "$1"`, h.dir)
 		})
 		hosts = append(hosts, h)
 	}

@@ -85,6 +85,7 @@ func (h *host) cutPowerAt(cmd *exec.Cmd, text string, victim *host) {
 	h.write("/usr/local/bin/systemctl", heldSystemctl)
 	h.run("chmod +x /usr/local/bin/systemctl; echo >/run/hold " +
 		map[string]string{"disabling ": "disable", "wrote ": "enable"}[text])
+	victim.run("sync --file-system /") // what the test itself has prepared
 	out, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
@@ -92,7 +93,7 @@ func (h *host) cutPowerAt(cmd *exec.Cmd, text string, victim *host) {
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if t.Log(lines.Text()); !isCut && strings.Contains(lines.Text(), text) {
 			isCut = true
-			victim.powerOff()
+			victim.cutPower()
 			victim.boot()
 			h.run("rm -f /run/hold")
 		}
@@ -103,13 +104,15 @@ func (h *host) cutPowerAt(cmd *exec.Cmd, text string, victim *host) {
 }
 
 // TestJoinPowerCuts interrupts the second host's join after each of its steps, on either host.
-// Repeating the command must finish it. A cut here stops all processes, but loses no written data.
+// Repeating the command must finish it.
 func TestJoinPowerCuts(t *testing.T) {
 	steps := []string{"disabling ", "wrote ", "started ", "clone in progress"}
 	all := newMachines(t, "node1", "node2")
 	first, h := all[0], all[1]
-	first.provision()
-	h.provision()
+	for _, h := range all {
+		h.useDisk()
+		h.provision()
+	}
 	for _, step := range steps[:3] {
 		first.cutPowerAt(first.command("tanist init --scope batman 2>&1"), step, first)
 		first.run("tanist init --scope batman")
