@@ -43,6 +43,8 @@ func Operations() []Operation {
 		{"reinit", "a standby gets a new copy", turns{(*setup).reinit}},
 		{"pause", "a standby is stopped by hand in maintenance mode", turns{(*setup).pauseAndResume}},
 		{"remove-member", "a standby is removed for good, and then added again", turns{(*setup).removeMember}},
+		{tokenOperation, "with embedetcd and secret: the same, and its host joins as a witness in between",
+			turns{(*setup).joinWithToken}},
 		{lostMajorityOperation, "with embedetcd: all hosts but a standby's are lost, then all but the leader's",
 			turns{(*setup).standbySurvives, (*setup).leaderSurvives}},
 		{"power-cut", "all hosts vanish during a transaction with many savepoints", turns{(*setup).cutPower}},
@@ -62,9 +64,12 @@ func OperationsFor(traits []string) (names []string) {
 	// The source of a standby cluster runs a member of the same etcd, and is not lost with it.
 	ownsStore := slices.Contains(traits, string(testcluster.EmbedEtcdStore)) &&
 		!slices.Contains(traits, "standby-cluster")
+	isPossible := map[string]bool{
+		lostMajorityOperation: ownsStore, tokenOperation: ownsStore && slices.Contains(traits, "secret"),
+		restoreOperation: canRestore(traits), backupOperation: canRestore(traits),
+	}
 	for _, o := range Operations() {
-		restores := o.Name == restoreOperation || o.Name == backupOperation
-		if (o.Name != lostMajorityOperation || ownsStore) && (!restores || canRestore(traits)) {
+		if possible, isLimited := isPossible[o.Name]; possible || !isLimited {
 			names = append(names, o.Name)
 		}
 	}

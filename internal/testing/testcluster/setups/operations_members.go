@@ -16,7 +16,10 @@ import (
 
 // Operations that change who the members are. Each ends with the members that it began with.
 
-const lostMajorityOperation = "lost-majority"
+const (
+	lostMajorityOperation = "lost-majority"
+	tokenOperation        = "token"
+)
 
 // others are all members but one, the leader first.
 func (s *setup) others(but *member) []*member {
@@ -24,8 +27,18 @@ func (s *setup) others(but *member) []*member {
 	return slices.DeleteFunc(slices.Insert(all, 0, s.turn.leader), func(m *member) bool { return m == but })
 }
 
-// removeMember takes the last standby, as no other streams from that.
 func (s *setup) removeMember(ctx context.Context) error {
+	return s.removeAndAdd(ctx, func(*member, context.Context) error { return nil })
+}
+
+// joinWithToken adds a witness. A member's file would need the paths that the traits give each
+// host, and tanist join copies those of the member that it asks.
+func (s *setup) joinWithToken(ctx context.Context) error {
+	return s.removeAndAdd(ctx, (*member).serveAsWitness)
+}
+
+// removeAndAdd takes the last standby, as no other streams from that.
+func (s *setup) removeAndAdd(ctx context.Context, meanwhile func(*member, context.Context) error) error {
 	standbys := s.others(s.turn.leader)
 	m := standbys[len(standbys)-1]
 	s.turn.allowedStarts[m] = 1
@@ -43,10 +56,42 @@ func (s *setup) removeMember(ctx context.Context) error {
 	if err := s.awaitCommits(ctx); err != nil {
 		return err
 	}
+	if err := meanwhile(m, ctx); err != nil {
+		return err
+	}
 	if !isEmbedded {
 		return m.start(ctx)
 	}
 	if err := errors.Join(store.Wipe(slices.Index(s.Nodes, m.Node)), m.start(ctx)); err != nil {
+		return err
+	}
+	return s.awaitEtcdMembers(ctx)
+}
+
+// serveAsWitness runs the host of a removed member with the file that a token brings, unchanged,
+// and then removes that witness.
+func (m *member) serveAsWitness(ctx context.Context) error {
+	s, own := m.s, m.ConfigFile
+	defer func() { m.ConfigFile = own }()
+	dir, err := m.MakeDir(fmt.Sprint("witness-", s.turn.number), 0o700)
+	if err != nil {
+		return err
+	}
+	if _, err := s.ctl(ctx, "certificate", dir, "--client", "new"); err != nil { // the API has no password
+		return err
+	}
+	m.ConfigFile = dir + "/witness.yml"
+	const script = `"$1" -c "$2" token create | "$3" join "${@:4}"`
+	if _, err := m.run(ctx, "bash", "-o", "pipefail", "-c", script, "bash",
+		s.Programs.Tanistctl(), s.turn.leader.ConfigFile, s.Programs.Tanist(), s.turn.leader.RESTAddress(),
+		"--witness", "--name", "witness", "--address", m.Host, "--data-dir", dir+"/data",
+		"--cert", dir+"/new.crt", "--key", dir+"/new.key", "--no-start", "--config", m.ConfigFile); err != nil {
+		return err
+	}
+	if err := runSteps(ctx, m.start, s.awaitEtcdMembers, s.awaitCommits, m.stop); err != nil {
+		return err
+	}
+	if _, err := s.ctl(ctx, "remove-member", s.Scope, "witness", "--force"); err != nil {
 		return err
 	}
 	return s.awaitEtcdMembers(ctx)
