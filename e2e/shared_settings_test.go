@@ -81,7 +81,8 @@ func undoesMistakenRequests(c *cluster) {
 		return code, reply
 	}
 	for _, method := range []string{http.MethodPatch, http.MethodPut} {
-		if code, reply := send(method, "all"); code != http.StatusBadRequest || !strings.Contains(reply, "replication") {
+		code, reply := send(method, "all")
+		if code != http.StatusBadRequest || !strings.Contains(reply, "replication") {
 			c.t.Errorf("%s without a rule for replication: %d %s", method, code, reply)
 		}
 	}

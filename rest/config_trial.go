@@ -46,8 +46,12 @@ func (h *Handler) storeConfig(w http.ResponseWriter, r *http.Request, c dcs.Clus
 	if errUndo := h.undoConfig(ctx, next, c.Config.Raw); errUndo != nil {
 		// Not wrapped: the caller would take a conflict for one of the first write.
 		err = errors.New("the new access rules do not work, and could not be undone (" + errUndo.Error() + ")")
+	} else {
+		trial.AwaitApplied(ctx)
+		if _, still := trial.Broken(ctx); len(still) > 0 { // without pg_hba, a server keeps its last rules
+			err, broken = errors.New("the change was undone, but these connections still fail"), still
+		}
 	}
-	trial.AwaitApplied(ctx)
 	err = fmt.Errorf("%w: %s", err, strings.Join(broken, "; "))
 	h.Logger.Warn("a change of the dynamic configuration has failed", "error", err, "client", r.RemoteAddr)
 	return err
