@@ -6,9 +6,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
+
+	"github.com/tanist-ha/tanist/dcs"
 )
 
 // Access says who may change something through the API. Reading is open to everyone, except with
@@ -162,8 +166,8 @@ func constantTimeEqual(a, b string) bool {
 // members and none is known yet, as after a start, a failsafe request is allowed: a single refusal
 // would demote the leader.
 func (h *Handler) isAddressAllowed(g *accessPolicy, r *http.Request, failsafe bool) bool {
-	members := h.status().Cluster.Members
-	if len(g.Allowlist) == 0 && (!g.AllowlistIncludeMembers || failsafe && len(members) == 0) {
+	cluster := h.status().Cluster
+	if len(g.Allowlist) == 0 && (!g.AllowlistIncludeMembers || failsafe && len(cluster.Members) == 0) {
 		return true
 	}
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
@@ -178,15 +182,28 @@ func (h *Handler) isAddressAllowed(g *accessPolicy, r *http.Request, failsafe bo
 	}
 	hosts := g.hosts
 	if g.AllowlistIncludeMembers {
-		hosts = append([]string(nil), hosts...)
-		for _, m := range members {
-			if u, err := url.Parse(m.Data.APIURL); err == nil && u.Hostname() != "" {
-				hosts = append(hosts, u.Hostname())
-			}
-		}
+		hosts = slices.Concat(hosts, memberHosts(&cluster, failsafe))
 	}
 	if failsafe && g.resolver.matchesCached(hosts, client) {
 		return true // a DNS lookup may take as long as the leader waits
 	}
 	return g.resolver.matches(r.Context(), hosts, client)
+}
+
+// memberHosts lists the hosts of the members' REST APIs. Those in /failsafe count for a failsafe
+// request: the member key of a leader that is cut off from the DCS expires.
+func memberHosts(c *dcs.Cluster, failsafe bool) (hosts []string) {
+	var urls []string
+	for _, m := range c.Members {
+		urls = append(urls, m.Data.APIURL)
+	}
+	if failsafe {
+		urls = slices.AppendSeq(urls, maps.Values(c.Failsafe))
+	}
+	for _, address := range urls {
+		if u, err := url.Parse(address); err == nil && u.Hostname() != "" && !slices.Contains(hosts, u.Hostname()) {
+			hosts = append(hosts, u.Hostname())
+		}
+	}
+	return hosts
 }

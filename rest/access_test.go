@@ -207,6 +207,26 @@ func TestFailsafeAccess(t *testing.T) {
 	}
 }
 
+// A leader that alone is cut off from the DCS loses its member key, and must still be accepted.
+func TestFailsafeAccessOutlastsTheMemberKey(t *testing.T) {
+	st := with(primary(), func(st *ha.Status) {
+		st.Cluster.Members = []dcs.Member{{Name: "n3", Data: dcs.MemberData{APIURL: "http://10.0.0.8:8008/patroni"}}}
+		st.Cluster.Failsafe = map[string]string{"n2": "http://10.0.0.7:8008/patroni"}
+	})
+	cfg := testConfig(resttest.NewNode(now, st), resttest.NewStore(st.Cluster))
+	cfg.Access = Access{AllowlistIncludeMembers: true}
+	h := newHandler(t, cfg)
+	for path, want := range map[string]bool{"/failsafe": false, "/reload": true} {
+		r := httptest.NewRequest("POST", path, strings.NewReader("{}"))
+		r.RemoteAddr = "10.0.0.7:40000"
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, r)
+		if denied := w.Code == http.StatusForbidden; denied != want {
+			t.Errorf("POST %s: %d %s", path, w.Code, w.Body)
+		}
+	}
+}
+
 // A running handler accepts new credentials and headers. It keeps the old ones if the new ones are
 // invalid.
 func TestRenew(t *testing.T) {
