@@ -1,11 +1,21 @@
 //go:build linux
 
-// Package accidents puts the README's generated cluster through ordinary accidents, one at a time
-// and each on a new cluster, and prints a table of the results. docs/accidents.md describes the
-// load, the set-ups and the pass criteria.
+// Package accidents puts clusters through accidents, and prints a table of the results. A cell is
+// one accident on a new cluster. After the repair, the cluster must heal without an operator, with
+// no split brain and no lost commit that the guarantees protect.
 //
-//	make accidents
-//	go run ./campaigns accidents [-cells REGEXP] [-parallel N] [-programs DIR | -patroni DIR]
+//	make accidents sick explain sites bench-calm
+//	go run ./campaigns accidents [-group NAME] [-cells REGEXP] [-parallel N] [-list]
+//
+// The groups of cells differ in what they expect while the accident lasts:
+//
+//   - accidents: writes resume in time, and list shows the damage. docs/accidents.md describes the
+//     load and the set-ups, and compares the results with Patroni's.
+//   - sick: a server that runs but is unhealthy has its finding, and the agents react as the manual
+//     says.
+//   - explain: tanistctl names the cause that internal/testing/causes/faults.md has for the fault.
+//   - sites: five members lose one of three sites and no commit, as tanistctl doctor has predicted.
+//   - calm: there is no fault, only load, and nothing may happen.
 //
 // It needs root, loop devices, a writable cgroup v2 hierarchy, and about 2 GB of memory for each
 // running cell. The exit code is 1 if a cell has failed, and otherwise 3 if a set-up has failed.
@@ -16,7 +26,8 @@
 // RequiresMountsFor.
 //
 // The results and the logs of failed cells go to out/accidents/tanist-HASH. The hash covers the
-// binaries under test, so a run resumes only as long as they are unchanged.
+// binaries under test and the flags for timeouts and load, so a run resumes only as long as they
+// are unchanged.
 //
 // [RunTTL] measures shorter values of ttl on the same hosts.
 package accidents
@@ -39,11 +50,19 @@ import (
 )
 
 type options struct {
-	cells, out, again              string
+	tuning
+	group, cells, out, again       string
 	programs, patroni, pgBin, unit string
 	parallel                       int
 	slack                          time.Duration
 	list, tableOnly                bool
+}
+
+// Group returns [Run] with another default for -group.
+func Group(name string) func(ctx context.Context, args []string, out, errOut io.Writer) error {
+	return func(ctx context.Context, args []string, out, errOut io.Writer) error {
+		return Run(ctx, append([]string{"-group", name}, args...), out, errOut)
+	}
 }
 
 // Run runs the campaign with the given command-line arguments.
@@ -55,12 +74,12 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
-	cells, err := selectCells(o.cells)
+	cells, err := selectCells(group(o.group), o.cells)
 	if err != nil {
 		return cli.WithCode(2, err)
 	}
 	if o.list {
-		printPlan(out, cells)
+		printPlan(out, cells, o.tuning)
 		return nil
 	}
 	env, err := prepare(ctx, o.pgBin)
@@ -88,6 +107,7 @@ func prepare(ctx context.Context, pgBin string) (*harness.Env, error) {
 
 func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	flags := cli.NewFlagSet("accidents", errOut)
+	flags.StringVar(&o.group, "group", string(ordinary), fmt.Sprint("the group of cells, one of ", groups))
 	flags.StringVar(&o.cells, "cells", "", "regular expression for the names of the cells to run (default: all)")
 	flags.StringVar(&o.out, "out", filepath.Join("out", "accidents"), "directory for the record and failed cells' logs")
 	flags.StringVar(&o.again, "again", "", "also repeat cells that have a result: failed, or all")
@@ -97,6 +117,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	flags.DurationVar(&o.slack, "slack", 5*time.Second, "added to each time limit, for promotion and reconnection")
 	flags.BoolVar(&o.list, "list", false, "print the cells and their limits, and run nothing")
 	flags.BoolVar(&o.tableOnly, "table", false, "print the recorded results, and run nothing")
+	o.tuning.addFlags(flags)
 	harness.PatroniVar(flags, &o.patroni)
 	harness.PGBinVar(flags, &o.pgBin)
 	if err := cli.Parse(flags, args); err != nil {
@@ -109,7 +130,12 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 		err = errors.New("-parallel must be at least 1")
 	case o.programs != "" && o.patroni != "":
 		err = errors.New("-programs and -patroni exclude each other")
+	case o.patroni != "" && (group(o.group) != ordinary || o.TTL != 0 || o.Election != 0):
+		err = errors.New("-patroni runs only the group accidents, with Patroni's own timeouts")
 	default:
+		err = o.tuning.check()
+	}
+	if err == nil {
 		return o, nil
 	}
 	return o, cli.WithCode(2, err)
@@ -129,9 +155,8 @@ type campaign struct {
 var requiresMounts = regexp.MustCompile(`(?m)^RequiresMountsFor=.*/var/lib/postgresql`)
 
 func newCampaign(env *harness.Env, o options, progress io.Writer) (c *campaign, err error) {
-	j := job{Programs: env.Programs, PGBin: env.PGBin, Patroni: o.patroni != "", Slack: o.slack}
-	if j.TTL = harness.GeneratedTTL; j.Patroni {
-		j.TTL = patroniTTL
+	j := job{Programs: env.Programs, PGBin: env.PGBin, Patroni: o.patroni != "", Slack: o.slack, Tuning: o.tuning}
+	if j.Patroni {
 		j.Programs, err = env.Patroni(o.patroni)
 	} else if o.programs != "" {
 		j.Programs, err = env.Release(o.programs)
@@ -163,6 +188,9 @@ func newCampaign(env *harness.Env, o options, progress io.Writer) (c *campaign, 
 func (j job) subject() (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, j.RequiresDisk)
+	if j.Tuning != defaultTuning {
+		fmt.Fprintln(sum, j.Tuning)
+	}
 	for _, path := range []string{j.Programs.Tanist(), j.Programs.Tanistctl(), filepath.Join(j.PGBin, "postgres")} {
 		program, err := os.ReadFile(path)
 		if err != nil {

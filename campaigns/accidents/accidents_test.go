@@ -3,13 +3,26 @@
 package accidents
 
 import (
+	"bytes"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
+
+// Each cell runs in a child process, which is this binary again.
+func TestMain(m *testing.M) {
+	if _, isChild := os.LookupEnv(jobVariable); isChild {
+		cli.Main("campaigns", []cli.Command{{Name: "accidents", Run: Run}})
+	}
+	m.Run()
+}
 
 func namesOf(cells []cell) (all []string) {
 	for _, c := range cells {
@@ -23,13 +36,45 @@ func TestEachCellCanBeSelected(t *testing.T) {
 	if len(slices.Compact(slices.Sorted(slices.Values(all)))) != len(all) {
 		t.Errorf("two cells have the same name: %v", all)
 	}
-	for _, name := range all {
-		if got, err := selectCells(name); err != nil || !slices.Equal(namesOf(got), []string{name}) {
-			t.Errorf("%s selects %v, %v", name, namesOf(got), err)
+	for _, c := range plan() {
+		if got, err := selectCells(c.group, c.name()); err != nil || !slices.Equal(namesOf(got), []string{c.name()}) {
+			t.Errorf("%s selects %v, %v", c.name(), namesOf(got), err)
 		}
 	}
-	if _, err := selectCells("earthquake"); err == nil {
+	if _, err := selectCells(ordinary, "earthquake"); err == nil {
 		t.Error("a pattern that matches nothing is accepted")
+	}
+}
+
+// Patroni runs the ordinary cells too, so they alone may expect nothing that is tanist's own.
+func TestOnlyOrdinaryCellsHaveNoExpectation(t *testing.T) {
+	for _, c := range plan() {
+		if c.fault == nil {
+			t.Errorf("%s has no fault (hint: each row of causes/faults.md needs one in explain.go)", c.name())
+		}
+		if (c.expect.during == nil) != (c.group == ordinary) {
+			t.Errorf("%s of the group %s expects %q", c.name(), c.group, c.expect.text)
+		}
+	}
+}
+
+func TestFullDiskAndPausedReplayAreHandled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
+	}
+	if os.Getuid() != 0 {
+		t.Skip("disk faults need root")
+	}
+	if _, err := exec.LookPath("etcd"); err != nil {
+		pgtest.Missing(t, "etcd")
+	}
+	var out bytes.Buffer
+	args := []string{
+		"-group", "sick", "-cells", "^(disk-full|replay-paused)", "-parallel", "2",
+		"-out", t.ArtifactDir(), "-pg-bin", pgtest.BinDir(t), "-unit", "../../systemd/tanist.service",
+	}
+	if err := Run(t.Context(), args, &out, t.Output()); err != nil {
+		t.Errorf("%v\n%s", err, &out)
 	}
 }
 
@@ -120,16 +165,18 @@ const healthyList = `+ Cluster: batman (7724500256552792192) --+----+
 func TestListIsNeitherSilentNorWrong(t *testing.T) {
 	stopped := listing(strings.Replace(healthyList, "streaming", "stopped  ", 1))
 	crashed := listing(healthyList + " Critical: n1 has crashed 3 times [crash-loop, since 2026-01-01T00:00:00+00:00]")
+	withSites := listing(strings.ReplaceAll(healthyList, "| n", "| seoul | n"))
 	for name, c := range map[string]struct {
 		err  error
 		want string
 	}{
-		"healthy":            {listing(healthyList).checkHealthy("n1", true), ""},
-		"another primary":    {listing(healthyList).checkHealthy("n2", true), "wrong"},
-		"a standby is amiss": {stopped.checkHealthy("n1", false), "wrong"},
-		"a false alarm":      {listing(healthyList+" Critical: no leader").checkHealthy("n1", false), "wrong"},
-		"recent crashes":     {crashed.without("crash-loop").checkHealthy("n1", false), ""},
-		"invented crashes":   {crashed.without("").checkHealthy("n1", false), "wrong"},
+		"healthy":            {listing(healthyList).checkHealthy("n1", 2, true), ""},
+		"with sites":         {withSites.checkHealthy("n1", 2, true), ""},
+		"another primary":    {listing(healthyList).checkHealthy("n2", 2, true), "wrong"},
+		"a standby is amiss": {stopped.checkHealthy("n1", 2, false), "wrong"},
+		"a false alarm":      {listing(healthyList+" Critical: no leader").checkHealthy("n1", 2, false), "wrong"},
+		"recent crashes":     {crashed.without("crash-loop").checkHealthy("n1", 2, false), ""},
+		"invented crashes":   {crashed.without("").checkHealthy("n1", 2, false), "wrong"},
 		"no output":          {listing("\n").checkDuringAccident("", false), "silent"},
 		"all looks well":     {listing(healthyList).checkDuringAccident("n1", true), "silent"},
 		"a stale primary":    {stopped.checkDuringAccident("n3", true), "wrong"},

@@ -6,16 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
-
-// patroniTTL is the shortest ttl that Patroni accepts.
-const patroniTTL = 20 * time.Second
 
 // A member's configuration is a directory, whose files are merged: the generated one, and these.
 const (
@@ -27,17 +23,21 @@ postgresql:
   bin_dir: %[2]q
   pgpass: %[3]s/pgpass
   parameters: {unix_socket_directories: %[3]q, shared_buffers: 32MB}
-bootstrap:
+`
+	checkpointSettings = `bootstrap:
   dcs:
     postgresql:
-      parameters: {checkpoint_timeout: 30s, max_wal_size: %[4]dMB, min_wal_size: 32MB}
+      parameters: {checkpoint_timeout: 30s, max_wal_size: %dMB, min_wal_size: 32MB}
 `
-	strictSettings = "bootstrap: {dcs: {synchronous_mode: true, synchronous_mode_strict: true}}\n"
+	strictSettings  = "bootstrap: {dcs: {synchronous_mode: true, synchronous_mode_strict: true}}\n"
+	quorumSettings  = "bootstrap: {dcs: {synchronous_mode: quorum}}\n"
+	walDiskSettings = "bootstrap: {initdb: [{encoding: UTF8}, data-checksums, {waldir: %q}]}\n"
 
-	// shortTTLSettings follow docs/failover-time.md.
-	shortTTLSettings = `embedetcd: {heartbeat_interval: 50, election_timeout: 500}
-bootstrap: {dcs: {ttl: %[1]d, loop_wait: 1, retry_timeout: %[2]d, tanist: {minimum_ttl: %[1]d}}}
+	ttlSettings = `bootstrap:
+  dcs: {ttl: %[1]d, loop_wait: %[2]d, retry_timeout: %[3]d, tanist: {minimum_ttl: %[1]d}}
 `
+	electionSettings = "embedetcd: {election_timeout: %d, heartbeat_interval: %d}\n"
+
 	archiveSettings = `bootstrap:
   dcs:
     postgresql:
@@ -81,19 +81,24 @@ postgresql:
 )
 
 // configure writes the files of a host. With tanist, the hosts before it must be running.
-func (s *site) configure(ctx context.Context, n *testcluster.Node) (err error) {
+func (s *scenario) configure(ctx context.Context, n *testcluster.Node) (err error) {
+	plainFile := n.ConfigFile // that of testcluster.BaseConfig
 	if n.ConfigFile, err = n.MakeDir("etc", 0o755); err != nil {
 		return err
 	}
-	write := s.initOrJoin
-	if s.job.Patroni {
-		write = s.configurePatroni
+	switch {
+	case s.job.Patroni:
+		err = s.configurePatroni(n)
+	case s.cell.setup.has(separateEtcd):
+		err = os.Rename(plainFile, filepath.Join(n.Dir, generatedFile))
+	default:
+		err = s.initOrJoin(ctx, n)
 	}
-	return errors.Join(write(ctx, n), s.addSettings(n))
+	return errors.Join(err, s.addSettings(n))
 }
 
 // address is how the other members reach n.
-func (s *site) address(n *testcluster.Node) string {
+func (s *scenario) address(n *testcluster.Node) string {
 	if s.cell.setup.has(names) {
 		return n.DNSName()
 	}
@@ -101,7 +106,7 @@ func (s *site) address(n *testcluster.Node) string {
 }
 
 // members formats the name (1) and the address (2) of each member, as a list.
-func (s *site) members(format string) string {
+func (s *scenario) members(format string) string {
 	var all []string
 	for _, n := range s.Nodes {
 		all = append(all, fmt.Sprintf(format, n.Name, s.address(n)))
@@ -112,7 +117,7 @@ func (s *site) members(format string) string {
 func etcdDir(n *testcluster.Node) string { return n.DataDir + ".etcd" }
 
 // initOrJoin runs the README's commands. The hosts have no systemd, so these start nothing.
-func (s *site) initOrJoin(ctx context.Context, n *testcluster.Node) error {
+func (s *scenario) initOrJoin(ctx context.Context, n *testcluster.Node) error {
 	n.Scheme = "https"
 	first := s.Nodes[0]
 	args := []string{s.Programs.Tanist(), "init", "--scope", s.Scope}
@@ -123,13 +128,16 @@ func (s *site) initOrJoin(ctx context.Context, n *testcluster.Node) error {
 			s.Programs.Tanistctl(), first.ConfigFile, s.Programs.Tanist(), s.address(first),
 		}
 	}
+	if s.cell.setup.has(threeSites) {
+		args = append(args, "--site", s.siteOf(n))
+	}
 	_, err := run(ctx, n, append(args, "--name", n.Name, "--address", s.address(n), "--data-dir", n.DataDir,
 		"--no-start", "--config", filepath.Join(n.Dir, generatedFile))...)
 	return err
 }
 
 // configurePatroni gives the host a member of etcd, which shares the disk as the embedded one does.
-func (s *site) configurePatroni(_ context.Context, n *testcluster.Node) error {
+func (s *scenario) configurePatroni(n *testcluster.Node) error {
 	address := s.address(n)
 	n.Machine.AddService("etcd", "etcd", "--name", n.Name, "--data-dir", etcdDir(n),
 		"--listen-peer-urls", "http://"+n.Host+":2380", "--initial-advertise-peer-urls", "http://"+address+":2380",
@@ -141,15 +149,27 @@ func (s *site) configurePatroni(_ context.Context, n *testcluster.Node) error {
 }
 
 // addSettings adds the host's directories, and the cell's set-up.
-func (s *site) addSettings(n *testcluster.Node) (err error) {
+func (s *scenario) addSettings(n *testcluster.Node) (err error) {
 	files := map[string]string{
-		"etc/20-host.yml": fmt.Sprintf(hostSettings, n.DataDir, s.PGBin, n.SocketDir, s.maxWALSize()),
+		"etc/20-host.yml": fmt.Sprintf(hostSettings, n.DataDir, s.PGBin, n.SocketDir),
 	}
-	if s.cell.setup.has(strict) {
-		files["etc/30-strict.yml"] = strictSettings
+	addIf := func(applies bool, name, text string) {
+		if applies {
+			files["etc/"+name+".yml"] = text
+		}
 	}
-	if ttl := int(s.ttl().Seconds()); s.ttl() < harness.GeneratedTTL {
-		files["etc/35-ttl.yml"] = fmt.Sprintf(shortTTLSettings, ttl, (ttl-1)/2)
+	has, ttl, election := s.cell.setup.has, int(s.ttl().Seconds()), s.election().Milliseconds()
+	loopWait := max(1, ttl/5)
+	addIf(s.cell.group == ordinary, "25-checkpoints", fmt.Sprintf(checkpointSettings, s.maxWALSize()))
+	addIf(has(strict), "30-strict", strictSettings)
+	addIf(has(quorum), "31-quorum", quorumSettings)
+	hasOtherTTL := !s.job.Patroni && s.ttl() != s.cell.ttlOfFile()
+	addIf(hasOtherTTL, "35-ttl", fmt.Sprintf(ttlSettings, ttl, loopWait, (ttl-loopWait)/2))
+	addIf(election > 0 && !has(separateEtcd), "36-election", fmt.Sprintf(electionSettings, election, election/10))
+	addIf(s.cell.settings != "", "45-accident", s.cell.settings)
+	addIf(s.isPreferred(n), "46-tags", "tags: {sync_priority: 2}\n")
+	if s.walDisk != nil && n == s.Nodes[0] {
+		files["etc/37-wal.yml"] = fmt.Sprintf(walDiskSettings, filepath.Join(s.walDisk.Dir, "pg_wal"))
 	}
 	if s.repository != nil {
 		spool := "n"
@@ -171,7 +191,7 @@ func pgBackRest(args ...string) []string {
 	return append([]string{"pgbackrest", "--stanza=batman"}, args...)
 }
 
-func (s *site) createStanza(ctx context.Context) error {
+func (s *scenario) createStanza(ctx context.Context) error {
 	if s.repository == nil {
 		return nil
 	}

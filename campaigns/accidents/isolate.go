@@ -29,7 +29,8 @@ type job struct {
 	PGBin        string
 	Patroni      bool
 	RequiresDisk bool // the unit waits for the data volume
-	TTL, Slack   time.Duration
+	Slack        time.Duration
+	Tuning       tuning
 	Trial        *trial // instead of a cell
 	Scratch      string // an empty directory
 }
@@ -74,10 +75,10 @@ func runJob(ctx context.Context, encoded string, out io.Writer) error {
 	if err := json.Unmarshal([]byte(encoded), &j); err != nil {
 		return fmt.Errorf("read %s: %w", jobVariable, err)
 	}
-	if err := j.prepareProcess(); err != nil {
-		return err
-	}
 	if j.Trial != nil {
+		if err := j.prepareProcess(ordinary); err != nil {
+			return err
+		}
 		r, err := playTrial(ctx, j)
 		return errors.Join(err, json.NewEncoder(out).Encode(r))
 	}
@@ -86,15 +87,22 @@ func runJob(ctx context.Context, encoded string, out io.Writer) error {
 	if i < 0 {
 		return fmt.Errorf("there is no cell %q", j.Cell)
 	}
+	if err := j.prepareProcess(cells[i].group); err != nil {
+		return err
+	}
 	return json.NewEncoder(out).Encode(play(ctx, j, cells[i]))
 }
 
-func (j job) prepareProcess() error {
-	// The disks' images are in memory, so that one cell's I/O does not slow down another's.
+func (j job) prepareProcess(g group) error {
 	err := errors.Join(
 		unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""),
-		unix.Mount("tmpfs", j.Scratch, "tmpfs", 0, "mode=755"),
+		os.Chmod(j.Scratch, 0o755),
 		os.Setenv("TMPDIR", j.Scratch))
+	// The disks' images are in memory, so that one cell's I/O does not slow down another's. In a
+	// calm cell, etcd has to compete with PostgreSQL for a real disk.
+	if err == nil && g != calm {
+		err = unix.Mount("tmpfs", j.Scratch, "tmpfs", 0, "mode=755")
+	}
 	if err != nil {
 		return fmt.Errorf("prepare the cell's mounts: %w", err)
 	}

@@ -21,7 +21,8 @@ const listDeadline = 3 * time.Second
 type listing string
 
 var (
-	memberRow = regexp.MustCompile(`(?m)^\| (\S+) +\| \S* +\| ([A-Za-z ]*?) +\| ([a-z ()]*?) +\|`)
+	// The first column may be the site.
+	memberRow = regexp.MustCompile(`(?m)^(?:\| \S* +)??\| (\S+) +\| \S* +\| ([A-Za-z ]*?) +\| ([a-z ()]*?) +\|`)
 	warning   = regexp.MustCompile(`(?m)^ *(Warning|Critical): .*`)
 	critical  = regexp.MustCompile(`(?m)^ *Critical: .*`)
 )
@@ -33,7 +34,8 @@ func (l listing) members() (primaries, standbys []string, synchronous bool) {
 		case role == "Leader" && state == "running":
 			primaries = append(primaries, name)
 		case role != "Leader" && state == "streaming":
-			standbys, synchronous = append(standbys, name), synchronous || role == "Sync Standby"
+			standbys = append(standbys, name)
+			synchronous = synchronous || role == "Sync Standby" || role == "Quorum Standby"
 		}
 	}
 	return primaries, standbys, synchronous
@@ -49,12 +51,12 @@ func (l listing) without(kind finding.Kind) listing {
 	}))
 }
 
-// checkHealthy checks the output for a cluster in which all members stream from primary.
-func (l listing) checkHealthy(primary string, strict bool) error {
+// checkHealthy checks the output for a cluster in which that many standbys stream from primary.
+func (l listing) checkHealthy(primary string, streaming int, strict bool) error {
 	primaries, standbys, synchronous := l.members()
 	switch {
-	case !slices.Equal(primaries, []string{primary}) || len(standbys) != 2:
-		return fmt.Errorf("list is wrong: both standbys stream from %s, but it shows %v streaming from %v",
+	case !slices.Equal(primaries, []string{primary}) || len(standbys) != streaming:
+		return fmt.Errorf("list is wrong: all standbys stream from %s, but it shows %v streaming from %v",
 			primary, standbys, primaries)
 	case strict && !synchronous:
 		return errors.New("list shows no synchronous standby")
@@ -79,10 +81,11 @@ func (l listing) checkDuringAccident(writer string, damaged bool) error {
 	return nil
 }
 
-func (s *site) checkHealthyList(ctx context.Context) error {
+func (s *scenario) checkHealthyList(ctx context.Context) error {
 	out, err := s.ctl(ctx, s.writer(), "list")
 	if err == nil {
-		err = listing(out).without(s.cell.remembered).checkHealthy(s.writer().Name, s.cell.setup.has(strict))
+		shown := listing(out).without(s.cell.remembered)
+		err = shown.checkHealthy(s.writer().Name, len(s.Nodes)-1, s.cell.setup.has(strict))
 	}
 	if err != nil {
 		s.logf("list: %v\n%s", err, out)
@@ -91,7 +94,7 @@ func (s *site) checkHealthyList(ctx context.Context) error {
 }
 
 // checkListDuringAccident runs list on a host that the accident has spared, if there is one.
-func (s *site) checkListDuringAccident(ctx context.Context) {
+func (s *scenario) checkListDuringAccident(ctx context.Context) {
 	n := s.victim.Others()[0]
 	if s.cell.target == allHosts && s.cell.accident.name == powerCut.name {
 		return

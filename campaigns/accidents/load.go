@@ -28,7 +28,7 @@ const (
 )
 
 // startClients starts clients that run until lifetime ends.
-func (s *site) startClients(ctx, lifetime context.Context) (err error) {
+func (s *scenario) startClients(ctx, lifetime context.Context) (err error) {
 	if s.ledger, err = judge.NewLedger(ctx, s.primary); err != nil {
 		return err
 	}
@@ -38,16 +38,18 @@ func (s *site) startClients(ctx, lifetime context.Context) (err error) {
 	if err := s.ledger.Start(lifetime, writers.Options{OnEachHost: true, Slower: 20}); err != nil {
 		return err
 	}
-	go func() {
-		for harness.Sleep(lifetime, time.Second) == nil {
-			_ = s.runBatches(lifetime, s.writer()) // accidents interrupt it
-		}
-	}()
+	if s.cell.group == ordinary {
+		go func() {
+			for harness.Sleep(lifetime, time.Second) == nil {
+				_ = s.runBatches(lifetime, s.writer()) // accidents interrupt it
+			}
+		}()
+	}
 	return s.ledger.AwaitCommit(ctx)
 }
 
 // writer returns the server that has acknowledged the latest commit.
-func (s *site) writer() *testcluster.Node {
+func (s *scenario) writer() *testcluster.Node {
 	acks := s.ledger.All()
 	if len(acks) == 0 {
 		return s.Nodes[0]
@@ -56,7 +58,7 @@ func (s *site) writer() *testcluster.Node {
 }
 
 // runBatches writes to n until that fails.
-func (s *site) runBatches(ctx context.Context, n *testcluster.Node) error {
+func (s *scenario) runBatches(ctx context.Context, n *testcluster.Node) error {
 	cfg, err := s.ConnConfig(n, "postgres")
 	if err != nil {
 		return err
@@ -84,7 +86,7 @@ func (s *site) runBatches(ctx context.Context, n *testcluster.Node) error {
 }
 
 // beginBatch returns the SQL that begins a transaction, and first empties the table if it is large.
-func (s *site) beginBatch() string {
+func (s *scenario) beginBatch() string {
 	if s.stepsInBatchTable < batchStepsKept {
 		return "begin;"
 	}
@@ -93,7 +95,7 @@ func (s *site) beginBatch() string {
 }
 
 // maxWALSize is in megabytes. PostgreSQL starts a checkpoint after about half of it.
-func (s *site) maxWALSize() int {
+func (s *scenario) maxWALSize() int {
 	if s.cell.setup.has(busy) {
 		return 320
 	}
@@ -103,7 +105,10 @@ func (s *site) maxWALSize() int {
 // spreadCheckpoint writes a burst of WAL, so that the accident meets a checkpoint in progress. In a
 // busy cell the last complete checkpoint also spans several segments, and began more than
 // wal_keep_size ago, as on any database under heavy load.
-func (s *site) spreadCheckpoint(ctx context.Context) error {
+func (s *scenario) spreadCheckpoint(ctx context.Context) error {
+	if s.cell.group != ordinary {
+		return nil
+	}
 	const (
 		// A checkpoint is spread only if it has buffers to write.
 		dirty = "insert into batch select repeat('x', 1000) from generate_series(1, 1000)"

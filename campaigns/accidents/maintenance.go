@@ -13,7 +13,7 @@ import (
 
 // cutPowerInMaintenance is repaired as docs/everyday.md says, since nothing starts by itself in
 // maintenance mode.
-func (s *site) cutPowerInMaintenance() fault.Fault {
+func (s *scenario) cutPowerInMaintenance() fault.Fault {
 	return fault.Fault{
 		Begin: fault.Sequence(s.command("pause", "--wait"), fault.PowerCut.Begin),
 		End:   fault.Sequence(fault.PowerCut.End, s.restartAfterBoot, s.command("resume", "--wait")),
@@ -21,7 +21,7 @@ func (s *site) cutPowerInMaintenance() fault.Fault {
 }
 
 // command runs an operator's command on the victim.
-func (s *site) command(args ...string) fault.Step {
+func (s *scenario) command(args ...string) fault.Step {
 	return func(ctx context.Context, n *testcluster.Node) error {
 		out, err := s.ctl(ctx, n, args...)
 		s.logf("%s:\n%s", args[0], out)
@@ -30,7 +30,7 @@ func (s *site) command(args ...string) fault.Step {
 }
 
 // restartAfterBoot repeats the command until the agent of n has started.
-func (s *site) restartAfterBoot(ctx context.Context, n *testcluster.Node) error {
+func (s *scenario) restartAfterBoot(ctx context.Context, n *testcluster.Node) error {
 	return testcluster.AwaitEvery(ctx, time.Second, "the restart", func(ctx context.Context) error {
 		if err := s.command("restart", s.Scope, n.Name, "--force")(ctx, n); err != nil {
 			return err

@@ -3,6 +3,7 @@
 package accidents
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,6 +13,19 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
+
+// group is a set of cells that run together. The package comment describes each.
+type group string
+
+const (
+	ordinary group = "accidents" // the only one with long transactions and a checkpoint in progress
+	sick     group = "sick"
+	explain  group = "explain"
+	sites    group = "sites"
+	calm     group = "calm"
+)
+
+var groups = []group{ordinary, sick, explain, sites, calm}
 
 // target says which hosts an accident hits.
 type target string
@@ -23,7 +37,7 @@ const (
 )
 
 // setup is how a cell's cluster differs from the README's.
-type setup uint8
+type setup uint16
 
 const (
 	async        setup = 0
@@ -32,6 +46,10 @@ const (
 	archiveAsync       // the same with archive-async
 	names              // members are addressed by DNS names
 	busy               // the last checkpoint has spanned several WAL segments
+	separateEtcd       // a plain file, no failsafe mode, and for each member an etcd server elsewhere
+	walDisk            // the first host has pg_wal on a disk of its own
+	threeSites         // five members, as two, two and one
+	quorum             // with strict
 )
 
 func (s setup) has(other setup) bool { return s&other != 0 }
@@ -41,7 +59,7 @@ func (s setup) String() string {
 	if s.has(strict) {
 		words[0] = "strict"
 	}
-	for i, word := range []string{"archive", "spool", "names", "busy"} {
+	for i, word := range []string{"archive", "spool", "names", "busy", "etcd", "waldisk", "sites", "quorum"} {
 		if s.has(archive << i) {
 			words = append(words, word)
 		}
@@ -65,16 +83,17 @@ var (
 	shortPause = limit{plus: 5 * time.Second}
 	handover   = limit{plus: 10 * time.Second}
 	failover   = limit{ttls: 1}
-	leftBehind = limit{ttls: 1, plus: 10 * time.Second} // standbys wait for the last WAL (C7)
 	hungDisk   = limit{ttls: 1, plus: 14 * time.Second} // see disk-hangs; the probe needs two loops
 	failedDisk = limit{ttls: 2, plus: 10 * time.Second}
 	restart    = limit{ttls: 2, afterRepair: true} // an etcd election restarts the lease
+	// eventually is for cells whose expectation says what must happen before the repair.
+	eventually = limit{plus: time.Minute, afterRepair: true}
 )
 
 // accident is something that goes wrong, and its repair.
 type accident struct {
 	name  string
-	fault func(*site) fault.Fault
+	fault func(*scenario) fault.Fault
 	// brief says that the repair follows at once. Otherwise the cause outlasts a ttl.
 	brief bool
 	// visible says that the cluster cannot be healthy while the cause lasts, so list must show it.
@@ -83,11 +102,31 @@ type accident struct {
 	lossy bool
 	// remembered is a finding that describes the recent past, and so outlasts the repair.
 	remembered finding.Kind
+	// recloned says that the victim may need a new data directory.
+	recloned bool
+	// settings are added to each member's configuration, as YAML.
+	settings string
+	// sites and lostSite are for the set-up threeSites.
+	sites    siteMap
+	lostSite string
+	// expect replaces the wait for a ttl and the check of list, if it is set.
+	expect expectation
+}
+
+// check looks at a scenario, and may wait for it or act on it.
+type check func(*scenario, context.Context) error
+
+// expectation is what must be seen while the cause lasts, such as a finding.
+type expectation struct {
+	text   string // for -list
+	before check  // of the healthy cluster; may be nil
+	during check
 }
 
 // cell is one accident on one cluster.
 type cell struct {
 	accident
+	group  group
 	target target
 	setup  setup
 	limit  limit
@@ -100,15 +139,21 @@ func (c cell) mayLose() bool { return c.lossy && c.target != standby && !c.setup
 
 // plan lists all cells.
 func plan() (cells []cell) {
-	add := func(a accident, t target, l limit, setups ...setup) {
-		for _, s := range setups {
-			cells = append(cells, cell{a, t, s, l})
+	addTo := func(g group) addCells {
+		return func(a accident, t target, l limit, setups ...setup) {
+			for _, s := range setups {
+				cells = append(cells, cell{a, g, t, s, l})
+			}
 		}
 	}
-	planHosts(add)
-	planProcesses(add)
-	planDisks(add)
-	planNetwork(add)
+	planHosts(addTo(ordinary))
+	planProcesses(addTo(ordinary))
+	planDisks(addTo(ordinary))
+	planNetwork(addTo(ordinary))
+	planFindings(addTo(sick))
+	planCauses(addTo(explain))
+	planSites(addTo(sites))
+	planCalm(addTo(calm))
 	return cells
 }
 
@@ -124,8 +169,7 @@ func planHosts(add addCells) {
 	add(reboot, standby, shortPause, strict)
 	add(reboot, allHosts, restart, async)
 	add(shutdown, primary, shortPause, strict|archive)
-	add(sigtermAll, primary, leftBehind, archive)
-	add(sigtermAll, primary, handover, strict|archive)
+	add(sigtermAll, primary, handover, archive, strict|archive)
 	add(standbysFirst, allHosts, restart, async, strict)
 	add(primaryFirst, allHosts, restart, async, strict)
 	add(frozenHost, primary, failover, async, strict)
@@ -172,18 +216,21 @@ func planNetwork(add addCells) {
 	add(archiveHangs, allHosts, noPause, strict|archiveAsync)
 }
 
-// selectCells returns the cells whose names match the regular expression.
-func selectCells(pattern string) ([]cell, error) {
+// selectCells returns the cells of a group whose names match the regular expression.
+func selectCells(g group, pattern string) ([]cell, error) {
+	if !slices.Contains(groups, g) {
+		return nil, fmt.Errorf("there is no group %q (hint: %v)", g, groups)
+	}
 	re, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, fmt.Errorf("-cells: %w", err)
 	}
-	cells := plan()
+	cells := slices.DeleteFunc(plan(), func(c cell) bool { return c.group != g })
 	if i := slices.IndexFunc(cells, func(c cell) bool { return c.name() == pattern }); i >= 0 {
 		return cells[i : i+1], nil // although the name may be a prefix of others
 	}
 	if cells = slices.DeleteFunc(cells, func(c cell) bool { return !re.MatchString(c.name()) }); len(cells) == 0 {
-		return nil, fmt.Errorf("no cell matches %q (hint: -list prints their names)", pattern)
+		return nil, fmt.Errorf("no cell of the group %s matches %q (hint: -list prints their names)", g, pattern)
 	}
 	return cells, nil
 }

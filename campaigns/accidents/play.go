@@ -3,6 +3,7 @@
 package accidents
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,12 +17,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 )
 
-// accidentTimeout ends an accident that hangs, such as a shutdown.
-const accidentTimeout = 4 * time.Minute
-
 // play runs one cell on a new cluster.
 func play(ctx context.Context, j job, c cell) result {
-	s, err := newSite(ctx, j, c)
+	s, err := newScenario(ctx, j, c)
 	if err != nil {
 		return result{Cell: c.name(), SetupError: err.Error()}
 	}
@@ -42,17 +40,29 @@ func play(ctx context.Context, j job, c cell) result {
 }
 
 // inflict applies the accident and repairs its cause.
-func (s *site) inflict(ctx context.Context) (t timeline) {
-	ctx, cancel := harness.WithTimeout(ctx, accidentTimeout)
+func (s *scenario) inflict(ctx context.Context) (t timeline) {
+	ctx, cancel := harness.WithTimeout(ctx, s.timeout())
 	defer cancel()
+	if s.cell.expect.before != nil {
+		if err := s.cell.expect.before(s, ctx); err != nil {
+			s.fail("before the accident: %v", err)
+			return timeline{began: s.ledger.Since(), repaired: s.ledger.Since()}
+		}
+	}
 	s.logf("%s begins; the primary is %s, and the victim %s", s.cell.accident.name, s.primary.Name, s.victim.Name)
-	t.began = s.ledger.Since()
+	s.postmaster, _ = s.victim.Postmaster()
+	t.began, s.began = s.ledger.Since(), time.Now()
 	err := s.cell.fault(s).During(ctx, s.victim, func(ctx context.Context, _ *testcluster.Node) error {
 		defer s.logf("the repair begins")
-		if s.cell.brief {
-			return nil
+		switch {
+		case s.cell.expect.during != nil:
+			if err := s.cell.expect.during(s, ctx); err != nil {
+				s.fail("%v", err)
+			}
+		case !s.cell.brief:
+			return s.endure(ctx)
 		}
-		return s.endure(ctx, t.began)
+		return nil
 	})
 	if t.repaired = s.ledger.Since(); err != nil {
 		s.fail("the accident did not run its course: %v", err)
@@ -63,12 +73,12 @@ func (s *site) inflict(ctx context.Context) (t timeline) {
 
 // endure leaves the cause in place until every lease has expired, and until writes resume if they
 // have to. Then it checks list.
-func (s *site) endure(ctx context.Context, began time.Duration) error {
+func (s *scenario) endure(ctx context.Context) error {
 	if err := harness.Sleep(ctx, s.ttl()+5*time.Second); err != nil {
 		return err
 	}
 	if !s.cell.limit.afterRepair {
-		limited, cancel := context.WithTimeout(ctx, max(s.allowed()+s.ttl()-(s.ledger.Since()-began), time.Second))
+		limited, cancel := context.WithTimeout(ctx, max(s.allowed()+s.ttl()-time.Since(s.began), time.Second))
 		defer cancel()
 		_ = s.ledger.AwaitCommit(limited) // judge finds the pause
 	}
@@ -76,10 +86,10 @@ func (s *site) endure(ctx context.Context, began time.Duration) error {
 	return nil
 }
 
-func (s *site) allowed() time.Duration { return s.cell.limit.at(s.ttl()) + s.job.Slack }
+func (s *scenario) allowed() time.Duration { return s.cell.limit.at(s.ttl()) + s.job.Slack }
 
 // judge waits for the cluster to heal by itself, and checks what it has promised.
-func (s *site) judge(ctx context.Context, t timeline) {
+func (s *scenario) judge(ctx context.Context, t timeline) {
 	healing, cancel := harness.WithTimeout(ctx, s.patience())
 	defer cancel()
 	streaming, err := s.awaitHealed(healing)
@@ -101,14 +111,14 @@ func (s *site) judge(ctx context.Context, t timeline) {
 	}
 	s.judgeRows(ctx, t)
 	for _, n := range s.Nodes {
-		if wasCloned(n) {
+		if wasCloned(n) && (n != s.victim || !s.cell.recloned) {
 			s.fail("%s lost its data directory, and needed a new clone", n.Name)
 		}
 	}
 }
 
 // awaitHealed returns since when all members have been streaming, or 0 if they are not.
-func (s *site) awaitHealed(ctx context.Context) (streaming time.Duration, err error) {
+func (s *scenario) awaitHealed(ctx context.Context) (streaming time.Duration, err error) {
 	err = testcluster.AwaitEvery(ctx, 500*time.Millisecond, "the cluster to heal", func(ctx context.Context) error {
 		if err := s.allStream(ctx); err != nil {
 			if ctx.Err() == nil {
@@ -136,7 +146,7 @@ func (s *site) awaitHealed(ctx context.Context) (streaming time.Duration, err er
 }
 
 // checkArchive checks that the primary archives WAL, if there is an archive.
-func (s *site) checkArchive(ctx context.Context) error {
+func (s *scenario) checkArchive(ctx context.Context) error {
 	if s.repository == nil {
 		return nil
 	}
@@ -147,8 +157,8 @@ func (s *site) checkArchive(ctx context.Context) error {
 	return err
 }
 
-// allStream checks that a server accepts writes, and that both others stream from it.
-func (s *site) allStream(ctx context.Context) error {
+// allStream checks that a server accepts writes, and that all others stream from it.
+func (s *scenario) allStream(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	for _, n := range s.Nodes {
@@ -162,7 +172,7 @@ func (s *site) allStream(ctx context.Context) error {
 	return s.streamFrom(ctx, s.writer())
 }
 
-func (s *site) streamFrom(ctx context.Context, n *testcluster.Node) error {
+func (s *scenario) streamFrom(ctx context.Context, n *testcluster.Node) error {
 	rows, err := s.SQL(ctx, n, "select application_name from pg_stat_replication where state = 'streaming'"+
 		" and application_name <> 'pg_basebackup' and replay_lsn >= pg_current_wal_lsn() - 1000000")
 	if err == nil && len(rows) != len(s.Nodes)-1 {
@@ -174,8 +184,8 @@ func (s *site) streamFrom(ctx context.Context, n *testcluster.Node) error {
 var healthyEtcdMember = regexp.MustCompile(`(?m)^(\S+) .* (leader|follower) .* healthy`)
 
 // checkEtcd checks that the embedded etcd has all its members, and returns the name of its leader.
-func (s *site) checkEtcd(ctx context.Context) (leader string, err error) {
-	if s.job.Patroni {
+func (s *scenario) checkEtcd(ctx context.Context) (leader string, err error) {
+	if s.job.Patroni || s.cell.setup.has(separateEtcd) {
 		return "", nil
 	}
 	out, err := s.ctl(ctx, s.writer(), "etcd", "members")
@@ -193,7 +203,7 @@ func (s *site) checkEtcd(ctx context.Context) (leader string, err error) {
 }
 
 // judgeRows compares the ledger with the primary, and the standbys with the primary.
-func (s *site) judgeRows(ctx context.Context, t timeline) {
+func (s *scenario) judgeRows(ctx context.Context, t timeline) {
 	ctx, cancel := harness.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	if s.result.Operator && t.ended-s.ledger.Newest() > 2*time.Second {
@@ -203,16 +213,24 @@ func (s *site) judgeRows(ctx context.Context, t timeline) {
 	if s.cell.mayLose() {
 		excuse = t.lastCommits(s.ledger.All(), s.ttl())
 	}
-	losses, err := s.ledger.Settle(ctx, s.writer(), excuse)
-	if err == nil {
-		s.result.RowsLost, err = new(len(losses.Lost)), losses.Err()
-	}
+	err := s.settle(ctx, excuse)
 	if err == nil && !s.result.Operator {
 		_, err = judge.SameRows(ctx, s.writer(), judge.LedgerRows)
 	}
 	if err != nil {
 		s.fail("%v", err)
 	}
+}
+
+// settle counts the acknowledged rows that the primary lacks, and fails unless they are excused.
+func (s *scenario) settle(ctx context.Context, excuse judge.Excuse) error {
+	losses, err := s.ledger.Settle(ctx, s.writer(), excuse)
+	if err != nil {
+		return err
+	}
+	s.result.RowsLost = cmp.Or(s.result.RowsLost, new(0))
+	*s.result.RowsLost += len(losses.Lost)
+	return losses.Err()
 }
 
 func wasCloned(n *testcluster.Node) bool {

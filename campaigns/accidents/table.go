@@ -3,11 +3,11 @@
 package accidents
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
 )
 
@@ -20,18 +20,20 @@ type result struct {
 	RowsLost       *int     `json:"rows_lost"`               // nil if unknown
 	UntilStreaming *float64 `json:"seconds_until_streaming"` // from the repair; nil if never
 	Operator       bool     `json:"operator_needed"`
+	Notes          []string `json:"notes,omitempty"` // what the expectation has seen and measured
 }
 
 func (r result) passed() bool { return r.SetupError == "" && len(r.Failures) == 0 }
 
 func (r result) summary() string {
+	outcome := "passed"
 	switch {
 	case r.SetupError != "":
-		return "SET-UP FAILED: " + r.SetupError
+		outcome = "SET-UP FAILED: " + r.SetupError
 	case len(r.Failures) > 0:
-		return "FAILED: " + strings.Join(r.Failures, "; ")
+		outcome = "FAILED: " + strings.Join(r.Failures, "; ")
 	}
-	return "passed"
+	return strings.Join(append([]string{outcome}, r.Notes...), "; ")
 }
 
 // figures returns the measured columns of the table.
@@ -68,10 +70,10 @@ func printTable(out io.Writer, cells []cell, results map[string]result) {
 	}
 }
 
-func printPlan(out io.Writer, cells []cell) {
+func printPlan(out io.Writer, cells []cell, t tuning) {
 	for _, c := range cells {
-		within := c.limit.at(harness.GeneratedTTL)
-		fmt.Fprintf(out, "%-46s writes resume within %v%s\n", c.name(), within, c.limit.since())
+		resume := fmt.Sprintf("writes resume within %v%s", c.limit.at(t.ttlOf(c)), c.limit.since())
+		fmt.Fprintf(out, "%-46s %s\n", c.name(), cmp.Or(c.expect.text, resume))
 	}
 }
 

@@ -30,7 +30,7 @@ type trialResult struct {
 
 // playTrial measures one ttl on a new cluster. It always keeps the logs, which explain the figures.
 func playTrial(ctx context.Context, j job) (r trialResult, err error) {
-	s, err := newSite(ctx, j, cell{target: primary})
+	s, err := newScenario(ctx, j, cell{group: ordinary, target: primary})
 	if err != nil {
 		return r, err
 	}
@@ -46,7 +46,7 @@ func playTrial(ctx context.Context, j job) (r trialResult, err error) {
 		if err != nil {
 			return r, fmt.Errorf("lose the primary's host, round %d: %w", round+1, err)
 		}
-		fmt.Fprintf(os.Stderr, "ttl %s: lost host %d: %.1f s\n", j.TTL, round+1, outage.Seconds())
+		fmt.Fprintf(os.Stderr, "ttl %s: lost host %d: %.1f s\n", s.ttl(), round+1, outage.Seconds())
 		r.Outages = append(r.Outages, outage.Seconds())
 	}
 	t, err := s.degrade(ctx)
@@ -62,8 +62,8 @@ func playTrial(ctx context.Context, j job) (r trialResult, err error) {
 
 // loseHost returns the outage, once the cluster is at rest again. phase, from 0 to 1, spreads the
 // rounds over the time between two renewals of the leader lease.
-func (s *site) loseHost(ctx context.Context, phase float64) (time.Duration, error) {
-	ctx, cancel := harness.WithTimeout(ctx, accidentTimeout)
+func (s *scenario) loseHost(ctx context.Context, phase float64) (time.Duration, error) {
+	ctx, cancel := harness.WithTimeout(ctx, s.timeout())
 	defer cancel()
 	if err := harness.Sleep(ctx, time.Duration(phase*float64(harness.GeneratedLoopWait))); err != nil {
 		return 0, err
@@ -80,12 +80,12 @@ func (s *site) loseHost(ctx context.Context, phase float64) (time.Duration, erro
 }
 
 // degrade makes the network and the disks of all hosts bad for the trial's duration.
-func (s *site) degrade(ctx context.Context) (t timeline, err error) {
+func (s *scenario) degrade(ctx context.Context) (t timeline, err error) {
 	trial := s.job.Trial
 	loss := fault.PacketsLost(trial.LossPercent)
 	network := fault.Fault{Begin: on(s.Nodes, loss.Begin), End: on(s.Nodes, loss.End)}
 	disks := fault.Everywhere(fault.VolumeSlow(trial.DiskDelay))
-	fmt.Fprintf(os.Stderr, "ttl %s: the network and the disks are bad for %s\n", s.job.TTL, trial.Duration)
+	fmt.Fprintf(os.Stderr, "ttl %s: the network and the disks are bad for %s\n", s.ttl(), trial.Duration)
 	t.began = s.ledger.Since()
 	err = network.During(ctx, s.primary, func(ctx context.Context, n *testcluster.Node) error {
 		return disks.During(ctx, n, fault.Wait(trial.Duration))

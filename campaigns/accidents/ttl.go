@@ -47,7 +47,7 @@ func RunTTL(ctx context.Context, args []string, out, errOut io.Writer) error {
 	results, errs := make([]trialResult, len(comparedTTLs)), make([]error, len(comparedTTLs))
 	var wg sync.WaitGroup
 	for i, ttl := range comparedTTLs {
-		j := job{Programs: env.Programs, PGBin: env.PGBin, RequiresDisk: true, TTL: ttl, Trial: &t}
+		j := job{Programs: env.Programs, PGBin: env.PGBin, RequiresDisk: true, Tuning: tuning{TTL: ttl}, Trial: &t}
 		j.Logs = filepath.Join(*logs, ttl.String())
 		wg.Go(func() {
 			if results[i], errs[i] = j.runTrial(ctx, errOut); errs[i] != nil {

@@ -22,13 +22,13 @@ const typos = `postgresql:
 `
 
 // afterTypos reloads all members with typos, and then runs the step. The repair corrects the files.
-func afterTypos(step fault.Step) func(*site) fault.Fault {
-	return func(s *site) fault.Fault {
+func afterTypos(step fault.Step) func(*scenario) fault.Fault {
+	return func(s *scenario) fault.Fault {
 		return fault.Fault{Begin: fault.Sequence(s.reloadWith(typos), step), End: s.reloadWith("{}\n")}
 	}
 }
 
-func (s *site) reloadWith(settings string) fault.Step {
+func (s *scenario) reloadWith(settings string) fault.Step {
 	write := func(_ context.Context, n *testcluster.Node) error {
 		_, err := n.WriteFile("etc/50-typos.yml", settings)
 		return err

@@ -37,13 +37,29 @@ accidents-short:
 	$(MAKE) --no-print-directory accidents PATRONI= BENCH='-again failed' \
 		CELLS='power-cut.primary.*busy|sigterm-all.*async|full-disk.all.async|first-dns-down|partition.primary.strict|late-disk.standby'
 
-## five members in three sites, each lost in turn; root, about half an hour, resumes (CELLS=quorum)
+# The other groups of cells. They need root too, and Patroni cannot run them.
+CELLS_OF = $(GORUN) ./campaigns accidents -group $(1) -cells '$(CELLS)' -parallel $(PARALLEL) -out $(OUT)/accidents \
+	-programs '$(PROGRAMS)' -again $(2) $(BENCH)
+
+## full and hanging disks, and other unhealthy servers, must have their findings (CELLS=disk-full)
+sick: packages-test
+	$(call CELLS_OF,sick,failed)
+
+## `tanistctl events` and `explain` must name the cause of each fault (CELLS=switchover)
+explain: packages-test
+	$(call CELLS_OF,explain,failed)
+
+## a healthy cluster under load, in which nothing may happen; an hour per cell (BENCH='-for 10m -busy 4')
+bench-calm: packages-test
+	$(call CELLS_OF,calm,all)
+
+## five members in three sites, each lost in turn; about an hour (CELLS=quorum)
 sites: packages-test
-	$(GORUN) ./campaigns sites -cells '$(CELLS)' -out $(OUT)/sites $(BENCH)
+	$(call CELLS_OF,sites,failed)
 
 # The short round of `make test-all`.
 sites-short:
-	$(MAKE) --no-print-directory sites CELLS='^on.seoul.(primary.power|control)|^quorum.tokyo.changing.partition'
+	$(MAKE) --no-print-directory sites CELLS='^seoul-(power.primary|partition.control).*sites$$$$|^tokyo-partition.changing.*quorum'
 
 ## random faults on real processes; about an hour (FAULTS=500)
 FAULTS ?= 500
@@ -74,24 +90,11 @@ MINUTES ?= 30
 backups: packages-test
 	CI=true $(GOTEST) -timeout 0 -count=1 -v -run TestBackupsUnderFaults ./e2e -args -backups.minutes=$(MINUTES)
 
-## full and hanging disks, and other unhealthy servers (BENCH='-only disk-full')
-sick: packages-test
-	$(GORUN) ./campaigns sick $(BENCH)
-
 ## former leaders with WAL of their own must rejoin (DIVERGENCES=100)
 DIVERGENCES ?= 100
 divergences: packages-test
 	@mkdir -p $(OUT)/divergences
 	$(GORUN) ./campaigns divergences -n $(DIVERGENCES) -seed $(SEED) -json $(OUT)/divergences/seed-$(SEED).jsonl $(BENCH)
-
-## `tanistctl events` and `explain` must name the cause of each fault
-explain: packages-test build
-	@mkdir -p $(OUT)
-	$(GORUN) ./campaigns explain -json $(OUT)/explain.jsonl $(BENCH)
-
-## a healthy cluster under load, in which nothing may happen (BENCH='-for 1h -busy 4')
-bench-calm: packages-test build
-	$(GORUN) ./campaigns calm $(BENCH)
 
 ## the guard at ttl 3 against 500 busy backends; root
 bench-overload: packages-test bin/release/858ce62f/tanist

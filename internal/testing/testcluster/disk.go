@@ -125,7 +125,7 @@ func (d *Disk) Reattach(ctx context.Context) error {
 	return d.mount()
 }
 
-// Fail makes the file system read-only, as the kernel does after an error, until Renew.
+// Fail makes the file system read-only, as the kernel does after an error, until the next mount.
 func (d *Disk) Fail() error {
 	raw, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
@@ -138,12 +138,4 @@ func (d *Disk) Fail() error {
 		}
 	}
 	return fmt.Errorf("%s is not mounted", d.Dir)
-}
-
-// Remount unmounts and mounts the disk. No process may be running on the host.
-func (d *Disk) Remount() error {
-	if err := unix.Unmount(d.Dir, 0); err != nil {
-		return fmt.Errorf("unmount %s: %w", d.Dir, err)
-	}
-	return d.mount()
 }

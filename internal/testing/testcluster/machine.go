@@ -80,7 +80,7 @@ func (m *Machine) BootWithoutDisk() error {
 	if err := m.powerOn(); err != nil || m.RequiresDisk {
 		return err
 	}
-	return m.startServices()
+	return m.EnableServices()
 }
 
 // MountDisk mounts the data volume, and starts the services that have waited for it.
@@ -90,7 +90,7 @@ func (m *Machine) MountDisk() error {
 			return err
 		}
 	}
-	return m.startServices()
+	return m.EnableServices()
 }
 
 func (m *Machine) powerOn() error {
@@ -108,7 +108,8 @@ func (m *Machine) powerOn() error {
 	return errors.Join(err, m.n.Heal())
 }
 
-func (m *Machine) startServices() (err error) {
+// EnableServices starts the services after DisableServices. None of them may be running.
+func (m *Machine) EnableServices() (err error) {
 	for _, s := range m.services {
 		err = errors.Join(err, s.enable())
 	}

@@ -85,11 +85,6 @@ func DiskFull(d *testcluster.Disk) Fault { return Fault{Do(d.Fill), Do(d.Free)} 
 // DiskHangs blocks all writes to d.
 func DiskHangs(d *testcluster.Disk) Fault { return Fault{Do(d.Freeze), Do(d.Thaw)} }
 
-// DiskReadOnly ends as an operator would end it: by a reboot that checks the disk.
-func DiskReadOnly(d *testcluster.Disk) Fault {
-	return Fault{Do(d.Fail), Sequence(HostKilled.Begin, Do(d.Remount), startAgent)}
-}
-
 func instant(method func(*node) error) Step {
 	return func(_ context.Context, n *node) error { return method(n) }
 }

@@ -30,6 +30,8 @@ var (
 	VolumeHangs = Fault{onDisk((*testcluster.Disk).Freeze), onDisk((*testcluster.Disk).Thaw)}
 	// VolumeDetached fails all I/O. It ends with a reset of the machine.
 	VolumeDetached = Fault{onDisk((*testcluster.Disk).Detach), Sequence(cutPower, Boot)}
+	// VolumeReadOnly is a file system after an error. It ends with a reset too.
+	VolumeReadOnly = Fault{onDisk((*testcluster.Disk).Fail), Sequence(cutPower, Boot)}
 	// VolumeLate is a reboot after which the data volume is not mounted.
 	VolumeLate = Fault{
 		Sequence(ShutDown.Begin, func(_ context.Context, n *node) error { return n.Machine.BootWithoutDisk() }),

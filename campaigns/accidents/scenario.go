@@ -17,57 +17,72 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 )
 
-const (
-	diskMegabytes = 1024
-	setupTimeout  = 3 * time.Minute
-)
+const diskMegabytes = 1024
 
-// site is the three hosts of one cell, with their name servers, archive and clients.
-type site struct {
+// scenario is the hosts of one cell, with their name servers, archive and clients.
+type scenario struct {
 	*testcluster.Cluster
 	job  job
 	cell cell
 
 	nameServers []*testcluster.NameServer
 	repository  *testcluster.Disk // of pgBackRest; nil without an archive
+	walDisk     *testcluster.Disk // of the first host; nil without that set-up
 	ledger      *judge.Ledger
 
 	stepsInBatchTable int // only the client of runBatches uses it
 
 	primary, victim *testcluster.Node // before the accident
+	postmaster      int               // of the victim, before the accident
+	began           time.Time         // the accident
 	listTime        time.Duration     // that list took on the healthy cluster
 	result          result
 	journal         strings.Builder // what the campaign did and saw
 }
 
-func newSite(ctx context.Context, j job, c cell) (s *site, err error) {
-	s = &site{job: j, cell: c, result: result{Cell: c.name()}}
+func newScenario(ctx context.Context, j job, c cell) (s *scenario, err error) {
+	s = &scenario{job: j, cell: c, result: result{Cell: c.name()}}
 	// Patroni's etcd is a service of each host. As with an embedded one, the harness starts no DCS.
-	s.Cluster, err = testcluster.New(ctx, testcluster.Options{
+	o := testcluster.Options{
 		Programs: j.Programs, PGBin: j.PGBin, Scope: "batman",
-		Layout: testcluster.Namespaces, Kind: testcluster.EmbedEtcdStore,
-		Env: []string{"TANIST_POSTGRES_LOG=inherit", "PATRONI_SUPERUSER_PASSWORD=" + testcluster.SuperuserPassword},
-	})
+		Layout: testcluster.Namespaces, Kind: testcluster.EmbedEtcdStore, RoundTrip: j.Tuning.RoundTrip,
+		Env: []string{"PATRONI_SUPERUSER_PASSWORD=" + testcluster.SuperuserPassword},
+	}
+	// The agent's log then has the server's messages, but the agent cannot quote them as a cause.
+	if c.group != explain {
+		o.Env = append(o.Env, "TANIST_POSTGRES_LOG=inherit")
+	}
+	if c.setup.has(separateEtcd) {
+		if s.ttl() == harness.ShortTTL {
+			o = harness.WithShortTTL(o)
+		}
+		o.Kind, o.Servers, o.ServersOf, o.Election = testcluster.EtcdStore, 3, testcluster.OneEach, s.election()
+	}
+	if c.setup.has(threeSites) {
+		o.Nodes, o.RoundTripBetween = len(c.sites), c.sites.roundTrip
+	}
+	s.Cluster, err = testcluster.New(ctx, o)
 	return s, err
 }
 
-func (s *site) ttl() time.Duration { return s.job.TTL }
-
-// patience is how long the cluster may take to heal before it counts as needing an operator.
-func (s *site) patience() time.Duration { return 4*s.ttl() + 30*time.Second }
-
-func (s *site) logf(format string, args ...any) {
+func (s *scenario) logf(format string, args ...any) {
 	fmt.Fprintf(&s.journal, "%s %s\n", time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
-func (s *site) fail(format string, args ...any) {
+func (s *scenario) fail(format string, args ...any) {
 	s.logf("FAILED: "+format, args...)
 	s.result.Failures = append(s.result.Failures, fmt.Sprintf(format, args...))
 }
 
+// note adds an observation to the result.
+func (s *scenario) note(format string, args ...any) {
+	s.logf(format, args...)
+	s.result.Notes = append(s.result.Notes, fmt.Sprintf(format, args...))
+}
+
 // setUp returns when the cluster is healthy and under load. The clients run until ctx ends.
-func (s *site) setUp(ctx context.Context) error {
-	limited, cancel := harness.WithTimeout(ctx, setupTimeout)
+func (s *scenario) setUp(ctx context.Context) error {
+	limited, cancel := harness.WithTimeout(ctx, s.timeout())
 	defer cancel()
 	for _, step := range []struct {
 		name string
@@ -89,7 +104,7 @@ func (s *site) setUp(ctx context.Context) error {
 	return nil
 }
 
-func (s *site) buildHosts(context.Context) (err error) {
+func (s *scenario) buildHosts(context.Context) (err error) {
 	var resolvConf string
 	for range 2 {
 		server, err := s.AddNameServer()
@@ -99,12 +114,21 @@ func (s *site) buildHosts(context.Context) (err error) {
 		s.nameServers = append(s.nameServers, server)
 		resolvConf += "nameserver " + server.Address + "\n"
 	}
+	megabytes := diskMegabytes
+	if s.cell.group == calm {
+		megabytes *= 16 // for hours of pgbench
+	}
 	for _, n := range s.Nodes {
-		m, err := n.AddMachine(diskMegabytes, resolvConf)
+		m, err := n.AddMachine(megabytes, resolvConf)
 		if err != nil {
 			return err
 		}
 		m.RequiresDisk, n.DataDir = s.job.RequiresDisk, filepath.Join(m.Disk.Dir, s.Scope)
+	}
+	if s.cell.setup.has(walDisk) {
+		if s.walDisk, err = s.Nodes[0].AddDisk("wal", diskMegabytes); err != nil {
+			return err
+		}
 	}
 	if s.cell.setup.has(archive | archiveAsync) {
 		s.repository, err = s.Nodes[0].AddDisk("repository", diskMegabytes) // all hosts see it
@@ -112,7 +136,7 @@ func (s *site) buildHosts(context.Context) (err error) {
 	return err
 }
 
-func (s *site) createCluster(ctx context.Context) (err error) {
+func (s *scenario) createCluster(ctx context.Context) (err error) {
 	for _, n := range s.Nodes {
 		if err := s.configure(ctx, n); err != nil {
 			return err
@@ -146,12 +170,12 @@ func run(ctx context.Context, n *testcluster.Node, args ...string) (string, erro
 	return out, err
 }
 
-func (s *site) ctl(ctx context.Context, n *testcluster.Node, args ...string) (string, error) {
+func (s *scenario) ctl(ctx context.Context, n *testcluster.Node, args ...string) (string, error) {
 	return run(ctx, n, append([]string{s.Programs.Tanistctl(), "-c", n.ConfigFile}, args...)...)
 }
 
 // awaitRest waits for the state that a cluster has long after its start.
-func (s *site) awaitRest(ctx context.Context) error {
+func (s *scenario) awaitRest(ctx context.Context) error {
 	return testcluster.AwaitEvery(ctx, time.Second, "the cluster to settle", func(ctx context.Context) error {
 		if err := s.allStream(ctx); err != nil {
 			return err
@@ -176,7 +200,7 @@ const witnessFile = "base/1/2601"
 
 func witnessLink(n *testcluster.Node) string { return filepath.Join(n.Machine.Disk.Dir, "witness") }
 
-func (s *site) chooseVictim(ctx context.Context) error {
+func (s *scenario) chooseVictim(ctx context.Context) error {
 	for _, n := range s.Nodes {
 		if err := os.Link(filepath.Join(n.DataDir, witnessFile), witnessLink(n)); err != nil {
 			return err
@@ -202,7 +226,7 @@ func (s *site) chooseVictim(ctx context.Context) error {
 }
 
 // saveLogs keeps the logs of all hosts, and the campaign's journal.
-func (s *site) saveLogs() error {
+func (s *scenario) saveLogs() error {
 	err := s.SaveLogs(s.job.Logs)
 	return errors.Join(err, os.WriteFile(filepath.Join(s.job.Logs, "journal.log"), []byte(s.journal.String()), 0o644))
 }
