@@ -15,7 +15,6 @@ import (
 	"github.com/tanist-ha/tanist/bench/failover"
 	"github.com/tanist-ha/tanist/bench/figures"
 	"github.com/tanist-ha/tanist/bench/fleet"
-	"github.com/tanist-ha/tanist/bench/footprint"
 	"github.com/tanist-ha/tanist/bench/large"
 	"github.com/tanist-ha/tanist/bench/route"
 	"github.com/tanist-ha/tanist/campaigns/all"
@@ -27,7 +26,7 @@ var commands = []cli.Command{
 	{Name: "failover", Run: failover.Run, Summary: "measure write outages and lost rows for each kind of failure"},
 	{Name: "figures", Run: figures.Run, Summary: "measure the tables of docs/benchmarks.md, beside Patroni"},
 	{Name: "fleet", Run: fleet.Run, Summary: "measure what it costs to list and to watch thousands of clusters"},
-	{Name: "footprint", Run: footprint.Run, Summary: "measure memory, CPU and start-up times of an idle cluster"},
+	{Name: "footprint", Run: dcs.RunFootprint, Summary: "dcs on etcd, with the agents' memory and start-up times"},
 	{Name: "large", Run: large.Run, Summary: "measure hand-overs and crashes of a large database under load"},
 	{Name: "recipes", Run: route.RunRecipes, Summary: "measure what each way to connect costs at a change of primary"},
 	{Name: "route", Run: route.Run, Summary: "count the errors and measure the hold of pools in planned stops"},

@@ -4,7 +4,7 @@
 // store and at several sizes.
 //
 //	go run ./bench dcs [-store etcd,embedetcd] [-members 3,7,15] [-window 3m] [-json rows.jsonl]
-//		[-patroni DIR]
+//		[-footprint 5] [-patroni DIR]
 //
 // Every member is a real agent with a real PostgreSQL server (1 MB of shared buffers), at the
 // default ttl 30 and loop_wait 10. Two windows are measured for each size. The idle window begins
@@ -27,6 +27,10 @@
 //
 // Then the wake-up latency of each store is measured: the time from one client's request to change
 // a key until the hint reaches the channel on which another client's loop waits.
+//
+// With -footprint, the smallest cluster also gives the memory and CPU time of the idle leader and
+// of a standby, the times of a bootstrap, of tanistctl list and of an agent's start, and the size
+// of the agent. `make bench` measures these on etcd.
 //
 // A missed goal is printed as MISSED. The exit code only says whether everything could be measured.
 package dcs
@@ -53,6 +57,7 @@ type options struct {
 	sizes       []int
 	window      time.Duration
 	wakeupCount int
+	footprint   int // repetitions
 	pgBin       string
 	patroni     string // folder of Patroni's package; empty to measure tanist
 }
@@ -63,6 +68,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, rows string, err 
 	sizes := flags.String("members", "3,7,15", "comma separated sizes of the cluster")
 	flags.DurationVar(&o.window, "window", 3*time.Minute, "how long each steady state is watched")
 	flags.IntVar(&o.wakeupCount, "wakeups", 300, "how many changes are timed; 0 for none")
+	flags.IntVar(&o.footprint, "footprint", 0, "also measure the footprint, and repeat its timings that often")
 	harness.PatroniVar(flags, &o.patroni)
 	flags.StringVar(&rows, "json", "", "file for the raw results, one JSON object per line (default: standard error)")
 	harness.PGBinVar(flags, &o.pgBin)
@@ -98,6 +104,12 @@ func parseOptions(args []string, errOut io.Writer) (o options, rows string, err 
 	return o, rows, nil
 }
 
+// RunFootprint is [Run] with the defaults of `make bench`.
+func RunFootprint(ctx context.Context, args []string, out, errOut io.Writer) error {
+	defaults := strings.Fields("-store etcd -members 3 -window 5m -wakeups 0 -footprint 5")
+	return Run(ctx, append(defaults, args...), out, errOut)
+}
+
 // Run runs the benchmark with the given command-line arguments.
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	o, file, err := parseOptions(args, errOut)
@@ -119,6 +131,7 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	}
 	var results []Result
 	var wakeups []wakeup
+	var figures []figure
 	for _, kind := range o.stores {
 		b := &bench{options: o, kind: kind, env: env, errOut: errOut, report: func(r Result) error {
 			results = append(results, r)
@@ -129,6 +142,9 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 			wakeups = append(wakeups, w)
 			err = rows.Encode(w)
 		}
+		for _, f := range b.figures {
+			figures, err = append(figures, f), errors.Join(err, rows.Encode(f))
+		}
 		if err != nil {
 			err = fmt.Errorf("%s: %w", kind, err)
 			break
@@ -136,5 +152,6 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	}
 	printResults(out, results)
 	printWakeups(out, wakeups)
+	printFigures(out, figures)
 	return err
 }

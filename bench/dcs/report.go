@@ -87,3 +87,22 @@ func printWakeups(out io.Writer, all []wakeup) {
 	}
 	_ = tw.Flush()
 }
+
+func printFigures(out io.Writer, all []figure) {
+	if len(all) == 0 {
+		return
+	}
+	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(tw, "\nstore\tfootprint\tvalue\tgoal\t")
+	for _, f := range all {
+		goal := ""
+		if f.Goal > 0 {
+			goal = fmt.Sprintf("%g %s", f.Goal, f.Unit)
+			if f.Value > f.Goal {
+				goal += " MISSED"
+			}
+		}
+		fmt.Fprintf(tw, "%s\t%s\t%.5g %s\t%s\t%s\n", f.Store, f.Name, f.Value, f.Unit, goal, f.Detail)
+	}
+	_ = tw.Flush()
+}

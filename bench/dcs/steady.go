@@ -47,6 +47,7 @@ type bench struct {
 	errOut  io.Writer
 	report  func(Result) error
 	proxies []*faultproxy.Proxy // in front of servers that count no bytes
+	figures []figure
 }
 
 // embeddedSize is the size of an embedded etcd, regardless of the requested sizes.
@@ -64,10 +65,31 @@ func serversOfNode(node int) []int {
 }
 
 func (b *bench) run(ctx context.Context) (w wakeup, err error) {
-	sizes := b.sizes
 	if b.kind == testcluster.EmbedEtcdStore {
-		sizes = []int{embeddedSize}
+		b.sizes = []int{embeddedSize}
 	}
+	if b.footprint > 0 {
+		if err := b.measureBootstraps(ctx); err != nil {
+			return w, err
+		}
+	}
+	err = b.withCluster(ctx, slices.Max(b.sizes), func(c *testcluster.Cluster) (err error) {
+		if err = b.measureSizes(ctx, c); err == nil && b.wakeupCount > 0 {
+			w, err = b.measureWakeups(ctx, c)
+		}
+		return err
+	})
+	return w, err
+}
+
+// withCluster calls measure with a new cluster, whose agents are not running yet.
+func (b *bench) withCluster(ctx context.Context, nodes int, measure func(*testcluster.Cluster) error) error {
+	defer func() {
+		for _, p := range b.proxies {
+			_ = p.Close()
+		}
+		b.proxies = nil
+	}()
 	parameters := map[string]any{
 		"max_connections":       20,
 		"max_wal_senders":       24,
@@ -76,39 +98,41 @@ func (b *bench) run(ctx context.Context) (w wakeup, err error) {
 		"wal_log_hints":         "on",
 	}
 	c, err := b.env.NewCluster(ctx, testcluster.Options{
-		Scope: "bench", Nodes: sizes[len(sizes)-1], Config: b.config,
+		Scope: "bench", Nodes: nodes, Config: b.config,
 		Kind: b.kind, Servers: storeServers, ServersOf: serversOfNode,
 		Dynamic: map[string]any{"postgresql": map[string]any{"use_pg_rewind": true, "parameters": parameters}},
 	})
 	if err != nil {
-		return w, err
+		return err
 	}
-	defer func() {
-		err = errors.Join(err, c.Close())
-		for _, p := range b.proxies {
-			_ = p.Close()
-		}
-	}()
+	return errors.Join(measure(c), c.Close())
+}
+
+func (b *bench) measureSizes(ctx context.Context, c *testcluster.Cluster) error {
 	if b.kind != testcluster.EmbedEtcdStore { // the first agent of an embedded etcd waits for the second
 		if err := b.start(ctx, c, c.Nodes[:1]); err != nil {
-			return w, err
+			return err
 		}
 	}
-	for _, size := range sizes {
+	for _, size := range b.sizes {
 		if err := b.start(ctx, c, c.Nodes[:size]); err != nil {
-			return w, err
+			return err
 		}
 		for _, writer := range []bool{false, true} {
 			if err := b.measureWindow(ctx, c, size, writer); err != nil {
-				return w, fmt.Errorf("%d members: %w", size, err)
+				return fmt.Errorf("%d members: %w", size, err)
+			}
+		}
+		if b.hasFootprint(size) {
+			if err := b.measureResponses(ctx, c); err != nil {
+				return err
 			}
 		}
 	}
-	if b.wakeupCount == 0 {
-		return w, nil
-	}
-	return b.measureWakeups(ctx, c)
+	return nil
 }
+
+func (b *bench) hasFootprint(size int) bool { return b.footprint > 0 && size == b.sizes[0] }
 
 // start starts the agents that are not running, and waits until the cluster is healthy.
 func (b *bench) start(ctx context.Context, c *testcluster.Cluster, nodes []*testcluster.Node) error {
@@ -197,6 +221,9 @@ func (b *bench) measureWindow(ctx context.Context, c *testcluster.Cluster, size 
 	now, err := c.Leader(ctx)
 	if err != nil {
 		return err
+	}
+	if b.hasFootprint(size) && !writer {
+		b.addUsage(before, after, slices.Index(c.Nodes, leader))
 	}
 	r := b.result(before, after, slices.Index(c.Nodes, leader))
 	r.Writer, r.Steady = writer, now == leader
