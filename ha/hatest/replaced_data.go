@@ -61,6 +61,7 @@ func (w *World) rollBackLeader(*node, time.Duration) {
 // replaceDisk gives a member other data, and starts it again within the ttl. Half of the time its
 // host is not rebooted for that, so that its leader key still looks like its own.
 func (w *World) replaceDisk(n *node, data *pgmodel.Copy) {
+	w.acknowledgeCommits() // those that this disk has confirmed, while it still has them
 	n.lastFaultAt, w.replacedDisk = w.clock.Now, n
 	if n.killAgent(); w.rng.IntN(2) == 0 {
 		n.killHost()
