@@ -22,7 +22,7 @@
 //
 // Each host has its own network namespace, resolv.conf, boot ID and ext4 volume, which loses all
 // unsynced writes in a power cut. The hosts have no systemd, so the campaign acts as the packaged
-// unit would: it restarts an agent after a second, sends SIGTERM only to the agent, and obeys
+// unit would: it restarts an agent that has ended, sends SIGTERM only to the agent, and obeys
 // RequiresMountsFor.
 //
 // The results and the logs of failed cells go to out/accidents/tanist-HASH. The hash covers the

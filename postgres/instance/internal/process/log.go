@@ -116,5 +116,8 @@ func (k *Supervisor) explainLog(log *serverLog) string {
 	if advice := k.Hints.Start(tail); advice != "" {
 		return tail + " (hint: " + advice + ")"
 	}
+	if log.shared {
+		return tail
+	}
 	return tail + " (hint: the server's log is " + k.LogFile + ")"
 }
