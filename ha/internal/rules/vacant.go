@@ -17,6 +17,7 @@ var vacantRules = []Rule{
 	{"vacant.down", unlessPaused, vacantDown},
 	{"vacant.not-ready", unlessPaused, vacantNotReady},
 	{"vacant.starved", unlessPaused, vacantStarved},
+	{"vacant.maintenance", unlessPaused, vacantMaintenance},
 }
 
 func vacantApplies(_ time.Time, v *state.View) (bool, string) {
@@ -149,3 +150,17 @@ func vacantNotReady(now time.Time, v *state.View) Verdict {
 // vacantStarved restarts a standby that cannot be promoted because a parameter is lower than it was
 // on the primary. It does not wait for other members, because there is no leader.
 func vacantStarved(now time.Time, v *state.View) Verdict { return leaderStarved(now, v) }
+
+// vacantMaintenance keeps a standby out of the election while it completes a start or a request in
+// maintenance mode. Only the last leader, its successor and a named candidate go on.
+func vacantMaintenance(now time.Time, v *state.View) Verdict {
+	last := v.Vacancy.Last
+	switch {
+	case v.Pause.Since.IsZero():
+		return pass("the cluster is not in maintenance mode")
+	case v.IsPrimary(), lastLeaderName(v) == v.Self.Name, last != nil && last.Data.TanistHeir == v.Self.Name,
+		isRequestedCandidate(now, v), v.LeadsFirstAfterRestore():
+		return pass("this node was the leader, or was chosen as the next one")
+	}
+	return pausedVacant(now, v)
+}
