@@ -95,7 +95,8 @@ func orderBegun(now time.Time, v *state.View) Verdict {
 }
 
 // orderDone completes a request when the server accepts connections again. A reinitialized member
-// or a former leader must also stream, unless it is delayed on purpose.
+// or a former leader must also stream, unless it is delayed on purpose, or maintenance mode has
+// left it without a leader.
 func orderDone(now time.Time, v *state.View) Verdict {
 	o, pm := v.Order, v.Local.Obs.Postmaster
 	switch {
@@ -117,7 +118,7 @@ func orderDone(now time.Time, v *state.View) Verdict {
 		v.Before(now, o.Since.Add(v.LongestTTL(now))):
 		return pass("there is no leader yet")
 	case o.What != state.OrderRestart && v.IsStandby() && !v.Local.NotStreaming.IsZero() &&
-		!v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() && !HasApplyDelay(v):
+		!v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() && !HasApplyDelay(v) && !isSidelinedByPause(now, v):
 		return pass("the server does not stream yet")
 	}
 	return act("done: "+string(o.What), append(orderReplies(v, ""), state.SetOrder{})...)

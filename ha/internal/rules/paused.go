@@ -132,6 +132,17 @@ func pausedVacant(now time.Time, v *state.View) Verdict {
 	return wait("there is no leader, and no election in maintenance mode: name a candidate, or end maintenance mode")
 }
 
+// isSidelinedByPause reports whether there is no leader, and maintenance mode keeps this node from
+// becoming it. A scheduled switchover does not count as a request in that mode.
+func isSidelinedByPause(now time.Time, v *state.View) bool {
+	if v.Pause.Since.IsZero() || !v.IsVacant() || v.IsPrimary() || lastLeaderName(v) == v.Self.Name {
+		return false
+	}
+	isHeir := v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == v.Self.Name
+	isNamed := isRequestedCandidate(now, v) && v.Store.Cluster.Failover.ScheduledAt == nil
+	return !isHeir && !isNamed && !v.LeadsFirstAfterRestore()
+}
+
 // LeadsInMaintenance reports whether our server is the primary of a cluster in maintenance mode, as
 // far as we know. The store may be unreachable for a long time.
 func LeadsInMaintenance(v *state.View) bool {

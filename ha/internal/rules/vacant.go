@@ -154,13 +154,8 @@ func vacantStarved(now time.Time, v *state.View) Verdict { return leaderStarved(
 // vacantMaintenance keeps a standby out of the election while it completes a start or a request in
 // maintenance mode. Only the last leader, its successor and a named candidate go on.
 func vacantMaintenance(now time.Time, v *state.View) Verdict {
-	last := v.Vacancy.Last
-	switch {
-	case v.Pause.Since.IsZero():
-		return pass("the cluster is not in maintenance mode")
-	case v.IsPrimary(), lastLeaderName(v) == v.Self.Name, last != nil && last.Data.TanistHeir == v.Self.Name,
-		isRequestedCandidate(now, v), v.LeadsFirstAfterRestore():
-		return pass("this node was the leader, or was chosen as the next one")
+	if !isSidelinedByPause(now, v) {
+		return pass("there is no maintenance mode, or this node was the leader or is the chosen one")
 	}
 	return pausedVacant(now, v)
 }
