@@ -16,9 +16,12 @@ const Lingering Profile = "lingering"
 func (w *World) lingeringFault(n *node) {
 	for _, x := range w.nodes {
 		x.server.Faults.HungClient = w.rng.IntN(2) == 0
-		x.server.Faults.Backlog = 0
+		var backlog time.Duration
 		if w.rng.IntN(2) == 0 {
-			x.server.Faults.Backlog = w.randDuration(0, 8*time.Minute)
+			backlog = w.randDuration(0, 8*time.Minute)
+		}
+		if !x.server.Stopping() { // else it is working off the earlier one, which the judge must see
+			x.server.Faults.Backlog = backlog
 		}
 	}
 	if w.rng.IntN(6) == 0 {
