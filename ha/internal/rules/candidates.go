@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -84,26 +85,47 @@ func hasCandidates(v *state.View, named string) bool {
 // electableStandby returns a member that recently replied as a standby that may lead, or nil. In
 // quorum mode, enough of them must reply to elect one without this node's vote.
 func electableStandby(now time.Time, v *state.View) *dcs.Member {
-	votes := 0
-	for _, m := range handoverCandidates(v, "") {
-		p := v.Peers[m.Name]
-		a := &p.Answer
-		isStandby := a.Reachable && a.InRecovery && v.Before(now, p.AskedAt.Add(v.Settings.LoopWait))
-		if !isStandby || v.ElectionCandidate(&m, a).Barred() != "" {
-			continue
-		}
-		if votes >= v.SyncKey().Quorum {
-			return &m
-		}
-		votes++
+	isRecent := func(name string) bool { return v.Before(now, v.Peers[name].AskedAt.Add(v.Settings.LoopWait)) }
+	if candidate, votes := countVotes(v, isRecent); votes > v.SyncKey().Quorum {
+		return candidate
 	}
 	return nil
+}
+
+// countVotes returns a member that has answered as a standby that may lead, or nil, and how many
+// members would vote in its election. A member of /sync that may not lead still has a vote.
+func countVotes(v *state.View, isRecent func(name string) bool) (candidate *dcs.Member, votes int) {
+	for _, m := range candidatesAndVoters(v) {
+		switch a := v.Peers[m.Name].Answer; {
+		case !a.Reachable || !a.InRecovery || !isRecent(m.Name):
+		case isHandoverCandidate(v, m.Name) && v.ElectionCandidate(&m, &a).Barred() == "":
+			candidate, votes = cmp.Or(candidate, &m), votes+1
+		case v.SyncKey().Lists(m.Name) && a.Unfit == "":
+			votes++
+		}
+	}
+	return candidate, votes
+}
+
+// candidatesAndVoters are the standbys whose answers an election would need.
+func candidatesAndVoters(v *state.View) []dcs.Member {
+	members, key := handoverCandidates(v, ""), v.SyncKey()
+	for _, m := range v.Store.Cluster.Members {
+		if key.Quorum > 0 && m.Name != v.Self.Name && key.Lists(m.Name) && !isHandoverCandidate(v, m.Name) {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+func isHandoverCandidate(v *state.View, name string) bool {
+	return slices.ContainsFunc(handoverCandidates(v, ""), func(m dcs.Member) bool { return m.Name == name })
 }
 
 // candidatePolls lists the polls needed to know which member could lead instead of us, and reports
 // whether replies are pending.
 func candidatePolls(now time.Time, v *state.View) (polls []state.Action, waiting bool) {
-	for _, m := range handoverCandidates(v, "") {
+	for _, m := range candidatesAndVoters(v) {
 		if !hasFreshAnswer(now, v, m.Name, v.Lease.Since, v.Settings.LoopWait) {
 			polls = append(polls, ask(now, v, &m, v.Lease.Since, v.Settings.LoopWait)...)
 			waiting = waiting || isBeingAsked(v, m.Name)

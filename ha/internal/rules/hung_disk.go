@@ -26,17 +26,10 @@ func letsKeyExpire(v *state.View) bool {
 	if hungDisk(v) == nil || v.Budget().Rule.Before(v.Local.Incapable.Add(sharedHangDelay(v))) {
 		return false
 	}
-	votes := 0
-	for _, m := range handoverCandidates(v, "") {
-		a := v.Peers[m.Name].Answer
-		if hasAnswer(v, m.Name, v.Local.Incapable) && a.Reachable && a.InRecovery &&
-			v.ElectionCandidate(&m, &a).Barred() == "" {
-			votes++
-		}
-	}
+	candidate, votes := countVotes(v, func(name string) bool { return hasAnswer(v, name, v.Local.Incapable) })
 	// A server that is being stopped serves nobody, and a manual failover needs no quorum.
 	isStopping := v.Task != nil && v.Task.Task.Kind == postgres.TaskStop
-	return votes > v.SyncKey().Quorum || votes > 0 && isStopping
+	return candidate != nil && (votes > v.SyncKey().Quorum || isStopping)
 }
 
 // sharedHangDelay is how much later than we a standby may report the same hang. Its probe begins
@@ -47,7 +40,7 @@ func sharedHangDelay(v *state.View) time.Duration {
 
 // hungDiskPolls keep the standbys' answers recent.
 func hungDiskPolls(now time.Time, v *state.View) (polls []state.Action) {
-	for _, m := range handoverCandidates(v, "") {
+	for _, m := range candidatesAndVoters(v) {
 		polls = append(polls, ask(now, v, &m, v.Local.Incapable, maxAwaitedAge)...)
 	}
 	return polls

@@ -119,8 +119,7 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 		return successorSearch{isOpen: true, polls: askAgain(now, v, unheard, swept)}
 	}
 	for _, m := range v.Store.Cluster.Members {
-		mayLead := v.ElectionCandidate(&m, nil).Barred() == "" &&
-			slices.ContainsFunc(handoverCandidates(v, ""), func(c dcs.Member) bool { return c.Name == m.Name })
+		mayLead := v.ElectionCandidate(&m, nil).Barred() == "" && isHandoverCandidate(v, m.Name)
 		a, isFresh := v.Peers[m.Name].Answer, hasAnswer(v, m.Name, swept)
 		lacksWAL, isOffered := a.Position.LSN < crash.End.LSN, wasOfferedWAL(v, m.Name, swept)
 		switch {

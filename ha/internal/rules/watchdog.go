@@ -74,6 +74,8 @@ func watchdogKeep(now time.Time, v *state.View) Verdict {
 		return act("the leader key was renewed: keeping the watchdog alive", state.ArmWatchdog{Order: o})
 	case w.State.Running || !v.HoldsKey():
 		return pass("the renewal took so long that the watchdog would fire after the leader lease has expired")
+	case letsKeyExpire(v):
+		return pass("the disk hangs, so the leader lease is not renewed for the watchdog")
 	}
 	return act("too little of the leader lease is left for the watchdog: renewing it first", renewAction(now, v))
 }
