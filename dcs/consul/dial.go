@@ -72,7 +72,7 @@ func (t *TLS) dial(ctx context.Context, d *adapter.Dialer, network, address stri
 }
 
 func (t *TLS) load(address string) (*tls.Config, error) {
-	cfg, err := tlsfile.Client(t.CAFile, tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile})
+	cfg, err := tlsfile.ClientOrLastGood(t.CAFile, tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile})
 	if err != nil {
 		return nil, err
 	}

@@ -91,7 +91,7 @@ func (f *reloadingTLS) Clone() credentials.TransportCredentials {
 }
 
 func (t TLS) load() (*tls.Config, error) {
-	cfg, err := tlsfile.Client(t.CAFile, tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile})
+	cfg, err := tlsfile.ClientOrLastGood(t.CAFile, tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile})
 	if err == nil {
 		cfg.ServerName = t.ServerName
 	}

@@ -28,7 +28,7 @@ const (
 	dialTimeout = 5 * time.Second
 )
 
-// TLS names PEM files. They are read at each connect, never kept.
+// TLS names PEM files. They are read at each connect.
 type TLS struct {
 	// CAFile has the authorities that may issue the server's certificate. Empty means the system's.
 	CAFile string
@@ -42,7 +42,7 @@ type TLS struct {
 
 func (t TLS) load(host string) (*tls.Config, error) {
 	pair := tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile, Password: t.KeyPassword}
-	cfg, err := tlsfile.Client(t.CAFile, pair)
+	cfg, err := tlsfile.ClientOrLastGood(t.CAFile, pair)
 	if err == nil {
 		cfg.ServerName, cfg.InsecureSkipVerify = host, t.SkipVerify
 	}

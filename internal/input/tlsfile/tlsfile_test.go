@@ -7,7 +7,9 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"io/fs"
 	"math/big"
 	"os"
 	"os/exec"
@@ -137,6 +139,27 @@ func TestCurrentClientFollowsTheFiles(t *testing.T) {
 	write(t, pair.CertFile, nil)
 	if current() != second {
 		t.Error("a file that is half written has replaced the last good one")
+	}
+}
+
+// A link to itself stands in for a failed disk: the file is neither missing nor forbidden.
+func TestClientOutlastsAFailedDisk(t *testing.T) {
+	pair := writePair(t, t.TempDir(), 1)
+	before, err := ClientOrLastGood(pair.CertFile, pair)
+	if err := errors.Join(err, os.Remove(pair.CertFile)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ClientOrLastGood(pair.CertFile, pair); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("with a missing file: %v", err)
+	}
+	if err := os.Symlink(pair.CertFile, pair.CertFile); err != nil {
+		t.Fatal(err)
+	}
+	if after, err := ClientOrLastGood(pair.CertFile, pair); err != nil || !after.RootCAs.Equal(before.RootCAs) {
+		t.Errorf("with an unreadable file: %v", err)
+	}
+	if _, err := ClientOrLastGood(pair.CertFile, Pair{}); err == nil {
+		t.Error("files that were never read have a configuration")
 	}
 }
 
