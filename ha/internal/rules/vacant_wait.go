@@ -67,9 +67,10 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 		return pass("the named candidate " + f.Candidate + " is unreachable or is not a standby")
 	case asked && v.Candidate(m, &p.Answer).Barred() != "":
 		return pass("the named candidate " + f.Candidate + " " + v.Candidate(m, &p.Answer).Barred())
-	case asked && comparePositions(p.Answer.Position, self) < 0 && !switchesStandbyLeader(v) &&
-		(f.Leader != "" || awaitsThisNode(now, v, f.Candidate)):
-		// Its leader died before the handover. Losing no rows matters more than the request.
+	case asked && comparePositions(p.Answer.Position, self) < 0 &&
+		(f.Leader != "" && !switchesStandbyLeader(v) || awaitsThisNode(now, v, f.Candidate)):
+		// Its leader died before the handover. Losing no rows matters more than the request. In a
+		// standby cluster it may lag, unless it has missed the handover and waits for us.
 		return pass("the named candidate " + f.Candidate + " is behind this node")
 	case awaitsThisNode(now, v, f.Candidate) && v.Local.Sent.Before(p.AskedAt):
 		return act(f.Candidate+", the named candidate, is waiting for this node: is it behind?", state.Observe{})
