@@ -84,7 +84,6 @@ var (
 	handover   = limit{plus: 10 * time.Second}
 	failover   = limit{ttls: 1}
 	hungDisk   = limit{ttls: 1, plus: 14 * time.Second} // see disk-hangs; the probe needs two loops
-	failedDisk = limit{ttls: 2, plus: 10 * time.Second}
 	restart    = limit{ttls: 2, afterRepair: true} // an etcd election restarts the lease
 	// eventually is for cells whose expectation says what must happen before the repair.
 	eventually = limit{plus: time.Minute, afterRepair: true}
@@ -198,7 +197,7 @@ func planDisks(add addCells) {
 	add(hangingDisk, primary, hungDisk, async, strict)
 	add(hangingDisk, standby, shortPause, strict)
 	add(hangingDisk, allHosts, restart, async)
-	add(detachedDisk, primary, failedDisk, async, strict)
+	add(detachedDisk, primary, shortPause, async, strict) // the key is released, and does not expire
 	add(lateDisk, primary, shortPause, strict)
 	add(lateDisk, standby, noPause, async)
 }
