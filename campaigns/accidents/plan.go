@@ -84,7 +84,7 @@ var (
 	handover   = limit{plus: 10 * time.Second}
 	failover   = limit{ttls: 1}
 	hungDisk   = limit{ttls: 1, plus: 14 * time.Second} // see disk-hangs; the probe needs two loops
-	restart    = limit{ttls: 2, afterRepair: true} // an etcd election restarts the lease
+	restart    = limit{ttls: 2, afterRepair: true}      // an etcd election restarts the lease
 	// eventually is for cells whose expectation says what must happen before the repair.
 	eventually = limit{plus: time.Minute, afterRepair: true}
 )
