@@ -107,12 +107,14 @@ func TestBackendIsKilled(t *testing.T) {
 			"' AND pid <> pg_backend_pid()",
 	)
 	n.observer.Close()
-	if pid, err = strconv.Atoi(own); err != nil {
-		t.Fatalf("our session: %q", own)
-	}
-	for h, err := proc.Open(pid); err == nil; h, err = proc.Open(pid) {
-		_ = h.Wait(t.Context())
-		h.Close()
+	for line := range strings.SplitSeq(own, "\n") { // a short session of that name may still be ending
+		if pid, err = strconv.Atoi(line); err != nil {
+			t.Fatalf("our sessions: %q", own)
+		}
+		for h, err := proc.Open(pid); err == nil; h, err = proc.Open(pid) {
+			_ = h.Wait(t.Context())
+			h.Close()
+		}
 	}
 	select {
 	case <-n.Disturbed():
