@@ -103,6 +103,10 @@ func (j *Job) installWAL(wal []Record) {
 		j.fail(errors.New("the server is not a running standby"))
 		return
 	}
+	if s.tl != j.task.Timeline { // the WAL goes into files that the standby no longer reads
+		j.fail(errors.New("the standby has followed another timeline meanwhile"))
+		return
+	}
 	for _, r := range wal {
 		if r.lsn > s.walEnd() {
 			s.wal = append(s.wal, r)
