@@ -178,6 +178,9 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 	if err := cf.PrepareDir(); err != nil {
 		return false, err
 	}
+	if err := cf.keepDebianFromStarting(); err != nil {
+		return false, err
+	}
 	if err := cf.prepareBaseConf(); err != nil {
 		return false, err
 	}

@@ -3,6 +3,7 @@ package conf
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/tanist-ha/tanist/internal/server/debian"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -59,4 +60,24 @@ func (cf *Files) NameMainFile() error {
 		return fmt.Errorf("rename the configuration file: %w", err)
 	}
 	return disk.SyncFolder(cf.Dir)
+}
+
+// keepDebianFromStarting writes a missing start.conf, and must precede the file that registers the
+// cluster. Without it Debian starts the server at boot and in a package upgrade, with no agent and
+// no guard, and a former primary accepts writes beside its successor.
+func (cf *Files) keepDebianFromStarting() error {
+	path := filepath.Join(cf.Dir, "start.conf")
+	if _, isDebian := cf.DebianCluster(); !isDebian || disk.Exists(path) {
+		return nil
+	}
+	const text = "# tanist starts this cluster. With auto, Debian would start it too, and cause split brain.\nmanual\n"
+	switch err := disk.Write(path, []byte(text), publicMode); {
+	case err == nil:
+		cf.Log.Info("wrote manual into start.conf, so that Debian does not start the server", "file", path)
+	case disk.Exists(cf.MainFile()): // keeping the server down would not unregister it
+		cf.Log.Warn("Debian may start the server without the agent (hint: write manual into "+path+")", "error", err)
+	default:
+		return fmt.Errorf("keep Debian from starting the server: %w", err)
+	}
+	return nil
 }
