@@ -16,8 +16,8 @@ import (
 // A server that a packaged service starts has no guard, and a former primary comes up writable. The
 // files are read instead of asking systemd, which the agent's user may not be able to reach.
 
-// otherStarters finds the services below the folder root that would start a server on data.
-func otherStarters(member, root, data string) (all []finding.Finding) {
+// OtherStarters finds the services below the folder root that would start a server on data.
+func OtherStarters(member, root, data string) (all []finding.Finding) {
 	enabled := enabledUnits(root, "postgresql")
 	for _, c := range debian.Registered(filepath.Join(root, debian.DefaultRoot), data) {
 		start, unit := filepath.Join(c.Dir, "start.conf"), fmt.Sprintf("postgresql@%d-%s.service", c.Major, c.Name)

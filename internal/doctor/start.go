@@ -21,7 +21,7 @@ func (m *Member) checkStart(ctx context.Context, st *ha.Status) Check {
 	check := Check{Name: Start, Member: st.Name}
 	ofAgent, isRead := unlessHung(ctx, &m.onDisk[readsAgentFiles], func() []finding.Finding {
 		data := m.Server.DataDir()
-		findings := slices.Concat(otherStarters(st.Name, "/", data), otherAgents(st.Name, "/", data),
+		findings := slices.Concat(OtherStarters(st.Name, "/", data), otherAgents(st.Name, "/", data),
 			staleRegistrations(st.Name, debian.Root(), data))
 		if m.CheckStart != nil {
 			findings = append(wouldNotStart("agent", st.Name, m.CheckStart()), findings...)

@@ -74,7 +74,7 @@ func TestPackagedServices(t *testing.T) {
 	} {
 		root, data := t.TempDir(), t.TempDir()
 		writeTree(t, root, data, c.files)
-		got := otherStarters("a", root, data)
+		got := OtherStarters("a", root, data)
 		if c.severity == "" && len(got) == 0 {
 			continue
 		}

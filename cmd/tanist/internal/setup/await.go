@@ -49,7 +49,10 @@ func (h *host) start(ctx context.Context, cfg *config.Config) error {
 	if w.hosts < hostsForFailover {
 		h.printf("There is no automatic failover until the cluster has three hosts. The third may be a witness.")
 	}
-	if cfg.Witness || h.command == "init" {
+	if cfg.Witness {
+		return nil
+	}
+	if h.reportOtherStarters("/", cfg); h.command == "init" {
 		return nil
 	}
 	return h.check(ctx, c.cluster, cfg.Name)

@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -16,7 +19,7 @@ func (h *host) check(ctx context.Context, cluster *operate.Cluster, name string)
 		return refuse(hint, "%s has joined, but could not be checked: %w", name, err)
 	}
 	for _, f := range d.Findings {
-		h.printf("%s: %s: %s\n  %s", f.Severity, f.Kind, f.Message, f.Remedy)
+		h.printFinding(f)
 	}
 	for _, c := range d.Checks {
 		if c.Outcome == operate.CheckUnknown {
@@ -30,4 +33,16 @@ func (h *host) check(ctx context.Context, cluster *operate.Cluster, name string)
 		h.printf("Before you rely on %s, fix that, and %s.", name, hint)
 	}
 	return nil
+}
+
+// reportOtherStarters names the services below the folder root that would start the member's data
+// without its agent. A service that had no data, or another port, was not retired.
+func (h *host) reportOtherStarters(root string, cfg *config.Config) {
+	for _, f := range doctor.OtherStarters(cfg.Name, root, cfg.PostgreSQL.DataDir) {
+		h.printFinding(f)
+	}
+}
+
+func (h *host) printFinding(f finding.Finding) {
+	h.printf("%s: %s: %s\n  %s", f.Severity, f.Kind, f.Message, f.Remedy)
 }
