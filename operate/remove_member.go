@@ -31,6 +31,9 @@ type RemoveMemberOptions struct {
 // replication slot from all members, and the finding that it is gone. It returns when /sync and
 // /failsafe do not name it either. It refuses a member that leads or runs, and needs a leader.
 //
+// In strict mode, the last synchronous standby stays in /sync, and may keep its slot, until another
+// standby has taken its place. The call reports that as a [Warning].
+//
 // An entry for the slot in the dynamic configuration is deleted, and so is the member's pause.
 // Members of Patroni or of a release before 0.4.0, and all members under such a leader, keep the
 // slot for member_slots_ttl. A call that has failed or was interrupted may be repeated.
@@ -220,12 +223,22 @@ func leaderReaction(keys dcs.Cluster) time.Duration {
 	return 2*s.LoopWait + s.RetryTimeout
 }
 
-// awaitUnlisted waits for the leader. Only it knows when those keys may lose a name.
+// isKeptByStrictMode reports whether the member is only listed as a standby in /sync, which in
+// strict mode lasts until another standby streams.
+func isKeptByStrictMode(keys dcs.Cluster, name string) bool {
+	mode, key := overview.SettingsOf(keys.Config).Sync, synchronous.KeyOf(keys.Sync)
+	return mode.On() && mode.Strict && key.Leader == keys.LeaderName() && key.Voters.Has(name) &&
+		keyThatLists(keys, name) == "/sync"
+}
+
+// awaitUnlisted waits for the leader. Only it knows when those keys may lose a name. A name that
+// strict mode keeps is no obstacle, because the next standby may be unable to join before this one
+// is removed. New data under that name get no vote until they have every commit (safety 19.3).
 func (c *Cluster) awaitUnlisted(ctx context.Context, keys dcs.Cluster, name string) error {
 	keys, done, err := c.awaitKeys(ctx, leaderReaction(keys), func(keys dcs.Cluster) bool {
 		return keyThatLists(keys, name) == ""
 	})
-	if err != nil || done {
+	if err != nil || done || isKeptByStrictMode(keys, name) {
 		return err
 	}
 	return refuse(WrongState, "the leader still lists %s in %s", name, keyThatLists(keys, name)).

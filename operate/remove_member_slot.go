@@ -29,6 +29,12 @@ func (c *Cluster) releaseSlot(ctx context.Context, member string, report reporte
 	}
 	able, unable := splitByRemoval(keys)
 	c.askPending(ctx, able, askOnce) // they read the store for it, which saves a loop_wait
+
+	if isKeptByStrictMode(keys, member) { // logical consumers may have to wait for its slot
+		report.printf(Warning, member, "%s stays in /sync, and may keep its slot, until another standby takes its "+
+			"place; in strict mode, commits wait while no synchronous standby streams", member)
+		return nil
+	}
 	var holders, unknown []string
 	// The leader goes first, and the standbys follow its /status.
 	isDropped, err := poll(ctx, slotsInterval, 2*leaderReaction(keys), func() (bool, error) {
