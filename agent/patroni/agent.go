@@ -215,7 +215,8 @@ func (a *Agent) Node() *ha.Node { return a.node.Node() }
 // File returns the configuration as it was last read.
 func (a *Agent) File() *config.Config { return a.live.current() }
 
-// Run runs the node until ctx ends, and then shuts it down cleanly. It closes the agent.
+// Run runs the node until ctx ends, and then shuts it down cleanly. It closes the agent. A running
+// server that has never had an agent is left alone until the DCS answers.
 func (a *Agent) Run(ctx context.Context) error {
 	defer func() { _ = a.Close() }()
 	// The services outlive ctx, because the node needs them for its shutdown.
@@ -227,6 +228,11 @@ func (a *Agent) Run(ctx context.Context) error {
 		defer a.embeddedEtcd.HandOverVote(services, a.Node())
 		work.Go(func() { a.embeddedEtcd.Run(services) })
 		work.Go(func() { a.followEtcdMembers(services) })
+	}
+	if !a.awaitTakeover(ctx) {
+		return nil
+	}
+	if a.embeddedEtcd != nil {
 		work.Go(func() { a.embeddedEtcd.WatchMajority(services, a.Node()) })
 		work.Go(func() { a.embeddedEtcd.WatchOutage(services, a.Node()) })
 		work.Go(func() { a.embeddedEtcd.AvoidLeadership(services, a.Node()) })

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
 	"github.com/tanist-ha/tanist/internal/cluster/authority"
@@ -98,19 +96,6 @@ func newClusterRefusal(cfg *config.Config, warnings []config.Warning) error {
 
 // isNewCluster waits until the DCS answers, and reports whether it has no such cluster.
 func (a *Agent) isNewCluster(ctx context.Context) bool {
-	const timeout = 5 * time.Second
-	store := dcs.NewClient(a.store, dcs.Options{Namespace: a.cfg.Namespace, Scope: a.cfg.Scope})
-	for {
-		one, cancel := context.WithTimeout(ctx, timeout)
-		c, err := store.Load(one)
-		cancel()
-		if err == nil {
-			return c.Initialize == nil && c.Leader == nil
-		}
-		select { // the node reports a DCS that does not answer
-		case <-ctx.Done():
-			return false
-		case <-time.After(time.Second):
-		}
-	}
+	c, ok := a.awaitCluster(ctx, func(error) {}) // the node reports a DCS that does not answer
+	return ok && c.Initialize == nil && c.Leader == nil
 }
