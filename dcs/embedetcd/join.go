@@ -121,6 +121,10 @@ func join(ctx context.Context, cfg Config, e *embed.Config, d *discovery, view c
 		return 0, err
 	}
 	id, all, err := cluster.AddLearner(ctx, own)
+	if err != nil && strings.Contains(err.Error(), "unhealthy cluster") {
+		err = fmt.Errorf("%w (hint: etcd adds a member only when all voting members have been up for five seconds; "+
+			"start or remove those that tanistctl etcd members shows as down)", err)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -148,11 +149,17 @@ func (w *watcher) server(ctx context.Context) (observation, error) {
 		return observation{}, errors.New("the clone fails: " + st.TanistCloneProblem)
 	}
 	hasRole := st.Role == dcs.RolePrimary && st.TanistLeads || st.ReplicationState == "streaming"
-	return observation{
+	o := observation{
 		isDone: st.State == dcs.StateRunning && st.TanistTask == "" && hasRole,
 		isBusy: st.TanistTask != "",
 		text:   st.TanistReason, // it includes the progress of a task
-	}, nil
+	}
+	for _, f := range st.TanistFindings {
+		if f.Kind == finding.StoreMemberDown && st.TanistNoStore {
+			o.text = f.String()
+		}
+	}
+	return o, nil
 }
 
 // etcdMember is done when the member runs in etcd, and votes if the cluster has enough hosts.
@@ -164,11 +171,9 @@ func (w *watcher) etcdMember(ctx context.Context) (observation, error) {
 	}
 	all = slices.DeleteFunc(all, func(m members.Member) bool { return m.Name == "" }) // added, but never started
 	at := slices.IndexFunc(all, func(m members.Member) bool { return m.Name == w.cfg.EmbedEtcd.Name })
-	if at >= 0 {
-		members.Look(ctx, all[at:at+1], w.etcdTLS)
-	}
+	members.Look(ctx, all, w.etcdTLS)
 	if at < 0 || !all[at].Healthy { // the entry may be that of the member which this one replaces
-		return observation{text: waiting + w.cfg.Name + " is joining it"}, nil
+		return observation{text: waiting + whyNotJoined(w.cfg.EmbedEtcd.Name, all)}, nil
 	}
 	votes := !all[at].Learner
 	w.hosts = len(all)
@@ -177,4 +182,15 @@ func (w *watcher) etcdMember(ctx context.Context) (observation, error) {
 		isDone: w.hosts < hostsForFailover || votes && len(voters) >= hostsForFailover,
 		text:   waiting + "its new members have no vote yet",
 	}, nil
+}
+
+// whyNotJoined says what keeps the member self out of etcd.
+func whyNotJoined(self string, all []members.Member) string {
+	for _, m := range all {
+		if m.Name != self && !m.Learner && !m.Healthy {
+			return fmt.Sprintf("it adds no member while %s is down; start that member, or if it is lost, run: "+
+				"tanistctl remove-member %[1]s", m.Name)
+		}
+	}
+	return self + " is joining it"
 }
