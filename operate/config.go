@@ -71,7 +71,11 @@ func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	if !o.SkipLoginTest {
 		trial = c.beginLoginTrial(ctx, keys, next, report)
 	}
-	if err := c.writeConfig(ctx, keys.Config.Version, next); err != nil {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	// A write that is interrupted may be applied all the same, and would escape the trial.
+	if err := c.writeConfig(context.WithoutCancel(ctx), keys.Config.Version, next); err != nil {
 		return err
 	}
 	c.awaitApplied(ctx, keys, report)

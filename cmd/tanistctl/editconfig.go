@@ -142,6 +142,8 @@ func (a *app) storeConfig(ctx context.Context, scope string, c dcs.Cluster, next
 	if err != nil {
 		return err
 	}
+	ctx, release := untilHangup(ctx) // untested access rules must be undone
+	defer release()
 	return cluster.EditConfig(ctx, operate.EditConfigOptions{
 		Replace: next, Version: c.Config.Version, SkipLoginTest: e.skipLoginTest,
 		Confirm: func() error { return a.confirmEdit(ctx, e) }, Progress: a.printUnmarked,
