@@ -16,7 +16,7 @@ const handoverTimeout = 20 * time.Second
 // has followed the primary to the other host. Otherwise that primary would lose the DCS with us.
 func (m *Member) HandOverVote(ctx context.Context, node *ha.Node) {
 	s, st := m.currentServer(), node.Status()
-	if s == nil || st == nil || st.Settings.Paused || !m.hasTooFewMembers() || !hasOtherMember(st) {
+	if s == nil || st == nil || !m.hasTooFewMembers() || !mayLeadElsewhere(st) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
@@ -32,6 +32,11 @@ func (m *Member) HandOverVote(ctx context.Context, node *ha.Node) {
 	}
 }
 
-func hasOtherMember(st *ha.Status) bool {
+// mayLeadElsewhere reports whether another member is the primary, or may become it. In maintenance
+// mode a leader does not hand over when its agent stops, but it may have done so just before.
+func mayLeadElsewhere(st *ha.Status) bool {
+	if st.Settings.Paused && st.Cluster.LeaderName() == st.Name {
+		return false
+	}
 	return len(st.Cluster.Members) > 1 || len(st.Cluster.Members) == 1 && st.Cluster.Member(st.Name) == nil
 }
