@@ -50,6 +50,8 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 	if !isKnown && o.FromEtcd == nil {
 		return unknown
 	}
+	report := reporter(o.Progress)
+	c.warnOfUnarchivedWAL(ctx, keys, o.Member, report)
 	if err := confirm(o.Confirm); err != nil {
 		return err
 	}
@@ -62,7 +64,6 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 	if _, _, err := c.checkRemoval(ctx, o.Member); err != nil { // a question may stay open for long
 		return err
 	}
-	report := reporter(o.Progress)
 	if o.FromEtcd != nil {
 		switch wasMember, err := o.FromEtcd(ctx, c.name, o.Member); {
 		case err != nil:
@@ -118,6 +119,17 @@ func (c *Cluster) checkRemoval(ctx context.Context, name string) (keys dcs.Clust
 	hasKey := keys.Member(name) != nil || keyThatLists(keys, name) != "" ||
 		slices.ContainsFunc(keys.Roster, func(e dcs.RosterEntry) bool { return e.Name == name })
 	return keys, isRemembered || hasRecord || hasSlot || hasKey, err
+}
+
+// warnOfUnarchivedWAL repeats the finding that has disappeared with the member's key.
+func (c *Cluster) warnOfUnarchivedWAL(ctx context.Context, keys dcs.Cluster, name string, report reporter) {
+	for _, m := range keys.Members {
+		if gone, _ := c.absentAt(ctx, m, name); gone.Last.TanistUnarchived != "" {
+			report.printf(Warning, name, "keep the disk of %s until you have a new base backup, because its WAL "+
+				"was not archived: %s", name, gone.Last.TanistUnarchived)
+			return
+		}
+	}
 }
 
 // deleteDeadKey deletes the member's key if that has no session, and so would never expire.
