@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/tanist-ha/tanist/internal/input/bounded"
 )
@@ -46,7 +47,13 @@ func databaseLine(name, host, port, settings string) string {
 }
 
 func writeLines(path, lines string) error {
-	if err := replaceFile(path, fileHead+lines); err != nil {
+	err := replaceFile(path, fileHead+lines)
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) { // PgBouncer would stay paused
+		if overwriteFile(path, fileHead+lines) == nil {
+			return nil
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
@@ -88,6 +95,30 @@ func replaceFile(path, text string) error {
 		return err
 	}
 	return os.Rename(f.Name(), path)
+}
+
+// overwriteFile needs no free space while the text fits into the blocks of the file. It pads with
+// blank lines, so that PgBouncer never finds a part of the old text.
+func overwriteFile(path, text string) (err error) {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	size := int64(len(text))
+	blanks := func(n int64) string { return strings.Repeat("\n", int(max(n, 0))) }
+	// Growing comes first, so that its failure leaves the old text.
+	if _, err := f.WriteAt([]byte(blanks(size-info.Size())), info.Size()); err != nil {
+		return err
+	}
+	if _, err := f.WriteAt([]byte(text+blanks(info.Size()-size)), 0); err != nil {
+		return err
+	}
+	return f.Truncate(size)
 }
 
 // checkWritable checks that the file can be replaced.
