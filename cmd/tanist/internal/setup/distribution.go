@@ -121,6 +121,17 @@ func (s distributionServer) hasUserObjects() (found bool, _ error) {
 	return false, nil
 }
 
+// dropClusterHint is the advice if dir has the unused cluster of Debian's package, or else "".
+func dropClusterHint(dir string) string {
+	for _, c := range debian.Registered(debian.Root(), dir) {
+		if hasObjects, err := (distributionServer{dataDir: dir}).hasUserObjects(); err == nil && !hasObjects {
+			return fmt.Sprintf("it has Debian's cluster %s, which has no tables; if you do not need it, delete it: "+
+				"sudo pg_dropcluster --stop %d %s", c, c.Major, c.Name)
+		}
+	}
+	return ""
+}
+
 // retirement is retire as a shell command.
 func (s distributionServer) retirement() string {
 	command := "sudo systemctl disable --now " + s.unit

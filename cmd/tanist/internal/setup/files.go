@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -78,7 +79,7 @@ func (h *host) checkNoData(cfg *config.Config) error {
 			return !isPermission && !slices.Contains([]string{"lost+found", ".snapshot", ".zfs"}, e.Name())
 		}
 		if slices.ContainsFunc(entries, isUsed) {
-			return refuse(hint, "%s is not empty", dir)
+			return refuse(cmp.Or(dropClusterHint(dir), hint), "%s is not empty", dir)
 		}
 		for _, suffix := range leftovers {
 			if _, err := os.Lstat(filepath.Clean(dir) + suffix); err == nil {

@@ -81,7 +81,7 @@ func (j *joiner) configure(ctx context.Context) error {
 		return err
 	}
 	if err := j.accept(ctx, token, answer); err != nil {
-		if strings.Contains(answer.Config, secretfile.Suffix+": ") {
+		if namesSecretFile(answer.Config) {
 			j.printf("note: the cluster keeps secrets in separate files, which a token does not bring: %s", copyHint)
 		}
 		j.printf("This host has not joined. Until the token expires, you can repeat the command with it.")
@@ -92,6 +92,16 @@ func (j *joiner) configure(ctx context.Context) error {
 		j.printf("note: token %s stays listed as claimed, but no other host can use it: %v", token.ID(), err)
 	}
 	return j.forgetAttempt()
+}
+
+// namesSecretFile tells keys such as password_file from parameters such as ssl_cert_file.
+func namesSecretFile(yaml string) bool {
+	for line := range strings.Lines(yaml) {
+		if key, _, _ := strings.Cut(line, ": "); secretfile.IsKey(key) {
+			return true
+		}
+	}
+	return false
 }
 
 func (j *joiner) newRequest(ctx context.Context, token jointoken.Token) (r join.Request, err error) {

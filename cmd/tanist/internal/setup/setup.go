@@ -94,7 +94,7 @@ func (h *host) run(
 		h.printf("%s already has the configuration of %s in cluster %s", h.File, cfg.Name, cfg.Scope)
 	}
 	if h.NoStart {
-		h.printf("to start the agent, repeat the command without --no-start, or run as postgres: tanist %s", h.File)
+		h.printHowToStart(cfg)
 		return nil, nil
 	}
 	if isRepeated {
@@ -103,6 +103,15 @@ func (h *host) run(
 		}
 	}
 	return cfg, h.start(ctx, cfg)
+}
+
+func (h *host) printHowToStart(cfg *config.Config) {
+	first := ""
+	if !cfg.Witness { // the distribution's server was left alone
+		first = fmt.Sprintf("stop and disable any PostgreSQL service on port %d, and ", cfg.PostgreSQL.ListenPort)
+	}
+	h.printf("to start the agent, repeat the command without --no-start")
+	h.printf("to start it yourself instead, %srun as postgres: tanist %s", first, h.File)
 }
 
 // freePort is for a repeated command. The first run may have had NoStart, or a power cut may have
