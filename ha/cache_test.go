@@ -52,3 +52,15 @@ func TestCacheIsCheckedAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestLateFirstRunKeepsTheRunningPrimary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{hasData: true, pid: 4711, primary: true}
+		r := startNodeAfter(t, time.Hour, server, func(cfg *ha.Config) { cfg.Cache = &fileCache{} })
+		r.waitUntilLeading()
+		if pid := r.Status().Observed.Postmaster.PID; pid != 4711 {
+			t.Errorf("the server was restarted, as %d", pid)
+		}
+		r.shutDown()
+	})
+}

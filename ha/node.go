@@ -154,6 +154,11 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.hasRun.Swap(true) {
 		return errors.New("run the node: it is already running, or has run; create a new one")
 	}
+	// A first agent may have waited for the DCS since NewNode (safety 11.5). That must not use up
+	// the time in which it has to get the leader key for a primary that it finds running.
+	if v := &n.machine.view; v.Internal.CacheWasEmpty {
+		v.Self.Started = n.cfg.Clock.Now()
+	}
 	defer logqueue.Flush(n.cfg.Logger)
 	defer n.startRoleCallbacks()()
 	root, stop := context.WithCancelCause(context.WithoutCancel(ctx))

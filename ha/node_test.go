@@ -60,6 +60,12 @@ func (l *logBuffer) Write(p []byte) (int, error) {
 // startNode makes a node with server and lets it run until the test stops it.
 func startNode(t *testing.T, server ha.Postgres, change func(*ha.Config)) *testNode {
 	t.Helper()
+	return startNodeAfter(t, 0, server, change)
+}
+
+// startNodeAfter is startNode with a delay between NewNode and Run.
+func startNodeAfter(t *testing.T, delay time.Duration, server ha.Postgres, change func(*ha.Config)) *testNode {
+	t.Helper()
 	r := &testNode{t: t, log: &logBuffer{}, ended: make(chan error, 1)}
 	r.store = memory.New(memory.Options{})
 	backend := r.store.Backend()
@@ -87,6 +93,7 @@ func startNode(t *testing.T, server ha.Postgres, change func(*ha.Config)) *testN
 			t.Error(err)
 		}
 	})
+	time.Sleep(delay)
 	go func() { r.ended <- node.Run(ctx) }()
 	return r
 }
