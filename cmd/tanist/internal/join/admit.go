@@ -45,7 +45,8 @@ func (c *candidate) admit() (a Answer, err error) {
 		case m.Name == "": // it has never run
 		case m.Name != c.record.Replaces:
 			peers = append(peers, config.EtcdMember{Name: m.Name, URL: m.PeerURLs[0]})
-		case m.Name != c.Name || !isAt(m, c.Address): // otherwise the agent replaces the identity
+		case m.Name != c.Name || !isAt(m, c.Address) || c.replacesServerByWitness():
+			// Otherwise the agent replaces the identity.
 			a.Remove = m.Name
 		}
 	}
@@ -62,6 +63,12 @@ func (c *candidate) admit() (a Answer, err error) {
 	text, err := file.YAML()
 	a.Config, a.Notes = string(text), file.Notes
 	return a, err
+}
+
+// replacesServerByWitness reports whether the lost member's slot and address would stay behind.
+func (c *candidate) replacesServerByWitness() bool {
+	isLost := func(e dcs.RosterEntry) bool { return e.Name == c.record.Replaces }
+	return c.Witness && slices.ContainsFunc(c.records.Cluster.AllMembers(), isLost)
 }
 
 // unfinishedRemoval names the replaced member if an interrupted join has taken it out of etcd, and

@@ -284,3 +284,15 @@ func TestReplace(t *testing.T) {
 	}
 	f.refuses(earlier, hostRequest(4), "unknown")
 }
+
+func TestWitnessReplacesAServerAtItsAddress(t *testing.T) {
+	f := newFixture(t)
+	roster := dcs.Write{Key: dcs.Prefix("", "batman") + "tanist-roster", Value: []byte(`[{"name":"node-2"}]`)}
+	_, err := f.store.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{roster}})
+	must(t, err)
+	r := hostRequest(2)
+	r.Witness = true
+	if a := f.accepts(f.token(operate.CreateTokenOptions{Replace: "node-2"}), r); a.Remove != "node-2" {
+		t.Errorf("the member to remove is %q", a.Remove)
+	}
+}
