@@ -2,6 +2,7 @@ package patroni
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -36,7 +37,10 @@ func (a *Agent) Suspend(ctx context.Context, away time.Duration, replace func() 
 		if err := a.Node().Suspend(ctx, away, func() error { return nil }); err != nil {
 			return err
 		}
-		if err := a.embeddedEtcd.PrepareRestart(ctx); err != nil {
+		if err := a.embeddedEtcd.PrepareRestart(ctx); err == nil && ctx.Err() != nil {
+			return errors.New("a member of the embedded etcd does not answer (hint: start or remove the one that " +
+				"tanistctl etcd members shows as down, or restart this agent instead)")
+		} else if err != nil {
 			return err
 		}
 	}

@@ -21,8 +21,8 @@ to it, they elect a second primary (split brain), whose commits are lost when th
 
 // emptyRecoveryNote precedes the question if the member has no data.
 const emptyRecoveryNote = `This member has no etcd data, and no member that it knows is running etcd.
-If a disk is only not mounted, mount it instead. Otherwise an empty DCS is created here, and the other members join it.
-The agents then write the dynamic configuration back.`
+If a disk is only not mounted, mount it and restart the agent instead. Otherwise an empty DCS is created here,
+and the other members join it. The agents then write the dynamic configuration back.`
 
 // recoveryTimeout is longer than the member's own limits, so that its reply says what has failed.
 const recoveryTimeout = 2 * time.Minute

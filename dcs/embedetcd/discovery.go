@@ -277,9 +277,9 @@ func (d *discovery) queryPeers(ctx context.Context) (clusterView, error) {
 	case d.ownHello.Joins:
 		return clusterView{}, errors.New(
 			"it has no data, and no member of a running cluster answers (hint: start one, or mount the disk of " +
-				"embedetcd.data_dir; if you have changed that key, move the files of the former directory there; " +
-				"if a member is running, add it to embedetcd.initial_cluster; if all members have lost their data, " +
-				"run tanistctl etcd recover on one)")
+				"embedetcd.data_dir and restart the agent; if you have changed that key, move the files of the " +
+				"former directory there; if a member is running, add it to embedetcd.initial_cluster; if all " +
+				"members have lost their data, run tanistctl etcd recover on one)")
 	case !hasConsented:
 		return clusterView{}, errors.New("the remembered members are empty too: telling the others")
 	}
