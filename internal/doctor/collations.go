@@ -5,6 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/server/locales"
 )
 
 // The libraries that sort text.
@@ -53,4 +54,23 @@ func compareCollations(replies []Reply) (findings []finding.Finding) {
 		}
 	}
 	return findings
+}
+
+// checkLocales finds the databases that this member's server would refuse to open.
+func (m *Member) checkLocales(ctx context.Context, member string) []Check {
+	check := Check{Name: Locales, Member: member}
+	missing, err := locales.Missing(ctx, m.Server.Query)
+	var findings []finding.Finding
+	for _, use := range missing {
+		findings = append(findings, withSeverity(finding.Critical, finding.Newf(finding.CollationsDiffer, member,
+			"%s rejects all connections to the database %s, because it lacks the locale %s "+
+				"(hint: install that locale on %[1]s, and restart its PostgreSQL)", member, use.Database, use.Locale)))
+	}
+	switch {
+	case len(findings) > 0:
+		return []Check{check.judged("", findings...)}
+	case err != nil:
+		return []Check{check.unknown("%v", err)}
+	}
+	return nil
 }

@@ -129,7 +129,8 @@ func messagesOf(findings []finding.Finding) (messages []string) {
 
 func distinct(texts []string) []string { return slices.Compact(slices.Sorted(slices.Values(texts))) }
 
-// ExamineMember tests the logins from and to one member of c, and its access to the archive.
+// ExamineMember tests the logins from and to one member of c, its access to the archive, and
+// its locales.
 func ExamineMember(ctx context.Context, get Get, c dcs.Cluster, name string) Diagnosis {
 	archive := make(chan []Check, 1)
 	go func() {
@@ -146,6 +147,11 @@ func ExamineMember(ctx context.Context, get Get, c dcs.Cluster, name string) Dia
 			if check.Peer != "" && (check.Member == name || check.Peer == name) {
 				checks = append(checks, check)
 			}
+		}
+	}
+	for _, check := range checksOf(Ask(ctx, get, []dcs.Member{*c.Member(name)}, Everything)) {
+		if check.Name == Locales {
+			checks = append(checks, check)
 		}
 	}
 	d := Diagnosis{Checks: append(checks, <-archive...)}

@@ -72,6 +72,7 @@ const (
 	Archive          Name = "archive"
 	Writes           Name = "writes"
 	Programs         Name = "programs"
+	Locales          Name = "locales" // only if one is missing, or that is unknown
 	Start            Name = "start"
 	Disks            Name = "disks"
 	KeptDirectories  Name = "kept-directories" // only if there are any

@@ -103,6 +103,7 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 		m.checkAccessRules(ctx, st, facts), checkSlots(st, facts),
 		checkArchive(st, settings), checkWritable(st, settings),
 	}
+	checks = append(checks, m.checkLocales(ctx, st.Name)...)
 	all.Wait()
 	return slices.Concat(checks, data, programs), facts
 }

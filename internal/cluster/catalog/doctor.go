@@ -119,7 +119,8 @@ var doctorEntries = []Entry{{
 }, {
 	Kind: "collations-differ", Severity: warning,
 	Meaning: "The members' collation libraries have different versions, so they may sort text differently. An " +
-		"index on text can then miss rows on a standby, or after a failover. Only `doctor` looks for it.",
+		"index on text can then miss rows on a standby, or after a failover. It is critical if a member lacks the " +
+		"locale of a database, and so cannot open it. Only `doctor` looks for it.",
 	Remedy: "run the same operating system release on all members; if a member with another release has been the " +
 		"primary, rebuild the indexes on text",
 }, {
