@@ -27,6 +27,15 @@ type fileIdentity struct {
 
 func (t fileIdentity) exists() bool { return t.Inode != 0 }
 
+// isInPlace reports whether its path still leads to that file.
+func (t fileIdentity) isInPlace() bool {
+	now, err := identify(t.Path)
+	if t.System == "" { // older versions wrote none
+		now.System = ""
+	}
+	return err == nil && now == t
+}
+
 func identify(path string) (fileIdentity, error) {
 	var s unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &s)

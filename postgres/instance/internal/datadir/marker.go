@@ -21,11 +21,20 @@ type Marker struct {
 	Whole bool `json:"whole"`
 	// Made is what an unfinished clone has made or taken over outside of the data directory.
 	Made []fileIdentity `json:"made,omitempty"`
+	// WAL is the WAL directory that it has taken over. Only the WAL files in there are its own.
+	WAL *fileIdentity `json:"wal,omitempty"`
 	// Of identifies the data that the work applies to. WriteMarker sets it; older versions did not.
 	Of *dirIdentity `json:"of,omitempty"`
 }
 
 func (m *Marker) has(f fileIdentity) bool { return slices.Contains(m.Made, f) }
+
+// recordWAL passes over a directory that cannot be inspected: nothing is then deleted in it.
+func (m *Marker) recordWAL(folder string) {
+	if f, err := identify(resolve(folder)); err == nil {
+		m.WAL = &f
+	}
+}
 
 const markerSuffix = ".unfinished"
 

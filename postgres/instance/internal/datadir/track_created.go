@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -57,12 +58,15 @@ func (d *Dir) isMadeByWork(m *Marker, f fileIdentity) bool {
 	return f.Born >= m.Of.Since
 }
 
-// RecordTablespaces adds to the marker the tablespaces that Empty would delete. A command that
-// restores over the old data may remove their links.
-func (d *Dir) RecordTablespaces() error {
+// RecordLinked adds to the marker the WAL and the tablespaces that Empty would delete. A command
+// that restores over the old data may remove their links.
+func (d *Dir) RecordLinked() error {
 	m, err := d.ReadMarker()
 	if err != nil || m == nil || !d.markerMatches(m) {
 		return err
+	}
+	if wal := d.LinkedWAL(); wal != "" {
+		m.recordWAL(wal)
 	}
 	for _, l := range d.linkedFolders() {
 		names := disk.Glob(l.path, "PG_*")
@@ -99,7 +103,7 @@ func (d *Dir) BeginClone() error {
 	}
 	m := Marker{Work: postgres.TaskClone}
 	if earlier != nil && !earlier.Whole {
-		m.Made = earlier.Made
+		m.Made, m.WAL = earlier.Made, earlier.WAL
 	}
 	return d.WriteMarker(m)
 }
@@ -120,23 +124,40 @@ func (d *Dir) TablespacePrefix() string { return fmt.Sprintf("PG_%d_", d.Major()
 
 // RemoveCreated deletes what an interrupted clone created outside of the data directory. Anything
 // that has replaced it since is left unchanged.
-func (d *Dir) RemoveCreated() error {
+func (d *Dir) RemoveCreated() error { return d.removeRecorded(nil) }
+
+// RemoveUnused is RemoveCreated for a complete copy, which has these tablespaces. A backup tool
+// leaves a tablespace alone that is newer than the backup. The replay of its creation would adopt
+// the old files, with rows that the leader may never have had.
+func (d *Dir) RemoveUnused(used []Tablespace) error { return d.removeRecorded(used) }
+
+func (d *Dir) removeRecorded(spared []Tablespace) error {
 	m, err := d.ReadMarker()
 	if err != nil || m == nil || m.Whole {
 		return err
 	}
 	for _, made := range m.Made {
-		now, err := identify(made.Path)
-		if made.System == "" { // older versions wrote none
-			now.System = ""
-		}
-		if err != nil || now != made {
+		location := filepath.Dir(made.Path)
+		isThere := func(t Tablespace) bool { return resolve(t.Location) == resolve(location) }
+		if !made.isInPlace() || slices.ContainsFunc(spared, isThere) {
 			continue
 		}
-		if err := os.RemoveAll(made.Path); err != nil {
-			return fmt.Errorf("remove what an interrupted clone has left: %w", err)
+		if err := cmp.Or(os.RemoveAll(made.Path), disk.SyncFolder(location)); err != nil {
+			return fmt.Errorf("remove what is left of earlier data: %w", err)
 		}
-		d.Log.Info("removed what an interrupted clone had left outside of the data directory", "folder", made.Path)
+		d.Log.Info("removed what was left of earlier data outside of the data directory", "folder", made.Path)
+	}
+	return d.emptyUnlinkedWAL(m.WAL)
+}
+
+// emptyUnlinkedWAL deletes the WAL in a recorded directory, unless pg_wal still links to it.
+func (d *Dir) emptyUnlinkedWAL(wal *fileIdentity) error {
+	if wal == nil || !wal.isInPlace() || resolve(d.Under("pg_wal")) == wal.Path || d.UsedByAnother(wal.Path) != "" {
+		return nil
+	}
+	_, err := removeContents(wal.Path, walEntryPattern.MatchString)
+	if err := cmp.Or(err, disk.SyncFolder(wal.Path)); err != nil {
+		return fmt.Errorf("remove the WAL of earlier data: %w", err)
 	}
 	return nil
 }

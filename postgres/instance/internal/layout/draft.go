@@ -88,23 +88,7 @@ func (d Draft) MoveWAL(l Location) error {
 	if err := d.MakeSibling(l); err != nil {
 		return err
 	}
-	wal, sibling := filepath.Join(d.Path, WAL), l.Sibling(d.Suffix)
-	entries, err := os.ReadDir(wal)
-	if errors.Is(err, fs.ErrNotExist) { // a backup tool may leave it out
-		err = nil
-	}
-	for _, e := range entries {
-		to, mode := filepath.Join(sibling, e.Name()), d.Own.FileMode()
-		if e.IsDir() {
-			mode = d.Own.FolderMode()
-		}
-		err = cmp.Or(err, disk.Move(filepath.Join(wal, e.Name()), to), os.Chmod(to, mode)) // a copy is private
-	}
-	if err = cmp.Or(err, disk.SyncFolder(sibling)); err != nil {
-		return fmt.Errorf("move the WAL to %s: %w", sibling, err)
-	}
-	_ = os.Remove(wal) // Link reports what is still there
-	return disk.Link(sibling, wal)
+	return d.Own.MoveWAL(filepath.Join(d.Path, WAL), l.Sibling(d.Suffix))
 }
 
 // RemoveUnlinked deletes the siblings that the complete draft has no link to.

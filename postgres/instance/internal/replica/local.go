@@ -2,7 +2,9 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
@@ -62,10 +65,44 @@ func walOption(options []string, l datadir.Local) []string {
 	if slices.ContainsFunc(options, func(o string) bool { return strings.HasPrefix(o, "--waldir") }) {
 		return nil
 	}
-	if entries, err := os.ReadDir(l.WAL); err != nil || len(entries) > 0 {
+	if !canTakeWAL(l.WAL) {
 		return nil
 	}
 	return []string{"--waldir=" + l.WAL}
+}
+
+// canTakeWAL reports whether the folder that pg_wal linked to is empty, or missing on a new volume.
+// If it is missing elsewhere, its volume may not be mounted, and would later hide the new WAL.
+func canTakeWAL(folder string) bool {
+	entries, err := os.ReadDir(folder)
+	if errors.Is(err, fs.ErrNotExist) {
+		return checkWritable(folder) == nil && disk.IsMountPoint(filepath.Dir(folder))
+	}
+	return err == nil && len(entries) == 0
+}
+
+// placeWAL moves the WAL of a restored backup to where pg_basebackup would have put it, unless the
+// method has made a link itself.
+func (c *Copier) placeWAL() error {
+	l, err := c.Data.ReadLocal()
+	if err != nil || c.Data.LinkedWAL() != "" {
+		return err
+	}
+	folder := c.walDir()
+	if folder == "" {
+		if !canTakeWAL(l.WAL) {
+			return nil // restoreLocal warns if there was a link
+		}
+		return c.Data.PlaceWAL(l.WAL)
+	}
+	if err = checkWritable(folder); err == nil {
+		err = c.Data.MoveWALAside(folder, c.Data.SystemID())
+	}
+	if err != nil {
+		c.Log.Warn("pg_wal stays in the data directory", "waldir", folder, "error", err)
+		return nil
+	}
+	return c.Data.PlaceWAL(folder)
 }
 
 // walDir is the folder that the options name for the WAL, if any.

@@ -170,16 +170,19 @@ func (c *Copier) restore(
 	if stopTracking(); err != nil {
 		return fmt.Errorf("create a replica by %s: %w", m.Name, err)
 	}
-	if err := c.checkRestored(ctx, t); err != nil {
+	if err = c.checkRestored(ctx, t); err == nil {
+		err = c.clearNewerTablespaces(ctx, t.Upstream)
+	}
+	if err != nil {
 		return fmt.Errorf("the data restored by %s cannot be used: %w", m.Name, err)
 	}
-	return nil
+	return c.placeWAL()
 }
 
 // prepareRestore removes what is left of earlier data, unless the method makes use of it.
 func (c *Copier) prepareRestore(m postgres.ReplicaMethod, phase func(postgres.Phase)) error {
 	if m.KeepData {
-		return c.Data.RecordTablespaces()
+		return c.Data.RecordLinked()
 	}
 	if c.hasFiles() {
 		reportStep(phase, "removing the files of an earlier attempt")
