@@ -45,6 +45,28 @@ func (d *Dir) RedoBefore(ctx context.Context, c *postgres.Control, fork postgres
 	return 0, context.Cause(ctx)
 }
 
+// redoRecord reads the first record that a recovery from a checkpoint replays.
+func (r *walReader) redoRecord(at postgres.LSN) (walRecord, error) {
+	checkpoint, err := r.record(at)
+	if err != nil {
+		return walRecord{}, err
+	}
+	redo, err := r.redoOf(checkpoint)
+	if err != nil {
+		return walRecord{}, err
+	}
+	return r.record(redo)
+}
+
+// recordAfter reads the record that follows last.
+func (r *walReader) recordAfter(last walRecord) (walRecord, error) {
+	next, err := r.record(last.end)
+	if err == nil && next.previous != last.start {
+		err = errNoRecord
+	}
+	return next, err
+}
+
 // redoOf returns the redo position of a checkpoint record, and 0 for any other record.
 func (r *walReader) redoOf(record walRecord) (postgres.LSN, error) {
 	if record.manager != 0 || record.kind > walOnlineCheckpoint {
@@ -70,4 +92,19 @@ func (r *walReader) readHead(record walRecord, buffer []byte) error {
 		buffer = buffer[copy(buffer, r.page[max(at, r.pageData())-r.pageAt:]):]
 	}
 	return nil
+}
+
+// dataHead returns the first n bytes of the data of a record that refers to no block.
+func (r *walReader) dataHead(record walRecord, n int) ([]byte, error) {
+	head := make([]byte, walRecordHeader+5+n)
+	if err := r.readHead(record, head); err != nil {
+		return nil, err
+	}
+	switch head[walRecordHeader] {
+	case walShortData:
+		return head[walRecordHeader+2:][:n], nil
+	case walLongData:
+		return head[walRecordHeader+5:], nil
+	}
+	return nil, fmt.Errorf("the WAL record at %s has an unknown format", record.start)
 }

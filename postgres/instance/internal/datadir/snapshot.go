@@ -107,21 +107,9 @@ func (s *SnapshotScan) advance(ctx context.Context, r *walReader) error {
 // nextRecord begins at the redo position of the checkpoint, as a recovery does.
 func (s *SnapshotScan) nextRecord(r *walReader) (walRecord, error) {
 	if s.last.end != 0 {
-		next, err := r.record(s.last.end)
-		if err == nil && next.previous != s.last.start {
-			err = errNoRecord
-		}
-		return next, err
+		return r.recordAfter(s.last)
 	}
-	checkpoint, err := r.record(s.checkpoint)
-	if err != nil {
-		return walRecord{}, err
-	}
-	redo, err := r.redoOf(checkpoint)
-	if err != nil {
-		return walRecord{}, err
-	}
-	return r.record(redo)
+	return r.redoRecord(s.checkpoint)
 }
 
 // apply records what a record says about the running transactions.
@@ -135,15 +123,9 @@ func (s *SnapshotScan) apply(r *walReader, record walRecord) error {
 	case record.manager != walStandbyManager || record.kind != walRunningXacts:
 		return nil
 	}
-	var head [walRecordHeader + 5 + runningHeadSize]byte
-	if err := r.readHead(record, head[:]); err != nil {
+	list, err := r.dataHead(record, runningHeadSize)
+	if err != nil {
 		return err
-	}
-	list := head[walRecordHeader+2:]
-	if head[walRecordHeader] == walLongData {
-		list = head[walRecordHeader+5:]
-	} else if head[walRecordHeader] != walShortData {
-		return fmt.Errorf("the list of transactions at %s has an unknown format", record.start)
 	}
 	if list[runningOverflowAt] == 0 {
 		s.isReady = true

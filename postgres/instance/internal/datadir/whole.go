@@ -44,16 +44,28 @@ func (d *Dir) checkTablespaces(c *postgres.Control) error {
 		return fmt.Errorf("list the tablespaces: %w", err)
 	}
 	for _, e := range entries {
-		if _, err := strconv.ParseUint(e.Name(), 10, 32); err != nil {
+		oid, err := strconv.ParseUint(e.Name(), 10, 32)
+		if err != nil {
 			continue
 		}
-		link := filepath.Join(links, e.Name())
-		folder := filepath.Join(link, d.TablespacePrefix()+strconv.FormatUint(uint64(c.CatalogVersion), 10))
-		if _, err := os.Stat(folder); err != nil {
-			return fmt.Errorf("the tablespace in %s is missing: %w (hint: is its volume mounted? "+
-				"If it is lost, reinitialize this member. Only if it held no tables: mkdir -m 0700 %s)",
-				linkTarget(link), err, folder)
+		if err := d.checkTablespace(c, filepath.Join(links, e.Name()), uint32(oid)); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (d *Dir) checkTablespace(c *postgres.Control, link string, oid uint32) error {
+	folder := filepath.Join(link, d.TablespacePrefix()+strconv.FormatUint(uint64(c.CatalogVersion), 10))
+	_, err := os.Stat(folder)
+	hint := "If it is lost, reinitialize this member. Only if it held no tables: mkdir -m 0700 " + folder
+	if errors.Is(err, fs.ErrNotExist) && d.isNewTablespace(c, link, oid) {
+		_, err = os.Stat(link) // the replay creates only the folder in the location
+		hint = "If it is, create the directory, and recovery restores its tables: mkdir -p -m 0700 " + linkTarget(link)
+	}
+	if err != nil {
+		return fmt.Errorf("the tablespace in %s is missing: %w (hint: is its volume mounted? %s)",
+			linkTarget(link), err, hint)
 	}
 	return nil
 }
