@@ -55,7 +55,9 @@ func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(post
 	if t.KeepAside {
 		report := func(text string) { phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text}) }
 		report("finding the WAL that a start or a rewind still needs")
-		kept, why := a.keepAside(ctx, line, files, a.movable(ctx, control, t.Lineage, files), report)
+		unneeded := a.unneeded(ctx, control, t.Lineage, files)
+		defer a.removeUnneeded(unneeded)
+		kept, why := a.keepAside(ctx, line, files, a.movable(unneeded), report)
 		if err := a.passToBackground(kept); err != nil {
 			return a.report(ctx, files, err)
 		}

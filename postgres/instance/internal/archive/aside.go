@@ -63,7 +63,7 @@ func (a *Archiver) CanKeepAside(ctx context.Context) bool {
 	}
 	files := a.unarchived()
 	return a.checkAside(line, files) == nil || // saves the questions to PostgreSQL
-		a.checkAside(line, without(files, a.movable(ctx, control, nil, files))) == nil
+		a.checkAside(line, without(files, a.movable(a.unneeded(ctx, control, nil, files)))) == nil
 }
 
 // without returns the files that are not among others.

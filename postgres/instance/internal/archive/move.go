@@ -18,16 +18,33 @@ import (
 )
 
 // Most of a long backlog is in pg_wal only because it is not archived. Those segments are renamed
-// into the folder, which takes no time and no space.
+// into the folder, which takes no time and no space. On another file system they are copied, and
+// then deleted.
 
-// movable returns the segments among files that the stopped server no longer needs, and that can be
-// renamed into the folder. leader is whom it will follow; nil if that has all its WAL.
-func (a *Archiver) movable(
-	ctx context.Context, c *postgres.Control, leader *postgres.Lineage, files []string,
-) []string {
+// movable returns the unneeded segments if they can be renamed into the folder.
+func (a *Archiver) movable(unneeded []string) []string {
 	if !disk.CanRename(a.walFolder(), a.Data.StateDir) {
 		return nil
 	}
+	return unneeded
+}
+
+// removeUnneeded deletes the unneeded segments that no longer wait in pg_wal. A standby would do so
+// only at a restartpoint, and on a full volume it cannot receive the WAL for one.
+func (a *Archiver) removeUnneeded(unneeded []string) {
+	if len(unneeded) == 0 {
+		return
+	}
+	if err := a.removeArchivedBefore(unneeded[len(unneeded)-1]); err != nil {
+		a.Log.Warn("could not remove the WAL that the server no longer needs", "error", err)
+	}
+}
+
+// unneeded returns the segments among files that the stopped server no longer needs. leader is whom
+// it will follow; nil if that has all its WAL.
+func (a *Archiver) unneeded(
+	ctx context.Context, c *postgres.Control, leader *postgres.Lineage, files []string,
+) []string {
 	needed, err := a.neededFrom(ctx, c, leader)
 	if err != nil {
 		a.Log.Info("it is unknown which WAL the server still needs: all unarchived files are copied", "reason", err)
