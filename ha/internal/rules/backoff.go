@@ -117,8 +117,9 @@ func taskBackoff(v *state.View, a state.RunTask) backoff {
 	case a.Why == state.WhyDemote || a.Task.Kind == postgres.TaskLineage:
 		// follow.lineage has its own backoff, which also applies after an inconclusive reply.
 		return backoff{}
-	case a.Task.Kind == postgres.TaskStart: // the backoff grows up to loop_wait
-		n := v.Local.StartFailures
+	case a.Task.Kind == postgres.TaskStart,
+		a.Task.Kind == postgres.TaskRecover && v.Ailment(postgres.VolumeMissing) != nil:
+		n := v.Local.StartFailures // the backoff grows up to loop_wait
 		delay := min(time.Duration(n*n)*500*time.Millisecond, v.Settings.LoopWait)
 		return backoff{until: v.Local.StartFailed.Add(delay), failures: n, why: v.Local.StartProblem}
 	case a.Task.Kind == postgres.TaskClone && a.Task.Upstream != nil:

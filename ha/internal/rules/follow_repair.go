@@ -24,10 +24,11 @@ var repairRules = []Rule{
 }
 
 // followRecover runs crash recovery in single-user mode, so that the server's WAL can be compared
-// with the leader's. It is tried once; starting as a standby performs the same recovery. A data
-// directory that was rolled back starts as a standby instead: crash recovery would write WAL at
-// positions where the leader has different records. So does a crashed primary that has handed over,
-// if the leader's history shows that it has all of its WAL: it then needs no rewind.
+// with the leader's. It is tried once, or until a missing volume is back; starting as a standby
+// performs the same recovery. A data directory that was rolled back starts as a standby instead:
+// crash recovery would write WAL at positions where the leader has different records. So does a
+// crashed primary that has handed over, if the leader's history shows that it has all of its WAL:
+// it then needs no rewind.
 func followRecover(now time.Time, v *state.View) Verdict {
 	c := v.Local.Obs.Control
 	if v.IsRunning() || c == nil || v.Rejoin.Recovered || v.Internal.Data.Replaced != "" {

@@ -45,6 +45,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldUnresponsive(now, v)
 	foldInexactPosition(now, v)
 	foldDisablingProblem(now, v)
+	foldMissingVolume(v)
 	foldWorkingSessions(v)
 	l.Outdated = outdatedReason(now, v)
 	foldDemoted(v)
@@ -181,6 +182,13 @@ func foldDisablingProblem(now time.Time, v *View) {
 		l.Incapable = time.Time{}
 	case l.Incapable.IsZero():
 		l.Incapable = now
+	}
+}
+
+// foldMissingVolume forgets a crash recovery that failed before the missing volume was observed.
+func foldMissingVolume(v *View) {
+	if v.Ailment(postgres.VolumeMissing) != nil {
+		v.Rejoin.Recovered = false
 	}
 }
 

@@ -140,7 +140,7 @@ func (e TaskDone) fold(now time.Time, v *View) {
 			v.Internal.Outside = OutsideMember{Server: *m, At: now}
 		}
 	case postgres.TaskRecover:
-		v.Rejoin.Recovered = true
+		foldRecovered(now, v, e)
 	case postgres.TaskArchive:
 		foldArchived(v, t, e)
 	case postgres.TaskRewind:
@@ -328,6 +328,18 @@ func foldLineage(now time.Time, v *View, asked postgres.LSN, e TaskDone) {
 	if r.First.IsZero() {
 		r.First = now
 	}
+}
+
+// foldRecovered counts a crash recovery that lacked a volume as a failed start, and not as the one
+// attempt. A start as a standby is no substitute: it fails if a checkpoint lies beyond the fork.
+func foldRecovered(now time.Time, v *View, e TaskDone) {
+	if e.Fault == nil || v.Ailment(postgres.VolumeMissing) == nil {
+		v.Rejoin.Recovered = true
+		return
+	}
+	l := &v.Local
+	l.StartFailures++
+	l.StartFailed, l.StartProblem, l.Internal.StartFault = now, e.Fault.Text, ""
 }
 
 func foldRewound(now time.Time, v *View, e TaskDone) {
