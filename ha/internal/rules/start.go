@@ -237,8 +237,8 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 }
 
 // startDataUnusable waits for the operator if the data directory is not a PostgreSQL data
-// directory, has another version or owner, or cannot be read. A primary that is still running on it
-// can still hand over.
+// directory, has another version or owner, or cannot be read. It refuses a restart and a
+// reinitialization. A primary that is still running on it can still hand over.
 func startDataUnusable(now time.Time, v *state.View) Verdict {
 	o := &v.Local.Obs
 	if o.DataDir != postgres.DataDirForeign && o.DataDir != postgres.DataDirUnreadable {
@@ -246,6 +246,10 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 	}
 	if o.DataDir == postgres.DataDirForeign && v.HoldsKey() && v.IsRunning() && v.MayWrite() {
 		return pass("files were deleted under the running primary: it is managed as long as it runs")
+	}
+	if c := nextOrderCommand(v); c != nil {
+		why := waitBecause("the data directory cannot be used", o.Problem).Text
+		return act("refused: "+why, state.Reply{Command: c.ID, Refused: why})
 	}
 	if v.Self.Fenced && v.Fence.Armed { // only the fence can tell now whether the server is down
 		return waitBecause("the data directory cannot be used, and the fence is not disarmed yet", o.Problem)

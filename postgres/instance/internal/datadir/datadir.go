@@ -77,8 +77,7 @@ func (d *Dir) checkCluster() (c postgres.DataDir, problem string) {
 			"docs/reference/major-upgrade-by-hand.md has the next steps, and how to roll back)", d.Path)
 	case errors.Is(err, fs.ErrNotExist):
 		return postgres.DataDirForeign, fmt.Sprintf("%s has no global/pg_control: it is not a complete cluster "+
-			"(hint: an interrupted "+
-			"copy? Empty the directory to have it cloned)", d.Path)
+			"(hint: an interrupted copy? Empty the directory, and those of its tablespaces, to have it cloned)", d.Path)
 	case err != nil:
 		return postgres.DataDirUnreadable, fmt.Sprintf("the data directory cannot be read: %v", err)
 	}
