@@ -29,10 +29,19 @@ func cloneMethods(v *state.View, u *postgres.Upstream) []postgres.ReplicaMethod 
 	case u == nil && v.Settings.StandbyCluster, u != nil && u.Name == state.RemoteName:
 		return v.Settings.Standby.Methods
 	case u != nil && mustCloneFromLeader(v), // a backup is not the leader's present state
-		u != nil && methodsMayPredateUpgrade(v):
+		u != nil && (methodsMayPredateUpgrade(v) || backupMaySpanRestore(v)):
 		return []postgres.ReplicaMethod{{Name: postgres.MethodBaseBackup}}
 	}
 	return nil
+}
+
+// backupMaySpanRestore reports whether a replica method may restore a backup that was running at
+// the target of the last restore. Its end is on the abandoned timeline, so it never becomes
+// consistent, and its files do not show that. An operator may still ask for the methods.
+func backupMaySpanRestore(v *state.View) bool {
+	r := v.CurrentRestore()
+	return r != nil && r.Undoes == "" && !r.Finished && len(v.Settings.Postgres.ReplicaMethods) > 0 &&
+		!hasOrder(v, state.OrderReinitialize)
 }
 
 // wipeTask empties the data directory for a clone. The executor checks first that the clone could

@@ -160,6 +160,8 @@ func emptyClone(now time.Time, v *state.View) Verdict {
 	}
 	if methodsMayPredateUpgrade(v) && len(v.Settings.Postgres.ReplicaMethods) > 0 {
 		why += "; using only pg_basebackup, because other methods may restore data from before the major upgrade"
+	} else if backupMaySpanRestore(v) {
+		why += "; using only pg_basebackup until the restore is finished, because a backup may span its target"
 	}
 	l := v.LastResult(postgres.TaskClone)
 	failedElsewhere := l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At)
