@@ -192,7 +192,14 @@ func TestWALOnAnotherFileSystemIsCopied(t *testing.T) {
 	n.fillSegments(3)
 	n.mustRun(postgres.Task{Kind: postgres.TaskStop, KeepAside: true})
 	files := n.data.Unarchived()
-	if first := n.keepAside(nil); first != files[0] || !slices.Equal(datadir.ReadyFiles(n.keptFolder()), files) {
-		t.Errorf("the copies begin at %q, want all of %v", first, files)
+	want := checksum(t, filepath.Join(other, files[0]))
+	n.mustRun(postgres.Task{Kind: postgres.TaskArchive, KeepAside: true})
+	kept := datadir.ReadyFiles(n.keptFolder())
+	if !slices.Equal(kept, files) || checksum(t, filepath.Join(n.keptFolder(), files[0])) != want {
+		t.Errorf("%v are kept, want copies of %v", kept, files)
 	}
+	if left := segmentsIn(other); slices.Contains(left, files[0]) {
+		t.Errorf("the originals still fill their volume: %v", left)
+	}
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 }

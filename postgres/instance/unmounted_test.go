@@ -95,3 +95,43 @@ func TestVolumeGoesAwayUnderAStandby(t *testing.T) {
 	b.mustRun(start)
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 }
+
+// TestPowerCutLosesANewTablespace: its link and its WAL have reached the disk, and its folder has
+// not. The server starts only if nothing says that the folder was ever on the disk.
+//
+//tier:slow
+func TestPowerCutLosesANewTablespace(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	space, record := a.cfg.DataDir+".space", a.data.Beside(".tablespaces")
+	must(t, os.Mkdir(space, 0o700))
+	a.sql("CREATE TABLESPACE s LOCATION '" + space + "'")
+	a.sql("CREATE TABLE public.t TABLESPACE s AS SELECT generate_series(1, 1000) i")
+	cutPower := func() {
+		_, err := a.data.WatchTablespaces(a.lastRunning())
+		must(t, err)
+		a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+		a.detach()
+		must(t, errors.Join(os.RemoveAll(space), os.Mkdir(space, 0o700)))
+		a = newNode(t, a.cfg)
+	}
+	start := postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}
+
+	cutPower()
+	_, err := a.tryRun(start) // the watch has flushed the folder
+	wantError(t, err, space+" is missing", "reinitialize")
+	must(t, errors.Join(os.Remove(record), os.Remove(space)))
+	_, err = a.tryRun(start)
+	wantError(t, err, space+" is missing", "recovery restores its tables")
+	must(t, os.Mkdir(space, 0o700))
+	a.mustRun(start)
+	if got := a.sql("SELECT count(*) FROM public.t"); got != "1000" {
+		t.Errorf("%s rows of 1000", got)
+	}
+
+	// The recovery has ended with a checkpoint. The WAL after it creates only another tablespace.
+	a.sql("CREATE TABLESPACE other LOCATION '" + t.TempDir() + "'")
+	cutPower()
+	must(t, os.Remove(record))
+	_, err = a.tryRun(start)
+	wantError(t, err, space+" is missing", "reinitialize")
+}

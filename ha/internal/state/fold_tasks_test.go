@@ -61,3 +61,25 @@ func TestFailedBootstrapNamesTheTaskOnce(t *testing.T) {
 		}
 	}
 }
+
+// A former primary gets its crash recovery after a late mount, whenever the volume was first seen
+// to be missing.
+func TestRecoveryWithoutVolumeDoesNotCount(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	v := View{Settings: settings.DefaultSettings()}
+	fail := func() {
+		v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskRecover}}
+		TaskDone{Fault: &Fault{Kind: FaultOther, Text: "incomplete"}}.fold(now, &v)
+	}
+	if fail(); !v.Rejoin.Recovered {
+		t.Error("a recovery that fails for another reason is repeated")
+	}
+	missing := postgres.Observation{Ails: []postgres.Ailment{{Kind: postgres.VolumeMissing}}}
+	Observed{Sent: now, Observation: missing}.fold(now, &v)
+	if v.Rejoin.Recovered {
+		t.Error("the attempt counts, although a volume is missing")
+	}
+	if fail(); v.Rejoin.Recovered || v.Local.StartFailures != 1 {
+		t.Errorf("the next attempt counts: %t; failed starts: %d", v.Rejoin.Recovered, v.Local.StartFailures)
+	}
+}
