@@ -237,8 +237,8 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 }
 
 // startDataUnusable waits for the operator if the data directory is not a PostgreSQL data
-// directory, has another version or owner, or cannot be read. It refuses a restart and a
-// reinitialization. A primary that is still running on it can still hand over.
+// directory, has another version or owner, or cannot be read. It refuses requests about restarts
+// and reinitializations. A primary that is still running on it can still hand over.
 func startDataUnusable(now time.Time, v *state.View) Verdict {
 	o := &v.Local.Obs
 	if o.DataDir != postgres.DataDirForeign && o.DataDir != postgres.DataDirUnreadable {

@@ -57,7 +57,7 @@ func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(post
 		report("finding the WAL that a start or a rewind still needs")
 		unneeded := a.unneeded(ctx, control, t.Lineage, files)
 		defer a.removeUnneeded(unneeded)
-		kept, why := a.keepAside(ctx, line, files, a.movable(unneeded), report)
+		kept, why := a.keepAside(ctx, line, files, unneeded, report)
 		if err := a.passToBackground(kept); err != nil {
 			return a.report(ctx, files, err)
 		}

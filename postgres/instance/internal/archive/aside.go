@@ -63,7 +63,7 @@ func (a *Archiver) CanKeepAside(ctx context.Context) bool {
 	}
 	files := a.unarchived()
 	return a.checkAside(line, files) == nil || // saves the questions to PostgreSQL
-		a.checkAside(line, without(files, a.movable(a.unneeded(ctx, control, nil, files)))) == nil
+		a.canMove() && a.checkAside(line, without(files, a.unneeded(ctx, control, nil, files))) == nil
 }
 
 // without returns the files that are not among others.
@@ -114,10 +114,10 @@ func checkFreeSpace(size int64, free *int64) error {
 	return nil
 }
 
-// keepAside puts files of pg_wal into the folder: it moves those of them that are movable, and
-// copies the others. Those that it returns are on disk there, also after an error.
+// keepAside puts files of pg_wal into the folder: it moves the unneeded ones if it can, and copies
+// the others. Those that it returns are on disk there, also after an error.
 func (a *Archiver) keepAside(
-	ctx context.Context, line string, files, movable []string, report func(text string),
+	ctx context.Context, line string, files, unneeded []string, report func(text string),
 ) (kept []string, err error) {
 	if err := a.checkAside(line, nil); err != nil {
 		return nil, err
@@ -125,10 +125,10 @@ func (a *Archiver) keepAside(
 	a.backlog.folderMu.Lock()
 	defer a.backlog.folderMu.Unlock()
 	folder := a.asideFolder()
-	if len(movable) > 0 {
-		report(fmt.Sprintf("moving %d WAL files to %s", len(movable), folder))
-		err := a.moveAside(folder, movable)
-		kept = slices.DeleteFunc(slices.Clone(movable), func(name string) bool { return !isKept(folder, name) })
+	if len(unneeded) > 0 && a.canMove() {
+		report(fmt.Sprintf("moving %d WAL files to %s", len(unneeded), folder))
+		err := a.moveAside(folder, unneeded)
+		kept = slices.DeleteFunc(slices.Clone(unneeded), func(name string) bool { return !isKept(folder, name) })
 		if err != nil {
 			return kept, fmt.Errorf("move WAL files to %s: %w", folder, err)
 		}

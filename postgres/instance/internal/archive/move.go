@@ -21,13 +21,8 @@ import (
 // into the folder, which takes no time and no space. On another file system they are copied, and
 // then deleted.
 
-// movable returns the unneeded segments if they can be renamed into the folder.
-func (a *Archiver) movable(unneeded []string) []string {
-	if !disk.CanRename(a.walFolder(), a.Data.StateDir) {
-		return nil
-	}
-	return unneeded
-}
+// canMove reports whether segments can be renamed into the folder.
+func (a *Archiver) canMove() bool { return disk.CanRename(a.walFolder(), a.Data.StateDir) }
 
 // removeUnneeded deletes the unneeded segments that no longer wait in pg_wal. A standby would do so
 // only at a restartpoint, and on a full volume it cannot receive the WAL for one.

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
 // CREATE TABLESPACE does not flush the folder that it creates. After a power cut the link may be
@@ -37,13 +38,32 @@ func (d *Dir) isNewTablespace(c *postgres.Control, link string, oid uint32) bool
 
 // mayBeRecorded reports whether the watch has recorded a link for the last server, on any boot.
 func (d *Dir) mayBeRecorded(link string) bool {
-	raw, err := os.ReadFile(d.Beside(tablespacesSuffix))
+	all, err := d.recordedTablespaces()
 	if errors.Is(err, fs.ErrNotExist) {
-		return false
+		return !d.IsStateDurable()
 	}
+	return err != nil || slices.ContainsFunc(all, func(t tablespace) bool { return t.Link.Path == link })
+}
+
+// flushIfNew makes the folder of a tablespace durable before the watch records it. A flush may take
+// long, and the watch stands still meanwhile, so it is not repeated for each postmaster.
+func (d *Dir) flushIfNew(link fileIdentity) {
+	all, _ := d.recordedTablespaces() // without a record, each is new
+	if slices.ContainsFunc(all, func(t tablespace) bool { return t.Link == link }) {
+		return
+	}
+	if err := disk.SyncFolder(link.Path); err != nil {
+		d.Log.Warn("could not flush the location of a tablespace", "location", linkTarget(link.Path), "error", err)
+	}
+}
+
+func (d *Dir) recordedTablespaces() ([]tablespace, error) {
 	var r tablespaceRecord
-	return err != nil || json.Unmarshal(raw, &r) != nil ||
-		slices.ContainsFunc(r.Spaces, func(t tablespace) bool { return t.Link.Path == link })
+	raw, err := os.ReadFile(d.Beside(tablespacesSuffix))
+	if err == nil {
+		err = json.Unmarshal(raw, &r)
+	}
+	return r.Spaces, err
 }
 
 // replaysCreation searches pg_wal from the redo position of the last checkpoint on. It returns

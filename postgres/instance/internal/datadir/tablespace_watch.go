@@ -172,9 +172,7 @@ func (d *Dir) listTablespaces(known []tablespace) (all []tablespace) {
 		if i := slices.IndexFunc(known, isKnown); i >= 0 {
 			all = append(all, known[i])
 		} else if t, err := d.inspectTablespace(link); err == nil {
-			if err := disk.SyncFolder(path); err != nil { // see isNewTablespace
-				d.Log.Warn("could not flush the location of a tablespace", "location", linkTarget(path), "error", err)
-			}
+			d.flushIfNew(link)
 			all = append(all, t)
 		}
 	}

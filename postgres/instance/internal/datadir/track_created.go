@@ -138,7 +138,7 @@ func (d *Dir) removeRecorded(spared []Tablespace) error {
 	}
 	for _, made := range m.Made {
 		location := filepath.Dir(made.Path)
-		isThere := func(t Tablespace) bool { return resolve(t.Location) == resolve(location) }
+		isThere := func(t Tablespace) bool { return mayLeadTo(t.Location, location) }
 		if !made.isInPlace() || slices.ContainsFunc(spared, isThere) {
 			continue
 		}
@@ -150,9 +150,20 @@ func (d *Dir) removeRecorded(spared []Tablespace) error {
 	return d.emptyUnlinkedWAL(m.WAL)
 }
 
+// mayLeadTo is false only if path is missing, or is another directory than folder. A bind mount
+// gives one directory two paths.
+func mayLeadTo(path, folder string) bool {
+	found, err := os.Stat(path)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	wanted, err := os.Stat(folder)
+	return err != nil || os.SameFile(found, wanted)
+}
+
 // emptyUnlinkedWAL deletes the WAL in a recorded directory, unless pg_wal still links to it.
 func (d *Dir) emptyUnlinkedWAL(wal *fileIdentity) error {
-	if wal == nil || !wal.isInPlace() || resolve(d.Under("pg_wal")) == wal.Path || d.UsedByAnother(wal.Path) != "" {
+	if wal == nil || !wal.isInPlace() || mayLeadTo(d.Under("pg_wal"), wal.Path) || d.UsedByAnother(wal.Path) != "" {
 		return nil
 	}
 	_, err := removeContents(wal.Path, walEntryPattern.MatchString)

@@ -84,6 +84,9 @@ var startHints = hints(
 	"pgBackRest is set up for another data directory: add --pg1-path={data} to restore_command",
 	`is not a child of this server's history`,
 	"pg_wal or the archive holds the history file of an abandoned timeline; this member must be reinitialized",
+	`online backup was canceled`,
+	"the backup was still running at the target of a restore, or when its server crashed: run tanistctl reinit "+
+		"--from-leader for this member, and take a new backup",
 	`could not (?:locate required checkpoint record|find redo location)`,
 	"this is a base backup whose WAL is missing: restore_command has to find it in an archive; otherwise "+
 		"reinitialize this member",
