@@ -65,6 +65,9 @@ func (c *Cluster) RollBackRestore(ctx context.Context, o RollBackRestoreOptions)
 		return err
 	}
 	r.Member = first.Name
+	if err := checkFormerDataCanReturn(members, r, o.Progress); err != nil {
+		return err
+	}
 	if err := reportRollback(first, r, o); err != nil {
 		return err
 	}
@@ -196,6 +199,22 @@ func chooseFormerData(keys dcs.Cluster, members []switchMember, r dcs.Restore, n
 	}
 	return best, refuse(NoCandidate, "no member that answers and is eligible for promotion has data from before "+
 		"the restore").hinted("tanistctl restore --to recovers from the backup instead")
+}
+
+// checkFormerDataCanReturn refuses a rollback that would stop the primary for a member whose switch
+// then fails. A standby in that state must not keep the cluster from its data.
+func checkFormerDataCanReturn(members []switchMember, r dcs.Restore, report reporter) error {
+	for _, m := range members {
+		switch why := m.has.Blocked[r.Undoes]; {
+		case why == "":
+		case m.Name == r.Member:
+			return refuse(Unsafe, "%s cannot return to its former data: %s", m.Name, why).
+				hinted("fix that, or choose another member with --member")
+		default:
+			report.printf(Warning, m.Name, "%s will stay down until it can return to its former data: %s", m.Name, why)
+		}
+	}
+	return nil
 }
 
 // reportRollback says what a return to the former data of m loses. It refuses to lose commits from

@@ -87,3 +87,17 @@ func TestRollbackIgnoresLaterDataThatWerePutAside(t *testing.T) {
 		t.Errorf("got %q, %v", got.Name, err)
 	}
 }
+
+func TestRollbackIsRefusedIfItsLeaderCannotSwitch(t *testing.T) {
+	members, warnings := formerMembers(800, 800), ""
+	members[0].has.Blocked = map[string]string{"r1": "/wal has files"}
+	report := func(p Progress) { warnings += fmt.Sprint(p) }
+	err := checkFormerDataCanReturn(members, dcs.Restore{Undoes: "r1", Member: "a"}, report)
+	if !strings.Contains(fmt.Sprint(err), "/wal has files") {
+		t.Errorf("with a as the leader: %v", err)
+	}
+	err = checkFormerDataCanReturn(members, dcs.Restore{Undoes: "r1", Member: "b"}, report)
+	if err != nil || !strings.Contains(warnings, "a will stay down") {
+		t.Errorf("with a as a standby: %v, and the warnings %q", err, warnings)
+	}
+}

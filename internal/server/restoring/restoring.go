@@ -170,6 +170,8 @@ type Inventory struct {
 	// Former has the ends of the directories that were put aside, by the ID of their switch.
 	Former   map[string]postgres.Position `json:"former,omitempty"`
 	Obstacle string                       `json:"obstacle,omitempty"` // why the data directory cannot be switched
+	// Blocked says why former data could not be moved back, by the same IDs.
+	Blocked map[string]string `json:"blocked,omitempty"`
 	// Kept are the paths of all those directories, including incomplete ones.
 	Kept []string `json:"kept,omitempty"`
 	// Unarchived counts the WAL files of the former data that the archive has not received.

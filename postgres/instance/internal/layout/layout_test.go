@@ -190,7 +190,7 @@ func TestMoveInReplacesNoFiles(t *testing.T) {
 	restored := m.draft(".restored-1", "restored").Path
 	m.must(MoveOut(m.own, m.own.Path+".before-1"))
 	m.write(m.root+"/one/PG_15_1/table", "somebody's")
-	m.wantError(MoveIn(m.own, restored), "has files that are not this member's")
+	m.wantError(MoveIn(m.own, restored), "has files that the data directory does not link to")
 	m.check(restored, "restored")
 }
 
@@ -301,4 +301,15 @@ func TestClaimedVersionWaitsForAVolume(t *testing.T) {
 			t.Error("the subdirectory of the new version is left")
 		}
 	}
+}
+
+// The live data have lost the link of pg_wal, and their old WAL is still in its directory.
+func TestBlockedMoveInIsFoundInAdvance(t *testing.T) {
+	m := newMember(t)
+	former := m.draft(".before-1", "former")
+	m.must(CheckMoveIn(m.own, former.Path))
+	m.must(os.Remove(m.own.Under(WAL)))
+	m.wantError(CheckMoveIn(m.own, former.Path), m.root+"/wal has files")
+	m.must(os.Remove(m.root + "/wal/" + segment))
+	m.must(CheckMoveIn(m.own, former.Path))
 }

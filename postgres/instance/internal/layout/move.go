@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -96,10 +97,41 @@ func MoveIn(own *datadir.Dir, from string) error {
 	return m.begin(own)
 }
 
+// CheckMoveIn fails if a part of from is missing, or if its place would still be taken after
+// MoveOut. It changes nothing.
+func CheckMoveIn(own *datadir.Dir, from string) error {
+	live, errLive := Locations(own.Path)
+	all, err := Locations(from)
+	if err = cmp.Or(err, errLive); err != nil {
+		return err
+	}
+	for _, l := range all {
+		part, err := l.Part(binaries.OfData(from))
+		if err != nil {
+			return err
+		}
+		home, isSibling := homeOf(own, from, l)
+		if !isSibling || slices.ContainsFunc(live, func(l Location) bool { return l.Real() == home.Real() }) {
+			continue
+		}
+		if err := checkVacant(filepath.Join(home.Real(), part)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkVacant(path string) error {
+	if entries, _ := os.ReadDir(path); len(entries) > 0 { // the rename reports other problems
+		return fmt.Errorf("%s has files that the data directory does not link to (hint: move them elsewhere)", path)
+	}
+	return nil
+}
+
 // prepareHome fails unless a part can be renamed from its sibling to the path to.
 func prepareHome(home Location, sibling, to string) error {
-	if entries, _ := os.ReadDir(to); len(entries) > 0 { // the rename reports other problems
-		return fmt.Errorf("%s has files that are not this member's (hint: move them elsewhere)", to)
+	if err := checkVacant(to); err != nil {
+		return err
 	}
 	if err := makeFolderLike(sibling, home.Real()); err != nil { // the other data may not have used it
 		return err

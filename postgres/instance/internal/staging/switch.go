@@ -118,12 +118,17 @@ func (s *Stager) systemID(ctx context.Context) string {
 
 // Inventory implements restoring.Service.
 func (s *Stager) Inventory(ctx context.Context) restoring.Inventory {
-	all := restoring.Inventory{Prepared: s.idsOf(preparedInfix), Former: map[string]postgres.Position{}}
+	all := restoring.Inventory{
+		Prepared: s.idsOf(preparedInfix), Former: map[string]postgres.Position{}, Blocked: map[string]string{},
+	}
 	all.Own, _ = endOf(ctx, s.Data)
 	all.SystemID = s.systemID(ctx)
 	for _, id := range s.idsOf(formerInfix) {
 		if end, ok := endOf(ctx, s.dirAt(s.formerPath(id))); ok {
 			all.Former[id] = end
+			if err := layout.CheckMoveIn(s.Data, s.formerPath(id)); err != nil {
+				all.Blocked[id] = err.Error()
+			}
 		}
 		all.Kept = append(all.Kept, s.withParts(s.formerPath(id), s.formerPath(id))...)
 		all.Unarchived += len(s.dirAt(s.formerPath(id)).Unarchived())
