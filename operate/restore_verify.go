@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -85,9 +86,22 @@ func (c *Cluster) VerifyRestore(ctx context.Context, o VerifyRestoreOptions) (Re
 	if ctx.Err() != nil && err != nil {
 		c.discardRestore(ctx, r, o.Progress)
 	} else if err != nil && r.status.State == restoring.Failed {
-		err = c.mentionBackup(ctx, keys, err)
+		err = c.explainFailedRestore(ctx, keys, err)
 	}
 	return copyOf(r), err
+}
+
+// lacksHistory matches how pgBackRest refuses a timeline that has begun after a stanza-upgrade: it
+// looks for the history only in the archive of the backup.
+var lacksHistory = regexp.MustCompile(`unable to open missing file '[^']*\.history'`)
+
+// explainFailedRestore adds the likely cause to the error of a restore.
+func (c *Cluster) explainFailedRestore(ctx context.Context, before dcs.Cluster, failure error) error {
+	if lacksHistory.MatchString(failure.Error()) {
+		return fmt.Errorf("%w; if the target is from before a major upgrade that was rolled back, name the timeline "+
+			"of that time with --timeline", failure)
+	}
+	return c.mentionBackup(ctx, before, failure)
 }
 
 // mentionBackup adds to the error of a restore that the cluster has been taking a backup since the
