@@ -2,7 +2,6 @@ package healthcheck
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -19,22 +18,36 @@ import (
 const minFree = 16 << 20
 
 // probeDisks writes a page to the disk of the data directory, and to that of pg_wal where that is
-// another one.
-func (c *Checkup) probeDisks(context.Context) []postgres.Ailment {
+// another one. It then tests the tablespaces on other disks.
+func (c *Checkup) probeDisks(isRunning bool) []postgres.Ailment {
+	const dataName, walName = "the data directory", "pg_wal"
 	wal := filepath.Join(c.Data.Path, "pg_wal")
 	var own, other unix.Stat_t
-	if unix.Stat(c.Data.Path, &own) != nil || unix.Stat(wal, &other) != nil {
+	if unix.Stat(c.Data.Path, &own) != nil || unix.Lstat(wal, &other) != nil {
 		return nil // there is no server's data
 	}
-	found := c.probeDisk("the data directory", c.Data.Path)
+	c.beginWriteTo(walName)
+	if err := unix.Stat(wal, &other); err != nil && isRunning {
+		// VolumeMissing would have the server killed, which may still be sending its last WAL.
+		return healthProblem(postgres.DiskFails, "pg_wal cannot be reached: %v (hint: is its volume mounted?)", err)
+	} else if err != nil {
+		return nil // the observation reports the missing volume
+	}
+	found := c.probeDisk(dataName, c.Data.Path)
 	if own.Dev != other.Dev {
-		found = slices.Compact(append(found, c.probeDisk("pg_wal", wal)...)) // both may lack a descriptor
+		found = slices.Compact(append(found, c.probeDisk(walName, wal)...)) // both may lack a descriptor
 	}
 	c.isDiskFull = len(found) > 0 && found[0].Kind == postgres.DiskFull
-	return found
+	return withNewKinds(found, c.probeTablespaces([]uint64{own.Dev, other.Dev}))
+}
+
+// beginWriteTo names the disk that is reported if the probe hangs from now on.
+func (c *Checkup) beginWriteTo(what string) {
+	c.disk.beginStep("a write to the disk of " + what + " hangs")
 }
 
 func (c *Checkup) probeDisk(what, dir string) []postgres.Ailment {
+	c.beginWriteTo(what)
 	least := c.neededSpace(dir)
 	if c.isDiskFull {
 		least *= 2 // hysteresis: the result must not flip with each file
@@ -70,6 +83,17 @@ func (c *Checkup) neededSpace(dir string) int64 {
 
 func healthProblem(kind postgres.AilmentKind, format string, args ...any) []postgres.Ailment {
 	return []postgres.Ailment{{Kind: kind, Cause: fmt.Sprintf(format, args...)}}
+}
+
+// withNewKinds adds the first problem of each kind that found lacks. A metric has one sample for
+// each kind.
+func withNewKinds(found, more []postgres.Ailment) []postgres.Ailment {
+	for _, a := range more {
+		if !slices.ContainsFunc(found, func(f postgres.Ailment) bool { return f.Kind == a.Kind }) {
+			found = append(found, a)
+		}
+	}
+	return found
 }
 
 // probeFileName is used where unnamed files are not supported. pg_basebackup and pg_rewind skip

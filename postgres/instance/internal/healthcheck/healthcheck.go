@@ -4,6 +4,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -25,8 +26,9 @@ type Checkup struct {
 
 	listened atomic.Pointer[listenState]
 
-	isDiskFull     bool  // owned by the disk probe
-	walSegmentSize int64 // likewise
+	isDiskFull     bool            // owned by the disk probe
+	walSegmentSize int64           // likewise
+	wasWritable    map[string]bool // likewise; by the location of a tablespace
 	oldestMu       sync.Mutex
 	oldest         oldestUnarchived
 }
@@ -41,7 +43,7 @@ const (
 
 // Begin starts the probes that are due. running says whether a server is running.
 func (c *Checkup) Begin(running bool) {
-	c.disk.begin(c.Life, diskProbeInterval, c.probeDisks)
+	c.disk.begin(c.Life, diskProbeInterval, func(context.Context) []postgres.Ailment { return c.probeDisks(running) })
 	if running {
 		c.postmaster.begin(c.Life, postmasterProbeInterval, c.probePostmaster)
 	}
@@ -61,6 +63,9 @@ type periodicProbe struct {
 	busy     bool
 	began    time.Time
 	problems []postgres.Ailment
+
+	stepBegan time.Time
+	stepHangs string // the cause to report if this step hangs; empty in the first one
 }
 
 func (t *periodicProbe) begin(l *background.Group, rest time.Duration, try func(context.Context) []postgres.Ailment) {
@@ -70,6 +75,7 @@ func (t *periodicProbe) begin(l *background.Group, rest time.Duration, try func(
 		return
 	}
 	t.busy, t.began = true, time.Now()
+	t.stepBegan, t.stepHangs = t.began, ""
 	l.Go(func(ctx context.Context) {
 		found := try(ctx)
 		t.mu.Lock()
@@ -78,10 +84,18 @@ func (t *periodicProbe) begin(l *background.Group, rest time.Duration, try func(
 	})
 }
 
+// beginStep gives the running probe another hangThreshold. Many slow disks do not add up to a hang.
+func (t *periodicProbe) beginStep(hangs string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.stepBegan, t.stepHangs = time.Now(), hangs
+}
+
 func (t *periodicProbe) results(hanging postgres.Ailment) []postgres.Ailment {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.busy && time.Since(t.began) > hangThreshold {
+	if t.busy && time.Since(t.stepBegan) > hangThreshold {
+		hanging.Cause = cmp.Or(t.stepHangs, hanging.Cause)
 		return []postgres.Ailment{hanging}
 	}
 	return t.problems
