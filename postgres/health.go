@@ -14,7 +14,7 @@ const (
 	DiskFull        AilmentKind = "disk-full"         // there is no room for another WAL file
 	DiskReadOnly    AilmentKind = "disk-read-only"    // the file system is read-only
 	DiskFails       AilmentKind = "disk-fails"        // a write fails for another reason
-	DiskHangs       AilmentKind = "disk-hangs"        // a write hangs
+	DiskHangs       AilmentKind = "disk-hangs"        // a write hangs, or a process that was killed
 	VolumeMissing   AilmentKind = "volume-missing"    // a tablespace or pg_wal is gone, or was for a while
 	ServerHangs     AilmentKind = "server-hangs"      // the postmaster answers no new client
 	NoNewSessions   AilmentKind = "no-new-sessions"   // it lacks a process or other resource for a new client

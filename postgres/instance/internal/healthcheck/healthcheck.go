@@ -13,16 +13,18 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // Checkup probes one server. The exported fields are set before its first use.
 type Checkup struct {
 	Data      *datadir.Dir
+	Server    *process.Supervisor
 	LocalConn *session.LocalConn
 	Life      *background.Group
 
-	disk, postmaster, login, listen periodicProbe
+	disk, postmaster, login, listen, killed periodicProbe
 
 	listened atomic.Pointer[listenState]
 

@@ -80,8 +80,8 @@ type Dependencies struct {
 // New makes an Observer.
 func New(p Dependencies) *Observer {
 	return &Observer{
-		Dependencies: p, checkup: healthcheck.Checkup{Data: p.Data, LocalConn: p.LocalConn, Life: p.Life},
-		sessionLost: make(chan postgres.Postmaster, 1), restoreFailed: map[string]bool{},
+		Dependencies: p, sessionLost: make(chan postgres.Postmaster, 1), restoreFailed: map[string]bool{},
+		checkup: healthcheck.Checkup{Data: p.Data, Server: p.Server, LocalConn: p.LocalConn, Life: p.Life},
 	}
 }
 
@@ -157,7 +157,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	if r == nil {
 		o.Restored, o.Stored, o.UpgradeBegun = d.restored, d.stored, d.upgradeBegun
 		o.Unarchived, o.PrimaryLost = len(d.unarchived), d.primaryLost
-		o.Ails = slices.Concat(e.checkup.Disks(), missingVolume(d.incomplete), e.crashes.problems(time.Now()))
+		o.Ails = slices.Concat(e.diskProblems(&o), missingVolume(d.incomplete), e.crashes.problems(time.Now()))
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.cancelRequest()
 		// Do not wait for the lock: the cancelled request may still hold it, and this observation
@@ -200,11 +200,19 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	if o.Standby && o.Accepting == postgres.AcceptingStarting && !o.Stopping {
 		o.Ails = slices.Concat(o.Ails, e.observeUnopened(ctx, r, &o))
 	}
-	o.Ails = slices.Concat(e.checkup.Disks(), missingVolume(e.Data.LostTablespace()), o.Ails,
+	o.Ails = slices.Concat(e.diskProblems(&o), missingVolume(e.Data.LostTablespace()), o.Ails,
 		e.healthProblems(facts, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
 		e.crashes.problems(time.Now()))
 	o.Forked = e.forked(o, d.target)
 	return o
+}
+
+// diskProblems spares a server that answers the scan of all processes.
+func (e *Observer) diskProblems(o *postgres.Observation) []postgres.Ailment {
+	if o.SQL == nil {
+		return e.checkup.DisksOfSilentServer()
+	}
+	return e.checkup.Disks()
 }
 
 // forked reports whether a standby is past the point where its target timeline branches off.

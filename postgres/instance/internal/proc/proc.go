@@ -17,6 +17,7 @@ type Process struct {
 	PID, Parent int
 	State       byte   // 'Z' is a zombie, 'D' cannot be interrupted, 'T' is stopped
 	Exiting     bool   // it runs no code of its program any more
+	Killed      bool   // SIGKILL is pending: it has yet to return from the kernel
 	Start       uint64 // clock ticks since boot
 	Catches     uint64 // signals that have a handler, one bit each
 }
@@ -46,6 +47,10 @@ func Read(pid int) (Process, error) {
 	if err != nil {
 		return Process{}, fmt.Errorf("read %s: %w", procPath(pid, "stat"), err)
 	}
+	pending, err := strconv.ParseUint(fields[28], 10, 64)
+	if err != nil {
+		return Process{}, fmt.Errorf("read %s: %w", procPath(pid, "stat"), err)
+	}
 	catches, err := strconv.ParseUint(fields[31], 10, 64)
 	if err != nil {
 		return Process{}, fmt.Errorf("read %s: %w", procPath(pid, "stat"), err)
@@ -55,6 +60,7 @@ func Read(pid int) (Process, error) {
 		Parent:  parent,
 		State:   fields[0][0],
 		Exiting: flags&flagExiting != 0,
+		Killed:  pending&(1<<(unix.SIGKILL-1)) != 0,
 		Start:   start,
 		Catches: catches,
 	}, nil
