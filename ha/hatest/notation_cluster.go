@@ -37,7 +37,7 @@ func parseLeader(s *situationBuilder, w *wordScanner) {
 }
 
 // parseMember: NAME ROLE STATE [tl N] [lsn LSN] [session ID] [no-address] [ttl SECONDS]
-// [checkpointing] [tanist] [unfenced] [paused] [heir NAME] [starved]
+// [checkpointing] [tanist] [unfenced] [paused] [heir NAME] [starved] [disk-hangs]
 // [streaming|in-archive-recovery] [tag NAME=VALUE]. A STATE has hyphens.
 func parseMember(s *situationBuilder, w *wordScanner) {
 	name := w.next()
@@ -72,6 +72,8 @@ func parseMember(s *situationBuilder, w *wordScanner) {
 			m.Data.TanistPaused, m.Data.TanistOutdated = true, "its replay is paused until a restart"
 		case "commits-blocked":
 			m.Data.TanistFindings = []finding.Finding{{Kind: finding.CommitsBlocked, Member: name}}
+		case "disk-hangs":
+			m.Data.TanistFindings = []finding.Finding{{Kind: finding.DiskHangs, Member: name}}
 		case "checkpointing":
 			no := false
 			m.Data.CheckpointAfterPromote = &no

@@ -17,8 +17,8 @@ var busyRules = []Rule{
 }
 
 func busyApplies(now time.Time, v *state.View) (bool, string) {
-	return v.HoldsKey() && v.Task != nil || preparesShutdown(now, v), "this node is not the leader, or no task is " +
-		"running"
+	isBusy := v.Task != nil || !v.IsRunning() && hungDisk(v) != nil // the guard may wait for its processes
+	return v.HoldsKey() && isBusy || preparesShutdown(now, v), "this node is not the leader, or no task is running"
 }
 
 // servesDuringStop reports whether clients of a synchronous primary still commit, although its stop
@@ -27,7 +27,8 @@ func busyApplies(now time.Time, v *state.View) (bool, string) {
 func servesDuringStop(now time.Time, v *state.View) bool {
 	t := v.Task
 	isSynchronous, _ := syncApplies(now, v)
-	serves := t == nil || t.Task.Stop == postgres.StopFast && t.Phase == "" && t.Why != state.WhyDemote
+	serves := t == nil && v.IsRunning() ||
+		t != nil && t.Task.Stop == postgres.StopFast && t.Phase == "" && t.Why != state.WhyDemote
 	return isSynchronous && serves && !v.StoreChanged() && !v.StoreHasOtherCluster() && !endsWithSynchronousStandby(v)
 }
 
@@ -48,8 +49,9 @@ func busyLook(now time.Time, v *state.View) Verdict {
 	return syncLook(now, v)
 }
 
-// busyDisk polls the standbys if the disk hangs and blocks the running task. If one of them can
-// take over, the leader key is left to expire, as in leader.sick.
+// busyDisk polls the other members if the disk hangs and blocks the running task, or the exit of
+// the server's last processes. If one of them can take over, the leader key is left to expire, as
+// in leader.sick.
 func busyDisk(now time.Time, v *state.View) Verdict {
 	if a := hungDisk(v); a != nil {
 		if polls := hungDiskPolls(now, v); len(polls) > 0 {

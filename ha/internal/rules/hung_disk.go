@@ -1,8 +1,10 @@
 package rules
 
 import (
+	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -20,16 +22,29 @@ func hungDisk(v *state.View) *postgres.Ailment {
 }
 
 // letsKeyExpire reports whether we do not renew our leader lease, because the disk hangs and the
-// last answers of the standbys say that one of them can be elected. The lease must last until they
+// last answers of the standbys say that one of them can take over. The lease must last until they
 // would have reported a hang of shared storage too.
 func letsKeyExpire(v *state.View) bool {
 	if hungDisk(v) == nil || v.Budget().Rule.Before(v.Local.Incapable.Add(sharedHangDelay(v))) {
 		return false
 	}
-	candidate, votes := countVotes(v, func(name string) bool { return hasAnswer(v, name, v.Local.Incapable) })
-	// A server that is being stopped serves nobody, and a manual failover needs no quorum.
-	isStopping := v.Task != nil && v.Task.Task.Kind == postgres.TaskStop
-	return candidate != nil && (votes > v.SyncKey().Quorum || isStopping)
+	isRecent := func(name string) bool { return hasAnswer(v, name, v.Local.Incapable) }
+	if hasNothingToServe(v) {
+		return slices.ContainsFunc(requestCandidates(v, ""), func(m dcs.Member) bool {
+			a := v.Peers[m.Name].Answer
+			return isRecent(m.Name) && a.Reachable && !a.NoData && v.Candidate(&m, &a).Barred() == ""
+		})
+	}
+	candidate, votes := countVotes(v, isRecent)
+	return candidate != nil && votes > v.SyncKey().Quorum
+}
+
+// hasNothingToServe reports whether our server is down, is being stopped, or is not promoted yet.
+// The expiry then costs no client its session, so any member with a sound disk is worth it. One
+// that is stopped starts only when the key is gone, and a manual failover needs no place in /sync.
+func hasNothingToServe(v *state.View) bool {
+	t := v.Task
+	return !v.IsRunning() || t != nil && (t.Task.Kind == postgres.TaskStop || t.Task.Kind == postgres.TaskPromote)
 }
 
 // sharedHangDelay is how much later than we a standby may report the same hang. Its probe begins
@@ -40,7 +55,11 @@ func sharedHangDelay(v *state.View) time.Duration {
 
 // hungDiskPolls keep the standbys' answers recent.
 func hungDiskPolls(now time.Time, v *state.View) (polls []state.Action) {
-	for _, m := range candidatesAndVoters(v) {
+	members := candidatesAndVoters(v)
+	if hasNothingToServe(v) {
+		members = requestCandidates(v, "")
+	}
+	for _, m := range members {
 		polls = append(polls, ask(now, v, &m, v.Local.Incapable, maxAwaitedAge)...)
 	}
 	return polls
@@ -64,4 +83,13 @@ func awaitHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
 	}
 	why := a.Cause + ": letting the leader lease expire, unless the disk responds in time"
 	return waitAndObserve(now, v, hungDiskCheckInterval, why).until(v.Budget().Rule)
+}
+
+// leaveHungDisk is what a leader does whose server is down when the grace period is over. A start
+// would renew the lease, and hang.
+func leaveHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
+	if d := crashHandOver(now, v, v.Local.Incapable, a.Cause); d.matched || !letsKeyExpire(v) {
+		return d
+	}
+	return waitAndObserve(now, v, hungDiskCheckInterval, a.Cause+": waiting for the leader key to expire")
 }

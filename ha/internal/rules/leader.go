@@ -128,7 +128,7 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 	silent := v.Local.Silent
 	switch {
 	case !v.IsRunning() && a.Kind == postgres.DiskHangs:
-		return crashHandOver(now, v, v.Local.Incapable, a.Cause)
+		return leaveHungDisk(now, v, a)
 	case !v.IsRunning():
 		return pass(a.Cause + ", and the server is down: starting it here first")
 	case !v.MayWrite():

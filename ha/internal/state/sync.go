@@ -3,9 +3,11 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
@@ -88,11 +90,15 @@ func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 	// One that admits nobody streams nevertheless, and may wait for a commit that waits for it.
 	// No hand-over goes to it, so it is the last choice.
 	isUnopened := m.Data.State == dcs.StateStarting && m.Data.TanistUnopened
+	// One whose tablespace hangs still confirms commits, but its promotion would not end.
+	hangs := slices.ContainsFunc(m.Data.TanistFindings, func(f finding.Finding) bool {
+		return f.Kind == finding.DiskHangs
+	})
 	return synchronous.Member{
 		Name:          m.Name,
 		Running:       m.Data.State == dcs.StateRunning || isUnopened,
 		Never:         rank.Never,
-		NoFailover:    NeverLeads(m) || isUnopened,
+		NoFailover:    NeverLeads(m) || isUnopened || hangs,
 		Priority:      rank.Priority,
 		ReplicateFrom: ReplicateFrom(m),
 		Place:         placeOf(s, m.Data.Site, m.Data.Tags),
