@@ -31,20 +31,44 @@ func letsKeyExpire(v *state.View) bool {
 	isRecent := func(name string) bool { return hasAnswer(v, name, v.Local.Incapable) }
 	if hasNothingToServe(v) {
 		return slices.ContainsFunc(requestCandidates(v, ""), func(m dcs.Member) bool {
-			a := v.Peers[m.Name].Answer
-			return isRecent(m.Name) && a.Reachable && !a.NoData && v.Candidate(&m, &a).Barred() == ""
+			return isRecent(m.Name) && mayReplaceHungServer(v, &m)
 		})
 	}
-	candidate, votes := countVotes(v, isRecent)
+	// A primary may still commit, as when a rarely used tablespace hangs. It must not be stopped for
+	// a standby that vacant.lagging would then hold back.
+	candidate, _ := countVotes(v, func(name string) bool { return isRecent(name) && !lagsTooFar(v, name) })
+	_, votes := countVotes(v, isRecent)
 	return candidate != nil && votes > v.SyncKey().Quorum
 }
 
-// hasNothingToServe reports whether our server is down, is being stopped, or is not promoted yet.
-// The expiry then costs no client its session, so any member with a sound disk is worth it. One
-// that is stopped starts only when the key is gone, and a manual failover needs no place in /sync.
+// lagsTooFar reports whether a member's last answer is further behind the position that we have
+// published than maximum_lag_on_failover.
+func lagsTooFar(v *state.View, name string) bool {
+	c := v.Store.Cluster
+	c.Status.Optime = max(c.Status.Optime, v.Lease.Internal.Optime)
+	return lagOf(&c, v.Peers[name].Answer.Position) > v.Settings.MaximumLagOnFailover
+}
+
+// hasNothingToServe reports whether our server is down, was told to stop, or is not promoted yet.
+// The expiry of the key then costs no client its session.
 func hasNothingToServe(v *state.View) bool {
 	t := v.Task
-	return !v.IsRunning() || t != nil && (t.Task.Kind == postgres.TaskStop || t.Task.Kind == postgres.TaskPromote)
+	isStopping := t != nil && t.Task.Kind == postgres.TaskStop && !servesUntilSignal(t)
+	isPromoting := t != nil && t.Task.Kind == postgres.TaskPromote && t.Phase != postgres.PhaseReady
+	return !v.IsRunning() || isStopping || isPromoting
+}
+
+// mayReplaceHungServer reports whether m is better than a server that serves nobody. A stopped
+// member counts, as it starts only when the key is gone. One outside /sync needs a manual failover,
+// so it counts only if we cannot simply start the primary again.
+func mayReplaceHungServer(v *state.View, m *dcs.Member) bool {
+	a := v.Peers[m.Name].Answer
+	facts := v.ElectionCandidate(m, &a)
+	if v.Task != nil || v.Local.Obs.Standby || v.Fence.Problem != "" {
+		facts = v.Candidate(m, &a)
+	}
+	isUsable := a.Reachable && !a.NoData && m.Data.State != dcs.StateStartFailed
+	return isUsable && facts.Barred() == "" && (a.Position.LSN == 0 || !lagsTooFar(v, m.Name))
 }
 
 // sharedHangDelay is how much later than we a standby may report the same hang. Its probe begins

@@ -62,6 +62,8 @@ type LeaseInternal struct {
 	// StatusOmitted means that the last request for authority did not write /status: a retry, one
 	// that knew no recent position, or an acquire for a server that needs no promotion.
 	StatusOmitted bool `json:",omitempty"`
+	// Optime is the position that a renewal has last sent for /status. Our last read may be older.
+	Optime uint64 `json:",omitempty"`
 	// StatusFailures is how many renewals with /status have failed in a row.
 	StatusFailures int `json:",omitempty"`
 }
