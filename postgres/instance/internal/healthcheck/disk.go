@@ -27,11 +27,14 @@ func (c *Checkup) probeDisks(isRunning bool) []postgres.Ailment {
 		return nil // there is no server's data
 	}
 	c.beginWriteTo(walName)
-	if err := unix.Stat(wal, &other); err != nil && isRunning {
-		// VolumeMissing would have the server killed, which may still be sending its last WAL.
-		return healthProblem(postgres.DiskFails, "pg_wal cannot be reached: %v (hint: is its volume mounted?)", err)
-	} else if err != nil {
-		return nil // the observation reports the missing volume
+	if isRunning && other.Mode&unix.S_IFMT == unix.S_IFLNK { // it may lead to an empty mount point
+		if err := unix.Stat(filepath.Join(wal, "archive_status"), &other); err != nil {
+			// VolumeMissing would have the server killed, which may still be sending its last WAL.
+			return healthProblem(postgres.DiskFails, "pg_wal cannot be reached: %v (hint: is its volume mounted?)", err)
+		}
+	}
+	if unix.Stat(wal, &other) != nil {
+		return nil // the observation of a stopped server reports the missing volume
 	}
 	found := c.probeDisk(dataName, c.Data.Path)
 	if own.Dev != other.Dev {

@@ -79,9 +79,14 @@ func TestFullOrDroppedTablespaceIsNoProblem(t *testing.T) {
 func TestRunningServerWithoutItsWALVolume(t *testing.T) {
 	c := &Checkup{Data: &datadir.Dir{Path: t.TempDir()}}
 	checkDisks(t, c, true, "", "")
-	must(t, os.Symlink(filepath.Join(t.TempDir(), "wal"), c.Data.Under("pg_wal")))
+	wal := filepath.Join(t.TempDir(), "wal")
+	must(t, os.Symlink(wal, c.Data.Under("pg_wal")))
 	checkDisks(t, c, true, postgres.DiskFails, "is its volume mounted?")
 	checkDisks(t, c, false, "", "")
+	must(t, os.Mkdir(wal, 0o700)) // an empty mount point
+	checkDisks(t, c, true, postgres.DiskFails, "is its volume mounted?")
+	must(t, os.Mkdir(filepath.Join(wal, "archive_status"), 0o700))
+	checkDisks(t, c, true, "", "")
 }
 
 func TestEachDiskHasItsOwnTimeAndName(t *testing.T) {
