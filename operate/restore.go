@@ -178,28 +178,27 @@ func (p *preparation) keeps(ctx context.Context, r *memberRestore, err error) bo
 func (p *preparation) await(
 	ctx context.Context, lead *memberRestore, standbys []*memberRestore,
 ) ([]*memberRestore, error) {
+	disks := hungDisks{}
 	_, err := poll(ctx, storePollInterval, noLimit, func() (bool, error) {
-		keys, _ := p.cluster.Keys(ctx) // the copies need no DCS, and the switch reports its failure
-		allDone, err := p.look(ctx, &keys, lead)
+		keys, _ := p.cluster.Keys(ctx) // see hungDisks.check
+		look := func(r *memberRestore) (bool, error) {
+			if done, err := p.cluster.lookAtRestore(ctx, r, p.report); done || err != nil {
+				return done, err
+			}
+			return false, disks.check(&keys, r.member.Name, time.Now(), p.report)
+		}
+		allDone, err := look(lead)
 		if err != nil {
 			return false, err
 		}
 		standbys = slices.DeleteFunc(standbys, func(r *memberRestore) bool {
-			done, err := p.look(ctx, &keys, r)
+			done, err := look(r)
 			allDone = allDone && (done || err != nil)
 			return !p.keeps(ctx, r, err)
 		})
 		return allDone, nil
 	})
 	return standbys, err
-}
-
-// look is lookAtRestore, and also fails if the restore waits for a disk that hangs.
-func (p *preparation) look(ctx context.Context, keys *dcs.Cluster, r *memberRestore) (done bool, err error) {
-	if done, err = p.cluster.lookAtRestore(ctx, r, p.report); done || err != nil {
-		return done, err
-	}
-	return false, r.checkDisks(keys, time.Now(), p.report)
 }
 
 // completePlan also warns of what the operator should know before the switch.

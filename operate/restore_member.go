@@ -7,21 +7,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/server/restoring"
 )
 
-const (
-	// restoreSilence is how long a member may be unreachable while it restores.
-	restoreSilence = time.Minute
-	// restoreDiskHang is how long it may report a disk that hangs.
-	restoreDiskHang = 30 * time.Second
-)
+// restoreSilence is how long a member may be unreachable while it restores.
+const restoreSilence = time.Minute
 
 // encode returns the JSON of a request's body.
 func encode[T restoring.Request | restoring.Branch](body *T) []byte {
@@ -36,7 +30,6 @@ type memberRestore struct {
 	status     restoring.Status
 	answeredAt time.Time
 	reportedAt time.Time
-	hangsSince time.Time // zero while its disks respond
 }
 
 func (c *Cluster) beginRestore(ctx context.Context, m dcs.Member, r restoring.Request) (*memberRestore, error) {
@@ -68,22 +61,6 @@ func (c *Cluster) lookAtRestore(ctx context.Context, r *memberRestore, report re
 	}
 	r.status, r.answeredAt = now, time.Now()
 	return now.State == restoring.Done, nil
-}
-
-// checkDisks warns when the member's key begins to show a disk that hangs, and fails if that lasts.
-func (r *memberRestore) checkDisks(keys *dcs.Cluster, now time.Time, report reporter) error {
-	m, _ := memberNamed(*keys, r.member.Name)
-	own := m.Data.TanistFindings
-	switch i := slices.IndexFunc(own, func(f finding.Finding) bool { return f.Kind == finding.DiskHangs }); {
-	case i < 0:
-		r.hangsSince = time.Time{}
-	case r.hangsSince.IsZero():
-		r.hangsSince = now
-		report.printf(Warning, m.Name, "%s; waiting up to %v for it", own[i].Message, restoreDiskHang)
-	case now.Sub(r.hangsSince) >= restoreDiskHang:
-		return withHint(errors.New(own[i].Message), own[i].Remedy)
-	}
-	return nil
 }
 
 // discardRestore deletes the copy of a restore, even if ctx has ended.

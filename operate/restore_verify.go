@@ -78,12 +78,17 @@ func (c *Cluster) VerifyRestore(ctx context.Context, o VerifyRestoreOptions) (Re
 		request.Purpose, request.Until = restoring.Keep, 0
 	}
 	r, err := c.beginRestore(ctx, m, request)
+	disks := hungDisks{}
 	if err == nil {
 		_, err = poll(ctx, storePollInterval, noLimit, func() (bool, error) {
-			return c.lookAtRestore(ctx, r, o.Progress)
+			if done, err := c.lookAtRestore(ctx, r, o.Progress); done || err != nil {
+				return done, err
+			}
+			current, _ := c.Keys(ctx) // see hungDisks.check
+			return false, disks.check(&current, m.Name, time.Now(), o.Progress)
 		})
 	}
-	if ctx.Err() != nil && err != nil {
+	if err != nil && (ctx.Err() != nil || len(disks) > 0) {
 		c.discardRestore(ctx, r, o.Progress)
 	} else if err != nil && r.status.State == restoring.Failed {
 		err = c.explainFailedRestore(ctx, keys, err)

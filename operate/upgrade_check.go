@@ -198,10 +198,14 @@ func (k *upgradeCheck) beginChecks(ctx context.Context, members []switchMember) 
 // awaitChecks returns the last status of each member that has completed its check.
 func (k *upgradeCheck) awaitChecks(ctx context.Context) (map[string]upgrading.Status, error) {
 	statuses, steps := map[string]upgrading.Status{}, map[string]string{}
-	pending := slices.Clone(k.asked)
+	pending, disks := slices.Clone(k.asked), hungDisks{}
 	_, err := poll(ctx, storePollInterval, noLimit, func() (bool, error) {
+		keys, _ := k.cluster.Keys(ctx) // see hungDisks.check
 		pending = slices.DeleteFunc(pending, func(m dcs.Member) bool {
 			s, err := k.cluster.askUpgrade(ctx, m, http.MethodGet, "", nil)
+			if err == nil && s.Check.State == upgrading.Working {
+				err = disks.check(&keys, m.Name, time.Now(), k.options.Progress)
+			}
 			switch {
 			case err != nil:
 				k.refusals = append(k.refusals, err)

@@ -10,14 +10,14 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 )
 
-func TestRestoreGivesUpOnADiskThatKeepsHanging(t *testing.T) {
+func TestWaitEndsForADiskThatKeepsHanging(t *testing.T) {
 	const message = "the disk of b hangs"
 	sound, hung := dcs.Member{Name: "b"}, dcs.Member{Name: "b"}
 	hung.Data.TanistFindings = []finding.Finding{finding.New(finding.DiskHangs, "b", message)}
-	r, now, said := &memberRestore{member: sound}, time.Now(), ""
+	disks, now, said := hungDisks{}, time.Now(), ""
 	check := func(m dcs.Member) error {
-		now = now.Add(restoreDiskHang * 2 / 3)
-		return r.checkDisks(&dcs.Cluster{Members: []dcs.Member{m}}, now, func(p Progress) { said += p.Message })
+		now = now.Add(hungDiskPatience * 2 / 3)
+		return disks.check(&dcs.Cluster{Members: []dcs.Member{m}}, "b", now, func(p Progress) { said += p.Message })
 	}
 	for i, m := range []dcs.Member{hung, hung, sound, hung, hung} {
 		if err := check(m); err != nil {
