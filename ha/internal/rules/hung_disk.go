@@ -34,8 +34,8 @@ func letsKeyExpire(v *state.View) bool {
 			return isRecent(m.Name) && mayReplaceHungServer(v, &m)
 		})
 	}
-	// A primary may still commit, as when a rarely used tablespace hangs. It must not be stopped for
-	// a standby that vacant.lagging would then hold back.
+	// A primary may still commit, as when a rarely used tablespace hangs. It must not be stopped
+	// for a standby that vacant.lagging would then hold back.
 	candidate, _ := countVotes(v, func(name string) bool { return isRecent(name) && !lagsTooFar(v, name) })
 	_, votes := countVotes(v, isRecent)
 	return candidate != nil && votes > v.SyncKey().Quorum
