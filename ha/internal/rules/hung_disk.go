@@ -29,6 +29,9 @@ func letsKeyExpire(v *state.View) bool {
 		return false
 	}
 	isRecent := func(name string) bool { return hasAnswer(v, name, v.Local.Incapable) }
+	if f := v.Store.Cluster.Failover; f != nil && isRecent(f.Candidate) && isFitForManualFailover(v, f) {
+		return true
+	}
 	if hasNothingToServe(v) {
 		return slices.ContainsFunc(requestCandidates(v, ""), func(m dcs.Member) bool {
 			return isRecent(m.Name) && mayReplaceHungServer(v, &m)
@@ -39,6 +42,14 @@ func letsKeyExpire(v *state.View) bool {
 	candidate, _ := countVotes(v, func(name string) bool { return isRecent(name) && !lagsTooFar(v, name) })
 	_, votes := countVotes(v, isRecent)
 	return candidate != nil && votes > v.SyncKey().Quorum
+}
+
+// isFitForManualFailover reports whether f is a failover to a member that could carry it out. The
+// operator accepts its lag, and it needs neither a place in /sync nor a quorum.
+func isFitForManualFailover(v *state.View, f *dcs.Failover) bool {
+	m, a := v.Store.Cluster.Member(f.Candidate), v.Peers[f.Candidate].Answer
+	return f.Leader == "" && m != nil && m.Name != v.Self.Name && a.Reachable && !a.NoData &&
+		v.Candidate(m, &a).Barred() == ""
 }
 
 // lagsTooFar reports whether a member's last answer is further behind the position that we have
