@@ -119,12 +119,3 @@ func awaitHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
 	why := a.Cause + ": letting the leader lease expire, unless the disk responds in time"
 	return waitAndObserve(now, v, hungDiskCheckInterval, why).until(v.Budget().Rule)
 }
-
-// leaveHungDisk is what a leader does whose server is down when the grace period is over. A start
-// would renew the lease, and hang.
-func leaveHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
-	if d := crashHandOver(now, v, v.Local.Incapable, a.Cause); d.matched || !letsKeyExpire(v) {
-		return d
-	}
-	return waitAndObserve(now, v, hungDiskCheckInterval, a.Cause+": waiting for the leader key to expire")
-}

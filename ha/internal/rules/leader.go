@@ -159,6 +159,15 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 	})
 }
 
+// leaveHungDisk is what a leader does whose server is down when the grace period is over. A start
+// would renew the lease, and hang.
+func leaveHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
+	if d := crashHandOver(now, v, v.Local.Incapable, a.Cause); d.matched || !letsKeyExpire(v) {
+		return d
+	}
+	return waitAndObserve(now, v, hungDiskCheckInterval, a.Cause+": waiting for the leader key to expire")
+}
+
 // sickLeaderSuccessor reports whether another member could lead instead. It names one only if not
 // every candidate will do.
 func sickLeaderSuccessor(now time.Time, v *state.View, kind postgres.AilmentKind) (name string, exists bool) {
