@@ -69,6 +69,9 @@ func (t *rollingRestart) nextMember(ctx context.Context, members []dcs.Member) (
 	for allowed := -1; ; {
 		keys, err := t.Keys(ctx)
 		next := max(slices.IndexFunc(members, func(m dcs.Member) bool { return m.Name != keys.LeaderName() }), 0)
+		if err == nil {
+			next = stalledFirst(keys, members, next)
+		}
 		if err != nil || next == allowed {
 			return keys, next, err
 		}
@@ -128,6 +131,11 @@ func (t *rollingRestart) restartMember(
 	if below != 0 && before.ServerVersion >= int(below) {
 		const format = "No restart needed on member %s: it runs PostgreSQL %s or newer"
 		return result{Skipped, fmt.Sprintf(format, name, t.options.Below)}, nil
+	}
+	if name != keys.LeaderName() || !inPlace {
+		if err := t.awaitOtherStandbys(ctx, keys, name); err != nil {
+			return result{}, err
+		}
 	}
 	done := result{Done, "restart on member " + name}
 	if name != keys.LeaderName() || inPlace {
