@@ -25,6 +25,9 @@ type Event struct {
 	Unwritable time.Duration `json:"unwritable_ns,omitempty"`
 	// Estimated means that Unwritable counts from the former leader's last sign of life.
 	Estimated bool `json:"estimated,omitempty"`
+	// NoHandover means that the former leader is known not to have handed over to this one with all
+	// its WAL. It is false if that is unknown, as with Patroni and releases before 0.6.0.
+	NoHandover bool `json:"no_handover,omitempty"`
 }
 
 // maxStoredEvents is how many events the store holds.

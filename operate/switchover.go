@@ -50,7 +50,8 @@ type HandoverOptions struct {
 var ErrOtherLeader = errors.New("does not lead")
 
 // Switchover hands the leader's role to another member, and loses no commit. It returns when that
-// member runs as the leader, or at once if the switchover is scheduled.
+// member runs as the leader, or at once if the switchover is scheduled. If the leader is lost
+// meanwhile, and replaced by a failover, the error says so: commits may be lost then.
 func (c *Cluster) Switchover(ctx context.Context, o HandoverOptions) error {
 	return leaderChange{c, o, handover.Switchover}.run(ctx)
 }
@@ -308,18 +309,25 @@ func (c leaderChange) write(ctx context.Context, keys dcs.Cluster) error {
 // awaitOutcome polls the store for the outcome of a request that was written there.
 func (c leaderChange) awaitOutcome(ctx context.Context, before dcs.Cluster) (message string, err error) {
 	loopWait := overview.SettingsOf(before.Config).LoopWait
-	result, limit := handover.Pending, cmp.Or(c.Timeout, 3*handover.Timeout(loopWait))
-	_, _, err = c.awaitKeys(ctx, limit, func(now dcs.Cluster) bool {
-		result, message = handover.Outcome(before, now, handover.Request{Action: c.action, Candidate: c.Candidate})
+	limit := cmp.Or(c.Timeout, 3*handover.Timeout(loopWait))
+	req := handover.Request{Action: c.action, Candidate: c.Candidate}
+	after, _, err := c.awaitKeys(ctx, limit, func(now dcs.Cluster) bool {
+		result, _ := handover.Outcome(before, now, req)
 		return result != handover.Pending
 	})
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", err
+	}
+	switch result, message := handover.FinalOutcome(ctx, before, after, req, c.Keys); {
+	case ctx.Err() != nil:
+		return "", ctx.Err()
+	case result == handover.Overtaken:
+		return "", withHint(errors.New(message), "tanistctl events and the log of the former leader say more")
 	case result == handover.Pending:
 		return "", withHint(errors.New(message), "the request may still be carried out: check with tanistctl list")
 	case result == handover.Failed:
 		return "", withHint(errors.New(message), "tanistctl explain and the log of the leader say why")
+	default:
+		return message, nil
 	}
-	return message, nil
 }

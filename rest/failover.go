@@ -196,9 +196,14 @@ func (h *Handler) executeLeaderChange(
 	_ = response.SetWriteDeadline(time.Time{})
 	ctx, cancel := h.whileLeaderWorks(r.Context(), before, idleLimit, idleLimit+handoverAllowance(&settings))
 	defer cancel()
-	end := h.awaitLeaderChange(ctx, before, req, idleLimit)
+	after := h.awaitLeaderChange(ctx, before, req, idleLimit)
+	result, sentence := handover.FinalOutcome(r.Context(), before, after, req.request(), h.load)
 	_ = response.SetWriteDeadline(time.Now().Add(explainTimeout + 10*time.Second))
-	if end.code == http.StatusOK {
+	end := finalResponse{code: http.StatusServiceUnavailable, text: sentence}
+	switch result {
+	case handover.Done, handover.Elsewhere:
+		return finalResponse{code: http.StatusOK, text: sentence}
+	case handover.Overtaken:
 		return end
 	}
 	if why := h.withdrawInFailsafeMode(r.Context(), req); why != "" {

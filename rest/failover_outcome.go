@@ -2,7 +2,6 @@ package rest
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -13,10 +12,11 @@ import (
 
 // awaitLeaderChange waits until another leader runs, or the request is gone without one. It wakes
 // when the node publishes a new view of the store, which a watch keeps up to date. After idleLimit
-// it continues only if a member may still be working on the request.
+// it continues only if a member may still be working on the request. It returns the keys
+// that it ends with.
 func (h *Handler) awaitLeaderChange(
 	ctx context.Context, before dcs.Cluster, req leaderChange, idleLimit time.Duration,
-) finalResponse {
+) dcs.Cluster {
 	ctx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	idle := time.AfterFunc(idleLimit, func() {
@@ -30,24 +30,22 @@ func (h *Handler) awaitLeaderChange(
 	// showed the request.
 	after, err := h.load(ctx)
 	known := err == nil && after.Version != 0
-	if err == nil {
-		if end, ok := leaderChangeOutcome(before, after, req); ok {
-			return end
-		}
+	if err == nil && req.hasEnded(before, after) {
+		return after
 	}
 	seen := false
-	var end finalResponse
+	var end dcs.Cluster
 	_, err = h.Node.Wait(ctx, func(st *ha.Status) bool {
 		c := st.Cluster
 		if c.Version != 0 && c.Version < before.Version {
 			return false // older than the request
 		}
 		seen = seen || c.Failover != nil
-		last, ok := leaderChangeOutcome(before, c, req)
-		if !ok || c.LeaderName() == before.LeaderName() && !seen && (!known || c.Version < after.Version) {
+		mayBeOlder := c.LeaderName() == before.LeaderName() && !seen && (!known || c.Version < after.Version)
+		if mayBeOlder || !req.hasEnded(before, c) {
 			return false
 		}
-		end = last
+		end = c
 		return true
 	})
 	if err == nil {
@@ -60,8 +58,7 @@ func (h *Handler) awaitLeaderChange(
 	if err != nil {
 		c = dcs.Cluster{Failover: &dcs.Failover{}} // as far as is known, the request is still there
 	}
-	end, _ = leaderChangeOutcome(before, c, req)
-	return end
+	return c
 }
 
 // whileLeaderWorks returns a context that ends limit after the leader was last seen to work on the
@@ -125,14 +122,14 @@ func lastRefusal(events []ha.HistoryItem, since time.Time) string {
 	return ""
 }
 
-// leaderChangeOutcome returns the response and whether it is final. c must have been read after the
-// request was written.
-func leaderChangeOutcome(before, c dcs.Cluster, req leaderChange) (finalResponse, bool) {
-	result, sentence := handover.Outcome(before, c, handover.Request{Action: req.action, Candidate: req.candidate})
-	if result == handover.Pending || result == handover.Failed {
-		return finalResponse{code: http.StatusServiceUnavailable, text: sentence}, result == handover.Failed
-	}
-	return finalResponse{code: http.StatusOK, text: sentence}, true
+func (req leaderChange) request() handover.Request {
+	return handover.Request{Action: req.action, Candidate: req.candidate}
+}
+
+// hasEnded reports whether c shows a result. c must have been read after the request was written.
+func (req leaderChange) hasEnded(before, c dcs.Cluster) bool {
+	result, _ := handover.Outcome(before, c, req.request())
+	return result != handover.Pending
 }
 
 // handoverAllowance is the extra time for a request that a leader is working on. The leader waits

@@ -203,6 +203,12 @@ func TestHandoverEnds(t *testing.T) {
 			"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n3")}, 200,
 			`Switched over to "n3" instead of "n2"`,
 		},
+		"the leader failed": {
+			"/switchover", `{"leader":"n1"}`, nil, []func(*dcs.Cluster){func(c *dcs.Cluster) {
+				leads("n2")(c)
+				c.Events = []dcs.Event{{Leader: "n2", Cause: "n1 let its leader key expire", NoHandover: true}}
+			}}, 503, `Switchover became a failover to "n2", so commits may be lost: n1 let its leader key expire`,
+		},
 		"refused": {
 			"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n1")}, 503,
 			"Switchover failed",

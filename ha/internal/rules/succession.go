@@ -22,15 +22,47 @@ func NewSuccession(now time.Time, v *state.View, rule state.RuleID) state.Succes
 	}
 	s.Cause, s.Silent = WhyVacant(now, v)
 	s.Internal.HasAllCommits, s.Internal.Lost = HasAllCommits(now, v), lostLeader(v)
-	s.Internal.IsHeir = isHeir(now, v)
+	s.Internal.IsHeir, s.Internal.NoHandover = isHeir(now, v), lacksHandover(v)
 	s.OutageStart, s.Estimated = outageStart(v, s.Silent)
-	if sql := v.Local.Obs.SQL; sql != nil && !sql.LowerBound && v.SystemID() != "" {
-		s.LeftBehind = max(lagBehindLastLeader(v), 0)
-	}
+	s.LeftBehind = bytesLeftBehind(v)
 	if !v.Vacancy.Since.IsZero() {
 		s.Vacant = now.Sub(v.Vacancy.Since)
 	}
 	return s
+}
+
+// bytesLeftBehind is how much of the last leader's WAL this node is known to lack.
+func bytesLeftBehind(v *state.View) int64 {
+	if sql := v.Local.Obs.SQL; sql == nil || sql.LowerBound || v.SystemID() == "" {
+		return 0
+	}
+	return max(lagBehindLastLeader(v), 0)
+}
+
+// lacksHandover reports whether the last leader is known not to have handed over to this node with
+// all its WAL. Patroni, the first release and a standby leader leave no record of a handover.
+func lacksHandover(v *state.View) bool {
+	m := v.Vacancy.Last
+	switch {
+	case m == nil || m.Data.TanistFormat == 0 || v.Settings.StandbyCluster || v.Vacancy.Unseen:
+		return false
+	case m.Name == v.Self.Name || m.Data.TanistHeir == v.Self.Name:
+		return false
+	case v.Vacancy.Internal.HandedOver || v.DepartedMember(m.Name) != nil || hasReleasedOnRequest(v, m):
+		return bytesLeftBehind(v) > 0
+	}
+	return true
+}
+
+// hasReleasedOnRequest reports whether the last leader m has completed a switchover. Its key names
+// the heir only for a moment, which a slow reader misses. The cause stays, but may be from an
+// earlier time as the leader. Both times are by m's clock.
+func hasReleasedOnRequest(v *state.View, m *dcs.Member) bool {
+	events, until := v.Store.Cluster.Events, int64(m.Data.TanistWroteUntil)
+	if n := len(events); n > 0 && events[n-1].Leader == m.Name && until != 0 && until < events[n-1].At.UnixMilli() {
+		return false
+	}
+	return strings.HasPrefix(m.Data.TanistCause, "a switchover was ") // earlier releases go on differently
 }
 
 // lostLeader names our predecessor, unless it has stopped in order, and so sees to its own WAL.
@@ -59,9 +91,9 @@ func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 		return restoreCause(v.CurrentRestore()), false
 	case last == "":
 		return "there was no leader when this node started", false
-	case v.RequestDue(now, f) && f.Leader != "":
+	case v.RequestDue(now, f) && f.Leader != "" && !lacksHandover(v):
 		return "a switchover from " + f.Leader + " was requested", false
-	case v.RequestDue(now, f):
+	case v.RequestDue(now, f) && f.Leader == "":
 		return "a failover to " + f.Candidate + " was requested", false
 	case m != nil && m.Data.TanistCause != "":
 		return last + " released the leader key: " + m.Data.TanistCause, false
@@ -127,5 +159,6 @@ func leaderChangeEvent(now time.Time, v *state.View) dcs.Event {
 
 		Unwritable: outageLength(s, now),
 		Estimated:  s.Estimated,
+		NoHandover: s.Internal.NoHandover,
 	}
 }

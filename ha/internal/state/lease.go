@@ -181,6 +181,8 @@ type SuccessionInternal struct {
 	HasAllCommits bool `json:",omitempty"`
 	// IsHeir says that the last leader has handed over to us, with all its WAL.
 	IsHeir bool `json:",omitempty"`
+	// NoHandover is that of the event.
+	NoHandover bool `json:",omitempty"`
 	// WasPrimary says that our server accepted writes all along, and that nobody led before.
 	WasPrimary bool `json:",omitempty"`
 }

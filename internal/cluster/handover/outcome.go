@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ const (
 	Done             // the candidate leads, or any other member if none was named
 	Elsewhere        // a member other than the candidate leads
 	Failed           // the request is gone, and the leader is the same
+	Overtaken        // another member leads, but after a failover instead of the switchover
 )
 
 // Outcome determines the result of a request from the cluster before and after it was written.
@@ -26,16 +28,70 @@ func Outcome(before, after dcs.Cluster, req Request) (result Result, sentence st
 	if req.Action == Failover {
 		name, did, done = "Failover", "Failed", "failed"
 	}
+	events := eventsSince(before, after)
+	failover := slices.IndexFunc(events, func(e dcs.Event) bool { return e.NoHandover })
 	switch now := after.LeaderName(); {
 	case now == before.LeaderName() && after.Failover == nil:
 		return Failed, name + " failed"
 	case now == before.LeaderName() || !runsAsLeader(after):
 		return Pending, name + " status unknown"
+	case req.Action == Switchover && failover >= 0:
+		return Overtaken, `Switchover became a failover to "` + now + `", so commits may be lost: ` +
+			events[failover].Cause
 	case req.Candidate != "" && req.Candidate != now:
 		return Elsewhere, did + ` over to "` + now + insteadOf + req.Candidate + `"`
 	default:
 		return Done, "Successfully " + done + ` over to "` + now + `"`
 	}
+}
+
+// eventsSince returns the events that other members than the leader of before have added since.
+func eventsSince(before, after dcs.Cluster) []dcs.Event {
+	return slices.DeleteFunc(slices.Clone(after.Events), func(e dcs.Event) bool {
+		isSame := func(old dcs.Event) bool { return old.Leader == e.Leader && old.At.Equal(e.At) }
+		return e.Leader == before.LeaderName() || slices.ContainsFunc(before.Events, isSame)
+	})
+}
+
+const (
+	// eventTimeout bounds the wait for an event. After a failover the new leader first polls the
+	// former one, and it does not repeat a write that has failed.
+	eventTimeout      = 10 * time.Second
+	eventPollInterval = 50 * time.Millisecond
+)
+
+// FinalOutcome is [Outcome] for a request that has ended with after. Only the new leader's event
+// tells a switchover from a failover, and it may come after its member key, so this waits for it.
+// Without an event the switchover counts as done.
+func FinalOutcome(
+	ctx context.Context, before, after dcs.Cluster, req Request, load func(context.Context) (dcs.Cluster, error),
+) (result Result, sentence string) {
+	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
+	defer cancel()
+	for pause := eventPollInterval; req.Action == Switchover && isEventDue(before, after) && ctx.Err() == nil; {
+		if c, err := load(ctx); err == nil { // else the next read may succeed
+			after.Events = c.Events
+		}
+		if isEventDue(before, after) {
+			select {
+			case <-ctx.Done():
+			case <-time.After(pause):
+				pause = min(2*pause, time.Second)
+			}
+		}
+	}
+	return Outcome(before, after, req)
+}
+
+// isEventDue reports whether a new leader runs that has yet to record how it took over. Patroni,
+// the first release and a standby leader never do, and no member does in maintenance mode.
+func isEventDue(before, after dcs.Cluster) bool {
+	m := after.Member(after.LeaderName())
+	if !runsAsLeader(after) || m.Name == before.LeaderName() {
+		return false
+	}
+	return m.Data.TanistFormat != 0 && m.Data.Role == dcs.RolePrimary && !m.Data.Pause &&
+		!slices.ContainsFunc(eventsSince(before, after), func(e dcs.Event) bool { return e.Leader == m.Name })
 }
 
 const insteadOf = `" instead of "`
