@@ -45,7 +45,7 @@ func (s *Server) Observe() postgres.Observation {
 	if s.pid == 0 {
 		if s.dir == postgres.DataDirReady {
 			o.Stored, o.Restored = s.Position(), s.backup != nil && !s.isRewound
-			o.PrimaryLost = s.primaryLost
+			o.LastRecordEnd, o.PrimaryLost = o.Stored.LSN, s.primaryLost
 		}
 		return o
 	}

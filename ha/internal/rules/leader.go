@@ -81,8 +81,8 @@ func leaderLate(now time.Time, v *state.View) Verdict {
 	return pass("leader key acquired late: a re-check confirms this node")
 }
 
-// leaderCrashHandOver gives the key to a standby at once when PostgreSQL crashed and
-// primary_start_timeout is 0.
+// leaderCrashHandOver releases the key without a restart when PostgreSQL crashed and
+// primary_start_timeout is 0. A standby may first fetch the WAL that it is missing.
 func leaderCrashHandOver(now time.Time, v *state.View) Verdict {
 	if v.IsRunning() || v.Local.Crashed.IsZero() || v.Settings.PrimaryStartTimeout > 0 {
 		return pass("no crash requires a hand-over")
@@ -188,7 +188,7 @@ func stopHungServer(now time.Time, v *state.View, a *postgres.Ailment) state.Run
 // leaderStartFailed hands over when the server cannot be started (safety section 15), provided that
 // a standby can take over. A start that failed immediately is first retried with the previous
 // settings. After the third failure the key is released in any case, unless only this member has
-// the data of a major upgrade.
+// the data of a major upgrade. Before the release, a standby may fetch the WAL that it is missing.
 func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	n, what, shown := v.Local.StartFailures, "the server failed to start", dcs.StateStartFailed
 	if v.PromoteFailures >= 3 { // it was stopped for that, or has ended
@@ -213,7 +213,7 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 		return wait(what + " three times: leftover server processes are not killed yet")
 	}
 	if n >= 3 {
-		return act(what+" three times: releasing the leader key", Release(v, shown))
+		return releaseAfterOffer(now, v, what+" three times: releasing the leader key", shown)
 	}
 	return crashHandOver(now, v, v.Local.StartFailed, "failed to start postgres")
 }
@@ -221,10 +221,14 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 // crashHandOver releases the key of a dead server if a standby replies, once the leftover server
 // processes are killed. It reads the members first, because an idle leader rarely reads the store.
 func crashHandOver(now time.Time, v *state.View, since time.Time, why string) Verdict {
+	if v.Store.Sent.Before(since) && v.Store.Problem == "" {
+		return act(why+": reading the current members", state.LoadCluster{})
+	}
+	if d := offerBeforeRelease(now, v, why); d.matched {
+		return d
+	}
 	polls, waiting := candidatePolls(now, v)
 	switch {
-	case v.Store.Sent.Before(since) && v.Store.Problem == "":
-		return act(why+": reading the current members", state.LoadCluster{})
 	case len(polls) > 0:
 		return act(why+": looking for a candidate", polls...)
 	case electableStandby(now, v) == nil && waiting:
@@ -279,7 +283,8 @@ func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 	if v.MayWrite() || isFenceArmed(now, v) || f.Failures < maxFenceAttempts || !f.Failed.After(v.Lease.Since) {
 		return pass("the fence is armed, or can be")
 	}
-	return act("releasing the leader key, because the fence cannot be armed: "+f.Problem, Release(v, State(v)))
+	why := "releasing the leader key, because the fence cannot be armed: " + f.Problem
+	return releaseAfterOffer(now, v, why, State(v))
 }
 
 // leaderWatchdog arms the watchdog before a promotion, or before a start that makes the server
@@ -298,8 +303,8 @@ func leaderWatchdog(now time.Time, v *state.View) Verdict {
 	case why != "" && v.MayWrite():
 		return wait("a watchdog is required, and %s; the server may accept writes", why).asFailureIf(failed)
 	case why != "":
-		return act("a watchdog is required, and "+why+": releasing the leader key",
-			Release(v, State(v))).asFailureIf(failed)
+		return releaseAfterOffer(now, v, "a watchdog is required, and "+why+": releasing the leader key",
+			State(v)).asFailureIf(failed)
 	case v.IsRunning() && v.Local.Obs.SQL == nil,
 		!v.IsRunning() && (!v.HasData() || v.Local.Obs.Standby || v.Lease.Late):
 		return pass("nothing becomes writable yet")

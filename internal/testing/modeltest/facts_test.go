@@ -110,6 +110,7 @@ var facts = map[string]fact{
 	"Restored":                exact,
 	"Stored.Timeline":         testedBy("TestStoredWALOfACrashedServer"),
 	"Stored.LSN":              testedBy("TestStoredWALOfACrashedServer"),
+	"LastRecordEnd":           testedBy("TestWALOfAFailedRecoveryIsSent"),
 	"Replaced.Until.Timeline": testedBy("TestMarkOfReplacedData"),
 	"Replaced.Until.LSN":      testedBy("TestMarkOfReplacedData"),
 	"Replaced.Forked":         testedBy("TestMarkOfReplacedData"),

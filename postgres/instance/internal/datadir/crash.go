@@ -61,6 +61,13 @@ func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Cra
 	return crash, nil
 }
 
+// LastRecordEnd returns the end of the last complete record, given the result of [Dir.Stored].
+func (d *Dir) LastRecordEnd(c *postgres.Control, stored postgres.Position) (postgres.LSN, error) {
+	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: stored.Timeline, segmentSize: c.WALSegmentSize}
+	defer r.close()
+	return r.lastRecordEnd(stored.LSN)
+}
+
 // lastRecordEnd returns the end of the last complete record in WAL that is stored up to end. A busy
 // server writes whole pages, so its WAL often ends within a record. No recovery can use that part.
 func (r *walReader) lastRecordEnd(end postgres.LSN) (postgres.LSN, error) {

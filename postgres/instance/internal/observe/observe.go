@@ -133,6 +133,7 @@ type diskFacts struct {
 	replaced   *postgres.Replaced
 	restored   bool              // read only while no server runs
 	stored     postgres.Position // likewise
+	lastRecord postgres.LSN      // likewise
 	incomplete error             // likewise
 
 	restoreFile, restoreError string // see conf.Files.RestoreError
@@ -155,7 +156,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)
 	if r == nil {
-		o.Restored, o.Stored, o.UpgradeBegun = d.restored, d.stored, d.upgradeBegun
+		o.Restored, o.Stored, o.LastRecordEnd, o.UpgradeBegun = d.restored, d.stored, d.lastRecord, d.upgradeBegun
 		o.Unarchived, o.PrimaryLost = len(d.unarchived), d.primaryLost
 		o.Ails = slices.Concat(e.diskProblems(&o), missingVolume(d.incomplete), e.crashes.problems(time.Now()))
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)

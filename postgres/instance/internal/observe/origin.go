@@ -13,6 +13,10 @@ func (e *Observer) readOrigin(d *diskFacts) (err error) {
 	d.restored, d.incomplete = e.Data.IsRestored(), e.checkVolumes(d.control)
 	if d.stored, err = e.Data.Stored(d.control); err != nil {
 		e.Log.Debug("the end of the stopped server's WAL is not known", "error", err)
+	} else if end, err := e.Data.LastRecordEnd(d.control, d.stored); err != nil {
+		e.Log.Debug("the last record of the stopped server is not known", "error", err)
+	} else {
+		d.lastRecord = end
 	}
 	return nil
 }
