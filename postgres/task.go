@@ -212,10 +212,12 @@ type Task struct {
 	RenewRoles bool `json:",omitempty"`
 	// Members (find member) are those that the store shows now, this one included.
 	Members []Upstream `json:",omitempty"`
-	// WithoutArchive keeps a slow archive out of the downtime of a restore. A stop does not wait
-	// for the archiver, and leaves its files in pg_wal. A standby that is started with it does not
-	// run restore_command until TaskFollow. One with an Upstream also runs it when it is promoted.
+	// WithoutArchive keeps a slow archive out of a planned downtime. A stop does not wait for the
+	// archiver, and leaves its files in pg_wal. A standby that is started with it does not run
+	// restore_command until TaskFollow. One with an Upstream also runs it when it is promoted.
 	WithoutArchive bool `json:",omitempty"`
+	// ArchiveAtPromotion lets a standby without an Upstream do so too.
+	ArchiveAtPromotion bool `json:",omitempty"`
 	// PrimaryLost (stop) says that this standby's primary no longer responds. The observations
 	// report it until the next start, also to another agent.
 	PrimaryLost bool `json:",omitempty"`

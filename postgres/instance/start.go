@@ -239,6 +239,7 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	}
 	stream := conf.Following(u, i.roles.PrimaryConninfo(u))
 	stream.WithoutArchive, stream.KeepsWAL = t.WithoutArchive, t.Lineage != nil
+	stream.ArchiveAtPromotion = t.ArchiveAtPromotion
 	if err := i.conf.AsStandby(stream); err != nil {
 		return err
 	}

@@ -12,8 +12,9 @@ import (
 
 // recovery is the state of the startup process.
 type recovery struct {
-	archiveSkippedAt time.Time // when an agent last began to end restore_command
-	withoutArchive   bool      // restore_command is not run
+	archiveSkippedAt   time.Time // when an agent last began to end restore_command
+	withoutArchive     bool      // restore_command is not run
+	archiveAtPromotion bool      // as in postgres.Task
 
 	received   postgres.LSN // the receive position; 0 if no receiver was started yet
 	replayed   postgres.LSN // the replay has reached this, whatever Faults.Unapplied says

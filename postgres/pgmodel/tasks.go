@@ -212,7 +212,7 @@ func (j *Job) start() {
 		j.fail(err)
 		return
 	}
-	s.recovery.withoutArchive = j.task.WithoutArchive
+	s.recovery.withoutArchive, s.recovery.archiveAtPromotion = j.task.WithoutArchive, j.task.ArchiveAtPromotion
 	if j.task.AsPrimary && !j.caller.Guard(pid) {
 		s.Kill()
 		j.fail(errors.New("the guard does not take the server"))
@@ -286,7 +286,7 @@ func (j *Job) promote() {
 			return
 		}
 		s.promoteRequestedPID = pid
-		s.recovery.withoutArchive = s.recovery.withoutArchive && s.upstream == ""
+		s.recovery.withoutArchive = s.recovery.withoutArchive && s.upstream == "" && !s.recovery.archiveAtPromotion
 		j.caller.Reached(postgres.Phase{Name: postgres.PhaseSignalled})
 		j.onPostmasterExit(func() { j.fail(errors.New("the server ended before it was promoted")) })
 		delay := s.host.Between(10*time.Millisecond, 200*time.Millisecond) + s.Faults.Slow + s.Faults.LatePromote

@@ -15,7 +15,7 @@ import (
 // step.
 func needsLineageCheck(now time.Time, v *state.View) bool {
 	if v.IsRunning() {
-		// follow.upstream gives the archive back after a restore, and waits for the comparison too.
+		// follow.upstream gives the archive back (safety 15.2), and waits for the comparison too.
 		regainsArchive := !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() && needsNewArchiveLimit(now, v)
 		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) || needsRestartToFollow(v) || v.IsLineageOutdated() ||
 			regainsArchive ||

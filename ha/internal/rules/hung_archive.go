@@ -10,14 +10,14 @@ import (
 // member does without it only if another source is proven to have what it needs.
 
 // HasAllCommits reports whether this node, which is about to request the leader key, is proven to
-// have every acknowledged commit: the last leader has handed over to it, or the election by /sync
-// has chosen it. Neither says anything of the source of a standby cluster, and a /sync that a
-// backup has brought back proves nothing.
+// have every acknowledged commit: the last leader has handed over to it, or the rollback of an
+// upgrade or the election by /sync has chosen it. That says nothing of the source of a standby
+// cluster, and a /sync that a backup has brought back proves nothing.
 func HasAllCommits(now time.Time, v *state.View) bool {
 	f := v.Store.Cluster.Failover
 	isForced, key := f != nil && f.Leader == "" && f.Candidate == v.Self.Name, v.SyncKey()
 	isVoter := key.Voters.Has(v.Self.Name) && (key.Quorum == 0 || !isForced) // nobody counts votes then
-	return isHeir(now, v) ||
+	return isHeir(now, v) || leadsFirstAfterUpgradeRollback(v) ||
 		!v.Settings.StandbyCluster && isVoter && v.Internal.Data.Replaced == "" && !v.StoreChanged()
 }
 

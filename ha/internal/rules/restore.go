@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -102,22 +101,4 @@ func restoredArchiveLimit(v *state.View) postgres.Timeline {
 		return 0
 	}
 	return max(c.Timeline, c.MinRecoveryTimeline, v.Local.Obs.Stored.Timeline)
-}
-
-// startsWithoutArchive reports whether the data have just been switched to, and need nothing from
-// the archive. PostgreSQL would fetch its last files again, and ask for others that do not exist,
-// while the cluster accepts no writes (safety 21.7). The first leader of a rollback reads the
-// archive, which may have later commits.
-func startsWithoutArchive(v *state.View, upstream *postgres.Upstream) bool {
-	if upstream == nil {
-		return v.LeadsFirstAfterRestore() && v.CurrentRestore().Undoes == ""
-	}
-	switched := v.LastResult(postgres.TaskSwitch)
-	hasRunSince := func(kind postgres.TaskKind) bool {
-		l := v.LastResult(kind)
-		return l != nil && l.At.After(switched.At)
-	}
-	later := []postgres.TaskKind{postgres.TaskStart, postgres.TaskClone, postgres.TaskRewind}
-	return switched != nil && v.CurrentRestore() != nil && !upstream.NoStream &&
-		!slices.ContainsFunc(later, hasRunSince)
 }

@@ -20,6 +20,7 @@ func standbyStartFrom(v *state.View, upstream *postgres.Upstream, why state.Why)
 	t := postgres.Task{Kind: postgres.TaskStart, Upstream: upstream, Copy: v.SlotsToCopy()}
 	t.CopyFrom, t.Newest = slotCopySource(v, upstream), archiveLimit(v)
 	t.CopySynced, t.WithoutArchive = v.StalledCopies(), startsWithoutArchive(v, upstream)
+	t.ArchiveAtPromotion = leadsFirstAfterUpgradeRollback(v) // only the archive knows all used timelines
 	t.ArchiveEnd = v.FollowsArchiveOnly() && v.Local.WasPrimary
 	// Without an upstream it may have rows that only it has, and may be promoted again.
 	awaitsCatchUp := mayHoldUnreplicatedCommits(v)

@@ -43,6 +43,19 @@ func hasRunSinceUpgrade(v *state.View) bool {
 	return v.Local.Obs.Control.Checkpoint != postgres.LSN(v.Store.Cluster.Upgrade.Checkpoint)
 }
 
+// leadsFirstAfterUpgradeRollback reports whether a rollback to the old version names our data, and
+// nobody has acquired the leader key since. They have every commit of that version (safety 22.6).
+func leadsFirstAfterUpgradeRollback(v *state.View) bool {
+	u := v.ManagedUpgrade()
+	switch {
+	case u == nil || !u.Rollback || u.Major >= u.Former.Major: // the last one undoes a rollback
+		return false
+	case v.Settings.StandbyCluster || v.StoreChanged() || v.Internal.Data.Replaced != "":
+		return false
+	}
+	return u.Member == v.Self.Name && v.LocalSystemID() == u.SystemID && !v.Store.Cluster.LedSinceUpgrade()
+}
+
 // otherServerRuns reports whether another member's server runs or starts. Those with data from
 // before an upgrade are stopped.
 func otherServerRuns(v *state.View) bool {

@@ -176,7 +176,7 @@ type Succession struct {
 type SuccessionInternal struct {
 	// Lost names the former primary if it is not known to have stopped in order.
 	Lost string `json:",omitempty"`
-	// HasAllCommits says that /sync or the last leader proved that our server has every
+	// HasAllCommits says that /sync, the last leader or a rollback proved that our server has every
 	// acknowledged commit.
 	HasAllCommits bool `json:",omitempty"`
 	// IsHeir says that the last leader has handed over to us, with all its WAL.

@@ -52,8 +52,9 @@ type Stream struct {
 	Slot     string
 	Archive  string // a restore_command that is tried before that of the settings
 
-	WithoutArchive bool // as in postgres.Task
-	KeepsWAL       bool // pg_rewind is about to read it, from the last common checkpoint on
+	WithoutArchive     bool // as in postgres.Task
+	ArchiveAtPromotion bool // likewise
+	KeepsWAL           bool // pg_rewind is about to read it, from the last common checkpoint on
 }
 
 // Following is the stream of a standby of u, or of one without an upstream.

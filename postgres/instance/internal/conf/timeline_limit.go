@@ -116,7 +116,7 @@ func (st Stream) hideArchive(own string) string {
 	switch {
 	case !st.WithoutArchive || own == "":
 		return own
-	case st.Conninfo == "":
+	case st.Conninfo == "" && !st.ArchiveAtPromotion:
 		return hideAlways + own
 	}
 	return hideUntilPromotion + own
