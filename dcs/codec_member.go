@@ -65,6 +65,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 		TanistLockedOut:  f.str("tanist_locked_out"),
 		TanistLeftOut:    f.str("tanist_left_out"),
 		TanistSlots:      f.str("tanist_slots"),
+		TanistRestart:    f.str("tanist_restart"),
 		TanistKept:       f.str("tanist_kept"),
 		TanistAils:       f.str("tanist_ails"),
 		TanistUnarchived: f.str("tanist_unarchived"),

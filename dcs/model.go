@@ -183,6 +183,8 @@ type MemberData struct {
 	TanistKept string `json:"tanist_kept,omitempty"`
 	// TanistSlots holds warnings about replication slots, one per line.
 	TanistSlots string `json:"tanist_slots,omitempty"`
+	// TanistRestart is RestartDue, RestartBegun or empty. Standbys take turns by it.
+	TanistRestart string `json:"tanist_restart,omitempty"`
 	// TanistCopy is the progress of the copy that fills the data directory, or why it failed.
 	TanistCopy string `json:"tanist_copy,omitempty"`
 	// TanistAils describes health problems of the server or its disks.
@@ -220,6 +222,12 @@ const MemberFormat = 2
 const (
 	WatchdogArmed  = "armed"  // it is a primary, and the watchdog would reset its machine
 	WatchdogFailed = "failed" // it must have one and cannot arm it: it does not lead
+)
+
+// The values of MemberData.TanistRestart, for a standby that restarts to copy logical slots.
+const (
+	RestartDue   = "due"   // it waits for its turn
+	RestartBegun = "begun" // it prepares the stop, or stops
 )
 
 // PendingChange is one setting that waits for a restart of PostgreSQL.

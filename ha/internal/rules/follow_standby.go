@@ -93,50 +93,10 @@ func followStarved(now time.Time, v *state.View) Verdict {
 	if why == "" {
 		return pass("WAL replay is not paused by insufficient parameter settings")
 	}
-	settled, end := since.Add(restartSettleTime), since.Add(restartTurnTimeout(v))
-	first := standbyRestartingFirst(v)
-	switch {
-	case v.Before(now, settled):
-		return wait("the replay is paused: %s; do other standbys need a restart, too?", why).until(end)
-	case !v.Before(now, end):
-		first = ""
-	case v.Store.Sent.Before(settled) || first != "" && !v.Before(now, v.Store.Sent.Add(time.Second)):
-		return act("the replay is paused: "+why+"; are other standbys restarting?", state.LoadCluster{}).until(end)
-	}
-	if first != "" {
-		return wait("the replay is paused: %s; %s restarts first", why, first).until(end)
+	if d := awaitRestartTurn(now, v, since, "the replay is paused: "+why); d.matched {
+		return d
 	}
 	return restartForSettings(now, v, why)
-}
-
-// restartTurnTimeout is how long a standby that needs a restart lets others go first. They may be
-// down, or their agents may be.
-func restartTurnTimeout(v *state.View) time.Duration {
-	return max(3*v.Settings.LoopWait, 10*time.Second)
-}
-
-// restartSettleTime is how long other standbys get to find out that they need a restart too. They
-// replay the same record at the same time.
-const restartSettleTime = time.Second
-
-// standbyRestartingFirst names a standby that is restarting, or is to restart before us. It is
-// empty if there is none.
-func standbyRestartingFirst(v *state.View) string {
-	for i := range v.Store.Cluster.Members {
-		m := &v.Store.Cluster.Members[i]
-		if m.Name == v.Self.Name || state.RunsAsPrimary(m) {
-			continue
-		}
-		switch m.Data.State {
-		case dcs.StateStopping, dcs.StateStopped, dcs.StateStarting, dcs.StateRestarting:
-			return m.Name
-		case dcs.StateRunning:
-			if m.Data.TanistPaused && m.Data.TanistOutdated != "" && m.Name < v.Self.Name {
-				return m.Name
-			}
-		}
-	}
-	return ""
 }
 
 // followUpstream points the standby at the leader, or at the member that replicatefrom names. If
@@ -319,33 +279,25 @@ func followStuck(now time.Time, v *state.View) Verdict {
 // followSlots restarts a standby that is missing one of the leader's logical slots: PostgreSQL
 // loads copied slots only at startup. Failover slots need no restart, because PostgreSQL
 // synchronizes them itself, unless the consumer is idle or the standby has the tag replicatefrom.
-// If restarts do not help, they become less frequent.
+// Standbys restart one at a time, ordered by name. If restarts do not help, they become less
+// frequent.
 func followSlots(now time.Time, v *state.View) Verdict {
-	missing, next := v.CopyableSlots(), v.NewCopyAttempt(now)
-	switch {
-	case len(v.CopiesNeedingRestart()) == 0:
-		return pass("no copy of a logical slot is missing")
-	case hasOrder(v, state.OrderRestart):
-		return pass("the server is about to be restarted")
-	case !v.Local.NotStreaming.IsZero() || !v.LeaderReady():
-		return pass("cannot copy logical slots yet: the standby does not stream")
-	case v.Store.Problem != "":
-		return pass("cannot copy logical slots now: without the DCS, no other standby can replace this one")
-	case len(missing) == 0:
-		return pass("cannot copy logical slots yet: their consumers need WAL that may not be here")
-	case next.Tries > 1 && v.Before(now, v.Configured.Copied.At.Add(slotCopyRestartBackoff<<min(next.Tries-2, 8))):
-		return pass("a restart to copy logical slots did not help")
+	if why := state.WhyNoSlotRestart(now, v); why != "" {
+		return pass(why)
 	}
-	why := "restarting to copy the leader's logical slots: " + strings.Join(missing, ", ")
+	missing := strings.Join(v.CopyableSlots(), ", ")
+	d := awaitRestartTurn(now, v, v.Internal.SlotRestart, "copying the logical slots "+missing+" needs a restart")
+	if d.matched && state.SlotRestartAhead(v) != "" {
+		return d.until(time.Time{}) // the limit counts from the stop of that standby
+	} else if d.matched {
+		return d
+	}
+	why := "restarting to copy the leader's logical slots: " + missing
 	if v.Settings.Sync.On() { // with an order, the leader does not count on this standby
 		return beginRestart(now, v, state.Order{}, why)
 	}
 	return act(why, fastStop(now, v, state.WhySlots))
 }
-
-// slotCopyRestartBackoff is the time between the first two restarts for the same copies of slots.
-// It doubles after that.
-const slotCopyRestartBackoff = 10 * time.Minute
 
 // followSyncNames clears synchronous_standby_names on a standby, where it has no effect. Unless
 // strict or quorum mode is on, a promotion then needs no reload. When synchronous mode is turned

@@ -38,7 +38,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 			m.Role = dcs.RoleDemoted
 		}
 	}
-	m.TanistUnfenced = !v.Self.Fenced
+	m.TanistUnfenced, m.TanistRestart = !v.Self.Fenced, state.SlotRestartStep(v)
 	m.TanistUnopened = v.Ailment(postgres.StandbyUnopened) != nil // unlike its position, this stays while it replays
 	leaves := orderInterruptsStream(v) && v.OtherLeader() != nil || v.RunsAsStandby() && !v.Shutdown.IsZero()
 	if leaves && v.Settings.Sync.On() { // it asks to be released from synchronous duty

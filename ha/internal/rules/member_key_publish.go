@@ -87,7 +87,7 @@ func sameServer(a, b *dcs.MemberData) bool {
 		a.TanistOutdated == b.TanistOutdated && a.TanistPaused == b.TanistPaused &&
 		a.TanistUnopened == b.TanistUnopened &&
 		a.TanistLockedOut == b.TanistLockedOut && a.TanistLeftOut == b.TanistLeftOut &&
-		a.TanistSlots == b.TanistSlots && a.TanistCopy == b.TanistCopy &&
+		a.TanistSlots == b.TanistSlots && a.TanistCopy == b.TanistCopy && a.TanistRestart == b.TanistRestart &&
 		a.TanistAils == b.TanistAils && a.TanistStandbys == b.TanistStandbys &&
 		a.TanistEarly == b.TanistEarly && a.TanistKept == b.TanistKept && a.TanistUnarchived == b.TanistUnarchived
 }

@@ -38,6 +38,7 @@ func (v *View) Apply(now time.Time, e Event) {
 	foldData(now, v)
 	foldMissedWAL(v)
 	foldUpgrade(now, v)
+	foldSlotRestart(now, v)
 }
 
 func (Tick) fold(time.Time, *View) {}

@@ -128,6 +128,9 @@ type ViewInternal struct {
 	// Yield is the member that this node last let go first in an election.
 	Yield  Yield        `json:",omitzero"`
 	Reinit ReinitAdvice `json:",omitzero"`
+	// SlotRestart is since when our standby is next to restart for copies of logical slots. It
+	// moves on while another one goes first, and is zero if no restart is due.
+	SlotRestart time.Time `json:",omitzero"`
 	// Upgrade is our part in the last major upgrade that was requested.
 	Upgrade UpgradeView `json:",omitzero"`
 	// WasMember means that the agent found a cached dynamic configuration when it started, so its
