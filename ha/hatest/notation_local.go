@@ -83,6 +83,11 @@ func (s *situationBuilder) parseLocalPast(x string, w *wordScanner) bool {
 	case "handed-over": // LSN: where its WAL ended on timeline 1 then, and still does
 		l.Obs.Stored = postgres.Position{Timeline: 1, LSN: w.lsn()}
 		s.v.Internal.HandedOver = l.Obs.Stored
+	case "wal-ends": // LSN: with a complete record, on timeline 1
+		l.Obs.Stored = postgres.Position{Timeline: 1, LSN: w.lsn()}
+		l.Obs.LastRecordEnd = l.Obs.Stored.LSN
+	case "restart-due": // TIME: since when it is next to restart for copies of slots
+		s.v.Internal.SlotRestart = w.time()
 	case "unswept":
 		l.Unswept = true
 	case "relieved":

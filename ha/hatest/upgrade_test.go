@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
+	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
@@ -282,5 +283,34 @@ func TestUpgradeTwiceWithoutAMember(t *testing.T) {
 	c := s.w.node("c").server
 	if s.w.checkEnd(); s.w.violation != "" || c.Former(s.w.upgrades.committed) == nil {
 		s.fatalf("c has not put its data aside and rejoined: %s", s.w.violation)
+	}
+}
+
+// TestUpgradeDoesNotWaitForTheArchive lets restore_command hang from the moment of the request. The
+// cluster must commit again all the same, and its standbys must get the archive back later.
+//
+//evidence:upgrade
+func TestUpgradeDoesNotWaitForTheArchive(t *testing.T) {
+	for name, mode := range upgradeModes {
+		for rollback, major := range map[bool]int{false: 17, true: 15} {
+			t.Run(fmt.Sprintf("%s/rollback=%v", name, rollback), func(t *testing.T) {
+				t.Parallel()
+				s := beginUpgrade(t, mode, rollback)
+				for _, n := range s.w.nodes {
+					n.server.Faults.HungArchive = true
+				}
+				s.mustDo("advance 16s")
+				before := len(s.w.commits)
+				if s.mustDo("advance 2s"); s.major() != major || len(s.w.commits) == before {
+					s.fatalf("nothing is committed on PostgreSQL %d", major)
+				}
+				s.mustDo("advance 20s")
+				results := s.w.node("b").agent.machine.View().Results
+				follow, start := results[postgres.TaskFollow], results[postgres.TaskStart]
+				if follow == nil || !follow.At.After(start.At) || s.w.violation != "" {
+					s.fatalf("b must have the archive again; %s", s.w.violation)
+				}
+			})
+		}
 	}
 }

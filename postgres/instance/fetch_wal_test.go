@@ -60,6 +60,35 @@ func TestFetchWAL(t *testing.T) {
 	})
 }
 
+// TestWALOfAFailedRecoveryIsSent keeps a crashed primary from replaying its last WAL, as a full
+// disk would. A standby can replay it all the same.
+//
+//evidence:c8
+func TestWALOfAFailedRecoveryIsSent(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	b := standbyOf(t, a, "b")
+	b.awaitStreaming()
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow})
+	b.eventually("no stream", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Receiver == nil })
+	a.sql("CREATE TABLE public.t AS SELECT generate_series(1, 1000)")
+	table := filepath.Join(a.cfg.DataDir, a.sql("SELECT pg_relation_filepath('public.t')"))
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	a.must(os.Remove(table))
+	a.must(os.Mkdir(table, 0o700))
+	if _, err := a.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}); err == nil {
+		t.Fatal("the recovery has not failed")
+	}
+	o := a.eventually("the server is down", func(o postgres.Observation) bool { return o.Postmaster == nil })
+	if o.Control.State != postgres.ControlCrashRecovery {
+		t.Errorf("after a failed recovery, pg_control says %q", o.Control.State)
+	}
+	end := postgres.Position{Timeline: o.Stored.Timeline, LSN: o.LastRecordEnd}
+	b.must(fetchWAL(a, b, end, func(wal []byte) []byte { return wal }))
+	if rows := b.sql("SELECT count(*) FROM public.t"); rows != "1000" {
+		t.Errorf("the standby has %s rows", rows)
+	}
+}
+
 func segmentPath(t *testing.T, n *node, at postgres.LSN) string {
 	name, err := postgres.WALFileName(1, at, smallSegment)
 	if err != nil {

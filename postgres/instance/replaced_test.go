@@ -71,6 +71,9 @@ func checkHalfFlushedRecord(t *testing.T, a *node, message func(size int)) {
 	if got := a.observe().Stored; got.LSN != want {
 		t.Errorf("the WAL was flushed up to %s, and stored is %s", want, got)
 	}
+	if got, first := a.observe().LastRecordEnd, want-flushed; got < first || got >= first+postgres.WALPageSize {
+		t.Errorf("the unfinished record begins in the page at %s, and the last one ends at %s", first, got)
+	}
 }
 
 // TestMarkOfReplacedData follows the mark through a clone, a backup that is restored by hand, and a

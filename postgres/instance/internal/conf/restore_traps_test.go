@@ -1,6 +1,9 @@
 package conf
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestUnwrapRestoreCommand includes the prefix of 0.4.0, which a server keeps across an upgrade of
 // its agent.
@@ -17,5 +20,12 @@ func TestUnwrapRestoreCommand(t *testing.T) {
 		if got := unwrapRestoreCommand(command); got != own {
 			t.Errorf("%q is unwrapped to %q", command, got)
 		}
+	}
+}
+
+func TestArchiveAtPromotion(t *testing.T) {
+	command := Stream{WithoutArchive: true, ArchiveAtPromotion: true}.hideArchive("false")
+	if !strings.HasPrefix(command, hideUntilPromotion) {
+		t.Errorf("the promotion would not run %q", command)
 	}
 }
