@@ -93,7 +93,7 @@ func followStarved(now time.Time, v *state.View) Verdict {
 	if why == "" {
 		return pass("WAL replay is not paused by insufficient parameter settings")
 	}
-	if d := awaitRestartTurn(now, v, since, "the replay is paused: "+why); d.matched {
+	if d := awaitRestartTurn(now, v, since, restartTurnTimeout(v), "the replay is paused: "+why); d.matched {
 		return d
 	}
 	return restartForSettings(now, v, why)
@@ -285,8 +285,12 @@ func followSlots(now time.Time, v *state.View) Verdict {
 	if why := state.WhyNoSlotRestart(now, v); why != "" {
 		return pass(why)
 	}
-	missing := strings.Join(v.CopyableSlots(), ", ")
-	d := awaitRestartTurn(now, v, v.Internal.SlotRestart, "copying the logical slots "+missing+" needs a restart")
+	missing, timeout := strings.Join(v.CopyableSlots(), ", "), restartTurnTimeout(v)
+	if awaitsStandIn(v) {
+		timeout = max(timeout, standInTimeout)
+	}
+	d := awaitRestartTurn(now, v, v.Internal.SlotRestart, timeout,
+		"copying the logical slots "+missing+" needs a restart")
 	if d.matched && state.SlotRestartAhead(v) != "" {
 		return d.until(time.Time{}) // the limit counts from the stop of that standby
 	} else if d.matched {

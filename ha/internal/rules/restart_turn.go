@@ -19,19 +19,20 @@ func restartTurnTimeout(v *state.View) time.Duration {
 	return max(3*v.Settings.LoopWait, 10*time.Second)
 }
 
-// awaitRestartTurn passes when our standby may restart. It has been waiting since that time.
-func awaitRestartTurn(now time.Time, v *state.View, since time.Time, why string) Verdict {
-	settled, end := since.Add(restartSettleTime), since.Add(restartTurnTimeout(v))
-	first, interval := standbyRestartingFirst(v), time.Second
-	if !v.Before(now, end) {
-		first, interval, end = restartingStandIn(v), v.Settings.LoopWait, time.Time{}
-	}
-	switch {
-	case first != "" && v.Before(now, v.Store.Sent.Add(interval)):
+// standInTimeout replaces restartTurnTimeout if our restart would block all commits, and can wait.
+const standInTimeout = 5 * time.Minute
+
+// awaitRestartTurn passes when our standby may restart, at the latest after waiting for timeout.
+func awaitRestartTurn(now time.Time, v *state.View, since time.Time, timeout time.Duration, why string) Verdict {
+	settled, end := since.Add(restartSettleTime), since.Add(timeout)
+	switch first := standbyRestartingFirst(v); {
+	case !v.Before(now, end):
+		return pass("the other standbys have had their time")
+	case first != "" && v.Before(now, v.Store.Sent.Add(time.Second)):
 		return wait("%s; %s restarts first", why, first).until(end)
 	case first == "" && v.Before(now, settled):
 		return wait("%s; do other standbys need a restart, too?", why).until(end)
-	case first != "" || !end.IsZero() && v.Store.Sent.Before(settled):
+	case first != "" || v.Store.Sent.Before(settled):
 		return act(why+"; are other standbys restarting?", state.LoadCluster{}).until(end)
 	}
 	return pass("no other standby goes first")
@@ -56,24 +57,23 @@ func standbyRestartingFirst(v *state.View) string {
 	return state.SlotRestartAhead(v)
 }
 
-// restartingStandIn names a standby that is stopping or starting, if in strict mode only ours can
-// acknowledge commits until that one is back. It is empty otherwise.
-func restartingStandIn(v *state.View) (name string) {
+// awaitsStandIn reports whether in strict mode only our standby can acknowledge commits, until
+// another one has finished its stop or start. One that admits nobody yet acknowledges them too.
+func awaitsStandIn(v *state.View) (awaits bool) {
 	leader := v.LeaderMember()
-	if !v.Settings.Sync.Strict || v.Store.Problem != "" || leader == nil || !couldBeSynchronous(v, leader) ||
-		!hasWorkingStream(v) {
-		return ""
+	if !v.Settings.Sync.Strict || leader == nil || !couldBeSynchronous(v, leader) {
+		return false
 	}
 	for _, m := range otherStandbys(v) {
 		switch {
 		case state.NeverStreams(m) || !v.Settings.Sync.Permits(leader.Data.Site, m.Data.Site):
+		case (isStreaming(m) || m.Data.TanistUnopened) && !state.SyncMember(&v.Settings.Sync, m).Never:
+			return false
 		case isStoppingOrStarting(m):
-			name = m.Name
-		case isStreaming(m) && !state.SyncMember(&v.Settings.Sync, m).Never:
-			return ""
+			awaits = true
 		}
 	}
-	return name
+	return awaits
 }
 
 func otherStandbys(v *state.View) (standbys []*dcs.Member) {

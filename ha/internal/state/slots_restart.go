@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // A new logical slot makes all standbys need a restart at about the same time. Each says so in its
@@ -48,13 +50,15 @@ func SlotRestartStep(v *View) string {
 	return ""
 }
 
-// SlotRestartAhead names a standby whose restart to copy logical slots has begun, or comes before
-// ours. It is empty if there is none.
+// SlotRestartAhead names a running standby whose restart to copy logical slots has begun, or comes
+// before ours. It is empty if there is none. One with a disk problem may never get any further.
 func SlotRestartAhead(v *View) string {
+	isDiskProblem := func(f finding.Finding) bool { return postgres.AilmentKind(f.Kind).Disk() }
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
-		if step := m.Data.TanistRestart; step == dcs.RestartBegun && m.Name != v.Self.Name ||
-			step == dcs.RestartDue && m.Name < v.Self.Name {
+		isAhead := m.Data.TanistRestart == dcs.RestartBegun && m.Name != v.Self.Name ||
+			m.Data.TanistRestart == dcs.RestartDue && m.Name < v.Self.Name
+		if isAhead && m.Data.State == dcs.StateRunning && !slices.ContainsFunc(m.Data.TanistFindings, isDiskProblem) {
 			return m.Name
 		}
 	}
