@@ -75,7 +75,7 @@ type Observation struct {
 
 	// Stored is how far the WAL in pg_wal reaches, while no server runs. It is zero if unknown.
 	Stored Position `json:",omitzero"`
-	// LastRecordEnd is Stored without the first pages of an unfinished record; 0 if unknown.
+	// LastRecordEnd is a primary's Stored without the pages of an unfinished record; 0 if unknown.
 	LastRecordEnd LSN `json:",omitempty"`
 	// Restored means that the data directory is a backup or a clone on which no server has started.
 	Restored bool `json:",omitempty"`

@@ -105,6 +105,8 @@ func (s *situationBuilder) parseLocalPast(x string, w *wordScanner) bool {
 	case "stray-history":
 		l.StartProblem = "FATAL:  requested timeline 6 is not a child of this server's history"
 		l.Internal.StartFault = state.StartRefusesHistory
+	case "no-space":
+		l.Internal.StartFault = state.StartNoSpace
 	case "never-consistent":
 		l.Obs.NeverConsistent = true
 	case "asked": // by an earlier run of the agent

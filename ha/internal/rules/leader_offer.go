@@ -21,15 +21,19 @@ func offerBeforeRelease(now time.Time, v *state.View, why string) Verdict {
 		return pass("this data directory may not have the cluster's newest data")
 	case l.Sent.Before(since) || observedBeforeTask(v):
 		return waitAndObserve(now, v, 0, why+": reading where the WAL ends")
-	case l.Obs.LastRecordEnd == 0 || mayHaveHarmfulWAL(v):
-		return pass("the end of the WAL is unknown, or its replay has failed")
+	case l.Obs.LastRecordEnd == 0:
+		return pass("the end of the WAL is unknown")
 	case v.Store.Sent.Before(since) && v.Store.Problem == "":
 		return act(why+": reading the current members", state.LoadCluster{})
 	case hasOfferedWAL(v, since):
 		return awaitFetch(v, since, why)
 	}
 	end := postgres.Position{Timeline: l.Obs.Stored.Timeline, LSN: l.Obs.LastRecordEnd}
-	switch s := searchFetcher(now, v, since, end); {
+	s := searchFetcher(now, v, since, end)
+	if s.fetcher != nil && mayHaveHarmfulWAL(v) && !canElectWithout(v, s.fetcher.Name, since) {
+		s.fetcher = nil
+	}
+	switch {
 	case s.fetcher != nil && (!s.isOpen || !v.Before(now, v.Peers[s.fetcher.Name].At.Add(higherPriorityReplyTimeout))):
 		return act(why+": letting "+s.fetcher.Name+" fetch the WAL that it is missing",
 			state.OfferWAL{Member: *s.fetcher, End: end})
@@ -42,11 +46,17 @@ func offerBeforeRelease(now time.Time, v *state.View, why string) Verdict {
 }
 
 // mayHaveHarmfulWAL reports whether a crash recovery has failed, and nothing on this host explains
-// that. The same WAL could then stop the standby that is needed as the next primary.
+// that. The same WAL could then stop the standby that fetches it.
 func mayHaveHarmfulWAL(v *state.View) bool {
-	c := v.Local.Obs.Control
+	c, fault := v.Local.Obs.Control, v.Local.Internal.StartFault
 	return c != nil && c.State == postgres.ControlCrashRecovery && diskProblem(v) == "" &&
-		v.Local.Internal.StartFault != state.StartOverdue
+		fault != state.StartOverdue && fault != state.StartNoSpace
+}
+
+// canElectWithout reports whether the other standbys that have answered could elect a leader.
+func canElectWithout(v *state.View, member string, since time.Time) bool {
+	candidate, votes := countVotes(v, func(name string) bool { return name != member && hasAnswer(v, name, since) })
+	return candidate != nil && votes > v.SyncKey().Quorum
 }
 
 // searchFetcher finds the eligible standby with the most WAL among those that can fetch more. The

@@ -15,8 +15,9 @@ type StartFault string
 
 // The kinds of failed starts.
 const (
-	StartOverdue        StartFault = "overdue" // it took longer than primary_start_timeout
-	StartRefusesHistory StartFault = "history" // the WAL is not part of the newest timeline
+	StartOverdue        StartFault = "overdue"  // it took longer than primary_start_timeout
+	StartNoSpace        StartFault = "no space" // a volume is full
+	StartRefusesHistory StartFault = "history"  // the WAL is not part of the newest timeline
 )
 
 // startFaultOf classifies what the server has logged.
@@ -24,6 +25,9 @@ func startFaultOf(problem string) StartFault {
 	if strings.Contains(problem, "is not a child of this server's history") ||
 		strings.Contains(problem, "does not contain minimum recovery point") {
 		return StartRefusesHistory
+	}
+	if strings.Contains(problem, "No space left on device") || strings.Contains(problem, "Disk quota exceeded") {
+		return StartNoSpace
 	}
 	return ""
 }

@@ -17,6 +17,8 @@ const (
 	// maxUnfinishedRecord is how much of an unfinished record a hand-over may leave behind. A
 	// standby that has that part replays the next timeline only when it has grown as far.
 	maxUnfinishedRecord = 1 << 20
+	// maxRecordSearch bounds the reads of LastRecordEnd, which each observation repeats.
+	maxRecordSearch = 64 << 20
 )
 
 // RecoveryRange returns the WAL that a crash recovery replays. No server may be running.
@@ -44,7 +46,7 @@ func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Cra
 	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: c.Timeline, segmentSize: c.WALSegmentSize}
 	defer r.close()
 	stored := end.LSN
-	if end.LSN, err = r.lastRecordEnd(stored); err != nil {
+	if end.LSN, err = r.lastRecordEnd(stored, maxUnfinishedRecord); err != nil {
 		return nil, err
 	}
 	crash := &postgres.Crash{End: end, Unfinished: end.LSN < stored}
@@ -62,19 +64,23 @@ func (d *Dir) ReadCrash(ctx context.Context, c *postgres.Control) (*postgres.Cra
 }
 
 // LastRecordEnd returns the end of the last complete record, given the result of [Dir.Stored].
+// It is 0 for a standby, whose WAL is never offered.
 func (d *Dir) LastRecordEnd(c *postgres.Control, stored postgres.Position) (postgres.LSN, error) {
+	if c.State == postgres.ControlArchiveRecovery || c.State == postgres.ControlShutDownInRecovery {
+		return 0, nil
+	}
 	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: stored.Timeline, segmentSize: c.WALSegmentSize}
 	defer r.close()
-	return r.lastRecordEnd(stored.LSN)
+	return r.lastRecordEnd(stored.LSN, maxRecordSearch)
 }
 
 // lastRecordEnd returns the end of the last complete record in WAL that is stored up to end. A busy
 // server writes whole pages, so its WAL often ends within a record. No recovery can use that part.
-func (r *walReader) lastRecordEnd(end postgres.LSN) (postgres.LSN, error) {
+func (r *walReader) lastRecordEnd(end, limit postgres.LSN) (postgres.LSN, error) {
 	if end%walPageSize != 0 {
 		return end, nil
 	}
-	for page := end - walPageSize; end-page <= maxUnfinishedRecord; page -= walPageSize {
+	for page := end - walPageSize; end-page <= limit; page -= walPageSize {
 		switch err := r.load(page); {
 		case errors.Is(err, errNoRecord) && page == end-walPageSize: // a switch has padded the segment
 			return end, nil
@@ -85,7 +91,7 @@ func (r *walReader) lastRecordEnd(end postgres.LSN) (postgres.LSN, error) {
 			return r.endOfRecords(first)
 		}
 	}
-	return 0, fmt.Errorf("it ends at %s, within a record of over %d MB", end, maxUnfinishedRecord>>20)
+	return 0, fmt.Errorf("it ends at %s, within a record of over %d MB", end, uint64(limit>>20))
 }
 
 // firstRecord is the position after what the current page has of a record from earlier pages. It
