@@ -128,3 +128,14 @@ func FoldSlotsObserved(now time.Time, v *View) {
 	}
 	c.SlotsFailed, c.SlotsProblem = false, ""
 }
+
+// foldSlotRestart records since when it is our turn. Each standby before us gets the whole time for
+// its restart, however long the queue is.
+func foldSlotRestart(now time.Time, v *View) {
+	switch since := &v.Internal.SlotRestart; {
+	case v.Settings.Paused || slices.Contains(v.Settings.PausedMembers, v.Self.Name) || WhyNoSlotRestart(now, v) != "":
+		*since = time.Time{}
+	case since.IsZero() || SlotRestartAhead(v) != "":
+		*since = now
+	}
+}
