@@ -70,8 +70,6 @@ func parseMember(s *situationBuilder, w *wordScanner) {
 			m.Data.TanistHeir = w.next()
 		case "starved": // its replay is paused until a restart
 			m.Data.TanistPaused, m.Data.TanistOutdated = true, "its replay is paused until a restart"
-		case "disk-hangs":
-			m.Data.TanistFindings = []finding.Finding{{Kind: finding.Kind(postgres.DiskHangs), Member: name}}
 		case "restart": // due | begun: to copy logical slots
 			m.Data.TanistRestart = w.next()
 		case "commits-blocked":
