@@ -9,9 +9,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -19,7 +18,7 @@ import (
 // IsConnectionLost reports whether a connection was closed in the middle of a request.
 func IsConnectionLost(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // Row reads the columns of a row in order.
