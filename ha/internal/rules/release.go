@@ -31,7 +31,8 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 // must not count as lag (safety 7.4).
 func lastStatus(v *state.View, end postgres.Position, history postgres.History) *dcs.Status {
 	if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
-		end.LSN = c.Checkpoint - c.Padding
+		// The timeline is unknown if the server no longer answered when the hand-over began.
+		end = postgres.Position{Timeline: c.Timeline, LSN: c.Checkpoint - c.Padding}
 	}
 	return &dcs.Status{
 		Optime: uint64(end.LSN), Leader: v.Self.Name, Timeline: uint32(end.Timeline),
