@@ -16,8 +16,9 @@ import (
 // longer has that member on its list.
 
 // awaitedStandbys returns the standbys that are expected to stream and do not, if the restart of
-// the member name would leave the primary without any other.
-func awaitedStandbys(keys dcs.Cluster, name string) []dcs.Member {
+// the member name would leave the primary without any other. Those in before were expected already,
+// and stay so if their start fails.
+func awaitedStandbys(keys dcs.Cluster, name string, before []string) []dcs.Member {
 	s, leader := overview.SettingsOf(keys.Config), keys.Member(keys.LeaderName())
 	if leader == nil {
 		return nil
@@ -36,6 +37,7 @@ func awaitedStandbys(keys dcs.Cluster, name string) []dcs.Member {
 		// The tag nosync proves nothing here: a member publishes it during its restart.
 		case tags.True(d.Tags["nostream"]) || slices.Contains(s.PausedMembers, m.Name):
 		case d.State == dcs.StateStarting || d.State == dcs.StateRestarting,
+			isStrict && slices.Contains(before, m.Name),
 			isStrict && (d.State == dcs.StateRunning || d.State == dcs.StateCreating):
 			awaited = append(awaited, m)
 		}
@@ -50,7 +52,7 @@ func awaitedStandbys(keys dcs.Cluster, name string) []dcs.Member {
 // stalledFirst returns next, or the index of a running member that members[next] would wait for.
 // Its own restart may be what it needs.
 func stalledFirst(keys dcs.Cluster, members []dcs.Member, next int) int {
-	for _, m := range awaitedStandbys(keys, members[next].Name) {
+	for _, m := range awaitedStandbys(keys, members[next].Name, nil) {
 		if i := slices.Index(namesOf(members), m.Name); i >= 0 && m.Data.State == dcs.StateRunning {
 			return i
 		}
@@ -60,8 +62,9 @@ func stalledFirst(keys dcs.Cluster, members []dcs.Member, next int) int {
 
 // awaitOtherStandbys waits until the restart of the member name has no standby to wait for.
 func (t *rollingRestart) awaitOtherStandbys(ctx context.Context, keys dcs.Cluster, name string) error {
+	before := namesOf(awaitedStandbys(keys, name, nil))
 	missing := func(keys dcs.Cluster) string {
-		awaited := slices.DeleteFunc(awaitedStandbys(keys, name), func(m dcs.Member) bool {
+		awaited := slices.DeleteFunc(awaitedStandbys(keys, name, before), func(m dcs.Member) bool {
 			status, err := t.statusOf(ctx, m)
 			return err == nil && status.TanistDelayed // it may not stream for hours
 		})

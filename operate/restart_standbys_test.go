@@ -36,7 +36,8 @@ func TestRollingRestartKeepsTheLastStandby(t *testing.T) {
 	)
 	for name, tc := range map[string]struct {
 		config, members, c string
-		comesBack, delayed bool
+		then               string // what c shows once the restart waits
+		delayed            bool
 		want               string // the member that is asked first; empty if the restart is refused
 	}{
 		"restarting":           {config: strict, members: "b", c: restarting},
@@ -45,7 +46,8 @@ func TestRollingRestartKeepsTheLastStandby(t *testing.T) {
 		"stalled":              {config: strict, members: "b", c: stalled},
 		"stalled, not strict":  {config: `{}`, members: "b", c: stalled, want: "b"},
 		"stalled, on the list": {config: strict, members: "b c", c: stalled, want: "c"},
-		"comes back":           {config: strict, members: "b", c: restarting, comesBack: true, want: "b"},
+		"comes back":           {config: strict, members: "b", c: restarting, then: streams, want: "b"},
+		"fails meanwhile":      {config: strict, members: "b", c: restarting, then: `"state":"start failed"`},
 		"streams":              {config: strict, members: "b", c: streams, want: "b"},
 		"one standby":          {config: strict, members: "b", want: "b"},
 		"down":                 {config: strict, members: "b", c: `"state":"start failed"`, want: "b"},
@@ -78,12 +80,13 @@ func TestRollingRestartKeepsTheLastStandby(t *testing.T) {
 			o := RestartOptions{
 				Members: strings.Fields(tc.members), Rolling: true, Timeout: time.Millisecond, ApplyTimeout: askOnce,
 			}
-			if tc.comesBack {
-				o.Timeout, o.Progress = time.Minute, func(p Progress) {
-					if p.Kind == Step {
-						member("c", streams)
-					}
+			o.Progress = func(p Progress) {
+				if p.Kind == Step && tc.then != "" {
+					member("c", tc.then)
 				}
+			}
+			if tc.then == streams {
+				o.Timeout = time.Minute
 			}
 			err := c.Restart(t.Context(), o)
 			failed, ok := errors.AsType[*MembersError](err)
