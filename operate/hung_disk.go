@@ -21,6 +21,7 @@ func (h hungDisks) check(keys *dcs.Cluster, name string, now time.Time, report r
 	m, _ := memberNamed(*keys, name)
 	own := m.Data.TanistFindings
 	switch i := slices.IndexFunc(own, func(f finding.Finding) bool { return f.Kind == finding.DiskHangs }); {
+	case len(keys.Members) == 0: // unknown
 	case i < 0:
 		delete(h, name)
 	case h[name].IsZero():

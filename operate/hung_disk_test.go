@@ -24,6 +24,9 @@ func TestWaitEndsForADiskThatKeepsHanging(t *testing.T) {
 			t.Errorf("look %d: %v", i, err)
 		}
 	}
+	if err := disks.check(&dcs.Cluster{}, "b", now, nil); err != nil {
+		t.Errorf("without the DCS: %v", err)
+	}
 	if err := check(hung); !strings.Contains(fmt.Sprint(err), message) {
 		t.Errorf("after a long hang: %v", err)
 	}
