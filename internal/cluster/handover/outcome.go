@@ -62,7 +62,7 @@ const (
 
 // FinalOutcome is [Outcome] for a request that has ended with after. Only the new leader's event
 // tells a switchover from a failover, and it may come after its member key, so this waits for it.
-// Without an event the switchover counts as done.
+// Without an event the switchover counts as done, and the sentence says that this is unconfirmed.
 func FinalOutcome(
 	ctx context.Context, before, after dcs.Cluster, req Request, load func(context.Context) (dcs.Cluster, error),
 ) (result Result, sentence string) {
@@ -80,7 +80,11 @@ func FinalOutcome(
 			}
 		}
 	}
-	return Outcome(before, after, req)
+	result, sentence = Outcome(before, after, req)
+	if req.Action == Switchover && result == Done && isEventDue(before, after) {
+		sentence += ", but it has not confirmed the handover, so commits may be lost"
+	}
+	return result, sentence
 }
 
 // isEventDue reports whether a new leader runs that has yet to record how it took over. Patroni,

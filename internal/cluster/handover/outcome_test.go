@@ -2,6 +2,7 @@ package handover
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,7 +38,7 @@ func TestFinalOutcome(t *testing.T) {
 				return after, nil
 			}
 			got, sentence := FinalOutcome(t.Context(), before, after, Request{Action: c.action}, load)
-			if got != c.want || reads > 0 != c.waits {
+			if got != c.want || reads > 0 != c.waits || strings.Contains(sentence, "not confirmed") != (name == "no event") {
 				t.Errorf("%s: %q after %d reads", name, sentence, reads)
 			}
 		})
