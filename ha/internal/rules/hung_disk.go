@@ -49,7 +49,7 @@ func letsKeyExpire(v *state.View) bool {
 func isFitForManualFailover(v *state.View, f *dcs.Failover) bool {
 	m, a := v.Store.Cluster.Member(f.Candidate), v.Peers[f.Candidate].Answer
 	return f.Leader == "" && m != nil && m.Name != v.Self.Name && a.Reachable && !a.NoData &&
-		v.Candidate(m, &a).Barred() == ""
+		m.Data.State != dcs.StateStartFailed && v.Candidate(m, &a).Barred() == ""
 }
 
 // lagsTooFar reports whether a member's last answer is further behind the position that we have
