@@ -34,9 +34,10 @@ func TestServerIsNotTakenOverWithoutTheDCS(t *testing.T) {
 			stop()
 		}
 	}), nil))
+	exited := server.Exited()
 	go func() {
 		select {
-		case <-server.Exited():
+		case <-exited:
 			stop()
 		case <-ctx.Done():
 		}
