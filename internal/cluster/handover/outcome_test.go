@@ -38,7 +38,8 @@ func TestFinalOutcome(t *testing.T) {
 				return after, nil
 			}
 			got, sentence := FinalOutcome(t.Context(), before, after, Request{Action: c.action}, load)
-			if got != c.want || reads > 0 != c.waits || strings.Contains(sentence, "not confirmed") != (name == "no event") {
+			isUnconfirmed := strings.Contains(sentence, "not confirmed")
+			if got != c.want || reads > 0 != c.waits || isUnconfirmed != (name == "no event") {
 				t.Errorf("%s: %q after %d reads", name, sentence, reads)
 			}
 		})
