@@ -21,7 +21,8 @@ func storeOutageWithSlots(s *faultRun) {
 	s.patchConfig(s.leader, map[string]any{"slots": map[string]any{
 		"permanent_physical": map[string]any{"type": "physical"},
 		"permanent_logical":  map[string]any{"type": "logical", "database": "postgres", "plugin": "test_decoding"}}})
-	s.advanceAndAwaitSlots(third)
+	s.advanceAndAwaitSlots()
+	s.awaitStreamsTo(s.other, third) // both have restarted to copy the logical slot
 	// The next leader must have the WAL that the others need.
 	for _, standby := range []*testcluster.Node{s.other, third} {
 		eventually(s.t, standby.Name+" has slots for the other members", func() (bool, string) {
@@ -42,7 +43,7 @@ func storeOutageWithSlots(s *faultRun) {
 	s.wait(ttl / 5)
 	s.must(s.leader.ThawAgent())
 	s.awaitLeaderKeyExpiry()
-	s.advanceAndAwaitSlots(third)
+	s.advanceAndAwaitSlots()
 	s.writeAndAwait(s.leader, "without_a_store", s.other, third)
 	reconnect()
 	s.awaitLeaderKey(s.leader)
@@ -59,9 +60,8 @@ func (s *faultRun) thirdNode() *testcluster.Node {
 }
 
 // advanceAndAwaitSlots advances the leader's slots to the end of its WAL, as consumers do, and
-// waits until the standbys' copies follow. A cascading member has no copy of the logical slot,
-// which can be copied only from a primary.
-func (s *faultRun) advanceAndAwaitSlots(third *testcluster.Node) {
+// waits until the standbys' copies follow.
+func (s *faultRun) advanceAndAwaitSlots() {
 	s.t.Helper()
 	eventually(s.t, "the leader has its slots", func() (bool, string) {
 		got := s.slotNames(s.leader)
@@ -71,15 +71,15 @@ func (s *faultRun) advanceAndAwaitSlots(third *testcluster.Node) {
 	end := s.query(s.leader, "select pg_current_wal_flush_lsn()::text")
 	for _, slot := range []string{"permanent_physical", "permanent_logical"} {
 		for _, n := range s.Nodes {
-			if n == third && slot == "permanent_logical" {
-				continue
-			}
 			eventually(s.t, n.Name+" has moved "+slot, func() (bool, string) {
-				// Advance on every try: from PostgreSQL 17 on, a copy begins only when the slot has
-				// passed the standby's xmin.
-				s.query(s.leader, "select pg_replication_slot_advance($1, pg_current_wal_flush_lsn())", slot)
 				ctx, cancel := s.ctx()
 				defer cancel()
+				// Advance on every try: from PostgreSQL 17 on, a copy begins only when the slot has
+				// passed the standby's xmin. That fails while the agent is using the slot.
+				const advance = "select pg_replication_slot_advance($1, pg_current_wal_flush_lsn())"
+				if _, err := s.SQL(ctx, s.leader, advance, slot); err != nil {
+					return false, err.Error()
+				}
 				// The query may fail, because a standby restarts to copy a logical slot.
 				rows, err := s.SQL(ctx, n, `select coalesce(confirmed_flush_lsn, restart_lsn) >= $2::text::pg_lsn
 					from pg_replication_slots where slot_name = $1`, slot, end)

@@ -93,6 +93,11 @@ func startUpgradeCluster(t *testing.T, versions versionPair, kind testcluster.Ki
 		u.ctl("edit-config", "--force", "-s", "slots.backup={type: physical}",
 			"-s", "slots.changes={type: logical, database: postgres, plugin: pgoutput}")
 		u.awaitQuery(u.leader, "1", "select count(confirmed_flush_lsn) from pg_replication_slots")
+		if versions.old.major < 17 { // each standby restarts to copy the slot
+			for _, n := range u.standbys {
+				u.awaitQuery(n, "1", countSlot("changes"))
+			}
+		}
 	}
 	u.awaitHealthy()
 	return u
