@@ -12,7 +12,7 @@ import (
 // when the leader key expires.
 func TestSwitchoverThatBecomesAFailover(t *testing.T) {
 	t.Parallel()
-	const config = `{"ttl":5,"loop_wait":1,"retry_timeout":2,"tanist":{"minimum_ttl":5}}`
+	const config = `{"ttl":12,"loop_wait":1,"retry_timeout":2,"tanist":{"minimum_ttl":5}}`
 	nodes, err := nodetest.StartCluster(t.Context(), nodetest.Options{REST: true, Config: config})
 	must(t, err)
 	t.Cleanup(func() { must(t, nodes.Close()) })
