@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"cmp"
+
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
@@ -19,7 +21,9 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 		if h.Internal.Lineage != nil {
 			history = h.Internal.Lineage.History
 		}
-		r.Status = lastStatus(v, postgres.Position{Timeline: h.Timeline, LSN: h.End - h.Internal.Padding}, history)
+		// The hand-over has no timeline if the server no longer answered when it began.
+		timeline := cmp.Or(h.Timeline, v.Internal.Data.Had.Timeline)
+		r.Status = lastStatus(v, postgres.Position{Timeline: timeline, LSN: h.End - h.Internal.Padding}, history)
 	} else if end := unpublishedEnd(v); end.LSN != 0 {
 		r.Status = lastStatus(v, end, state.HistoryOf(&v.Local.Obs, end.Timeline))
 	}
@@ -31,7 +35,6 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 // must not count as lag (safety 7.4).
 func lastStatus(v *state.View, end postgres.Position, history postgres.History) *dcs.Status {
 	if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
-		// The timeline is unknown if the server no longer answered when the hand-over began.
 		end = postgres.Position{Timeline: c.Timeline, LSN: c.Checkpoint - c.Padding}
 	}
 	return &dcs.Status{

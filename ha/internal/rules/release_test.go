@@ -54,3 +54,13 @@ func TestReleaseDoesNotPublishPadding(t *testing.T) {
 		t.Errorf("the release publishes %d, want %d", got, data)
 	}
 }
+
+// After SIGTERM to all processes, the server answers no query when the hand-over begins, and the
+// key may be released before pg_control is read again.
+func TestReleasePublishesTheLastKnownTimeline(t *testing.T) {
+	var v state.View
+	v.Handover, v.Internal.Data.Had = &state.Handover{End: 900}, postgres.Position{Timeline: 3, LSN: 500}
+	if got := Release(&v, dcs.StateStopped).Request.Status; got.Timeline != 3 || got.Optime != 900 {
+		t.Errorf("the release publishes %d on timeline %d, want 900 on timeline 3", got.Optime, got.Timeline)
+	}
+}
