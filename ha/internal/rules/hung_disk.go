@@ -48,8 +48,12 @@ func letsKeyExpire(v *state.View) bool {
 // operator accepts its lag, and it needs neither a place in /sync nor a quorum.
 func isFitForManualFailover(v *state.View, f *dcs.Failover) bool {
 	m, a := v.Store.Cluster.Member(f.Candidate), v.Peers[f.Candidate].Answer
-	return f.Leader == "" && m != nil && m.Name != v.Self.Name && a.Reachable && !a.NoData &&
-		m.Data.State != dcs.StateStartFailed && v.Candidate(m, &a).Barred() == ""
+	if f.Leader != "" || m == nil || m.Name == v.Self.Name || !a.Reachable || a.NoData {
+		return false
+	}
+	// Its answer may be from before a crash, and a primary that still commits needs a successor.
+	isUsable := m.Data.State == dcs.StateRunning || hasNothingToServe(v) && m.Data.State != dcs.StateStartFailed
+	return isUsable && v.Candidate(m, &a).Barred() == ""
 }
 
 // lagsTooFar reports whether a member's last answer is further behind the position that we have
