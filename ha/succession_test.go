@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // The next leader reads in the member key why the last one stopped leading.
@@ -40,6 +41,20 @@ func TestReleasePublishesCause(t *testing.T) {
 				t.Errorf("it tells %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+// If its key expires in a later term, a member must not be taken for one that has stepped down.
+func TestPromotionForgetsTheLastRelease(t *testing.T) {
+	now := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
+	m := NewMachine(Self{Name: "a"}, DefaultSettings(), nil, nil)
+	m.view.Lease.State, m.view.Shutdown = LeaseHeld, now
+	if _, ok := m.beginAction(now, rules.Release(&m.view, dcs.StateStopped)); !ok || m.view.GaveUp == "" {
+		t.Fatal("the release was not recorded")
+	}
+	m.beginAction(now, RunTask{Task: postgres.Task{Kind: postgres.TaskPromote}})
+	if v := &m.view; v.GaveUp != "" || v.Internal.GaveUpKind != "" {
+		t.Errorf("it still has the cause %q, of the kind %q", v.GaveUp, v.Internal.GaveUpKind)
 	}
 }
 

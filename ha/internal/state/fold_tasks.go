@@ -31,6 +31,7 @@ func FoldTaskBegun(now time.Time, v *View, a RunTask) {
 		if a.Task.Kind == postgres.TaskPromote || a.Task.AsPrimary {
 			v.Local.WasPrimary = true // it may be, from now on
 			v.Handover = nil
+			v.GaveUp, v.GaveUpAt, v.Internal.GaveUpKind = "", 0, ""
 		}
 	}
 }
