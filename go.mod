@@ -2,7 +2,7 @@ module github.com/tanist-ha/tanist
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	github.com/anishathalye/porcupine v1.3.1
