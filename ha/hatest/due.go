@@ -192,8 +192,13 @@ func (d duty) isMissing(n *node) bool { return !n.isRemoved && !d.reachesStore(n
 
 // reportsPosition reports whether the agent of n tells another node where its WAL ends.
 func (d duty) reportsPosition(n, asker *node) bool {
+	return n != d.replacedDisk && n.mayReportPosition(asker)
+}
+
+// mayReportPosition includes replaced data, which their agent does not always know to be replaced.
+func (n *node) mayReportPosition(asker *node) bool {
 	_, runs := n.server.StandbySince()
-	return runs && n.agent != nil && !n.refusesAgent && n != d.replacedDisk && asker.Reaches(n.name)
+	return runs && n.agent != nil && !n.refusesAgent && asker.Reaches(n.name)
 }
 
 // canLookUp reports whether the store has the address of o, or has ever shown it to the agent of n.

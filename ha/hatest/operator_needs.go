@@ -87,7 +87,7 @@ func (d duty) whyNotElected(n *node) (exemption, string) {
 	}
 	isOrHidesBehind := func(blocked func(*node) bool) bool {
 		return slices.ContainsFunc(d.nodes, func(o *node) bool {
-			return (o == n || d.reportsPosition(o, n) && isAhead(o, n) && !o.isBarred()) && blocked(o)
+			return (o == n || o.mayReportPosition(n) && isAhead(o, n) && !o.isBarred()) && blocked(o)
 		})
 	}
 	switch {
