@@ -17,6 +17,7 @@ func TestToolsWithoutMajority(t *testing.T) {
 	p := newMembersPage(t, testcluster.EmbedEtcdStore, 3)
 	survivor := p.createCluster()
 	p.shell(survivor, "tanistctl edit-config --ttl 10 --force")
+	p.awaitAgentRecords(survivor)
 	var lost []*testcluster.Node
 	for _, n := range p.Nodes {
 		if n != survivor {
@@ -40,6 +41,18 @@ func TestToolsWithoutMajority(t *testing.T) {
 		out := p.shell(survivor, "tanistctl list") + statusReport(t, survivor)
 		return !strings.Contains(out, recoveryAdvice), out
 	})
+}
+
+// awaitAgentRecords waits until the etcd member on n has stored the addresses of all agents. A host
+// that has just joined may need a second attempt to record its own, and no command shows them.
+func (p *membersPage) awaitAgentRecords(n *testcluster.Node) {
+	p.t.Helper()
+	for _, other := range p.Nodes {
+		eventually(p.t, n.Name+" has the record of "+other.Name, func() (bool, string) {
+			out, isFound := p.try(n, `grep -c '"name":"`+other.Name+`","api_url"' `+p.home+"/etcd/member/snap/db")
+			return isFound, out
+		})
+	}
 }
 
 const recoveryAdvice = "tanistctl etcd recover"
