@@ -112,6 +112,9 @@ func TestSamples(t *testing.T) {
 func (s sample) checkSettings(c *cluster, n *testcluster.Node) {
 	c.t.Helper()
 	want := maps.Clone(patroniDefaults)
+	if pgtest.Major(c.t, c.PGBin) >= 19 { // which needs twice the value for the same number of locks
+		want["max_locks_per_transaction"] = "128"
+	}
 	maps.Copy(want, s.settings)
 	for name, value := range want {
 		if got := c.query(n, "select current_setting('"+name+"')"); got != value {
