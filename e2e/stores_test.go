@@ -248,6 +248,11 @@ func (st *storeTest) enableFailsafe() {
 // storeWiped: the store comes back empty, and the cluster restores its keys. The primary stays. In
 // failsafe mode it stays even if the store takes longer to start than the authority lasts.
 func (st *storeTest) storeWiped() {
+	if st.kind != testcluster.EmbedEtcdStore {
+		// Failsafe mode ends when the leader sees the wipe. All members must then register in what
+		// is left of its lease, which the test's usual ttl can make as short as three seconds.
+		st.mustDo(func(ctx context.Context) error { return st.PatchConfig(ctx, map[string]any{"ttl": 60}) })
+	}
 	st.enableFailsafe()
 	st.mustDo(func(ctx context.Context) error {
 		return st.PatchConfig(ctx, parameters(map[string]any{"work_mem": "5MB"}))
