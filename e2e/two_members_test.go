@@ -142,7 +142,8 @@ func TestRecoveryWithoutEtcdData(t *testing.T) {
 	g.awaitCtl(second, "tanistctl etcd recover", "list")
 	g.awaitCtl(second, "Is no other host running", "etcd", "recover")
 	g.awaitCtl(second, "The DCS is running again", "etcd", "recover", "--force")
-	g.awaitPair(first, second)
+	primary := g.awaitHealthy() // either can win, as both have the same WAL
+	g.awaitPair(primary, g.standby(primary))
 	g.awaitCtl(first, "7MB", "show-config")
 	g.query(first, "select count(*) from before_the_loss")
 }
