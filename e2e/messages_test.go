@@ -81,11 +81,9 @@ func TestSetupMessages(t *testing.T) {
 	}
 
 	log = restart("replication")
-	c.awaitLogLine(standby, "without an upstream: asking the leader failed: .*password authentication failed")
-	eventually(t, "the log ends with the cause", func() (bool, string) {
-		_, rest, _ := strings.Cut(log(), "started postmaster")
-		return strings.Contains(rest, "WARNING: our WAL could not be compared"), rest
-	})
+	cause := regexp.MustCompile(`(?s)without an upstream.*started postmaster.*` +
+		`WARNING: our WAL could not be compared[^\n]*password authentication failed`)
+	eventually(t, "the log ends with the cause", func() (bool, string) { return cause.MatchString(log()), log() })
 	if text := log(); strings.Count(text, "comparing our WAL") > 1 || strings.Contains(text, "lineage in progress") {
 		t.Errorf("a rejected standby has logged:\n%s", text)
 	}
