@@ -17,9 +17,11 @@ LATE_SERVERS := ./dcs/consul ./internal/testing/modeltest
 
 SIM := ./ha/hatest/...
 CHECKS := ./internal/check/layering ./internal/check/released
+# These start no goroutines, so the race detector would only slow them.
+SEQUENTIAL := ./config ./ha/synchronous
 # All other packages are in `make test`.
-OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) $(CAMPAIGNS) \
-	$(SLOW_SERVERS) $(LATE_SERVERS)
+OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) $(SEQUENTIAL) \
+	$(CAMPAIGNS) $(SLOW_SERVERS) $(LATE_SERVERS)
 
 QUICK_INITDB := $(GORUN) ./internal/testing/quickinitdb
 # `make vet` has made the checks that go test would repeat.
@@ -27,8 +29,8 @@ TESTS = CI=true $(EVIDENCE) run $(RECORD) '$(CLAIMS)' -timeout 40m -vet=off
 # The race detector would slow the simulator too much, and sees nothing of the processes that the
 # tests of clusters start. By default, it makes each process wait a second before it exits.
 RACE_TESTS = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TESTS) -race
-# The simulator has no deadlines, so it gets a lower priority. Its output is printed in one piece.
-SIM_TESTS = nice -n 5 env $(TESTS) -v $(1) $(SIM) >$(RECORD:.json=-sim.log) 2>&1; \
+# The simulator has no deadlines, so it gets the lowest priority. Its output is printed in one piece.
+SIM_TESTS = nice -n 19 env $(TESTS) -v $(1) $(SIM) >$(RECORD:.json=-sim.log) 2>&1; \
 	code=$$?; cat $(RECORD:.json=-sim.log); exit $$code
 
 test-clusters test-instance test-servers slow-clusters slow-campaigns slow-servers: override export KUBE_APISERVER :=
@@ -42,14 +44,13 @@ check: vet lint cross
 vet:
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "gofmt would change:"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet ./...
+	$(ROOMY) $(GO) vet ./...
 
 ## golangci-lint, go.mod, the import rules and the released API
 lint:
 	$(GO) mod tidy -diff
-	nice $(GOTOOL) golangci-lint run ./...
+	$(ROOMY) nice -n 19 $(GOTOOL) golangci-lint run ./...
 	$(TESTS) -count=1 $(CHECKS)
-	$(TESTS) -count=1 -run TestSize ./config # it cannot run under the race detector
 
 ## compile tanistctl for macOS and Windows (`make test` only checks its types)
 cross:
@@ -74,18 +75,19 @@ test-sim:
 	@mkdir -p $(dir $(RECORD))
 	$(call SIM_TESTS,-skip $(SLOW_SIM_TESTS))
 
-## all other packages, under the race detector
+## all other packages, most under the race detector
 # No `nice`: their stores have leases and elections, which fail if other work starves them.
 test-servers: race-build
+	$(TESTS) -count=1 $(SEQUENTIAL)
 	packages=$$($(call OTHERS,uncached)) && $(RACE_TESTS) -p 2 -count=1 $$packages
 	packages=$$($(call OTHERS,cached)) && $(RACE_TESTS) -p 2 $$packages
 
 # What several jobs would otherwise compile at the same time.
 plain-build:
-	$(GO) build ./cmd/...
+	$(ROOMY) $(GO) build ./cmd/...
 
 race-build:
-	CGO_ENABLED=1 $(GO) build -race ./postgres/instance ./postgres/pgxdriver ./postgres/pgtest
+	CGO_ENABLED=1 $(ROOMY) $(GO) build -race ./cmd/... ./postgres/pgtest
 
 ### Parts of `make test-slow`
 

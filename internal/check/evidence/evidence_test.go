@@ -120,7 +120,7 @@ func TestBroken(t *testing.T)    { t.Error("a word of a test that fails") }
 			t.Fatal(err)
 		}
 	}
-	t.Setenv("GOFLAGS", "-mod=mod -buildvcs=false")
+	addGoFlags(t, "-mod=mod -buildvcs=false")
 	t.Chdir(dir)
 	var out bytes.Buffer
 	name := filepath.Join(dir, "record")
@@ -176,3 +176,6 @@ func TestSelectSection(t *testing.T) {
 		}
 	}
 }
+
+// addGoFlags keeps the flags of this run, without which the standard library is compiled again.
+func addGoFlags(t *testing.T, flags string) { t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" "+flags) }

@@ -27,7 +27,7 @@ func TestSoundAtLast(t *testing.T) { if ran(t) == "TestSound " { t.Fail() } }
 	if err := os.WriteFile(filepath.Join(dir, "a_test.go"), []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("GOFLAGS", "-buildvcs=false")
+	addGoFlags(t, "-buildvcs=false")
 	t.Chdir(dir)
 	var out bytes.Buffer
 	for i, mustFail := range []bool{true, false, false} {

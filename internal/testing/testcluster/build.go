@@ -97,7 +97,9 @@ func Build(ctx context.Context) (Programs, error) {
 // build compiles packages of the module, named by their folders. It uses the flags of the Makefile,
 // so that both share the build cache.
 func (p Programs) build(ctx context.Context, packages ...string) error {
-	args := []string{"build", "-buildvcs=false", "-trimpath", "-ldflags", "-s -w", "-o", p.Dir + "/"}
+	args := []string{
+		"build", "-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w", "-o", p.Dir + "/",
+	}
 	for _, name := range packages {
 		args = append(args, "github.com/tanist-ha/tanist/"+name)
 	}
