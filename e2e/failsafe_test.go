@@ -151,7 +151,9 @@ func memberRefuses(s *faultRun) {
 // patchConfig changes the dynamic configuration through the REST API of n.
 func (s *faultRun) patchConfig(n *testcluster.Node, change map[string]any) {
 	s.t.Helper()
-	code, body, err := n.REST(s.t.Context(), "PATCH", "/config", change)
+	ctx, cancel := s.ctx()
+	defer cancel()
+	code, body, err := n.RESTWithoutTimeout(ctx, "PATCH", "/config", change)
 	if s.must(err); code != 200 {
 		s.t.Fatalf("PATCH /config: %d: %s", code, body)
 	}

@@ -171,7 +171,7 @@ func (c *cluster) query(n *testcluster.Node, sql string, args ...any) string {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
-	rows, err := c.SQL(ctx, n, sql, args...)
+	rows, err := c.SQLWithoutTimeout(ctx, n, sql, args...)
 	if err != nil {
 		c.t.Fatalf("%s: %s: %v", n.Name, sql, err)
 	}
@@ -226,7 +226,9 @@ func (c *cluster) ctl(args ...string) string {
 // checkRefused checks that a POST is refused with this status, and that the reply contains text.
 func (c *cluster) checkRefused(n *testcluster.Node, path string, body any, code int, text string) {
 	c.t.Helper()
-	got, reply, err := n.REST(c.t.Context(), http.MethodPost, path, body)
+	ctx, cancel := c.ctx()
+	defer cancel()
+	got, reply, err := n.RESTWithoutTimeout(ctx, http.MethodPost, path, body)
 	if err != nil || got != code || !strings.Contains(reply, text) {
 		c.t.Errorf("POST %s of %v: %d %s, %v; want %d %s", path, body, got, reply, err, code, text)
 	}

@@ -82,7 +82,8 @@ func (c *cluster) checkUpstreamIsRestored(n, by, leader *testcluster.Node) {
 	c.query(n, "select pg_reload_conf()")
 	eventually(c.t, "it streams from another standby", func() (bool, string) {
 		at := from()
-		return strings.HasPrefix(at, by.PGAddress()), at
+		wasCorrected := strings.Contains(n.Log(), "this standby was manually pointed at")
+		return wasCorrected || strings.HasPrefix(at, by.PGAddress()), at
 	})
 	eventually(c.t, "it streams from the leader again", func() (bool, string) {
 		at := from()

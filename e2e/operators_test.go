@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -121,7 +122,10 @@ func operatesInPause(c *cluster) {
 	c.ctl("restart", c.Scope, standby.Name, "--force")
 	c.awaitHealthCheck(standby, "/replica", http.StatusOK)
 
-	copied := inodeOf(c.t, filepath.Join(standby.DataDir, "PG_VERSION"))
+	held, err := os.Open(filepath.Join(standby.DataDir, "PG_VERSION")) // so its inode is not reused
+	c.must(err)
+	defer held.Close()
+	copied := inodeOf(c.t, held.Name())
 	c.query(leader, "alter role replicator nologin")
 	c.checkCtlFails("the data is kept", "reinit", c.Scope, standby.Name, "--force")
 	c.query(leader, "alter role replicator login")

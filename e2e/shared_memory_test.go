@@ -14,7 +14,7 @@ import (
 // applies either to all members.
 func TestSharedMemoryChanges(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})
+	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: longTTL()})
 	for _, step := range []struct{ connections, workers string }{{"50", "8"}, {"60", "8"}, {"40", "12"}} {
 		c.ctl("edit-config", "--force",
 			"-p", "max_connections="+step.connections, "-p", "max_worker_processes="+step.workers)

@@ -176,7 +176,9 @@ func (c *cluster) awaitTable(n *testcluster.Node, table string) {
 // patchConfig changes the dynamic configuration through the REST API of n.
 func (c *cluster) patchConfig(n *testcluster.Node, change map[string]any) {
 	c.t.Helper()
-	code, answer, err := n.REST(c.t.Context(), http.MethodPatch, "/config", change)
+	ctx, cancel := c.ctx()
+	defer cancel()
+	code, answer, err := n.RESTWithoutTimeout(ctx, http.MethodPatch, "/config", change)
 	if err != nil || code != http.StatusOK {
 		c.t.Fatalf("PATCH /config: %d %s %v", code, answer, err)
 	}

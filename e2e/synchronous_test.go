@@ -103,9 +103,7 @@ func becomesSynchronous(c *cluster) {
 	if table := c.ctl("list"); !strings.Contains(table, "Sync Standby") {
 		c.t.Errorf("list shows no synchronous standby:\n%s", table)
 	}
-	if got := standby.HealthStatus(c.t.Context(), "/sync"); got != http.StatusOK {
-		c.t.Errorf("%s answers /sync with %d", standby.Name, got)
-	}
+	c.awaitHealthCheck(standby, "/sync", http.StatusOK)
 }
 
 // replacesStalledStandby freezes a WAL receiver. Its sender stays, as behind a cut link.

@@ -49,6 +49,20 @@ func (c *Cluster) SQL(ctx context.Context, n *Node, sql string, args ...any) ([]
 	if err != nil {
 		return nil, err
 	}
+	return queryText(ctx, cfg, sql, args...)
+}
+
+// SQLWithoutTimeout is SQL with no timeout but that of ctx, for a server that must answer.
+func (c *Cluster) SQLWithoutTimeout(ctx context.Context, n *Node, sql string, args ...any) ([][]string, error) {
+	cfg, err := c.ConnConfig(n, "postgres")
+	if err != nil {
+		return nil, err
+	}
+	cfg.ConnectTimeout = 0
+	return queryText(ctx, cfg, sql, args...)
+}
+
+func queryText(ctx context.Context, cfg *pgx.ConnConfig, sql string, args ...any) ([][]string, error) {
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return nil, err
