@@ -119,22 +119,40 @@ func (s *faultRun) forkWaits() (waits bool) {
 // killedAfterExec: the server recovers from the crash, and becomes writable by itself.
 func killedAfterExec(s *faultRun) {
 	old, _ := s.leader.Postmaster()
+	since := s.workload.Since()
 	s.must(s.leader.KillPostmaster())
 	s.pollFast("the next postmaster runs", func() bool {
 		pid, ok := s.leader.Postmaster()
 		return ok && pid != old
 	})
 	s.mustDo(s.leader.KillAgent)
+	s.awaitStandbyOrExit(s.leader, since)
 	s.awaitNewLeader(s.leader)
 }
 
+// awaitStandbyOrExit waits until a standby streams from n. On a busy machine the guard may stop the
+// server before that. Its asynchronous commits from since on may then be lost.
+func (s *faultRun) awaitStandbyOrExit(n *testcluster.Node, since time.Duration) {
+	s.t.Helper()
+	eventually(s.t, "a standby streams from "+n.Name+", or its server is gone", func() (bool, string) {
+		rows, err := s.SQL(s.t.Context(), n, "select 1 from pg_stat_replication where state = 'streaming'")
+		if _, runs := n.Postmaster(); runs || len(rows) > 0 {
+			return len(rows) > 0, fmt.Sprint(err)
+		}
+		s.leader, s.crashedAt, s.crashTook = n, since, s.workload.Since()-since
+		return true, ""
+	})
+}
+
 func killedAfterPromote(s *faultRun) {
+	since := s.workload.Since()
 	s.requestSwitchover()
 	s.pollFast("the other server takes writes", func() bool {
 		rows, err := s.SQL(s.t.Context(), s.other, "select pg_is_in_recovery()")
 		return err == nil && rows[0][0] == "false"
 	})
 	s.mustDo(s.other.KillAgent)
+	s.awaitStandbyOrExit(s.other, since)
 	s.awaitNewLeader(s.other)
 }
 

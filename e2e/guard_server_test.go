@@ -117,8 +117,20 @@ func hungBackend(s *faultRun) {
 	pid := s.backendPID(conn)
 	s.must(syscall.Kill(pid, syscall.SIGSTOP))
 	s.mustDo(s.leader.KillAgent)
-	s.awaitServerExit(s.leader)
+	s.awaitForcedStop()
 	s.awaitNewLeader(s.leader)
+}
+
+// awaitForcedStop waits for the end of a server that commits until the guard's SIGQUIT. That signal
+// ends the WAL senders too, so it counts as a crash.
+func (s *faultRun) awaitForcedStop() {
+	s.t.Helper()
+	s.awaitServerExit(s.leader)
+	for _, a := range s.workload.All() {
+		if a.Server == s.index(s.leader) {
+			s.crashedAt = max(s.crashedAt, a.Sent)
+		}
+	}
 }
 
 // orphanedBackends: backends outlive their postmaster and keep acknowledging commits. With the
@@ -189,11 +201,10 @@ func pipeline(conn *pgconn.PgConn) (answered int) {
 
 // stoppedPostmaster: the postmaster reacts only to SIGKILL, and its backends continue until then.
 func stoppedPostmaster(s *faultRun) {
-	s.crashedAt = s.workload.Since() + ttl
 	pid, _ := s.leader.Postmaster()
 	s.must(syscall.Kill(pid, syscall.SIGSTOP))
 	s.mustDo(s.leader.KillAgent)
-	s.awaitServerExit(s.leader)
+	s.awaitForcedStop()
 	s.awaitNewLeader(s.leader)
 }
 
