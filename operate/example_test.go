@@ -24,10 +24,12 @@ func Example() {
 	if no, ok := errors.AsType[*operate.Refusal](err); ok {
 		fmt.Println("refused:", no.Kind)
 	}
+	var last operate.Progress // a slow switchover also reports its phases
 	err = cluster.Switchover(ctx, operate.HandoverOptions{
 		Candidate: "b",
-		Progress:  func(p operate.Progress) { fmt.Println(p) },
+		Progress:  func(p operate.Progress) { last = p },
 	})
+	fmt.Println(last)
 	fmt.Println(err)
 	overview, err := cluster.Overview(ctx)
 	fmt.Println(overview.Leader, err)

@@ -52,14 +52,14 @@ type pair struct {
 	edit    atomic.Pointer[func(status)]
 }
 
-func startPair(t *testing.T) *pair {
+func startPair(t *testing.T, handoverTimeout int) *pair {
 	t.Helper()
 	client, err := restclient.New(restclient.Options{})
 	must(t, err)
 	p := &pair{T: t, client: client}
 	p.nodes, err = nodetest.StartCluster(t.Context(), nodetest.Options{
 		Members: []string{"a", "b"}, REST: true,
-		Config: `{"loop_wait":1,"check_timeline":true,"tanist":{"handover_timeout":1}}`,
+		Config: fmt.Sprintf(`{"loop_wait":1,"check_timeline":true,"tanist":{"handover_timeout":%d}}`, handoverTimeout),
 		Adjust: func(cfg *ha.Config) {
 			if cfg.Peers = client; cfg.Name == "b" {
 				cfg.APIURL = p.proxy(cfg.APIURL)
@@ -183,7 +183,7 @@ func (p *pair) byDoctor() (refusal string) {
 //evidence:c7 may-skip
 func TestAllAgreeOnCandidates(t *testing.T) {
 	tier.NeedAll(t)
-	p := startPair(t)
+	p := startPair(t, 1)
 	for _, tc := range []struct {
 		name string
 		edit func(status)
@@ -227,7 +227,7 @@ func TestAllAgreeOnCandidates(t *testing.T) {
 
 // A member that does not lead reports why the leader has refused after the checks had passed.
 func TestStandbyReportsTheLeadersRefusal(t *testing.T) {
-	p := startPair(t)
+	p := startPair(t, 1)
 	op := p.client.Operator(p.nodes.Node("b").Status().Cluster.Member("b").Data.APIURL)
 	for range 2 { // the second refusal has the same words as the first
 		var polls atomic.Int32
@@ -242,7 +242,7 @@ func TestStandbyReportsTheLeadersRefusal(t *testing.T) {
 
 // A request is not refused for a candidate that is on its way to the leader's timeline.
 func TestCandidateIsWaitedFor(t *testing.T) {
-	p := startPair(t)
+	p := startPair(t, 5)
 	must(t, p.cluster.Switchover(t.Context(), operate.HandoverOptions{Candidate: "b"}))
 	p.switchBack() // with no pause
 	var polls atomic.Int32

@@ -31,6 +31,8 @@ func TestConformance(t *testing.T) {
 			servers := servertest.StartConsul(t, servertest.ConsulOptions{Servers: members, Config: map[string]any{
 				"session_ttl_min": "500ms",
 				"limits":          map[string]any{"http_max_conns_per_client": 2000, "txn_max_req_len": 1 << 20},
+				// With 1, the leader of three servers steps down after a stall of half a second.
+				"performance": map[string]any{"raft_multiplier": members},
 			}})
 			// A backend has one address. With several servers, another one is the leader.
 			address := servers[len(servers)-1].Address

@@ -51,6 +51,7 @@ func TestConformance(t *testing.T) {
 				New:         func(t testing.TB) dcs.Backend { return newBackend(t, endpoints) },
 				Linked:      func(t testing.TB) (dcs.Backend, dcstest.Link) { return linked(t, endpoints) },
 				Complete:    true,
+				Patience:    2 * time.Minute,
 				MinTTL:      3 * time.Second,
 				NoLeakCheck: true, // the members are in this process, too
 			})
@@ -92,7 +93,11 @@ func open(t testing.TB, cfg etcd3.Config) *etcd3.Backend {
 func put(t testing.TB, b dcs.Backend, key, value string) {
 	t.Helper()
 	tx := dcs.Txn{Do: []dcs.Write{{Key: key, Value: []byte(value)}}}
-	if _, err := b.Apply(within(t, testTimeout), tx); err != nil {
+	_, err := b.Apply(within(t, testTimeout), tx)
+	for try := 0; errors.Is(err, dcs.ErrUnknown) && try < 3; try++ { // as during an election
+		_, err = b.Apply(within(t, testTimeout), tx)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 }

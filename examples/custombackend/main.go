@@ -20,7 +20,7 @@ import (
 )
 
 // ttl is short to keep the example quick. A real cluster uses 20 to 30 s.
-const ttl = 2 * time.Second
+const ttl = 5 * time.Second
 
 func main() {
 	if len(os.Args) != 2 {

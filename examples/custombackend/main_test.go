@@ -35,7 +35,7 @@ func TestStory(t *testing.T) {
 	const want = `a leads
 b is refused
 a's session has expired after its full ttl
-b leads for 2s
+b leads for 5s
 `
 	if out.String() != want {
 		t.Fatalf("got\n%s\nwant\n%s", &out, want)

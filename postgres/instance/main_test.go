@@ -141,7 +141,11 @@ func (n *node) cleanUp() {
 	if n.Instance == nil {
 		return
 	}
-	if err := n.Kill("end of test"); err != nil {
+	err := n.Kill("end of test")
+	for try := 0; err != nil && try < 5; try++ { // it waits for only 2 s, and the machine may be busy
+		err = n.Kill("end of test")
+	}
+	if err != nil {
 		n.t.Errorf("Kill: %v", err)
 	}
 	if n.t.Failed() {

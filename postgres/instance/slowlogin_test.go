@@ -26,6 +26,10 @@ func TestSlowLogin(t *testing.T) {
 		if attempt == 1 {
 			t.Fatal("the first look had an answer: this test proves nothing")
 		}
+		if o.Older == 0 { // the login has ended between two looks, so this one has asked anew
+			n.observer.Close()
+			continue
+		}
 		if o.Older < login/4 {
 			t.Errorf("the answer to an earlier look is said to be %s older than this one", o.Older)
 		}

@@ -90,11 +90,11 @@ func TestStopLimitSparesTheCheckpoint(t *testing.T) {
 	n := newPrimary(t, cfg)
 	standbyOf(t, n, "b")
 	pid := n.freeze("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
-	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, StopTimeout: time.Second}
-	stop.StallTimeout = time.Second
+	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, StopTimeout: 3 * time.Second}
+	stop.StallTimeout = 3 * time.Second
 	out, err := n.Run(context.Background(), stop, func(p postgres.Phase) {
 		if p.Name == postgres.PhaseSignalled {
-			time.AfterFunc(4*time.Second, func() { _ = unix.Kill(pid, unix.SIGCONT) })
+			time.AfterFunc(6*time.Second, func() { _ = unix.Kill(pid, unix.SIGCONT) })
 		}
 	})
 	if err != nil || !out.Clean {

@@ -29,7 +29,8 @@ func TestRootNamespace(t *testing.T) {
 			return config.Config{Consul: &config.Consul{Host: mustHostPort(t, server.URL), Scheme: "http"}}
 		},
 		"zookeeper": func(t *testing.T) config.Config {
-			server := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
+			longSessions := servertest.ZooKeeperOptions{Config: []string{"maxSessionTimeout=60000"}}
+			server := servertest.StartZooKeeper(t, longSessions)[0]
 			return config.Config{ZooKeeper: &config.ZooKeeper{Hosts: []config.HostPort{mustHostPort(t, server.Addr)}}}
 		},
 	} {
