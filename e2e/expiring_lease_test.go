@@ -14,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // In these tests a leader lease runs out, with a kill or a power cut at each step. The clusters
@@ -72,7 +73,11 @@ func TestHungDiskAtEachStep(t *testing.T) {
 	dynamic["ttl"] = 10
 	f := &faultCluster{cluster: startCluster(t, testcluster.Options{Nodes: 2, Config: onOwnDisk, Dynamic: dynamic})}
 
-	const gracePeriod, stop = "letting the leader lease expire", "rule=authority.ending"
+	gracePeriod, stop := "letting the leader lease expire", "rule=authority.ending"
+	if pgtest.Major(t, f.PGBin) < 15 {
+		// The agent's query hangs on the statistics files, and no wait is logged during a query.
+		gracePeriod = "kind=disk-hangs"
+	}
 	hangUntil := func(s *faultRun, mark logMarks, text string) *testcluster.Disk {
 		s.must(disks[s.leader].Freeze())
 		s.awaitNewLine(s.leader, mark, text)
