@@ -14,11 +14,13 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // TestMemberThatCannotArchive adds a member to a cluster with pgBackRest, and forgets its file.
 func TestMemberThatCannotArchive(t *testing.T) {
+	tier.NeedAll(t)
 	needTraits(t, machineWith(t, pgtest.BinDir(t)), []string{"pgbackrest"})
 	c := newCluster(t, testcluster.Options{Nodes: 1})
 	b, leader := newBackupRepo(c), c.Nodes[0]

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 var (
@@ -48,6 +49,7 @@ var operations = []operation{
 // new agent must always recover from what it finds: the cluster becomes healthy without an
 // operator, with all rows that both servers had. For more points: make points POINTS=200.
 func TestPoints(t *testing.T) {
+	tier.NeedAll(t)
 	t.Parallel()
 	for first := 0; first < *points; first += pointsPerCluster {
 		archive := first/pointsPerCluster%2 == 1

@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // TestAwayDuringFailover loses a standby, and then the leader. The WAL that the standby needs is
 // older than the failover. The next leader has kept it, so no new clone is needed.
 func TestAwayDuringFailover(t *testing.T) {
+	tier.NeedAll(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")

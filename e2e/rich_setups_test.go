@@ -10,10 +10,11 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// richSetups are the share of `make setups` that CI has time for.
+// richSetups are the share of `make setups` that `make test-all` has time for.
 var richSetups = map[string]struct{ traits, operations string }{
 	"Debian, TLS and a subscriber": {
 		"config-dir-made,tls-common-name,quorum,callbacks,prepared,subscriber,archive",
@@ -27,6 +28,7 @@ var richSetups = map[string]struct{ traits, operations string }{
 }
 
 func TestRichSetups(t *testing.T) {
+	tier.NeedAll(t)
 	t.Parallel()
 	m := machineWith(t, pgtest.BinDir(t))
 	for name, rich := range richSetups {

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestSharedMemoryChanges: a standby's shared memory settings must not be lower than the primary's.
 // So a lower value reaches the leader first, and a higher one the standbys. One rolling restart
 // applies either to all members.
 func TestSharedMemoryChanges(t *testing.T) {
+	tier.NeedAll(t)
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: longTTL()})
 	for _, step := range []struct{ connections, workers string }{{"50", "8"}, {"60", "8"}, {"40", "12"}} {

@@ -14,10 +14,12 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/recipetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestSharedSettings changes what all members have in common, without touching a member's file.
 func TestSharedSettings(t *testing.T) {
+	tier.NeedAll(t)
 	c := startCluster(t, testcluster.Options{Nodes: 2, Config: withSharedRules})
 	c.runPhases([]phase{
 		{"mistaken rules are undone", undoesMistakenRules},

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -20,6 +21,7 @@ import (
 // a stream, and the choice of the next leader. The situations are those of Patroni's own acceptance
 // tests.
 func TestTopology(t *testing.T) {
+	tier.NeedAll(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")

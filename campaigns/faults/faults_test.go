@@ -18,11 +18,13 @@ import (
 	"github.com/tanist-ha/tanist/campaigns/faults/check"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // This test runs a part of `make faults`.
 func TestShortRunKeepsGuarantees(t *testing.T) {
+	tier.NeedAll(t)
 	t.Parallel()
 	out, code := runCampaign(t, "-faults", "40", "-for", "30s", "-seed", "1")
 	if code != 0 {

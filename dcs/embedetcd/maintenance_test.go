@@ -20,6 +20,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // A database that has reached its quota accepts writes again after maintenance, which members do
@@ -148,6 +149,7 @@ func TestFullDatabase(t *testing.T) {
 
 // Every file that is mostly free space is defragmented. A leader transfers the leadership first.
 func TestFreeSpaceIsGivenBack(t *testing.T) {
+	tier.NeedAll(t)
 	if testing.Short() {
 		t.Skip("writes 48 MiB to three members")
 	}

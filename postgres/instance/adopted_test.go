@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
@@ -75,9 +76,8 @@ func TestReloadAfterAgentDeath(t *testing.T) {
 }
 
 // PostgreSQL starts no standby on WAL of that level, and a server that is down begins as one.
-//
-//tier:slow
 func TestAdoptMinimalWALLevel(t *testing.T) {
+	tier.NeedAll(t)
 	for _, mode := range []postgres.StopMode{postgres.StopFast, postgres.StopImmediate} {
 		t.Run(string(mode), func(t *testing.T) {
 			cfg := testConfig(t, needServer(t), "a")

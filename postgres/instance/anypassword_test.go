@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/bootstrap"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -54,9 +55,8 @@ var unusualPasswords = map[string]string{
 
 // TestAnyPassword: what PostgreSQL takes for a password works wherever the agent uses one: for a
 // new cluster, in SQL, for its own sessions, and for PostgreSQL's programs.
-//
-//tier:slow
 func TestAnyPassword(t *testing.T) {
+	tier.NeedAll(t)
 	odd := `²™ ｆ:\'"=%$` + "\u00a0"
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Superuser.Password, cfg.Replication.Password = odd, odd

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -127,9 +128,8 @@ func TestTypoInHBADoesNotKeepTheServerClosed(t *testing.T) {
 }
 
 // TestAcceptedHBAOutlastsARewind: neither the source's lines nor those of the last start return.
-//
-//tier:slow
 func TestAcceptedHBAOutlastsARewind(t *testing.T) {
+	tier.NeedAll(t)
 	for name, isSeen := range map[string]bool{"a reload has rejected the typo": true, "the typo is unchecked": false} {
 		t.Run(name, func(t *testing.T) {
 			a := newPrimary(t, testConfig(t, needServer(t), "a"))

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // The agent decodes pg_control itself, and a new major version may move its fields.
-//
-//tier:slow
 func TestControlFileIsDecoded(t *testing.T) {
+	tier.NeedAll(t)
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.InitDB = append(cfg.InitDB, "--data-checksums")
 	b := standbyOf(t, newPrimary(t, cfg), "b")

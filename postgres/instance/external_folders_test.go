@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -81,9 +82,8 @@ func TestCloneWithTablespace(t *testing.T) {
 
 // TestRefusedBackupWithTablespace: pg_basebackup takes over from a method that has restored a
 // backup of another major over the member's data. Folders that were there before are kept.
-//
-//tier:slow
 func TestRefusedBackupWithTablespace(t *testing.T) {
+	tier.NeedAll(t)
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	space, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
 	wayBack := filepath.Join(t.TempDir(), "PG_12_1")
@@ -131,9 +131,8 @@ func TestRefusedBackupWithTablespace(t *testing.T) {
 
 // TestBootstrapWithSeparateWALDir: a failed bootstrap leaves nothing in the WAL directory that
 // blocks the next one.
-//
-//tier:slow
 func TestBootstrapWithSeparateWALDir(t *testing.T) {
+	tier.NeedAll(t)
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.InitDB = append(cfg.InitDB, "--waldir="+filepath.Join(t.TempDir(), "log"))
 	cfg.PostBootstrap = "false"

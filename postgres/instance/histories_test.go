@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
@@ -59,9 +60,8 @@ func TestArchiveWithStrayHistory(t *testing.T) {
 // hangs: the promotion reports the process that it waits for, and continues when that is killed.
 // Then the command exits like ssh with an unreachable host, which is fatal to PostgreSQL. A standby
 // that has the command in a user's file tolerates that from its second start.
-//
-//tier:slow
 func TestArchiveOutOfReach(t *testing.T) {
+	tier.NeedAll(t)
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	dir := t.TempDir()
 	command := "[ ! -e " + dir + "/hangs ] || sleep 600; " +

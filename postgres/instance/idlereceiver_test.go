@@ -9,14 +9,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // A WAL receiver that has reached the end of a timeline idles. It still shows that timeline while
 // replay continues with the next one from the archive.
-//
-//tier:slow
 func TestTimelineBesideAnIdleReceiver(t *testing.T) {
+	tier.NeedAll(t)
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b, c := standbyOf(t, a, "b"), standbyOf(t, a, "c")
 	c.mustRun(postgres.Task{Kind: postgres.TaskStop})

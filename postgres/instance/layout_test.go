@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
@@ -21,9 +22,8 @@ func (n *node) cloneAndStream(up *node) {
 
 // TestCopiesGetTheConfiguration clones a member that keeps its configuration in config_dir, while
 // it is closed, into each other layout. The rules come from bootstrap.pg_hba alone.
-//
-//tier:slow
 func TestCopiesGetTheConfiguration(t *testing.T) {
+	tier.NeedAll(t)
 	binDir := needServer(t)
 	member := func(name, configDir string) Config {
 		cfg := testConfig(t, binDir, name)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -64,9 +65,8 @@ var startBreakingEntries = []configEntry{
 
 // TestAnyConfiguration applies seeded random dynamic configurations to one server. Each entry is
 // applied or reported, an invalid value changes nothing, and the server restarts.
-//
-//tier:slow
 func TestAnyConfiguration(t *testing.T) {
+	tier.NeedAll(t)
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	base := ha.DefaultSettings()
 	base.Postgres = n.settings()

@@ -171,9 +171,8 @@ func TestHungArchiveAsTheOnlySource(t *testing.T) {
 
 // A standby that asks a slow archive in vain never sleeps between its attempts, so its wait event
 // does not show that it has run out of WAL.
-//
-//tier:slow
 func TestSlowArchiveWithoutTheNextFile(t *testing.T) {
+	tier.NeedAll(t)
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyWithArchive(t, a, "b", "sleep 0.3; exit 1")
 	b.sql("ALTER SYSTEM SET wal_retrieve_retry_interval = 1")

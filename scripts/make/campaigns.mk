@@ -83,7 +83,7 @@ faults-kubernetes: packages-test build $(APISERVER)
 ## agents and hosts killed in the middle of their work (POINTS=200)
 POINTS ?= 200
 points: packages-test
-	CI=true $(GOTEST) -timeout 0 -count=1 -v -run TestPoints ./e2e -args -points=$(POINTS) -points.seed=$(SEED)
+	CI=true TIER=all $(GOTEST) -timeout 0 -count=1 -v -run TestPoints ./e2e -args -points=$(POINTS) -points.seed=$(SEED)
 
 ## a backup each minute, through failovers and outages of the DCS and the repository (MINUTES=30)
 MINUTES ?= 30
