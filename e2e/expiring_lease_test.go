@@ -14,7 +14,6 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
-	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
 // In these tests a leader lease runs out, with a kill or a power cut at each step. The clusters
@@ -73,11 +72,7 @@ func TestHungDiskAtEachStep(t *testing.T) {
 	dynamic["ttl"] = 10
 	f := &faultCluster{cluster: startCluster(t, testcluster.Options{Nodes: 2, Config: onOwnDisk, Dynamic: dynamic})}
 
-	gracePeriod, stop := "letting the leader lease expire", "rule=authority.ending"
-	if pgtest.Major(t, f.PGBin) < 15 {
-		// The agent's query hangs on the statistics files, and no wait is logged during a query.
-		gracePeriod = "kind=disk-hangs"
-	}
+	const gracePeriod, stop = "letting the leader lease expire", "rule=authority.ending"
 	hangUntil := func(s *faultRun, mark logMarks, text string) *testcluster.Disk {
 		s.must(disks[s.leader].Freeze())
 		s.awaitNewLine(s.leader, mark, text)

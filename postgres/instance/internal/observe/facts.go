@@ -54,10 +54,7 @@ SELECT rec.y,
  (SELECT max(pid) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
  json_build_object('Clients', (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'),
   'Room', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
-   - coalesce(current_setting('reserved_connections', true)::int, 0),
-  'ArchiveFailed', (SELECT last_failed_wal FROM pg_stat_archiver ` +
-	`WHERE last_failed_time > greatest(last_archived_time, pg_postmaster_start_time())),
-  'BadPages', (SELECT sum(checksum_failures) FROM pg_stat_database)),
+   - coalesce(current_setting('reserved_connections', true)::int, 0)` + statisticsFacts + `),
  rec.y AND ` + ReplayIsBlocked + `, rec.y AND ` + AwaitsWAL + `, ` + ReceiverIsSilent + `,
  NOT rec.y AND current_setting('synchronized_standby_slots', true) = '',
  (SELECT json_agg(slot_name) FROM pg_replication_slots s WHERE temporary AND to_jsonb(s) @> '{"synced": true}'),
@@ -103,7 +100,7 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 	defer e.mu.Unlock()
 	if e.postmaster != r.ID {
 		e.closeConn()
-		e.postmaster = r.ID
+		e.postmaster, e.statistics = r.ID, statistics{}
 	}
 	for again := e.conn != nil; ; again = false {
 		if e.conn == nil {
@@ -131,6 +128,7 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 			e.pendingUnknown.Store(!e.isPendingCurrent(r))
 			return facts, nil
 		}
+		e.statistics.noteFailure(e.Data.Major(), err)
 		if sqlresult.Code(err) != postgres.CodeQueryCanceled {
 			e.dropBroken(ctx, err)
 		}
@@ -186,11 +184,12 @@ func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 		ctx, cancel = context.WithTimeout(ctx, session.ShortTimeout)
 		defer cancel()
 	}
-	if !e.prepared { // planning costs several times as much as running
-		if err := e.conn.Exec(ctx, "DEALLOCATE ALL; PREPARE tanist_facts AS "+factsQuery); err != nil {
+	if query := e.statistics.query(); e.prepared != query { // planning costs several times as much as running
+		e.prepared = ""
+		if err := e.conn.Exec(ctx, "DEALLOCATE ALL; PREPARE tanist_facts AS "+query); err != nil {
 			return nil, err
 		}
-		e.prepared = true
+		e.prepared = query
 	}
 	return e.conn.Query(ctx, "EXECUTE tanist_facts")
 }
@@ -238,6 +237,7 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 	if r.Err != nil {
 		return nil, fmt.Errorf("read facts: %w", r.Err)
 	}
+	e.statistics.complete(&f.Health, e.prepared)
 	e.crashes.record(time.Now(), of, checkpointer)
 	slept := e.checkpointer.confirm(checkpointer)
 	f.SyncSettled = idle && (slept || f.CommitsWait || f.SynchronousStandbyNames == "")

@@ -34,11 +34,12 @@ type Observer struct {
 	notifySessionLost func()              // reports that conn's backend has exited
 	stopWatch         func()              // stops watching that backend
 	postmaster        postgres.Postmaster // the server that conn belongs to
-	prepared          bool                // factsQuery is prepared on conn
+	prepared          string              // the variant of factsQuery that is prepared on conn
 	wasHeld           postgres.Postmaster // the last server that was seen closed after a crash
 	timelineCache     timelineCache
 	scan              walScan
 	unopened          unopened
+	statistics        statistics
 
 	checkpointer checkpointer
 	crashes      crashHistory
@@ -98,7 +99,7 @@ func (e *Observer) closeConn() {
 	if e.conn != nil {
 		e.stopWatch()
 		sqlresult.Close(e.conn)
-		e.conn, e.notifySessionLost, e.stopWatch, e.prepared = nil, nil, nil, false
+		e.conn, e.notifySessionLost, e.stopWatch, e.prepared = nil, nil, nil, ""
 	}
 }
 
