@@ -62,7 +62,7 @@ var samples = []sample{
 		password: "postgres_secret",
 		replace:  onPremises,
 		settings: map[string]string{
-			"max_wal_senders": "5", "max_replication_slots": "5",
+			"max_wal_senders": "5", "max_replication_slots": "5", "max_locks_per_transaction": "64",
 			"archive_mode": "on", "archive_timeout": "30min", "password_encryption": "scram-sha-256",
 		},
 	},
