@@ -9,7 +9,7 @@ export CGO_ENABLED := 0
 # -dwarf=false: the linker drops debug information anyway, and it is a quarter of the compiler's work.
 export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false
 # Go's tools spend a sixth less CPU time with a larger heap. Tests must not inherit this.
-ROOMY := GOGC=400 GOMEMLIMIT=4GiB
+LARGE_HEAP := GOGC=400 GOMEMLIMIT=4GiB
 GOBUILD := $(GO) build -ldflags='-s -w'
 GOTEST := $(GO) test -timeout 30m
 GOTOOL := $(GO) tool -modfile=internal/tools/go.mod
@@ -89,7 +89,7 @@ packages-dist: packages-sign
 # With the lowest priority, since .ci/run runs tests at the same time.
 bin/tools/%: internal/tools/%/go.mod internal/tools/%/go.sum
 	@mkdir -p $(@D)
-	$(ROOMY) nice -n 19 $(GO) build -C internal/tools/$* -ldflags='-s -w' -o $(CURDIR)/$@ tool
+	$(LARGE_HEAP) nice -n 19 $(GO) build -C internal/tools/$* -ldflags='-s -w' -o $(CURDIR)/$@ tool
 
 bin/nfpm: packaging/nfpm/go.mod packaging/nfpm/go.sum
 	$(GO) build -C packaging/nfpm -ldflags='-s -w' -o $(CURDIR)/$@ tool

@@ -148,17 +148,6 @@ func memberRefuses(s *faultRun) {
 	s.patchConfig(s.other, map[string]any{"failsafe_mode": true})
 }
 
-// patchConfig changes the dynamic configuration through the REST API of n.
-func (s *faultRun) patchConfig(n *testcluster.Node, change map[string]any) {
-	s.t.Helper()
-	ctx, cancel := s.ctx()
-	defer cancel()
-	code, body, err := n.RESTWithoutTimeout(ctx, "PATCH", "/config", change)
-	if s.must(err); code != 200 {
-		s.t.Fatalf("PATCH /config: %d: %s", code, body)
-	}
-}
-
 // currentLeader returns the node that leads, or nil.
 func (s *faultRun) currentLeader() *testcluster.Node {
 	s.t.Helper()

@@ -17,7 +17,7 @@ LATE_SERVERS := ./dcs/consul ./internal/testing/modeltest
 
 SIM := ./ha/hatest/...
 CHECKS := ./internal/check/layering ./internal/check/released
-# These start no goroutines, so the race detector would only slow them.
+# The code under test starts no goroutines, so the race detector would only slow these.
 SEQUENTIAL := ./config ./ha/synchronous
 # All other packages are in `make test`.
 OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) $(SEQUENTIAL) \
@@ -44,12 +44,12 @@ check: vet lint cross
 vet:
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "gofmt would change:"; echo "$$unformatted"; exit 1; fi
-	$(ROOMY) $(GO) vet ./...
+	$(LARGE_HEAP) $(GO) vet ./...
 
 ## golangci-lint, go.mod, the import rules and the released API
 lint:
 	$(GO) mod tidy -diff
-	$(ROOMY) nice -n 19 $(GOTOOL) golangci-lint run ./...
+	$(LARGE_HEAP) nice -n 19 $(GOTOOL) golangci-lint run ./...
 	$(TESTS) -count=1 $(CHECKS)
 
 ## compile tanistctl for macOS and Windows (`make test` only checks its types)
@@ -84,10 +84,10 @@ test-servers: race-build
 
 # What several jobs would otherwise compile at the same time.
 plain-build:
-	$(ROOMY) $(GO) build ./cmd/...
+	$(LARGE_HEAP) $(GO) build ./cmd/...
 
 race-build:
-	CGO_ENABLED=1 $(ROOMY) $(GO) build -race ./cmd/... ./postgres/pgtest
+	CGO_ENABLED=1 $(LARGE_HEAP) $(GO) build -race ./cmd/... ./postgres/pgtest
 
 ### Parts of `make test-slow`
 

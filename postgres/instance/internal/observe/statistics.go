@@ -48,7 +48,7 @@ func (s *statistics) noteFailure(major int, err error) {
 }
 
 // complete adds the last known statistics to the result of a query that has left them out, so that
-// their findings do not end.
+// their findings last through a pause. Before the first answer of a server, none are known.
 func (s *statistics) complete(h *postgres.Health, query string) {
 	if query == factsQueryWithoutStatistics {
 		h.ArchiveFailed, h.BadPages = s.last.ArchiveFailed, s.last.BadPages
