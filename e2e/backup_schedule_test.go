@@ -205,7 +205,8 @@ func TestBackupWithBarman(t *testing.T) {
 	t.Parallel()
 	b := startBackedUp(t, "barman", 1, longTTL())
 	b.archive("before_the_backup")
-	b.ctl("edit-config", "--force", "-s", "tanist.backups.full="+never)
+	// Barman may wait for the segment after the backup, which an idle server never fills.
+	b.ctl("edit-config", "--force", "-s", "tanist.backups.full="+never, "-p", "archive_timeout=5")
 	b.ctl("backup")
 	first := b.awaitFullBackup("")
 	b.awaitNextSecond()
