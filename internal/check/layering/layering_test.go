@@ -36,7 +36,7 @@ const root = "../../.."
 func TestModuleKeepsTheImportRules(t *testing.T) {
 	imports := map[string][]string{}
 	eachGoFile(t, func(dir, name string, file *ast.File, _ *token.FileSet) {
-		if strings.HasSuffix(name, "_test.go") {
+		if strings.HasSuffix(name, "_test.go") || isWithin("internal/tools", dir) { // other modules
 			return
 		}
 		for _, spec := range file.Imports {

@@ -248,3 +248,5 @@ require (
 )
 
 replace github.com/hashicorp/go-discover => ./discover
+
+replace k8s.io/client-go => ./client-go
