@@ -86,10 +86,14 @@ packages-demo packages-test packages-route packages-recipes packages-repositorie
 packages-recipes: packages-route
 packages-dist: packages-sign
 
+# No test uses Consul's proxies or AWS, so their code is compiled without validators and optimizations.
+bin/tools/consul: TOOL_FLAGS := -tags disable_pgv \
+	$(foreach unused,github.com/envoyproxy github.com/cncf github.com/aws k8s.io,-gcflags='$(unused)/...=-dwarf=false -N -l')
+
 # With the lowest priority, since .ci/run runs tests at the same time.
 bin/tools/%: internal/tools/%/go.mod internal/tools/%/go.sum
 	@mkdir -p $(@D)
-	$(LARGE_HEAP) nice -n 19 $(GO) build -C internal/tools/$* -ldflags='-s -w' -o $(CURDIR)/$@ tool
+	$(LARGE_HEAP) nice -n 19 $(GO) build -C internal/tools/$* $(TOOL_FLAGS) -ldflags='-s -w' -o $(CURDIR)/$@ tool
 
 bin/nfpm: packaging/nfpm/go.mod packaging/nfpm/go.sum
 	$(GO) build -C packaging/nfpm -ldflags='-s -w' -o $(CURDIR)/$@ tool
@@ -103,6 +107,10 @@ bin/release/%/tanist:
 
 $(KUBERNETES):
 	scripts/install-kubernetes $(CURDIR)/bin/kubernetes
+
+bin/linter/bin/golangci-lint: internal/tools/go.mod
+	scripts/install-linter $(CURDIR)/bin/linter
+	touch $@
 
 bin/minio/bin/minio:
 	scripts/install-minio $(CURDIR)/bin/minio

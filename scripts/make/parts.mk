@@ -24,8 +24,9 @@ OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) 
 	$(CAMPAIGNS) $(SLOW_SERVERS) $(LATE_SERVERS)
 
 QUICK_INITDB := $(GORUN) ./internal/testing/quickinitdb
-# `make vet` has made the checks that go test would repeat.
-TESTS = CI=true $(EVIDENCE) run $(RECORD) '$(CLAIMS)' -timeout 40m -vet=off
+# `make vet` has made the checks that go test would repeat. -toolexec gives the larger heap to the
+# compiler and the linker, and not to the tests.
+TESTS = CI=true $(EVIDENCE) run $(RECORD) '$(CLAIMS)' -timeout 40m -vet=off -toolexec 'env $(LARGE_HEAP)'
 # The race detector would slow the simulator too much, and sees nothing of the processes that the
 # tests of clusters start. By default, it makes each process wait a second before it exits.
 RACE_TESTS = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TESTS) -race
@@ -47,9 +48,10 @@ vet:
 	$(LARGE_HEAP) $(GO) vet ./...
 
 ## golangci-lint, go.mod, the import rules and the released API
-lint:
+# It builds the linter. With LINTER=bin/linter/bin/golangci-lint, micromamba installs the same version.
+lint: $(LINTER)
 	$(GO) mod tidy -diff
-	$(LARGE_HEAP) nice -n 19 $(GOTOOL) golangci-lint run ./...
+	$(LARGE_HEAP) nice -n 19 $(or $(LINTER),$(GOTOOL) golangci-lint) run ./...
 	$(TESTS) -count=1 $(CHECKS)
 
 ## compile tanistctl for macOS and Windows (`make test` only checks its types)
