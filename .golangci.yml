@@ -3,7 +3,7 @@ version: "2"
 
 linters:
   default: none
-  enable: [ineffassign, lll, revive, staticcheck, unused]
+  enable: [govet, ineffassign, lll, revive, staticcheck, unused]
   settings:
     staticcheck:
       # The default checks of the staticcheck command.

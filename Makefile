@@ -86,8 +86,8 @@ packages-demo packages-test packages-route packages-recipes packages-repositorie
 packages-recipes: packages-route
 packages-dist: packages-sign
 
-# No test uses Consul's proxies or AWS, so their code is compiled without validators and optimizations.
-bin/tools/consul: TOOL_FLAGS := -tags disable_pgv \
+# Consul compiles faster without inlining, and what no test uses needs no validators or optimizations.
+bin/tools/consul: TOOL_FLAGS := -tags disable_pgv -gcflags='github.com/...=-dwarf=false -l' \
 	$(foreach unused,github.com/envoyproxy github.com/cncf github.com/aws k8s.io,-gcflags='$(unused)/...=-dwarf=false -N -l')
 
 # With the lowest priority, since .ci/run runs tests at the same time.

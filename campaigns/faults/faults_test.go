@@ -68,6 +68,7 @@ func TestShortSynchronousRunLosesNoRows(t *testing.T) {
 // The leader's agent is away for longer than the ttl, and nothing stops its server. The campaign
 // must detect that.
 func TestUnfencedLeaderIsDetected(t *testing.T) {
+	tier.NeedAll(t)
 	t.Parallel()
 	seed := uint64(1)
 	for ; ; seed++ {

@@ -27,6 +27,7 @@ import (
 // one at a time and never as leader. Live data that does not fit is reported and kept.
 //
 //evidence:dcs-full
+//tier:norace
 func TestFullDatabase(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 16 MiB to three members")

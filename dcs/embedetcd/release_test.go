@@ -23,6 +23,8 @@ import (
 // 0.3.0 and 0.4.0, with a logical slot too. Format 5 is the same of 0.5.0, with sites and a
 // verified backup. That cluster was then restored, and later upgraded with a keeper; its data were
 // taken before each --finish.
+//
+//tier:norace
 func TestDataOfAnEarlierRelease(t *testing.T) {
 	for _, name := range []string{
 		"release-1", "release-2", "release-3", "release-4", "release-5", "release-5-restored", "release-5-keeper",

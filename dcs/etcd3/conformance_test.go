@@ -8,11 +8,12 @@ import (
 	"github.com/tanist-ha/tanist/dcs/dcstest"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestConformance runs the contract suite through proxies against one and three servers of the
 // distribution's etcd, and one of version 3.6. It also runs it on a supplied client with the
-// library's defaults.
+// library's defaults, for which only TIER=all starts three members.
 //
 //evidence:contract one
 //evidence:contract three
@@ -37,6 +38,9 @@ func TestConformance(t *testing.T) {
 		"one-client":   {servertest.EtcdOptions{}, newWithSuppliedClient},
 		"three-client": {servertest.EtcdOptions{Members: 3}, newWithSuppliedClient},
 	} {
+		if name == "three-client" && !tier.IsAll() {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			endpoints := servertest.EtcdEndpoints(servertest.StartEtcd(t, c.servers))

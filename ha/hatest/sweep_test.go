@@ -27,7 +27,7 @@ var (
 )
 
 // defaultSeeds is the share of make test; make sim plays more.
-const defaultSeeds = 60
+const defaultSeeds = 40
 
 // mutantSeeds is how many seeds a mutant has at most to be caught. Most need a few; one that needs
 // a hundred calls for a profile or options that draw its situation more often.

@@ -8,6 +8,8 @@ CORE_CLUSTER_TESTS = $(call marked,core,e2e)
 # The tests of postgres/instance and of the simulator in `make test-slow`.
 SLOW_INSTANCE_TESTS = $(call marked,slow,postgres/instance)
 SLOW_SIM_TESTS = $(call marked,slow,ha/hatest)
+# These pass megabytes through etcd, which costs minutes under the race detector.
+NO_RACE_TESTS = $(call marked,norace,dcs/embedetcd)
 # Whole packages in `make test-slow`. The longest come first.
 CAMPAIGNS := ./campaigns/... ./bench/... ./internal/testing/testcluster/...
 SLOW_SERVERS := ./dcs/embedetcd ./dcs/etcd3 ./ha/guard ./dcs/zookeeper \
@@ -24,7 +26,7 @@ OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) 
 	$(CAMPAIGNS) $(SLOW_SERVERS) $(LATE_SERVERS)
 
 QUICK_INITDB := $(GORUN) ./internal/testing/quickinitdb
-# `make vet` has made the checks that go test would repeat. -toolexec gives the larger heap to the
+# The linter makes the checks of go vet, so go test need not. -toolexec gives the larger heap to the
 # compiler and the linker, and not to the tests.
 TESTS = CI=true $(EVIDENCE) run $(RECORD) '$(CLAIMS)' -timeout 40m -vet=off -toolexec 'env $(LARGE_HEAP)'
 # The race detector would slow the simulator too much, and sees nothing of the processes that the
@@ -42,12 +44,14 @@ test-clusters test-instance test-servers slow-clusters slow-campaigns slow-serve
 check: vet lint cross
 
 ## formatting and go vet
-vet:
-	@unformatted=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
-	if [ -n "$$unformatted" ]; then echo "gofmt would change:"; echo "$$unformatted"; exit 1; fi
+vet: formatting
 	$(LARGE_HEAP) $(GO) vet ./...
 
-## golangci-lint, go.mod, the import rules and the released API
+formatting:
+	@unformatted=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
+	if [ -n "$$unformatted" ]; then echo "gofmt would change:"; echo "$$unformatted"; exit 1; fi
+
+## golangci-lint with the checks of go vet, go.mod, the import rules and the released API
 # It builds the linter. With LINTER=bin/linter/bin/golangci-lint, micromamba installs the same version.
 lint: $(LINTER)
 	$(GO) mod tidy -diff
@@ -86,7 +90,7 @@ test-servers: race-build
 
 # What several jobs would otherwise compile at the same time.
 plain-build:
-	$(LARGE_HEAP) $(GO) build ./cmd/...
+	$(LARGE_HEAP) $(GO) build ./cmd/... ./ha/hatest ./internal/testing/...
 
 race-build:
 	CGO_ENABLED=1 $(LARGE_HEAP) $(GO) build -race ./cmd/... ./postgres/pgtest
@@ -108,9 +112,10 @@ slow-campaigns: tools race-build
 	$(TESTS) -count=1 -p 1 $(CAMPAIGNS)
 	$(RACE_TESTS) -count=1 -p 1 $(LATE_SERVERS)
 
-## etcd, ZooKeeper and the guard, under the race detector
+## etcd, ZooKeeper and the guard, most under the race detector
 slow-servers: tools race-build
-	$(RACE_TESTS) -count=1 -p 2 $(SLOW_SERVERS)
+	$(RACE_TESTS) -count=1 -p 2 -skip $(NO_RACE_TESTS) $(SLOW_SERVERS)
+	$(TESTS) -count=1 -run $(NO_RACE_TESTS) ./dcs/embedetcd
 
 ## the simulator must catch each mutant of the rules
 slow-sim:

@@ -8,8 +8,8 @@ test-quick:
 ## real servers and clusters, the simulator and the linters; ten minutes, installs what it needs
 test: test-$(TIER)
 
-# vet compiles everything first: jobs that compile at the same time do not share their results.
-test-regular: packages-test evidence vet
+# plain-build comes first: jobs that compile at the same time do not share their results.
+test-regular: packages-test evidence formatting plain-build
 	@rm -f $(RECORD)
 	$(QUICK_INITDB) $(MAKE) -j test-clusters test-instance test-servers test-sim lint
 

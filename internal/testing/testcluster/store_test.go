@@ -9,13 +9,13 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // TestStores runs the operations that the end-to-end tests need on each kind of store.
 func TestStores(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three servers of each store")
-	}
+	tier.NeedAll(t)
 	bin := t.TempDir()
 	if err := errors.Join(os.Chmod(bin, 0o755), os.Chmod(bin+"/..", 0o755)); err != nil {
 		t.Fatal(err)
