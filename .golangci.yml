@@ -6,8 +6,9 @@ linters:
   enable: [govet, ineffassign, lll, revive, staticcheck, unused]
   settings:
     staticcheck:
-      # The default checks of the staticcheck command.
-      checks: [all, -QF*, -SA9003, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, -ST1023]
+      # The default checks of the staticcheck command, but for SA5011, which does not always know that
+      # t.Fatal ends a test.
+      checks: [all, -QF*, -SA5011, -SA9003, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, -ST1023]
     # Code fits in 120 columns.
     lll:
       line-length: 120
