@@ -38,10 +38,10 @@ func TestConformance(t *testing.T) {
 		"one-client":   {servertest.EtcdOptions{}, newWithSuppliedClient},
 		"three-client": {servertest.EtcdOptions{Members: 3}, newWithSuppliedClient},
 	} {
-		if name == "three-client" && !tier.IsAll() {
-			continue
-		}
 		t.Run(name, func(t *testing.T) {
+			if name == "three-client" {
+				tier.NeedAll(t)
+			}
 			t.Parallel()
 			endpoints := servertest.EtcdEndpoints(servertest.StartEtcd(t, c.servers))
 			dcstest.Run(t, dcstest.Harness{
