@@ -86,7 +86,7 @@ packages-demo packages-test packages-route packages-recipes packages-repositorie
 packages-recipes: packages-route
 packages-dist: packages-sign
 
-# Consul compiles faster without inlining, and what no test uses needs no validators or optimizations.
+# To compile Consul faster: no inlining, no Envoy validators, and no optimization of unused code.
 bin/tools/consul: TOOL_FLAGS := -tags disable_pgv -gcflags='github.com/...=-dwarf=false -l' \
 	$(foreach unused,github.com/envoyproxy github.com/cncf github.com/aws k8s.io,-gcflags='$(unused)/...=-dwarf=false -N -l')
 
