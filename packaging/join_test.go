@@ -79,12 +79,25 @@ while grep -qsx "$1" /run/hold; do sleep 0.2; done
 exec /usr/bin/systemctl "$@"
 `
 
+// heldBaseBackup keeps a clone from ending. join polls for progress, and can miss a short one.
+const heldBaseBackup = `#!/bin/sh
+"$0.real" "$@" || exit
+while [ "$1" != --version ] && grep -qsx clone /run/hold; do sleep 0.2; done
+`
+
+func (h *host) holdClones() {
+	const program = "/usr/lib/postgresql/15/bin/pg_basebackup"
+	h.run("mv " + program + " " + program + ".real")
+	h.write(program, heldBaseBackup)
+	h.run("chmod +x " + program)
+}
+
 // cutPowerAt switches victim off as soon as cmd has printed text on h, and waits for its end.
 func (h *host) cutPowerAt(cmd *exec.Cmd, text string, victim *host) {
 	t := h.t
 	h.write("/usr/local/bin/systemctl", heldSystemctl)
 	h.run("chmod +x /usr/local/bin/systemctl; echo >/run/hold " +
-		map[string]string{"disabling ": "disable", "wrote ": "enable"}[text])
+		map[string]string{"disabling ": "disable", "wrote ": "enable", "clone in progress": "clone"}[text])
 	victim.run("sync --file-system /") // what the test itself has prepared
 	out, err := cmd.StdoutPipe()
 	must(t, err)
@@ -121,6 +134,7 @@ func TestJoinPowerCuts(t *testing.T) {
 		}
 	}
 	addRow(first, 1, first)
+	h.holdClones()
 	for _, step := range steps {
 		for _, victim := range all {
 			t.Logf("%s loses power after %q", victim.name, step)
