@@ -248,3 +248,8 @@ func (c *cluster) connect(ctx context.Context, n *testcluster.Node) (*pgx.Conn, 
 	cfg.ConnectTimeout = 0 // hundreds of clients may be logging in; ctx has the limit
 	return pgx.ConnectConfig(ctx, cfg)
 }
+
+func (c *cluster) acceptsConnections(ctx context.Context, n *testcluster.Node) bool {
+	conn, err := c.connect(ctx, n)
+	return err == nil && conn.Close(ctx) == nil
+}

@@ -112,15 +112,22 @@ func (r *round) run(ctx context.Context, phase float64) error {
 	} else {
 		done <- r.crash(ctx)
 	}
-	// A backend of a killed postmaster can still finish its commit.
-	since := time.Since(r.epoch) + 100*time.Millisecond
+	since := time.Since(r.epoch)
 	var ended bool
 	if waitErr := harness.Poll(ctx, 10*time.Millisecond, func() bool {
 		if !ended && len(done) > 0 {
 			err, ended = <-done, true
 		}
 		last := r.newest.Load()
-		return err != nil || last.Timeline > timeline || !r.Event.isPlanned() && last.Sent > since
+		if err != nil || last.Timeline > timeline {
+			return true
+		}
+		if r.Event.isPlanned() || last.Sent <= since {
+			return false
+		}
+		// The backends of a killed postmaster go on committing until they notice its death.
+		since = last.Sent
+		return r.acceptsConnections(ctx, r.old)
 	}); waitErr != nil || err != nil {
 		return fmt.Errorf("wait for the end of the outage: %w", errors.Join(err, waitErr))
 	}
