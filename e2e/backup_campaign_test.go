@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"net/http"
 	"os"
 	"regexp"
 	"slices"
@@ -70,7 +69,7 @@ func (s *scheduled) observe(ctx context.Context) backupHistory {
 			}
 		}
 		// A member that is down has no findings.
-		_, body, _ := s.Nodes[i%len(s.Nodes)].REST(ctx, http.MethodGet, "/metrics", nil)
+		_, body, _ := s.Nodes[i%len(s.Nodes)].Probe(ctx, "/metrics")
 		if backupFinding.MatchString(body) {
 			h.findings = append(h.findings, time.Now())
 		}

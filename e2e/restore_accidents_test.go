@@ -241,7 +241,7 @@ func (r *interrupted) isSettled() bool {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
 	defer cancel()
 	for _, n := range r.Nodes {
-		if _, status, _ := n.REST(ctx, "GET", "/restore", nil); strings.Contains(status, `"working"`) {
+		if _, status, _ := n.Probe(ctx, "/restore"); strings.Contains(status, `"working"`) {
 			return false
 		}
 	}

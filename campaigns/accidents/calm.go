@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"regexp"
 	"strconv"
@@ -149,7 +148,7 @@ func (m *margin) sample(ctx context.Context, leader *testcluster.Node) {
 
 // metrics returns the values of metrics that have one sample each.
 func metrics(ctx context.Context, n *testcluster.Node, names ...string) (values []float64, err error) {
-	code, text, err := n.REST(ctx, http.MethodGet, "/metrics", nil)
+	code, text, err := n.Probe(ctx, "/metrics")
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"time"
@@ -22,7 +21,7 @@ func (c *Cluster) SaveLogs(dir string) error {
 	for _, n := range c.Nodes {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		for _, route := range []string{"explain", "events", "patroni", "cluster"} {
-			_, reply, err := n.REST(ctx, http.MethodGet, "/"+route, nil)
+			_, reply, err := n.Probe(ctx, "/"+route)
 			if err != nil {
 				reply = err.Error()
 			}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -405,7 +404,7 @@ func (n *Node) HelperProcesses() []int {
 // WaitResponse waits until the REST API returns any response. It polls every millisecond.
 func (n *Node) WaitResponse(ctx context.Context) error {
 	return poll(ctx, time.Millisecond, "an answer of "+n.Name, func() (bool, string) {
-		_, _, err := n.REST(ctx, http.MethodGet, "/liveness", nil)
+		_, _, err := n.Probe(ctx, "/liveness")
 		return err == nil, fmt.Sprint(err)
 	})
 }

@@ -20,11 +20,19 @@ type Member struct {
 	Lag                     any // a number, or "unknown"
 }
 
-// REST sends a request to the node and returns the status code and body. It waits at most 2 s.
+// REST sends a request to the node and returns the status code and body. It waits up to a minute:
+// the agent may make several calls to the DCS first, and gives each one retry_timeout.
 func (n *Node) REST(ctx context.Context, method, path string, body any) (code int, reply string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	return n.RESTWithoutTimeout(ctx, method, path, body)
+}
+
+// Probe sends a GET request and gives up after 2 s, because the node may be frozen or cut off.
+func (n *Node) Probe(ctx context.Context, path string) (code int, reply string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return n.RESTWithoutTimeout(ctx, http.MethodGet, path, nil)
 }
 
 // RESTWithoutTimeout is REST with no timeout but that of ctx, for slow requests such as a
@@ -54,7 +62,7 @@ func (n *Node) RESTWithoutTimeout(
 
 // HealthStatus returns the status code of a health check, or 0 if there is no response.
 func (n *Node) HealthStatus(ctx context.Context, path string) int {
-	code, _, err := n.REST(ctx, http.MethodGet, path, nil)
+	code, _, err := n.Probe(ctx, path)
 	if err != nil {
 		return 0
 	}
@@ -68,7 +76,7 @@ func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 		if !n.Running() {
 			continue
 		}
-		_, raw, err := n.REST(ctx, http.MethodGet, "/cluster", nil)
+		_, raw, err := n.Probe(ctx, "/cluster")
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", n.Name, err))
 			continue
