@@ -39,7 +39,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/ha/watchdog"
-	"github.com/tanist-ha/tanist/internal/backups"
+	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/rest"
@@ -56,7 +56,7 @@ type Agent struct {
 	hooks     *instance.Callbacks // nil if the caller provides the hooks
 	node      *ha.Node
 	doctor    *doctor.Member
-	backups   *backups.Scheduler
+	backups   *schedule.Scheduler
 	apiTLS    atomic.Pointer[rest.TLS] // the files that the REST API uses now
 	handler   *rest.Handler
 	server    *rest.Server // nil if the caller serves the handler

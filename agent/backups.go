@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tanist-ha/tanist/internal/backups"
+	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/internal/wrapper"
 	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
 // newScheduler connects the backup schedule to the parts of this member.
-func (a *Agent) newScheduler(cfg Config) *backups.Scheduler {
+func (a *Agent) newScheduler(cfg Config) *schedule.Scheduler {
 	verify := func(ctx context.Context, member string, progress func(string)) ([]string, error) {
 		client, ok := wrapper.As[*restclient.Client](cfg.Node.Peers)
 		if !ok {
@@ -32,5 +32,5 @@ func (a *Agent) newScheduler(cfg Config) *backups.Scheduler {
 		}
 		return slices.Concat(restored.Warnings, restored.ToolWarnings), err
 	}
-	return &backups.Scheduler{Node: a.node, Store: a.store, Tool: a.postgres.BackupTool(), Verify: verify, Log: a.log}
+	return &schedule.Scheduler{Node: a.node, Store: a.store, Tool: a.postgres.BackupTool(), Verify: verify, Log: a.log}
 }

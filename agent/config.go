@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/watchdog"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/internal/wrapper"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"

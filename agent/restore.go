@@ -5,17 +5,17 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // restoreStoreTimeout bounds a request to the store on behalf of a restore.
 const restoreStoreTimeout = 10 * time.Second
 
-// restoreKeys implements restoring.Cluster.
+// restoreKeys implements restore.Cluster.
 type restoreKeys struct{ store *dcs.Client }
 
-func (k restoreKeys) RecordVerified(ctx context.Context, r restoring.Result) error {
+func (k restoreKeys) RecordVerified(ctx context.Context, r restore.Result) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreStoreTimeout)
 	defer cancel()
 	_, name := k.store.Identity()
@@ -25,7 +25,7 @@ func (k restoreKeys) RecordVerified(ctx context.Context, r restoring.Result) err
 	})
 }
 
-func (k restoreKeys) Switches(ctx context.Context) (s restoring.Switches, err error) {
+func (k restoreKeys) Switches(ctx context.Context) (s restore.Switches, err error) {
 	ctx, cancel := context.WithTimeout(ctx, restoreStoreTimeout)
 	defer cancel()
 	c, err := k.store.Load(ctx)

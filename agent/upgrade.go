@@ -7,18 +7,18 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/internal/wrapper"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// upgradeCluster implements upgrading.Cluster.
+// upgradeCluster implements upgrade.Cluster.
 type upgradeCluster struct {
 	store *dcs.Client
 	peers ha.Peers
 }
 
-func (c upgradeCluster) Keys(ctx context.Context) (k upgrading.Keys, err error) {
+func (c upgradeCluster) Keys(ctx context.Context) (k upgrade.Keys, err error) {
 	ctx, cancel := context.WithTimeout(ctx, restoreStoreTimeout)
 	defer cancel()
 	keys, err := c.store.Load(ctx)

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // hostNamePattern matches a DNS name. If the last label is a number, it is a mistyped IP address.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // Bootstrap is the section bootstrap: how a cluster is created. It has no effect on one that

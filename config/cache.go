@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/output/atomicfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // CacheFile is the name of the cache in the data directory, the same as Patroni's.
@@ -48,7 +48,7 @@ func (c *Cache) Save(raw []byte) error {
 	if info, err := os.Stat(c.dir); err == nil && info.Mode()&0o050 == 0o050 {
 		mode = 0o640 // PostgreSQL's group access: initdb --allow-group-access
 	}
-	if err := atomicfile.Replace(filepath.Join(c.dir, CacheFile), raw, mode); err != nil {
+	if err := files.Replace(filepath.Join(c.dir, CacheFile), raw, mode); err != nil {
 		return fmt.Errorf("save the dynamic configuration: %w", err)
 	}
 	return nil

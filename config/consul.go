@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/moment"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/moment"
 )
 
 // Consul is the section consul.

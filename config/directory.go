@@ -3,7 +3,7 @@ package config
 import (
 	"path/filepath"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // readDirectory reads the path of a directory. As in Patroni, a relative path is resolved against

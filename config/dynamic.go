@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/backups"
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/yamlfile"
+	"github.com/tanist-ha/tanist/internal/backup/schedule"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 )
 
 // Dynamic merges the dynamic configuration (the JSON under /config in the store) with the local
@@ -60,7 +60,7 @@ func (c *Config) bootstrapTree() *document.Tree {
 func (c *Config) checkSettings(r *document.Reader) {
 	tree := c.bootstrapTree()
 	s, report := c.settings(tree)
-	_, mistakes := backups.ParseSchedule(s.Backups)
+	_, mistakes := schedule.Parse(s.Backups)
 	for _, p := range mistakes {
 		r.Warnings = append(r.Warnings, Warning{Where: tree.Where([]string{"tanist", "backups", p.Key}), What: p.What})
 	}

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // EmbedEtcd is the section embedetcd, which Patroni does not have: an etcd member that runs inside

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/yamlfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 )
 
 const envPrefix = "PATRONI_"

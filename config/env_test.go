@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/binaries"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
 
 	"github.com/google/go-cmp/cmp"
 )

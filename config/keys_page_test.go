@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 var updateKeysPage = flag.Bool("update", false, "regenerate docs/reference/keys.md and schema.json")

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // Kubernetes is the section kubernetes.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // maxTagsBytes leaves room for the rest of the member key, which members read up to 1 MiB.

@@ -3,7 +3,7 @@ package config
 import (
 	"errors"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // Load reads, merges and parses the configuration. The error joins all problems, each an *Error.

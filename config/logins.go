@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
-	"github.com/tanist-ha/tanist/internal/server/libpq"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/pg/libpq"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

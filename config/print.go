@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // YAML returns the merged sources, without defaults. Stars replace secrets, including those named

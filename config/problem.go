@@ -1,6 +1,6 @@
 package config
 
-import "github.com/tanist-ha/tanist/internal/input/document"
+import "github.com/tanist-ha/tanist/internal/config/document"
 
 type (
 	// Where is the location that a message refers to. Source is the file as it was named,

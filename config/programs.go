@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/binaries"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
 )
 
 // supportedMajors are the versions of PostgreSQL that an agent runs, the newest first.

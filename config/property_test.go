@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // Each value of the dynamic configuration either takes effect or is reported. The first test tries

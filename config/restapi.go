@@ -3,8 +3,8 @@ package config
 import (
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 )
 
 // RestAPI is the section restapi: the HTTP server for HAProxy, tools and peers.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/yamlfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 )
 
 // This file computes schema.json. Names and descriptions come from keysPageSource, which other

@@ -1,6 +1,6 @@
 package config
 
-import "github.com/tanist-ha/tanist/internal/input/document"
+import "github.com/tanist-ha/tanist/internal/config/document"
 
 // Secret is a password. It prints as stars in logs, in JSON and in %v; convert it with string() to
 // use it.

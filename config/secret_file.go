@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/secretfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/secretfile"
 )
 
 // secretKeys are the keys KEY that KEY_file can replace. A star stands for any name.

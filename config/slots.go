@@ -1,8 +1,8 @@
 package config
 
 import (
-	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/slotroom"
 )
 
 // checkSlots reports permanent slots of bootstrap.dcs that leave no room for a standby. strict

@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/paths"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -21,7 +21,7 @@ func (c *Config) warnSocketInDataDir(s postgres.Settings, report *document.Repor
 		if !filepath.IsAbs(folder) {
 			folder = filepath.Join(c.PostgreSQL.DataDir, folder)
 		}
-		if entry != "" && entry[0] != '@' && paths.IsInside(c.PostgreSQL.DataDir, folder) {
+		if entry != "" && entry[0] != '@' && files.IsInside(c.PostgreSQL.DataDir, folder) {
 			report.Notice("unix_socket_directories: %q is in the data directory, so pg_rewind of PostgreSQL 15 and "+
 				"later fails, and a former leader must be cloned again (hint: on all members, name a directory "+
 				"outside of it, such as /var/run/postgresql)", entry)

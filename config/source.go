@@ -12,8 +12,8 @@ import (
 
 	"github.com/knadh/koanf/v2"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/yamlfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 )
 
 // Options says where the configuration is.

@@ -1,6 +1,6 @@
 package config
 
-import "github.com/tanist-ha/tanist/internal/input/document"
+import "github.com/tanist-ha/tanist/internal/config/document"
 
 // refusedStores maps the sections of Patroni that this release does not support to an error and a
 // hint.

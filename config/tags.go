@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // readTags reads the section tags. Unknown tags are published as they are, and can be asked for

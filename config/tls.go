@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/secretfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/secretfile"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 // TLS is the section tls, which Patroni does not have. From its secret each member derives the same

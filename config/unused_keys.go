@@ -1,6 +1,6 @@
 package config
 
-import "github.com/tanist-ha/tanist/internal/input/document"
+import "github.com/tanist-ha/tanist/internal/config/document"
 
 // unhonouredKeys are keys of the local file for features that this release does not have.
 var unhonouredKeys = []string{

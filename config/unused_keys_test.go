@@ -19,8 +19,8 @@ func TestEachKeyHasAnEffectOrIsReported(t *testing.T) {
 		"Log.MaxQueueSize":         "log: {max_queue_size: 10}",
 		"Log.Deduplicate":          "log: {deduplicate_heartbeat_logs: true}",
 	}
-	used := usedSelectors(t, "../agent/patroni", "../internal/assembly/etcdmember", "../cmd/tanist",
-		"../cmd/tanistctl", "../internal/assembly/wire", "kubeconfig", ".")
+	used := usedSelectors(t, "../agent/patroni", "../internal/etcd/etcdmember", "../cmd/tanist",
+		"../cmd/tanistctl", "../internal/config/wire", "kubeconfig", ".")
 	for _, field := range fieldPaths(reflect.TypeFor[Config](), "") {
 		name := field[strings.LastIndexByte(field, '.')+1:]
 		if used[name] == (named[field] != "") {

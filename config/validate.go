@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/paths"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // Checks selects what Validate checks in addition to the file itself.
@@ -206,16 +206,16 @@ func (c *Config) checkDirectories(r *document.Reader) {
 // checkDataDirsSeparate refuses data directories of etcd and PostgreSQL that contain each other,
 // even through symbolic links.
 func (c *Config) checkDataDirsSeparate(r *document.Reader) {
-	e, pg := c.EmbedEtcd, paths.Resolve(c.PostgreSQL.DataDir)
+	e, pg := c.EmbedEtcd, files.Resolve(c.PostgreSQL.DataDir)
 	if e == nil || e.DataDir == "" {
 		return
 	}
-	switch etcd := paths.Resolve(e.DataDir); {
+	switch etcd := files.Resolve(e.DataDir); {
 	case pg == "":
-	case paths.IsInside(pg, etcd):
+	case files.IsInside(pg, etcd):
 		r.Fail(keyPath("embedetcd.data_dir"), "is inside PostgreSQL's data directory",
 			"a clone of PostgreSQL would delete it: choose a directory outside it")
-	case paths.IsInside(etcd, pg):
+	case files.IsInside(etcd, pg):
 		r.Fail(
 			keyPath("postgresql.data_dir"),
 			"is inside etcd's data directory",

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/tanist-ha/tanist/internal/server/binaries"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
 )
 
 func TestValidateListsAllThatIsMissing(t *testing.T) {

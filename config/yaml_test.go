@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 func warningTexts(ws []Warning) []string {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // ZooKeeper is the section zookeeper, or exhibitor, which names Exhibitor's hosts instead of

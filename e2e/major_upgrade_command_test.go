@@ -18,9 +18,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
 // commandCluster is a cluster that is upgraded by tanistctl upgrade.
@@ -223,10 +223,10 @@ func (u *commandCluster) upgradeUnderClients() {
 		u.localUpgrade(linked).Took.Round(10*time.Millisecond))
 }
 
-func (u *commandCluster) localUpgrade(n *testcluster.Node) upgrading.Local {
+func (u *commandCluster) localUpgrade(n *testcluster.Node) upgrade.Local {
 	_, reply, err := n.REST(u.t.Context(), http.MethodGet, "/upgrade", nil)
 	u.must(err)
-	var status upgrading.Status
+	var status upgrade.Status
 	u.must(json.Unmarshal([]byte(reply), &status))
 	return status.Local
 }

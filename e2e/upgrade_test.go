@@ -62,7 +62,7 @@ func upgradeFrom(t *testing.T, dir string) {
 	for _, kind := range kinds {
 		t.Run(string(kind), func(t *testing.T) {
 			s := (&faultCluster{cluster: startRelease(t, release, kind)}).startRun(t)
-			(&upgrade{s, release, present, !isEarly}).play()
+			(&agentUpgrade{s, release, present, !isEarly}).play()
 			s.recoverAndCheck()
 		})
 	}
@@ -81,14 +81,14 @@ func startRelease(t *testing.T, release testcluster.Programs, kind testcluster.K
 	return startCluster(t, o)
 }
 
-// upgrade is a faultRun in which members change their programs.
-type upgrade struct {
+// agentUpgrade is a faultRun in which members change their programs.
+type agentUpgrade struct {
 	*faultRun
 	release, present testcluster.Programs
 	hasReexec        bool // the release has
 }
 
-func (u *upgrade) play() {
+func (u *agentUpgrade) play() {
 	first, old := u.standby(u.leader), u.leader
 	u.replacePrograms(first, u.present)
 	u.handOver("an earlier release to the present one", old, first)
@@ -108,13 +108,13 @@ func (u *upgrade) play() {
 }
 
 // replacePrograms restarts a standby cleanly with other programs.
-func (u *upgrade) replacePrograms(n *testcluster.Node, to testcluster.Programs) {
+func (u *agentUpgrade) replacePrograms(n *testcluster.Node, to testcluster.Programs) {
 	u.t.Helper()
 	u.restartNodeWith(n, to)
 	u.awaitHealthy()
 }
 
-func (u *upgrade) handOver(what string, from, to *testcluster.Node) {
+func (u *agentUpgrade) handOver(what string, from, to *testcluster.Node) {
 	u.t.Helper()
 	u.mustDo(func(ctx context.Context) error { return u.Switchover(ctx, from, to) })
 	if now := u.awaitHealthy(); now != to {
@@ -123,7 +123,7 @@ func (u *upgrade) handOver(what string, from, to *testcluster.Node) {
 }
 
 // reexecThereAndBack moves the leader's agent to the present program and back, beside its server.
-func (u *upgrade) reexecThereAndBack(leader *testcluster.Node) {
+func (u *agentUpgrade) reexecThereAndBack(leader *testcluster.Node) {
 	u.t.Helper()
 	pid, _ := leader.Postmaster()
 	for _, to := range []testcluster.Programs{u.present, u.release} {
@@ -138,7 +138,7 @@ func (u *upgrade) reexecThereAndBack(leader *testcluster.Node) {
 	}
 }
 
-func (u *upgrade) reexecLeader(leader *testcluster.Node) (out string, code int) {
+func (u *agentUpgrade) reexecLeader(leader *testcluster.Node) (out string, code int) {
 	u.t.Helper()
 	out, code, err := u.Run(u.t.Context(), u.present.Tanistctl(), "-c", leader.ConfigFile, "reexec", "--force",
 		"-r", "leader")
@@ -147,7 +147,7 @@ func (u *upgrade) reexecLeader(leader *testcluster.Node) (out string, code int) 
 }
 
 // takeOver replaces the leader's agent alone: the present one takes the server and its guard over.
-func (u *upgrade) takeOver(leader *testcluster.Node) {
+func (u *agentUpgrade) takeOver(leader *testcluster.Node) {
 	u.t.Helper()
 	pid, _ := leader.Postmaster()
 	guard := u.awaitGuard(leader)

@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/internal/wrapper"
 )
 

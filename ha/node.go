@@ -13,7 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/findings"
 	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/internal/wrapper"
 )

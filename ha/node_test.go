@@ -16,7 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/flight"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

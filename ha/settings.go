@@ -4,7 +4,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/nodeapi"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true,

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/backups"
+	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
 // BackUpOptions are the options of [Cluster.BackUp].
@@ -28,7 +28,7 @@ const backupStartTimeout = 2 * time.Minute
 // tool, but no schedule, and makes one attempt. The tool's warnings are reported as [Warning]. The
 // end of ctx cancels the backup.
 func (c *Cluster) BackUp(ctx context.Context, o BackUpOptions) (dcs.BackupRun, error) {
-	request := backups.NewRequest(dcs.BackupFull)
+	request := schedule.NewRequest(dcs.BackupFull)
 	if o.Incremental {
 		request.Kind = dcs.BackupIncremental
 	}
@@ -90,8 +90,8 @@ func (c *Cluster) changeBackups(ctx context.Context, change func(*dcs.Cluster, *
 		if err != nil {
 			return false, err
 		}
-		b := backups.RecordOf(&keys)
-		if err := change(&keys, &b); err != nil || b == backups.RecordOf(&keys) {
+		b := schedule.RecordOf(&keys)
+		if err := change(&keys, &b); err != nil || b == schedule.RecordOf(&keys) {
 			return true, err
 		}
 		short, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -129,7 +129,7 @@ type backupWatch struct {
 }
 
 func (w *backupWatch) look(keys dcs.Cluster, err error) (done bool, _ error) {
-	b := backups.RecordOf(&keys)
+	b := schedule.RecordOf(&keys)
 	isWaitingLong := time.Since(w.busyAt) > backupStartTimeout
 	switch run := b.Running; {
 	case err != nil && isWaitingLong:
@@ -174,15 +174,15 @@ func (c *Cluster) Backups(ctx context.Context) ([]BackupStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, settings := backups.RecordOf(&keys), overview.SettingsOf(keys.Config)
-	schedule, _ := backups.ParseSchedule(settings.Backups) // the agents report mistakes
+	b, settings := schedule.RecordOf(&keys), overview.SettingsOf(keys.Config)
+	planned, _ := schedule.Parse(settings.Backups) // the agents report mistakes
 	var all []BackupStatus
 	for _, kind := range dcs.BackupKinds() {
 		job := b.Job(kind)
 		s := BackupStatus{
 			Kind: kind, Schedule: settings.Backups.Expression(kind), Success: job.Success, Failure: job.Failure,
 		}
-		if times, ok := schedule[kind]; ok && !settings.StandbyCluster {
+		if times, ok := planned[kind]; ok && !settings.StandbyCluster {
 			s.Next = times.Next(c.now())
 		}
 		if b.Running.Kind == kind {
@@ -191,7 +191,7 @@ func (c *Cluster) Backups(ctx context.Context) ([]BackupStatus, error) {
 			s.RetryAt = job.TryAt
 		}
 		if v := keys.CurrentVerified(); kind == dcs.BackupVerify && v != nil && v.At.After(s.Success.Ended) {
-			if s.Success = backups.VerifiedRun(v); v.At.After(s.Failure.Ended) {
+			if s.Success = schedule.VerifiedRun(v); v.At.After(s.Failure.Ended) {
 				s.Failure = dcs.BackupRun{}
 			}
 		}
@@ -202,9 +202,9 @@ func (c *Cluster) Backups(ctx context.Context) ([]BackupStatus, error) {
 
 // reportSchedule shows the next three times of each job whose schedule a change has set.
 func (c *Cluster) reportSchedule(old, next []byte, report reporter) {
-	before, _ := backups.ParseSchedule(overview.SettingsOf(&dcs.Config{Raw: old}).Backups)
+	before, _ := schedule.Parse(overview.SettingsOf(&dcs.Config{Raw: old}).Backups)
 	settings := overview.SettingsOf(&dcs.Config{Raw: next})
-	after, _ := backups.ParseSchedule(settings.Backups) // the change was checked
+	after, _ := schedule.Parse(settings.Backups) // the change was checked
 	for _, kind := range dcs.BackupKinds() {
 		times, at := after[kind], c.now()
 		if times.Text == "" || times.Text == before[kind].Text {

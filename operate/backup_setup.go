@@ -13,11 +13,11 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/backups"
+	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -65,7 +65,7 @@ func (c *Cluster) SetUpBackups(ctx context.Context, o SetUpBackupsOptions) (Rest
 	if keys, err = c.load(ctx); err != nil {
 		return RestoredCopy{}, setupFailed("test the first backup", err)
 	}
-	member := backups.Verifier(&keys, overview.SettingsOf(keys.Config).PausedMembers, 0)
+	member := schedule.Verifier(&keys, overview.SettingsOf(keys.Config).PausedMembers, 0)
 	restored, err := c.VerifyRestore(ctx, VerifyRestoreOptions{Member: member, Progress: o.Progress})
 	if err != nil {
 		return restored, setupFailed("test the first backup", err)

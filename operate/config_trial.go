@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/doctor"
-	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // loginTrial undoes a change of the access rules that locks a member out.

@@ -13,7 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 )
 
 // A restore, a major upgrade and their rollbacks all switch the cluster to other data, by one
@@ -37,7 +37,7 @@ func (c *Cluster) newSwitchID() string {
 type switchMember struct {
 	dcs.Member
 	answer ha.PeerAnswer
-	has    restoring.Inventory
+	has    restore.Inventory
 }
 
 func (m switchMember) mayLead() bool { return !m.answer.Tags.NoFailover && !m.answer.WatchdogFailed }

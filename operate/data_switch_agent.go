@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
 // inspectTimeout bounds a request for which an agent may have to measure a data directory.
@@ -20,7 +20,7 @@ const inspectTimeout = 2 * time.Minute
 // askRestore sends one request to a member's /restore. body may be nil.
 func (c *Cluster) askRestore(
 	ctx context.Context, m dcs.Member, method, query string, body []byte,
-) (s restoring.Status, err error) {
+) (s restore.Status, err error) {
 	isStatus := func(raw []byte) bool { return json.Unmarshal(raw, &s) == nil && s.State != "" }
 	err = c.askAgent(ctx, m, restoreRequests, method, query, body, isStatus)
 	return s, err
@@ -29,7 +29,7 @@ func (c *Cluster) askRestore(
 // askUpgrade sends one request to a member's /upgrade. body may be nil.
 func (c *Cluster) askUpgrade(
 	ctx context.Context, m dcs.Member, method, query string, body []byte,
-) (s upgrading.Status, err error) {
+) (s upgrade.Status, err error) {
 	isStatus := func(raw []byte) bool { return json.Unmarshal(raw, &s) == nil && s.Check.State != "" }
 	err = c.askAgent(ctx, m, upgradeRequests, method, query, body, isStatus)
 	return s, err

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -26,10 +26,10 @@ func (c *Cluster) findDependents(ctx context.Context, keys *dcs.Cluster, members
 	if keys.Leader == nil {
 		d.unknown = "the cluster has no leader"
 	}
-	consumers := map[string]restoring.Consumer{}
+	consumers := map[string]restore.Consumer{}
 	for _, m := range members {
 		status, err := c.askRestore(ctx, m.Member, http.MethodGet, "?replication=1", nil)
-		r := cmp.Or(status.Replication, &restoring.Replication{Problem: "its agent is older than 0.6.0"})
+		r := cmp.Or(status.Replication, &restore.Replication{Problem: "its agent is older than 0.6.0"})
 		if err != nil {
 			r.Problem = err.Error()
 		}
@@ -56,13 +56,13 @@ func (c *Cluster) findDependents(ctx context.Context, keys *dcs.Cluster, members
 }
 
 // isMember goes by the slot if there is one: another cluster may have a member of the same name.
-func isMember(keys *dcs.Cluster, x restoring.Consumer) bool {
+func isMember(keys *dcs.Cluster, x restore.Consumer) bool {
 	return !x.IsLogical && slices.ContainsFunc(mentionedMembers(keys), func(m dcs.Member) bool {
 		return x.Slot == postgres.SlotName(m.Name) || x.Slot == "" && x.Application == m.Name
 	})
 }
 
-func describeConsumer(x restoring.Consumer) string {
+func describeConsumer(x restore.Consumer) string {
 	client := strings.TrimSuffix(cmp.Or(x.Application, "a client")+" at "+x.Address, " at ")
 	switch {
 	case x.Slot == "":

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/doctor"
-	"github.com/tanist-ha/tanist/internal/input/document"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

@@ -3,7 +3,7 @@ package operate
 import (
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 func TestWithoutSlotEntry(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
-	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )

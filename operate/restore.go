@@ -12,7 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -109,16 +109,16 @@ type preparation struct {
 
 // run returns the record of the switch when all copies are ready. A standby that fails is cloned.
 func (p *preparation) run(
-	ctx context.Context, keys dcs.Cluster, members []switchMember, first dcs.Member, request restoring.Request,
+	ctx context.Context, keys dcs.Cluster, members []switchMember, first dcs.Member, request restore.Request,
 ) (dcs.Restore, error) {
-	request.Purpose, request.Until = restoring.Lead, 0
+	request.Purpose, request.Until = restore.Lead, 0
 	request.FlushWAL = request.Timeline == p.cluster.endOfWAL(ctx, keys).Timeline
 	lead, err := p.cluster.beginRestore(ctx, first, request)
 	if p.begun = append(p.begun, lead); err != nil {
 		return dcs.Restore{}, err
 	}
 	// Without a target, the members could each stop at another end of the archive.
-	request.Purpose, request.Until, request.FlushWAL = restoring.Follow, lead.status.Until, false
+	request.Purpose, request.Until, request.FlushWAL = restore.Follow, lead.status.Until, false
 	var standbys []*memberRestore
 	for _, m := range members {
 		if m.Name != first.Name && request.Target.IsSet() {
@@ -152,7 +152,7 @@ func (p *preparation) run(
 
 // branch moves the copies of the standbys to the timeline of the leader's.
 func (p *preparation) branch(
-	ctx context.Context, lead *memberRestore, standbys []*memberRestore, b *restoring.Branch,
+	ctx context.Context, lead *memberRestore, standbys []*memberRestore, b *restore.Branch,
 ) error {
 	standbys = slices.DeleteFunc(standbys, func(r *memberRestore) bool {
 		_, err := p.cluster.askRestore(ctx, r.member, http.MethodPut, "?id="+url.QueryEscape(r.id), encode(b))
@@ -202,7 +202,7 @@ func (p *preparation) await(
 }
 
 // completePlan also warns of what the operator should know before the switch.
-func (p *preparation) completePlan(keys dcs.Cluster, members []switchMember, lead *memberRestore, r restoring.Request) {
+func (p *preparation) completePlan(keys dcs.Cluster, members []switchMember, lead *memberRestore, r restore.Request) {
 	p.plan.Copy = copyOf(lead)
 	for _, m := range members {
 		if m.Name != lead.member.Name && !slices.Contains(p.plan.Standbys, m.Name) {

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 )
 
 // restoreSilence is how long a member may be unreachable while it restores.
 const restoreSilence = time.Minute
 
 // encode returns the JSON of a request's body.
-func encode[T restoring.Request | restoring.Branch](body *T) []byte {
+func encode[T restore.Request | restore.Branch](body *T) []byte {
 	raw, _ := json.Marshal(body) // it fails only for a year above 9999, which planRestore refuses
 	return raw
 }
@@ -27,12 +27,12 @@ func encode[T restoring.Request | restoring.Branch](body *T) []byte {
 type memberRestore struct {
 	member     dcs.Member
 	id         string
-	status     restoring.Status
+	status     restore.Status
 	answeredAt time.Time
 	reportedAt time.Time
 }
 
-func (c *Cluster) beginRestore(ctx context.Context, m dcs.Member, r restoring.Request) (*memberRestore, error) {
+func (c *Cluster) beginRestore(ctx context.Context, m dcs.Member, r restore.Request) (*memberRestore, error) {
 	status, err := c.askRestore(ctx, m, http.MethodPost, "", encode(&r))
 	status.Step = "" // it was not reported yet
 	return &memberRestore{member: m, id: r.ID, status: status, answeredAt: time.Now()}, err
@@ -49,7 +49,7 @@ func (c *Cluster) lookAtRestore(ctx context.Context, r *memberRestore, report re
 		return false, err
 	case now.ID != r.id:
 		return false, fmt.Errorf("the restore on %s was cancelled, or its agent was restarted", name)
-	case now.State == restoring.Failed:
+	case now.State == restore.Failed:
 		r.status.State = now.State
 		reason, hint := splitHint(now.Problem)
 		return false, withHint(errors.New(name+": "+reason), hint)
@@ -60,7 +60,7 @@ func (c *Cluster) lookAtRestore(ctx context.Context, r *memberRestore, report re
 		report.printf(Step, name, "%s: %s", name, strings.TrimSuffix(now.Step+", "+now.Detail, ", "))
 	}
 	r.status, r.answeredAt = now, time.Now()
-	return now.State == restoring.Done, nil
+	return now.State == restore.Done, nil
 }
 
 // discardRestore deletes the copy of a restore, even if ctx has ended.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -31,7 +31,7 @@ func (c *Cluster) checkRestoreSwitch(ctx context.Context, keys *dcs.Cluster, sto
 	}), err
 }
 
-func (c *Cluster) inventoryOf(ctx context.Context, m dcs.Member) (restoring.Inventory, error) {
+func (c *Cluster) inventoryOf(ctx context.Context, m dcs.Member) (restore.Inventory, error) {
 	status, err := c.askRestore(ctx, m, http.MethodGet, "?inventory=1", nil)
 	if err == nil && status.Inventory.Obstacle != "" {
 		err = refuse(Unsafe, "%s cannot switch its data directory: %s", m.Name, status.Inventory.Obstacle).

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/backups"
+	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -75,7 +75,7 @@ func (c *Cluster) VerifyRestore(ctx context.Context, o VerifyRestoreOptions) (Re
 		return RestoredCopy{}, err
 	}
 	if o.Keep {
-		request.Purpose, request.Until = restoring.Keep, 0
+		request.Purpose, request.Until = restore.Keep, 0
 	}
 	r, err := c.beginRestore(ctx, m, request)
 	disks := hungDisks{}
@@ -90,7 +90,7 @@ func (c *Cluster) VerifyRestore(ctx context.Context, o VerifyRestoreOptions) (Re
 	}
 	if err != nil && (ctx.Err() != nil || len(disks) > 0) {
 		c.discardRestore(ctx, r, o.Progress)
-	} else if err != nil && r.status.State == restoring.Failed {
+	} else if err != nil && r.status.State == restore.Failed {
 		err = c.explainFailedRestore(ctx, keys, err)
 	}
 	return copyOf(r), err
@@ -116,7 +116,7 @@ func (c *Cluster) mentionBackup(ctx context.Context, before dcs.Cluster, failure
 	if err != nil {
 		return failure
 	}
-	was, is := backups.RecordOf(&before), backups.RecordOf(&after)
+	was, is := schedule.RecordOf(&before), schedule.RecordOf(&after)
 	if (is.Running.ID == "" || is.Running.Kind == dcs.BackupVerify) &&
 		is.Full.Success.ID == was.Full.Success.ID && is.Incremental.Success.ID == was.Incremental.Success.ID {
 		return failure
@@ -128,7 +128,7 @@ func (c *Cluster) mentionBackup(ctx context.Context, before dcs.Cluster, failure
 // planRestore reads the store, and returns a request to verify the target.
 func (c *Cluster) planRestore(
 	ctx context.Context, t RecoveryTarget,
-) (keys dcs.Cluster, r restoring.Request, err error) {
+) (keys dcs.Cluster, r restore.Request, err error) {
 	switch keys, err = c.load(ctx); {
 	case err != nil:
 		return keys, r, err
@@ -139,9 +139,9 @@ func (c *Cluster) planRestore(
 		return keys, r, refuse(WrongState, "%s is a standby cluster", c.name).hinted("run this on its source cluster")
 	}
 	end := c.endOfWAL(ctx, keys)
-	r = restoring.Request{
+	r = restore.Request{
 		ID:      c.newSwitchID(),
-		Purpose: restoring.Verify, Target: restoring.Target{Time: t.Time, LSN: t.LSN, Name: t.Name},
+		Purpose: restore.Verify, Target: restore.Target{Time: t.Time, LSN: t.LSN, Name: t.Name},
 		Backup: t.Backup, SystemID: keys.Initialize.SystemID, Timeline: end.Timeline,
 	}
 	if t.Timeline != 0 && t.Timeline != end.Timeline {
@@ -153,7 +153,7 @@ func (c *Cluster) planRestore(
 		return keys, r, refuseFor(InvalidOptions, err)
 	}
 	if t.Time.After(c.now()) {
-		return keys, r, refuse(InvalidOptions, "the target %s is in the future", restoring.FormatTime(t.Time)).
+		return keys, r, refuse(InvalidOptions, "the target %s is in the future", restore.FormatTime(t.Time)).
 			hinted("check its time zone")
 	}
 	return keys, r, nil

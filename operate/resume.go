@@ -9,8 +9,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/cluster/resume"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -138,7 +138,7 @@ func (c *Cluster) withPresentRoles(ctx context.Context, keys dcs.Cluster) dcs.Cl
 // resumeAtLastLeader ends the pause through the agent that has to guard its server (safety 9.4).
 func (c *Cluster) resumeAtLastLeader(ctx context.Context, keys dcs.Cluster) error {
 	statuses := map[string]restclient.Status{}
-	last, err := resume.Check(c.withPresentRoles(ctx, keys), func(m dcs.Member) bool {
+	last, err := handover.CheckResume(c.withPresentRoles(ctx, keys), func(m dcs.Member) bool {
 		status, err := c.statusOf(ctx, m)
 		statuses[m.Name] = status
 		return err == nil && !status.TanistLeaving
@@ -147,7 +147,7 @@ func (c *Cluster) resumeAtLastLeader(ctx context.Context, keys dcs.Cluster) erro
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		return refuseFor(Unsafe, err).hinted(resume.Hint(err))
+		return refuseFor(Unsafe, err).hinted(handover.ResumeHint(err))
 	}
 	if err := checkNoUpgrade(keys, last.Name, statuses[last.Name]); err != nil {
 		return err

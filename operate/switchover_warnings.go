@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/cluster/slotloss"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -53,7 +53,7 @@ func (c leaderChange) warnOfSlotLoss(ctx context.Context, keys dcs.Cluster) {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	answer := c.client.Poll(ctx, []dcs.Member{m})[0]
-	if lack := slotloss.Lack(ha.CandidateIn(&keys, &m, &answer).MissingSlots()); lack != "" {
+	if lack := takeover.SlotLoss(ha.CandidateIn(&keys, &m, &answer).MissingSlots()); lack != "" {
 		c.report().printf(Warning, m.Name, "%s %s", m.Name, lack)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
-	"github.com/tanist-ha/tanist/internal/cluster/jointoken"
+	"github.com/tanist-ha/tanist/internal/setup/jointoken"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 const (

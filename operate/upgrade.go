@@ -11,7 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
 // UpgradeOptions are the options of [Cluster.Upgrade] and [Cluster.PlanUpgrade].
@@ -194,12 +194,12 @@ func (c *Cluster) awaitStatistics(ctx context.Context, leader dcs.Member, report
 		switch work := status.Statistics; {
 		case err != nil:
 			return false, err
-		case work.State == upgrading.Failed:
+		case work.State == upgrade.Failed:
 			return false, errors.New(work.Problem)
 		case work.State == "" && time.Since(began) > lateStart:
 			return false, errors.New("the work has not begun")
 		}
-		return status.Statistics.State == upgrading.Done, nil
+		return status.Statistics.State == upgrade.Done, nil
 	})
 	if err != nil && ctx.Err() == nil {
 		report.printf(Warning, leader.Name, "the statistics are incomplete: %v; if the primary has changed or was "+

@@ -16,7 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
 // upgradeCheck has the members check an upgrade, and collects all refusals.
@@ -180,7 +180,7 @@ func (m switchMember) cascadesFrom(up switchMember) bool {
 func (k *upgradeCheck) beginChecks(ctx context.Context, members []switchMember) {
 	token := rand.Text()
 	for _, m := range members {
-		check := upgrading.Check{Token: token, Request: upgrading.Request{
+		check := upgrade.Check{Token: token, Request: upgrade.Request{
 			ID: k.id, Major: k.options.Major, Leads: m.Name == k.plan.Leader, DropSlots: k.options.DropSlots,
 		}}
 		if leader := k.keys.Member(k.plan.Leader); leader != nil && slices.Contains(k.plan.Standbys, m.Name) {
@@ -196,14 +196,14 @@ func (k *upgradeCheck) beginChecks(ctx context.Context, members []switchMember) 
 }
 
 // awaitChecks returns the last status of each member that has completed its check.
-func (k *upgradeCheck) awaitChecks(ctx context.Context) (map[string]upgrading.Status, error) {
-	statuses, steps := map[string]upgrading.Status{}, map[string]string{}
+func (k *upgradeCheck) awaitChecks(ctx context.Context) (map[string]upgrade.Status, error) {
+	statuses, steps := map[string]upgrade.Status{}, map[string]string{}
 	pending, disks := slices.Clone(k.asked), hungDisks{}
 	_, err := poll(ctx, storePollInterval, noLimit, func() (bool, error) {
 		keys, _ := k.cluster.Keys(ctx) // see hungDisks.check
 		pending = slices.DeleteFunc(pending, func(m dcs.Member) bool {
 			s, err := k.cluster.askUpgrade(ctx, m, http.MethodGet, "", nil)
-			if err == nil && s.Check.State == upgrading.Working {
+			if err == nil && s.Check.State == upgrade.Working {
 				err = disks.check(&keys, m.Name, time.Now(), k.options.Progress)
 			}
 			switch {
@@ -211,16 +211,16 @@ func (k *upgradeCheck) awaitChecks(ctx context.Context) (map[string]upgrading.St
 				k.refusals = append(k.refusals, err)
 			case s.ID != k.id:
 				k.refuse(refuse(Conflict, "the check on %s was cancelled, or its agent was restarted", m.Name))
-			case s.Check.State == upgrading.Failed:
+			case s.Check.State == upgrade.Failed:
 				reason, hint := splitHint(s.Check.Problem)
 				k.refuse(refuse(ByMember, "%s could not be checked: %s", m.Name, reason).hinted(hint))
-			case s.Check.State == upgrading.Done:
+			case s.Check.State == upgrade.Done:
 				statuses[m.Name] = s
 			case s.Check.Step != steps[m.Name]:
 				steps[m.Name] = s.Check.Step
 				reporter(k.options.Progress).printf(Step, m.Name, "%s: %s", m.Name, s.Check.Step)
 			}
-			return err != nil || s.ID != k.id || s.Check.State != upgrading.Working
+			return err != nil || s.ID != k.id || s.Check.State != upgrade.Working
 		})
 		return len(pending) == 0, ctx.Err()
 	})
@@ -230,9 +230,9 @@ func (k *upgradeCheck) awaitChecks(ctx context.Context) (map[string]upgrading.St
 // switchTime is about what the stop, the commit and the starts add to the conversion.
 const switchTime = 2 * time.Second
 
-func (k *upgradeCheck) completePlan(statuses map[string]upgrading.Status) {
+func (k *upgradeCheck) completePlan(statuses map[string]upgrade.Status) {
 	p := &k.plan
-	var archives []upgrading.Archive
+	var archives []upgrade.Archive
 	for _, m := range k.asked {
 		s := statuses[m.Name]
 		for _, problem := range s.Report.Problems {
@@ -253,7 +253,7 @@ func (k *upgradeCheck) completePlan(statuses map[string]upgrading.Status) {
 	}
 	p.From, p.Downtime = statuses[p.Leader].Report.From, statuses[p.Leader].Report.Downtime+switchTime
 	p.Timeout = cmp.Or(k.options.Timeout, max(5*p.Downtime, 2*time.Minute).Round(time.Second))
-	k.checkArchive(upgrading.MostDemanding(archives))
+	k.checkArchive(upgrade.MostDemanding(archives))
 	if leader := k.keys.Member(p.Leader); leader != nil && len(p.Standbys) > 0 &&
 		strings.HasPrefix(leader.Data.APIURL, "http:") {
 		p.Notes = append(p.Notes, "The REST API has no TLS, so the standbys get the new catalog unencrypted. It has "+
@@ -261,22 +261,22 @@ func (k *upgradeCheck) completePlan(statuses map[string]upgrading.Status) {
 	}
 }
 
-func (k *upgradeCheck) checkArchive(kind upgrading.Archive) {
+func (k *upgradeCheck) checkArchive(kind upgrade.Archive) {
 	note := "Take a new base backup: the new version cannot use those of the old one."
 	isScheduled := overview.SettingsOf(k.keys.Config).Backups.TakesBackups()
 	if isScheduled {
 		note = "The leader takes a full backup after the upgrade: tanistctl backup --status shows it."
 	}
 	switch {
-	case kind == upgrading.PgBackRest && !isScheduled:
+	case kind == upgrade.PgBackRest && !isScheduled:
 		note = "Right after the upgrade, run tanistctl backup. Without postgresql.backup_tool, run pgbackrest " +
 			"--stanza=" + k.stanza() + " stanza-upgrade on the primary, and then take a full backup. Until then, " +
 			"archiving fails and WAL accumulates on the primary."
-	case kind == upgrading.SharedArchive && !k.options.SameArchive:
+	case kind == upgrade.SharedArchive && !k.options.SameArchive:
 		k.refuse(refuse(Unsafe, "both versions would use the same WAL archive, where their file names can collide").
 			hinted("put $(cat PG_VERSION) into the archive's path in archive_command and restore_command, or add " +
 				"--same-archive"))
-	case kind == upgrading.SharedArchive:
+	case kind == upgrade.SharedArchive:
 		note = "Give the new version a WAL archive of its own right after the upgrade, and take a new base backup."
 	}
 	k.plan.Notes = append(k.plan.Notes, note)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
 // The leader is a, and d cascades from c.
@@ -31,13 +31,13 @@ func TestChoiceOfTheKeeper(t *testing.T) {
 }
 
 func TestChecksumsCountOnlyIfTheyWereRead(t *testing.T) {
-	for want, problems := range map[string][]upgrading.Problem{
+	for want, problems := range map[string][]upgrade.Problem{
 		"b has none": nil, "b: no binaries": {{Text: "no binaries"}},
 	} {
 		k := upgradeCheck{plan: UpgradePlan{Leader: "a"}, asked: []dcs.Member{{Name: "a"}, {Name: "b"}}}
-		k.completePlan(map[string]upgrading.Status{
-			"a": {Report: upgrading.Report{From: 15, Checksums: true}},
-			"b": {Report: upgrading.Report{From: 15, Problems: problems}},
+		k.completePlan(map[string]upgrade.Status{
+			"a": {Report: upgrade.Report{From: 15, Checksums: true}},
+			"b": {Report: upgrade.Report{From: 15, Problems: problems}},
 		})
 		if len(k.refusals) != 1 || !strings.Contains(k.refusals[0].Error(), want) {
 			t.Errorf("got %v, want only %q", k.refusals, want)

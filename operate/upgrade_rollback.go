@@ -10,7 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
 // RollBackUpgradeOptions are the options of [Cluster.RollBackUpgrade].
@@ -162,7 +162,7 @@ func rankForRollback(keys dcs.Cluster, m switchMember) int {
 
 // hasOldData reports whether a member can run the old version again. Linked data count only without
 // a leader, which could start the new version at any moment.
-func hasOldData(keys dcs.Cluster, s upgrading.Status) bool {
+func hasOldData(keys dcs.Cluster, s upgrade.Status) bool {
 	last := keys.Upgrade
 	return s.SystemID == last.Former.SystemID || keys.Leader == nil && s.Unstarted && s.Local.ID == last.ID
 }

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 )
 
 // TLS names the files of the server's certificate. The zero value serves plain HTTP.

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
 // serveRestore serves all methods of /restore.
@@ -21,18 +21,18 @@ func (h *Handler) serveRestore(w http.ResponseWriter, r *http.Request) {
 	ctx, q, status := r.Context(), query(r.URL.RawQuery), h.Restore.Status
 	switch {
 	case r.Method == http.MethodPost:
-		if request, ok := readBody[restoring.Request](w, r); ok {
+		if request, ok := readBody[restore.Request](w, r); ok {
 			begun, err := h.Restore.Begin(ctx, request)
-			writeOutcome(w, http.StatusAccepted, err, func() restoring.Status { return begun })
+			writeOutcome(w, http.StatusAccepted, err, func() restore.Status { return begun })
 		}
 	case r.Method == http.MethodPut:
-		if branch, ok := readBody[restoring.Branch](w, r); ok {
+		if branch, ok := readBody[restore.Branch](w, r); ok {
 			writeOutcome(w, http.StatusOK, h.Restore.Branch(ctx, q.get("id"), branch), status)
 		}
 	case r.Method == http.MethodDelete:
 		writeOutcome(w, http.StatusOK, deleteDirectories(r, h.Restore), status)
 	default:
-		writeOutcome(w, http.StatusOK, nil, func() restoring.Status {
+		writeOutcome(w, http.StatusOK, nil, func() restore.Status {
 			s := status()
 			if q.get("inventory") != "" {
 				s.Inventory = h.Restore.Inventory(ctx)
@@ -52,7 +52,7 @@ func (h *Handler) serveUpgrade(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	ctx, q := r.Context(), query(r.URL.RawQuery)
-	status := func() upgrading.Status {
+	status := func() upgrade.Status {
 		s := h.Upgrade.Status(ctx)
 		if major, err := strconv.Atoi(q.get("major")); err == nil {
 			if err := h.Upgrade.CheckStartable(ctx, major); err != nil {
@@ -63,7 +63,7 @@ func (h *Handler) serveUpgrade(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case r.Method == http.MethodPost:
-		if check, ok := readBody[upgrading.Check](w, r); ok {
+		if check, ok := readBody[upgrade.Check](w, r); ok {
 			writeOutcome(w, http.StatusOK, h.Upgrade.Check(ctx, check), status)
 		}
 	case r.Method == http.MethodDelete:

@@ -7,25 +7,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
 type slowRestores struct {
-	restoring.Service
+	restore.Service
 	work func() error
 }
 
 func (s slowRestores) RemoveFormer(context.Context) error { return s.work() }
-func (s slowRestores) Status() restoring.Status           { return restoring.Status{} }
+func (s slowRestores) Status() restore.Status             { return restore.Status{} }
 
 type slowUpgrades struct {
-	upgrading.Service
+	upgrade.Service
 	work func() error
 }
 
-func (s slowUpgrades) RemoveFormer(context.Context) error      { return s.work() }
-func (s slowUpgrades) Status(context.Context) upgrading.Status { return upgrading.Status{} }
+func (s slowUpgrades) RemoveFormer(context.Context) error    { return s.work() }
+func (s slowUpgrades) Status(context.Context) upgrade.Status { return upgrade.Status{} }
 
 // The deletion of a large data directory outlasts the server's write timeout.
 func TestLongDeletionIsAnswered(t *testing.T) {

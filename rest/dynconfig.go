@@ -13,8 +13,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/cluster/configchange"
-	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
+	"github.com/tanist-ha/tanist/internal/config/configchange"
+	"github.com/tanist-ha/tanist/internal/config/slotroom"
 )
 
 // getConfig returns the dynamic configuration exactly as stored, so that its keys are in the same

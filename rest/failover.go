@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
-	"github.com/tanist-ha/tanist/internal/input/moment"
+	"github.com/tanist-ha/tanist/internal/moment"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

@@ -13,12 +13,12 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/backup"
+	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/doctor"
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
-	"github.com/tanist-ha/tanist/internal/server/backingup"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -75,13 +75,13 @@ type Config struct {
 	Warm func(ctx context.Context, pages postgres.CachedPages) (postgres.Warmed, error)
 
 	// Restore serves /restore. Package agent sets it. If it is nil, the response is 501.
-	Restore restoring.Service
+	Restore restore.Service
 
 	// BackupTool serves POST /stanza. Package agent sets it. If it is nil, the response is 501.
-	BackupTool backingup.Service
+	BackupTool backup.Service
 
 	// Upgrade serves /upgrade. Package agent sets it. If it is nil, the response is 501.
-	Upgrade upgrading.Service
+	Upgrade upgrade.Service
 	// Doctor serves GET /doctor, and tries the logins to the candidate of a switchover. Package
 	// agent sets it. If it is nil, the response is 501, and a switchover tries none.
 	Doctor doctor.Service

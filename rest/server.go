@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/input/sniff"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
+	"github.com/tanist-ha/tanist/internal/tls/sniff"
 )
 
 // ServerConfig configures a Server.

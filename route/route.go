@@ -21,7 +21,7 @@ import (
 	"unicode"
 
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 )
 
 // Config says which cluster to follow. Only Members is required.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/server/etcdlist"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
 )
 
 // followEtcdMembers keeps all members of the embedded etcd among the endpoints of the DCS. The file

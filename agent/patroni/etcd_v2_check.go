@@ -8,7 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/config/wire"
 )
 
 const (

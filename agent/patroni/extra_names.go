@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/config/wire"
 )
 
 // The names in the dynamic configuration go into a certificate that only PostgreSQL uses. That of

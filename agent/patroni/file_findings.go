@@ -8,8 +8,8 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
-	"github.com/tanist-ha/tanist/internal/input/secretfile"
+	"github.com/tanist-ha/tanist/internal/config/secretfile"
+	"github.com/tanist-ha/tanist/internal/config/wire"
 )
 
 var (

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 )
 
 // checkStart reads the file, and the certificates and keys that it names, as a new agent would.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 // checkSecrets makes doctor's check of this member's secrets, and of what the others trust.

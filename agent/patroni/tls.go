@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
-	"github.com/tanist-ha/tanist/internal/server/libpq"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/pg/libpq"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/harness/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"

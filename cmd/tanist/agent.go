@@ -11,12 +11,12 @@ import (
 
 	"github.com/tanist-ha/tanist/agent"
 	"github.com/tanist-ha/tanist/agent/patroni"
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/join"
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/flight"
+	"github.com/tanist-ha/tanist/internal/log/logging"
+	"github.com/tanist-ha/tanist/internal/setup/join"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdmember"
 	"github.com/tanist-ha/tanist/internal/testing/manual"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/generate"
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/setup"
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/setup"
+	"github.com/tanist-ha/tanist/internal/setup/generate"
 )
 
 const generateExamples = `  # Configure the first member of a new cluster, and then another member

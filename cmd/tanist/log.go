@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logging"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 )
 
 // newLogger creates the logger that the log section describes. Call end before the exit.

@@ -14,8 +14,8 @@ import (
 	_ "time/tzdata" // for the backup schedule, on hosts without the database
 
 	"github.com/tanist-ha/tanist/ha/guard"
+	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/dns"
-	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 func main() {

@@ -18,9 +18,9 @@ import (
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
-	"github.com/tanist-ha/tanist/internal/server/otheragent"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdmember"
+	"github.com/tanist-ha/tanist/internal/pg/otheragent"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/postgres/instance"
 )

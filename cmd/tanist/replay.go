@@ -12,7 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/flight"
-	"github.com/tanist-ha/tanist/internal/output/printable"
+	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 

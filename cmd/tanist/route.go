@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/pgbouncer"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logging"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
+	"github.com/tanist-ha/tanist/internal/proxy/pgbouncer"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/route"
 )

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/setup"
-	"github.com/tanist-ha/tanist/internal/cluster/jointoken"
-	"github.com/tanist-ha/tanist/internal/output/printable"
+	"github.com/tanist-ha/tanist/internal/log/printable"
+	"github.com/tanist-ha/tanist/internal/setup"
+	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 )
 
 const setupHelp = `It writes the configuration file, disables the distribution's PostgreSQL service if that server has

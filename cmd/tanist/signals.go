@@ -6,7 +6,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
+	"github.com/tanist-ha/tanist/internal/log/logging"
 )
 
 // catchSignals makes signals arrive on the channel instead of ending the process. Early ones wait

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/input/paths"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // A data directory whose volume is not mounted yet looks like that of a new member, which would
@@ -59,8 +59,8 @@ func (m mountTables) missingVolume(dir string) string {
 		return ""
 	}
 	for _, point := range mountPoints(m.configured) {
-		point = paths.Resolve(point)
-		if point != "/" && paths.IsInside(point, paths.Resolve(dir)) && !slices.Contains(mounted, point) {
+		point = files.Resolve(point)
+		if point != "/" && files.IsInside(point, files.Resolve(dir)) && !slices.Contains(mounted, point) {
 			return point
 		}
 	}

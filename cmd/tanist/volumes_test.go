@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/input/paths"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // newMountTables returns a directory in which "late volume" is configured but not mounted.
 func newMountTables(t *testing.T) (m mountTables, root string) {
-	root = paths.Resolve(t.TempDir())
+	root = files.Resolve(t.TempDir())
 	m = mountTables{configured: root + "/fstab", mounted: root + "/mounts"}
 	const fstab = "UUID=1 / ext4\nUUID=2 none swap\n#UUID=3 ROOT/old ext4\nUUID=4 ROOT/mounted/ ext4\n" +
 		`UUID=5 ROOT/late\040volume ext4 nofail` + "\n"

@@ -14,10 +14,10 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdmember"
+	"github.com/tanist-ha/tanist/internal/log/logging"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 

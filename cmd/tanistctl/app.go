@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/internal/manpage"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/output/printable"
+	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/postgres"

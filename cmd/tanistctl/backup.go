@@ -10,7 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/operate"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
-	"github.com/tanist-ha/tanist/internal/output/atomicfile"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 func (a *app) certificateCommand() *cobra.Command {
@@ -96,7 +96,7 @@ func checkReplaceable(own authority.Trust, folder, client string) error {
 
 func (a *app) writePEM(folder, name string, content []byte, mode os.FileMode) error {
 	path := filepath.Join(folder, name)
-	if err := errors.Join(os.MkdirAll(folder, 0o755), atomicfile.Replace(path, content, mode)); err != nil {
+	if err := errors.Join(os.MkdirAll(folder, 0o755), files.Replace(path, content, mode)); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	fmt.Fprintf(a.out, "wrote %s\n", path)

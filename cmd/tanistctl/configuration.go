@@ -17,10 +17,10 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
-	"github.com/tanist-ha/tanist/internal/input/bounded"
-	"github.com/tanist-ha/tanist/internal/input/document"
-	"github.com/tanist-ha/tanist/internal/input/secretfile"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/secretfile"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 var errNoConfig = &hintedError{
@@ -192,7 +192,7 @@ func (a *app) installedConfig() (string, error) {
 // isFragment reports whether a file names no cluster, as /etc/patroni/dcs.yml of Debian's Patroni.
 // One that cannot be read may name one.
 func isFragment(path string) bool {
-	text, err := bounded.ReadFile(path, bounded.Text)
+	text, err := files.ReadFile(path, files.Text)
 	var file struct{ Scope yaml.Node }
 	return err == nil && yaml.Unmarshal(text, &file) == nil && file.Scope.IsZero()
 }

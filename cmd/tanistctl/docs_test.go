@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/internal/testing/manual"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/doctor"
-	"github.com/tanist-ha/tanist/internal/output/printable"
+	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/operate"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/doctor"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/operate"
 )
 

@@ -3,7 +3,7 @@ package main
 import (
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/input/moment"
+	"github.com/tanist-ha/tanist/internal/moment"
 )
 
 // duration is a flag that takes the units of PostgreSQL as well as those of Go.

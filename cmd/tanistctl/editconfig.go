@@ -17,9 +17,9 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/configchange"
-	"github.com/tanist-ha/tanist/internal/input/bounded"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/configchange"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -245,13 +245,13 @@ func (a *app) applyEdits(ctx context.Context, scope string, raw []byte, text str
 // readInput reads a file, or the standard input for "-".
 func (a *app) readInput(name string, limit int64) ([]byte, error) {
 	if name == "-" {
-		return bounded.ReadAll("the standard input", a.in, limit)
+		return files.ReadAll("the standard input", a.in, limit)
 	}
-	return bounded.ReadFile(name, limit)
+	return files.ReadFile(name, limit)
 }
 
 func (a *app) readChanges(name string) ([]byte, error) {
-	text, err := a.readInput(name, bounded.Text)
+	text, err := a.readInput(name, files.Text)
 	if err != nil {
 		return nil, fmt.Errorf("read the changes: %w", err)
 	}
@@ -286,7 +286,7 @@ func (a *app) runEditor(ctx context.Context, scope string, raw []byte, text stri
 		return nil, fmt.Errorf("edit with %s: %w; nothing was changed", editor, err)
 	}
 	e.draft = f.Name()
-	if left, err := bounded.ReadFile(e.draft, bounded.Text); err == nil && string(left) == text {
+	if left, err := files.ReadFile(e.draft, files.Text); err == nil && string(left) == text {
 		return raw, nil
 	}
 	return a.readChanges(e.draft)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/internal/server/etcdsocket"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdsocket"
 )
 
 // recoveryRisks is what the operator accepts.

@@ -20,8 +20,8 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
-	"github.com/tanist-ha/tanist/internal/output/printable"
+	"github.com/tanist-ha/tanist/internal/isotime"
+	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 

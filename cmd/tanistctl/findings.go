@@ -8,8 +8,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
-	"github.com/tanist-ha/tanist/internal/output/printable"
+	"github.com/tanist-ha/tanist/internal/isotime"
+	"github.com/tanist-ha/tanist/internal/log/printable"
 )
 
 // printFindings writes two lines for each finding: what is wrong, and what to do.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/haproxy"
+	"github.com/tanist-ha/tanist/internal/proxy/haproxy"
 )
 
 func (a *app) haproxyCommand() *cobra.Command {

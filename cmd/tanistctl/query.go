@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -108,7 +108,7 @@ func (a *app) resolveSQL(q *queryOptions) error {
 	case q.hasText:
 		return nil
 	}
-	text, err := a.readInput(q.file, bounded.Bulk)
+	text, err := a.readInput(q.file, files.Bulk)
 	if err != nil {
 		return fmt.Errorf("read the SQL: %w", err)
 	}

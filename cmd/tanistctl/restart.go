@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
-	"github.com/tanist-ha/tanist/internal/input/moment"
+	"github.com/tanist-ha/tanist/internal/moment"
 	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/tanist-ha/tanist/internal/input/moment"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/moment"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -168,7 +168,7 @@ func (a *app) printTarget(t operate.RecoveryTarget) {
 	text := "the end of the archive"
 	switch local := t.Time.In(a.now().Location()); {
 	case !t.Time.IsZero():
-		text = restoring.FormatTime(t.Time) + local.Format(" (local time: 2006-01-02 15:04:05.999999 MST)")
+		text = restore.FormatTime(t.Time) + local.Format(" (local time: 2006-01-02 15:04:05.999999 MST)")
 	case t.LSN != 0:
 		text = "the LSN " + t.LSN.String()
 	case t.Name != "":
@@ -203,7 +203,7 @@ func (a *app) verifyRestore(
 func (a *app) printRestored(c operate.RestoredCopy) {
 	last := "none since the backup"
 	if !c.LastCommit.IsZero() {
-		last = restoring.FormatTime(c.LastCommit)
+		last = restore.FormatTime(c.LastCommit)
 	}
 	fmt.Fprintf(a.out, "Restored on %s in %v\n  last commit: %s\n  end of WAL:  %s on timeline %d\n",
 		c.Member, c.Took.Round(100*time.Millisecond), last, c.End.LSN, c.End.Timeline)

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // parametersPath is where the parameters of PostgreSQL are.

@@ -17,7 +17,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/output/printable"
+	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 func TestDoctorNamesTheMissingTLSKey(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
-	"github.com/tanist-ha/tanist/internal/assembly/wire"
-	"github.com/tanist-ha/tanist/internal/cluster/jointoken"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 	"github.com/tanist-ha/tanist/operate"
 )
 

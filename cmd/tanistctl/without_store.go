@@ -11,9 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 	"github.com/tanist-ha/tanist/operate"
 )
 

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // load merges kubeconfigs as kubectl does: the first one wins, and a missing one is skipped.
@@ -35,7 +35,7 @@ func load(paths []string) (*api.Config, error) {
 }
 
 func loadFile(path string) (*api.Config, error) {
-	data, err := bounded.ReadFile(path, bounded.Text)
+	data, err := files.ReadFile(path, files.Text)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func checkUserFiles(user *api.AuthInfo) error {
 
 // checkSize refuses a file that is too large. client-go reports one that cannot be read.
 func checkSize(path string) error {
-	_, err := bounded.ReadFile(path, bounded.Text)
+	_, err := files.ReadFile(path, files.Text)
 	if errors.As(err, new(*fs.PathError)) {
 		return nil
 	}

@@ -20,8 +20,8 @@ import (
 	"k8s.io/client-go/transport"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/input/bounded"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
@@ -79,7 +79,7 @@ func find(k *config.Kubernetes, accountDir string) (*rest.Config, error) {
 	notInPod := errors.New("KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set")
 	if k.Service != "" {
 		token := filepath.Join(accountDir, "token")
-		if _, notInPod = bounded.ReadFile(token, bounded.Text); notInPod == nil {
+		if _, notInPod = files.ReadFile(token, files.Text); notInPod == nil {
 			return &rest.Config{
 				Host:            "https://" + k.Service,
 				BearerTokenFile: token,

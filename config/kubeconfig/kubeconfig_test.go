@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // server is a stand-in for an API server. It answers with its name and the token that it got.
@@ -110,7 +110,7 @@ func TestChoiceOfCredentials(t *testing.T) {
 		}
 		return []string{write(t, t.TempDir(), "config", text+users)}
 	}
-	large := write(t, pod, "large", strings.Repeat("#\n", bounded.Text))
+	large := write(t, pod, "large", strings.Repeat("#\n", files.Text))
 	withUser := func(user string) []string { // its paths are relative, and it wins over the second file
 		return append([]string{write(t, pod, user, "users: [{name: a, user: {"+user+"}}]")}, kubeconfig("a")...)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 )
 
 // Backend is a dcs.Backend on Consul. It is safe for concurrent use.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
 )
 
 // storeName is what errors call the store.

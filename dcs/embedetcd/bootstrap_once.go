@@ -13,7 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/tanist-ha/tanist/internal/output/atomicfile"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // permitFile exists from PermitBootstrap until the member has bootstrapped or found a cluster.
@@ -33,7 +33,7 @@ func PermitBootstrap(dir string) error {
 		err = os.MkdirAll(dir, 0o700)
 	}
 	if err == nil {
-		err = atomicfile.Replace(d.permitFile(), nil, 0o600)
+		err = files.Replace(d.permitFile(), nil, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("embedded etcd: permit a bootstrap in %s: %w", dir, err)

@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // Config describes one member. Name, DataDir, ClientURLs and PeerURLs are required.

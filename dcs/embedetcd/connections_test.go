@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 )
 
 // limitFiles sets the soft limit of this process until restore is called, or the test ends.

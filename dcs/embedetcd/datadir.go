@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/output/atomicfile"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // dataDir is a member's data directory, locked against a second process.
@@ -126,7 +126,7 @@ func (d *dataDir) markJoining() error {
 	if err := os.MkdirAll(filepath.Dir(d.joiningFile()), 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Replace(d.joiningFile(), nil, 0o600)
+	return files.Replace(d.joiningFile(), nil, 0o600)
 }
 
 // moveAside renames etcd's files, if there are any, and returns their new folder.

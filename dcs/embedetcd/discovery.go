@@ -20,7 +20,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/zap"
 
-	"github.com/tanist-ha/tanist/internal/server/etcdlist"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
 )
 
 // hello is the message that members with empty data directories exchange on their peer addresses.

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"github.com/tanist-ha/tanist/internal/server/etcdlist"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
 )
 
 // A reinstalled host has no saved member list, and its initial cluster may list only itself, or

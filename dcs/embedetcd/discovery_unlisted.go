@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"github.com/tanist-ha/tanist/internal/server/etcdlist"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
 )
 
 // The initial cluster may be out of date: it lacks the members that were added since. They hold the

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
-	"github.com/tanist-ha/tanist/internal/server/etcdlist"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
 )
 
 // followRecoveries completes this member's own recovery, or gives way to that of another. hasLeft

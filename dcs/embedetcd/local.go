@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/freeport"
+	"github.com/tanist-ha/tanist/internal/freeport"
 )
 
 // Local describes a cluster of n members in this process, on free ports of 127.0.0.1, with their

@@ -20,7 +20,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 	"go.uber.org/zap"
 
-	"github.com/tanist-ha/tanist/internal/input/sniff"
+	"github.com/tanist-ha/tanist/internal/tls/sniff"
 )
 
 // peerPorts serves the other members in etcd's place. etcd's own listeners have no bound, serve one

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"github.com/tanist-ha/tanist/internal/output/atomicfile"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 var errNotCaughtUp = errors.New("this member has no complete copy of the DCS (hint: recover on another one; " +
@@ -108,7 +108,7 @@ func (s *Server) Recover(ctx context.Context) error {
 	if err := s.Err(); err != nil {
 		return fmt.Errorf("the member has ended meanwhile: %w", err)
 	}
-	if err := atomicfile.Replace(s.dir.recoveryFile(), raw, 0o600); err != nil {
+	if err := files.Replace(s.dir.recoveryFile(), raw, 0o600); err != nil {
 		return fmt.Errorf("record the recovery: %w", err)
 	}
 	s.cfg.logger().Warn("the other members of the embedded etcd are confirmed to be off: continuing alone",

@@ -13,8 +13,8 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
-	"github.com/tanist-ha/tanist/internal/output/atomicfile"
-	"github.com/tanist-ha/tanist/internal/server/etcdlist"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // membersFiles are the copies of the saved member list.
@@ -117,7 +117,7 @@ func (c Config) saveMembers(l etcdlist.List) error {
 	}
 	for _, path := range c.membersFiles() {
 		if old, _ := os.ReadFile(path); !bytes.Equal(old, raw) {
-			err = errors.Join(err, atomicfile.Replace(path, raw, 0o600))
+			err = errors.Join(err, files.Replace(path, raw, 0o600))
 		}
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 )
 
 // transportCredentials returns what a connection to a needs.

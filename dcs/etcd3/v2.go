@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
 )
 
 // Legacy reports whether the etcd v2 keyspace, which is separate from that of v3 and not visible

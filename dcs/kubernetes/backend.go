@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 	"github.com/tanist-ha/tanist/dcs/kubernetes/internal/api"
 	"github.com/tanist-ha/tanist/dcs/kubernetes/internal/bridge"
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // Backend is a dcs.Backend on Kubernetes. It is safe for concurrent use.

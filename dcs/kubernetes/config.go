@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 )
 
 // Config says where the API server is, and has the settings of Patroni's section "kubernetes" that

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // Config says where the store is, how to authenticate, and which folder is the cluster's. Hosts (or

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
 )
 
 // errorCode is an error number of ZooKeeper (org.apache.zookeeper.KeeperException.Code).

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
 )
 
 // Exhibitor asks Netflix's supervisor of ZooKeeper for the servers of an ensemble. Its Servers is a

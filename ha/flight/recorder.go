@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 )
 
 // Options say what a Recorder keeps. The zero value keeps the newest entries in memory and writes

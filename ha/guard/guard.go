@@ -11,7 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

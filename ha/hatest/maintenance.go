@@ -6,7 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/cluster/resume"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
 )
 
 // endMaintenance ends maintenance mode as soon as tanistctl resume would.
@@ -36,14 +36,14 @@ func (w *World) mayResume(c dcs.Cluster) bool {
 	takesChange := func(m dcs.Member) bool {
 		return w.reachesStore(w.node(hostOf(m))) || w.opts.defect == resumesByMemberKey
 	}
-	_, err := resume.Check(c, takesChange)
+	_, err := handover.CheckResume(c, takesChange)
 	if err == nil || w.healedAt.IsZero() || w.clock.Now.Sub(w.healedAt) <= forceResumeAfter {
 		return err == nil
 	}
 	switch l := w.writableNode(); {
 	case l != nil && !w.followsSource() && c.Leader != nil && c.Leader.Name == l.memberName:
 		w.violate("tanistctl resume refuses, although %s leads and its agent runs: %v", l.name, err)
-	case !strings.Contains(resume.Hint(err), "--force"):
+	case !strings.Contains(handover.ResumeHint(err), "--force"):
 		w.violate("tanistctl resume refuses, and names no way out: %v", err)
 	}
 	w.logf("operator: %v; runs: tanistctl resume --force", err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
@@ -26,30 +26,30 @@ type commit struct {
 type restorer struct {
 	host   *Host
 	store  *dcs.Client
-	status restoring.Status // guarded by the network's lock
+	status restore.Status // guarded by the network's lock
 }
 
-func (r *restorer) Begin(ctx context.Context, request restoring.Request) (restoring.Status, error) {
+func (r *restorer) Begin(ctx context.Context, request restore.Request) (restore.Status, error) {
 	if err := request.Validate(); err != nil {
-		return restoring.Status{}, err
+		return restore.Status{}, err
 	}
-	status := restoring.Status{State: restoring.Done, ID: request.ID}
+	status := restore.Status{State: restore.Done, ID: request.ID}
 	var err error
 	r.host.network.update(func() { status.Result, err = r.host.restore(request) })
-	if err == nil && request.Purpose == restoring.Verify {
+	if err == nil && request.Purpose == restore.Verify {
 		err = r.store.PutVerified(ctx, dcs.Verified{At: time.Now().UTC().Truncate(time.Second), Member: r.host.name})
 	}
 	if err != nil {
-		status.State, status.Problem = restoring.Failed, err.Error()
+		status.State, status.Problem = restore.Failed, err.Error()
 	}
 	r.host.network.update(func() { r.status = status })
 	return status, nil
 }
 
-func (r *restorer) Status() (s restoring.Status) {
+func (r *restorer) Status() (s restore.Status) {
 	r.host.network.update(func() { s = r.status })
 	if s.State == "" {
-		s.State = restoring.Idle
+		s.State = restore.Idle
 	}
 	return s
 }
@@ -58,16 +58,16 @@ func (r *restorer) Discard(_ context.Context, id string) error {
 	r.host.network.update(func() {
 		matches := func(other string) bool { return id == "" || id == other }
 		if r.host.restores.prepared = slices.DeleteFunc(r.host.restores.prepared, matches); matches(r.status.ID) {
-			r.status = restoring.Status{}
+			r.status = restore.Status{}
 		}
 	})
 	return nil
 }
 
 // Branch has nothing to do: the model's standbys stream the start of the new timeline.
-func (*restorer) Branch(context.Context, string, restoring.Branch) error { return nil }
+func (*restorer) Branch(context.Context, string, restore.Branch) error { return nil }
 
-func (r *restorer) Inventory(context.Context) (all restoring.Inventory) {
+func (r *restorer) Inventory(context.Context) (all restore.Inventory) {
 	h := r.host
 	h.network.update(func() {
 		all.Prepared, all.Former = slices.Clone(h.restores.prepared), map[string]postgres.Position{}
@@ -84,7 +84,7 @@ func (r *restorer) Inventory(context.Context) (all restoring.Inventory) {
 }
 
 // Replication is empty: the model has no consumers and no subscriptions.
-func (*restorer) Replication(context.Context) *restoring.Replication { return &restoring.Replication{} }
+func (*restorer) Replication(context.Context) *restore.Replication { return &restore.Replication{} }
 
 func (r *restorer) RemoveFormer(context.Context) error {
 	r.host.network.update(func() { clear(r.host.restores.switches) })
@@ -102,17 +102,17 @@ func (h *Host) systemID() string {
 }
 
 // restore makes a copy, and keeps it if it is for a switch.
-func (h *Host) restore(request restoring.Request) (restoring.Result, error) {
+func (h *Host) restore(request restore.Request) (restore.Result, error) {
 	target, lastCommit, err := h.network.recoverTo(request)
 	if err != nil {
-		return restoring.Result{}, err
+		return restore.Result{}, err
 	}
-	result := restoring.Result{LastCommit: lastCommit, End: target.Position()}
+	result := restore.Result{LastCommit: lastCommit, End: target.Position()}
 	switch request.Purpose {
-	case restoring.Lead:
-		result.Branch = &restoring.Branch{Timeline: request.NewTimeline}
+	case restore.Lead:
+		result.Branch = &restore.Branch{Timeline: request.NewTimeline}
 		h.server.Prepare(request.ID, target, request.NewTimeline)
-	case restoring.Follow:
+	case restore.Follow:
 		h.server.Prepare(request.ID, target, 0)
 	default:
 		return result, nil
@@ -126,7 +126,7 @@ var errTargetNotReached = errors.New("recovery ended before configured recovery 
 
 // recoverTo returns the data at the target, and the time of their last commit. Like PostgreSQL, it
 // needs a later commit to know that it has reached the target.
-func (n *Network) recoverTo(r restoring.Request) (data *pgmodel.Copy, lastCommit time.Time, err error) {
+func (n *Network) recoverTo(r restore.Request) (data *pgmodel.Copy, lastCommit time.Time, err error) {
 	if data = n.archived(r.SystemID, r.Timeline); data == nil {
 		return nil, lastCommit, fmt.Errorf("no simulated server is on timeline %d", r.Timeline)
 	}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -20,16 +20,16 @@ type upgrader struct {
 
 	// Of the last check, and guarded by the network's lock.
 	id     string
-	report upgrading.Report
+	report upgrade.Report
 }
 
-func (u *upgrader) Check(_ context.Context, c upgrading.Check) error {
+func (u *upgrader) Check(_ context.Context, c upgrade.Check) error {
 	h := u.host
 	h.network.update(func() {
-		u.id, u.report = c.ID, upgrading.Report{From: h.network.majorOf(h.systemID())}
+		u.id, u.report = c.ID, upgrade.Report{From: h.network.majorOf(h.systemID())}
 		if c.Major <= u.report.From {
 			text := fmt.Sprintf("PostgreSQL %d is not newer than the data, which are of %d", c.Major, u.report.From)
-			u.report.Problems = []upgrading.Problem{{Text: text}}
+			u.report.Problems = []upgrade.Problem{{Text: text}}
 			return
 		}
 		h.server.CheckUpgrade(c.ID)
@@ -37,13 +37,13 @@ func (u *upgrader) Check(_ context.Context, c upgrading.Check) error {
 	return nil
 }
 
-func (u *upgrader) Status(context.Context) (s upgrading.Status) {
+func (u *upgrader) Status(context.Context) (s upgrade.Status) {
 	u.host.network.update(func() {
-		s = upgrading.Status{ID: u.id, Report: u.report, SystemID: u.host.systemID()}
+		s = upgrade.Status{ID: u.id, Report: u.report, SystemID: u.host.systemID()}
 	})
-	s.Check.State, s.Statistics.State = upgrading.Done, upgrading.Done
+	s.Check.State, s.Statistics.State = upgrade.Done, upgrade.Done
 	if s.ID == "" {
-		s.Check.State = upgrading.Idle
+		s.Check.State = upgrade.Idle
 	}
 	return s
 }
@@ -51,7 +51,7 @@ func (u *upgrader) Status(context.Context) (s upgrading.Status) {
 func (u *upgrader) Discard(_ context.Context, id string) error {
 	u.host.network.update(func() {
 		if id == "" || id == u.id {
-			u.id, u.report = "", upgrading.Report{}
+			u.id, u.report = "", upgrade.Report{}
 		}
 	})
 	return nil

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/input/bounded"
-	"github.com/tanist-ha/tanist/internal/server/otheragent"
+	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/pg/otheragent"
 )
 
 var (
@@ -39,11 +39,11 @@ func otherAgents(member, root, data string) (all []finding.Finding) {
 
 // configPaths lists the paths that a unit may pass to its agent, directly or in a variable.
 func configPaths(root, unit string) []string {
-	files := unitFiles(root, unit)
-	_, text, _ := strings.Cut(strings.TrimSpace(lastMatch(execLine, files...)), " ")
+	paths := unitFiles(root, unit)
+	_, text, _ := strings.Cut(strings.TrimSpace(lastMatch(execLine, paths...)), " ")
 	if strings.Contains(text, "$") {
-		for _, file := range files {
-			raw, _ := bounded.ReadFile(file, bounded.Text) // most of the files are optional
+		for _, file := range paths {
+			raw, _ := files.ReadFile(file, files.Text) // most of the paths are optional
 			text += " " + strings.Join(environLine.FindAllString(string(raw), -1), " ")
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/input/shellwords"
-	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 // askTimeout is a little longer than a member needs if all of its peers hang.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/input/bounded"
-	"github.com/tanist-ha/tanist/internal/server/libpq"
+	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/pg/libpq"
 )
 
 // Certificate says how long one of a member's certificates is valid.
@@ -131,7 +131,7 @@ func readCertificates(
 }
 
 func readChain(file string) (chain []*x509.Certificate, err error) {
-	rest, err := bounded.ReadFile(file, bounded.Text)
+	rest, err := files.ReadFile(file, files.Text)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/server/locales"
+	"github.com/tanist-ha/tanist/internal/pg/locales"
 )
 
 // The libraries that sort text.

@@ -19,11 +19,11 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
 	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

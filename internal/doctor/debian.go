@@ -2,8 +2,8 @@ package doctor
 
 import (
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/server/binaries"
-	"github.com/tanist-ha/tanist/internal/server/debian"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
+	"github.com/tanist-ha/tanist/internal/pg/debian"
 )
 
 // staleRegistrations finds the clusters below root under which Debian knows data of another

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/internal/testing/smalldisk"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/identity"
-	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/resttest"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 )
 
 type keepingServer struct {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 // checkSecrets finds secrets and passwords that let in more people than the operator thinks. Its

@@ -15,8 +15,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
-	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/input/bounded"
-	"github.com/tanist-ha/tanist/internal/server/debian"
+	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/pg/debian"
 )
 
 // A server that a packaged service starts has no guard, and a former primary comes up writable. The
@@ -87,9 +87,9 @@ func glob(root, pattern string) []string {
 }
 
 // lastMatch returns the group of the last match in files, or "". Most of the files are optional.
-func lastMatch(pattern *regexp.Regexp, files ...string) (value string) {
-	for _, file := range files {
-		raw, _ := bounded.ReadFile(file, bounded.Text)
+func lastMatch(pattern *regexp.Regexp, paths ...string) (value string) {
+	for _, file := range paths {
+		raw, _ := files.ReadFile(file, files.Text)
 		for _, match := range pattern.FindAllSubmatch(raw, -1) {
 			value = string(match[1])
 		}

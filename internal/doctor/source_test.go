@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

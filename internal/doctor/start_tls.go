@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // serverTLSFiles are the parameters that name a file in PEM form, apart from the key.
@@ -22,7 +22,7 @@ func (m *Member) serverTLSProblems(s serverSettings) (problems []error) {
 			continue
 		}
 		file := m.inDataDir(s[name])
-		raw, err := bounded.ReadFile(file, bounded.Bulk)
+		raw, err := files.ReadFile(file, files.Bulk)
 		switch contents[name] = raw; {
 		case name == "ssl_dh_params_file" && errors.Is(err, os.ErrNotExist): // it has built-in ones
 		case err != nil:
@@ -40,7 +40,7 @@ func (m *Member) serverTLSProblems(s serverSettings) (problems []error) {
 
 // checkServerKey reports only what OpenSSL rejects too: it knows more kinds of keys than Go.
 func checkServerKey(file string, certificate []byte, hasPassphrase bool) error {
-	key, err := bounded.ReadFile(file, bounded.Text)
+	key, err := files.ReadFile(file, files.Text)
 	if err != nil {
 		return fmt.Errorf("ssl_key_file cannot be read: %w", err)
 	}

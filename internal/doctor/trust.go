@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/finding"
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
 	"github.com/tanist-ha/tanist/internal/dns"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 // Truster is a member or a witness, with the secrets that it has.

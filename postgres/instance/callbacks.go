@@ -8,9 +8,9 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/tanist-ha/tanist/internal/input/shellwords"
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/logrelay"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"

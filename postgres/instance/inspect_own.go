@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/inspection"
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/tanist-ha/tanist/internal/output/logqueue"
-	"github.com/tanist-ha/tanist/internal/server/binaries"
+	"github.com/tanist-ha/tanist/internal/log/logqueue"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"

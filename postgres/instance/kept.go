@@ -3,8 +3,8 @@ package instance
 import (
 	"path/filepath"
 
-	"github.com/tanist-ha/tanist/internal/input/shellwords"
-	"github.com/tanist-ha/tanist/internal/server/inspection"
+	"github.com/tanist-ha/tanist/internal/doctor/inspection"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/staging"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -148,7 +148,7 @@ func TestMajorUpgradePassesWarningsOn(t *testing.T) {
 }
 
 // restoreCopy has the agent restore the backup, and waits for the result.
-func (n *node) restoreCopy(r restoring.Request) restoring.Result {
+func (n *node) restoreCopy(r restore.Request) restore.Result {
 	n.t.Helper()
 	r.ID, r.SystemID, r.Timeline, r.NewTimeline = "r1", n.data.SystemID(), 1, 2
 	_, err := n.stager.Begin(n.t.Context(), r)
@@ -156,23 +156,23 @@ func (n *node) restoreCopy(r restoring.Request) restoring.Result {
 	return n.awaitRestore()
 }
 
-func (n *node) awaitRestore() restoring.Result {
+func (n *node) awaitRestore() restore.Result {
 	n.t.Helper()
 	n.eventually("the end of the restore", func(postgres.Observation) bool {
-		return n.stager.Status().State != restoring.Working
+		return n.stager.Status().State != restore.Working
 	})
 	status := n.stager.Status()
-	if status.State != restoring.Done {
+	if status.State != restore.Done {
 		n.t.Fatal(status.Problem)
 	}
 	return status.Result
 }
 
 // withoutDCS is a cluster that has never switched.
-type withoutDCS struct{ restoring.Cluster }
+type withoutDCS struct{ restore.Cluster }
 
-func (withoutDCS) Switches(context.Context) (restoring.Switches, error) {
-	return restoring.Switches{}, nil
+func (withoutDCS) Switches(context.Context) (restore.Switches, error) {
+	return restore.Switches{}, nil
 }
 
 func TestRestoreOfOddClusters(t *testing.T) {
@@ -195,17 +195,17 @@ func TestRestoreOfOddClusters(t *testing.T) {
 			fill(a)
 			a.sql("ALTER SYSTEM SET shared_preload_libraries = pg_stat_statements")
 			a.sql("SELECT pg_create_restore_point('p')")
-			target := restoring.Target{Name: "p"}
+			target := restore.Target{Name: "p"}
 
-			branch := a.restoreCopy(restoring.Request{Purpose: restoring.Lead, Target: target, FlushWAL: true}).Branch
+			branch := a.restoreCopy(restore.Request{Purpose: restore.Lead, Target: target, FlushWAL: true}).Branch
 			a.must(a.stager.Discard(t.Context(), ""))
 
-			a.restoreCopy(restoring.Request{Purpose: restoring.Follow, Target: target})
+			a.restoreCopy(restore.Request{Purpose: restore.Follow, Target: target})
 			a.must(a.stager.Branch(t.Context(), "r1", *branch))
 			a.awaitRestore()
 			a.must(a.stager.Discard(t.Context(), ""))
 
-			kept := a.restoreCopy(restoring.Request{Purpose: restoring.Keep, Target: target}).Conninfo
+			kept := a.restoreCopy(restore.Request{Purpose: restore.Keep, Target: target}).Conninfo
 			got := a.tool("psql", "-XAtd", kept, "-c", oddDigest, "-c", "SHOW shared_preload_libraries")
 			if want := a.sql(oddDigest) + "\npg_stat_statements"; got != want || strings.ContainsAny(kept, "$`\"'\\") {
 				t.Errorf("%s has %q, want %q", kept, got, want)

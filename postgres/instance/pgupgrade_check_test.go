@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
@@ -86,7 +86,7 @@ func upgradeRefusals(v versions, location string) []refusal {
 	}}
 }
 
-func (n *node) wantRefusal(r upgrading.Request, parts ...string) {
+func (n *node) wantRefusal(r upgrade.Request, parts ...string) {
 	n.t.Helper()
 	text := fmt.Sprint(n.checkUpgrade(r).Problems)
 	n.t.Log(text)
@@ -111,8 +111,8 @@ func TestMajorUpgradeRefusals(t *testing.T) {
 				a.sql(statement)
 			}
 		}
-		a.wantRefusal(upgrading.Request{ID: "u1", Major: v.from}, "is not newer")
-		a.wantRefusal(upgrading.Request{ID: "u1", Major: 42}, "PostgreSQL 42 is not installed in")
+		a.wantRefusal(upgrade.Request{ID: "u1", Major: v.from}, "is not newer")
+		a.wantRefusal(upgrade.Request{ID: "u1", Major: 42}, "PostgreSQL 42 is not installed in")
 
 		mustWrite(t, a.conf.HBAPath(), "host all all 127.0.0.1/32 scram-sha-256\n")
 		a.sql("SELECT pg_reload_conf()")

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
 	"github.com/tanist-ha/tanist/internal/testing/testmemory"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/pgupgrade"
@@ -54,8 +54,8 @@ func forEachUpgrade(t *testing.T, test func(*testing.T, versions)) {
 	}
 }
 
-func (v versions) request(leads bool) upgrading.Request {
-	return upgrading.Request{ID: "u1", Major: v.to, Leads: leads}
+func (v versions) request(leads bool) upgrade.Request {
+	return upgrade.Request{ID: "u1", Major: v.to, Leads: leads}
 }
 
 func upgraderOf(i *Instance) *pgupgrade.Upgrader {
@@ -71,14 +71,14 @@ func (n *node) must(err error) {
 	}
 }
 
-func (n *node) checkUpgrade(r upgrading.Request) upgrading.Report {
+func (n *node) checkUpgrade(r upgrade.Request) upgrade.Report {
 	n.t.Helper()
 	report, err := n.upgrader().Check(n.t.Context(), r, nil)
 	n.must(err)
 	return report
 }
 
-func (n *node) passCheck(r upgrading.Request) upgrading.Report {
+func (n *node) passCheck(r upgrade.Request) upgrade.Report {
 	n.t.Helper()
 	report := n.checkUpgrade(r)
 	if len(report.Problems) > 0 {
@@ -115,7 +115,7 @@ func stopInOrder(primary *node, standbys ...*node) {
 	}
 }
 
-func (n *node) convert(v versions) upgrading.Local {
+func (n *node) convert(v versions) upgrade.Local {
 	n.t.Helper()
 	done, err := n.upgrader().Convert(n.t.Context(), v.request(true), nil)
 	n.must(err)
@@ -129,7 +129,7 @@ func (n *node) upgradeStream() []byte {
 	return stream.Bytes()
 }
 
-func (n *node) receive(stream []byte) (upgrading.Local, error) {
+func (n *node) receive(stream []byte) (upgrade.Local, error) {
 	return n.upgrader().Receive(n.t.Context(), "u1", bytes.NewReader(stream))
 }
 

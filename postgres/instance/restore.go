@@ -5,22 +5,22 @@ import (
 	"errors"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/backingup"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/backup"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/staging"
 )
 
 // Restorer gives package agent what it needs for the endpoint /restore. Call it once.
-func (i *Instance) Restorer(cluster restoring.Cluster) restoring.Service {
+func (i *Instance) Restorer(cluster restore.Cluster) restore.Service {
 	i.stager.Cluster = cluster
 	return i.stager
 }
 
 // BackupTool gives package agent what it needs for the backup schedule.
-func (i *Instance) BackupTool() backingup.Service { return staging.Backups{Stager: i.stager} }
+func (i *Instance) BackupTool() backup.Service { return staging.Backups{Stager: i.stager} }
 
 // switchData carries out TaskSwitch.
 func (i *Instance) switchData(ctx context.Context, to *postgres.DataSwitch) error {

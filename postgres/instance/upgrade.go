@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Upgrader gives package agent what it needs for the endpoint /upgrade. Call it once.
-func (i *Instance) Upgrader(cluster upgrading.Cluster) upgrading.Service {
+func (i *Instance) Upgrader(cluster upgrade.Cluster) upgrade.Service {
 	i.upgrades.Cluster = cluster
 	return i.upgrades
 }

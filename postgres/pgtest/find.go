@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testing/freeport"
+	"github.com/tanist-ha/tanist/internal/freeport"
 )
 
 // BinDirs lists the program folders of the servers to test with, one per major, newest first; those

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/tanist-ha/tanist/internal/server/libpq"
+	"github.com/tanist-ha/tanist/internal/pg/libpq"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

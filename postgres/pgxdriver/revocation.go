@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -66,9 +66,9 @@ func asVerificationError(err error) error {
 type revocationLists []*x509.RevocationList
 
 func readRevocationLists(file, folder string) (revocationLists, error) {
-	var files []string
+	var paths []string
 	if file != "" {
-		files = append(files, file)
+		paths = append(paths, file)
 	}
 	if folder != "" {
 		entries, err := os.ReadDir(folder)
@@ -77,13 +77,13 @@ func readRevocationLists(file, folder string) (revocationLists, error) {
 		}
 		for _, e := range entries {
 			if path := filepath.Join(folder, e.Name()); isFile(path) {
-				files = append(files, path)
+				paths = append(paths, path)
 			}
 		}
 	}
 	var all revocationLists
-	for _, path := range files {
-		raw, err := bounded.ReadFile(path, bounded.Bulk)
+	for _, path := range paths {
+		raw, err := files.ReadFile(path, files.Bulk)
 		if err != nil {
 			return nil, fmt.Errorf("read a certificate revocation list: %w", err)
 		}

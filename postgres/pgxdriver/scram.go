@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/tanist-ha/tanist/internal/server/rolepassword"
+	"github.com/tanist-ha/tanist/internal/pg/rolepassword"
 )
 
 // normalizeSCRAMPassword makes SCRAM work with every password that PostgreSQL accepts, although pgx

@@ -19,8 +19,8 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/dns"
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 )
 
 // Options say how to reach members.

@@ -3,7 +3,7 @@ package restclient
 import (
 	"fmt"
 
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 // explainHandshake names the cause if a request has failed for lack of the member's secret.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/dns"
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
 )
 
 // Operator sends operators' commands to the members of a cluster. Its methods return when a member

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
 // Pause switches maintenance mode on, which disables automatic failover. The pause ends by itself

@@ -6,7 +6,7 @@ import (
 	"net/http/httptrace"
 	"sync/atomic"
 
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
 )
 
 // traceConnection returns a context and a flag that is set once a request with it has connected.

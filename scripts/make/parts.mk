@@ -13,7 +13,7 @@ NO_RACE_TESTS = $(call marked,norace,dcs/embedetcd)
 # Whole packages in `make test-slow`. The longest come first.
 CAMPAIGNS := ./campaigns/... ./bench/... ./internal/testing/testcluster/...
 SLOW_SERVERS := ./dcs/embedetcd ./dcs/etcd3 ./ha/guard ./dcs/zookeeper \
-	./internal/assembly/etcdmember ./internal/assembly/wire
+	./internal/etcd/etcdmember ./internal/config/wire
 # These follow the campaigns, so that all jobs of `make test-slow` end at about the same time.
 LATE_SERVERS := ./dcs/consul ./internal/testing/modeltest
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/operate"
 )
 

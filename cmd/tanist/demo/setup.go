@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/testing/freeport"
+	"github.com/tanist-ha/tanist/internal/freeport"
 )
 
 // ttl is the leader's lease. It is short to keep the demo short. A value below 20 s needs

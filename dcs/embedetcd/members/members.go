@@ -24,8 +24,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/tanist-ha/tanist/internal/input/tlsfile"
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 )
 
 // TLS names PEM files. A member reads them at each handshake, and with CAFile requires a client

@@ -8,7 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
 // whyRequestInvalid says why a request must not be carried out. Both results are empty if it is

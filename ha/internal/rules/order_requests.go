@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

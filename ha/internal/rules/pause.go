@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
 // pauseRules disarm whatever would stop the server or reset the machine when the cluster enters

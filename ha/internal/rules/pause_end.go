@@ -6,7 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // isUnguardedAfterPause reports whether maintenance mode is over, and our server may still write

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha/nodeapi"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // maxExtraNames keeps a certificate within the size that TLS libraries accept in a handshake.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/synchronous"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

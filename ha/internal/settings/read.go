@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/synchronous"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // settingsReader combines the dynamic configuration of a cluster and the file of a member into

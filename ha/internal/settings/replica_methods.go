@@ -3,7 +3,7 @@ package settings
 import (
 	"slices"
 
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

@@ -1,7 +1,7 @@
 package settings
 
 import (
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

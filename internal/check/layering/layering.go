@@ -35,17 +35,17 @@ type Package struct {
 // roots lists the packages of rule 1 and what each may import of this module.
 var roots = map[string][]string{
 	"ha": {
-		"dcs", "postgres", "ha/synchronous", "internal/input/document", "internal/version",
-		"internal/output/isotime", "internal/cluster/tags",
+		"dcs", "postgres", "ha/synchronous", "internal/config/document", "internal/version",
+		"internal/isotime", "internal/cluster/tags",
 		"ha/internal/rules", "ha/internal/state", "ha/internal/settings", "ha/internal/findings", "finding",
 		"internal/cluster/keyfindings", "ha/internal/report",
-		"internal/output/logqueue", "ha/nodeapi", "internal/cluster/takeover", "internal/wrapper",
+		"internal/log/logqueue", "ha/nodeapi", "internal/cluster/takeover", "internal/wrapper",
 	},
 	"internal/wrapper": nil,
 	"ha/nodeapi":       {"dcs", "postgres", "ha/synchronous"},
 	"ha/internal/rules": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings",
-		"internal/input/document", "internal/output/isotime", "internal/cluster/tags",
+		"internal/config/document", "internal/isotime", "internal/cluster/tags",
 		"ha/internal/report", "ha/nodeapi", "internal/cluster/takeover",
 	},
 	"ha/internal/report": {
@@ -59,27 +59,26 @@ var roots = map[string][]string{
 		"internal/cluster/identity", "ha/nodeapi", "internal/cluster/takeover",
 	},
 	"internal/cluster/takeover": {
-		"dcs", "postgres", "ha/synchronous", "ha/nodeapi", "internal/cluster/tags", "internal/cluster/slotloss",
+		"dcs", "postgres", "ha/synchronous", "ha/nodeapi", "internal/cluster/tags",
 	},
 	"ha/internal/settings": {
 		"dcs", "postgres", "ha/synchronous", "ha/nodeapi",
-		"internal/input/document", "internal/output/isotime", "internal/cluster/tags",
+		"internal/config/document", "internal/isotime", "internal/cluster/tags",
 	},
 	"ha/synchronous":            {"dcs", "postgres"},
-	"dcs":                       {"finding", "internal/output/logqueue"},
+	"dcs":                       {"finding", "internal/log/logqueue"},
 	"rest/restjson":             {"dcs", "postgres", "finding"},
 	"postgres":                  nil,
 	"finding":                   {"internal/cluster/catalog"},
 	"internal/cluster/catalog":  nil,
-	"internal/input/document":   {"postgres", "ha/nodeapi", "internal/output/redact", "internal/input/shellwords"},
-	"internal/output/isotime":   nil,
-	"internal/cluster/tags":     {"internal/input/document"},
-	"internal/output/logqueue":  nil,
-	"internal/output/redact":    nil,
-	"internal/cluster/slotloss": nil,
+	"internal/config/document":  {"postgres", "ha/nodeapi", "internal/log/redact", "internal/shellwords"},
+	"internal/isotime":          nil,
+	"internal/cluster/tags":     {"internal/config/document"},
+	"internal/log/logqueue":     nil,
+	"internal/log/redact":       nil,
 	"internal/cluster/identity": nil,
 	"internal/version":          nil,
-	"internal/input/shellwords": nil,
+	"internal/shellwords":       nil,
 }
 
 // CheckImports returns a sentence for each import that breaks rule 1 or 2.
@@ -127,6 +126,8 @@ func whyForbidden(dir, imported string) string {
 		return "only a command links client-go"
 	case mayCombineAdapters(dir):
 		return ""
+	case slices.Contains(wiringPackages, target):
+		return "only a package that puts adapters together imports another that does"
 	}
 	_, targetIsRoot := roots[target]
 	switch {
@@ -169,9 +170,11 @@ const fileAgentPackage = "agent/patroni"
 // kubeconfigPackage links client-go.
 const kubeconfigPackage = "config/kubeconfig"
 
-// wiringPackages lists the packages that serve the commands only.
+// wiringPackages lists the packages that put adapters together for the commands and for
+// agent/patroni.
 var wiringPackages = []string{
-	"internal/assembly/wire", "internal/assembly/etcdmember", "internal/assembly/etcdprocess", kubeconfigPackage,
+	"internal/config/wire", "internal/etcd/etcdmember", "internal/etcd/etcdprocess", kubeconfigPackage,
+	"internal/setup", "internal/setup/generate", "internal/setup/join", "internal/proxy/pgbouncer",
 }
 
 func isKubernetesLibrary(imported string) bool {

@@ -102,11 +102,11 @@ func TestCheckImports(t *testing.T) {
 	const (
 		adapters  = "adapters do not import each other; let a command put them together"
 		haImports = "a root imports only the standard library, dcs, postgres, ha/synchronous, " +
-			"internal/input/document, internal/version, " +
-			"internal/output/isotime, internal/cluster/tags, " +
+			"internal/config/document, internal/version, " +
+			"internal/isotime, internal/cluster/tags, " +
 			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding, " +
 			"internal/cluster/keyfindings, ha/internal/report, " +
-			"internal/output/logqueue, ha/nodeapi, internal/cluster/takeover, internal/wrapper"
+			"internal/log/logqueue, ha/nodeapi, internal/cluster/takeover, internal/wrapper"
 	)
 	for name, tc := range map[string]struct {
 		pkg Package
@@ -116,7 +116,7 @@ func TestCheckImports(t *testing.T) {
 		"dcs may not import postgres": {
 			Package{"dcs", []string{m + "postgres"}},
 			"a root imports only the standard library, finding, " +
-				"internal/output/logqueue",
+				"internal/log/logqueue",
 		},
 		"ha may not import an adapter": {Package{"ha", []string{m + "rest"}}, haImports},
 		"a root may not import a library": {

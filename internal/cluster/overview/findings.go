@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // Findings lists what an operator should know about a cluster, the most urgent first: what its

@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
-	"github.com/tanist-ha/tanist/internal/output/reach"
+	"github.com/tanist-ha/tanist/internal/reach"
 )
 
 // Gone describes a member whose key has left the store, from what the store and the other members

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/config/document"
 )
 
 // SettingsOf reads the dynamic configuration c, which may be nil, with the agents' reader. It is

@@ -2,7 +2,7 @@
 // a string, and every reader has to come to the same result.
 package tags
 
-import "github.com/tanist-ha/tanist/internal/input/document"
+import "github.com/tanist-ha/tanist/internal/config/document"
 
 // Rank combines a pair of tags: a flag such as nofailover, and its priority.
 type Rank struct {

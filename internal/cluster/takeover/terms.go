@@ -9,7 +9,6 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/ha/synchronous"
-	"github.com/tanist-ha/tanist/internal/cluster/slotloss"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -185,7 +184,7 @@ func hasDiverged(at postgres.Position, history dcs.History) bool {
 
 func (t *Terms) slotObjection(a *nodeapi.PeerAnswer) Objection {
 	if missing := MissingSlots(a, t.Slots); len(missing) > 0 && a.InRecovery && a.Position.LSN != 0 {
-		return final(LacksSlots, slotloss.Refusal(missing))
+		return final(LacksSlots, SlotLossRefusal(missing))
 	}
 	return Objection{}
 }

@@ -22,7 +22,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/freeport"
+	"github.com/tanist-ha/tanist/internal/freeport"
 	"github.com/tanist-ha/tanist/internal/testing/testtools"
 )
 

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/haproxy"
+	"github.com/tanist-ha/tanist/internal/proxy/haproxy"
 	"github.com/tanist-ha/tanist/internal/testing/routetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )

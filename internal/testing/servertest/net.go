@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/freeport"
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
-	"github.com/tanist-ha/tanist/internal/testing/freeport"
 	"github.com/tanist-ha/tanist/internal/testing/launcher"
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )

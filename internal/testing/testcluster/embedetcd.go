@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/cluster/authority"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 // EmbedEtcd is the etcd that the agents run themselves. Member i is a child of the agent of node

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/testing/freeport"
+	"github.com/tanist-ha/tanist/internal/freeport"
 )
 
 // Layout is the kind of network that a cluster has.

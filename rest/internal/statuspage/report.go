@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
-	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
+	"github.com/tanist-ha/tanist/internal/pg/shutdownscan"
 )
 
 // The escalation stops a server in steps, each at its deadline, and then sweeps up the remaining

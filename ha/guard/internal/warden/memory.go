@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
+	"github.com/tanist-ha/tanist/internal/pg/shutdownscan"
 )
 
 // dryRun runs everything that firing needs, against this process and with signal 0, so that code,

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
+	"github.com/tanist-ha/tanist/internal/pg/shutdownscan"
 )
 
 // Package finishing decides from these observations whether a server is only finishing its

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/libpq"
-	"github.com/tanist-ha/tanist/internal/server/rolepassword"
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/pg/libpq"
+	"github.com/tanist-ha/tanist/internal/pg/rolepassword"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"

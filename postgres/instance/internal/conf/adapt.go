@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

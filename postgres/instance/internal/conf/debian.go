@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/tanist-ha/tanist/internal/server/debian"
+	"github.com/tanist-ha/tanist/internal/pg/debian"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os/user"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/hba"
+	"github.com/tanist-ha/tanist/internal/pg/hba"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 

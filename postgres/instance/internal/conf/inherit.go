@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/hba"
+	"github.com/tanist-ha/tanist/internal/pg/hba"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 

@@ -3,7 +3,7 @@ package datadir
 import (
 	"path/filepath"
 
-	"github.com/tanist-ha/tanist/internal/server/binaries"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
 )
 
 // The programs follow the data. A major upgrade, its rollback, and a clone therefore need no change

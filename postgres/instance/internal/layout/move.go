@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/binaries"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"

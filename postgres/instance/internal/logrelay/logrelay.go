@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // Writer says whose lines a relay copies. It is also the relay's command line and its name, which

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"strconv"
 
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/binaries"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -19,7 +19,7 @@ import (
 // check is one run of Check.
 type check struct {
 	*job
-	report    upgrading.Report
+	report    upgrade.Report
 	facts     facts
 	databases []database // template1 first
 	control   *postgres.Control
@@ -31,14 +31,14 @@ const byHand = "upgrade by hand, as docs/reference/major-upgrade-by-hand.md desc
 // Check looks for all reasons against an upgrade, while the member's server runs. They are in the
 // report; an error means that the check is incomplete. If the leader passes, an empty cluster of
 // the new version stays in the workspace for Convert.
-func (u *Upgrader) Check(ctx context.Context, r upgrading.Request, step func(string)) (upgrading.Report, error) {
+func (u *Upgrader) Check(ctx context.Context, r upgrade.Request, step func(string)) (upgrade.Report, error) {
 	u.changing.Lock()
 	defer u.changing.Unlock()
 	j, err := u.newJob(r, step)
 	if err != nil {
-		return upgrading.Report{}, err
+		return upgrade.Report{}, err
 	}
-	c := &check{job: j, report: upgrading.Report{From: j.from}}
+	c := &check{job: j, report: upgrade.Report{From: j.from}}
 	if c.checkHost(); len(c.report.Problems) > 0 {
 		return c.report, nil
 	}
@@ -53,7 +53,7 @@ func (u *Upgrader) Check(ctx context.Context, r upgrading.Request, step func(str
 }
 
 func (c *check) refuse(hint, format string, args ...any) {
-	c.report.Problems = append(c.report.Problems, upgrading.Problem{Text: fmt.Sprintf(format, args...), Hint: hint})
+	c.report.Problems = append(c.report.Problems, upgrade.Problem{Text: fmt.Sprintf(format, args...), Hint: hint})
 }
 
 func (c *check) note(format string, args ...any) {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -27,29 +27,29 @@ type plan struct {
 
 // Convert runs pg_upgrade on the primary, which must have been shut down cleanly after Check has
 // passed. If it fails, it reverts. If it has succeeded before, it returns that result.
-func (u *Upgrader) Convert(ctx context.Context, r upgrading.Request, step func(string)) (upgrading.Local, error) {
+func (u *Upgrader) Convert(ctx context.Context, r upgrade.Request, step func(string)) (upgrade.Local, error) {
 	u.changing.Lock()
 	defer u.changing.Unlock()
-	if done, err := u.builtBefore(r.ID); err != nil || done.Stage == upgrading.Built {
+	if done, err := u.builtBefore(r.ID); err != nil || done.Stage == upgrade.Built {
 		return done, err
 	}
 	j, err := u.newJob(r, step)
 	if err != nil {
-		return upgrading.Local{}, u.revertAfter(ctx, err)
+		return upgrade.Local{}, u.revertAfter(ctx, err)
 	}
 	result, err := j.convert(ctx)
 	if err != nil {
-		return upgrading.Local{}, u.revertAfter(ctx, err)
+		return upgrade.Local{}, u.revertAfter(ctx, err)
 	}
 	return result.Local, nil
 }
 
 // builtBefore returns the record. It fails if that is of another upgrade, which must not be
 // reverted.
-func (u *Upgrader) builtBefore(id string) (upgrading.Local, error) {
+func (u *Upgrader) builtBefore(id string) (upgrade.Local, error) {
 	l, err := u.Local()
-	if err == nil && l.Stage == upgrading.Built && l.ID != id {
-		return upgrading.Local{}, fmt.Errorf("another upgrade, %s, has built a new data directory", l.ID)
+	if err == nil && l.Stage == upgrade.Built && l.ID != id {
+		return upgrade.Local{}, fmt.Errorf("another upgrade, %s, has built a new data directory", l.ID)
 	}
 	return l, err
 }
@@ -73,7 +73,7 @@ func (j *job) convert(ctx context.Context) (r record, err error) {
 	if control.State != postgres.ControlShutDown || disk.Exists(j.Data.Under("standby.signal")) {
 		return r, fmt.Errorf("the server was not shut down cleanly as a primary: it is %s", control.State)
 	}
-	r.Local = upgrading.Local{
+	r.Local = upgrade.Local{
 		ID: j.ID, From: j.from, To: j.Major, OldSystemID: control.SystemID, Checkpoint: control.Checkpoint,
 	}
 	r.Checksums = control.Checksums
@@ -89,7 +89,7 @@ func (j *job) convert(ctx context.Context) (r record, err error) {
 	if err := cmp.Or(j.carry(j.file(newFolder), linkFile), j.placeWAL(), j.claimTablespaces(j.Major)); err != nil {
 		return r, err
 	}
-	if err := j.enter(upgrading.Building, &r); err != nil {
+	if err := j.enter(upgrade.Building, &r); err != nil {
 		return r, err
 	}
 	j.step("running pg_upgrade")
@@ -102,7 +102,7 @@ func (j *job) convert(ctx context.Context) (r record, err error) {
 		return r, err
 	}
 	r.Took = time.Since(began)
-	return r, j.enter(upgrading.Built, &r)
+	return r, j.enter(upgrade.Built, &r)
 }
 
 // checkNoSlotIsLost looks for logical slots that were created after the check.

@@ -1,7 +1,7 @@
 package pgupgrade
 
 import (
-	"github.com/tanist-ha/tanist/internal/server/debian"
+	"github.com/tanist-ha/tanist/internal/pg/debian"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
@@ -21,7 +21,7 @@ func TestCheckSaysWhoEndsDebiansRegistration(t *testing.T) {
 	} {
 		files := conf.New(conf.Config{Data: data, Dir: configDir, BaseName: "postgresql"}, postgres.Settings{})
 		u := &Upgrader{Data: data, Conf: files, Roles: &session.Roles{Name: "a"}}
-		c := check{job: &job{Upgrader: u, Request: upgrading.Request{Major: 17}}}
+		c := check{job: &job{Upgrader: u, Request: upgrade.Request{Major: 17}}}
 		if c.noteDebian(); len(c.report.Notes) != 1 || !strings.Contains(c.report.Notes[0], want) {
 			t.Errorf("got %q, want %q", c.report.Notes, want)
 		}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -129,15 +129,15 @@ func TestRevertContinues(t *testing.T) {
 		w := u.workspace()
 		write(t, w.file(newFolder, controlFile), "new")
 		hash, err := hashControl(u.NewPath())
-		r := record{Local: upgrading.Local{ID: "u1", From: 15, To: 17}, Control: hash}
-		must(t, errors.Join(err, w.enter(upgrading.Building, &r),
-			os.Rename(w.own+"/"+controlFile, w.own+"/"+disabledControlFile), w.enter(upgrading.Built, &r)))
+		r := record{Local: upgrade.Local{ID: "u1", From: 15, To: 17}, Control: hash}
+		must(t, errors.Join(err, w.enter(upgrade.Building, &r),
+			os.Rename(w.own+"/"+controlFile, w.own+"/"+disabledControlFile), w.enter(upgrade.Built, &r)))
 		for _, step := range steps[:done] {
 			must(t, step(w))
 		}
 		must(t, u.Recover(t.Context()))
 		if done == 0 {
-			if l, err := u.Local(); l.Stage != upgrading.Built || u.Forget() == nil {
+			if l, err := u.Local(); l.Stage != upgrade.Built || u.Forget() == nil {
 				t.Fatalf("a complete directory was given up: %+v, %v", l, err)
 			}
 			must(t, u.Revert(t.Context()))

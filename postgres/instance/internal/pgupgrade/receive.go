@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
@@ -43,18 +43,18 @@ func (u *Upgrader) IsAt(ctx context.Context, checkpoint postgres.LSN) error {
 
 // Receive builds a stopped standby's new directory from what Send has written, and disables the old
 // one. If it fails, it reverts. If it has succeeded before, it returns that result.
-func (u *Upgrader) Receive(ctx context.Context, id string, from io.Reader) (upgrading.Local, error) {
+func (u *Upgrader) Receive(ctx context.Context, id string, from io.Reader) (upgrade.Local, error) {
 	u.changing.Lock()
 	defer u.changing.Unlock()
-	if done, err := u.builtBefore(id); err != nil || done.Stage == upgrading.Built {
+	if done, err := u.builtBefore(id); err != nil || done.Stage == upgrade.Built {
 		return done, err
 	}
 	if err := u.startOver(ctx); err != nil {
-		return upgrading.Local{}, err
+		return upgrade.Local{}, err
 	}
 	r, err := u.receive(ctx, id, &countingReader{Reader: from})
 	if err != nil {
-		return upgrading.Local{}, u.revertAfter(ctx, fmt.Errorf("build the new data directory: %w", err))
+		return upgrade.Local{}, u.revertAfter(ctx, fmt.Errorf("build the new data directory: %w", err))
 	}
 	return r.Local, nil
 }
@@ -84,9 +84,9 @@ func (u *Upgrader) receive(ctx context.Context, id string, from *countingReader)
 		return r, err
 	}
 	r.Folders = nil // only the leader sends
-	building := record{Local: upgrading.Local{ID: id, From: r.From, To: r.To, Checkpoint: r.Checkpoint}}
+	building := record{Local: upgrade.Local{ID: id, From: r.From, To: r.To, Checkpoint: r.Checkpoint}}
 	b.major = r.To
-	if err := cmp.Or(b.claimTablespaces(r.To), b.enter(upgrading.Building, &building)); err != nil {
+	if err := cmp.Or(b.claimTablespaces(r.To), b.enter(upgrade.Building, &building)); err != nil {
 		return r, err
 	}
 	control, err := b.build(ctx)
@@ -100,12 +100,12 @@ func (u *Upgrader) receive(ctx context.Context, id string, from *countingReader)
 		return r, err
 	}
 	r.Took, r.Bytes = time.Since(began), from.count
-	return r, b.enter(upgrading.Built, &r)
+	return r, b.enter(upgrade.Built, &r)
 }
 
 // checkSource fails unless the member's files can stand in for the leader's.
 func (u *Upgrader) checkSource(ctx context.Context, id string, leader record) error {
-	j, err := u.newJob(upgrading.Request{ID: id, Major: leader.To}, nil)
+	j, err := u.newJob(upgrade.Request{ID: id, Major: leader.To}, nil)
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/tanist-ha/tanist/internal/server/binaries"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
@@ -24,7 +24,7 @@ func (u *Upgrader) HasStarted() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if r.Stage != upgrading.Built {
+	if r.Stage != upgrade.Built {
 		return false, errors.New("there is no upgraded data directory")
 	}
 	folder := w.file(newFolder)
@@ -59,12 +59,12 @@ func (u *Upgrader) revert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.Stage == upgrading.Built {
+	if r.Stage == upgrade.Built {
 		if err := u.checkRevertible(r); err != nil {
 			return err
 		}
 	}
-	if r.Stage != upgrading.Untouched {
+	if r.Stage != upgrade.Untouched {
 		u.Log.Warn("upgrade: returning to the old data directory", "id", r.ID, "version", r.From)
 		if err := u.enableOld(); err != nil {
 			return fmt.Errorf("make the old data directory usable again: %w", err)
@@ -122,7 +122,7 @@ func (u *Upgrader) enableOld() error {
 func (u *Upgrader) Recover(ctx context.Context) error {
 	u.changing.Lock()
 	defer u.changing.Unlock()
-	if r, err := u.workspace().read(); err != nil || r.Stage == upgrading.Built {
+	if r, err := u.workspace().read(); err != nil || r.Stage == upgrade.Built {
 		return err
 	}
 	return u.revert(ctx)
@@ -141,7 +141,7 @@ func (w workspace) forget() error {
 	switch {
 	case err != nil || !w.isOurs():
 		return err
-	case r.Stage != upgrading.Untouched && disk.Exists(w.file(newFolder)), r.Stage == upgrading.Building:
+	case r.Stage != upgrade.Untouched && disk.Exists(w.file(newFolder)), r.Stage == upgrade.Building:
 		return fmt.Errorf("the upgrade %s has neither been completed nor reverted", r.ID)
 	}
 	// In this order, because Building alone would allow a revert.
@@ -155,7 +155,7 @@ func (w workspace) forget() error {
 func (u *Upgrader) startOver(ctx context.Context) error {
 	w := u.workspace()
 	r, err := w.read()
-	if err == nil && r.Stage == upgrading.Built {
+	if err == nil && r.Stage == upgrade.Built {
 		err = w.forget()
 	}
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -33,7 +33,7 @@ func (u *Upgrader) Send(ctx context.Context, id string, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if r.Stage != upgrading.Built || r.ID != id || len(r.Folders) == 0 {
+	if r.Stage != upgrade.Built || r.ID != id || len(r.Folders) == 0 {
 		return fmt.Errorf("this member has not run pg_upgrade for the upgrade %s", id)
 	}
 	s := sender{data: u.Data.At(w.file(newFolder))}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
@@ -30,7 +30,7 @@ type Upgrader struct {
 }
 
 // Local reads how far an upgrade has come.
-func (u *Upgrader) Local() (upgrading.Local, error) {
+func (u *Upgrader) Local() (upgrade.Local, error) {
 	r, err := u.workspace().read()
 	return r.Local, err
 }
@@ -42,15 +42,15 @@ func (u *Upgrader) NewPath() string { return u.workspace().file(newFolder) }
 type job struct {
 	*Upgrader
 	workspace
-	upgrading.Request
+	upgrade.Request
 	from     int
 	programs *program.Set // of the new version
 	socket   string       // the folder of the private servers' sockets
 	progress func(string)
 }
 
-func (u *Upgrader) newJob(r upgrading.Request, step func(string)) (*job, error) {
-	if !restoring.IsPlainName(r.ID) {
+func (u *Upgrader) newJob(r upgrade.Request, step func(string)) (*job, error) {
+	if !restore.IsPlainName(r.ID) {
 		return nil, fmt.Errorf("%q is not a valid ID for an upgrade", r.ID)
 	}
 	if state, problem := u.Data.Condition(); state != postgres.DataDirReady {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // outputFolder is where pg_upgrade keeps its dumps, its logs and the lists that its messages name.

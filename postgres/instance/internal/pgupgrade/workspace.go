@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
@@ -127,7 +127,7 @@ func (w workspace) removeSocketFolder() {
 
 // record is the state of an upgrade on this host.
 type record struct {
-	upgrading.Local
+	upgrade.Local
 	Control []byte   `json:"control,omitempty"` // the hash of the new pg_control before any start
 	Folders []string `json:"folders,omitempty"` // PostgreSQL's own in the new directory
 	// Checksums says whether the leader has data checksums.
@@ -148,9 +148,9 @@ func (w workspace) read() (r record, err error) {
 }
 
 // enter records a stage durably.
-func (w workspace) enter(stage upgrading.Stage, r *record) error {
+func (w workspace) enter(stage upgrade.Stage, r *record) error {
 	r.Stage = stage
-	if stage == upgrading.Built {
+	if stage == upgrade.Built {
 		return writeJSON(w.file(builtFile), r)
 	}
 	return writeJSON(w.file(buildingFile), r)

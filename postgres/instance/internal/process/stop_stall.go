@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
+	"github.com/tanist-ha/tanist/internal/pg/shutdownscan"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )

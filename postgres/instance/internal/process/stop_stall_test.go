@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/shutdownscan"
+	"github.com/tanist-ha/tanist/internal/pg/shutdownscan"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

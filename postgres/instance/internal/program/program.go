@@ -22,9 +22,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/input/shellwords"
-	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/binaries"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 )
 
 // Set is the programs of one installed PostgreSQL.

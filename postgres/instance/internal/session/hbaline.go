@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/hba"
+	"github.com/tanist-ha/tanist/internal/pg/hba"
 )
 
 // login is a connection attempt to match against pg_hba.conf.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/hba"
+	"github.com/tanist-ha/tanist/internal/pg/hba"
 )
 
 func TestMatchingHBARule(t *testing.T) {

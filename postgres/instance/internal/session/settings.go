@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

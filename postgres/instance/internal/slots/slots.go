@@ -11,7 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
@@ -117,7 +117,7 @@ func (j *job) newFetcher() (*fetcher, error) {
 	f := &fetcher{
 		command: j.restoreCommand, dir: j.data.Path, output: j.file("restore_command.log"), env: j.environment(),
 		patience: archivePatience, warnings: j.warnings,
-		progress: func(text string) { j.update(func(st *restoring.Status) { st.Detail = redact.Text(text) }) },
+		progress: func(text string) { j.update(func(st *restore.Status) { st.Detail = redact.Text(text) }) },
 	}
 	if j.tool.name != custom {
 		f.missingStatus = 1

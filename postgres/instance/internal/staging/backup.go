@@ -13,15 +13,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/input/shellwords"
-	"github.com/tanist-ha/tanist/internal/server/backingup"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/backup"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// Backups implements backingup.Service, with the tools whose backups the Stager restores.
+// Backups implements backup.Service, with the tools whose backups the Stager restores.
 type Backups struct{ Stager *Stager }
 
 // backupRun is one use of the tool.
@@ -57,13 +57,13 @@ func (b Backups) newRun(settings postgres.BackupTool, command string) (r *backup
 	return r, err
 }
 
-// Check implements backingup.Service.
+// Check implements backup.Service.
 func (b Backups) Check(settings postgres.BackupTool, command string) error {
 	_, err := b.newRun(settings, command)
 	return err
 }
 
-// Prepare implements backingup.Service.
+// Prepare implements backup.Service.
 func (b Backups) Prepare(ctx context.Context, settings postgres.BackupTool, isPrimary bool) error {
 	if settings.Name != pgBackRest {
 		return fmt.Errorf("postgresql.backup_tool is %q here (hint: remove it from the member's file)", settings.Name)
@@ -89,11 +89,11 @@ func (b Backups) Prepare(ctx context.Context, settings postgres.BackupTool, isPr
 	return err
 }
 
-// Take implements backingup.Service.
-func (b Backups) Take(ctx context.Context, o backingup.Order) (backingup.Result, error) {
+// Take implements backup.Service.
+func (b Backups) Take(ctx context.Context, o backup.Order) (backup.Result, error) {
 	r, err := b.newRun(o.Tool, o.Command)
 	if err != nil {
-		return backingup.Result{Kept: o.Kept}, err
+		return backup.Result{Kept: o.Kept}, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -110,14 +110,14 @@ func (b Backups) Take(ctx context.Context, o backingup.Order) (backingup.Result,
 	if err == nil {
 		err = r.backUp(ctx, o)
 	}
-	return backingup.Result{Label: r.out.label, Warnings: r.out.warnings, Kept: o.Kept}, err
+	return backup.Result{Label: r.out.label, Warnings: r.out.warnings, Kept: o.Kept}, err
 }
 
 // yieldToRestore cancels a backup that would expire older ones when it ends.
 func (b Backups) yieldToRestore(ctx context.Context, cancel context.CancelCauseFunc) {
 	for pause := (proc.Backoff{Next: time.Second, Limit: time.Second}); pause.Wait(ctx, nil); {
 		if b.Stager.preparesSwitch() {
-			cancel(backingup.ErrRestoreBegun)
+			cancel(backup.ErrRestoreBegun)
 		}
 	}
 }
@@ -125,12 +125,12 @@ func (b Backups) yieldToRestore(ctx context.Context, cancel context.CancelCauseF
 // preparesSwitch reports whether a restore of the cluster is making its copy here, or has made it.
 func (s *Stager) preparesSwitch() bool {
 	s.mu.Lock()
-	isLeading := s.purpose == restoring.Lead && s.status.State == restoring.Working
+	isLeading := s.purpose == restore.Lead && s.status.State == restore.Working
 	s.mu.Unlock()
 	return isLeading || len(s.idsOf(preparedInfix)) > 0
 }
 
-func (r *backupRun) backUp(ctx context.Context, o backingup.Order) error {
+func (r *backupRun) backUp(ctx context.Context, o backup.Order) error {
 	kind, expire := "full", "y"
 	if o.Incremental {
 		kind = "incr"
@@ -180,7 +180,7 @@ func (r *backupRun) pgBackRest(ctx context.Context, args ...string) error {
 
 // protectBarmanBackups marks the backups that Barman's retention policy must spare, or removes
 // those marks. It returns the backups that have one of ours.
-func (r *backupRun) protectBarmanBackups(ctx context.Context, o backingup.Order) (kept []string, err error) {
+func (r *backupRun) protectBarmanBackups(ctx context.Context, o backup.Order) (kept []string, err error) {
 	if !o.KeepOld {
 		for _, id := range o.Kept {
 			if err := r.runTool(ctx, r.out.read, "keep", "--release", r.server, id); err != nil {

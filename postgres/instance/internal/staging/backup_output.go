@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 

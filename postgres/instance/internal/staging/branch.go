@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -67,7 +67,7 @@ func (j *job) finishLeader(ctx context.Context) error {
 	own := j.data.Target()
 	// PostgreSQL also lists the timelines that the replay has not reached, with switch points after
 	// the last one. pg_rewind and the WAL sender would go by those.
-	b := restoring.Branch{Timeline: own.Timeline, History: replayedHistory(own.History), Stop: j.result.Stop}
+	b := restore.Branch{Timeline: own.Timeline, History: replayedHistory(own.History), Stop: j.result.Stop}
 	control, err := j.data.ReadControl(ctx)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (j *job) finishLeader(ctx context.Context) error {
 // writeHistories gives the copy the history of b, and marks all timelines that are no ancestors of
 // it as skipped. PostgreSQL looks for the newest timeline number by number, and the history of an
 // abandoned one that begins after the fork would hold up the promotion.
-func (j *job) writeHistories(b restoring.Branch) (err error) {
+func (j *job) writeHistories(b restore.Branch) (err error) {
 	for t := postgres.Timeline(2); t < b.Timeline; t++ {
 		path := j.data.HistoryPath(t)
 		if _, isAncestor := b.History.SwitchPoint(t); !isAncestor && (t > j.control.Timeline || disk.Exists(path)) {
@@ -105,7 +105,7 @@ func (j *job) writeHistories(b restoring.Branch) (err error) {
 
 // publish makes the copy a standby of b's timeline, and moves it out of the workspace, where it
 // survives the agent. unarchived are the files in pg_wal that the archive does not have.
-func (j *job) publish(b restoring.Branch, unarchived []string) error {
+func (j *job) publish(b restore.Branch, unarchived []string) error {
 	err := errors.Join(
 		j.writeHistories(b),
 		j.markForArchive(unarchived),

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/sqlresult"
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -36,7 +36,7 @@ func (j *job) checkBackup(ctx context.Context) (err error) {
 	if err := j.checkSelfContained(); err != nil {
 		return err
 	}
-	if err := cmp.Or(j.adoptTablespaces(), j.checkOlderThanTarget(ctx)); err != nil || j.Purpose == restoring.Keep {
+	if err := cmp.Or(j.adoptTablespaces(), j.checkOlderThanTarget(ctx)); err != nil || j.Purpose == restore.Keep {
 		return err // rows can be fetched from a damaged backup too
 	}
 	return j.checkManifest(ctx)
@@ -83,7 +83,7 @@ func (j *job) checkOlderThanTarget(ctx context.Context) error {
 	}
 	if taken.After(j.Target.Time) {
 		return fmt.Errorf("it was taken at %s, after the target (hint: name an older one with --backup)",
-			restoring.FormatTime(taken))
+			restore.FormatTime(taken))
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
@@ -20,7 +20,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Stager implements restoring.Service.
+// Stager implements restore.Service.
 type Stager struct {
 	Data      *datadir.Dir // the member's own
 	Conf      *conf.Files
@@ -32,7 +32,7 @@ type Stager struct {
 	Life      *background.Group
 	Log       *slog.Logger
 	// Cluster is set before the first request.
-	Cluster restoring.Cluster
+	Cluster restore.Cluster
 
 	changing sync.Mutex              // held by Begin and Discard; guards the next three
 	waiting  *job                    // a standby's, whose copy is in the workspace until Branch
@@ -42,6 +42,6 @@ type Stager struct {
 	renaming sync.Mutex // held by Switch, and while a directory is made unusable for it
 
 	mu      sync.Mutex // guards the next two
-	status  restoring.Status
-	purpose restoring.Purpose // of the last job
+	status  restore.Status
+	purpose restore.Purpose // of the last job
 }

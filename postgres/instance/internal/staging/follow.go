@@ -9,24 +9,24 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Branch implements restoring.Service.
-func (s *Stager) Branch(_ context.Context, id string, b restoring.Branch) error {
+// Branch implements restore.Service.
+func (s *Stager) Branch(_ context.Context, id string, b restore.Branch) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	j := s.waiting
-	if st := s.Status(); j == nil || st.ID != id || st.State != restoring.Done {
+	if st := s.Status(); j == nil || st.ID != id || st.State != restore.Done {
 		return errors.New("this member has no copy that waits for that restore")
 	}
 	if len(b.History) == 0 || b.Stop == "" || b.Stop != j.result.Stop {
 		return fmt.Errorf("its replay has ended with %q, and the leader's with %q", j.result.Stop, b.Stop)
 	}
 	s.waiting = nil
-	s.update(func(st *restoring.Status) { st.State = restoring.Working })
+	s.update(func(st *restore.Status) { st.State = restore.Working })
 	s.inBackground(func(ctx context.Context) {
 		err := j.protecting(ctx, func(ctx context.Context) error { return j.follow(ctx, b) })
 		s.finish(j.result, errors.Join(err, j.remove()))
@@ -35,7 +35,7 @@ func (s *Stager) Branch(_ context.Context, id string, b restoring.Branch) error 
 }
 
 // follow moves a standby's copy to the timeline of the leader's.
-func (j *job) follow(ctx context.Context, b restoring.Branch) error {
+func (j *job) follow(ctx context.Context, b restore.Branch) error {
 	j.step(fmt.Sprintf("moving the copy to timeline %d", b.Timeline))
 	fork := b.History[len(b.History)-1].LSN
 	err := j.cutWAL(ctx, fork, b)
@@ -54,7 +54,7 @@ func (j *job) follow(ctx context.Context, b restoring.Branch) error {
 // cutWAL gives the copy the first segment of the new timeline as a promotion makes it: the old one
 // up to the fork, the leader's checkpoint, and zeros after that. PostgreSQL then prefers that file
 // to the old segment in the archive.
-func (j *job) cutWAL(ctx context.Context, fork postgres.LSN, b restoring.Branch) error {
+func (j *job) cutWAL(ctx context.Context, fork postgres.LSN, b restore.Branch) error {
 	control, err := j.data.ReadControl(ctx)
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (j *job) writeSegments(t postgres.Timeline, start postgres.LSN, wal []byte)
 // strict cluster would wait after the switch for up to max_wal_size of WAL to be replayed again.
 func (j *job) replayCheckpoint(ctx context.Context, fork postgres.Position) error {
 	again := *j
-	again.Timeline, again.Target, again.archive = fork.Timeline, restoring.Target{LSN: fork.LSN}, nil
+	again.Timeline, again.Target, again.archive = fork.Timeline, restore.Target{LSN: fork.LSN}, nil
 	server, err := again.startServer(ctx)
 	if err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
@@ -16,7 +16,7 @@ import (
 type job struct {
 	*Stager
 	workspace
-	restoring.Request
+	restore.Request
 	settings       postgres.Settings
 	parameters     map[string]string // see memberParameters
 	tool           tool
@@ -24,7 +24,7 @@ type job struct {
 	archive        *fetcher // nil until the backup is restored, and for a server that must not read it
 	warnings       *toolWarnings
 	control        *postgres.Control // of the backup, before the replay
-	result         restoring.Result
+	result         restore.Result
 	// locations are those of the member beside which the copy has its WAL and its tablespaces.
 	locations []layout.Location
 	// tablespaces are those of the backup, where the tool has put them.
@@ -34,7 +34,7 @@ type job struct {
 }
 
 // newJob makes the checks that need no backup.
-func (s *Stager) newJob(ctx context.Context, r restoring.Request) (j *job, err error) {
+func (s *Stager) newJob(ctx context.Context, r restore.Request) (j *job, err error) {
 	if err := r.Validate(); err != nil {
 		return nil, err
 	}
@@ -54,11 +54,11 @@ func (s *Stager) newJob(ctx context.Context, r restoring.Request) (j *job, err e
 // step publishes what the job is doing.
 func (j *job) step(text string) {
 	j.Log.Info("restore: "+text, "id", j.ID)
-	j.update(func(st *restoring.Status) { st.Step, st.Detail = text, "" })
+	j.update(func(st *restore.Status) { st.Step, st.Detail = text, "" })
 }
 
 // run does the whole job, and removes its workspace unless that is still needed.
-func (j *job) run(ctx context.Context) (restoring.Result, error) {
+func (j *job) run(ctx context.Context) (restore.Result, error) {
 	began := time.Now()
 	err := j.create()
 	if err == nil {
@@ -74,10 +74,10 @@ func (j *job) run(ctx context.Context) (restoring.Result, error) {
 		return j.replayAndCheck(ctx, began)
 	})
 	j.result.Took, j.result.ToolWarnings = time.Since(began), j.warnings.all()
-	if err == nil && j.Purpose == restoring.Follow {
+	if err == nil && j.Purpose == restore.Follow {
 		return j.result, nil // its copy waits for Branch
 	}
-	if err = errors.Join(err, j.remove()); err == nil && j.Purpose == restoring.Verify {
+	if err = errors.Join(err, j.remove()); err == nil && j.Purpose == restore.Verify {
 		if err = j.Cluster.RecordVerified(ctx, j.result); err != nil {
 			err = fmt.Errorf("the restore has succeeded, but that could not be recorded: %w", err)
 		}
@@ -123,7 +123,7 @@ func (j *job) restoreBackup(ctx context.Context) (err error) {
 // replayAndCheck runs the private server.
 func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 	j.step("replaying WAL")
-	if j.Purpose == restoring.Lead {
+	if j.Purpose == restore.Lead {
 		timeline, err := j.freeTimeline(ctx)
 		if err == nil {
 			err = j.data.ReserveTimeline(j.Timeline, timeline)
@@ -137,7 +137,7 @@ func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 		return err
 	}
 	defer server.close()
-	if j.Purpose == restoring.Follow {
+	if j.Purpose == restore.Follow {
 		err = server.awaitShutdown()
 	} else {
 		err = j.usePromoted(ctx, server, began)
@@ -152,7 +152,7 @@ func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 	if err := j.checkPages(ctx); err != nil {
 		return err
 	}
-	if j.Purpose == restoring.Lead {
+	if j.Purpose == restore.Lead {
 		return j.finishLeader(ctx)
 	}
 	return nil
@@ -166,7 +166,7 @@ func (j *job) usePromoted(ctx context.Context, server *privateServer, began time
 	if err := j.readResult(ctx, server); err != nil {
 		return err
 	}
-	if j.Purpose == restoring.Keep {
+	if j.Purpose == restore.Keep {
 		j.result.Conninfo, j.result.Took = server.conninfo(j.Roles.Database).Format(), time.Since(began)
 		j.result.ToolWarnings = j.warnings.all()
 		j.finish(j.result, nil)
@@ -177,7 +177,7 @@ func (j *job) usePromoted(ctx context.Context, server *privateServer, began time
 	if err := j.checkDatabases(ctx, server); err != nil {
 		return err
 	}
-	if j.Purpose == restoring.Lead {
+	if j.Purpose == restore.Lead {
 		if err := j.renewRoles(ctx, server); err != nil {
 			return err
 		}

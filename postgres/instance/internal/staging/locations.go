@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -31,7 +31,7 @@ func (j *job) draft() layout.Draft {
 }
 
 // isForSwitch reports whether the copy is to become the member's data directory.
-func (j *job) isForSwitch() bool { return j.Purpose == restoring.Lead || j.Purpose == restoring.Follow }
+func (j *job) isForSwitch() bool { return j.Purpose == restore.Lead || j.Purpose == restore.Follow }
 
 // chooseLocations sets j.locations. A copy that is only looked at needs none of them: it has its
 // WAL in the workspace, and there also each tablespace that can have no sibling.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -76,7 +76,7 @@ func (f *replayFeed) supply(ctx context.Context, name, path string) int {
 	_, at, err := postgres.ParseWALFileName(name, f.job.control.WALSegmentSize)
 	if err == nil && at > f.furthest {
 		f.furthest, f.segment = at, name
-		f.job.update(func(st *restoring.Status) { st.Detail = "segment " + name })
+		f.job.update(func(st *restore.Status) { st.Detail = "segment " + name })
 	}
 	missing, err := f.job.archive.fetch(ctx, name, path)
 	if name == f.segment {
@@ -122,7 +122,7 @@ func (j *job) checkArchiveEnd(ctx context.Context, server *privateServer) error 
 	case at < j.segmentStart(j.Until):
 		err = fmt.Errorf("the cluster had reached %s: segment %s is missing from the archive, or damaged",
 			j.Until, name)
-	case j.Until != 0 || j.Purpose == restoring.Keep: // a primary may be adding segments
+	case j.Until != 0 || j.Purpose == restore.Keep: // a primary may be adding segments
 	case !j.archive.isProven && missing != nil:
 		err = fmt.Errorf("the archive has returned no file at all, not even the WAL of the backup: %w", missing)
 	default:

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // replayLog follows the private server's log.

@@ -3,8 +3,8 @@ package staging
 import (
 	"context"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/restore"
 )
 
 // replicationQuery leaves out base backups, and the temporary slots of them and of table copies.
@@ -14,14 +14,14 @@ const replicationQuery = `SELECT coalesce(slot_type, 'physical'), coalesce(slot_
 	WHERE temporary IS NOT TRUE AND state IS DISTINCT FROM 'backup'
 	UNION ALL SELECT 'subscription', subname::text, '', '' FROM pg_catalog.pg_subscription ORDER BY 1, 2, 3`
 
-// Replication implements restoring.Service.
-func (s *Stager) Replication(ctx context.Context) *restoring.Replication {
+// Replication implements restore.Service.
+func (s *Stager) Replication(ctx context.Context) *restore.Replication {
 	return replicationOf(s.LocalConn.Query(ctx, replicationQuery))
 }
 
 // replicationOf reads the result of replicationQuery.
-func replicationOf(rows [][]*string, err error) *restoring.Replication {
-	var r restoring.Replication
+func replicationOf(rows [][]*string, err error) *restore.Replication {
+	var r restore.Replication
 	if err != nil {
 		r.Problem = redact.Text(err.Error())
 	}
@@ -30,7 +30,7 @@ func replicationOf(rows [][]*string, err error) *restoring.Replication {
 			r.Subscriptions = append(r.Subscriptions, name)
 		} else {
 			r.Consumers = append(r.Consumers,
-				restoring.Consumer{Slot: name, IsLogical: kind == "logical", Application: *row[2], Address: *row[3]})
+				restore.Consumer{Slot: name, IsLogical: kind == "logical", Application: *row[2], Address: *row[3]})
 		}
 	}
 	return &r

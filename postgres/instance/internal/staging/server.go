@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
@@ -123,7 +123,7 @@ func (p *privateServer) settings() map[string]string {
 		"restore_command":        askAgent,
 		"recovery_target_action": "promote",
 	})
-	if j.Purpose == restoring.Follow {
+	if j.Purpose == restore.Follow {
 		s["recovery_target_action"] = "shutdown"
 	}
 	if j.data.Major() >= 17 {

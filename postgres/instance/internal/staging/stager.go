@@ -6,35 +6,35 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/restore"
 )
 
-// Status implements restoring.Service.
-func (s *Stager) Status() restoring.Status {
+// Status implements restore.Service.
+func (s *Stager) Status() restore.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status := s.status
-	status.State = cmp.Or(status.State, restoring.Idle)
+	status.State = cmp.Or(status.State, restore.Idle)
 	return status
 }
 
-func (s *Stager) update(change func(*restoring.Status)) {
+func (s *Stager) update(change func(*restore.Status)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.status)
 }
 
-// Begin implements restoring.Service.
-func (s *Stager) Begin(ctx context.Context, r restoring.Request) (restoring.Status, error) {
+// Begin implements restore.Service.
+func (s *Stager) Begin(ctx context.Context, r restore.Request) (restore.Status, error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	st := s.Status()
-	if st.State == restoring.Working || st.Result.Conninfo != "" {
+	if st.State == restore.Working || st.Result.Conninfo != "" {
 		return st, errors.New("another restore is in progress, or its copy is still running " +
 			"(hint: tanistctl restore --cancel ends it)")
 	}
-	if s.waiting != nil && st.State == restoring.Done || len(s.idsOf(preparedInfix)) > 0 {
+	if s.waiting != nil && st.State == restore.Done || len(s.idsOf(preparedInfix)) > 0 {
 		return st, errors.New("the copy of another restore waits for its switch " +
 			"(hint: tanistctl restore --cancel deletes it)")
 	}
@@ -45,7 +45,7 @@ func (s *Stager) Begin(ctx context.Context, r restoring.Request) (restoring.Stat
 	if err != nil {
 		return s.Status(), err
 	}
-	if s.waiting = nil; r.Purpose == restoring.Follow {
+	if s.waiting = nil; r.Purpose == restore.Follow {
 		s.waiting = j
 	}
 	if r.FlushWAL {
@@ -53,8 +53,8 @@ func (s *Stager) Begin(ctx context.Context, r restoring.Request) (restoring.Stat
 			s.Log.Warn("the primary could not switch to a new WAL segment before the restore", "error", err)
 		}
 	}
-	s.update(func(st *restoring.Status) {
-		*st, s.purpose = restoring.Status{State: restoring.Working, ID: r.ID, Until: j.Until}, r.Purpose
+	s.update(func(st *restore.Status) {
+		*st, s.purpose = restore.Status{State: restore.Working, ID: r.ID, Until: j.Until}, r.Purpose
 	})
 	s.inBackground(func(ctx context.Context) { s.finish(j.run(ctx)) })
 	return s.Status(), nil
@@ -73,14 +73,14 @@ func (s *Stager) inBackground(work func(context.Context)) {
 }
 
 // finish publishes how a job has ended.
-func (s *Stager) finish(result restoring.Result, err error) {
+func (s *Stager) finish(result restore.Result, err error) {
 	if err != nil && !errors.Is(err, errCancelled) {
 		s.Log.Warn("the restore has failed", "error", redact.Text(err.Error()))
 	}
-	s.update(func(st *restoring.Status) {
-		*st = restoring.Status{State: restoring.Done, ID: st.ID, Result: result}
+	s.update(func(st *restore.Status) {
+		*st = restore.Status{State: restore.Done, ID: st.ID, Result: result}
 		if err != nil {
-			*st = restoring.Status{State: restoring.Failed, ID: st.ID, Problem: redact.Text(err.Error())}
+			*st = restore.Status{State: restore.Failed, ID: st.ID, Problem: redact.Text(err.Error())}
 		}
 	})
 }
@@ -101,7 +101,7 @@ func (s *Stager) endJob(ctx context.Context) error {
 	}
 }
 
-// Discard implements restoring.Service.
+// Discard implements restore.Service.
 func (s *Stager) Discard(ctx context.Context, id string) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -110,7 +110,7 @@ func (s *Stager) Discard(ctx context.Context, id string) error {
 			return err
 		}
 		s.waiting = nil
-		s.update(func(st *restoring.Status) { *st = restoring.Status{} })
+		s.update(func(st *restore.Status) { *st = restore.Status{} })
 		if err := s.workspace().remove(); err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
@@ -39,7 +39,7 @@ func (u *Upgrades) AnalyzeOnce(o *postgres.Observation) {
 }
 
 func (u *Upgrades) analyze(ctx context.Context, run primaryRun, systemID string) {
-	var keys upgrading.Keys
+	var keys upgrade.Keys
 	if !u.retry(ctx, run, func() (err error) { keys, err = u.Cluster.Keys(ctx); return err }) {
 		return
 	}
@@ -51,7 +51,7 @@ func (u *Upgrades) analyze(ctx context.Context, run primaryRun, systemID string)
 		return
 	}
 	step := func(text string) {
-		u.update(func(s *upgrading.Status) { s.Statistics = upgrading.Work{State: upgrading.Working, Step: text} })
+		u.update(func(s *upgrade.Status) { s.Statistics = upgrade.Work{State: upgrade.Working, Step: text} })
 	}
 	if step(""); isFirst {
 		_ = disk.Link(l.ID, note) // without it, the next attempt begins with rough statistics again
@@ -64,7 +64,7 @@ func (u *Upgrades) analyze(ctx context.Context, run primaryRun, systemID string)
 		u.Stager.Log.Warn("the planner's statistics were not rebuilt after the major upgrade", "error", err,
 			"hint", "the next primary tries again; until then, run vacuumdb --all --analyze-only")
 	}
-	u.update(func(s *upgrading.Status) { s.Statistics = endOfWork(err) })
+	u.update(func(s *upgrade.Status) { s.Statistics = endOfWork(err) })
 }
 
 // retry repeats a request to the DCS until it succeeds, the agent ends, or run is not the last one.

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -18,7 +18,7 @@ import (
 // continues wherever an earlier attempt was interrupted: the data directory is the former one,
 // absent, or the new one.
 func (s *Stager) Switch(ctx context.Context, t postgres.DataSwitch) error {
-	if !restoring.IsPlainName(t.ID) || t.Undoes != "" && !restoring.IsPlainName(t.Undoes) {
+	if !restore.IsPlainName(t.ID) || t.Undoes != "" && !restore.IsPlainName(t.Undoes) {
 		return fmt.Errorf("%q is not the ID of a restore", t.ID)
 	}
 	s.renaming.Lock()
@@ -116,9 +116,9 @@ func (s *Stager) systemID(ctx context.Context) string {
 	return ""
 }
 
-// Inventory implements restoring.Service.
-func (s *Stager) Inventory(ctx context.Context) restoring.Inventory {
-	all := restoring.Inventory{
+// Inventory implements restore.Service.
+func (s *Stager) Inventory(ctx context.Context) restore.Inventory {
+	all := restore.Inventory{
 		Prepared: s.idsOf(preparedInfix), Former: map[string]postgres.Position{}, Blocked: map[string]string{},
 	}
 	all.Own, _ = endOf(ctx, s.Data)
@@ -139,7 +139,7 @@ func (s *Stager) Inventory(ctx context.Context) restoring.Inventory {
 	return all
 }
 
-// RemoveFormer implements restoring.Service.
+// RemoveFormer implements restore.Service.
 func (s *Stager) RemoveFormer(ctx context.Context) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -156,7 +156,7 @@ func (s *Stager) RemoveFormer(ctx context.Context) error {
 
 // hasSwitched reports whether the committed switch has nothing left to do here: the member's data
 // are those of the switch, or of another major version.
-func (s *Stager) hasSwitched(ctx context.Context, keys restoring.Switches) bool {
+func (s *Stager) hasSwitched(ctx context.Context, keys restore.Switches) bool {
 	if own := s.systemID(ctx); own != "" && own != keys.SystemID {
 		return true
 	}

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -36,22 +36,22 @@ func checkData(t *testing.T, path, want string) {
 
 // fixedCluster shows the same keys each time.
 type fixedCluster struct {
-	restoring.Cluster
-	keys restoring.Switches
+	restore.Cluster
+	keys restore.Switches
 }
 
-func (c fixedCluster) Switches(context.Context) (restoring.Switches, error) { return c.keys, nil }
+func (c fixedCluster) Switches(context.Context) (restore.Switches, error) { return c.keys, nil }
 
 //evidence:restore
 func TestFinishNeedsTheMarkInTheDCS(t *testing.T) {
 	s := restored(t)
 	must(t, s.Data.NoteSwitched("r1"))
-	for _, keys := range []restoring.Switches{{Committed: "r1"}, {Committed: "missed", Timeline: 9, IsFinished: true}} {
+	for _, keys := range []restore.Switches{{Committed: "r1"}, {Committed: "missed", Timeline: 9, IsFinished: true}} {
 		s.Cluster = fixedCluster{keys: keys}
 		checkError(t, s.RemoveFormer(t.Context()), "in progress")
 		checkData(t, s.formerPath("r1"), "old")
 	}
-	s.Cluster = fixedCluster{keys: restoring.Switches{Committed: "r1", IsFinished: true}}
+	s.Cluster = fixedCluster{keys: restore.Switches{Committed: "r1", IsFinished: true}}
 	must(t, s.RemoveFormer(t.Context()))
 	if left := s.idsOf(formerInfix); len(left) > 0 {
 		t.Errorf("the former data of %q are left", left)
@@ -72,13 +72,13 @@ func TestInventoryCountsUnarchivedWAL(t *testing.T) {
 
 // lateCluster has no restore in its DCS, but something happens before that answer arrives.
 type lateCluster struct {
-	restoring.Cluster
+	restore.Cluster
 	meanwhile func()
 }
 
-func (c lateCluster) Switches(context.Context) (restoring.Switches, error) {
+func (c lateCluster) Switches(context.Context) (restore.Switches, error) {
 	c.meanwhile()
-	return restoring.Switches{}, nil
+	return restore.Switches{}, nil
 }
 
 func TestFinishLeavesTheDataOfALaterSwitch(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // toolWarnings collects what programs have warned of, although they have succeeded.

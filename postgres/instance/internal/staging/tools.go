@@ -18,9 +18,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/input/shellwords"
-	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -260,7 +260,7 @@ func newestBefore(backups []barmanListed, target time.Time) (id string, err erro
 		return "", errors.New("there is no complete backup in Barman")
 	}
 	if id == "" {
-		return "", fmt.Errorf("there is no backup in Barman that ended before %s", restoring.FormatTime(target))
+		return "", fmt.Errorf("there is no backup in Barman that ended before %s", restore.FormatTime(target))
 	}
 	return id, nil
 }

@@ -11,66 +11,66 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tanist-ha/tanist/internal/output/redact"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/pgupgrade"
 )
 
-// Upgrades implements upgrading.Service, and carries out TaskUpgrade.
+// Upgrades implements upgrade.Service, and carries out TaskUpgrade.
 type Upgrades struct {
 	Stager   *Stager // renames and deletes the directories
 	Upgrader *pgupgrade.Upgrader
 	// Cluster is set before the first request.
-	Cluster upgrading.Cluster
+	Cluster upgrade.Cluster
 
 	changing sync.Mutex // held by all that changes a directory; guards the next two
 	cancel   context.CancelFunc
 	ended    chan struct{} // closed when the last check has returned; nil if there was none
 
 	mu       sync.Mutex // guards the rest
-	request  upgrading.Check
-	status   upgrading.Status
+	request  upgrade.Check
+	status   upgrade.Status
 	analyzed primaryRun // for which AnalyzeOnce was last called
 }
 
 func (u *Upgrades) base() string { return u.Stager.base() }
 
-func (u *Upgrades) update(change func(*upgrading.Status)) {
+func (u *Upgrades) update(change func(*upgrade.Status)) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	change(&u.status)
 }
 
-func (u *Upgrades) lastCheck() upgrading.Check {
+func (u *Upgrades) lastCheck() upgrade.Check {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.request
 }
 
 // passedCheck returns the request of the last check if that has found no problem, or else nil.
-func (u *Upgrades) passedCheck() *upgrading.Request {
+func (u *Upgrades) passedCheck() *upgrade.Request {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.status.Check.State != upgrading.Done || len(u.status.Report.Problems) > 0 {
+	if u.status.Check.State != upgrade.Done || len(u.status.Report.Problems) > 0 {
 		return nil
 	}
 	return new(u.request.Request)
 }
 
-// Status implements upgrading.Service.
-func (u *Upgrades) Status(ctx context.Context) upgrading.Status {
+// Status implements upgrade.Service.
+func (u *Upgrades) Status(ctx context.Context) upgrade.Status {
 	u.mu.Lock()
 	s := u.status
 	u.mu.Unlock()
-	s.Check.State = cmp.Or(s.Check.State, upgrading.Idle)
+	s.Check.State = cmp.Or(s.Check.State, upgrade.Idle)
 	// What cannot be read stays empty, and then proves no way back.
-	if s.Local, _ = u.Upgrader.Local(); s.Local.Stage == upgrading.Built {
+	if s.Local, _ = u.Upgrader.Local(); s.Local.Stage == upgrade.Built {
 		hasStarted, err := u.Upgrader.HasStarted()
 		s.Unstarted = err == nil && !hasStarted
 	}
-	if state, _ := u.Stager.Data.Condition(); state == postgres.DataDirReady && s.Check.State != upgrading.Working {
+	if state, _ := u.Stager.Data.Condition(); state == postgres.DataDirReady && s.Check.State != upgrade.Working {
 		if control, err := u.Stager.Data.ReadControl(ctx); err == nil {
 			s.SystemID = control.SystemID
 		}
@@ -78,9 +78,9 @@ func (u *Upgrades) Status(ctx context.Context) upgrading.Status {
 	return s
 }
 
-// Check implements upgrading.Service. It replaces an earlier check, whose command may have died.
-func (u *Upgrades) Check(ctx context.Context, c upgrading.Check) error {
-	if !restoring.IsPlainName(c.ID) {
+// Check implements upgrade.Service. It replaces an earlier check, whose command may have died.
+func (u *Upgrades) Check(ctx context.Context, c upgrade.Check) error {
+	if !restore.IsPlainName(c.ID) {
 		return fmt.Errorf("%q is not a valid ID for an upgrade", c.ID)
 	}
 	if err := u.lockUnlessRequested(ctx); err != nil {
@@ -90,8 +90,8 @@ func (u *Upgrades) Check(ctx context.Context, c upgrading.Check) error {
 	if err := u.endCheck(ctx); err != nil {
 		return err
 	}
-	u.update(func(s *upgrading.Status) {
-		u.request, s.ID, s.Check = c, c.ID, upgrading.Work{State: upgrading.Working}
+	u.update(func(s *upgrade.Status) {
+		u.request, s.ID, s.Check = c, c.ID, upgrade.Work{State: upgrade.Working}
 	})
 	job, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -100,7 +100,7 @@ func (u *Upgrades) Check(ctx context.Context, c upgrading.Check) error {
 		defer close(ended)
 		defer context.AfterFunc(life, cancel)()
 		report, archive, err := u.check(job, c)
-		u.update(func(s *upgrading.Status) { s.Check, s.Report, s.Archive = endOfWork(err), report, archive })
+		u.update(func(s *upgrade.Status) { s.Check, s.Report, s.Archive = endOfWork(err), report, archive })
 	})
 	return nil
 }
@@ -119,23 +119,23 @@ func (u *Upgrades) lockUnlessRequested(ctx context.Context) error {
 	return nil
 }
 
-func endOfWork(err error) upgrading.Work {
+func endOfWork(err error) upgrade.Work {
 	if err != nil {
-		return upgrading.Work{State: upgrading.Failed, Problem: redact.Text(err.Error())}
+		return upgrade.Work{State: upgrade.Failed, Problem: redact.Text(err.Error())}
 	}
-	return upgrading.Work{State: upgrading.Done}
+	return upgrade.Work{State: upgrade.Done}
 }
 
-func (u *Upgrades) check(ctx context.Context, c upgrading.Check) (upgrading.Report, upgrading.Archive, error) {
+func (u *Upgrades) check(ctx context.Context, c upgrade.Check) (upgrade.Report, upgrade.Archive, error) {
 	report, err := u.Upgrader.Check(ctx, c.Request, func(step string) {
-		u.update(func(s *upgrading.Status) { s.Check.Step = step })
+		u.update(func(s *upgrade.Status) { s.Check.Step = step })
 	})
 	if err != nil {
 		return report, "", err
 	}
 	if c.LeaderURL != "" {
 		if body, err := u.Cluster.Download(ctx, c.LeaderURL, ""); err != nil {
-			report.Problems = append(report.Problems, upgrading.Problem{
+			report.Problems = append(report.Problems, upgrade.Problem{
 				Text: "it could not download the new catalog from the leader's REST API: " + redact.Text(err.Error()),
 				Hint: "the members need the same restapi.authentication, and must be in each other's allowlist",
 			})
@@ -160,40 +160,40 @@ func (u *Upgrades) isArchiverFailing(ctx context.Context) bool {
 
 // checkArchive reads the commands from the server, and returns only their kind: they may hold
 // secrets.
-func (u *Upgrades) checkArchive(ctx context.Context, leads bool) (upgrading.Archive, []upgrading.Problem, error) {
+func (u *Upgrades) checkArchive(ctx context.Context, leads bool) (upgrade.Archive, []upgrade.Problem, error) {
 	rows, err := u.Stager.LocalConn.Query(ctx, `SELECT name, setting FROM pg_catalog.pg_settings WHERE setting <> ''
 		AND (name = 'restore_command' OR name IN ('archive_command', 'archive_library')
 			AND pg_catalog.current_setting('archive_mode') <> 'off')`)
 	if err != nil {
 		return "", nil, fmt.Errorf("read the settings of the WAL archive: %w", err)
 	}
-	kinds := []upgrading.Archive{upgrading.NoArchive}
+	kinds := []upgrade.Archive{upgrade.NoArchive}
 	for _, row := range rows {
 		kinds = append(kinds, archiveKind(*row[0], *row[1]))
 	}
-	var problems []upgrading.Problem
+	var problems []upgrade.Problem
 	if n := len(u.Stager.Data.Unarchived()); leads && (n > maxArchiveBacklog || n > 0 && u.isArchiverFailing(ctx)) {
-		problems = append(problems, upgrading.Problem{
+		problems = append(problems, upgrade.Problem{
 			Text: fmt.Sprintf("%d WAL files wait for the archive, and the new version could not archive them", n),
 			Hint: "let archive_command catch up first",
 		})
 	}
-	return upgrading.MostDemanding(kinds), problems, nil
+	return upgrade.MostDemanding(kinds), problems, nil
 }
 
-func archiveKind(setting, value string) upgrading.Archive {
+func archiveKind(setting, value string) upgrade.Archive {
 	has := func(part string) bool { return strings.Contains(value, part) }
 	switch {
 	case setting == "archive_library":
-		return upgrading.SharedArchive
+		return upgrade.SharedArchive
 	case !slices.ContainsFunc([]string{"%p", "%f"}, has): // such as /bin/true
-		return upgrading.NoArchive
+		return upgrade.NoArchive
 	case has("pgbackrest"):
-		return upgrading.PgBackRest
+		return upgrade.PgBackRest
 	case has("PG_VERSION"):
-		return upgrading.VersionedArchive
+		return upgrade.VersionedArchive
 	}
-	return upgrading.SharedArchive
+	return upgrade.SharedArchive
 }
 
 // endCheck cancels the last check, waits for it, and forgets its result. u.changing is held.
@@ -208,11 +208,11 @@ func (u *Upgrades) endCheck(ctx context.Context) error {
 		return fmt.Errorf("the last check has not ended yet: %w", ctx.Err())
 	}
 	u.ended = nil
-	u.update(func(s *upgrading.Status) { *s = upgrading.Status{Statistics: s.Statistics} })
+	u.update(func(s *upgrade.Status) { *s = upgrade.Status{Statistics: s.Statistics} })
 	return nil
 }
 
-// Discard implements upgrading.Service.
+// Discard implements upgrade.Service.
 func (u *Upgrades) Discard(ctx context.Context, id string) error {
 	if !u.changing.TryLock() { // a task has ended the check, and the rules clean up after it
 		return nil
@@ -227,13 +227,13 @@ func (u *Upgrades) Discard(ctx context.Context, id string) error {
 	if err := u.endCheck(ctx); err != nil {
 		return err
 	}
-	if l, err := u.Upgrader.Local(); err != nil || l.Stage != upgrading.Untouched {
+	if l, err := u.Upgrader.Local(); err != nil || l.Stage != upgrade.Untouched {
 		return err
 	}
 	return u.Upgrader.Revert(ctx)
 }
 
-// Send implements upgrading.Service. The catalog has the password hashes of all roles, so it is
+// Send implements upgrade.Service. The catalog has the password hashes of all roles, so it is
 // served only to those that know the token, and only while the DCS asks for this very upgrade.
 func (u *Upgrades) Send(ctx context.Context, token string, w io.Writer) error {
 	last := u.lastCheck()

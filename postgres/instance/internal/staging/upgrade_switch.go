@@ -8,9 +8,9 @@ import (
 	"net/url"
 	"os"
 
-	"github.com/tanist-ha/tanist/internal/server/binaries"
-	"github.com/tanist-ha/tanist/internal/server/restoring"
-	"github.com/tanist-ha/tanist/internal/server/upgrading"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
+	"github.com/tanist-ha/tanist/internal/restore"
+	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
@@ -22,9 +22,9 @@ func (u *Upgrades) Staged() (*postgres.StagedUpgrade, error) {
 	switch l, err := u.Upgrader.Local(); {
 	case err != nil:
 		return nil, err
-	case l.Stage == upgrading.Building:
+	case l.Stage == upgrade.Building:
 		return &postgres.StagedUpgrade{ID: l.ID, Stage: postgres.UpgradeBuilding}, nil
-	case l.Stage == upgrading.Built && u.isBeside():
+	case l.Stage == upgrade.Built && u.isBeside():
 		return &postgres.StagedUpgrade{
 			ID: l.ID, Stage: postgres.UpgradeBuilt, SystemID: l.SystemID,
 			Checkpoint: l.NewCheckpoint, OldCheckpoint: l.LastCheckpoint,
@@ -44,7 +44,7 @@ func (u *Upgrades) isBeside() bool {
 
 // Run carries out TaskUpgrade. No server may be running.
 func (u *Upgrades) Run(ctx context.Context, t postgres.UpgradeTask, step func(string)) error {
-	if !restoring.IsPlainName(t.ID) || t.Undoes != "" && !restoring.IsPlainName(t.Undoes) {
+	if !restore.IsPlainName(t.ID) || t.Undoes != "" && !restore.IsPlainName(t.Undoes) {
 		return fmt.Errorf("%q is not the ID of an upgrade", t.ID)
 	}
 	u.changing.Lock()
@@ -95,13 +95,13 @@ func (u *Upgrades) switchVersion(ctx context.Context, t postgres.UpgradeTask) er
 		return err
 	}
 	old := u.Stager.oldPath(t.ID)
-	switch isBuilt := l.Stage == upgrading.Built && l.ID == t.ID; {
+	switch isBuilt := l.Stage == upgrade.Built && l.ID == t.ID; {
 	case isBuilt && u.isBeside():
 		return u.Stager.exchange(u.Upgrader.NewPath(), old, nil)
 	case isBuilt && binaries.OfData(u.base()) == l.To:
 		return nil // an interrupted move has just been completed
 	}
-	if l.Stage == upgrading.Built && l.ID == t.Undoes {
+	if l.Stage == upgrade.Built && l.ID == t.Undoes {
 		switch hasStarted, err := u.Upgrader.HasStarted(); {
 		case err != nil:
 			return err
@@ -128,7 +128,7 @@ func (u *Upgrades) revert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if old := u.Stager.oldPath(l.ID); l.Stage == upgrading.Built && disk.Exists(old) {
+	if old := u.Stager.oldPath(l.ID); l.Stage == upgrade.Built && disk.Exists(old) {
 		switch hasStarted, err := u.Upgrader.HasStarted(); {
 		case err != nil:
 			return err
@@ -142,7 +142,7 @@ func (u *Upgrades) revert(ctx context.Context) error {
 	return u.Upgrader.Revert(ctx)
 }
 
-// RemoveFormer implements upgrading.Service.
+// RemoveFormer implements upgrade.Service.
 func (u *Upgrades) RemoveFormer(ctx context.Context) error {
 	u.changing.Lock() // no switch adds a directory meanwhile
 	defer u.changing.Unlock()
@@ -154,7 +154,7 @@ func (u *Upgrades) RemoveFormer(ctx context.Context) error {
 	}
 	if l, err := u.Upgrader.Local(); err != nil {
 		return err
-	} else if l.Stage != upgrading.Untouched {
+	} else if l.Stage != upgrade.Untouched {
 		if err := u.Upgrader.Forget(); err != nil { // it refuses before the switch
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/server/restoring"
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
@@ -26,10 +26,10 @@ func jobIn(t *testing.T) *job {
 }
 
 // idleCluster has no restore in its DCS.
-type idleCluster struct{ restoring.Cluster }
+type idleCluster struct{ restore.Cluster }
 
-func (idleCluster) Switches(context.Context) (restoring.Switches, error) {
-	return restoring.Switches{}, nil
+func (idleCluster) Switches(context.Context) (restore.Switches, error) {
+	return restore.Switches{}, nil
 }
 
 func checkError(t *testing.T, err error, want string) {
@@ -90,7 +90,7 @@ func prepare(t *testing.T, j *job, id string) {
 	must(t, j.create())
 	makeData(t, j.data.Path, id)
 	must(t, os.Mkdir(j.data.Under("pg_wal"), 0o700))
-	must(t, j.publish(restoring.Branch{Timeline: 2}, nil))
+	must(t, j.publish(restore.Branch{Timeline: 2}, nil))
 	must(t, j.remove())
 	if got := j.idsOf(preparedInfix); !slices.Equal(got, []string{id}) {
 		t.Fatalf("the prepared copies are %q", got)
@@ -158,7 +158,7 @@ func TestSecretsAreNotLogged(t *testing.T) {
 	j.Log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	l := replayLog{job: j}
 	l.read("FATAL:  fetch --password=hunter2 has failed")
-	j.finish(restoring.Result{}, errors.New("token=hunter2"))
+	j.finish(restore.Result{}, errors.New("token=hunter2"))
 	if all := logged.String() + l.failure(nil, &replayFeed{}).Error(); strings.Contains(all, "hunter2") ||
 		strings.Count(all, "***") != 3 {
 		t.Errorf("got %s", all)
@@ -209,7 +209,7 @@ func TestReplayDoesNotHideALostTablespace(t *testing.T) {
 
 func TestRestoreWithoutDataUsesTheConfiguredWALDirectory(t *testing.T) {
 	j, wal := jobIn(t), t.TempDir()+"/wal"
-	j.ID, j.Purpose, j.settings.BaseBackup = "r1", restoring.Lead, []string{"--waldir=" + wal}
+	j.ID, j.Purpose, j.settings.BaseBackup = "r1", restore.Lead, []string{"--waldir=" + wal}
 	j.warnings = &toolWarnings{log: j.Log}
 	must(t, os.MkdirAll(wal+"/archive_status", 0o700))
 	must(t, j.chooseLocations())
@@ -222,7 +222,7 @@ func TestRestoreWithoutDataUsesTheConfiguredWALDirectory(t *testing.T) {
 	makeData(t, j.data.Path, "r1")
 	must(t, os.MkdirAll(j.data.Under("pg_wal/archive_status"), 0o700))
 	must(t, j.placeWAL())
-	must(t, j.publish(restoring.Branch{Timeline: 2}, nil))
+	must(t, j.publish(restore.Branch{Timeline: 2}, nil))
 	must(t, j.remove())
 	must(t, j.Switch(t.Context(), postgres.DataSwitch{ID: "r1", NeedsData: true}))
 	if j.Data.LinkedWAL() != wal || !disk.Exists(wal+"/archive_status") {

@@ -1,0 +1,49 @@
+// Package backup is what the scheduler of backups and the REST API need of a member's backup
+// tool.
+package backup
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Service runs the backup tool on one member.
+type Service interface {
+	// Check returns why the tool, or the command that replaces it, could not take a backup here. It
+	// starts no program.
+	Check(tool postgres.BackupTool, command string) error
+	// Prepare creates pgBackRest's stanza on a primary. On a standby it checks that the repository
+	// has that stanza.
+	Prepare(ctx context.Context, tool postgres.BackupTool, isPrimary bool) error
+	// Take takes a backup of the primary. The result is valid even with an error.
+	Take(ctx context.Context, o Order) (Result, error)
+}
+
+// ErrRestoreBegun ends a backup that might expire the one from which the cluster is restored.
+var ErrRestoreBegun = errors.New("a restore of the cluster has begun")
+
+// Order describes one backup.
+type Order struct {
+	Tool        postgres.BackupTool
+	Command     string // replaces the tool's backup command, if it is set
+	Incremental bool
+	Urgent      bool // somebody waits, so the first checkpoint is not spread
+	// AfterUpgrade means that the repository may not know the data's major version yet.
+	AfterUpgrade bool
+	// KeepOld forbids the expiry of older backups. Kept is that of the last Result.
+	KeepOld bool
+	Kept    []string
+	// WillKeep stores the next value of Kept, before Barman marks them: a crash must not lose one.
+	WillKeep func(ctx context.Context, kept []string) error
+	Progress func(string)
+}
+
+// Result is what the tool has reported.
+type Result struct {
+	Label    string
+	Warnings []string
+	// Kept are the backups that Barman keeps because of KeepOld.
+	Kept []string
+}

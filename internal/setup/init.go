@@ -1,0 +1,74 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/dcs/embedetcd"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/setup/generate"
+	"github.com/tanist-ha/tanist/operate"
+)
+
+// Init creates a cluster on this host. scope may be empty. The PATRONI_* variables in environ
+// become part of the file.
+func Init(ctx context.Context, o Options, scope string, environ []string) error {
+	h := &host{Options: o, command: "init", service: systemctl}
+	configure := func(ctx context.Context) error {
+		file, err := generate.Founding(generate.Options{
+			Scope: scope, Name: h.Name, Address: h.Address, Site: h.Site, Environ: environ,
+		})
+		if err == nil {
+			err = h.findOwner(ctx, false)
+		}
+		if err != nil {
+			return err
+		}
+		// Only before the file exists: a repetition after a lost disk must not bootstrap again.
+		return h.install(ctx, file, func(cfg *config.Config) error {
+			if err := wire.CheckSecretIsRandom(cfg.TLS); err != nil {
+				return err
+			}
+			return h.owner.do(func() error { return embedetcd.PermitBootstrap(cfg.EmbedEtcd.DataDir) })
+		})
+	}
+	cfg, err := h.run(ctx, configure, func(_ context.Context, cfg *config.Config) error {
+		if scope != "" && scope != cfg.Scope {
+			return h.differs(cfg, "--scope "+scope)
+		}
+		return nil
+	})
+	if err != nil || cfg == nil {
+		return err
+	}
+	return h.invite(ctx, cfg)
+}
+
+// invite prints a token for each host that an automatic failover still needs.
+func (h *host) invite(ctx context.Context, cfg *config.Config) error {
+	c, err := connect(cfg)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	all, err := c.etcd.List(ctx)
+	if err != nil || len(all) >= hostsForFailover {
+		return err
+	}
+	command := "sudo tanist join " + wire.JoinAddress(cfg)
+	if cfg.Site != "" {
+		command += " --site SITE"
+	}
+	h.printf("\nRun this on each other host, and enter one of these tokens. Each works once, for an hour.\n\n    %s\n",
+		command)
+	for range hostsForFailover - len(all) {
+		text, _, err := c.cluster.CreateToken(ctx, operate.CreateTokenOptions{Secret: string(cfg.TLS.Secret)})
+		if err != nil {
+			return &hintedError{fmt.Errorf("create a token: %w", err), "the cluster exists; run tanistctl token create"}
+		}
+		h.printf("    %s", text)
+	}
+	h.printf("\nFor more tokens, run: sudo tanistctl token create")
+	return nil
+}
