@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // Finding is one fact that needs attention. It lasts as long as its cause.
@@ -63,26 +65,10 @@ func New(kind Kind, member, message string) Finding {
 		f.Remedy = strings.ReplaceAll(f.Remedy, " NAME", " "+member)
 	}
 	f.Message = strings.ReplaceAll(strings.TrimSpace(message), "\n", " ")
-	if before, hint, ok := strings.Cut(f.Message, " (hint: "); ok && closesAtEnd(hint) {
-		f.Message, f.Remedy = before, hint[:len(hint)-1]
+	if reason, hint := hinted.Split(f.Message); hint != "" {
+		f.Message, f.Remedy = reason, hint
 	}
 	return f
-}
-
-// closesAtEnd reports whether the last byte of text closes a parenthesis that was opened before it.
-func closesAtEnd(text string) bool {
-	depth := 1
-	for i := range len(text) {
-		switch text[i] {
-		case '(':
-			depth++
-		case ')':
-			if depth--; depth == 0 {
-				return i == len(text)-1
-			}
-		}
-	}
-	return false
 }
 
 // Newf is [New] with a formatted message.

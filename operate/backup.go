@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
@@ -56,7 +57,7 @@ func (c *Cluster) BackUp(ctx context.Context, o BackUpOptions) (dcs.BackupRun, e
 		w.report.printf(Warning, run.Member, "the backup tool: %s", strings.TrimSpace(warning))
 	}
 	if run.Error != "" {
-		reason, hint := splitHint(run.Error)
+		reason, hint := hinted.Split(run.Error)
 		return run, withHint(fmt.Errorf("the %s on %s has failed: %s", run.Kind.Noun(), run.Member, reason), hint)
 	}
 	return run, nil

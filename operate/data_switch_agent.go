@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/internal/upgrade"
 )
@@ -52,7 +53,7 @@ func (c *Cluster) askAgent(
 		defer cancel()
 	}
 	a, err := do(ctx, method, m.Data.APIURL, "/"+k.command+query, body)
-	switch reason, hint := splitHint(strings.TrimSpace(string(a.Body))); {
+	switch reason, hint := hinted.Split(strings.TrimSpace(string(a.Body))); {
 	case err != nil:
 		return fmt.Errorf("ask %s: %w", m.Name, err)
 	case a.Code == http.StatusUnauthorized || a.Code == http.StatusForbidden:
@@ -77,10 +78,4 @@ func unsupportedHint(m dcs.Member, code int) string {
 		return "its program assembles the node by hand; build it on package agent, which can wrap the node's ports"
 	}
 	return "check that " + m.Data.APIURL + " reaches that agent, and read its log"
-}
-
-// splitHint separates the advice at the end of an agent's message.
-func splitHint(message string) (reason, hint string) {
-	reason, hint, _ = strings.Cut(message, " (hint: ")
-	return reason, strings.TrimSuffix(hint, ")")
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/tls/authority"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -124,23 +125,6 @@ func (e *MembersError) Hint() string {
 }
 
 // Hint returns what an operator can do about err, or "" if this package has no advice.
-func Hint(err error) string {
-	if advice, ok := errors.AsType[interface {
-		error
-		Hint() string
-	}](err); ok {
-		return advice.Hint()
-	}
-	return ""
-}
+func Hint(err error) string { return hinted.Hint(err) }
 
-// hintedError is an error with advice.
-type hintedError struct {
-	error
-	hint string
-}
-
-func withHint(err error, hint string) error { return &hintedError{err, hint} }
-
-func (e *hintedError) Unwrap() error { return e.error }
-func (e *hintedError) Hint() string  { return e.hint }
+func withHint(err error, hint string) error { return hinted.Wrap(err, hint) }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/restore"
 )
 
@@ -51,7 +52,7 @@ func (c *Cluster) lookAtRestore(ctx context.Context, r *memberRestore, report re
 		return false, fmt.Errorf("the restore on %s was cancelled, or its agent was restarted", name)
 	case now.State == restore.Failed:
 		r.status.State = now.State
-		reason, hint := splitHint(now.Problem)
+		reason, hint := hinted.Split(now.Problem)
 		return false, withHint(errors.New(name+": "+reason), hint)
 	}
 	isNews := now.Step != r.status.Step || now.Detail != "" && time.Since(r.reportedAt) >= switchReportInterval

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
@@ -134,7 +135,7 @@ func upgradeUndone(ctx context.Context, problem string) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ErrUpgradeUndone, ctx.Err())
 	}
-	reason, hint := splitHint(problem)
+	reason, hint := hinted.Split(problem)
 	return withHint(fmt.Errorf("%w: %s", ErrUpgradeUndone, reason),
 		cmp.Or(hint, "the members start the old version by themselves; repeat the command when the cause is fixed"))
 }

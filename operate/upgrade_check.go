@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/upgrade"
 )
 
@@ -212,7 +213,7 @@ func (k *upgradeCheck) awaitChecks(ctx context.Context) (map[string]upgrade.Stat
 			case s.ID != k.id:
 				k.refuse(refuse(Conflict, "the check on %s was cancelled, or its agent was restarted", m.Name))
 			case s.Check.State == upgrade.Failed:
-				reason, hint := splitHint(s.Check.Problem)
+				reason, hint := hinted.Split(s.Check.Problem)
 				k.refuse(refuse(ByMember, "%s could not be checked: %s", m.Name, reason).hinted(hint))
 			case s.Check.State == upgrade.Done:
 				statuses[m.Name] = s

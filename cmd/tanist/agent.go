@@ -15,6 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/flight"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/log/logging"
 	"github.com/tanist-ha/tanist/internal/setup/join"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -83,9 +84,8 @@ func runAgent(ctx context.Context, from config.Options, flags agentFlags, stderr
 // logFatal logs the error that stops the agent. The log may be a file that stderr does not reach.
 func (s *service) logFatal(err error) {
 	attrs := []any{"event", "fatal"}
-	var advice interface{ Hint() string }
-	if errors.As(err, &advice) && advice.Hint() != "" {
-		attrs = append(attrs, "hint", advice.Hint())
+	if hint := hinted.Hint(err); hint != "" {
+		attrs = append(attrs, "hint", hint)
 	}
 	s.log.Log(context.Background(), logging.LevelCritical, err.Error(), attrs...)
 }
@@ -113,9 +113,9 @@ func (s *service) run(ctx context.Context, cfg patroni.Config, flags agentFlags,
 	case err != nil && errors.Is(context.Cause(ctx), errShutdownRequested): // stopped during startup
 		return nil
 	case errors.As(err, &guardErr):
-		return &hintedError{err,
-			"if the guard cannot run here, use --unfenced; if the agent is then killed or frozen, its server keeps " +
-				"accepting writes"}
+		return hinted.Wrap(err,
+			"if the guard cannot run here, use --unfenced; if the agent is then killed or frozen, its server keeps "+
+				"accepting writes")
 	case err != nil:
 		return err
 	}
@@ -137,8 +137,8 @@ func refuseRoot(uid int, dataDir string) error {
 	if uid != 0 {
 		return nil
 	}
-	return &hintedError{errors.New("PostgreSQL refuses to run as root, and so does its agent"),
-		"start it as the user that owns " + dataDir + ", on most systems postgres"}
+	return hinted.Wrap(errors.New("PostgreSQL refuses to run as root, and so does its agent"),
+		"start it as the user that owns "+dataDir+", on most systems postgres")
 }
 
 // extendConfig adds the flight recorder and the REST hooks to the configuration from the file.

@@ -6,7 +6,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/guard"
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/dns"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 func main() {
@@ -46,9 +46,8 @@ const printTimeout = 2 * time.Second
 func printError(w io.Writer, err error) {
 	for _, err := range document.Errors(err) {
 		fmt.Fprintf(w, "tanist: %v\n", err)
-		var advice interface{ Hint() string }
-		if errors.As(err, &advice) && advice.Hint() != "" {
-			fmt.Fprintf(w, "        %s\n", advice.Hint())
+		if hint := hinted.Hint(err); hint != "" {
+			fmt.Fprintf(w, "        %s\n", hint)
 		}
 	}
 }

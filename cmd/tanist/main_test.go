@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 func TestPrintErrorKeepsAllWords(t *testing.T) {
@@ -18,7 +20,7 @@ func TestPrintErrorKeepsAllWords(t *testing.T) {
 		{twoCauses, "tanist: a (b)\n"},
 		{errors.Join(fmt.Errorf("read: %w", twoCauses), c), "tanist: read: a (b)\ntanist: c\n"},
 		{fmt.Errorf("write: %w", errors.Join(a, b)), "tanist: write: a\nb\n"},
-		{&hintedError{twoCauses, "try again"}, "tanist: a (b)\n        try again\n"},
+		{hinted.Wrap(twoCauses, "try again"), "tanist: a (b)\n        try again\n"},
 	} {
 		var got strings.Builder
 		if printError(&got, test.err); got.String() != test.want {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/flight"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/internal/version"
 )
@@ -46,7 +47,7 @@ var errDiffers = errors.New("this release decides differently")
 func replay(out io.Writer, file string, decisions bool) error {
 	f, err := os.Open(file)
 	if err != nil {
-		return &hintedError{fmt.Errorf("read the flight record: %w", err), recordHint}
+		return hinted.Wrap(fmt.Errorf("read the flight record: %w", err), recordHint)
 	}
 	defer f.Close()
 	entries, broken, err := flight.Read(f)
@@ -55,14 +56,14 @@ func replay(out io.Writer, file string, decisions bool) error {
 		return err
 	case len(entries) == 0 && broken > 0:
 		err := fmt.Errorf("%s is not a flight record: none of its %d lines can be read", file, broken)
-		return &hintedError{err, recordHint}
+		return hinted.Wrap(err, recordHint)
 	case len(entries) == 0:
-		return &hintedError{fmt.Errorf("%s is empty", file), recordHint}
+		return hinted.Wrap(fmt.Errorf("%s is empty", file), recordHint)
 	}
 	checkpoints := describeRecord(out, entries, broken)
 	if checkpoints == 0 {
 		err := errors.New("the record has no checkpoint, so no decision can be recomputed")
-		return &hintedError{err, "its beginning may be in " + file + ".1"}
+		return hinted.Wrap(err, "its beginning may be in "+file+".1")
 	}
 	if decisions {
 		printDecisions(out, entries)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/flight"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // writeRecord writes the flight record of a node that starts. change may alter its last entry.
@@ -93,7 +93,7 @@ func TestReplay(t *testing.T) {
 			if c.err != anyOutcome && isWrong {
 				t.Errorf("error %v, want %q", err, c.err)
 			}
-			if advice := (*hintedError)(nil); errors.As(err, &advice) != c.hinted {
+			if (hinted.Hint(err) != "") != c.hinted {
 				t.Errorf("a hint: %v", !c.hinted)
 			}
 			text := out.String()

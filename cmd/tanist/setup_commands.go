@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/internal/setup"
 	"github.com/tanist-ha/tanist/internal/setup/jointoken"
@@ -79,8 +80,8 @@ func refuseTokenIn(args []string) error {
 	if !slices.ContainsFunc(args, jointoken.IsIn) {
 		return nil
 	}
-	return &hintedError{errors.New("the token must not be an argument, because sudo and the shell log arguments"),
-		"revoke it with tanistctl token revoke, create another one, and enter that at the prompt"}
+	return hinted.Wrap(errors.New("the token must not be an argument, because sudo and the shell log arguments"),
+		"revoke it with tanistctl token revoke, create another one, and enter that at the prompt")
 }
 
 func addSetupFlags(cmd *cobra.Command, o *setup.Options, defaultAddress string) {

@@ -14,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/shadow"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/postgres"
@@ -53,7 +54,7 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 		if found, _ := wire.Legacy(ctx, cfg, store); found == etcd3.LegacyFound {
 			const problem = "this cluster is in the etcd v2 keyspace, where Patroni keeps it, and shadow mode cannot " +
 				"read that keyspace"
-			return &hintedError{errors.New(problem), "see docs/patroni.md"}
+			return hinted.Wrap(errors.New(problem), "see docs/patroni.md")
 		}
 	}
 	clock, err := bootclock.New()

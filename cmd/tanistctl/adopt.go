@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -53,7 +54,7 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 	}
 	if systemID == "" {
 		if systemID, err = dataDirectory(a.cfg.PostgreSQL).SystemID(ctx); err != nil {
-			return &hintedError{err, "run this where a member's data directory is, or give --system-identifier"}
+			return hinted.Wrap(err, "run this where a member's data directory is, or give --system-identifier")
 		}
 	}
 	target, err := a.clusterWith(ctx, scope, nil) // it asks no member

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -54,10 +55,10 @@ func (a *app) adoptUpgrade(ctx context.Context, o adoptUpgradeOptions) error {
 		return err
 	}
 	if cfg.Scope == "" || cfg.Name == "" || cfg.PostgreSQL.DataDir == "" {
-		return &hintedError{
+		return hinted.Wrap(
 			errors.New("the configuration lacks scope, name or postgresql.data_dir"),
 			"give the configuration file of this machine's agent with -c",
-		}
+		)
 	}
 	cluster, err := a.existingCluster(ctx, nil)
 	if err != nil {

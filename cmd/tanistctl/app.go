@@ -14,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/internal/manpage"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/operate"
@@ -145,10 +146,10 @@ func (a *app) scope(args []string) (string, error) {
 		return "", err
 	}
 	if cfg.Scope == "" {
-		return "", &hintedError{
+		return "", hinted.Wrap(
 			errors.New("no cluster is named"),
 			"name it as an argument, or set scope in the configuration file",
-		}
+		)
 	}
 	return cfg.Scope, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
@@ -41,8 +42,8 @@ func (a *app) writeCertificates(folder, client string) error {
 		return err
 	}
 	if cfg.TLS.Secret == "" {
-		return &hintedError{errors.New("the configuration has no tls.secret"), "give the agent's configuration file " +
-			"with -c"}
+		return hinted.Wrap(errors.New("the configuration has no tls.secret"), "give the agent's configuration file "+
+			"with -c")
 	}
 	ca, err := wire.Authority(cfg)
 	if err != nil {
@@ -85,10 +86,10 @@ func checkReplaceable(own authority.Trust, folder, client string) error {
 			return fmt.Errorf("check whether %s may be replaced: %w", path, err)
 		}
 		if !authority.IsDerived(text) {
-			return &hintedError{fmt.Errorf("%s already exists, and does not come from a tls.secret", path), moveAway}
+			return hinted.Wrap(fmt.Errorf("%s already exists, and does not come from a tls.secret", path), moveAway)
 		}
 		if f.name == "ca.crt" && !own.IsIssuerIn(text) {
-			return &hintedError{fmt.Errorf("%s already exists, and comes from another tls.secret", path), moveAway}
+			return hinted.Wrap(fmt.Errorf("%s already exists, and comes from another tls.secret", path), moveAway)
 		}
 	}
 	return nil

@@ -21,12 +21,13 @@ import (
 	"github.com/tanist-ha/tanist/internal/config/secretfile"
 	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
-var errNoConfig = &hintedError{
+var errNoConfig = hinted.Wrap(
 	wire.ErrNoStore,
 	"name the configuration file with -c, or the DCS with -d etcd3://HOST:PORT",
-}
+)
 
 // configuration reads the configuration, once per run.
 func (a *app) configuration() (*config.Config, error) {
@@ -174,17 +175,17 @@ func (a *app) installedConfig() (string, error) {
 		found = whole
 	}
 	if len(found) > 1 {
-		return "", &hintedError{
-			errors.New("there are several configuration files: " + strings.Join(found, ", ")),
+		return "", hinted.Wrap(
+			errors.New("there are several configuration files: "+strings.Join(found, ", ")),
 			"choose one with -c",
-		}
+		)
 	}
 	f, err := os.Open(found[0])
 	if err != nil {
-		return "", &hintedError{
+		return "", hinted.Wrap(
 			fmt.Errorf("read the agent's configuration: %w", err),
 			"run this as the agent's user, or name another file with -c",
-		}
+		)
 	}
 	return found[0], f.Close()
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/config/configchange"
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -104,7 +105,7 @@ func (a *app) editConfig(ctx context.Context, args []string, e editOptions) erro
 	case err == nil, errors.Is(err, errAborted), errors.Is(err, errNotApplied):
 		_ = os.Remove(e.draft) // at worst a temporary file remains
 	default:
-		return &hintedError{err, "your edits are saved in " + e.draft + ": correct that file, and pass it to --replace"}
+		return hinted.Wrap(err, "your edits are saved in "+e.draft+": correct that file, and pass it to --replace")
 	}
 	return err
 }
@@ -133,7 +134,7 @@ func (a *app) storeConfig(ctx context.Context, scope string, c dcs.Cluster, next
 		return nil
 	}
 	if err := dcs.CheckConfig(next); err != nil { // before a diff of that size is shown
-		return &hintedError{err, "nothing was changed"}
+		return hinted.Wrap(err, "nothing was changed")
 	}
 	if err := a.reviewConfigChange(c.Config.Raw, next, e.quiet); err != nil {
 		return err
@@ -165,7 +166,7 @@ func (a *app) reviewConfigChange(old, next []byte, quiet bool) error {
 	}
 	settings, err := a.cfg.Dynamic(next)
 	if err = errors.Join(err, configchange.Check(old, next)); err != nil {
-		return &hintedError{err, "nothing was changed"}
+		return hinted.Wrap(err, "nothing was changed")
 	}
 	known, _ := a.cfg.Dynamic(old) // print only new notices
 	for _, n := range settings.Notices {

@@ -7,6 +7,8 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // The exit codes, the same as patronictl's.
@@ -39,16 +41,6 @@ func (r refusal) Error() string { return string(r) }
 // refuse formats a refusal.
 func refuse(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
 
-// hintedError is an error with advice that is printed on a separate line.
-type hintedError struct {
-	err  error
-	hint string
-}
-
-func (e *hintedError) Error() string { return e.err.Error() }
-func (e *hintedError) Unwrap() error { return e.err }
-func (e *hintedError) Hint() string  { return e.hint }
-
 // asUsageError wraps an argument check so that its errors are usage errors.
 func asUsageError(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
@@ -76,9 +68,8 @@ func reportExit(ctx context.Context, w io.Writer, err error) int {
 		return exitUsage
 	}
 	fmt.Fprintf(w, "Error: %v\n", err)
-	var advice interface{ Hint() string }
-	if errors.As(err, &advice) && advice.Hint() != "" {
-		fmt.Fprintf(w, "Hint: %s\n", advice.Hint())
+	if hint := hinted.Hint(err); hint != "" {
+		fmt.Fprintf(w, "Hint: %s\n", hint)
 	}
 	return exitError
 }

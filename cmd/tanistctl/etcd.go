@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // etcdCommand groups the commands for the etcd that is embedded in the agents.
@@ -49,10 +50,10 @@ func (a *app) etcdCommand() *cobra.Command {
 	return cmd
 }
 
-var errNoEmbeddedEtcd = &hintedError{
+var errNoEmbeddedEtcd = hinted.Wrap(
 	errors.New("the configuration has no section embedetcd"),
 	"give the agent's configuration file with -c; for a separate etcd use etcdctl",
-}
+)
 
 // withEtcd opens the embedded etcd of the configuration for f.
 func (a *app) withEtcd(ctx context.Context, f func(ctx context.Context, c *etcd.Cluster, files *etcd.TLS) error) error {
@@ -144,10 +145,10 @@ func (a *app) removeEtcdMember(ctx context.Context, name string, force bool) err
 		m, err := c.RemoveGone(ctx, etcd.RemoveGoneOptions{Member: name, Force: force})
 		switch {
 		case errors.Is(err, etcd.ErrStillRuns):
-			return &hintedError{err, "stop its agent first; --force removes it anyway"}
+			return hinted.Wrap(err, "stop its agent first; --force removes it anyway")
 		case err != nil && m.ID != 0:
-			return &hintedError{err, "etcd refuses to remove a member if fewer than a majority would be left, and " +
-				"for a few seconds after it has lost a member: try again"}
+			return hinted.Wrap(err, "etcd refuses to remove a member if fewer than a majority would be left, and "+
+				"for a few seconds after it has lost a member: try again")
 		case err != nil:
 			return err
 		}

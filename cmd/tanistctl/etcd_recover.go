@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/internal/etcd/etcdsocket"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // recoveryRisks is what the operator accepts.
@@ -96,8 +97,8 @@ func askForRecovery(ctx context.Context, dir string, r etcdsocket.Request) (etcd
 	defer cancel()
 	plan, err := etcdsocket.Ask(ctx, dir, r)
 	if errors.Is(err, etcdsocket.ErrNoMember) {
-		return plan, &hintedError{err, "run this on the surviving machine, as the agent's user or root, while the " +
-			"agent is running; if its etcd member is not running, the agent's log says so"}
+		return plan, hinted.Wrap(err, "run this on the surviving machine, as the agent's user or root, while the "+
+			"agent is running; if its etcd member is not running, the agent's log says so")
 	}
 	return plan, err
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/rest/restclient"
@@ -130,10 +131,10 @@ func (a *app) explain(ctx context.Context, args []string, format string, show ex
 	if len(left) > 0 || slices.ContainsFunc(answers, func(e explainReply) bool { return e.problem == "" }) {
 		return nil
 	}
-	return &hintedError{
+	return hinted.Wrap(
 		fmt.Errorf("no member of %s returned an explanation", scope),
 		"tanistctl list shows the state in the DCS; the agents' logs show their decisions",
-	}
+	)
 }
 
 // explainedFindings are the findings of the cluster and of the named members, or of all. A member's
@@ -217,10 +218,10 @@ func (a *app) clusterOfFormerMember(ctx context.Context, name string) (ours stri
 // others. The leader's reply comes first.
 func (a *app) fetchExplanations(ctx context.Context, scope string, c dcs.Cluster) ([]explainReply, error) {
 	if len(c.Members)+len(c.Left) == 0 {
-		return nil, &hintedError{
+		return nil, hinted.Wrap(
 			fmt.Errorf("cluster %s has no members", scope),
 			"check the name of the cluster and the namespace",
-		}
+		)
 	}
 	client, err := a.restClient()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/internal/pg/hba"
 )
@@ -89,10 +90,10 @@ func (a *app) loadRules(ctx context.Context, o hbaOptions) (scope string, c dcs.
 		}
 	}
 	if len(s.Postgres.HBA) == 0 {
-		return "", c, nil, &hintedError{
+		return "", c, nil, hinted.Wrap(
 			fmt.Errorf("the dynamic configuration of %s has no valid postgresql.pg_hba", scope),
 			"copy the current rules there with edit-config, and remove postgresql.pg_hba from the members' files",
-		}
+		)
 	}
 	for role, r := range s.Postgres.Roles {
 		if len(r.HBA) > 0 {
@@ -155,7 +156,7 @@ func unquote(quoted string) string {
 }
 
 func unknownRuleError(rule string) error {
-	return &hintedError{fmt.Errorf("there is no rule %q", redact.Text(rule)), "tanistctl hba list prints the rules"}
+	return hinted.Wrap(fmt.Errorf("there is no rule %q", redact.Text(rule)), "tanistctl hba list prints the rules")
 }
 
 // withRule leaves a rule that exists in its place, unless after names another one. So a script can

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // clusterExists reports whether the store has any state for the cluster.
@@ -42,10 +43,10 @@ func (a *app) unknownClusterError(ctx context.Context, scope string) error {
 	hint := "check the name, and the namespace in the configuration; a new cluster appears when its first agent starts"
 	names := a.clusterNames(ctx)
 	if slices.Contains(names, scope) {
-		return &hintedError{
+		return hinted.Wrap(
 			fmt.Errorf("cluster %s has not been bootstrapped yet", scope),
 			"the first agent bootstraps it; if that agent has exited or failed, its log says why",
-		}
+		)
 	}
 	if len(names) > 0 {
 		hint = "there are: " + strings.Join(names, ", ")
@@ -59,7 +60,7 @@ func (a *app) unknownClusterError(ctx context.Context, scope string) error {
 	if member := a.clusterOfMember(ctx, scope); member != "" {
 		hint = fmt.Sprintf("%s is a member of cluster %s", scope, member)
 	}
-	return &hintedError{fmt.Errorf("there is no cluster %s in namespace %s", scope, a.namespace()), hint}
+	return hinted.Wrap(fmt.Errorf("there is no cluster %s in namespace %s", scope, a.namespace()), hint)
 }
 
 // namespace says where clusters are looked for. The configuration has been read.
@@ -101,7 +102,7 @@ func unknownMemberError(c dcs.Cluster, scope, name string) error {
 	if near := closestName(name, names); near != "" {
 		hint = "did you mean " + near + "? " + hint
 	}
-	return &hintedError{fmt.Errorf("%s is not a member of cluster %s", name, scope), hint}
+	return hinted.Wrap(fmt.Errorf("%s is not a member of cluster %s", name, scope), hint)
 }
 
 func memberNames(c dcs.Cluster) []string {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -46,10 +47,10 @@ func (a *app) setMonitorUser(ctx context.Context, args []string, o operate.Monit
 		if force {
 			return nil
 		}
-		return &hintedError{
+		return hinted.Wrap(
 			fmt.Errorf("cluster %s already has a monitor user", scope),
 			"--force replaces its password, which locks out the routers and tools that use the current one",
-		}
+		)
 	}
 	o.Progress = func(p operate.Progress) {
 		if p.Kind == operate.Done {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -72,9 +73,9 @@ func (a *app) promptForMember(
 	ctx context.Context, scope string, c dcs.Cluster, members []dcs.Member, want selection,
 ) ([]dcs.Member, error) {
 	if want.force {
-		return nil, &hintedError{
-			errors.New("no member is named"), "name the members to reinitialize: " + namesOf(members),
-		}
+		return nil, hinted.Wrap(
+			errors.New("no member is named"), "name the members to reinitialize: "+namesOf(members),
+		)
 	}
 	name, err := a.prompt(ctx, fmt.Sprintf("Which member do you want to reinitialize [%s]?", namesOf(members)), "")
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/moment"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/operate"
@@ -153,10 +154,10 @@ func (a *app) recoveryTarget(o restoreOptions) (operate.RecoveryTarget, error) {
 	}
 	at, _, err := moment.Parse(o.to, a.now().Location())
 	if err != nil || at.IsZero() {
-		return t, &hintedError{
+		return t, hinted.Wrap(
 			fmt.Errorf("%q is not a recovery target", o.to),
 			"give a time such as '2027-01-05 14:30:00+01', an LSN such as 0/5000028, name:RESTORE_POINT, or latest",
-		}
+		)
 	}
 	t.Time = at
 	return t, nil

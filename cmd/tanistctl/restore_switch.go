@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -22,10 +23,10 @@ func (a *app) restoreCluster(
 			case ask != nil:
 				return ask()
 			case len(p.Copy.Warnings) > 0 && o.to != "latest": // the latest data lack that too
-				return &hintedError{
+				return hinted.Wrap(
 					errors.New("the copy is incomplete, so the cluster was not changed"),
 					"choose another target, or leave out --force and confirm this one",
-				}
+				)
 			}
 			return nil
 		},

@@ -13,6 +13,7 @@ import (
 
 	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 	"github.com/tanist-ha/tanist/operate"
 )
@@ -110,12 +111,12 @@ func (a *app) checkReplaceableMember(ctx context.Context, name string) error {
 				continue
 			}
 			if etcd.Look(ctx, all[i:i+1], files); all[i].Healthy {
-				return &hintedError{fmt.Errorf("%s still responds", name), "only a lost or stopped member is replaced"}
+				return hinted.Wrap(fmt.Errorf("%s still responds", name), "only a lost or stopped member is replaced")
 			}
 			return nil
 		}
-		return cmp.Or[error](err, &hintedError{fmt.Errorf("the embedded etcd has no member %s", name),
-			"tanistctl etcd members shows the names; if that member was removed, omit --replace"})
+		return cmp.Or[error](err, hinted.Wrap(fmt.Errorf("the embedded etcd has no member %s", name),
+			"tanistctl etcd members shows the names; if that member was removed, omit --replace"))
 	})
 }
 

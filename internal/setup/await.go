@@ -12,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -43,8 +44,8 @@ func (h *host) start(ctx context.Context, cfg *config.Config) error {
 		err = h.await(ctx, w.etcdMember)
 	}
 	if err != nil {
-		return &hintedError{err, "the agent keeps trying, and its log is in: journalctl -u tanist; " +
-			"repeat the command to watch it, which needs no token"}
+		return hinted.Wrap(err, "the agent keeps trying, and its log is in: journalctl -u tanist; "+
+			"repeat the command to watch it, which needs no token")
 	}
 	h.printf("%s %s in cluster %s", cfg.Name, w.role(), cfg.Scope)
 	if w.hosts < hostsForFailover {

@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -27,7 +28,7 @@ func (h *host) check(ctx context.Context, cluster *operate.Cluster, name string)
 		}
 	}
 	if d.Status == operate.StatusCritical {
-		return &hintedError{fmt.Errorf("%s has joined, but is not ready to take over", name), "fix that, and " + hint}
+		return hinted.Wrap(fmt.Errorf("%s has joined, but is not ready to take over", name), "fix that, and "+hint)
 	}
 	if d.Status != operate.StatusOK {
 		h.printf("Before you rely on %s, fix that, and %s.", name, hint)

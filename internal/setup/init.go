@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/setup/generate"
 	"github.com/tanist-ha/tanist/operate"
 )
@@ -65,7 +66,7 @@ func (h *host) invite(ctx context.Context, cfg *config.Config) error {
 	for range hostsForFailover - len(all) {
 		text, _, err := c.cluster.CreateToken(ctx, operate.CreateTokenOptions{Secret: string(cfg.TLS.Secret)})
 		if err != nil {
-			return &hintedError{fmt.Errorf("create a token: %w", err), "the cluster exists; run tanistctl token create"}
+			return hinted.Wrap(fmt.Errorf("create a token: %w", err), "the cluster exists; run tanistctl token create")
 		}
 		h.printf("    %s", text)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/config/secretfile"
 	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/pg/binaries"
 	"github.com/tanist-ha/tanist/internal/setup/generate"
 	"github.com/tanist-ha/tanist/internal/setup/join"
@@ -70,7 +71,7 @@ func (j *joiner) configure(ctx context.Context) error {
 	}
 	token, err := jointoken.Parse(text)
 	if err != nil {
-		return &hintedError{err, "copy the whole line that tanist init or tanistctl token create has printed"}
+		return hinted.Wrap(err, "copy the whole line that tanist init or tanistctl token create has printed")
 	}
 	request, err := j.newRequest(ctx, token)
 	if err != nil {

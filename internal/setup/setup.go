@@ -18,6 +18,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/setup/generate"
 )
 
@@ -43,17 +44,8 @@ type host struct {
 	owner   account // set by findOwner
 }
 
-// hintedError is an error with advice for the operator.
-type hintedError struct {
-	error
-	hint string
-}
-
-func (e *hintedError) Unwrap() error { return e.error }
-func (e *hintedError) Hint() string  { return e.hint }
-
 func refuse(hint, format string, args ...any) error {
-	return &hintedError{fmt.Errorf(format, args...), hint}
+	return hinted.Wrap(fmt.Errorf(format, args...), hint)
 }
 
 func (h *host) printf(format string, args ...any) { fmt.Fprintf(h.Out, format+"\n", args...) }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/dns"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
@@ -107,16 +108,8 @@ func (c Client) explain(err error) error {
 	case isPlain:
 		hint = "give the port of the REST API; a cluster without tls.secret has no tokens"
 	}
-	return &connectError{fmt.Errorf("connect to %s: %w", c.Member, err), hint}
+	return hinted.Wrap(fmt.Errorf("connect to %s: %w", c.Member, err), hint)
 }
-
-type connectError struct {
-	error
-	hint string
-}
-
-func (e *connectError) Unwrap() error { return e.error }
-func (e *connectError) Hint() string  { return e.hint }
 
 func (c Client) refusal(token jointoken.Token, status int, body []byte) *Refusal {
 	r := &Refusal{Status: status}

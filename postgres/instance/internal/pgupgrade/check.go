@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/pg/binaries"
 	"github.com/tanist-ha/tanist/internal/upgrade"
 	"github.com/tanist-ha/tanist/postgres"
@@ -69,7 +70,7 @@ var neededPrograms = []string{
 // checkHost makes the checks that need no server.
 func (c *check) checkHost() {
 	if err := c.checkLayout(); err != nil {
-		text, hint, _ := strings.Cut(strings.TrimSuffix(err.Error(), ")"), " (hint: ")
+		text, hint := hinted.Split(err.Error())
 		c.refuse(cmp.Or(hint, byHand), "%s", text)
 	}
 	if c.Major <= c.from {
