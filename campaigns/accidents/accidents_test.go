@@ -19,6 +19,7 @@ import (
 // Each cell runs in a child process, which is this binary again.
 func TestMain(m *testing.M) {
 	if _, isChild := os.LookupEnv(jobVariable); isChild {
+		os.Args = []string{os.Args[0], "accidents"}
 		cli.Main("campaigns", []cli.Command{{Name: "accidents", Run: Run}})
 	}
 	m.Run()

@@ -58,7 +58,8 @@ func (j job) runChild(ctx context.Context, errOut io.Writer) (out []byte, err er
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", "accidents")
+	// The same arguments lead any program that has called this package to the same call.
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...)
 	cmd.Env = append(os.Environ(), jobVariable+"="+string(encoded))
 	// The wrapper forces a pipe, so that Output also waits for the reaper, which inherits it.
 	// Removing the scratch directory any earlier would hide a frozen disk from the reaper.

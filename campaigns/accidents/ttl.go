@@ -24,6 +24,9 @@ var comparedTTLs = []time.Duration{3 * time.Second, 5 * time.Second, harness.Gen
 // RunTTL measures what a shorter ttl gains and risks, on one cluster for each ttl side by side:
 // the outage of a lost host, and the failovers that a lossy network and slow disks cause.
 func RunTTL(ctx context.Context, args []string, out, errOut io.Writer) error {
+	if encoded, isChild := os.LookupEnv(jobVariable); isChild {
+		return runJob(ctx, encoded, out)
+	}
 	var t trial
 	var pgBin string
 	flags := cli.NewFlagSet("ttl", errOut)

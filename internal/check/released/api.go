@@ -34,12 +34,12 @@ type Entry struct {
 	At    token.Pos // the declaration; zero in an API that was read from a file
 }
 
-// Add lists what pkg exports.
-func (a API) Add(pkg *types.Package) {
+// Add lists what pkg exports, under the given name of the package.
+func (a API) Add(pkgName string, pkg *types.Package) {
 	scope := pkg.Scope()
 	for _, name := range scope.Names() {
 		if o := scope.Lookup(name); o.Exported() {
-			a.addObject(pkg.Name()+"."+name, o)
+			a.addObject(pkgName+"."+name, o)
 		}
 	}
 }

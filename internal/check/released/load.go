@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"go/importer"
 	"go/token"
+	"go/types"
 	"io"
 	"maps"
 	"os"
@@ -35,7 +36,7 @@ func Load(dir string) (*Module, error) {
 		return nil, err
 	}
 	importable := slices.DeleteFunc(strings.Fields(string(all)), privatePackages.MatchString)
-	flags := []string{"-export", "-deps", "-json=ImportPath,Name,Export,Module"}
+	flags := []string{"-export", "-deps", "-json=ImportPath,Export,Module"}
 	out, err := goList(dir, append(flags, importable...)...)
 	if err != nil {
 		return nil, err
@@ -47,8 +48,8 @@ func Load(dir string) (*Module, error) {
 	})
 	for d := json.NewDecoder(bytes.NewReader(out)); ; {
 		var p struct {
-			ImportPath, Name, Export string
-			Module                   struct {
+			ImportPath, Export string
+			Module             struct {
 				Path string
 				Main bool
 			}
@@ -70,19 +71,34 @@ func Load(dir string) (*Module, error) {
 		if privatePackages.MatchString(p.ImportPath) {
 			continue
 		}
-		folder := strings.TrimPrefix(p.ImportPath, p.Module.Path+"/")
-		if other, taken := m.folders[p.Name]; taken {
-			return nil, fmt.Errorf("%s and %s have the same name", folder, other)
+		if err := m.addPackage(strings.TrimPrefix(p.ImportPath, p.Module.Path+"/"), pkg); err != nil {
+			return nil, err
 		}
-		m.folders[p.Name] = folder
-		m.Add(pkg)
-		maps.Copy(m.Internal, InternalTypes(pkg))
 	}
 }
 
+func (m *Module) addPackage(folder string, pkg *types.Package) error {
+	name := pkg.Name()
+	if harnessNames.MatchString(folder) {
+		name = folder
+	} else {
+		maps.Copy(m.Internal, InternalTypes(pkg))
+	}
+	if other, taken := m.folders[name]; taken {
+		return fmt.Errorf("%s and %s have the same name", folder, other)
+	}
+	m.folders[name] = folder
+	m.Add(name, pkg)
+	return nil
+}
+
+// harnessNames matches the benchmarks and campaigns. They are listed by folder, as in
+// "bench/dcs.Run", because several have the name of another package.
+var harnessNames = regexp.MustCompile(`^(bench|campaigns)/`)
+
 // privatePackages matches the packages that others cannot import, or have no reason to. The
 // examples are not among them: they were written to be used.
-var privatePackages = regexp.MustCompile(`/(internal|bench|campaigns|e2e)(/|$)`)
+var privatePackages = regexp.MustCompile(`/(internal|e2e)(/|$)`)
 
 func goList(dir string, args ...string) ([]byte, error) {
 	cmd := exec.Command("go", append([]string{"list"}, args...)...)

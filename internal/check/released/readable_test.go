@@ -20,8 +20,8 @@ var opaqueTypes = []string{
 	"rules.Verdict",                                        // made by ha.Pass, ha.Wait and ha.Act
 	"document.Error", "document.Warning", "document.Where", // problems that package config reports
 	"document.Tree", "document.Report", // from package config to ha.ReadSettings
-	"doctor.Service", "inspection.Server", "backingup.Service", // between the parts that package agent assembles
-	"restoring.Service", "restoring.Cluster", "upgrading.Service", "upgrading.Cluster", // likewise
+	"doctor.Service", "inspection.Server", "backup.Service", // between the parts that package agent assembles
+	"restore.Service", "restore.Cluster", "upgrade.Service", "upgrade.Cluster", // likewise
 }
 
 // isMachinePart reports whether name is ha.View, or an alias or a constant in package ha for an

@@ -41,6 +41,12 @@ func TestAPI(t *testing.T) {
 	for _, sentence := range Compare(before, now.API, now.Aliases, now.Where) {
 		t.Error(sentence)
 	}
+	for name, e := range now.API {
+		if _, isReleased := before[name]; harnessNames.MatchString(name) && !isReleased {
+			t.Errorf("%s: %s would have to stay for ever: new test code belongs below internal",
+				now.Where(name, e.At), name)
+		}
+	}
 }
 
 func writeAPIFile(t *testing.T, dir string) {
@@ -126,9 +132,9 @@ func TestCompare(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			before, now, known := API{}, API{}, map[string]string{}
-			before.Add(typeCheck(t, releasedSource))
+			before.Add("p", typeCheck(t, releasedSource))
 			changed := typeCheck(t, strings.Replace(releasedSource, tc.old, tc.new, 1))
-			now.Add(changed)
+			now.Add("p", changed)
 			collectAliases(changed, known)
 			broken := Compare(Parse(before.Format()), now, known, func(string, token.Pos) string { return "here" })
 			switch {
