@@ -82,17 +82,9 @@ func TestUpgradeCloseAndChangeMembers(t *testing.T) {
 // createReleasedCluster plays generatorHeading with the programs in dir. Later commands are of
 // the present release.
 func (p *membersPage) createReleasedCluster(dir string) *testcluster.Node {
-	release, err := p.Programs.Replace(dir)
-	p.must(err)
-	p.t.Cleanup(release.Remove)
-	for _, n := range p.Nodes[:3] {
-		p.must(n.Install(release))
-	}
-	p.env = append(p.env, "PATRONI_POSTGRESQL_DATA_DIR="+p.home+"/data", "PATRONI_POSTGRESQL_BIN_DIR="+p.PGBin)
-	present := p.env
-	p.env = append(slices.Clone(present), "PATH="+release.Dir+":"+p.PGBin+":/usr/bin:/bin")
+	usePresent := p.useRelease(dir)
 	p.play(generatorHeading)
-	p.env = present
+	usePresent()
 	cfg, _, err := config.Load(config.Options{Path: p.Nodes[0].ConfigFile})
 	p.must(err)
 	if cfg.TLS.Secret != "" {

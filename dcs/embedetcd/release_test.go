@@ -8,11 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/dcs/internal/storetest"
+	"github.com/tanist-ha/tanist/internal/setup/jointoken"
+	"github.com/tanist-ha/tanist/internal/tls/authority"
 )
 
 // TestDataOfAnEarlierRelease opens the directory of a member of each earlier format, and reads the
@@ -22,7 +25,8 @@ import (
 // killed after two switchovers and with a third one scheduled. Formats 3 and 4 are the same of
 // 0.3.0 and 0.4.0, with a logical slot too. Format 5 is the same of 0.5.0, with sites and a
 // verified backup. That cluster was then restored, and later upgraded with a keeper; its data were
-// taken before each --finish.
+// taken before each --finish. Format 6 is of 0.6.0: two hosts from tanist init and tanist join,
+// with the same switchovers, a backup schedule, a backup, and a used and an unused token.
 //
 //tier:norace
 func TestDataOfAnEarlierRelease(t *testing.T) {
@@ -31,9 +35,30 @@ func TestDataOfAnEarlierRelease(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { openReleased(t, "testdata/"+name) })
 	}
+	t.Run("release-6", func(t *testing.T) { checkUnusedToken(t, openReleased(t, "testdata/release-6")) })
 }
 
-func openReleased(t *testing.T, name string) {
+// checkUnusedToken checks that the token of format 6 would admit a host until it expires.
+func checkUnusedToken(t *testing.T, backend dcs.Backend) {
+	token, err := jointoken.Parse(
+		"tanist1_rfyslrtpq5fjp6nco2a7eajihjvtqn2rao62h6sqp6pw6u6qhp54cedfd6lcgsfkp6ubot7bvt7kpxdkfwzxaxbdexna")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca, err := authority.New("SSYITCU5PM5BFLB5R3NP7V5PSZ", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	records, err := jointoken.Load(within(t, testTimeout), backend, "/service/demo/", token.Expires().Add(-time.Second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := records.Find(token.ID()); r == nil || !r.Matches(ca, token) || r.Claim.Name != "" {
+		t.Errorf("token %s is not valid and unused in %+v", token, records.All)
+	}
+}
+
+func openReleased(t *testing.T, name string) dcs.Backend {
 	dir := t.TempDir()
 	unpack(t, name+".tar.gz", dir)
 	configs, err := embedetcd.Local(1, dir, nil)
@@ -49,6 +74,7 @@ func openReleased(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	storetest.CheckStored(t, c, name+".json")
+	return backend
 }
 
 // unpack writes the files of an archive below dir.

@@ -16,7 +16,7 @@ import (
 //tier:slow
 func TestDirectoryOfAnEarlierRelease(t *testing.T) {
 	t.Run("format 1", func(t *testing.T) { takeOverReleased(t, "testdata/release-1") })
-	for _, format := range []string{"2", "3", "4", "5"} {
+	for _, format := range []string{"2", "3", "4", "5", "6"} {
 		t.Run("format "+format, func(t *testing.T) {
 			n := takeOverReleased(t, "testdata/release-"+format)
 			if forMember, _ := n.slots.CreatedHere("n2"); !forMember {

@@ -52,5 +52,5 @@ newest oldest:
 # The tests that need the distribution's own PostgreSQL.
 packaged:
 	CI=true PG_BINS= TANIST_RELEASE=$(RELEASE_DIRS) $(EVIDENCE) resume $(ALL_RECORD)/$@.json $$($(GO) list ./e2e) -- \
-		-timeout 1h -count=1 -run 'Test(MembersPage|ReadmeClusterIsClosed|ToolsWithoutMajority|UpgradeCloseAndChangeMembers)'
+		-timeout 1h -count=1 -run 'Test(MembersPage|ReadmeClusterIsClosed|ToolsWithoutMajority|UpgradeCloseAndChangeMembers|UpgradeJoinedCluster)'
 	$(EVIDENCE) skips $(ALL_RECORD)/$@.json /dev/null

@@ -27,6 +27,9 @@ func CheckStored(t testing.TB, c dcs.Cluster, file string) {
 	if c.Verified != nil || c.Restore != nil || c.Upgrade != nil { // since 0.5.0
 		keys["verified"], keys["restore"], keys["upgrade"] = c.Verified, c.CurrentRestore(), c.CurrentUpgrade()
 	}
+	if c.Backups != nil { // since 0.6.0
+		keys["backups"], keys["roster"] = c.Backups, c.Roster
+	}
 	got, err := json.MarshalIndent(keys, "", "  ")
 	if err != nil {
 		t.Fatal(err)
