@@ -1,17 +1,3 @@
-// Package patroni runs an agent from a Patroni configuration file, with the store that the file
-// names. The command tanist only adds flags and signal handling.
-//
-//	a, err := patroni.New(ctx, patroni.Config{
-//		From: config.Options{Path: "/etc/patroni/patroni.yml", Environ: os.Environ()},
-//	})
-//	// ...
-//	err = a.Run(ctx)
-//
-// It links the YAML parser, the clients of all stores, and an etcd server. A program that knows its
-// store needs only package agent.
-//
-// An embedded etcd runs in a child process of the same binary. That process never reaches main, but
-// runs the init functions of some other packages.
 package patroni
 
 import (
@@ -20,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -34,7 +21,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/etcd/etcdmember"
 	"github.com/tanist-ha/tanist/internal/log/logqueue"
+	"github.com/tanist-ha/tanist/internal/mounts"
 	"github.com/tanist-ha/tanist/internal/pg/otheragent"
+	"github.com/tanist-ha/tanist/internal/setup/join"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/rest/restclient"
@@ -44,15 +33,15 @@ import (
 type Config struct {
 	From config.Options // read by New, and again by Reload
 	File *config.Config // the result of config.LoadAgent for From, if the caller already has it
-	// Warnings are those that came with File. The caller logs them; those that matter become a
-	// finding.
+	// Warnings are those that came with File. The caller of New logs them; those that matter become
+	// a finding.
 	Warnings []config.Warning
 	// Change can modify the configuration from the file before the agent is created, for example to
 	// add rules or hooks. It may be nil. If a reload finds a changed section restapi, that section
 	// replaces the modified one.
 	Change   func(*agent.Config)
 	Unfenced bool         // run without a guard
-	Logger   *slog.Logger // the default is slog.Default
+	Logger   *slog.Logger // the default of New is slog.Default
 	// Kubernetes finds the API server for the section kubernetes: set it to kubeconfig.Connect. It
 	// is nil by default, so that a program without that store does not link client-go.
 	Kubernetes func(*config.Kubernetes, *slog.Logger) (client *http.Client, server string, err error)
@@ -81,7 +70,8 @@ type Agent struct {
 // New reads the file, unless the caller has done so, and creates the agent. It does not wait for
 // any other machine, with two exceptions. If Patroni may keep the same cluster in the etcd v2
 // keyspace, it waits until that is ruled out or ctx ends. And it asks an embedded etcd, for some
-// seconds at most, whether this member was removed. Call Run or Close afterwards.
+// seconds at most, whether this member was removed. It also waits while the volume of an empty data
+// directory is not mounted. Call Run or Close afterwards.
 func New(ctx context.Context, c Config) (*Agent, error) {
 	a := &Agent{cfg: c.File, log: logqueue.Wrap(cmp.Or(c.Logger, slog.Default()))}
 	if a.cfg == nil {
@@ -89,10 +79,14 @@ func New(ctx context.Context, c Config) (*Agent, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, w := range warnings {
-			a.log.Warn(w.String(), "event", "config-warning")
-		}
+		logWarnings(a.log, warnings)
 		a.cfg, c.Warnings = cfg, warnings
+	}
+	if err := refuseRoot(os.Geteuid(), a.cfg.PostgreSQL.DataDir); err != nil {
+		return nil, err
+	}
+	if err := awaitVolumes(ctx, a.cfg, a.log); err != nil {
+		return nil, err
 	}
 	a.live = newLiveConfig(c.From, a.cfg)
 	if err := a.assemble(ctx, c); err != nil {
@@ -101,6 +95,20 @@ func New(ctx context.Context, c Config) (*Agent, error) {
 	}
 	a.Node().SetFindings("warnings", fileFindings(a.cfg, c.Warnings)...)
 	return a, nil
+}
+
+func logWarnings(log *slog.Logger, warnings []config.Warning) {
+	for _, w := range warnings {
+		log.Warn(w.String(), "event", "config-warning")
+	}
+}
+
+func awaitVolumes(ctx context.Context, cfg *config.Config, log *slog.Logger) error {
+	dirs := []string{cfg.PostgreSQL.DataDir}
+	if cfg.EmbedEtcd != nil {
+		dirs = append(dirs, cfg.EmbedEtcd.DataDir)
+	}
+	return mounts.System.Await(ctx, log, dirs...)
 }
 
 // assemble creates the store and the agent.
@@ -173,6 +181,7 @@ func (a *Agent) agentConfig() (agent.Config, error) {
 	a.restSection, a.ctlSection = a.cfg.RestAPI, a.cfg.Ctl
 	api, server := apiConfig(a.cfg, a.live.check)
 	api.Reload = a.Reload
+	api.Join = join.NewHandler(a.live.from, a.store, dcs.Prefix(a.cfg.Namespace, a.cfg.Scope), a.log)
 	if a.embeddedEtcd != nil {
 		api.Remembered = a.embeddedEtcd.KnownAgents
 	}
@@ -291,9 +300,7 @@ func (a *Agent) Reload() error {
 	a.reloadMu.Lock()
 	defer a.reloadMu.Unlock()
 	next, restart, warnings, err := a.live.reload()
-	for _, w := range warnings {
-		a.log.Warn(w.String(), "event", "config-warning")
-	}
+	logWarnings(a.log, warnings)
 	if err != nil {
 		a.log.Error("the configuration was not reloaded; the previous one stays in effect", "error", err)
 		a.node.Node().SetFindings("file", finding.New(finding.ConfigRefused, "", "the configuration file cannot be "+

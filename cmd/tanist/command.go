@@ -7,15 +7,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tanist-ha/tanist/agent/patroni"
 	"github.com/tanist-ha/tanist/cmd/internal/manpage"
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/config/kubeconfig"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdmember"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
 // rootCommand is the command line. environ is the environment that configuration is taken from.
 func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
-	var validate, ignorePorts, printConfig, asShadow bool
-	var flags agentFlags
+	var validate, ignorePorts, printConfig, asShadow, unfenced, checkReexec bool
+	var record string
 	var generating generateFlags
 	root := &cobra.Command{
 		Use:   "tanist [FILE]",
@@ -47,13 +50,14 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 			if printConfig {
 				return errors.New("--print requires --validate-config")
 			}
-			if flags.checkReexec {
-				return checkReexec(cmd.Context(), from, cmd.OutOrStdout())
+			member := patroni.Config{From: from, Unfenced: unfenced, Kubernetes: kubeconfig.Connect}
+			if checkReexec {
+				return patroni.CheckReexec(cmd.Context(), member)
 			}
 			if asShadow {
-				return runShadow(cmd.Context(), from, flags.record, cmd.ErrOrStderr())
+				return runShadow(cmd.Context(), from, record, cmd.ErrOrStderr())
 			}
-			return runAgent(cmd.Context(), from, flags, cmd.ErrOrStderr())
+			return runService(cmd.Context(), member, patroni.ServiceOptions{FlightRecord: record})
 		},
 	}
 	root.SetOut(out)
@@ -64,17 +68,17 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 		"with --validate-config: ignore ports that are in use")
 	root.Flags().BoolVarP(&printConfig, "print", "p", false,
 		"with --validate-config: print the merged configuration from files and environment, without secrets")
-	root.Flags().BoolVar(&flags.unfenced, "unfenced", false,
+	root.Flags().BoolVar(&unfenced, "unfenced", false,
 		"run without the guard process: if the agent dies or hangs, its server keeps accepting writes")
 	root.Flags().BoolVar(&asShadow, "shadow", false,
 		"run beside the tanist or Patroni agent that manages this member: change nothing, and log what this agent "+
 			"would do")
-	root.Flags().BoolVar(&flags.checkReexec, checkReexecFlag, false,
+	root.Flags().BoolVar(&checkReexec, "check-reexec", false,
 		"check that this binary could take over from the running agent, and print its release")
-	_ = root.Flags().MarkHidden(checkReexecFlag) // the flag exists
+	_ = root.Flags().MarkHidden("check-reexec") // the flag exists
 	root.MarkFlagsMutuallyExclusive("shadow", "unfenced")
 	root.MarkFlagsMutuallyExclusive("shadow", "validate-config")
-	root.Flags().StringVar(&flags.record, "flight-record", "",
+	root.Flags().StringVar(&record, "flight-record", "",
 		"append the agent's inputs and decisions to this file, as JSON lines")
 	generating.addTo(root)
 	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ), routeCommand())
@@ -98,7 +102,7 @@ func validateConfig(w io.Writer, from config.Options, ports bool) (*config.Confi
 	checks := config.Checks{Programs: true, Files: true, Ports: ports, Logins: true, Slots: true}
 	cfg, warnings, err := config.LoadAgent(from, checks)
 	if cfg != nil && cfg.Witness {
-		cfg, warnings, err = loadWitness(from, checks)
+		cfg, warnings, err = etcdmember.LoadWitness(from, checks)
 	}
 	for _, warning := range warnings {
 		fmt.Fprintf(w, "warning: %s\n", warning)

@@ -10,17 +10,14 @@ import (
 	"io"
 	"os"
 	"time"
-	_ "time/tzdata" // for the backup schedule, on hosts without the database
 
-	"github.com/tanist-ha/tanist/ha/guard"
+	"github.com/tanist-ha/tanist/agent/patroni"
 	"github.com/tanist-ha/tanist/internal/config/document"
-	"github.com/tanist-ha/tanist/internal/dns"
 	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 func main() {
-	dns.SetDefault()
-	guard.Main() // does not return in the guard, nor in a process that is to become the server
+	patroni.Main() // does not return in the guard, nor in a process that is to become the server
 
 	if os.Getpid() == 1 { // in a container, pid 1 must reap orphans
 		self, err := os.Executable()

@@ -2,13 +2,11 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"io"
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -251,27 +249,5 @@ func (w *scriptState) awaitExit(ts *testscript.TestScript, args []string) {
 	}
 	if got := strconv.Itoa(r.cmd.ProcessState.ExitCode()); got != args[1] {
 		ts.Fatalf("%s ended with %s, want %s:\n%s", args[0], got, args[1], strings.Join(r.lines, "\n"))
-	}
-}
-
-func TestRootIsRefused(t *testing.T) {
-	err := refuseRoot(0, "/data")
-	if err == nil || refuseRoot(1, "/data") != nil {
-		t.Fatal("root is not told apart")
-	}
-	f, openErr := os.Create(filepath.Join(t.TempDir(), "out"))
-	if openErr != nil {
-		t.Fatal(openErr)
-	}
-	defer f.Close()
-	printError(f, errors.Join(err, errors.New("another")))
-	got, readErr := os.ReadFile(f.Name())
-	if readErr != nil {
-		t.Fatal(readErr)
-	}
-	want := "tanist: PostgreSQL refuses to run as root, and so does its agent\n" +
-		"        start it as the user that owns /data, on most systems postgres\ntanist: another\n"
-	if !bytes.Equal(got, []byte(want)) {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/log/printable"
+	"github.com/tanist-ha/tanist/internal/mounts"
 	"github.com/tanist-ha/tanist/internal/setup"
 	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 )
@@ -102,7 +103,7 @@ func runSetup(cmd *cobra.Command, o *setup.Options, run func(context.Context) er
 			return fmt.Errorf("--%s is empty; give a value, or omit the option", name)
 		}
 	}
-	o.Out, o.MissingVolume = printable.Writer(cmd.OutOrStdout()), systemMounts.missingVolume
+	o.Out, o.MissingVolume = printable.Writer(cmd.OutOrStdout()), mounts.System.Missing
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return run(ctx)

@@ -32,16 +32,16 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 		return err
 	}
 	cfg.Log.Dir = "" // the agent writes there
-	log, _, endLog, err := newLogger(cfg.Log, stderr)
+	log, _, endLog, err := wire.Logger(cfg.Log, stderr)
 	if err != nil {
 		return err
 	}
 	defer endLog()
-	s := &service{log: log}
-	if err := s.openRecord(record); err != nil {
+	recorder, closeRecord, err := wire.Recorder(record, log)
+	if err != nil {
 		return err
 	}
-	defer s.closeRecord()
+	defer closeRecord()
 	if err := wire.AsClient(cfg, cfg.Name); err != nil {
 		return err
 	}
@@ -78,9 +78,7 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 		Clock:     clock,
 		Parse:     cfg.Dynamic,
 		Logger:    log,
-	}
-	if s.record != nil {
-		c.Recorder = s.record
+		Recorder:  recorder,
 	}
 	message := fmt.Sprintf("tanist %s follows %s of cluster %s as a shadow: "+
 		"it changes nothing, and logs what it would do", version.Release, cfg.Name, cfg.Scope)

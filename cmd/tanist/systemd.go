@@ -28,9 +28,15 @@ func reloadingState() string {
 // because the next change sends a state again.
 func notifySystemd(state string) { _, _ = daemon.SdNotify(false, state) }
 
-// serveSystemd reports that the agent is ready, and then pings the service manager's watchdog as
-// long as the node's loop runs on time.
-func (s *service) serveSystemd(ctx context.Context) {
+// notifyReloading reports a reload. After a reexec, the new binary reports that it is ready.
+func notifyReloading() (done func()) {
+	notifySystemd(reloadingState())
+	return func() { notifySystemd(readyState) }
+}
+
+// serveSystemd reports that the member is ready, and then pings the service manager's watchdog as
+// long as the member is alive.
+func serveSystemd(ctx context.Context, isAlive func(context.Context) bool) {
 	notifySystemd(readyState)
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil || interval == 0 {
@@ -43,11 +49,11 @@ func (s *service) serveSystemd(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			node := s.agent.Load().Node()
-			st := node.Status()
-			if node.Now().Before(st.NextLoop.Add(st.Settings.TTL)) {
+			one, done := context.WithTimeout(ctx, interval/4)
+			if isAlive(one) {
 				notifySystemd(daemon.SdNotifyWatchdog)
 			}
+			done()
 		}
 	}
 }

@@ -60,7 +60,7 @@ func TestNothingIsSentWithoutAServiceManager(t *testing.T) {
 	t.Setenv("WATCHDOG_USEC", "")
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	new(service).serveSystemd(ctx)
+	serveSystemd(ctx, func(context.Context) bool { return true })
 	if ctx.Err() != nil {
 		t.Error("the agent keeps serving a watchdog that does not exist")
 	}

@@ -1,61 +1,54 @@
-// Agent runs one member of a PostgreSQL cluster. It is configured by the environment variables
-// NAME, HOST, PGDATA, PGPASSWORD, API_PASSWORD and ETCD. See docs/embedding.md.
+// Agent creates or joins a PostgreSQL cluster with TLS, and runs this host's member.
 package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"flag"
 	"log"
 	"os"
 	"os/signal"
 	"syscall"
 
-	"github.com/tanist-ha/tanist/agent"
-	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/ha/guard"
-	"github.com/tanist-ha/tanist/postgres/instance"
-	"github.com/tanist-ha/tanist/rest"
+	"github.com/tanist-ha/tanist/agent/patroni"
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 func main() {
 	// This call must come first. The program is started a second time as the guard, which stops
 	// PostgreSQL if the agent is killed or hangs.
-	guard.Main()
+	patroni.Main()
 
 	if err := run(); err != nil {
-		log.Fatal(err)
+		log.Fatalf("%v\n%s", err, operate.Hint(err))
 	}
 }
 
 func run() error {
+	host := patroni.Host{Out: os.Stdout}
+	flag.StringVar(&host.File, "config", "/etc/patroni/patroni.yml", "the configuration file")
+	flag.StringVar(&host.Name, "name", "", "the new member's name")
+	flag.StringVar(&host.Address, "address", "", "the new member's address")
+	flag.StringVar(&host.DataDir, "data-dir", "", "the new member's data directory")
+	scope := flag.String("init", "", "write the file of a new cluster with this name")
+	member := flag.String("join", "", "get the file from the member at this address, with $TOKEN")
+	check := flag.Bool("check-reexec", false, "used by tanistctl reexec")
+	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-
-	// Whoever may change the cluster through the REST API can run programs on all members. So the
-	// API demands a login, and the members send it to each other.
-	access := rest.Access{Username: "admin", Password: os.Getenv("API_PASSWORD")}
-	if access.Password == "" {
-		return errors.New("API_PASSWORD is empty: give all members the same password")
+	cfg := patroni.Config{From: config.Options{Path: host.File}}
+	switch {
+	case *check:
+		return patroni.CheckReexec(ctx, cfg)
+	case *scope != "":
+		return patroni.Init(ctx, host, patroni.InitOptions{Scope: *scope, Environ: os.Environ()})
+	case *member != "":
+		return patroni.Join(ctx, host, patroni.JoinOptions{Member: *member, Token: os.Getenv("TOKEN")})
 	}
-
-	store, err := etcd3.New(etcd3.Config{Endpoints: []string{os.Getenv("ETCD")}})
+	service, err := patroni.NewService(cfg, patroni.ServiceOptions{Reexec: true})
 	if err != nil {
-		return fmt.Errorf("create the etcd client: %w", err)
+		return err
 	}
-	defer store.Close()
-
-	password := os.Getenv("PGPASSWORD")
-	return agent.Run(ctx, agent.Config{
-		Name:  os.Getenv("NAME"),
-		Scope: "main",
-		Host:  os.Getenv("HOST"),
-		Store: store,
-		REST:  rest.Config{Access: access},
-		Postgres: instance.Config{
-			DataDir:     os.Getenv("PGDATA"),
-			Superuser:   instance.Credentials{Password: password},
-			Replication: instance.Credentials{Username: "replicator", Password: password},
-		},
-	})
+	return service.Run(ctx)
 }

@@ -2,139 +2,140 @@ package main
 
 import (
 	"context"
-	cryptorand "crypto/rand"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/freeport"
-	"github.com/tanist-ha/tanist/internal/testing/servertest"
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
+	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
+const asExample = "RUN_AS_EXAMPLE"
+
 func TestMain(m *testing.M) {
-	if os.Getenv("ETCD") != "" { // the test has started this process as the example
+	if os.Getenv(asExample) != "" {
 		main()
 		return
 	}
-	pgtest.Guard(m, func(m *testing.M) { os.Exit(m.Run()) })
+	pgtest.Main(m)
 }
 
-// freeHost returns a loopback address on which the default ports are free.
-func freeHost(t *testing.T) string {
-	t.Helper()
-	for range 100 {
-		host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
-		if freeport.Free(host, 5432) && freeport.Free(host, 8008) {
-			return host
-		}
-	}
-	t.Fatal("the ports 5432 and 8008 are taken at all addresses")
-	return ""
-}
-
-func TestExample(t *testing.T) {
+func TestCreateJoinAndReexec(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts etcd and PostgreSQL")
 	}
-	bin, endpoint := pgtest.BinDir(t), servertest.StartEtcd(t, servertest.EtcdOptions{})[0].Endpoint
-	store, err := etcd3.New(etcd3.Config{Endpoints: []string{endpoint}})
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	defer cancel()
+	t.Chdir(t.TempDir())
+	install(t)
+	t.Setenv(asExample, "1")
+	t.Setenv("PATRONI_POSTGRESQL_BIN_DIR", pgtest.BinDir(t))
+	for _, server := range []string{"RESTAPI", "POSTGRESQL", "EMBEDETCD_PEER", "EMBEDETCD_CLIENT"} {
+		t.Setenv("PATRONI_"+server+"_LISTEN", fmt.Sprint("127.0.0.2:", pgtest.FreePort(t)))
+	}
+	setUp(t, "a", "-address", "127.0.0.2", "-init", "batman")
+	start(t, "a", cancel)
+	cfg, cluster := connect(t, "a.yml")
+	await(ctx, t, cluster, "a", "running")
+
+	token, _, err := cluster.CreateToken(ctx, operate.CreateTokenOptions{Secret: string(cfg.TLS.Secret)})
+	check(t, err)
+	t.Setenv("TOKEN", token)
+	setUp(t, "b", "-address", "127.0.0.3", "-join", cfg.RestAPI.ConnectAddress.String())
+	pid := start(t, "b", cancel)
+	await(ctx, t, cluster, "b", "streaming")
+
+	install(t)
+	check(t, cluster.Reexec(ctx, operate.ReexecOptions{Members: []string{"b"}}))
+	if binary, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); !strings.HasSuffix(binary, "/myagent") {
+		t.Errorf("after the reexec, b runs %q: %v", binary, err)
+	}
+}
+
+// install puts a new copy of this binary in place, as a package upgrade does.
+func install(t *testing.T) {
+	binary, err := os.ReadFile("/proc/self/exe")
+	check(t, err)
+	check(t, files.Replace("myagent", binary, 0o700))
+}
+
+func example(t *testing.T, name string, args ...string) *exec.Cmd {
+	cmd := exec.Command("./myagent", append([]string{"-config", name + ".yml"}, args...)...)
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	return cmd
+}
+
+func setUp(t *testing.T, name string, args ...string) {
+	check(t, example(t, name, append(args, "-name", name, "-data-dir", name)...).Run())
+}
+
+// shareMachine keeps a member away from the machine's watchdog and socket directory.
+func shareMachine(t *testing.T, file string) {
+	text, err := os.ReadFile(file)
+	check(t, err)
+	sockets := "unix_socket_directories: " + t.TempDir()
+	own := regexp.MustCompile("unix_socket_directories: .*").ReplaceAllString(string(text), sockets)
+	if own == string(text) { // the first member's file
+		const section = "\npostgresql:\n"
+		own = strings.Replace(own, section, "\nwatchdog: {mode: 'off'}"+section+"  parameters:\n    "+sockets+"\n", 1)
+	}
+	check(t, os.WriteFile(file, []byte(own), 0o600))
+}
+
+func start(t *testing.T, name string, onExit func()) (pid int) {
+	shareMachine(t, name+".yml")
+	agent, exited := example(t, name), make(chan error, 1)
+	check(t, agent.Start())
+	go func() { exited <- agent.Wait(); onExit() }()
+	t.Cleanup(func() {
+		check(t, agent.Process.Signal(syscall.SIGTERM))
+		check(t, <-exited)
+		if _, err := os.Stat(name + "/postmaster.pid"); err == nil {
+			t.Errorf("PostgreSQL is still running after a clean shutdown of %s", name)
+		}
+	})
+	return agent.Process.Pid
+}
+
+func connect(t *testing.T, file string) (*config.Config, *operate.Cluster) {
+	cfg, _, err := config.Load(config.Options{Path: file})
+	check(t, err)
+	check(t, wire.AsClient(cfg, "test"))
+	client, err := restclient.New(wire.RESTClient(cfg, false))
+	check(t, err)
+	store, err := wire.Backend(cfg, nil)
+	check(t, err)
+	t.Cleanup(func() { check(t, store.Close()) })
+	return cfg, operate.New(store, operate.Options{Client: client}).Cluster(cfg.Scope)
+}
+
+func await(ctx context.Context, t *testing.T, cluster *operate.Cluster, name, state string) {
+	for tick := time.Tick(200 * time.Millisecond); ; <-tick {
+		o, err := cluster.Overview(ctx)
+		if err == nil && o.Leader != "" && slices.ContainsFunc(o.Members, func(m operate.Member) bool {
+			return m.Name == name && m.State == state && strings.HasPrefix(m.APIURL, "https://")
+		}) {
+			return
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("%s is not %s with TLS: %+v, %v", name, state, o, err)
+		}
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-	defer store.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cluster := dcs.NewClient(store, dcs.Options{Scope: "main"})
-	// The default socket directory belongs to the user postgres.
-	sockets := fmt.Sprintf(`{"postgresql":{"parameters":{"unix_socket_directories":%q}}}`, os.TempDir())
-	if err := cluster.PutConfig(ctx, 0, []byte(sockets)); err != nil {
-		t.Fatal(err)
-	}
-
-	host, data := freeHost(t), filepath.Join(t.TempDir(), "data")
-	password := cryptorand.Text()
-	agent := exec.CommandContext(ctx, os.Args[0])
-	agent.Env = append(os.Environ(),
-		"NAME=a",
-		"HOST="+host,
-		"PGDATA="+data,
-		"PGPASSWORD=secret",
-		"API_PASSWORD="+password,
-		"ETCD="+endpoint,
-		"PATH="+bin+":"+os.Getenv("PATH"),
-	)
-	stderr := &strings.Builder{}
-	agent.Stderr = stderr
-	if err := agent.Start(); err != nil {
-		t.Fatal(err)
-	}
-	isPrimary := false
-	for update := range cluster.Watch(ctx) {
-		for _, m := range update.Members {
-			isPrimary = isPrimary || m.Data.State == dcs.StateRunning && m.Data.Role == dcs.RolePrimary
-		}
-		if isPrimary {
-			break
-		}
-	}
-	resp, err := http.Get("http://" + host + ":8008/primary")
-	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Errorf("GET /primary: %+v, %v", resp, err)
-	}
-	checkOnlyTheLoginChangesSettings(t, "http://"+host+":8008/config", password, cluster)
-	_ = agent.Process.Signal(syscall.SIGTERM)
-	if err := agent.Wait(); err != nil || !isPrimary {
-		t.Errorf("became primary: %t, exit: %v\n%s", isPrimary, err, stderr)
-	}
-	if _, err := os.Stat(filepath.Join(data, "postmaster.pid")); err == nil {
-		t.Error("PostgreSQL is still running after a clean shutdown of its agent")
-	}
-}
-
-func checkOnlyTheLoginChangesSettings(t *testing.T, url, password string, cluster *dcs.Client) {
-	for _, tc := range []struct {
-		who, password string
-		want          int
-	}{
-		{"a stranger", "", http.StatusUnauthorized},
-		{"a wrong password", "guess", http.StatusUnauthorized},
-		{"the operator", password, http.StatusOK},
-	} {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPatch, url, strings.NewReader(`{"loop_wait":7}`))
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		if tc.password != "" {
-			req.SetBasicAuth("admin", tc.password)
-		}
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			t.Errorf("PATCH /config by %s: %v", tc.who, err)
-			return
-		}
-		resp.Body.Close()
-		keys, err := cluster.Load(t.Context())
-		changed := err == nil && strings.Contains(string(keys.Config.Raw), "loop_wait")
-		if err != nil || resp.StatusCode != tc.want || changed != (tc.want == http.StatusOK) {
-			t.Errorf("PATCH /config by %s: %s; changed: %t, %v", tc.who, resp.Status, changed, err)
-		}
-	}
-}
-
-func TestNoStartWithoutAPassword(t *testing.T) {
-	t.Setenv("API_PASSWORD", "")
-	if err := run(); err == nil || !strings.Contains(err.Error(), "API_PASSWORD") {
-		t.Errorf("got the error %v, want one that names API_PASSWORD", err)
 	}
 }

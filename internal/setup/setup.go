@@ -30,6 +30,7 @@ type Options struct {
 	File                         string
 	Name, Address, Site, DataDir string
 	NoStart                      bool // only write the file, and leave all services alone
+	IsEmbedded                   bool // the caller runs the agent, and needs no advice on that
 
 	// MissingVolume returns the mount point of dir if that is configured but not mounted, or "".
 	MissingVolume func(dir string) string
@@ -98,6 +99,9 @@ func (h *host) run(
 }
 
 func (h *host) printHowToStart(cfg *config.Config) {
+	if h.IsEmbedded {
+		return
+	}
 	first := ""
 	if !cfg.Witness { // the distribution's server was left alone
 		first = fmt.Sprintf("stop and disable any PostgreSQL service on port %d, and ", cfg.PostgreSQL.ListenPort)

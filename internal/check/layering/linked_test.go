@@ -23,7 +23,9 @@ func TestWhatAnImporterLinks(t *testing.T) {
 			"github.com/netresearch/go-cron", "github.com/xdg-go/stringprep", "golang.org/x/sys", "golang.org/x/text",
 		}},
 	} {
-		const format = "{{with .Module}}{{.Path}}{{end}}"
+		// These two standard packages register handlers on http.DefaultServeMux.
+		const format = `{{with .Module}}{{.Path}}{{end}}` +
+			`{{if eq .ImportPath "net/http/pprof" "expvar"}}{{.ImportPath}}{{end}}`
 		cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", format, Module+"/"+c.pkg)
 		cmd.Dir = root
 		out, err := cmd.Output()

@@ -49,6 +49,15 @@ func New(e *config.EmbedEtcd, log *slog.Logger) (*Member, error) {
 	return m, nil
 }
 
+// LoadWitness is config.LoadWitness with the checks of New.
+func LoadWitness(from config.Options, checks config.Checks) (*config.Config, []config.Warning, error) {
+	cfg, warnings, err := config.LoadWitness(from, checks)
+	if err == nil {
+		_, err = New(cfg.EmbedEtcd, nil)
+	}
+	return cfg, warnings, err
+}
+
 // RememberBeside keeps the list of etcd's members beside dir, instead of etcd's data directory. An
 // agent names PostgreSQL's, which may outlast etcd's disk. Call it before Run.
 func (m *Member) RememberBeside(dir string) {

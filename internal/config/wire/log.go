@@ -1,4 +1,4 @@
-package main
+package wire
 
 import (
 	"io"
@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/log/logqueue"
 )
 
-// newLogger creates the logger that the log section describes. Call end before the exit.
-func newLogger(cfg config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, end func(), err error) {
+// Logger creates the logger that the log section describes. Call end before the exit.
+func Logger(cfg config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, end func(), err error) {
 	level = new(slog.LevelVar)
 	level.Set(logging.Level(cfg.Level))
 	out, closeFile := stderr, func() error { return nil }

@@ -1,4 +1,9 @@
-package main
+// Package mounts finds data directories whose volume is not mounted.
+//
+// A data directory whose volume is not mounted yet looks like that of a new member, which would
+// clone the primary onto the root disk. The unit waits only for the default locations, so the
+// agent checks the configured directories itself.
+package mounts
 
 import (
 	"context"
@@ -11,28 +16,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/files"
 )
 
-// A data directory whose volume is not mounted yet looks like that of a new member, which would
-// clone the primary onto the root disk. The unit waits only for the default locations, so the
-// agent checks the configured directories itself.
+// Tables are two files in the format of fstab(5).
+type Tables struct{ configured, mounted string }
 
-// mountTables are two files in the format of fstab(5).
-type mountTables struct{ configured, mounted string }
+// System has this host's tables.
+var System = Tables{configured: "/etc/fstab", mounted: "/proc/self/mounts"}
 
-var systemMounts = mountTables{configured: "/etc/fstab", mounted: "/proc/self/mounts"}
-
-// awaitVolumes returns when no data directory of cfg is waiting for its volume, or ctx ends.
-func (m mountTables) awaitVolumes(ctx context.Context, cfg *config.Config, log *slog.Logger) error {
-	dirs := []string{cfg.PostgreSQL.DataDir}
-	if cfg.EmbedEtcd != nil {
-		dirs = append(dirs, cfg.EmbedEtcd.DataDir)
-	}
+// Await returns when none of dirs is waiting for its volume, or ctx ends.
+func (m Tables) Await(ctx context.Context, log *slog.Logger, dirs ...string) error {
 	for _, dir := range dirs {
 		var logged time.Time
-		for volume := m.missingVolume(dir); volume != ""; volume = m.missingVolume(dir) {
+		for volume := m.Missing(dir); volume != ""; volume = m.Missing(dir) {
 			if time.Since(logged) >= time.Minute {
 				logged = time.Now()
 				log.Warn("waiting for the volume of a data directory to be mounted", "volume", volume, "data_dir", dir,
@@ -48,9 +45,9 @@ func (m mountTables) awaitVolumes(ctx context.Context, cfg *config.Config, log *
 	return nil
 }
 
-// missingVolume returns a mount point at or above dir that is configured but not mounted, or "". A
+// Missing returns a mount point at or above dir that is configured but not mounted, or "". A
 // directory with data never waits: its entry in fstab may be obsolete.
-func (m mountTables) missingVolume(dir string) string {
+func (m Tables) Missing(dir string) string {
 	if files, err := os.ReadDir(dir); dir == "" || len(files) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package main
+package patroni
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -16,16 +17,25 @@ import (
 // and take the keys over.
 const takeoverMargin = 2 * time.Second
 
+// reexecutor serves POST /reexec.
+type reexecutor struct {
+	service    *Service
+	program    installedProgram
+	environ    []string // as it was at the start
+	isStopping func() bool
+	mu         sync.Mutex // held while a move to another program is prepared
+}
+
 // reexec replaces this process with the installed program. The process id stays, so systemd and the
 // first process of a container notice no exit. To the cluster it is an agent that was killed and
 // started again at a good moment (safety 5.11). It returns only if there is no move.
-func (s *service) reexec(ctx context.Context, accept func(release string)) error {
-	a := s.agent.Load() // it serves REST only after it was stored
-	if !s.reexecMu.TryLock() {
+func (r *reexecutor) reexec(ctx context.Context, accept func(release string)) error {
+	a := r.service.Agent() // it serves REST only after it was stored
+	if !r.mu.TryLock() {
 		return errors.New("another request is already switching this agent to the installed binary")
 	}
-	defer s.reexecMu.Unlock()
-	next, err := s.program.replacement()
+	defer r.mu.Unlock()
+	next, err := r.program.replacement()
 	if err != nil {
 		return err
 	}
@@ -33,7 +43,7 @@ func (s *service) reexec(ctx context.Context, accept func(release string)) error
 		if isNeeded, err := a.NeedsReexec(); !isNeeded {
 			return err
 		}
-		next = s.program.running
+		next = r.program.running
 	}
 	if problem := a.Node().Status().StoreProblem; problem != "" {
 		return errors.New("the DCS does not answer: " + problem)
@@ -42,7 +52,7 @@ func (s *service) reexec(ctx context.Context, accept func(release string)) error
 		return err
 	}
 	began := time.Now()
-	release, err := s.runReexecCheck(ctx)
+	release, err := r.runReexecCheck(ctx)
 	if err != nil {
 		return err
 	}
@@ -54,26 +64,25 @@ func (s *service) reexec(ctx context.Context, accept func(release string)) error
 	ctx, cancel := context.WithTimeout(ctx, max(2*a.Node().Status().Settings.LoopWait, 5*time.Second))
 	defer cancel()
 	return a.Suspend(ctx, away, func() error {
-		if s.isStopping.Load() { // the new program would not know of the signal
+		if r.isStopping() { // the new program would not know of the signal
 			return errors.New("the agent is shutting down")
 		}
-		if !s.program.isStill(next) {
-			return errors.New(s.program.path + " has changed during its check (hint: try again)")
+		if !r.program.isStill(next) {
+			return errors.New(r.program.path + " has changed during its check (hint: try again)")
 		}
-		s.log.Info("switching to the installed binary; the server keeps running",
-			"program", s.program.path, "release", release, "event", "reexec")
+		a.log.Info("switching to the installed binary; the server keeps running",
+			"program", r.program.path, "release", release, "event", "reexec")
 		accept(release)
-		return s.exec()
+		return r.exec()
 	})
 }
 
 // exec runs the installed program in this process, with the same arguments and environment.
-func (s *service) exec() error {
-	notifySystemd(reloadingState()) // the new program reports that it is ready
-	defer notifySystemd(readyState)
+func (r *reexecutor) exec() error {
+	defer r.service.options.Reloading()()
 	syscall.ForkLock.RLock() // a child between fork and exec would hold our locks and ports
 	defer syscall.ForkLock.RUnlock()
-	return fmt.Errorf("run %s: %w", s.program.path, syscall.Exec(s.program.path, os.Args, s.environ))
+	return fmt.Errorf("run %s: %w", r.program.path, syscall.Exec(r.program.path, os.Args, r.environ))
 }
 
 // reapInheritedChildren waits for the children of the program that ran in this process before:

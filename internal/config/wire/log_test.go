@@ -1,4 +1,4 @@
-package main
+package wire
 
 import (
 	"bytes"
@@ -22,7 +22,7 @@ func TestLogFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	log, _, end, err := newLogger(cfg.Log, &out)
+	log, _, end, err := Logger(cfg.Log, &out)
 	if err != nil {
 		t.Fatal(err)
 	}

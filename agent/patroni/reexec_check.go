@@ -1,4 +1,4 @@
-package main
+package patroni
 
 import (
 	"bytes"
@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/config/wire"
@@ -37,12 +35,12 @@ const (
 const checkStoreTimeout = 5 * time.Second
 
 // runReexecCheck lets the installed program check itself, and returns its release.
-func (s *service) runReexecCheck(ctx context.Context) (release string, err error) {
+func (r *reexecutor) runReexecCheck(ctx context.Context) (release string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 4*checkStoreTimeout, errors.New("it does not answer"))
 	defer cancel()
 	var out, problems bytes.Buffer
-	check := exec.CommandContext(ctx, s.program.path, append([]string{"--" + checkReexecFlag}, os.Args[1:]...)...)
-	check.Env, check.Stdout, check.Stderr, check.WaitDelay = s.environ, &out, &problems, time.Second
+	check := exec.CommandContext(ctx, r.program.path, append([]string{"--" + checkReexecFlag}, os.Args[1:]...)...)
+	check.Env, check.Stdout, check.Stderr, check.WaitDelay = r.environ, &out, &problems, time.Second
 	err = check.Run()
 	release, isReady := strings.CutPrefix(strings.TrimSpace(out.String()), checkReexecAnswer)
 	why := strings.Join(strings.Fields(strings.ReplaceAll(problems.String(), "tanist: ", "")), " ")
@@ -58,7 +56,7 @@ func (s *service) runReexecCheck(ctx context.Context) (release string, err error
 	case why == "":
 		why = err.Error()
 	}
-	return "", fmt.Errorf("the installed binary %s could not take over: %s", s.program.path, why)
+	return "", fmt.Errorf("the installed binary %s could not take over: %s", r.program.path, why)
 }
 
 // checkFindsBinaries refuses to go back to a release that would stop the server. Those before 0.5.0
@@ -73,10 +71,11 @@ func checkFindsBinaries(release string, pg config.PostgreSQL) error {
 	return nil
 }
 
-// checkReexec is the installed program's side of the check. It does what an agent does at its
-// start, as far as that changes nothing.
-func checkReexec(ctx context.Context, from config.Options, out io.Writer) error {
-	cfg, _, err := config.LoadAgent(from, config.Checks{Programs: true, Files: true})
+// CheckReexec checks that this binary could take over from the running agent, and changes nothing.
+// That agent starts it with --check-reexec before its own arguments; see [ServiceOptions]. It reads
+// the answer from standard output, so print nothing else there. Print an error to standard error.
+func CheckReexec(ctx context.Context, c Config) error {
+	cfg, _, err := config.LoadAgent(c.From, config.Checks{Programs: true, Files: true})
 	if err != nil {
 		return err
 	}
@@ -94,7 +93,7 @@ func checkReexec(ctx context.Context, from config.Options, out io.Writer) error 
 	if err := wire.AsClient(cfg, cfg.Name); err != nil { // its files are written at the start
 		return err
 	}
-	c, err := readCluster(ctx, cfg)
+	keys, err := c.readCluster(ctx, cfg)
 	if err != nil {
 		if cfg.EmbedEtcd != nil && cfg.EmbedEtcd.Protocol == "https" && !cfg.TLS.AllowPlain {
 			err = fmt.Errorf("%w (hint: a DCS that has no TLS yet needs tls.allow_plain)", err)
@@ -108,16 +107,16 @@ func checkReexec(ctx context.Context, from config.Options, out io.Writer) error 
 		}
 		return m.Name == cfg.Name && api == cfg.APIURL() && m.Data.ConnURL == cfg.ConnURL()
 	}
-	if !slices.ContainsFunc(c.Members, isOurs) {
+	if !slices.ContainsFunc(keys.Members, isOurs) {
 		return fmt.Errorf("the DCS has no member %s of %s with the addresses of the configuration (hint: undo the "+
 			"changes to the file, or restart the agent)", cfg.Name, cfg.Scope)
 	}
-	if c.Config != nil {
-		if _, err := cfg.Dynamic(c.Config.Raw); err != nil {
+	if keys.Config != nil {
+		if _, err := cfg.Dynamic(keys.Config.Raw); err != nil {
 			return fmt.Errorf("read the dynamic configuration: %w", err)
 		}
 	}
-	_, err = fmt.Fprintln(out, checkReexecAnswer+version.Release)
+	_, err = fmt.Fprintln(os.Stdout, checkReexecAnswer+version.Release)
 	return err
 }
 
@@ -136,8 +135,8 @@ func checkNewSecret(cfg *config.Config) error {
 }
 
 // readCluster reads the cluster from the store that cfg names.
-func readCluster(ctx context.Context, cfg *config.Config) (dcs.Cluster, error) {
-	store, err := wire.ToolBackend(cfg, kubeconfig.Connect, slog.New(slog.DiscardHandler))
+func (c Config) readCluster(ctx context.Context, cfg *config.Config) (dcs.Cluster, error) {
+	store, err := wire.ToolBackend(cfg, c.Kubernetes, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return dcs.Cluster{}, err
 	}

@@ -1,4 +1,4 @@
-package main
+package mounts
 
 import (
 	"errors"
@@ -8,14 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // newMountTables returns a directory in which "late volume" is configured but not mounted.
-func newMountTables(t *testing.T) (m mountTables, root string) {
+func newMountTables(t *testing.T) (m Tables, root string) {
 	root = files.Resolve(t.TempDir())
-	m = mountTables{configured: root + "/fstab", mounted: root + "/mounts"}
+	m = Tables{configured: root + "/fstab", mounted: root + "/mounts"}
 	const fstab = "UUID=1 / ext4\nUUID=2 none swap\n#UUID=3 ROOT/old ext4\nUUID=4 ROOT/mounted/ ext4\n" +
 		`UUID=5 ROOT/late\040volume ext4 nofail` + "\n"
 	err := errors.Join(
@@ -35,7 +34,7 @@ func TestMissingVolume(t *testing.T) {
 		"late volume/data": true, "late volume/empty": true, "link/15/data": true,
 		"late volume/full": false, "late volume2/data": false, "mounted/data": false, "old/data": false,
 	} {
-		if got := m.missingVolume(filepath.Join(root, dir)); (got == root+"/late volume") != waits {
+		if got := m.Missing(filepath.Join(root, dir)); (got == root+"/late volume") != waits {
 			t.Errorf("%s waits for %q", dir, got)
 		}
 	}
@@ -53,8 +52,7 @@ func TestAwaitVolumeOfEtcd(t *testing.T) {
 		logged = line
 		return os.WriteFile(m.mounted, []byte("/dev/sdc "+root+`/late\040volume ext4 rw 0 0`), 0o600)
 	})
-	cfg := &config.Config{EmbedEtcd: &config.EmbedEtcd{DataDir: root + "/late volume/etcd"}}
-	err := m.awaitVolumes(t.Context(), cfg, slog.New(slog.NewTextHandler(mount, nil)))
+	err := m.Await(t.Context(), slog.New(slog.NewTextHandler(mount, nil)), "", root+"/late volume/etcd")
 	if err != nil || !strings.Contains(logged, "late volume") {
 		t.Errorf("got %v, and the log has %q", err, logged)
 	}
