@@ -25,6 +25,9 @@ type Finding struct {
 	Since   time.Time `json:"since,omitzero"`
 	Message string    `json:"message"`          // one sentence
 	Remedy  string    `json:"remedy,omitempty"` // what to do about it
+	// Settings has the keys of a [ConfigOverridden], separated by spaces, such as
+	// "postgresql.pg_hba". Releases before 0.7.0 leave it empty.
+	Settings string `json:"settings,omitempty"`
 }
 
 // Kind is the stable name of a class of findings, such as "archive-fails".

@@ -114,6 +114,8 @@ type Observation struct {
 
 	// LeftOut are messages about settings that are not in force: rejected, or overridden.
 	LeftOut []string `json:",omitempty"`
+	// RejectedRules are the messages of LeftOut that concern pg_hba or pg_ident.
+	RejectedRules []string `json:",omitempty"`
 
 	// EarlyCommits lists the scopes in which synchronous_commit is lowered, as far as they can be
 	// observed. Their commits are acknowledged before a synchronous standby has them. It is not

@@ -52,6 +52,7 @@ type Settings struct {
 	// shown at each start, in list and in explain.
 	Notices        []string
 	NoticeKinds    map[string]NoticeKind `json:",omitempty"` // by notice; others are warnings
+	Overridden     []string              `json:",omitempty"` // the keys that the NoticeOverride names
 	StandbyCluster bool                  // the cluster follows a remote primary, which Standby names
 	Standby        StandbySettings       `json:",omitzero"`
 	Sync           SyncSettings          `json:",omitzero"`

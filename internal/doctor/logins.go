@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -70,11 +69,8 @@ func localLogin(check Check, failure string, err error) Check {
 // checkRulesAccepted fails if the server has kept its previous rules because of a syntax error.
 func checkRulesAccepted(st *ha.Status) Check {
 	var findings []finding.Finding
-	for _, text := range st.Observed.LeftOut {
-		if strings.HasPrefix(text, "PostgreSQL rejects pg_hba,") ||
-			strings.HasPrefix(text, "PostgreSQL rejects pg_ident,") {
-			findings = append(findings, finding.New(finding.ConfigNotApplied, st.Name, text))
-		}
+	for _, text := range st.Observed.RejectedRules {
+		findings = append(findings, finding.New(finding.ConfigNotApplied, st.Name, text))
 	}
 	return Check{Name: rulesAccepted, Member: st.Name}.judged("", findings...)
 }

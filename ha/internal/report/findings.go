@@ -24,7 +24,7 @@ func Findings(now time.Time, v *state.View) []finding.Finding {
 // settingsFindings describe the parts of the configuration that are not in force, or cannot work.
 func settingsFindings(v *state.View) []finding.Finding {
 	me := v.Self.Name
-	all := keyfindings.OfSettings(me, v.Settings.Notices, v.Settings.NoticeKinds)
+	all := keyfindings.OfSettings(me, &v.Settings)
 	if v.ConfigRefused != "" {
 		all = append(all, keyfindings.ConfigRefused(me, v.ConfigRefused))
 	}

@@ -115,7 +115,7 @@ func (sr *settingsReader) reportLocalOverrides(dyn *document.Section, shared, us
 			keys = append(keys, "postgresql.parameters."+name)
 		}
 	}
-	if len(keys) > 0 {
+	if sr.result.Overridden = keys; len(keys) > 0 {
 		sr.NoticeOf(nodeapi.NoticeOverride,
 			"this member's file overrides the dynamic configuration for "+strings.Join(keys, ", "))
 	}

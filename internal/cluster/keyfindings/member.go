@@ -107,12 +107,14 @@ func UnhealthyPrefix(name string) string { return "the server of " + name + " is
 
 // OfSettings converts the notices about the settings of a member, or of the cluster if name is
 // empty. Those about harmless keys are no findings.
-func OfSettings(name string, notices []string, kinds map[string]nodeapi.NoticeKind) (all []finding.Finding) {
-	for _, notice := range notices {
-		switch kinds[notice] {
+func OfSettings(name string, s *nodeapi.Settings) (all []finding.Finding) {
+	for _, notice := range s.Notices {
+		switch s.NoticeKinds[notice] {
 		case nodeapi.NoticeHarmless:
 		case nodeapi.NoticeOverride:
-			all = append(all, finding.New(finding.ConfigOverridden, name, notice))
+			f := finding.New(finding.ConfigOverridden, name, notice)
+			f.Settings = strings.Join(s.Overridden, " ")
+			all = append(all, f)
 		default:
 			all = append(all, finding.New(finding.ConfigIgnored, name, notice))
 		}

@@ -107,7 +107,8 @@ func configFindings(c *dcs.Config) ([]finding.Finding, ha.Settings) {
 	if err != nil {
 		return []finding.Finding{keyfindings.ConfigRefused("", err.Error())}, ha.Settings{}
 	}
-	return keyfindings.OfSettings("", notices, report.Kinds), s
+	s.Notices, s.NoticeKinds = notices, report.Kinds
+	return keyfindings.OfSettings("", &s), s
 }
 
 // merge joins the findings that several members report alike. The result has the earliest Since.

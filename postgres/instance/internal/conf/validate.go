@@ -40,6 +40,7 @@ type validation struct {
 
 	// Observations read these without waiting for mu.
 	messages atomic.Pointer[[]string]          // rejected, as messages for people
+	ofRules  atomic.Pointer[[]string]          // those of messages that concern the access rules
 	written  atomic.Pointer[map[string]string] // same as accepted
 }
 
@@ -85,13 +86,18 @@ func (cf *Files) acceptedSettings(requested map[string]string) map[string]string
 	before := v.rejected
 	v.input, v.major = requested, cf.Data.Major()
 	v.accepted, v.rejected = cf.validateSettings(requested, v.rejectedAtRuntime)
-	var sentences []string
+	var sentences, ofRules []string
 	for _, name := range slices.Sorted(maps.Keys(v.rejected)) {
 		if before[name] != v.rejected[name] {
 			cf.Log.Warn("PostgreSQL rejects a setting", "setting", name, "reason", v.rejected[name])
 		}
-		sentences = append(sentences, "PostgreSQL rejects "+name+", so "+v.rejected[name])
+		sentence := "PostgreSQL rejects " + name + ", so " + v.rejected[name]
+		sentences = append(sentences, sentence)
+		if name == hbaKey || name == identKey {
+			ofRules = append(ofRules, sentence)
+		}
 	}
+	v.ofRules.Store(&ofRules)
 	v.messages.Store(&sentences)
 	v.written.Store(new(v.accepted))
 	return v.accepted
@@ -217,6 +223,14 @@ func (cf *Files) LeftOut() []string {
 		all = append(all, b.String())
 	}
 	return all
+}
+
+// RejectedRules returns the messages of LeftOut that concern pg_hba.conf or pg_ident.conf.
+func (cf *Files) RejectedRules() []string {
+	if s := cf.validation.ofRules.Load(); s != nil {
+		return *s
+	}
+	return nil
 }
 
 // parameterErrorPattern finds the parameter that a message of PostgreSQL is about.

@@ -154,6 +154,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 		o.Target = &d.target
 	}
 	o.LeftOut, o.LogRoom = append(e.Conf.LeftOut(), d.overridden...), d.walFreeSpace
+	o.RejectedRules = e.Conf.RejectedRules()
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)
 	if r == nil {
