@@ -12,13 +12,13 @@ import (
 
 func Example() {
 	ctx := context.Background()
-	// A cluster in memory stands in for a real one, and its Backend for that of etcd3.New.
-	nodes, err := nodetest.StartCluster(ctx, nodetest.Options{Scope: "batman", REST: true})
+	// A cluster in memory stands in for a real one from clusterfile.Open.
+	nodes, err := nodetest.StartCluster(ctx, nodetest.Options{Scope: "batman"})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer nodes.Close()
-	cluster := operate.New(nodes.Backend(), operate.Options{}).Cluster("batman")
+	cluster := nodes.Operate()
 
 	err = cluster.Switchover(ctx, operate.HandoverOptions{Candidate: "a"})
 	if no, ok := errors.AsType[*operate.Refusal](err); ok {

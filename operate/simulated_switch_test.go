@@ -1,6 +1,7 @@
 package operate_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -102,18 +103,27 @@ func TestOverviewHasSites(t *testing.T) {
 	}
 }
 
+// withRunningJob shows its reader a job of the schedule. In the DCS, the leader would clear it.
+type withRunningJob struct {
+	dcs.Backend
+	kind dcs.BackupKind
+}
+
+func (b withRunningJob) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
+	record, errEncode := dcs.Marshal(dcs.Backups{Data: "any", Running: dcs.BackupRun{ID: "1", Kind: b.kind}})
+	s, err := b.Backend.Read(ctx, prefix)
+	s.Entries = append(s.Entries, dcs.Entry{Key: prefix + "backups", Value: record})
+	return s, errors.Join(err, errEncode)
+}
+
 func TestFailedVerificationNamesConcurrentBackup(t *testing.T) {
 	t.Parallel()
-	nodes, fleet := start(t)
-	c, ctx := fleet.Cluster("main"), t.Context()
+	nodes, _ := start(t)
 	checkRows(t, nodes, 1)
 	o := operate.VerifyRestoreOptions{Target: operate.RecoveryTarget{Time: time.Now()}} // no commit follows
 	for running, isNamed := range map[dcs.BackupKind]bool{dcs.BackupFull: true, dcs.BackupVerify: false} {
-		keys, err := c.Keys(ctx)
-		must(t, err)
-		record := dcs.Backups{Data: "any", Running: dcs.BackupRun{ID: "1", Kind: running}}
-		must(t, nodes.Client().PutBackups(ctx, &keys, record))
-		_, err = c.VerifyRestore(ctx, o)
+		c := operate.New(withRunningJob{nodes.Backend(), running}, operate.Options{}).Cluster("main")
+		_, err := c.VerifyRestore(t.Context(), o)
 		if err == nil || strings.Contains(err.Error(), "may have expired") != isNamed {
 			t.Errorf("beside a %s: %v", running.Noun(), err)
 		}

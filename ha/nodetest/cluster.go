@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
 )
+
+const defaultScope = "main"
 
 // Options configure a [Cluster]. All fields are optional.
 type Options struct {
@@ -26,7 +29,7 @@ type Options struct {
 	Store *memory.Store
 	// REST makes each node serve its REST API on a free port of 127.0.0.1, without authentication,
 	// and publish that as its api_url. Such a cluster must run in real time, outside of
-	// synctest.Test.
+	// synctest.Test. [Cluster.Operate] does not need it.
 	REST bool
 	// Adjust may change the configuration of each node before it starts, for example its Rules,
 	// Parse or OnRole. It must leave the name, the scope and the addresses as they are.
@@ -42,12 +45,15 @@ type Cluster struct {
 	members map[string]*member // those that run
 	// apiAddresses are where the members last served their REST APIs, by name.
 	apiAddresses map[string]string
+
+	mu         sync.Mutex            // guards memoryAPIs, which operations read
+	memoryAPIs map[string]*memoryAPI // by address; those of stopped members refuse connections
 }
 
 // StartCluster starts a node for each member, and returns when the first one accepts writes and the
 // others stream from it. ctx limits only that wait: the nodes run until [Cluster.Close].
 func StartCluster(ctx context.Context, o Options) (*Cluster, error) {
-	o.Scope, o.Config = cmp.Or(o.Scope, "main"), cmp.Or(o.Config, "{}")
+	o.Scope, o.Config = cmp.Or(o.Scope, defaultScope), cmp.Or(o.Config, "{}")
 	if len(o.Members) == 0 {
 		o.Members = []string{"a", "b", "c"}
 	}
@@ -60,6 +66,7 @@ func StartCluster(ctx context.Context, o Options) (*Cluster, error) {
 		backend:      o.Store.Backend(),
 		members:      map[string]*member{},
 		apiAddresses: map[string]string{},
+		memoryAPIs:   map[string]*memoryAPI{},
 	}
 	for _, names := range [][]string{o.Members[:1], o.Members[1:]} {
 		if err := c.startAndWait(ctx, names); err != nil {

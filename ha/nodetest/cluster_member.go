@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/rest"
 )
 
@@ -18,9 +20,13 @@ type member struct {
 	client   *dcs.Client
 	isCutOff bool // from the store
 
-	server  *rest.Server  // nil without Options.REST
-	handler *rest.Handler // set before server serves
-	served  chan error    // receives the result of Serve
+	server    *rest.Server  // nil without Options.REST
+	handler   *rest.Handler // set before server serves
+	served    chan error    // receives the result of Serve
+	memoryAPI *memoryAPI    // nil with Options.REST
+
+	scheduler  *schedule.Scheduler
+	scheduling sync.WaitGroup
 
 	cancel context.CancelFunc
 	done   chan error // receives the result of Run
@@ -39,21 +45,27 @@ func (c *Cluster) startMember(name string) (*member, error) {
 	if m.server != nil {
 		m.served = make(chan error, 1)
 		go func() { m.served <- m.server.Serve() }()
+	} else {
+		m.memoryAPI = serveInMemory(m.handler)
+		c.mu.Lock()
+		c.memoryAPIs[c.memoryAddress(name)] = m.memoryAPI
+		c.mu.Unlock()
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel, m.done = cancel, make(chan error, 1)
 	go func() { m.done <- m.node.Run(ctx) }()
+	m.scheduling.Go(func() { m.scheduler.Run(ctx) })
 	return m, nil
 }
 
-// assemble creates the node of m, and its REST API if there should be one.
+// assemble creates the node of m, its REST API and its scheduler.
 func (c *Cluster) assemble(m *member, name string) (err error) {
 	host := c.Host(name)
 	cfg := ha.Config{
 		Name:            name,
 		Scope:           c.options.Scope,
 		ConnURL:         "postgres://" + name + ":5432/postgres",
-		APIURL:          "http://" + name + ":8008/patroni",
+		APIURL:          "http://" + c.memoryAddress(name) + "/patroni",
 		BootstrapConfig: []byte(c.options.Config),
 		Parse:           func(raw []byte) (ha.Settings, error) { return ha.Merge(ha.DefaultSettings(), raw) },
 		Clock:           Clock{},
@@ -72,12 +84,14 @@ func (c *Cluster) assemble(m *member, name string) (err error) {
 	if c.options.Adjust != nil {
 		c.options.Adjust(&cfg)
 	}
-	if m.node, err = ha.NewNode(cfg); err != nil || m.server == nil {
+	if m.node, err = ha.NewNode(cfg); err != nil {
 		return err
 	}
+	m.scheduler = c.newScheduler(m, cfg.Logger)
 	m.handler, err = rest.NewHandler(rest.Config{
 		Node: m.node, Store: m.client, Peers: cfg.Peers, Logger: cfg.Logger,
 		Restore: &restorer{host: host, store: m.client}, Upgrade: &upgrader{host: host},
+		BackupTool: backupTool{}, Reload: func() error { return nil }, // a member has no file
 	})
 	return err
 }
@@ -109,6 +123,7 @@ func (m *member) cutOffStore() {
 func (m *member) stop() error {
 	m.cancel()
 	err := <-m.done
+	m.scheduling.Wait()
 	return errors.Join(err, m.close())
 }
 
@@ -119,6 +134,9 @@ func (m *member) close() error {
 	}
 	if m.server != nil {
 		err = errors.Join(err, m.closeAPI())
+	}
+	if m.memoryAPI != nil {
+		err = errors.Join(err, m.memoryAPI.stop())
 	}
 	return errors.Join(err, m.backend.Close())
 }

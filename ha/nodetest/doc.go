@@ -1,9 +1,8 @@
 // Package nodetest runs a cluster of real [ha.Node] values in one process, with in-memory stand-ins
 // for [ha.Postgres] and [ha.Peers], and the store of package dcs/memory.
 //
-// [StartCluster] starts a whole cluster. With [Options].REST its members also serve their REST
-// APIs, so that a test can run a control plane against it. The folder examples/harness of this
-// module has a complete test.
+// [StartCluster] starts a whole cluster. [Cluster.Operate] gives it to a control plane. The folders
+// examples/controlplane and examples/harness of this module have complete tests.
 //
 // A test can also assemble and run the nodes itself. A [Network] holds the hosts. Each [Host] has
 // one simulated PostgreSQL server (package postgres/pgmodel), and provides the two ports for the
@@ -28,11 +27,11 @@
 // synchronous_standby_names, and max_connections, which is the same for all hosts of a network.
 // Change that one to make the servers wait for a restart.
 //
-// The REST API of a Cluster serves restores and major upgrades. The backup has all rows, and a
+// A Cluster supports backups, restores and major upgrades. The backup has all rows, and a
 // restore to a time needs a row that was written after it. There are no restore points. The servers
 // begin as PostgreSQL 15, and pass the checks for each newer version.
 //
-// There is no fence: pass [ha.Unfenced]. In the REST API of a Cluster, /reload, /reexec, /settings
+// There is no fence: pass [ha.Unfenced]. In the REST API of a Cluster, /reexec, /settings
 // and /doctor answer 501. To test custom rules under faults such as partitions and frozen hosts,
 // use package hatest.
 package nodetest

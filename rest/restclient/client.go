@@ -35,6 +35,10 @@ type Options struct {
 	// NoPlainPassword sends Username and Password only to https URLs.
 	NoPlainPassword bool
 	PollTimeout     time.Duration // for one poll in an election, 2 s if zero
+	// Dialer, if not nil, opens the connections, for example through a tunnel or in memory.
+	Dialer interface {
+		DialContext(ctx context.Context, network, address string) (net.Conn, error)
+	}
 }
 
 // defaultPollTimeout is what Patroni's peers allow.
@@ -91,6 +95,9 @@ func newClientState(opt Options) (*clientState, error) {
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: 64 << 10,
 		// Proxy stays nil: members are contacted directly, whatever the proxy variables say.
+	}
+	if opt.Dialer != nil {
+		transport.DialContext = opt.Dialer.DialContext
 	}
 	return &clientState{http: &http.Client{Transport: transport, CheckRedirect: noRedirect}, opt: opt, caStamp: ca}, nil
 }

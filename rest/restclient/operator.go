@@ -79,7 +79,9 @@ func (c *Client) Operator(apiURLs ...string) *Operator {
 			Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4,
 		},
 	}
-	transport.DialContext = reach.RejectGreeting(dialer.DialContext)
+	if state.opt.Dialer == nil {
+		transport.DialContext = reach.RejectGreeting(dialer.DialContext)
+	}
 	state.http = &http.Client{Transport: transport, CheckRedirect: noRedirect}
 	own := &Client{to: c.to}
 	own.state().Store(&state)
