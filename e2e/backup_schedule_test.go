@@ -160,7 +160,7 @@ func TestBackupAfterARestore(t *testing.T) {
 	log, _, err := s.Spawn("backup", s.Programs.Tanistctl(), "-c", n.ConfigFile, "backup")
 	s.must(err)
 	eventually(t, "the backup runs", func() (bool, string) { return s.backups().Running.ID != "", "" })
-	checkContains(t, s.ctl("restore", "--force", "--to", target), "The leader takes a new backup")
+	checkContains(t, s.ctl("restore", "--force", "--to", target), "the leader takes a new backup")
 	s.must(os.Remove(hold))
 	eventually(t, "it was cancelled", func() (bool, string) {
 		out, _ := os.ReadFile(log)

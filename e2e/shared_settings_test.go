@@ -50,7 +50,8 @@ func withSharedRules(c *testcluster.Cluster, n *testcluster.Node) (map[string]an
 func undoesMistakenRules(c *cluster) {
 	before := c.ctl("hba", "list")
 	for command, why := range map[string]string{
-		"remove host replication replicator all scram-sha-256": "cannot log in to n1 for replication",
+		"remove host replication replicator all scram-sha-256": "no standby can connect",
+		"add host replication replicator all reject":           "cannot log in to n1 for replication",
 		"add host all postgres all reject":                     "could not be rewound",
 		"add local all all reject":                             "over the Unix socket",
 		"add host all app all scarm-sha-256":                   "invalid authentication method",
@@ -58,7 +59,7 @@ func undoesMistakenRules(c *cluster) {
 		c.checkCtlFails(why, append([]string{"hba"}, strings.Fields(command)...)...)
 	}
 	c.checkCtlFails("the agent of n2 cannot log in", "edit-config", "--force", "-s",
-		"postgresql.pg_hba=[host app app all scram-sha-256]")
+		"postgresql.pg_hba=[host replication replicator all scram-sha-256]")
 	if after := c.ctl("hba", "list"); after != before {
 		c.t.Errorf("the rules were\n%sand are\n%s", before, after)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/config/fromfile"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -17,6 +18,7 @@ type Cluster struct {
 	keys   *dcs.Client
 	client *restclient.Client
 	now    func() time.Time
+	file   fromfile.Facts
 }
 
 const (
@@ -88,3 +90,7 @@ func memberNamed(keys dcs.Cluster, name string) (dcs.Member, bool) {
 	}
 	return dcs.Member{}, false
 }
+
+// embedsEtcd reports whether the file's embedded etcd runs in the agents of this cluster. In
+// another cluster that uses it, a member of the same name is another host.
+func (c *Cluster) embedsEtcd() bool { return c.file.Etcd != nil && c.file.Scope == c.name }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/config/configchange"
 	"github.com/tanist-ha/tanist/internal/config/document"
@@ -37,10 +36,12 @@ type EditConfigOptions struct {
 // EditConfig checks a change of the dynamic configuration and stores it. It returns when the
 // members use it; one that does not confirm that within seconds is reported as a [Warning]. Some
 // settings of PostgreSQL then wait for [Cluster.Restart]. A change that changes nothing is reported
-// as [Skipped].
+// as [Skipped], and a key without effect, such as a misspelled one, as a Warning.
 //
 // After a change of pg_hba or pg_ident, the members try their logins. If PostgreSQL rejects the
 // rules, or a login has stopped working, the whole change is undone and refused as [Unsafe].
+// Rules that reject all replication are refused before they are stored. Other rules that cannot be
+// tested are stored with a Warning, so that a lockout can be repaired.
 func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	keys, err := c.load(ctx)
 	switch {
@@ -60,13 +61,27 @@ func (c *Cluster) EditConfig(ctx context.Context, o EditConfigOptions) error {
 	if err == nil {
 		err = checkConfigChange(keys, next)
 	}
+	if err == nil {
+		err = c.reviewSettings(keys.Config.Raw, next, report)
+	}
 	if err != nil {
 		return refuseFor(InvalidOptions, err).hinted("nothing was changed")
+	}
+	if !o.SkipLoginTest {
+		if err := checkReplicationRule(keys, next, report); err != nil {
+			return err
+		}
 	}
 	c.reportSchedule(keys.Config.Raw, next, report)
 	if err := confirm(o.Confirm); err != nil {
 		return err
 	}
+	return c.storeConfig(ctx, keys, next, o)
+}
+
+// storeConfig writes a configuration that has passed the checks, and tests it on the members.
+func (c *Cluster) storeConfig(ctx context.Context, keys dcs.Cluster, next []byte, o EditConfigOptions) error {
+	report := reporter(o.Progress)
 	var trial *loginTrial
 	if !o.SkipLoginTest {
 		trial = c.beginLoginTrial(ctx, keys, next, report)
@@ -105,7 +120,7 @@ func checkConfigChange(keys dcs.Cluster, next []byte) error {
 	if err := configchange.Check(old, next); err != nil {
 		return err
 	}
-	if _, err := ha.Merge(ha.DefaultSettings(), next); err != nil {
+	if _, err := sharedSettings(next); err != nil {
 		return err
 	}
 	return slotroom.CheckChange(old, next, overview.SettingsOf(keys.Config), keys.Members)

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/doctor"
@@ -101,11 +100,9 @@ func (t *loginTrial) reportLimits(ctx context.Context, after []doctor.Reply) {
 		return // tanistctl list shows these findings too
 	}
 	for _, m := range now.Members {
-		for _, f := range m.Data.TanistFindings {
-			if f.Kind == finding.ConfigOverridden && strings.Contains(f.Message, "postgresql.pg_hba") {
-				t.report.printf(Warning, m.Name, "%s ignores these rules until you remove postgresql.pg_hba from "+
-					"its file", m.Name)
-			}
+		if hasOwnRules(m) {
+			t.report.printf(Warning, m.Name, "%s ignores these rules until you remove postgresql.pg_hba from its file",
+				m.Name)
 		}
 	}
 }

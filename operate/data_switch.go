@@ -253,3 +253,12 @@ func (c *Cluster) firstUnready(ctx context.Context, keys *dcs.Cluster, d newData
 	}
 	return "", ""
 }
+
+// adviseBackup says who takes the backup that a restore or a rollback calls for.
+func adviseBackup(keys dcs.Cluster, report reporter) {
+	if overview.SettingsOf(keys.Config).Backups.TakesBackups() {
+		report.printf(Notice, "", "the leader takes a new backup now: tanistctl backup --status shows it")
+		return
+	}
+	report.printf(Notice, "", "take a new backup: tanistctl backup also runs pgBackRest's stanza-upgrade if needed")
+}

@@ -9,13 +9,14 @@
 //	overview, err := cluster.Overview(ctx)
 //	err = cluster.Restart(ctx, operate.RestartOptions{Pending: true, Rolling: true})
 //
-// The package links no store: the caller opens one, with dcs/etcd3 for example, and closes it.
+// The package links no DCS client. Package operate/clusterfile opens a cluster from its
+// configuration file, and ha/nodetest provides one for unit tests.
 //
 // # Operations
 //
 // An operation reads the store anew, checks what it can, acts, and returns when its work is done.
 // The next call may follow at once. It tells how far it is through the function Progress of its
-// options, which may be nil. The package never prints, prompts or exits.
+// options, which may be nil. Warnings go only there: the package never prints, prompts or exits.
 //
 // A call ends with its context, and then returns an error that wraps the context's. What a member
 // has accepted by then goes on.

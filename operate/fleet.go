@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/config/fromfile"
+	"github.com/tanist-ha/tanist/internal/proxy/haproxy"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -17,6 +19,8 @@ type Options struct {
 	Client *restclient.Client
 	// Now is the wall clock, which dates findings. If nil, it is [time.Now].
 	Now func() time.Time
+	// File is what a configuration file adds. Package clusterfile sets it.
+	File fromfile.Facts
 }
 
 // Fleet is the clusters of one namespace of a store.
@@ -32,6 +36,9 @@ func New(store dcs.Backend, o Options) *Fleet {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.File.Parse == nil {
+		o.File = fromfile.Facts{Parse: sharedSettings, HealthChecks: haproxy.TLS}
 	}
 	return &Fleet{store: store, opt: o}
 }
@@ -62,5 +69,6 @@ func (f *Fleet) Cluster(name string) *Cluster {
 		keys:   dcs.NewClient(f.store, dcs.Options{Namespace: f.opt.Namespace, Scope: name}),
 		client: f.opt.Client.ForCluster(name),
 		now:    f.opt.Now,
+		file:   f.opt.File,
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -31,6 +32,9 @@ type PauseOptions struct {
 // within loop_wait: the mode is on nevertheless. That includes a member without a key that may
 // still lead by failsafe mode.
 func (c *Cluster) Pause(ctx context.Context, o PauseOptions) error {
+	if !o.Until.IsZero() && c.now().Sub(o.Until) > time.Second { // it may be truncated to seconds
+		return refuse(InvalidOptions, "the end of maintenance mode, %s, is in the past", isotime.Seconds(o.Until))
+	}
 	keys, err := c.load(ctx)
 	if err == nil && !o.NoWait && !isPaused(keys) {
 		keys, err = c.awaitEarlierChange(ctx, keys, allKnowMode)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -18,7 +19,7 @@ type ReexecOptions struct {
 	Members []string // their names; all if empty
 	// HealthyStoreMembers counts the members of an etcd inside the agents that answer. An agent is
 	// back only when as many do as before, so the store keeps its majority. Set it for such a
-	// store, with the package dcs/embedetcd/members, and leave it nil for any other.
+	// store, with the package dcs/embedetcd/members, unless the cluster is from clusterfile.
 	HealthyStoreMembers func(context.Context) (int, error)
 	// Timeout is how long an agent may take to come back. If zero, it is a minute.
 	Timeout time.Duration
@@ -34,6 +35,9 @@ func (c *Cluster) Reexec(ctx context.Context, o ReexecOptions) error {
 	keys, members, err := c.loadMembers(ctx, o.Members)
 	if err != nil {
 		return err
+	}
+	if o.HealthyStoreMembers == nil && c.file.Etcd != nil {
+		o.HealthyStoreMembers = c.healthyEtcdMembers
 	}
 	// A program that does not work then shows on a standby, where it causes no failover.
 	leader, others := splitLeader(keys, members)
@@ -136,4 +140,10 @@ func (s agentState) lacks(before agentState) error {
 		return errors.New("a member of the embedded etcd does not answer")
 	}
 	return nil
+}
+
+func (c *Cluster) healthyEtcdMembers(ctx context.Context) (int, error) {
+	health, err := c.file.Etcd.Health(ctx)
+	maps.DeleteFunc(health, func(_ string, isHealthy bool) bool { return !isHealthy })
+	return len(health), err
 }

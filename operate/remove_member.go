@@ -18,7 +18,8 @@ import (
 type RemoveMemberOptions struct {
 	Member string
 	// FromEtcd, if not nil, takes the member out of the embedded etcd, and reports whether it was
-	// in it. The method RemoveIfMember of dcs/embedetcd/members does that.
+	// in it. The method RemoveIfMember of dcs/embedetcd/members does that. A cluster from package
+	// clusterfile does not need it.
 	FromEtcd func(ctx context.Context, cluster, name string) (wasMember bool, err error)
 
 	// Confirm, if not nil, is called after the checks. Its error ends the call, and nothing is
@@ -47,6 +48,9 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 	}
 	unknown := refuse(UnknownMember, "cluster %s has no record of a member %s", c.name, o.Member).
 		hinted("tanistctl explain shows the members that are gone")
+	if o.FromEtcd == nil && c.embedsEtcd() {
+		o.FromEtcd = c.file.Etcd.RemoveIfMember
+	}
 	if !isKnown && o.FromEtcd == nil {
 		return unknown
 	}

@@ -26,7 +26,7 @@ type RestoreOptions struct {
 	AssumeStopped []string
 
 	// Confirm, if set, is called when the copies are ready and the cluster is still unchanged. Its
-	// error ends the call, and the copies are deleted.
+	// error ends the call, and the copies are deleted. The default is [RestorePlan.CheckComplete].
 	Confirm  func(RestorePlan) error
 	Progress func(Progress)
 }
@@ -36,6 +36,18 @@ type RestorePlan struct {
 	Copy     RestoredCopy // on the member that becomes the leader
 	Standbys []string     // members that have a copy too, and follow at once
 	Cloned   []string     // members that have none, and are cloned afterwards
+
+	hasTarget bool
+}
+
+// CheckComplete refuses a copy that has Warnings, which a person should read first. A restore to
+// the end of the archive passes, because the latest data lack the same.
+func (p RestorePlan) CheckComplete() error {
+	if !p.hasTarget || len(p.Copy.Warnings) == 0 {
+		return nil
+	}
+	return refuse(Unsafe, "the copy is incomplete, so the cluster was not changed: %s",
+		strings.Join(p.Copy.Warnings, "; ")).hinted("choose another target, or leave out --force and confirm this one")
 }
 
 // Restore takes the whole cluster back to a recovery target, and so discards all later commits.
@@ -65,7 +77,11 @@ func (c *Cluster) Restore(ctx context.Context, o RestoreOptions) error {
 	request.NewTimeline = nextFreeTimeline(keys, members)
 	p := &preparation{cluster: c, report: o.Progress}
 	record, err := p.run(ctx, keys, members, first, request)
-	if err == nil && o.Confirm != nil {
+	if o.Confirm == nil {
+		o.Confirm = RestorePlan.CheckComplete
+	}
+	if err == nil {
+		p.plan.hasTarget = request.Target.IsSet()
 		err = o.Confirm(p.plan)
 	}
 	if err == nil {

@@ -99,7 +99,11 @@ func (c *Cluster) switchData(
 	}
 	report.printf(Step, "", "The members are switching their data directories")
 	runsOn := func(_ *dcs.Cluster, a ha.PeerAnswer) bool { return uint32(a.Position.Timeline) > r.Timeline }
-	return c.awaitNewPrimary(ctx, newData{first: r.Member, standbys: standbys, runsOn: runsOn}, report)
+	err = c.awaitNewPrimary(ctx, newData{first: r.Member, standbys: standbys, runsOn: runsOn}, report)
+	if err == nil {
+		adviseBackup(keys, report)
+	}
+	return err
 }
 
 // checkStillPossible refuses a switch that was planned with the keys seen, if it no longer fits.

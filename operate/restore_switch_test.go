@@ -58,3 +58,15 @@ func TestFormerEndIsUnknownDuringARollback(t *testing.T) {
 		}
 	}
 }
+
+func TestIncompleteCopyIsRefusedOnlyWithATarget(t *testing.T) {
+	lacking := RestoredCopy{Warnings: []string{"a database is missing"}}
+	if no, ok := errors.AsType[*Refusal](RestorePlan{Copy: lacking, hasTarget: true}.CheckComplete()); !ok {
+		t.Errorf("an incomplete copy: %v", no)
+	}
+	for _, p := range []RestorePlan{{Copy: lacking}, {hasTarget: true}} {
+		if err := p.CheckComplete(); err != nil {
+			t.Errorf("%+v: %v", p, err)
+		}
+	}
+}

@@ -20,7 +20,8 @@ const (
 
 // CreateTokenOptions are the options of [Cluster.CreateToken].
 type CreateTokenOptions struct {
-	// Secret is the members' tls.secret. The token does not contain it, and ends with it.
+	// Secret is the members' tls.secret. The token does not contain it, and ends with it. A
+	// cluster from package clusterfile knows it already.
 	Secret string
 	// TTL is how long the token is valid: an hour if zero, and at most a week.
 	TTL time.Duration
@@ -57,9 +58,18 @@ func (c *Cluster) CreateToken(ctx context.Context, o CreateTokenOptions) (text s
 	if ttl < time.Second || ttl > maxTokenTTL {
 		return "", Token{}, refuse(InvalidOptions, "a token must be valid for between a second and a week")
 	}
-	ca, err := authority.New(o.Secret, "")
+	if o.Secret == "" && c.file.NotJoinable != nil {
+		return "", Token{}, refuseFor(InvalidOptions, c.file.NotJoinable)
+	}
+	ca, err := authority.New(cmp.Or(o.Secret, c.file.Secret), "")
 	if err != nil {
 		return "", Token{}, refuseFor(InvalidOptions, err)
+	}
+	if err := c.checkSecret(ctx, ca); err != nil {
+		return "", Token{}, err
+	}
+	if err := c.checkReplaceable(ctx, o.Replace); err != nil {
+		return "", Token{}, err
 	}
 	token, err := jointoken.New(ca, c.now().Add(ttl))
 	if err != nil {
@@ -106,8 +116,8 @@ func (c *Cluster) Tokens(ctx context.Context) ([]Token, error) {
 	return all, nil
 }
 
-// RevokeToken deletes the token with that ID, and returns what it was. A host that has presented
-// the token keeps the configuration that it has got.
+// RevokeToken deletes the token with that ID, and returns what it was. Unless its state was
+// [TokenUnused], a host has the cluster's secret and passwords already, and keeps them.
 func (c *Cluster) RevokeToken(ctx context.Context, id string) (was Token, err error) {
 	if jointoken.IsIn(id) { // the refusal below would print it
 		return was, refuse(InvalidOptions, "a token is revoked by its ID").hinted("tanistctl token list shows the IDs")

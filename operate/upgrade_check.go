@@ -254,6 +254,10 @@ func (k *upgradeCheck) completePlan(statuses map[string]upgrade.Status) {
 	}
 	p.From, p.Downtime = statuses[p.Leader].Report.From, statuses[p.Leader].Report.Downtime+switchTime
 	p.Timeout = cmp.Or(k.options.Timeout, max(5*p.Downtime, 2*time.Minute).Round(time.Second))
+	if p.Downtime > routerPatience*2/3 {
+		reporter(k.options.Progress).printf(Warning, "", "the downtime may be %v, and routers hold their clients "+
+			"for %v by default: raise their hold_timeout", p.Downtime.Round(time.Second), routerPatience)
+	}
 	k.checkArchive(upgrade.MostDemanding(archives))
 	if leader := k.keys.Member(p.Leader); leader != nil && len(p.Standbys) > 0 &&
 		strings.HasPrefix(leader.Data.APIURL, "http:") {
@@ -338,3 +342,6 @@ func (k *upgradeCheck) discard(ctx context.Context) {
 		}
 	}
 }
+
+// routerPatience is the default of a router's hold_timeout.
+const routerPatience = 30 * time.Second

@@ -60,7 +60,11 @@ func (c *Cluster) RollBackUpgrade(ctx context.Context, o RollBackUpgradeOptions)
 	if err != nil {
 		return err
 	}
-	return c.awaitVersion(ctx, plan.record, nil, report)
+	if err := c.awaitVersion(ctx, plan.record, nil, report); err != nil {
+		return err
+	}
+	adviseBackup(keys, report)
+	return nil
 }
 
 // upgradeRollback is what RollBackUpgrade would do.

@@ -3,13 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/dcs/etcd3"
 	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
@@ -94,18 +92,4 @@ func (a *app) confirmAdoption(ctx context.Context, scope, systemID string) error
 
 func dataDirectory(pg config.PostgreSQL) operate.DataDirectory {
 	return operate.DataDirectory{Path: pg.DataDir, PgControlData: pg.Program("pg_controldata")}
-}
-
-// etcdV2CheckTimeout bounds the check of the v2 keyspace, which waits for each endpoint.
-const etcdV2CheckTimeout = 2 * time.Second
-
-// refuseLegacy fails if Patroni keeps the cluster in the v2 keyspace. Otherwise the tool would show
-// an empty cluster, or write to it.
-func refuseLegacy(ctx context.Context, cfg *config.Config, b dcs.Backend) error {
-	ctx, cancel := context.WithTimeout(ctx, etcdV2CheckTimeout)
-	defer cancel()
-	if legacy, _ := wire.Legacy(ctx, cfg, b); legacy == etcd3.LegacyFound {
-		return wire.FoundLegacy(cfg)
-	}
-	return nil
 }

@@ -39,12 +39,11 @@ func TestAdopt(t *testing.T) {
 	} {
 		var out, fail bytes.Buffer
 		a := &app{
-			in:        bufio.NewReader(strings.NewReader(step.typed)),
-			out:       &out,
-			err:       &fail,
-			now:       time.Now,
-			connect:   connect,
-			newClient: newRESTClient,
+			in:      bufio.NewReader(strings.NewReader(step.typed)),
+			out:     &out,
+			err:     &fail,
+			now:     time.Now,
+			connect: connect,
 		}
 		code := a.run(t.Context(), []string{"-c", file, "adopt", "--system-identifier", "7543210987654321001"})
 		printed := strings.Contains(out.String(), step.out) && strings.Contains(fail.String(), step.fail)

@@ -14,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/internal/manpage"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -30,8 +31,7 @@ type app struct {
 	environ  []string
 	now      func() time.Time
 
-	connect   func(ctx context.Context, cfg *config.Config) (dcs.Backend, error)
-	newClient func(cfg *config.Config) (*restclient.Client, error)
+	connect func(ctx context.Context, cfg *config.Config) (dcs.Backend, error)
 	// sql runs a statement on a member. See runSQL.
 	sql func(
 		ctx context.Context, to postgres.Conninfo, inRecovery, sql string,
@@ -179,9 +179,7 @@ func (a *app) store(ctx context.Context, scope string) (dcs.Backend, error) {
 	if err != nil || a.checkedLegacy[scope] {
 		return s, err
 	}
-	scoped := *a.cfg
-	scoped.Scope = scope
-	if err := refuseLegacy(ctx, &scoped, s); err != nil {
+	if err := wire.RefuseLegacy(ctx, *a.cfg, scope, s); err != nil {
 		return nil, err
 	}
 	a.checkedLegacy[scope] = true
@@ -194,7 +192,9 @@ func (a *app) fleet(ctx context.Context, client *restclient.Client) (*operate.Fl
 	if err != nil {
 		return nil, err
 	}
-	return operate.New(s, operate.Options{Namespace: a.cfg.Namespace, Client: client, Now: a.now}), nil
+	return operate.New(s, operate.Options{
+		Namespace: a.cfg.Namespace, Client: client, Now: a.now, File: wire.Facts(a.cfg),
+	}), nil
 }
 
 // cluster returns the handle through which a command acts on a cluster.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/operate"
 )
@@ -135,13 +134,4 @@ func (a *app) printBackups(ctx context.Context, cluster *operate.Cluster, o back
 		}
 	}
 	return nil
-}
-
-// backupAdvice says who takes the backup that a restore, an upgrade or a rollback calls for.
-func backupAdvice(ctx context.Context, cluster *operate.Cluster) string {
-	keys, err := cluster.Keys(ctx)
-	if err == nil && overview.SettingsOf(keys.Config).Backups.TakesBackups() {
-		return "The leader takes a new backup now: tanistctl backup --status shows it."
-	}
-	return "Take a new backup: tanistctl backup also runs pgBackRest's stanza-upgrade if that is needed."
 }

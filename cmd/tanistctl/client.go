@@ -3,20 +3,10 @@ package main
 import (
 	"slices"
 
-	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
-
-// newRESTClient creates a REST client with the certificates and password of the section ctl.
-func newRESTClient(cfg *config.Config) (*restclient.Client, error) {
-	o := wire.RESTClient(cfg, cfg.Ctl.Insecure)
-	// Agents do this only with tls.secret: failsafe mode must work while members get certificates.
-	isPlainMember := cfg.PostgreSQL.DataDir != "" && cfg.RestAPI.Scheme() == "http"
-	o.NoPlainPassword = o.CACert != "" && !cfg.TLS.AllowPlain && !isPlainMember
-	return restclient.New(o)
-}
 
 // restClient returns a client for the REST APIs of the cluster that was read last.
 func (a *app) restClient() (*restclient.Client, error) {
@@ -24,7 +14,7 @@ func (a *app) restClient() (*restclient.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := a.newClient(cfg)
+	client, err := wire.OperatorClient(cfg)
 	if err != nil {
 		return nil, err
 	}

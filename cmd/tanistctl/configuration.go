@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -17,8 +16,6 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/config/document"
-	"github.com/tanist-ha/tanist/internal/config/secretfile"
 	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/internal/hinted"
@@ -46,7 +43,7 @@ func (a *app) configuration() (*config.Config, error) {
 	// The tool uses what it can read. Mistakes in sections that only the agent needs are left for
 	// the agent to report.
 	cfg, _, problems := config.Load(config.Options{Path: path, Environ: environ})
-	if path == "" && url == "" && (cfg == nil || !hasWholeStore(cfg)) {
+	if path == "" && url == "" && (cfg == nil || !wire.HasWholeStore(cfg)) {
 		if path, err = a.installedConfig(); err != nil {
 			return nil, err
 		}
@@ -59,7 +56,11 @@ func (a *app) configuration() (*config.Config, error) {
 	if cfg == nil {
 		return nil, problems
 	}
-	if err := a.checkSecretFiles(problems, url != ""); err != nil {
+	ofAPI, err := wire.UnreadSecrets(problems, url != "")
+	for _, problem := range ofAPI { // commands such as list work without those
+		fmt.Fprintln(a.err, "warning:", problem)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if url != "" {
@@ -70,7 +71,7 @@ func (a *app) configuration() (*config.Config, error) {
 			cfg.Consul.Token = config.Secret(strings.TrimSpace(token))
 		}
 	}
-	if !hasWholeStore(cfg) {
+	if !wire.HasWholeStore(cfg) {
 		if problems == nil {
 			problems = errNoConfig
 		}
@@ -82,34 +83,6 @@ func (a *app) configuration() (*config.Config, error) {
 	cfg.Ctl.Insecure = cfg.Ctl.Insecure || a.insecure
 	a.cfg = cfg
 	return cfg, nil
-}
-
-// The keys and variables of the secrets that the tool needs to reach the DCS, and the REST APIs.
-var (
-	tlsSecret   = regexp.MustCompile(`(?i)^(patroni_)?tls[._]`)
-	storeSecret = regexp.MustCompile(`(?i)^(patroni_)?(etcd3?|consul|zookeeper|exhibitor)[._]`)
-	apiSecret   = regexp.MustCompile(`(?i)^(patroni_)?(ctl[._]|restapi[._](authentication|password))`)
-)
-
-// checkSecretFiles reports the files with secrets that the tool needs and cannot read. The REST
-// API's are only a warning, because commands such as list work without them.
-func (a *app) checkSecretFiles(problems error, hasOtherStore bool) error {
-	for _, each := range document.Errors(problems) {
-		switch e, ok := errors.AsType[*config.Error](each); {
-		case !ok || !secretfile.IsKey(e.Key):
-		case tlsSecret.MatchString(e.Key), storeSecret.MatchString(e.Key) && !hasOtherStore:
-			return e
-		case apiSecret.MatchString(e.Key):
-			fmt.Fprintln(a.err, "warning:", e)
-		}
-	}
-	return nil
-}
-
-// hasWholeStore is HasStore, but Kubernetes also needs its labels. A pod's variables often have
-// only a part of that section, and members would not see an object that the tool made without them.
-func hasWholeStore(cfg *config.Config) bool {
-	return cfg.HasStore() && (cfg.Kubernetes == nil || cfg.Kubernetes.Labels != nil)
 }
 
 // configPath finds the configuration file, or returns "" if there is none. A file that was named

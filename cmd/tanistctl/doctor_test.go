@@ -43,7 +43,7 @@ func TestDoctorExitCodes(t *testing.T) {
 		var out strings.Builder
 		a := &app{
 			in: bufio.NewReader(strings.NewReader("")), out: &out, err: &out, now: time.Now,
-			cfg: &config.Config{}, newClient: newRESTClient,
+			cfg: &config.Config{},
 			connect: func(context.Context, *config.Config) (dcs.Backend, error) {
 				return unreadableStore{err: c.store}, nil
 			},

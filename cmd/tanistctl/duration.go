@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"strconv"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/moment"
@@ -22,4 +24,22 @@ func (d *duration) Set(text string) error {
 	parsed, err := moment.ParseDuration(text)
 	*d = duration(parsed)
 	return err
+}
+
+// seconds is a flag for whole seconds, with or without a unit.
+type seconds int
+
+func (s *seconds) Type() string   { return "seconds" }
+func (s *seconds) String() string { return strconv.Itoa(int(*s)) }
+
+func (s *seconds) Set(text string) error {
+	if n, err := wholeNumber(text); err == nil {
+		text = n + "s"
+	}
+	d, err := moment.ParseDuration(text)
+	if err != nil || d%time.Second != 0 {
+		return errors.New("it must be a whole number of seconds, such as 30, 30s or 1min")
+	}
+	*s = seconds(d / time.Second)
+	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -17,7 +16,6 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/config/configchange"
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/internal/hinted"
@@ -54,7 +52,7 @@ type editOptions struct {
 
 func (a *app) editConfigCommand() *cobra.Command {
 	var e editOptions
-	var ttl int
+	var ttl seconds
 	cmd := &cobra.Command{
 		Use:   "edit-config [OPTIONS] [CLUSTER]",
 		Short: "Change the dynamic configuration",
@@ -70,7 +68,7 @@ func (a *app) editConfigCommand() *cobra.Command {
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("ttl") {
-				timeouts, err := timeoutsForTTL(ttl)
+				timeouts, err := timeoutsForTTL(int(ttl))
 				if err != nil {
 					return err
 				}
@@ -83,7 +81,7 @@ func (a *app) editConfigCommand() *cobra.Command {
 	f.BoolVarP(&e.quiet, "quiet", "q", false, "do not show the diff")
 	f.StringArrayVarP(&e.set, "set", "s", nil, "set a value, as KEY=VALUE; dots separate sections")
 	f.StringArrayVarP(&e.pg, "pg", "p", nil, "set a PostgreSQL parameter, as NAME=VALUE")
-	f.IntVar(&ttl, "ttl", 0, "set ttl to `SECONDS`, with matching loop_wait, retry_timeout and tanist.minimum_ttl")
+	f.Var(&ttl, "ttl", "set ttl to `SECONDS`, with matching loop_wait, retry_timeout and tanist.minimum_ttl")
 	f.StringVar(&e.apply, "apply", "", "merge a file of changes, - for the standard input")
 	f.StringVar(&e.replace, "replace", "", "replace the whole configuration with a file, - for the standard input")
 	f.BoolVar(&e.force, "force", false, "ask nothing")
@@ -133,11 +131,10 @@ func (a *app) storeConfig(ctx context.Context, scope string, c dcs.Cluster, next
 		}
 		return nil
 	}
-	if err := dcs.CheckConfig(next); err != nil { // before a diff of that size is shown
-		return hinted.Wrap(err, "nothing was changed")
-	}
-	if err := a.reviewConfigChange(c.Config.Raw, next, e.quiet); err != nil {
-		return err
+	if !e.quiet && dcs.CheckConfig(next) == nil { // one that is too large is refused without its diff
+		if err := a.printConfigChange(c.Config.Raw, next); err != nil {
+			return err
+		}
 	}
 	cluster, err := a.cluster(ctx, scope)
 	if err != nil {
@@ -151,29 +148,16 @@ func (a *app) storeConfig(ctx context.Context, scope string, c dcs.Cluster, next
 	})
 }
 
-// reviewConfigChange prints the diff, rejects a configuration that is invalid beside the member's
-// own file, and warns of settings that would have no effect.
-func (a *app) reviewConfigChange(old, next []byte, quiet bool) error {
+// printConfigChange prints the diff of two dynamic configurations.
+func (a *app) printConfigChange(old, next []byte) error {
 	before, errBefore := asYAML(old)
 	after, err := asYAML(next)
 	if err = errors.Join(errBefore, err); err != nil {
 		return err
 	}
-	if !quiet {
-		changes := diff.Diff("before", []byte(before), "after", []byte(after))
-		_, changes, _ = bytes.Cut(changes, []byte("\n")) // "diff before after"
-		a.printDiff(string(changes))
-	}
-	settings, err := a.cfg.Dynamic(next)
-	if err = errors.Join(err, configchange.Check(old, next)); err != nil {
-		return hinted.Wrap(err, "nothing was changed")
-	}
-	known, _ := a.cfg.Dynamic(old) // print only new notices
-	for _, n := range settings.Notices {
-		if !slices.Contains(known.Notices, n) {
-			fmt.Fprintln(a.err, "Notice: "+n)
-		}
-	}
+	changes := diff.Diff("before", []byte(before), "after", []byte(after))
+	_, changes, _ = bytes.Cut(changes, []byte("\n")) // "diff before after"
+	a.printDiff(string(changes))
 	return nil
 }
 

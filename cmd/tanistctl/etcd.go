@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/config"
 	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
@@ -64,7 +64,7 @@ func (a *app) withEtcd(ctx context.Context, f func(ctx context.Context, c *etcd.
 	if cfg.EmbedEtcd == nil {
 		return errNoEmbeddedEtcd
 	}
-	files := etcdTLSFiles(cfg.EmbedEtcd)
+	files := wire.EmbeddedEtcdTLS(cfg.EmbedEtcd)
 	c, err := etcd.Open(cfg.EmbedEtcd.Hosts, files)
 	if err != nil {
 		return err
@@ -94,13 +94,6 @@ func (a *app) completeEtcdMembers(
 		return err
 	})
 	return names, cobra.ShellCompDirectiveNoFileComp
-}
-
-func etcdTLSFiles(e *config.EmbedEtcd) *etcd.TLS {
-	if e.Protocol != "https" {
-		return nil
-	}
-	return &etcd.TLS{CertFile: e.Cert, KeyFile: e.Key, CAFile: e.CACert}
 }
 
 func (a *app) printEtcdMembers(ctx context.Context) error {

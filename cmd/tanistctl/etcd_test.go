@@ -51,12 +51,11 @@ func TestEtcdMembers(t *testing.T) {
 	run := func(args ...string) (string, int) {
 		var out bytes.Buffer
 		a := &app{
-			in:        bufio.NewReader(strings.NewReader("")),
-			out:       &out,
-			err:       &out,
-			now:       time.Now,
-			connect:   connect,
-			newClient: newRESTClient,
+			in:      bufio.NewReader(strings.NewReader("")),
+			out:     &out,
+			err:     &out,
+			now:     time.Now,
+			connect: connect,
 		}
 		code := a.run(ctx, append([]string{"-c", file, "etcd"}, args...))
 		return out.String(), code

@@ -47,7 +47,7 @@ func runOnFleet(t *testing.T, line, refused string) (out string, code int, cost 
 	var text strings.Builder
 	a := &app{
 		in: bufio.NewReader(strings.NewReader("")), out: &text, err: &text, now: time.Now,
-		cfg: &config.Config{}, newClient: newRESTClient,
+		cfg: &config.Config{},
 		connect: func(context.Context, *config.Config) (dcs.Backend, error) {
 			cost.connections++
 			return store, nil

@@ -43,7 +43,7 @@ func TestHangupInterruptsAChangeOfTheConfiguration(t *testing.T) {
 	}
 	a := &app{
 		in: bufio.NewReader(lostTerminal{t.Context().Done()}), out: t.Output(), err: t.Output(),
-		environ: []string{"HOME=" + t.TempDir(), "DCS_URL=etcd3://store"}, now: time.Now, newClient: newRESTClient,
+		environ: []string{"HOME=" + t.TempDir(), "DCS_URL=etcd3://store"}, now: time.Now,
 		connect: func(context.Context, *config.Config) (dcs.Backend, error) { return memoryStore{w.backend}, nil },
 	}
 	if code := a.run(t.Context(), []string{"edit-config", "demo", "-s", "ttl=40"}); code != exitError {

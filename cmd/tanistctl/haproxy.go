@@ -3,17 +3,15 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/proxy/haproxy"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 func (a *app) haproxyCommand() *cobra.Command {
-	o := haproxy.Default
+	o := operate.HAProxyOptions{Bind: haproxy.Default.Bind, Port: haproxy.Default.Port}
 	cmd := &cobra.Command{
 		Use:   "haproxy [OPTIONS] [CLUSTER]",
 		Short: "Print a complete HAProxy configuration for the cluster",
@@ -32,45 +30,18 @@ Prometheus's service discovery. A lost member stays in it until you run remove-m
 	return cmd
 }
 
-func (a *app) printHAProxy(ctx context.Context, args []string, o haproxy.Options) error {
-	_, c, err := a.loadFromArgs(ctx, args)
+func (a *app) printHAProxy(ctx context.Context, args []string, o operate.HAProxyOptions) error {
+	if o.Bind == "" || o.Port == 0 { // the library would take the defaults
+		return refuse("--bind must not be empty, and --port must not be 0")
+	}
+	cluster, err := a.clusterInStore(ctx, args)
 	if err != nil {
 		return err
 	}
-	members := c.AllMembers()
-	o.Checks = a.healthChecksFor(members)
-	text, err := haproxy.Config(members, o)
-	if err != nil {
-		return err
+	o.Progress = func(p operate.Progress) { fmt.Fprintln(a.err, "Notice:", p) }
+	text, err := cluster.HAProxyConfig(ctx, o)
+	if err == nil {
+		_, err = fmt.Fprint(a.out, text)
 	}
-	for _, m := range members {
-		if c.Member(m.Name) == nil {
-			fmt.Fprintf(a.err, "Notice: %s is absent, and stays in the file until you run remove-member\n", m.Name)
-		}
-	}
-	if o.Checks != haproxy.Plain {
-		fmt.Fprintf(a.err, "Notice: the health checks use TLS; copy the CA certificate of the REST API to %s\n",
-			haproxy.CAFile)
-	}
-	if o.Checks == haproxy.ClientCertificate {
-		fmt.Fprintf(a.err, "Notice: the REST API requires a client certificate; put one and its key into %s\n",
-			haproxy.ClientFile)
-	}
-	_, err = fmt.Fprint(a.out, text)
 	return err
-}
-
-// healthChecksFor prefers plain HTTP, which needs no files. A REST API with the certificate from
-// tls.secret serves that too.
-func (a *app) healthChecksFor(members []dcs.RosterEntry) haproxy.Checks {
-	isPlain := func(m dcs.RosterEntry) bool { return !strings.HasPrefix(m.APIURL, "https://") }
-	switch api := a.cfg.RestAPI; {
-	case slices.ContainsFunc(members, isPlain):
-		return haproxy.Plain
-	case api.VerifyClient == "required":
-		return haproxy.ClientCertificate
-	case a.cfg.TLS.Issues(api.CertFile):
-		return haproxy.Plain
-	}
-	return haproxy.TLS
 }

@@ -2,20 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/hinted"
-	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/internal/pg/hba"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 // hbaOptions holds the options of the commands below hba. The arguments are the words of a rule, so
@@ -53,16 +45,14 @@ from connecting locally.`,
 		Short: "Add a rule at the top, since PostgreSQL uses the first rule that matches",
 		Args:  asUsageError(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.changeRules(cmd.Context(), o, args, func(rules []string, rule string) ([]string, error) {
-				return a.withRule(rules, rule, o.after)
-			})
+			return a.changeRules(cmd.Context(), o, args, (*operate.Cluster).AddHBARule)
 		},
 	}
 	add.Flags().StringVar(&o.after, "after", "", "add it below this `RULE` instead")
 	remove := &cobra.Command{
 		Use: "remove [OPTIONS] RULE", Short: "Remove a rule", Args: asUsageError(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.changeRules(cmd.Context(), o, args, withoutRule)
+			return a.changeRules(cmd.Context(), o, args, (*operate.Cluster).RemoveHBARule)
 		},
 	}
 	cmd.AddCommand(list, add, remove)
@@ -78,33 +68,12 @@ func addLoginTestFlag(cmd *cobra.Command, skip *bool) {
 	cmd.Flags().BoolVar(skip, "no-login-test", false, "keep new pg_hba.conf rules even if they lock a member out")
 }
 
-// loadRules refuses a cluster without shared rules: a first one would replace all that it has.
-func (a *app) loadRules(ctx context.Context, o hbaOptions) (scope string, c dcs.Cluster, rules []string, err error) {
-	if scope, c, err = a.loadFromArgs(ctx, []string{o.cluster}); err != nil {
-		return "", c, nil, err
-	}
-	var s ha.Settings
-	if c.Config != nil {
-		if s, err = ha.Merge(ha.DefaultSettings(), c.Config.Raw); err != nil {
-			return "", c, nil, err
-		}
-	}
-	if len(s.Postgres.HBA) == 0 {
-		return "", c, nil, hinted.Wrap(
-			fmt.Errorf("the dynamic configuration of %s has no valid postgresql.pg_hba", scope),
-			"copy the current rules there with edit-config, and remove postgresql.pg_hba from the members' files",
-		)
-	}
-	for role, r := range s.Postgres.Roles {
-		if len(r.HBA) > 0 {
-			fmt.Fprintf(a.err, "Warning: postgresql.pg_hba_%s replaces these rules on servers in that role\n", role)
-		}
-	}
-	return scope, c, s.Postgres.HBA, nil
-}
-
 func (a *app) listRules(ctx context.Context, o hbaOptions) error {
-	_, _, rules, err := a.loadRules(ctx, o)
+	cluster, err := a.clusterInStore(ctx, []string{o.cluster})
+	if err != nil {
+		return err
+	}
+	rules, err := cluster.HBARules(ctx, a.printProgress)
 	for _, rule := range rules {
 		fmt.Fprintln(a.out, rule)
 	}
@@ -112,80 +81,17 @@ func (a *app) listRules(ctx context.Context, o hbaOptions) error {
 }
 
 func (a *app) changeRules(
-	ctx context.Context, o hbaOptions, words []string, change func(rules []string, rule string) ([]string, error),
+	ctx context.Context, o hbaOptions, words []string,
+	change func(*operate.Cluster, context.Context, operate.HBARuleOptions) error,
 ) error {
-	rule := strings.TrimSpace(strings.Join(words, " "))
-	if strings.ContainsAny(rule, "\r\n") || strings.HasSuffix(rule, `\`) || len(hba.Lines(rule)) != 1 {
-		return refuse("give one line of pg_hba.conf, such as: hostssl app app 10.1.0.0/16 scram-sha-256")
-	}
-	scope, c, rules, err := a.loadRules(ctx, o)
+	cluster, err := a.existingCluster(ctx, []string{o.cluster})
 	if err != nil {
 		return err
 	}
-	if rules, err = change(rules, rule); err != nil {
-		return err
-	}
-	patch, err := json.Marshal(map[string]map[string][]string{"postgresql": {"pg_hba": rules}})
-	if err != nil {
-		return fmt.Errorf("encode the rules: %w", err)
-	}
-	next, _, err := config.Patch(c.Config.Raw, patch)
-	if err != nil {
-		return err
-	}
-	return a.storeConfig(ctx, scope, c, next, &editOptions{force: true, skipLoginTest: o.skipLoginTest})
-}
-
-// isRule returns a test for the lines that equal rule, apart from spaces, comments and needless
-// quotes. Generated rules quote their role, and a shell removes those quotes from a pasted rule.
-func isRule(rule string) func(line string) bool {
-	normalized := func(line string) []string { return hba.Lines(quotedName.ReplaceAllStringFunc(line, unquote)) }
-	want := normalized(rule)
-	return func(line string) bool { return len(want) > 0 && slices.Equal(normalized(line), want) }
-}
-
-var quotedName = regexp.MustCompile(`"[\w-]+"`)
-
-// unquote keeps the quotes that make a keyword a name.
-func unquote(quoted string) string {
-	name := strings.Trim(quoted, `"`)
-	if name == "all" || name == "replication" || strings.HasPrefix(name, "same") {
-		return quoted
-	}
-	return name
-}
-
-func unknownRuleError(rule string) error {
-	return hinted.Wrap(fmt.Errorf("there is no rule %q", redact.Text(rule)), "tanistctl hba list prints the rules")
-}
-
-// withRule leaves a rule that exists in its place, unless after names another one. So a script can
-// be repeated without changing the order.
-func (a *app) withRule(rules []string, rule, after string) ([]string, error) {
-	if redact.Text(rule) != rule {
-		fmt.Fprintln(a.err, "Warning: the rule contains a secret, which the DCS stores in clear text")
-	}
-	if after == "" {
-		if slices.ContainsFunc(rules, isRule(rule)) {
-			return rules, nil
-		}
-		return slices.Insert(rules, 0, rule), nil
-	}
-	rules = slices.DeleteFunc(rules, isRule(rule))
-	at := slices.IndexFunc(rules, isRule(after))
-	if at < 0 {
-		return nil, unknownRuleError(after)
-	}
-	return slices.Insert(rules, at+1, rule), nil
-}
-
-// withoutRule refuses an unknown rule: after a typing error, the access would silently remain.
-func withoutRule(rules []string, rule string) ([]string, error) {
-	if !slices.ContainsFunc(rules, isRule(rule)) {
-		return nil, unknownRuleError(rule)
-	}
-	if rules = slices.DeleteFunc(rules, isRule(rule)); len(rules) == 0 {
-		return nil, refuse("the last rule cannot be removed; add another one first")
-	}
-	return rules, nil
+	ctx, release := untilHangup(ctx) // untested access rules must be undone
+	defer release()
+	return change(cluster, ctx, operate.HBARuleOptions{
+		Rule: hba.Join(words), After: o.after, SkipLoginTest: o.skipLoginTest,
+		Confirm: a.printConfigChange, Progress: a.printUnmarked,
+	})
 }

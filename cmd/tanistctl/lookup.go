@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/hinted"
+	"github.com/tanist-ha/tanist/operate"
 )
 
 // clusterExists reports whether the store has any state for the cluster.
@@ -24,6 +25,15 @@ func (a *app) loadFromArgs(ctx context.Context, args []string) (scope string, c 
 		c, err = a.loadExisting(ctx, scope)
 	}
 	return scope, c, err
+}
+
+// clusterInStore is existingCluster for a command that asks no member, and needs no certificates.
+func (a *app) clusterInStore(ctx context.Context, args []string) (*operate.Cluster, error) {
+	scope, _, err := a.loadFromArgs(ctx, args)
+	if err != nil {
+		return nil, err
+	}
+	return a.clusterWith(ctx, scope, nil)
 }
 
 // loadExisting reads a cluster that must exist.

@@ -19,7 +19,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	a := &app{
 		in: bufio.NewReader(os.Stdin), out: os.Stdout, err: os.Stderr,
-		environ: os.Environ(), now: time.Now, connect: connect, newClient: newRESTClient, sql: runSQL,
+		environ: os.Environ(), now: time.Now, connect: connect, sql: runSQL,
 		installedGlobs: []string{"/etc/tanist/*.yml", "/etc/patroni/*.yml"},
 		slowStoreAfter: time.Second,
 	}

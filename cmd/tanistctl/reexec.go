@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -38,22 +36,9 @@ func (a *app) reexec(ctx context.Context, args []string, want selection) error {
 		return err
 	}
 	o := operate.ReexecOptions{Members: names, Timeout: a.changeTimeout, Progress: a.printProgress}
-	if a.cfg.EmbedEtcd != nil {
-		o.HealthyStoreMembers = a.healthyEtcdMembers
-	}
 	err = cluster.Reexec(ctx, o)
 	if e, ok := errors.AsType[*operate.MembersError](err); ok && len(e.NotTried) > 0 {
 		fmt.Fprintf(a.out, "Not tried: %s\n", strings.Join(e.NotTried, ", "))
 	}
 	return reported(err)
-}
-
-func (a *app) healthyEtcdMembers(ctx context.Context) (healthy int, err error) {
-	err = a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, files *etcd.TLS) error {
-		list, err := c.List(ctx)
-		etcd.Look(ctx, list, files)
-		healthy = len(slices.DeleteFunc(list, func(m etcd.Member) bool { return !m.Healthy }))
-		return err
-	})
-	return healthy, err
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -41,15 +40,6 @@ func (a *app) removeMember(ctx context.Context, scope, name string, force bool) 
 		return err
 	}
 	o := operate.RemoveMemberOptions{Member: name, Progress: a.printUnstamped}
-	// The embedded etcd is that of the file's cluster. In another cluster, the name is another's.
-	if e := a.cfg.EmbedEtcd; e != nil && scope == a.cfg.Scope {
-		store, err := etcd.Open(e.Hosts, etcdTLSFiles(e))
-		if err != nil {
-			return err
-		}
-		defer store.Close()
-		o.FromEtcd = store.RemoveIfMember
-	}
 	if !force {
 		o.Confirm = func() error {
 			yes, err := a.confirm(ctx, fmt.Sprintf("Remove %s from cluster %s permanently, and release the WAL "+

@@ -2,11 +2,9 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
 )
 
@@ -19,22 +17,16 @@ func (a *app) restoreCluster(
 		Target: target, Member: o.member, AssumeStopped: o.stopped, Progress: a.printProgress,
 		Confirm: func(p operate.RestorePlan) error {
 			a.printRestorePlan(p)
-			switch {
-			case ask != nil:
+			if ask != nil {
 				return ask()
-			case len(p.Copy.Warnings) > 0 && o.to != "latest": // the latest data lack that too
-				return hinted.Wrap(
-					errors.New("the copy is incomplete, so the cluster was not changed"),
-					"choose another target, or leave out --force and confirm this one",
-				)
 			}
-			return nil
+			return p.CheckComplete()
 		},
 	})
 	if err == nil {
-		fmt.Fprintf(a.out, "Success: cluster %s runs on the restored data. %s\n"+
+		fmt.Fprintf(a.out, "Success: cluster %s runs on the restored data.\n"+
 			"The former data are kept: tanistctl restore --rollback returns to them, and --finish deletes them.\n",
-			cluster.Name(), backupAdvice(ctx, cluster))
+			cluster.Name())
 	}
 	return err
 }
@@ -55,9 +47,9 @@ func (a *app) rollBackRestore(ctx context.Context, cluster *operate.Cluster, o r
 		Confirm: a.confirmation(ctx, o.force, "Continue?"),
 	})
 	if err == nil {
-		fmt.Fprintf(a.out, "Success: cluster %s runs on its former data. %s\n"+
+		fmt.Fprintf(a.out, "Success: cluster %s runs on its former data.\n"+
 			"The restored data are kept until tanistctl restore --finish.\n",
-			cluster.Name(), backupAdvice(ctx, cluster))
+			cluster.Name())
 	}
 	return err
 }

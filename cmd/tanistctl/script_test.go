@@ -287,7 +287,6 @@ func (w *scriptEnv) run(ts *testscript.TestScript, args []string) {
 		connect: func(context.Context, *config.Config) (dcs.Backend, error) {
 			return memoryStore{w.backend}, nil
 		},
-		newClient:      newRESTClient,
 		sql:            fakeSQL,
 		changeTimeout:  time.Millisecond,
 		installedGlobs: []string{ts.MkAbs("etc/*.yml")},

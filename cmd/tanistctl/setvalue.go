@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // parametersPath is where the parameters of PostgreSQL are.
@@ -50,7 +51,12 @@ func readAssignment(key, text string) (path []string, value json.RawMessage, err
 		value, err = parameterValue(path[2], text)
 		return path, value, err
 	}
-	value, err = yamlValue(key, text)
+	// No YAML value begins with these characters, but cron expressions and wildcard names do.
+	if trimmed := strings.TrimSpace(text); strings.IndexAny(trimmed, "*@%`") == 0 {
+		value, err = json.Marshal(trimmed)
+	} else if value, err = yamlValue(key, text); err != nil {
+		err = hinted.Wrap(err, `the value is read as YAML, so put a text in quotes: -s 'KEY="TEXT"'`)
+	}
 	return strings.Split(key, "."), value, err
 }
 

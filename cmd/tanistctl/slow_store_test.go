@@ -38,7 +38,7 @@ func TestSlowStoreIsReportedDuringTheWait(t *testing.T) {
 		stderr := &signalingWriter{seen: make(chan struct{})}
 		a := &app{
 			in: bufio.NewReader(strings.NewReader("")), out: &out, err: stderr, now: time.Now,
-			newClient: newRESTClient, slowStoreAfter: time.Millisecond,
+			slowStoreAfter: time.Millisecond,
 			environ: []string{
 				"PATRONI_SCOPE=demo", "PATRONI_NAME=node1", "PATRONI_CONSUL_HOST=127.0.0.1:1",
 				"PATRONI_RESTAPI_CONNECT_ADDRESS=" + agent.Listener.Addr().String(), "HOME=" + t.TempDir(),

@@ -17,6 +17,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -49,7 +50,7 @@ func (a *app) survey(ctx context.Context, scope string) survey {
 	if scope != a.cfg.Scope || own == "" || a.cfg.APIURL() == "" || ctx.Err() != nil {
 		return nil
 	}
-	client, err := a.newClient(a.cfg)
+	client, err := wire.OperatorClient(a.cfg)
 	if err != nil {
 		return survey{{name: own, problem: err.Error()}}
 	}

@@ -11,9 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/internal/config/wire"
-	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 	"github.com/tanist-ha/tanist/operate"
 )
@@ -81,15 +79,6 @@ func (a *app) createToken(ctx context.Context, o operate.CreateTokenOptions) err
 	if err != nil {
 		return err
 	}
-	if err := wire.CheckJoinable(a.cfg); err != nil {
-		return err
-	}
-	if o.Replace != "" {
-		if err := a.checkReplaceableMember(ctx, o.Replace); err != nil {
-			return err
-		}
-	}
-	o.Secret = string(a.cfg.TLS.Secret)
 	text, token, err := cluster.CreateToken(ctx, o)
 	if err != nil {
 		return err
@@ -100,24 +89,6 @@ func (a *app) createToken(ctx context.Context, o operate.CreateTokenOptions) err
 	fmt.Fprintf(a.err, "Token %s works once, until %s. Enter it on the new host, after: sudo tanist join %s\n",
 		token.ID, token.Expires.Format(time.DateTime+" MST"), cmp.Or(wire.JoinAddress(a.cfg), "ADDRESS"))
 	return nil
-}
-
-// checkReplaceableMember finds a mistyped name early. The member checks again when a host joins.
-func (a *app) checkReplaceableMember(ctx context.Context, name string) error {
-	return a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, files *etcd.TLS) error {
-		all, err := c.List(ctx)
-		for i, m := range all {
-			if m.Name != name {
-				continue
-			}
-			if etcd.Look(ctx, all[i:i+1], files); all[i].Healthy {
-				return hinted.Wrap(fmt.Errorf("%s still responds", name), "only a lost or stopped member is replaced")
-			}
-			return nil
-		}
-		return cmp.Or[error](err, hinted.Wrap(fmt.Errorf("the embedded etcd has no member %s", name),
-			"tanistctl etcd members shows the names; if that member was removed, omit --replace"))
-	})
 }
 
 func (a *app) listTokens(ctx context.Context) error {

@@ -147,9 +147,6 @@ func (a *app) upgradeCluster(ctx context.Context, cluster *operate.Cluster, o up
 	return nil
 }
 
-// routerPatience is the default of a router's hold_timeout.
-const routerPatience = 30 * time.Second
-
 func (a *app) printUpgradePlan(p operate.UpgradePlan) {
 	fmt.Fprintf(a.out, "\nUpgrade from PostgreSQL %d to %d:\n  %s runs pg_upgrade --link, and stays the leader\n",
 		p.From, p.To, p.Leader)
@@ -163,10 +160,6 @@ func (a *app) printUpgradePlan(p operate.UpgradePlan) {
 	}
 	fmt.Fprintf(a.out, "Estimated downtime: %v. After %v, the members return to the old version.\n",
 		p.Downtime.Round(time.Second), p.Timeout)
-	if p.Downtime > routerPatience*2/3 {
-		fmt.Fprintf(a.out, "* Routers hold their clients for %v by default: raise their hold_timeout.\n",
-			routerPatience)
-	}
 	for _, note := range p.Notes {
 		fmt.Fprintln(a.out, "*", note)
 	}
@@ -178,9 +171,9 @@ func (a *app) rollBackUpgrade(ctx context.Context, cluster *operate.Cluster, o u
 		Confirm: a.confirmation(ctx, o.force, "Roll the upgrade back?"),
 	})
 	if err == nil {
-		fmt.Fprintf(a.out, "Success: cluster %s runs on those data again. %s\n"+
+		fmt.Fprintf(a.out, "Success: cluster %s runs on those data again.\n"+
 			"The data of the other version are kept until tanistctl upgrade --finish.\n",
-			cluster.Name(), backupAdvice(ctx, cluster))
+			cluster.Name())
 	}
 	return err
 }

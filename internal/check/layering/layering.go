@@ -174,6 +174,7 @@ const kubeconfigPackage = "config/kubeconfig"
 // wiringPackages lists the packages that put adapters together for the commands and for
 // agent/patroni.
 var wiringPackages = []string{
+	"operate/clusterfile",
 	"internal/config/wire", "internal/etcd/etcdmember", "internal/etcd/etcdprocess", kubeconfigPackage,
 	"internal/setup", "internal/setup/generate", "internal/setup/join", "internal/proxy/pgbouncer",
 }

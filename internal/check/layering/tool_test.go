@@ -20,7 +20,7 @@ import (
 // is one call of the library, which programs can make too. Package operate links no etcd.
 var readOnly = map[string][]string{
 	Module + "/dcs.Backend":                   {"Read", "Close"},
-	Module + "/dcs/embedetcd/members.Cluster": {"List", "Close", "RemoveGone", "RemoveIfMember"},
+	Module + "/dcs/embedetcd/members.Cluster": {"List", "Close", "RemoveGone"},
 	Module + "/dcs.Remover":                   nil,
 	Module + "/dcs.Client":                    {"Load", "Clusters"},
 	Module + "/rest/restclient.Operator":      nil,

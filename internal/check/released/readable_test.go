@@ -19,6 +19,7 @@ var opaqueTypes = []string{
 	"state.Event", "state.Action", "state.Request", // what a machine takes and returns
 	"rules.Verdict",                                        // made by ha.Pass, ha.Wait and ha.Act
 	"document.Error", "document.Warning", "document.Where", // problems that package config reports
+	"fromfile.Facts",                   // from package clusterfile to operate
 	"document.Tree", "document.Report", // from package config to ha.ReadSettings
 	"doctor.Service", "inspection.Server", "backup.Service", // between the parts that package agent assembles
 	"restore.Service", "restore.Cluster", "upgrade.Service", "upgrade.Cluster", // likewise

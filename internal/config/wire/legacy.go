@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
@@ -50,4 +51,19 @@ func (e *LegacyError) Error() string {
 func (e *LegacyError) Hint() string {
 	return "stop Patroni on all members; then rename the section etcd to etcd3, " +
 		"or remove the old keys with patronictl remove " + e.Scope
+}
+
+// etcdV2CheckTimeout bounds the check of the v2 keyspace, which waits for each endpoint.
+const etcdV2CheckTimeout = 2 * time.Second
+
+// RefuseLegacy fails if Patroni keeps the cluster in the v2 keyspace. Otherwise a client would show
+// an empty cluster, or write to it.
+func RefuseLegacy(ctx context.Context, cfg config.Config, scope string, b dcs.Backend) error {
+	ctx, cancel := context.WithTimeout(ctx, etcdV2CheckTimeout)
+	defer cancel()
+	cfg.Scope = scope
+	if legacy, _ := Legacy(ctx, &cfg, b); legacy == etcd3.LegacyFound {
+		return FoundLegacy(&cfg)
+	}
+	return nil
 }
