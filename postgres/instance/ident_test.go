@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -19,7 +20,11 @@ func TestBadIdentMapsAreLeftOut(t *testing.T) {
 		s := n.settings()
 		s.Ident = []string{line}
 		n.configure(s)
-		reported := strings.Join(n.observe().LeftOut, "\n")
+		o := n.observe()
+		if !slices.Equal(o.RejectedRules, o.LeftOut) {
+			t.Errorf("%s: rejected rules: %q, want %q", line, o.RejectedRules, o.LeftOut)
+		}
+		reported := strings.Join(o.LeftOut, "\n")
 		if (reported == "") != (problem == "") || !strings.Contains(reported, problem) {
 			t.Errorf("%s: left out: %q, want %q", line, reported, problem)
 		}

@@ -91,6 +91,7 @@ var facts = map[string]fact{
 	"BootstrapPause": testedBy("TestPauseAfterFailedBootstraps"),
 	"UpgradeBegun":   testedBy("TestServersManagedByOtherTools"),
 	"Unopened":       testedBy("TestUnopenedStandby"),
+	"RejectedRules":  testedBy("TestBadIdentMapsAreLeftOut"),
 	"LeftOut":        testedBy("TestAnyConfiguration"),
 	"KeptAside":      testedBy("TestUnarchivedWALIsKeptAside"),
 	"Switched":       testedBy("TestRestoreAndRollBack"),
