@@ -5,7 +5,10 @@ package e2e
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -92,10 +95,15 @@ func recoversInPlace(c *cluster) {
 func fetchesAfterCrash(c *cluster) {
 	old, _ := c.prepareLongRecovery("before_the_fetch")
 	c.writeUnsent(old, "fetched")
+	// A transaction whose WAL is still in memory leaves such a file, and the successor reuses its
+	// number for another table.
+	table := filepath.Join(old.DataDir, c.query(old, "select pg_relation_filepath('pg_class')"))
+	leftover := filepath.Join(filepath.Dir(table), "999999")
+	c.must(os.Link(table, leftover))
 	c.must(old.KillPostmaster())
 	c.checkFetched(old, "fetched")
-	if log := old.Log(); strings.Contains(log, "pg_rewind") || strings.Contains(log, "single user mode") {
-		c.t.Errorf("%s was recovered in single-user mode, or rewound", old.Name)
+	if _, err := os.Stat(leftover); !errors.Is(err, fs.ErrNotExist) {
+		c.t.Errorf("%s has rejoined with a file that no WAL describes (%v)", old.Name, err)
 	}
 	for _, path := range []string{"/wal?from=0/1000000", "/wal?from=0/1000000&token=guess"} {
 		if code, reply, err := old.REST(c.t.Context(), http.MethodGet, path, nil); code != http.StatusConflict {

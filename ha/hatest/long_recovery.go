@@ -36,8 +36,8 @@ func (w *World) checkCrashHandover(a *agent, action ha.Action) {
 	}
 }
 
-// checkUnrecoveredFollower checks that a crashed primary gets an upstream without a recovery in
-// single-user mode only if that upstream has all of its WAL (safety 8).
+// checkUnrecoveredFollower checks that a crashed primary gets no upstream before a recovery in
+// single-user mode. Even with equal WAL, it may have files that only a rewind removes (safety 13).
 func (w *World) checkUnrecoveredFollower(a *agent, action ha.Action) {
 	x, _ := action.(ha.RunTask)
 	if x.Task.Kind != postgres.TaskStart || x.Task.Upstream == nil {
@@ -48,7 +48,7 @@ func (w *World) checkUnrecoveredFollower(a *agent, action ha.Action) {
 	if o.Control == nil || o.Control.State != postgres.ControlInProduction || o.Standby || leader == nil {
 		return
 	}
-	if leader.server.Writable() && !leader.server.Has(s.Log()[len(s.Log())-1]) {
-		w.violate("%s has crashed, and follows %s, which lacks a part of its WAL", a.n.name, leader.name)
+	if leader.server.Writable() {
+		w.violate("%s has crashed, and follows %s without a rewind", a.n.name, leader.name)
 	}
 }

@@ -20,7 +20,7 @@ var fetchMutants = []mutant{
 		rules := replaceRules(t, map[ha.RuleID]ruleCheck{"leader.long-recovery": awaitFetchForEver})
 		return Options{Profile: fetching, Rules: rules}
 	}},
-	{"a crashed primary follows without a comparison", followUncompared},
+	{"a crashed primary follows without a rewind", followUnrewound},
 }
 
 // believeOfferedWAL raises the position of each standby that was offered the WAL of the last crash.
@@ -46,11 +46,12 @@ func awaitFetchForEver(now time.Time, v *ha.View) ha.Verdict {
 	return d
 }
 
-// followUncompared takes a crashed primary's last checkpoint for the end of the WAL that it has
-// handed over. So it follows a leader that lacks some.
-var followUncompared = withChangedView(fetching, func(_ time.Time, v *ha.View) {
+// followUnrewound treats a crashed primary like a standby with the same WAL. So it keeps its files
+// if the leader has all of that WAL.
+var followUnrewound = withChangedView(fetching, func(_ time.Time, v *ha.View) {
 	if o := &v.Local.Obs; o.Control != nil && o.Control.State == postgres.ControlInProduction {
-		o.Stored = postgres.Position{Timeline: o.Control.Timeline, LSN: o.Control.Checkpoint}
-		v.Internal.HandedOver = o.Stored
+		c := *o.Control
+		c.State, c.MinRecoveryTimeline = postgres.ControlShutDownInRecovery, o.Stored.Timeline
+		c.MinRecoveryEnd, o.Control = o.Stored.LSN, &c
 	}
 }, "follow.recover", "follow.lineage", "follow.start")

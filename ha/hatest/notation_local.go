@@ -80,9 +80,6 @@ func (s *situationBuilder) parseLocalPast(x string, w *wordScanner) bool {
 		l.Crashed, l.WasPrimary = w.time(), true
 	case "halted": // TIME: when it was shut down outside the agent
 		l.Halted = w.time()
-	case "handed-over": // LSN: where its WAL ended on timeline 1 then, and still does
-		l.Obs.Stored = postgres.Position{Timeline: 1, LSN: w.lsn()}
-		s.v.Internal.HandedOver = l.Obs.Stored
 	case "wal-ends": // LSN: with a complete record, on timeline 1
 		l.Obs.Stored = postgres.Position{Timeline: 1, LSN: w.lsn()}
 		l.Obs.LastRecordEnd = l.Obs.Stored.LSN

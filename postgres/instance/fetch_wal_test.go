@@ -53,7 +53,7 @@ func TestFetchWAL(t *testing.T) {
 		b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 		b.sql("INSERT INTO public.t VALUES (0)")
 		a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
-		a.eventually("the former primary follows without a rewind", func(postgres.Observation) bool {
+		a.eventually("the new timeline continues the former primary's WAL", func(postgres.Observation) bool {
 			rows, _ := a.trySQL("SELECT count(*) FROM public.t")
 			return rows == "40001"
 		})

@@ -26,9 +26,9 @@ var repairRules = []Rule{
 // followRecover runs crash recovery in single-user mode, so that the server's WAL can be compared
 // with the leader's. It is tried once, or until a missing volume is back; starting as a standby
 // performs the same recovery. A data directory that was rolled back starts as a standby instead:
-// crash recovery would write WAL at positions where the leader has different records. So does a
-// crashed primary that has handed over, if the leader's history shows that it has all of its WAL:
-// it then needs no rewind.
+// crash recovery would write WAL at positions where the leader has different records. A crashed
+// primary is recovered even if the leader has all of its WAL: the recovery's checkpoint makes
+// pg_rewind run, which removes files that no WAL describes (safety 13).
 func followRecover(now time.Time, v *state.View) Verdict {
 	c := v.Local.Obs.Control
 	if v.IsRunning() || c == nil || v.Rejoin.Recovered || v.Internal.Data.Replaced != "" {
@@ -39,20 +39,8 @@ func followRecover(now time.Time, v *state.View) Verdict {
 	if v.Local.Obs.Standby || !crashed {
 		return pass("the server shut down cleanly, or was a standby")
 	}
-	if v.HasHandedOverCrashed() && mayFollowUnrecovered(now, v) {
-		return pass("all of our WAL was handed over, and the leader is not known to lack any")
-	}
 	return act("doing crash recovery in a single user mode",
 		state.RunTask{Task: postgres.Task{Kind: postgres.TaskRecover}, Why: state.WhyRejoin})
-}
-
-// mayFollowUnrecovered reports whether the comparison with the leader has found no divergence, or
-// is still to come.
-func mayFollowUnrecovered(now time.Time, v *state.View) bool {
-	if l := v.Rejoin.Lineage; l != nil && !l.InRecovery {
-		return v.LineageVerdict().Divergence == postgres.DivergenceNone
-	}
-	return v.LeaderUpstream() != nil && !lineageCheckTimedOut(now, v)
 }
 
 // followLineage asks the leader for its timeline and history. It does so before starting a server

@@ -143,18 +143,8 @@ func (a ArmWatchdog) foldBegin(_ time.Time, v *View, _ uint64) { foldArmWatchdog
 func (a EndHandover) foldBegin(_ time.Time, v *View, _ uint64) {
 	if v.Handover != nil && a.Why != "" {
 		v.FailedRequest, v.FailedWhy = v.Handover.Request, a.Why
-	} else if v.Handover != nil {
-		foldHandedOver(v, v.Handover)
 	}
 	v.Handover = nil
-}
-
-// foldHandedOver records that a hand-over has ended with a successor, and without a shutdown
-// checkpoint.
-func foldHandedOver(v *View, h *Handover) {
-	if h.Reached != "" && !v.IsRunning() && !v.ShutDownCleanly() {
-		v.Internal.HandedOver = postgres.Position{Timeline: h.Timeline, LSN: h.End}
-	}
 }
 
 func (ForgetClaim) foldBegin(now time.Time, v *View, _ uint64) { v.Initialize = ClaimView{Failed: now} }

@@ -61,10 +61,6 @@ func (v *View) LineageVerdict() postgres.Verdict {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: "the leader was not asked yet"}
 	}
 	s, why, ok := postgres.StandingOf(v.Local.Obs)
-	if !ok && v.leaderContinuesHandedOverWAL() {
-		const why = "the leader has all WAL that we handed over"
-		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: why}
-	}
 	if !ok {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: why}
 	}

@@ -123,7 +123,7 @@ type ViewInternal struct {
 	Outside OutsideMember `json:",omitzero"`
 	// MissedWAL is whether the last leader may have written on after this member was shut down.
 	MissedWAL MissedWAL `json:",omitzero"`
-	// HandedOver is where the WAL of our crashed primary ended when a successor had all of it.
+	// HandedOver is set only in flight records of 0.6.0.
 	HandedOver postgres.Position `json:",omitzero"`
 	// Yield is the member that this node last let go first in an election.
 	Yield  Yield        `json:",omitzero"`
