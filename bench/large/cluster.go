@@ -29,7 +29,7 @@ const (
 )
 
 // cluster has a leader and one standby. A third member would only compete for the disk and the
-// cores, which members do not share in real life.
+// cores, which members do not share in real life. Only the system cascaded has one.
 type cluster struct {
 	*testcluster.Cluster
 	leader, standby *testcluster.Node
@@ -37,8 +37,8 @@ type cluster struct {
 	longRecovery    int64 // bytes of WAL that crashLong leaves to recover
 }
 
-func newCluster(ctx context.Context, p testcluster.Programs, pgBin string) (*cluster, error) {
-	c, err := testcluster.New(ctx, testcluster.Options{Programs: p, PGBin: pgBin, Nodes: 2, Config: config})
+func newCluster(ctx context.Context, p testcluster.Programs, pgBin string, nodes int) (*cluster, error) {
+	c, err := testcluster.New(ctx, testcluster.Options{Programs: p, PGBin: pgBin, Nodes: nodes, Config: config})
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error)
 	return cfg, nil
 }
 
-// fill starts the first member, gives it the data, and then starts the second.
+// fill starts the first member, gives it the data, and then starts the others.
 func (c *cluster) fill(ctx context.Context) (err error) {
 	ctx, cancel := harness.WithTimeout(ctx, roundTimeout)
 	defer cancel()
@@ -79,8 +79,10 @@ func (c *cluster) fill(ctx context.Context) (err error) {
 		"vacuum (freeze, analyze)", "checkpoint"); err != nil {
 		return err
 	}
-	if err := c.Nodes[1].Start(); err != nil {
-		return err
+	for _, n := range c.Nodes[1:] {
+		if err := n.Start(); err != nil {
+			return err
+		}
 	}
 	return c.waitStreaming(ctx)
 }
@@ -97,8 +99,12 @@ func (c *cluster) exec(ctx context.Context, statements ...string) error {
 
 // await waits until a query on the leader returns true.
 func (c *cluster) await(ctx context.Context, what, query string) error {
+	return c.awaitOn(ctx, c.leader, what, query)
+}
+
+func (c *cluster) awaitOn(ctx context.Context, n *testcluster.Node, what, query string) error {
 	return testcluster.Await(ctx, what, func(ctx context.Context) error {
-		rows, err := c.SQL(ctx, c.leader, query)
+		rows, err := c.SQL(ctx, n, query)
 		if err == nil && (len(rows) != 1 || rows[0][0] != "true") {
 			err = fmt.Errorf("%s returns %v", query, rows)
 		}
@@ -106,13 +112,13 @@ func (c *cluster) await(ctx context.Context, what, query string) error {
 	})
 }
 
-// waitStreaming waits until one member streams from the other, and records who is who.
+// waitStreaming waits until the standbys stream, and records who is who.
 func (c *cluster) waitStreaming(ctx context.Context) (err error) {
-	if c.leader, err = c.WaitStreaming(ctx); err != nil {
+	if c.leader, err = c.awaitStandbys(ctx); err != nil {
 		return err
 	}
-	if c.standby = c.Nodes[0]; c.standby == c.leader {
-		c.standby = c.Nodes[1]
+	if c.standby = c.leader.Others()[0]; c.hasCascade() {
+		return c.arrangeCascade(ctx)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@
 //
 //	make bench-large PATRONI=DIR
 //	go run ./bench large [-n 5] [-event LIST] [-mode LIST] [-patroni DIR]
-//		[-json FILE] [-picture FILE]
+//		[-against DIR] [-cascade] [-json FILE] [-picture FILE]
 //
 // The systems take turns, and the machine should do nothing else. Rounds that are already in FILE
 // are skipped. The exit code is 1 if a round lost an acknowledged row or saw two primaries.
@@ -32,6 +32,9 @@ type system string
 const (
 	tanist  system = "tanist"
 	patroni system = "Patroni"
+
+	earlier  system = "the earlier tanist" // the binaries of -against
+	cascaded system = "tanist with a cascade"
 )
 
 // mode is the kind of replication.
@@ -54,6 +57,8 @@ type options struct {
 	rounds, rate, recovery        int
 	events, modes                 string
 	pgBin, patroni, file, picture string
+	against                       string
+	cascade                       bool
 }
 
 // Run runs the benchmark with the given command-line arguments.
@@ -67,6 +72,8 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.IntVar(&o.recovery, "recovery", 2048, "megabytes of WAL that crash-long leaves to recover")
 	flags.StringVar(&o.modes, "mode", "asynchronous,synchronous", "kinds of replication, with commas")
 	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni's package, to measure it too")
+	flags.StringVar(&o.against, "against", "", "directory with tanist and tanistctl of another version, to compare")
+	flags.BoolVar(&o.cascade, "cascade", false, "also measure with a third member, which streams from the standby")
 	flags.StringVar(&o.file, "json", "", "file that gets a line for each round; rounds that it has are skipped")
 	flags.StringVar(&o.picture, "picture", "", "SVG file for the throughput during a switchover")
 	harness.PGBinVar(flags, &o.pgBin)
@@ -99,6 +106,12 @@ func (o options) plans() (plans []plan, err error) {
 	if o.patroni != "" {
 		systems = append(systems, patroni)
 	}
+	if o.against != "" {
+		systems = append(systems, earlier)
+	}
+	if o.cascade {
+		systems = append(systems, cascaded)
+	}
 	modes, err := parseList(o.modes, asynchronous, synchronous)
 	if err != nil {
 		return nil, fmt.Errorf("-mode: %w", err)
@@ -111,7 +124,7 @@ func (o options) plans() (plans []plan, err error) {
 		for _, e := range chosen {
 			for round := 1; round <= o.rounds; round++ {
 				for _, s := range systems {
-					if !e.isStaged() || s == tanist && m == asynchronous {
+					if !e.isStaged() || s != patroni && m == asynchronous {
 						plans = append(plans, plan{m, e, s, round})
 					}
 				}
@@ -173,7 +186,7 @@ func (r *runner) measure(ctx context.Context, c *cluster, p plan) (result, error
 	return c.play(ctx, p, rate, (float64(p.Round)-0.5)/float64(r.rounds))
 }
 
-// rateOf returns the rate of a mode. Both systems, and a run that is resumed, get the same.
+// rateOf returns the rate of a mode. All systems, and a run that is resumed, get the same.
 func (r *runner) rateOf(ctx context.Context, c *cluster, m mode) (int, error) {
 	if r.rate > 0 {
 		return r.rate, nil
@@ -198,14 +211,20 @@ func (r *runner) cluster(ctx context.Context, s system) (c *cluster, err error) 
 			return nil, err
 		}
 	}
-	agents := r.env.Programs
-	if s == patroni {
-		if agents, err = r.env.Patroni(r.patroni); err != nil {
-			return nil, err
-		}
+	agents, nodes := r.env.Programs, 2
+	switch s {
+	case patroni:
+		agents, err = r.env.Patroni(r.patroni)
+	case earlier:
+		agents, err = r.env.Release(r.against)
+	case cascaded:
+		nodes = 3
+	}
+	if err != nil {
+		return nil, err
 	}
 	fmt.Fprintf(r.out, "filling the database of %s\n", s)
-	if c, err = newCluster(ctx, agents, r.env.PGBin); err != nil {
+	if c, err = newCluster(ctx, agents, r.env.PGBin, nodes); err != nil {
 		return nil, err
 	}
 	r.clusters[s], c.longRecovery = c, int64(r.recovery)<<20

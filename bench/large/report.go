@@ -57,6 +57,10 @@ func (s series) values(of func(result) float64) (values []float64) {
 
 func (s series) median(of func(result) float64) float64 { return stats.Median(s.values(of)) }
 
+func (s series) handedOver() series {
+	return slices.DeleteFunc(slices.Clone(s), func(r result) bool { return !r.HandedOver })
+}
+
 func outage(r result) float64 { return r.Outage }
 
 func rejoin(r result) float64 { return r.Rejoin }
@@ -75,6 +79,7 @@ func report(out io.Writer, results []result) error {
 	printOutages(out, results)
 	printPlanned(out, results)
 	printRejoins(out, results)
+	printVariants(out, results)
 	var acknowledged, lost, unsafe int
 	for _, r := range results {
 		acknowledged, lost = acknowledged+r.Acknowledged, lost+r.Lost
@@ -103,9 +108,9 @@ func printOutages(out io.Writer, results []result) {
 			if len(theirs) > 0 {
 				ratio = fmt.Sprintf("%.2f", ours.median(outage)/theirs.median(outage))
 			}
-			moved := slices.DeleteFunc(slices.Clone(ours), func(r result) bool { return !r.HandedOver })
 			fmt.Fprintf(out, "| %s | %s | %d | %s | %s | %s | %d of %d |\n",
-				e, m, ours[0].Rate, ours.spread(outage), theirs.spread(outage), ratio, len(moved), len(ours))
+				e, m, ours[0].Rate, ours.spread(outage), theirs.spread(outage), ratio,
+				len(ours.handedOver()), len(ours))
 		}
 	}
 }
@@ -133,7 +138,7 @@ func printPlanned(out io.Writer, results []result) {
 
 // printRejoins covers only the rounds in which the primary has changed.
 func printRejoins(out io.Writer, results []result) {
-	results = slices.DeleteFunc(slices.Clone(results), func(r result) bool { return !r.HandedOver })
+	results = series(results).handedOver()
 	fmt.Fprint(out, "\n| the former primary streams again after | replication | tanist | Patroni |\n"+
 		"| --- | --- | --- | --- |\n")
 	for _, m := range []mode{asynchronous, synchronous} {
@@ -141,6 +146,25 @@ func printRejoins(out io.Writer, results []result) {
 			ours, theirs := seriesOf(results, m, e, tanist), seriesOf(results, m, e, patroni)
 			if len(ours) > 0 {
 				fmt.Fprintf(out, "| %s | %s | %s | %s |\n", e, m, ours.spread(rejoin), theirs.spread(rejoin))
+			}
+		}
+	}
+}
+
+// printVariants compares the rounds of -against and -cascade with the plain ones.
+func printVariants(out io.Writer, results []result) {
+	if !slices.ContainsFunc(results, func(r result) bool { return r.System == earlier || r.System == cascaded }) {
+		return
+	}
+	fmt.Fprint(out, "\n| event | replication | system | outage | handed over | streams again after |\n"+
+		"| --- | --- | --- | --- | --- | --- |\n")
+	for _, m := range []mode{asynchronous, synchronous} {
+		for _, e := range events {
+			for _, who := range []system{tanist, earlier, cascaded} {
+				if s := seriesOf(results, m, e, who); len(s) > 0 {
+					fmt.Fprintf(out, "| %s | %s | %s | %s | %d of %d | %s |\n",
+						e, m, who, s.spread(outage), len(s.handedOver()), len(s), s.handedOver().spread(rejoin))
+				}
 			}
 		}
 	}

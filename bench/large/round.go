@@ -150,7 +150,7 @@ func (r *round) timeRejoin(ctx context.Context) error {
 		return nil
 	}
 	began := time.Now()
-	_, err := r.WaitStreaming(ctx)
+	_, err := r.awaitStandbys(ctx)
 	r.Rejoin = time.Since(began).Seconds()
 	return err
 }
