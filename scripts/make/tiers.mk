@@ -24,7 +24,7 @@ test-slow: packages-test evidence
 PG_OLDEST ?= /opt/tanist-tests/postgresql-14/bin
 PG_NEWEST ?= /opt/tanist-tests/postgresql-19/bin
 ALL_RECORD ?= out/all/$(shell { git rev-parse HEAD; git diff HEAD; git ls-files -oz --exclude-standard | xargs -0r cat; } | cksum | cut -d' ' -f1)
-PARTS ?= check newest oldest packaged test-repositories test-dist explore points accidents-short sites-short sick explain divergences faults faults-synchronous faults-kubernetes
+PARTS ?= check formats newest oldest packaged test-repositories test-dist explore points accidents-short sites-short sick explain divergences faults faults-synchronous faults-kubernetes
 SHORT_ROUNDS := WORLDS=20000 WALKS=1000 POINTS=20 DIVERGENCES=5 FAULTS=15
 
 ## everything else that can fail, on PostgreSQL 14 and 19; root, hours, resumes (PARTS=oldest)
@@ -48,6 +48,13 @@ newest oldest:
 	CI=true PG_BINS=$(bin) UPGRADE_BINS=$(PG_OLDEST):$(PG_NEWEST) KUBE_APISERVER=$(APISERVER) TANIST_RELEASE=$(RELEASE_DIRS) PATRONI="$(abspath $(PATRONI))" \
 		$(EVIDENCE) resume $(ALL_RECORD)/$@.json $(packages) -- -timeout 4h -count=1
 	$(EVIDENCE) skips $(ALL_RECORD)/$@.json internal/check/evidence/skips.txt
+
+FORMAT_BINS ?= $(PG_OLDEST) $(patsubst %,/opt/tanist-tests/postgresql-%/bin,15 16 17 18) $(PG_NEWEST)
+
+## our readers of WAL, pg_control and slots against the programs of each PostgreSQL version
+formats: $(FORMAT_BINS:%=%/postgres)
+	CI=true PG_BINS=$$(echo $(FORMAT_BINS) | tr ' ' :) $(GOTEST) -count=1 -run TestFormats \
+		./postgres/instance/internal/datadir ./postgres/instance/internal/slots
 
 # The tests that need the distribution's own PostgreSQL.
 packaged:

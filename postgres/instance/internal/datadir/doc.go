@@ -31,6 +31,8 @@ type Dir struct {
 
 	lastHistory atomic.Pointer[historyFile] // see ReadHistory
 
+	hasWarnedOfFormat atomic.Bool
+
 	tablespaces tablespaceWatch
 
 	filling atomic.Bool // the agent is creating files in the directory

@@ -6,14 +6,18 @@ import (
 	"os"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testing/smalldisk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
 func TestLogsMoveToAnotherFileSystemAndBack(t *testing.T) {
-	d := &Dir{Path: t.TempDir(), StateDir: smalldisk.Mount(t), Log: slog.New(slog.DiscardHandler)}
+	other, err := os.MkdirTemp("/dev/shm", "logs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(other)
+	d := &Dir{Path: t.TempDir(), StateDir: other, Log: slog.New(slog.DiscardHandler)}
 	write := func(name, text string) error { return os.WriteFile(d.Under(name), []byte(text), 0o600) }
-	err := errors.Join(os.Mkdir(d.Under("log"), 0o700), os.Mkdir(d.Under("pg_wal"), 0o700),
+	err = errors.Join(os.Mkdir(d.Under("log"), 0o700), os.Mkdir(d.Under("pg_wal"), 0o700),
 		write("log/a.log", "before"), write("pg_wal/segment", ""), d.MoveLogsAside("pg_wal"))
 	if err != nil || disk.Exists(d.Under("log/a.log")) || !disk.Exists(d.Under("pg_wal/segment")) {
 		t.Fatalf("only the log must be moved: %v", err)

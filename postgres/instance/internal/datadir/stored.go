@@ -33,6 +33,7 @@ func (d *Dir) Stored(c *postgres.Control) (postgres.Position, error) {
 		switch {
 		case errors.Is(err, errNoRecord):
 		case err != nil:
+			d.warnOfFormat(err)
 			return postgres.Position{}, fmt.Errorf("find the end of the WAL of timeline %d: %w", t, err)
 		default:
 			return postgres.Position{Timeline: t, LSN: end}, nil

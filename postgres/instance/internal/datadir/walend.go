@@ -24,7 +24,6 @@ const (
 	walRecordHeader  = 24
 	walChecksumAt    = 20
 	walContinues     = 0x1  // page flag: it begins with the rest of a record
-	walOverwrites    = 0x8  // page flag: that rest was lost in a crash, and new records follow
 	walSegmentSwitch = 0x40 // record type of resource manager 0: the rest of the segment is unused
 )
 
@@ -43,6 +42,7 @@ func (d *Dir) WALEnd(ctx context.Context, from postgres.Position) (postgres.LSN,
 	r := &walReader{dir: filepath.Join(d.Path, "pg_wal"), timeline: from.Timeline}
 	defer r.close()
 	if err := r.checkStart(from.LSN); err != nil {
+		d.warnOfFormat(err)
 		return from.LSN, err
 	}
 	end := from.LSN
@@ -102,6 +102,7 @@ type walReader struct {
 	fileAt postgres.LSN
 	page   [walPageSize]byte
 	pageAt postgres.LSN // 0: page is empty
+	format walFormat    // of page
 }
 
 // walRecord is the place and the type of a valid record.
@@ -131,10 +132,6 @@ func (r *walReader) checkStart(from postgres.LSN) error {
 	first := from - 1 - (from-1)%postgres.LSN(r.segmentSize)
 	if err := r.load(first); err != nil {
 		return fmt.Errorf("read the WAL segment at %s: %w", first, err)
-	}
-	segment, page := binary.NativeEndian.Uint32(r.page[32:]), binary.NativeEndian.Uint32(r.page[36:])
-	if int(segment) != r.segmentSize || page != walPageSize {
-		return fmt.Errorf("the WAL has an unexpected format: segments of %d bytes, pages of %d", segment, page)
 	}
 	for _, e := range entries {
 		t, at, err := postgres.ParseWALFileName(e.Name(), r.segmentSize)
@@ -185,7 +182,7 @@ func (r *walReader) record(at postgres.LSN) (walRecord, error) {
 			return walRecord{}, err
 		}
 		switch flags := binary.NativeEndian.Uint16(r.page[2:]); {
-		case flags&walOverwrites != 0:
+		case flags&r.format.overwrites != 0:
 			return r.record(at)
 		case flags&walContinues == 0 || int(binary.NativeEndian.Uint32(r.page[16:])) != length:
 			return walRecord{}, errNoRecord
@@ -229,6 +226,9 @@ func (r *walReader) load(at postgres.LSN) error {
 		return err
 	case at == 0 || postgres.LSN(binary.NativeEndian.Uint64(r.page[8:])) != at:
 		return errNoRecord // unused, or left from before the segment was recycled
+	}
+	if err := r.checkFormat(at); err != nil {
+		return err
 	}
 	r.pageAt = at
 	return nil
