@@ -47,6 +47,21 @@ func TestStrictCrashWithLongRecovery(t *testing.T) {
 	handsOverAfterCrash(c)
 }
 
+// TestCrashBesideACascade has a leader with the slot of a member that streams from the standby.
+func TestCrashBesideACascade(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	c := startForLongRecovery(t, 3)
+	old, _ := c.prepareLongRecovery("before_the_cascade")
+	relay, last := old.Others()[0], old.Others()[1]
+	c.setTags(last, map[string]any{"replicatefrom": relay.Name})
+	c.awaitStreamsTo(relay, last)
+	c.writeUnsent(old, "fetched")
+	c.must(old.KillPostmaster())
+	c.awaitNewLeader(old)
+	c.awaitRow(last, "fetched")
+}
+
 func startForLongRecovery(t *testing.T, nodes int) *cluster {
 	c := startCluster(t, testcluster.Options{Nodes: nodes})
 	c.allowLongRecovery()
@@ -84,7 +99,7 @@ func recoversInPlace(c *cluster) {
 	c.query(standby, "select pg_wal_replay_pause()")
 	c.writeUnsent(leader, "not_sent")
 	c.must(leader.KillPostmaster())
-	c.awaitLogLine(leader, "starting primary after failure")
+	c.awaitLogLine(leader, "starting primary after failure; no handover: ")
 	c.query(standby, "select pg_wal_replay_resume()")
 	c.awaitRow(standby, "not_sent")
 	if now := c.awaitHealthy(); now != leader {

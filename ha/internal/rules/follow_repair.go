@@ -36,11 +36,21 @@ func followRecover(now time.Time, v *state.View) Verdict {
 	}
 	crashed := c.State == postgres.ControlInProduction || c.State == postgres.ControlShuttingDown ||
 		c.State == postgres.ControlCrashRecovery
-	if v.Local.Obs.Standby || !crashed {
+	if !crashed || v.Local.Obs.Standby && !hasInterruptedRecovery(v) {
 		return pass("the server shut down cleanly, or was a standby")
 	}
 	return act("doing crash recovery in a single user mode",
 		state.RunTask{Task: postgres.Task{Kind: postgres.TaskRecover}, Why: state.WhyRejoin})
+}
+
+// hasInterruptedRecovery reports whether a former primary has standby.signal without having become
+// a standby, as when its agent was stopped during the recovery. Another attempt makes its WAL
+// diverge, so a rewind must be possible.
+func hasInterruptedRecovery(v *state.View) bool {
+	o, leader := &v.Local.Obs, v.LeaderMember()
+	return o.Control.State == postgres.ControlCrashRecovery && !o.Restored && isRewindable(v) &&
+		!v.Settings.StandbyCluster && leader != nil &&
+		postgres.Timeline(leader.Data.Timeline) > max(o.Control.Timeline, o.Stored.Timeline)
 }
 
 // followLineage asks the leader for its timeline and history. It does so before starting a server

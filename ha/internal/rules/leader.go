@@ -340,7 +340,7 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 	if !isFenceArmed(now, v) {
 		return armFence(now, v)
 	}
-	why := "starting primary after failure"
+	why := "starting primary after failure" + explainRecoveryInPlace(now, v)
 	if hasOrder(v, state.OrderRestart) || v.ShutDownCleanly() || !v.Local.Halted.IsZero() {
 		why = "starting the primary again"
 	}

@@ -1,8 +1,10 @@
 package rules
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -24,6 +26,9 @@ const (
 // of the server had ended.
 func handOverCrashed(now time.Time, v *state.View, swept time.Time, crash *postgres.Crash) Verdict {
 	why := fmt.Sprintf("PostgreSQL crashed, and its recovery would replay at least %d MB of WAL", crash.Replay>>20)
+	if !v.Before(now, crashSearchEnd(v, swept)) {
+		return pass("no standby has reported all WAL in time")
+	}
 	if v.Store.Sent.Before(swept) {
 		return act(why+": reading the current members", state.LoadCluster{})
 	}
@@ -53,9 +58,7 @@ func whyRecoversInPlace(now time.Time, v *state.View) string {
 	case v.IsRunning() || v.Local.Unswept || l == nil || l.Why != state.WhyCrash || l.Outcome.Crash == nil:
 		return "no primary has just crashed"
 	case l.Outcome.Crash.Replay < longRecovery:
-		return "the crash recovery is short"
-	case !v.Before(now, crashSearchEnd(v, l.At)):
-		return "no standby has reported all WAL in time"
+		return fmt.Sprintf("there is less than %d MB of WAL to replay", longRecovery>>20)
 	case v.Lease.Late || v.Local.Obs.Standby || v.Internal.Data.Replaced != "":
 		return "this data directory may not have the cluster's newest data"
 	case v.Store.Problem != "":
@@ -68,6 +71,26 @@ func whyRecoversInPlace(now time.Time, v *state.View) string {
 		return "with the user's own synchronous_standby_names, commits on the successor might wait for this member"
 	}
 	return ""
+}
+
+// explainRecoveryInPlace says why a primary that has just crashed is not handed over, as a suffix
+// for the reason of its start.
+func explainRecoveryInPlace(now time.Time, v *state.View) string {
+	const prefix = "; no handover: "
+	l := v.LastTask
+	switch why := whyRecoversInPlace(now, v); {
+	case l == nil || l.Task.Kind != postgres.TaskStop || l.Why != state.WhyCrash:
+		return ""
+	case l.Outcome.Crash == nil:
+		return prefix + "its WAL could not be measured, or it crashed during recovery or just after its promotion"
+	case why != "":
+		return prefix + why
+	}
+	s := searchCrashSuccessor(now, v, l.At, l.Outcome.Crash)
+	if s.best != "" || s.fetcher != nil {
+		return prefix + "no standby has reported all WAL in time"
+	}
+	return prefix + cmp.Or(strings.Join(s.obstacles, "; "), "there is no standby")
 }
 
 // crashSearchEnd is when the server recovers in place. A fetch of WAL extends the search until its
@@ -103,11 +126,24 @@ type successorSearch struct {
 	fetcher *dcs.Member // the best of those that could, if they fetched the rest of the WAL
 	isOpen  bool        // another one may still turn out to
 	polls   []state.Action
+
+	obstacles []string // why the other members cannot, for the log
+}
+
+func (s *successorSearch) reject(m *dcs.Member, why string) {
+	s.obstacles = append(s.obstacles, m.Name+" "+why)
+}
+
+// await keeps the search open for a member.
+func (s *successorSearch) await(m *dcs.Member, why string, polls []state.Action) {
+	s.reject(m, why)
+	s.isOpen, s.polls = true, append(s.polls, polls...)
 }
 
 // searchCrashSuccessor counts only answers from after the sweep. A standby that still streams may
 // not have flushed all that it was sent, and is asked again.
 func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *postgres.Crash) (s successorSearch) {
+	const noFinalPosition = "has not reported its final WAL position in time"
 	mode := &v.Settings.Sync
 	isStrict := mode.On() && mode.Strict
 	hasReplayedAll := func(m dcs.Member) bool {
@@ -116,23 +152,31 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 	}
 	holders, unheard := holdersOfUnfinished(v, swept, crash)
 	if len(unheard) > 0 {
-		return successorSearch{isOpen: true, polls: askAgain(now, v, unheard, swept)}
+		s.await(&unheard[0], noFinalPosition, askAgain(now, v, unheard, swept))
+		return s
 	}
 	for _, m := range v.Store.Cluster.Members {
 		mayLead := v.ElectionCandidate(&m, nil).Barred() == "" && isHandoverCandidate(v, m.Name)
 		a, isFresh := v.Peers[m.Name].Answer, hasAnswer(v, m.Name, swept)
 		lacksWAL, isOffered := a.Position.LSN < crash.End.LSN, wasOfferedWAL(v, m.Name, swept)
-		switch {
+		switch obstacle := whyCannotReplaceCrashed(now, v, &m, crash); {
+		case m.Name == v.Self.Name:
 		case !mayLead && (!isStrict || !maySync(v, &m)):
+			s.reject(&m, "is not eligible for promotion")
 		case isOffered && isBeingAsked(v, m.Name):
-			s.isOpen = true
-		case !isFresh || a.InRecovery && !a.NotStreaming && lacksWAL:
-			s.isOpen = true
-			s.polls = append(s.polls, ask(now, v, &m, swept, state.RetryInterval)...)
-		case !mayLead || !canReplaceCrashed(now, v, &m, crash):
+			s.await(&m, "has not fetched the missing WAL in time", nil)
+		case !isFresh || lacksWAL && mayStillReceive(v, &m, swept):
+			s.await(&m, noFinalPosition, ask(now, v, &m, swept, state.RetryInterval))
+		case !mayLead:
+			s.reject(&m, "is not eligible for promotion")
+		case obstacle != "":
+			s.reject(&m, obstacle)
 		case slices.ContainsFunc(holders, func(name string) bool { return name != m.Name }):
-		case lacksWAL && (hasOfferedWAL(v, swept) || !canFetchWAL(&m) || a.ReplayHeld):
+			s.reject(&m, "could not be followed by a standby that has part of an unfinished WAL record")
+		case lacksWAL && (hasOfferedWAL(v, swept) || !canFetchWAL(&m) || a.ReplayHeld || !a.NotStreaming):
+			s.reject(&m, "is missing WAL, and could not fetch it")
 		case isStrict && !slices.ContainsFunc(confirmers(v, m.Name, swept, crash), hasReplayedAll):
+			s.reject(&m, "would have no synchronous standby in strict mode")
 			busy := confirmers(v, m.Name, swept, crash)
 			s.isOpen, s.polls = s.isOpen || len(busy) > 0, append(s.polls, askAgain(now, v, busy, swept)...)
 		case lacksWAL:
@@ -144,6 +188,19 @@ func searchCrashSuccessor(now time.Time, v *state.View, swept time.Time, crash *
 		}
 	}
 	return s
+}
+
+// mayStillReceive reports whether more WAL may have reached a standby since its answer. A cascaded
+// standby goes on streaming after our crash, but gets no more than its upstream has.
+func mayStillReceive(v *state.View, m *dcs.Member, since time.Time) bool {
+	a := v.Peers[m.Name].Answer
+	if !a.InRecovery || a.NotStreaming {
+		return false
+	}
+	return !slices.ContainsFunc(v.IntermediateStandbys(m.Name, state.ReplicateFrom(m)), func(up *dcs.Member) bool {
+		theirs := v.Peers[up.Name].Answer
+		return hasAnswer(v, up.Name, since) && theirs.NotStreaming && theirs.Position == a.Position
+	})
 }
 
 func askAgain(now time.Time, v *state.View, members []dcs.Member, swept time.Time) (polls []state.Action) {
@@ -166,7 +223,7 @@ func holdersOfUnfinished(
 	for _, m := range v.Store.Cluster.Members {
 		switch a := v.Peers[m.Name].Answer; {
 		case !maySync(v, &m) || wasOfferedWAL(v, m.Name, swept) && isBeingAsked(v, m.Name):
-		case !hasAnswer(v, m.Name, swept) || a.InRecovery && !a.NotStreaming:
+		case !hasAnswer(v, m.Name, swept) || mayStillReceive(v, &m, swept):
 			unheard = append(unheard, m)
 		case a.Position.LSN == 0 || a.LowerBound || a.Position.LSN > crash.End.LSN:
 			holders = append(holders, m.Name)
@@ -175,21 +232,27 @@ func holdersOfUnfinished(
 	return holders, unheard
 }
 
-// canReplaceCrashed reports whether a member, once it has all of our WAL, has all which a recovery
-// would bring back, and would accept writes sooner.
-func canReplaceCrashed(now time.Time, v *state.View, m *dcs.Member, crash *postgres.Crash) bool {
+// whyCannotReplaceCrashed is empty if a member, once it has all of our WAL, has all which a
+// recovery would bring back, and would accept writes sooner. The text follows the member's name.
+func whyCannotReplaceCrashed(now time.Time, v *state.View, m *dcs.Member, crash *postgres.Crash) string {
 	a, terms := v.Peers[m.Name].Answer, v.RequestTerms(&dcs.Failover{Leader: v.Self.Name})
-	ofMembers := v.WantedMemberSlots(now)
-	isLost := func(slot string) bool {
+	ofMembers := state.KeptMemberSlots(now, v)
+	lost := slices.IndexFunc(crash.Slots, func(slot string) bool {
 		return !slices.Contains(ofMembers, slot) && !v.IsPermanentPhysicalSlot(slot) &&
 			!slices.Contains(a.LogicalSlots, slot)
-	}
-	if a.Position.Timeline != crash.End.Timeline || a.Position.LSN == 0 {
-		return false
-	}
+	})
 	toReplay := takeover.Backlog(&a) + uint64(max(a.Position.LSN, crash.End.LSN)-a.Position.LSN)
-	return !terms.Objection(m, &a).Stands() && !slices.ContainsFunc(crash.Slots, isLost) &&
-		toReplay <= crash.Replay/replayAdvantage
+	switch objection := terms.Objection(m, &a); {
+	case objection.Stands():
+		return objection.Text
+	case a.Position.Timeline != crash.End.Timeline || a.Position.LSN == 0:
+		return fmt.Sprintf("reports no WAL position on timeline %d", crash.End.Timeline)
+	case lost >= 0:
+		return "lacks the replication slot " + crash.Slots[lost]
+	case toReplay > crash.Replay/replayAdvantage:
+		return fmt.Sprintf("has %d MB of WAL to replay itself", toReplay>>20)
+	}
+	return ""
 }
 
 // maySync reports whether another member's key lets it be a synchronous standby.

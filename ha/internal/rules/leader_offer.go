@@ -73,7 +73,7 @@ func searchFetcher(now time.Time, v *state.View, since time.Time, end postgres.P
 			return successorSearch{}
 		case !canFetchWAL(&m) || a.ReplayHeld:
 		case !a.NotStreaming: // it may not have flushed all that it was sent
-			if v.Before(now, since.Add(crashSuccessorTimeout)) {
+			if mayStillReceive(v, &m, since) && v.Before(now, since.Add(crashSuccessorTimeout)) {
 				s.isOpen, s.polls = true, append(s.polls, askAgain(now, v, []dcs.Member{m}, since)...)
 			}
 		case s.fetcher == nil || a.Position.LSN > most ||

@@ -66,6 +66,11 @@ func (v *View) WantedMemberSlots(now time.Time) []string {
 	return want
 }
 
+// KeptMemberSlots lists the slots that a leader keeps for members, including cascaded standbys.
+func KeptMemberSlots(now time.Time, v *View) []string {
+	return append(v.WantedMemberSlots(now), cascadedSlots(now, v)...)
+}
+
 // mirroredSlots are the slots that the leader keeps for members. A standby that may lead has them
 // too, and advances them no further than the leader's. Otherwise the slot of an absent member would
 // begin at a failover, and the member would not find the WAL that it needs.
