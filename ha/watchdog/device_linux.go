@@ -44,7 +44,6 @@ type driver interface {
 	nowayout() bool
 	setTimeout(seconds int) error
 	timeout() (seconds uint32, err error)
-	keepAlive() error
 	disable() error
 	write(text string) error
 	close()
@@ -99,22 +98,20 @@ func (k *kernelDevice) timeout() (time.Duration, error) {
 	return time.Duration(s) * time.Second, err
 }
 
-func (k *kernelDevice) keepAlive() error {
-	err := k.dev.keepAlive()
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOTTY) {
-		err = k.dev.write("1") // the oldest drivers know writes only
-	}
-	return err
-}
+// keepAlive writes instead of using WDIOC_KEEPALIVE, because only a write makes the kernel forget
+// the magicClose of an earlier stop. Otherwise the death of the agent would stop the device.
+func (k *kernelDevice) keepAlive() error { return k.dev.write("1") }
 
 // close stops a device in both possible ways, because some drivers support only one. A device that
 // returns EBUSY to the stop request can never be stopped.
 func (k *kernelDevice) close(stop bool) error {
 	if stop {
-		if err := k.dev.disable(); errors.Is(err, unix.EBUSY) {
+		disableErr := k.dev.disable()
+		if errors.Is(disableErr, unix.EBUSY) {
 			return errUnstoppable
 		}
-		if err := k.dev.write(magicClose); err != nil {
+		// A disabled device must not stay open: it would accept keepalives without counting.
+		if err := k.dev.write(magicClose); err != nil && disableErr != nil {
 			return err
 		}
 	}

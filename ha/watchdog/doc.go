@@ -15,7 +15,7 @@
 //   - "default" is the kernel's watchdog interface, /dev/watchdog: hardware of server boards, or
 //     the module softdog. Opening the device starts it. Its timeout is set with WDIOC_SETTIMEOUT,
 //     and read back with WDIOC_GETTIMEOUT, because a device may round it or have a fixed one.
-//     WDIOC_KEEPALIVE restarts the countdown. WDIOS_DISABLECARD and the letter V, written before
+//     Each write restarts the countdown. WDIOS_DISABLECARD and the letter V, written before
 //     closing ("magic close"), stop it. All of this is tried regardless of the capabilities that
 //     the driver reports, because the IPMI driver reports none. A device that was loaded with
 //     nowayout runs until the machine is reset, or until the next agent keeps it alive.

@@ -60,8 +60,6 @@ func (f *deviceFile) timeout() (uint32, error) {
 	return unix.IoctlGetUint32(f.fd, unix.WDIOC_GETTIMEOUT)
 }
 
-func (f *deviceFile) keepAlive() error { return unix.IoctlWatchdogKeepalive(f.fd) }
-
 func (f *deviceFile) disable() error {
 	return unix.IoctlSetPointerInt(f.fd, unix.WDIOC_SETOPTIONS, unix.WDIOS_DISABLECARD)
 }

@@ -1,6 +1,7 @@
 package watchdog
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -9,21 +10,27 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// fakeDriver models a kernel driver, without a machine to reset.
+// fakeDriver models a kernel driver, without a machine to reset. It behaves as Linux's
+// drivers/watchdog/watchdog_dev.c does, and keeps its state between two opens.
 type fakeDriver struct {
 	fixed        bool // it has a timeout of its own
 	noMagicClose bool // no magic close: it stops when it is closed
-	standalone   bool // outside the watchdog core: it obeys WDIOS_DISABLECARD even with nowayout
-	writesOnly   bool // it knows neither WDIOC_KEEPALIVE nor WDIOC_SETOPTIONS
+	standalone   bool // outside the watchdog core, as drivers/char/ipmi/ipmi_watchdog.c
+	writesOnly   bool // it does not know WDIOC_SETOPTIONS
 	hasNowayout  bool // loaded with nowayout
 	hidden       bool // sysfs does not show nowayout
 
 	seconds           int
 	running, disabled bool
-	gotMagic          bool // V was the last thing written
+	gotMagic          bool // the last write had a V, and no close has used it up
 	closed            bool
+	pingError         error
 }
 
+func (m *fakeDriver) open() {
+	m.closed, m.disabled = false, false
+	m.running = m.running || !m.standalone
+}
 func (m *fakeDriver) nowayout() bool { return m.hasNowayout && !m.hidden }
 func (m *fakeDriver) setTimeout(seconds int) error {
 	if m.fixed {
@@ -33,13 +40,6 @@ func (m *fakeDriver) setTimeout(seconds int) error {
 	return nil
 }
 func (m *fakeDriver) timeout() (uint32, error) { return uint32(m.seconds), nil }
-func (m *fakeDriver) keepAlive() error {
-	if m.writesOnly {
-		return unix.ENOTTY
-	}
-	m.running = m.running || !m.disabled
-	return nil
-}
 func (m *fakeDriver) disable() error {
 	switch {
 	case m.writesOnly:
@@ -51,18 +51,25 @@ func (m *fakeDriver) disable() error {
 	return nil
 }
 func (m *fakeDriver) write(text string) error {
-	m.gotMagic = text == magicClose && !m.hasNowayout
+	m.gotMagic = strings.Contains(text, magicClose)
 	m.running = m.running || !m.disabled
-	return nil
+	return m.pingError
 }
 func (m *fakeDriver) close() {
 	m.closed = true
+	if !m.running && !m.standalone {
+		return // the core does not look at the V then, and so keeps it
+	}
 	if !m.hasNowayout && (m.gotMagic || m.noMagicClose) {
 		m.running = false
 	}
+	m.gotMagic = false
 }
 
-// After a clean stop no device resets the machine, whatever capabilities its driver reports.
+// After a clean stop no device resets the machine, whatever capabilities its driver reports. After
+// the death of the agent it does, even if it was stopped cleanly earlier.
+//
+//evidence:c3
 func TestDrivers(t *testing.T) {
 	endless := ha.WatchdogState{Running: true, Timeout: 25 * time.Second, Endless: true}
 	for name, tc := range map[string]struct {
@@ -71,33 +78,33 @@ func TestDrivers(t *testing.T) {
 		stopped   ha.WatchdogState // after an orderly stop
 		abandoned bool             // it resets the machine if the agent dies
 	}{
-		"softdog":                      {dev: fakeDriver{running: true}, counts: 25 * time.Second, abandoned: true},
+		"softdog":                      {dev: fakeDriver{}, counts: 25 * time.Second, abandoned: true},
 		"IPMI, begins when kept alive": {dev: fakeDriver{standalone: true}, counts: 25 * time.Second, abandoned: true},
 		"IPMI with nowayout": {
 			dev:    fakeDriver{standalone: true, hasNowayout: true, hidden: true},
 			counts: 25 * time.Second, abandoned: true,
 		},
-		"without magic close": {dev: fakeDriver{running: true, noMagicClose: true}, counts: 25 * time.Second},
+		"without magic close": {dev: fakeDriver{noMagicClose: true}, counts: 25 * time.Second},
 		"with a fixed timeout": {
-			dev:    fakeDriver{running: true, fixed: true, seconds: 20},
+			dev:    fakeDriver{fixed: true, seconds: 20},
 			counts: 20 * time.Second, abandoned: true,
 		},
 		"that supports only writes": {
-			dev:    fakeDriver{running: true, writesOnly: true},
+			dev:    fakeDriver{writesOnly: true},
 			counts: 25 * time.Second, abandoned: true,
 		},
 		"with nowayout": {
-			dev:    fakeDriver{running: true, hasNowayout: true},
+			dev:    fakeDriver{hasNowayout: true},
 			counts: 25 * time.Second, stopped: endless, abandoned: true,
 		},
 		"with hidden nowayout": {
-			dev:    fakeDriver{running: true, hasNowayout: true, hidden: true},
+			dev:    fakeDriver{hasNowayout: true, hidden: true},
 			counts: 25 * time.Second, stopped: endless, abandoned: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			arm := func(m *fakeDriver) *Watchdog {
-				w := newWatchdog("model", &openedDevice{kernelDevice{dev: m}}, time.Now)
+				w := newWatchdog("model", &fakeDevice{model: m}, time.Now)
 				state, err := w.Arm(t.Context(), order(25*time.Second))
 				if err != nil || !m.running || state.Timeout != tc.counts {
 					t.Fatalf("armed: %+v, %v; want %v", state, err, tc.counts)
@@ -115,11 +122,38 @@ func TestDrivers(t *testing.T) {
 			if err := arm(&abandoned).Close(); err != nil || abandoned.running != tc.abandoned {
 				t.Errorf("after the death of the agent: %+v, %v", abandoned, err)
 			}
+			if err := arm(&stopped).Close(); err != nil || stopped.running != tc.abandoned {
+				t.Errorf("after a clean stop, and the death of the next agent: %+v, %v", stopped, err)
+			}
 		})
 	}
 }
 
-// openedDevice is a kernel device whose driver was opened by the test.
-type openedDevice struct{ kernelDevice }
+// A disabled device ignores keepalives until it is opened again, so it must not stay open.
+func TestDisabledDeviceIsClosedDespiteAFailedWrite(t *testing.T) {
+	m := &fakeDriver{}
+	w := newWatchdog("model", &fakeDevice{model: m}, time.Now)
+	if _, err := w.Arm(t.Context(), order(25*time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	m.pingError = unix.EIO
+	if state, err := w.Disarm(t.Context()); err != nil || state.Running {
+		t.Errorf("stopped: %+v, %v", state, err)
+	}
+	m.pingError = nil
+	if _, err := w.Arm(t.Context(), order(25*time.Second)); err != nil || !m.running {
+		t.Errorf("armed again: %+v, %v", m, err)
+	}
+}
 
-func (*openedDevice) open() error { return nil }
+// fakeDevice is a kernel device that opens a fakeDriver.
+type fakeDevice struct {
+	kernelDevice
+	model *fakeDriver
+}
+
+func (d *fakeDevice) open() error {
+	d.model.open()
+	d.dev = d.model
+	return nil
+}
