@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -22,17 +25,69 @@ func runAsInit(program string, args []string) int {
 		fmt.Fprintln(os.Stderr, "tanist: start the agent:", err)
 		return 1
 	}
+	stopRequests := 0
 	for s := range signals {
+		if isStopSignal(s) {
+			stopRequests++
+		}
 		if s != syscall.SIGCHLD {
 			// If the agent has just exited, its SIGCHLD is next in the channel.
 			_ = syscall.Kill(agent, s.(syscall.Signal))
 			continue
 		}
 		if code, ended := reap(agent); ended {
+			if stopRequests == 1 { // a second one asks for an immediate exit
+				stopOrphanedServers(signals)
+			}
 			return code
 		}
 	}
 	return 1 // not reached: the channel is never closed
+}
+
+func isStopSignal(s os.Signal) bool { return s == syscall.SIGTERM || s == syscall.SIGINT }
+
+// stopOrphanedServers shuts down the servers that the agent has left running, as it does in
+// maintenance mode: the kernel kills them when pid 1 exits. Only another stop signal, or the
+// container runtime's timeout, ends the wait early.
+func stopOrphanedServers(signals <-chan os.Signal) {
+	signal.Ignore(syscall.SIGPIPE) // the reader of the log may be gone
+	servers := orphanedPostmasters()
+	for _, pid := range servers {
+		_ = syscall.Kill(pid, syscall.SIGINT) // a fast shutdown; the pid is ours until we reap it
+		fmt.Fprintf(os.Stderr, "tanist: shutting down PostgreSQL (pid %d), which cannot outlive the container\n", pid)
+	}
+	for slices.ContainsFunc(servers, isRunningChild) {
+		if isStopSignal(<-signals) {
+			return
+		}
+	}
+}
+
+// orphanedPostmasters returns the children that the postmaster.pid of their working directory
+// names.
+func orphanedPostmasters() (pids []int) {
+	entries, err := os.ReadDir("/proc")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "tanist: look for a running PostgreSQL server:", err)
+	}
+	for _, e := range entries {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil || !isRunningChild(pid) {
+			continue
+		}
+		lock, _ := os.ReadFile("/proc/" + e.Name() + "/cwd/postmaster.pid") // other programs have none
+		if strings.HasPrefix(string(lock), e.Name()+"\n") {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// isRunningChild reports whether pid is a child that has not exited. It reaps one that has.
+func isRunningChild(pid int) bool {
+	exited, err := syscall.Wait4(pid, nil, syscall.WNOHANG, nil)
+	return err == nil && exited == 0
 }
 
 // reap waits for every child that has ended. If the agent is among them, ended is true and code its
