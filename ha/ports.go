@@ -140,7 +140,8 @@ type Fence interface {
 	// Arm tells the fence: this postmaster may be writable until o.Kill. It returns when the fence
 	// has acknowledged. The deadlines of an armed fence only ever grow; an order for a postmaster
 	// that another agent's fence guards takes that fence over. Once the fence has fired, every
-	// order for the same postmaster is refused.
+	// order for the same postmaster is refused. For an armed fence, ctx may last almost until the
+	// first deadline that it has acknowledged, so its death must be reported through Lost.
 	Arm(ctx context.Context, o FenceOrder) error
 	// Disarm tells it that the server is down (running is nil), or was seen in recovery with no
 	// promotion asked of it (safety 5.5). It is refused while a server other than running is alive.

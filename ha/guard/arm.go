@@ -13,13 +13,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// replyTimeout is how long a guard may take to acknowledge. After that it counts as dead.
+// replyTimeout is how long a guard may take to acknowledge. After that it counts as dead, unless
+// only its deadlines were to be extended.
 const replyTimeout = time.Second
 
 // Arm tells the guard until when the server may be writable, and returns when it has acknowledged.
 // A guard that does not acknowledge within a second, or half of the time left until o.Fast, is
-// replaced by a new one and killed. If another agent's guard already guards the postmaster, the
-// first order takes over from it and keeps the later of each pair of deadlines.
+// replaced by a new one and killed. If it already guards the postmaster and no other guard answers
+// either, Arm waits as long as ctx and the guard's present deadlines allow. If another agent's
+// guard already guards the postmaster, the first order takes over from it and keeps the later of
+// each pair of deadlines.
 //
 // While a guard removes the processes that a dead postmaster left, Arm waits as long as ctx allows.
 func (g *Guard) Arm(ctx context.Context, o ha.FenceOrder) error {
@@ -47,7 +50,7 @@ func (g *Guard) Arm(ctx context.Context, o ha.FenceOrder) error {
 	for _, f := range old {
 		r.Fast, r.Quit, r.Kill = max(r.Fast, f.reply.Fast), max(r.Quit, f.reply.Quit), max(r.Kill, f.reply.Kill)
 	}
-	if err := g.sendOrder(ctx, r); err != nil {
+	if err := g.extendOrSend(ctx, r); err != nil {
 		closeAll(old)
 		return err
 	}
@@ -111,8 +114,7 @@ func (g *Guard) sendOrder(ctx context.Context, r warden.Request) error {
 			return fmt.Errorf("arm guard %d: %w", p.pid, failed)
 		}
 		if !errors.Is(failed, errGone) {
-			g.log.Warn("the guard does not answer: replacing it",
-				"guard", p.pid, "error", failed, "event", "guard-silent")
+			g.logSilence(p)
 		}
 		if !triedSpare {
 			p, fresh, err = g.replacementFor(ctx, p)
@@ -126,6 +128,10 @@ func (g *Guard) sendOrder(ctx context.Context, r warden.Request) error {
 			return err
 		}
 	}
+}
+
+func (g *Guard) logSilence(p *process) {
+	g.log.Warn("the guard does not answer: trying to replace it", "guard", p.pid, "event", "guard-silent")
 }
 
 // discard kills a guard that was never armed, unless it is the current one.

@@ -38,9 +38,9 @@
 //	Kill  SIGKILL for each process; then the sweep
 //
 // A guard that has fired refuses every request, finishes its work, and exits. Lost reports this, as
-// it does the death of a guard. A guard that does not acknowledge in time counts as dead: another
-// is armed in its place, and then it is killed. An idle spare process stands by for that, because a
-// program is slow to start on a busy machine.
+// it does the death of a guard. If a guard is slow to acknowledge, another is armed in its place,
+// and then it is killed. An idle spare process stands by for that, because a program is slow to
+// start on a busy machine. An armed guard that answers before any replacement does is kept.
 //
 // # A new agent
 //

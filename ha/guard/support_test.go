@@ -35,9 +35,14 @@ func newClock(t testing.TB) *bootclock.Clock {
 // newGuard makes a Guard whose process is killed at the end of the test, armed or not.
 func newGuard(t testing.TB) (*guard.Guard, *bootclock.Clock) {
 	t.Helper()
+	return newGuardOf(t, "")
+}
+
+func newGuardOf(t testing.TB, executable string) (*guard.Guard, *bootclock.Clock) {
+	t.Helper()
 	clock := newClock(t)
 	log := slog.New(slog.NewTextHandler(testWriter{t}, nil))
-	g, err := guard.New(guard.Config{Boottime: clock.Boottime, Logger: log})
+	g, err := guard.New(guard.Config{Executable: executable, Boottime: clock.Boottime, Logger: log})
 	if err != nil {
 		t.Fatal(err)
 	}

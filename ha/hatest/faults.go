@@ -365,6 +365,7 @@ func (w *World) endFaults() {
 		n.endSlowTasks()
 		n.refuseAgent(false)
 		n.storeCut, n.guardStartFailures, n.server.Faults = false, 0, pgmodel.Faults{}
+		n.guardsStarvedUntil = time.Time{}
 		for _, g := range n.guards {
 			g.frozenUntil = w.clock.Now
 			g.thaw()

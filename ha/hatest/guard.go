@@ -32,6 +32,8 @@ type guard struct {
 const (
 	// handshakeTimeout is how long an old guard has to reply to its successor.
 	handshakeTimeout = 200 * time.Millisecond
+	// guardPatience is how long a guard may be silent before a spare is asked.
+	guardPatience = 500 * time.Millisecond
 	// shutdownPollInterval is how often a guard checks a server that writes its last checkpoint.
 	shutdownPollInterval = 100 * time.Millisecond
 )
@@ -244,12 +246,13 @@ func (n *node) crash() {
 // fence is the agent's side of its guards.
 type fence struct {
 	a            *agent
-	guard        *guard    // the guard that got the last order; nil if none
-	spareReadyAt time.Time // when an idle guard is ready to be armed
+	guard        *guard               // the guard that got the last order; nil if none
+	spareReadyAt time.Time            // when an idle guard is ready to be armed
+	answer       func(problem string) // ends the last order, unless it has ended
 }
 
 // arm sends an order to the guard, or to a new one if the current one is gone, and delivers the
-// result. A guard that does not acknowledge within half of the timeout is replaced. If an earlier
+// result. A silent guard is replaced, unless the others get no CPU time either. If an earlier
 // agent's guard watches the same postmaster, its deadlines are read, and it is dismissed once the
 // new guard has acknowledged.
 func (f *fence) arm(r ha.Request, o ha.FenceOrder) {
@@ -283,10 +286,11 @@ func (f *fence) arm(r ha.Request, o ha.FenceOrder) {
 	if f.guard == nil || f.guard.dead || f.guard.fired {
 		delay += f.replaceGuard()
 	}
+	f.answer = answer
 	f.sendOrder(f.guard, delay, pid, order, answer)
 	first := f.guard
-	f.a.at(w.clock.Now.Add(r.Deadline.Sub(w.clock.Now)/2), func() {
-		if !answered && f.guard == first {
+	f.a.at(w.clock.Now.Add(min(guardPatience, r.Deadline.Sub(w.clock.Now)/2)), func() {
+		if !answered && f.guard == first && !f.a.n.areGuardsStarved() {
 			f.sendOrder(f.guard, f.replaceGuard(), pid, order, answer)
 		}
 	})
@@ -408,6 +412,10 @@ func (n *node) newGuard(a *agent) *guard {
 		}
 	}
 	g := &guard{n: n, id: n.w.guardCount, owner: a}
+	if n.areGuardsStarved() {
+		g.frozenUntil = n.guardsStarvedUntil
+		n.w.clock.At(g.frozenUntil, g.thaw)
+	}
 	n.guards = append(live, g)
 	return g
 }
@@ -432,6 +440,9 @@ func (n *node) killGuard() {
 	}
 	n.w.logf("%s guard killed", n.name)
 	g.dead, n.isUnguarded = true, true
+	if answer := a.fence.answer; n.areGuardsStarved() { // a replacement has only a second
+		a.at(n.w.clock.Now.Add(time.Second), func() { answer("no acknowledgement") })
+	}
 	n.w.clock.After(n.w.randDuration(200*time.Microsecond, time.Millisecond), func() {
 		a.deliver(ha.FenceLost{Loss: ha.FenceLoss{Cause: "the guard was killed"}})
 	})
@@ -447,6 +458,15 @@ func (n *node) freezeGuard(d time.Duration) {
 	g.frozenUntil, n.isUnguarded, n.agent.afterArm = n.w.clock.Now.Add(d), true, nil
 	n.w.clock.At(g.frozenUntil, g.thaw)
 }
+
+// starveGuards freezes the guard of the node's agent for a while, and any that would replace it.
+func (n *node) starveGuards(d time.Duration) {
+	n.freezeGuard(d)
+	n.w.logf("%s other guards get no CPU time either", n.name)
+	n.guardsStarvedUntil = n.w.clock.Now.Add(d)
+}
+
+func (n *node) areGuardsStarved() bool { return n.w.clock.Now.Before(n.guardsStarvedUntil) }
 
 // inMaintenance reports whether the node's agent is in maintenance mode, or was a moment ago, so
 // that actions from then may still be in progress.

@@ -36,6 +36,7 @@ type node struct {
 	noFailover         bool
 	configureFailures  int       // how many of the next configuration writes fail with a full disk
 	guardStartFailures int       // how many of the next guards cannot be started
+	guardsStarvedUntil time.Time // see starveGuards
 	manuallyStoppedPID int       // the last postmaster that an operator stopped
 	slowUntil          time.Time // its server receives nothing until then, and stays connected
 	// backlogUntil is the planned end of a pause that was cut short. The actions that the agent
@@ -51,6 +52,8 @@ type node struct {
 	recoveredBy     *agent       // that ran its crash recovery for a rewind; nil once it follows
 	unpublishedEnd  postgres.LSN // see noteUnpublishedEnd
 	overdueStatus   postgres.LSN // see noteUnpublishedEnd
+	failsafeLSN     postgres.LSN // the leader's position in the last failsafe request that it accepted
+	failsafeAgent   *agent       // the agent that accepted it
 	wasOpenedAlone  bool         // see mayBeClosedForConsumers
 	nameCheckState
 	config        []byte         // the dynamic configuration that its last agent has saved

@@ -32,7 +32,11 @@ func (w *World) freezeFault(n *node) time.Duration {
 			n.killGuard()
 		}
 	case 4:
-		if n.hasActiveGuard() {
+		switch {
+		case !n.hasActiveGuard():
+		case n.agent.fence.guard.id%2 == 0:
+			n.starveGuards(w.randFreezeDuration())
+		default:
 			n.freezeGuard(w.randFreezeDuration())
 		}
 	case 5, 6:

@@ -89,7 +89,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	kill agent|server|host|guard NODE
 //	kill busy-server NODE as kill server, with WAL that was neither flushed nor sent
 //	pause NODE TIME       its agent is frozen
-//	freeze guard|host NODE TIME: its guard, or agent, guard and server together
+//	freeze guard|guards|host NODE TIME: its guard, also the spare ones, or all of its processes
 //	cut NODE store|NODE   no messages between the two
 //	mend NODE store|NODE
 //	store down|up|wipe    it answers nobody; it has lost everything
@@ -290,6 +290,8 @@ func storyFreeze(s *Story, w *wordScanner) string {
 		s.w.freezeHost(n, d)
 	case what == "guard" && n.agent != nil:
 		n.freezeGuard(d)
+	case what == "guards" && n.agent != nil:
+		n.starveGuards(d)
 	default:
 		w.failUnknownWord(what)
 	}

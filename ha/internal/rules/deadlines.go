@@ -106,11 +106,19 @@ func earliest(a, b time.Time) time.Time {
 // latest returns the latest of the times.
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
-// armTimeout is how long the fence may take to acknowledge: half of the time until the armed fence
-// stops the server, so that there is time for another attempt.
+// armTimeout is how long the fence may take to acknowledge. One that guards a writable server is
+// slow, not dead, until it is reported as lost. It has until the rules would demote under the last
+// order that it confirmed (safety 5.7). Close to that, it gets half of the time until it stops the
+// server, so that there is time for another attempt.
 func armTimeout(now time.Time, v *state.View) time.Duration {
-	if f := &v.Fence; v.IsGuarded() && f.Armed {
-		return min(fenceTimeout, max(f.Order.Fast.Sub(now)/2, rearmInterval))
+	if !v.IsGuarded() || !v.Fence.Armed {
+		return fenceTimeout
 	}
-	return fenceTimeout
+	o := &v.Fence.Order
+	left := o.Fast.Sub(now)
+	timeout := min(fenceTimeout, max(left/2, rearmInterval))
+	if !v.MayWrite() {
+		return timeout
+	}
+	return max(timeout, left-o.Kill.Sub(o.Quit)) // Budget.Rule is as long before Fast as Quit before Kill
 }
