@@ -43,6 +43,8 @@ var (
 		"the store lost /status or took no writes, no agent could read the position, or /failsafe lacked a member")
 	exemptRestarted = newExemption("loss-after-restart", "risk 1",
 		"no position was published since a restart of agent or server; maximum_lag_on_failover from the one before")
+	exemptFailsafeForgotten = newExemption("loss-failsafe-position-forgotten", "risk 1",
+		"only an earlier agent of the winner was told the position; maximum_lag_on_failover from /status")
 	exemptLeftBehind = newExemption("loss-leader-did-not-return", "C7",
 		"no member with that WAL took part for W; maximum_lag_on_failover at most, and reported as an event")
 	exemptUnreachable = newExemption("loss-standby-unreachable", "risk 1",

@@ -115,6 +115,8 @@ func (w *World) checkLossIsBounded(n *node, lost []commit) {
 		w.exempt(exemptUnpublished)
 	case isNearPublished && n.election.published < last.node.unpublishedEnd:
 		w.exempt(exemptRestarted)
+	case isNearPublished && n.election.published < n.failsafeLSN && n.failsafeAgent != n.agent:
+		w.exempt(exemptFailsafeForgotten)
 	default:
 		w.violate("%s is a primary and lacks %d bytes that %s had long acknowledged; maximum_lag_on_failover is %d",
 			n.name, bytes, last.node.name, n.election.maximumLag)

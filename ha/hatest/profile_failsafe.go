@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Failsafe is the profile of long outages of the store in failsafe mode, with everything that may
@@ -95,6 +96,7 @@ func (w *World) deliverFailsafeRequest(
 		answer := ha.FailsafeAnswer{Accepted: x.Promise != nil, Problem: x.Refused}
 		if x.Promise != nil {
 			answer.Promise, promises[name] = x.Promise.Until.Sub(b.now()), x.Promise.Until
+			to.failsafeLSN, to.failsafeAgent = postgres.LSN(ask.LSN), b
 			w.logf("%s accepts %s", name, a.n.name)
 		}
 		w.clock.After(replyDelay, func() {
