@@ -7,20 +7,15 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"os/user"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/cmd/tanist/demo"
+	"github.com/tanist-ha/tanist/internal/localcluster"
 )
-
-// demoUsers are tried in order when root starts the demo, because PostgreSQL refuses to run as
-// root.
-var demoUsers = []string{"postgres", "nobody"}
 
 func demoCommand() *cobra.Command {
 	var once, keep bool
@@ -75,33 +70,24 @@ const ctlEnv = "TANIST_DEMO_CTL"
 // runDemoUnprivileged runs this very program again as an ordinary user. It is started by
 // /proc/self/exe, as that user may not reach the folder that it is in.
 func runDemoUnprivileged(ctx context.Context) error {
-	var as *user.User
-	for _, name := range demoUsers {
-		if u, err := user.Lookup(name); err == nil {
-			as = u
-			break
-		}
+	user, credential, err := localcluster.Unprivileged()
+	if err != nil {
+		return err
 	}
-	if as == nil {
-		return errors.New("PostgreSQL refuses to run as root, and there is no user postgres; " +
-			"run the demo as an ordinary user")
-	}
-	uid, _ := strconv.Atoi(as.Uid)
-	gid, _ := strconv.Atoi(as.Gid)
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Args[0], cmd.Dir = os.Args[0], "/"
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/", "LANG=C.UTF-8", ctlEnv + "=" + ctlCommand()}
 	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)},
+		Credential: credential,
 		Setpgid:    true, // Ctrl-C reaches it once, through us
 		Pdeathsig:  syscall.SIGTERM,
 	}
 	runtime.LockOSThread() // Pdeathsig is about the thread that starts the child
 	defer runtime.UnlockOSThread()
-	fmt.Fprintf(os.Stdout, "PostgreSQL refuses to run as root: everything runs as user %s.\n", as.Username)
+	fmt.Fprintf(os.Stdout, "PostgreSQL refuses to run as root: everything runs as user %s.\n", user)
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("run the demo as user %s: %w", as.Username, err)
+		return fmt.Errorf("run the demo as user %s: %w", user, err)
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()

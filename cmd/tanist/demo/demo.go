@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/localcluster"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
@@ -26,7 +28,7 @@ type Options struct {
 type demo struct {
 	Options
 	folder string
-	hosts  []*host
+	hosts  localcluster.Hosts
 	view   *view
 	client *restclient.Client
 }
@@ -51,7 +53,9 @@ func Run(ctx context.Context, o Options) (err error) {
 			err = fmt.Errorf("the demo was interrupted: %w", context.Cause(ctx))
 		}
 		d.printf("\nStopping everything ...")
-		d.stopAll()
+		if err := d.hosts.Stop(); err != nil {
+			d.printf("%v", err)
+		}
 		err = errors.Join(err, d.cleanUp(failed))
 	}()
 	if err := d.setUp(); err != nil {
@@ -96,7 +100,7 @@ func (d *demo) runScenario(ctx context.Context) error {
 	start := time.Now()
 	d.printf("Three agents start, on three \"hosts\" that are directories and ports here. No data yet.")
 	for _, h := range d.hosts {
-		if err := h.start(); err != nil {
+		if err := h.Start(); err != nil {
 			return err
 		}
 	}
@@ -105,7 +109,7 @@ func (d *demo) runScenario(ctx context.Context) error {
 		return err
 	}
 	d.printf("Three empty hosts became a cluster in %s.", since(start))
-	d.printf("Each agent has a status page. Watch this one: http://%s/ui", d.otherHost(d.host(d.view.leader())).rest)
+	d.printf("Each agent has a status page. Watch this one: http://%s/ui", d.otherHost(d.host(d.view.leader())).REST)
 
 	w, err := startWriter(ctx, d.hosts)
 	if err != nil {
@@ -133,12 +137,12 @@ func (d *demo) loseLeader(ctx context.Context, w *writer) error {
 	old := d.host(d.view.leader())
 	lost := time.Now()
 	d.printf("\nA writer inserts rows. Now the host of %s is lost:\n"+
-		"its agent, etcd member and PostgreSQL are killed.", old.name)
+		"its agent, etcd member and PostgreSQL are killed.", old.Name)
 	w.reset()
-	if err := old.kill(); err != nil {
+	if err := old.Kill(); err != nil {
 		return err
 	}
-	if err := d.awaitState(ctx, "another leader", d.view.leaderOtherThan(old.name)); err != nil {
+	if err := d.awaitState(ctx, "another leader", d.view.leaderOtherThan(old.Name)); err != nil {
 		return err
 	}
 	leader := d.host(d.view.leader())
@@ -148,8 +152,8 @@ func (d *demo) loseLeader(ctx context.Context, w *writer) error {
 	}
 	d.printf("Writes were unavailable for %s.", round(w.outage()))
 
-	d.printf("\nThe host of %s comes back.", old.name)
-	if err := old.start(); err != nil {
+	d.printf("\nThe host of %s comes back.", old.Name)
+	if err := old.Start(); err != nil {
 		return err
 	}
 	return d.awaitState(ctx, "three members that stream", d.view.healthy(len(d.hosts)))
@@ -159,15 +163,15 @@ func (d *demo) loseLeader(ctx context.Context, w *writer) error {
 func (d *demo) switchOver(ctx context.Context, w *writer) error {
 	from := d.host(d.view.leader())
 	to := d.otherHost(from)
-	d.printf("\nA planned switchover:\n  tanistctl switchover --leader %s --candidate %s --force", from.name, to.name)
+	d.printf("\nA planned switchover:\n  tanistctl switchover --leader %s --candidate %s --force", from.Name, to.Name)
 	w.reset()
 	asked := time.Now()
-	request := restclient.HandoverRequest{Leader: from.name, Candidate: to.name}
-	answer, err := d.client.Switchover(ctx, from.apiURL(), request)
+	request := restclient.HandoverRequest{Leader: from.Name, Candidate: to.Name}
+	answer, err := d.client.Switchover(ctx, from.APIURL(), request)
 	if err != nil {
 		return fmt.Errorf("ask for the switchover: %w", err)
 	}
-	d.printf("%s answers: %s", from.name, answer.Body)
+	d.printf("%s answers: %s", from.Name, answer.Body)
 	if err := w.awaitWrites(ctx, asked, stepTimeout); err != nil {
 		return err
 	}
@@ -182,10 +186,10 @@ func (d *demo) switchOver(ctx context.Context, w *writer) error {
 func (d *demo) explain(ctx context.Context, leader, old *host, lost time.Time) {
 	d.printf("Why %s? The leader lease of %s had expired (%s here; 30 s is usual. It starts\n"+
 		"again if the lost host was also etcd's leader.) `tanistctl explain` says what %s decided:",
-		leader.name, old.name, ttl, leader.name)
+		leader.Name, old.Name, ttl, leader.Name)
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	x, err := d.client.Explain(ctx, leader.apiURL())
+	x, err := d.client.Explain(ctx, leader.APIURL())
 	if err != nil {
 		d.printf("  it does not answer: %v", err)
 		return
@@ -224,7 +228,7 @@ func (d *demo) awaitState(ctx context.Context, what string, reached func() bool)
 		case <-ctx.Done():
 			return fmt.Errorf("wait for %s: %w; the agents' logs are in %s", what, context.Cause(ctx), d.folder)
 		case h := <-d.exitedAgent():
-			return fmt.Errorf("wait for %s: the agent of %s has exited; its log is %s", what, h.name, h.logFile())
+			return fmt.Errorf("wait for %s: the agent of %s has exited; its log is %s", what, h.Name, h.LogFile())
 		case <-d.view.changed():
 		}
 	}
@@ -244,15 +248,15 @@ func (d *demo) follow(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case h := <-d.exitedAgent():
-			h.wasKilled = true
+			h.IsDown = true
 			d.printf("The agent of %s has exited. Its guard stops PostgreSQL before the leader lease expires.\n"+
-				"In %s the agent is started again, as systemd would.", h.name, restartDelay)
+				"In %s the agent is started again, as systemd would.", h.Name, restartDelay)
 			time.AfterFunc(restartDelay, func() { again <- h })
 		case h := <-again:
-			if err := h.start(); err != nil {
+			if err := h.Start(); err != nil {
 				return err
 			}
-			d.printf("The agent of %s runs again.", h.name)
+			d.printf("The agent of %s runs again.", h.Name)
 		case <-d.view.settled():
 			if err := d.view.print(); err != nil {
 				return err
@@ -266,24 +270,16 @@ func (d *demo) follow(ctx context.Context) error {
 // exitedAgent returns a channel with the first host whose agent has exited without the demo killing
 // it. It returns nil if there is none.
 func (d *demo) exitedAgent() <-chan *host {
-	for _, h := range d.hosts {
-		if h.hasExited() {
-			c := make(chan *host, 1)
-			c <- h
-			return c
-		}
+	h := d.hosts.Exited()
+	if h == nil {
+		return nil
 	}
-	return nil
+	c := make(chan *host, 1)
+	c <- h
+	return c
 }
 
-func (d *demo) host(name string) *host {
-	for _, h := range d.hosts {
-		if h.name == name {
-			return h
-		}
-	}
-	return d.hosts[0]
-}
+func (d *demo) host(name string) *host { return cmp.Or(d.hosts.Named(name), d.hosts[0]) }
 
 func (d *demo) otherHost(than *host) *host {
 	for _, h := range d.hosts {
@@ -309,7 +305,7 @@ Try, in another terminal:
   curl -s http://%[3]s/cluster
   %[4]s
   kill -9 %[5]d   # the agent of %[6]s alone; the demo starts it again after %[7]s`,
-		d.Command, standby.configFile(), standby.rest, d.psqlCommand(), leader.pid(), leader.name, restartDelay)
+		d.Command, standby.ConfigFile(), standby.REST, d.psqlCommand(), leader.PID, leader.Name, restartDelay)
 }
 
 func (d *demo) printf(format string, args ...any) { fmt.Fprintf(d.Out, format+"\n", args...) }

@@ -1,8 +1,6 @@
 package demo
 
 import (
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -13,12 +11,13 @@ import (
 // The commands tell the user to kill the leader's agent, so curl must ask another one. A real run
 // shows one leader only, by chance.
 func TestCurlOutlivesTheLeader(t *testing.T) {
+	memberNames := []string{"anna", "bert", "carl"}
 	for _, leader := range memberNames {
 		cluster := dcs.Cluster{Leader: &dcs.Leader{Name: leader}}
 		d := &demo{}
 		for _, name := range memberNames {
 			cluster.Members = append(cluster.Members, dcs.Member{Name: name})
-			d.hosts = append(d.hosts, &host{name: name, rest: name + ":8008", cmd: &exec.Cmd{Process: &os.Process{}}})
+			d.hosts = append(d.hosts, &host{Name: name, REST: name + ":8008"})
 		}
 		d.view = &view{cluster: overview.Of("demo", cluster)}
 		text := d.suggestedCommands()

@@ -28,11 +28,7 @@ type view struct {
 	systemID string
 }
 
-func newView(out io.Writer, hosts []*host) (*view, error) {
-	var endpoints []string
-	for _, h := range hosts {
-		endpoints = append(endpoints, "http://"+h.etcd)
-	}
+func newView(out io.Writer, endpoints []string) (*view, error) {
 	backend, err := etcd3.New(etcd3.Config{Endpoints: endpoints})
 	if err != nil {
 		return nil, err

@@ -3,13 +3,13 @@ package demo
 import (
 	"context"
 	"fmt"
-	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/tanist-ha/tanist/internal/localcluster"
 )
 
 // writer inserts numbered rows, one after the other, at whatever server accepts them, and measures
@@ -31,19 +31,9 @@ type writer struct {
 const insertInterval = 5 * time.Millisecond
 
 // startWriter makes the table and begins.
-func startWriter(ctx context.Context, hosts []*host) (*writer, error) {
-	var addresses, ports []string
-	for _, h := range hosts {
-		address, port, err := net.SplitHostPort(h.postgres)
-		if err != nil {
-			return nil, err
-		}
-		addresses, ports = append(addresses, address), append(ports, port)
-	}
+func startWriter(ctx context.Context, hosts localcluster.Hosts) (*writer, error) {
 	w := &writer{ended: make(chan struct{}), progress: make(chan struct{}), last: time.Now()}
-	w.conninfo = fmt.Sprintf("host=%s port=%s user=postgres password=%s dbname=postgres "+
-		"sslmode=disable connect_timeout=1 target_session_attrs=read-write",
-		strings.Join(addresses, ","), strings.Join(ports, ","), hosts[0].password)
+	w.conninfo = hosts.ConnString("postgres") + " connect_timeout=1"
 	const createTable = "create table demo_rows (n int primary key, at timestamptz default clock_timestamp())"
 	if err := w.exec(ctx, createTable); err != nil {
 		return nil, fmt.Errorf("make the writer's table: %w", err)

@@ -121,7 +121,8 @@ func whyForbidden(dir, imported string) string {
 		return "the package agent reads no configuration files: its caller does"
 	case dir == operatePackage && target == "rest/restclient":
 		return "" // it commands the members
-	case target == fileAgentPackage && !isWithin("cmd", dir) && !isWithin("examples", dir):
+	case target == fileAgentPackage && !isWithin("cmd", dir) && !isWithin("examples", dir) &&
+		dir != "agent/clustertest":
 		return "only a command links all stores and the reader of files"
 	case target == kubeconfigPackage && !isWithin("cmd", dir) && !isWithin("bench", dir):
 		return "only a command links client-go"
