@@ -12,12 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/operate"
+	"github.com/tanist-ha/tanist/operate/clusterfile"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
-	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
 const asExample = "RUN_AS_EXAMPLE"
@@ -45,13 +43,15 @@ func TestCreateJoinAndReexec(t *testing.T) {
 	}
 	setUp(t, "a", "-address", "127.0.0.2", "-init", "batman")
 	start(t, "a", cancel)
-	cfg, cluster := connect(t, "a.yml")
+	cluster, err := clusterfile.Open(ctx, "a.yml", clusterfile.Options{})
+	check(t, err)
+	defer cluster.Close()
 	await(ctx, t, cluster, "a", "running")
 
-	token, _, err := cluster.CreateToken(ctx, operate.CreateTokenOptions{Secret: string(cfg.TLS.Secret)})
+	token, _, err := cluster.CreateToken(ctx, operate.CreateTokenOptions{})
 	check(t, err)
 	t.Setenv("TOKEN", token)
-	setUp(t, "b", "-address", "127.0.0.3", "-join", cfg.RestAPI.ConnectAddress.String())
+	setUp(t, "b", "-address", "127.0.0.3", "-join", os.Getenv("PATRONI_RESTAPI_LISTEN"))
 	pid := start(t, "b", cancel)
 	await(ctx, t, cluster, "b", "streaming")
 
@@ -107,19 +107,7 @@ func start(t *testing.T, name string, onExit func()) (pid int) {
 	return agent.Process.Pid
 }
 
-func connect(t *testing.T, file string) (*config.Config, *operate.Cluster) {
-	cfg, _, err := config.Load(config.Options{Path: file})
-	check(t, err)
-	check(t, wire.AsClient(cfg, "test"))
-	client, err := restclient.New(wire.RESTClient(cfg, false))
-	check(t, err)
-	store, err := wire.Backend(cfg, nil)
-	check(t, err)
-	t.Cleanup(func() { check(t, store.Close()) })
-	return cfg, operate.New(store, operate.Options{Client: client}).Cluster(cfg.Scope)
-}
-
-func await(ctx context.Context, t *testing.T, cluster *operate.Cluster, name, state string) {
+func await(ctx context.Context, t *testing.T, cluster *clusterfile.Cluster, name, state string) {
 	for tick := time.Tick(200 * time.Millisecond); ; <-tick {
 		o, err := cluster.Overview(ctx)
 		if err == nil && o.Leader != "" && slices.ContainsFunc(o.Members, func(m operate.Member) bool {
