@@ -35,7 +35,7 @@ func TestMergeKeepsWhatIsSet(t *testing.T) {
 	base.Tags = ha.Tags{NoFailover: true, All: map[string]any{"nofailover": true}}
 	base.Watchdog = ha.WatchdogSettings{Mode: ha.WatchdogRequired, SafetyMargin: time.Second}
 	base.Paused, base.PausedUntil = true, time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	base.Notices = []string{"of the program"}
+	base.Notices, base.Overridden = []string{"of the program"}, []string{"postgresql.pg_hba"}
 	base.NoticeKinds = map[string]nodeapi.NoticeKind{"of the program": nodeapi.NoticeHarmless}
 	p := &base.Postgres
 	p.Controlled["max_connections"] = "321"

@@ -58,7 +58,7 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 		s.StandbyCluster, s.Standby = true, base.Standby
 	}
 	s.Site, s.Tags, s.Watchdog = base.Site, base.Tags, base.Watchdog
-	s.Notices = slices.Concat(base.Notices, notices)
+	s.Notices, s.Overridden = slices.Concat(base.Notices, notices), base.Overridden
 	if s.NoticeKinds = base.NoticeKinds; report.Kinds != nil {
 		maps.Copy(report.Kinds, base.NoticeKinds)
 		s.NoticeKinds = report.Kinds
