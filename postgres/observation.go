@@ -10,6 +10,9 @@ type Observation struct {
 	Revision Revision `json:",omitempty"`
 
 	DataDir DataDir
+	// ReadTimedOut means that DataDir is unreadable only because the read has not ended. No fact
+	// from a file is set then, and its absence proves nothing.
+	ReadTimedOut bool `json:",omitempty"`
 	// DirID identifies the data directory on this machine, until its next boot. A copy has another,
 	// also in a clone of the machine. It is empty if unknown.
 	DirID string `json:",omitempty"`
@@ -116,6 +119,8 @@ type Observation struct {
 	LeftOut []string `json:",omitempty"`
 	// RejectedRules are the messages of LeftOut that concern pg_hba or pg_ident.
 	RejectedRules []string `json:",omitempty"`
+	// ConfigureAgain asks for another Configure: the last one could not check some settings.
+	ConfigureAgain bool `json:",omitempty"`
 
 	// EarlyCommits lists the scopes in which synchronous_commit is lowered, as far as they can be
 	// observed. Their commits are acknowledged before a synchronous standby has them. It is not

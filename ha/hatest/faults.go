@@ -67,6 +67,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.routedFault(n)
 	case evicted:
 		return w.evictedFault(n)
+	case slowReading:
+		return w.slowReadFault(n)
 	case hungDisks:
 		return w.hungDiskFault(n)
 	case Branches:

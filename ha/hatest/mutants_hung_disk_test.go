@@ -18,6 +18,10 @@ var hungDiskMutants = []mutant{
 	{"the grace period of a hung disk is a whole lease", func(*testing.T) Options {
 		return Options{Profile: hungDisks, Mutant: Mutant{View: restartLeaseAtHang}}
 	}},
+	{"a slow read makes a standby writable", func(*testing.T) Options {
+		forget := func(v *ha.View) { v.Local.Obs.Standby = v.Local.Obs.Standby && !v.Local.Obs.ReadTimedOut }
+		return Options{Profile: slowReading, Mutant: Mutant{View: forget}}
+	}},
 }
 
 func hideNewHang(now time.Time, v *ha.View) {

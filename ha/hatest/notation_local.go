@@ -131,6 +131,9 @@ func (s *situationBuilder) parseLocalKind(kind string, w *wordScanner) bool {
 	case "foreign", "unreadable":
 		o.DataDir, o.Control, o.Problem = postgres.DataDir(kind), nil, w.restOfLine()
 		return false
+	case "slow-read": // TIME: since when
+		o.DataDir, o.Control, o.Problem = postgres.DataDirUnreadable, nil, "a read timed out"
+		o.ReadTimedOut, l.Internal.SlowRead = true, w.time()
 	case "down":
 	case "starting", "standby", "primary":
 		s.setLocalRunning(kind)

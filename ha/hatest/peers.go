@@ -89,7 +89,7 @@ func hostOf(m dcs.Member) string {
 
 // statusReply is what GET /patroni would return.
 func (n *node) statusReply() (p ha.PeerAnswer) {
-	o := n.server.Observe()
+	o := n.withSlowRead(n.server.Observe())
 	if seen := &n.agent.machine.View().Local.Obs; o.Unopened != nil && seen.Unopened != nil && seen.SQL != nil {
 		o.SQL = o.Unopened // its agent lets these facts count
 	}

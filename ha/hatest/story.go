@@ -105,6 +105,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	stuck NODE            its server has a backend that ignores a fast shutdown
 //	fill NODE             its disk is full
 //	hang-disk NODE TIME   its disk hangs
+//	slow-reads NODE TIME  its agent's reads of the data directory time out
 //	hang-archive NODE     its restore_command hangs
 //	retransmit-late NODE  its WAL senders outlive a standby's power cut, and hold the slot
 //	lock-out NODE         its server refuses the agent's logins
@@ -165,6 +166,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
 	"hang-disk":   nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.hangDisk(n, w.duration()) }),
+	"slow-reads":  nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.slowReads(n, w.duration()) }),
 	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
 		n.server.Faults.HungArchive = true
 	}),

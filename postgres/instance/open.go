@@ -41,12 +41,14 @@ func (i *Instance) open(ctx context.Context) error {
 	if err := i.conf.BeginOpening(); err != nil {
 		return errors.Join(err, closeAgain())
 	}
-	if problem, err := conf.HBAProblem(ctx, query); err == nil && problem != "" {
-		// the server would keep the rules that it has
-		return i.openWithAcceptedHBA(ctx, problem, closeAgain)
-	}
-	if ctx.Err() != nil { // the file may be unchecked
+	// With an invalid file the server would keep rejecting clients, while it counts as open.
+	switch problem, err := conf.HBAProblem(ctx, query); {
+	case ctx.Err() != nil:
 		return errors.Join(context.Cause(ctx), closeAgain())
+	case err != nil:
+		return errors.Join(fmt.Errorf("check pg_hba.conf: %w", err), closeAgain())
+	case problem != "":
+		return i.openWithAcceptedHBA(ctx, problem, closeAgain)
 	}
 	if err := i.conf.EnableArchiving(); err != nil {
 		return errors.Join(err, closeAgain())

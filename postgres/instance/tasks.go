@@ -26,6 +26,7 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 		return postgres.Outcome{}, ErrBusy
 	}
 	defer i.taskMu.Unlock()
+	defer i.observer.TaskEnded()
 	if phase == nil {
 		phase = func(postgres.Phase) {}
 	}

@@ -98,14 +98,14 @@ func abortOperator(_ time.Time, v *state.View) Verdict {
 
 // abortServer gives up when the server is not where the upgrade needs it: it is down without the
 // leader's shutdown checkpoint, has left WAL unarchived, or runs again after its stop.
-func abortServer(_ time.Time, v *state.View) Verdict {
+func abortServer(now time.Time, v *state.View) Verdict {
 	u, me := &v.Internal.Upgrade, v.Self.Name
 	isStopping := v.Task != nil && v.Task.Why == state.WhyUpgrade ||
 		v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At)
 	switch {
 	case leadsUpgrade(v) != nil && v.IsStoppedForUpgrade() && !u.HasCheckpoint && v.ShutDownCleanly():
 		return abort("%s has not archived its last %d WAL files in time", me, v.Local.Obs.Unarchived)
-	case !v.IsRunning() && !u.HasCheckpoint && !isStopping:
+	case !v.IsRunning() && !u.HasCheckpoint && !isStopping && !startSlowRead(now, v).matched:
 		return abort("the server of %s is down, and was not shut down at the leader's last checkpoint", me)
 	case v.IsRunning() && u.HasCheckpoint && v.ActiveUpgrade().Upgrade.Keeper != me:
 		return abort("the server of %s was started outside the agent", me)

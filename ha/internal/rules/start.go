@@ -22,6 +22,7 @@ var startRules = []Rule{
 	{"start.switch-data", evenPaused, startSwitchData},
 	{"start.unclustered", unlessPaused, reportsFailure(startUnclustered)},
 	{"start.other-cluster", unlessPaused, reportsFailure(startOtherCluster)},
+	{"start.slow-read", evenPaused, startSlowRead},
 	{"start.data-unusable", evenPaused, reportsFailure(startDataUnusable)},
 }
 
@@ -236,6 +237,23 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 	return act("system ID mismatch", state.Quit{Problem: problem})
 }
 
+// minSlowReadGrace is as long as a write may take before the disk counts as hung.
+const minSlowReadGrace = 10 * time.Second
+
+// startSlowRead waits for a read of the data directory that has timed out, for a ttl and at least
+// 10 s, unless the disk is found to hang. A leader whose server is down keeps its key meanwhile, so
+// that it can still start the server or offer its WAL.
+func startSlowRead(now time.Time, v *state.View) Verdict {
+	since := v.Local.Internal.SlowRead
+	switch {
+	case since.IsZero():
+		return pass("the data directory was read in time")
+	case v.Ailment(postgres.DiskHangs) != nil || v.Local.Sent.Sub(since) >= max(v.Settings.TTL, minSlowReadGrace):
+		return pass("the disk hangs")
+	}
+	return waitAndObserve(now, v, state.RetryInterval, "waiting for a slow read of the data directory")
+}
+
 // startDataUnusable waits for the operator if the data directory is not a PostgreSQL data
 // directory, has another version or owner, or cannot be read. It refuses requests about restarts
 // and reinitializations. A primary that is still running on it can still hand over.
@@ -251,10 +269,15 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 		why := waitBecause("the data directory cannot be used", o.Problem).Text
 		return act("refused: "+why, state.Reply{Command: c.ID, Refused: why})
 	}
+	if hang := hungDisk(v); hang != nil && v.HoldsKey() && v.IsRunning() {
+		if d := awaitHungDisk(now, v, hang); d.matched { // leader.sick is not reached
+			return d
+		}
+	}
 	if v.Self.Fenced && v.Fence.Armed { // only the fence can tell now whether the server is down
 		return waitBecause("the data directory cannot be used, and the fence is not disarmed yet", o.Problem)
 	}
-	if v.Lease.State == state.LeaseHeld && !v.IsRunning() {
+	if v.Lease.State == state.LeaseHeld && !v.IsRunning() && !v.MayWrite() {
 		return act("the data directory cannot be used: releasing the leader key", Release(v, dcs.StateStopped))
 	}
 	return waitBecause("the data directory cannot be used", o.Problem)

@@ -35,6 +35,10 @@ func (e Observed) fold(now time.Time, v *View) {
 	if e.Sent.Before(l.Disturbed) {
 		l.Stale = true // the observation began before the disturbance
 	}
+	if c := &v.Configured; l.Obs.ConfigureAgain && c.Done == c.Version {
+		c.Version++
+	}
+	foldUnreadable(now, v, &old)
 	foldUnopened(now, v)
 	foldLiveness(now, v, &old)
 	foldStreaming(now, v)
@@ -69,7 +73,7 @@ func foldLiveness(now time.Time, v *View, old *LocalView) {
 		if old.Obs.Postmaster != nil && v.Task == nil {
 			foldUnexpectedExit(now, v, l.Obs.StoppedOutside || v.ShutDownCleanly())
 		}
-		if inProduction(&l.Obs) && !inProduction(&old.Obs) && !l.Cloned && v.Task == nil {
+		if inProduction(&l.Obs) && !wasInProduction(old) && !l.Cloned && v.Task == nil {
 			// a primary that this agent never saw, and perhaps no guard: it ran earlier, or was
 			// promoted by hand
 			l.Unswept = true

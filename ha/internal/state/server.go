@@ -99,6 +99,10 @@ type LocalInternal struct {
 	HeldEnd postgres.Position `json:",omitzero"`
 	// Senders are the WAL senders of Obs.
 	Senders []SeenSender `json:",omitempty"`
+	// SlowRead is since when each read of the data directory has timed out, or zero.
+	SlowRead time.Time `json:",omitzero"`
+	// WasInProduction is what the files last showed. It is set only while they are unreadable.
+	WasInProduction bool `json:",omitempty"`
 	// AdmittedAsLeader is when a new session last worked while we led.
 	AdmittedAsLeader time.Time `json:",omitzero"`
 }

@@ -1,6 +1,7 @@
 package restapi
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -33,11 +34,15 @@ func WALStateOf(obs postgres.Observation) WALState {
 		return ""
 	case obs.SQL != nil:
 		return WALExact
+	case obs.ReadTimedOut && !slices.ContainsFunc(obs.Ails, isHang):
+		return "" // an election must not take a slow read for lost data
 	case obs.NeverConsistent, obs.DataDir != "" && obs.DataDir != postgres.DataDirReady:
 		return WALNone
 	}
 	return ""
 }
+
+func isHang(a postgres.Ailment) bool { return a.Kind == postgres.DiskHangs }
 
 // Timestamp prints t as the API shows times: a blank between date and time, microseconds only if
 // there are any.

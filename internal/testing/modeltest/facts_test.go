@@ -93,6 +93,8 @@ var facts = map[string]fact{
 	"Unopened":       testedBy("TestUnopenedStandby"),
 	"RejectedRules":  testedBy("TestBadIdentMapsAreLeftOut"),
 	"LeftOut":        testedBy("TestAnyConfiguration"),
+	"ConfigureAgain": testedBy("TestUncheckedParametersAreHeldBack"),
+	"ReadTimedOut":   testedBy("TestSlowReadOfTheDataDirectory"),
 	"KeptAside":      testedBy("TestUnarchivedWALIsKeptAside"),
 	"Switched":       testedBy("TestRestoreAndRollBack"),
 	"FailoverSlots":  testedBy("TestFailoverSlotsAreObserved"),
@@ -305,7 +307,8 @@ func selectors(t *testing.T, patterns ...string) map[string]bool {
 }
 
 func hasTest(t *testing.T, name string) bool {
-	tests := glob(t, "../../../postgres/instance/*_test.go", "../../../e2e/*_test.go")
+	tests := glob(t, "../../../postgres/instance/*_test.go", "../../../postgres/instance/internal/conf/*_test.go",
+		"../../../e2e/*_test.go")
 	return slices.ContainsFunc(tests, func(path string) bool {
 		source, err := os.ReadFile(path)
 		if err != nil {

@@ -1,8 +1,8 @@
 package conf
 
 import (
-	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"strings"
 
@@ -17,31 +17,41 @@ import (
 // whether something changed.
 func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	s, _ := cf.Current()
-	cf.checkSessionLibraries(ctx, s)
+	failed, unchecked := cf.checkSessionLibraries(ctx, s), map[string][]byte{}
 	cf.dropOutdatedHBA(ctx)
 	files := []accessFile{
-		{hbaKey, cf.HBAPath(), s.HBA, cf.hbaProblem, nil},
-		{identKey, cf.identPath(), s.Ident, cf.identProblem, nil},
-	}
-	for n := range files {
-		files[n].before, _ = os.ReadFile(files[n].path)
+		{hbaKey, cf.HBAPath(), s.HBA, cf.hbaProblem, cf.lastChecked(cf.HBAPath())},
+		{identKey, cf.identPath(), s.Ident, cf.identProblem, cf.lastChecked(cf.identPath())},
 	}
 	changed, err := cf.rewrite()
-	if err != nil || !changed || cf.closed.Load() {
+	if err != nil {
 		return changed, err
 	}
-	refused := false
 	for _, f := range files {
-		no, err := cf.revertIfInvalid(ctx, f)
-		if err != nil {
-			return true, err
+		if cf.closed.Load() || len(f.lines) == 0 || f.before == nil || hasContent(f.path, f.before) {
+			continue
 		}
-		refused = refused || no
+		switch problem, err := f.problem(ctx); {
+		case err != nil:
+			failed, unchecked[f.path] = fmt.Errorf("check %s: %w", f.name, err), f.before
+		case problem != "":
+			if err := cf.revert(f, problem); err != nil {
+				return true, err
+			}
+			changed = true
+		}
 	}
-	if refused {
-		_, err = cf.rewrite()
+	cf.noteServerChecks(failed, unchecked)
+	return changed, nil
+}
+
+// lastChecked returns the content of an access file to return to, or nil if there is none.
+func (cf *Files) lastChecked(path string) []byte {
+	if u := cf.unchecked.Load(); u != nil && u.before[path] != nil {
+		return u.before[path]
 	}
-	return true, err
+	content, _ := os.ReadFile(path) // a file that cannot be read is worse than any new one
+	return content
 }
 
 // accessFile is pg_hba.conf or pg_ident.conf. Its lines are accepted or rejected together: dropping
@@ -54,20 +64,16 @@ type accessFile struct {
 	before  []byte
 }
 
-// revertIfInvalid restores the previous file if the new one has an error. A server that cannot be
-// queried detects the error itself, and keeps its current rules.
-func (cf *Files) revertIfInvalid(ctx context.Context, f accessFile) (bool, error) {
-	if now, err := os.ReadFile(f.path); err != nil || f.before == nil || bytes.Equal(now, f.before) {
-		return false, nil
-	}
-	problem, err := f.problem(ctx)
-	if err != nil || problem == "" {
-		return false, nil
-	}
+// revert restores the previous file, because the new one has that problem.
+func (cf *Files) revert(f accessFile, problem string) error {
 	cf.validation.recordRejection(f.name, strings.Join(f.lines, "\n"), problem)
 	cf.mu.Lock()
-	defer cf.mu.Unlock()
-	return true, cf.writeFile(f.path, f.before)
+	err := cf.writeFile(f.path, f.before)
+	cf.mu.Unlock()
+	if err == nil {
+		_, err = cf.rewrite() // reports the rejection
+	}
+	return err
 }
 
 // HBAProblem is the first error of pg_hba.conf. A hostssl line on a server without TLS (hostgssenc
@@ -111,21 +117,24 @@ func (cf *Files) HasUncheckedLibraries() bool {
 }
 
 // checkSessionLibraries loads the libraries that each session will load after the reload. If one is
-// missing, only the agent could still log in.
-func (cf *Files) checkSessionLibraries(ctx context.Context, s postgres.Settings) {
+// missing, only the agent could still log in. An error means that the check has no result.
+func (cf *Files) checkSessionLibraries(ctx context.Context, s postgres.Settings) (failed error) {
 	if !cf.HasUncheckedLibraries() {
-		return
+		return nil
 	}
-	value, isLoaded := s.Parameters[sessionLibraries], true
+	value := s.Parameters[sessionLibraries]
 	for library := range strings.SplitSeq(value, ",") {
 		_, err := cf.Query(ctx, "LOAD "+postgres.QuoteLiteral(strings.Trim(strings.TrimSpace(library), `"`)))
 		if sqlresult.Code(err) == postgres.CodeUndefinedFile {
 			cf.validation.recordRejection(sessionLibraries, value, err.Error())
-			return
+			return nil
 		}
-		isLoaded = isLoaded && err == nil
+		if err != nil {
+			failed = fmt.Errorf("check %s: %w", sessionLibraries, err)
+		}
 	}
-	if isLoaded {
+	if failed == nil {
 		cf.loadedLibraries.Store(&value)
 	}
+	return failed
 }

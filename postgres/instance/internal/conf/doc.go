@@ -25,7 +25,8 @@ type Files struct {
 
 	changeCount atomic.Uint64 // counts the calls of Set
 	validation  validation
-	fallback    atomic.Pointer[startFallback] // nil unless a start failed after the settings changed
+	fallback    atomic.Pointer[startFallback]     // nil unless a start failed after the settings changed
+	unchecked   atomic.Pointer[uncheckedByServer] // nil if the checks of the last Adapt have run
 	// loadedLibraries is the value of session_preload_libraries that a server has last loaded.
 	loadedLibraries atomic.Pointer[string]
 

@@ -37,7 +37,7 @@ func (cf *Files) readDefaults() {
 	if cf.Data.Major() < newLocksSince {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), validationTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), waitBeforeStart)
 	defer cancel()
 	control, err := cf.Data.ReadControl(ctx)
 	if err != nil {

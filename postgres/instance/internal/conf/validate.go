@@ -1,23 +1,13 @@
 package conf
 
 import (
-	"bytes"
-	"context"
-	"errors"
-	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
-	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
 // The keys under which the lines of pg_hba.conf and pg_ident.conf are kept among the parameters.
@@ -31,9 +21,9 @@ const (
 // server would not start again.
 type validation struct {
 	mu                sync.Mutex           // held during validation
-	input             map[string]string    // the validated settings; nil forces a new validation
-	major             int                  // the version that has validated them
-	accepted          map[string]string    // what is written, some with their previous value
+	check             *parameterCheck      // the last one that was begun, or nil
+	passed            *parameterCheck      // the last one whose result was used, or nil
+	isOutdated        bool                 // check must be repeated, even for the same settings
 	rejected          map[string]string    // by name: what was done instead, and why
 	rejectedAtRuntime map[string][2]string // by name: a value that a running server rejected, and why
 	previousLibraries string               // of session_preload_libraries, before the requested ones were written
@@ -41,7 +31,7 @@ type validation struct {
 	// Observations read these without waiting for mu.
 	messages atomic.Pointer[[]string]          // rejected, as messages for people
 	ofRules  atomic.Pointer[[]string]          // those of messages that concern the access rules
-	written  atomic.Pointer[map[string]string] // same as accepted
+	written  atomic.Pointer[map[string]string] // what was granted
 }
 
 // usableSettings returns s without the settings that PostgreSQL rejects, and logs each one once. A
@@ -56,7 +46,13 @@ func (cf *Files) usableSettings(s postgres.Settings) postgres.Settings {
 		}
 	}
 	requested[hbaKey], requested[identKey] = strings.Join(s.HBA, "\n"), strings.Join(s.Ident, "\n")
-	granted := cf.acceptedSettings(requested)
+	own := map[string]string{}
+	if names, isSet := requested[syncNames]; isSet && s.OwnSyncNames { // commits wait for this change
+		own[syncNames] = names
+		delete(requested, syncNames)
+	}
+	granted := maps.Clone(cf.acceptedSettings(requested))
+	maps.Copy(granted, own)
 	keep := func(from map[string]string) map[string]string {
 		kept := map[string]string{}
 		for name := range from {
@@ -77,30 +73,36 @@ func (cf *Files) usableSettings(s postgres.Settings) postgres.Settings {
 }
 
 func (cf *Files) acceptedSettings(requested map[string]string) map[string]string {
-	v := &cf.validation
+	v, isRunning := &cf.validation, cf.Running()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.input != nil && v.major == cf.Data.Major() && maps.Equal(v.input, requested) {
-		return v.accepted
+	if c := v.check; c == nil || v.isOutdated || c.major != cf.Data.Major() || !maps.Equal(c.requested, requested) {
+		cf.beginCheck(cf.beginReview(requested))
+		v.isOutdated = false
+		v.check.await(isRunning)
 	}
-	before := v.rejected
-	v.input, v.major = requested, cf.Data.Major()
-	v.accepted, v.rejected = cf.validateSettings(requested, v.rejectedAtRuntime)
 	var sentences, ofRules []string
-	for _, name := range slices.Sorted(maps.Keys(v.rejected)) {
-		if before[name] != v.rejected[name] {
-			cf.Log.Warn("PostgreSQL rejects a setting", "setting", name, "reason", v.rejected[name])
+	r, err := v.check.result()
+	if err == nil {
+		v.passed = v.check
+	} else {
+		r, sentences = cf.reviewUnchecked(requested, isRunning, err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.refused)) {
+		if v.rejected[name] != r.refused[name] {
+			cf.Log.Warn("PostgreSQL rejects a setting", "setting", name, "reason", r.refused[name])
 		}
-		sentence := "PostgreSQL rejects " + name + ", so " + v.rejected[name]
+		sentence := "PostgreSQL rejects " + name + ", so " + r.refused[name]
 		sentences = append(sentences, sentence)
 		if name == hbaKey || name == identKey {
 			ofRules = append(ofRules, sentence)
 		}
 	}
+	v.rejected = r.refused
 	v.ofRules.Store(&ofRules)
 	v.messages.Store(&sentences)
-	v.written.Store(new(v.accepted))
-	return v.accepted
+	v.written.Store(&r.granted)
+	return r.granted
 }
 
 // recordRejection notes that a running server has refused the value of a setting.
@@ -113,7 +115,7 @@ func (v *validation) recordRejection(name, value, why string) {
 	if v.rejectedAtRuntime == nil {
 		v.rejectedAtRuntime = map[string][2]string{}
 	}
-	v.rejectedAtRuntime[name], v.input = [2]string{value, why}, nil
+	v.rejectedAtRuntime[name], v.isOutdated = [2]string{value, why}, true
 }
 
 // recallLibraries puts the previous session_preload_libraries into written, if the requested ones
@@ -138,66 +140,56 @@ func (v *validation) clearRejections() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.rejectedAtRuntime) > 0 {
-		v.rejectedAtRuntime, v.input = nil, nil
+		v.rejectedAtRuntime, v.isOutdated = nil, true
 	}
 }
 
-// validationTimeout bounds the validation, which takes about 50 ms. After a timeout nothing is
-// rejected.
-const validationTimeout = 10 * time.Second
+// review sorts the requested settings into those that are written and those that are not.
+type review struct {
+	requested map[string]string
+	before    map[string]string // what an agent has last written into postgresql.conf
+	granted   map[string]string // what is written, some with their previous value
+	refused   map[string]string // by name: what was done instead, and why
+}
 
-// validateSettings reduces the requested settings to those that PostgreSQL accepts. Unknown names
-// hide invalid values, so it repeats the check until no error is left.
-func (cf *Files) validateSettings(
-	requested map[string]string, rejectedAtRuntime map[string][2]string,
-) (granted, refused map[string]string) {
-	granted, refused = maps.Clone(requested), map[string]string{}
+// beginReview refuses what is known to be wrong without running PostgreSQL. validation.mu is held.
+func (cf *Files) beginReview(requested map[string]string) review {
 	before, ours := cf.readConf()
 	cf.validation.recallLibraries(before, requested[sessionLibraries])
-	refuse := func(name, why string) {
-		old, had := before[name]
-		near := nearestValidValue(granted[name], why)
-		if name == "max_wal_size" || name == "min_wal_size" {
-			near = "" // PostgreSQL does not start with the minimum that it reports
-		}
-		switch {
-		case near != "" && near != granted[name]: // as Patroni does
-			granted[name], refused[name] = near, "the nearest valid value is used, "+near+": "+why
-		case name == hbaKey || name == identKey:
-			delete(granted, name)
-			refused[name] = "the previous lines are kept: " + why
-		case ours && had && old != granted[name] && refused[name] == "":
-			granted[name], refused[name] = old, "the previous value is kept: "+why
-		default:
-			delete(granted, name)
-			refused[name] = "it is left out: " + why
-		}
+	r := review{requested: requested, granted: maps.Clone(requested), refused: map[string]string{}}
+	if ours {
+		r.before = before
 	}
 	for name, value := range requested {
 		if why := syntaxProblem(name, value); why != "" {
-			refuse(name, why)
+			r.refuse(name, why)
 		}
 	}
-	for name, h := range rejectedAtRuntime {
+	for name, h := range cf.validation.rejectedAtRuntime {
 		if value, ok := requested[name]; ok && value == h[0] {
-			refuse(name, h[1])
+			r.refuse(name, h[1])
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), validationTimeout)
-	defer cancel()
-	for {
-		complaints, err := cf.checkParameters(ctx, granted)
-		if err != nil {
-			cf.Log.Debug("could not validate the parameters with PostgreSQL", "error", err)
-			return granted, refused
-		}
-		maps.DeleteFunc(complaints, func(name, _ string) bool { _, requested := granted[name]; return !requested })
-		if len(complaints) == 0 {
-			return granted, refused
-		}
-		for name, why := range complaints {
-			refuse(name, why)
-		}
+	return r
+}
+
+func (r review) refuse(name, why string) {
+	old, had := r.before[name]
+	near := nearestValidValue(r.granted[name], why)
+	if name == "max_wal_size" || name == "min_wal_size" {
+		near = "" // PostgreSQL does not start with the minimum that it reports
+	}
+	switch {
+	case near != "" && near != r.granted[name]: // as Patroni does
+		r.granted[name], r.refused[name] = near, "the nearest valid value is used, "+near+": "+why
+	case name == hbaKey || name == identKey:
+		delete(r.granted, name)
+		r.refused[name] = "the previous lines are kept: " + why
+	case had && old != r.granted[name] && r.refused[name] == "":
+		r.granted[name], r.refused[name] = old, "the previous value is kept: "+why
+	default:
+		delete(r.granted, name)
+		r.refused[name] = "it is left out: " + why
 	}
 }
 
@@ -219,6 +211,9 @@ func (cf *Files) LeftOut() []string {
 	if s := cf.validation.messages.Load(); s != nil {
 		all = append(all, *s...)
 	}
+	if u := cf.unchecked.Load(); u != nil && u.isLasting() {
+		all = append(all, "a setting may not be in force: "+u.err.Error())
+	}
 	if b := cf.fallback.Load(); b != nil && b.hasStarted {
 		all = append(all, b.String())
 	}
@@ -231,51 +226,4 @@ func (cf *Files) RejectedRules() []string {
 		return *s
 	}
 	return nil
-}
-
-// parameterErrorPattern finds the parameter that a message of PostgreSQL is about.
-var parameterErrorPattern = regexp.MustCompile(`(?:LOG|ERROR|FATAL):  (.*parameter "([^"]+)".*)`)
-
-// checkParameters asks the server program to read a file with params. It stops before it looks at
-// any data.
-func (cf *Files) checkParameters(
-	ctx context.Context, params map[string]string,
-) (complaints map[string]string, err error) {
-	params = maps.Clone(params)
-	delete(params, hbaKey)
-	delete(params, identKey)
-	if len(params) == 0 {
-		return nil, nil
-	}
-	dir, err := os.MkdirTemp("", "tanist-conf-")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(dir)
-	var conf bytes.Buffer
-	if err := writeParameters(&conf, params); err != nil {
-		return nil, err
-	}
-	file := filepath.Join(dir, "postgresql.conf")
-	if err := os.WriteFile(file, conf.Bytes(), 0o600); err != nil {
-		return nil, err
-	}
-	cmd := exec.CommandContext(ctx, cf.Data.Programs.Path(program.Postgres), "-D", dir, "-C", "port",
-		"-c", "log_min_messages=log", "-c", "lc_messages=C", "-c", "log_destination=stderr")
-	cmd.Env = append(program.Environment(), "LC_ALL=C")
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	err = cmd.Run()
-	var exit *exec.ExitError
-	if err == nil || !errors.As(err, &exit) {
-		return nil, err
-	}
-	complaints = map[string]string{}
-	for _, m := range parameterErrorPattern.FindAllStringSubmatch(stderr.String(), -1) {
-		complaints[strings.ToLower(m[2])] = strings.ReplaceAll(m[1], fmt.Sprintf(` in file "%s"`, file), "")
-	}
-	for _, m := range overflow.FindAllStringSubmatch(stderr.String(), -1) {
-		complaints[strings.ToLower(m[1])] += tooLarge
-	}
-	return complaints, nil
 }

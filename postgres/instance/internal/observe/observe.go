@@ -48,7 +48,7 @@ type Observer struct {
 	inFlight  *factsRequest // nil if none
 
 	diskMu        sync.Mutex
-	disk          chan diskFacts       // the disk read in progress; nil if none
+	disk          *diskRead            // in progress; nil if none
 	control       datadir.ControlCache // owned by that read
 	ready         datadir.ReadyCache   // likewise
 	volumes       volumeCheck          // likewise
@@ -58,6 +58,8 @@ type Observer struct {
 	pending          atomic.Pointer[pendingSettings]    // as of that time; nil before the first query
 	pendingUnknown   atomic.Bool                        // pending was outdated after the last query
 	earlyCommitCache atomic.Pointer[earlyCommitSources] // nil before the first query
+
+	tasksEnded atomic.Uint64 // see TaskEnded
 
 	checkup healthcheck.Checkup
 
@@ -108,6 +110,7 @@ type diskFacts struct {
 	dataDir         postgres.DataDir
 	dirID           string
 	problem         string
+	timedOut        bool
 	control         *postgres.Control
 	history         postgres.History
 	target          postgres.Lineage // of a standby
@@ -144,12 +147,13 @@ type diskFacts struct {
 // seen is absent.
 func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o := postgres.Observation{Revision: postgres.Revision2}
-	d := e.observeDisk(ctx)
+	d, early := e.observeDisk(ctx)
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
 	o.Held, o.DirID, o.FailoverSlots = e.Conf.Held(), d.dirID, d.failoverSlots
 	o.Replaced, o.NameTaken, o.BootstrapPause = d.replaced, d.nameTaken, d.bootstrapPause
 	o.KnowsMembers, o.Switched, o.Upgrade = d.knowsMembers, d.switched, d.staged
+	o.ReadTimedOut = d.timedOut
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
@@ -157,6 +161,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.RejectedRules = e.Conf.RejectedRules()
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)
+	e.Conf.RetryValidation()
 	if r == nil {
 		o.Restored, o.Stored, o.LastRecordEnd, o.UpgradeBegun = d.restored, d.stored, d.lastRecord, d.upgradeBegun
 		o.Unarchived, o.PrimaryLost = len(d.unarchived), d.primaryLost
@@ -173,12 +178,12 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.Postmaster = &postgres.Postmaster{PID: r.ID.PID, Start: r.ID.Start}
 	o.PromotionAsked, o.Stopping = d.promotionRequested == r.ID, d.status == process.StatusStopping
-	facts, older, err := e.requestFacts(ctx, r, d.status)
+	facts, older, err := e.factsAfter(ctx, r, &d, early)
 	o.Held = o.Held || e.Conf.Held() // it may have been closed and started meanwhile
 	switch {
 	case err == nil:
 		o.SQL, o.Older, o.Accepting = facts, older, postgres.AcceptingYes
-		o.PendingUnknown = e.pendingUnknown.Load()
+		o.PendingUnknown, o.ConfigureAgain = e.pendingUnknown.Load(), e.Conf.NeedsAdapt()
 		if facts.InRecovery {
 			o.Lacks, o.Unarchived = e.undersizedSettings(r, d.control), len(d.unarchived)
 		}
@@ -251,34 +256,6 @@ func (e *Observer) healthProblems(f *postgres.SQLFacts, unarchived []string) (al
 		})
 	}
 	return append(all, e.checkup.Archive(time.Now(), unarchived, f)...)
-}
-
-// observeDisk reads the files in a goroutine of their own: a disk that hangs must not hang the
-// agent. At most one such goroutine exists.
-func (e *Observer) observeDisk(ctx context.Context) diskFacts {
-	e.diskMu.Lock()
-	result := e.disk
-	if result == nil {
-		result = make(chan diskFacts, 1)
-		e.disk = result
-		e.Life.Go(func(context.Context) {
-			d := e.readDisk(ctx)
-			d.upgradeBegun = d.status == "" && e.Data.LastStartedByUpgrade() // also of a disabled directory
-			d.primaryLost = d.dataDir == postgres.DataDirReady && e.Data.WasPrimaryLost()
-			e.diskMu.Lock()
-			e.disk = nil
-			e.diskMu.Unlock()
-			result <- d
-		})
-	}
-	e.diskMu.Unlock()
-	select {
-	case d := <-result:
-		result <- d // for other callers that wait for the same read
-		return d
-	case <-ctx.Done():
-		return diskFacts{dataDir: postgres.DataDirUnreadable, problem: "the disk of the data directory does not answer"}
-	}
 }
 
 // readDisk lets nothing fill or start a data directory that an upgrade may have renamed away.

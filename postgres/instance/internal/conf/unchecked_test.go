@@ -1,0 +1,103 @@
+package conf
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
+)
+
+// In a container with a read-only root, no temporary file can be created. Where a file in memory is
+// forbidden, one beside the data directory gives the same result.
+func TestParametersAreCheckedWithoutTmp(t *testing.T) {
+	pgtest.RunAll(t, func(t *testing.T, binDir string) {
+		cf := newTestFiles(t, 15)
+		cf.Data.Programs.Dir, cf.Data.StateDir = binDir, "/nowhere"
+		given := map[string]string{"work_mem": "8MB", "wrok_mem": "8MB"}
+		got := cf.usableSettings(postgres.Settings{Parameters: given}).Parameters
+		if !maps.Equal(got, map[string]string{"work_mem": "8MB"}) {
+			t.Errorf("in memory: %v, %q", got, cf.LeftOut())
+		}
+		cf.Data.StateDir = t.TempDir()
+		if complaints, err := cf.checkOnDisk(t.Context(), given); err != nil || complaints["wrok_mem"] == "" {
+			t.Errorf("on disk: %v, %v", complaints, err)
+		}
+	})
+}
+
+func TestUncheckedParametersAreHeldBack(t *testing.T) {
+	pgtest.RunAll(t, func(t *testing.T, binDir string) {
+		cf := newTestFiles(t, 15)
+		cf.Data.Programs.Dir, cf.Data.StateDir = t.TempDir(), t.TempDir()
+		install := func(script string) {
+			mustWrite(t, filepath.Join(cf.Data.Programs.Dir, "postgres"), "#!/bin/sh\n"+script+"\n")
+		}
+		// expect takes work_mem, its misspelling and the synchronous names, given and written.
+		expect := func(given, want [3]string) {
+			t.Helper()
+			parameters := map[string]string{"work_mem": given[0], "wrok_mem": given[1], syncNames: given[2]}
+			maps.DeleteFunc(parameters, func(_, value string) bool { return value == "" })
+			cf.Set(postgres.Settings{Parameters: parameters, OwnSyncNames: true})
+			err := cf.WriteRole(nil)
+			file, _ := cf.readConf()
+			if got := [3]string{file["work_mem"], file["wrok_mem"], file[syncNames]}; err != nil || got != want {
+				t.Fatalf("written are %q, want %q: %v", got, want, err)
+			}
+		}
+		install("kill -9 $$")
+		expect([3]string{"5MB", "", "a"}, [3]string{"5MB", "", "a"}) // the start checks it
+		cf.Running = func() bool { return true }
+		expect([3]string{"6MB", "1", "b"}, [3]string{"5MB", "", "b"})
+		failed := cf.validation.check
+		<-failed.done
+		expect([3]string{"6MB", "1", "c"}, [3]string{"5MB", "", "c"})
+		if cf.validation.check != failed || cf.NeedsAdapt() {
+			t.Error("the synchronous names have waited for a check, or a failed check has a result")
+		}
+		if text := strings.Join(cf.LeftOut(), "\n"); !strings.Contains(text, "work_mem, wrok_mem are postponed") {
+			t.Errorf("reported is %q", text)
+		}
+
+		install("exec " + binDir + `/postgres "$@"`)
+		failed.began = time.Time{}
+		cf.RetryValidation()
+		if <-cf.validation.check.done; !cf.NeedsAdapt() {
+			t.Errorf("the late result is not announced: %v", cf.validation.check.err)
+		}
+		expect([3]string{"6MB", "1", "c"}, [3]string{"6MB", "", "c"})
+		if left := cf.LeftOut(); cf.NeedsAdapt() || len(left) != 1 || !strings.Contains(left[0], "rejects wrok_mem") {
+			t.Errorf("reported is %q", left)
+		}
+	})
+}
+
+func TestUncheckedAccessRulesAreCheckedLater(t *testing.T) {
+	cf := newTestFiles(t, 15)
+	const good = "local all all trust\n"
+	mustWrite(t, cf.HBAPath(), good)
+	queryErr := errors.New("too many connections")
+	cf.Running = func() bool { return true }
+	cf.Query = func(context.Context, string) ([][]*string, error) {
+		return [][]*string{{new("1"), new("invalid authentication method")}}, queryErr
+	}
+	cf.Set(postgres.Settings{HBA: []string{"local all all trsut"}})
+	if _, err := cf.Adapt(t.Context()); err != nil || hasContent(cf.HBAPath(), []byte(good)) {
+		t.Fatalf("the new rules were not written: %v", err)
+	}
+	if cf.unchecked.Load().last, queryErr = (time.Time{}), nil; !cf.NeedsAdapt() {
+		t.Error("the check is not repeated")
+	}
+	if _, err := cf.Adapt(t.Context()); err != nil || !hasContent(cf.HBAPath(), []byte(good)) || cf.NeedsAdapt() {
+		t.Errorf("the previous rules are not back: %v", err)
+	}
+	if !slices.ContainsFunc(cf.LeftOut(), func(s string) bool { return strings.Contains(s, "rejects pg_hba") }) {
+		t.Errorf("reported is %q", cf.LeftOut())
+	}
+}
