@@ -107,3 +107,11 @@ func TestParameters(t *testing.T) {
 		},
 	})
 }
+
+func TestPromotionLeavesNoErrorInTheConfiguration(t *testing.T) {
+	b := standbyOf(t, newPrimary(t, testConfig(t, needServer(t), "a")), "b")
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	if got := b.sql("SELECT coalesce(min(error), 'none') FROM pg_file_settings"); got != "none" {
+		t.Error(got)
+	}
+}

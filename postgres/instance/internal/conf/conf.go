@@ -140,7 +140,7 @@ func (cf *Files) recoverySection(s postgres.Settings, st Stream) map[string]stri
 	if s.SyncSlots && cf.Data.Major() >= 17 {
 		r["sync_replication_slots"] = "on"
 	}
-	r["recovery_target_timeline"] = "latest"
+	r[targetTimeline] = "latest"
 	r["primary_conninfo"], r["primary_slot_name"] = st.Conninfo, st.Slot
 	return r
 }
@@ -212,7 +212,7 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 			}
 		}
 	}
-	changed, err := cf.writeSettings(cf.defaults(s), cf.parameters(s), recovery)
+	changed, err := cf.writeSettings(cf.defaults(s, st != nil), cf.parameters(s), recovery)
 	if err != nil {
 		return false, fmt.Errorf("write %s: %w", cf.MainFile(), err)
 	}
