@@ -29,6 +29,7 @@ func (b *Backend) checkVersion(ctx context.Context) {
 	got := tryEndpoint(ctx, b.auth, ep, getStatus)
 	if got.err != nil {
 		b.pool.logger.Debug("could not read the etcd version", "endpoint", ep.name, "error", got.err)
+		b.versions.releaseCheck(ep)
 		return
 	}
 	if version := got.response.Version; revokesWhenDeposed(version) && b.versions.claimWarning() {
@@ -49,6 +50,13 @@ func (v *versionChecks) claimCheck(ep *endpoint) bool {
 	}
 	v.checked[ep] = true
 	return true
+}
+
+// releaseCheck has a check without a result repeated.
+func (v *versionChecks) releaseCheck(ep *endpoint) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	delete(v.checked, ep)
 }
 
 func (v *versionChecks) claimWarning() bool {

@@ -17,7 +17,7 @@ const (
 // collationVersions asks for the versions of the libraries, not for those in the catalog, which a
 // standby copies. One collation stands for all of its library: which ones the databases use cannot
 // be seen from here. A library is left out if the server has only locales without a version.
-func (m *Member) collationVersions(ctx context.Context, st *ha.Status) map[string]string {
+func (m *Member) collationVersions(ctx context.Context, st *ha.Status) (map[string]string, error) {
 	query := `SELECT '` + icu + `', pg_collation_actual_version(oid) FROM pg_collation WHERE collname = 'und-x-icu'
 		UNION SELECT '` + libc + `', pg_collation_actual_version(oid) FROM pg_collation
 		WHERE collprovider = 'c' AND collcollate !~* '^C\.'`
@@ -27,7 +27,7 @@ func (m *Member) collationVersions(ctx context.Context, st *ha.Status) map[strin
 	}
 	rows, err := m.Server.Query(ctx, query)
 	if err != nil {
-		return nil // the other checks of the server report why it does not answer
+		return nil, err
 	}
 	versions := map[string]string{}
 	for _, row := range rows {
@@ -35,7 +35,7 @@ func (m *Member) collationVersions(ctx context.Context, st *ha.Status) map[strin
 			versions[text(row[0])] = version
 		}
 	}
-	return versions
+	return versions, nil
 }
 
 // compareCollations passes over members that report no version, as earlier releases do.

@@ -95,8 +95,9 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 			return []Check{m.checkPrograms(st, settings)}
 		})
 	})
+	collations, err := m.collationVersions(ctx, st)
 	facts := &ServerFacts{
-		Archives: archives(st, settings), Collations: m.collationVersions(ctx, st),
+		Archives: archives(st, settings), Collations: collations,
 		Checksums: settings["data_checksums"],
 	}
 	checks := []Check{
@@ -104,6 +105,9 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 		checkArchive(st, settings), checkWritable(st, settings),
 	}
 	checks = append(checks, m.checkLocales(ctx, st.Name)...)
+	if err != nil && !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == Locales }) {
+		checks = append(checks, Check{Name: Locales, Member: st.Name}.unknown("query the collation versions: %v", err))
+	}
 	all.Wait()
 	return slices.Concat(checks, data, programs), facts
 }

@@ -56,7 +56,11 @@ func (n *node) keepAside(leader *postgres.Lineage) (firstCopy string) {
 		before[name], _ = os.Stat(n.data.Under("pg_wal/" + name))
 	}
 	n.mustRun(postgres.Task{Kind: postgres.TaskArchive, Lineage: leader, KeepAside: true})
-	for _, name := range datadir.ReadyFiles(n.keptFolder()) {
+	names, err := datadir.ReadyFiles(n.keptFolder())
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	for _, name := range names {
 		kept, err := os.Stat(filepath.Join(n.keptFolder(), name))
 		isMoved, stays := err == nil && os.SameFile(kept, before[name]), disk.Exists(n.data.Under("pg_wal/"+name))
 		switch {
@@ -194,7 +198,8 @@ func TestWALOnAnotherFileSystemIsCopied(t *testing.T) {
 	files := n.data.Unarchived()
 	want := checksum(t, filepath.Join(other, files[0]))
 	n.mustRun(postgres.Task{Kind: postgres.TaskArchive, KeepAside: true})
-	kept := datadir.ReadyFiles(n.keptFolder())
+	kept, err := datadir.ReadyFiles(n.keptFolder())
+	must(t, err)
 	if !slices.Equal(kept, files) || checksum(t, filepath.Join(n.keptFolder(), files[0])) != want {
 		t.Errorf("%v are kept, want copies of %v", kept, files)
 	}

@@ -106,7 +106,8 @@ func (i *Instance) findMember(ctx context.Context, present []postgres.Upstream) 
 }
 
 // mayServe reports whether a server at u may have that system identifier. One that accepts the
-// connection and is slow to log us in counts: it may be waiting for a name server or for LDAP.
+// connection and is slow to log us in counts: it may be waiting for a name server or for LDAP. So
+// does one that is starting, or has no connection left.
 func (i *Instance) mayServe(ctx context.Context, u *postgres.Upstream, systemID string) bool {
 	asking, cancel := context.WithTimeout(ctx, findMemberTimeout)
 	defer cancel()
@@ -115,6 +116,10 @@ func (i *Instance) mayServe(ctx context.Context, u *postgres.Upstream, systemID 
 		return id == systemID
 	}
 	i.log.Debug("a former member does not answer", "member", u.Name, "error", err)
+	code := sqlresult.Code(err)
+	if code == postgres.CodeCannotConnectNow || code == postgres.CodeTooManyConnections {
+		return true
+	}
 	if asking.Err() == nil && !isTimeout(err) {
 		return false
 	}

@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -32,6 +33,12 @@ func TestFindFormerMember(t *testing.T) {
 			if m := find(present); m != nil {
 				t.Errorf("found %v, although the store shows %v", m, present)
 			}
+		}
+		a.observe() // its session holds up the smart shutdown
+		must(t, a.server.Running().Signal(syscall.SIGTERM))
+		a.eventually("the shutdown", func(o postgres.Observation) bool { return o.Stopping })
+		if find() == nil {
+			t.Error("a server that cannot accept a connection now is taken for gone")
 		}
 		a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
 		if m := find(); m != nil {

@@ -216,3 +216,18 @@ func TestUnreadableMarker(t *testing.T) {
 	mustRemove(t, b.data.MarkerPath())
 	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 }
+
+// WAL that cannot be listed must not count as archived: a rewind would discard it.
+func TestUnreadableArchiveStatus(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.awaitExit()
+	status := a.data.Under("pg_wal/archive_status")
+	must(t, os.Chmod(status, 0o300))
+	defer os.Chmod(status, 0o700)
+	if o := a.observe(); o.DataDir != postgres.DataDirUnreadable || !strings.Contains(o.Problem, "archive_status") {
+		t.Errorf("observed: %+v", o)
+	}
+	_, err := a.tryRun(postgres.Task{Kind: postgres.TaskArchive})
+	wantError(t, err, "list the unarchived WAL")
+}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
@@ -34,8 +35,12 @@ func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(post
 	if err != nil {
 		return err
 	}
+	unarchived, err := a.unarchived()
+	if err != nil {
+		return err
+	}
 	var files, abandoned []string
-	for _, name := range a.unarchived() {
+	for _, name := range unarchived {
 		if t.Lineage == nil || t.Lineage.Holds(name, control.WALSegmentSize) {
 			files = append(files, name)
 		} else {
@@ -87,11 +92,12 @@ func statusPath(folder, name string) string { return filepath.Join(folder, "arch
 
 // unarchived lists the files of pg_wal that wait for the archive. A crash can leave a mark without
 // its file.
-func (a *Archiver) unarchived() []string {
-	return slices.DeleteFunc(a.Data.Unarchived(), func(name string) bool {
+func (a *Archiver) unarchived() ([]string, error) {
+	marked, err := datadir.ReadyFiles(a.walFolder())
+	return slices.DeleteFunc(marked, func(name string) bool {
 		_, err := os.Stat(filepath.Join(a.walFolder(), name))
 		return errors.Is(err, os.ErrNotExist)
-	})
+	}), err
 }
 
 func describeFiles(files []string) string {

@@ -61,7 +61,10 @@ func (a *Archiver) CanKeepAside(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	files := a.unarchived()
+	files, err := a.unarchived()
+	if err != nil {
+		return false
+	}
 	return a.checkAside(line, files) == nil || // saves the questions to PostgreSQL
 		a.canMove() && a.checkAside(line, without(files, a.unneeded(ctx, control, nil, files))) == nil
 }

@@ -78,7 +78,12 @@ func (a *Archiver) Resume() {
 func (a *Archiver) listBacklog() (folder string, files []string) {
 	b := &a.backlog
 	if folder = cmp.Or(a.asideFolder(), b.folder); folder != "" { // the last one, during a clone
-		files = a.withoutEmptyMarks(folder, datadir.ReadyFiles(folder))
+		marked, err := datadir.ReadyFiles(folder)
+		if err != nil {
+			a.Log.Warn("the WAL that was kept aside cannot be listed", "error", err)
+			marked = slices.Clone(b.waiting) // they are not archived yet
+		}
+		files = a.withoutEmptyMarks(folder, marked)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -54,8 +54,8 @@ func (a *Archiver) PrepareEnd(ctx context.Context, t postgres.Task, c *postgres.
 	if err := a.Data.Remove(endRequestFile); err != nil {
 		return nil, err
 	}
-	if e.files = a.unarchived(); len(e.files) == 0 {
-		return nil, nil
+	if e.files, err = a.unarchived(); len(e.files) == 0 {
+		return nil, err
 	}
 	a.backlog.setPaused(true)
 	// None is moved: the cluster that takes over may stream them from here.

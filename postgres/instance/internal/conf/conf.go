@@ -235,8 +235,8 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 // file is included instead, because ours overwrites it.
 func (cf *Files) prepareBaseConf() error {
 	conf, base := cf.MainFile(), cf.Path(".base.conf")
-	if disk.Exists(base) {
-		return nil
+	if exists, err := disk.Lookup(base); exists || err != nil {
+		return err
 	}
 	mark := confMark
 	if cf.Custom != "" {

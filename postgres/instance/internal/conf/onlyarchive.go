@@ -77,13 +77,16 @@ func (cf *Files) onlyArchive(s postgres.Settings, hasUpstream bool) (marked bool
 
 // RestoreError is the file that restore_command has an error with on a marked standby, and a
 // description for people. Both are "" if there is none.
-func (cf *Files) RestoreError() (file, cause string) {
+func (cf *Files) RestoreError() (file, cause string, err error) {
 	raw, err := os.ReadFile(filepath.Join(cf.Data.Path, restoreErrorFile))
+	if errors.Is(err, fs.ErrNotExist) || !disk.MayExist(cf.onlyArchivePath()) {
+		return "", "", nil
+	}
 	file, status, whole := strings.Cut(strings.TrimSpace(string(raw)), " ")
-	if err != nil || !whole || !disk.Exists(cf.onlyArchivePath()) {
-		return "", ""
+	if err != nil || !whole {
+		return "", "", err
 	}
 	return file, fmt.Sprintf("restore_command fails for %s with status %s, and the archive is the only source of WAL "+
 		"(hint: repair the archive; to allow a promotion without the rest of it, delete %s)",
-		file, status, cf.onlyArchivePath())
+		file, status, cf.onlyArchivePath()), nil
 }

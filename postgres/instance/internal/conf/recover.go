@@ -75,8 +75,8 @@ func (cf *Files) RecoveryArguments() []string {
 
 // ensureHBAFile keeps the pg_hba.conf of a restored backup, or creates an empty one.
 func (cf *Files) ensureHBAFile() error {
-	if disk.Exists(cf.HBAPath()) {
-		return nil
+	if exists, err := disk.Lookup(cf.HBAPath()); exists || err != nil {
+		return err
 	}
 	// it was kept outside of the data directory, and is not in the backup
 	return disk.Write(cf.HBAPath(), nil, cf.Data.FileMode())

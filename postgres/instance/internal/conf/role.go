@@ -32,9 +32,10 @@ func (cf *Files) rewrite() (bool, error) {
 }
 
 // isStandby reports whether the server was started as a standby and not promoted since: a promotion
-// removes the file.
+// removes the file. If that cannot be looked up, the role stays as it was.
 func (cf *Files) isStandby() bool {
-	return disk.Exists(filepath.Join(cf.Data.Path, "standby.signal"))
+	exists, err := disk.Lookup(filepath.Join(cf.Data.Path, "standby.signal"))
+	return exists || err != nil && cf.standby.Load()
 }
 
 // AsStandby makes the files those of a standby that follows st.

@@ -16,7 +16,7 @@ import (
 const membersSuffix = ".members"
 
 // KnowsMembers reports whether that record exists.
-func (d *Dir) KnowsMembers() bool { return disk.Exists(d.Beside(membersSuffix)) }
+func (d *Dir) KnowsMembers() (bool, error) { return disk.Lookup(d.Beside(membersSuffix)) }
 
 // ReadMembers returns the recorded members; none if there is no record.
 func (d *Dir) ReadMembers() (all []postgres.Upstream, err error) {

@@ -16,21 +16,28 @@ import (
 
 // Unarchived lists the files of pg_wal that wait to be archived, in the order in which PostgreSQL
 // takes them: histories first, then by name (PostgreSQL source, pgarch_readyXlog).
-func (d *Dir) Unarchived() []string { return ReadyFiles(filepath.Join(d.Path, "pg_wal")) }
+// It is for reports, and empty after an error. Before WAL may be discarded, use ReadyFiles.
+func (d *Dir) Unarchived() []string {
+	files, _ := ReadyFiles(d.Under("pg_wal"))
+	return files
+}
 
 // UnarchivedSuffix names the folder in which such files are kept outside of the data directory.
 const UnarchivedSuffix = ".unarchived"
 
 // ReadyFiles is Unarchived for any folder that is laid out like pg_wal.
-func ReadyFiles(folder string) []string {
+func ReadyFiles(folder string) ([]string, error) {
 	status, err := os.Open(filepath.Join(folder, "archive_status"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
 	if err != nil {
-		return nil
+		return nil, fmt.Errorf("list the unarchived WAL: %w", err)
 	}
 	defer status.Close()
 	marks, err := status.Readdirnames(-1)
 	if err != nil {
-		return nil
+		return nil, fmt.Errorf("list the unarchived WAL: %w", err)
 	}
 	var histories, files []string
 	for _, mark := range marks {
@@ -45,7 +52,7 @@ func ReadyFiles(folder string) []string {
 	}
 	slices.Sort(histories)
 	slices.Sort(files)
-	return append(histories, files...)
+	return append(histories, files...), nil
 }
 
 // ReadyCache avoids listing a long backlog while it does not change.
@@ -54,20 +61,20 @@ type ReadyCache struct {
 	files  []string
 }
 
-// CachedUnarchived is Unarchived, repeated only when the folder of marks has changed. An empty
+// CachedUnarchived is ReadyFiles, repeated only when the folder of marks has changed. An empty
 // result is never reused, so a file system with a coarse clock cannot hide a backlog. The result
 // must not be changed.
-func (d *Dir) CachedUnarchived(c *ReadyCache) []string {
+func (d *Dir) CachedUnarchived(c *ReadyCache) ([]string, error) {
 	now, err := os.Stat(filepath.Join(d.Path, "pg_wal", "archive_status"))
 	if err == nil && len(c.files) > 0 && os.SameFile(now, c.status) && now.ModTime().Equal(c.status.ModTime()) {
-		return c.files
+		return c.files, nil
 	}
 	isSettled := err == nil && time.Since(now.ModTime()) >= mtimeGranularity
-	files := d.Unarchived()
+	files, err := ReadyFiles(d.Under("pg_wal"))
 	if *c = (ReadyCache{}); isSettled {
 		*c = ReadyCache{now, files}
 	}
-	return files
+	return files, err
 }
 
 // PromotionNote is a file in the data directory that identifies the postmaster whose promotion was
@@ -108,7 +115,7 @@ const nameTakenSuffix = ".name-taken"
 func (d *Dir) NoteNameTaken() error { return disk.Write(d.Beside(nameTakenSuffix), nil, 0o600) }
 
 // IsNameTaken reports whether that note exists.
-func (d *Dir) IsNameTaken() bool { return disk.Exists(d.Beside(nameTakenSuffix)) }
+func (d *Dir) IsNameTaken() (bool, error) { return disk.Lookup(d.Beside(nameTakenSuffix)) }
 
 // switchedSuffix names a link whose target is the ID of the last TaskSwitch. A short link needs no
 // block on a full disk.
@@ -136,4 +143,4 @@ func (d *Dir) NotePrimaryLost(isLost bool) error {
 }
 
 // WasPrimaryLost reports whether that note exists.
-func (d *Dir) WasPrimaryLost() bool { return disk.Exists(d.Under(primaryLostNote)) }
+func (d *Dir) WasPrimaryLost() (bool, error) { return disk.Lookup(d.Under(primaryLostNote)) }

@@ -180,7 +180,10 @@ func (d *Dir) UsedByAnother(folder string) string {
 	if err != nil {
 		return ""
 	}
-	pids, _ := proc.All()
+	pids, err := proc.All()
+	if err != nil { // the caller would delete or move the folder
+		return fmt.Sprintf("possibly another server (list the processes: %v)", err)
+	}
 	for _, pid := range pids {
 		dir := proc.WorkingDir(pid)
 		if dir == "" || dir == d.Real() ||

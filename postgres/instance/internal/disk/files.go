@@ -110,7 +110,23 @@ func Copy(from, to string, mode fs.FileMode) error {
 	return err
 }
 
-// Exists reports whether there is something of that name, even a dangling link.
+// Lookup reports whether there is something of that name, even a dangling link. It fails if that is
+// unknown, as after an I/O error.
+func Lookup(path string) (exists bool, err error) {
+	if _, err = os.Lstat(path); errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// MayExist is false only if Lookup proves that there is nothing.
+func MayExist(path string) bool {
+	exists, err := Lookup(path)
+	return exists || err != nil
+}
+
+// Exists is true only if there is proof. False proves nothing, so a caller that would overwrite,
+// delete or permit something then needs Lookup or MayExist.
 func Exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

@@ -23,7 +23,10 @@ func (c *Checkup) probeDisks(isRunning bool) []postgres.Ailment {
 	const dataName, walName = "the data directory", "pg_wal"
 	wal := filepath.Join(c.Data.Path, "pg_wal")
 	var own, other unix.Stat_t
-	if unix.Stat(c.Data.Path, &own) != nil || unix.Lstat(wal, &other) != nil {
+	switch err := errors.Join(unix.Stat(c.Data.Path, &own), unix.Lstat(wal, &other)); {
+	case errors.Is(err, unix.EIO), errors.Is(err, unix.ESTALE): // as on an XFS that has shut down
+		return healthProblem(postgres.DiskFails, "the disk of the data directory returns I/O errors")
+	case err != nil:
 		return nil // there is no server's data
 	}
 	c.beginWriteTo(walName)

@@ -304,7 +304,7 @@ func (e *Observer) readDataDir(ctx context.Context) diskFacts {
 		d.promotionRequested, err = e.Data.PromotionRequested()
 	}
 	if err == nil {
-		err = e.readOrigin(&d)
+		err = cmp.Or(e.readOrigin(&d), e.readMarks(&d))
 	}
 	if err != nil {
 		return diskFacts{
@@ -312,16 +312,11 @@ func (e *Observer) readDataDir(ctx context.Context) diskFacts {
 			problem: "the data directory cannot be read: " + err.Error(),
 		}
 	}
-	d.nameTaken, d.knowsMembers = e.Data.IsNameTaken(), e.Data.KnowsMembers()
 	d.walFreeSpace = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
-	d.unarchived, d.overridden = e.Data.CachedUnarchived(&e.ready), e.Conf.Overridden()
-	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))
+	d.overridden = e.Conf.Overridden()
 	if d.standby || d.control != nil && d.control.State == postgres.ControlInProduction &&
 		d.control.MinRecoveryTimeline > d.control.Timeline { // promoted since its last checkpoint
 		d.target = e.Data.Target()
-	}
-	if d.standby {
-		d.restoreFile, d.restoreError = e.Conf.RestoreError()
 	}
 	if d.control != nil && (d.control.State != postgres.ControlArchiveRecovery || e.Conf.Held()) {
 		d.failoverSlots = slots.HasFailoverSlots(e.Data)

@@ -85,7 +85,6 @@ func (e *Observer) currentRead() (read *diskRead, isCurrent bool) {
 		defer cancel()
 		d := e.readDisk(ctx)
 		d.upgradeBegun = d.status == "" && e.Data.LastStartedByUpgrade() // also of a disabled directory
-		d.primaryLost = d.dataDir == postgres.DataDirReady && e.Data.WasPrimaryLost()
 		e.diskMu.Lock()
 		defer e.diskMu.Unlock()
 		read.facts, e.disk = d, nil

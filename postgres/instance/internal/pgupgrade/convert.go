@@ -70,7 +70,7 @@ func (j *job) convert(ctx context.Context) (r record, err error) {
 	if err != nil {
 		return r, err
 	}
-	if control.State != postgres.ControlShutDown || disk.Exists(j.Data.Under("standby.signal")) {
+	if control.State != postgres.ControlShutDown || disk.MayExist(j.Data.Under("standby.signal")) {
 		return r, fmt.Errorf("the server was not shut down cleanly as a primary: it is %s", control.State)
 	}
 	r.Local = upgrade.Local{
@@ -141,7 +141,7 @@ func (j *job) complete(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
-	if control.State != postgres.ControlShutDown || disk.Exists(j.Data.ControlPath()) {
+	if control.State != postgres.ControlShutDown || disk.MayExist(j.Data.ControlPath()) {
 		return errors.New("pg_upgrade has not left a stopped new cluster and a disabled old one")
 	}
 	r.SystemID, r.NewCheckpoint = control.SystemID, control.Checkpoint

@@ -141,7 +141,7 @@ func (w workspace) forget() error {
 	switch {
 	case err != nil || !w.isOurs():
 		return err
-	case r.Stage != upgrade.Untouched && disk.Exists(w.file(newFolder)), r.Stage == upgrade.Building:
+	case r.Stage != upgrade.Untouched && disk.MayExist(w.file(newFolder)), r.Stage == upgrade.Building:
 		return fmt.Errorf("the upgrade %s has neither been completed nor reverted", r.ID)
 	}
 	// In this order, because Building alone would allow a revert.

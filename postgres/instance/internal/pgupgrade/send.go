@@ -138,8 +138,8 @@ func (s *sender) sendEntry(name string, e fs.DirEntry) error {
 		return s.sendFile(name, math.MaxInt64)
 	}
 	first := s.data.Under(m[1])
-	if disk.Exists(first + "_init") {
-		return nil // a standby has only that fork of an unlogged relation
+	if isUnlogged, err := disk.Lookup(first + "_init"); isUnlogged || err != nil {
+		return err // a standby has only that fork of an unlogged relation
 	}
 	file, err := inodeOf(first)
 	if err != nil {

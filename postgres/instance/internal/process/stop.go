@@ -166,6 +166,9 @@ func scanChildren(postmaster int) *shutdownscan.Scan {
 	l.Reset(proc.CommandLine(postmaster))
 	for _, pid := range proc.Children(postmaster) {
 		p, err := proc.Read(pid)
+		if err != nil && unix.Kill(pid, 0) == nil { // it lives, and may serve a client
+			return &shutdownscan.Scan{} // proves nothing
+		}
 		if err == nil && !p.Zombie() && !p.Exiting && l.AddChild(int32(pid), proc.CommandLine(pid)) {
 			l.AddServing(shutdownscan.Child{PID: int32(pid), Start: p.Start})
 		}

@@ -29,8 +29,11 @@ func (s *Stager) flushWAL(ctx context.Context) (postgres.LSN, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	conn, err := s.LocalConn.Connect(ctx, session.NoTimeout)
-	if err != nil {
+	if err != nil && s.LocalConn.Server.Running() == nil {
 		return 0, nil // the restore may be needed because the server is down
+	}
+	if err != nil {
+		return 0, err
 	}
 	defer sqlresult.Close(conn)
 	if isStandby, err := sqlresult.InRecovery(ctx, conn); isStandby || err != nil {

@@ -65,7 +65,7 @@ func (s *Stager) putAside(aside string) error {
 	if err := layout.Mark(aside); err != nil {
 		return fmt.Errorf("keep the former data directory: %w", err)
 	}
-	if !disk.Exists(own) {
+	if !disk.MayExist(own) {
 		return disk.MakeFolder(aside)
 	}
 	err := moveDataDir(s.Data, s.dirAt(aside), func() error { return layout.MoveOut(s.Data, aside) })

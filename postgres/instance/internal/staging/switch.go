@@ -32,8 +32,11 @@ func (s *Stager) Switch(ctx context.Context, t postgres.DataSwitch) error {
 	}
 	state, unfinished, _ := s.Data.Inspect()
 	sourceState, _ := s.dirAt(source).Condition()
-	hasSource, isAside := sourceState == postgres.DataDirReady, disk.Exists(aside)
+	hasSource := sourceState == postgres.DataDirReady
+	isAside, err := disk.Lookup(aside)
 	switch {
+	case err != nil:
+		return fmt.Errorf("look for the former data directory: %w", err)
 	case sourceState == postgres.DataDirUnreadable:
 		return fmt.Errorf("%s cannot be read", source)
 	case hasSource:

@@ -151,11 +151,11 @@ func (u *Upgrades) check(ctx context.Context, c upgrade.Check) (upgrade.Report, 
 // maxArchiveBacklog is how many WAL files may wait for the archive. The shutdown waits for them.
 const maxArchiveBacklog = 8
 
-// isArchiverFailing reports whether the archiver's last attempt is known to have failed.
+// isArchiverFailing reports whether the archiver's last attempt may have failed.
 func (u *Upgrades) isArchiverFailing(ctx context.Context) bool {
 	rows, err := u.Stager.LocalConn.Query(ctx, `SELECT 1 FROM pg_catalog.pg_stat_archiver
 		WHERE last_failed_time > coalesce(last_archived_time, '-infinity')`)
-	return err == nil && len(rows) > 0
+	return err != nil || len(rows) > 0
 }
 
 // checkArchive reads the commands from the server, and returns only their kind: they may hold
