@@ -19,13 +19,6 @@ import (
 func main() {
 	patroni.Main() // does not return in the guard, nor in a process that is to become the server
 
-	if os.Getpid() == 1 { // in a container, pid 1 must reap orphans
-		self, err := os.Executable()
-		if err != nil {
-			self = "/proc/self/exe" // works, but tools show it by that name
-		}
-		os.Exit(runAsInit(self, os.Args))
-	}
 	err := rootCommand(os.Stdout, os.Stderr, os.Environ()).ExecuteContext(context.Background())
 	if err != nil {
 		time.AfterFunc(printTimeout, func() { os.Exit(1) })

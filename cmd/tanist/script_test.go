@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
-	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/freeport"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
@@ -30,18 +29,8 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	if script := os.Getenv(initEnv); script != "" {
-		if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil { // as if it were pid 1
-			panic(err)
-		}
-		os.Exit(runAsInit("/bin/sh", []string{"sh", "-c", script}))
-	}
 	pgtest.Main(m)
 }
-
-// initEnv in the environment makes the test binary act as pid 1 of a container, with a script as
-// its agent.
-const initEnv = "TANIST_TEST_INIT"
 
 // waitTimeout limits waits that would otherwise hang the tests.
 const waitTimeout = 3 * time.Minute

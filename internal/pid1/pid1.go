@@ -1,4 +1,5 @@
-package main
+// Package pid1 does the duties of the first process of a container.
+package pid1
 
 import (
 	"errors"
@@ -10,6 +11,19 @@ import (
 	"strings"
 	"syscall"
 )
+
+// Enter returns unless this process is pid 1. Then it runs the same command as a child, and exits
+// with it.
+func Enter() {
+	if os.Getpid() != 1 {
+		return
+	}
+	self, err := os.Executable()
+	if err != nil {
+		self = "/proc/self/exe" // works, but tools show it by that name
+	}
+	os.Exit(runAsInit(self, os.Args))
+}
 
 // runAsInit acts as pid 1 of a container, with program (the agent) as its child. It forwards
 // signals, reaps orphans, and returns the agent's exit code when that exits. (The agent cannot reap

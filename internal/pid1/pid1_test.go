@@ -1,4 +1,4 @@
-package main
+package pid1
 
 import (
 	"errors"
@@ -9,8 +9,24 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
+
+// initEnv in the environment makes the test binary act as pid 1 of a container, with a script as
+// its agent.
+const initEnv = "TANIST_TEST_INIT"
+
+func TestMain(m *testing.M) {
+	if script := os.Getenv(initEnv); script != "" {
+		if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil { // as if it were pid 1
+			panic(err)
+		}
+		os.Exit(runAsInit("/bin/sh", []string{"sh", "-c", script}))
+	}
+	pgtest.Main(m)
+}
 
 // runScriptUnderInit runs a shell script as the agent under runAsInit. Each time that output
 // arrives, the next of the signals is sent.
