@@ -103,6 +103,7 @@ const (
 // Kinds about a server, its disks and its archive. [Catalog] describes each.
 const (
 	DiskFull         Kind = "disk-full"
+	TablespaceFull   Kind = "tablespace-full"
 	DiskReadOnly     Kind = "disk-read-only"
 	DiskFails        Kind = "disk-fails"
 	DiskHangs        Kind = "disk-hangs"

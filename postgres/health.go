@@ -16,6 +16,7 @@ const (
 	DiskFails       AilmentKind = "disk-fails"        // a write fails for another reason
 	DiskHangs       AilmentKind = "disk-hangs"        // a write hangs, or a process that was killed
 	VolumeMissing   AilmentKind = "volume-missing"    // a tablespace or pg_wal is gone, or was for a while
+	TablespaceFull  AilmentKind = "tablespace-full"   // the tables in a tablespace cannot grow
 	ServerHangs     AilmentKind = "server-hangs"      // the postmaster answers no new client
 	NoNewSessions   AilmentKind = "no-new-sessions"   // it lacks a process or other resource for a new client
 	SessionsFail    AilmentKind = "sessions-fail"     // a defect of this server ends each new session

@@ -9,6 +9,11 @@ var serverEntries = []Entry{{
 	Meaning: "A disk of the server has no space for another WAL file.",
 	Remedy:  "free or add space, but never delete files in pg_wal",
 }, {
+	Kind: "tablespace-full", Severity: critical,
+	Meaning: "The volume of a tablespace has less than 16 MB free. The agent does not fail over, because the same " +
+		"tables would usually fill the next primary's volume too.",
+	Remedy: "free or add space, or switch over to a standby that has more",
+}, {
 	Kind: "disk-read-only", Severity: critical, Obstacle: Disk,
 	Meaning: "A file system of the server is read-only.",
 	Remedy:  "read the kernel's log, repair the file system, and mount it writable",
@@ -25,7 +30,7 @@ var serverEntries = []Entry{{
 	Meaning: "The last start of a member's server has failed.",
 	Remedy:  "fix the cause; the agent tries again",
 	Follows: []Link{{SameMember, []string{
-		"data-unusable", "disk-full", "disk-fails", "disk-read-only", "volume-missing",
+		"data-unusable", "disk-full", "disk-fails", "disk-read-only", "volume-missing", "tablespace-full",
 	}}},
 }, {
 	Kind: "volume-missing", Severity: critical, Obstacle: Disk,

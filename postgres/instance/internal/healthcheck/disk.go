@@ -39,9 +39,14 @@ func (c *Checkup) probeDisks(isRunning bool) []postgres.Ailment {
 	if unix.Stat(wal, &other) != nil {
 		return nil // the observation of a stopped server reports the missing volume
 	}
-	found := c.probeDisk(dataName, c.Data.Path)
+	found := c.probeDisk(dataName, c.Data.Path, func(dir string) error {
+		if own.Dev == other.Dev { // commits wait as long as the probe does, so being busy is no excuse
+			return writeTestPage(dir)
+		}
+		return c.writes.run(dir, func() error { return writeTestPage(dir) }, completedWrites(own.Dev))
+	})
 	if own.Dev != other.Dev {
-		found = slices.Compact(append(found, c.probeDisk(walName, wal)...)) // both may lack a descriptor
+		found = slices.Compact(append(found, c.probeDisk(walName, wal, writeTestPage)...)) // both may lack a descriptor
 	}
 	c.isDiskFull = len(found) > 0 && found[0].Kind == postgres.DiskFull
 	return withNewKinds(found, c.probeTablespaces([]uint64{own.Dev, other.Dev}))
@@ -52,13 +57,13 @@ func (c *Checkup) beginWriteTo(what string) {
 	c.disk.beginStep("a write to the disk of " + what + " hangs")
 }
 
-func (c *Checkup) probeDisk(what, dir string) []postgres.Ailment {
+func (c *Checkup) probeDisk(what, dir string, write func(dir string) error) []postgres.Ailment {
 	c.beginWriteTo(what)
 	least := c.neededSpace(dir)
 	if c.isDiskFull {
 		least *= 2 // hysteresis: the result must not flip with each file
 	}
-	free, err := disk.Free(dir), writeTestPage(dir)
+	free, err := disk.Free(dir), write(dir)
 	isUntested := disk.IsOutOfFiles(err)
 	isNearlyFull := (err == nil || isUntested) && free != nil && *free < least
 	switch {

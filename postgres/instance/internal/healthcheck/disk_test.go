@@ -20,14 +20,15 @@ func TestLackOfDescriptorsIsNoFailureOfTheDisk(t *testing.T) {
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Max: before.Max}); err != nil {
 		t.Fatal(err)
 	}
-	found := c.probeDisk("the data directory", dir)
+	found := c.probeDisk("the data directory", dir, writeTestPage)
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
 		t.Fatal(err)
 	}
 	if len(found) != 1 || found[0].Kind != postgres.OutOfFiles || found[0].Kind.Disk() {
 		t.Errorf("without descriptors: %v", found)
 	}
-	if found = c.probeDisk("the data directory", dir+"/missing"); len(found) != 1 || !found[0].Kind.Disk() {
+	found = c.probeDisk("the data directory", dir+"/missing", writeTestPage)
+	if len(found) != 1 || !found[0].Kind.Disk() {
 		t.Errorf("a write that fails: %v", found)
 	}
 }

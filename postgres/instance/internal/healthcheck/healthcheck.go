@@ -31,6 +31,8 @@ type Checkup struct {
 	isDiskFull     bool            // owned by the disk probe
 	walSegmentSize int64           // likewise
 	wasWritable    map[string]bool // likewise; by the location of a tablespace
+	wasFull        map[string]bool // likewise
+	writes         testWrites      // likewise
 	oldestMu       sync.Mutex
 	oldest         oldestUnarchived
 }

@@ -28,16 +28,15 @@ var storageErrors = []error{unix.EIO, unix.EUCLEAN, unix.ESTALE, unix.ENOTCONN, 
 func (c *Checkup) probeTablespaces(tested []uint64) (found []postgres.Ailment) {
 	c.beginWriteTo("the data directory")
 	locations, _ := layout.Locations(c.Data.Path) // an error is one of the disk that was just tested
+	if c.wasWritable == nil {
+		c.wasWritable, c.wasFull = map[string]bool{}, map[string]bool{}
+	}
 	for _, l := range slices.DeleteFunc(locations, layout.Location.IsWAL) {
 		c.beginWriteTo(l.String())
-		dir, device, err := c.versionDirectory(l)
-		if err == nil && !slices.Contains(tested, device) {
-			err = touch(dir)
-		}
-		switch {
-		case err == nil:
-			if c.wasWritable == nil {
-				c.wasWritable = map[string]bool{}
+		switch device, err := c.touchTablespace(l, tested); {
+		case err == nil, errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
+			if !slices.Contains(tested, device) && (err != nil || c.isNearlyFull(l)) {
+				found = append(found, healthProblem(postgres.TablespaceFull, "the disk of %s is full", l)...)
 			}
 			tested, c.wasWritable[l.Path] = append(tested, device), true
 		case errors.Is(err, unix.EROFS) && c.wasWritable[l.Path]: // else it may be so on purpose
@@ -47,6 +46,32 @@ func (c *Checkup) probeTablespaces(tested []uint64) (found []postgres.Ailment) {
 		}
 	}
 	return found
+}
+
+// touchTablespace writes to a tablespace, unless its device is among those tested.
+func (c *Checkup) touchTablespace(l layout.Location, tested []uint64) (uint64, error) {
+	var s unix.Stat_t
+	if err := unix.Stat(l.Path, &s); err != nil {
+		return 0, err
+	}
+	return s.Dev, c.writes.run(l.Path, func() error {
+		dir, device, err := c.versionDirectory(l) // this can wait too, to update the access time
+		if err != nil || slices.Contains(tested, device) {
+			return err
+		}
+		return touch(dir)
+	}, completedWrites(s.Dev))
+}
+
+func (c *Checkup) isNearlyFull(l layout.Location) bool {
+	least := int64(minFree)
+	if c.wasFull[l.Path] {
+		least *= 2 // hysteresis, as for the data directory
+	}
+	if free := disk.Free(l.Path); free != nil {
+		c.wasFull[l.Path] = *free < least
+	}
+	return c.wasFull[l.Path]
 }
 
 // versionDirectory finds the server's own directory in a location. The location itself may belong

@@ -38,7 +38,7 @@ func checkDisks(t *testing.T, c *Checkup, isRunning bool, kind postgres.AilmentK
 // withTablespace makes a data directory with a tablespace on a small file system of its own.
 func withTablespace(t *testing.T) (c *Checkup, volume, versionDir string) {
 	volume = t.TempDir()
-	if err := unix.Mount("tmpfs", volume, "tmpfs", 0, "size=1m"); err != nil {
+	if err := unix.Mount("tmpfs", volume, "tmpfs", 0, "size=40m"); err != nil {
 		t.Skip("needs root:", err)
 	}
 	t.Cleanup(func() { must(t, unix.Unmount(volume, 0)) })
@@ -63,12 +63,17 @@ func TestTablespaceThatTurnsReadOnlyIsAProblem(t *testing.T) {
 	checkDisks(t, c, true, "", "")
 }
 
-// A problem would refuse every switchover, because all members have the same tablespaces.
-func TestFullOrDroppedTablespaceIsNoProblem(t *testing.T) {
+// A disk problem would refuse every switchover, because all members have the same tablespaces.
+func TestFullOrDroppedTablespaceIsNoDiskProblem(t *testing.T) {
 	c, volume, versionDir := withTablespace(t)
-	if os.WriteFile(filepath.Join(volume, "filler"), make([]byte, 2<<20), 0o600) == nil {
+	if os.WriteFile(filepath.Join(volume, "filler"), make([]byte, 41<<20), 0o600) == nil {
 		t.Fatal("the volume is not full")
 	}
+	checkDisks(t, c, true, postgres.TablespaceFull, "the tablespace in "+volume)
+	if postgres.TablespaceFull.Disk() {
+		t.Error("a full tablespace causes a handover")
+	}
+	must(t, os.Remove(filepath.Join(volume, "filler")))
 	checkDisks(t, c, true, "", "")
 	must(t, unix.Rmdir(versionDir)) // the probe has left nothing there
 	checkDisks(t, c, true, "", "")
