@@ -171,6 +171,8 @@ type MemberData struct {
 	TanistUnfenced bool `json:"tanist_unfenced,omitempty"`
 	// TanistUnopened is set for a standby that admits nobody until it gets more WAL, but can lead.
 	TanistUnopened bool `json:"tanist_unopened,omitempty"`
+	// TanistLacksLocale is set if the server lacks the locale of a database, and so cannot open it.
+	TanistLacksLocale bool `json:"tanist_lacks_locale,omitempty"`
 	// TanistOutdated explains why a standby does not show the leader's data.
 	TanistOutdated string `json:"tanist_outdated,omitempty"`
 	// TanistPaused is set while WAL replay is paused.

@@ -104,6 +104,7 @@ const (
 const (
 	DiskFull         Kind = "disk-full"
 	TablespaceFull   Kind = "tablespace-full"
+	LocaleMissing    Kind = "locale-missing"
 	DiskReadOnly     Kind = "disk-read-only"
 	DiskFails        Kind = "disk-fails"
 	DiskHangs        Kind = "disk-hangs"

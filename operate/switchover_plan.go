@@ -35,6 +35,9 @@ type Standby struct {
 	// CannotArchive says that the leader archives its WAL, and this member could not. That does not
 	// stop a change of leader.
 	CannotArchive bool
+	// LacksLocale says that it lacks the locale of a database, and rejects connections to it. That
+	// does not stop a change of leader either.
+	LacksLocale bool
 }
 
 // PlanSwitchover is the dry run of [Cluster.Switchover]. It polls the members as the leader would,
@@ -206,6 +209,7 @@ func standbysOf(a handover.Assessment) []Standby {
 		if name, lsn := p.Member.Name, p.Answer.Position.LSN; name != a.Cluster.LeaderName() {
 			all = append(all, Standby{
 				Name: name, Objection: objectionOf(p.Objection), LSN: lsn, Behind: uint64(end - lsn),
+				LacksLocale: p.Member.Data.TanistLacksLocale,
 			})
 		}
 	}

@@ -63,7 +63,7 @@ func (c leaderChange) warnOfSlotLoss(ctx context.Context, keys dcs.Cluster) {
 func (c leaderChange) warnOfSelfChecks(keys dcs.Cluster, skip ...finding.Kind) {
 	for _, m := range keys.Members {
 		for _, f := range m.Data.TanistFindings {
-			if doctor.IsSelfChecked(f.Kind) && !slices.Contains(skip, f.Kind) {
+			if f.Kind == finding.LocaleMissing || doctor.IsSelfChecked(f.Kind) && !slices.Contains(skip, f.Kind) {
 				c.report().printf(Warning, m.Name, "%v", f)
 			}
 		}

@@ -35,6 +35,7 @@ const (
 	StandbyUnopened AilmentKind = "standby-unopened"  // a standby needs more WAL to admit clients
 	OutOfFiles      AilmentKind = "out-of-files"      // the agent cannot open another file
 	AddressUnbound  AilmentKind = "address-unbound"   // the server does not listen on a configured address
+	LocaleMissing   AilmentKind = "locale-missing"    // the host lacks the locale of a database
 	CrashLoop       AilmentKind = "crash-loop"        // the server has crashed several times in a short period
 )
 

@@ -38,7 +38,7 @@ func (a *app) dryRun(ctx context.Context, cluster *operate.Cluster, action strin
 	}
 	for _, s := range plan.Standbys {
 		a.printStandby(s)
-		if s.CannotArchive && slices.Contains(plan.Successors, s.Name) {
+		if (s.CannotArchive || s.LacksLocale) && slices.Contains(plan.Successors, s.Name) {
 			err = errReported // a script must not go on to the real change
 		}
 	}
@@ -49,6 +49,8 @@ func (a *app) printStandby(s operate.Standby) {
 	switch {
 	case s.Objection.Text != "":
 		fmt.Fprintf(a.out, "  %s would not: it %s\n", s.Name, s.Objection.Text)
+	case s.LacksLocale:
+		fmt.Fprintf(a.out, "  %s is the last choice: it lacks the locale of a database\n", s.Name)
 	case s.CannotArchive:
 		fmt.Fprintf(a.out, "  %s is eligible, but WAL would no longer be archived\n", s.Name)
 	case s.Behind > 0:

@@ -62,6 +62,10 @@ func parseMember(s *situationBuilder, w *wordScanner) {
 			m.Data.ReplicationState = strings.ReplaceAll(x, "-", " ")
 		case "tanist":
 			m.Data.Tanist = "sim"
+		case "release":
+			m.Data.Tanist = w.next()
+		case "no-locale":
+			m.Data.TanistLacksLocale = true
 		case "unfenced":
 			m.Data.TanistUnfenced = true
 		case "paused":

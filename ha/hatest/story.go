@@ -104,6 +104,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	fail starts|stops|promotes|pre_promotes|rewinds|configures|guards NODE COUNT
 //	stuck NODE            its server has a backend that ignores a fast shutdown
 //	fill NODE             its disk is full
+//	no-locale NODE        it lacks the locale of a database
 //	hang-disk NODE TIME   its disk hangs
 //	slow-reads NODE TIME  its agent's reads of the data directory time out
 //	hang-archive NODE     its restore_command hangs
@@ -162,6 +163,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"redo":        nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Redo = w.megabytes() }),
 	"stuck":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
 	"fill":        nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.DiskFull = true }),
+	"no-locale":   nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.LacksLocale = true }),
 	"overflow":    nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Overflow = w.next() == "on" }),
 	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),

@@ -17,6 +17,7 @@ type Member struct {
 	Priority      int    // tag sync_priority: a higher value comes first
 	ReplicateFrom string // tag replicatefrom
 	Place         string // its site, or its value of the tag that spreads standbys; may be empty
+	LacksLocale   bool   // it could lead, but not open all databases
 }
 
 // Policy says how standbys are chosen.
@@ -52,12 +53,12 @@ type standby struct {
 //
 // The places that Policy.CrossSite prefers come first, and then the members that can lead. Without
 // CrossSite those members come first, and then standbys in other places than the leader's and than
-// those chosen before. The next criteria are priority, being synchronous already, and having more
-// WAL.
+// those chosen before. The next criteria are having all locales, priority, being synchronous
+// already, and having more WAL.
 //
-// In quorum mode all are chosen. But those that cannot lead, and those in a place that is not
-// preferred, are chosen only if there are fewer than Count others: a commit that only they had
-// might be lost with the leader, or no member could take over.
+// In quorum mode all are chosen. But those that cannot lead or lack a locale, and those in a place
+// that is not preferred, are chosen only if there are fewer than Count others: a commit that only
+// they had might be lost with the leader, or no member could take over.
 func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, active Names) {
 	left := eligibleStandbys(members, senders, p)
 	for i := range left {
@@ -72,7 +73,7 @@ func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, acti
 			}
 		}
 		s := &left[best]
-		if len(chosen) < p.Count || !s.NoFailover && p.joinsQuorum(s.Place, places) {
+		if len(chosen) < p.Count || !s.NoFailover && !s.LacksLocale && p.joinsQuorum(s.Place, places) {
 			chosen = chosen.With(s.Name)
 			places = append(places, s.Place)
 		}
@@ -90,6 +91,7 @@ func (p *Policy) compareStandbys(a, b *standby, places []string) int {
 	}
 	return cmp.Or(
 		first, second,
+		cmp.Compare(boolToInt(a.LacksLocale), boolToInt(b.LacksLocale)),
 		-cmp.Compare(a.Priority, b.Priority),
 		-cmp.Compare(a.SyncState, b.SyncState), // "sync" is above "quorum", "potential" and "async"
 		-cmp.Compare(a.Flush, b.Flush),

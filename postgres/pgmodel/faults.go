@@ -48,6 +48,8 @@ type Faults struct {
 	// DiskFull makes starts, clones and rewinds fail. A promotion ends the server before it has
 	// removed standby.signal. A primary that runs still has room in its present WAL file.
 	DiskFull bool
+	// LacksLocale makes a running server report that it cannot open one of its databases.
+	LacksLocale bool
 	// HungDisk holds up a start, a promotion and every checkpoint. Commits go on, as if pg_wal were
 	// on another disk. [Server.HangDisk] sets it.
 	HungDisk bool

@@ -61,6 +61,9 @@ func (s *Server) Observe() postgres.Observation {
 		o.Refused, o.SQLError, o.LockedOut = true, "no pg_hba.conf entry", "no pg_hba.conf entry"
 		return o
 	}
+	if s.Faults.LacksLocale {
+		o.Ails = append(o.Ails, postgres.Ailment{Kind: postgres.LocaleMissing, Cause: "it lacks a locale"})
+	}
 	if s.Faults.RefusesSessions { // the agent's session is one of those that exist
 		o.Ails = append(o.Ails, postgres.Ailment{Kind: postgres.SessionsFail, Cause: "new sessions fail"})
 	} else {

@@ -23,7 +23,7 @@ type race struct {
 	ahead         string            // a member that may lead and has more WAL
 	aheadPosition postgres.Position // the position of ahead
 	aheadEnd      time.Time         // the end of the wait for ahead; zero if it has none
-	tied          string            // a member that may lead, with equal WAL and a better site or priority
+	tied          string            // a member that may lead, and goes first at equal WAL
 	tiedPriority  int               // the failover_priority of tied
 	tiedSite      string            // the site of tied
 	tiedEnd       time.Time         // the end of the wait for tied
@@ -134,7 +134,7 @@ func assessMember(now time.Time, v *state.View, r *race, since time.Time, m *dcs
 func assessRival(now time.Time, v *state.View, r *race, m *dcs.Member) {
 	theirs := v.Peers[m.Name].Answer.Position
 	isAhead := comparePositions(theirs, r.self) > 0
-	isPreferred := v.ComparePreference(m) > 0 && m.Name != v.Vacancy.LastName
+	isPreferred := v.ComparePreference(m) > 0 && (m.Name != v.Vacancy.LastName || yieldsToLastLeader(now, v))
 	if !isAhead && !isPreferred {
 		return
 	}
@@ -147,6 +147,14 @@ func assessRival(now time.Time, v *state.View, r *race, m *dcs.Member) {
 	case !isAhead && (r.tied == "" || endsNoEarlier(end, r.tiedEnd)):
 		r.tied, r.tiedPriority, r.tiedSite, r.tiedEnd = m.Name, state.FailoverPriority(m), m.Data.Site, end
 	}
+}
+
+// yieldsToLastLeader reports whether the last leader wins a tie. Its site and its priority do not
+// count, as it may have stepped down. But after an outage of the DCS it is better than a node that
+// cannot open a database.
+func yieldsToLastLeader(now time.Time, v *state.View) bool {
+	last := v.Vacancy.LastName
+	return v.LosesByLocale(last) && !v.Vacancy.Internal.HandedOver && !awaitsThisNode(now, v, last)
 }
 
 // diskProblemWaitEnd is until when members whose disks accept no writes leave the leader key to

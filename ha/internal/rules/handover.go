@@ -80,10 +80,10 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 }
 
 // betterSuccessorTimeout is how long to wait for a better standby when one already has all WAL. A
-// slot, a short replay or a warmed cache is worth more than a priority.
+// locale, a slot, a short replay or a warmed cache is worth more than a priority.
 func betterSuccessorTimeout(v *state.View) time.Duration {
 	h := v.Handover
-	if v.SlotsLostWith(h.Reached) > 0 || v.HasMuchToReplay(h.Reached) ||
+	if v.SlotsLostWith(h.Reached) > 0 || v.HasMuchToReplay(h.Reached) || v.LacksLocale(h.Reached) ||
 		h.Internal.Warmed != "" && h.Internal.Warmed != h.Reached {
 		return time.Second
 	}
@@ -93,6 +93,9 @@ func betterSuccessorTimeout(v *state.View) time.Duration {
 // successorAdvantage says why a member is preferred to the one that has all WAL. The text follows
 // "which has".
 func successorAdvantage(v *state.View, member string) string {
+	if v.LacksLocale(v.Handover.Reached) && !v.LacksLocale(member) {
+		return "the locales of all databases"
+	}
 	if v.SlotsLostWith(member) < v.SlotsLostWith(v.Handover.Reached) {
 		return "possibly more of the logical slots"
 	}

@@ -85,7 +85,7 @@ func sameServer(a, b *dcs.MemberData) bool {
 		a.PendingRestart == b.PendingRestart && maps.Equal(a.PendingRestartReason, b.PendingRestartReason) &&
 		reflect.DeepEqual(a.CheckpointAfterPromote, b.CheckpointAfterPromote) &&
 		a.TanistOutdated == b.TanistOutdated && a.TanistPaused == b.TanistPaused &&
-		a.TanistUnopened == b.TanistUnopened &&
+		a.TanistUnopened == b.TanistUnopened && a.TanistLacksLocale == b.TanistLacksLocale &&
 		a.TanistLockedOut == b.TanistLockedOut && a.TanistLeftOut == b.TanistLeftOut &&
 		a.TanistSlots == b.TanistSlots && a.TanistCopy == b.TanistCopy && a.TanistRestart == b.TanistRestart &&
 		a.TanistAils == b.TanistAils && a.TanistStandbys == b.TanistStandbys &&

@@ -5,6 +5,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Candidate is what this node knows about whether another member may lead. /sync does not count: an
@@ -45,15 +46,37 @@ func FailoverPriority(m *dcs.Member) int { return tags.Failover(m.Data.Tags).Pri
 // members take the last leader's site from /status, so that no two of them wait for each other.
 func (v *View) ComparePreference(m *dcs.Member) int {
 	own := takeover.Preference{Site: v.Settings.Site, Priority: v.Settings.Tags.FailoverPriority}
-	return takeover.PreferenceOf(m).Compare(own, v.Store.Cluster.Status.CurrentSite)
+	theirs := takeover.PreferenceOf(m)
+	own.LacksLocale = v.Ailment(postgres.LocaleMissing) != nil
+	if own.LacksLocale != theirs.LacksLocale && !takeover.ElectsByLocale(v.Store.Cluster.Members) {
+		own.LacksLocale, theirs.LacksLocale = false, false
+	}
+	return theirs.Compare(own, v.Store.Cluster.Status.CurrentSite)
+}
+
+// LosesByLocale reports whether a member goes before this node because only this node lacks a
+// locale.
+func (v *View) LosesByLocale(name string) bool {
+	return v.Ailment(postgres.LocaleMissing) != nil && !v.LacksLocale(name) &&
+		takeover.ElectsByLocale(v.Store.Cluster.Members)
+}
+
+// LacksLocale reports whether a member's key says that it lacks the locale of a database.
+func (v *View) LacksLocale(name string) bool {
+	m := v.Store.Cluster.Member(name)
+	return m != nil && m.Data.TanistLacksLocale
 }
 
 // IsBetterSuccessor reports whether a member is a better successor than another. A place in /sync
-// counts first, then the logical slots that it has, then a short replay, then being in our site,
-// then its failover_priority, then a warmed cache. Among equals it is the one with less to replay.
+// counts first, then having all locales, then the logical slots that it has, then a short replay,
+// then being in our site, then its failover_priority, then a warmed cache. Among equals it is the
+// one with less to replay.
 func (v *View) IsBetterSuccessor(name, other string) bool {
 	if k := v.SyncKey(); k.Lists(name) != k.Lists(other) {
 		return k.Lists(name)
+	}
+	if a, b := v.LacksLocale(name), v.LacksLocale(other); a != b {
+		return b
 	}
 	if a, b := v.SlotsLostWith(name), v.SlotsLostWith(other); a != b {
 		return a < b

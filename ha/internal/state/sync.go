@@ -99,6 +99,7 @@ func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 		Running:       m.Data.State == dcs.StateRunning || isUnopened,
 		Never:         rank.Never,
 		NoFailover:    NeverLeads(m) || isUnopened || hangs,
+		LacksLocale:   m.Data.TanistLacksLocale,
 		Priority:      rank.Priority,
 		ReplicateFrom: ReplicateFrom(m),
 		Place:         placeOf(s, m.Data.Site, m.Data.Tags),

@@ -122,8 +122,7 @@ var doctorEntries = []Entry{{
 		"index on text can then miss rows on a standby, or after a failover. It is critical if a member lacks the " +
 		"locale of a database, and so cannot open it. Only `doctor` looks for it.",
 	Remedy: "run the same operating system release on all members; if a member with another release has been the " +
-		"primary, rebuild the indexes on text; a member that lacks a locale can still be promoted, so tag it " +
-		"nofailover until the locale is installed",
+		"primary, rebuild the indexes on text",
 }, {
 	Kind: "directory-kept", Severity: info,
 	Meaning: "A member keeps data beside its data directory, such as a restored copy, or the data from before a " +

@@ -54,6 +54,11 @@ var serverEntries = []Entry{{
 	Meaning: "Every new connection fails with a system error or an internal error. Existing sessions may still work.",
 	Remedy:  "fix the cause, such as a full disk; if new connections still fail, restart the server",
 }, {
+	Kind: "locale-missing", Severity: critical, RestatedAs: "collations-differ",
+	Meaning: "A member lacks the locale of a database, and rejects all connections to that database. It is the last " +
+		"choice for promotion and as a synchronous standby, but is still promoted if it has the most WAL.",
+	Remedy: "install the locale on NAME, and restart its PostgreSQL",
+}, {
 	Kind: "crash-loop", Severity: critical,
 	Meaning: "PostgreSQL has crashed at least 3 times in 10 minutes. Each crash disconnects all clients. The agent " +
 		"does not fail over, because the cause may be a query that would crash the next primary too.",

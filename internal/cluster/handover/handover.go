@@ -59,10 +59,15 @@ func (a *Assessment) Fit() []Prospect {
 	return slices.DeleteFunc(slices.Clone(a.Prospects), func(p Prospect) bool { return p.Objection.Stands() })
 }
 
-// Best returns the prospect with the highest failover_priority, and of those the one with most WAL.
+// preference leaves out the site, which the request decides.
+func (p *Prospect) preference() takeover.Preference {
+	return takeover.Preference{Priority: p.Answer.Tags.FailoverPriority, LacksLocale: p.Member.Data.TanistLacksLocale}
+}
+
+// Best returns the best prospect by its locales, then its failover_priority, and then its WAL.
 func Best(prospects []Prospect) Prospect {
 	return slices.MaxFunc(prospects, func(a, b Prospect) int {
-		return cmp.Or(cmp.Compare(a.Answer.Tags.FailoverPriority, b.Answer.Tags.FailoverPriority),
+		return cmp.Or(a.preference().Compare(b.preference(), ""),
 			cmp.Compare(a.Answer.Position.LSN, b.Answer.Position.LSN))
 	})
 }
@@ -79,7 +84,7 @@ func (a *Assessment) Choice() string {
 	}
 	best := Best(fit)
 	for _, p := range fit {
-		if key.Voters.Has(p.Member.Name) && p.Answer.Tags.FailoverPriority == best.Answer.Tags.FailoverPriority {
+		if key.Voters.Has(p.Member.Name) && p.preference() == best.preference() {
 			return p.Member.Name
 		}
 	}

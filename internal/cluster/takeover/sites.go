@@ -2,6 +2,8 @@ package takeover
 
 import (
 	"cmp"
+	"regexp"
+	"slices"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/nodeapi"
@@ -10,19 +12,24 @@ import (
 
 // Preference orders members that are eligible and have the same WAL.
 type Preference struct {
-	Site     string
-	Priority int // failover_priority
+	Site        string
+	Priority    int // failover_priority
+	LacksLocale bool
 }
 
 // PreferenceOf reads the preference of a member from its key.
 func PreferenceOf(m *dcs.Member) Preference {
-	return Preference{m.Data.Site, tags.Failover(m.Data.Tags).Priority}
+	return Preference{m.Data.Site, tags.Failover(m.Data.Tags).Priority, m.Data.TanistLacksLocale}
 }
 
-// Compare is above zero if p goes before o: the members in the last leader's site go first, and
-// then those with a higher priority.
+// Compare is above zero if p goes before o: the members that have all locales go first, then those
+// in the last leader's site, and then those with a higher priority.
 func (p Preference) Compare(o Preference, currentSite string) int {
 	switch {
+	case p.LacksLocale && !o.LacksLocale:
+		return -1
+	case o.LacksLocale && !p.LacksLocale:
+		return 1
 	case currentSite == "" || p.Site == o.Site:
 	case p.Site == currentSite:
 		return 1
@@ -30,6 +37,17 @@ func (p Preference) Compare(o Preference, currentSite string) int {
 		return -1
 	}
 	return cmp.Compare(p.Priority, o.Priority)
+}
+
+var releasesWithoutLocales = regexp.MustCompile(`^($|0\.[0-6]\.)`) // Patroni publishes no release
+
+// ElectsByLocale reports whether locales count in an election. All candidates must use the same
+// order: one that goes by priority alone would wait for a member that, directly or through a third
+// one, waits for it.
+func ElectsByLocale(members []dcs.Member) bool {
+	return !slices.ContainsFunc(members, func(m dcs.Member) bool {
+		return releasesWithoutLocales.MatchString(m.Data.Tanist) && !tags.Failover(m.Data.Tags).Never
+	})
 }
 
 // NoSite is the objection to a member for which [LacksSite] holds.

@@ -24,9 +24,11 @@ type Checkup struct {
 	LocalConn *session.LocalConn
 	Life      *background.Group
 
-	disk, postmaster, login, listen, killed periodicProbe
+	disk, postmaster, login, listen, killed, locales periodicProbe
 
-	listened atomic.Pointer[listenState]
+	listened       atomic.Pointer[listenState]
+	missingLocales atomic.Pointer[[]postgres.Ailment]
+	localesProbed  localeSubject // owned by BeginLocales
 
 	isDiskFull     bool            // owned by the disk probe
 	walSegmentSize int64           // likewise
@@ -72,11 +74,14 @@ type periodicProbe struct {
 	stepHangs string // the cause to report if this step hangs; empty in the first one
 }
 
-func (t *periodicProbe) begin(l *background.Group, rest time.Duration, try func(context.Context) []postgres.Ailment) {
+// begin starts try, unless the last one still runs or began less than rest ago.
+func (t *periodicProbe) begin(
+	l *background.Group, rest time.Duration, try func(context.Context) []postgres.Ailment,
+) (hasBegun bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.busy || time.Since(t.began) < rest {
-		return
+		return false
 	}
 	t.busy, t.began = true, time.Now()
 	t.stepBegan, t.stepHangs = t.began, ""
@@ -86,6 +91,7 @@ func (t *periodicProbe) begin(l *background.Group, rest time.Duration, try func(
 		defer t.mu.Unlock()
 		t.busy, t.problems = false, found
 	})
+	return true
 }
 
 // beginStep gives the running probe another hangThreshold. Many slow disks do not add up to a hang.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/healthcheck"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -59,7 +60,7 @@ SELECT rec.y,
  NOT rec.y AND current_setting('synchronized_standby_slots', true) = '',
  (SELECT json_agg(slot_name) FROM pg_replication_slots s WHERE temporary AND to_jsonb(s) @> '{"synced": true}'),
  CASE WHEN NOT rec.y THEN ` + oldestCommit + ` END,
- CASE WHEN NOT rec.y AND ` + commitsWait + ` THEN txid_current() END
+ CASE WHEN NOT rec.y AND ` + commitsWait + ` THEN txid_current() END, ` + healthcheck.LocalesInUse + `
 FROM (SELECT pg_is_in_recovery() AS y) rec LEFT JOIN pg_stat_get_wal_receiver() r ON ` + ReceiverIsConnected
 
 // ReceiverIsConnected is false for the row r of pg_stat_wal_receiver while that receiver connects.
@@ -194,7 +195,7 @@ func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	return e.conn.Query(ctx, "EXECUTE tanist_facts")
 }
 
-const factsColumns = 32
+const factsColumns = 33
 
 func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*string) (*postgres.SQLFacts, error) {
 	if len(rows) != 1 || len(rows[0]) != factsColumns {
@@ -234,9 +235,11 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 	r.JSON(&f.PendingCopies)
 	f.OldestCommit = r.Text()
 	f.CommitsWait = r.Text() != ""
+	locales := r.Text()
 	if r.Err != nil {
 		return nil, fmt.Errorf("read facts: %w", r.Err)
 	}
+	e.checkup.BeginLocales(of.ID, locales, f.InRecovery)
 	e.statistics.complete(&f.Health, e.prepared)
 	e.crashes.record(time.Now(), of, checkpointer)
 	slept := e.checkpointer.confirm(checkpointer)

@@ -210,7 +210,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.Ails = slices.Concat(e.diskProblems(&o), missingVolume(e.Data.LostTablespace()), o.Ails,
 		e.healthProblems(facts, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
-		e.crashes.problems(time.Now()))
+		e.crashes.problems(time.Now()), e.checkup.Locales())
 	o.Forked = e.forked(o, d.target)
 	return o
 }
