@@ -56,6 +56,11 @@ func TestTablespaceThatHangsOrFails(t *testing.T) {
 	first, second := c.Nodes[0], c.Nodes[1]
 
 	c.must(disks[second].Freeze())
+	// The standby has not noticed it yet.
+	c.checkCtlFails(second.Name, "switchover", "--candidate", second.Name, "--force")
+	if got := c.query(first, "select pg_is_in_recovery()::text"); got != "false" {
+		t.Fatal("the primary was stopped for a standby whose disk hangs")
+	}
 	hangs := "the tablespace in " + on(second, extraVolume) + " hangs"
 	c.awaitCtlOutput(hangs, "list")
 	c.checkCtlFails(hangs, "switchover", "--candidate", second.Name, "--force")

@@ -136,6 +136,7 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		ScheduledRestart:     scheduledRestart(st.Member.ScheduledRestart),
 		TanistAils:           st.Ails,
 		TanistLoginAge:       obs.LoginAge.Seconds(),
+		TanistDiskProbeAge:   obs.DiskProbeAge.Seconds(),
 		TanistFindings:       st.Findings,
 		TanistDelayed:        st.Delayed,
 		TanistCloneFailures:  st.CloneFailures,

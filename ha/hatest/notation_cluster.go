@@ -206,6 +206,9 @@ func parsePeer(s *situationBuilder, w *wordScanner) {
 			p.SenderEnded = w.time()
 		case "logged-in": // TIME: when its agent last opened a new session
 			a.LoginAge = p.AskedAt.Sub(w.time())
+		case "disks-probed": // TIME: when its last completed test of the disks began
+			p.Internal.DisksProbed = w.time()
+			a.DiskProbeAge = p.AskedAt.Sub(p.Internal.DisksProbed)
 		case "answering": // TIME: since when
 			p.Internal.Answering = w.time()
 		case "clone-failed":

@@ -169,6 +169,7 @@ func (n *node) addPositionQuality(p *ha.PeerAnswer, o postgres.Observation) {
 	if n.agent.machine.View().Internal.Data.Withheld && n.w.opts.defect != reportsMarkedPosition {
 		p.Position, p.LowerBound, p.NoData, p.Replaced = postgres.Position{}, false, true, true
 	}
+	p.DiskProbeAge = o.DiskProbeAge
 	p.LoginAge, p.Awaits = o.LoginAge, (*state.View)(n.agent.machine.View()).AwaitedMember(n.agent.now())
 	if !p.Leads {
 		v := n.agent.machine.View()

@@ -68,6 +68,8 @@ type PeerAnswer struct {
 
 	// LoginAge is that of the observation that the answer rests on; 0: no login is known to work.
 	LoginAge time.Duration `json:",omitempty"`
+	// DiskProbeAge is that of the same observation; 0: not reported.
+	DiskProbeAge time.Duration `json:",omitempty"`
 
 	// Received is how far a standby has received WAL; 0: unknown. Position may be further.
 	Received postgres.LSN `json:",omitempty"`

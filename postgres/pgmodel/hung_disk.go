@@ -17,7 +17,8 @@ var errUnkillable = errors.New("a process of the server cannot be killed")
 
 // hungDisk is the state of [Faults.HungDisk].
 type hungDisk struct {
-	since         time.Time
+	began         time.Time
+	since         time.Time // when the probe begins to wait
 	blocksSignals bool
 	killedPID     int // a postmaster that ends when the disk responds
 }
@@ -25,7 +26,7 @@ type hungDisk struct {
 // HangDisk sets [Faults.HungDisk]. The agent's probe begins after probeDelay. With blocksSignals, a
 // server that is killed serves no clients, and ends only when the disk responds.
 func (s *Server) HangDisk(probeDelay time.Duration, blocksSignals bool) {
-	s.Faults.HungDisk = true
+	s.Faults.HungDisk, s.disk.began = true, s.host.Now()
 	s.disk.since, s.disk.blocksSignals = s.host.Now().Add(probeDelay), blocksSignals
 }
 
@@ -46,6 +47,9 @@ func (s *Server) BeingKilled() bool { return s.pid != 0 && s.pid == s.disk.kille
 
 // observeHungDisk adds a disk that hangs to an observation.
 func (s *Server) observeHungDisk(o *postgres.Observation) {
+	if s.Faults.HungDisk { // else a probe takes no time
+		o.DiskProbeAge = s.host.Now().Sub(s.disk.began)
+	}
 	if s.Faults.HungDisk && s.host.Now().Sub(s.disk.since) > DiskHangThreshold {
 		o.Ails = append(o.Ails, postgres.Ailment{Kind: postgres.DiskHangs, Cause: "a write to the disk hangs"})
 	}

@@ -118,6 +118,7 @@ type peerStatus struct {
 	} `json:"patroni"`
 	Age            float64            `json:"tanist_age"`
 	LoginAge       float64            `json:"tanist_login_age"`
+	DiskProbeAge   float64            `json:"tanist_disk_probe_age"`
 	HealthProblems []postgres.Ailment `json:"tanist_ails"`
 	Reason         string             `json:"tanist_reason"`
 	Cause          string             `json:"tanist_cause"`
@@ -168,6 +169,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		SystemID:       s.SystemID,
 		Age:            time.Duration(s.Age * float64(time.Second)),
 		LoginAge:       time.Duration(s.LoginAge * float64(time.Second)),
+		DiskProbeAge:   time.Duration(s.DiskProbeAge * float64(time.Second)),
 		Receivers:      s.receivers(),
 		ServerVersion:  s.ServerVersion,
 	}

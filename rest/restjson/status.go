@@ -69,6 +69,9 @@ type Status struct {
 	// TanistLoginAge is how many seconds before the observation the agent last opened a new
 	// session. It is omitted if that is unknown, or if a later attempt has failed.
 	TanistLoginAge float64 `json:"tanist_login_age,omitempty"`
+	// TanistDiskProbeAge is how many seconds before the observation the last completed test of the
+	// disks began. Releases before 0.7.0 omit it.
+	TanistDiskProbeAge float64 `json:"tanist_disk_probe_age,omitempty"`
 
 	// TanistFindings are what an operator should know about this member, the most urgent first.
 	TanistFindings []finding.Finding `json:"tanist_findings,omitempty"`

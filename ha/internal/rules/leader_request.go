@@ -125,29 +125,47 @@ func whyCannotTakeOver(now time.Time, v *state.View, f *dcs.Failover, m *dcs.Mem
 		return o.Text + ": " + p.Answer.Problem
 	case !v.Before(now, p.At.Add(maxCandidateReplyAge)) || p.At.Before(preparedAt(v, f)):
 		return "has not responded recently"
+	case !o.Stands() && v.OwesDiskProbe(m.Name, v.DiskProbeDue(f)):
+		return owesDiskProbe
 	default:
 		return o.Text
 	}
 }
 
+const owesDiskProbe = "has not completed a test write to its disks"
+
+// diskProbeGrace is how long a candidate's disks are waited for although another one is ready. The
+// faster disk must not decide who takes over.
+const diskProbeGrace = 2 * time.Second
+
 // awaitedCandidates lists the candidates that a request waits for, each with its objection: none
-// can take over now, and these may soon. Nobody is waited for in maintenance mode: a request lifts
-// that mode for its candidate, whose agent would start a server that an operator has stopped.
+// can take over now, and these may soon. Only disks are waited for in maintenance mode: a request
+// lifts that mode for its candidate, whose agent would start a server that an operator has stopped.
 func awaitedCandidates(now time.Time, v *state.View, f *dcs.Failover) map[string]string {
-	if !v.Pause.Since.IsZero() || !v.Before(now, candidateDeadline(v, f)) {
+	if !v.Before(now, candidateDeadline(v, f)) {
 		return nil
 	}
-	awaited, terms := map[string]string{}, v.RequestTerms(f)
+	awaited, probing := map[string]string{}, map[string]string{}
+	terms, isAnyReady := v.RequestTerms(f), false
 	for _, m := range requestCandidates(v, f.Candidate) {
 		p := v.Peers[m.Name]
 		switch o := terms.Objection(&m, &p.Answer); {
+		case !o.Stands() && v.OwesDiskProbe(m.Name, v.DiskProbeDue(f)):
+			awaited[m.Name], probing[m.Name] = owesDiskProbe, owesDiskProbe
 		case !o.Stands():
-			return nil
+			isAnyReady = true
+		case !v.Pause.Since.IsZero():
 		case o.Transient, o.Kind == takeover.Lagging && wasAccepted(v, f): // a checkpoint causes much WAL
 			awaited[m.Name] = o.Text
 		}
 	}
-	return awaited
+	switch {
+	case !isAnyReady:
+		return awaited
+	case len(probing) > 0 && v.Before(now, requestDueSince(v, f).Add(diskProbeGrace)):
+		return probing
+	}
+	return nil
 }
 
 // awaitsReplay reports whether the request has waited for a candidate to replay, and has time left.

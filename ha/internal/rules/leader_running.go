@@ -140,7 +140,7 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 		return pass("the leader key cannot be handed over without the DCS")
 	}
 	good, why := goodCandidate(now, v, f)
-	if good == "" {
+	if good == "" || len(awaitedCandidates(now, v, f)) > 0 {
 		return refuseUnlessAwaited(now, v, f, why)
 	}
 	// A member that has just come back enters /failsafe with the next renewal. Outside it, it
@@ -165,7 +165,7 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 // of date. The request is cleared if that lasts for twice handover_timeout. For a candidate with
 // more than 16 MB of WAL to replay, the leader waits as long as that backlog shrinks. The leader's
 // other work continues, because the candidate may depend on it, such as the checkpoint after a
-// promotion.
+// promotion. Each candidate must also complete a new test write to its disks.
 func leaderRequestWait(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
 	if !v.RequestDue(now, f) {

@@ -123,7 +123,8 @@ func mayTakeOver(v *View, a *PeerAnswer) bool {
 	if h := v.Handover; h != nil && h.Request != 0 && h.Candidate == "" { // a switchover can be abandoned
 		c = v.ElectionCandidate(m, a)
 	}
-	return c.Barred() == "" && successorHasSlots(v, a)
+	return c.Barred() == "" && successorHasSlots(v, a) &&
+		(v.Handover == nil || !v.OwesDiskProbe(a.Name, v.Handover.Internal.DiskProbeDue))
 }
 
 // HasMuchToReplay reports whether a member's last answer shows that its promotion would take long.

@@ -61,7 +61,7 @@ func foldHandoverBegun(now time.Time, v *View, a RunTask) {
 		h.setTimeline(&v.Local.Obs, p.Timeline)
 	}
 	if f := v.Store.Cluster.Failover; a.Why == WhySwitchover && v.RequestDue(now, f) {
-		h.Candidate, h.Request = f.Candidate, f.Version
+		h.Candidate, h.Request, h.Internal.DiskProbeDue = f.Candidate, f.Version, v.DiskProbeDue(f)
 	} else {
 		h.Ailment, h.Candidate = a.Ailment, a.Successor
 	}

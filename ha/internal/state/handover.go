@@ -37,6 +37,8 @@ type HandoverInternal struct {
 	// during the stop may not show it.
 	Lineage *postgres.Lineage `json:",omitempty"`
 	Padding postgres.LSN      `json:",omitempty"` // see postgres.Control.Padding
+	// DiskProbeDue is [View.DiskProbeDue] of its request.
+	DiskProbeDue time.Time `json:",omitzero"`
 }
 
 // setTimeline records the timeline that our WAL ends on, with its history.

@@ -38,6 +38,8 @@ type PeerInternal struct {
 	Reached time.Time `json:",omitzero"`
 	// Offered is when it was last offered the WAL of our stopped server.
 	Offered time.Time `json:",omitzero"`
+	// DisksProbed is a time after which a test of its disks has begun and completed.
+	DisksProbed time.Time `json:",omitzero"`
 }
 
 // UnreachableAnswerMaxAge is how long the result of a failed poll stays valid. Such a poll takes
@@ -72,6 +74,9 @@ func (p *PeerView) recordAnswer(now time.Time, e *PeerAnswered) {
 	}
 	if a.Reachable {
 		p.Internal.Reached = e.Sent
+	}
+	if at := e.Sent.Add(-a.Age - a.DiskProbeAge); a.DiskProbeAge != 0 && at.After(p.Internal.DisksProbed) {
+		p.Internal.DisksProbed = at
 	}
 	// A replay that only keeps pace, as a delayed one does, would be waited for without end.
 	const step = 1 << 20

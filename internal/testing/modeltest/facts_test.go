@@ -84,6 +84,7 @@ var facts = map[string]fact{
 	"LogRoom":        stated(nonZero),
 	"EarlyCommits":   testedBy("TestSynchronous"),
 	"PendingUnknown": testedBy("TestPendingRestart"),
+	"DiskProbeAge":   testedBy("TestDisksOfAStandbyAreProbedAgain"),
 	"LoginAge":       testedBy("TestFailingSessionsAreObserved"),
 	"Older":          testedBy("TestSlowLogin"),
 	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),

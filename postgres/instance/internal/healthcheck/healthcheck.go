@@ -45,11 +45,17 @@ const (
 	hangThreshold = 10 * time.Second
 	// The intervals between two probes of each kind. A server may log every connection.
 	diskProbeInterval, postmasterProbeInterval = time.Second, 5 * time.Second
+	// standbyDiskProbeInterval is shorter, because a switchover waits for the next probe.
+	standbyDiskProbeInterval = 200 * time.Millisecond
 )
 
 // Begin starts the probes that are due. running says whether a server is running.
-func (c *Checkup) Begin(running bool) {
-	c.disk.begin(c.Life, diskProbeInterval, func(context.Context) []postgres.Ailment { return c.probeDisks(running) })
+func (c *Checkup) Begin(running, isStandby bool) {
+	rest := diskProbeInterval
+	if running && isStandby {
+		rest = standbyDiskProbeInterval
+	}
+	c.disk.begin(c.Life, rest, func(context.Context) []postgres.Ailment { return c.probeDisks(running) })
 	if running {
 		c.postmaster.begin(c.Life, postmasterProbeInterval, c.probePostmaster)
 	}
@@ -63,12 +69,22 @@ func (c *Checkup) Disks() []postgres.Ailment {
 	})
 }
 
+// DiskProbeAge is postgres.Observation.DiskProbeAge. Call it before Disks, so that the results are
+// at least as recent.
+func (c *Checkup) DiskProbeAge() time.Duration {
+	const never = 24 * time.Hour
+	c.disk.mu.Lock()
+	defer c.disk.mu.Unlock()
+	return min(max(time.Since(c.disk.asOf), time.Microsecond), never)
+}
+
 // periodicProbe is the state of one kind of probe.
 type periodicProbe struct {
 	mu       sync.Mutex
 	busy     bool
 	began    time.Time
 	problems []postgres.Ailment
+	asOf     time.Time // when the probe that found them began
 
 	stepBegan time.Time
 	stepHangs string // the cause to report if this step hangs; empty in the first one
@@ -89,7 +105,7 @@ func (t *periodicProbe) begin(
 		found := try(ctx)
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.busy, t.problems = false, found
+		t.busy, t.problems, t.asOf = false, found, t.began
 	})
 	return true
 }

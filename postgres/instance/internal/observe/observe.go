@@ -160,7 +160,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.LeftOut, o.LogRoom = append(e.Conf.LeftOut(), d.overridden...), d.walFreeSpace
 	o.RejectedRules = e.Conf.RejectedRules()
 	r := e.Server.Running()
-	e.checkup.Begin(r != nil)
+	e.checkup.Begin(r != nil, d.standby)
 	e.Conf.RetryValidation()
 	if r == nil {
 		o.Restored, o.Stored, o.LastRecordEnd, o.UpgradeBegun = d.restored, d.stored, d.lastRecord, d.upgradeBegun
@@ -201,6 +201,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 		e.checkup.BeginLogin(r.ID)
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
+	o.DiskProbeAge = e.checkup.DiskProbeAge()
 	o.LoginAge, o.Ails = e.checkup.Logins(r.ID)
 	if _, isPending := o.PendingRestart["listen_addresses"]; o.SQL != nil && !isPending && !o.PendingUnknown {
 		o.Ails = slices.Concat(o.Ails, e.checkup.Listening(r.ID))
