@@ -90,6 +90,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 	m.TanistUnfenced, _ = f.boolean("tanist_unfenced")
 	m.TanistUnopened, _ = f.boolean("tanist_unopened")
 	m.TanistLacksLocale, _ = f.boolean("tanist_lacks_locale")
+	m.TanistSwitchover, _ = f.boolean("tanist_switchover")
 	m.TanistPaused, _ = f.boolean("tanist_paused")
 	switch n := f.number("timeline"); {
 	case n <= 0xffffffff:

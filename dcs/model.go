@@ -199,6 +199,8 @@ type MemberData struct {
 	TanistEarly string `json:"tanist_early,omitempty"`
 	// TanistCause explains why the member last released the leader key.
 	TanistCause string `json:"tanist_cause,omitempty"`
+	// TanistSwitchover is set if that cause is a switchover. Releases before 0.7.0 do not set it.
+	TanistSwitchover bool `json:"tanist_switchover,omitempty"`
 	// TanistWroteUntil accompanies TanistCause. It is when the member's server last accepted
 	// writes, in Unix milliseconds, or 0 if that is unknown.
 	TanistWroteUntil uint64 `json:"tanist_wrote_until,omitempty"`

@@ -28,6 +28,9 @@ type Finding struct {
 	// Settings has the keys of a [ConfigOverridden], separated by spaces, such as
 	// "postgresql.pg_hba". Releases before 0.7.0 leave it empty.
 	Settings string `json:"settings,omitempty"`
+	// Cause classifies a failed connection to another member: "certificate" or "other". It is empty
+	// for other kinds, and from releases before 0.7.0.
+	Cause string `json:"cause,omitempty"`
 }
 
 // Kind is the stable name of a class of findings, such as "archive-fails".

@@ -147,6 +147,7 @@ func (m *Machine) beginAction(now time.Time, a Action) (Request, bool) {
 	switch x := a.(type) {
 	case ReleaseKey: // the next leader reports this cause
 		x.Request.Member.TanistCause, m.view.Internal.GaveUpKind = rules.WhyReleased(&m.view, m.last.Reason.Text)
+		x.Request.Member.TanistSwitchover = m.view.Internal.GaveUpKind == nodeapi.GaveUpSwitchover
 		x.Request.Member.TanistWroteUntil = rules.PublishedWroteUntil(&m.view)
 		m.view.GaveUp, m.view.GaveUpAt, a = x.Request.Member.TanistCause, x.Request.Member.TanistWroteUntil, x
 	case RunTask:

@@ -96,6 +96,7 @@ var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
 // withoutSentences empties those strings of a JSON text that have more than one word.
 func withoutSentences(text string) string {
+	text = strings.ReplaceAll(text, `,"tanist_switchover":true`, "") // before 0.7.0, a sentence said that
 	return jsonString.ReplaceAllStringFunc(text, func(s string) string {
 		if strings.Contains(s, " ") {
 			return `""`

@@ -25,7 +25,7 @@ func (h *Handler) pollAbsent(ctx context.Context, gone []ha.Absent) []ha.Absent 
 		members[i] = dcs.Member{Name: g.Name, Data: g.Last}
 	}
 	for i, a := range h.Peers.Poll(ctx, members) {
-		gone[i].Answer = a.Account()
+		gone[i].Answer, gone[i].Reachable = a.Account(), a.Reachable
 	}
 	return gone
 }

@@ -132,5 +132,6 @@ const (
 	// GaveUpStartTimeout means that it has used up primary_start_timeout. An election does not wait
 	// that long for it again.
 	GaveUpStartTimeout GaveUpKind = "start-timeout"
+	GaveUpSwitchover   GaveUpKind = "switchover" // on request
 	GaveUpOther        GaveUpKind = "other"
 )

@@ -88,7 +88,7 @@ func TestExamineMemberKeepsToThatMember(t *testing.T) {
 		r := Report{Archive: &ArchiveFacts{Archives: to.Name == "a", IsArchiving: to.Name == "a"}}
 		for _, peer := range members {
 			if c := (contact{name: ReplicationLogin, from: to.Name, to: peer.Name, peer: &peer}); c.from != c.to {
-				r.Checks = append(r.Checks, c.failed("rejected", ""))
+				r.Checks = append(r.Checks, c.failed(nil, "rejected", ""))
 			}
 		}
 		body, err := json.Marshal(r)

@@ -19,6 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/catalog"
 	"github.com/tanist-ha/tanist/internal/cluster/identity"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
@@ -161,7 +162,7 @@ func (m *Member) checkLogin(ctx context.Context, c contact) Check {
 		// After a crash in synchronous mode it admits only standbys for a while.
 		return c.check().unknown("the server of %s is unhealthy: %s", c.to, cause)
 	}
-	return c.failed(cause, remedy)
+	return c.failed(err, cause, remedy)
 }
 
 // deniedFunctions is the error of a rewind role that lacks privileges.
@@ -295,16 +296,17 @@ func (m *Member) checkPeerAPI(ctx context.Context, c contact) Check {
 	stranger, isStranger := errors.AsType[*identity.StrangerError](err)
 	switch {
 	case isStranger:
-		return c.failed(stranger.Error(), "restapi.connect_address of the other member must point to that member only")
+		return c.failed(nil, stranger.Error(),
+			"restapi.connect_address of the other member must point to that member only")
 	case err != nil && isTLSError(err):
-		return c.failed(describe(innermost(err)), "")
+		return c.failed(innermost(err), describe(innermost(err)), "")
 	case err != nil:
 		check := c.check().unknown("the agent of %s does not answer", c.to)
 		check.PeerSilent = true
 		return check
 	case !c.isFailsafe:
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		return c.failed(fmt.Sprintf("it rejects failsafe mode requests with status %d", code), "")
+		return c.failed(nil, fmt.Sprintf("it rejects failsafe mode requests with status %d", code), "")
 	case !isReport(body):
 		return c.check().unknown("the agent of %s cannot tell whether it would accept commands", c.to)
 	}
@@ -319,10 +321,19 @@ func isTLSError(err error) bool {
 // innermost removes the method and the address from the error of a request.
 func innermost(err error) error { return cmp.Or(errors.Unwrap(err), err) }
 
-// failed returns the check with its finding.
-func (c contact) failed(cause, remedy string) Check {
+// isCertificateError reads the text too: a TLS alert and PostgreSQL's refusal have no type.
+func isCertificateError(err error) bool {
+	_, isRejected := errors.AsType[*tls.CertificateVerificationError](err)
+	return isRejected || authority.IsOfAnotherSecret(err) || strings.Contains(err.Error(), "certificate")
+}
+
+// failed returns the check with its finding. err is nil if the connection itself has worked.
+func (c contact) failed(err error, cause, remedy string) Check {
 	f := contactFinding(c.name, c.from, []string{c.to}, cause)
-	f.Remedy = cmp.Or(remedy, f.Remedy)
+	f.Remedy, f.Cause = cmp.Or(remedy, f.Remedy), catalog.CauseOther
+	if err != nil && isCertificateError(err) {
+		f.Cause = catalog.CauseCertificate
+	}
 	switch {
 	case !c.isNeeded:
 		f.Severity = finding.Info

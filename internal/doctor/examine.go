@@ -231,7 +231,7 @@ func compared(c dcs.Cluster, check Check, r Reply, replies []Reply) Check {
 	if check.Name == PeerAPI && check.PeerSilent && !replyOf(check.Peer).isSilent {
 		peer := replyOf(check.Peer).Member
 		cut := contact{name: PeerAPI, from: check.Member, to: check.Peer, peer: &peer, isNeeded: mayLead(&r.Member)}
-		return cut.failed("it gets no answer, although that agent runs",
+		return cut.failed(nil, "it gets no answer, although that agent runs",
 			"check the firewall between them, and restapi.connect_address of the other member")
 	}
 	if check.Name == Secrets && r.Clients != nil {

@@ -44,7 +44,7 @@ type Status struct {
 	TanistUnswept bool `json:"tanist_unswept,omitempty"`
 	// TanistAwaits names the member that this one lets go first in an election.
 	TanistAwaits string `json:"tanist_awaits,omitempty"`
-	// TanistCauseKind classifies TanistCause: "start-timeout" or "other".
+	// TanistCauseKind classifies TanistCause: "start-timeout", "switchover" or "other".
 	TanistCauseKind string `json:"tanist_cause_kind,omitempty"`
 	// TanistAge is the age in seconds of the observation behind this response.
 	TanistAge      float64            `json:"tanist_age,omitempty"`

@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -50,6 +51,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 	}
 	if !v.Leads() && v.OtherLeader() == nil { // our last read may still show the key that we released
 		m.TanistCause, m.TanistWroteUntil = v.GaveUp, v.GaveUpAt
+		m.TanistSwitchover = v.Internal.GaveUpKind == nodeapi.GaveUpSwitchover
 	}
 	if h := v.Handover; h != nil && h.Released {
 		m.TanistHeir = h.Reached

@@ -62,7 +62,7 @@ func hasReleasedOnRequest(v *state.View, m *dcs.Member) bool {
 	if n := len(events); n > 0 && events[n-1].Leader == m.Name && until != 0 && until < events[n-1].At.UnixMilli() {
 		return false
 	}
-	return strings.HasPrefix(m.Data.TanistCause, "a switchover was ") // earlier releases go on differently
+	return state.ReleasedForSwitchover(&m.Data)
 }
 
 // lostLeader names our predecessor, unless it has stopped in order, and so sees to its own WAL.
@@ -115,8 +115,10 @@ func WhyReleased(v *state.View, step string) (string, nodeapi.GaveUpKind) {
 	switch {
 	case h != nil && h.Why == state.WhyShutdown, !v.Shutdown.IsZero():
 		return "its agent was stopped", nodeapi.GaveUpOther
-	case h != nil && h.Why == state.WhySwitchover:
-		return cmp.Or(h.Ailment, "a switchover was requested"), nodeapi.GaveUpOther
+	case h != nil && h.Why == state.WhySwitchover && h.Ailment != "":
+		return h.Ailment, nodeapi.GaveUpOther
+	case h != nil && h.Why == state.WhySwitchover: // 0.6.0 reads the first three words
+		return "a switchover was requested", nodeapi.GaveUpSwitchover
 	case problem != "" && !strings.Contains(step, problem):
 		step += ": " + problem
 	}

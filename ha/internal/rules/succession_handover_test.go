@@ -30,6 +30,9 @@ func TestEventTellsSwitchoverFromFailover(t *testing.T) {
 		"earlier cause":   {released(testTime.Add(-2 * time.Hour)), true},
 		"Patroni":         {func(v *state.View) { v.Vacancy.Last.Data.TanistFormat = 0 }, false},
 		"standby cluster": {func(v *state.View) { v.Settings.StandbyCluster = true }, false},
+		"other wording": {func(v *state.View) {
+			v.Vacancy.Last.Data.TanistCause, v.Vacancy.Last.Data.TanistSwitchover = "on request", true
+		}, false},
 		"behind the heir": {func(v *state.View) {
 			v.Vacancy.Internal.HandedOver, v.Store.Cluster.Status.Optime = true, 1<<30
 		}, true},

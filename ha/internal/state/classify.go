@@ -3,11 +3,12 @@ package state
 import (
 	"strings"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/nodeapi"
 )
 
 // Rules go by kinds. This file gives a kind to the texts that arrive without one: those of
-// PostgreSQL, and those of releases before 0.4.0. The latter are spelled out here, as they stay
+// PostgreSQL, and those of earlier releases. The latter are spelled out here, as they stay
 // when today's wording changes.
 
 // StartFault is the kind of a failed start. It is empty unless a rule depends on it.
@@ -37,6 +38,12 @@ func classifyAnswer(a *nodeapi.PeerAnswer) {
 	if a.GaveUpKind == "" && strings.Contains(a.GaveUp, "primary_start_timeout") {
 		a.GaveUpKind = nodeapi.GaveUpStartTimeout
 	}
+}
+
+// ReleasedForSwitchover reports whether a member last released the leader key on request. Releases
+// before 0.7.0 publish only the text.
+func ReleasedForSwitchover(m *dcs.MemberData) bool {
+	return m.TanistSwitchover || strings.HasPrefix(m.TanistCause, "a switchover was ")
 }
 
 // ClassifyLease completes a lease that was just decoded.

@@ -66,9 +66,15 @@ type Condition int
 const (
 	Always Condition = iota
 	SameMember
-	AboutCertificate // the effect quotes an error about a certificate
+	AboutCertificate // the effect's Cause is CauseCertificate
 	NamesMember      // the effect names the member of the cause, or its slot
 	NamesParameter   // both name the same parameter
+)
+
+// The values of finding.Finding.Cause.
+const (
+	CauseCertificate = "certificate"
+	CauseOther       = "other"
 )
 
 var entries = slices.Concat(

@@ -29,6 +29,8 @@ type Gone struct {
 type Account struct {
 	By   string `json:"by"`
 	Text string `json:"text"`
+
+	rank int
 }
 
 // GoneFrom lists the members that have left c, sorted by name. others are the explanations of the
@@ -92,7 +94,7 @@ func (g *Gone) addReport(by string, a ha.Absent) {
 		g.Streams = append(g.Streams, by)
 	}
 	if a.Answer != "" {
-		g.Accounts = append(g.Accounts, Account{by, a.Answer})
+		g.Accounts = append(g.Accounts, Account{by, a.Answer, accountRank(a)})
 	}
 	g.Last = &a
 }
@@ -112,9 +114,7 @@ func (g *Gone) describe(left []dcs.Departure) string {
 		return "no reachable member knew it, and it left no departure record"
 	}
 	// A member that is cut off reaches no other, so a response counts more than a timeout.
-	best := slices.MaxFunc(g.Accounts, func(a, b Account) int {
-		return cmp.Compare(accountRank(a.Text), accountRank(b.Text))
-	})
+	best := slices.MaxFunc(g.Accounts, func(a, b Account) int { return cmp.Compare(a.rank, b.rank) })
 	// The connections of an ended server are closed only if its machine still responds.
 	if best.Text != reach.NoAgent {
 		g.Streams = nil // a WAL sender outlives a silent receiver by a minute
@@ -125,19 +125,11 @@ func (g *Gone) describe(left []dcs.Departure) string {
 	return best.Text
 }
 
-// accountRank ranks reports by how informative they are. Members, including those of earlier
-// releases, send only the text.
-func accountRank(account string) int {
-	for i, begin := range []string{
-		"it does not answer",
-		reach.NoMachine,
-		reach.AgentHangs,
-		reach.NoAgent,
-		"its agent answers",
-	} {
-		if strings.HasPrefix(account, begin) {
-			return i
-		}
+// accountRank ranks reports by how informative they are. Releases before 0.7.0 send only the text.
+func accountRank(a ha.Absent) int {
+	silences := []string{reach.NoMachine, reach.AgentHangs, reach.NoAgent}
+	if a.Reachable || strings.HasPrefix(a.Answer, "its agent answers") {
+		return len(silences)
 	}
-	return 0
+	return slices.IndexFunc(silences, func(s string) bool { return strings.HasPrefix(a.Answer, s) })
 }

@@ -30,7 +30,10 @@ func holds(c catalog.Condition, effect, cause finding.Finding) bool {
 	case catalog.SameMember:
 		return effect.Member == cause.Member
 	case catalog.AboutCertificate:
-		return strings.Contains(effect.Message, "certificate")
+		if effect.Cause == "" { // a release before 0.7.0
+			return strings.Contains(effect.Message, "certificate")
+		}
+		return effect.Cause == catalog.CauseCertificate
 	case catalog.NamesMember:
 		return hasWord(effect.Message, cause.Member) || hasWord(effect.Message, postgres.SlotName(cause.Member))
 	case catalog.NamesParameter:
