@@ -45,8 +45,8 @@ type Observation struct {
 	// LoginAge is how long ago the agent last opened a new session. It is 0 if that is unknown, or
 	// if a later attempt has failed.
 	LoginAge time.Duration `json:",omitempty"`
-	// DiskProbeAge is how long ago the last completed test of the disks began. It grows while a disk
-	// hangs, long before Ails says so. It is 0 if no server runs, or the disks are not tested.
+	// DiskProbeAge is how long ago the last completed test of the disks began. It grows while a
+	// disk hangs, long before Ails says so. It is 0 if no server runs, or no disk is tested.
 	DiskProbeAge time.Duration `json:",omitempty"`
 	// Closed means that the cluster was bootstrapped and never opened, so no ordinary client can
 	// log in. It also applies to a stopped server.

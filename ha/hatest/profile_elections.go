@@ -20,6 +20,11 @@ const Elections Profile = "elections"
 // promotion.
 const electionTimeout = 6 * time.Second
 
+// lacksLocale picks the hosts that lack the locale of a database, in a third of the histories.
+func lacksLocale(p Profile, seed uint64, host int) bool {
+	return (p == Elections || p == Mixed || p == sited) && seed%3 == 2 && seed/3>>host&1 == 0
+}
+
 // checkOwnPosition checks that the winner of an election has read its own position during the
 // vacancy (safety 3.2). An older position rarely does harm, because each rival's request refreshes
 // it. So no affordable number of histories would show the difference without this check.

@@ -70,6 +70,6 @@ type Absent struct {
 	// Streams reports that its server is alive and streams from ours.
 	Streams bool   `json:"streams,omitempty"`
 	Answer  string `json:"answer,omitempty"` // how its agent responds; empty if it was not polled
-	// Reachable reports that its agent has responded. Releases before 0.7.0 say that only in Answer.
+	// Reachable reports that its agent has responded. Releases before 0.7.0 do not set it.
 	Reachable bool `json:"reachable,omitempty"`
 }

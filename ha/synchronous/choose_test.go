@@ -23,6 +23,8 @@ func parseMembers(t *testing.T, text string) (all []Member, senders []postgres.S
 				m.Never = true
 			case "nofailover":
 				m.NoFailover = true
+			case "nolocale":
+				m.LacksLocale = true
 			case "down":
 				m.Running = false
 			case "priority":
@@ -80,6 +82,11 @@ func TestChoose(t *testing.T) {
 		{"b 90 nofailover; c 80; d 70", quorum, "c,d", "b,c,d"},
 		{"b 90 nofailover", quorum, "b", "b"},
 		{"b 90; c 80 from=b; d 80 from=c; e 80 from=gone; f 80 from=f", quorum, "b,e,f", "b,e,f"},
+		{"b 90 nolocale sync priority=2; c 80", on(1), "c", "b,c"},
+		{"b 90 nolocale; c 80", on(2), "b,c", "b,c"},
+		{"b 90 nolocale; c 95 nofailover", on(1), "b", "b,c"},
+		{"b 90 nolocale; c 80", quorum, "c", "b,c"},
+		{"b 90 nolocale at=y; c 95 at=x", at(on(1), "x"), "b", "b,c"},
 		{"b 90 twice; c 80", quorum, "c", "c"},
 		{"b 90 backup; c 80", quorum, "b,c", "b,c"},
 		{"b 90; c 50", lag(quorum, 20), "b", "b"},

@@ -18,8 +18,8 @@ const LocalesInUse = `(SELECT string_agg(DISTINCT datcollate::text || ' ' || dat
 const (
 	// localeProbeInterval is long, because the server logs an error for each missing locale.
 	localeProbeInterval = time.Minute
-	// localeWait is how long the observation of a standby waits for a first result. After a start of
-	// the whole cluster, the election follows at once.
+	// localeWait is how long the observation of a standby waits for a first result. After a start
+	// of the whole cluster, the election follows at once.
 	localeWait = 250 * time.Millisecond
 )
 
