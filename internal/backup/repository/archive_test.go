@@ -1,0 +1,65 @@
+package repository
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+func TestChooseTimeline(t *testing.T) {
+	var newest Backup
+	newest.Archive.Start, newest.Timestamp.Stop = "000000020000000000000005", 100
+	newest.LSN.Start, newest.LSN.Stop = "0/5000028", "0/5000100"
+	line := func(number postgres.Timeline, segment int, written int64, history string) timeline {
+		h, err := postgres.ParseHistory(history)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return timeline{number, fmt.Sprintf("%08X%016X", uint32(number), segment), time.Unix(written, 0), h}
+	}
+	const branched = "the history has branched"
+	for name, c := range map[string]struct {
+		others []timeline
+		named  postgres.Timeline
+		want   string
+	}{
+		"a timeline abandoned before the backup": {others: []timeline{line(1, 30, 50, "")}, want: "2"},
+		"an old test restore":                    {others: []timeline{line(3, 4, 60, "2 0/3000100")}, want: "2"},
+		"a failover with a gap in the numbers":   {others: []timeline{line(9, 9, 300, "2 0/8000100")}, want: "9"},
+		"a failover that lost a few commits":     {others: []timeline{line(3, 9, 300, "2 0/7000100")}, want: "3"},
+		"a promotion that archived no WAL":       {others: []timeline{{number: 3}}, want: "2"},
+		"a test restore":                         {others: []timeline{line(3, 7, 150, "2 0/7000100")}, want: branched},
+		"a restore":                              {others: []timeline{line(4, 9, 300, "2 0/6000100")}, want: branched},
+		"a restore to before the backup":         {others: []timeline{line(4, 4, 300, "2 0/3000100")}, want: branched},
+		"a missing history file":                 {others: []timeline{line(3, 9, 300, "")}, want: branched},
+		"the operator's choice":                  {others: []timeline{line(3, 9, 300, "")}, named: 2, want: "2"},
+		"a mistyped choice":                      {named: 5, want: "the archive has no WAL of timeline 5"},
+	} {
+		a := archive{2: line(2, 7, 200, "1 0/2000100")}
+		for _, other := range c.others {
+			a[other.number] = other
+		}
+		chosen, err := a.choose(c.named, newest)
+		got := fmt.Sprint(uint32(chosen.number))
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestSegmentSize(t *testing.T) {
+	for _, size := range []int{1 << 20, 16 << 20, 1 << 30} {
+		var b Backup
+		b.LSN.Start = "3/80000028"
+		b.Archive.Start = fmt.Sprintf("0000000100000003%08X", 1<<31/size)
+		if got := b.segmentSize(); got != size {
+			t.Errorf("got %d, want %d", got, size)
+		}
+	}
+}
