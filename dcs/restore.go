@@ -123,10 +123,7 @@ func (c *Client) PutRestore(ctx context.Context, prev *Cluster, r Restore) error
 	if last := prev.CurrentRestore(); r.Undoes != "" && last != nil && last.Finished {
 		return c.wrapError("write", keyRestore, errors.New("a finished restore cannot be rolled back"), "")
 	}
-	conds := []Cond{
-		c.unchangedLeaderCond(prev), versionCond(c.prefix+keyTanist, prev.Reserved.Version),
-		versionCond(c.prefix+keyRestore, prev.RestoreVersion),
-	}
+	conds := c.restoreConds(prev)
 	if prev.Leader != nil {
 		return c.putRecord(ctx, keyRestoreRequest, prev.requestFor(r), conds)
 	}
@@ -135,6 +132,13 @@ func (c *Client) PutRestore(ctx context.Context, prev *Cluster, r Restore) error
 		_, err = c.backend.Apply(ctx, Txn{If: conds, Do: writes})
 	}
 	return c.wrapError("write", keyRestore, err, "")
+}
+
+func (c *Client) restoreConds(prev *Cluster) []Cond {
+	return []Cond{
+		c.unchangedLeaderCond(prev), versionCond(c.prefix+keyTanist, prev.Reserved.Version),
+		versionCond(c.prefix+keyRestore, prev.RestoreVersion),
+	}
 }
 
 // FinishRestore marks the last Restore as finished. prev is the result of the last Load, and must

@@ -160,10 +160,16 @@ func (p *preparation) run(
 	}
 	d.warnOfDiscardedWAL(standbysRewind, p.report)
 	p.completePlan(keys, members, lead, request)
+	return recordOf(lead, request), ctx.Err()
+}
+
+// recordOf describes the switch to a complete copy.
+func recordOf(lead *memberRestore, r restore.Request) dcs.Restore {
+	got := lead.status.Result
 	return dcs.Restore{
-		ID: request.ID, SystemID: request.SystemID, Member: first.Name, Timeline: uint32(branch.Timeline),
-		Fork: uint64(p.plan.Copy.End.LSN) + uint64(len(branch.Checkpoint)), Source: uint32(request.Timeline),
-	}, ctx.Err()
+		ID: r.ID, SystemID: r.SystemID, Member: lead.member.Name, Timeline: uint32(got.Branch.Timeline),
+		Fork: uint64(got.End.LSN) + uint64(len(got.Branch.Checkpoint)), Source: uint32(r.Timeline),
+	}
 }
 
 // branch moves the copies of the standbys to the timeline of the leader's.

@@ -98,12 +98,15 @@ func (c *Cluster) switchData(
 			"switch, and the cluster keeps its data").hinted("repeat the command")))
 	}
 	report.printf(Step, "", "The members are switching their data directories")
-	runsOn := func(_ *dcs.Cluster, a ha.PeerAnswer) bool { return uint32(a.Position.Timeline) > r.Timeline }
-	err = c.awaitNewPrimary(ctx, newData{first: r.Member, standbys: standbys, runsOn: runsOn}, report)
-	if err == nil {
+	if err = c.awaitRestored(ctx, r, standbys, report); err == nil {
 		adviseBackup(keys, report)
 	}
 	return err
+}
+
+func (c *Cluster) awaitRestored(ctx context.Context, r dcs.Restore, standbys []string, report reporter) error {
+	runsOn := func(_ *dcs.Cluster, a ha.PeerAnswer) bool { return uint32(a.Position.Timeline) > r.Timeline }
+	return c.awaitNewPrimary(ctx, newData{first: r.Member, standbys: standbys, runsOn: runsOn}, report)
 }
 
 // checkStillPossible refuses a switch that was planned with the keys seen, if it no longer fits.

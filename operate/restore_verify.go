@@ -134,7 +134,7 @@ func (c *Cluster) planRestore(
 		return keys, r, err
 	case keys.Initialize == nil || keys.Initialize.SystemID == "":
 		return keys, r, refuse(WrongState, "the DCS does not have the system identifier of cluster %s", c.name).
-			hinted("if the DCS was lost too, restore by hand, as docs/reference/backups.md describes")
+			hinted("if the DCS was lost too, use tanist init --from-backup, as docs/disaster-recovery.md describes")
 	case overview.SettingsOf(keys.Config).StandbyCluster:
 		return keys, r, refuse(WrongState, "%s is a standby cluster", c.name).hinted("run this on its source cluster")
 	}

@@ -11,8 +11,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/tanist-ha/tanist/internal/hinted"
-	"github.com/tanist-ha/tanist/internal/moment"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/operate"
 	"github.com/tanist-ha/tanist/postgres"
@@ -140,27 +138,10 @@ func (a *app) restore(ctx context.Context, args []string, o restoreOptions) erro
 
 // recoveryTarget reads the options that say what to restore.
 func (a *app) recoveryTarget(o restoreOptions) (operate.RecoveryTarget, error) {
-	t := operate.RecoveryTarget{Backup: o.backup, Timeline: postgres.Timeline(o.timeline)}
-	if o.to == "" || o.to == "latest" {
-		return t, nil
-	}
-	if name, ok := strings.CutPrefix(o.to, "name:"); ok && name != "" {
-		t.Name = name
-		return t, nil
-	}
-	if lsn, err := postgres.ParseLSN(o.to); err == nil && lsn != 0 {
-		t.LSN = lsn
-		return t, nil
-	}
-	at, _, err := moment.Parse(o.to, a.now().Location())
-	if err != nil || at.IsZero() {
-		return t, hinted.Wrap(
-			fmt.Errorf("%q is not a recovery target", o.to),
-			"give a time such as '2027-01-05 14:30:00+01', an LSN such as 0/5000028, name:RESTORE_POINT, or latest",
-		)
-	}
-	t.Time = at
-	return t, nil
+	t, err := restore.ParseTarget(o.to, a.now().Location())
+	return operate.RecoveryTarget{
+		Time: t.Time, LSN: t.LSN, Name: t.Name, Backup: o.backup, Timeline: postgres.Timeline(o.timeline),
+	}, err
 }
 
 // printTarget shows how --to was understood. A time is also shown on the local clock, by which one

@@ -103,6 +103,8 @@ type Request struct {
 	FlushWAL bool `json:"flush_wal,omitempty"`
 	// NewTimeline is the lowest number that the copy of the purpose Lead may take.
 	NewTimeline postgres.Timeline `json:"new_timeline,omitempty"`
+	// Rebuild is only for that purpose. Agents before 0.7.0 ignore it, and report no Origin.
+	Rebuild Rebuild `json:"rebuild,omitempty"`
 }
 
 // plainName is what may become an argument of a tool, or a part of a file name.
@@ -121,6 +123,8 @@ func (r Request) Validate() error {
 		return fmt.Errorf("%q is not a purpose of a restore", r.Purpose)
 	case r.Purpose == Lead && (r.Timeline == 0 || r.NewTimeline <= r.Timeline):
 		return fmt.Errorf("timeline %d cannot follow timeline %d", r.NewTimeline, r.Timeline)
+	case r.Rebuild != "" && (r.Purpose != Lead || r.Rebuild != Replacement && r.Rebuild != Detached):
+		return fmt.Errorf("%q is not a kind of rebuild for the purpose %s", r.Rebuild, r.Purpose)
 	case r.Purpose == Follow && !t.IsSet():
 		return errors.New("the copy of a standby needs a recovery target")
 	case r.Backup != "" && !plainName.MatchString(r.Backup):
@@ -203,6 +207,7 @@ type Result struct {
 	// Stop is PostgreSQL's description of the record at which the replay has reached its target.
 	Stop   string  `json:"stop,omitempty"`
 	Branch *Branch `json:"branch,omitempty"` // for the purpose Lead
+	Origin *Origin `json:"origin,omitempty"` // for a Rebuild
 	// Replication has the subscriptions of the copy.
 	Replication *Replication `json:"replication,omitempty"`
 }

@@ -148,7 +148,7 @@ func (i *Instance) assembleSQLClients(cfg Config) {
 	}
 	i.stager = &staging.Stager{
 		Data: i.data, Conf: i.conf, Roles: i.roles, Host: cmp.Or(cfg.ConnectHost, cfg.ListenAddresses),
-		LocalConn: i.localConn, Life: i.life, Log: cfg.Logger,
+		Name: cfg.Name, LocalConn: i.localConn, Life: i.life, Log: cfg.Logger,
 		MakeRoles: func(ctx context.Context, conn postgres.Conn) error { return i.bootstrapper.MakeRoles(ctx, conn) },
 	}
 	i.upgrades = &staging.Upgrades{Stager: i.stager, Upgrader: &pgupgrade.Upgrader{

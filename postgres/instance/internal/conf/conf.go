@@ -271,7 +271,10 @@ func (cf *Files) keepAsBase(from, mark string) (bool, error) {
 
 // stripAutoConf takes settings out of postgresql.auto.conf.
 func (cf *Files) stripAutoConf(out []string) (bool, error) {
-	path := filepath.Join(cf.Data.Path, "postgresql.auto.conf")
+	return stripSettings(filepath.Join(cf.Data.Path, "postgresql.auto.conf"), cf.Data.FileMode(), out)
+}
+
+func stripSettings(path string, mode fs.FileMode, out []string) (bool, error) {
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -285,7 +288,7 @@ func (cf *Files) stripAutoConf(out []string) (bool, error) {
 			kept.WriteString(line)
 		}
 	}
-	return disk.WriteIfChanged(path, []byte(kept.String()), cf.Data.FileMode())
+	return disk.WriteIfChanged(path, []byte(kept.String()), mode)
 }
 
 // readStream reads the upstream from postgresql.conf, for a restarted agent.

@@ -100,6 +100,7 @@ func (b Backups) Take(ctx context.Context, o backup.Order) (backup.Result, error
 	if o.KeepOld = o.KeepOld || b.Stager.preparesSwitch(); !o.KeepOld {
 		go b.yieldToRestore(ctx, cancel)
 	}
+	b.Stager.recordMembers()
 	r.out.progress = o.Progress
 	switch {
 	case r.name == barman:

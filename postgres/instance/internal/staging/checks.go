@@ -205,32 +205,20 @@ func replayedHistory(h postgres.History) postgres.History {
 
 // checkDatabases reads the catalog of each database.
 func (j *job) checkDatabases(ctx context.Context, server *privateServer) error {
-	query := func(database, sql string) ([][]*string, error) {
-		conn, err := server.connect(ctx, database)
-		if err != nil {
-			return nil, err
+	const missingFiles = `SELECT oid::regclass FROM pg_class
+		WHERE relpersistence = 'p' AND pg_relation_filenode(oid) IS NOT NULL
+		AND (pg_stat_file(pg_relation_filepath(oid), true)).size IS NULL LIMIT 1`
+	count := 0
+	err := server.queryEach(ctx, missingFiles, func(database string, missing [][]*string) error {
+		if count++; len(missing) > 0 {
+			return fmt.Errorf("the file of %s in the database %s is missing", *missing[0][0], database)
 		}
-		defer sqlresult.Close(conn)
-		return conn.Query(ctx, sql)
+		return nil
+	})
+	if err == nil {
+		j.result.Checks = append(j.result.Checks, fmt.Sprintf("%d databases open and have all their files", count))
 	}
-	names, err := query(j.Roles.Database,
-		"SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> "+halfDropped)
-	if err != nil {
-		return fmt.Errorf("list the databases of the copy: %w", err)
-	}
-	for _, name := range names {
-		missing, err := query(*name[0], `SELECT oid::regclass FROM pg_class
-			WHERE relpersistence = 'p' AND pg_relation_filenode(oid) IS NOT NULL
-			AND (pg_stat_file(pg_relation_filepath(oid), true)).size IS NULL LIMIT 1`)
-		if err != nil {
-			return fmt.Errorf("read the catalog of the database %s: %w", *name[0], err)
-		}
-		if len(missing) > 0 {
-			return fmt.Errorf("the file of %s in the database %s is missing", *missing[0][0], *name[0])
-		}
-	}
-	j.result.Checks = append(j.result.Checks, fmt.Sprintf("%d databases open and have all their files", len(names)))
-	return nil
+	return err
 }
 
 // checkPages verifies the checksum of each page. The server must have been shut down.

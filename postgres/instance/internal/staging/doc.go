@@ -28,6 +28,7 @@ type Stager struct {
 	LocalConn *session.LocalConn
 	// MakeRoles gives the agent's roles their present passwords.
 	MakeRoles func(context.Context, postgres.Conn) error
+	Name      string // of the member
 	Host      string // at which a backup server reaches this machine
 	Life      *background.Group
 	Log       *slog.Logger

@@ -48,7 +48,7 @@ func (s *Stager) newJob(ctx context.Context, r restore.Request) (j *job, err err
 		return nil, errors.Join(errors.New("there is no restore_command to read the WAL archive "+
 			"(hint: set postgresql.recovery_conf.restore_command)"), err)
 	}
-	return j, cmp.Or(j.chooseLocations(), j.checkAvailable(), j.checkSpace())
+	return j, cmp.Or(j.checkRebuild(), j.chooseLocations(), j.checkAvailable(), j.checkSpace())
 }
 
 // step publishes what the job is doing.
@@ -62,7 +62,7 @@ func (j *job) run(ctx context.Context) (restore.Result, error) {
 	began := time.Now()
 	err := j.create()
 	if err == nil {
-		err = j.probePermissions()
+		err = cmp.Or(j.probePermissions(), j.useRecordedLocations(ctx))
 	}
 	if err != nil {
 		return j.result, errors.Join(err, j.remove())
@@ -108,7 +108,7 @@ func (j *job) restoreBackup(ctx context.Context) (err error) {
 	if err := j.checkBackup(ctx); err != nil {
 		return fmt.Errorf("the backup cannot be used: %w", err)
 	}
-	if err := j.placeWAL(); err != nil {
+	if err := cmp.Or(j.readOrigin(), j.placeWAL()); err != nil {
 		return err
 	}
 	if err := j.supplyHistory(ctx); err != nil {
@@ -178,7 +178,7 @@ func (j *job) usePromoted(ctx context.Context, server *privateServer, began time
 		return err
 	}
 	if j.Purpose == restore.Lead {
-		if err := j.renewRoles(ctx, server); err != nil {
+		if err := cmp.Or(j.renewRoles(ctx, server), j.detach(ctx, server)); err != nil {
 			return err
 		}
 	}

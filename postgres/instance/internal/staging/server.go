@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -172,6 +173,36 @@ func (p *privateServer) connect(ctx context.Context, database string) (postgres.
 		return nil, fmt.Errorf("connect to the database %s of the copy: %w", database, err)
 	}
 	return conn, nil
+}
+
+func (p *privateServer) query(ctx context.Context, database, sql string) ([][]*string, error) {
+	conn, err := p.connect(ctx, database)
+	if err != nil {
+		return nil, err
+	}
+	defer sqlresult.Close(conn)
+	return conn.Query(ctx, sql)
+}
+
+// queryEach runs a query in each database that accepts connections.
+func (p *privateServer) queryEach(
+	ctx context.Context, sql string, use func(database string, rows [][]*string) error,
+) error {
+	names, err := p.query(ctx, p.job.Roles.Database,
+		"SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> "+halfDropped)
+	if err != nil {
+		return fmt.Errorf("list the databases of the copy: %w", err)
+	}
+	for _, name := range names {
+		rows, err := p.query(ctx, *name[0], sql)
+		if err != nil {
+			return fmt.Errorf("read the catalog of the database %s: %w", *name[0], err)
+		}
+		if err := use(*name[0], rows); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // stop shuts the server down cleanly.

@@ -199,8 +199,9 @@ type barmanListed struct {
 	End    string `json:"end_time_timestamp"`
 	// Tablespaces is nil if Barman has not told.
 	Tablespaces []struct {
-		Name string `json:"name"`
-		OID  uint32 `json:"oid"` // only show-backup has it
+		Name     string `json:"name"`
+		Location string `json:"location"`
+		OID      uint32 `json:"oid"` // only show-backup has it
 	} `json:"tablespaces"`
 }
 

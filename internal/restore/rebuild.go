@@ -1,0 +1,63 @@
+package restore
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Rebuild marks the restore of a cluster that has neither data nor settings yet.
+type Rebuild string
+
+// The kinds of rebuilds.
+const (
+	Replacement Rebuild = "replacement" // it takes the place of the cluster that was backed up
+	Detached    Rebuild = "detached"    // that cluster lives on, and must not notice this one
+)
+
+// Origin is what a backup says about its cluster.
+type Origin struct {
+	Config json.RawMessage `json:"config,omitempty"` // the dynamic configuration, if the backup has it
+	// Parameters are those that the data or the archive depend on, from PostgreSQL's own files.
+	Parameters     map[string]string   `json:"parameters,omitempty"`
+	HasHBA         bool                `json:"has_hba,omitempty"`
+	Members        []postgres.Upstream `json:"members,omitempty"`
+	ForeignServers []string            `json:"foreign_servers,omitempty"` // only for Detached
+}
+
+// SourceParameters are those by which a server reaches the archive or the standbys of its cluster.
+// A detached cluster has none of its source's.
+var SourceParameters = []string{
+	"archive_mode", "archive_command", "archive_library", "archive_cleanup_command", "restore_command",
+	"recovery_end_command", "primary_conninfo", "primary_slot_name", "synchronous_standby_names",
+	"synchronized_standby_slots",
+}
+
+// Names of parameters that a detached cluster gets other values for.
+const (
+	Preload          = "shared_preload_libraries"
+	TimescaleWorkers = "timescaledb.max_background_workers" // its tables need the library
+)
+
+// activeLibraries run jobs, or connect to other servers, as soon as they are preloaded.
+var activeLibraries = []string{
+	"pg_cron", "pg_partman_bgw", "pg_task", "pg_later", "pg_net", "pgpro_scheduler", "powa",
+	"pglogical", "spock", "bdr", "pgactive", "citus",
+}
+
+// SplitPreload sorts the value of Preload into what a detached cluster loads, and the rest.
+func SplitPreload(value string) (kept, active []string) {
+	for item := range strings.SplitSeq(value, ",") {
+		item = strings.TrimSpace(item)
+		name := strings.TrimSuffix(filepath.Base(strings.Trim(item, `"`)), ".so")
+		if slices.Contains(activeLibraries, name) {
+			active = append(active, name)
+		} else if item != "" {
+			kept = append(kept, item)
+		}
+	}
+	return kept, active
+}
