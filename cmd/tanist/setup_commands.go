@@ -29,19 +29,31 @@ no tables, and starts tanist.service. It never changes existing data. If it is i
 func initCommand(environ []string) *cobra.Command {
 	var o setup.Options
 	var scope string
+	var b backupFlags
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Create a cluster on this host",
-		Long: "Creates a cluster with an empty database, and prints the tokens with which other hosts join it.\n" +
+		Long: "Creates a cluster, and prints the tokens with which other hosts join it. Its database is empty,\n" +
+			"unless --from-backup or --copy-of restores the data and the settings from pgBackRest.\n" +
 			setupHelp + "\nPATRONI_* variables become part of the file.",
-		Example: "  sudo tanist init --scope batman",
-		Args:    cobra.NoArgs,
+		Example: "  sudo tanist init --scope batman\n  sudo tanist init --scope batman --from-backup\n" +
+			"  sudo tanist init --scope staging --copy-of batman",
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runSetup(cmd, &o, func(ctx context.Context) error { return setup.Init(ctx, o, scope, environ) })
+			return runSetup(cmd, &o, func(ctx context.Context) error {
+				if err := b.complete(ctx, cmd); err != nil {
+					return err
+				}
+				if b.fromBackup || b.Copy {
+					return setup.InitFromBackup(ctx, o, scope, environ, b.BackupOptions)
+				}
+				return setup.Init(ctx, o, scope, environ)
+			})
 		},
 	}
 	cmd.Flags().StringVar(&scope, "scope", "", "the cluster's `NAME` (default: main)")
 	addSetupFlags(cmd, &o, "the first address of this host")
+	b.addTo(cmd)
 	return cmd
 }
 
@@ -98,7 +110,9 @@ func addSetupFlags(cmd *cobra.Command, o *setup.Options, defaultAddress string) 
 
 // runSetup completes o, and calls run with a context that Ctrl-C ends.
 func runSetup(cmd *cobra.Command, o *setup.Options, run func(context.Context) error) error {
-	for _, name := range []string{"scope", "name", "address", "site", "data-dir", "config"} {
+	for _, name := range []string{
+		"scope", "name", "address", "site", "data-dir", "config", "copy-of", "stanza", "credentials", "to", "backup",
+	} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
 			return fmt.Errorf("--%s is empty; give a value, or omit the option", name)
 		}
@@ -125,6 +139,11 @@ func readToken(ctx context.Context, cmd *cobra.Command) (string, error) {
 		defer func() { _ = term.Restore(fd, state) }() // after Ctrl-C, too
 		read = func() ([]byte, error) { return term.ReadPassword(fd) }
 	}
+	return readUntilDone(ctx, read)
+}
+
+// readUntilDone abandons read when ctx ends. The end of the input is no error.
+func readUntilDone(ctx context.Context, read func() ([]byte, error)) (string, error) {
 	var line []byte
 	done := make(chan error, 1)
 	go func() {
@@ -137,7 +156,7 @@ func readToken(ctx context.Context, cmd *cobra.Command) (string, error) {
 		return "", context.Cause(ctx)
 	case err := <-done:
 		if err != nil && !errors.Is(err, io.EOF) {
-			return "", fmt.Errorf("read the token: %w", err)
+			return "", fmt.Errorf("read standard input: %w", err)
 		}
 		return string(line), nil
 	}

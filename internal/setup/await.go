@@ -37,7 +37,11 @@ func (h *host) start(ctx context.Context, cfg *config.Config) error {
 	}
 	h.printf("started %s", unit)
 	w := watcher{cfg: cfg, connection: c, cloneFailures: -1}
-	if !cfg.Witness {
+	if h.fill != nil {
+		if err := h.fill(ctx, &w); err != nil {
+			return err
+		}
+	} else if !cfg.Witness {
 		err = h.await(ctx, w.server)
 	}
 	if err == nil {
@@ -54,7 +58,7 @@ func (h *host) start(ctx context.Context, cfg *config.Config) error {
 	if cfg.Witness {
 		return nil
 	}
-	if h.reportOtherStarters("/", cfg); h.command == "init" {
+	if h.reportOtherStarters("/", cfg); h.command != "join" {
 		return nil
 	}
 	return h.check(ctx, c.cluster, cfg.Name)

@@ -75,7 +75,8 @@ func (h *host) checkNoData(cfg *config.Config) error {
 		}
 		// An interrupted init has left its permission to bootstrap, and no data.
 		isUsed := func(e fs.DirEntry) bool {
-			isPermission := dir == etcd && h.command == "init" && strings.HasPrefix(e.Name(), "tanist.bootstrap")
+			isPermission := dir == etcd && strings.HasPrefix(h.command, "init") &&
+				strings.HasPrefix(e.Name(), "tanist.bootstrap")
 			return !isPermission && !slices.Contains([]string{"lost+found", ".snapshot", ".zfs"}, e.Name())
 		}
 		if slices.ContainsFunc(entries, isUsed) {

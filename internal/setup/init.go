@@ -16,12 +16,22 @@ import (
 // become part of the file.
 func Init(ctx context.Context, o Options, scope string, environ []string) error {
 	h := &host{Options: o, command: "init", service: systemctl}
+	return h.initialize(ctx, scope, environ, nil)
+}
+
+// initialize lets adapt, which may be nil, change a new file before it is checked.
+func (h *host) initialize(
+	ctx context.Context, scope string, environ []string, adapt func(context.Context, *generate.File) error,
+) error {
 	configure := func(ctx context.Context) error {
 		file, err := generate.Founding(generate.Options{
 			Scope: scope, Name: h.Name, Address: h.Address, Site: h.Site, Environ: environ,
 		})
 		if err == nil {
 			err = h.findOwner(ctx, false)
+		}
+		if err == nil && adapt != nil {
+			err = adapt(ctx, file)
 		}
 		if err != nil {
 			return err

@@ -40,9 +40,11 @@ type Options struct {
 // host is one run of a command.
 type host struct {
 	Options
-	command string // init or join
+	command string // join, or init with the option that says where its data come from
 	service systemd
 	owner   account // set by findOwner
+	// fill, if set, gives the member its data once the agent is started.
+	fill func(context.Context, *watcher) error
 }
 
 func refuse(hint, format string, args ...any) error {
@@ -145,6 +147,9 @@ func (h *host) hasOwnFile() (bool, error) {
 		return false, fmt.Errorf("read the existing configuration: %w", err)
 	case bytes.Contains(text, []byte("\n"+h.heading()+"\n")):
 		return true, nil
+	case h.command != "join" && bytes.Contains(text, []byte("\n# Written by tanist init")):
+		return false, refuse("repeat the command that its second line names; "+startOverHint,
+			"%s was written by tanist init with other options", h.File)
 	}
 	return false, refuse(startOverHint, "%s exists, and was not written by tanist %s", h.File, h.command)
 }

@@ -1,0 +1,124 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/agent/patroni"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
+	"github.com/tanist-ha/tanist/operate"
+)
+
+// The tests of package packaging run these commands on hosts with systemd.
+
+// spareHost has only pgBackRest's file, for the repository of a source cluster.
+type spareHost struct {
+	*cluster
+	node     *testcluster.Node
+	toolFile string
+	environ  []string // gives init the ports of node
+}
+
+func newSpareHost(t *testing.T, source *backedUp) *spareHost {
+	file := source.Dir + "/spare.conf"
+	c := newCluster(t, testcluster.Options{Nodes: 1, Env: []string{"PGBACKREST_CONFIG=" + file}})
+	n := c.Nodes[0]
+	(&backupRepo{cluster: c, repository: source.Nodes[0].Dir + "/repository"}).writeConf(n)
+	c.must(os.Symlink(n.Dir+"/pgbackrest.conf", file))
+	c.must(os.RemoveAll(n.ConfigFile))
+	h := &spareHost{cluster: c, node: n, toolFile: file, environ: []string{
+		"PATRONI_RESTAPI_LISTEN=" + n.RESTAddress(), "PATRONI_POSTGRESQL_LISTEN=" + n.PGAddress(),
+		"PATRONI_POSTGRESQL_BIN_DIR=" + c.PGBin,
+	}}
+	for _, kind := range []string{"PEER", "CLIENT"} {
+		port, err := c.FreePort()
+		c.must(err)
+		h.environ = append(h.environ, fmt.Sprintf("PATRONI_EMBEDETCD_%s_LISTEN=%s:%d", kind, n.Host, port))
+	}
+	return h
+}
+
+// startAgent adds what no variable can set, so that the agent uses nothing of this machine.
+func (h *spareHost) startAgent(context.Context) error {
+	text, err := os.ReadFile(h.node.ConfigFile)
+	h.must(err)
+	h.must(h.node.WriteConfigText(strings.Replace(string(text), "\npostgresql:\n", "\nwatchdog: {mode: 'off'}\n"+
+		"postgresql:\n  parameters: {unix_socket_directories: "+h.node.SocketDir+"}\n", 1)))
+	return h.node.Start()
+}
+
+func (h *spareHost) initFromBackup(wantCode int, texts ...string) {
+	h.t.Helper()
+	ctx, cancel := h.ctx()
+	defer cancel()
+	out, code, err := h.Run(ctx, append(append([]string{"env"}, h.environ...), h.Programs.Tanist(), "init",
+		"--scope", "demo", "--from-backup", "--force", "--no-start", "--config", h.node.ConfigFile,
+		"--name", "spare", "--address", h.node.Host)...)
+	if h.t.Log(out); err != nil || code != wantCode {
+		h.t.Fatalf("init: exit %d, %v", code, err)
+	}
+	checkContains(h.t, out, texts...)
+}
+
+// TestInitFromBackup replaces a paused cluster that has a WAL directory and a tablespace.
+func TestInitFromBackup(t *testing.T) {
+	t.Parallel()
+	b := startBackedUp(t, "pgbackrest", 1, nil)
+	wal, space := b.leader.Dir+"/wal", b.leader.Dir+"/space"
+	b.mustDo(b.leader.Stop)
+	b.run("sh", "-c", `mkdir "$3" && mv "$1" "$2" && ln -s "$2" "$1"`, "sh", b.leader.DataDir+"/pg_wal", wal, space)
+	b.must(b.leader.Start())
+	b.query(b.awaitHealthy(), "create tablespace space location '"+space+"'")
+	b.query(b.leader, "create table orders tablespace space as select 1 n")
+	b.ctl("edit-config", "--force", "-p", "work_mem=7MB")
+	b.ctl("pause", "--wait")
+	b.backUp()
+	b.query(b.leader, "insert into orders values (2)")
+	b.archive("last")
+
+	h := newSpareHost(t, b)
+	h.initFromBackup(0, "repeat this command")
+	h.mustDo(h.startAgent)
+	h.initFromBackup(1, "the tablespace in "+space+" is not empty")
+	b.mustDo(b.leader.Wipe)
+	b.run("find", wal, space, "-mindepth", "1", "-delete")
+	h.initFromBackup(0, "work_mem: 7MB", "archive-push", "restore --finish")
+	h.query(h.node, "insert into orders values (3)")
+	h.initFromBackup(0, "nothing is restored")
+	h.awaitQuery(h.node, "6|7MB|"+space, `select concat_ws('|', sum(n), current_setting('work_mem'),
+		(select pg_tablespace_location(max(oid)) from pg_tablespace)) from orders`)
+	if link, err := os.Readlink(h.node.DataDir + "/pg_wal"); link != wal {
+		t.Errorf("pg_wal links to %q: %v", link, err)
+	}
+}
+
+// TestCopyByTheLibrary copies a running cluster as of a point in time.
+func TestCopyByTheLibrary(t *testing.T) {
+	tier.NeedAll(t)
+	b := startBackedUp(t, "pgbackrest", 1, nil)
+	b.query(b.leader, "create subscription orders connection 'host=/publisher' publication p with (connect = false)")
+	b.backUp()
+	b.query(b.leader, "create table orders as select 1 n")
+	target := operate.RecoveryTarget{Time: time.Now()}
+	b.query(b.leader, "drop table orders")
+	b.archive("last")
+
+	h := newSpareHost(t, b)
+	t.Setenv("PGBACKREST_CONFIG", h.toolFile)
+	n := h.node
+	h.mustDo(func(ctx context.Context) error {
+		return patroni.InitFromBackup(ctx,
+			patroni.Host{File: n.ConfigFile, Name: "copy", Address: n.Host, DataDir: n.DataDir, Out: t.Output()},
+			patroni.InitOptions{Scope: "staging", Environ: h.environ},
+			patroni.BackupOptions{Stanza: "demo", Copy: true, Target: target, StartAgent: h.startAgent})
+	})
+	h.awaitQuery(n, "1|off|t", "select concat_ws('|', n, current_setting('archive_mode'), subslotname is null) "+
+		"from orders, pg_subscription")
+}
