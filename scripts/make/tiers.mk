@@ -24,7 +24,7 @@ test-slow: packages-test evidence
 PG_OLDEST ?= /opt/tanist-tests/postgresql-14/bin
 PG_NEWEST ?= /opt/tanist-tests/postgresql-19/bin
 ALL_RECORD ?= out/all/$(shell { git rev-parse HEAD; git diff HEAD; git ls-files -oz --exclude-standard | xargs -0r cat; } | cksum | cut -d' ' -f1)
-PARTS ?= check formats newest oldest packaged test-repositories test-dist explore points accidents-short sites-short sick explain divergences faults faults-synchronous faults-kubernetes
+PARTS ?= check formats newest oldest packaged test-repositories test-dist test-disaster explore points accidents-short sites-short sick explain divergences faults faults-synchronous faults-kubernetes
 SHORT_ROUNDS := WORLDS=20000 WALKS=1000 POINTS=20 DIVERGENCES=5 FAULTS=15
 
 ## everything else that can fail, on PostgreSQL 14 and 19; root, hours, resumes (PARTS=oldest)
@@ -39,6 +39,10 @@ test-all: packages-test packages-recipes packages-monitoring packages-ui tools $
 		$(MAKE) --no-print-directory $$part TIER=all ALL_RECORD=$$record OUT=$$record $(SHORT_ROUNDS) && touch $$record/$$part.passed || failed="$$failed $$part"; \
 	done; \
 	[ -z "$$failed" ] || { echo "failed:$$failed (hint: the same command repeats only what is left)" >&2; exit 1; }
+
+## a cluster whose hosts are all lost comes back from S3, with power cuts; root
+test-disaster: bin/minio/bin/minio $(PG_OLDEST)/postgres
+	MINIO=$(CURDIR)/bin/minio/bin/minio PG_OLDEST=$(PG_OLDEST) $(MAKE) test-dist RUN=TestDisaster
 
 newest: bin := $(PG_NEWEST)
 newest: packages = $$($(GO) list ./...)
