@@ -90,6 +90,9 @@ func New(c Config) (*Guard, error) {
 	if err != nil {
 		g.cancelLifetime()
 		g.goroutines.Wait()
+		if errors.Is(err, errNoReply) { // only here: once a guard has replied, Main is known to run
+			err = fmt.Errorf("%w (hint: does the main of %s begin with guard.Main()?)", err, c.Executable)
+		}
 		return nil, err
 	}
 	g.setCurrent(p)

@@ -73,8 +73,7 @@ func startProcess(
 		if errors.Is(err, errGone) && strings.HasPrefix(p.exitStatus(), "signal:") {
 			return nil, fmt.Errorf("start a guard: %w (%s)", errKilled, p.exitStatus())
 		}
-		return nil, fmt.Errorf("start a guard: %w (%s; hint: does the main of %s begin with guard.Main()?)",
-			err, p.exitStatus(), c.Executable)
+		return nil, fmt.Errorf("start a guard: %w (%w: %s)", err, errNoReply, p.exitStatus())
 	}
 	return p, nil
 }
@@ -142,6 +141,9 @@ func (p *process) dispatchReply(r warden.Reply) {
 
 // errGone means that the guard process has exited.
 var errGone = errors.New("the guard process has ended")
+
+// errNoReply means that a new guard process has exited or timed out before its first reply.
+var errNoReply = errors.New("it has not replied")
 
 // errKilled means that a signal killed the guard process before its first reply.
 var errKilled = errors.New("the guard process was killed")
