@@ -56,6 +56,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 	}
 	report := reporter(o.Progress)
 	c.warnOfUnarchivedWAL(ctx, keys, o.Member, report)
+	c.warnOfSilentMembers(ctx, keys, o.Member, report)
 	if err := confirm(o.Confirm); err != nil {
 		return err
 	}
@@ -136,6 +137,20 @@ func (c *Cluster) warnOfUnarchivedWAL(ctx context.Context, keys dcs.Cluster, nam
 	}
 }
 
+// warnOfSilentMembers names the members that could not be asked. That is no reason to refuse:
+// several may be lost at once, Patroni never answers, and PostgreSQL does not drop a slot in use.
+func (c *Cluster) warnOfSilentMembers(ctx context.Context, keys dcs.Cluster, name string, report reporter) {
+	for _, m := range keys.Members {
+		if m.Name == name {
+			continue
+		}
+		if _, err := c.allAbsentAt(ctx, m); err != nil {
+			report.printf(Warning, name, "make sure that %s is stopped: could not ask %s whether it still streams, "+
+				"or has unarchived WAL: %v", name, m.Name, err)
+		}
+	}
+}
+
 // deleteDeadKey deletes the member's key if that has no session, and so would never expire.
 func (c *Cluster) deleteDeadKey(ctx context.Context, keys dcs.Cluster, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -157,7 +172,8 @@ func (c *Cluster) namesake(ctx context.Context, keys dcs.Cluster, name string) s
 		return ""
 	}
 	for _, m := range keys.Members {
-		for _, a := range c.allAbsentAt(ctx, m) {
+		absent, _ := c.allAbsentAt(ctx, m) // see warnOfSilentMembers
+		for _, a := range absent {
 			known = append(known, a.Name)
 		}
 	}
@@ -203,7 +219,7 @@ func (c *Cluster) checkSilent(ctx context.Context, keys dcs.Cluster, name string
 
 // absentAt returns what m remembers of the absent member of that name.
 func (c *Cluster) absentAt(ctx context.Context, m dcs.Member, name string) (_ ha.Absent, isRemembered bool) {
-	all := c.allAbsentAt(ctx, m)
+	all, _ := c.allAbsentAt(ctx, m) // see warnOfSilentMembers
 	at := slices.IndexFunc(all, func(a ha.Absent) bool { return a.Name == name })
 	if at < 0 {
 		return ha.Absent{}, false
@@ -212,14 +228,14 @@ func (c *Cluster) absentAt(ctx context.Context, m dcs.Member, name string) (_ ha
 }
 
 // allAbsentAt returns the absent members that m remembers.
-func (c *Cluster) allAbsentAt(ctx context.Context, m dcs.Member) []ha.Absent {
+func (c *Cluster) allAbsentAt(ctx context.Context, m dcs.Member) ([]ha.Absent, error) {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	e, err := c.client.ForMember(m.Name).Explain(ctx, m.Data.APIURL)
-	if err != nil { // Patroni does not remember members either
-		return nil
+	if err != nil {
+		return nil, err
 	}
-	return e.Absent
+	return e.Absent, nil
 }
 
 // keyThatLists returns the key by which the leader depends on the member, or "".
