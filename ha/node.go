@@ -14,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/report"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/log/logqueue"
+	"github.com/tanist-ha/tanist/internal/pg/superseded"
 	"github.com/tanist-ha/tanist/internal/version"
 	"github.com/tanist-ha/tanist/internal/wrapper"
 )
@@ -66,6 +67,8 @@ type Node struct {
 	recorded    uint64        // entries given to the Recorder
 	skew        time.Duration // of the wall clock, at the last event
 	isSkewKnown bool          // skew is known
+
+	supersedeConfigure func() // marks the latest Configure; owned by Run
 }
 
 // ErrStopped is returned by calls to a node that has ended.
@@ -289,6 +292,9 @@ func (n *Node) handleEvent(root context.Context, e Event) time.Time {
 	for _, r := range requests {
 		n.begin(root, r)
 	}
+	if c := &n.machine.view.Configured; c.Sent != c.Version && n.supersedeConfigure != nil {
+		n.supersedeConfigure()
+	}
 	n.saveConfig(now)
 	return next
 }
@@ -324,6 +330,9 @@ func (n *Node) begin(root context.Context, r Request) {
 		return // it is done
 	}
 	ctx, cancel := context.WithCancelCause(root)
+	if _, ok := r.Action.(Configure); ok {
+		ctx, n.supersedeConfigure = superseded.With(ctx)
+	}
 	group := &n.requestGroup
 	if _, ok := r.Action.(RunTask); ok {
 		n.runningTask.id, n.runningTask.cancel = r.ID, cancel

@@ -40,9 +40,11 @@ var roots = map[string][]string{
 		"ha/internal/rules", "ha/internal/state", "ha/internal/settings", "ha/internal/findings", "finding",
 		"internal/cluster/keyfindings", "ha/internal/report",
 		"internal/log/logqueue", "ha/nodeapi", "internal/cluster/takeover", "internal/wrapper",
+		"internal/pg/superseded",
 	},
-	"internal/wrapper": nil,
-	"ha/nodeapi":       {"dcs", "postgres", "ha/synchronous"},
+	"internal/wrapper":       nil,
+	"internal/pg/superseded": nil,
+	"ha/nodeapi":             {"dcs", "postgres", "ha/synchronous"},
 	"ha/internal/rules": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings",
 		"internal/config/document", "internal/isotime", "internal/cluster/tags",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
+	"github.com/tanist-ha/tanist/internal/pg/superseded"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -16,6 +17,9 @@ import (
 // Adapt writes the files for a running server, without the settings that it rejects. It reports
 // whether something changed.
 func (cf *Files) Adapt(ctx context.Context) (bool, error) {
+	done := superseded.Done(ctx)
+	cf.validation.superseded.Store(&done)
+	defer cf.validation.superseded.CompareAndSwap(&done, nil)
 	s, _ := cf.Current()
 	failed, unchecked := cf.checkSessionLibraries(ctx, s), map[string][]byte{}
 	cf.dropOutdatedHBA(ctx)

@@ -20,8 +20,10 @@ import (
 )
 
 // A check takes about 50 ms. Only the caller that begins one waits for it, and only briefly if a
-// server runs: the next change of the replication settings is queued behind that caller.
+// server runs. Replication settings wait no longer than a working check takes, and not at all once
+// a check has failed.
 const (
+	waitWhenUrgent   = 200 * time.Millisecond
 	waitWhileRunning = 3 * time.Second
 	waitBeforeStart  = 10 * time.Second
 	checkTimeout     = time.Minute
@@ -61,14 +63,43 @@ func (cf *Files) beginCheck(r review) {
 	}()
 }
 
-func (c *parameterCheck) await(isServerRunning bool) {
-	limit := waitBeforeStart
-	if isServerRunning {
-		limit = waitWhileRunning
+// await waits for the result for at most limit, or at most grace once urgent is closed.
+func (c *parameterCheck) await(limit, grace time.Duration, urgent <-chan struct{}) {
+	for {
+		select {
+		case <-c.done:
+			return
+		case <-time.After(limit - time.Since(c.began)):
+			return
+		case <-urgent:
+			limit, urgent = grace, nil
+		}
 	}
-	select {
-	case <-c.done:
-	case <-time.After(limit):
+}
+
+// runCheck begins a check, and waits as long as the server can afford. validation.mu is held.
+func (cf *Files) runCheck(r review, own map[string]string, isRunning bool) {
+	v, grace := &cf.validation, waitWhenUrgent
+	if v.check != nil {
+		if _, err := v.check.result(); err != nil {
+			grace = 0
+		}
+	}
+	cf.beginCheck(r)
+	names, areOurs := own[syncNames]
+	slots, hasSlots := r.requested[standbySlots]
+	switch {
+	case !isRunning:
+		v.check.await(waitBeforeStart, 0, nil)
+	case areOurs && names != r.before[syncNames],
+		hasSlots && cf.cannotWait(standbySlots) && slots != r.before[standbySlots]:
+		v.check.await(grace, 0, nil)
+	default:
+		var urgent <-chan struct{}
+		if done := v.superseded.Load(); done != nil {
+			urgent = *done
+		}
+		v.check.await(cmp.Or(v.patience, waitWhileRunning), grace, urgent)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/pg/superseded"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
@@ -100,4 +101,30 @@ func TestUncheckedAccessRulesAreCheckedLater(t *testing.T) {
 	if !slices.ContainsFunc(cf.LeftOut(), func(s string) bool { return strings.Contains(s, "rejects pg_hba") }) {
 		t.Errorf("reported is %q", cf.LeftOut())
 	}
+}
+
+func TestHungCheckDoesNotHoldUpReplicationSettings(t *testing.T) {
+	cf := newTestFiles(t, 15)
+	cf.Data.Programs.Dir, cf.Running = t.TempDir(), func() bool { return true }
+	cf.validation.patience = time.Hour // a call that waits lets the check time out
+	mustWrite(t, cf.Data.Programs.Dir+"/postgres", "#!/bin/sh\nexec sleep 600\n")
+	adapt := func(ctx context.Context, workMem, names string) {
+		t.Helper()
+		parameters := map[string]string{"work_mem": workMem, syncNames: names}
+		cf.Set(postgres.Settings{Parameters: parameters, OwnSyncNames: true})
+		_, err := cf.Adapt(ctx)
+		check := cf.validation.check
+		t.Cleanup(func() { check.cancel(); <-check.done })
+		if file, _ := cf.readConf(); err != nil || file[syncNames] != names || file["work_mem"] != "" {
+			t.Fatalf("wrote %v: %v", file, err)
+		}
+		if _, err := check.result(); !errors.Is(err, errCheckPending) {
+			t.Fatalf("the call waited for the check: %v", err)
+		}
+	}
+	adapt(t.Context(), "5MB", "a")
+	ctx, supersede := superseded.With(t.Context())
+	go supersede()
+	adapt(ctx, "6MB", "a")
+	adapt(t.Context(), "6MB", "b")
 }

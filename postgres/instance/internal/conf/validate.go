@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -27,6 +28,9 @@ type validation struct {
 	rejected          map[string]string    // by name: what was done instead, and why
 	rejectedAtRuntime map[string][2]string // by name: a value that a running server rejected, and why
 	previousLibraries string               // of session_preload_libraries, before the requested ones were written
+
+	patience   time.Duration                   // replaces waitWhileRunning in tests
+	superseded atomic.Pointer[<-chan struct{}] // of the current Adapt, or nil
 
 	// Observations read these without waiting for mu.
 	messages atomic.Pointer[[]string]          // rejected, as messages for people
@@ -51,7 +55,7 @@ func (cf *Files) usableSettings(s postgres.Settings) postgres.Settings {
 		own[syncNames] = names
 		delete(requested, syncNames)
 	}
-	granted := maps.Clone(cf.acceptedSettings(requested))
+	granted := maps.Clone(cf.acceptedSettings(requested, own))
 	maps.Copy(granted, own)
 	keep := func(from map[string]string) map[string]string {
 		kept := map[string]string{}
@@ -72,14 +76,13 @@ func (cf *Files) usableSettings(s postgres.Settings) postgres.Settings {
 	return s
 }
 
-func (cf *Files) acceptedSettings(requested map[string]string) map[string]string {
+func (cf *Files) acceptedSettings(requested, own map[string]string) map[string]string {
 	v, isRunning := &cf.validation, cf.Running()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if c := v.check; c == nil || v.isOutdated || c.major != cf.Data.Major() || !maps.Equal(c.requested, requested) {
-		cf.beginCheck(cf.beginReview(requested))
+		cf.runCheck(cf.beginReview(requested), own, isRunning)
 		v.isOutdated = false
-		v.check.await(isRunning)
 	}
 	var sentences, ofRules []string
 	r, err := v.check.result()
