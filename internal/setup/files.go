@@ -85,6 +85,8 @@ func (h *host) checkNoData(cfg *config.Config) error {
 		for _, suffix := range leftovers {
 			if _, err := os.Lstat(filepath.Clean(dir) + suffix); err == nil {
 				return refuse(hint, "%s%s is left from a cluster that this host has belonged to", dir, suffix)
+			} else if !errors.Is(err, fs.ErrNotExist) {
+				return refuse("check the disk and the permissions", "cannot look for leftover files: %v", err)
 			}
 		}
 	}

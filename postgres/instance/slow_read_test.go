@@ -2,6 +2,8 @@ package instance
 
 import (
 	"context"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,4 +45,27 @@ func TestSlowReadOfTheDataDirectory(t *testing.T) {
 	if o := b.observe(); o.ReadTimedOut || o.Standby || o.LastRecordEnd == 0 {
 		t.Errorf("the read from before the stop was used: %+v", o)
 	}
+}
+
+// Without pg_control the rules see no rollback. The directory stays ready, so that reinit works.
+func TestNoStartAfterObservationWithoutControl(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.awaitExit()
+	control, err := os.ReadFile(a.data.ControlPath())
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustWrite(t, a.data.ControlPath(), "damaged")
+	if o := a.observe(); o.DataDir != postgres.DataDirReady || o.Control != nil || o.Problem == "" {
+		t.Fatalf("observed %+v", o)
+	}
+	mustWrite(t, a.data.ControlPath(), string(control))
+	start := postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}
+	_, err = a.Run(t.Context(), start, func(postgres.Phase) {})
+	if err == nil || !strings.Contains(err.Error(), "has not been checked") {
+		t.Fatalf("the start: %v", err)
+	}
+	a.observe()
+	a.mustRun(start)
 }

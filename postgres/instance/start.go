@@ -163,9 +163,14 @@ func (i *Instance) closeUnlessSynchronous(ctx context.Context, s postgres.Settin
 // prepareStart checks that the server may be started as t requests, and writes the files that
 // determine its role.
 func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres.Control, error) {
+	isUnchecked := i.observer.LacksControl()
 	control, err := i.server.PrepareOffline(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if isUnchecked {
+		return nil, errors.New("the data directory has not been checked, because pg_control was unreadable " +
+			"(hint: it can be read now, so the next attempt should succeed)")
 	}
 	if err := i.data.CheckWhole(control, true); err != nil {
 		return nil, err

@@ -119,7 +119,7 @@ func (i *Instance) afterStop(ctx context.Context, last *process.PidFile) (postgr
 	if err := i.checkTablespaces(ctx); err != nil {
 		i.log.Debug("the stopped server has lost a tablespace", "error", err)
 	}
-	if !disk.Exists(i.data.ControlPath()) {
+	if !disk.MayExist(i.data.ControlPath()) {
 		return postgres.Outcome{}, nil
 	}
 	c, err := i.data.ReadControl(ctx)

@@ -34,7 +34,7 @@ type End struct {
 // already be a standby's, so that nothing more is written on that timeline. The caller must close
 // the result.
 func (a *Archiver) PrepareEnd(ctx context.Context, t postgres.Task, c *postgres.Control) (*End, error) {
-	requested := t.ArchiveEnd || t.Upstream == nil && disk.Exists(a.Data.Under(endRequestFile))
+	requested := t.ArchiveEnd || t.Upstream == nil && disk.MayExist(a.Data.Under(endRequestFile))
 	if !requested || t.AsPrimary || c.State != postgres.ControlShutDown {
 		return nil, a.Data.Remove(endRequestFile)
 	}

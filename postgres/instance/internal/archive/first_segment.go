@@ -23,7 +23,7 @@ const sampleGrowth = 8
 func (a *Archiver) isGap(ctx context.Context, own postgres.Lineage, missing string) bool {
 	history := postgres.HistoryFileName(own.Timeline)
 	poll := proc.Backoff{Next: 100 * time.Millisecond, Limit: maxRetryInterval}
-	for disk.Exists(statusPath(a.walFolder(), history) + ".ready") {
+	for disk.MayExist(statusPath(a.walFolder(), history) + ".ready") {
 		if !poll.Wait(ctx, nil) {
 			return true
 		}

@@ -82,7 +82,7 @@ func (a *Archiver) markHistory(t postgres.Timeline, status string) error {
 func (a *Archiver) awaitHistories(ctx context.Context, first, own postgres.Timeline) bool {
 	isQueued := func() bool {
 		for t := first; t <= own; t++ {
-			if disk.Exists(statusPath(a.walFolder(), postgres.HistoryFileName(t)) + ".ready") {
+			if disk.MayExist(statusPath(a.walFolder(), postgres.HistoryFileName(t)) + ".ready") {
 				return true
 			}
 		}

@@ -46,11 +46,11 @@ func (cf *Files) writeHBA(path string, s postgres.Settings) (changed bool, err e
 
 // keepAcceptedHBA copies path before its first replacement by unchecked lines.
 func (cf *Files) keepAcceptedHBA(path string, next []byte) error {
-	if disk.Exists(cf.Data.MarkerPath()) {
+	if disk.MayExist(cf.Data.MarkerPath()) {
 		return nil // after a clone or a rewind, the lines may be another member's
 	}
 	now, err := os.ReadFile(path)
-	if err != nil || bytes.Equal(now, next) || rejectsOrdinaryClients(now) || disk.Exists(cf.acceptedHBAPath()) {
+	if err != nil || bytes.Equal(now, next) || rejectsOrdinaryClients(now) || disk.MayExist(cf.acceptedHBAPath()) {
 		return nil // there is nothing to return to
 	}
 	return cf.writeFile(cf.acceptedHBAPath(), now)

@@ -51,7 +51,7 @@ func (cf *Files) BackUpConf() {
 		to := cf.Data.Under(filepath.Base(p) + backupSuffix)
 		if p == cf.Path(".conf") {
 			p = cf.MainFile()
-		} else if cf.Closed() && disk.Exists(p+OpenSuffix) {
+		} else if cf.Closed() && disk.MayExist(p+OpenSuffix) {
 			p += OpenSuffix
 		}
 		if err := disk.Copy(p, to, cf.Data.FileMode()); err != nil {
@@ -82,7 +82,7 @@ func (cf *Files) inherited(name string) string {
 	if cf.ranElsewhere() && !(isAccess && closedAt(cf.Data.Under("pg_hba.conf"+backupSuffix))) {
 		choices = slices.Insert(choices, 0, path+backupSuffix)
 	}
-	if at := slices.IndexFunc(choices, disk.Exists); at >= 0 {
+	if at := slices.IndexFunc(choices, disk.MayExist); at >= 0 {
 		return choices[at]
 	}
 	return ""
@@ -130,7 +130,7 @@ func (cf *Files) makeIncludedFolders(settings []byte) error {
 // them to start.
 func (cf *Files) EnsureAccessFiles() error {
 	for _, path := range []string{cf.HBAPath(), cf.identPath()} {
-		if disk.Exists(path) {
+		if disk.MayExist(path) {
 			continue
 		}
 		found, err := cf.inherit(path)

@@ -40,7 +40,7 @@ func (cf *Files) NeedsReload(loaded time.Time) (bool, error) {
 		link, linkErr := os.Lstat(path) // a restored symbolic link is newer than its target
 		return err == nil && info.ModTime().After(loaded) || linkErr == nil && link.ModTime().After(loaded)
 	}
-	if disk.Exists(cf.HBAPath()+closedCopySuffix) && newer(cf.HBAPath()) {
+	if disk.MayExist(cf.HBAPath()+closedCopySuffix) && newer(cf.HBAPath()) {
 		return false, cf.undoOpening()
 	}
 	cf.EndOpening()

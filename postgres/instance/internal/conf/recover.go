@@ -23,7 +23,10 @@ const restoredMark = "# Made from a backup: it archives nothing until then."
 // PrepareRecovery writes the recovery target of a restored server: from own, or, with keep, as the
 // restore left it. With neither, the server runs crash recovery.
 func (cf *Files) PrepareRecovery(own map[string]string, keep bool) error {
-	asStandby := disk.Exists(filepath.Join(cf.Data.Path, "standby.signal")) // which would never end
+	asStandby, err := disk.Lookup(filepath.Join(cf.Data.Path, "standby.signal")) // which would never end
+	if err != nil {
+		return err
+	}
 	if err := cf.Data.Remove("standby.signal"); err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func (d *Dir) PromotionRequested() (p postgres.Postmaster, err error) {
 }
 
 // RestoredByHand reports whether a manually restored backup here still needs recovery.
-func (d *Dir) RestoredByHand() bool { return disk.Exists(d.Path + "/recovery.signal") }
+func (d *Dir) RestoredByHand() bool { return disk.MayExist(d.Path + "/recovery.signal") }
 
 // nameTakenSuffix names the note that the source cluster uses one of our names. The evidence ends
 // when that member's slot expires, and the note has to outlast it, and a new copy.

@@ -101,7 +101,7 @@ func (d *Dir) clearZeroedAutoConf() error {
 // refuse to start with it. The agent writes all recovery settings itself.
 func (d *Dir) putRecoveryConfAside() error {
 	path := filepath.Join(d.Path, "recovery.conf")
-	if !disk.Exists(path) {
+	if !disk.MayExist(path) {
 		return nil
 	}
 	d.Log.Warn("recovery.conf is not supported by this version of PostgreSQL: " +

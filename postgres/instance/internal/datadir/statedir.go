@@ -65,7 +65,9 @@ func FindStateDir(dir, member string) (stateDir string, displaced bool, err erro
 
 func chooseStateDir(dir string, substitutes []substitute) (stateDir string, displaced bool, err error) {
 	parent := filepath.Dir(dir)
-	if disk.Exists(Beside(parent, dir, markerSuffix)) {
+	if exists, err := disk.Lookup(Beside(parent, dir, markerSuffix)); err != nil && !os.IsPermission(err) {
+		return "", false, fmt.Errorf("look for unfinished work on %s: %w", dir, err)
+	} else if exists {
 		return parent, false, nil // even if it is read-only now: the marker must not be overlooked
 	}
 	for _, s := range substitutes {

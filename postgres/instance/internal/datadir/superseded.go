@@ -35,7 +35,7 @@ func (d *Dir) ExcludeSuperseded() error {
 		}
 		number := e.Name()[timelineDigits:]
 		status := filepath.Join(folder, "archive_status", before[number])
-		if before[number] != "" && !disk.Exists(status+".ready") && !disk.Exists(status+".done") {
+		if before[number] != "" && !disk.MayExist(status+".ready") && !disk.MayExist(status+".done") {
 			errs = append(errs, os.WriteFile(status+".done", nil, d.FileMode()))
 		}
 		before[number] = e.Name()

@@ -58,7 +58,9 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 		return err
 	}
 	for t := now + 1; t < want; t++ {
-		if disk.Exists(d.HistoryPath(t)) {
+		if exists, err := disk.Lookup(d.HistoryPath(t)); err != nil {
+			return fmt.Errorf("skip timeline %d: %w", t, err)
+		} else if exists {
 			continue
 		}
 		if err := disk.Write(d.HistoryPath(t), []byte(SkippedMark), d.FileMode()); err != nil {

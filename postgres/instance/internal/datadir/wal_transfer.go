@@ -175,8 +175,8 @@ func (w *FetchedWAL) verify(own *walReader, ownEnd postgres.LSN) error {
 func (w *FetchedWAL) CreateSegments() error {
 	return w.eachSegment(func(p segmentPart) error {
 		path := filepath.Join(w.dir.Under("pg_wal"), p.name)
-		if disk.Exists(path) {
-			return nil
+		if exists, err := disk.Lookup(path); exists || err != nil {
+			return err
 		}
 		if p.offset != 0 {
 			return fs.ErrNotExist
@@ -229,7 +229,7 @@ func (w *FetchedWAL) Install(status string) error {
 			return err
 		}
 		mark := filepath.Join(w.dir.Under("pg_wal"), "archive_status", p.name)
-		if p.offset+p.size < int64(w.SegmentSize) || disk.Exists(mark+".ready") || disk.Exists(mark+".done") {
+		if p.offset+p.size < int64(w.SegmentSize) || disk.MayExist(mark+".ready") || disk.MayExist(mark+".done") {
 			return nil
 		}
 		return os.WriteFile(mark+status, nil, w.dir.FileMode())

@@ -259,7 +259,7 @@ func (r *walReader) open(at postgres.LSN) error {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // whatever is there, an observation must end
 	if errors.Is(err, fs.ErrNotExist) {
 		// PostgreSQL deletes a segment before it gives that name to the copy from the archive.
-		if disk.Exists(filepath.Join(r.dir, "RECOVERYXLOG")) {
+		if disk.MayExist(filepath.Join(r.dir, "RECOVERYXLOG")) {
 			return fmt.Errorf("%s may be being restored from the archive", name)
 		}
 		if f, err = os.Open(path); errors.Is(err, fs.ErrNotExist) {

@@ -56,8 +56,8 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 	}
 	all := datadir.Beside(k.Data.StateDir, k.Data.Path, ".diverged")
 	to := filepath.Join(all, p.name())
-	if disk.Exists(filepath.Join(to, reportName)) {
-		return nil // by an earlier attempt
+	if exists, err := disk.Lookup(filepath.Join(to, reportName)); exists || err != nil {
+		return err // nil: kept by an earlier attempt
 	}
 	if err := k.makeSpace(all, to, p, limit); err != nil {
 		return err

@@ -56,7 +56,9 @@ func (d Draft) claim(c claim) error {
 // MakeSibling gives the draft an empty directory beside a location of the member.
 func (d Draft) MakeSibling(l Location) error {
 	path := l.Sibling(d.Suffix)
-	if disk.Exists(path) {
+	if exists, err := disk.Lookup(path); err != nil {
+		return err
+	} else if exists {
 		return fmt.Errorf("%s already exists (hint: move it elsewhere)", path)
 	}
 	if err := d.claim(claim{Path: path}); err != nil {

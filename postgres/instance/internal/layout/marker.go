@@ -30,7 +30,9 @@ const siblingOf = "sibling-of:"
 func Mark(path string) error { return mark(path, "restore") }
 
 func mark(path, text string) error {
-	if disk.Exists(path) {
+	if exists, err := disk.Lookup(path); err != nil {
+		return err
+	} else if exists {
 		return fmt.Errorf("%s already exists", path)
 	}
 	return disk.Link(text, path+MarkerSuffix)

@@ -35,7 +35,7 @@ func Owned(own *datadir.Dir, dataDir string) (paths []string) {
 }
 
 func claimsOf(own *datadir.Dir, dataDir string) ([]claim, error) {
-	if !disk.Exists(dataDir) {
+	if !disk.MayExist(dataDir) {
 		return nil, nil
 	}
 	claims, errClaims := readClaims(dataDir)

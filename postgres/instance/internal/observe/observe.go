@@ -5,7 +5,9 @@ package observe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -59,7 +61,8 @@ type Observer struct {
 	pendingUnknown   atomic.Bool                        // pending was outdated after the last query
 	earlyCommitCache atomic.Pointer[earlyCommitSources] // nil before the first query
 
-	tasksEnded atomic.Uint64 // see TaskEnded
+	tasksEnded   atomic.Uint64 // see TaskEnded
+	lacksControl atomic.Bool   // see LacksControl
 
 	checkup healthcheck.Checkup
 
@@ -154,6 +157,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.Replaced, o.NameTaken, o.BootstrapPause = d.replaced, d.nameTaken, d.bootstrapPause
 	o.KnowsMembers, o.Switched, o.Upgrade = d.knowsMembers, d.switched, d.staged
 	o.ReadTimedOut = d.timedOut
+	e.lacksControl.Store(d.dataDir == postgres.DataDirReady && d.control == nil)
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
@@ -327,6 +331,8 @@ func (e *Observer) readDataDir(ctx context.Context) diskFacts {
 		if r := e.Server.Last(); r != nil {
 			r.Remember(f)
 		}
+	} else if errors.As(err, new(*fs.PathError)) { // not a file that is still being written
+		d.problem = cmp.Or(d.problem, err.Error())
 	}
 	return d
 }

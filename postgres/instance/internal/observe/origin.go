@@ -20,3 +20,7 @@ func (e *Observer) readOrigin(d *diskFacts) (err error) {
 	}
 	return nil
 }
+
+// LacksControl reports whether the latest observation since the last task could not read
+// pg_control. It then showed neither another cluster's system identifier nor a rollback.
+func (e *Observer) LacksControl() bool { return e.lacksControl.Load() }

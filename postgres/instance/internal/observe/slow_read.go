@@ -32,7 +32,10 @@ type epoch struct {
 }
 
 // TaskEnded makes later observations discard a read that has already begun.
-func (e *Observer) TaskEnded() { e.tasksEnded.Add(1) }
+func (e *Observer) TaskEnded() {
+	e.tasksEnded.Add(1)
+	e.lacksControl.Store(false)
+}
 
 func (e *Observer) epoch() epoch {
 	now := epoch{tasksEnded: e.tasksEnded.Load()}

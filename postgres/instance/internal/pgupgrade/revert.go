@@ -28,7 +28,7 @@ func (u *Upgrader) HasStarted() (bool, error) {
 		return false, errors.New("there is no upgraded data directory")
 	}
 	folder := w.file(newFolder)
-	if !disk.Exists(folder) && binaries.OfData(w.own) == r.To {
+	if !disk.MayExist(folder) && binaries.OfData(w.own) == r.To {
 		folder = w.own
 	}
 	sum, err := hashControl(folder)
@@ -102,7 +102,10 @@ func (u *Upgrader) enableOld() error {
 			return err
 		}
 	}
-	if control := u.Data.Under(controlFile); !disk.Exists(control) {
+	control := u.Data.Under(controlFile)
+	if exists, err := disk.Lookup(control); err != nil {
+		return err
+	} else if !exists {
 		if err := os.Rename(u.Data.Under(disabledControlFile), control); err != nil {
 			return err
 		}

@@ -111,7 +111,7 @@ func (c *Copier) clearAfter(cause error, phase func(postgres.Phase)) error {
 
 // hasFiles reports whether a copy has begun to write.
 func (c *Copier) hasFiles() bool {
-	return disk.Exists(c.Data.Under("base")) || disk.Exists(c.Data.Under("pg_wal"))
+	return disk.MayExist(c.Data.Under("base")) || disk.MayExist(c.Data.Under("pg_wal"))
 }
 
 // clear deletes what was copied so far.

@@ -29,7 +29,7 @@ func (k *Manager) Install(states map[string][]byte, limit int) error {
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		dir := filepath.Join(folder, name)
 		_, ours := k.CreatedHere(name)
-		switch exists := disk.Exists(dir); {
+		switch exists := disk.MayExist(dir); {
 		case !postgres.ValidSlotName(name), exists && !ours:
 			continue
 		case !exists && limit > 0 && count >= limit:

@@ -163,7 +163,7 @@ func (j *job) removeBackupState() error {
 	}
 	// Barman disables archive_command in that file, and keeps the original beside it.
 	for _, name := range []string{autoConfAside, autoConf + ".origin"} {
-		if disk.Exists(j.data.Under(name)) {
+		if disk.MayExist(j.data.Under(name)) {
 			err = cmp.Or(err, os.Rename(j.data.Under(name), j.data.Under(autoConf)))
 		}
 	}

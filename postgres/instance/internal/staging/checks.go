@@ -97,41 +97,52 @@ var (
 
 // ownManifest returns the manifest that pg_basebackup made for the backup, or "" if there is none.
 // One of an earlier backup may have been copied with the files. Barman adds an ending to the name.
-func (j *job) ownManifest() string {
-	label, _ := os.ReadFile(j.data.Under("backup_label")) // without it there is no match
-	start := backupStart.FindSubmatch(label)
-	entries, _ := os.ReadDir(j.data.Path)
-	for _, e := range entries {
-		path := j.data.Under(e.Name())
-		if start != nil && strings.HasPrefix(e.Name(), "backup_manifest") &&
-			bytes.Contains(endOfFile(path), fmt.Appendf(nil, `"Start-LSN": "%s"`, start[1])) {
-			return path
-		}
+func (j *job) ownManifest() (string, error) {
+	label, err := os.ReadFile(j.data.Under("backup_label"))
+	if errors.Is(err, os.ErrNotExist) {
+		return "", nil
 	}
-	return ""
+	start := backupStart.FindSubmatch(label)
+	if err != nil || start == nil {
+		return "", err
+	}
+	entries, failed := os.ReadDir(j.data.Path)
+	for _, e := range entries {
+		if e.IsDir() || !strings.HasPrefix(e.Name(), "backup_manifest") {
+			continue
+		}
+		end, err := endOfFile(j.data.Under(e.Name()))
+		if bytes.Contains(end, fmt.Appendf(nil, `"Start-LSN": "%s"`, start[1])) {
+			return j.data.Under(e.Name()), nil
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return "", failed
 }
 
-// endOfFile returns the last few kilobytes of a file, as far as they can be read.
-func endOfFile(path string) []byte {
+// endOfFile returns the last few kilobytes of a file.
+func endOfFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer f.Close()
 	_, _ = f.Seek(-4096, io.SeekEnd) // a shorter file is read whole
-	end, _ := io.ReadAll(f)
-	return end
+	return io.ReadAll(f)
 }
 
 // checkManifest compares the files with the backup's manifest, if it has one.
 func (j *job) checkManifest(ctx context.Context) error {
-	manifest := j.ownManifest()
+	manifest, err := j.ownManifest()
+	if err != nil {
+		return fmt.Errorf("read the backup manifest: %w", err)
+	}
 	if manifest == "" {
 		return nil
 	}
 	var damage string
 	hasHarmless := false
-	err := j.inspect(ctx, func(line string) {
+	err = j.inspect(ctx, func(line string) {
 		isAboutOtherFile := strings.Contains(line, `"`) && !dataFile.MatchString(line)
 		if isAboutOtherFile || strings.Contains(line, "but not in the manifest") {
 			hasHarmless = true

@@ -59,8 +59,8 @@ func (s *Stager) makeRoomForClone(aside string) error {
 // an empty one, which tells the next attempt that this step is done.
 func (s *Stager) putAside(aside string) error {
 	own := s.base()
-	if disk.Exists(aside) {
-		return nil
+	if exists, err := disk.Lookup(aside); exists || err != nil {
+		return err
 	}
 	if err := layout.Mark(aside); err != nil {
 		return fmt.Errorf("keep the former data directory: %w", err)
@@ -69,7 +69,7 @@ func (s *Stager) putAside(aside string) error {
 		return disk.MakeFolder(aside)
 	}
 	err := moveDataDir(s.Data, s.dirAt(aside), func() error { return layout.MoveOut(s.Data, aside) })
-	if err != nil && !disk.Exists(aside) { // a move that has begun needs each directory where it is
+	if err != nil && !disk.MayExist(aside) { // a move that has begun needs each directory where it is
 		return fmt.Errorf("keep the former data directory: %w (hint: move the contents of %s and of its "+
 			"tablespaces elsewhere, and the member is cloned)", err, own)
 	}

@@ -65,7 +65,7 @@ func (f *fetcher) try(ctx context.Context, name, path string) error {
 		Path: "/bin/sh", Args: []string{"-c", redirect, "sh", line, f.output}, Env: f.env, Dir: f.dir,
 		EndWith: unix.SIGTERM, Expendable: true,
 	}.Run(ctx)
-	said := endOfFile(f.output)
+	said, _ := endOfFile(f.output)
 	for line := range strings.Lines(string(said)) {
 		f.warnings.read("restore_command", line)
 	}

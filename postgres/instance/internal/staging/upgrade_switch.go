@@ -115,7 +115,7 @@ func (u *Upgrades) switchVersion(ctx context.Context, t postgres.UpgradeTask) er
 	if err := u.Upgrader.Forget(); err != nil {
 		return err
 	}
-	if disk.Exists(old) && disk.Exists(u.Stager.Data.ControlPath()) {
+	if disk.MayExist(old) && disk.MayExist(u.Stager.Data.ControlPath()) {
 		return fmt.Errorf("%s already exists (hint: move the contents of %s elsewhere, and the member is cloned)",
 			old, u.base())
 	}
@@ -128,7 +128,7 @@ func (u *Upgrades) revert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if old := u.Stager.oldPath(l.ID); l.Stage == upgrade.Built && disk.Exists(old) {
+	if old := u.Stager.oldPath(l.ID); l.Stage == upgrade.Built && disk.MayExist(old) {
 		switch hasStarted, err := u.Upgrader.HasStarted(); {
 		case err != nil:
 			return err
