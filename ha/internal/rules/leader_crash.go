@@ -247,6 +247,8 @@ func whyCannotReplaceCrashed(now time.Time, v *state.View, m *dcs.Member, crash 
 		return objection.Text
 	case a.Position.Timeline != crash.End.Timeline || a.Position.LSN == 0:
 		return fmt.Sprintf("reports no WAL position on timeline %d", crash.End.Timeline)
+	case m.Data.TanistLacksLocale: // a recovery ends by itself, but that database would stay unusable
+		return "lacks the locale of a database"
 	case lost >= 0:
 		return "lacks the replication slot " + crash.Slots[lost]
 	case toReplay > crash.Replay/replayAdvantage:
