@@ -85,6 +85,8 @@ func (s *situationBuilder) parseLocalPast(x string, w *wordScanner) bool {
 		l.Obs.LastRecordEnd = l.Obs.Stored.LSN
 	case "restart-due": // TIME: since when it is next to restart for copies of slots
 		s.v.Internal.SlotRestart = w.time()
+	case "slow-read": // TIME: since when, beside a running server
+		return s.parseLocalKind(x, w)
 	case "unswept":
 		l.Unswept = true
 	case "relieved":
