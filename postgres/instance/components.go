@@ -99,7 +99,7 @@ func assemble(cfg Config, major int) *Instance {
 	}
 	i.bootstrapper = &bootstrap.Bootstrapper{
 		Data: i.data, Server: i.server, Conf: i.conf, Roles: i.roles, LocalConn: i.localConn, Log: cfg.Logger,
-		InitDB: cfg.InitDB, PostBootstrap: cfg.PostBootstrap,
+		InitDB: cfg.InitDB, PostBootstrap: cfg.PostBootstrap, FeedWAL: i.stager.FeedBootstrap,
 	}
 	if m := cfg.Bootstrap; m != nil {
 		own := bootstrap.Method(*m)

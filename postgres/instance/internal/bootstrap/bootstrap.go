@@ -70,11 +70,11 @@ func (f *Bootstrapper) createCluster(ctx context.Context, phase func(postgres.Ph
 	f.Conf.MakeStatsFolder(ctx)
 	l := process.Launch{Args: f.Conf.ServerArguments(s, nil, false), Kills: kills, Locks: f.Conf.SocketLocks(ctx)}
 	if f.Method != nil {
-		l.Args, l.Recovers = append(l.Args, f.Conf.RecoveryArguments()...), true
-		phase(postgres.Phase{Name: postgres.PhaseReplaying})
-		phase = func(postgres.Phase) {} // PhaseStarting would read as the start after initdb
+		err = f.startRestored(ctx, l, phase)
+	} else {
+		_, err = f.Server.Start(ctx, l, phase)
 	}
-	if _, err := f.Server.Start(ctx, l, phase); err != nil {
+	if err != nil {
 		return out, err
 	}
 	f.Conf.UseEnglishMessages(false)
@@ -131,8 +131,9 @@ func (f *Bootstrapper) populate(ctx context.Context) error {
 		return fmt.Errorf("connect to the new server: %w", err)
 	}
 	defer sqlresult.Close(conn)
-	if f.Method != nil { // the backup may have an old password
-		superuser := f.Roles.WithCurrentPassword(f.Roles.Superuser)
+	if f.Method != nil {
+		f.warnOfSubscriptions(ctx, conn)
+		superuser := f.Roles.WithCurrentPassword(f.Roles.Superuser) // the backup may have an old password
 		if err := MakeRole(ctx, conn, superuser, "LOGIN", "SUPERUSER"); err != nil {
 			return err
 		}

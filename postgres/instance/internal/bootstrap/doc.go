@@ -3,6 +3,7 @@
 package bootstrap
 
 import (
+	"context"
 	"log/slog"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
@@ -19,6 +20,8 @@ type Bootstrapper struct {
 	Roles     *session.Roles
 	LocalConn *session.LocalConn
 	Log       *slog.Logger
+	// FeedWAL runs an archive recovery, and fails if an error of the archive has ended it early.
+	FeedWAL func(ctx context.Context, replay func() error) error
 
 	Method        *Method  // nil: initdb
 	InitDB        []string // options for initdb

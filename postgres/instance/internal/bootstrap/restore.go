@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
 // Method is a user command that makes the data directory of the new cluster, in place of initdb.
@@ -46,13 +48,58 @@ func (f *Bootstrapper) runMethod(ctx context.Context, phase func(postgres.Phase)
 	}
 	if err := errors.Join(
 		f.Data.Tidy(),
-		f.Data.Remove("postmaster.opts", "patroni.dynamic.json"),
+		f.Data.Remove("postmaster.opts"),
+		f.keepSettings(),
 		f.Conf.PrepareRecovery(m.Recovery, m.KeepRecovery),
 	); err != nil {
 		return err
 	}
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "replaying WAL on the data restored by " + m.Name})
 	return f.Data.Sync()
+}
+
+// keepSettings renames the backup's dynamic configuration. It may be the last copy, but a test
+// cluster that used it would write to the archive of its source.
+func (f *Bootstrapper) keepSettings() error {
+	kept := f.Data.Under("backup.dynamic.json")
+	switch err := os.Rename(f.Data.Under("patroni.dynamic.json"), kept); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return fmt.Errorf("keep the backup's dynamic configuration: %w", err)
+	}
+	f.Log.Warn("the new cluster does not use the dynamic configuration of the backup, with its access rules, " +
+		"synchronous mode and archiving (hint: if it replaces that cluster, review and apply them with " +
+		"tanistctl edit-config --apply " + kept + ")")
+	return nil
+}
+
+// startRestored starts the server, and returns when its recovery has ended.
+func (f *Bootstrapper) startRestored(ctx context.Context, l process.Launch, phase func(postgres.Phase)) error {
+	l.Args, l.Recovers = append(l.Args, f.Conf.RecoveryArguments()...), true
+	phase(postgres.Phase{Name: postgres.PhaseReplaying})
+	replay := func() error {
+		_, err := f.Server.Start(ctx, l, func(postgres.Phase) {}) // PhaseStarting would read as that after initdb
+		return err
+	}
+	if !disk.Exists(f.Data.Under("recovery.signal")) {
+		return replay()
+	}
+	return f.FeedWAL(ctx, replay)
+}
+
+// warnOfSubscriptions does not disable them, because a cluster that replaces its source needs them.
+func (f *Bootstrapper) warnOfSubscriptions(ctx context.Context, conn postgres.Conn) {
+	rows, err := conn.Query(ctx, `SELECT pg_catalog.string_agg(subname::text, ', ') FROM pg_catalog.pg_subscription
+		WHERE subenabled AND pg_catalog.current_setting('max_logical_replication_workers') <> '0'`)
+	if err != nil {
+		f.Log.Warn("it is unknown whether the restored cluster has enabled subscriptions", "error", err)
+	} else if names := rows[0][0]; names != nil {
+		f.Log.Warn("the restored cluster has enabled subscriptions, which use the same replication slots as the "+
+			"cluster that was backed up: if that still runs, it loses the rows that this one receives (hint: in a "+
+			"copy, disable them now, and set max_logical_replication_workers to 0 before the next restore)",
+			"subscriptions", *names)
+	}
 }
 
 // reasonFile is written to the data directory of a failed bootstrap.

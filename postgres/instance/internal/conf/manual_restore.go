@@ -17,20 +17,26 @@ func (cf *Files) CheckRestored(ctx context.Context) error {
 	if !cf.Data.RestoredByHand() {
 		return nil
 	}
-	for _, name := range targetNames {
-		target, err := cf.QuerySetting(ctx, name)
-		if err != nil {
-			return fmt.Errorf("a backup was restored here, but its recovery target is unknown: %w", err)
-		}
-		if target != "" {
-			return fmt.Errorf("a backup was restored here, and must be recovered up to %s = '%s' first "+
-				"(hint: start PostgreSQL without "+
-				"the agent, wait until it accepts writes, stop it, and start the agent; "+
-				"or delete recovery.signal to replay all WAL)",
-				name, target)
-		}
+	name, target, err := cf.RecoveryTarget(ctx)
+	if err != nil {
+		return fmt.Errorf("a backup was restored here, but its recovery target is unknown: %w", err)
+	}
+	if target != "" {
+		return fmt.Errorf("a backup was restored here, and must be recovered up to %s = '%s' first "+
+			"(hint: start PostgreSQL without the agent, wait until it accepts writes, stop it, and start the agent; "+
+			"or delete recovery.signal to replay all WAL)", name, target)
 	}
 	return nil
+}
+
+// RecoveryTarget returns the recovery target that the files set. value is empty if they set none.
+func (cf *Files) RecoveryTarget(ctx context.Context) (name, value string, err error) {
+	for _, name := range targetNames {
+		if value, err := cf.QuerySetting(ctx, name); err != nil || value != "" {
+			return name, value, err
+		}
+	}
+	return "", "", nil
 }
 
 // keepsArchive reports whether a standby of st keeps the restore_command of postgresql.auto.conf.

@@ -49,6 +49,16 @@ func (cf *Files) writeRecovery(own map[string]string) error {
 	if _, err := cf.stripAutoConf(recoveryNames); err != nil {
 		return err
 	}
+	return cf.appendRecovery(own)
+}
+
+// OverrideRestoreCommand replaces the restore_command of a restored server. WriteRole removes it
+// after the recovery, with the other recovery settings.
+func (cf *Files) OverrideRestoreCommand(command string) error {
+	return cf.appendRecovery(map[string]string{"restore_command": command})
+}
+
+func (cf *Files) appendRecovery(own map[string]string) error {
 	path := filepath.Join(cf.Data.Path, "postgresql.auto.conf")
 	raw, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -3,13 +3,10 @@ package staging
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"regexp"
 	"sync"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
@@ -42,10 +39,7 @@ type replayFeed struct {
 
 func (f *replayFeed) open(j *job) (err error) {
 	f.job = j
-	if err := unix.Mkfifo(j.file(answerFIFO), 0o600); err != nil && !errors.Is(err, unix.EEXIST) {
-		return fmt.Errorf("create %s: %w", j.file(answerFIFO), err)
-	}
-	f.answers, err = os.OpenFile(j.file(answerFIFO), os.O_RDWR, 0)
+	f.answers, err = openFIFO(j.file(answerFIFO))
 	return err
 }
 
@@ -119,6 +113,9 @@ func (j *job) checkArchiveEnd(ctx context.Context, server *privateServer) error 
 		}
 		return nil
 	case err != nil:
+	case at < j.segmentStart(j.Until) && j.Purpose == restore.Keep: // it may still have the wanted rows
+		j.result.Warnings = append(j.result.Warnings,
+			"the latest commits were not replayed: segment "+name+" is missing from the archive, or damaged")
 	case at < j.segmentStart(j.Until):
 		err = fmt.Errorf("the cluster had reached %s: segment %s is missing from the archive, or damaged",
 			j.Until, name)
@@ -139,15 +136,23 @@ func (j *job) checkArchiveEnd(ctx context.Context, server *privateServer) error 
 // checkNoLaterSegment finds a gap in the archive, or a damaged segment, at which a replay ends
 // without an error.
 func (j *job) checkNoLaterSegment(ctx context.Context, last string) error {
-	size := j.control.WALSegmentSize
+	later, err := j.archive.findLater(ctx, last, j.control.WALSegmentSize)
+	if later != "" {
+		return fmt.Errorf("the archive goes on with %s: segment %s is missing from the archive, or damaged",
+			later, last)
+	}
+	return err
+}
+
+// findLater returns one of the segments shortly after last that the archive has, or "".
+func (f *fetcher) findLater(ctx context.Context, last string, size int) (string, error) {
 	timeline, at, err := postgres.ParseWALFileName(last, size)
 	for n := 1; n <= lookAhead && err == nil; n++ {
 		var name string
 		name, err = postgres.WALFileName(timeline, at+postgres.LSN(n*size), size)
-		if err == nil && j.archive.try(ctx, name, fetchedFile) == nil {
-			return fmt.Errorf("the archive goes on with %s: segment %s is missing from the archive, or damaged",
-				name, last)
+		if err == nil && f.try(ctx, name, fetchedFile) == nil {
+			return name, nil
 		}
 	}
-	return cmp.Or(err, context.Cause(ctx))
+	return "", cmp.Or(err, context.Cause(ctx))
 }
