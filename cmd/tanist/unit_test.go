@@ -28,6 +28,7 @@ func TestServiceUnit(t *testing.T) {
 		"KillMode=process", "Restart=always", "RestartSec=100ms", "StartLimitIntervalSec=0",
 		"TimeoutStopSec=infinity", "TimeoutStartSec=infinity", "RequiresMountsFor=/var/lib/postgresql /var/lib/pgsql",
 		"OOMPolicy=continue", "OOMScoreAdjust=-900", "ManagedOOMPreference=omit", "LimitMEMLOCK=64M", "LimitRTPRIO=1",
+		"After=remote-fs.target var-lib-pgbackrest.mount",
 	} {
 		if !strings.Contains(unit, "\n"+setting+"\n") || !strings.Contains(string(page), "`"+setting+"`") {
 			t.Errorf("%s is missing from the unit or from its page", setting)
