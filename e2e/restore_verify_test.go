@@ -76,7 +76,6 @@ func (b *backedUp) checkVerified() {
 func (b *backedUp) checkKeep() {
 	before := b.now()
 	b.query(b.leader, "delete from orders where n = 0")
-	b.archive("deleted")
 	out := b.ctl("restore", "--keep", "--to", before)
 	conninfo := regexp.MustCompile(`psql "(.*)"`).FindStringSubmatch(out)
 	if conninfo == nil {

@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"time"
@@ -34,6 +35,7 @@ type VerifyRestoreOptions struct {
 	Member string
 	// Keep leaves the copy running on a private socket, until [Cluster.CancelRestore] or the end of
 	// the member's agent. The copy is then not checked for damage, and no success is recorded.
+	// The primary first switches to a new WAL segment, so that the archive reaches the target.
 	Keep bool
 
 	Progress func(Progress)
@@ -76,6 +78,9 @@ func (c *Cluster) VerifyRestore(ctx context.Context, o VerifyRestoreOptions) (Re
 	}
 	if o.Keep {
 		request.Purpose, request.Until = restore.Keep, 0
+		if o.Target.Timeline == 0 {
+			request.Until = c.switchWAL(ctx, keys, request, o.Progress)
+		}
 	}
 	r, err := c.beginRestore(ctx, m, request)
 	disks := hungDisks{}
@@ -94,6 +99,22 @@ func (c *Cluster) VerifyRestore(ctx context.Context, o VerifyRestoreOptions) (Re
 		err = c.explainFailedRestore(ctx, keys, err)
 	}
 	return copyOf(r), err
+}
+
+// switchWAL has the primary archive a commit that is later than any target. It returns the value
+// for r.Until, or 0: an earlier target can be restored without that.
+func (c *Cluster) switchWAL(ctx context.Context, keys dcs.Cluster, r restore.Request, report reporter) postgres.LSN {
+	leader, ok := memberNamed(keys, keys.LeaderName())
+	if !ok {
+		return 0
+	}
+	r.Purpose = restore.Flush
+	status, err := c.askRestore(ctx, leader, http.MethodPost, "", encode(&r))
+	if err != nil {
+		report.printf(Warning, leader.Name, "the latest commits may not be archived yet, because the primary "+
+			"has not switched to a new WAL segment: %v", err)
+	}
+	return status.Until
 }
 
 // lacksHistory matches how pgBackRest refuses a timeline that has begun after a stanza-upgrade: it

@@ -34,6 +34,9 @@ func (r *restorer) Begin(ctx context.Context, request restore.Request) (restore.
 		return restore.Status{}, err
 	}
 	status := restore.Status{State: restore.Done, ID: request.ID}
+	if request.Purpose == restore.Flush {
+		return status, nil
+	}
 	var err error
 	r.host.network.update(func() { status.Result, err = r.host.restore(request) })
 	if err == nil && request.Purpose == restore.Verify {

@@ -58,6 +58,7 @@ const (
 	Keep   Purpose = "keep"   // it keeps running on a private socket
 	Lead   Purpose = "lead"   // it gets a new timeline, and waits to replace the leader's data
 	Follow Purpose = "follow" // it waits for the leader's Branch, and then to replace a standby's data
+	Flush  Purpose = "flush"  // there is no copy: the primary only does what FlushWAL describes
 )
 
 // Target is where the replay stops. At most one field is set. With none, all WAL is replayed.
@@ -119,7 +120,7 @@ func (r Request) Validate() error {
 	switch {
 	case !plainName.MatchString(r.ID):
 		return fmt.Errorf("%q is not a valid ID for a restore", r.ID)
-	case !slices.Contains([]Purpose{Verify, Keep, Lead, Follow}, r.Purpose):
+	case !slices.Contains([]Purpose{Verify, Keep, Lead, Follow, Flush}, r.Purpose):
 		return fmt.Errorf("%q is not a purpose of a restore", r.Purpose)
 	case r.Purpose == Lead && (r.Timeline == 0 || r.NewTimeline <= r.Timeline):
 		return fmt.Errorf("timeline %d cannot follow timeline %d", r.NewTimeline, r.Timeline)

@@ -27,6 +27,10 @@ func (s *Stager) update(change func(*restore.Status)) {
 
 // Begin implements restore.Service.
 func (s *Stager) Begin(ctx context.Context, r restore.Request) (restore.Status, error) {
+	if r.Purpose == restore.Flush {
+		until, err := s.flushWAL(ctx)
+		return restore.Status{State: restore.Done, Until: until}, err
+	}
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	st := s.Status()
