@@ -27,6 +27,10 @@ type Backups struct {
 	HeldSince time.Time `json:"held_since,omitzero"`
 	// Kept are the backups that Barman was told to keep for that reason, separated by spaces.
 	Kept string `json:"kept,omitempty"`
+	// RestorableFrom is the earliest recovery target, or zero if that is unknown. Lacking names the
+	// repositories that have no recent backup, for people. Both are as of the last backup.
+	RestorableFrom time.Time `json:"restorable_from,omitzero"`
+	Lacking        string    `json:"lacking,omitempty"`
 
 	Full        BackupJob `json:"full,omitzero"`
 	Incremental BackupJob `json:"incremental,omitzero"`
@@ -48,8 +52,10 @@ type BackupJob struct {
 	// one, or zero if none is left.
 	Failures int       `json:"failures,omitempty"`
 	TryAt    time.Time `json:"try_at,omitzero"`
-	Success  BackupRun `json:"success,omitzero"` // the last one
-	Failure  BackupRun `json:"failure,omitzero"` // the last one since Success
+	FirstTry time.Time `json:"first_try,omitzero"` // when the first of those attempts began
+	Success  BackupRun `json:"success,omitzero"`   // the last one
+	// Failure is the last one since Success. It is the same run if that is Complete.
+	Failure BackupRun `json:"failure,omitzero"`
 }
 
 // BackupRun is one attempt at a job. The zero value stands for none.
@@ -66,6 +72,8 @@ type BackupRun struct {
 	Error    string     `json:"error,omitempty"`
 	// Interrupted means that the cause of Error is a restore, or the end of a leader or its agent.
 	Interrupted bool `json:"interrupted,omitempty"`
+	// Complete means that the repository has the backup and its WAL, in spite of Error.
+	Complete bool `json:"complete,omitempty"`
 }
 
 // BackupKinds lists the kinds of jobs, in the order in which they run if they are due together.

@@ -49,6 +49,7 @@ const (
 	APIOpen            Kind = "api-open"
 	ArchiveDiffers     Kind = "archive-differs"
 	ArchiveUnreachable Kind = "archive-unreachable"
+	ArchiveOff         Kind = "archive-off"
 	ArchiveUntested    Kind = "archive-untested"
 	ClocksDiffer       Kind = "clocks-differ"
 	CollationsDiffer   Kind = "collations-differ"
@@ -159,6 +160,7 @@ const (
 const (
 	BackupFailed     Kind = "backup-failed"
 	BackupOverdue    Kind = "backup-overdue"
+	BackupMissing    Kind = "backup-missing"
 	BackupExpiryHeld Kind = "backup-expiry-held"
 )
 

@@ -9,7 +9,8 @@ import (
 // BackupSettings are tanist.backups: when the leader takes and tests backups. Package agent follows
 // them, and no rule reads them.
 type BackupSettings struct {
-	// Full, Incremental and Verify are cron expressions with five fields, or empty for never.
+	// Full, Incremental and Verify are cron expressions such as "0 1 * * 0" or "@daily", or empty
+	// for never.
 	Full        string `json:",omitempty"`
 	Incremental string `json:",omitempty"`
 	Verify      string `json:",omitempty"`

@@ -5,6 +5,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -32,6 +33,9 @@ type Order struct {
 	Urgent      bool // somebody waits, so the first checkpoint is not spread
 	// AfterUpgrade means that the repository may not know the data's major version yet.
 	AfterUpgrade bool
+	SystemID     string // of the cluster's present data
+	// FirstAttempt is set in a retry. A complete backup that has ended since is not taken again.
+	FirstAttempt time.Time
 	// KeepOld forbids the expiry of older backups. Kept is that of the last Result.
 	KeepOld bool
 	Kept    []string
@@ -46,4 +50,13 @@ type Result struct {
 	Warnings []string
 	// Kept are the backups that Barman keeps because of KeepOld.
 	Kept []string
+	// IsComplete means that the repository has the backup and its WAL, even if Take has failed.
+	IsComplete bool
+	Coverage   *Coverage // nil if the repository could not be listed
+}
+
+// Coverage is what the repositories have of the cluster's present data.
+type Coverage struct {
+	From    time.Time // the earliest recovery target; zero if there is no backup
+	Lacking string    // names the repositories that have no recent backup, for people
 }

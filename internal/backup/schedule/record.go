@@ -29,6 +29,17 @@ func RecordOf(keys *dcs.Cluster) dcs.Backups {
 	return *keys.Backups
 }
 
+// RestorableFrom is the earliest recovery target, or zero if that is unknown.
+func RestorableFrom(keys *dcs.Cluster) time.Time { return restorableFrom(keys.Backups, keys) }
+
+// restorableFrom ignores a record from before a major upgrade or its rollback.
+func restorableFrom(b *dcs.Backups, keys *dcs.Cluster) time.Time {
+	if b == nil || keys.Initialize == nil || !strings.HasPrefix(b.Data, keys.Initialize.SystemID) {
+		return time.Time{}
+	}
+	return b.RestorableFrom
+}
+
 const requestPrefix = "request-"
 
 // NewRequest returns a value for Backups.Request.
@@ -79,7 +90,7 @@ func applySchedule(b *dcs.Backups, s Schedule, now time.Time) {
 // noteData makes a full backup due after a restore, an upgrade or a rollback.
 func noteData(b *dcs.Backups, keys *dcs.Cluster, s Schedule, now time.Time) {
 	if data := dataOf(keys); data != b.Data {
-		b.Data, b.Outdated = data, true
+		b.Data, b.Outdated, b.RestorableFrom = data, true, restorableFrom(b, keys)
 		isVerifyDue := !b.Verify.Due.IsZero()
 		for _, kind := range dcs.BackupKinds() {
 			job := b.Job(kind)
@@ -141,7 +152,9 @@ func makeDue(job *dcs.BackupJob, due time.Time) {
 	}
 }
 
-func settle(job *dcs.BackupJob) { job.Due, job.TryAt, job.Failures = time.Time{}, time.Time{}, 0 }
+func settle(job *dcs.BackupJob) {
+	job.Due, job.TryAt, job.FirstTry, job.Failures = time.Time{}, time.Time{}, time.Time{}, 0
+}
 
 // choose returns the kind of job to start now, or "". A request comes first, and then the job that
 // has waited longest.
@@ -183,21 +196,36 @@ func finish(b *dcs.Backups, run dcs.BackupRun) {
 		return // it was cancelled, which must not hide the error of a scheduled one
 	}
 	job := b.Job(run.Kind)
-	if run.Error == "" {
-		job.Success, job.Failure = run, dcs.BackupRun{}
-		if settle(job); run.Kind == dcs.BackupFull {
-			b.Outdated, b.Incremental.Failure = false, dcs.BackupRun{}
-			settle(&b.Incremental)
-		}
+	if run.Error == "" || run.Complete {
+		succeed(b, run)
 		return
 	}
 	if job.Failure = run; isRequested(run) || job.Due.IsZero() {
 		return
+	}
+	if job.Failures == 0 {
+		job.FirstTry = run.Began
 	}
 	switch job.Failures++; {
 	case job.Failures > len(retryPauses):
 		job.TryAt = time.Time{}
 	case !run.Interrupted:
 		job.TryAt = run.Ended.Add(retryPauses[job.Failures-1])
+	}
+}
+
+// succeed records a run that must not be repeated. The error of a complete backup stays visible
+// until the next backup of either kind.
+func succeed(b *dcs.Backups, run dcs.BackupRun) {
+	job := b.Job(run.Kind)
+	if job.Success, job.Failure = run, (dcs.BackupRun{}); run.Error != "" {
+		job.Failure = run
+	}
+	switch settle(job); {
+	case run.Kind == dcs.BackupFull:
+		b.Outdated, b.Incremental.Failure = false, dcs.BackupRun{}
+		settle(&b.Incremental)
+	case run.Kind == dcs.BackupIncremental && b.Full.Failure.Complete:
+		b.Full.Failure = dcs.BackupRun{}
 	}
 }

@@ -3,7 +3,7 @@
 // observes the node, and no rule reads that key.
 //
 // The promise is a recorded success for each due time, or else a finding. A backup that ends just
-// before a crash is taken again.
+// before a crash is taken again only if the tool cannot list it.
 package schedule
 
 import (
@@ -49,9 +49,8 @@ func Parse(s nodeapi.BackupSettings) (all Schedule, problems []Problem) {
 	if problem := document.QuotingProblem(s.Command); problem != "" {
 		problems = append(problems, Problem{"command", problem})
 	}
-	zone, err := time.LoadLocation(cmp.Or(s.Timezone, "UTC"))
-	if err != nil || zone == time.Local { // the members' own zones may differ
-		zone = time.UTC // a backup at the wrong hour is better than none
+	zone, ok := Zone(s)
+	if !ok {
 		what := fmt.Sprintf("%q is not a time zone such as Europe/Berlin", s.Timezone)
 		problems = append(problems, Problem{"timezone", what})
 	}
@@ -67,10 +66,30 @@ func Parse(s nodeapi.BackupSettings) (all Schedule, problems []Problem) {
 	return all, problems
 }
 
+// Zone returns the time zone of the schedule. For an invalid one it returns UTC and false: a backup
+// at the wrong hour is better than none.
+func Zone(s nodeapi.BackupSettings) (*time.Location, bool) {
+	if s.Timezone == "" || strings.EqualFold(s.Timezone, "UTC") {
+		return time.UTC, true
+	}
+	zone, err := time.LoadLocation(s.Timezone)
+	if err != nil || zone == time.Local { // the members' own zones may differ
+		return time.UTC, false
+	}
+	return zone, true
+}
+
+// nicknames are those of crontab(5).
+var nicknames = map[string]string{
+	"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
+	"@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
+}
+
 func parseTimes(text string, zone *time.Location) (t Times, err error) {
-	fields := strings.Fields(text)
+	fields := strings.Fields(cmp.Or(nicknames[strings.TrimSpace(text)], text))
 	if len(fields) != 5 || strings.Contains(text, "=") {
-		return t, errors.New("must have five fields: minute, hour, day of month, month and day of week")
+		return t, errors.New("must have five fields (minute, hour, day of month, month and day of week), " +
+			"or be @hourly, @daily, @weekly, @monthly or @yearly")
 	}
 	text = strings.Join(fields, " ")
 	t = Times{Text: text + " " + zone.String(), zone: zone}

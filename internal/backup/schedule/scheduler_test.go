@@ -30,6 +30,8 @@ type world struct {
 	isDown   bool          // the DCS fails, and the leader goes on in failsafe mode
 	takes    time.Duration // each job
 	failure  error         // of each job
+	result   backup.Result // of each backup
+	order    backup.Order  // the last one
 	busy     int
 	started  []string
 }
@@ -162,7 +164,9 @@ func (m member) Take(ctx context.Context, o backup.Order) (backup.Result, error)
 	if o.KeepOld {
 		what += " keeping"
 	}
-	return backup.Result{}, m.job(ctx, what+" on "+m.name)
+	var result backup.Result
+	m.change(func() { m.order, result = o, m.result })
+	return result, m.job(ctx, what+" on "+m.name)
 }
 
 func (m member) verify(ctx context.Context, on string, _ func(string)) ([]string, error) {
@@ -312,5 +316,46 @@ func TestLeaderWithoutAScheduler(t *testing.T) {
 	inWorld(t, ha.BackupSettings{}, func(w *world) {
 		w.at("1s", func() { w.keys.Leader, w.settings.Backups.Full = &dcs.Leader{Name: "old"}, "0 1 * * 0" })
 		w.check("1m", "", "warning backup-overdue: the leader old does not follow the schedule of full backups")
+	})
+}
+
+func TestCompleteBackupIsNotRepeated(t *testing.T) {
+	inWorld(t, ha.BackupSettings{Full: "10 0 * * *", Incremental: "10 1 * * *"}, func(w *world) {
+		w.at("0s", func() {
+			w.failure, w.result = errors.New("repo2 is down"), backup.Result{Label: "1F", IsComplete: true}
+		})
+		w.check("1h", "00:10 full on a", "warning backup-failed: the full backup 1F is complete, but the tool has "+
+			"then failed on a: repo2 is down")
+		w.at("1h", func() { w.failure, w.result.Coverage = nil, &backup.Coverage{Lacking: "repo2 has no backup"} })
+		w.check("2h", "01:10 incr on a", "warning backup-missing: pgBackRest's repo2 has no backup")
+	})
+}
+
+func TestRetriesKnowTheFirstAttempt(t *testing.T) {
+	inWorld(t, ha.BackupSettings{Full: "10 * * * *"}, func(w *world) {
+		w.at("0s", func() { w.failure = errors.New("no repository") })
+		for _, c := range [][2]string{{"10m30s", "00:00"}, {"12m", "00:10"}, {"1h", "00:10"}, {"1h10m30s", "00:00"}} {
+			w.at(c[0], func() {
+				if got := w.order.FirstAttempt.Format("15:04"); got != c[1] {
+					t.Errorf("after %s the first attempt is at %s, want %s", c[0], got, c[1])
+				}
+			})
+		}
+	})
+}
+
+func TestUpgradeWithoutABackupIsAFinding(t *testing.T) {
+	inWorld(t, ha.BackupSettings{Full: "10 0 * * *"}, func(w *world) {
+		w.at("0s", func() { w.result.Coverage = &backup.Coverage{From: time.Now()} })
+		w.at("20m", func() {
+			before := RestorableFrom(&w.keys)
+			w.takes, w.keys.Initialize = time.Hour, &dcs.Initialize{SystemID: "7000000000000000002"}
+			w.keys.Upgrade = &dcs.Upgrade{ID: "u1", SystemID: "7000000000000000002", Major: 17, Finished: true}
+			if after := RestorableFrom(&w.keys); before.IsZero() || !after.IsZero() {
+				t.Errorf("restorable from %v before the upgrade, and from %v after it", before, after)
+			}
+		})
+		w.check("1h", "00:10 full on a, 00:20 full upgraded on a", "info backup-missing: PostgreSQL 17 has no backup")
+		w.check("2h", "", "")
 	})
 }

@@ -51,6 +51,7 @@ type work struct {
 type snapshot struct {
 	run      dcs.BackupRun
 	kept     string // the new value of Backups.Kept
+	coverage *backup.Coverage
 	hasEnded bool
 }
 
@@ -87,7 +88,11 @@ func (own snapshot) record(b *dcs.Backups) {
 	switch {
 	case own.run.ID == "" || own.run.ID != b.Running.ID:
 	case own.hasEnded:
-		b.Kept = own.kept
+		if b.Kept = own.kept; own.coverage != nil {
+			b.RestorableFrom, b.Lacking = own.coverage.From, shorten(own.coverage.Lacking)
+		} else if own.run.Kind != dcs.BackupVerify && own.run.Error == "" { // older ones may have expired
+			b.RestorableFrom, b.Lacking = time.Time{}, ""
+		}
 		finish(b, own.run)
 	default:
 		b.Running = own.run
@@ -110,6 +115,10 @@ func (s *Scheduler) start(ctx context.Context, st *ha.Status, keys *dcs.Cluster,
 		Incremental: b.Running.Kind == dcs.BackupIncremental, Urgent: isRequested(b.Running),
 		AfterUpgrade: keys.CurrentUpgrade() != nil && b.Full.Success.ID == "" && b.Incremental.Success.ID == "",
 		KeepOld:      keys.UnfinishedSwitch() != "", Kept: strings.Fields(b.Kept), WillKeep: s.storeKept,
+		SystemID: keys.Initialize.SystemID,
+	}
+	if job := b.Job(b.Running.Kind); job.Failures > 0 && !isRequested(b.Running) {
+		order.FirstAttempt = cmp.Or(job.FirstTry, job.Failure.Began) // release 0.6.0 has no FirstTry
 	}
 	timeout := cmp.Or(s.settings.Timeout, defaultTimeout)
 	s.Log.Info("starting the "+b.Running.Kind.Noun(), "event", "backup", "member", b.Running.Member)
@@ -163,17 +172,22 @@ func (s *Scheduler) perform(ctx context.Context, timeout time.Duration, run dcs.
 	}
 	run.Ended, run.Label = time.Now().UTC().Truncate(time.Second), result.Label
 	run.Warnings = shorten(strings.Join(result.Warnings, "\n"))
-	if err == nil {
+	switch {
+	case err == nil:
 		s.Log.Info("the "+run.Kind.Noun()+" has succeeded", "event", "backup", "label", run.Label,
 			"took", run.Ended.Sub(run.Began))
-	} else {
+	case result.IsComplete:
+		run.Error, run.Complete = shorten(err.Error()), true
+		s.Log.Warn("the "+run.Kind.Noun()+" has succeeded, but the tool has then failed", "event", "backup",
+			"label", run.Label, "error", run.Error)
+	default:
 		cause, st := context.Cause(ctx), s.Node.Status()
 		run.Error = shorten(cmp.Or(context.Cause(limited), err).Error())
 		run.Interrupted = cause != nil && !errors.Is(cause, errWithdrawn) ||
 			errors.Is(err, backup.ErrRestoreBegun) || st.Draining || !st.Writable(s.Node.Now())
 		s.Log.Warn("the "+run.Kind.Noun()+" has failed", "event", "backup", "error", run.Error)
 	}
-	return snapshot{run: run, kept: strings.Join(result.Kept, " "), hasEnded: true}
+	return snapshot{run: run, kept: strings.Join(result.Kept, " "), coverage: result.Coverage, hasEnded: true}
 }
 
 // maxText bounds each text in /backups. The agent's log has all of the tool's output.

@@ -13,6 +13,16 @@ var backupEntries = []Entry{{
 	Remedy: "tanistctl backup --status shows what runs; backups need the DCS, and a primary that runs tanist 0.6.0 " +
 		"or newer",
 }, {
+	Kind: "backup-missing", Severity: warning, InStore: true,
+	Meaning: "At the last backup, one of pgBackRest's repositories was unreadable, or had no backup from the last " +
+		"35 days. With the severity info, the first backup after a major upgrade is not complete yet.",
+	Remedy: "pgBackRest backs up only to its first repository; set a tanist.backups.command that runs it with each " +
+		"--repo",
+}, {
+	Kind: "archive-off", Severity: info,
+	Meaning: "The cluster does not archive its WAL. Only `doctor` looks for it.",
+	Remedy:  "run tanistctl backup --setup, unless another tool streams the WAL",
+}, {
 	Kind: "backup-expiry-held", Severity: info, InStore: true,
 	Meaning: "Scheduled backups delete no older ones, because a restore or a major upgrade is not finished. The " +
 		"repository grows, so this becomes a warning after a week.",

@@ -2,6 +2,7 @@ package keyfindings
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -38,7 +39,32 @@ func OfBackups(now time.Time, c *dcs.Cluster, s *nodeapi.Settings) (all []findin
 		}
 		all = append(all, f)
 	}
+	if s.Backups.TakesBackups() {
+		all = append(all, ofMissingBackups(c, b)...)
+	}
 	return all
+}
+
+func ofMissingBackups(c *dcs.Cluster, b *dcs.Backups) (all []finding.Finding) {
+	if UpgradeLacksBackup(c) { // a backup that fails or is late has its own warning
+		f := finding.Newf(finding.BackupMissing, "", "PostgreSQL %d has no backup yet, so no commit since the "+
+			"upgrade can be restored (hint: tanistctl backup --status shows the progress)", c.Upgrade.Major)
+		f.Severity = finding.Info
+		all = append(all, f)
+	}
+	if b.Lacking != "" {
+		all = append(all, finding.New(finding.BackupMissing, "", "pgBackRest's "+b.Lacking))
+	}
+	return all
+}
+
+// UpgradeLacksBackup reports whether the agents have completed no backup since a major upgrade.
+func UpgradeLacksBackup(c *dcs.Cluster) bool {
+	u, b := c.CurrentUpgrade(), c.Backups
+	if u == nil || u.ID == "" || u.Undoes != "" || c.CurrentRestore() != nil {
+		return false
+	}
+	return b == nil || !strings.HasPrefix(b.Data, u.SystemID) || b.Full.Success.ID+b.Incremental.Success.ID == ""
 }
 
 func ofBackupJob(now time.Time, b *dcs.Backups, kind dcs.BackupKind, leader string) (f finding.Finding, ok bool) {
@@ -46,7 +72,7 @@ func ofBackupJob(now time.Time, b *dcs.Backups, kind dcs.BackupKind, leader stri
 	isBusy := b.Running.ID != "" && b.Running.Leader == leader
 	isLate := func(due time.Time) bool { return !due.IsZero() && now.Sub(due) > backupGrace }
 	last := job.Failure
-	hasFailed := !job.Due.IsZero() && last.ID != "" && !last.Ended.Before(job.Due)
+	hasFailed := !job.Due.IsZero() && last.ID != "" && !last.Complete && !last.Ended.Before(job.Due)
 	// An interruption needs no operator while the next attempt is under way.
 	isResumed := last.Interrupted && job.Failures <= 1 && (isBusy || !isLate(last.Ended))
 	switch {
@@ -68,6 +94,11 @@ func ofBackupJob(now time.Time, b *dcs.Backups, kind dcs.BackupKind, leader stri
 		f = finding.Newf(finding.BackupOverdue, "", "the %s that was due at %s has not started", kind.Noun(),
 			stamp(job.FirstUnmet()))
 		f.Since = job.FirstUnmet()
+	case last.Complete:
+		f = finding.Newf(finding.BackupFailed, "", "the %s %s is complete, but the tool has then failed on %s: %s",
+			kind.Noun(), last.Label, last.Member, last.Error)
+		f.Since, f.Remedy = last.Ended, "fix the cause, and wait for the next backup: an extra full backup would "+
+			"expire an older one"
 	}
 	return f, f.Kind != ""
 }

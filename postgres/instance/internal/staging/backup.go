@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/backup"
+	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
@@ -75,16 +76,12 @@ func (b Backups) Prepare(ctx context.Context, settings postgres.BackupTool, isPr
 	if isPrimary {
 		return r.pgBackRest(ctx, "stanza-create")
 	}
-	var status string // info succeeds whatever it finds
-	err = r.runTool(ctx, func(line string) {
-		if text, ok := strings.CutPrefix(line, "status: "); ok {
-			status = text
+	all, err := r.list(ctx, "")
+	for _, repo := range all {
+		if repo.problem != "" {
+			return fmt.Errorf("pgBackRest does not find the stanza that the primary has created in %s: %s "+
+				"(hint: all members must use the same repository)", repo.name, repo.problem)
 		}
-		r.out.read(line)
-	}, "info")
-	if err == nil && !strings.HasPrefix(status, "ok") && !strings.Contains(status, "no valid backups") {
-		return fmt.Errorf("pgBackRest does not find the stanza that the primary has created: %s "+
-			"(hint: all members must use the same repository)", r.out.cause())
 	}
 	return err
 }
@@ -95,6 +92,38 @@ func (b Backups) Take(ctx context.Context, o backup.Order) (backup.Result, error
 	if err != nil {
 		return backup.Result{Kept: o.Kept}, err
 	}
+	// Retention counts backups, so a second one for the same due time would push an older one out.
+	if !o.FirstAttempt.IsZero() {
+		all, _ := r.list(ctx, o.SystemID) // without a list, nothing expires
+		earlier := takenSince(all, o.FirstAttempt, o.Incremental)
+		if earlier.hasWAL {
+			r.out.warn("an earlier attempt has completed this backup, although it failed or was interrupted")
+			return r.result(all, earlier, o.Kept), nil
+		}
+		o.KeepOld = o.KeepOld || earlier.label != "" || !allUsable(all)
+	}
+	began := time.Now()
+	o.Kept, err = b.attempt(ctx, r, o)
+	all, errList := r.list(ctx, o.SystemID)
+	if errList != nil && err == nil {
+		r.out.warn("the range of time that can be restored is unknown: " + redact.Text(errList.Error()))
+	}
+	return r.result(all, takenSince(all, began, o.Incremental), o.Kept), err
+}
+
+func (r *backupRun) result(all []repoListing, taken storedBackup, kept []string) backup.Result {
+	coverage := coverageOf(all)
+	if coverage != nil && coverage.Lacking != "" {
+		r.out.warn(coverage.Lacking)
+	}
+	return backup.Result{
+		Label: cmp.Or(r.out.label, taken.label), Warnings: r.out.warnings, Kept: kept,
+		IsComplete: taken.hasWAL, Coverage: coverage,
+	}
+}
+
+// attempt runs the tool once, and returns the next value of o.Kept.
+func (b Backups) attempt(ctx context.Context, r *backupRun, o backup.Order) (kept []string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if o.KeepOld = o.KeepOld || b.Stager.preparesSwitch(); !o.KeepOld {
@@ -111,7 +140,7 @@ func (b Backups) Take(ctx context.Context, o backup.Order) (backup.Result, error
 	if err == nil {
 		err = r.backUp(ctx, o)
 	}
-	return backup.Result{Label: r.out.label, Warnings: r.out.warnings, Kept: o.Kept}, err
+	return o.Kept, err
 }
 
 // yieldToRestore cancels a backup that would expire older ones when it ends.
@@ -218,14 +247,7 @@ func (r *backupRun) protectBarmanBackups(ctx context.Context, o backup.Order) (k
 }
 
 func (r *backupRun) runTool(ctx context.Context, line func(string), args ...string) error {
-	words := slices.Clone(r.words)
-	for _, arg := range args {
-		if r.isRemote() { // ssh joins its arguments for a shell
-			arg = shellwords.Quote(arg)
-		}
-		words = append(words, arg)
-	}
-	return r.run(ctx, words, line)
+	return r.run(ctx, r.withArguments(args), line)
 }
 
 // supervise runs a command at a low priority. On SIGTERM, which the kernel also sends when the

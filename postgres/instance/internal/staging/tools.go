@@ -84,16 +84,22 @@ func (t tool) restore(ctx context.Context, j *job) error {
 // isRemote reports whether the tool runs on another host.
 func (t tool) isRemote() bool { return filepath.Base(t.words[0]) == "ssh" }
 
-func (t tool) command(j *job, args, env []string) program.Command {
-	all := slices.Clone(t.words[1:])
+// withArguments returns the whole command line.
+func (t tool) withArguments(args []string) []string {
+	all := slices.Clone(t.words)
 	for _, arg := range args {
 		if t.isRemote() { // ssh joins its arguments for a shell
 			arg = shellwords.Quote(arg)
 		}
 		all = append(all, arg)
 	}
+	return all
+}
+
+func (t tool) command(j *job, args, env []string) program.Command {
+	all := t.withArguments(args)
 	return program.Command{
-		Path: t.words[0], Args: all, Env: j.environment(env...), EndWith: unix.SIGTERM, Expendable: true,
+		Path: all[0], Args: all[1:], Env: j.environment(env...), EndWith: unix.SIGTERM, Expendable: true,
 	}
 }
 
@@ -115,6 +121,15 @@ func (j *job) environment(extra ...string) []string {
 		"PGBACKREST_PG1_PATH="+j.data.Path, "PGBACKREST_ARCHIVE_ASYNC=n", "PGBACKREST_SPOOL_PATH="+j.file("spool"))...)
 }
 
+// restoreDamagedPages keeps pgBackRest 2.60 from stopping at an invalid page: the replay may repair
+// it, checkPages finds the others, and --keep needs the rest. Older releases would reject the
+// option, but only warn of the variable.
+const restoreDamagedPages = "PGBACKREST_CHECKSUM_PAGE_ERROR=n"
+
+// expectedWarning matches that warning, and the one that placeWAL deals with.
+var expectedWarning = regexp.MustCompile(
+	`invalid option 'checksum-page-error'|link 'pg_wal' will be restored in a directory`)
+
 // unknownTablespace matches the error for a mapping of a tablespace that the backup does not have.
 var unknownTablespace = regexp.MustCompile(`unable to remap invalid tablespace '(\d+)'`)
 
@@ -127,13 +142,13 @@ func (t tool) restoreWithPgBackRest(ctx context.Context, j *job) error {
 	}
 	for places := j.tablespacePlaces(); ; {
 		var unknown string
-		c := t.logged(j, pgBackRestArguments(j, places), nil)
+		c := t.logged(j, pgBackRestArguments(j, places), []string{restoreDamagedPages})
 		log := c.Line
 		c.Line = func(line string) {
 			if m := unknownTablespace.FindStringSubmatch(line); m != nil {
 				unknown = m[1]
 			}
-			if !strings.Contains(line, "link 'pg_wal' will be restored in a directory") { // see placeWAL
+			if !expectedWarning.MatchString(line) {
 				log(line)
 			}
 		}
