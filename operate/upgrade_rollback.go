@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/upgrade"
 )
@@ -209,6 +210,10 @@ func (p upgradeRollback) describe(keys dcs.Cluster, report reporter) {
 func (c *Cluster) FinishUpgrade(ctx context.Context, confirmation func() error, progress func(Progress)) error {
 	seen, err := c.checkFinish(ctx)
 	if err == nil {
+		if keyfindings.UpgradeLacksBackup(&seen) {
+			reporter(progress).printf(Warning, "", "the cluster has not completed a backup of PostgreSQL %d: unless "+
+				"you have taken one yourself, no commit since the upgrade can be restored", seen.Upgrade.Major)
+		}
 		err = confirm(confirmation)
 	}
 	if err != nil {

@@ -114,6 +114,9 @@ func (c *check) run(ctx context.Context) error {
 		c.refuse("", "%v", err)
 		return nil
 	}
+	if err := c.checkPgBackRest(ctx); err != nil {
+		return err
+	}
 	if err := cmp.Or(c.prepareServers(), c.carry(c.file(trialFolder), copySetting)); err != nil {
 		return err
 	}
