@@ -114,6 +114,8 @@ func TestBackupSetup(t *testing.T) {
 	s.checkCtlFails("no backup tool is configured", "backup")
 	s.checkCtlFails("must have five fields", "edit-config", "--force", "-s", "tanist.backups.full=0 0 1 * * *")
 
+	checkContains(t, s.doctorText(), "does not archive its WAL")
+
 	standby := s.standby(s.awaitHealthy())
 	elsewhere := *s.backupRepo
 	elsewhere.repository = standby.Dir
@@ -127,7 +129,7 @@ func TestBackupSetup(t *testing.T) {
 	out := s.ctl(s.setUpArgs()...)
 	t.Log(out)
 	checkContains(t, out, "the next full backups are due on", "Success: full backup 2",
-		"has a backup that can be restored")
+		"has a backup that can be restored", "Restorable from ", " UTC to ")
 	checkContains(t, s.ctl("backup", "--type", "incremental"), "Success: incremental backup 2", "| "+never+" |")
 	for path, want := range map[string]string{
 		"/metrics": `type="incremental"`, "/ui/data": "incremental backup at ",
@@ -221,6 +223,7 @@ func TestBackupWithBarman(t *testing.T) {
 		checkContains(t, out, "Keep: "+want)
 	}
 	checkKeep("full")
+	checkContains(t, b.ctl("backup", "--status"), "Restorable from ")
 	b.ctl("restore", "--force", "--finish")
 	b.ctl("backup")
 	checkKeep("nokeep")

@@ -45,8 +45,8 @@ func (c *cluster) awaitSound() {
 	c.t.Helper()
 	eventually(c.t, "doctor to find nothing", func() (bool, string) {
 		d, code, out := c.diagnose()
-		other := func(f finding.Finding) bool { // these two depend on the machine
-			return f.Kind != finding.WatchdogMissing && f.Kind != finding.GuardMayBeLate
+		other := func(f finding.Finding) bool { // these depend on the machine and the test
+			return f.Kind != finding.WatchdogMissing && f.Kind != finding.GuardMayBeLate && f.Kind != finding.ArchiveOff
 		}
 		return code == 0 && !slices.ContainsFunc(d.Findings, other), out
 	})

@@ -58,6 +58,10 @@ func (c *Cluster) BackUp(ctx context.Context, o BackUpOptions) (dcs.BackupRun, e
 	}
 	if run.Error != "" {
 		reason, hint := hinted.Split(run.Error)
+		if run.Complete {
+			return run, withHint(fmt.Errorf("the %s %s is complete, but the tool has then failed on %s: %s",
+				run.Kind.Noun(), run.Label, run.Member, reason), "another full backup may expire an older one")
+		}
 		return run, withHint(fmt.Errorf("the %s on %s has failed: %s", run.Kind.Noun(), run.Member, reason), hint)
 	}
 	return run, nil
@@ -218,7 +222,7 @@ func (c *Cluster) reportSchedule(old, next []byte, report reporter) {
 		var shown []string
 		for range 3 {
 			at = times.Next(at)
-			shown = append(shown, at.Format("Mon 2006-01-02 15:04 MST"))
+			shown = append(shown, isotime.ForPeople(at))
 		}
 		report.printf(Notice, "", "the next %ss are due on %s", kind.Noun(), strings.Join(shown, ", "))
 	}

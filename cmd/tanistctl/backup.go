@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -44,7 +45,7 @@ schedule later, set tanist.backups with edit-config.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.kind, "type", string(dcs.BackupFull), "`TYPE` of the backup: full or incremental")
-	f.BoolVar(&o.status, "status", false, "show the last and the next runs, and take no backup")
+	f.BoolVar(&o.status, "status", false, "show what can be restored, and the last and the next runs")
 	o.format.addFlag(cmd, "f")
 	f.BoolVar(&o.setup, "setup", false, "set up archiving and the schedule for pgBackRest")
 	f.StringVar(&o.Command, "command", "", "with --setup, the `COMMAND` to use for 'pgbackrest --stanza=CLUSTER'")
@@ -115,17 +116,28 @@ func (a *app) printBackups(ctx context.Context, cluster *operate.Cluster, o back
 		return err
 	}
 	shown := string(o.format)
-	if err := table.Backups(all, shown).Print(a.out, shown); err != nil || !table.ForPeople(shown) {
+	if !table.ForPeople(shown) {
+		return table.Backups(all, shown, time.UTC).Print(a.out, shown)
+	}
+	window, err := cluster.RecoveryWindow(ctx)
+	if err != nil {
 		return err
 	}
+	zone := window.From.Location()
+	if err := table.Backups(all, shown, zone).Print(a.out, shown); err != nil {
+		return err
+	}
+	a.printRecoveryWindow(window)
 	for _, s := range all {
 		if r := s.Running; r.ID != "" {
 			fmt.Fprintf(a.out, "The %s has been running on %s since %s%s\n", s.Kind.Noun(), r.Member,
-				isotime.Seconds(r.Began), strings.TrimSuffix(": "+r.Progress, ": "))
+				isotime.ForPeople(r.Began.In(zone)), strings.TrimSuffix(": "+r.Progress, ": "))
 		}
-		if r := s.Failure; r.ID != "" {
+		if r := s.Failure; r.Complete {
+			fmt.Fprintf(a.out, "The last %s is complete, but the tool then failed: %s\n", s.Kind.Noun(), r.Error)
+		} else if r.ID != "" {
 			fmt.Fprintf(a.out, "The %s failed on %s at %s: %s\n", s.Kind.Noun(), r.Member,
-				isotime.Seconds(r.Ended), r.Error)
+				isotime.ForPeople(r.Ended.In(zone)), r.Error)
 		}
 		for warning := range strings.Lines(s.Success.Warnings) {
 			if o.status { // otherwise they were just printed
@@ -134,4 +146,20 @@ func (a *app) printBackups(ctx context.Context, cluster *operate.Cluster, o back
 		}
 	}
 	return nil
+}
+
+func (a *app) printRecoveryWindow(w operate.RecoveryWindow) {
+	const layout = "Mon 2006-01-02 15:04:05 MST" // a recovery target needs the seconds
+	switch from, to := w.From.Format(layout), w.To.Format(layout); {
+	case w.From.IsZero():
+		fmt.Fprintln(a.out, "The range of time that can be restored is unknown until the cluster has taken a "+
+			"backup with pgBackRest or Barman.")
+	case w.To.IsZero():
+		fmt.Fprintf(a.out, "Restorable from %s to the last archived WAL, whose time is unknown\n", from)
+	default:
+		fmt.Fprintf(a.out, "Restorable from %s to %s\n", from, to)
+	}
+	for _, f := range w.Findings {
+		fmt.Fprintf(a.out, "The archive may be incomplete: %s\n", f.Message)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
@@ -26,6 +27,12 @@ type ArchiveFacts struct {
 	// IsArchiving says that it does so in its current role, and LastFile what it has archived last.
 	IsArchiving bool   `json:"is_archiving"`
 	LastFile    string `json:"last_file,omitempty"`
+
+	LastTime    time.Time `json:"last_time,omitzero"` // of the WAL in LastFile
+	Archiver    Archiver  `json:"archiver,omitempty"`
+	CommandFile string    `json:"command_file,omitempty"` // that sets archive_command
+	// Altered is a setting of postgresql.auto.conf that would keep pgBackRest from archiving.
+	Altered string `json:"altered,omitempty"`
 
 	Programs  Check `json:"programs,omitzero"`  // of archive_command
 	Directory Check `json:"directory,omitzero"` // without an outcome if archive_command names none
@@ -49,7 +56,10 @@ func (m *Member) probeArchive(ctx context.Context, st *ha.Status, file string) *
 	if err != nil {
 		return nil
 	}
-	facts := ArchiveFacts{Archives: archives(st, s), LastFile: s[lastArchived]}
+	facts := ArchiveFacts{Archives: archives(st, s), LastFile: s[lastArchived], Archiver: s.archiver(st)}
+	if m.describeArchiver(ctx, &facts) != nil {
+		return nil
+	}
 	facts.IsArchiving = facts.Archives && (!st.Observed.SQL.InRecovery || s["archive_mode"] == "always")
 	if file == "" || !facts.Archives {
 		return &facts

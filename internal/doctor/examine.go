@@ -78,7 +78,7 @@ func diagnose(c dcs.Cluster, replies []Reply, answers map[string]ha.PeerAnswer, 
 		}
 		d.Certificates = append(d.Certificates, r.Certificates...)
 	}
-	d.Findings = merge(findingsOf(d.Checks), standing, d.Checks)
+	d.Findings = merge(append(findingsOf(d.Checks), archiveOff(c, settings, replies)...), standing, d.Checks)
 	d.Candidates = withoutUnelectable(d.Candidates, d.Findings)
 	d.Sites = siteLosses(c, &settings, replies, answers)
 	for i := range d.Sites {

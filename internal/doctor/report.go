@@ -40,7 +40,8 @@ type ServerFacts struct {
 	// Collations are the versions of the libraries that sort text, by "libc" and "ICU".
 	Collations map[string]string `json:"collations,omitempty"`
 	// Checksums is data_checksums: "on" or "off". Earlier releases leave it out.
-	Checksums string `json:"checksums,omitempty"`
+	Checksums string   `json:"checksums,omitempty"`
+	Archiver  Archiver `json:"archiver,omitempty"`
 }
 
 // Check is the result of one check.

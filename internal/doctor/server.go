@@ -98,7 +98,7 @@ func (m *Member) checkServer(ctx context.Context, st *ha.Status) ([]Check, *Serv
 	collations, err := m.collationVersions(ctx, st)
 	facts := &ServerFacts{
 		Archives: archives(st, settings), Collations: collations,
-		Checksums: settings["data_checksums"],
+		Checksums: settings["data_checksums"], Archiver: settings.archiver(st),
 	}
 	checks := []Check{
 		m.checkAccessRules(ctx, st, facts), checkSlots(st, facts),

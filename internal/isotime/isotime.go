@@ -14,3 +14,6 @@ func Format(t time.Time) string {
 
 // Seconds is Format without the fraction of a second.
 func Seconds(t time.Time) string { return t.Format("2006-01-02T15:04:05-07:00") }
+
+// ForPeople prints t to the minute, with the day of the week and the name of its zone.
+func ForPeople(t time.Time) string { return t.Format("Mon 2006-01-02 15:04 MST") }

@@ -8,8 +8,13 @@ import (
 	"github.com/tanist-ha/tanist/operate"
 )
 
-// Backups is the table of the last and the next runs. People get the errors below it.
-func Backups(all []operate.BackupStatus, format string) Table {
+// Backups is the table of the last and the next runs. People get the times in zone, and the errors
+// below the table.
+func Backups(all []operate.BackupStatus, format string, zone *time.Location) Table {
+	show := isotime.Seconds
+	if ForPeople(format) {
+		show = func(t time.Time) string { return isotime.ForPeople(t.In(zone)) }
+	}
 	t := Table{
 		columns:    []string{"Job", "Schedule", "Last Success", "Took", "Label", "State", "Next", "Error", "Warnings"},
 		alignRight: map[string]bool{"Took": true},
@@ -17,7 +22,7 @@ func Backups(all []operate.BackupStatus, format string) Table {
 	for _, s := range all {
 		last, took, state, next := "", "", "", ""
 		if !s.Success.Ended.IsZero() {
-			last, took = isotime.Seconds(s.Success.Ended), s.Success.Ended.Sub(s.Success.Began).String()
+			last, took = show(s.Success.Ended), s.Success.Ended.Sub(s.Success.Began).String()
 		}
 		if s.Running.ID != "" {
 			state = "running"
@@ -25,7 +30,7 @@ func Backups(all []operate.BackupStatus, format string) Table {
 			state = "failed"
 		}
 		if at := earliest(s.Next, s.RetryAt); !at.IsZero() {
-			next = isotime.Seconds(at)
+			next = show(at)
 		}
 		t.rows = append(t.rows, []any{
 			string(s.Kind), s.Schedule, last, took, s.Success.Label, state, next, s.Failure.Error, s.Success.Warnings,

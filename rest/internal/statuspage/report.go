@@ -71,7 +71,8 @@ func ReportOf(s Snapshot) Report {
 	findings := findingsOf(s)
 	r := Report{
 		Cluster: s.Self.Scope, Agent: s.Self.Name, At: s.At, StoreAt: s.ClusterAt, StoreProblem: s.StoreProblem,
-		Modes: modesOf(s), Cards: cardsOf(findings), Changes: changesOf(s.Cluster),
+		Modes: append(modesOf(s), backupModes(s, findings)...), Cards: cardsOf(findings),
+		Changes: changesOf(s.Cluster),
 	}
 	r.Members = membersOf(s, findings)
 	r.Verdict = verdictOf(s, r.Members, findings)
@@ -133,18 +134,6 @@ func modesOf(s Snapshot) []Mode {
 	add(s.Self.FailsafeActive(s.Self.At), Warning, "failsafe mode is active")
 	if f := s.Cluster.Failover; f != nil && f.ScheduledAt != nil {
 		add(true, Info, "switchover at "+isotime.Seconds(*f.ScheduledAt))
-	}
-	if b := s.Cluster.Backups; b != nil {
-		last := b.Full.Success
-		if b.Incremental.Success.Ended.After(last.Ended) {
-			last = b.Incremental.Success
-		}
-		add(last.ID != "", Unknown, last.Kind.Noun()+" at "+isotime.Seconds(last.Ended))
-		add(b.Running.ID != "", Info, b.Running.Kind.Noun()+" running on "+b.Running.Member)
-	}
-	if v := s.Cluster.CurrentVerified(); v != nil {
-		took := v.Took.Round(time.Second)
-		add(true, Unknown, fmt.Sprintf("restore verified at %s, in %v", isotime.Seconds(v.At), took))
 	}
 	return modes
 }

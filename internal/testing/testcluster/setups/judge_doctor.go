@@ -53,6 +53,7 @@ func (s *setup) allowBaseDiagnoses() {
 	s.allowDiagnosis(finding.DiskLow)         // the disk is the machine's
 	s.allowDiagnosis(finding.GuardMayBeLate)  // so are the limits
 	s.allowDiagnosis(finding.DirectoryKept)   // a former leader keeps the WAL that it has discarded
+	s.allowDiagnosis(finding.ArchiveOff)      // only some traits have an archive
 	if s.has("secret") {
 		return
 	}
