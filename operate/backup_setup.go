@@ -17,6 +17,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -40,13 +41,17 @@ type SetUpBackupsOptions struct {
 // SetUpBackups takes a running cluster whose members have pgBackRest's configuration file to a
 // verified backup. It creates the stanza, checks that each member finds it, turns archiving on,
 // sets the schedule, takes a full backup, and tests a restore. If archive_mode was off, it restarts
-// the members, with a switchover if there is a standby for that. It may be repeated after an error.
+// the members, with a switchover if there is a standby for that.
+//
+// It refuses if a member archives with another tool. After a failure before the backup is complete,
+// it puts the previous settings back, except archive_mode. It may be repeated, and then takes an
+// incremental backup, because a full one would expire an older one.
 func (c *Cluster) SetUpBackups(ctx context.Context, o SetUpBackupsOptions) (RestoredCopy, error) {
 	keys, err := c.load(ctx)
 	if err != nil {
 		return RestoredCopy{}, err
 	}
-	toolPatch, patch, err := c.planBackupSetup(keys, o)
+	toolPatch, patch, err := c.planBackupSetup(ctx, keys, o)
 	if err == nil && o.Confirm != nil {
 		err = o.Confirm(patch)
 	}
@@ -54,17 +59,20 @@ func (c *Cluster) SetUpBackups(ctx context.Context, o SetUpBackupsOptions) (Rest
 		return RestoredCopy{}, err
 	}
 	report := reporter(o.Progress)
-	if err := c.setUpArchive(ctx, toolPatch, patch, report); err != nil {
+	if err := c.prepareStanza(ctx, toolPatch, report); err != nil {
+		c.undoBackupSetup(ctx, keys.Config, toolPatch, report)
 		return RestoredCopy{}, setupFailed("set up the archive", err)
 	}
-	run, err := c.BackUp(ctx, BackUpOptions{Progress: o.Progress})
-	if err != nil {
-		return RestoredCopy{}, setupFailed("take the first backup", err)
+	if run, err := c.takeFirstBackup(ctx, keys, patch, report); err != nil {
+		if !run.Complete {
+			c.undoBackupSetup(ctx, keys.Config, patch, report)
+		}
+		return RestoredCopy{}, err
 	}
-	report.printf(Done, run.Member, "%s", strings.TrimSpace("full backup "+run.Label))
 	if keys, err = c.load(ctx); err != nil {
 		return RestoredCopy{}, setupFailed("test the first backup", err)
 	}
+	c.reportStandbyArchiving(ctx, keys, report)
 	member := schedule.Verifier(&keys, overview.SettingsOf(keys.Config).PausedMembers, 0)
 	restored, err := c.VerifyRestore(ctx, VerifyRestoreOptions{Member: member, Progress: o.Progress})
 	if err != nil {
@@ -83,7 +91,9 @@ func setupFailed(step string, err error) error {
 }
 
 // planBackupSetup returns the patch that only names the tool, and the whole one.
-func (c *Cluster) planBackupSetup(keys dcs.Cluster, o SetUpBackupsOptions) (toolPatch, patch []byte, err error) {
+func (c *Cluster) planBackupSetup(
+	ctx context.Context, keys dcs.Cluster, o SetUpBackupsOptions,
+) (toolPatch, patch []byte, err error) {
 	if err := checkLeaderBacksUp(&keys); err != nil {
 		return nil, nil, err
 	}
@@ -102,13 +112,17 @@ func (c *Cluster) planBackupSetup(keys dcs.Cluster, o SetUpBackupsOptions) (tool
 	if err := checkNoOtherArchive(s.Postgres); err != nil {
 		return nil, nil, err
 	}
+	haveOwn, err := c.checkArchivers(ctx, keys.Members, s.Postgres, o.Progress)
+	if err != nil {
+		return nil, nil, err
+	}
 	tool := map[string]any{"backup_tool": "pgbackrest"}
 	if o.Command != "" {
 		tool["backup_tool_command"] = o.Command
 	}
 	command := cmp.Or(o.Command, s.Postgres.Backup.Command, "pgbackrest --stanza="+shellwords.Quote(c.name))
 	toolPatch, _ = json.Marshal(map[string]any{"postgresql": tool}) // it has only strings
-	addArchiving(tool, s.Postgres, command, o.Command != "")
+	addArchiving(tool, s.Postgres, command, o.Command != "", haveOwn)
 	patch, _ = json.Marshal(map[string]any{
 		"postgresql": tool, "tanist": map[string]any{"backups": schedulePatch(s.Backups, o)},
 	})
@@ -122,30 +136,15 @@ func (c *Cluster) planBackupSetup(keys dcs.Cluster, o SetUpBackupsOptions) (tool
 	return toolPatch, patch, nil
 }
 
-// checkNoOtherArchive refuses to end the archiving on which existing backups depend.
-func checkNoOtherArchive(pg postgres.Settings) error {
-	const hint = "to replace it with pgBackRest, first remove that setting with tanistctl edit-config"
-	push := pg.Parameters["archive_command"]
-	switch {
-	case pg.Backup.Name != "" && pg.Backup.Name != "pgbackrest":
-		return refuse(Unsafe, "postgresql.backup_tool is %s", pg.Backup.Name).hinted(hint)
-	case pg.Parameters["archive_library"] != "":
-		return refuse(Unsafe, "the cluster archives its WAL with archive_library").hinted(hint)
-	case strings.Contains(push, "%") && !strings.Contains(push, "pgbackrest"): // not a stand-in such as true
-		return refuse(Unsafe, "the cluster archives its WAL with another archive_command").hinted(hint)
-	}
-	return nil
-}
-
 // addArchiving adds to the section postgresql of a patch. Commands that call pgBackRest already
-// stay, unless they are to be replaced.
-func addArchiving(section map[string]any, pg postgres.Settings, command string, replace bool) {
+// stay, unless they are to be replaced. The members' own archive_command always stays.
+func addArchiving(section map[string]any, pg postgres.Settings, command string, replace, haveOwn bool) {
 	command = strings.ReplaceAll(command, "%", "%%")
 	parameters := map[string]string{"archive_timeout": cmp.Or(pg.Parameters["archive_timeout"], "60")}
 	if pg.Parameters["archive_mode"] != "always" {
 		parameters["archive_mode"] = "on"
 	}
-	if replace || !strings.Contains(pg.Parameters["archive_command"], "pgbackrest") {
+	if !haveOwn && (replace || archiverOf(pg) != doctor.PgBackRest) {
 		parameters["archive_command"] = command + " archive-push %p"
 	}
 	section["parameters"] = parameters
@@ -165,15 +164,19 @@ func schedulePatch(current ha.BackupSettings, o SetUpBackupsOptions) map[string]
 	return patch
 }
 
-// setUpArchive turns archiving on only when each member can use the repository: WAL would pile up
-// on the primary, and a restore_command that cannot be run stops a standby.
-func (c *Cluster) setUpArchive(ctx context.Context, toolPatch, patch []byte, report reporter) error {
-	quiet := func(p Progress) {
+// patchQuietly changes the dynamic configuration as one step of several.
+func (c *Cluster) patchQuietly(ctx context.Context, patch []byte, report reporter) error {
+	return c.EditConfig(ctx, EditConfigOptions{Patch: patch, Progress: func(p Progress) {
 		if p.Kind != Done && p.Kind != Skipped {
 			report.send(p)
 		}
-	}
-	if err := c.EditConfig(ctx, EditConfigOptions{Patch: toolPatch, Progress: quiet}); err != nil {
+	}})
+}
+
+// prepareStanza checks that each member can use the repository, before archiving is turned on: WAL
+// would pile up on the primary, and a restore_command that cannot be run stops a standby.
+func (c *Cluster) prepareStanza(ctx context.Context, toolPatch []byte, report reporter) error {
+	if err := c.patchQuietly(ctx, toolPatch, report); err != nil {
 		return err
 	}
 	keys, err := c.load(ctx)
@@ -189,11 +192,27 @@ func (c *Cluster) setUpArchive(ctx context.Context, toolPatch, patch []byte, rep
 			return err
 		}
 	}
-	if err := c.EditConfig(ctx, EditConfigOptions{Patch: patch, Progress: quiet}); err != nil {
-		return err
+	return nil
+}
+
+// takeFirstBackup turns archiving on, and takes the backup that proves it.
+func (c *Cluster) takeFirstBackup(
+	ctx context.Context, keys dcs.Cluster, patch []byte, report reporter,
+) (run dcs.BackupRun, err error) {
+	if err = c.patchQuietly(ctx, patch, report); err == nil {
+		report.printf(Done, "", "archiving and the schedule are configured")
+		err = c.restartForArchiving(ctx, report)
 	}
-	report.printf(Done, "", "archiving and the schedule are configured")
-	return c.restartForArchiving(ctx, report)
+	if err != nil {
+		return run, setupFailed("set up the archive", err)
+	}
+	// pgBackRest takes a full backup nevertheless if the repository has none.
+	o := BackUpOptions{Incremental: schedule.RecordOf(&keys).Full.Success.ID != "", Progress: report}
+	if run, err = c.BackUp(ctx, o); err != nil {
+		return run, setupFailed("take the first backup", err)
+	}
+	report.printf(Done, run.Member, "%s", strings.TrimSpace(run.Kind.Noun()+" "+run.Label))
+	return run, nil
 }
 
 // restartForArchiving restarts only the members on which archive_mode is not in effect yet.
