@@ -49,6 +49,9 @@ func TestBootstrapReplaysTheWholeArchive(t *testing.T) {
 	_, err = restore("gap", "[ %f != "+segments[1]+" ] && ")
 	wantError(t, err, segments[1]+", which is missing", "goes on with "+segments[2])
 
+	_, err = restore("elsewhere", "echo 'is not the same as option pg1-path'; exit 127; ")
+	wantError(t, err, "exit status 127", "add --pg1-path=")
+
 	n, err := restore("outage",
 		fmt.Sprintf("[ %%f != %s ] || { echo >>runs; [ $(wc -l <runs) -gt 3 ] || exit 103; }; ", segments[1]))
 	if err != nil {

@@ -38,11 +38,11 @@ type bootstrapFeed struct {
 	segmentSize int
 	hasTarget   bool
 
-	furthest  postgres.LSN // the start of the last segment that was requested
-	segment   string       // its name on the newest timeline
-	isMissing bool         // the archive did not have it
-	doubtful  []string     // history files that seemed missing before the archive had returned any file
-	failure   error
+	furthest postgres.LSN // the start of the last segment that was requested
+	segment  string       // its name on the newest timeline
+	missing  *refusal     // the archive's answer, if it did not have it
+	doubtful []string     // history files that seemed missing before the archive had returned any file
+	failure  error
 }
 
 // FeedBootstrap supplies the WAL while replay runs the archive recovery of the member's own data
@@ -60,8 +60,11 @@ func (s *Stager) FeedBootstrap(ctx context.Context, replay func() error) error {
 	}
 	if err = f.serveDuring(ctx, replay); err == nil {
 		err = f.checkEnd(ctx)
-	} else if f.failure != nil {
-		err = fmt.Errorf("%s; %w", redact.Text(f.failure.Error()), err)
+	} else if answer := f.lastAnswer(); answer != "" {
+		err = fmt.Errorf("%s; %w", answer, err)
+		if hint := s.LocalConn.Server.Hints.Start(answer); hint != "" && ctx.Err() == nil {
+			err = fmt.Errorf("%s (hint: %s)", answer, hint) // the server's error is only a consequence
+		}
 	}
 	return errors.Join(err, s.Data.Remove(bootstrapRequests, bootstrapAnswers, bootstrapOutput, fetchedFile))
 }
@@ -83,6 +86,17 @@ func (s *Stager) newBootstrapFeed(ctx context.Context) (*bootstrapFeed, error) {
 	}
 	archive.known, err = postgres.WALFileName(control.Timeline, control.Checkpoint, control.WALSegmentSize)
 	return &bootstrapFeed{archive: archive, segmentSize: control.WALSegmentSize, hasTarget: target != ""}, err
+}
+
+// lastAnswer is why the replay got no more WAL, or "". The server's log does not have that.
+func (f *bootstrapFeed) lastAnswer() string {
+	switch {
+	case f.failure != nil:
+		return redact.Text(f.failure.Error())
+	case f.missing != nil:
+		return redact.Text(f.missing.Error())
+	}
+	return ""
 }
 
 // openFIFO holds both ends, so that neither side waits for the other to open it.
@@ -137,7 +151,7 @@ func (f *bootstrapFeed) supply(ctx context.Context, name, path string) int {
 		f.furthest, f.segment = at, name
 	}
 	if name == f.segment {
-		f.isMissing = missing != nil
+		f.missing = missing
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -170,14 +184,15 @@ func (f *bootstrapFeed) checkEnd(ctx context.Context) error {
 	wasProven := f.archive.isProven
 	later, err := f.archive.findLater(ctx, f.segment, f.segmentSize)
 	// A source cluster that still runs may have added both segments since.
-	if later != "" && (!wasProven || !f.isMissing || !exists(f.segment)) {
+	if later != "" && (!wasProven || f.missing == nil || !exists(f.segment)) {
 		return fmt.Errorf("the WAL replay has ended at the segment %s, which is missing or damaged, but the archive "+
 			"goes on with %s (hint: repair the archive, or set a recovery target, which loses all later commits)",
 			f.segment, later)
 	}
 	if !wasProven {
-		f.archive.warnings.log.Warn("restore_command has returned no file at all, so the cluster has no commit " +
-			"from after the backup (hint: if the archive has later WAL, fix restore_command and restore again)")
+		f.archive.warnings.log.Warn("restore_command has returned no file at all, so the cluster has no commit "+
+			"from after the backup (hint: if the archive has later WAL, fix restore_command and restore again)",
+			"error", f.lastAnswer())
 	}
 	return err
 }
