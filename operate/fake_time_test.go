@@ -66,6 +66,9 @@ func TestBackupsOnFakeTime(t *testing.T) {
 		must(t, err)
 		setUp := time.Now()
 		time.Sleep(6 * time.Minute) // the fake clock starts at midnight
+		if w, err := c.RecoveryWindow(t.Context()); err != nil || w.From.IsZero() || w.From.After(setUp) {
+			t.Errorf("the recovery window is %+v, %v", w, err)
+		}
 		jobs, err := c.Backups(t.Context())
 		must(t, err)
 		for _, job := range jobs {

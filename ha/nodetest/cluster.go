@@ -42,6 +42,7 @@ type Cluster struct {
 	options Options
 	network *Network
 	backend *memory.Backend
+	backups backupTool
 	members map[string]*member // those that run
 	// apiAddresses are where the members last served their REST APIs, by name.
 	apiAddresses map[string]string

@@ -91,7 +91,7 @@ func (c *Cluster) assemble(m *member, name string) (err error) {
 	m.handler, err = rest.NewHandler(rest.Config{
 		Node: m.node, Store: m.client, Peers: cfg.Peers, Logger: cfg.Logger,
 		Restore: &restorer{host: host, store: m.client}, Upgrade: &upgrader{host: host},
-		BackupTool: backupTool{}, Reload: func() error { return nil }, // a member has no file
+		BackupTool: &c.backups, Reload: func() error { return nil }, // a member has no file
 	})
 	return err
 }
