@@ -100,7 +100,11 @@ func (b Backups) Take(ctx context.Context, o backup.Order) (backup.Result, error
 			r.out.warn("an earlier attempt has completed this backup, although it failed or was interrupted")
 			return r.result(all, earlier, o.Kept), nil
 		}
-		o.KeepOld = o.KeepOld || earlier.label != "" || !allUsable(all)
+		if !o.KeepOld && (earlier.label != "" || !allUsable(all)) {
+			o.KeepOld = true
+			r.out.warn("this retry was told to expire no older backup, because the failed attempt may have completed " +
+				"one too; the agent's log has its error")
+		}
 	}
 	began := time.Now()
 	o.Kept, err = b.attempt(ctx, r, o)

@@ -29,6 +29,7 @@ type storedBackup struct {
 	ended         time.Time // rounded down to a second
 	isIncremental bool
 	hasWAL        bool
+	isStandalone  bool // the WAL after its end may have expired
 }
 
 // listTimeout outlasts pgBackRest's own retries with a repository that does not answer.
@@ -149,8 +150,10 @@ func barmanRepository(out []byte, server string) ([]repoListing, error) {
 	repo := repoListing{name: server}
 	for _, b := range listed {
 		if end, err := strconv.ParseInt(b.End, 10, 64); err == nil && b.Status != "FAILED" {
-			repo.backups = append(repo.backups,
-				storedBackup{label: b.ID, ended: time.Unix(end, 0), hasWAL: b.Status == "DONE"})
+			repo.backups = append(repo.backups, storedBackup{
+				label: b.ID, ended: time.Unix(end, 0), hasWAL: b.Status == "DONE",
+				isStandalone: b.Retention == "KEEP:STANDALONE",
+			})
 		}
 	}
 	return []repoListing{repo}, err
@@ -178,7 +181,8 @@ func coverageOf(all []repoListing) *backup.Coverage {
 	isRecent := func(b storedBackup) bool { return time.Since(b.ended) < recentDays*24*time.Hour }
 	for _, repo := range all {
 		for _, b := range repo.backups {
-			if from := b.ended.Add(time.Second).UTC(); b.hasWAL && (c.From.IsZero() || from.Before(c.From)) {
+			from := b.ended.Add(time.Second).UTC()
+			if b.hasWAL && !b.isStandalone && (c.From.IsZero() || from.Before(c.From)) {
 				c.From = from
 			}
 		}

@@ -54,8 +54,20 @@ func TestRetryExpiresNoRestorePoint(t *testing.T) {
 		if got := strings.TrimSpace(string(ran)); err != nil || got != c.want {
 			t.Errorf("%s: the backup was %q, %v; want %q", name, got, err, c.want)
 		}
+		if warns := strings.Contains(fmt.Sprint(result.Warnings), "expire no"); warns != (c.want == "keeping") {
+			t.Errorf("%s: the warnings are %q", name, result.Warnings)
+		}
 		if !c.from.IsZero() && !result.Coverage.From.Equal(c.from.Add(time.Second)) {
 			t.Errorf("%s: restorable from %v, want a second after %v", name, result.Coverage.From, c.from)
 		}
+	}
+}
+
+func TestStandaloneBackupBeginsNoRecoveryWindow(t *testing.T) {
+	all, err := barmanRepository([]byte(`{"demo":[
+{"backup_id":"b","status":"DONE","end_time_timestamp":"200","retention_status":"KEEP:FULL"},
+{"backup_id":"a","status":"DONE","end_time_timestamp":"100","retention_status":"KEEP:STANDALONE"}]}`), "demo")
+	if from := coverageOf(all).From.Unix(); err != nil || from != 201 {
+		t.Errorf("restorable from %d, %v; want 201", from, err)
 	}
 }

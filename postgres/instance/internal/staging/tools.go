@@ -209,9 +209,10 @@ func (t tool) barmanArguments(j *job, backup barmanListed) ([]string, error) {
 
 // barmanListed is a backup as "barman -f json" prints it, for list-backup and show-backup.
 type barmanListed struct {
-	ID     string `json:"backup_id"`
-	Status string `json:"status"`
-	End    string `json:"end_time_timestamp"`
+	ID        string `json:"backup_id"`
+	Status    string `json:"status"`
+	End       string `json:"end_time_timestamp"`
+	Retention string `json:"retention_status"`
 	// Tablespaces is nil if Barman has not told.
 	Tablespaces []struct {
 		Name     string `json:"name"`

@@ -13,8 +13,8 @@ import (
 
 func TestBarmanBackupEndsBeforeTheTarget(t *testing.T) {
 	backups := []barmanListed{
-		{"late", "DONE", "300", nil}, {"failed", "FAILED", "250", nil}, {"running", "STARTED", "", nil},
-		{"fits", "DONE", "200", nil}, {"old", "DONE", "100", nil},
+		{"late", "DONE", "300", "", nil}, {"failed", "FAILED", "250", "", nil}, {"running", "STARTED", "", "", nil},
+		{"fits", "DONE", "200", "", nil}, {"old", "DONE", "100", "", nil},
 	}
 	for target, want := range map[int64]string{301: "late", 300: "fits", 260: "fits", 101: "old", 100: ""} {
 		if got, err := newestBefore(backups, time.Unix(target, 5e8)); got != want || (err != nil) != (want == "") {
