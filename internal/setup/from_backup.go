@@ -29,6 +29,22 @@ type BackupOptions struct {
 	Confirm func(data operate.RestoredCopy, config []byte) error
 }
 
+// commandLine goes into the file's heading. It has the options that a repeated command must not
+// change, because the file depends on them.
+func (b BackupOptions) commandLine() string {
+	if b.Copy {
+		return "init --copy-of " + b.Stanza
+	}
+	line := "init --from-backup"
+	if b.Stanza != "" {
+		line += " --stanza " + b.Stanza
+	}
+	if b.Credentials != "" {
+		line += " --credentials FILE"
+	}
+	return line
+}
+
 // rebuilder is one run of that command.
 type rebuilder struct {
 	*host
@@ -39,11 +55,7 @@ type rebuilder struct {
 // InitFromBackup is [Init] with the data and the settings of a pgBackRest backup. The agent does
 // the restore, so without the service and StartAgent, only a repeated call gets that far.
 func InitFromBackup(ctx context.Context, o Options, scope string, environ []string, from BackupOptions) error {
-	// The command is in the file's heading, so a copy cannot be continued as a replacement.
-	r := &rebuilder{host: &host{Options: o, command: "init --from-backup", service: systemctl}, BackupOptions: from}
-	if from.Copy {
-		r.command = "init --copy-of " + from.Stanza
-	}
+	r := &rebuilder{host: &host{Options: o, command: from.commandLine(), service: systemctl}, BackupOptions: from}
 	if from.Copy && from.Credentials != "" {
 		return errors.New("a copy gets a new secret and new passwords, so it takes no --credentials")
 	}

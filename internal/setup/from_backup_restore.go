@@ -104,6 +104,9 @@ func (r *rebuilder) ask(ctx context.Context, cfg *config.Config, data operate.Re
 		return r.checkArchiveUnchanged(ctx, cfg)
 	case hasTarget && len(data.Warnings) > 0:
 		return refuse("choose another target, or leave out --force and confirm this one", "the data are incomplete")
+	case !hasTarget && !r.Copy && len(r.found.Warnings) > 0:
+		return refuse("correct that, or leave out --force and confirm these data",
+			"newer commits may have been archived: %s", strings.Join(r.found.Warnings, "; "))
 	}
 	return nil
 }
