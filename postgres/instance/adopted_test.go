@@ -70,7 +70,7 @@ func TestReloadAfterAgentDeath(t *testing.T) {
 	}
 	restartAgent()
 	configure(false)
-	if disk.Exists(n.conf.HBAPath()+".shut") || !strings.Contains(n.sql("SHOW hba_file"), cfg.DataDir) {
+	if disk.SurelyExists(n.conf.HBAPath()+".shut") || !strings.Contains(n.sql("SHOW hba_file"), cfg.DataDir) {
 		t.Error("something is left of the opening")
 	}
 }

@@ -62,7 +62,7 @@ func (n *node) keepAside(leader *postgres.Lineage) (firstCopy string) {
 	}
 	for _, name := range names {
 		kept, err := os.Stat(filepath.Join(n.keptFolder(), name))
-		isMoved, stays := err == nil && os.SameFile(kept, before[name]), disk.Exists(n.data.Under("pg_wal/"+name))
+		isMoved, stays := err == nil && os.SameFile(kept, before[name]), disk.SurelyExists(n.data.Under("pg_wal/"+name))
 		switch {
 		case err != nil || before[name] != nil && isMoved == stays || isMoved && firstCopy != "":
 			n.t.Fatalf("%s: moved %t, in pg_wal %t, first copy %q, %v", name, isMoved, stays, firstCopy, err)

@@ -96,7 +96,7 @@ func TestBootstrapFailure(t *testing.T) {
 	if o := n.observe(); o.DataDir != postgres.DataDirEmpty {
 		t.Errorf("after the wipe: %+v", o)
 	}
-	if !disk.Exists(n.cfg.DataDir + ".failed/PG_VERSION") {
+	if !disk.SurelyExists(n.cfg.DataDir + ".failed/PG_VERSION") {
 		t.Error("the failed directory was not kept")
 	}
 }

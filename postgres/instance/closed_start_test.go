@@ -237,7 +237,7 @@ func TestOpeningEndsBetweenTheAccessFiles(t *testing.T) {
 			t.Fatalf("%+v: closed: %v; the agent's login: %v", c, n.observe().Held, err)
 		}
 		n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
-		if n.observe().Held || disk.Exists(n.conf.HBAPath()+".shut") {
+		if n.observe().Held || disk.SurelyExists(n.conf.HBAPath()+".shut") {
 			t.Errorf("%+v: something is left of the closed start", c)
 		}
 	}

@@ -337,7 +337,7 @@ func TestConfigure(t *testing.T) {
 	if got := n.sql("SELECT current_setting('max_connections')"); got != "33" {
 		t.Errorf("max_connections %s", got)
 	}
-	if !disk.Exists(filepath.Join(n.cfg.DataDir, "pg_hba.conf.backup")) {
+	if !disk.SurelyExists(filepath.Join(n.cfg.DataDir, "pg_hba.conf.backup")) {
 		t.Error("no backup of pg_hba.conf")
 	}
 }

@@ -98,7 +98,7 @@ func TestDebianCloneScriptOnlyForItsVersion(t *testing.T) {
 		cfg.Scope = fmt.Sprintf("%d-main", major)
 		cfg.Settings.ReplicaMethods = []postgres.ReplicaMethod{{Name: "pg_clonecluster", Command: script}}
 		_, err := newNode(t, cfg).tryRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-		if want := major == a.data.Major(); disk.Exists(script+".ran") != want || (err != nil) != want {
+		if want := major == a.data.Major(); disk.SurelyExists(script+".ran") != want || (err != nil) != want {
 			t.Errorf("scope %s: %v; the script should run: %t", cfg.Scope, err, want)
 		}
 	}

@@ -49,11 +49,11 @@ func TestCloneWithTablespace(t *testing.T) {
 	b.programs.Names = map[string]string{"pg_basebackup": outsideBinDir(broken)}
 	_, err = b.tryRun(clone)
 	wantError(t, err, "copy from a")
-	if disk.Exists(half) {
+	if disk.SurelyExists(half) {
 		t.Error("a broken clone leaves its half in the tablespace")
 	}
 	b.data.RecordCreated(&datadir.Marker{Work: postgres.TaskClone}, nil) // nothing new: no marker
-	if disk.Exists(b.data.MarkerPath()) {
+	if disk.SurelyExists(b.data.MarkerPath()) {
 		t.Error("there is a marker without work")
 	}
 	mustWrite(t, half+"/5/1234", "half")
@@ -123,7 +123,7 @@ func TestRefusedBackupWithTablespace(t *testing.T) {
 	time.Sleep(1100 * time.Millisecond) // wayBack is older than the clone
 	for _, does := range []string{"mv " + wayBack + " " + copied, restores} {
 		wantError(t, reinit(does, tool, fallback), "exists but is not empty")
-		if !disk.Exists(copied + "/PG_12_1/5/1234") {
+		if !disk.SurelyExists(copied + "/PG_12_1/5/1234") {
 			t.Fatalf("the data from before an upgrade are deleted after: %s", does)
 		}
 	}
@@ -171,7 +171,7 @@ echo "directory is not empty"; exit 1
 		}
 		_, err = b.tryRun(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
 		wantError(t, err, b.data.MarkerPath())
-		if !disk.Exists(b.data.ControlPath()) || disk.Exists(cfg.DataDir+"/bootstrap-failed.txt") {
+		if !disk.SurelyExists(b.data.ControlPath()) || disk.SurelyExists(cfg.DataDir+"/bootstrap-failed.txt") {
 			t.Fatalf("the %s has changed the data of the volume", task.Kind)
 		}
 		if err := errors.Join(os.Rename(cfg.DataDir, volume), os.RemoveAll(cfg.DataDir+".below")); err != nil {

@@ -167,7 +167,7 @@ func (i *Instance) openUpstreamWithin(
 // standby (on timeline from) also lacks. The WAL receiver requests all of them before it streams.
 func (i *Instance) isHistoryMissing(ctx context.Context, conn postgres.Conn, from, to postgres.Timeline) bool {
 	for t := max(from, 2); t < to; t++ {
-		if disk.Exists(i.data.HistoryPath(t)) {
+		if disk.SurelyExists(i.data.HistoryPath(t)) {
 			continue
 		}
 		if _, err := sqlresult.History(ctx, conn, t); sqlresult.Code(err) == postgres.CodeUndefinedFile {

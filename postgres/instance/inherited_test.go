@@ -54,7 +54,7 @@ func (n *node) awaitArchived(archive string, names ...string) {
 	n.t.Helper()
 	n.eventually("archived: "+strings.Join(names, " "), func(o postgres.Observation) bool {
 		return o.KeptAside == "" && !slices.ContainsFunc(names, func(f string) bool {
-			return !disk.Exists(filepath.Join(archive, f))
+			return !disk.SurelyExists(filepath.Join(archive, f))
 		})
 	})
 }
@@ -92,7 +92,7 @@ func TestNewLeaderCompletesTheArchive(t *testing.T) {
 	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint}) // it recycles the segments
 	b.awaitArchived(archive, append(names, "00000002.history", "00000004.history", "00000005.history")...)
 	o := b.eventually("the work has ended", func(postgres.Observation) bool {
-		return !disk.Exists(b.data.Beside(".promoted")) && len(b.data.Unarchived()) == 0
+		return !disk.SurelyExists(b.data.Beside(".promoted")) && len(b.data.Unarchived()) == 0
 	})
 	if text, _ := os.ReadFile(archive + "/00000003.history"); string(text) != lost || len(o.Ails) > 0 {
 		t.Errorf("the history of timeline 3 is %q; problems: %v", text, o.Ails)
@@ -203,7 +203,7 @@ func TestArchiveThatBeginsAtThePromotion(t *testing.T) {
 	mustRemove(t, archive+"/fails")
 	b.sql("SELECT pg_catalog.pg_switch_wal()") // wakes the archiver
 	b.eventually("the check has ended", func(postgres.Observation) bool {
-		return !disk.Exists(b.data.Beside(".promoted"))
+		return !disk.SurelyExists(b.data.Beside(".promoted"))
 	})
 	if gaps := b.archiver.Gaps(nil); len(gaps) > 0 {
 		t.Errorf("gaps: %v", gaps)
@@ -232,7 +232,7 @@ func TestWALIsReusedWhileTheArchiveIsAsked(t *testing.T) {
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2, LostLeader: "a"})
 	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
 	b.eventually("the recycled segments are copied", func(postgres.Observation) bool {
-		return disk.Exists(archive+"/asked") && !isOpenHere(before)
+		return disk.SurelyExists(archive+"/asked") && !isOpenHere(before)
 	})
 	for range 16 {
 		b.sql("SELECT pg_catalog.pg_logical_emit_message(true, 'x', 'y')")

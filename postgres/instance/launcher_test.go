@@ -72,7 +72,7 @@ func TestGuardedStart(t *testing.T) {
 		if base := filepath.Base(proc.Executable(pid)); base == "postgres" {
 			t.Error("the server runs before the guard holds it")
 		}
-		if disk.Exists(n.server.PidFilePath()) {
+		if disk.SurelyExists(n.server.PidFilePath()) {
 			t.Error("postmaster.pid exists before the guard holds the server")
 		}
 		if o := n.observe(); o.Postmaster != nil && o.SQL != nil {
@@ -166,7 +166,7 @@ func TestGuardedStartFails(t *testing.T) {
 			l.attach = tc.attach
 			_, err := n.Run(ctx, postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}, nil)
 			wantError(t, err, tc.says)
-			if disk.Exists(n.server.PidFilePath()) {
+			if disk.SurelyExists(n.server.PidFilePath()) {
 				t.Error("a server was started")
 			}
 			if left, _ := n.server.Orphans(); len(left) > 0 {

@@ -53,7 +53,7 @@ func TestCopiesGetTheConfiguration(t *testing.T) {
 	}
 	refused := newNode(t, member("refused", readOnly+"/main"))
 	_, err := refused.tryRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-	if wantError(t, err, "config_dir", "hint"); disk.Exists(refused.cfg.DataDir) {
+	if wantError(t, err, "config_dir", "hint"); disk.SurelyExists(refused.cfg.DataDir) {
 		t.Error("data were copied in vain")
 	}
 
@@ -175,7 +175,8 @@ func TestLinksOutliveCopies(t *testing.T) {
 			a.mustRun(postgres.Task{Kind: kind, Upstream: b.upstream()})
 		}
 		for name, target := range links {
-			if got, err := os.Readlink(a.data.Under(name)); got != target || !disk.Exists(links["log"]+"/own.log") {
+			if got, err := os.Readlink(a.data.Under(name)); got != target ||
+				!disk.SurelyExists(links["log"]+"/own.log") {
 				t.Errorf("after %s: %s leads to %q (%v), or the log is gone", steps, name, got, err)
 			}
 		}

@@ -102,7 +102,7 @@ func TestBootstrapWithoutSocket(t *testing.T) {
 	n.conf.Set(s)
 	_, err = n.tryRun(postgres.Task{Kind: postgres.TaskBootstrap})
 	wantError(t, err, "ident_file names a file that the agent does not manage", "pg_ident")
-	if disk.Exists(cfg.DataDir) {
+	if disk.SurelyExists(cfg.DataDir) {
 		t.Error("something was made")
 	}
 }

@@ -45,7 +45,7 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 				t.Errorf("after the %s: %s has %q, %v", after, name, log, err)
 			}
 		}
-		if disk.Exists(at("log/later.log")) || disk.Exists(a.data.Beside(".own-logs")) {
+		if disk.SurelyExists(at("log/later.log")) || disk.SurelyExists(a.data.Beside(".own-logs")) {
 			t.Errorf("after the %s: logs of the source, or logs beside the data directory, are left", after)
 		}
 		key, _ := os.ReadFile(at("server.key"))
@@ -72,7 +72,7 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 	check("clone")
 
 	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
-	if disk.Exists(a.data.Beside(".local-files")) {
+	if disk.SurelyExists(a.data.Beside(".local-files")) {
 		t.Error("a copy of the key stays beside the data directory")
 	}
 }

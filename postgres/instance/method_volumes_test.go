@@ -47,7 +47,7 @@ func TestTablespaceNewerThanTheBackup(t *testing.T) {
 	must(t, b.reinitBy(a, fmt.Sprintf("cd data; rm pg_tblspc/%s pg_tblspc/%s; echo %[2]s %s/mapped >tablespace_map",
 		oids["newer"], oids["mapped"], volume), true))
 	for name, file := range files {
-		if stays := disk.Exists(file); stays != (name != "newer") {
+		if stays := disk.SurelyExists(file); stays != (name != "newer") {
 			t.Errorf("the tablespace %s has its files: %t", name, stays)
 		}
 	}
@@ -55,7 +55,7 @@ func TestTablespaceNewerThanTheBackup(t *testing.T) {
 	// The replay would use the source's location, whose files b has never linked to.
 	a.sql("CREATE TABLE public.t TABLESPACE newer AS SELECT 42 AS n")
 	wantError(t, b.reinitBy(a, "true", true), "is newer than the backup", "hint")
-	if table := a.sql("SELECT pg_relation_filepath('public.t')"); !disk.Exists(a.data.Under(table)) {
+	if table := a.sql("SELECT pg_relation_filepath('public.t')"); !disk.SurelyExists(a.data.Under(table)) {
 		t.Error("files of another data directory were deleted")
 	}
 }
@@ -75,8 +75,8 @@ func TestWALVolumeOutlivesAMethod(t *testing.T) {
 	old := wal + "/0000000900000000000000FF"
 	check := func(what string, err error) {
 		t.Helper()
-		if must(t, err); b.data.LinkedWAL() != wal || disk.Exists(old) {
-			t.Fatalf("%s: pg_wal links to %q; the old WAL stays: %t", what, b.data.LinkedWAL(), disk.Exists(old))
+		if must(t, err); b.data.LinkedWAL() != wal || disk.SurelyExists(old) {
+			t.Fatalf("%s: pg_wal links to %q; the old WAL stays: %t", what, b.data.LinkedWAL(), disk.SurelyExists(old))
 		}
 		b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 		b.awaitStreaming()

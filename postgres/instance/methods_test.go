@@ -41,11 +41,11 @@ func TestMethodEndsWithItsTask(t *testing.T) {
 			ended <- err
 		}()
 		n.eventually("the command writes", func(postgres.Observation) bool {
-			return disk.Exists(cfg.DataDir + "/late")
+			return disk.SurelyExists(cfg.DataDir + "/late")
 		})
 		cancel(errStopped)
 		wantError(t, <-ended, "slow", errStopped.Error())
-		if !disk.Exists(script + ".asked") {
+		if !disk.SurelyExists(script + ".asked") {
 			t.Errorf("%s: the command was not asked to end", kind)
 		}
 		if left := processesWorkingOn(t, cfg.DataDir); len(left) > 0 {

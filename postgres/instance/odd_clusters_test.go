@@ -141,7 +141,7 @@ func TestMajorUpgradePassesWarningsOn(t *testing.T) {
 		if warns {
 			wantError(t, errors.New(warnings[0]), "Unicode", "public.by_name", "REINDEX")
 		}
-		if disk.Exists(a.upgrader().NewPath() + "/pg_upgrade_output.d") {
+		if disk.SurelyExists(a.upgrader().NewPath() + "/pg_upgrade_output.d") {
 			t.Error("the dump of the roles is left in the new data directory")
 		}
 	})

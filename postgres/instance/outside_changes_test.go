@@ -20,7 +20,7 @@ func TestOutsideChangesAreDetected(t *testing.T) {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		if n.observe(); !disk.Exists(path) {
+		if n.observe(); !disk.SurelyExists(path) {
 			t.Errorf("%s is not restored", path)
 		}
 	}

@@ -124,7 +124,7 @@ func TestMajorUpgradeRefusals(t *testing.T) {
 		a.must(os.Mkdir(filepath.Dir(theirs), 0o700))
 		mustWrite(t, theirs, "an operator's")
 		_, err := a.upgrader().Check(t.Context(), v.request(true), nil)
-		if wantError(t, err, "has not created what is there"); !disk.Exists(theirs) {
+		if wantError(t, err, "has not created what is there"); !disk.SurelyExists(theirs) {
 			t.Error("an operator's file was deleted")
 		}
 	})
@@ -174,7 +174,7 @@ func TestMajorUpgradeOfAnUnusualCluster(t *testing.T) {
 
 		notes := strings.Join(a.passCheck(v.request(true)).Notes, "\n")
 		wantError(t, errors.New(notes), `ALTER EXTENSION "pg_stat_statements" UPDATE`, "barman")
-		if !disk.Exists(cfg.Settings.Parameters["external_pid_file"]) {
+		if !disk.SurelyExists(cfg.Settings.Parameters["external_pid_file"]) {
 			t.Error("the check has deleted the server's external_pid_file")
 		}
 		stopInOrder(a)

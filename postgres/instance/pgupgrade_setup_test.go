@@ -187,7 +187,7 @@ func (n *node) wantUntouched() {
 	if state, problem := n.data.Condition(); state != postgres.DataDirReady || n.data.LastStartedByUpgrade() {
 		n.t.Fatalf("%s: the data directory is %s: %s", n.cfg.Name, state, problem)
 	}
-	if disk.Exists(filepath.Dir(n.upgrader().NewPath())) {
+	if disk.SurelyExists(filepath.Dir(n.upgrader().NewPath())) {
 		n.t.Fatalf("%s: the workspace is left", n.cfg.Name)
 	}
 }
@@ -232,7 +232,7 @@ func (n *node) killDuringConvert(v versions, path string) {
 		defer close(ended)
 		_ = agent.Wait() // it is killed
 	}()
-	for poll := (proc.Backoff{Next: time.Millisecond, Limit: time.Millisecond}); !disk.Exists(path); {
+	for poll := (proc.Backoff{Next: time.Millisecond, Limit: time.Millisecond}); !disk.SurelyExists(path); {
 		if !poll.Wait(n.t.Context(), ended) {
 			n.t.Fatalf("the agent has ended before %s existed", path)
 		}

@@ -268,10 +268,10 @@ func TestClone(t *testing.T) {
 		ctx, cancel := testContext()
 		defer cancel()
 		_, err := b.Run(ctx, postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}, func(p postgres.Phase) {
-			if strings.HasPrefix(p.Text, "base backup") && disk.Exists(b.cfg.DataDir+"/base") {
+			if strings.HasPrefix(p.Text, "base backup") && disk.SurelyExists(b.cfg.DataDir+"/base") {
 				once.Do(func() { _ = a.Kill("test") })
 			}
-			if strings.HasPrefix(p.Text, "failed: copy from a") && disk.Exists(b.cfg.DataDir+"/base") {
+			if strings.HasPrefix(p.Text, "failed: copy from a") && disk.SurelyExists(b.cfg.DataDir+"/base") {
 				isReportedFirst = true
 			}
 		})
@@ -287,7 +287,7 @@ func TestClone(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		defer cancel(nil)
 		_, err := b.Run(ctx, postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}, func(p postgres.Phase) {
-			if disk.Exists(b.cfg.DataDir + "/base") {
+			if disk.SurelyExists(b.cfg.DataDir + "/base") {
 				cancel(errStopped)
 			}
 		})
@@ -317,7 +317,7 @@ func TestClone(t *testing.T) {
 		}
 		_, err := c.tryRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
 		wantError(t, err, "foreign", "not overwritten")
-		if !disk.Exists(cfg.DataDir + "/holiday.jpg") {
+		if !disk.SurelyExists(cfg.DataDir + "/holiday.jpg") {
 			t.Error("somebody's file was deleted")
 		}
 		mustWrite(t, cfg.DataDir+"/PG_VERSION", "9.6\n")
@@ -331,7 +331,7 @@ func TestClone(t *testing.T) {
 	}
 	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 	b.awaitStreaming()
-	if disk.Exists(b.data.MarkerPath()) {
+	if disk.SurelyExists(b.data.MarkerPath()) {
 		t.Error("the marker is still there")
 	}
 	t.Run("archive alone", func(t *testing.T) { checkArchiveOnlyStandby(t, a, b) })

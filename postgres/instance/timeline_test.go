@@ -224,7 +224,7 @@ func TestStartBeforeItsTimeline(t *testing.T) {
 		return strings.Count(string(text), "forked off current database system timeline 1")
 	}
 	c.eventually("the history of the new timeline", func(postgres.Observation) bool {
-		return disk.Exists(c.data.HistoryPath(2))
+		return disk.SurelyExists(c.data.HistoryPath(2))
 	})
 	if err := c.Kill("killed"); err != nil {
 		t.Fatal(err)

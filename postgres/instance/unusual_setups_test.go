@@ -79,7 +79,7 @@ func TestDiskFull(t *testing.T) {
 	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
 	// It fails to write the WAL or the table, whichever comes first.
 	wantError(t, err, "copy from a", "pg_basebackup: error: could not")
-	if o := b.observe(); o.DataDir != postgres.DataDirEmpty || disk.Exists(b.data.MarkerPath()) {
+	if o := b.observe(); o.DataDir != postgres.DataDirEmpty || disk.SurelyExists(b.data.MarkerPath()) {
 		t.Errorf("after the failure: %+v", o)
 	}
 }

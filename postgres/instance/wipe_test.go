@@ -43,7 +43,7 @@ func TestWipeInterrupted(t *testing.T) {
 		b.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
 		had := countFiles(t, to)
 		b.killAgentDuringWipe()
-		if has := countFiles(t, to); had == 0 || has != 0 || !disk.Exists(b.data.ControlPath()) {
+		if has := countFiles(t, to); had == 0 || has != 0 || !disk.SurelyExists(b.data.ControlPath()) {
 			t.Fatalf("it did not end while it emptied the tablespace of %d files: %d are left", had, has)
 		}
 		b.wantUnfinished(postgres.TaskWipe)
@@ -52,7 +52,7 @@ func TestWipeInterrupted(t *testing.T) {
 		b.eventually("the table in the tablespace", func(postgres.Observation) bool {
 			return b.sql("SELECT n FROM public.far") == "42"
 		})
-		if disk.Exists(b.data.MarkerPath()) {
+		if disk.SurelyExists(b.data.MarkerPath()) {
 			t.Error("the marker is still there")
 		}
 	})
@@ -80,12 +80,12 @@ func TestWipeInterrupted(t *testing.T) {
 				}
 			}
 			n.killAgentDuringWipe()
-			if disk.Exists(n.cfg.DataDir+"/PG_VERSION") || !disk.Exists(n.data.ControlPath()) {
+			if disk.SurelyExists(n.cfg.DataDir+"/PG_VERSION") || !disk.SurelyExists(n.data.ControlPath()) {
 				t.Fatal("it did not end in the middle")
 			}
 			n.wantUnfinished(c.want)
 			n.mustRun(postgres.Task{Kind: postgres.TaskWipe})
-			if o := n.observe(); o.DataDir != postgres.DataDirEmpty || disk.Exists(n.data.MarkerPath()) {
+			if o := n.observe(); o.DataDir != postgres.DataDirEmpty || disk.SurelyExists(n.data.MarkerPath()) {
 				t.Errorf("after the next wipe: %+v", o)
 			}
 		})

@@ -194,7 +194,7 @@ func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, 
 
 // archiveOne archives a file of pg_wal, unless the server has done so meanwhile.
 func (a *Archiver) archiveOne(ctx context.Context, line, name string) error {
-	if !disk.Exists(statusPath(a.walFolder(), name) + ".done") {
+	if !disk.SurelyExists(statusPath(a.walFolder(), name) + ".done") {
 		if err := a.runCommand(ctx, line, "pg_wal", name); err != nil {
 			return err
 		}
@@ -240,7 +240,7 @@ func (a *Archiver) finishFile(name string) error {
 		return err
 	}
 	folder := cmp.Or(a.asideFolder(), a.backlog.folder)
-	if folder == "" || !disk.Exists(statusPath(folder, name)+".ready") {
+	if folder == "" || !disk.SurelyExists(statusPath(folder, name)+".ready") {
 		return nil
 	}
 	if err := os.Remove(statusPath(folder, name) + ".ready"); err != nil {

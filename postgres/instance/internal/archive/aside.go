@@ -182,7 +182,7 @@ func copyAside(folder, name string, create func(target string) error) error {
 
 // isKept reports whether the folder has the whole file.
 func isKept(folder, name string) bool {
-	return disk.Exists(statusPath(folder, name)+".ready") && disk.Exists(filepath.Join(folder, name))
+	return disk.SurelyExists(statusPath(folder, name)+".ready") && disk.SurelyExists(filepath.Join(folder, name))
 }
 
 // passToBackground leaves files that were kept aside to the background.

@@ -103,7 +103,7 @@ func (a *Archiver) withoutEmptyMarks(folder string, files []string) []string {
 		if !errors.Is(err, os.ErrNotExist) || os.Remove(statusPath(folder, name)+".ready") != nil {
 			return false
 		}
-		if !disk.Exists(filepath.Join(a.walFolder(), name)) { // else its move was interrupted
+		if !disk.SurelyExists(filepath.Join(a.walFolder(), name)) { // else its move was interrupted
 			lost = append(lost, name)
 		}
 		return true

@@ -46,7 +46,7 @@ func (a *Archiver) PrepareEnd(ctx context.Context, t postgres.Task, c *postgres.
 	if err != nil {
 		return nil, err
 	}
-	if s := statusPath(a.walFolder(), name); !disk.Exists(s + ".done") { // asynchronous archivers go by this mark
+	if s := statusPath(a.walFolder(), name); !disk.SurelyExists(s + ".done") { // asynchronous archivers go by this mark
 		if err := disk.Write(s+".ready", nil, a.Data.FileMode()); err != nil {
 			return nil, err
 		}

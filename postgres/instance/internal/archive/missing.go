@@ -96,7 +96,7 @@ func (s *survey) findSegments(ctx context.Context) error {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}
-		if disk.Exists(statusPath(s.walFolder(), name) + ".ready") { // PostgreSQL archives it
+		if disk.SurelyExists(statusPath(s.walFolder(), name) + ".ready") { // PostgreSQL archives it
 			continue
 		}
 		if isKept(s.asideFolder(), name) { // from this member's own time as the leader
@@ -150,8 +150,8 @@ func (s *survey) lookUp(ctx context.Context, name string) (l likeness, isHere bo
 func (s *survey) findHistories(ctx context.Context) {
 	for t := max(s.oldest, 2); t < s.own.Timeline; t++ {
 		name := postgres.HistoryFileName(t)
-		isMarked := disk.Exists(statusPath(s.walFolder(), name) + ".done")
-		if isMarked && disk.Exists(s.Data.HistoryPath(t)) && !s.ask(ctx, name, nil) {
+		isMarked := disk.SurelyExists(statusPath(s.walFolder(), name) + ".done")
+		if isMarked && disk.SurelyExists(s.Data.HistoryPath(t)) && !s.ask(ctx, name, nil) {
 			s.missing = append(s.missing, name)
 		}
 	}
@@ -204,7 +204,7 @@ func (s *survey) keep(folder, name string) error {
 		create := func(r io.Reader) error { return disk.Create(target, r) }
 		return s.held.Read(name, s.segmentSize, create)
 	})
-	if err != nil || !disk.Exists(filepath.Join(s.walFolder(), name)) {
+	if err != nil || !disk.SurelyExists(filepath.Join(s.walFolder(), name)) {
 		return err
 	}
 	// A checkpoint would queue a segment without a status, and the archive may refuse it then.

@@ -174,5 +174,5 @@ func (h Inheritance) protect(ctx context.Context, own postgres.Timeline) (stop f
 // hasStatus reports whether a file of pg_wal waits for the archive, or has done so.
 func (a *Archiver) hasStatus(name string) bool {
 	s := statusPath(a.walFolder(), name)
-	return disk.Exists(s+".ready") || disk.Exists(s+".done") // in the order of the renaming
+	return disk.SurelyExists(s+".ready") || disk.SurelyExists(s+".done") // in the order of the renaming
 }

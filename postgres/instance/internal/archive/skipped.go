@@ -57,7 +57,7 @@ func (a *Archiver) missingHistories(
 	s := &survey{Archiver: a}
 	for _, t := range skipped {
 		name := postgres.HistoryFileName(t)
-		if !disk.Exists(a.Data.HistoryPath(t)) || a.hasStatus(name) {
+		if !disk.SurelyExists(a.Data.HistoryPath(t)) || a.hasStatus(name) {
 			continue
 		}
 		if !s.ask(ctx, name, nil) {

@@ -82,7 +82,7 @@ func (f *Bootstrapper) startRestored(ctx context.Context, l process.Launch, phas
 		_, err := f.Server.Start(ctx, l, func(postgres.Phase) {}) // PhaseStarting would read as that after initdb
 		return err
 	}
-	if !disk.Exists(f.Data.Under("recovery.signal")) {
+	if !disk.SurelyExists(f.Data.Under("recovery.signal")) {
 		return replay()
 	}
 	return f.FeedWAL(ctx, replay)
@@ -107,7 +107,7 @@ const reasonFile = "bootstrap-failed.txt"
 
 // recordFailure writes the reason to the data directory, which is kept for inspection.
 func (f *Bootstrapper) recordFailure(reason error) {
-	if !disk.Exists(f.Data.Path) {
+	if !disk.SurelyExists(f.Data.Path) {
 		return
 	}
 	path := filepath.Join(f.Data.Path, reasonFile)

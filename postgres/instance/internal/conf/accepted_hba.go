@@ -76,7 +76,7 @@ func (cf *Files) dropAcceptedHBA() {
 
 // dropOutdatedHBA does that for an earlier agent, which has died before its server was open.
 func (cf *Files) dropOutdatedHBA(ctx context.Context) {
-	if cf.Closed() || !disk.Exists(cf.acceptedHBAPath()) {
+	if cf.Closed() || !disk.SurelyExists(cf.acceptedHBAPath()) {
 		return
 	}
 	if problem, err := cf.hbaProblem(ctx); err == nil && problem == "" {
@@ -88,7 +88,7 @@ func (cf *Files) dropOutdatedHBA(ctx context.Context) {
 // configured ones. It reports whether there were any. The server must be held again.
 func (cf *Files) RejectHBA(problem string) (hasOthers bool, err error) {
 	s, _ := cf.Current()
-	if !cf.Held() || len(s.HBA) == 0 || !disk.Exists(cf.acceptedHBAPath()) {
+	if !cf.Held() || len(s.HBA) == 0 || !disk.SurelyExists(cf.acceptedHBAPath()) {
 		return false, nil
 	}
 	cf.validation.recordRejection(hbaKey, strings.Join(s.HBA, "\n"), problem)

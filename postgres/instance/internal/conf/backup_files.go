@@ -56,7 +56,7 @@ var activeSetting = regexp.MustCompile(`^\s*([\w.]+)[\s=]+('(?:[^'\\]|\\.|'')*'|
 // HasHBA reports whether there are access rules that a server would run with.
 func (b BackupFiles) HasHBA() bool {
 	path := filepath.Join(string(b), "pg_hba.conf")
-	return disk.Exists(path) || disk.Exists(path+backupSuffix)
+	return disk.SurelyExists(path) || disk.SurelyExists(path+backupSuffix)
 }
 
 // Unset removes those parameters from all files, and the ones that name other members or steer a

@@ -27,7 +27,7 @@ func (cf *Files) MainFile() string {
 	usual, other := cf.Path(".conf"), cf.Path(UnregisteredSuffix)
 	c, isDebian := cf.DebianCluster()
 	// Both exist after Patroni or an earlier release has run here.
-	if !isDebian || !disk.Exists(other) || disk.Exists(usual) && c.HasStarted(cf.Data.Path) {
+	if !isDebian || !disk.SurelyExists(other) || disk.SurelyExists(usual) && c.HasStarted(cf.Data.Path) {
 		return usual
 	}
 	return other
@@ -67,14 +67,14 @@ func (cf *Files) NameMainFile() error {
 // no guard, and a former primary accepts writes beside its successor.
 func (cf *Files) keepDebianFromStarting() error {
 	path := filepath.Join(cf.Dir, "start.conf")
-	if _, isDebian := cf.DebianCluster(); !isDebian || disk.Exists(path) {
+	if _, isDebian := cf.DebianCluster(); !isDebian || disk.SurelyExists(path) {
 		return nil
 	}
 	const text = "# tanist starts this cluster. With auto, Debian would start it too, and cause split brain.\nmanual\n"
 	switch err := disk.Write(path, []byte(text), publicMode); {
 	case err == nil:
 		cf.Log.Info("wrote manual into start.conf, so that Debian does not start the server", "file", path)
-	case disk.Exists(cf.MainFile()): // keeping the server down would not unregister it
+	case disk.SurelyExists(cf.MainFile()): // keeping the server down would not unregister it
 		cf.Log.Warn("Debian may start the server without the agent (hint: write manual into "+path+")", "error", err)
 	default:
 		return fmt.Errorf("keep Debian from starting the server: %w", err)

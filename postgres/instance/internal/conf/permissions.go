@@ -59,7 +59,7 @@ func (cf *Files) modeOf(path string, usual fs.FileMode) fs.FileMode {
 // root disk, without which the server can run.
 func (cf *Files) writeWithMode(path string, content []byte, mode fs.FileMode) error {
 	err := disk.Write(path, content, mode)
-	if !disk.IsFull(err) || !cf.isOnHost() || !disk.Exists(path) {
+	if !disk.IsFull(err) || !cf.isOnHost() || !disk.SurelyExists(path) {
 		return err
 	}
 	// The content must never be readable by more users than mode allows.
@@ -115,7 +115,7 @@ func (cf *Files) writeSettings(defaults, params, recovery map[string]string) (bo
 		return false, err
 	}
 	changed, err := cf.writeIfChanged(cf.Path(privateSuffix), private.Bytes())
-	if disk.IsFull(err) && !disk.Exists(cf.Path(privateSuffix)) { // one private file will do for now
+	if disk.IsFull(err) && !disk.SurelyExists(cf.Path(privateSuffix)) { // one private file will do for now
 		return cf.writeIfChanged(path, whole)
 	}
 	if public = append(public, cf.includePrivate()...); err != nil || hasContent(path, public) {

@@ -113,7 +113,7 @@ func (cf *Files) StartFailed(s postgres.Settings, isFallback bool, why string) {
 	if err != nil || json.Unmarshal(raw, &before) != nil {
 		before = failed // no earlier start succeeded, or a power failure has lost the file
 	}
-	if disk.Exists(cf.acceptedHBAPath()) {
+	if disk.SurelyExists(cf.acceptedHBAPath()) {
 		before.HBA = nil // that file has later lines than the last start, and a server has read them
 	}
 	before.Parameters = withoutAlwaysCurrent(before.Parameters) // earlier releases have saved them
@@ -138,7 +138,7 @@ func (cf *Files) StartSucceeded(s postgres.Settings, isFallback bool) {
 	}
 	cf.fallback.Store(nil)
 	started := startSettingsOf(cf.usableSettings(s))
-	if disk.Exists(cf.acceptedHBAPath()) {
+	if disk.SurelyExists(cf.acceptedHBAPath()) {
 		started.HBA = nil // a held server has not read the new lines
 	}
 	raw, err := json.Marshal(started)

@@ -37,7 +37,7 @@ func TestHiddenDataIsNotEmpty(t *testing.T) {
 			continue
 		}
 		err := errors.Join(d.WriteMarker(Marker{Work: postgres.TaskClone}), d.Empty())
-		if stays := entry != name; err != nil || disk.Exists(d.Path+"/"+name) != stays {
+		if stays := entry != name; err != nil || disk.SurelyExists(d.Path+"/"+name) != stays {
 			t.Errorf("%s should stay when the directory is emptied: %v (%v)", name, stays, err)
 		}
 	}
@@ -60,7 +60,7 @@ func TestHiddenDataUnderMarker(t *testing.T) {
 	if got, problem := d.Condition(); got != postgres.DataDirForeign || !strings.Contains(problem, ".old") {
 		t.Errorf("the directory is %s: %s", got, problem)
 	}
-	if err := d.Empty(); err == nil || !disk.Exists(d.Path+"/.old/PG_VERSION") {
+	if err := d.Empty(); err == nil || !disk.SurelyExists(d.Path+"/.old/PG_VERSION") {
 		t.Errorf("the old data were not kept (%v)", err)
 	}
 }

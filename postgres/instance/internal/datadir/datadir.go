@@ -72,7 +72,7 @@ func (d *Dir) checkCluster() (c postgres.DataDir, problem string) {
 		}
 	}
 	switch _, err := os.Lstat(d.ControlPath()); {
-	case errors.Is(err, fs.ErrNotExist) && disk.Exists(d.ControlPath()+".old"):
+	case errors.Is(err, fs.ErrNotExist) && disk.SurelyExists(d.ControlPath()+".old"):
 		return postgres.DataDirForeign, fmt.Sprintf("pg_upgrade --link has disabled %s (hint: "+
 			"docs/reference/major-upgrade-by-hand.md has the next steps, and how to roll back)", d.Path)
 	case errors.Is(err, fs.ErrNotExist):
@@ -113,7 +113,7 @@ func (d *Dir) FolderMode() fs.FileMode { return d.FileMode() | d.FileMode()>>2&0
 // Touch makes an empty file in the data directory, durably.
 func (d *Dir) Touch(name string) error {
 	path := filepath.Join(d.Path, name)
-	if disk.Exists(path) {
+	if disk.SurelyExists(path) {
 		return nil
 	}
 	return disk.Write(path, nil, d.FileMode())

@@ -28,7 +28,7 @@ func TestRemoveCreatedKeepsReplacedFolder(t *testing.T) {
 	if err := d.WriteMarker(Marker{Work: postgres.TaskClone, Made: []fileIdentity{f}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.RemoveCreated(); err != nil || !disk.Exists(made) {
+	if err := d.RemoveCreated(); err != nil || !disk.SurelyExists(made) {
 		t.Errorf("what is in the place of our folder was deleted (%v)", err)
 	}
 }
@@ -191,7 +191,7 @@ func TestForeignDataUnderMarker(t *testing.T) {
 				t.Errorf("%s: %s", got, problem)
 			}
 			err := d.Empty()
-			left := disk.Exists(d.Path + "/global/pg_control")
+			left := disk.SurelyExists(d.Path + "/global/pg_control")
 			if left != (c.want == postgres.DataDirForeign) || left != (err != nil) {
 				t.Errorf("emptied: %v, and something is left: %v", err, left)
 			}
@@ -240,7 +240,7 @@ func TestLinkedDataDirStays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Vacate(); err != nil || !disk.Exists(d.Path) || disk.Exists(dir+"/volume/PG_VERSION") {
+	if err := d.Vacate(); err != nil || !disk.SurelyExists(d.Path) || disk.SurelyExists(dir+"/volume/PG_VERSION") {
 		t.Errorf("want a link to an empty folder (%v)", err)
 	}
 }

@@ -106,7 +106,7 @@ func moveEnd(from, to string, size int64) error {
 // unusedName returns a path for name in folder that replaces no file.
 func unusedName(folder, name string) string {
 	path := filepath.Join(folder, name)
-	for disk.Exists(path) {
+	for disk.SurelyExists(path) {
 		path += ".kept"
 	}
 	return path

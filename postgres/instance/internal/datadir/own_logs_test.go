@@ -19,7 +19,7 @@ func TestLogsMoveToAnotherFileSystemAndBack(t *testing.T) {
 	write := func(name, text string) error { return os.WriteFile(d.Under(name), []byte(text), 0o600) }
 	err = errors.Join(os.Mkdir(d.Under("log"), 0o700), os.Mkdir(d.Under("pg_wal"), 0o700),
 		write("log/a.log", "before"), write("pg_wal/segment", ""), d.MoveLogsAside("pg_wal"))
-	if err != nil || disk.Exists(d.Under("log/a.log")) || !disk.Exists(d.Under("pg_wal/segment")) {
+	if err != nil || disk.SurelyExists(d.Under("log/a.log")) || !disk.SurelyExists(d.Under("pg_wal/segment")) {
 		t.Fatalf("only the log must be moved: %v", err)
 	}
 	if err := write("log/a.log", "since"); err != nil { // by a server that was started by hand

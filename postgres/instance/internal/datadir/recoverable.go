@@ -143,7 +143,7 @@ func (d *Dir) segmentsOn(
 // newestAfter returns the last timeline in the unbroken sequence of history files after t
 // (PostgreSQL source, findNewestTimeLine).
 func (d *Dir) newestAfter(t postgres.Timeline) postgres.Timeline {
-	for disk.Exists(d.HistoryPath(t + 1)) {
+	for disk.SurelyExists(d.HistoryPath(t + 1)) {
 		t++
 	}
 	return t

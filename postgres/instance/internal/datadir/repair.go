@@ -74,7 +74,7 @@ func (d *Dir) makeFolders() error {
 func (d *Dir) missing(names []string) []string {
 	var lacking []string
 	for _, n := range names {
-		if !disk.Exists(filepath.Join(d.Path, n)) {
+		if !disk.SurelyExists(filepath.Join(d.Path, n)) {
 			lacking = append(lacking, n)
 		}
 	}

@@ -77,7 +77,7 @@ func (d *Dir) PutBackWAL(ctx context.Context, c *postgres.Control, held *HeldWAL
 		t, start, err := postgres.ParseWALFileName(name, c.WALSegmentSize)
 		last := start + postgres.LSN(c.WALSegmentSize) - 1
 		isReplayed := err == nil && last >= label.start && t == timelineAt(source, history, last)
-		if isReplayed && !disk.Exists(filepath.Join(held.dir, name)) {
+		if isReplayed && !disk.SurelyExists(filepath.Join(held.dir, name)) {
 			return false
 		}
 		held.Release(name)

@@ -71,7 +71,7 @@ func chooseStateDir(dir string, substitutes []substitute) (stateDir string, disp
 		return parent, false, nil // even if it is read-only now: the marker must not be overlooked
 	}
 	for _, s := range substitutes {
-		pending := func(suffix string) bool { return disk.Exists(Beside(s.folder, dir, suffix)) }
+		pending := func(suffix string) bool { return disk.MayExist(Beside(s.folder, dir, suffix)) }
 		if slices.ContainsFunc(pendingSuffixes, pending) && s.prepare() == nil {
 			return s.folder, true, nil
 		}
@@ -80,7 +80,7 @@ func chooseStateDir(dir string, substitutes []substitute) (stateDir string, disp
 	if refusal == nil {
 		return parent, false, nil
 	}
-	if !disk.Exists(dir) {
+	if !disk.SurelyExists(dir) {
 		return "", false, fmt.Errorf("the data directory %s cannot be created: %w (hint: create it, and chown it to "+
 			"the user that runs the agent)", dir, refusal)
 	}

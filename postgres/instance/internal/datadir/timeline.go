@@ -194,7 +194,7 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 
 // ConfirmTimeline checks after a promotion that it took the number want.
 func (d *Dir) ConfirmTimeline(want postgres.Timeline) error {
-	if !disk.Exists(d.HistoryPath(want)) {
+	if !disk.SurelyExists(d.HistoryPath(want)) {
 		return fmt.Errorf("the promotion did not use the requested timeline %d "+
 			"(hint: does the archive of restore_command hold a newer timeline?)", want)
 	}

@@ -36,7 +36,7 @@ func (d *Dir) CheckWhole(c *postgres.Control, needsWAL bool) error {
 
 func (d *Dir) checkTablespaces(c *postgres.Control) error {
 	links := filepath.Join(d.Path, "pg_tblspc")
-	if disk.Exists(filepath.Join(d.Path, "tablespace_map")) && d.IsRestored() {
+	if disk.SurelyExists(filepath.Join(d.Path, "tablespace_map")) && d.IsRestored() {
 		return nil // PostgreSQL makes the links anew from that file
 	}
 	entries, err := os.ReadDir(links)

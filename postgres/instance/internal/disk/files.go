@@ -125,9 +125,9 @@ func MayExist(path string) bool {
 	return exists || err != nil
 }
 
-// Exists is true only if there is proof. False proves nothing, so a caller that would overwrite,
-// delete or permit something then needs Lookup or MayExist.
-func Exists(path string) bool {
+// SurelyExists is true only if there is proof. False proves nothing, so a caller that would
+// overwrite, delete or permit something then needs Lookup or MayExist.
+func SurelyExists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }

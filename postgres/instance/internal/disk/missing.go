@@ -9,7 +9,7 @@ import (
 // MakeMissing creates a folder for files that last only while a server runs. A failure is logged,
 // and it is left to the server whether it can do without.
 func MakeMissing(folder string, mode fs.FileMode, log *slog.Logger) {
-	if Exists(folder) {
+	if SurelyExists(folder) {
 		return
 	}
 	if err := os.MkdirAll(folder, mode); err != nil {

@@ -17,7 +17,7 @@ func TestMoveToAnotherFileSystem(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = Move(from, other+"/wal")
-	if got, _ := os.ReadFile(other + "/wal/status/file"); err != nil || string(got) != "kept" || Exists(from) {
-		t.Errorf("%q, %v; the original exists: %t", got, err, Exists(from))
+	if got, _ := os.ReadFile(other + "/wal/status/file"); err != nil || string(got) != "kept" || SurelyExists(from) {
+		t.Errorf("%q, %v; the original exists: %t", got, err, SurelyExists(from))
 	}
 }

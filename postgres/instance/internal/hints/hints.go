@@ -174,7 +174,7 @@ func (a *Server) Clone(err error) error {
 	if !strings.Contains(err.Error(), "exists but is not empty") {
 		return err
 	}
-	if strings.Contains(err.Error(), `"`+a.DataDir+`"`) && disk.Exists(filepath.Join(a.DataDir, "lost+found")) {
+	if strings.Contains(err.Error(), `"`+a.DataDir+`"`) && disk.SurelyExists(filepath.Join(a.DataDir, "lost+found")) {
 		return fmt.Errorf("%w (hint: %s)", err, a.Rewind("lost+found"))
 	}
 	return fmt.Errorf("%w (hint: nothing shows that a clone of this member created those files, so they are left "+

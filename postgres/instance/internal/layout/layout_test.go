@@ -115,7 +115,7 @@ func (m member) checkOnlyLiveIsLeft() {
 		}
 		return err
 	}))
-	if !disk.Exists(m.root + "/one/PG_14_1/other") {
+	if !disk.SurelyExists(m.root + "/one/PG_14_1/other") {
 		m.Error("the files of another cluster have gone")
 	}
 }
@@ -149,7 +149,7 @@ func TestMoveIsCompletedAfterEachStep(t *testing.T) {
 			wasInterrupted := false
 			complete := func(err error, owner string) {
 				if errors.Is(err, errInterrupted) {
-					if wasInterrupted = true; disk.Exists(own) {
+					if wasInterrupted = true; disk.SurelyExists(own) {
 						m.check(own, owner)
 					}
 					err = Resume(m.own)
@@ -209,7 +209,7 @@ func TestLayoutsThatCannotBeMoved(t *testing.T) {
 		change(m)
 		m.wantError(Check(m.own), want)
 		m.wantError(MoveOut(m.own, m.own.Path+".before-1"), want)
-		if !disk.Exists(m.own.Under(files[1])) {
+		if !disk.SurelyExists(m.own.Under(files[1])) {
 			t.Errorf("%s: the WAL has moved", want)
 		}
 	}
@@ -264,7 +264,7 @@ func TestClaimedVersionIsDeletedUnlessLive(t *testing.T) {
 	m.wantError(RemoveParts(m.own, d.Path), "the member's data directory uses")
 	m.write(m.own.Under("PG_VERSION"), "15\n")
 	m.remove(d.Path)
-	if m.check(m.own.Path, "live"); disk.Exists(m.root + "/one/PG_17_1") {
+	if m.check(m.own.Path, "live"); disk.SurelyExists(m.root + "/one/PG_17_1") {
 		t.Error("the subdirectory of the new version is left")
 	}
 }
@@ -297,7 +297,7 @@ func TestClaimedVersionWaitsForAVolume(t *testing.T) {
 		} else {
 			m.must(os.Rename(m.root+"/unmounted", m.root+"/volume"))
 		}
-		if m.remove(d.Path); disk.Exists(m.root + "/two/PG_17_1") {
+		if m.remove(d.Path); disk.SurelyExists(m.root + "/two/PG_17_1") {
 			t.Error("the subdirectory of the new version is left")
 		}
 	}

@@ -39,7 +39,7 @@ func mark(path, text string) error {
 }
 
 // IsMarked reports whether the agent has made the directory.
-func IsMarked(path string) bool { return disk.Exists(path + MarkerSuffix) }
+func IsMarked(path string) bool { return disk.SurelyExists(path + MarkerSuffix) }
 
 // Unmark deletes the marker of a directory, if that is gone.
 func Unmark(path string) error {

@@ -29,7 +29,7 @@ func Owned(own *datadir.Dir, dataDir string) (paths []string) {
 	claims, _ := claimsOf(own, dataDir)
 	for _, c := range claims {
 		found, _ := c.paths()
-		paths = append(paths, slices.DeleteFunc(found, func(path string) bool { return !disk.Exists(path) })...)
+		paths = append(paths, slices.DeleteFunc(found, func(path string) bool { return !disk.SurelyExists(path) })...)
 	}
 	return paths
 }

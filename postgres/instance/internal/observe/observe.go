@@ -64,6 +64,8 @@ type Observer struct {
 	tasksEnded   atomic.Uint64 // see TaskEnded
 	lacksControl atomic.Bool   // see LacksControl
 
+	isWALUnreadable atomic.Bool // see logUnknownWALEnd
+
 	checkup healthcheck.Checkup
 
 	sessionLost chan postgres.Postmaster

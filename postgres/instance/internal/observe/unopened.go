@@ -42,7 +42,7 @@ func (e *Observer) EndOfUnopened(ctx context.Context, r *process.Run) (postgres.
 	defer u.mu.Unlock()
 	isBusy := !isAsleep(startup) || len(proc.Children(startup)) > 0 // a child is restore_command
 	if startup == 0 || isBusy && u.waits.Load() != int64(startup) ||
-		!disk.Exists(filepath.Join(e.Data.Path, "standby.signal")) {
+		!disk.SurelyExists(filepath.Join(e.Data.Path, "standby.signal")) {
 		return postgres.Position{}, nil
 	}
 	if u.startup != startup {

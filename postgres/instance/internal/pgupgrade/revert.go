@@ -84,7 +84,7 @@ func (u *Upgrader) checkRevertible(r record) error {
 		return err
 	case started:
 		return ErrStarted
-	case binaries.OfData(u.Data.Path) != r.From || !disk.Exists(u.NewPath()):
+	case binaries.OfData(u.Data.Path) != r.From || !disk.SurelyExists(u.NewPath()):
 		return fmt.Errorf("%s is not the old data directory: the switch to the new one has begun", u.Data.Path)
 	}
 	pids, err := process.New(process.Config{Data: u.Data.At(u.NewPath()), Log: u.Log}).Orphans()

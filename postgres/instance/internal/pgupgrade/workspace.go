@@ -62,7 +62,7 @@ func (w workspace) file(names ...string) string {
 
 func (w workspace) isOurs() bool {
 	info, err := os.Lstat(w.path)
-	return err == nil && info.IsDir() && disk.Exists(w.file(ownMarker))
+	return err == nil && info.IsDir() && disk.SurelyExists(w.file(ownMarker))
 }
 
 // create makes an empty workspace.

@@ -145,7 +145,7 @@ func checkWritable(folder string) error {
 	if !filepath.IsAbs(folder) {
 		return fmt.Errorf("%s is not an absolute path", folder)
 	}
-	for !disk.Exists(folder) && folder != "/" {
+	for !disk.SurelyExists(folder) && folder != "/" {
 		folder = filepath.Dir(folder)
 	}
 	if err := unix.Access(folder, unix.W_OK|unix.X_OK); err != nil {

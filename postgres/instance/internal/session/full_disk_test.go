@@ -35,7 +35,7 @@ func TestPassFileOnAFullDisk(t *testing.T) {
 	r.ChangePasswords(map[string]string{"replicator": "new"})
 	want(r.UpdatePassFile(u.Host, u.Port, r.SparePgPass), r.SparePgPass, "new")
 	want(r.WritePassFile(u.Host, u.Port), r.PgPass, "new")
-	if disk.Exists(r.SparePgPass) {
+	if disk.SurelyExists(r.SparePgPass) {
 		t.Error("the spare file is left")
 	}
 }

@@ -67,12 +67,12 @@ func (k *Manager) write(made map[string]bool) error {
 // EnsureFile writes the file again if it is gone, and reports whether it was. Without it, the next
 // agent would never drop the slot of a member that has left.
 func (k *Manager) EnsureFile() (lost bool, err error) {
-	if disk.Exists(k.File) { // without the lock: observations need that, also while the disk hangs
+	if disk.SurelyExists(k.File) { // without the lock: observations need that, also while the disk hangs
 		return false, nil
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.createdHere) == 0 || disk.Exists(k.File) {
+	if len(k.createdHere) == 0 || disk.SurelyExists(k.File) {
 		return false, nil
 	}
 	return true, k.write(k.createdHere)

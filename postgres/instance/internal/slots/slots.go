@@ -52,7 +52,9 @@ func createSlot(ctx context.Context, conn postgres.Conn, name string) error {
 
 // Create creates the slots in names that are missing.
 func (k *Manager) Create(ctx context.Context, names []string) error {
-	missing := func(name string) bool { return !disk.Exists(filepath.Join(k.Server.Data.Path, "pg_replslot", name)) }
+	missing := func(name string) bool {
+		return !disk.SurelyExists(filepath.Join(k.Server.Data.Path, "pg_replslot", name))
+	}
 	if !slices.ContainsFunc(names, missing) { // the usual case, and clients may be waiting: no connection
 		return k.remember(nil, names)
 	}

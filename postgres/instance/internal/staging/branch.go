@@ -99,7 +99,8 @@ func (j *job) finishLeader(ctx context.Context) error {
 func (j *job) writeHistories(b restore.Branch) (err error) {
 	for t := postgres.Timeline(2); t < b.Timeline; t++ {
 		path := j.data.HistoryPath(t)
-		if _, isAncestor := b.History.SwitchPoint(t); !isAncestor && (t > j.control.Timeline || disk.Exists(path)) {
+		if _, isAncestor := b.History.SwitchPoint(t); !isAncestor &&
+			(t > j.control.Timeline || disk.SurelyExists(path)) {
 			err = cmp.Or(err, disk.Write(path, []byte(datadir.SkippedMark), j.data.FileMode()))
 		}
 	}

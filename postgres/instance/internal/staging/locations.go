@@ -45,7 +45,7 @@ func (j *job) chooseLocations() error {
 			j.locations = append(j.locations, l)
 		}
 	}
-	if j.isForSwitch() && !disk.Exists(j.Data.ControlPath()) && !slices.ContainsFunc(all, layout.Location.IsWAL) {
+	if j.isForSwitch() && !disk.SurelyExists(j.Data.ControlPath()) && !slices.ContainsFunc(all, layout.Location.IsWAL) {
 		j.chooseConfiguredWAL()
 	}
 	return cmp.Or(err, j.checkTablespacesAreSafe())
@@ -147,7 +147,7 @@ func (j *job) checkCopyStaysInside() error {
 		case l.Real() == places[l.OID()]:
 		case !j.dirAt(j.path).Contains(l.Path):
 			return tablespaceError(l.Path)
-		case j.isForSwitch() && !disk.Exists(j.Data.ControlPath()): // do not wait hours for an unlikely DROP
+		case j.isForSwitch() && !disk.SurelyExists(j.Data.ControlPath()): // do not wait hours for an unlikely DROP
 			return noLocationError(l)
 		}
 	}
@@ -216,7 +216,8 @@ func (j *job) checkLossStaysVisible() error {
 	part := fmt.Sprintf("%s%d", j.data.TablespacePrefix(), j.control.CatalogVersion)
 	for _, l := range all {
 		isInBackup := slices.ContainsFunc(j.tablespaces, func(own layout.Location) bool { return own.Link == l.Link })
-		if !l.IsWAL() && !isInBackup && disk.Exists(l.Path+"/.") && !disk.Exists(filepath.Join(l.Path, part)) {
+		if !l.IsWAL() && !isInBackup && disk.SurelyExists(l.Path+"/.") &&
+			!disk.SurelyExists(filepath.Join(l.Path, part)) {
 			return fmt.Errorf("%s has lost its files, and is newer than the backup (hint: is its volume mounted? "+
 				"Otherwise %s)", l, restoreByHand)
 		}

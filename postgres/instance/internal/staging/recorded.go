@@ -15,7 +15,7 @@ import (
 // useRecordedLocations gives a member without data the locations that the backup names. They must
 // exist and be empty: a missing one may be on a volume that is not mounted.
 func (j *job) useRecordedLocations(ctx context.Context) error {
-	if !j.isForSwitch() || disk.Exists(j.Data.ControlPath()) {
+	if !j.isForSwitch() || disk.MayExist(j.Data.ControlPath()) {
 		return nil
 	}
 	all, size, err := j.recordedLocations(ctx)

@@ -37,7 +37,7 @@ func (u *Upgrades) CheckStartable(ctx context.Context, major int) error {
 	for name := range strings.SplitSeq(libraries, ",") {
 		name = strings.Trim(strings.TrimSpace(name), `"`)
 		path := disk.Under(libDir, strings.TrimPrefix(name, "$libdir/"))
-		if name != "" && !disk.Exists(path) && !disk.Exists(path+".so") {
+		if name != "" && !disk.SurelyExists(path) && !disk.SurelyExists(path+".so") {
 			return fmt.Errorf("PostgreSQL %d has no library %s, which is in shared_preload_libraries", major, name)
 		}
 	}

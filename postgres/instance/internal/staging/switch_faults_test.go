@@ -131,7 +131,8 @@ func TestRollbackReturnsTheMarker(t *testing.T) {
 	must(t, s.Data.WriteMarker(datadir.Marker{Work: postgres.TaskRewind, Whole: true}))
 	must(t, s.Switch(t.Context(), restoreR1))
 	must(t, s.Switch(t.Context(), rollbackR2))
-	if m, err := s.Data.ReadMarker(); m == nil || !m.Whole || disk.Exists(s.dirAt(s.formerPath("r1")).MarkerPath()) {
+	if m, err := s.Data.ReadMarker(); m == nil || !m.Whole ||
+		disk.SurelyExists(s.dirAt(s.formerPath("r1")).MarkerPath()) {
 		t.Errorf("the marker has not moved back: got %v, %v", m, err)
 	}
 }
@@ -144,7 +145,7 @@ func TestLateMemberMakesRoomOnAllVolumes(t *testing.T) {
 	must(t, j.Switch(t.Context(), restoreR1))
 	for folder, part := range map[string]string{wal: "archive_status", location: "PG_15_1"} {
 		entries, err := os.ReadDir(folder)
-		if err != nil || len(entries) > 0 || !disk.Exists(folder+".before-r1/"+part) {
+		if err != nil || len(entries) > 0 || !disk.SurelyExists(folder+".before-r1/"+part) {
 			t.Errorf("%s has %v (%v), or its former files are not beside it", folder, entries, err)
 		}
 	}

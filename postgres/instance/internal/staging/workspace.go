@@ -46,7 +46,7 @@ const workspaceMarker = "made-by-tanist"
 
 func (w workspace) isOurs() bool {
 	info, err := os.Lstat(w.path)
-	return err == nil && info.IsDir() && disk.Exists(w.file(workspaceMarker))
+	return err == nil && info.IsDir() && disk.SurelyExists(w.file(workspaceMarker))
 }
 
 // checkAvailable fails if something else has the workspace's name. An empty directory is used: a

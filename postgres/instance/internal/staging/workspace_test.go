@@ -147,7 +147,7 @@ func TestSiblingsGoWithTheWorkspace(t *testing.T) {
 	must(t, j.makeTablespaces())
 	must(t, os.Mkdir(location+".restored-r1/PG_15_1", 0o700))
 	must(t, j.remove())
-	if left, _ := filepath.Glob(location + ".*"); len(left) > 0 || !disk.Exists(location+"/PG_15_1") {
+	if left, _ := filepath.Glob(location + ".*"); len(left) > 0 || !disk.SurelyExists(location+"/PG_15_1") {
 		t.Errorf("%q are left, or the member's tablespace has gone", left)
 	}
 }
@@ -225,7 +225,7 @@ func TestRestoreWithoutDataUsesTheConfiguredWALDirectory(t *testing.T) {
 	must(t, j.publish(restore.Branch{Timeline: 2}, nil))
 	must(t, j.remove())
 	must(t, j.Switch(t.Context(), postgres.DataSwitch{ID: "r1", NeedsData: true}))
-	if j.Data.LinkedWAL() != wal || !disk.Exists(wal+"/archive_status") {
+	if j.Data.LinkedWAL() != wal || !disk.SurelyExists(wal+"/archive_status") {
 		t.Errorf("pg_wal links to %q, want %s with the copy's files", j.Data.LinkedWAL(), wal)
 	}
 }
