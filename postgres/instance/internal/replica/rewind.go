@@ -282,7 +282,32 @@ func (c *Copier) finishRewind(
 	if err := c.Data.Sync(); err != nil {
 		return err
 	}
-	return c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskRewind, Whole: true})
+	if err := c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskRewind, Whole: true}); err != nil {
+		return err
+	}
+	if err := c.advanceSource(ctx, u, control.MinRecoveryEnd); err != nil {
+		c.Log.Warn("this standby may not accept connections until its source writes more WAL", "error", err)
+	}
+	return nil
+}
+
+// advanceSource commits an empty transaction on u if no record may end at the minimum recovery
+// point. pg_rewind takes the source's insert position for it, which is behind the header of an
+// empty page after a WAL switch. With an idle source, the standby would never become consistent.
+func (c *Copier) advanceSource(ctx context.Context, u *postgres.Upstream, minRecovery postgres.LSN) error {
+	const smallestPage, longestHeader = 1024, 40
+	if minRecovery%smallestPage > longestHeader {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, sourceQueryTimeout)
+	defer cancel()
+	conn, err := c.Roles.OpenSource(ctx, u)
+	if err != nil {
+		return err
+	}
+	defer sqlresult.Close(conn)
+	return conn.Exec(ctx, "SET synchronous_commit = local; "+
+		"SELECT pg_catalog.pg_current_xact_id() WHERE NOT pg_catalog.pg_is_in_recovery()")
 }
 
 // rewindAs runs pg_rewind once, and reports whether it has begun to change files.
