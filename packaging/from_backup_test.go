@@ -157,7 +157,8 @@ func subscribeAndBackUp(source, publisher *host) {
 	eventually(source.t, "the table is copied", func() error { return source.answers(countOrders, "1") })
 	source.setUpBackups()
 	source.sql(`alter system set archive_mode = on;
-		alter system set archive_command = 'pgbackrest --stanza=batman archive-push %p'`)
+		alter system set archive_command = 'pgbackrest --stanza=batman archive-push %p';
+		copy (select) to program 'cat; cp postgresql.auto.conf postgresql.auto.conf.origin'`) // as Barman leaves it
 	source.run(`tanistctl edit-config --force -p work_mem=7MB -s 'tanist.backups.full=0-59 * * * *' \
 		-s postgresql.callbacks.on_start='touch /var/lib/pgbackrest/started'
 		until grep -q 7MB /var/lib/postgresql/batman/patroni.dynamic.json; do sleep 0.1; done; tanistctl backup`)

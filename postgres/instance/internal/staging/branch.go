@@ -162,8 +162,7 @@ func (j *job) removeBackupState() error {
 			names = append(names, e.Name())
 		}
 	}
-	// Barman disables archive_command in that file, and keeps the original beside it.
-	for _, name := range []string{autoConfAside, autoConf + ".origin"} {
+	for _, name := range []string{autoConfAside, autoConfOrigin} {
 		if disk.MayExist(j.data.Under(name)) {
 			err = cmp.Or(err, os.Rename(j.data.Under(name), j.data.Under(autoConf)))
 		}

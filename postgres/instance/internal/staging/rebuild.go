@@ -73,6 +73,10 @@ func (j *job) readOrigin() error {
 	var unwanted []string
 	if j.Rebuild == restore.Detached {
 		unwanted = append([]string{restore.Preload, restore.TimescaleWorkers}, restore.SourceParameters...)
+		// If Barman has ever restored the source, this file would bring those settings back.
+		if err := j.data.Remove(autoConfOrigin); err != nil {
+			return err
+		}
 	}
 	// An agent that starts without its DCS would use the cached configuration.
 	return cmp.Or(files.Unset(j.data.FileMode(), unwanted...), j.data.Remove(dynamicConfigFile))

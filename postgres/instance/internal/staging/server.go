@@ -41,6 +41,8 @@ type privateServer struct {
 const (
 	autoConf      = "postgresql.auto.conf"
 	autoConfAside = autoConf + ".aside"
+	// Barman disables archive_command in that file, and keeps the original beside it.
+	autoConfOrigin = autoConf + ".origin"
 )
 
 // plainSocketFolder needs no quoting in a list, a connection string or a shell, and leaves room for
