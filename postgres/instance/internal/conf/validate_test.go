@@ -77,7 +77,7 @@ func TestValidationDoesNotHoldTheLock(t *testing.T) {
 	if err := unix.Mkfifo(asked, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	mustWrite(t, filepath.Join(dir, "postgres"), "#!/bin/sh\nread answer <"+asked+"\n")
+	mustWrite(t, filepath.Join(dir, "postgres"), "#!/bin/sh\ncat "+asked+"\n")
 	cf := newTestFiles(t, 15)
 	cf.Data.Programs.Dir = dir
 	cf.Set(postgres.Settings{Parameters: map[string]string{"work_mem": "8MB"}})
