@@ -101,8 +101,9 @@ func taskOldLeader(now time.Time, v *state.View) Verdict {
 func taskIncomplete(now time.Time, v *state.View) Verdict { return leaderIncomplete(now, v) }
 
 // startsWithOldUpstream reports whether a standby is being started without an upstream, or with one
-// that no longer leads. A member that leads again may have been rewound meanwhile, so its WAL is
-// compared again unless it is on the timeline that the copy was made from.
+// that no longer leads. A member that leads again may have been rewound meanwhile, and a standby
+// leader may have been promoted without the WAL that the copy needs. So its WAL is compared again
+// unless it is on the timeline that the copy was made from.
 func startsWithOldUpstream(v *state.View) bool {
 	t, u, l := v.Task, v.Upstream(), v.LeaderMember()
 	// A stream does not need the leader's checkpoint, which may take minutes.
@@ -118,7 +119,8 @@ func startsWithOldUpstream(v *state.View) bool {
 	}
 	c, from := v.Local.Obs.Control, t.Task.Upstream.Name
 	if from == u.Name || from == l.Name {
-		return t.Since.Before(v.Rejoin.Since) && c != nil && postgres.Timeline(l.Data.Timeline) != c.MinRecoveryTimeline
+		hasChanged := t.Since.Before(v.Rejoin.Since) || state.WasPromotedSinceComparison(v)
+		return hasChanged && c != nil && postgres.Timeline(l.Data.Timeline) != c.MinRecoveryTimeline
 	}
 	return true
 }

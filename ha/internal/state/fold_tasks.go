@@ -231,6 +231,9 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 		v.Local.StartFailures++
 	} else {
 		v.Local.Cloned = false // the leader may have changed since the clone: go by pg_control
+		if WasPromotedSinceComparison(v) {
+			v.Rejoin.Lineage = nil
+		}
 	}
 	v.Local.StartFailed, v.Local.StartProblem = now, e.Fault.Text
 	v.Local.Internal.StartFault, v.Local.Internal.StartTook = startFaultOf(e.Fault.Text), now.Sub(t.Since)

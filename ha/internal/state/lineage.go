@@ -39,6 +39,13 @@ func (v *View) IsLineageOutdated() bool {
 	return known && r.Lineage != nil && s.Position.Timeline > max(r.Lineage.Timeline, r.Timeline)
 }
 
+// WasPromotedSinceComparison reports whether the leader has become a primary on a later timeline
+// since it was asked, as a standby leader does under the same key.
+func WasPromotedSinceComparison(v *View) bool {
+	l, asked := v.LeaderMember(), v.Rejoin.Lineage
+	return !v.Settings.StandbyCluster && l != nil && asked != nil && postgres.Timeline(l.Data.Timeline) > asked.Timeline
+}
+
 // LineageVerdict compares our WAL with the leader's, as far as known.
 func (v *View) LineageVerdict() postgres.Verdict {
 	if v.Local.Cloned {
