@@ -255,14 +255,17 @@ func TestClone(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	a.sql("CREATE TABLE public.bulk AS SELECT g, repeat('x', 500) AS filler FROM generate_series(1, 20000) g")
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))
-
-	t.Run("source dies", func(t *testing.T) {
+	throttle := func(t *testing.T) { // or the copy may be complete when it first reports progress
 		s, was := b.settings(), b.settings()
-		defer b.conf.Set(was)
+		t.Cleanup(func() { b.conf.Set(was) })
 		s.BaseBackup = []string{"--max-rate=1M"}
 		if err := b.Configure(t.Context(), s); err != nil {
 			t.Fatal(err)
 		}
+	}
+
+	t.Run("source dies", func(t *testing.T) {
+		throttle(t)
 		var once sync.Once
 		isReportedFirst := false
 		ctx, cancel := testContext()
@@ -284,6 +287,7 @@ func TestClone(t *testing.T) {
 		a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	})
 	t.Run("cancelled", func(t *testing.T) {
+		throttle(t)
 		ctx, cancel := context.WithCancelCause(t.Context())
 		defer cancel(nil)
 		_, err := b.Run(ctx, postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}, func(p postgres.Phase) {
