@@ -31,7 +31,7 @@ func Standard() []Section {
 		{
 			Name:    "start",
 			Applies: always,
-			Rules:   slices.Concat(startRules, replacedDataRules, earlierRunRules),
+			Rules:   slices.Concat(startRules, slowReadRules, unusableDataRules, replacedDataRules, earlierRunRules),
 			Custom:  evenPaused,
 		},
 		{Name: "order", Applies: orderApplies, Rules: orderRules, Custom: evenPaused, Local: true},

@@ -22,7 +22,10 @@ var startRules = []Rule{
 	{"start.switch-data", evenPaused, startSwitchData},
 	{"start.unclustered", unlessPaused, reportsFailure(startUnclustered)},
 	{"start.other-cluster", unlessPaused, reportsFailure(startOtherCluster)},
-	{"start.slow-read-sync", evenPaused, inParallel(state.LaneStore, startSlowReadSync)},
+}
+
+// unusableDataRules make a node wait while its data directory cannot be read or used.
+var unusableDataRules = []Rule{
 	{"start.slow-read", evenPaused, startSlowRead},
 	{"start.data-unusable", evenPaused, reportsFailure(startDataUnusable)},
 }
@@ -236,20 +239,6 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 		", or choose another scope. If pg_upgrade made this directory: run tanistctl adopt-upgrade here " +
 		"first"
 	return act("system ID mismatch", state.Quit{Problem: problem})
-}
-
-// startSlowReadSync does the work of sync.keep while reads of the data directory time out. That
-// needs only SQL results, and commits would otherwise wait for a lost standby until the read ends.
-func startSlowReadSync(now time.Time, v *state.View) Verdict {
-	switch applies, why := syncApplies(now, v); {
-	case !v.Local.Obs.ReadTimedOut || v.Local.Obs.SQL == nil:
-		return pass("the data directory was read in time, or the server does not respond either")
-	case !applies:
-		return pass(why)
-	case v.Task != nil || v.StoreChanged() || v.Store.Problem != "" || v.IsClosedToClients():
-		return pass("a task is running, the DCS was replaced or is unreachable, or no client can commit")
-	}
-	return syncKeep(now, v)
 }
 
 // minSlowReadGrace is as long as a write may take before the disk counts as hung.
