@@ -11,11 +11,12 @@ import (
 
 // The beginning of a checkpoint record (PostgreSQL source, xlogrecord.h and pg_control.h).
 const (
-	walKindAt           = 16
-	walManagerAt        = 17
-	walOnlineCheckpoint = 0x10 // record type of resource manager 0; a shutdown checkpoint has 0
-	walShortData        = 255  // follows the header; then come a length and the redo position
-	walRedoAt           = walRecordHeader + 2
+	walKindAt             = 16
+	walManagerAt          = 17
+	walShutdownCheckpoint = 0x00 // record types of resource manager 0
+	walOnlineCheckpoint   = 0x10
+	walShortData          = 255 // follows the header; then come a length and the redo position
+	walRedoAt             = walRecordHeader + 2
 )
 
 // RedoBefore returns where a recovery begins that starts from the last checkpoint before fork. No
@@ -43,6 +44,20 @@ func (d *Dir) RedoBefore(ctx context.Context, c *postgres.Control, fork postgres
 		at = record.previous
 	}
 	return 0, context.Cause(ctx)
+}
+
+// replayReader reads the newest timeline in pg_wal, and its ancestors.
+func (d *Dir) replayReader(c *postgres.Control) (*walReader, error) {
+	end, err := d.Stored(c)
+	if err != nil {
+		return nil, err
+	}
+	history, err := d.ReadHistory(end.Timeline)
+	if err != nil {
+		return nil, err
+	}
+	r := &walReader{dir: d.Under("pg_wal"), timeline: end.Timeline, history: history, segmentSize: c.WALSegmentSize}
+	return r, nil
 }
 
 // redoRecord reads the first record that a recovery from a checkpoint replays.

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -69,23 +68,17 @@ func (d *Dir) recordedTablespaces() ([]tablespace, error) {
 // replaysCreation searches pg_wal from the redo position of the last checkpoint on. It returns
 // errNoRecord at the end of the WAL.
 func (d *Dir) replaysCreation(c *postgres.Control, oid uint32) (bool, error) {
-	end, err := d.Stored(c)
+	r, err := d.replayReader(c)
 	if err != nil {
 		return false, err
 	}
-	history, err := d.ReadHistory(end.Timeline)
-	if err != nil {
-		return false, err
-	}
-	r := &walReader{dir: d.Under("pg_wal"), timeline: end.Timeline, history: history, segmentSize: c.WALSegmentSize}
 	defer r.close()
 	record, err := r.redoRecord(c.Checkpoint)
 	for ; err == nil; record, err = r.recordAfter(record) {
 		if record.manager != walTablespaceManager || record.kind != walCreateTablespace {
 			continue
 		}
-		data, err := r.dataHead(record, 4)
-		if err != nil || binary.NativeEndian.Uint32(data) == oid {
+		if created, err := r.oidAt(record, 0); err != nil || created == oid {
 			return err == nil, err
 		}
 	}

@@ -29,7 +29,10 @@ func (d *Dir) CheckTargetTimeline(c *postgres.Control, mayRestore func() bool) e
 	} else if l != nil {
 		begin = postgres.Position{Timeline: l.timeline, LSN: l.checkpoint}
 	}
-	target := d.newestAfter(max(c.Timeline, c.MinRecoveryTimeline))
+	target, err := d.newestAfter(max(c.Timeline, c.MinRecoveryTimeline))
+	if err != nil {
+		return err
+	}
 	history, ok := d.historyOf(target)
 	if ok && timelineAt(target, history, begin.LSN) != begin.Timeline && !mayRestore() {
 		return fmt.Errorf("requested timeline %d is not a child of this server's history: "+
@@ -71,7 +74,10 @@ func (d *Dir) CheckRewound(c *postgres.Control, mayRestore func() bool) error {
 			return err
 		}
 	}
-	target := d.newestAfter(source)
+	target, err := d.newestAfter(source)
+	if err != nil {
+		return err
+	}
 	history, ok := d.historyOf(target)
 	if !ok {
 		return nil
@@ -142,11 +148,12 @@ func (d *Dir) segmentsOn(
 
 // newestAfter returns the last timeline in the unbroken sequence of history files after t
 // (PostgreSQL source, findNewestTimeLine).
-func (d *Dir) newestAfter(t postgres.Timeline) postgres.Timeline {
-	for disk.SurelyExists(d.HistoryPath(t + 1)) {
-		t++
+func (d *Dir) newestAfter(t postgres.Timeline) (postgres.Timeline, error) {
+	for ; ; t++ {
+		if exists, err := disk.Lookup(d.HistoryPath(t + 1)); !exists || err != nil {
+			return t, err
+		}
 	}
-	return t
 }
 
 // historyOf reads the history of a timeline. It returns false if that is unreadable or not fetched

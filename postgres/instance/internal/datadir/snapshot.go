@@ -117,7 +117,7 @@ func (s *SnapshotScan) apply(r *walReader, record walRecord) error {
 	switch {
 	case s.isReady:
 		return nil
-	case record.manager == 0 && record.kind == 0: // a shutdown checkpoint
+	case record.manager == 0 && record.kind == walShutdownCheckpoint:
 		s.isReady = true
 		return nil
 	case record.manager != walStandbyManager || record.kind != walRunningXacts:

@@ -157,7 +157,10 @@ func (d *Dir) reachedTimelines() (map[postgres.Timeline]bool, error) {
 // its upstream, and reports that the timelines "forked off" if they did.
 func (d *Dir) DropUnreached(c *postgres.Control) error {
 	reached := max(c.Timeline, c.MinRecoveryTimeline)
-	target := d.newestAfter(reached)
+	target, err := d.newestAfter(reached)
+	if err != nil {
+		return err
+	}
 	history, ok := d.historyOf(target)
 	if !ok || target == reached {
 		return nil

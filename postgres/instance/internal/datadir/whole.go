@@ -56,7 +56,7 @@ func (d *Dir) checkTablespaces(c *postgres.Control) error {
 }
 
 func (d *Dir) checkTablespace(c *postgres.Control, link string, oid uint32) error {
-	folder := filepath.Join(link, d.TablespacePrefix()+strconv.FormatUint(uint64(c.CatalogVersion), 10))
+	folder := d.versionFolder(c, link)
 	_, err := os.Stat(folder)
 	hint := "If it is lost, reinitialize this member. Only if it held no tables: mkdir -m 0700 " + folder
 	if errors.Is(err, fs.ErrNotExist) && d.isNewTablespace(c, link, oid) {
@@ -68,6 +68,11 @@ func (d *Dir) checkTablespace(c *postgres.Control, link string, oid uint32) erro
 			linkTarget(link), err, hint)
 	}
 	return nil
+}
+
+// versionFolder is where a tablespace keeps the databases of this PostgreSQL version.
+func (d *Dir) versionFolder(c *postgres.Control, link string) string {
+	return filepath.Join(link, d.TablespacePrefix()+strconv.FormatUint(uint64(c.CatalogVersion), 10))
 }
 
 func (d *Dir) checkWAL() error {
