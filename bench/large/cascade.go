@@ -16,7 +16,7 @@ func (c *cluster) hasCascade() bool { return len(c.Nodes) > 2 }
 func (c *cluster) arrangeCascade(ctx context.Context) error {
 	last := c.leader.Others()[1]
 	for _, n := range c.Nodes {
-		cfg, err := config(c.Cluster, n)
+		cfg, err := c.config(c.Cluster, n)
 		if err != nil {
 			return err
 		}

@@ -18,7 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// The sizes. With pgbench's tables, all pages fit into the 131,072 buffers.
+// The sizes. With pgbench's tables, all pages fit into the 131,072 buffers of a gigabyte. Each
+// further gigabyte gets as many written and read pages.
 const (
 	connections  = 300
 	pgbenchScale = 10
@@ -34,23 +35,26 @@ type cluster struct {
 	*testcluster.Cluster
 	leader, standby *testcluster.Node
 	mode            mode
+	gigabytes       int   // of shared buffers
 	longRecovery    int64 // bytes of WAL that crashLong leaves to recover
 }
 
-func newCluster(ctx context.Context, p testcluster.Programs, pgBin string, nodes int) (*cluster, error) {
-	c, err := testcluster.New(ctx, testcluster.Options{Programs: p, PGBin: pgBin, Nodes: nodes, Config: config})
+func newCluster(ctx context.Context, p testcluster.Programs, pgBin string, nodes, gigabytes int) (*cluster, error) {
+	c := &cluster{mode: asynchronous, gigabytes: gigabytes}
+	started, err := testcluster.New(ctx, testcluster.Options{Programs: p, PGBin: pgBin, Nodes: nodes, Config: c.config})
 	if err != nil {
 		return nil, err
 	}
-	return &cluster{Cluster: c, mode: asynchronous}, nil
+	c.Cluster = started
+	return c, nil
 }
 
-func config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
-	cfg, err := testcluster.BaseConfig(c, n)
+func (c *cluster) config(members *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+	cfg, err := testcluster.BaseConfig(members, n)
 	if err != nil {
 		return nil, err
 	}
-	testcluster.Set(cfg, "postgresql.parameters.shared_buffers", "1GB")
+	testcluster.Set(cfg, "postgresql.parameters.shared_buffers", fmt.Sprint(c.gigabytes, "GB"))
 	for name, value := range map[string]string{
 		"max_connections": strconv.Itoa(connections + 50), "log_checkpoints": "on", "max_wal_size": "16GB",
 	} {
@@ -75,7 +79,8 @@ func (c *cluster) fill(ctx context.Context) (err error) {
 	const pageForEachRow = "create table %s with (fillfactor = 10) as " +
 		"select 0 as n, repeat('x', 500) as filler from generate_series(1, %d)"
 	if err := c.exec(ctx, writers.DDL, "create extension pg_buffercache", "create extension pg_prewarm",
-		fmt.Sprintf(pageForEachRow, "written", writtenPages), fmt.Sprintf(pageForEachRow, "read", readPages),
+		fmt.Sprintf(pageForEachRow, "written", c.gigabytes*writtenPages),
+		fmt.Sprintf(pageForEachRow, "read", c.gigabytes*readPages),
 		"vacuum (freeze, analyze)", "checkpoint"); err != nil {
 		return err
 	}

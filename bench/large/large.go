@@ -6,7 +6,7 @@
 //
 //	make bench-large PATRONI=DIR
 //	go run ./bench large [-n 5] [-event LIST] [-mode LIST] [-patroni DIR]
-//		[-against DIR] [-cascade] [-json FILE] [-picture FILE]
+//		[-against DIR] [-cascade] [-buffers GB] [-json FILE] [-picture FILE]
 //
 // The systems take turns, and the machine should do nothing else. Rounds that are already in FILE
 // are skipped. The exit code is 1 if a round lost an acknowledged row or saw two primaries.
@@ -35,6 +35,7 @@ const (
 
 	earlier  system = "the earlier tanist" // the binaries of -against
 	cascaded system = "tanist with a cascade"
+	baseline system = "tanist with 1 GB" // beside larger -buffers
 )
 
 // mode is the kind of replication.
@@ -58,7 +59,8 @@ type options struct {
 	events, modes                 string
 	pgBin, patroni, file, picture string
 	against                       string
-	cascade                       bool
+	buffers                       int
+	cascade, keepsLogs            bool
 }
 
 // Run runs the benchmark with the given command-line arguments.
@@ -74,6 +76,8 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni's package, to measure it too")
 	flags.StringVar(&o.against, "against", "", "directory with tanist and tanistctl of another version, to compare")
 	flags.BoolVar(&o.cascade, "cascade", false, "also measure with a third member, which streams from the standby")
+	flags.IntVar(&o.buffers, "buffers", 1, "gigabytes of shared buffers; more than 1 are compared with 1")
+	flags.BoolVar(&o.keepsLogs, "logs", false, "save the logs also if no round fails")
 	flags.StringVar(&o.file, "json", "", "file that gets a line for each round; rounds that it has are skipped")
 	flags.StringVar(&o.picture, "picture", "", "SVG file for the throughput during a switchover")
 	harness.PGBinVar(flags, &o.pgBin)
@@ -111,6 +115,9 @@ func (o options) plans() (plans []plan, err error) {
 	}
 	if o.cascade {
 		systems = append(systems, cascaded)
+	}
+	if o.buffers > 1 {
+		systems = append(systems, baseline)
 	}
 	modes, err := parseList(o.modes, asynchronous, synchronous)
 	if err != nil {
@@ -163,7 +170,7 @@ func (r *runner) play(ctx context.Context, p plan) error {
 		return err
 	}
 	res, err := r.measure(ctx, c, p)
-	if err != nil || !res.isSafe() {
+	if err != nil || !res.isSafe() || r.keepsLogs && p.Round == r.rounds {
 		if err = errors.Join(err, harness.KeepLogs(c.Cluster, "large", r.errOut)); err != nil {
 			return err
 		}
@@ -211,7 +218,7 @@ func (r *runner) cluster(ctx context.Context, s system) (c *cluster, err error) 
 			return nil, err
 		}
 	}
-	agents, nodes := r.env.Programs, 2
+	agents, nodes, gigabytes := r.env.Programs, 2, max(r.buffers, 1)
 	switch s {
 	case patroni:
 		agents, err = r.env.Patroni(r.patroni)
@@ -219,12 +226,14 @@ func (r *runner) cluster(ctx context.Context, s system) (c *cluster, err error) 
 		agents, err = r.env.Release(r.against)
 	case cascaded:
 		nodes = 3
+	case baseline:
+		gigabytes = 1
 	}
 	if err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(r.out, "filling the database of %s\n", s)
-	if c, err = newCluster(ctx, agents, r.env.PGBin, nodes); err != nil {
+	if c, err = newCluster(ctx, agents, r.env.PGBin, nodes, gigabytes); err != nil {
 		return nil, err
 	}
 	r.clusters[s], c.longRecovery = c, int64(r.recovery)<<20

@@ -17,7 +17,7 @@ type result struct {
 	Dirty        int     `json:"dirty_pages"`    // before the event
 	Recovery     int64   `json:"recovery_bytes"` // WAL since the last checkpoint, before the event
 	Until        float64 `json:"until_s"`        // from the event to the outage
-	Outage       float64 `json:"outage_s"`       // from the signal or the last commit to the next commit
+	Outage       float64 `json:"outage_s"`       // from the signal to the next server's first commit
 	Steps        steps   `json:"steps,omitzero"`
 	Backlog      int64   `json:"backlog_bytes"` // the most that the standby had to replay in the outage
 	Cached       float64 `json:"cached"`        // share of the hot pages that is cached after it
@@ -151,16 +151,16 @@ func printRejoins(out io.Writer, results []result) {
 	}
 }
 
-// printVariants compares the rounds of -against and -cascade with the plain ones.
+// printVariants compares the rounds of -against, -cascade and -buffers with the plain ones.
 func printVariants(out io.Writer, results []result) {
-	if !slices.ContainsFunc(results, func(r result) bool { return r.System == earlier || r.System == cascaded }) {
+	if !slices.ContainsFunc(results, func(r result) bool { return r.System != tanist && r.System != patroni }) {
 		return
 	}
 	fmt.Fprint(out, "\n| event | replication | system | outage | handed over | streams again after |\n"+
 		"| --- | --- | --- | --- | --- | --- |\n")
 	for _, m := range []mode{asynchronous, synchronous} {
 		for _, e := range events {
-			for _, who := range []system{tanist, earlier, cascaded} {
+			for _, who := range []system{tanist, earlier, cascaded, baseline} {
 				if s := seriesOf(results, m, e, who); len(s) > 0 {
 					fmt.Fprintf(out, "| %s | %s | %s | %s | %d of %d | %s |\n",
 						e, m, who, s.spread(outage), len(s.handedOver()), len(s), s.handedOver().spread(rejoin))

@@ -197,6 +197,7 @@ func (r *round) crash(ctx context.Context) (err error) {
 	if err := errors.Join(err, harness.Sleep(ctx, staging)); err != nil {
 		return err
 	}
+	r.eventAt = time.Now()
 	return r.old.KillPostmaster()
 }
 
@@ -238,7 +239,17 @@ func (r *round) evaluate(ctx context.Context, end time.Time, backlog []sample) e
 			longest = gap
 		}
 	}
-	from, to := r.epoch.Add(longest.From), r.epoch.Add(longest.To)
+	// The probes' sessions can outlive pgbench's, and even a killed postmaster. Their last commits
+	// split the outage into several gaps, so it counts from the signal.
+	from, to := r.eventAt, r.epoch.Add(longest.To)
+	if r.HandedOver {
+		to = end
+		for _, a := range r.probes.Acks {
+			if got := r.epoch.Add(a.Got); r.Nodes[a.Server] != r.old && got.Before(to) {
+				to = got
+			}
+		}
+	}
 	if r.Event.isPlanned() {
 		logs, err := readLogs(r.old, r.leader)
 		if err != nil {
@@ -246,14 +257,6 @@ func (r *round) evaluate(ctx context.Context, end time.Time, backlog []sample) e
 		}
 		if r.Steps, err = parseSteps(logs, r.eventAt); err != nil {
 			return err
-		}
-		// The postmaster ends the oldest sessions last, so the probes outlive pgbench's. Their last
-		// commits there can also split the outage into two gaps.
-		to = end
-		for _, a := range r.probes.Acks {
-			if got := r.epoch.Add(a.Got); r.Nodes[a.Server] != r.old && got.Before(to) {
-				to = got
-			}
 		}
 		from = r.eventAt.Add(stats.Duration(r.Steps.Signal))
 		r.Steps.endAt(to.Sub(r.eventAt).Seconds())
