@@ -34,18 +34,14 @@ type Backend struct {
 
 	life *adapter.Lifecycle // of requests, watches and pings
 
-	mu     sync.Mutex
-	links  map[*sessionLink]struct{}
-	shapes map[string]treeShape // by folder
-	ticks  map[string]tickRange // by server, once known for good
+	mu    sync.Mutex
+	links map[*sessionLink]struct{}
+	ticks map[string]tickRange // by server, once known for good
 
 	provisionalTicks map[string]tickRange // estimates for servers that left `conf` unanswered
 	confAttempts     map[string]int       // how many estimates were made for each
 	warnedOfEstimate bool                 // the warning about an estimated tick was logged
 }
-
-// treeShape lists what was below a folder when it was last read.
-type treeShape struct{ nodes, folders []string }
 
 var _ dcs.Backend = (*Backend)(nil)
 
@@ -74,7 +70,6 @@ func New(cfg Config) (*Backend, error) {
 		root:             "/" + top,
 		life:             adapter.NewLifecycle(storeName, errClosed),
 		links:            map[*sessionLink]struct{}{},
-		shapes:           map[string]treeShape{},
 		ticks:            map[string]tickRange{},
 		provisionalTicks: map[string]tickRange{},
 		confAttempts:     map[string]int{},
@@ -120,7 +115,7 @@ func (b *Backend) Close() error {
 	}
 	if c, _ := b.baseLink.current(); c != nil { // the session owns no keys, so end it now
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		_, _, _ = c.do(ctx, request{op: opCloseSession})
+		_ = c.closeSession(ctx)
 		cancel()
 	}
 	b.mu.Lock()
@@ -132,43 +127,6 @@ func (b *Backend) Close() error {
 	}
 	b.life.Wait()
 	return nil
-}
-
-func (b *Backend) cachedShape(dir string) (nodes, folders []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if s, ok := b.shapes[dir]; ok {
-		return s.nodes, s.folders
-	}
-	return nil, []string{dir}
-}
-
-func (b *Backend) cacheShape(dir string, nodes, folders []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.shapes[dir] = treeShape{nodes, folders}
-}
-
-// Read returns every key below prefix as of one moment.
-func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
-	dir, err := dirOf(prefix)
-	if err != nil {
-		return dcs.Snapshot{}, err
-	}
-	ctx, end, err := b.life.Begin(ctx, "read")
-	if err != nil {
-		return dcs.Snapshot{}, err
-	}
-	defer end()
-	from, known := b.tracker.positionOf(prefix)
-	read := func(ctx context.Context, c *conn) (*treeView, error) { return b.readTree(ctx, c, dir) }
-	v, err := sendWithRetry(ctx, b.baseLink, "read", dcs.ErrUnavailable, read)
-	if err != nil {
-		return dcs.Snapshot{}, err
-	}
-	entries := v.entries(prefix)
-	b.tracker.checkKeys(prefix, entries, from, known)
-	return dcs.Snapshot{Entries: entries, Version: dcs.Version(v.zxid), StoreID: b.tracker.storeID()}, nil
 }
 
 // dirOf is the node below which all keys with prefix lie.
@@ -203,8 +161,7 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 		proof:        renewalProof{clock: b.cfg.Now, tick: tick},
 	}
 	opening := b.cfg.Now()
-	readRoot := func(ctx context.Context, c *conn) (*treeView, error) { return b.readNodes(ctx, c, nil, nil) }
-	_, err = sendWithRetry(ctx, s.link, "open session", dcs.ErrUnavailable, readRoot)
+	_, err = sendWithRetry(ctx, s.link, "open session", dcs.ErrUnavailable, b.identifyStore)
 	if err != nil {
 		b.removeLink(s.link)
 		s.link.shutdown(errClosed)

@@ -48,10 +48,10 @@ func TestConformance(t *testing.T) {
 
 // onWrite calls f, once, when a client sends a transaction that writes, before it is forwarded.
 func onWrite(p *faultproxy.Proxy, f func()) {
-	const multi, barrier = 14, 8 + 9 // the operation, and the length of one that writes nothing
+	const multi, setData = 14, 5 // it begins with the write of the guard
 	p.Watch(func(request []byte) {
-		isMulti := len(request) >= 12 && binary.BigEndian.Uint32(request[8:]) == multi
-		if isMulti && binary.BigEndian.Uint32(request) > barrier {
+		isMulti := len(request) >= 16 && binary.BigEndian.Uint32(request[8:]) == multi
+		if isMulti && binary.BigEndian.Uint32(request[12:]) == setData {
 			p.Watch(nil)
 			f()
 		}

@@ -1,4 +1,5 @@
-// Package zookeeper is the dcs.Backend on ZooKeeper 3.6 and newer, spoken natively.
+// Package zookeeper is the dcs.Backend on ZooKeeper 3.6 and newer. Its requests are made with
+// github.com/go-zookeeper/zk.
 //
 //	b, err := zookeeper.New(zookeeper.Config{
 //		Hosts:  []string{"10.0.0.1", "10.0.0.2:2181"},
@@ -14,12 +15,18 @@
 //
 // # Reads
 //
-// A read is two requests in one packet: a transaction that changes nothing, and a multiRead of all
-// nodes and lists of children. A majority commits the transaction like any other, so a request that
-// follows it on the same connection sees all that was committed before. ZooKeeper's own `sync`
-// would trust a leader that was deposed and has not noticed. No transaction is applied while a
-// multiRead runs, so it shows one moment. The set of nodes is guessed from the last read, and the
-// read is repeated if the guess was wrong.
+// A read begins with a barrier: a transaction that changes nothing. A majority commits it like any
+// other, so the server has then applied all that was committed before. ZooKeeper's own `sync` would
+// trust a leader that was deposed and has not noticed.
+//
+// Each connection caches the nodes that it has read, and watches them. The server sends the events
+// of earlier transactions before the barrier's reply, so only the nodes that have changed are read
+// again. The read ends when none of its nodes is stale, and so shows one moment. The barrier also
+// checks the versions of the cached nodes, and the permission to read them. Transactions, and so
+// renewals, take no key from the cache.
+//
+// A node that is created below a key of a cluster, such as config/x, is only seen when that key is
+// next written.
 //
 // # Transactions and the guard
 //

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/go-zookeeper/zk"
+
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/reach"
 )
@@ -14,6 +16,7 @@ type errorCode int32
 
 const (
 	codeUnimplemented  errorCode = -6
+	codeBadArguments   errorCode = -8
 	codeNoNode         errorCode = -101
 	codeNoAuth         errorCode = -102
 	codeBadVersion     errorCode = -103
@@ -28,6 +31,7 @@ const (
 
 var codeNames = map[errorCode]string{
 	codeUnimplemented:  "the server does not know this request",
+	codeBadArguments:   "the path is not valid",
 	codeNoNode:         "no such node",
 	codeNoAuth:         "not authorized",
 	codeBadVersion:     "the version has changed",
@@ -48,6 +52,28 @@ func (c errorCode) Error() string {
 	return "error " + strconv.Itoa(int(c))
 }
 
+// libraryErrors are the library's errors for the codes that an operation of a multi can fail with.
+var libraryErrors = map[error]errorCode{
+	zk.ErrBadArguments: codeBadArguments, zk.ErrNoNode: codeNoNode, zk.ErrNoAuth: codeNoAuth,
+	zk.ErrBadVersion: codeBadVersion, zk.ErrNodeExists: codeNodeExists, zk.ErrNotEmpty: codeNotEmpty,
+	zk.ErrSessionExpired: codeSessionExpired, zk.ErrInvalidACL: codeInvalidACL, zk.ErrSessionMoved: codeSessionMoved,
+}
+
+// codeOf returns the code for an error of the library, or else that error.
+func codeOf(err error) error {
+	if code, ok := libraryErrors[err]; ok {
+		return code
+	}
+	return err
+}
+
+// isRejection reports whether the server has replied that it did not carry out the request.
+func isRejection(err error) bool {
+	var code errorCode
+	var rollback *rollbackError
+	return errors.As(err, &code) || errors.As(err, &rollback)
+}
+
 // storeName is what errors call the store.
 const storeName = "zookeeper"
 
@@ -61,6 +87,7 @@ var (
 	errHungUp           = errors.New("the server closed the connection without an answer")
 	errExpired          = errors.New("the session has expired")
 	errReplaced         = errors.New("the connection was replaced")
+	errMissedEvent      = errors.New("a node or its access list has changed without an event")
 	errNoTimeForTick    = errors.New("confirming a session renewal takes one tick, and less time was left")
 	errOtherStore       = errors.New("the session is not known here, and this may not be the DCS that granted it")
 	errTooLarge         = errors.New("the request is larger than ZooKeeper allows (jute.maxbuffer, 1 MiB)")

@@ -146,7 +146,7 @@ func TestFolders(t *testing.T) {
 		switch h.Key {
 		case folder + "config":
 			return
-		case "", folder + "members/a":
+		case "", folder + "members/a", folder + "initialize":
 		default:
 			t.Fatalf("hint of %q", h.Key)
 		}

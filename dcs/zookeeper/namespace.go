@@ -2,13 +2,10 @@ package zookeeper
 
 import (
 	"context"
-	"fmt"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 var (
@@ -16,12 +13,12 @@ var (
 	_ dcs.NamespaceWatcher = (*Backend)(nil)
 )
 
-// WatchNamespace implements dcs.NamespaceWatcher. ZooKeeper's events have no values.
+// WatchNamespace implements dcs.NamespaceWatcher.
 func (b *Backend) WatchNamespace(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
-	return b.watch(ctx, &watch{prefix: prefix, hints: adapter.NewNamespaceHints(), isNamespace: true})
+	return b.watch(ctx, prefix, true)
 }
 
-// Keys implements dcs.KeyLister. Unlike Read, it is not limited by the size of one request.
+// Keys implements dcs.KeyLister. Unlike Read, it sets no watches and caches nothing.
 func (b *Backend) Keys(ctx context.Context, prefix string) ([]string, error) {
 	dir, err := dirOf(prefix)
 	if err != nil {
@@ -32,71 +29,40 @@ func (b *Backend) Keys(ctx context.Context, prefix string) ([]string, error) {
 		return nil, err
 	}
 	defer end()
-	walk := func(ctx context.Context, c *conn) ([]string, error) { return c.keysBelow(ctx, dir) }
+	walk := func(attempt context.Context, c *conn) ([]string, error) {
+		if err := c.do(attempt, c.barrier); err != nil {
+			return nil, err
+		}
+		return c.keysBelow(ctx, dir) // a large tree may take longer than an attempt
+	}
 	keys, err := sendWithRetry(ctx, b.baseLink, "read", dcs.ErrUnavailable, walk)
 	keys = slices.DeleteFunc(keys, func(key string) bool { return !strings.HasPrefix(key, prefix) })
 	slices.Sort(keys)
 	return keys, err
 }
 
-// walkBatchSize is how many nodes are asked for at once.
-const walkBatchSize = 256
-
 // keysBelow walks the tree. It asks for each node, as only its stat tells a key from an empty
-// folder, and a multiRead has no stat without the value.
+// folder.
 func (c *conn) keysBelow(ctx context.Context, dir string) (keys []string, err error) {
-	replies, _, err := c.do(ctx, barrier)
-	if err != nil {
-		return nil, err
-	}
-	if replies[0].code != 0 {
-		return nil, replies[0].code
-	}
-	for queue := []string{dir}; len(queue) > 0; {
-		batch := queue[:min(len(queue), walkBatchSize)]
+	for queue := []query{{dir, true}}; len(queue) > 0; {
+		batch := queue[:min(len(queue), batchSize)]
 		queue = queue[len(batch):]
-		if replies, _, err = c.do(ctx, childrenRequests(batch)...); err != nil {
+		limited, cancel := context.WithTimeout(ctx, maxAttemptTimeout)
+		readings, err := c.readEach(limited, batch)
+		cancel()
+		if err != nil {
 			return nil, err
 		}
-		for i, p := range batch {
-			children, n, err := decodeChildren(replies[i])
-			switch {
-			case replies[i].code == codeNoNode:
-			case err != nil:
-				return nil, fmt.Errorf("read %s: %w", p, err)
-			case p != dir && !n.isFolder() && !isGuard(p):
-				keys = append(keys, p)
+		for _, r := range readings {
+			if r.found && r.path != dir && !r.isFolder() {
+				keys = append(keys, r.path)
 			}
-			for _, child := range children {
-				if child = path.Join(p, child); child != ownSubtree {
-					queue = append(queue, child)
-				}
+			for _, child := range r.nextQueries() {
+				queue = append(queue, query{child.path, true})
 			}
 		}
 	}
 	return keys, nil
-}
-
-func childrenRequests(paths []string) []request {
-	requests := make([]request, len(paths))
-	for i, p := range paths {
-		var e encoder
-		e.string(p)
-		e.bool(false) // no watch
-		requests[i] = request{opGetChildren2, e.buf}
-	}
-	return requests
-}
-
-// decodeChildren reads the reply to opGetChildren2. The node has no data.
-func decodeChildren(r reply) ([]string, node, error) {
-	if r.code != 0 {
-		return nil, node{}, r.code
-	}
-	d := decoder{buf: r.body}
-	children := d.strings()
-	n := node{stat: d.stat()}
-	return children, n, d.err
 }
 
 // clusterFolderOf returns the folder of the cluster that tx is for. If tx has only keys of other

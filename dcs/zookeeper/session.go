@@ -60,10 +60,7 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	s.refreshTick()
 	emptyWrite := func(ctx context.Context, c *conn) (struct{}, error) {
 		before := s.proof.now()
-		replies, _, err := c.do(ctx, barrier)
-		if err == nil && replies[0].code != 0 {
-			err = replies[0].code
-		}
+		err := c.do(ctx, c.barrier)
 		if err == nil {
 			s.proof.recordAck(c, before)
 		}
@@ -154,7 +151,7 @@ func (s *session) awaitTick(ctx context.Context, c *conn) bool {
 	select {
 	case <-timer.C:
 		return s.proof.currentTick() == tick
-	case <-c.done:
+	case <-c.life.Done():
 	case <-ctx.Done():
 	}
 	return false
@@ -178,8 +175,7 @@ func (s *session) verifyStore(ctx context.Context, err error) error {
 		}
 		return err
 	}
-	readRoot := func(ctx context.Context, c *conn) (*treeView, error) { return s.backend.readNodes(ctx, c, nil, nil) }
-	_, readErr := sendWithRetry(ctx, s.backend.baseLink, "compare", dcs.ErrUnavailable, readRoot)
+	_, readErr := sendWithRetry(ctx, s.backend.baseLink, "compare", dcs.ErrUnavailable, s.backend.identifyStore)
 	s.mu.Lock()
 	same := s.storeID == s.backend.tracker.storeID()
 	s.mu.Unlock()
@@ -197,10 +193,7 @@ func (s *session) Close(ctx context.Context) error {
 		return err
 	}
 	defer end()
-	closeSession := func(ctx context.Context, c *conn) (struct{}, error) {
-		_, _, err := c.do(ctx, request{op: opCloseSession})
-		return struct{}{}, err
-	}
+	closeSession := func(ctx context.Context, c *conn) (struct{}, error) { return struct{}{}, c.closeSession(ctx) }
 	_, err = sendWithRetry(ctx, s.link, "close session", dcs.ErrUnknown, closeSession)
 	if err != nil && !errors.Is(err, dcs.ErrSessionLost) {
 		return err

@@ -141,22 +141,19 @@ func (l *sessionLink) establish(ctx context.Context, raw net.Conn, server string
 var errNeedNewSession = errors.New("the session has expired; requesting a new one")
 
 // pingLoop keeps the session of a keyless link alive while the connection lasts, and detects a
-// server that stops responding.
+// server that stops responding. It sends nothing while other requests get replies.
 func (l *sessionLink) pingLoop(c *conn) {
-	ticker := time.NewTicker(c.timeout / 3)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-c.done:
-			return
-		case <-ticker.C:
-			ctx, cancel := context.WithTimeout(l.backend.life.Context(), maxAttemptTimeout)
-			_, _, err := c.do(ctx, request{op: opPing})
-			cancel()
-			if err != nil {
-				l.drop(c, err)
-				return
-			}
+	for c.alive() {
+		_, repliedAt := c.wire.lastReply()
+		if wait := c.timeout/3 - time.Since(repliedAt); wait > 0 {
+			_ = sleep(c.life, wait)
+			continue
+		}
+		ctx, cancel := context.WithTimeout(l.backend.life.Context(), maxAttemptTimeout)
+		err := c.do(ctx, func() error { _, _, err := c.zk.Exists("/"); return err })
+		cancel()
+		if err != nil && !isRefusal(err) {
+			l.drop(c, err)
 		}
 	}
 }
@@ -248,8 +245,8 @@ func (l *sessionLink) resetSession(c *conn) {
 
 // isRefusal reports whether err means that this particular request was refused.
 func isRefusal(err error) bool {
-	var c errorCode
-	return errors.As(err, &c) && c != codeSessionMoved && c != codeThrottled || errors.Is(err, errTooLarge)
+	return isRejection(err) && !errors.Is(err, codeSessionMoved) && !errors.Is(err, codeThrottled) ||
+		errors.Is(err, errTooLarge)
 }
 
 // attempt calls f with a timeout, so that another server can still be tried.

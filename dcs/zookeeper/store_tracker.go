@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/go-zookeeper/zk"
+
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
@@ -41,7 +43,7 @@ func (e *storeTracker) position() storePosition {
 
 // observe records a linearizable reply to a request sent at position from. Its zxid must cover all
 // that was seen before. root is the topmost folder in the reply, nil if it is absent.
-func (e *storeTracker) observe(from storePosition, zxid int64, root *stat) {
+func (e *storeTracker) observe(from storePosition, zxid int64, root *zk.Stat) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !from.sameStore(e.storePosition) {
@@ -49,7 +51,7 @@ func (e *storeTracker) observe(from storePosition, zxid int64, root *stat) {
 	}
 	creation := ""
 	if root != nil {
-		creation = fmt.Sprintf("%x-%x", root.czxid, root.ctime)
+		creation = fmt.Sprintf("%x-%x", root.Czxid, root.Ctime)
 	}
 	switch {
 	case zxid < from.minZxid:

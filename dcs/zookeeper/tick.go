@@ -197,9 +197,7 @@ func (b *Backend) probeGrantedTimeout(
 	if err != nil {
 		return 0, err
 	}
-	_, _, err = c.do(limited, request{op: opCloseSession})
-	c.close(errClosed)
-	return c.timeout, err
+	return c.timeout, c.closeSession(limited)
 }
 
 func parseTick(conf string) (time.Duration, bool) {

@@ -8,6 +8,8 @@ import (
 	"path"
 	"strings"
 
+	"github.com/go-zookeeper/zk"
+
 	"github.com/tanist-ha/tanist/dcs"
 )
 
@@ -114,7 +116,7 @@ var errConflict = errors.New("the store holds something else")
 func (b *Backend) tryTxn(ctx context.Context, c *conn, tx dcs.Txn, proof *renewalProof) (txnOutcome, error) {
 	before := proof.now()
 	guard := b.guardOf(tx)
-	v, err := b.readNodes(ctx, c, b.nodesToRead(tx, guard), nil)
+	v, err := b.readForTxn(ctx, c, tx, guard)
 	if err != nil {
 		return txnOutcome{}, err
 	}
@@ -130,50 +132,23 @@ func (b *Backend) tryTxn(ctx context.Context, c *conn, tx dcs.Txn, proof *renewa
 	if _, ok := v.nodes[guard]; !ok {
 		return txnOutcome{needsRetry: true}, b.createPath(ctx, c, guard)
 	}
-	ops := b.guardedOperations(tx, guard, v, c.session)
+	m := b.guardedMulti(tx, guard, v, c.session)
 	from := b.tracker.position()
 	before = proof.now()
-	replies, sent, err := c.do(ctx, request{op: opMulti, body: encodeOperations(ops)})
-	if err != nil {
-		if sent {
-			err = &lostReplyError{err}
-		}
+	if err := m.start(ctx, c); err != nil {
 		return txnOutcome{}, err
 	}
-	proof.recordAck(c, before)
-	why, which, err := findFailedOp(replies[0], len(ops))
-	switch {
+	switch err := m.call.wait(ctx); {
+	case isOutdated(err):
+		return txnOutcome{needsRetry: true}, nil
+	case isRejection(err):
+		return txnOutcome{}, fmt.Errorf("write: %w", err)
 	case err != nil:
 		return txnOutcome{}, &lostReplyError{err}
-	case why == 0:
-		root := v.nodes[b.root].stat
-		b.tracker.observe(from, replies[0].zxid, &root)
-		return txnOutcome{zxid: replies[0].zxid}, nil
-	case why == codeBadVersion || why == codeNoNode || why == codeNodeExists:
-		return txnOutcome{needsRetry: true}, nil
-	case which < 0:
-		return txnOutcome{}, why
 	}
-	return txnOutcome{}, fmt.Errorf("write %s: %w", ops[which].path, why)
-}
-
-// findFailedOp returns the code and index of the operation that made a multi fail. why is 0 if none
-// did.
-func findFailedOp(r reply, n int) (why errorCode, which int, err error) {
-	results, err := decodeResults(r.body, n)
-	if err != nil {
-		if r.code != 0 {
-			return r.code, -1, nil
-		}
-		return 0, -1, err
-	}
-	const rolledBack = errorCode(-2) // of the parts beside the one that failed
-	for i, part := range results {
-		if part.code != 0 && part.code != rolledBack {
-			return part.code, i, nil
-		}
-	}
-	return r.code, -1, nil
+	proof.recordAck(c, before)
+	b.tracker.observe(from, m.call.zxid, v.root)
+	return txnOutcome{zxid: m.call.zxid}, nil
 }
 
 // condHolds reports whether a node, if there is one, fits a condition.
@@ -182,38 +157,13 @@ func condHolds(c dcs.Cond, n node, present bool) bool {
 	case !present:
 		return c.Absent || c.Version == 0 && c.Created == 0 && c.Session == "" && c.Value == nil
 	case c.Absent,
-		c.Version != 0 && int64(c.Version) != n.stat.mzxid,
-		c.Created != 0 && int64(c.Created) != n.stat.czxid,
-		c.Session != "" && (n.stat.owner == 0 || c.Session != formatSession(n.stat.owner)),
+		c.Version != 0 && int64(c.Version) != n.stat.Mzxid,
+		c.Created != 0 && int64(c.Created) != n.stat.Czxid,
+		c.Session != "" && (n.stat.EphemeralOwner == 0 || c.Session != formatSession(n.stat.EphemeralOwner)),
 		c.Value != nil && !bytes.Equal(c.Value, n.data):
 		return false
 	}
 	return true
-}
-
-// nodesToRead lists the nodes that tx compares and writes, the folders above those that it may
-// create, and the guard.
-func (b *Backend) nodesToRead(tx dcs.Txn, guard string) []string {
-	seen := map[string]bool{guard: true, b.root: true} // readNodes reads the root anyway
-	nodes := []string{guard}
-	add := func(p string) {
-		if !seen[p] {
-			seen[p] = true
-			nodes = append(nodes, p)
-		}
-	}
-	for _, c := range tx.If {
-		add(c.Key)
-	}
-	for _, w := range tx.Do {
-		add(w.Key)
-		if !w.Delete {
-			for _, p := range parentFolders(guard, w.Key) {
-				add(p)
-			}
-		}
-	}
-	return nodes
 }
 
 // parentFolders lists the folders between the cluster's and a key, the topmost first.
@@ -225,49 +175,50 @@ func parentFolders(guard, key string) []string {
 	return all
 }
 
-// guardedOperations turns tx into a multi that succeeds only if nothing has changed since v. It
+// guardedMulti turns tx into a multi that succeeds only if nothing has changed since v. It
 // checks the guard, which every transaction of this package changes. It also checks the version of
 // each node that was read, to catch writers that do not know the guard.
-func (b *Backend) guardedOperations(tx dcs.Txn, guard string, v *treeView, session int64) []operation {
-	ops := []operation{{kind: opSetData, path: guard, version: v.nodes[guard].stat.version}}
+func (b *Backend) guardedMulti(tx dcs.Txn, guard string, v *txnView, session int64) *multi {
+	m := &multi{}
+	m.set(guard, nil, v.nodes[guard].stat.Version)
 	written := map[string]bool{}
 	for _, w := range tx.Do {
 		written[w.Key] = true
 	}
 	for _, c := range tx.If {
 		if n, ok := v.nodes[c.Key]; ok && !written[c.Key] {
-			ops = append(ops, operation{kind: opCheck, path: c.Key, version: n.stat.version})
+			m.check(c.Key, n.stat.Version)
 			written[c.Key] = true
 		}
 	}
 	made := map[string]bool{}
 	for _, w := range tx.Do {
 		n, there := v.nodes[w.Key]
-		owner, flags := int64(0), flagPersistent
+		owner, flags := int64(0), int32(zk.FlagPersistent)
 		if w.Session != nil {
-			owner, flags = session, flagEphemeral
+			owner, flags = session, zk.FlagEphemeral
 		}
 		switch {
 		case w.Delete:
 			if there && !n.isFolder() {
-				ops = append(ops, operation{kind: opDelete, path: w.Key, version: n.stat.version})
+				m.delete(w.Key, n.stat.Version)
 			}
 			continue
-		case there && n.stat.owner == owner:
-			ops = append(ops, operation{kind: opSetData, path: w.Key, data: w.Value, version: n.stat.version})
+		case there && n.stat.EphemeralOwner == owner:
+			m.set(w.Key, w.Value, n.stat.Version)
 			continue
 		case there: // a node's session cannot be changed, so recreate the node
-			ops = append(ops, operation{kind: opDelete, path: w.Key, version: n.stat.version})
+			m.delete(w.Key, n.stat.Version)
 		}
 		for _, p := range parentFolders(guard, w.Key) {
-			if _, ok := v.nodes[p]; !ok && !made[p] {
+			if _, ok := v.nodes[p]; !there && !ok && !made[p] {
 				made[p] = true
-				ops = append(ops, operation{kind: opCreate, path: p, acl: b.cfg.ACL, flags: flagPersistent})
+				m.create(p, nil, b.cfg.ACL, zk.FlagPersistent)
 			}
 		}
-		ops = append(ops, operation{kind: opCreate, path: w.Key, data: w.Value, acl: b.cfg.ACL, flags: flags})
+		m.create(w.Key, w.Value, b.cfg.ACL, flags)
 	}
-	return ops
+	return m
 }
 
 // createPath creates the empty node p and any missing folders above it. It begins at the bottom:
@@ -285,17 +236,13 @@ func (b *Backend) createPath(ctx context.Context, c *conn, p string) error {
 
 // createEmpty creates one node. Another client may do the same concurrently.
 func (b *Backend) createEmpty(ctx context.Context, c *conn, p string) error {
-	create := []operation{{kind: opCreate, path: p, acl: b.cfg.ACL}}
-	replies, _, err := c.do(ctx, request{op: opMulti, body: encodeOperations(create)})
-	if err != nil {
+	var m multi
+	m.create(p, nil, b.cfg.ACL, zk.FlagPersistent)
+	if err := m.start(ctx, c); err != nil {
 		return err
 	}
-	why, _, err := findFailedOp(replies[0], 1)
-	if err != nil {
-		return err
-	}
-	if why != 0 && why != codeNodeExists {
-		return fmt.Errorf("create %s: %w", p, why)
+	if err := m.call.wait(ctx); err != nil && !errors.Is(err, codeNodeExists) {
+		return fmt.Errorf("create: %w", err)
 	}
 	return nil
 }

@@ -2,33 +2,39 @@ package zookeeper
 
 import (
 	"context"
-	"path"
+	"errors"
+	"maps"
+	"slices"
 	"strings"
+
+	"github.com/go-zookeeper/zk"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
-// eventCreated is the kind of event that a new node makes.
-const eventCreated int32 = 1
-
-// watch is the state of one call of Watch. Its fields are guarded by the lock of its connection.
+// watch is the state of one call of Watch. The library's watches cover one node and fire once, so
+// it keeps the whole folder in the cache, and fetches each node again after its event. The hint
+// follows the fetch, and so covers the changes for which no watch was set.
 type watch struct {
-	prefix      string
+	conn        *conn
+	prefix, dir string
 	isNamespace bool
-	hints       chan dcs.Hint
-	ended       bool
-	detach      func() bool // detaches the watch from the caller's context, nil until attached
+	wake        chan struct{}
+
+	// These are guarded by the lock of the cache.
+	changed map[string]bool // the nodes to fetch again
+	hints   chan dcs.Hint   // nil until the whole folder is watched
 }
 
-// Watch asks the server in use for a persistent, recursive watch (ZooKeeper 3.6) and returns when
-// the server has confirmed it. It ends, and its channel with it, when ctx or the connection ends.
+// Watch returns when the server in use watches each node below prefix. It ends, and its channel
+// with it, when ctx or the connection ends.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
-	return b.watch(ctx, &watch{prefix: prefix, hints: adapter.NewHints()})
+	return b.watch(ctx, prefix, false)
 }
 
-func (b *Backend) watch(ctx context.Context, w *watch) (<-chan dcs.Hint, error) {
-	dir, err := dirOf(w.prefix)
+func (b *Backend) watch(ctx context.Context, prefix string, isNamespace bool) (<-chan dcs.Hint, error) {
+	dir, err := dirOf(prefix)
 	if err != nil {
 		return nil, err
 	}
@@ -37,84 +43,148 @@ func (b *Backend) watch(ctx context.Context, w *watch) (<-chan dcs.Hint, error) 
 		return nil, err
 	}
 	defer end()
-	register := func(ctx context.Context, c *conn) (*conn, error) { return c, c.addWatch(ctx, dir, w) }
-	c, err := sendWithRetry(within, b.baseLink, "watch", dcs.ErrUnavailable, register)
+	begin := func(attempt context.Context, c *conn) (*watch, error) {
+		if _, err := c.cache.fetch(attempt, query{dir, false}, query{dir, true}); err != nil {
+			return nil, err
+		}
+		w := &watch{
+			conn: c, prefix: prefix, dir: dir, isNamespace: isNamespace,
+			wake: make(chan struct{}, 1), changed: map[string]bool{},
+		}
+		return w, w.begin(within) // a large tree may take longer than an attempt
+	}
+	w, err := sendWithRetry(within, b.baseLink, "watch", dcs.ErrUnavailable, begin)
 	if err != nil {
 		return nil, err
 	}
-	c.endWatchWithContext(ctx, w)
+	following, cancel := context.WithCancel(ctx)
+	b.life.Go(func() {
+		defer w.end()
+		defer cancel()
+		if err := w.follow(following); errors.Is(err, errNoReply) && following.Err() == nil {
+			b.baseLink.drop(w.conn, err)
+		}
+	})
 	return w.hints, nil
 }
 
-// endWatchWithContext ends w when ctx ends. ctx may live much longer than the connection, so a
-// watch that ends first is detached from it.
-func (c *conn) endWatchWithContext(ctx context.Context, w *watch) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	w.detach = context.AfterFunc(ctx, func() { c.unwatch(w) })
-	if w.ended {
-		w.detach()
+func (w *watch) begin(ctx context.Context) error {
+	cache := w.conn.cache
+	cache.mu.Lock()
+	cache.watches[w] = struct{}{}
+	cache.mu.Unlock()
+	err := w.arm(ctx, w.dir)
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	switch {
+	case err != nil:
+		delete(cache.watches, w)
+	case w.isNamespace:
+		w.hints = adapter.NewNamespaceHints()
+	default:
+		w.hints = adapter.NewHints()
 	}
-}
-
-// addWatch adds w, and asks the server to watch dir. That request is sent once per connection.
-func (c *conn) addWatch(ctx context.Context, dir string, w *watch) error {
-	c.mu.Lock()
-	if c.err != nil {
-		defer c.mu.Unlock()
-		return c.err
-	}
-	c.watches[w] = struct{}{}
-	armed := c.watchedDirs[dir]
-	c.mu.Unlock()
-	if armed {
-		return nil
-	}
-	var e encoder
-	e.string(dir)
-	e.int32(watchPersistentRecursive)
-	replies, _, err := c.do(ctx, request{opAddWatch, e.buf})
-	if err == nil && replies[0].code != 0 {
-		err = replies[0].code
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err != nil {
-		delete(c.watches, w)
-		return err
-	}
-	if c.err != nil {
-		return c.err
-	}
-	c.watchedDirs[dir] = true
-	return nil
-}
-
-func (c *conn) unwatch(w *watch) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.watches, w)
-	w.end()
+	return err
 }
 
 func (w *watch) end() {
-	if w.detach != nil {
-		w.detach()
-	}
-	if !w.ended {
-		w.ended = true
-		close(w.hints)
+	w.conn.cache.mu.Lock()
+	defer w.conn.cache.mu.Unlock()
+	delete(w.conn.cache.watches, w)
+	close(w.hints)
+}
+
+// follow sets the watches again that have fired.
+func (w *watch) follow(ctx context.Context) error {
+	for {
+		select {
+		case <-w.wake:
+		case <-w.conn.life.Done():
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+		w.conn.cache.mu.Lock()
+		paths := slices.Sorted(maps.Keys(w.changed))
+		clear(w.changed)
+		w.conn.cache.mu.Unlock()
+		if err := w.arm(ctx, paths...); err != nil {
+			return err
+		}
 	}
 }
 
-// notify passes an event on. A creation directly below the prefix is reported as "anything may have
-// changed", because it may be a folder. Not so in a namespace, where that would be costly.
-func (w *watch) notify(kind int32, p string) {
-	switch {
-	case w.ended || isGuard(p) || !strings.HasPrefix(p, w.prefix):
-		return
-	case kind == eventCreated && !w.isNamespace && path.Dir(p) == path.Clean(w.prefix):
-		p = ""
+// arm watches the nodes at paths and all below them. If the folder itself is absent, it watches for
+// its creation.
+func (w *watch) arm(ctx context.Context, paths ...string) error {
+	results, err := w.conn.cache.walk(ctx, paths...)
+	if err != nil || !slices.ContainsFunc(results, func(r *result) bool { return r.path == w.dir && !r.found }) {
+		return err
 	}
-	adapter.SendHint(w.hints, dcs.Hint{Key: p})
+	limited, cancel := context.WithTimeout(ctx, maxAttemptTimeout)
+	defer cancel()
+	err = w.conn.do(limited, func() error { _, _, _, err := w.conn.zk.ExistsW(w.dir); return err })
+	switch {
+	case err == nil: // it was created meanwhile
+		return w.arm(ctx, w.dir)
+	case errors.Is(err, codeNoNode):
+		return nil
+	}
+	return err
+}
+
+func (w *watch) covers(p string) bool { return p == w.dir || strings.HasPrefix(p, w.prefix) }
+
+// onEvent is called with the lock of the cache.
+func (w *watch) onEvent(e zk.Event) {
+	switch {
+	case !w.covers(e.Path):
+	case e.Type == zk.EventNodeDeleted && e.Path != w.dir: // its folder reports if it comes back
+		w.send(dcs.Hint{Key: e.Path})
+	default:
+		w.changed[e.Path] = true
+		select {
+		case w.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// onResult is called with the lock of the cache when r has replaced old, which may be nil. In a
+// watched folder, only a node that is new or has changed is fetched.
+func (w *watch) onResult(r, old *result) {
+	switch {
+	case w.hints == nil || !w.covers(r.path):
+	case r.isList:
+		// In a namespace, "anything may have changed" is too costly for a key that is gone again.
+		if !w.isNamespace && r.hidesCreation(old) {
+			w.send(dcs.Hint{})
+		}
+	case r.path == w.dir || r.isFolder():
+	case w.isNamespace && !r.isStale:
+		w.send(dcs.Hint{Key: r.path, Version: dcs.Version(r.stat.Mzxid), Put: true, Value: copyValue(r.data)})
+	default:
+		w.send(dcs.Hint{Key: r.path})
+	}
+}
+
+func (w *watch) send(h dcs.Hint) {
+	if w.hints != nil {
+		adapter.SendHint(w.hints, h)
+	}
+}
+
+// hidesCreation reports whether more children were created since the list old than r has new names.
+func (r *result) hidesCreation(old *result) bool {
+	if old == nil || !old.found {
+		old = &result{}
+	}
+	// Cversion counts creations and deletions, and NumChildren is their difference.
+	created := (r.stat.Cversion - old.stat.Cversion + r.stat.NumChildren - old.stat.NumChildren) / 2
+	for _, name := range r.children {
+		if !slices.Contains(old.children, name) {
+			created--
+		}
+	}
+	return created > 0
 }

@@ -1,0 +1,112 @@
+package zookeeper
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// txnView has the nodes that a transaction needs, except those that are absent.
+type txnView struct {
+	zxid  int64 // the moment that the keys of the conditions show
+	nodes map[string]node
+	root  *zk.Stat
+}
+
+// readForTxn reads from the server what tx compares and writes.
+func (b *Backend) readForTxn(ctx context.Context, c *conn, tx dcs.Txn, guard string) (*txnView, error) {
+	from := b.tracker.position()
+	readings, zxid, err := c.readKeys(ctx, tx, guard)
+	if err != nil {
+		return nil, err
+	}
+	v := &txnView{zxid: zxid, nodes: map[string]node{}}
+	v.add(readings)
+	var folders []query
+	for _, w := range tx.Do {
+		if _, exists := v.nodes[w.Key]; !exists && !w.Delete {
+			folders = appendQueries(folders, parentFolders(guard, w.Key)...)
+		}
+	}
+	if readings, err = c.readEach(ctx, folders); err != nil {
+		return nil, err
+	}
+	v.add(readings)
+	v.root, err = b.observeStore(ctx, c, from, zxid)
+	return v, err
+}
+
+func (v *txnView) add(readings []*reading) {
+	for _, r := range readings {
+		if r.found {
+			v.nodes[r.path] = r.node
+		}
+	}
+}
+
+// readKeys reads the keys of tx behind a barrier, until those of its conditions show one moment.
+// The guard comes first, so that it detects each transaction that the other readings may miss.
+func (c *conn) readKeys(ctx context.Context, tx dcs.Txn, guard string) (_ []*reading, zxid int64, _ error) {
+	var queries []query
+	if len(tx.Do) > 0 {
+		queries = appendQueries(queries, guard)
+	}
+	firstCond := len(queries)
+	for _, cond := range tx.If {
+		queries = appendQueries(queries, cond.Key)
+	}
+	firstWrite := len(queries)
+	for _, w := range tx.Do {
+		queries = appendQueries(queries, w.Key)
+	}
+	for {
+		barrier, err := c.start(ctx, c.barrier)
+		if err != nil {
+			return nil, 0, err
+		}
+		readings, readErr := c.readEach(ctx, queries)
+		if err := cmp.Or(barrier.wait(ctx), readErr); err != nil {
+			return nil, 0, err
+		}
+		moment := allTime
+		for _, r := range readings[firstCond:firstWrite] {
+			moment = moment.within(r)
+		}
+		if !moment.isEmpty() {
+			return readings, max(barrier.zxid, moment.first), nil
+		}
+	}
+}
+
+// appendQueries adds a query for the data of each path that has none yet.
+func appendQueries(queries []query, paths ...string) []query {
+	for _, p := range paths {
+		if q := (query{path: p}); !slices.Contains(queries, q) {
+			queries = append(queries, q)
+		}
+	}
+	return queries
+}
+
+// observeStore shows the tracker the topmost folder, and the zxid of a barrier that was sent after
+// from. It returns nil if that folder is absent.
+func (b *Backend) observeStore(ctx context.Context, c *conn, from storePosition, zxid int64) (root *zk.Stat, _ error) {
+	results, err := c.cache.fetch(ctx, query{path: b.root})
+	if err != nil {
+		return nil, err
+	}
+	if results[0].found {
+		root = &results[0].stat
+	}
+	b.tracker.observe(from, zxid, root)
+	return root, nil
+}
+
+// identifyStore brings the tracker up to date.
+func (b *Backend) identifyStore(ctx context.Context, c *conn) (*txnView, error) {
+	return b.readForTxn(ctx, c, dcs.Txn{}, "")
+}
