@@ -126,7 +126,7 @@ func parseOptions(args []string, errOut io.Writer) (o *options, list bool, err e
 	flags.Uint64Var(&o.seed, "seed", 1, "what faults these are")
 	names := flags.String("kind", "", "comma separated names of the kinds to play (default: all)")
 	store := flags.String("store", string(testcluster.EtcdStore),
-		"etcd, kubernetes or kubernetes-endpoints; the last two have more kinds of faults")
+		"etcd, zookeeper, kubernetes or kubernetes-endpoints; the last two have more kinds of faults")
 	rounds := flags.String("rounds", "", "play only these rounds of the run, such as 31-60")
 	flags.DurationVar(&o.limit, "for", 0, "begin no round after so long (default: no limit)")
 	flags.StringVar(&o.file, "json", "",
@@ -159,8 +159,8 @@ func parseOptions(args []string, errOut io.Writer) (o *options, list bool, err e
 	switch o.store = testcluster.Kind(*store); {
 	case o.store.IsKubernetes():
 		available = slices.Concat(kinds, kubernetesKinds)
-	case o.store != testcluster.EtcdStore:
-		return nil, false, fmt.Errorf("this campaign does not run on the store %q (hint: etcd or one of %v)",
+	case o.store != testcluster.EtcdStore && o.store != testcluster.ZooKeeperStore:
+		return nil, false, fmt.Errorf("this campaign does not run on the store %q (hint: etcd, zookeeper or one of %v)",
 			*store, testcluster.KubernetesKinds)
 	}
 	o.kinds, err = selectKinds(available, *names)
