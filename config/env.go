@@ -2,12 +2,12 @@ package config
 
 import (
 	"errors"
-	"os/user"
 	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/config/yamlfile"
+	"github.com/tanist-ha/tanist/internal/osuser"
 )
 
 const envPrefix = "PATRONI_"
@@ -263,7 +263,7 @@ func (e environ) defaultRole() string {
 	if name := e.get("PGUSER"); name != "" {
 		return name
 	}
-	if me, err := user.Current(); err == nil {
+	if me, err := osuser.Current(); err == nil {
 		return me.Username
 	}
 	return "" // Validate asks for a name

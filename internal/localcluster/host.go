@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/osuser"
 )
 
 // Host stands for one machine: an agent with its etcd member, and a PostgreSQL server.
@@ -124,7 +125,7 @@ func (all Hosts) Stop() (err error) {
 // Unprivileged returns the user as whom root can run a cluster.
 func Unprivileged() (name string, _ *syscall.Credential, _ error) {
 	for _, name := range []string{"postgres", "nobody"} {
-		if u, err := user.Lookup(name); err == nil {
+		if u, err := osuser.Lookup(name); err == nil {
 			uid, errUID := strconv.ParseUint(u.Uid, 10, 32)
 			gid, errGID := strconv.ParseUint(u.Gid, 10, 32)
 			return name, &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, errors.Join(errUID, errGID)

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/osuser"
 )
 
 // account is the user who runs the agent.
@@ -36,18 +37,19 @@ func (h *host) findOwner(ctx context.Context, isWitness bool) error {
 	if h.owner = ownAccount; os.Geteuid() != 0 {
 		return nil
 	}
-	u, err := user.Lookup("postgres")
-	if _, isUnknown := errors.AsType[user.UnknownUserError](err); isUnknown && isWitness && !h.NoStart {
+	u, err := osuser.Lookup("postgres")
+	if osuser.IsUnknown(err) && isWitness && !h.NoStart {
 		_, err = runProgram(ctx, "useradd", "--system", "--user-group", "--home-dir", homes[0], "postgres")
 		if err == nil {
 			h.printf("created the user postgres")
-			u, err = user.Lookup("postgres")
+			u, err = osuser.Lookup("postgres")
 		}
 	}
 	if err != nil {
-		return refuse("install PostgreSQL first", "find the user who runs the agent: %w", err)
+		return refuse("install PostgreSQL first; getent passwd postgres must show that user",
+			"find the user who runs the agent: %w", err)
 	}
-	groups, err := u.GroupIds()
+	groups, err := osuser.GroupIDs(u)
 	var ids []int
 	for _, text := range append([]string{u.Uid, u.Gid}, groups...) {
 		id, errID := strconv.Atoi(text)

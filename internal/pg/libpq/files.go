@@ -6,12 +6,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 
+	"github.com/tanist-ha/tanist/internal/osuser"
 	"github.com/tanist-ha/tanist/internal/tls/tlsfile"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -41,7 +40,7 @@ func fileOrDefault(info postgres.Conninfo, key, standard string) string {
 func defaultFile(name string) string {
 	home, err := os.UserHomeDir()
 	if err != nil { // without HOME, libpq asks the user database
-		me, err := user.LookupId(strconv.Itoa(os.Geteuid()))
+		me, err := osuser.Current()
 		if err != nil {
 			return ""
 		}

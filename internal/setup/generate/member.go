@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/osuser"
 )
 
 // The usual ports.
@@ -244,7 +244,7 @@ func hostPort(host string, port int) string { return net.JoinHostPort(host, strc
 // Debian and Red Hat let that user write.
 func folderOf(scope string) string {
 	home := "/var/lib/postgresql"
-	if u, err := user.Lookup("postgres"); err == nil && strings.HasPrefix(u.HomeDir, "/var/lib/") {
+	if u, err := osuser.Lookup("postgres"); err == nil && strings.HasPrefix(u.HomeDir, "/var/lib/") {
 		home = u.HomeDir
 	}
 	return filepath.Join(home, strings.ReplaceAll(scope, "/", "-"))

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
+
+	"github.com/tanist-ha/tanist/internal/osuser"
 )
 
 // Create writes text to a new file that only its owner can read. It replaces nothing, and follows
@@ -43,9 +44,14 @@ func existsError(path string) error {
 }
 
 func giveToPostgres(file *os.File) error {
-	owner, err := user.Lookup("postgres")
-	if isUnknown := err != nil; isUnknown || os.Geteuid() != 0 {
+	if os.Geteuid() != 0 {
 		return nil
+	}
+	owner, err := osuser.Lookup("postgres")
+	if osuser.IsUnknown(err) {
+		return nil
+	} else if err != nil {
+		return err
 	}
 	uid, errUID := strconv.Atoi(owner.Uid)
 	gid, errGID := strconv.Atoi(owner.Gid)

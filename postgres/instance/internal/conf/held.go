@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/user"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/osuser"
 	"github.com/tanist-ha/tanist/internal/pg/hba"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
@@ -73,7 +73,7 @@ func (cf *Files) Hold() error {
 // agentEntry is the line of pg_ident.conf by which the account that runs the agent is let in to a
 // closed server as the superuser.
 func (cf *Files) agentEntry() (string, error) {
-	me, err := user.Current()
+	me, err := osuser.Current()
 	if err != nil {
 		return "", fmt.Errorf("find the name of the account that runs the agent: %w", err)
 	}

@@ -6,13 +6,13 @@ import (
 	"io/fs"
 	"net/url"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/osuser"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
@@ -107,7 +107,7 @@ func substitutes(dir, member string) []substitute {
 		roots = append(roots, filepath.Join(state, "tanist"))
 	}
 	homes := []string{os.Getenv("HOME")}
-	if me, err := user.Current(); err == nil {
+	if me, err := osuser.Current(); err == nil {
 		homes = append(homes, me.HomeDir)
 	}
 	for _, home := range homes {

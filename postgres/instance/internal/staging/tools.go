@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/osuser"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
@@ -198,7 +198,7 @@ func (t tool) barmanArguments(j *job, backup barmanListed) ([]string, error) {
 		args = append(args, "--tablespace="+space.Name+":"+cmp.Or(places[oid], j.file(tablespacesFolder+"/"+oid)))
 	}
 	if t.isRemote() {
-		me, err := user.Current()
+		me, err := osuser.Current()
 		if err != nil {
 			return nil, fmt.Errorf("find the account that Barman has to log in to: %w", err)
 		}

@@ -1,0 +1,78 @@
+// Package osuser finds users in all sources of nsswitch.conf, such as LDAP. In a static binary,
+// os/user reads only /etc/passwd and /etc/group.
+package osuser
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Lookup is [user.Lookup].
+func Lookup(name string) (*user.User, error) {
+	if u, err := user.Lookup(name); err == nil {
+		return u, nil
+	}
+	return getent(name)
+}
+
+// IsUnknown tells a user who does not exist from a lookup that has failed.
+func IsUnknown(err error) bool {
+	_, ok := errors.AsType[user.UnknownUserError](err)
+	return ok
+}
+
+// Current is [user.Current]. It trusts $USER only if no source knows the user.
+func Current() (*user.User, error) { return current() }
+
+var current = sync.OnceValues(func() (*user.User, error) {
+	id := strconv.Itoa(os.Getuid())
+	if _, err := user.LookupId(id); err != nil {
+		if u, err := getent(id); err == nil {
+			return u, nil
+		}
+	}
+	return user.Current()
+})
+
+// GroupIDs is [user.User.GroupIds]. Even a local user may be in a directory's groups.
+func GroupIDs(u *user.User) ([]string, error) {
+	text, err := output("id", "-G", u.Username)
+	if errors.Is(err, exec.ErrNotFound) {
+		return u.GroupIds()
+	}
+	return strings.Fields(text), err
+}
+
+func getent(nameOrID string) (*user.User, error) {
+	const noSuchKey = 2
+	line, err := output("getent", "passwd", nameOrID)
+	exit, hasRun := errors.AsType[*exec.ExitError](err)
+	switch f := strings.Split(line, ":"); {
+	case errors.Is(err, exec.ErrNotFound), hasRun && exit.ExitCode() == noSuchKey:
+		return nil, user.UnknownUserError(nameOrID)
+	case err != nil:
+		return nil, err
+	case len(f) < 7:
+		return nil, fmt.Errorf("getent passwd %s: the entry is malformed", nameOrID)
+	default:
+		return &user.User{Username: f[0], Uid: f[2], Gid: f[3], HomeDir: f[5]}, nil
+	}
+}
+
+func output(command ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second) // the directory may be down
+	defer cancel()
+	out, err := exec.CommandContext(ctx, command[0], command[1:]...).Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", strings.Join(command, " "), errors.Join(err, ctx.Err()))
+	}
+	return strings.TrimSpace(string(out)), nil
+}
