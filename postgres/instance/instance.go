@@ -81,6 +81,7 @@ func New(cfg Config) (*Instance, error) {
 	i.loadStateFromDisk()
 	i.server.Running()
 	i.life.Go(i.watchTablespaces)
+	i.life.Go(i.server.LimitLog)
 	i.archiver.Resume()
 	return i, nil
 }

@@ -2,11 +2,11 @@ package process
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/logrelay"
@@ -16,22 +16,14 @@ import (
 // serverLog is where one run of the server writes its standard error.
 type serverLog struct {
 	file   *os.File
-	offset int64 // where this run's lines begin
-	shared bool  // it leads to the agent's own standard error, and cannot be read
+	begin  *atomic.Int64 // the offset of this run's lines, which a rotation resets
+	shared bool          // it leads to the agent's own standard error, and cannot be read
 	opened time.Time
 }
-
-// logLimit is the size beyond which the log is put aside before a start.
-const logLimit = 64 << 20
 
 func (k *Supervisor) openServerLog() (*serverLog, error) {
 	if k.LogFile == "inherit" {
 		return k.openSharedLog(), nil
-	}
-	if info, err := os.Stat(k.LogFile); err == nil && info.Size() > logLimit {
-		if err := os.Rename(k.LogFile, k.LogFile+".1"); err != nil {
-			return nil, fmt.Errorf("rotate the server log: %w", err)
-		}
 	}
 	f, err := os.OpenFile(k.LogFile, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
@@ -45,7 +37,7 @@ func (k *Supervisor) openServerLog() (*serverLog, error) {
 		return nil, err
 	}
 	k.logBegin.Store(end)
-	return &serverLog{file: f, offset: end, opened: time.Now()}, nil
+	return &serverLog{file: f, begin: &k.logBegin, opened: time.Now()}, nil
 }
 
 // openSharedLog passes the agent's standard error on, through a relay unless it is a regular file.
@@ -76,11 +68,7 @@ func (k *Supervisor) exitReason(r *Run) string {
 		return ""
 	}
 	defer f.Close()
-	begin := k.logBegin.Load()
-	if info, err := f.Stat(); err == nil {
-		begin = max(begin, info.Size()-64<<10)
-	}
-	return k.explainLog(&serverLog{file: f, offset: begin, opened: time.Now()})
+	return k.explainLog(&serverLog{file: f, begin: &k.logBegin, opened: time.Now()})
 }
 
 func (l *serverLog) close() {
@@ -90,7 +78,17 @@ func (l *serverLog) close() {
 }
 
 // tail returns the last lines of this run, unless the log is shared.
-func (l *serverLog) tail() string { return program.Tail(io.NewSectionReader(l.file, l.offset, 1<<20)) }
+func (l *serverLog) tail() string {
+	const most = 64 << 10
+	begin := l.begin.Load()
+	if info, err := l.file.Stat(); err == nil {
+		if begin > info.Size() { // it was truncated, for example by logrotate
+			begin = 0
+		}
+		begin = max(begin, info.Size()-most)
+	}
+	return program.Tail(io.NewSectionReader(l.file, begin, most))
+}
 
 // collectorNotice is in the last message that a server with a collector writes to standard error.
 const collectorNotice = "logging collector"
