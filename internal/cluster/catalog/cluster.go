@@ -34,7 +34,8 @@ var clusterEntries = []Entry{{
 	Remedy: "correct it with tanistctl edit-config",
 }, {
 	Kind: "config-not-applied", Severity: warning, Patient: true, Shared: true,
-	Meaning: "PostgreSQL rejects a setting, ALTER SYSTEM overrides one, or the files cannot be written.",
+	Meaning: "PostgreSQL rejects a setting, ALTER SYSTEM or an edit by hand conflicts with one, or the files " +
+		"cannot be written.",
 	Remedy:  "correct or remove the setting; tanistctl config diff shows where each value comes from",
 	Follows: []Link{{NamesParameter, []string{"config-ignored"}}},
 }, {

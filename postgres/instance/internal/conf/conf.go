@@ -271,7 +271,14 @@ func (cf *Files) keepAsBase(from, mark string) (bool, error) {
 
 // stripAutoConf takes settings out of postgresql.auto.conf.
 func (cf *Files) stripAutoConf(out []string) (bool, error) {
-	return stripSettings(filepath.Join(cf.Data.Path, "postgresql.auto.conf"), cf.Data.FileMode(), out)
+	path := filepath.Join(cf.Data.Path, "postgresql.auto.conf")
+	altered, _ := readSettings(path)
+	for _, name := range out {
+		if _, isSet := altered[name]; isSet {
+			cf.Log.Info("removing a setting that the agent manages", "file", path, "setting", name)
+		}
+	}
+	return stripSettings(path, cf.Data.FileMode(), out)
 }
 
 func stripSettings(path string, mode fs.FileMode, out []string) (bool, error) {

@@ -29,6 +29,7 @@ type Files struct {
 	unchecked   atomic.Pointer[uncheckedByServer] // nil if the checks of the last Adapt have run
 	// loadedLibraries is the value of session_preload_libraries that a server has last loaded.
 	loadedLibraries atomic.Pointer[string]
+	lastWritten     struct{ conf, hba, ident atomic.Pointer[[]string] } // see generatedFile
 
 	standby  atomic.Bool // the files were written for a standby last
 	closed   atomic.Bool // the server that runs keeps ordinary clients out

@@ -37,6 +37,7 @@ func (cf *Files) writeFile(path string, content []byte) error {
 // writeIfChanged is writeFile, but leaves an equal file alone. It reports whether it wrote.
 func (cf *Files) writeIfChanged(path string, content []byte) (bool, error) {
 	if hasContent(path, content) {
+		cf.remember(path, content)
 		return false, nil
 	}
 	return true, cf.writeFile(path, content)
@@ -55,9 +56,18 @@ func (cf *Files) modeOf(path string, usual fs.FileMode) fs.FileMode {
 	return usual
 }
 
-// writeWithMode overwrites a file of the host in place if its disk is full. That is usually the
-// root disk, without which the server can run.
 func (cf *Files) writeWithMode(path string, content []byte, mode fs.FileMode) error {
+	cf.beforeOverwrite(path, content)
+	err := cf.writeEvenIfFull(path, content, mode)
+	if err == nil {
+		cf.remember(path, content)
+	}
+	return err
+}
+
+// writeEvenIfFull overwrites a file of the host in place if its disk is full. That is usually the
+// root disk, without which the server can run.
+func (cf *Files) writeEvenIfFull(path string, content []byte, mode fs.FileMode) error {
 	err := disk.Write(path, content, mode)
 	if !disk.IsFull(err) || !cf.isOnHost() || !disk.SurelyExists(path) {
 		return err
@@ -118,8 +128,12 @@ func (cf *Files) writeSettings(defaults, params, recovery map[string]string) (bo
 	if disk.IsFull(err) && !disk.SurelyExists(cf.Path(privateSuffix)) { // one private file will do for now
 		return cf.writeIfChanged(path, whole)
 	}
-	if public = append(public, cf.includePrivate()...); err != nil || hasContent(path, public) {
+	if err != nil {
 		return changed, err
+	}
+	if public = append(public, cf.includePrivate()...); hasContent(path, public) {
+		cf.remember(path, public)
+		return changed, nil
 	}
 	return true, cf.writePublic(public)
 }

@@ -33,14 +33,16 @@ type validation struct {
 	superseded atomic.Pointer[<-chan struct{}] // of the current Adapt, or nil
 
 	// Observations read these without waiting for mu.
-	messages atomic.Pointer[[]string]          // rejected, as messages for people
-	ofRules  atomic.Pointer[[]string]          // those of messages that concern the access rules
-	written  atomic.Pointer[map[string]string] // what was granted
+	messages   atomic.Pointer[[]string]          // rejected, as messages for people
+	ofRules    atomic.Pointer[[]string]          // those of messages that concern the access rules
+	written    atomic.Pointer[map[string]string] // what was granted
+	controlled atomic.Pointer[map[string]string] // Settings.Controlled
 }
 
 // usableSettings returns s without the settings that PostgreSQL rejects, and logs each one once. A
 // setting that had a previous value keeps it.
 func (cf *Files) usableSettings(s postgres.Settings) postgres.Settings {
+	cf.validation.controlled.Store(&s.Controlled)
 	requested := map[string]string{}
 	for _, from := range []map[string]string{s.RecoveryConf, s.Parameters} {
 		for name, value := range from {
