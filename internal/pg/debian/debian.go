@@ -15,6 +15,7 @@ import (
 	"strconv"
 
 	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/pg/conffile"
 )
 
 // DefaultRoot is where clusters are registered.
@@ -62,19 +63,11 @@ func (c Cluster) File() string { return filepath.Join(c.Dir, "postgresql.conf") 
 // Unregister is a shell command that makes Debian's tools forget c, and deletes nothing.
 func (c Cluster) Unregister() string { return fmt.Sprintf("mv %s %[1]s.old", c.File()) }
 
-var dataDirectory = regexp.MustCompile(`(?m)^\s*data_directory\s*=?\s*'([^']*)'`)
-
-// DataDir is the data directory that c names.
+// DataDir is the data directory that c names, in the files that this user can read.
 func (c Cluster) DataDir() string {
-	path := filepath.Join(c.Dir, "pgdata")
 	// An agent with this config_dir has renamed the package's file, and includes it.
-	for _, file := range []string{filepath.Join(c.Dir, "postgresql.base.conf"), c.File()} {
-		raw, _ := files.ReadFile(file, files.Text) // either may be missing
-		for _, match := range dataDirectory.FindAllSubmatch(raw, -1) {
-			path = string(match[1])
-		}
-	}
-	return path
+	set, _ := conffile.Read(filepath.Join(c.Dir, "postgresql.base.conf"), c.File())
+	return cmp.Or(set["data_directory"], filepath.Join(c.Dir, "pgdata"))
 }
 
 // HasStarted reports whether the last server on data was started with the file that registers c.
