@@ -34,6 +34,9 @@ type RebuildOptions struct {
 	Copy bool
 	// AssumeStopped are the hosts of former members at which another server answers by now.
 	AssumeStopped []string
+	// Memory, if set, is that of the member's host, in bytes. If the backup's shared_buffers is
+	// more than half of it, the memory parameters are sized for that host, with a warning.
+	Memory int64
 
 	// Confirm, if set, is called with the data and the dynamic configuration that the cluster will
 	// get. Its error ends the call, and the data are deleted.

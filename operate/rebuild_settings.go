@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/pg/sizing"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -60,6 +61,7 @@ func rebuiltConfig(got restore.Result, present []byte, o RebuildOptions) (config
 		return nil, nil, err
 	}
 	corrections := document.ClusterParameters(present, "parameters")
+	s.fitMemory(got.Origin.Config, corrections, o.Memory)
 	for name, value := range corrections {
 		s.pg.ensure("parameters").remove(name)
 		s.pg.ensure("parameters")[name] = value
@@ -118,6 +120,20 @@ func settingsOfOrigin(origin *restore.Origin, o RebuildOptions) (*rebuiltSetting
 	s.root.remove("pause", "standby_cluster")
 	s.root.sub("tanist").remove("pause_until", "paused_members")
 	return s, nil
+}
+
+// fitMemory adds corrections for a host that is too small for the backup's configuration. A refusal
+// would discard a restore that may have taken hours.
+func (s *rebuiltSettings) fitMemory(backup []byte, corrections map[string]string, memory int64) {
+	buffers := document.ClusterParameters(backup, "parameters")[sizing.SharedBuffers]
+	if memory <= 0 || memory >= sizing.Needed(buffers) || corrections[sizing.SharedBuffers] != "" {
+		return
+	}
+	sized := sizing.For(memory)
+	maps.DeleteFunc(sized, func(name, _ string) bool { return corrections[name] != "" })
+	maps.Copy(corrections, sized)
+	s.warnings = append(s.warnings, "the backup's shared_buffers of "+buffers+" is more than half of this host's "+
+		"memory, so the cluster gets "+sized.String())
 }
 
 // dropMemberSlots removes the permanent slots of former members, which would keep WAL for ever.

@@ -43,3 +43,21 @@ func TestRebuiltConfig(t *testing.T) {
 		}
 	}
 }
+
+func TestRebuiltConfigFitsTheHost(t *testing.T) {
+	withBuffers := func(size string) []byte {
+		return []byte(`{"postgresql": {"parameters": {"shared_buffers": "` + size + `"}}}`)
+	}
+	for _, c := range []struct {
+		memory  int64
+		present []byte
+		want    string
+	}{{0, nil, "8GB"}, {16 << 30, nil, "8GB"}, {4 << 30, nil, "1GB"}, {4 << 30, withBuffers("3GB"), "3GB"}} {
+		got, warnings, err := rebuiltConfig(restore.Result{Origin: &restore.Origin{Config: withBuffers("8GB")}},
+			c.present, RebuildOptions{Copy: true, Tool: []byte("{}"), Memory: c.memory})
+		buffers := document.ClusterParameters(got, "parameters")["shared_buffers"]
+		if err != nil || buffers != c.want || (len(warnings) > 0) != (c.want == "1GB") {
+			t.Errorf("%d bytes: %s, %q, %v", c.memory, buffers, warnings, err)
+		}
+	}
+}
