@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
 )
 
 // Checks selects what Validate checks in addition to the file itself.
@@ -232,6 +233,7 @@ func (c *Config) checkPrograms(r *document.Reader) {
 		}
 	}
 	if len(missing) == 0 {
+		c.warnOfOtherBinaries(r)
 		return
 	}
 	if c.PostgreSQL.BinDir == "" {
@@ -244,6 +246,18 @@ func (c *Config) checkPrograms(r *document.Reader) {
 	}
 	r.Fail(keyPath("postgresql.bin_dir"), "has no "+strings.Join(missing, ", "),
 		"install the PostgreSQL server, or name the directory of its binaries")
+}
+
+// warnOfOtherBinaries reports a bin_dir that is mistyped, or was uninstalled after a major upgrade.
+func (c *Config) warnOfOtherBinaries(r *document.Reader) {
+	pg := c.PostgreSQL
+	if pg.BinDir == "" || binaries.OfData(pg.DataDir) != 0 {
+		return
+	}
+	if other := pg.ProgramFolder(); other != pg.BinDir {
+		r.Warn(keyPath("postgresql.bin_dir"), "has no PostgreSQL, so this member can be cloned, but cannot run initdb",
+			"install that version, or write "+other)
+	}
 }
 
 func (c *Config) checkFiles(r *document.Reader) {

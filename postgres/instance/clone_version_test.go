@@ -2,7 +2,9 @@ package instance
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -22,4 +24,15 @@ func TestMajorUpgradeCloneAfterAnOldBackup(t *testing.T) {
 			t.Errorf("version %d, want %d", old.Major(), a.Major())
 		}
 	})
+}
+
+func TestNoOtherVersionRunsInitDB(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	installed := newNode(t, cfg)
+	versions := t.TempDir()
+	installed.must(os.Symlink(cfg.BinDir, filepath.Join(versions, strconv.Itoa(installed.Major()))))
+	installed.detach()
+	cfg.BinDir = filepath.Join(versions, "13")
+	_, err := newNode(t, cfg).tryRun(postgres.Task{Kind: postgres.TaskBootstrap})
+	wantError(t, err, "PostgreSQL is not installed in "+cfg.BinDir)
 }
