@@ -103,7 +103,8 @@ func (y *year) create() {
 	for _, h := range y.members {
 		h.provision()
 	}
-	tokens := printedToken.FindAllString(y.typeIn(y.members[0], "sudo tanist init --scope batman", ""), -1)
+	// The hosts share one machine.
+	tokens := printedToken.FindAllString(y.typeIn(y.members[0], initCommand+" --memory 2GB", ""), -1)
 	wantIn(y.t, y.typeIn(y.members[1], joinCommand, tokens[0]), "streaming standby", "no automatic failover")
 	if said := y.typeIn(y.members[2], joinCommand, tokens[1]); strings.Contains(said, "no automatic failover") {
 		y.t.Error("the third host has not brought automatic failover")

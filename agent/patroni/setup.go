@@ -19,12 +19,15 @@ type Host struct {
 	Site    string    // such as the member's region
 	DataDir string    // PostgreSQL's data directory; etcd's is DataDir.etcd
 	Out     io.Writer // receives progress and notes for the operator
+	// Memory is how many bytes the member may use; the default is all that this process may use.
+	// Init gives shared_buffers a quarter, so set it if the host also runs other things.
+	Memory int64
 }
 
 func (h Host) options() setup.Options {
 	return setup.Options{
 		File: cmp.Or(h.File, setup.DefaultFile), Name: h.Name, Address: h.Address, Site: h.Site, DataDir: h.DataDir,
-		NoStart: true, IsEmbedded: true,
+		Memory: h.Memory, NoStart: true, IsEmbedded: true,
 		MissingVolume: mounts.System.Missing, Out: printable.Writer(cmp.Or(h.Out, io.Discard)),
 	}
 }
@@ -47,7 +50,7 @@ func Init(ctx context.Context, h Host, o InitOptions) error {
 
 // JoinOptions name the cluster to join.
 type JoinOptions struct {
-	Member  string // HOST or HOST:PORT of the REST API of any member but a witness
+	Member  string // HOST, HOST:PORT or URL of the REST API of any member but a witness
 	Token   string // from tanistctl token create, or CreateToken of package operate
 	Witness bool   // this host runs only the embedded etcd
 	// CertFile and KeyFile are a client certificate, if Member has restapi.verify_client.

@@ -19,6 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/log/printable"
 	"github.com/tanist-ha/tanist/internal/mounts"
+	"github.com/tanist-ha/tanist/internal/pg/sizing"
 	"github.com/tanist-ha/tanist/internal/setup"
 	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 )
@@ -63,7 +64,7 @@ func joinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join ADDRESS",
 		Short: "Add this host to a cluster",
-		Long: "Joins the cluster of the member at ADDRESS (HOST or HOST:PORT), and waits until this host streams.\n" +
+		Long: "Joins the cluster of the member at ADDRESS (HOST[:PORT] or URL), and waits until this host streams.\n" +
 			setupHelp + "\nThe token from tanistctl token create is read from a prompt or standard input.",
 		Example: "  sudo tanist join 10.0.0.1\n  sudo tanist join 10.0.0.1 --witness <token.txt",
 		Args:    joinArguments,
@@ -78,6 +79,7 @@ func joinCommand() *cobra.Command {
 	cmd.Flags().StringVar(&with.CertFile, "cert", "", "a client certificate `FILE`, if the member has verify_client")
 	cmd.Flags().StringVar(&with.KeyFile, "key", "", "the `FILE` with the key of --cert")
 	cmd.MarkFlagsMutuallyExclusive("site", "witness")
+	cmd.MarkFlagsMutuallyExclusive("memory", "witness")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cmp.Or(refuseTokenIn(os.Args), err) })
 	return cmd
 }
@@ -104,6 +106,11 @@ func addSetupFlags(cmd *cobra.Command, o *setup.Options, defaultAddress string) 
 		"the `HOST` or IP address that others connect to (default: "+defaultAddress+")")
 	f.StringVar(&o.Site, "site", "", "the `NAME` of the member's site, such as its region")
 	f.StringVar(&o.DataDir, "data-dir", "", "PostgreSQL's data `DIRECTORY`; etcd's is DIRECTORY.etcd")
+	f.Func("memory", "the `SIZE` of memory that the member may use, such as 4GB (default: all of this host's)",
+		func(text string) (err error) {
+			o.Memory, err = sizing.Parse(text)
+			return err
+		})
 	f.StringVar(&o.File, "config", setup.DefaultFile, "the configuration `FILE` to write")
 	f.BoolVar(&o.NoStart, "no-start", false, "write the file, but start and stop no service")
 }

@@ -15,51 +15,45 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/files"
-	"github.com/tanist-ha/tanist/internal/pg/binaries"
 	"github.com/tanist-ha/tanist/internal/pg/debian"
 )
 
-// distributionServer is a PostgreSQL server that the distribution's own service runs.
-type distributionServer struct {
-	unit, dataDir, configFile string
-	startFile                 string // Debian's start.conf; empty elsewhere
-}
-
-// distributionServers lists those of Debian's and Red Hat's layouts.
-func distributionServers() (all []distributionServer) {
-	for _, c := range debian.All(debian.Root()) {
-		unit := fmt.Sprintf("postgresql@%d-%s", c.Major, c.Name)
-		all = append(all, distributionServer{unit, c.DataDir(), c.File(), filepath.Join(c.Dir, "start.conf")})
+// retireDistributionServers keeps the distribution's servers from taking the member's port, now or
+// at a boot. It refuses to stop one that somebody may be using.
+func (h *host) retireDistributionServers(ctx context.Context, port int) error {
+	all, err := h.distributionServers(ctx)
+	if err != nil {
+		return err
 	}
-	versioned, _ := filepath.Glob("/var/lib/pgsql/[0-9]*/data") // fails only for a malformed pattern
-	for _, dir := range append(versioned, "/var/lib/pgsql/data") {
-		unit := strings.TrimSuffix("postgresql-"+filepath.Base(filepath.Dir(dir)), "-pgsql")
-		if binaries.OfData(dir) != 0 {
-			all = append(all, distributionServer{unit, dir, filepath.Join(dir, "postgresql.conf"), ""})
-		}
-	}
-	return all
-}
-
-// retireDistributionServers keeps those servers from taking the member's port, now or at a boot. It
-// refuses to stop one that somebody may be using.
-func (h *host) retireDistributionServers(ctx context.Context, all []distributionServer, port int) error {
 	all = slices.DeleteFunc(all, func(s distributionServer) bool {
-		return s.port() != port || !h.service.isActive(ctx, s.unit) && !s.startsAtBoot(ctx, h.service)
+		return !slices.Contains(s.ports, strconv.Itoa(port)) ||
+			!h.service.isActive(ctx, s.unit) && !s.startsAtBoot(ctx, h.service)
 	})
 	for _, s := range all {
-		if hasObjects, err := s.hasUserObjects(); err != nil {
-			return refuse("if you do not need it, run: "+s.retirement(), "check whether %s is in use: %w", s.unit, err)
-		} else if hasObjects {
-			return refuse("to make it the cluster's primary, see docs/existing-server.md; if you do not need it, run: "+
-				s.retirement(), "%s uses port %d, and has databases or tables in %s", s.unit, port, s.dataDir)
+		if err := s.checkUnused(port); err != nil {
+			return err
 		}
 	}
 	for _, s := range all {
-		h.printf("disabling %s, which has no tables; its files stay in %s", s.unit, s.dataDir)
+		h.printf("disabling %s, which has no tables; its files stay in %s", s.unit, strings.Join(s.dataDirs, " and "))
 		if err := h.retire(ctx, s); err != nil {
 			return fmt.Errorf("disable the distribution's server: %w", err)
 		}
+	}
+	return nil
+}
+
+func (s distributionServer) checkUnused(port int) error {
+	hint, doubt := "if you do not need it, run: "+s.retirement(), s.doubt
+	for _, dir := range s.dataDirs {
+		hasObjects, err := hasUserObjects(dir)
+		if doubt = errors.Join(doubt, err); hasObjects {
+			return refuse("to make it the cluster's primary, see docs/existing-server.md; "+hint,
+				"%s uses port %d, and has databases or tables in %s", s.unit, port, dir)
+		}
+	}
+	if doubt != nil {
+		return refuse(hint, "check whether %s is in use: %w", s.unit, doubt)
 	}
 	return nil
 }
@@ -70,21 +64,9 @@ func (s systemd) isActive(ctx context.Context, unit string) bool {
 }
 
 var (
-	portSetting = regexp.MustCompile(`(?m)^\s*port\s*=?\s*'?(\d+)`)
-	notAuto     = regexp.MustCompile(`(?m)^\s*(manual|disabled)\b`)
-	autoStart   = regexp.MustCompile(`(?m)^\s*auto\b`)
+	notAuto   = regexp.MustCompile(`(?m)^\s*(manual|disabled)\b`)
+	autoStart = regexp.MustCompile(`(?m)^\s*auto\b`)
 )
-
-func (s distributionServer) port() int {
-	port := 5432
-	for _, file := range []string{s.configFile, filepath.Join(s.dataDir, "postgresql.auto.conf")} {
-		text, _ := files.ReadFile(file, files.Text) // either may be missing
-		for _, match := range portSetting.FindAllSubmatch(text, -1) {
-			port, _ = strconv.Atoi(string(match[1]))
-		}
-	}
-	return port
-}
 
 func (s distributionServer) startsAtBoot(ctx context.Context, service systemd) bool {
 	// A package upgrade starts Debian's server even if its service is disabled.
@@ -100,9 +82,9 @@ const firstUserOID = 16384
 
 // hasUserObjects reports whether a database, table or tablespace was created after initdb. The
 // names of the files show that, even while the server is down or refuses our login.
-func (s distributionServer) hasUserObjects() (found bool, _ error) {
+func hasUserObjects(dataDir string) (found bool, _ error) {
 	for _, dir := range []string{"base", "pg_tblspc"} {
-		err := filepath.WalkDir(filepath.Join(s.dataDir, dir)+"/", func(_ string, e fs.DirEntry, err error) error {
+		err := filepath.WalkDir(filepath.Join(dataDir, dir)+"/", func(_ string, e fs.DirEntry, err error) error {
 			if err != nil {
 				return err
 			}
@@ -123,7 +105,7 @@ func (s distributionServer) hasUserObjects() (found bool, _ error) {
 // dropClusterHint is the advice if dir has the unused cluster of Debian's package, or else "".
 func dropClusterHint(dir string) string {
 	for _, c := range debian.Registered(debian.Root(), dir) {
-		if hasObjects, err := (distributionServer{dataDir: dir}).hasUserObjects(); err == nil && !hasObjects {
+		if hasObjects, err := hasUserObjects(dir); err == nil && !hasObjects {
 			return fmt.Sprintf("it has Debian's cluster %s, which has no tables; if you do not need it, delete it: "+
 				"sudo pg_dropcluster --stop %d %s", c, c.Major, c.Name)
 		}

@@ -59,7 +59,7 @@ func InitFromBackup(ctx context.Context, o Options, scope string, environ []stri
 	if from.Copy && from.Credentials != "" {
 		return errors.New("a copy gets a new secret and new passwords, so it takes no --credentials")
 	}
-	r.fill, r.IsEmbedded = r.restore, true // the advice on how to start differs
+	r.fill = r.restore
 	if err := r.initialize(ctx, scope, environ, r.adapt); err != nil || !o.NoStart {
 		return err
 	}

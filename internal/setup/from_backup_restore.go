@@ -53,6 +53,7 @@ func (r *rebuilder) rebuild(ctx context.Context, w *watcher) error {
 	o := operate.RebuildOptions{
 		SystemID: r.found.SystemID, Target: r.Target, ArchiveEnd: r.found.End.LSN, HighestTimeline: r.found.Highest,
 		Tool: toolConfig(r.stanza(w.cfg)), Defaults: w.cfg.Bootstrap.DCS, Copy: r.Copy, AssumeStopped: r.AssumeStopped,
+		Memory: r.memory(ctx),
 	}
 	o.Target.Backup, o.Target.Timeline = r.found.Backup.Label, r.found.End.Timeline
 	var warnings []string // they belong next to the question

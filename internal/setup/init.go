@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/internal/config/wire"
 	"github.com/tanist-ha/tanist/internal/hinted"
+	"github.com/tanist-ha/tanist/internal/pg/binaries"
 	"github.com/tanist-ha/tanist/internal/setup/generate"
 	"github.com/tanist-ha/tanist/operate"
 )
@@ -16,10 +17,13 @@ import (
 // become part of the file.
 func Init(ctx context.Context, o Options, scope string, environ []string) error {
 	h := &host{Options: o, command: "init", service: systemctl}
-	return h.initialize(ctx, scope, environ, nil)
+	return h.initialize(ctx, scope, environ, func(ctx context.Context, file *generate.File) error {
+		h.size(ctx, file)
+		return nil
+	})
 }
 
-// initialize lets adapt, which may be nil, change a new file before it is checked.
+// initialize lets adapt change a new file before it is checked.
 func (h *host) initialize(
 	ctx context.Context, scope string, environ []string, adapt func(context.Context, *generate.File) error,
 ) error {
@@ -30,17 +34,14 @@ func (h *host) initialize(
 		if err == nil {
 			err = h.findOwner(ctx, false)
 		}
-		if err == nil && adapt != nil {
+		if err == nil {
 			err = adapt(ctx, file)
 		}
 		if err != nil {
 			return err
 		}
 		// Only before the file exists: a repetition after a lost disk must not bootstrap again.
-		return h.install(ctx, file, func(cfg *config.Config) error {
-			if err := wire.CheckSecretIsRandom(cfg.TLS); err != nil {
-				return err
-			}
+		return h.install(ctx, file, h.checkNewCluster, func(cfg *config.Config) error {
 			return h.owner.do(func() error { return embedetcd.PermitBootstrap(cfg.EmbedEtcd.DataDir) })
 		})
 	}
@@ -48,12 +49,25 @@ func (h *host) initialize(
 		if scope != "" && scope != cfg.Scope {
 			return h.differs(cfg, "--scope "+scope)
 		}
+		h.noteUnusedMemory(cfg)
 		return nil
 	})
 	if err != nil || cfg == nil {
 		return err
 	}
 	return h.invite(ctx, cfg)
+}
+
+// checkNewCluster refuses a file with which only an existing cluster could run.
+func (h *host) checkNewCluster(cfg *config.Config) error {
+	return h.owner.do(func() error {
+		pg := cfg.PostgreSQL
+		if pg.BinDir != "" && binaries.OfData(pg.DataDir) == 0 && pg.ProgramFolder() != pg.BinDir {
+			return refuse("install that version, or set PATRONI_POSTGRESQL_BIN_DIR to "+pg.ProgramFolder(),
+				"PostgreSQL is not installed in %s", pg.BinDir)
+		}
+		return wire.CheckSecretIsRandom(cfg.TLS)
+	})
 }
 
 // invite prints a token for each host that an automatic failover still needs.

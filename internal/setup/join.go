@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,7 +32,7 @@ import (
 
 // JoinOptions are the options that only tanist join has.
 type JoinOptions struct {
-	Member            string // HOST or HOST:PORT of any member but a witness
+	Member            string // HOST, HOST:PORT or URL of any member but a witness
 	Witness           bool
 	CertFile, KeyFile string // for a member with verify_client
 	// ReadToken is called only if a token is needed.
@@ -47,11 +48,11 @@ type joiner struct {
 // Join adds this host to the cluster of a member.
 func Join(ctx context.Context, o Options, with JoinOptions) error {
 	j := &joiner{host: host{Options: o, command: "join", service: systemctl}, JoinOptions: with}
-	at, err := config.ParseHostPort(j.Member, wire.DefaultRESTPort)
+	at, err := parseMember(j.Member)
 	if err != nil {
-		return refuse("give a member's HOST, or the HOST:PORT of its REST API", "ADDRESS: %w", err)
+		return refuse("give a member's HOST, or the HOST:PORT or URL of its REST API", "ADDRESS: %w", err)
 	}
-	j.client.Member = at.String()
+	j.Member, j.client.Member = at.String(), at.String() // a URL may have a password
 	if j.CertFile != "" {
 		pair, err := tlsfile.Pair{CertFile: j.CertFile, KeyFile: j.KeyFile}.Load()
 		if err != nil {
@@ -61,6 +62,18 @@ func Join(ctx context.Context, o Options, with JoinOptions) error {
 	}
 	_, err = j.run(ctx, j.configure, j.resume)
 	return err
+}
+
+// parseMember also accepts a member's api_url. The connection uses TLS whatever the scheme.
+func parseMember(text string) (config.HostPort, error) {
+	if strings.Contains(text, "://") {
+		u, err := url.Parse(strings.TrimSpace(text))
+		if err != nil || u.Scheme != "https" && u.Scheme != "http" {
+			return config.HostPort{}, errors.New("it is not a valid https:// URL")
+		}
+		text = u.Host
+	}
+	return config.ParseHostPort(text, wire.DefaultRESTPort)
 }
 
 // configure exchanges the token for the file.
@@ -154,15 +167,21 @@ func (j *joiner) accept(ctx context.Context, token jointoken.Token, answer join.
 		return err
 	}
 	if !j.Witness {
+		if err := j.checkMemory(ctx, file, answer.SharedBuffers); err != nil {
+			return err
+		}
 		if err := j.owner.do(func() error { return chooseBinaries(file, answer.Major) }); err != nil {
 			return err
 		}
 	}
-	return j.install(ctx, file, func(cfg *config.Config) error {
+	checkSecret := func(cfg *config.Config) error {
 		// tls.secret_file may name a file that this host has kept from another cluster.
 		if pin, err := pinOf(cfg); err != nil || pin != token.Pin() {
 			return cmp.Or(err, refuse(copyHint, "the secret in tls.secret_file on this host is not the cluster's"))
 		}
+		return nil
+	}
+	return j.install(ctx, file, checkSecret, func(cfg *config.Config) error {
 		return j.removeReplaced(ctx, cfg, answer.Remove)
 	})
 }

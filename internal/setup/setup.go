@@ -29,8 +29,9 @@ const DefaultFile = "/etc/patroni/patroni.yml"
 type Options struct {
 	File                         string
 	Name, Address, Site, DataDir string
-	NoStart                      bool // only write the file, and leave all services alone
-	IsEmbedded                   bool // the caller runs the agent, and needs no advice on that
+	Memory                       int64 // in bytes; measured if 0
+	NoStart                      bool  // only write the file, and leave all services alone
+	IsEmbedded                   bool  // the caller runs the agent, and needs no advice on that
 
 	// MissingVolume returns the mount point of dir if that is configured but not mounted, or "".
 	MissingVolume func(dir string) string
@@ -101,7 +102,7 @@ func (h *host) run(
 }
 
 func (h *host) printHowToStart(cfg *config.Config) {
-	if h.IsEmbedded {
+	if h.IsEmbedded || h.fill != nil { // a restore has its own advice
 		return
 	}
 	first := ""
@@ -118,7 +119,7 @@ func (h *host) freePort(ctx context.Context, cfg *config.Config) error {
 	if err := h.findOwner(ctx, cfg.Witness); err != nil || cfg.Witness {
 		return err
 	}
-	return h.retireDistributionServers(ctx, distributionServers(), cfg.PostgreSQL.ListenPort)
+	return h.retireDistributionServers(ctx, cfg.PostgreSQL.ListenPort)
 }
 
 func (h *host) prepare(ctx context.Context) (err error) {
@@ -183,7 +184,8 @@ func (h *host) differs(cfg *config.Config, option string) error {
 }
 
 // install checks that this host can run file, makes room for it, calls lastStep, and writes it.
-func (h *host) install(ctx context.Context, file *generate.File, lastStep func(*config.Config) error) error {
+// Making room stops a server, so all that can be refused earlier belongs in check.
+func (h *host) install(ctx context.Context, file *generate.File, check, lastStep func(*config.Config) error) error {
 	file.SetHeading(h.heading())
 	if h.DataDir != "" {
 		file.SetDataDir(h.DataDir)
@@ -196,6 +198,15 @@ func (h *host) install(ctx context.Context, file *generate.File, lastStep func(*
 		return err
 	}
 	if err := wire.CheckJoinable(cfg); err != nil {
+		return err
+	}
+	if err := check(cfg); err != nil {
+		return err
+	}
+	if err := h.checkNoData(cfg); err != nil {
+		return err
+	}
+	if err := h.checkNetwork(ctx, file, cfg); err != nil {
 		return err
 	}
 	if err := h.makeRoom(ctx, cfg); err != nil {
@@ -212,16 +223,13 @@ func (h *host) install(ctx context.Context, file *generate.File, lastStep func(*
 
 // makeRoom provides the data directories and the port.
 func (h *host) makeRoom(ctx context.Context, cfg *config.Config) error {
-	if err := h.checkNoData(cfg); err != nil {
-		return err
-	}
 	if err := h.createDataDir(cfg.EmbedEtcd.DataDir); err != nil || cfg.Witness {
 		return err
 	}
 	if err := h.createDataDir(cfg.PostgreSQL.DataDir); err != nil || h.NoStart {
 		return err
 	}
-	return h.retireDistributionServers(ctx, distributionServers(), cfg.PostgreSQL.ListenPort)
+	return h.retireDistributionServers(ctx, cfg.PostgreSQL.ListenPort)
 }
 
 func (h *host) write(file *generate.File) error {

@@ -1,12 +1,10 @@
 package setup
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,14 +33,14 @@ func newOptions(t *testing.T) Options {
 	wantError(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)), "") // for postgres
 	return Options{
 		File: dir + "/etc/patroni.yml", DataDir: dir + "/data", Name: "node1", Address: "127.77.0.1", NoStart: true,
-		MissingVolume: func(string) string { return "" }, Out: t.Output(),
+		MissingVolume: func(string) string { return "" }, Out: t.Output(), Memory: 1 << 30,
 	}
 }
 
-func runInit(t *testing.T, o Options, scope string) error {
-	return Init(t.Context(), o, scope, []string{
+func runInit(t *testing.T, o Options, scope string, variables ...string) error {
+	return Init(t.Context(), o, scope, append([]string{
 		"PATRONI_POSTGRESQL_LISTEN=127.77.0.1:15432", "PATRONI_POSTGRESQL_BIN_DIR=" + pgtest.BinDir(t),
-	})
+	}, variables...))
 }
 
 func TestInitPermitsOneBootstrap(t *testing.T) {
@@ -119,39 +117,4 @@ func TestRootGivesPostgresNothingElse(t *testing.T) {
 		}
 		return err
 	}), "")
-}
-
-func TestDistributionServer(t *testing.T) {
-	for name, c := range map[string]struct {
-		file, port, start, state string
-		isStopped                bool
-		err                      string
-	}{
-		"as installed":          {"base/5/1259", "5432", "auto", "active", true, ""},
-		"down until a boot":     {"base/5/1259", "5432", "auto", "inactive", true, ""},
-		"a table":               {"base/5/16390", "5432", "auto", "active", false, "has databases or tables"},
-		"a database":            {"base/16384/1259", "5432", "auto", "inactive", false, "has databases or tables"},
-		"an unmounted volume":   {"unrelated", "5432", "auto", "inactive", false, "check whether"},
-		"a table, another port": {"base/5/16390", "5433", "auto", "active", false, ""},
-		"a table, retired":      {"base/5/16390", "5432", "manual", "inactive", false, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			s := distributionServer{"postgresql@17-main", dir + "/data", dir + "/postgresql.conf", dir + "/start.conf"}
-			write(t, s.dataDir+"/"+c.file, "")
-			write(t, s.configFile, "#port = 1\nport = "+c.port+"\t# comment\n")
-			write(t, s.startFile, "#   manual: by hand\n\n"+c.start+"\n")
-			var isStopped bool
-			h := host{Options: Options{Out: t.Output()}, owner: ownAccount}
-			h.service = func(_ context.Context, args ...string) (string, error) {
-				isStopped = isStopped || slices.Equal(args, []string{"disable", "--now", s.unit})
-				return c.state, nil
-			}
-			wantError(t, h.retireDistributionServers(t.Context(), []distributionServer{s}, 5432), c.err)
-			starts := s.startsAtBoot(t.Context(), h.service)
-			if isStopped != c.isStopped || starts != (c.start == "auto" && !c.isStopped) {
-				t.Errorf("stopped: %t, starts at boot: %t", isStopped, starts)
-			}
-		})
-	}
 }

@@ -109,7 +109,7 @@ func addressOf(o Further, first *config.Config) (string, error) {
 	known := []member{{first.Name, first.RestAPI.ConnectAddress.Host}}
 	if first.EmbedEtcd != nil {
 		for _, m := range first.EmbedEtcd.InitialCluster {
-			known = append(known, member{m.Name, etcdAddress(m.URL).Host})
+			known = append(known, member{m.Name, EtcdAddress(m.URL).Host})
 		}
 	}
 	i := slices.IndexFunc(known, func(m member) bool { return m.name == o.Name })
@@ -132,8 +132,8 @@ func addressOf(o Further, first *config.Config) (string, error) {
 	return address, nil
 }
 
-// etcdAddress takes the address out of a URL that config has checked.
-func etcdAddress(text string) config.HostPort {
+// EtcdAddress takes the address out of a URL that config has checked.
+func EtcdAddress(text string) config.HostPort {
 	_, address, _ := strings.Cut(text, "://")
 	at, _ := config.ParseHostPort(address, 0)
 	return at
@@ -202,13 +202,13 @@ func (f *File) moveEtcd(e *config.EmbedEtcd, name string, m move) {
 	f.moveURLs("client_listen", e.ClientListen, listen)
 	f.moveURLs("peer_advertise", e.PeerAdvertise, advertise)
 	f.moveURLs("client_advertise", e.ClientAdvertise, advertise)
-	peerPort := etcdAddress(e.PeerAdvertise[0]).Port
-	f.advertiseEtcd(m.to, peerPort, etcdAddress(e.ClientAdvertise[0]).Port)
+	peerPort := EtcdAddress(e.PeerAdvertise[0]).Port
+	f.advertiseEtcd(m.to, peerPort, EtcdAddress(e.ClientAdvertise[0]).Port)
 	for _, listed := range e.InitialCluster {
 		if listed.Name != name {
 			continue
 		}
-		if port := etcdAddress(listed.URL).Port; port != peerPort {
+		if port := EtcdAddress(listed.URL).Port; port != peerPort {
 			f.notef("initial_cluster has %s at port %d, not %d: correct the ports in embedetcd", name, port, peerPort)
 		}
 		return
@@ -235,7 +235,7 @@ func (f *File) moveURLs(key string, urls []string, moveHost func(string) string)
 	var moved []string
 	for _, text := range urls {
 		scheme, _, _ := strings.Cut(text, "://")
-		at := etcdAddress(text)
+		at := EtcdAddress(text)
 		u := url.URL{Scheme: scheme, Host: hostPort(moveHost(at.Host), at.Port)}
 		if text = strings.TrimPrefix(u.String(), protocol+"://"); !slices.Contains(moved, text) {
 			moved = append(moved, text)

@@ -2,12 +2,14 @@ package generate
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/pg/sizing"
 )
 
 // Source is a member's configuration, read once.
@@ -122,3 +124,19 @@ func (f *File) SetEtcdExisting() { f.set("embedetcd.initial_cluster_state", "exi
 
 // SetBinDir names the directory of PostgreSQL's binaries.
 func (f *File) SetBinDir(dir string) { f.set("postgresql.bin_dir", dir) }
+
+// LocalParameter returns the member's own value of a parameter, or "".
+func (f *File) LocalParameter(name string) string { return f.text("postgresql.parameters." + name) }
+
+// AddClusterParameters sets those that the file lacks, and returns them. They go into the dynamic
+// configuration, because tanistctl edit-config could not override a member's own.
+func (f *File) AddClusterParameters(all sizing.Parameters) sizing.Parameters {
+	added := sizing.Parameters{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if key := shared + "parameters." + name; !f.has(key) && f.LocalParameter(name) == "" {
+			f.set(key, all[name])
+			added[name] = all[name]
+		}
+	}
+	return added
+}

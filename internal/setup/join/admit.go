@@ -2,6 +2,7 @@ package join
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,7 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/dns"
 	"github.com/tanist-ha/tanist/internal/pg/binaries"
+	"github.com/tanist-ha/tanist/internal/pg/sizing"
 	"github.com/tanist-ha/tanist/internal/setup/generate"
 	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 	"github.com/tanist-ha/tanist/internal/version"
@@ -31,13 +35,19 @@ func conflict(hint, format string, args ...any) *Refusal {
 }
 
 // admit settles the host's name and address, and returns its configuration.
-func (c *candidate) admit() (a Answer, err error) {
+func (c *candidate) admit(ctx context.Context) (a Answer, err error) {
 	c.Name = cmp.Or(c.Name, c.record.Replaces, c.Hostname)
 	if c.Address, err = generate.ParseAddress(c.Address); err != nil {
 		return a, conflict("correct --address", "%v", err)
 	}
 	if err := cmp.Or(c.checkRelease(), c.checkIdentity(), c.checkMembers(), c.checkClaims()); err != nil {
 		return a, err
+	}
+	if err := c.checkHostName(ctx); err != nil {
+		return a, err
+	}
+	if shared := c.records.Cluster.Config; shared != nil {
+		a.SharedBuffers = document.ClusterParameters(shared.Raw, "parameters")[sizing.SharedBuffers]
 	}
 	var peers []config.EtcdMember
 	for _, m := range c.etcd {
@@ -106,6 +116,23 @@ func (c *candidate) checkIdentity() error {
 		return conflict("give this host's address with --address", "the members cannot connect to %s", c.Address)
 	case own.Site != "" && c.Site == "" && !c.Witness:
 		return conflict("give this host's site with --site", "the cluster has sites: %s is in %s", own.Name, own.Site)
+	}
+	return nil
+}
+
+// checkHostName resolves the address as the members will. A host often knows its own name only from
+// its /etc/hosts.
+func (c *candidate) checkHostName(ctx context.Context) error {
+	found, err := dns.Resolver().LookupHost(ctx, c.Address)
+	if err != nil {
+		return conflict("correct --address, or add that name to DNS or to /etc/hosts on all members",
+			"%s cannot resolve this host's address: %v", c.own.Config.Name, err)
+	}
+	for _, m := range c.etcd {
+		isTaken := slices.ContainsFunc(found, func(ip string) bool { return isAt(m, ip) })
+		if isTaken && m.Name != "" && m.Name != c.record.Replaces {
+			return conflict("correct --address", "%s resolves to the address of the member %s", c.Address, m.Name)
+		}
 	}
 	return nil
 }

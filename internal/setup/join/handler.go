@@ -134,7 +134,7 @@ func (h *Handler) redeem(ctx context.Context, req Request, log *slog.Logger) (an
 	if c.etcd, err = h.listEtcd(ctx, own.Config, record.Replaces); err != nil {
 		return Answer{}, &Refusal{Status: http.StatusServiceUnavailable, Reason: err.Error(), Advice: "try again"}
 	}
-	if answer, err = c.admit(); err != nil {
+	if answer, err = c.admit(ctx); err != nil {
 		return Answer{}, err
 	}
 	record.Claim = jointoken.Claim{Attempt: digest(req.Attempt), Name: c.Name, Address: c.Address, At: h.now().UTC()}

@@ -67,7 +67,8 @@ func newFixture(t *testing.T) *fixture {
 	cfg, _, err := file.Load(config.Checks{})
 	must(t, errors.Join(err, os.WriteFile(filepath.Join(cfg.PostgreSQL.DataDir, "PG_VERSION"), []byte("17\n"), 0o600)))
 	prefix := dcs.Prefix("", "batman")
-	_, err = f.store.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{{Key: prefix + "config", Value: []byte(`{"ttl":10}`)}}})
+	shared := []byte(`{"ttl": 10, "postgresql": {"parameters": {"shared_buffers": "2GB"}}}`)
+	_, err = f.store.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{{Key: prefix + "config", Value: shared}}})
 	must(t, err)
 	f.cluster = operate.New(f.store, operate.Options{}).Cluster("batman")
 	f.etcd = []members.Member{
@@ -137,7 +138,7 @@ func TestTokenWorksOnce(t *testing.T) {
 	token, r := f.plainToken(), hostRequest(3)
 	answer := f.accepts(token, r)
 	for _, want := range []string{secret, password, "name: node3", "node-2: 10.0.0.2:2380", "state: existing"} {
-		if !strings.Contains(answer.Config, want) || answer.Major != 17 {
+		if !strings.Contains(answer.Config, want) || answer.Major != 17 || answer.SharedBuffers != "2GB" {
 			t.Errorf("%q is not in the answer: %+v", want, answer)
 		}
 	}
@@ -295,4 +296,12 @@ func TestWitnessReplacesAServerAtItsAddress(t *testing.T) {
 	if a := f.accepts(f.token(operate.CreateTokenOptions{Replace: "node-2"}), r); a.Remove != "node-2" {
 		t.Errorf("the member to remove is %q", a.Remove)
 	}
+}
+
+func TestUnknownHostNameLeavesTheTokenUnclaimed(t *testing.T) {
+	f := newFixture(t)
+	token, r := f.plainToken(), hostRequest(3)
+	r.Address = strings.Repeat("x", 64) // too long for DNS, so that no name server is asked
+	f.refuses(token, r, "node1 cannot resolve this host's address")
+	f.accepts(token, hostRequest(4))
 }

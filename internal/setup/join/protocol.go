@@ -25,6 +25,8 @@ type Answer struct {
 	Config string   `json:"config"` // the new member's file, with the secret
 	Notes  []string `json:"notes,omitempty"`
 	Major  int      `json:"major"` // of the cluster's PostgreSQL
+	// SharedBuffers is that of the dynamic configuration, if it has one. 0.6.0 sends none.
+	SharedBuffers string `json:"shared_buffers,omitempty"`
 	// Remove names a lost member that the host must remove before it starts its agent.
 	Remove string `json:"remove,omitempty"`
 }
