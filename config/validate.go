@@ -1,12 +1,14 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/files"
@@ -309,8 +311,11 @@ func (c *Config) checkPorts(r *document.Reader) {
 		}
 		l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 		if err != nil {
-			r.Fail(keyPath(key), fmt.Sprintf("port %d cannot be used: %s", port, osErrorText(err)),
-				"stop what listens there, or choose another port")
+			hint := "stop what listens there, or choose another port"
+			if errors.Is(err, syscall.EADDRNOTAVAIL) {
+				hint = host + " is not an address of this host"
+			}
+			r.Fail(keyPath(key), fmt.Sprintf("port %d cannot be used: %s", port, osErrorText(err)), hint)
 			return
 		}
 		l.Close()
