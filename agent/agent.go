@@ -125,6 +125,9 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	if a.node, err = ha.NewNode(n); err != nil {
 		return err
 	}
+	if a.hooks != nil {
+		a.hooks.ReportTo(n.Name, a.node.SetFindings)
+	}
 	a.doctor, a.backups = a.newDoctor(cfg), a.newScheduler(cfg)
 	api := cfg.REST
 	api.Doctor = a.doctor

@@ -159,7 +159,5 @@ type hooks struct{ *instance.Callbacks }
 
 // Notify implements ha.Hooks.
 func (h hooks) Notify(n ha.Notification) {
-	if n.Command != "" {
-		h.Run(n.Command, n.Action, string(n.Role))
-	}
+	h.Run(n.Command, n.Action, string(n.Role))
 }

@@ -97,6 +97,7 @@ const (
 	NoAddress        Kind = "no-address"
 	ClockJumped      Kind = "clock-jumped"
 	Unhealthy        Kind = "unhealthy"
+	CallbackFailed   Kind = "callback-failed"
 	LogBlocked       Kind = "log-blocked"
 	MoreFindings     Kind = "more-findings"
 )

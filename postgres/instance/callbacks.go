@@ -2,12 +2,14 @@ package instance
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"os/exec"
 	"sync"
 	"syscall"
 
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/internal/shellwords"
@@ -27,9 +29,12 @@ type Callbacks struct {
 
 // commandRunner runs one command at a time.
 type commandRunner struct {
-	log *slog.Logger
+	log    *slog.Logger
+	member string
+	report func(...finding.Finding) // may be nil
 
 	mu      sync.Mutex
+	failed  string // the action whose failure is reported
 	closed  bool
 	running *exec.Cmd     // nil: none
 	done    chan struct{} // closed when running was reaped
@@ -44,22 +49,57 @@ func NewCallbacks(scope string, log *slog.Logger) *Callbacks {
 	return &Callbacks{scope: scope, log: log, changes: commandRunner{log: log}, reloads: commandRunner{log: log}}
 }
 
+// ReportTo makes a failed command a finding of member, until the next command starts. set is
+// usually the node's SetFindings, and must not block. Call ReportTo before Run.
+func (c *Callbacks) ReportTo(member string, set func(source string, all ...finding.Finding)) {
+	c.changes.member, c.reloads.member = member, member
+	c.changes.report = func(all ...finding.Finding) { set("callback", all...) }
+	c.reloads.report = func(all ...finding.Finding) { set("reload-callback", all...) }
+}
+
 // Run starts command with the arguments action, role and scope, after ending the one that runs. It
-// returns at once. An empty command does nothing.
+// returns at once. An empty command only ends the finding about that action.
 func (c *Callbacks) Run(command, action, role string) {
+	line := &c.changes
+	if action == "on_reload" {
+		line = &c.reloads
+	}
 	if command == "" {
+		line.forget(action)
 		return
 	}
 	words, err := shellwords.Split(command)
 	if err != nil || len(words) == 0 {
 		c.log.Warn("callback cannot be run", "action", action, "command", redact.Command(command), "error", err)
+		line.mu.Lock()
+		defer line.mu.Unlock()
+		line.setResult(action, role, errors.New("its command cannot be parsed"))
 		return
 	}
-	line := &c.changes
-	if action == "on_reload" {
-		line = &c.reloads
-	}
 	line.run(append(words, action, role, c.scope))
+}
+
+// setResult raises the finding, or ends it if err is nil. c.mu is held.
+func (c *commandRunner) setResult(action, role string, err error) {
+	switch {
+	case c.report == nil:
+	case err == nil:
+		c.failed = ""
+		c.report()
+	default:
+		c.failed = action
+		c.report(finding.Newf(finding.CallbackFailed, c.member, "on %s, the callback %s failed for the role %s: %s",
+			c.member, action, role, redact.Text(err.Error())))
+	}
+}
+
+// forget ends the finding about a callback that is no longer configured.
+func (c *commandRunner) forget(action string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failed == action {
+		c.setResult(action, "", nil)
+	}
 }
 
 // run starts argv after ending the command that runs.
@@ -86,7 +126,8 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 		<-previous
 	}
 	// The user's arguments may be secrets; the last three are ours.
-	log := c.log.With("command", redact.Text(argv[0]), "action", argv[len(argv)-3])
+	action, role := argv[len(argv)-3], argv[len(argv)-2]
+	log := c.log.With("command", redact.Text(argv[0]), "action", action)
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = program.Environment()
 	// A file, so that no goroutine waits for grandchildren that keep it open.
@@ -105,6 +146,7 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 		return
 	}
 	err := cmd.Start()
+	c.setResult(action, role, err) // a sound command may run for as long as the role lasts
 	close(started)
 	if err == nil {
 		c.running = cmd
@@ -118,16 +160,18 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 	c.mu.Lock()
 	c.running = nil
 	replaced := c.closed || c.latest != order
+	if err != nil && !replaced {
+		c.setResult(action, role, err)
+	}
 	c.mu.Unlock()
-	if err != nil && replaced {
+	switch {
+	case err == nil:
+		log.Debug("callback ended")
+	case replaced:
 		log.Debug("callback stopped: a newer event replaces it")
-		return
-	}
-	if err != nil {
+	default:
 		log.Warn("callback failed", "error", err)
-		return
 	}
-	log.Debug("callback ended")
 }
 
 // killRunning ends the running command with its children. c.mu is held.

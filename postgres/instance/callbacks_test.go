@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
@@ -171,5 +172,37 @@ func TestCallbacksWaitStarted(t *testing.T) {
 		if !running {
 			t.Error("the command does not run yet")
 		}
+	}
+}
+
+func TestFailedCallbackIsAFinding(t *testing.T) {
+	c := NewCallbacks("main", nil)
+	defer c.Close()
+	found := map[string][]finding.Finding{}
+	c.ReportTo("a", func(source string, all ...finding.Finding) { found[source] = all })
+	for _, step := range []struct{ command, action, want string }{
+		{"false S3", "on_start", "on_start failed for the role primary: exit status 1"},
+		{"true", "on_reload", "on_start failed"},
+		{"", "on_stop", "on_start failed"},
+		{"", "on_start", ""},
+		{"/nonexistent S3", "on_stop", "no such file"},
+		{"true", "on_start", ""},
+		{"true 'S3", "on_start", "cannot be parsed"},
+	} {
+		c.Run(step.command, step.action, "primary")
+		c.Wait(t.Context())
+		got := ""
+		if all := found["callback"]; len(all) > 0 {
+			got = all[0].Message
+		}
+		if !strings.Contains(got, step.want) || (got == "") != (step.want == "") || strings.Contains(got, "S3") {
+			t.Errorf("after %+v: %q", step, got)
+		}
+	}
+	c.Run(`sh -c "sleep 600"`, "on_role_change", "primary")
+	c.WaitStarted(t.Context())
+	c.Close()
+	if all := found["callback"]; len(all) > 0 {
+		t.Errorf("after a command that ran until the agent ended it: %v", all)
 	}
 }

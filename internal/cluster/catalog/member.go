@@ -108,6 +108,11 @@ var memberEntries = []Entry{{
 	Meaning: "A member that runs a release before 0.3.0 reports a problem with its server or its disks.",
 	Remedy:  "read its agent's log",
 }, {
+	Kind: "callback-failed", Severity: warning, Patient: true,
+	Meaning: "The member's last callback failed. If it moves a service address, clients may not reach the primary.",
+	Remedy: "the agent's log on NAME has its output; correct the cause, and restart that agent, because a " +
+		"callback is not retried",
+}, {
 	Kind: "log-blocked", Severity: warning,
 	Meaning: "Writing the agent's log has been blocked for 5 s, or fails. The agent continues without its log.",
 	Remedy:  "check the process that reads its standard error, or the disk of log.dir",
