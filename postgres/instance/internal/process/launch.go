@@ -133,11 +133,15 @@ func (k *Supervisor) fork(l Launch, g *gate, null, log *os.File) (*Run, error) {
 	path, args := g.command(append([]string{k.Data.Programs.Path(program.Postgres)}, l.Args...))
 	k.adoptMu.Lock() // prevent its adoption until we watch it as its parent
 	defer k.adoptMu.Unlock()
-	child, err := os.StartProcess(path, args, &os.ProcAttr{
-		Dir:   k.Data.Path,
-		Env:   program.Environment("PG_GRANDPARENT_PID=" + strconv.Itoa(os.Getpid())),
-		Files: g.files(null, log, log),
-		Sys:   &syscall.SysProcAttr{Setsid: true},
+	var child *os.Process
+	err := program.WithoutNetworkCapabilities(func() (err error) {
+		child, err = os.StartProcess(path, args, &os.ProcAttr{
+			Dir:   k.Data.Path,
+			Env:   program.Environment("PG_GRANDPARENT_PID=" + strconv.Itoa(os.Getpid())),
+			Files: g.files(null, log, log),
+			Sys:   &syscall.SysProcAttr{Setsid: true},
+		})
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("run %s: %w (hint: set postgresql.bin_dir to the directory of the PostgreSQL binaries)",

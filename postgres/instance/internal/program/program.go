@@ -115,6 +115,8 @@ type Command struct {
 	// Expendable makes the program and its children the first choice of the OOM killer. Otherwise
 	// they inherit the agent's protection from it.
 	Expendable bool
+
+	isScript bool // the user's own, which may need all capabilities of the agent
 }
 
 // expendable is a script that sets the OOM score before the program can start a child.
@@ -145,7 +147,7 @@ func (c Command) Run(ctx context.Context) error {
 	cmd.WaitDelay = 5 * time.Second // for a grandchild that keeps the pipe open
 	out := &lastLines{each: c.Line}
 	cmd.Stdout, cmd.Stderr = out, out
-	err := cmd.Run()
+	err := c.run(cmd)
 	out.flush()
 	switch {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
@@ -158,6 +160,13 @@ func (c Command) Run(ctx context.Context) error {
 			"binaries)", c.Path)
 	}
 	return fmt.Errorf("%s: %w: %s", filepath.Base(c.Path), err, out)
+}
+
+func (c Command) run(cmd *exec.Cmd) error {
+	if c.isScript {
+		return cmd.Run()
+	}
+	return WithoutNetworkCapabilities(cmd.Run) // a restore, a rewind and an upgrade start servers too
 }
 
 // lastLines keeps the end of a program's output.
@@ -293,7 +302,7 @@ func (s *Set) script(ctx context.Context, line string, args, env []string, gentl
 		return errors.New("the command is empty")
 	}
 	c := Command{
-		Path: words[0], Args: append(words[1:], args...), Env: Environment(env...), Gentle: gentle,
+		Path: words[0], Args: append(words[1:], args...), Env: Environment(env...), Gentle: gentle, isScript: true,
 		Line: func(line string) {
 			s.Log.Info("output of a script", "script", filepath.Base(words[0]), "line", redact.Text(line))
 		},
