@@ -44,6 +44,10 @@ func TestServiceAddress(t *testing.T) {
 	second := c.standby(first)
 	clients := c.startClients()
 	clients.awaitWriteTo(first)
+	const capabilities = `select substring(pg_read_file('/proc/self/status') from 'CapPrm:\s*(\w+)')`
+	if got := c.query(first, capabilities); got != "0000000000000000" {
+		t.Errorf("a backend has the capabilities %s", got)
+	}
 
 	slow, err := first.WriteFile("slow", "")
 	c.must(err)
@@ -63,6 +67,17 @@ func TestServiceAddress(t *testing.T) {
 	if got, want := clients.finish(), []string{first.Name, second.Name, first.Name}; !slices.Equal(got, want) {
 		t.Errorf("clients wrote to %v, in this order; want %v", got, want)
 	}
+}
+
+// Without its capabilities the script fails, on a standby too, and tanistctl shows that.
+func TestServiceAddressWithoutCapabilities(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Nodes: 2, Config: withServiceAddress})
+	eventually(t, "list shows the failed callbacks", func() (bool, string) {
+		out := c.ctl("list")
+		return strings.Contains(out, "failed for the role primary") &&
+			strings.Contains(out, "failed for the role replica"), out
+	})
 }
 
 // withServiceAddress configures the callbacks as the script says. While the host has a file named

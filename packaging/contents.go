@@ -23,7 +23,7 @@ type tree map[string][]byte
 func (t tree) names() []string { return slices.Sorted(maps.Keys(t)) }
 
 func modeOf(name string) fs.FileMode {
-	if path.Base(path.Dir(name)) == "bin" {
+	if path.Base(path.Dir(name)) == "bin" || path.Base(name) == "service-address" {
 		return 0o755
 	}
 	return 0o644
@@ -47,6 +47,7 @@ var (
 		{"systemd/*.service", "lib/systemd/system"},
 		{"packaging/patroni.sample.yml", "share/tanist"}, {"config/schema.json", "share/tanist"},
 		{"contrib/monitoring/*", "share/tanist/monitoring"},
+		{"examples/serviceaddress/service-address", "share/tanist"},
 	}
 )
 

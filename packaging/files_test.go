@@ -63,7 +63,7 @@ var installed = []string{
 	"/_tanistctl", "/usr/share/tanist/patroni.sample.yml", "/usr/share/tanist/schema.json",
 	"/usr/share/tanist/monitoring/alerts.yml", "/usr/share/tanist/monitoring/dashboard.json",
 	"/usr/share/doc/tanist/docs/install.md", "/usr/share/doc/tanist/docs/reference/install.md",
-	"/etc/needrestart/conf.d/tanist.conf",
+	"/etc/needrestart/conf.d/tanist.conf", "/usr/share/tanist/service-address",
 }
 
 func TestContents(t *testing.T) {
@@ -84,6 +84,8 @@ func TestContents(t *testing.T) {
 			}
 		}
 	}
+	const entry = `dpkg --contents "$1" | grep /service-address`
+	wantIn(t, shell(t, entry, find(t, dir, nativeDeb)), "-rwxr-xr-x")
 }
 
 func TestManualPages(t *testing.T) {
