@@ -92,8 +92,17 @@ func (c *Cluster) RemoveMember(ctx context.Context, o RemoveMemberOptions) error
 	if err != nil {
 		return withHint(fmt.Errorf("the removal of %s is incomplete: %w", o.Member, err), "repeat the command")
 	}
+	noteOutdatedClients(keys, o.Member, report)
 	report.printf(Done, o.Member, "%s is removed from cluster %s", o.Member, c.name)
 	return nil
+}
+
+// noteOutdatedClients says nothing of a witness, to which no client connects.
+func noteOutdatedClients(keys dcs.Cluster, name string, report reporter) {
+	if slices.ContainsFunc(keys.Roster, func(e dcs.RosterEntry) bool { return e.Name == name }) {
+		report.printf(Notice, name, "clients' host lists and HAProxy's configuration may still contain %s "+
+			"(hint: tanistctl dsn --all and tanistctl haproxy print new ones)", name)
+	}
 }
 
 // checkRemoval refuses a member that may be in use. isKnown says whether the store or another

@@ -51,7 +51,10 @@ func TestCreateJoinAndReexec(t *testing.T) {
 	token, _, err := cluster.CreateToken(ctx, operate.CreateTokenOptions{})
 	check(t, err)
 	t.Setenv("TOKEN", token)
-	setUp(t, "b", "-address", "127.0.0.3", "-join", os.Getenv("PATRONI_RESTAPI_LISTEN"))
+	out := setUp(t, "b", "-address", "127.0.0.3", "-join", os.Getenv("PATRONI_RESTAPI_LISTEN"))
+	if !strings.Contains(out, "host lists and HAProxy's configuration") {
+		t.Errorf("the join does not say that clients lack the new host:\n%s", out)
+	}
 	pid := start(t, "b", cancel)
 	await(ctx, t, cluster, "b", "streaming")
 
@@ -75,8 +78,13 @@ func example(t *testing.T, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-func setUp(t *testing.T, name string, args ...string) {
-	check(t, example(t, name, append(args, "-name", name, "-data-dir", name)...).Run())
+func setUp(t *testing.T, name string, args ...string) string {
+	cmd := example(t, name, append(args, "-name", name, "-data-dir", name)...)
+	cmd.Stdout, cmd.Stderr = nil, nil
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	check(t, err)
+	return string(out)
 }
 
 // shareMachine keeps a member away from the machine's watchdog and socket directory.

@@ -61,6 +61,10 @@ func Join(ctx context.Context, o Options, with JoinOptions) error {
 		j.client.Certificate = []tls.Certificate{pair}
 	}
 	_, err = j.run(ctx, j.configure, j.resume)
+	if err == nil && !j.Witness {
+		j.printf("note: add this host to clients' host lists and HAProxy's configuration, or a failover to it cuts " +
+			"them off (hint: tanistctl dsn --all and tanistctl haproxy print new ones)")
+	}
 	return err
 }
 
