@@ -8,13 +8,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/tanist-ha/tanist/internal/proxy/haproxy"
 	"github.com/tanist-ha/tanist/internal/testing/recipetest"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
@@ -57,32 +57,38 @@ func TestRouteRecipes(t *testing.T) {
 // promotionGate is a file that holds up each promotion while it exists.
 const promotionGate = "no-promotion"
 
-// TestRouteHAProxyOfTheGuide runs the file that tanistctl prints.
-func TestRouteHAProxyOfTheGuide(t *testing.T) {
-	tier.NeedAll(t)
-	c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Config: behindHAProxy(false)})
-	leader := c.awaitHealthy()
-	h := c.startHAProxyOf(recipetest.Printed)
-	c.awaitRouteTo(h, "primary", leader)
-	c.mustDo(func(ctx context.Context) error { return h.WaitServers(ctx, "replicas", 2) })
-	c.awaitRouteNotTo(h, "replicas", leader)
-}
-
-// TestRouteHAProxy checks what the reference says about its HAProxy file with fast checks.
+// TestRouteHAProxy checks what the manual says about the file that tanistctl prints.
 func TestRouteHAProxy(t *testing.T) {
 	tier.NeedAll(t)
-	for name, edits := range map[string][]string{"plain": {recipetest.TLSChecks, ""}, "TLS": nil} {
+	for name, checks := range map[string]haproxy.Checks{"plain": haproxy.Plain, "TLS": haproxy.TLS} {
 		t.Run(name, func(t *testing.T) {
-			hasTLS := edits == nil
+			hasTLS := checks == haproxy.TLS
 			c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Config: behindHAProxy(hasTLS)})
-			h := c.startHAProxyOf(recipetest.Reference, edits...)
+			h := c.startPrintedHAProxy(checks)
 			c.checkHoldsNewConnections(h)
-			c.checkFailedCheckCutsSessions(h)
 			if hasTLS {
 				c.checkReaders(h)
-				c.checkSSLDropsClients()
+			} else {
+				c.checkSessionEndsOnlyWithItsHost(h)
 			}
 		})
+	}
+}
+
+// TestRouteHAProxyAcrossRegions runs HAProxy on the host of a standby, far from the primary.
+func TestRouteHAProxyAcrossRegions(t *testing.T) {
+	tier.NeedAll(t)
+	c := startCluster(t, testcluster.Options{
+		Layout: testcluster.Namespaces, Nodes: 2, RoundTrip: 250 * time.Millisecond,
+	})
+	near := c.standby(c.awaitHealthy())
+	file, err := c.WriteFile("haproxy.cfg", recipetest.Unprivileged(c.ctl("haproxy")))
+	c.must(err)
+	const script = `haproxy -q -D -f "$1" && "$2/psql" -XAt -h 127.0.0.1 -p 5000 -U postgres -c 'SHOW in_hot_standby'`
+	ctx, cancel := c.ctx()
+	defer cancel()
+	if out, _, err := near.Run(ctx, "sh", "-c", script, "sh", file, c.PGBin); err != nil || out != "off\n" {
+		t.Errorf("the first client has not reached the primary: %s, %v", out, err)
 	}
 }
 
@@ -114,12 +120,11 @@ func behindHAProxy(hasTLS bool) configFunc {
 	}
 }
 
-// startHAProxyOf runs the file of a page, with pairs of old and new text.
-func (c *cluster) startHAProxyOf(page string, edits ...string) *testcluster.HAProxy {
+func (c *cluster) startPrintedHAProxy(checks haproxy.Checks) *testcluster.HAProxy {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
-	h, err := recipetest.StartHAProxy(ctx, c.Cluster, page, strings.NewReplacer(edits...))
+	h, err := recipetest.StartHAProxy(ctx, c.Cluster, checks)
 	c.mustHave(err)
 	return h
 }
@@ -166,23 +171,23 @@ func (c *cluster) serverOf(ctx context.Context, conn *pgx.Conn) (address string)
 	return address
 }
 
-// checkFailedCheckCutsSessions shows the price: a restart of the agent ends sessions of a server
-// that keeps running.
-func (c *cluster) checkFailedCheckCutsSessions(h *testcluster.HAProxy) {
+// checkSessionEndsOnlyWithItsHost keeps a session through a reexec and a reload. No health check
+// covers it after that.
+func (c *cluster) checkSessionEndsOnlyWithItsHost(h *testcluster.HAProxy) {
 	c.t.Helper()
+	leader := c.awaitHealthy()
+	conn, err := c.connectToPrimary(c.t.Context(), h, func() {})
+	c.must(err)
+	defer conn.Close(c.t.Context())
+	c.must(leader.Install(c.Programs))
+	c.reexec(1)
+	c.mustDo(h.Reload)
+	c.mustDo(conn.Ping)
 	ctx, cancel := c.ctx()
 	defer cancel()
-	leader := c.awaitHealthy()
-	before, _ := leader.Postmaster()
-	conn, err := c.connectToPrimary(ctx, h, func() {})
-	c.must(err)
-	defer conn.Close(ctx)
-	c.must(leader.KillAgent(ctx))
-	c.must(h.WaitServers(ctx, "primary", 0))
-	c.must(leader.Start())
-	c.awaitRouteTo(h, "primary", leader)
-	if after, _ := leader.Postmaster(); conn.Ping(ctx) == nil || after != before {
-		c.t.Errorf("the session has survived, or the server has not: process %d, then %d", before, after)
+	c.must(fault.HostLost.Begin(ctx, leader))
+	if err := conn.Ping(ctx); err == nil || ctx.Err() != nil {
+		c.t.Errorf("HAProxy has not closed the session to the lost host: %v", err)
 	}
 }
 
@@ -198,19 +203,5 @@ func (c *cluster) checkReaders(h *testcluster.HAProxy) {
 	out, _, err := c.Run(ctx, filepath.Join(c.PGBin, "psql"), "-XAtc", "SELECT pg_is_in_recovery()", conninfo)
 	if err != nil || out != "t\n" {
 		c.t.Errorf("a reader with verify-full: %s, %v", out, err)
-	}
-}
-
-// checkSSLDropsClients makes the mistake that the manual warns of.
-func (c *cluster) checkSSLDropsClients() {
-	c.t.Helper()
-	h := c.startHAProxyOf(recipetest.Reference, "check-ssl", "ssl check-ssl")
-	for listener, up := range map[string]int{"primary": 1, "replicas": 2} {
-		// All three servers are up at the start, so this count comes from checks.
-		c.mustDo(func(ctx context.Context) error { return h.WaitServers(ctx, listener, up) })
-		out, err := c.psql(h, listener, "SELECT 1")
-		if c.t.Logf("with ssl, %d servers of %s are up, and a client gets: %v", up, listener, err); err == nil {
-			c.t.Errorf("a client of %s was served: %s", listener, out)
-		}
 	}
 }

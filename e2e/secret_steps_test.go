@@ -13,7 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/tanist-ha/tanist/internal/testing/recipetest"
+	"github.com/tanist-ha/tanist/internal/proxy/haproxy"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
@@ -31,7 +31,7 @@ func TestOwnCertificateThroughAllSteps(t *testing.T) {
 	leader := c.awaitHealthy()
 	c.awaitSynchronousStandby(leader)
 	c.query(leader, "create role app superuser login password 'app'")
-	proxy := c.startHAProxyOf(recipetest.Printed, "fall 2", "fall 10") // as the guide advises
+	proxy := c.startPrintedHAProxy(haproxy.Plain)
 	conninfo := c.proxyConninfo(proxy, c.Address, c.Authority.CA()) + " user=app password=app"
 	cfg, err := pgconn.ParseConfig(conninfo)
 	c.must(err)
@@ -199,7 +199,7 @@ func TestStepsThatAreRefused(t *testing.T) {
 	c.reexec(2)
 	c.edit("tls", map[string]any{"secret": secondSecret, "extra_names": []string{"db.example.com"}})
 	c.reexec(3)
-	client := c.proxyConninfo(c.startHAProxyOf(recipetest.Printed), "db.example.com", c.clientFiles("app").CAFile)
+	client := c.proxyConninfo(c.startPrintedHAProxy(haproxy.Plain), "db.example.com", c.clientFiles("app").CAFile)
 	eventually(t, "a client verifies the name of the proxy", func() (bool, string) {
 		return c.tryPsql(client + " user=postgres sslcert=/nonexistent hostaddr=" + c.Address)
 	})

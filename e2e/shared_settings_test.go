@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testing/recipetest"
+	"github.com/tanist-ha/tanist/internal/proxy/haproxy"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
@@ -141,7 +141,7 @@ func reissuesCertificates(c *cluster) {
 	c.must(os.RemoveAll(standby.DataDir))
 	c.must(standby.Start())
 	c.awaitHealthy()
-	proxy := c.startHAProxyOf(recipetest.Printed)
+	proxy := c.startPrintedHAProxy(haproxy.Plain)
 	c.ctl("switchover", "--force")
 	c.awaitHealthy()
 	client := c.proxyConninfo(proxy, "db.example.com", ca) + login +

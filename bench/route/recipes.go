@@ -21,7 +21,7 @@ import (
 const (
 	// pause is that of each client between two statements.
 	pause = 20 * time.Millisecond
-	// haproxyTime lets HAProxy's slow checks see one operation before the next begins.
+	// haproxyTime lets HAProxy's checks see one operation before the next begins.
 	haproxyTime = 2 * time.Second
 )
 

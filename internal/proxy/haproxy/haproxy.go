@@ -3,9 +3,11 @@ package haproxy
 
 import (
 	"cmp"
+	_ "embed"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -36,26 +38,42 @@ type Options struct {
 	Bind   string // an address, or * for all
 	Port   int    // for the primary; the next two are for the standbys and for GET /targets
 	Checks Checks
+	// Resolve, if set, is called once for each host name. HAProxy uses the address if the name does
+	// not resolve when it starts, because it never tries again. The zero value means unknown.
+	Resolve func(host string) netip.Addr
 }
 
 // Default is what tanistctl prints without options.
 var Default = Options{Bind: "*", Port: 5000}
 
-// The settings in defaults are those that the benchmarks measure. Without "none", HAProxy would
-// refuse to start when the name of a lost host no longer resolves.
-const header = `# Printed by "tanistctl haproxy". Print it again after adding or removing a member.
-global
-  user haproxy
-  group haproxy
+// template is the file, in which each line with <name> is repeated for every member.
+//
+// New connections must leave a primary at its first failed check, while its sessions must survive
+// many. HAProxy tells these apart only for a check that returns 404. So the listener "primary"
+// checks HAProxy itself, which derives 200, 404 or 503 from its checks of the agents. Its "fall"
+// must also outlast the 2 s for which a reload that cannot bind a port pauses all listeners.
+//
+// There is no section "resolvers": it ignores /etc/hosts and search domains, and takes a server
+// down whose name only they know.
+//
+//go:embed haproxy.cfg.in
+var template string
 
-defaults
-  mode tcp
-  timeout client 30m
-  timeout server 30m
-  timeout connect 4s
-  timeout check 5s
-  default-server inter 1s fall 2 rise 1 on-marked-down shutdown-sessions init-addr libc,none
+// The parts of the listener "targets" that depend on the kind of checks.
+const (
+	denyTargets  = "  http-request deny\n"
+	serveTargets = `  http-request deny unless METH_GET { path <mount>/targets }
+  option httpchk GET <mount>/targets
+  http-check expect status 200
+  default-server check inter 1s fall 2<tls>
+  server <name> <api>
 `
+	withoutSNI = `  # The members' certificates need not contain the name of the proxy.
+  .if version_atleast(3.3)
+    default-server no-sni-auto
+  .endif
+`
+)
 
 // Config returns a complete configuration file.
 func Config(members []dcs.RosterEntry, o Options) (string, error) {
@@ -69,38 +87,56 @@ func Config(members []dcs.RosterEntry, o Options) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	fallback := o.fallbacks(servers)
 	var b strings.Builder
-	b.WriteString(header)
-	listen := func(name string, offset int, check string, more ...string) {
-		fmt.Fprintf(&b, "\nlisten %s\n  bind %s\n", name, net.JoinHostPort(o.Bind, fmt.Sprint(o.Port+offset)))
-		for _, line := range append(more, "option httpchk "+check, "http-check expect status 200") {
-			fmt.Fprintf(&b, "  %s\n", line)
+	for line := range strings.Lines(o.fillTemplate(mount)) {
+		if !strings.Contains(line, "<name>") {
+			b.WriteString(line)
+			continue
 		}
-	}
-	databases := func() {
 		for _, s := range servers {
-			fmt.Fprintf(&b, "  server %s %s check%s%s\n", s.name, s.postgres, s.checkAt(), o.tlsOptions("check-ssl"))
+			b.WriteString(strings.NewReplacer("<name>", s.name,
+				"<postgres>", s.postgres.String()+fallback[s.postgres.host],
+				"<api>", s.api.String()+fallback[s.api.host]).Replace(line))
 		}
-	}
-	listen("primary", 0, "OPTIONS "+mount+"/primary")
-	databases()
-	listen("replicas", 1, "OPTIONS "+mount+"/replica?lag=16MB", "balance leastconn")
-	databases()
-	if o.Checks == ClientCertificate {
-		return b.String(), nil // the proxy must not lend its certificate to anonymous clients
-	}
-	listen("targets", 2, "GET "+mount+"/targets", "mode http", "timeout http-request 10s",
-		"http-request deny unless METH_GET { path "+mount+"/targets }")
-	for _, s := range servers {
-		fmt.Fprintf(&b, "  server %s %s check%s\n", s.name, s.api, o.tlsOptions("ssl"))
 	}
 	return b.String(), nil
 }
 
-// tlsOptions are those of a server line. keyword turns TLS on.
-func (o Options) tlsOptions(keyword string) string {
-	verified := " " + keyword + " verify required ca-file " + CAFile
-	return map[Checks]string{TLS: verified, ClientCertificate: verified + " crt " + ClientFile}[o.Checks]
+// fillTemplate fills in all that is the same for each member.
+func (o Options) fillTemplate(mount string) string {
+	targets, tls, inter := serveTargets, "", "400ms"
+	if o.Checks != Plain { // the handshake takes a second round trip
+		targets, tls, inter = withoutSNI+serveTargets, " ssl verify required ca-file "+CAFile, "800ms"
+	}
+	if o.Checks == ClientCertificate { // the proxy must not lend its certificate to anonymous clients
+		targets, tls = denyTargets, tls+" crt "+ClientFile
+	}
+	at := func(host string, offset int) string { return net.JoinHostPort(host, fmt.Sprint(o.Port+offset)) }
+	return strings.NewReplacer(
+		"<bind-primary>", at(o.Bind, 0), "<bind-replicas>", at(o.Bind, 1), "<bind-targets>", at(o.Bind, 2),
+		"<self>", at(cmp.Or(loopbackOf[o.Bind], o.Bind), 2), "<mount>", mount, "<tls>", tls, "<inter>", inter,
+	).Replace(strings.Replace(template, "<targets>\n", targets, 1))
+}
+
+// loopbackOf says where HAProxy reaches itself if it listens on all addresses.
+var loopbackOf = map[string]string{"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
+
+// fallbacks returns, by host name, the server option with the address from Resolve.
+func (o Options) fallbacks(servers []server) map[string]string {
+	options := map[string]string{}
+	for _, s := range servers {
+		for _, host := range []string{s.postgres.host, s.api.host} {
+			if _, isDone := options[host]; isDone || o.Resolve == nil || net.ParseIP(host) != nil {
+				continue
+			}
+			options[host] = ""
+			if ip := o.Resolve(host); ip.IsValid() {
+				options[host] = " init-addr libc," + ip.String()
+			}
+		}
+	}
+	return options
 }
 
 type address struct{ host, port string }
@@ -112,14 +148,6 @@ type server struct {
 	postgres, api address
 }
 
-// checkAt returns the options that direct the health check to the agent.
-func (s server) checkAt() string {
-	if s.api.host == s.postgres.host {
-		return " port " + s.api.port
-	}
-	return " addr " + s.api.String() + " port " + s.api.port
-}
-
 // Members publish their own names and addresses, so nothing but these characters reaches the file.
 var (
 	hostName  = regexp.MustCompile(`^\w[\w.-]*$`)
@@ -129,6 +157,9 @@ var (
 )
 
 func isHost(text string) bool { return hostName.MatchString(text) || net.ParseIP(text) != nil }
+
+// waitServer is a name that the template uses itself.
+const waitServer = "wait"
 
 // serversOf also returns the path below which an embedding program serves the REST API.
 func serversOf(members []dcs.RosterEntry) (servers []server, mount string, err error) {
@@ -145,7 +176,7 @@ func serversOf(members []dcs.RosterEntry) (servers []server, mount string, err e
 			return nil, "", fmt.Errorf("%s and %s serve the REST API below different paths, and HAProxy checks only "+
 				"one", members[0].Name, m.Name)
 		}
-		for slices.ContainsFunc(servers, func(o server) bool { return o.name == s.name }) {
+		for s.name == waitServer || slices.ContainsFunc(servers, func(o server) bool { return o.name == s.name }) {
 			s.name += "_"
 		}
 		servers, mount = append(servers, s), own

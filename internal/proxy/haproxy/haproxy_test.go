@@ -16,21 +16,26 @@ func member(name, postgres, api string) dcs.RosterEntry {
 	return dcs.RosterEntry{Name: name, ConnURL: "postgres://" + postgres + "/postgres", APIURL: api + "/patroni"}
 }
 
-func TestHAProxyAcceptsTheFile(t *testing.T) {
+func findHAProxy(t *testing.T) string {
 	program, err := exec.LookPath("haproxy")
 	if err != nil {
 		if program, err = exec.LookPath("/usr/sbin/haproxy"); err != nil {
 			pgtest.Missing(t, "haproxy: install the package haproxy")
 		}
 	}
-	dir := t.TempDir()
-	write := func(name string, text []byte) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
+	return program
+}
+
+func write(t *testing.T, text []byte) string {
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
 	}
+	return path
+}
+
+func TestHAProxyAcceptsTheFile(t *testing.T) {
+	program := findHAProxy(t)
 	ca, err := authority.New(strings.Repeat("secret", 4), "")
 	if err != nil {
 		t.Fatal(err)
@@ -39,23 +44,24 @@ func TestHAProxyAcceptsTheFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	local := strings.NewReplacer(CAFile, write("ca.crt", ca.Current()), ClientFile, write("c.pem", client.Joined()))
+	local := strings.NewReplacer(CAFile, write(t, ca.Current()), ClientFile, write(t, client.Joined()))
 	members := []dcs.RosterEntry{
 		member("a b", "127.0.0.1:5433", "http://127.0.0.1:8008"),
 		member("a_b", "[::1]", "https://[::1]"),
+		member("wait", "127.0.0.1:5434", "http://127.0.0.1:8010"),
 		member("#ü", "localhost:5432", "http://[::1]:8009"),
 	}
-	for _, o := range []Options{Default, {"::1", 6000, TLS}, {"127.0.0.1", 1, ClientCertificate}} {
+	for _, o := range []Options{Default, {"::1", 6000, TLS, nil}, {"localhost", 2, ClientCertificate, nil}} {
 		text, err := Config(members, o)
 		if err != nil {
 			t.Fatal(err)
 		}
-		file := write("haproxy.cfg", []byte(local.Replace(text)))
+		file := write(t, []byte(local.Replace(text)))
 		out, err := exec.CommandContext(t.Context(), program, "-c", "-f", file).CombinedOutput()
 		if err != nil || strings.Contains(string(out), "WARNING") {
 			t.Errorf("%v\n%s\n%s", err, out, text)
 		}
-		if strings.Contains(text, "listen targets") == (o.Checks == ClientCertificate) {
+		if strings.Contains(text, "GET /targets") == (o.Checks == ClientCertificate) {
 			t.Errorf("the proxy must serve /targets unless that needs its certificate:\n%s", text)
 		}
 	}

@@ -14,12 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// The pages that have recipes.
-const (
-	Manual    = "docs/applications.md"
-	Reference = "docs/reference/applications.md"
-	Printed   = "tanistctl haproxy" // not a page: the guide tells the user to run this
-)
+// Manual is the page that has the recipes.
+const Manual = "docs/applications.md"
 
 // codeBlock matches a fenced block, whose text is group 1, or an indented one, which is group 2.
 var codeBlock = regexp.MustCompile("(?m)^ *```[a-z]*\n((?s:.*?))^ *```$|^\n((?: {4}.*\n)+)")

@@ -30,8 +30,7 @@ const (
 	JDBC           = "JDBC"
 	PgBouncer      = "PgBouncer"
 	Pgx            = "pgx"
-	FastHAProxy    = "HAProxy, fast checks"
-	SlowHAProxy    = "HAProxy, slow checks"
+	HAProxy        = "HAProxy"
 	ServiceAddress = "service address"
 )
 
@@ -40,16 +39,13 @@ const (
 	jdbcJar = "/usr/share/java/postgresql.jar"
 )
 
-// TLSChecks is what the reference says to leave out of its HAProxy file for plain checks.
-const TLSChecks = "check-ssl verify required ca-file /etc/haproxy/ca.pem"
-
 // recipes return the command of a client program, after starting what that connects to.
 var recipes = []struct {
 	name  string
 	setUp func(context.Context, *testcluster.Cluster) (command []string, err error)
 }{
 	{Libpq, setUpLibpq}, {JDBC, setUpJDBC}, {PgBouncer, setUpPgBouncer}, {Pgx, setUpPgx},
-	{FastHAProxy, setUpFastHAProxy}, {SlowHAProxy, setUpSlowHAProxy}, {ServiceAddress, setUpServiceAddress},
+	{HAProxy, setUpHAProxy}, {ServiceAddress, setUpServiceAddress},
 }
 
 // ClusterOptions describe a cluster whose members move the service address.
@@ -63,7 +59,7 @@ func ClusterOptions(ctx context.Context, dynamic map[string]any) (testcluster.Op
 			return nil, err
 		}
 		var added struct{ PostgreSQL map[string]any }
-		if err := yaml.Unmarshal([]byte(strings.ReplaceAll(settings, "/usr/local/bin", n.Dir)), &added); err != nil {
+		if err := yaml.Unmarshal([]byte(strings.ReplaceAll(settings, "/usr/share/tanist", n.Dir)), &added); err != nil {
 			return nil, fmt.Errorf("read the settings for a service address: %w", err)
 		}
 		cfg, err := testcluster.BaseConfig(c, n)
@@ -140,50 +136,33 @@ func setUpPgx(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
 	return []string{program}, nil
 }
 
-func setUpFastHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
-	return clientOfHAProxy(ctx, c, Reference, TLSChecks, "")
-}
-
-func setUpSlowHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
-	return clientOfHAProxy(ctx, c, Printed)
-}
-
-func clientOfHAProxy(ctx context.Context, c *testcluster.Cluster, page string, edits ...string) ([]string, error) {
-	h, err := StartHAProxy(ctx, c, page, strings.NewReplacer(edits...))
+func setUpHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error) {
+	h, err := StartHAProxy(ctx, c, haproxy.Plain)
 	if err != nil {
 		return nil, err
 	}
 	return libpqClient(fmt.Sprintf("host=%s port=%d dbname=app user=app", c.Address, h.Ports["primary"])), nil
 }
 
-// StartHAProxy runs the file of a page, changed by edit, and returns when it has found the primary.
-func StartHAProxy(
-	ctx context.Context, c *testcluster.Cluster, page string, edit *strings.Replacer,
-) (*testcluster.HAProxy, error) {
-	text, err := haproxyFile(ctx, c, page)
-	if err != nil {
-		return nil, err
-	}
-	const stats = "listen stats\n  bind *:7000\n  mode http\n  timeout connect 1s\n  stats uri /\n"
-	text = strings.ReplaceAll(edit.Replace(text), "/etc/haproxy/ca.pem", c.Authority.CA())
-	h, err := c.StartHAProxy(ctx, text+stats, nil)
-	if err != nil {
-		return nil, err
-	}
-	return h, h.WaitServers(ctx, "primary", 1)
-}
-
-func haproxyFile(ctx context.Context, c *testcluster.Cluster, page string) (string, error) {
-	if page != Printed {
-		return Block(ctx, page, "listen primary")
-	}
+// StartHAProxy runs the file of tanistctl haproxy, and returns when it has found the primary.
+func StartHAProxy(ctx context.Context, c *testcluster.Cluster, checks haproxy.Checks) (*testcluster.HAProxy, error) {
 	var members []dcs.RosterEntry
 	for _, n := range c.Nodes {
 		members = append(members,
 			dcs.RosterEntry{Name: n.Name, APIURL: "http://" + n.RESTAddress(), ConnURL: "postgres://" + n.PGAddress()})
 	}
-	text, err := haproxy.Config(members, haproxy.Default)
-	return Unprivileged(text), err
+	o := haproxy.Default
+	o.Checks = checks
+	text, err := haproxy.Config(members, o)
+	if err != nil {
+		return nil, err
+	}
+	const stats = "listen stats\n  bind *:7000\n  mode http\n  stats uri /\n"
+	h, err := c.StartHAProxy(ctx, strings.ReplaceAll(Unprivileged(text), haproxy.CAFile, c.Authority.CA())+stats, nil)
+	if err != nil {
+		return nil, err
+	}
+	return h, h.WaitServers(ctx, "primary", 1)
 }
 
 // Unprivileged lets a user other than root run a file from tanistctl haproxy.

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -19,7 +20,7 @@ import (
 type HAProxy struct {
 	Ports    map[string]int // of each listener, by name
 	Replaced []string       // what was changed in the user's file
-	Log      string         // file
+	program  *Program
 	c        *Cluster
 }
 
@@ -50,16 +51,14 @@ func (c *Cluster) StartHAProxy(ctx context.Context, config string, keep func(lis
 	if out, code, err := c.Run(ctx, "haproxy", "-c", "-f", file); err != nil || code != 0 {
 		return nil, fmt.Errorf("check the HAProxy configuration: exit %d, %v\n%s\n%s", code, err, out, text)
 	}
-	log, exited, err := c.Spawn("haproxy", "haproxy", "-db", "-f", file)
-	if err != nil {
+	c.spawnCount++
+	name := fmt.Sprint("haproxy-", c.spawnCount)
+	if h.program, err = c.StartProgram(name, "haproxy", "-W", "-db", "-f", file); err != nil {
 		return nil, err
 	}
-	h.Log = log
 	return h, poll(ctx, 20*time.Millisecond, "HAProxy", func() (bool, string) {
-		select {
-		case <-exited:
-			return false, "it has ended: " + readTail(log)
-		default:
+		if !h.program.Running() {
+			return false, "it has ended: " + h.program.Log()
 		}
 		for name, port := range h.Ports {
 			conn, err := c.Dial(ctx, "tcp", hostPort(c.Address, port))
@@ -69,6 +68,18 @@ func (c *Cluster) StartHAProxy(ctx context.Context, config string, keep func(lis
 			_ = conn.Close()
 		}
 		return true, ""
+	})
+}
+
+// Reload does what systemctl reload does, and waits until the old process has stopped listening.
+func (h *HAProxy) Reload(ctx context.Context) error {
+	before := len(h.program.Log())
+	if err := h.program.Signal(syscall.SIGUSR2); err != nil {
+		return err
+	}
+	return poll(ctx, 20*time.Millisecond, "the reload of HAProxy", func() (bool, string) {
+		log := h.program.Log()[before:]
+		return strings.Contains(log, " stopped (cumulated"), log
 	})
 }
 
@@ -107,7 +118,8 @@ func (h *HAProxy) adaptConfig(config string, keep func(string) bool) (string, er
 		}
 		out = append(out, line)
 	}
-	return strings.Join(out, "\n") + "\n", nil
+	self := "connect addr " + hostPort(h.c.Address, h.Ports["targets"]) // the file of tanistctl checks itself
+	return strings.ReplaceAll(strings.Join(out, "\n")+"\n", "connect addr 127.0.0.1:5002", self), nil
 }
 
 func (h *HAProxy) recordReplacement(format string, args ...any) {
