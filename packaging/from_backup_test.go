@@ -160,7 +160,7 @@ func subscribeAndBackUp(source, publisher *host) {
 		alter system set archive_command = 'pgbackrest --stanza=batman archive-push %p';
 		copy (select) to program 'cat; cp postgresql.auto.conf postgresql.auto.conf.origin'`) // as Barman leaves it
 	source.run(`tanistctl edit-config --force -p work_mem=7MB -s 'tanist.backups.full=0-59 * * * *' \
-		-s postgresql.callbacks.on_start='touch /var/lib/pgbackrest/started'
+		-s postgresql.callbacks.on_start='sh -c "touch /var/lib/pgbackrest/started"'
 		until grep -q 7MB /var/lib/postgresql/batman/patroni.dynamic.json; do sleep 0.1; done; tanistctl backup`)
 }
 
