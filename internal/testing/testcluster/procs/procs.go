@@ -26,7 +26,7 @@ type Match func(pid int) bool
 // Every process of a PostgreSQL server runs in its data directory.
 func InDir(dir string) Match {
 	return func(pid int) bool {
-		cwd, err := os.Readlink(procPath(pid, "cwd"))
+		cwd, err := asOwner(os.Readlink, procPath(pid, "cwd"))
 		if err != nil {
 			return false
 		}
@@ -40,7 +40,7 @@ func InDir(dir string) Match {
 func WithEnv(variable string) Match {
 	want := []byte(variable)
 	return func(pid int) bool {
-		env, err := os.ReadFile(procPath(pid, "environ"))
+		env, err := asOwner(os.ReadFile, procPath(pid, "environ"))
 		isWanted := func(v []byte) bool { return bytes.Equal(v, want) }
 		return err == nil && slices.ContainsFunc(bytes.Split(env, []byte{0}), isWanted)
 	}
@@ -50,7 +50,7 @@ func WithEnv(variable string) Match {
 // removed or replaced.
 func Runs(path string) Match {
 	return func(pid int) bool {
-		exe, err := os.Readlink(procPath(pid, "exe"))
+		exe, err := asOwner(os.Readlink, procPath(pid, "exe"))
 		exe = strings.TrimSuffix(exe, " (deleted)")
 		return err == nil && (exe == path || strings.HasPrefix(exe, path+"/"))
 	}
