@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,25 +26,29 @@ func TestLifeCycle(t *testing.T) {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		// A busy machine may need longer to restart an agent than a short ttl allows.
-		patient := map[string]any{"ttl": 20, "loop_wait": 1, "retry_timeout": 5}
-		c := startCluster(t, testcluster.Options{PGBin: binDir, Dynamic: patient})
-		phases := slices.Concat([]phase{
+		c := startCluster(t, testcluster.Options{PGBin: binDir, Dynamic: patientTimeouts()})
+		c.runPhases([]phase{
 			{"bootstrap and replicate", bootstrapsAndReplicates},
 			{"switchover", switchesOver},
 			{"agent stopped in order", handsOver},
 			{"a shadow follows", shadowsAgree},
-			{"agent killed and started again", adoptsTheServer},
-			{"host lost, divergence, rewind", func(c *cluster) {
-				c.patchConfig(c.awaitHealthy(), shortTimeouts()) // the later phases wait for keys to expire
-				rewinds(c)
+			{"agent killed and started again", func(c *cluster) {
+				// The new agent has one loop to take over the guard.
+				c.patchConfig(c.awaitHealthy(), map[string]any{"loop_wait": 5})
+				adoptsTheServer(c)
 			}},
+		})
+		c.useTimeouts(shortTimeouts())
+		c.runPhases([]phase{
+			{"host lost, divergence, rewind", rewinds},
 			{"second agent of one name", refusesDuplicateName},
-		}, operatorPhases)
+		})
+		c.useTimeouts(patientTimeouts())
+		c.runPhases(operatorPhases)
 		if tier.IsAll() {
-			phases = append(phases, crashPhases...)
+			c.useTimeouts(shortTimeouts())
+			c.runPhases(crashPhases)
 		}
-		c.runPhases(phases)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
@@ -76,8 +77,8 @@ func newCluster(t testing.TB, o testcluster.Options) *cluster {
 	if o.PGBin == "" {
 		o.PGBin = pgtest.BinDir(t)
 	}
-	if o.Layout == testcluster.Namespaces && os.Getuid() != 0 {
-		t.Skip("network namespaces need root")
+	if o.Layout == testcluster.Namespaces {
+		privilege.NeedNetworks(t)
 	}
 	tc, err := testcluster.New(t.Context(), o)
 	var missing *testcluster.MissingError
@@ -103,6 +104,21 @@ func newCluster(t testing.TB, o testcluster.Options) *cluster {
 // short.
 func shortTimeouts() map[string]any {
 	return map[string]any{"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": 5}}
+}
+
+// patientTimeouts keep the quick loop of shortTimeouts, with a ttl that a busy machine can keep.
+func patientTimeouts() map[string]any {
+	return map[string]any{"ttl": 20, "loop_wait": 1, "retry_timeout": 5}
+}
+
+// useTimeouts changes the timeouts of a healthy cluster, and waits until the leader's session has
+// the new ttl. A lower one takes effect only near the guard's deadline, so tests should group the
+// phases that wait for an expiry.
+func (c *cluster) useTimeouts(timeouts map[string]any) {
+	c.t.Helper()
+	c.patchConfig(c.awaitHealthy(), timeouts)
+	ttl := time.Duration(timeouts["ttl"].(int)) * time.Second
+	c.mustDo(func(ctx context.Context) error { return c.WaitTTL(ctx, ttl) })
 }
 
 // startCluster creates a cluster and starts all agents. It returns when all standbys stream.

@@ -68,14 +68,14 @@ func (c *cluster) scheduleSoon(send func(at string) (code int, reply string, err
 func restartsForSettings(c *cluster) {
 	leader := c.awaitHealthy()
 	c.patchConfig(leader, map[string]any{
-		"ttl":        6,
+		"ttl":        21,
 		"postgresql": map[string]any{"parameters": map[string]any{"max_connections": "101"}},
 	})
 	for _, n := range c.Nodes {
 		c.awaitStatus(n, "waits for a restart", hasPendingRestart)
 	}
 	_, config, err := leader.REST(c.t.Context(), http.MethodGet, "/config", nil)
-	if err != nil || !strings.Contains(config, `"ttl":6`) {
+	if err != nil || !strings.Contains(config, `"ttl":21`) {
 		c.t.Errorf("GET /config does not have the new ttl: %s, %v", config, err)
 	}
 	c.ctl("restart", c.Scope, "--role", "replica", "--force")

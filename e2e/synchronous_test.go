@@ -26,10 +26,12 @@ func TestSynchronous(t *testing.T) {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		dynamic := shortTimeouts()
+		dynamic := patientTimeouts()
 		dynamic["synchronous_mode"] = true
 		c := startCluster(t, testcluster.Options{PGBin: binDir, Dynamic: dynamic})
 		c.runPhases(synchronousPhases)
+		c.useTimeouts(shortTimeouts())
+		c.runPhases(synchronousLosses)
 	})
 }
 
@@ -46,6 +48,10 @@ var synchronousPhases = []phase{
 	{"the leader's server crashes", hidesUnreplicatedRow},
 	{"a backend crashes, and no standby catches up", handsOverWhileClosed},
 	{"the synchronous standby is paused", pausesOneMember},
+}
+
+// synchronousLosses mostly wait for a leader key to expire.
+var synchronousLosses = []phase{
 	{"the leader is lost", failoverLosesNothing},
 	{"switchover to the synchronous standby", func(c *cluster) {
 		old, candidate := c.awaitHealthy(), c.syncStandby()
