@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -58,9 +59,7 @@ var mistakes = []mistake{
 		apply: func(c *cluster, n *testcluster.Node, _ map[string]any) { c.initdb(n, "-N") }},
 	{name: "other owner", message: `belongs to user \d+|cannot be read`,
 		apply: func(c *cluster, n *testcluster.Node, _ map[string]any) {
-			if os.Getuid() != 0 {
-				c.t.Skip("giving a folder away needs root")
-			}
+			privilege.NeedRoot(c.t)
 			c.must(os.Mkdir(n.DataDir, 0o755))
 			c.must(os.WriteFile(filepath.Join(n.DataDir, "PG_VERSION"), []byte("15\n"), 0o600))
 		}},
@@ -229,9 +228,7 @@ func (c *cluster) writeFile(name, text string) string {
 
 // TestRefusesRoot: the agent refuses to run as root, because PostgreSQL would refuse later.
 func TestRefusesRoot(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root, to be refused")
-	}
+	privilege.NeedRoot(t)
 	c := newCluster(t, testcluster.Options{Nodes: 1})
 	ctx, cancel := c.ctx()
 	defer cancel()

@@ -8,14 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestDiskFullWhileCloning gives a new member a disk that is too small, and then a larger one.
 func TestDiskFullWhileCloning(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("mounting a small file system needs root")
-	}
+	privilege.NeedMounts(t)
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
 	leader := c.awaitHealthy()
 	n, _ := c.joinOnSmallDisk(12)

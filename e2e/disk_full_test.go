@@ -9,15 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestDiskFullAtPromote fills the disk of the only standby and then loses the leader. The standby
 // cannot be promoted and reports why. It loses nothing, and leads as soon as there is room.
 func TestDiskFullAtPromote(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("mounting a small file system needs root")
-	}
+	privilege.NeedMounts(t)
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
 	old := c.awaitHealthy()
 	c.query(old, "create table kept as select generate_series(1, 1000) as i")

@@ -5,12 +5,12 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
@@ -56,9 +56,7 @@ func (s *faultRun) awaitNewLine(n *testcluster.Node, mark logMarks, text string)
 //evidence:c3 may-skip
 func TestHungDiskAtEachStep(t *testing.T) {
 	tier.NeedAll(t)
-	if os.Getuid() != 0 {
-		t.Skip("mounting a disk needs root")
-	}
+	privilege.NeedMounts(t)
 	t.Parallel()
 	disks := map[*testcluster.Node]*testcluster.Disk{}
 	onOwnDisk := func(c *testcluster.Cluster, n *testcluster.Node) (_ map[string]any, err error) {

@@ -6,13 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
@@ -39,9 +39,7 @@ var fetchSteps = []fetchStep{
 // It is not parallel: the mount namespace of another test would keep a detached disk mounted.
 func TestFetchWALInterrupted(t *testing.T) {
 	tier.NeedAll(t)
-	if os.Geteuid() != 0 {
-		t.Skip("needs root for the disks")
-	}
+	privilege.NeedMounts(t)
 	c := newCluster(t, testcluster.Options{Nodes: 2})
 	disks := map[*testcluster.Node]*testcluster.Disk{}
 	for _, n := range c.Nodes {

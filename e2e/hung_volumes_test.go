@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
@@ -19,9 +20,7 @@ const extraVolume = "extra"
 func startWithVolumes(
 	t *testing.T, prepare func(*cluster, *testcluster.Node),
 ) (*cluster, map[*testcluster.Node]*testcluster.Disk) {
-	if os.Getuid() != 0 {
-		t.Skip("mounting a disk needs root")
-	}
+	privilege.NeedMounts(t)
 	t.Parallel()
 	dynamic := shortTimeouts()
 	dynamic["ttl"] = 10 // for a busy machine

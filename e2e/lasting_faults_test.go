@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
@@ -94,9 +95,7 @@ func TestLeaderAndVoterStopTogether(t *testing.T) {
 //evidence:c12 may-skip
 func TestLeaderReturnsAfterAFailedPromotion(t *testing.T) {
 	tier.NeedAll(t)
-	if os.Getuid() != 0 {
-		t.Skip("mounting a small file system needs root")
-	}
+	privilege.NeedMounts(t)
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeoutsWith("synchronous_mode")})
 	old := c.awaitHealthy()

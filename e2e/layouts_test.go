@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
@@ -36,9 +37,7 @@ var volumeNames = []string{"main", "wal", "one", "two"}
 func on(n *testcluster.Node, volume string) string { return filepath.Join(n.Dir, volume, "data") }
 
 func startSpread(t *testing.T, tool string, nodes int, versions versionPair) *spread {
-	if os.Getuid() != 0 {
-		t.Skip("needs root, to mount file systems")
-	}
+	privilege.NeedMounts(t)
 	o := testcluster.Options{Nodes: nodes, PGBin: versions.old.bin, Dynamic: map[string]any{
 		"ttl": 20, "loop_wait": 2, "retry_timeout": 8,
 	}}
@@ -328,9 +327,7 @@ func (s *spread) checkLateTablespace(onLeader string) {
 func TestRestoreOfADroppedTablespace(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
-	if os.Getuid() != 0 {
-		t.Skip("needs root, to mount file systems")
-	}
+	privilege.NeedMounts(t)
 	b := newBackedUp(t, 2, map[string]any{"ttl": 20, "loop_wait": 2, "retry_timeout": 8})
 	var path string
 	for _, n := range b.Nodes {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
@@ -169,9 +170,7 @@ func TestMajorUpgradeLosesItsLeader(t *testing.T) {
 func TestMajorUpgradeOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	versions := majorUpgrades(t)[0]
-	if os.Getuid() != 0 {
-		t.Skip("small file systems need root")
-	}
+	privilege.NeedMounts(t)
 	for _, m := range upgradeMoments {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()

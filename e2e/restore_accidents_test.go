@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
@@ -74,9 +75,7 @@ func TestRestoreIsInterrupted(t *testing.T) {
 //evidence:restore may-skip
 func TestRestoreOnFullDisk(t *testing.T) {
 	tier.NeedAll(t)
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to mount a file system")
-	}
+	privilege.NeedMounts(t)
 	t.Parallel()
 	for name, onStandby := range map[string]bool{"leader": false, "standby": true} {
 		t.Run(name, func(t *testing.T) {

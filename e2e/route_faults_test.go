@@ -5,13 +5,13 @@ package e2e
 import (
 	"context"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
@@ -172,9 +172,7 @@ func (c *routedCluster) endAuthority(leader *testcluster.Node) {
 // checkLostHost freezes the leader's host, so that all connections to it hang.
 func (c *routedCluster) checkLostHost() {
 	c.t.Helper()
-	if os.Getuid() != 0 {
-		c.t.Skip("freezing a host needs root")
-	}
+	privilege.NeedMounts(c.t)
 	leader := c.awaitHealthy()
 	var lost, promoted time.Time
 	for name, w := range c.underWriters(func() {

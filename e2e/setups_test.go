@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
@@ -21,9 +22,7 @@ import (
 // with sockets elsewhere.
 func TestSetupOnPremises(t *testing.T) {
 	tier.NeedAll(t)
-	if os.Getuid() != 0 {
-		t.Skip("needs root, to own the parent of the data directory")
-	}
+	privilege.NeedRoot(t)
 	t.Run("as written", func(t *testing.T) { runOnPremises(t, false) })
 	t.Run("sockets elsewhere", func(t *testing.T) { runOnPremises(t, true) })
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
@@ -63,9 +64,7 @@ func TestFullDiskAndPausedReplayAreHandled(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
-	if os.Getuid() != 0 {
-		t.Skip("disk faults need root")
-	}
+	privilege.NeedMounts(t)
 	if _, err := exec.LookPath("etcd"); err != nil {
 		pgtest.Missing(t, "etcd")
 	}

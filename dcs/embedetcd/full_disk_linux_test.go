@@ -11,13 +11,15 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 )
 
 // A member keeps accepting writes when something else fills its disk.
 func TestFullDisk(t *testing.T) {
-	if testing.Short() || os.Getuid() != 0 {
-		t.Skip("fills a file system in a loop device, which needs root")
+	if testing.Short() {
+		t.Skip("fills a file system in a loop device")
 	}
+	privilege.NeedMounts(t)
 	disk := loopDisk(t)
 	configs, err := embedetcd.Local(1, disk, nil)
 	if err != nil {

@@ -13,13 +13,15 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 )
 
 // A member whose disk hangs blocks neither Start, nor Stop, nor the other members.
 func TestHungDisk(t *testing.T) {
-	if testing.Short() || os.Getuid() != 0 {
-		t.Skip("freezes a file system in a loop device, which needs root")
+	if testing.Short() {
+		t.Skip("freezes a file system in a loop device")
 	}
+	privilege.NeedMounts(t)
 	disk := loopDisk(t)
 	configs, err := embedetcd.Local(3, t.TempDir(), nil)
 	if err != nil {

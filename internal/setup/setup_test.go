@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -94,9 +95,7 @@ func TestInitRefusesBadNames(t *testing.T) {
 
 // The user postgres may have planted a link, or have chosen the paths on another member.
 func TestRootGivesPostgresNothingElse(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	privilege.NeedRoot(t)
 	o := newOptions(t)
 	victim := filepath.Dir(o.DataDir) + "/victim"
 	wantError(t, errors.Join(os.Mkdir(victim, 0o755), os.Symlink(victim, o.DataDir+".etcd")), "")

@@ -17,6 +17,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 )
 
 // diskEnv makes this test binary act as a disk. It mounts a FUSE file system with one file, this
@@ -123,10 +125,7 @@ func mount(t *testing.T) *mountedDisk {
 	})
 	m := &mountedDisk{program: filepath.Join(dir, "program"), in: in, out: bufio.NewReader(out)}
 	if line := m.readLine(t); line != "mounted\n" {
-		if os.Getenv("CI") == "" {
-			t.Skip("this machine mounts no FUSE file systems")
-		}
-		t.Fatalf("the disk said %q", line)
+		privilege.Missing(t, fmt.Sprintf("a FUSE file system, but the disk said %q", line))
 	}
 	return m
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/guard"
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -31,17 +32,6 @@ func TestMain(m *testing.M) {
 		return
 	}
 	os.Exit(m.Run())
-}
-
-// needRoot skips a test that an ordinary user cannot run.
-func needRoot(t *testing.T) {
-	t.Helper()
-	if os.Getuid() != 0 {
-		if os.Getenv("CI") != "" {
-			t.Fatal("needs root")
-		}
-		t.Skip("needs root")
-	}
 }
 
 // startTarget starts a process for the guard to kill.
@@ -100,7 +90,7 @@ func guardOn(t *testing.T, d *mountedDisk) (*guard.Guard, *bootclock.Clock) {
 //
 //evidence:c3 may-skip
 func TestDiskHangsUnderTheGuard(t *testing.T) {
-	needRoot(t)
+	privilege.NeedMounts(t)
 	d := mount(t)
 	g, clock := guardOn(t, d)
 	defer g.Close()
@@ -147,7 +137,7 @@ func TestDiskHangsUnderTheGuard(t *testing.T) {
 
 // Close returns although the start of a spare guard waits for the disk and cannot be interrupted.
 func TestCloseWhileASpareHangs(t *testing.T) {
-	needRoot(t)
+	privilege.NeedMounts(t)
 	d := mount(t)
 	g, clock := guardOn(t, d)
 	p, _ := startTarget(t)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/guard"
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 )
 
 // Each thread of a guard has real-time priority where this process may give it. Elsewhere the guard
@@ -56,7 +57,7 @@ const noScheduling = "no scheduling"
 
 // An agent that may not have the priority does not ask for it, and so survives a hardened unit.
 func TestPriorityUnderAFilter(t *testing.T) {
-	needRoot(t)
+	privilege.NeedRoot(t)
 	p, _ := startTarget(t)
 	cmd := exec.Command("prlimit", "--rtprio=0", "setpriv", "--bounding-set=-sys_nice", copyTestBinary(t))
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %d", armTargetEnv, p.PID, p.Start), sandboxEnv+"="+noScheduling)

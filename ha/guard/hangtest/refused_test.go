@@ -19,6 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/guard"
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/sysfault"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -78,7 +79,7 @@ func agentMain(target string) {
 //
 //evidence:c3 may-skip
 func TestRefused(t *testing.T) {
-	needRoot(t)
+	privilege.NeedMounts(t)
 	p, _ := startTarget(t)
 	space := exec.Command("sleep", "1000")
 	space.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}

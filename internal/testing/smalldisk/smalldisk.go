@@ -9,14 +9,17 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 )
 
-// Mount returns a directory on a file system of 1 MB. It skips the test without root.
+// Mount returns a directory on a file system of 1 MB. The test needs the right to mount.
 func Mount(t testing.TB) string {
 	t.Helper()
+	privilege.NeedMounts(t)
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skip("needs root:", err)
+		t.Fatal("mount a tmpfs:", err)
 	}
 	t.Cleanup(func() {
 		if err := unix.Unmount(dir, 0); err != nil {

@@ -9,12 +9,12 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 )
 
 func TestNamespacesDropPackets(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privilege.NeedNetworks(t)
 	hub, err := newHub()
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/background"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
@@ -37,10 +38,9 @@ func checkDisks(t *testing.T, c *Checkup, isRunning bool, kind postgres.AilmentK
 
 // withTablespace makes a data directory with a tablespace on a small file system of its own.
 func withTablespace(t *testing.T) (c *Checkup, volume, versionDir string) {
+	privilege.NeedMounts(t)
 	volume = t.TempDir()
-	if err := unix.Mount("tmpfs", volume, "tmpfs", 0, "size=40m"); err != nil {
-		t.Skip("needs root:", err)
-	}
+	must(t, unix.Mount("tmpfs", volume, "tmpfs", 0, "size=40m"))
 	t.Cleanup(func() { must(t, unix.Unmount(volume, 0)) })
 	c = &Checkup{Data: &datadir.Dir{Path: t.TempDir(), Configured: 17}}
 	versionDir = filepath.Join(volume, "PG_17_202406281")

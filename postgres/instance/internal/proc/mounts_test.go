@@ -7,17 +7,14 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 )
 
 // A process with mounts of its own may work in another folder of the same name: that of another
 // cluster, whose server must not be taken for ours.
 func TestWorksInAnotherMountNamespace(t *testing.T) {
-	if os.Getuid() != 0 {
-		if os.Getenv("CI") != "" {
-			t.Fatal("mounts need root")
-		}
-		t.Skip("mounts need root")
-	}
+	privilege.NeedMounts(t)
 	here, there := filepath.Join(t.TempDir(), "data"), t.TempDir()
 	if err := os.Mkdir(here, 0o755); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -125,10 +126,9 @@ func TestSettingsAreNotCarriedThroughALink(t *testing.T) {
 //
 //evidence:restore may-skip
 func TestSwitchOnFullDisk(t *testing.T) {
+	privilege.NeedMounts(t)
 	parent := t.TempDir()
-	if err := unix.Mount("tmpfs", parent, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skip("needs root:", err)
-	}
+	must(t, unix.Mount("tmpfs", parent, "tmpfs", 0, "size=1m"))
 	t.Cleanup(func() { must(t, unix.Unmount(parent, 0)) })
 	s := stagerIn(parent)
 	makeData(t, s.base(), "old")
