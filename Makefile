@@ -3,6 +3,8 @@
 # Nothing here needs more than Go, make and, to install what is missing, root or sudo.
 
 export GO ?= go
+# Debian leaves these out of an ordinary user's PATH, and HAProxy and PgBouncer are there.
+export PATH := $(PATH):/usr/sbin:/sbin
 # Programs, checks and tests are compiled alike, so only the race detector compiles anything twice.
 export CGO_ENABLED := 0
 # -buildvcs=false: a clone that belongs to another user must build as well.
@@ -14,7 +16,7 @@ GOBUILD := $(GO) build -ldflags='-s -w'
 GOTEST := $(GO) test -timeout 30m
 GOTOOL := $(GO) tool -modfile=internal/tools/go.mod
 GORUN := $(GO) run
-# Runs tests as `go test` does, and records their results. Those that CLAIMS names must not be skipped.
+# Runs tests as `go test` does, and records their results. Those that CLAIMS names must not be skipped in CI.
 EVIDENCE := $(GORUN) ./internal/check/evidence
 RECORD := out/tests.json
 CLAIMS := docs/internals/evidence.md\#-Kubernetes
@@ -41,7 +43,7 @@ bench-dcs bench-failover setups test-dist: override export KUBE_APISERVER := \
 	$(if $(KUBE_APISERVER),$(APISERVER),$(wildcard $(KUBERNETES)))
 test-quick: override export KUBE_APISERVER :=
 
-EVERYDAY := demo build dist clean test-quick test test-slow test-all check test-kubernetes \
+EVERYDAY := demo build package dist clean test-quick test test-slow test-all check test-kubernetes \
 	sim setups accidents faults help-all
 
 help: ONLY := $(EVERYDAY)
@@ -62,10 +64,14 @@ demo: packages-demo
 build:
 	$(GOBUILD) -o bin/ ./cmd/tanist ./cmd/tanistctl
 
-## packages and archives in out/dist (DIST='-only linux/amd64'; SIGNING_KEY=FILE adds signatures and repositories)
+## the packages for this machine, in out/dist
+package: DIST = -only linux/$(shell $(GO) env GOHOSTARCH)
+package: dist
+
+## those of all platforms, with archives, in out/dist (DIST='-only linux/amd64'; SIGNING_KEY=FILE adds signatures and repositories)
 dist: bin/nfpm $(if $(SIGNING_KEY),packages-sign)
 	rm -rf out/dist
-	$(GORUN) ./packaging $(DIST)
+	$(GORUN) ./packaging $(if $(SIGNING_KEY),-for-signing) $(DIST)
 	$(if $(SIGNING_KEY),scripts/sign-dist out/dist '$(SIGNING_KEY)')
 
 ## remove bin and out

@@ -167,7 +167,7 @@ func attemptsOn(address string) []attempt {
 
 func (c watchedCluster) checkStranger(stranger *host) {
 	stranger.download(earlierDir(c.t), nativeDeb)
-	stranger.confirm(commandsOf(c.t, "README.md", "Install")[0])
+	stranger.confirm(installCommand(c.t))
 	stranger.write("/srv/request", request)
 	const state = "tanistctl show-config; tanistctl history"
 	leader := awaitCluster(c.t, c.hosts...)

@@ -192,11 +192,17 @@ func commandsOf(t *testing.T, page, heading string) []string {
 
 var overSSH = regexp.MustCompile(`^(.*)\| +ssh node(\d) (.*)$`)
 
+// installCommand is the README's, for a package that was copied to the host.
+func installCommand(t *testing.T) string {
+	commands := commandsOf(t, "README.md", "Install")
+	return strings.Replace(commands[len(commands)-1], "out/dist/", "", 1)
+}
+
 // installAsReadmeSays installs the package of the earlier version.
 func installAsReadmeSays(t *testing.T, hosts []*host) {
 	for _, h := range hosts {
 		h.download(earlierDir(t), nativeDeb)
-		h.confirm(commandsOf(t, "README.md", "Install")[0])
+		h.confirm(installCommand(t))
 		state := h.run("systemctl show -P ActiveState -P UnitFileState tanist | xargs")
 		if state != "inactive disabled" {
 			t.Errorf("after the installation the service is %s", state)

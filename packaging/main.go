@@ -47,14 +47,15 @@ func main() {
 	nfpm := flag.String("nfpm", "bin/nfpm", "nFPM's `program`")
 	name := flag.String("version", "", "the `version`, instead of the one that git implies")
 	only := flag.String("only", "", "build for this `platform` alone, such as linux/amd64")
+	forSigning := flag.Bool("for-signing", false, "refuse an older Go than the toolchain of go.mod")
 	flag.Parse()
-	if err := run(*out, *nfpm, *name, platform(*only)); err != nil {
+	if err := run(*out, *nfpm, *name, platform(*only), *forSigning); err != nil {
 		fmt.Fprintln(os.Stderr, "make dist:", err)
 		os.Exit(1)
 	}
 }
 
-func run(out, nfpm, name string, only platform) (err error) {
+func run(out, nfpm, name string, only platform, forSigning bool) (err error) {
 	wanted := platforms
 	switch {
 	case runtime.GOOS != "linux":
@@ -65,7 +66,10 @@ func run(out, nfpm, name string, only platform) (err error) {
 		return fmt.Errorf("there is no platform %s, only %v", only, platforms)
 	}
 	if err := checkToolchain(runtime.Version(), "go.mod"); err != nil {
-		return err
+		if forSigning {
+			return err
+		}
+		fmt.Fprintln(os.Stderr, "warning:", err)
 	}
 	b := builder{}
 	if b.release, err = findRelease(name); err != nil {
@@ -100,7 +104,7 @@ func run(out, nfpm, name string, only platform) (err error) {
 
 var toolchainLine = regexp.MustCompile(`(?m)^toolchain (\S+)`)
 
-// checkToolchain refuses an older Go than go.mod names, as its library has known vulnerabilities.
+// checkToolchain reports an older Go than go.mod names, as its library has known vulnerabilities.
 // The go command fetches the named one by itself, but not with GOTOOLCHAIN=local.
 func checkToolchain(running, goMod string) error {
 	text, err := os.ReadFile(goMod)
@@ -112,7 +116,8 @@ func checkToolchain(running, goMod string) error {
 		return fmt.Errorf("%s names no toolchain", goMod)
 	}
 	if running, _, _ = strings.Cut(running, " "); version.Compare(running, named[1]) < 0 {
-		return fmt.Errorf("this is %s, and a release needs %s or later (hint: GOTOOLCHAIN=auto)", running, named[1])
+		return fmt.Errorf("%s may lack security fixes, so a signed release needs %s or later (hint: GOTOOLCHAIN=auto)",
+			running, named[1])
 	}
 	return nil
 }
@@ -142,14 +147,15 @@ func (b *builder) compile(p platform) (string, error) {
 	return dir, err
 }
 
-// goCommand runs go on the programs of a platform, whatever the user's own settings are.
+// goCommand runs go on the programs of a platform, whatever the user's own settings are. The
+// flags are those of the Makefile, so that both share the build cache.
 func goCommand(p platform, args ...string) *exec.Cmd {
 	for _, program := range p.programs() {
 		args = append(args, "./cmd/"+program)
 	}
 	cmd := exec.Command("go", args...) // `go run` puts its own toolchain first in PATH
 	cmd.Env = append(os.Environ(), "GOOS="+p.os(), "GOARCH="+p.arch(), "GOAMD64=v1", "GOARM64=v8.0", "CGO_ENABLED=0",
-		"GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off", "GOEXPERIMENT=", "GOFIPS140=off")
+		"GOFLAGS=-buildvcs=false -trimpath -gcflags=all=-dwarf=false", "GOWORK=off", "GOEXPERIMENT=", "GOFIPS140=off")
 	return cmd
 }
 

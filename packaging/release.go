@@ -45,9 +45,9 @@ func findRelease(name string) (r release, err error) {
 	return r, err
 }
 
-// versionOfCheckout is the release at its tag. Any other commit sorts before it, by its date.
+// versionOfCheckout is the release for a released commit. Any other sorts before it, by its date.
 func versionOfCheckout(date time.Time) (string, error) {
-	tag, err := git("tag", "--points-at", "HEAD", "v"+version.Release)
+	released, err := isReleased()
 	if err != nil {
 		return "", err
 	}
@@ -60,10 +60,29 @@ func versionOfCheckout(date time.Time) (string, error) {
 	switch {
 	case changes != "":
 		return snapshot + ".dirty", err
-	case tag == "":
+	case !released:
 		return snapshot, err
 	}
 	return version.Release, err
+}
+
+// isReleased reports whether the commit has the tag of the release. A clone may have no tags, and
+// then the changelog decides.
+func isReleased() (bool, error) {
+	tag, err := git("tag", "--list", "v"+version.Release)
+	if err != nil {
+		return false, err
+	}
+	if tag != "" {
+		tag, err = git("tag", "--points-at", "HEAD", tag)
+		return tag != "", err
+	}
+	changelog, err := os.ReadFile("CHANGELOG.md")
+	if err != nil {
+		return false, fmt.Errorf("find out whether %s is released: %w", version.Release, err)
+	}
+	_, section, found := strings.Cut(string(changelog), "\n## "+version.Release+"\n")
+	return found && !strings.Contains(section, "Not released yet"), nil
 }
 
 func git(args ...string) (string, error) {

@@ -17,11 +17,15 @@ func TestVersion(t *testing.T) {
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	t.Setenv("GIT_COMMITTER_DATE", "2026-01-02T05:04:05+02:00")
 	snapshot := `-dev\.20260102030405\.g[0-9a-f]{8}`
+	const commit = " && git add . && git -c user.name=test -c user.email=test@example.org commit -m next"
 	for _, step := range []struct{ command, suffix string }{
-		{"git init && git -c user.name=test -c user.email=test@example.org commit --allow-empty -m first", snapshot},
+		{`git init && printf '\n## 0.0.1\n' >CHANGELOG.md` + commit, snapshot},
+		{`printf '\n## ` + version.Release + `\n\nNot released yet.\n' >CHANGELOG.md` + commit, snapshot},
 		{"git tag v0.0.1", snapshot},
+		{"sed -i /released/d CHANGELOG.md" + commit, ""},
 		{"git tag v" + version.Release, ""},
-		{"touch new.go", snapshot + `\.dirty`},
+		{"touch later.go" + commit, snapshot},
+		{"git checkout HEAD~ && touch new.go", snapshot + `\.dirty`},
 	} {
 		mustRun(t, exec.Command("sh", "-c", step.command))
 		r, err := findRelease("")
@@ -53,7 +57,7 @@ func TestSampleFile(t *testing.T) {
 	}
 }
 
-func TestOldToolchainIsRefused(t *testing.T) {
+func TestOnlySigningRefusesAnOldToolchain(t *testing.T) {
 	for running, ok := range map[string]bool{"go1.26.0": false, "go1.99.0": true, "go1.99.1 X:some": true} {
 		if err := checkToolchain(running, "../go.mod"); (err == nil) != ok {
 			t.Errorf("%s: %v", running, err)
@@ -61,7 +65,11 @@ func TestOldToolchainIsRefused(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	must(t, os.WriteFile("go.mod", []byte("toolchain go1.999.0\n"), 0o600))
-	if err := run("dist", "nfpm", "", ""); err == nil || !strings.Contains(err.Error(), "needs go1.999.0") {
+	if err := run("dist", "nfpm", "", "", true); err == nil || !strings.Contains(err.Error(), "needs go1.999.0") {
 		t.Errorf("a release with an older Go: %v", err)
+	}
+	t.Setenv("SOURCE_DATE_EPOCH", "soon") // ends the run at its next step
+	if err := run("dist", "nfpm", "", "", false); err == nil || !strings.Contains(err.Error(), "not a number") {
+		t.Errorf("an unsigned build with an older Go: %v", err)
 	}
 }

@@ -26,10 +26,10 @@ jobs:
           cache: false
       - name: Build and test the files
         if: matrix.copy == 'first'
-        run: sudo -H env "PATH=$PATH" make test-dist DIST="-version ${GITHUB_REF_NAME#v}"
+        run: sudo -H env "PATH=$PATH" make test-dist DIST="-for-signing -version ${GITHUB_REF_NAME#v}"
       - name: Build the files
         if: matrix.copy == 'second'
-        run: make dist DIST="-version ${GITHUB_REF_NAME#v}"
+        run: make dist DIST="-for-signing -version ${GITHUB_REF_NAME#v}"
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.copy }}
