@@ -68,6 +68,8 @@ func (h *spareHost) initFromBackup(wantCode int, texts ...string) {
 }
 
 // TestInitFromBackup replaces a paused cluster that has a WAL directory and a tablespace.
+//
+//evidence:restore
 func TestInitFromBackup(t *testing.T) {
 	t.Parallel()
 	b := startBackedUp(t, "pgbackrest", 1, nil)

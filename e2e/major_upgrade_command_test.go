@@ -122,6 +122,7 @@ func (u *commandCluster) checkFiles(n *testcluster.Node) {
 // UPGRADE_MEGABYTES sets the size of its tables, and UPGRADE_TABLES adds that many small ones.
 //
 //evidence:upgrade may-skip
+//tier:newest
 func TestMajorUpgradeCommand(t *testing.T) {
 	megabytes, _ := strconv.Atoi(os.Getenv("UPGRADE_MEGABYTES"))
 	tables, _ := strconv.Atoi(os.Getenv("UPGRADE_TABLES"))

@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, test-slow, test-kubernetes]
+        target: [test, lint, test-slow, test-kubernetes, test-newest]
     steps:
       - uses: actions/checkout@v4
         with:
@@ -39,10 +39,14 @@ jobs:
       - name: Install the API server of Kubernetes
         if: matrix.target == 'test-kubernetes'
         run: '"$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/kubernetes" --override-channels --channel conda-forge kubernetes-server=1.34.3 kustomize=5'
-      # Tests with network namespaces or small file systems are skipped without root.
+      - name: Install micromamba
+        if: matrix.target == 'test-newest'
+        run: '"$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba'
+      # Tests with network namespaces or small file systems need root.
       - name: Run the tests
         run: >-
-          sudo -H env "PATH=$PATH" "GOCACHE=$RUNNER_TEMP/cache/build" "GOMODCACHE=$RUNNER_TEMP/cache/modules"
+          sudo -H env CI=true RACE=1 "PATH=$PATH:$RUNNER_TEMP/mamba/bin"
+          "GOCACHE=$RUNNER_TEMP/cache/build" "GOMODCACHE=$RUNNER_TEMP/cache/modules"
           "GOLANGCI_LINT_CACHE=$RUNNER_TEMP/cache/lint" "KUBE_APISERVER=$RUNNER_TEMP/kubernetes/bin/kube-apiserver"
           make -k ${{ matrix.target }}
       - name: Let the runner save the caches

@@ -20,6 +20,7 @@ import (
 //evidence:c12
 //evidence:c14
 //evidence:c19
+//tier:slow
 func TestSeeds(t *testing.T) {
 	if *seedFlag != 0 {
 		r := Run(Options{Seed: *seedFlag, Profile: Profile(*profileFlag)})
@@ -139,6 +140,8 @@ func TestSameSeedSameHistory(t *testing.T) {
 }
 
 // TestKnownSeeds plays the histories that found a bug once.
+//
+//tier:slow
 func TestKnownSeeds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("plays about a hundred histories")

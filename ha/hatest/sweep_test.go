@@ -26,7 +26,7 @@ var (
 	profileFlag = flag.String("sim.profile", "", "play this profile of faults alone; everything is that of all faults")
 )
 
-// defaultSeeds is the share of make test; make sim plays more.
+// defaultSeeds is the share of make test-slow; make sim plays more.
 const defaultSeeds = 40
 
 // mutantSeeds is how many seeds a mutant has at most to be caught. Most need a few; one that needs

@@ -17,6 +17,7 @@ const smallSegment = 1 << 20
 // switched.
 //
 //evidence:c8
+//tier:newest
 func TestFetchWAL(t *testing.T) {
 	needServer(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {

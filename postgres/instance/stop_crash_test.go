@@ -14,6 +14,7 @@ import (
 //
 //evidence:c8
 //tier:slow
+//tier:newest
 func TestStopDescribesACrash(t *testing.T) {
 	needServer(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
@@ -56,6 +57,7 @@ func TestStopDescribesACrash(t *testing.T) {
 // TestStopDescribesACrashWithinARecord takes more and more pages from a last record of 3 MB.
 //
 //evidence:c8
+//tier:newest
 func TestStopDescribesACrashWithinARecord(t *testing.T) {
 	const page = 8192
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))

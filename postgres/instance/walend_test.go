@@ -15,6 +15,7 @@ import (
 //
 //evidence:c6
 //tier:slow
+//tier:newest
 func TestPositionAfterRestart(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")

@@ -28,17 +28,23 @@ OTHERS = scripts/other-packages $(1) ./e2e ./postgres/instance $(SIM) $(CHECKS) 
 QUICK_INITDB := $(GORUN) ./internal/testing/quickinitdb
 # The linter makes the checks of go vet, so go test need not. -toolexec gives the larger heap to the
 # compiler and the linker, and not to the tests.
-TESTS = CI=true $(EVIDENCE) run $(RECORD) '$(CLAIMS)' -timeout 40m -vet=off -toolexec 'env $(LARGE_HEAP)'
+# A test that lacks a privilege or a program is skipped, unless the variable CI is set.
+TESTS = $(EVIDENCE) run $(RECORD) '$(CLAIMS)' -timeout 40m -vet=off -toolexec 'env $(LARGE_HEAP)'
 # The race detector would slow the simulator too much, and sees nothing of the processes that the
 # tests of clusters start. By default, it makes each process wait a second before it exits.
 RACE_TESTS = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TESTS) -race
-# The simulator has no deadlines, so it gets the lowest priority. Its output is printed in one piece.
-SIM_TESTS = nice -n 19 env $(TESTS) -v $(1) $(SIM) >$(RECORD:.json=-sim.log) 2>&1; \
-	code=$$?; cat $(RECORD:.json=-sim.log); exit $$code
+# `make test` uses it only with RACE=1, because it compiles all code a second time.
+UNIT_TESTS = $(if $(RACE),$(RACE_TESTS),$(TESTS))
+# The simulator has no deadlines, so it gets the lowest priority.
+SIM_TESTS = nice -n 19 $(TESTS) $(1) $(SIM)
+# Follows a command that runs tests, and keeps its exit code.
+AND_SUMMARY = ; code=$$?; $(EVIDENCE) summary $(RECORD) && exit $$code
+# Compiles packages with their tests into Go's cache, and links nothing.
+COMPILE := $(LARGE_HEAP) $(GO) list -export -test -f '{{""}}'
 
 test-clusters test-instance test-servers slow-clusters slow-campaigns slow-servers: override export KUBE_APISERVER :=
 
-### Parts of `make test`
+### Checks, and the parts of `make test`
 
 ## formatting, go vet, the linter, the import rules and the released API
 check: vet lint cross
@@ -53,12 +59,14 @@ formatting:
 
 ## golangci-lint with the checks of go vet, go.mod, the import rules and the released API
 # It builds the linter. With LINTER=bin/linter/bin/golangci-lint, micromamba installs the same version.
+lint: RECORD := out/lint.json
 lint: $(LINTER)
+	@rm -f $(RECORD)
 	$(GO) mod tidy -diff
 	$(LARGE_HEAP) nice -n 19 $(or $(LINTER),$(GOTOOL) golangci-lint) run ./...
 	$(TESTS) -count=1 $(CHECKS)
 
-## compile tanistctl for macOS and Windows (`make test` only checks its types)
+## compile tanistctl for macOS and Windows (`make lint` only checks its types)
 cross:
 	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/tanistctl
 	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/tanistctl
@@ -72,21 +80,26 @@ evidence:
 test-clusters:
 	$(TESTS) -count=1 -run $(CORE_CLUSTER_TESTS) ./e2e
 
-## postgres/instance without its slowest tests, under the race detector
-test-instance: race-build
-	$(RACE_TESTS) -count=1 -skip $(SLOW_INSTANCE_TESTS) ./postgres/instance
+## postgres/instance without its slowest tests
+test-instance:
+	$(UNIT_TESTS) -count=1 -skip $(SLOW_INSTANCE_TESTS) ./postgres/instance
 
-## the simulator's scenarios and seeds
+## the simulator's scenarios
 test-sim:
-	@mkdir -p $(dir $(RECORD))
 	$(call SIM_TESTS,-skip $(SLOW_SIM_TESTS))
 
-## all other packages, most under the race detector
+## all other packages
 # No `nice`: their stores have leases and elections, which fail if other work starves them.
-test-servers: race-build
+test-servers:
 	$(TESTS) -count=1 $(SEQUENTIAL)
-	packages=$$($(call OTHERS,uncached)) && $(RACE_TESTS) -p 2 -count=1 $$packages
-	packages=$$($(call OTHERS,cached)) && $(RACE_TESTS) -p 2 $$packages
+	packages=$$($(call OTHERS,uncached)) && $(UNIT_TESTS) -p 2 -count=1 $$packages
+	packages=$$($(call OTHERS,cached)) && $(UNIT_TESTS) -p 2 $$packages
+
+# A compiler beside a cluster would make it miss its deadlines.
+compile-tests: plain-build
+	$(COMPILE) ./e2e $(SIM) $(SEQUENTIAL)
+	packages=$$($(call OTHERS,uncached) && $(call OTHERS,cached)) && \
+		$(if $(RACE),CGO_ENABLED=1 $(COMPILE) -race,$(COMPILE)) ./postgres/instance $$packages
 
 # What several jobs would otherwise compile at the same time.
 plain-build:
@@ -117,7 +130,6 @@ slow-servers: tools race-build
 	$(RACE_TESTS) -count=1 -p 2 -skip $(NO_RACE_TESTS) $(SLOW_SERVERS)
 	$(TESTS) -count=1 -run $(NO_RACE_TESTS) ./dcs/embedetcd
 
-## the simulator must catch each mutant of the rules
+## the simulator's seeds; it must also catch each mutant of the rules
 slow-sim:
-	@mkdir -p $(dir $(RECORD))
 	$(call SIM_TESTS,-run $(SLOW_SIM_TESTS))

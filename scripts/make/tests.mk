@@ -5,8 +5,8 @@
 test-kubernetes: RECORD := out/kubernetes.json
 test-kubernetes: packages-test $(APISERVER)
 	@rm -f $(RECORD)
-	CI=true $(EVIDENCE) run $(RECORD) '$(KUBERNETES_CLAIMS)' -timeout 30m -vet=off -count=1 -p 1 ./internal/testing/kubetest ./dcs/kubernetes/...
-	CI=true PATRONI="$(abspath $(PATRONI))" $(EVIDENCE) run $(RECORD) '$(KUBERNETES_CLAIMS)' -timeout 60m -vet=off -count=1 -p 1 -run 'TestKubernetes|TestManifests' ./packaging ./e2e
+	$(EVIDENCE) run $(RECORD) '$(KUBERNETES_CLAIMS)' -timeout 30m -vet=off -count=1 -p 1 ./internal/testing/kubetest ./dcs/kubernetes/...
+	PATRONI="$(abspath $(PATRONI))" $(EVIDENCE) run $(RECORD) '$(KUBERNETES_CLAIMS)' -timeout 60m -vet=off -count=1 -p 1 -run 'TestKubernetes|TestManifests' ./packaging ./e2e $(AND_SUMMARY)
 
 # What the two commands above run, as DIRECTORY.TEST.
 KUBERNETES_TESTS := ^internal/testing/kubetest\.|^dcs/kubernetes[./]|^(packaging|e2e)\.Test(Kubernetes|Manifests)

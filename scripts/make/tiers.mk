@@ -5,20 +5,20 @@
 test-quick:
 	$(GOTEST) -short -skip '^Example' -p 4 ./...
 
-## real servers and clusters, the simulator and the linters; ten minutes, installs what it needs
+## real servers and clusters, and the simulator's scenarios; installs what it needs (RACE=1)
 test: test-$(TIER)
 
-# plain-build comes first: jobs that compile at the same time do not share their results.
-test-regular: packages-test evidence formatting plain-build
+test-regular: packages-test evidence formatting
 	@rm -f $(RECORD)
-	$(QUICK_INITDB) $(MAKE) -j test-clusters test-instance test-servers test-sim lint
+	@scripts/patiently "compiling the tests" $(MAKE) -s compile-tests
+	@$(QUICK_INITDB) $(MAKE) -s -j test-clusters test-instance test-servers test-sim $(AND_SUMMARY)
 
 ## the slow tests that `make test` leaves out, such as those of each DCS; builds Consul
 test-slow: RECORD := out/slow.json
 test-slow: packages-test evidence
 	@rm -f $(RECORD)
 	$(MAKE) -j tools plain-build race-build
-	$(QUICK_INITDB) $(MAKE) -j RECORD=$(RECORD) slow-clusters slow-campaigns slow-servers slow-sim
+	$(QUICK_INITDB) $(MAKE) -j RECORD=$(RECORD) slow-clusters slow-campaigns slow-servers slow-sim $(AND_SUMMARY)
 
 # Not in the checkout, which the user postgres may be unable to read.
 PG_OLDEST ?= /opt/tanist-tests/postgresql-14/bin
@@ -26,6 +26,21 @@ PG_NEWEST ?= /opt/tanist-tests/postgresql-19/bin
 ALL_RECORD ?= out/all/$(shell { git rev-parse HEAD; git diff HEAD; git ls-files -oz --exclude-standard | xargs -0r cat; } | cksum | cut -d' ' -f1)
 PARTS ?= check formats newest oldest packaged test-repositories test-dist test-disaster explore points accidents-short sites-short sick explain divergences faults faults-synchronous faults-kubernetes
 SHORT_ROUNDS := WORLDS=20000 WALKS=1000 POINTS=20 DIVERGENCES=5 FAULTS=15
+
+## a major upgrade to the newest PostgreSQL, and our readers of its WAL (PG_NEWEST=DIR)
+test-newest: RECORD := out/newest.json
+test-newest: packages-test $(PG_NEWEST)/postgres
+	@rm -f $(RECORD)
+	$(MAKE) -k -j RECORD=$(RECORD) newest-upgrade newest-wal $(AND_SUMMARY)
+
+newest-upgrade:
+	UPGRADE_BINS=$(firstword $(wildcard /usr/lib/postgresql/*/bin) $(PG_OLDEST)):$(PG_NEWEST) \
+		$(TESTS) -count=1 -run $(call marked,newest,e2e) ./e2e
+
+newest-wal:
+	PG_BINS=$(PG_NEWEST) $(UNIT_TESTS) -count=1 -p 1 ./postgres ./postgres/instance/internal/datadir \
+		./postgres/instance/internal/slots
+	PG_BINS=$(PG_NEWEST) $(UNIT_TESTS) -count=1 -run $(call marked,newest,postgres/instance) ./postgres/instance
 
 ## everything else that can fail, on PostgreSQL 14 and 19; root, hours, resumes (PARTS=oldest)
 # It resumes while the code is the same; ALL_RECORD=DIR goes on with the record of another version.

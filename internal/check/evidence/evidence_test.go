@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
 	"os"
 	"path/filepath"
@@ -128,8 +129,7 @@ func TestBroken(t *testing.T)    { t.Error("a word of a test that fails") }
 	if err := run(name, namedTests(sampleTable), passing, &out); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	if !strings.HasPrefix(out.String(), "ok ") || strings.Contains(out.String(), "word") ||
-		!strings.Contains(out.String(), "skipped: etcd3.TestSkipped") {
+	if !strings.HasPrefix(out.String(), "ok ") || strings.Contains(out.String(), "word") {
 		t.Fatalf("printed:\n%s", &out)
 	}
 	if recorded, err := readRecord(name); err != nil || !recorded["etcd3"]["TestPartition/short"].passed {
@@ -153,6 +153,35 @@ func TestBroken(t *testing.T)    { t.Error("a word of a test that fails") }
 	}
 	if err := run(name, nil, []string{"./..."}, &out); err == nil || !strings.Contains(out.String(), "nonsense") {
 		t.Fatalf("%v; printed:\n%s", err, &out)
+	}
+}
+
+func TestSummary(t *testing.T) {
+	var events, record, out bytes.Buffer
+	for _, e := range []event{
+		{Action: "output", Test: "TestA/disk", Output: "    a_test.go:3: starting\n"},
+		{Action: "output", Test: "TestA/disk", Output: "    a_test.go:4: needs root\n"},
+		{Action: "output", Test: "TestB", Output: "    a_test.go:9: another test's\n"},
+		{Action: "output", Test: "TestA/disk", Output: "--- SKIP: TestA/disk (0.00s)\n"},
+		{Action: "skip", Test: "TestA/disk"}, {Action: "pass", Test: "TestA/rest"}, {Action: "pass", Test: "TestA"},
+		{Action: "skip", Test: "TestC"}, {Action: "skip", Test: "TestD"}, {Action: "skip", Test: "TestE"},
+		{Action: "fail", Test: "TestB"}, {Action: "fail"},
+	} {
+		e.Package = "m/p"
+		wantError(t, json.NewEncoder(&events).Encode(e), "")
+	}
+	wantError(t, copyEvents(&events, &record, &proof{results: results{}}, newPrinter(io.Discard, false)), "")
+	wantError(t, summarize(writeTempFile(t, "record", record.String()), &out), "")
+	if !strings.HasSuffix(out.String(), `
+passed: 1 tests in 1 packages
+skipped: needs root
+    p.TestA/disk
+skipped: no reason given
+    p.TestC, p.TestD and 1 more
+failed: p.TestB
+    package m/p
+`) {
+		t.Errorf("printed:\n%s", &out)
 	}
 }
 

@@ -9,9 +9,13 @@
 //
 //	evidence run RECORD DOCUMENT [arguments of go test]
 //
-// runs go test, shows its output, and appends the results to the file RECORD. A test that the
-// document names counts as failed as soon as it ends, if it was skipped, has skipped a subtest, or
-// lacks a subtest that is named.
+// runs go test, shows its output, and appends the results to the file RECORD. If the variable CI is
+// set, a test that the document names counts as failed as soon as it ends, if it was skipped, has
+// skipped a subtest, or lacks a subtest that is named.
+//
+//	evidence summary RECORD
+//
+// prints what passed, what was skipped and why, and what failed.
 //
 //	evidence resume RECORD IMPORT-PATH... -- [flags of go test]
 //
@@ -21,7 +25,7 @@
 //
 // fails if a test was skipped, unless the file LIST gives the reason.
 //
-// CI uses the first two, and `make test-all` the others. document.go describes how a document
+// CI uses the first three, and `make test-all` the others. document.go describes how a document
 // names a test, and page_test.go how docs/internals/evidence.md is generated.
 package main
 
@@ -41,6 +45,10 @@ func main() {
 
 func runCommand(args []string) error {
 	switch {
+	case len(args) == 2 && args[0] == "summary":
+		return summarize(args[1], os.Stdout)
+	case len(args) > 3 && args[0] == "run" && os.Getenv("CI") == "":
+		return run(args[1], nil, args[3:], os.Stdout)
 	case len(args) > 3 && args[0] == "run":
 		text, err := readDocument(args[2])
 		if err != nil {
@@ -55,5 +63,5 @@ func runCommand(args []string) error {
 	case len(args) == 3 && args[0] == "skips":
 		return checkSkips(args[1], args[2], os.Stdout)
 	}
-	return errors.New("usage: evidence run|check|resume|skips ... (hint: go doc ./internal/check/evidence)")
+	return errors.New("usage: evidence run|summary|check|resume|skips ... (hint: go doc ./internal/check/evidence)")
 }

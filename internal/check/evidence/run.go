@@ -16,11 +16,11 @@ import (
 
 // event is a line of `go test -json` about a test, a package (Test is empty) or a build.
 type event struct {
-	Action     string
-	Package    string
-	Test       string
-	Output     string
-	ImportPath string // of a build
+	Action  string
+	Package string
+	Test    string  `json:",omitempty"`
+	Output  string  `json:",omitempty"`
+	Elapsed float64 `json:",omitempty"` // in seconds
 }
 
 // run runs `go test -json`, appends the events that end a test to the record, and prints what go
@@ -51,9 +51,6 @@ func run(record string, named []namedTest, args []string, out io.Writer) error {
 	if werr := cmd.Wait(); werr != nil {
 		err = fmt.Errorf("go test: %w", werr)
 	}
-	if skipped := skippedTests(shown.results); len(skipped) > 0 {
-		fmt.Fprintln(out, "evidence: skipped:", strings.Join(skipped, " "))
-	}
 	return errors.Join(err, shown.err(), f.Close())
 }
 
@@ -67,7 +64,7 @@ func goTool() string {
 
 // copyEvents shows every event and writes down how tests and packages ended.
 func copyEvents(events io.Reader, record io.Writer, shown *proof, p *printer) error {
-	lines := bufio.NewReader(events)
+	lines, last := bufio.NewReader(events), lastMessages{}
 	for {
 		line, err := lines.ReadBytes('\n')
 		if err == io.EOF {
@@ -82,8 +79,9 @@ func copyEvents(events io.Reader, record io.Writer, shown *proof, p *printer) er
 			continue
 		}
 		p.show(e)
+		e = last.explain(e)
 		if e.Action == "pass" || e.Action == "fail" || e.Action == "skip" {
-			if _, err := record.Write(line); err != nil {
+			if err := json.NewEncoder(record).Encode(e); err != nil {
 				return fmt.Errorf("write the record: %w", err)
 			}
 			for _, problem := range shown.add(e) {

@@ -41,7 +41,7 @@ func Require(t testing.TB) string {
 	program, err := launcher.FindAPIServer()
 	switch {
 	case os.Getenv(launcher.APIServerVariable) == "":
-		t.Skipf("skipped: %v", err)
+		t.Skip("needs a kube-apiserver: run make test-kubernetes")
 	case err != nil:
 		t.Fatal(err)
 	}
