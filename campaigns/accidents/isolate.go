@@ -9,13 +9,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -58,15 +57,8 @@ func (j job) runChild(ctx context.Context, errOut io.Writer) (out []byte, err er
 	if err != nil {
 		return nil, err
 	}
-	// The same arguments lead any program that has called this package to the same call.
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...)
-	cmd.Env = append(os.Environ(), jobVariable+"="+string(encoded))
-	// The wrapper forces a pipe, so that Output also waits for the reaper, which inherits it.
-	// Removing the scratch directory any earlier would hide a frozen disk from the reaper.
-	cmd.Stderr = struct{ io.Writer }{errOut}
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Unshareflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWIPC, Pdeathsig: syscall.SIGKILL,
-	}
+	cmd := harness.Isolated(ctx, jobVariable+"="+string(encoded), errOut, os.Args[1:]...)
+	cmd.SysProcAttr.Unshareflags |= unix.CLONE_NEWNET
 	return cmd.Output()
 }
 
@@ -95,10 +87,7 @@ func runJob(ctx context.Context, encoded string, out io.Writer) error {
 }
 
 func (j job) prepareProcess(g group) error {
-	err := errors.Join(
-		unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""),
-		os.Chmod(j.Scratch, 0o755),
-		os.Setenv("TMPDIR", j.Scratch))
+	err := errors.Join(os.Chmod(j.Scratch, 0o755), harness.PrepareIsolated(j.Scratch))
 	// The disks' images are in memory, so that one cell's I/O does not slow down another's. In a
 	// calm cell, etcd has to compete with PostgreSQL for a real disk.
 	if err == nil && g != calm {
@@ -107,8 +96,5 @@ func (j job) prepareProcess(g group) error {
 	if err != nil {
 		return fmt.Errorf("prepare the cell's mounts: %w", err)
 	}
-	// The limits of the packaged unit. A container may forbid them, and the agent then warns.
-	_ = unix.Setrlimit(unix.RLIMIT_RTPRIO, &unix.Rlimit{Cur: 1, Max: 1})
-	_ = unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unix.Rlimit{Cur: 64 << 20, Max: 64 << 20})
 	return nil
 }

@@ -48,6 +48,8 @@ type Options struct {
 	// ConfigText, if set, replaces Config and returns the text of the file.
 	ConfigText func(c *Cluster, n *Node) (string, error)
 	Password   string // of the superuser; default SuperuserPassword
+	// ConnectTimeout limits the harness's connections to PostgreSQL; default 2 s.
+	ConnectTimeout time.Duration
 	// Dynamic is added to bootstrap.dcs of BaseConfig.
 	Dynamic map[string]any
 	Env     []string // added to the agents' environment

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,9 +21,11 @@ import (
 // Disk is a separate ext4 file system on a host, for injecting disk faults. It needs root. The
 // reaper unmounts it.
 type Disk struct {
-	Dir     string
-	image   string
-	n       *Node
+	Dir   string
+	image string
+	n     *Node
+
+	mu      sync.Mutex // lets Stall run beside the other methods
 	mounted bool
 }
 
@@ -52,6 +55,11 @@ func (n *Node) AddDisk(name string, megabytes int) (*Disk, error) {
 }
 
 func (d *Disk) mount() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.mounted {
+		return nil
+	}
 	if out, err := exec.Command("mount", "-o", "loop,errors=remount-ro", d.image, d.Dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("mount %s: %w: %s", d.Dir, err, out)
 	}
@@ -62,6 +70,8 @@ func (d *Disk) mount() error {
 // unmount waits for the last threads of killed processes, which keep the file system busy.
 func (d *Disk) unmount(ctx context.Context) error {
 	return poll(ctx, 20*time.Millisecond, d.Dir+" to be unmounted", func() (bool, string) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
 		err := unix.Unmount(d.Dir, 0)
 		d.mounted = err != nil
 		return err == nil, fmt.Sprint(err)
@@ -69,7 +79,9 @@ func (d *Disk) unmount(ctx context.Context) error {
 }
 
 // Fill allocates all remaining space.
-func (d *Disk) Fill() error {
+func (d *Disk) Fill() error { return d.control(func(int) error { return d.fill() }) }
+
+func (d *Disk) fill() error {
 	f, err := os.Create(filepath.Join(d.Dir, "filler"))
 	if err != nil {
 		return err
@@ -97,24 +109,44 @@ func (d *Disk) Freeze() error { return d.ioctl(procs.FreezeDisk) }
 // Thaw unblocks the writes.
 func (d *Disk) Thaw() error { return d.ioctl(procs.ThawDisk) }
 
+// Stall blocks the writes for a while. It fails if the disk is frozen or not mounted.
+func (d *Disk) Stall(length time.Duration) error {
+	return d.control(func(fd int) error {
+		if err := unix.IoctlSetInt(fd, procs.FreezeDisk, 0); err != nil {
+			return err
+		}
+		time.Sleep(length)
+		return unix.IoctlSetInt(fd, procs.ThawDisk, 0)
+	})
+}
+
+// Sync makes all writes so far survive a power cut.
+func (d *Disk) Sync() error { return d.control(unix.Syncfs) }
+
 func (d *Disk) ioctl(what uint) error {
+	return d.control(func(fd int) error { return unix.IoctlSetInt(fd, what, 0) })
+}
+
+// control calls do with a descriptor of the file system. It refuses a bare mount point, which
+// belongs to a file system of the real machine.
+func (d *Disk) control(do func(fd int) error) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.mounted {
+		return fmt.Errorf("%s is not mounted", d.Dir)
+	}
 	f, err := os.Open(d.Dir)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return unix.IoctlSetInt(int(f.Fd()), what, 0)
+	return do(int(f.Fd()))
 }
 
 // Detach drops all that was not synced, and fails all further I/O until the disk is mounted again.
 func (d *Disk) Detach() error {
 	const shutdown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
-	f, err := os.Open(d.Dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return unix.IoctlSetPointerInt(int(f.Fd()), shutdown, withoutFlush)
+	return d.control(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, withoutFlush) })
 }
 
 // Reattach mounts the disk again after Detach, when all processes of the host have been killed.

@@ -34,6 +34,8 @@ func restartDelay(p *process) time.Duration {
 // methods of one Machine must not be called concurrently.
 type Machine struct {
 	Disk *Disk
+	// Disks are mounted at a boot, and lose unsynced data in a power cut. The first is Disk.
+	Disks []*Disk
 	// RequiresDisk delays the services until the disk is mounted, like RequiresMountsFor.
 	RequiresDisk bool
 
@@ -55,7 +57,7 @@ func (n *Node) AddMachine(diskMegabytes int, resolvConf string) (*Machine, error
 		err := n.Start()
 		return n.agent.Load(), err
 	}}
-	n.Machine = &Machine{Disk: disk, n: n, services: []*service{agent}}
+	n.Machine = &Machine{Disk: disk, Disks: []*Disk{disk}, n: n, services: []*service{agent}}
 	return n.Machine, nil
 }
 
@@ -85,12 +87,23 @@ func (m *Machine) BootWithoutDisk() error {
 
 // MountDisk mounts the data volume, and starts the services that have waited for it.
 func (m *Machine) MountDisk() error {
-	if !m.Disk.mounted {
-		if err := m.Disk.mount(); err != nil {
-			return err
-		}
+	if err := m.EachDisk((*Disk).mount); err != nil {
+		return err
 	}
 	return m.EnableServices()
+}
+
+// BootWithoutServices is a Boot after which nothing runs until EnableServices.
+func (m *Machine) BootWithoutServices() error {
+	return errors.Join(m.powerOn(), m.EachDisk((*Disk).mount))
+}
+
+// EachDisk calls do for all disks, also after an error.
+func (m *Machine) EachDisk(do func(*Disk) error) (err error) {
+	for _, d := range m.Disks {
+		err = errors.Join(err, do(d))
+	}
+	return err
 }
 
 func (m *Machine) powerOn() error {
@@ -139,7 +152,7 @@ func (m *Machine) CutPower(ctx context.Context) error {
 		return err
 	}
 	m.n.SignalAll(syscall.SIGSTOP) // or the processes would react to the errors of the disk
-	if err := m.Disk.Detach(); err != nil {
+	if err := m.EachDisk((*Disk).Detach); err != nil {
 		return err
 	}
 	return m.powerOff(ctx)
@@ -173,7 +186,7 @@ func (m *Machine) powerOff(ctx context.Context) error {
 	if err := errors.Join(m.n.Partition(), m.n.KillHost(ctx)); err != nil {
 		return err
 	}
-	return m.Disk.unmount(ctx)
+	return m.EachDisk(func(d *Disk) error { return d.unmount(ctx) })
 }
 
 // service is a program that is restarted for as long as it is enabled.

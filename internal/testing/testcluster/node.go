@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -34,6 +35,8 @@ type Node struct {
 	Dir, DataDir, SocketDir string
 	ConfigFile, LogFile     string
 	Machine                 *Machine // nil without AddMachine
+	// Wrapper is a command, such as env or nice, that executes the agent and the programs of Run.
+	Wrapper []string
 
 	c      *Cluster
 	index  int
@@ -107,7 +110,7 @@ func (n *Node) Start() error {
 	if err := n.installIfMissing(); err != nil {
 		return err
 	}
-	o.args = append([]string{n.Program(), n.ConfigFile}, n.c.AgentArgs...)
+	o.args = slices.Concat(n.Wrapper, []string{n.Program(), n.ConfigFile}, n.c.AgentArgs)
 	o.dir, o.logFile, o.ns, o.caps = n.Dir, n.LogFile, n.hostNetwork(), n.c.Capabilities
 	ofPod, err := n.podEnvironment()
 	if err != nil {
@@ -124,8 +127,14 @@ func (n *Node) Start() error {
 
 // Run is Cluster.Run on this host.
 func (n *Node) Run(ctx context.Context, args ...string) (output string, code int, err error) {
+	return n.RunWatched(ctx, nil, args...)
+}
+
+// RunWatched is Run, and also copies the output to watcher as it arrives.
+func (n *Node) RunWatched(ctx context.Context, watcher io.Writer, args ...string) (output string, code int, err error) {
 	o := n.c.baseSpec
-	o.args, o.dir, o.ns, o.volumes = args, n.Dir, n.hostNetwork(), n.volumes
+	o.args, o.dir, o.ns, o.volumes = slices.Concat(n.Wrapper, args), n.Dir, n.hostNetwork(), n.volumes
+	o.watcher = watcher
 	return runToExit(ctx, o)
 }
 

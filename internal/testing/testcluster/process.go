@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/user"
@@ -35,6 +36,7 @@ type processSpec struct {
 	env     []string
 	caps    []uintptr
 	volumes []volume
+	watcher io.Writer // if not nil, runToExit copies the output here
 }
 
 func startProcess(o processSpec) (*process, error) {
@@ -193,7 +195,10 @@ func runToExit(ctx context.Context, o processSpec) (output string, code int, err
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: o.cred}
 	cmd.WaitDelay = 5 * time.Second
 	var out lockedBuffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	if cmd.Stdout = &out; o.watcher != nil {
+		cmd.Stdout = io.MultiWriter(&out, o.watcher)
+	}
+	cmd.Stderr = cmd.Stdout
 	if err := o.launch(cmd); err != nil {
 		return "", -1, err
 	}

@@ -40,6 +40,17 @@ func (n *Node) MountRunFolder() error {
 	return err
 }
 
+// MountTmp gives the host its own /tmp, which hides everything that this machine has there. It
+// needs root, and applies to processes that start later.
+func (n *Node) MountTmp(readOnly bool) error {
+	source, err := n.MountTmpfs("tmp", 64)
+	if err == nil && readOnly {
+		err = unix.Mount("", source, "", unix.MS_REMOUNT|unix.MS_RDONLY, "")
+	}
+	n.volumes = append(n.volumes, volume{source, "/tmp"})
+	return err
+}
+
 // MountFile gives the host its own version of a file that this machine has. It needs root, and
 // applies to processes that start later.
 func (n *Node) MountFile(path, text string) error {
@@ -75,7 +86,7 @@ func mountPrivately(volumes []volume) error {
 		return fmt.Errorf("make the mounts private: %w", err)
 	}
 	for _, v := range volumes {
-		if err := unix.Mount(v.source, v.path, "", unix.MS_BIND, ""); err != nil {
+		if err := unix.Mount(v.source, v.path, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 			return fmt.Errorf("mount %s at %s: %w", v.source, v.path, err)
 		}
 	}

@@ -172,6 +172,16 @@ func (w *Workload) addOnEachHost() error {
 	return nil
 }
 
+// AddPooled adds a client that keeps its connection until a commit fails or exceeds the timeout.
+func (w *Workload) AddPooled(writer int, cfg *pgconn.Config, timeout time.Duration) {
+	connect := connector(cfg)
+	cfg.ConnectTimeout = 3 * requestTimeout
+	w.startClient(w.clientCtx, client{
+		writer: writer, interval: writeInterval, timeout: timeout, reconnects: true,
+		connect: connect, server: w.nodeIndexOf, acks: &w.Acks,
+	})
+}
+
 // AddInside adds a client on the node's own host.
 func (w *Workload) AddInside(i int) error {
 	cfg, err := w.c.ConnConfigInside(w.c.Nodes[i], "postgres")
