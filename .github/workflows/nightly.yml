@@ -39,3 +39,25 @@ jobs:
           go-version-file: go.mod
       - name: Simulate histories that have never run
         run: make sim SEED="$(date -u +%y%m%d)000000"
+
+  soak:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache: false
+      - name: Install micromamba
+        run: '"$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba'
+      - name: Let a cluster grow old
+        run: sudo -H env "PATH=$PATH:$RUNNER_TEMP/mamba/bin" make soak HOURS=5 SEED="$(date -u +%y%m%d)"
+      - name: Keep the journals and the evidence
+        if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak
+          path: out/soak

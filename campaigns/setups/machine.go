@@ -3,6 +3,7 @@
 package setups
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"os"
@@ -12,6 +13,16 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
 )
+
+// prepare builds the programs, and returns the directories in PG_BINS.
+func prepare(ctx context.Context) (*harness.Env, []string, error) {
+	pgBins, first := filepath.SplitList(os.Getenv("PG_BINS")), ""
+	if len(pgBins) > 0 {
+		first = pgBins[0]
+	}
+	env, err := harness.Prepare(ctx, first)
+	return env, pgBins, err
+}
 
 // newMachine describes what is installed, and prepares the programs that the options name.
 func newMachine(env *harness.Env, pgBins []string, o options) (m setups.Machine, err error) {

@@ -7,6 +7,7 @@
 //	make setups PG_BINS=DIR:DIR PATRONI=DIR              the whole plan; it resumes after a stop
 //	make setups TRAITS=tls,quorum OPERATIONS=join,crash  one set-up, as a failure prints it
 //	make setups BENCH=-list                              the traits, the operations and the plan
+//	make soak HOURS=6 SEED=1                             one cluster that grows old (setups soak)
 //
 // The exit status is 1 if a set-up has failed, and 2 if nothing can be concluded.
 package setups
@@ -16,12 +17,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/harness/cli"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
 )
@@ -30,11 +29,17 @@ var errFailed = errors.New("a set-up has failed")
 
 // Run runs the campaign with the given command-line arguments.
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	if len(args) > 0 && args[0] == "soak" {
+		return runSoak(ctx, args[1:], out, errOut)
+	}
 	o, err := parseOptions(args, errOut)
 	if err != nil {
 		return err
 	}
-	err = run(ctx, o, out)
+	return withExitCode(run(ctx, o, out))
+}
+
+func withExitCode(err error) error {
 	if err == nil || errors.Is(err, errFailed) {
 		return err
 	}
@@ -70,11 +75,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 }
 
 func run(ctx context.Context, o options, out io.Writer) error {
-	pgBins, firstPGBin := filepath.SplitList(os.Getenv("PG_BINS")), ""
-	if len(pgBins) > 0 {
-		firstPGBin = pgBins[0]
-	}
-	env, err := harness.Prepare(ctx, firstPGBin)
+	env, pgBins, err := prepare(ctx)
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,19 @@ setups: packages-test packages-route tools $(RELEASE:%=bin/release/%/tanist)
 	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./campaigns setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
 		-patroni '$(PATRONI)' -releases '$(subst $() ,:,$(RELEASE:%=bin/release/%))' $(BENCH)
 
+## one cluster grows old through operations and faults, beside a calm one; root (HOURS=6)
+# PROGRAMS=DIR runs other binaries. ROUNDS and SURROUNDINGS replace the draws; BENCH=-list names them.
+HOURS ?= 6
+SOAK_BINS = $(or $(subst :, ,$(PG_BINS)),$(FORMAT_BINS))
+SOAK_TOOLS ?= /opt/tanist-tests/newest-tools/bin
+soak: packages-test $(SOAK_BINS:%=%/postgres) $(SOAK_TOOLS:%=%/pgbackrest)
+	@scripts/install-packages soak
+	PG_BINS=$(subst $() ,:,$(SOAK_BINS)) $(GORUN) ./campaigns setups soak -for $(HOURS)h -seed $(SEED) -dir $(OUT)/soak \
+		-tools '$(subst $() ,:,$(SOAK_TOOLS))' -programs '$(PROGRAMS)' -rounds '$(ROUNDS)' -surroundings '$(SURROUNDINGS)' $(BENCH)
+
+/opt/tanist-tests/newest-tools/bin/pgbackrest:
+	scripts/install-newest-tools /opt/tanist-tests/newest-tools
+
 ## ordinary accidents on the README's cluster; root, under an hour (CELLS=full-disk PARALLEL=3)
 # PATRONI=DIR runs Patroni instead, and PROGRAMS=DIR other binaries. BENCH=-list shows the cells.
 PARALLEL ?= 1

@@ -48,7 +48,7 @@ func (c Campaign) Run(ctx context.Context) (Result, error) {
 	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
 		return Result{}, err
 	}
-	entries, err := readJournal(journal)
+	entries, err := readJournal[journalEntry](journal)
 	if err != nil {
 		return Result{}, err
 	}
@@ -152,7 +152,7 @@ func (c Campaign) Try(ctx context.Context, script Script) (*Finding, error) {
 // isFindingInJournal reports whether the journal has a finding with some of these traits, at the
 // same operation.
 func isFindingInJournal(journal string, f Finding) bool {
-	entries, _ := readJournal(journal) // a line that is being written only costs another try
+	entries, _ := readJournal[journalEntry](journal) // a line that is being written only costs another try
 	return slices.ContainsFunc(entries, func(e journalEntry) bool {
 		known := e.Finding
 		return known != nil && known.appliesTo(f.Script.Traits) && known.Failure.Operation == f.Failure.Operation

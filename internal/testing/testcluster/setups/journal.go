@@ -18,14 +18,14 @@ type journalEntry struct {
 	Seconds int      `json:"seconds"`
 }
 
-func readJournal(file string) ([]journalEntry, error) {
+func readJournal[E journalEntry | Round](file string) ([]E, error) {
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	var entries []journalEntry
+	var entries []E
 	for line := range bytes.Lines(text) {
-		var e journalEntry
+		var e E
 		if err := json.Unmarshal(line, &e); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w (hint: delete that line)", file, len(entries)+1, err)
 		}
@@ -34,7 +34,7 @@ func readJournal(file string) ([]journalEntry, error) {
 	return entries, nil
 }
 
-func appendJournal(file string, e journalEntry) error {
+func appendJournal[E journalEntry | Round](file string, e E) error {
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err

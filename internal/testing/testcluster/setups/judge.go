@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/warnings"
 )
 
-// Point is one of the four things that the judge checks after each operation.
+// Point is one of the things that the judge checks after each operation.
 type Point string
 
 const (
@@ -28,6 +28,10 @@ const (
 	// Answered: commands do what they report, list shows what is wrong, and a healthy cluster logs
 	// no warnings.
 	Answered Point = "answered"
+	// Restorable: in a soak, the repository has all archived rows, and no backup expires early.
+	Restorable Point = "restorable"
+	// Bounded: in a soak, nothing is left behind, and nothing keeps growing.
+	Bounded Point = "bounded"
 )
 
 // judge returns the first point that does not hold, with the reason.

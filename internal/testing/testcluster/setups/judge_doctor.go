@@ -17,19 +17,20 @@ import (
 // deserve.
 func (s *setup) awaitSoundDiagnosis(ctx context.Context) error {
 	return s.await(ctx, "doctor to find nothing", func(ctx context.Context) error {
-		ctx, cancel := s.withTimeout(ctx)
-		defer cancel()
-		m := s.turn.leader
-		out, code, err := m.Run(ctx, s.machine.Programs.Tanistctl(), "-c", m.ConfigFile, "doctor", "-f", "json")
-		if err != nil {
-			return err
-		}
-		var d doctor.Diagnosis
-		if err := json.Unmarshal([]byte(out), &d); err != nil {
-			return fmt.Errorf("exit status %d: %s", code, out)
-		}
-		return s.undeserved(d)
+		d, err := s.turn.leader.diagnose(ctx)
+		return errors.Join(err, s.undeserved(d))
 	})
+}
+
+// diagnose runs doctor on the member's host.
+func (m *member) diagnose(ctx context.Context) (d doctor.Diagnosis, err error) {
+	ctx, cancel := m.s.withTimeout(ctx)
+	defer cancel()
+	out, code, err := m.Run(ctx, m.s.machine.Programs.Tanistctl(), "-c", m.ConfigFile, "doctor", "-f", "json")
+	if err == nil && json.Unmarshal([]byte(out), &d) != nil {
+		err = fmt.Errorf("exit status %d: %s", code, out)
+	}
+	return d, err
 }
 
 func (s *setup) undeserved(d doctor.Diagnosis) error {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -101,7 +102,12 @@ func (m *member) expectValue(ctx context.Context, want, format string, args ...a
 func (m *member) run(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := m.s.withTimeout(ctx)
 	defer cancel()
-	out, code, err := m.Run(ctx, args...)
+	return m.runWatched(ctx, nil, args...)
+}
+
+// runWatched is run without a timeout. It also copies the output to watcher.
+func (m *member) runWatched(ctx context.Context, watcher io.Writer, args ...string) (string, error) {
+	out, code, err := m.RunWatched(ctx, watcher, args...)
 	if err == nil && code != 0 {
 		err = fmt.Errorf("exit status %d: %s", code, strings.TrimSpace(out))
 	}

@@ -64,12 +64,19 @@ func (m Machine) pgBackRest() string { return cmp.Or(m.PgBackRest, "pgbackrest")
 // ErrOldPgBackRest says that pgBackRest is installed, but older than a server of the machine.
 var ErrOldPgBackRest = errors.New("pgBackRest is too old")
 
-func needsPgBackRest(m Machine) error {
+func (m Machine) pgBackRestVersion() (string, error) {
 	out, err := exec.Command(m.pgBackRest(), "version").Output()
 	if err != nil {
-		return fmt.Errorf("run pgBackRest: %w (hint: install pgbackrest, or set PGBACKREST)", err)
+		return "", fmt.Errorf("run pgBackRest: %w (hint: install pgbackrest, or set PGBACKREST)", err)
 	}
-	version := strings.TrimSpace(strings.TrimPrefix(string(out), "pgBackRest"))
+	return strings.TrimSpace(strings.TrimPrefix(string(out), "pgBackRest")), nil
+}
+
+func needsPgBackRest(m Machine) error {
+	version, err := m.pgBackRestVersion()
+	if err != nil {
+		return err
+	}
 	for _, p := range m.Postgres {
 		if version < oldestPgBackRest[p.Major] {
 			return fmt.Errorf("%w: %s does not know PostgreSQL %d (hint: set PGBACKREST to a newer one)",

@@ -1,0 +1,158 @@
+//go:build linux
+
+package setups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// creation is the first round of each cluster. It follows the guides.
+var creation = soakOperation{entry: entry{name: startOperation}, play: (*soakCluster).create}
+
+func (c *soakCluster) create(ctx context.Context) error {
+	first := c.members[0]
+	return runSteps(ctx,
+		c.initHost(first), c.adaptFile(first), first.startService, c.findLeader,
+		c.sql(append([]string{c.createTablespace(tablespaces[0])}, soakSchema...)...),
+		c.tanistctl("backup", "--setup", "--force", "--incremental", "*/4 * * * *", "--verify", "7 * * * *",
+			"--full", fmt.Sprintf("*/%.0f * * * *", fullBackupInterval.Minutes())),
+		c.joinOthers,
+		func(ctx context.Context) error { return c.patch(ctx, c.settings) },
+		c.loadProxy, c.startApplications, c.subscriber.startServer, c.subscriber.subscribe)
+}
+
+func (c *soakCluster) createTablespace(name string) string {
+	return fmt.Sprintf("create tablespace %s location '%s/%[1]s'", name, c.volume("tablespaces"))
+}
+
+// hostFlags are those of init and join. The hosts have no systemd, so the commands start nothing.
+func (m *member) hostFlags() []string {
+	return []string{
+		"--name", m.Name, "--address", m.Host, "--data-dir", m.DataDir, "--config", m.ConfigFile, "--no-start",
+	}
+}
+
+func (c *soakCluster) initHost(m *member, flags ...string) step {
+	return func(ctx context.Context) error {
+		args := slices.Concat([]string{
+			"env", "PATRONI_SUPERUSER_PASSWORD=" + c.Password, "PATRONI_POSTGRESQL_BIN_DIR=" + c.postgres.BinDir,
+			c.Programs.Tanist(), "init", "--scope", c.Scope,
+		}, m.hostFlags(), c.memoryFlags(ctx), flags)
+		return c.repeatable(c.command(m, args...))(ctx)
+	}
+}
+
+func needsInitFlag(flag string) soakAction {
+	return func(c *soakCluster, ctx context.Context) error {
+		return c.checkHelpNames(ctx, flag, c.Programs.Tanist(), "init")
+	}
+}
+
+// checkHelpNames tells older binaries by the help of a command.
+func (c *soakCluster) checkHelpNames(ctx context.Context, word, program, command string) error {
+	help, err := c.spare.run(ctx, program, command, "--help")
+	if err == nil && !strings.Contains(help, word) {
+		return fmt.Errorf("these binaries have no %s %s %s", filepath.Base(program), command, word)
+	}
+	return err
+}
+
+// memoryFlags keep each member from sizing PostgreSQL for the whole machine.
+func (c *soakCluster) memoryFlags(ctx context.Context) []string {
+	if needsInitFlag("--memory")(c, ctx) != nil {
+		return nil
+	}
+	return []string{"--memory", "1GB"}
+}
+
+// joinHost creates a token, joins with it, and starts the agent.
+func (c *soakCluster) joinHost(m *member, tokenFlags []string, joinFlags ...string) step {
+	var token string
+	create := func(ctx context.Context) error {
+		out, err := c.ctl(ctx, append([]string{"token", "create"}, tokenFlags...)...)
+		token = tokenText.FindString(out)
+		return err
+	}
+	join := func(ctx context.Context) error {
+		args := []string{"bash", "-c", `exec "$@" <<<"$0"`, token, c.Programs.Tanist(), "join", c.turn.leader.Host}
+		if !slices.Contains(joinFlags, "--witness") {
+			args = append(args, c.memoryFlags(ctx)...)
+		}
+		return c.command(m, slices.Concat(args, m.hostFlags(), joinFlags)...)(ctx)
+	}
+	return sequence(c.awaiting("a token", create), c.repeatable(join), c.adaptFile(m), m.startService)
+}
+
+var tokenText = regexp.MustCompile(`tanist1_\S+`)
+
+// joinOthers lets the empty hosts join a new leader.
+func (c *soakCluster) joinOthers(ctx context.Context) error {
+	for _, m := range c.others(c.turn.leader) {
+		if err := runSteps(ctx, c.joinHost(m, nil), c.awaitEtcdMembers); err != nil {
+			return err
+		}
+	}
+	return c.catchUp(ctx)
+}
+
+// adaptFile adds the host's layout and the surroundings to a generated file.
+func (c *soakCluster) adaptFile(m *member) step {
+	return m.editFile(func() (err error) {
+		if m.config["witness"] == true {
+			return nil
+		}
+		m.set("watchdog.mode", "off") // a test must not reset the real machine
+		m.set("postgresql.pgpass", socketDir+"/pgpass")
+		m.set("postgresql.parameters.unix_socket_directories", socketDir)
+		walDir := map[string]string{"waldir": c.volume("wal") + "/" + soakScope}
+		m.set("postgresql.basebackup", []map[string]string{walDir, {"checkpoint": "fast"}})
+		m.add("bootstrap", "initdb", walDir)
+		for name, value := range map[string]string{
+			"max_prepared_transactions": "10", "wal_level": "logical", "max_wal_size": "256MB", "min_wal_size": "32MB",
+		} {
+			m.set("bootstrap.dcs.postgresql.parameters."+name, value)
+		}
+		for _, prepare := range c.onHost {
+			err = errors.Join(err, prepare(m))
+		}
+		return err
+	})
+}
+
+// fileHeading is the comment by which init and join recognize their own file.
+var fileHeading = regexp.MustCompile(`\A(#.*\n)*`)
+
+// editFile lets edit change m.config, between reading and writing the member's file.
+func (m *member) editFile(edit func() error) step {
+	return func(context.Context) error {
+		before, err := os.ReadFile(m.ConfigFile)
+		m.config = nil
+		if err := cmp.Or(err, yaml.Unmarshal(before, &m.config)); err != nil {
+			return fmt.Errorf("read the file of %s: %w", m.Name, err)
+		}
+		if err := edit(); err != nil {
+			return err
+		}
+		after, err := yaml.Marshal(m.config)
+		if err != nil {
+			return err
+		}
+		return m.WriteConfigText(string(fileHeading.Find(before)) + string(after))
+	}
+}
+
+// secret is the tls.secret in the member's file.
+func (m *member) secret() string {
+	section, _ := m.config["tls"].(map[string]any) // a generated file has it
+	return fmt.Sprint(section["secret"])
+}

@@ -1,0 +1,98 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/doctor"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+func (c *soakCluster) findLeader(ctx context.Context) error {
+	return c.awaiting("a primary", c.checkLeader)(ctx)
+}
+
+func (c *soakCluster) checkLeader(ctx context.Context) error {
+	leader, err := c.leader(ctx)
+	if err == nil {
+		c.turn.leader = leader
+	}
+	return err
+}
+
+// caughtUp returns a check that all members stream, and have replayed what the primary had at the
+// first call. Unlike awaitStreaming, it follows a change of the leader.
+func (c *soakCluster) caughtUp() step {
+	var marked *member
+	return sequence(c.checkLeader, func(ctx context.Context) (err error) {
+		if leader := c.turn.leader; leader != marked {
+			if c.turn.targetLSN, err = leader.queryValue(ctx, "select pg_current_wal_flush_lsn()::text"); err != nil {
+				return err
+			}
+			marked = leader
+		}
+		for _, m := range c.others(marked) {
+			err = errors.Join(err, m.checkStreaming(ctx))
+		}
+		return err
+	})
+}
+
+// remedyDelay is how long the operator lets the agents try by themselves.
+const remedyDelay = 20 * time.Second
+
+// catchUp waits for all members to stream, and clones one again if a finding asks for that.
+func (c *soakCluster) catchUp(ctx context.Context) error {
+	caughtUp, looked := c.caughtUp(), time.Now()
+	return c.awaiting("all members to stream", func(ctx context.Context) error {
+		err := caughtUp(ctx)
+		if err != nil && time.Since(looked) > remedyDelay {
+			d, errDoctor := c.turn.leader.diagnose(ctx)
+			c.logf("doctor: %v", errors.Join(errDoctor, c.warningsOf(d)))
+			c.followRemedies(ctx, slices.DeleteFunc(d.Findings, func(f finding.Finding) bool {
+				return !strings.Contains(f.Remedy, "tanistctl reinit")
+			}))
+			looked = time.Now()
+		}
+		return err
+	})(ctx)
+}
+
+// heal waits until the cluster is whole, and serves all clients.
+func (c *soakCluster) heal(ctx context.Context) error {
+	if store, ok := c.Store.(*testcluster.EmbedEtcd); ok { // the checks of traits read its keys
+		if err := store.UseSecret(c.members[0].secret()); err != nil {
+			return err
+		}
+	}
+	return runSteps(ctx, c.awaitApplications, c.awaiting("the load to end", c.tidyAfterLoad),
+		c.awaiting("doctor to warn of nothing", c.consultDoctor), c.catchUp,
+		func(ctx context.Context) error { return c.awaitChecks(ctx, Healed) })
+}
+
+func (c *soakCluster) consultDoctor(ctx context.Context) error {
+	d, err := c.turn.leader.diagnose(ctx)
+	c.followRemedies(ctx, d.Findings)
+	return errors.Join(err, c.warningsOf(d))
+}
+
+// warningsOf describes the findings above info, and the checks that could not run. On an
+// overloaded machine, it leaves out what only says that something was slow.
+func (c *soakCluster) warningsOf(d doctor.Diagnosis) error {
+	isOverloaded := loadPerCPU() >= overload
+	if isOverloaded {
+		c.round.count("doctor under overload")
+		d.Checks = nil
+	}
+	d.Findings = slices.DeleteFunc(slices.Clone(d.Findings), func(f finding.Finding) bool {
+		isSlowness := f.Kind == finding.StoreSlow || f.Kind == finding.PeerAPIFails
+		return f.Severity == finding.Info || isOverloaded && isSlowness
+	})
+	return c.undeserved(d)
+}

@@ -1,0 +1,178 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
+)
+
+const (
+	soakMembers = 3
+	soakScope   = "batman"
+	// socketDir is private to each host, and empty after a boot.
+	socketDir = "/run/postgresql"
+	// volumesDir is where each host mounts its further disks, under the same path as the others.
+	volumesDir = "mnt"
+)
+
+// soakCluster is a set-up whose hosts are machines, and whose files come from init and join.
+type soakCluster struct {
+	*setup
+	random *rand.Rand // only for the goroutine that plays the rounds
+	born   time.Time
+	diary  *os.File // what the operator, the faults and the judge did
+
+	machines []*member // the members' hosts, and then the spare one
+	spare    *member   // for a fourth member, a witness, a staging copy and the judge's restores
+
+	tools             string   // directory of pgbackrest and haproxy; empty for those in PATH
+	wrapper           []string // see [testcluster.Node.Wrapper]
+	pgBackRestOptions []string
+	onBuilt           []step // when the hosts exist, and nothing runs yet
+
+	proxy         *testcluster.Program
+	subscriber    *soakSubscriber // nil without that surrounding
+	restorePoints restorePoints
+	usages        []usage // after each round
+	round         *roundState
+}
+
+func (c *soakCluster) logf(format string, args ...any) {
+	fmt.Fprintln(c.diary, time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+}
+
+// volume is the path at which each host has its own disk of that name.
+func (c *soakCluster) volume(name string) string { return filepath.Join(c.Dir, volumesDir, name) }
+
+func (c *soakCluster) buildHosts(ctx context.Context) (err error) {
+	path := []string{c.tools, c.postgres.BinDir}
+	for _, p := range c.machine.Postgres { // the agent looks there for the version of an upgrade
+		path = append(path, p.BinDir)
+	}
+	c.Cluster, err = testcluster.New(ctx, testcluster.Options{
+		Programs: c.machine.Programs, PGBin: c.postgres.BinDir, Scope: soakScope, Nodes: len(c.machines),
+		Kind: testcluster.EmbedEtcdStore, Layout: testcluster.Namespaces, ConnectTimeout: 15 * time.Second,
+		AgentArgs: []string{"--flight-record", "flight.log"},
+		Env: []string{
+			"TMPDIR=/tmp", "PATH=" + strings.TrimPrefix(strings.Join(path, ":"), ":") + ":/usr/sbin:/usr/bin:/bin",
+		},
+	})
+	if err != nil {
+		return err
+	}
+	if c.diary, err = os.Create(filepath.Join(c.Dir, "soak.log")); err != nil {
+		return err
+	}
+	for i, m := range c.machines {
+		m.Node = c.Nodes[i]
+		if err := c.buildHost(m); err != nil {
+			return fmt.Errorf("%s: %w", m.Name, err)
+		}
+	}
+	err = runSteps(ctx, c.onBuilt...)
+	for _, m := range c.machines {
+		m.Wrapper = c.wrapper
+	}
+	return err
+}
+
+func (c *soakCluster) buildHost(m *member) error {
+	machine, errMachine := m.AddMachine(2048, "")
+	_, _, errVolumes := m.MountVolume(volumesDir)
+	if err := errors.Join(errMachine, errVolumes, m.MountRunFolder(), m.MountTmp(c.has(readOnlyTmp))); err != nil {
+		return err
+	}
+	for _, name := range []string{"wal", "tablespaces"} {
+		disk, err := m.AddDisk(filepath.Join(volumesDir, name), 2048)
+		if err != nil {
+			return err
+		}
+		machine.Disks = append(machine.Disks, disk)
+	}
+	m.DataDir, m.SocketDir = filepath.Join(machine.Disk.Dir, soakScope), filepath.Join(m.Dir, socketDir)
+	m.Scheme = "https"
+	return errors.Join(c.configureRepositories(m), machine.BootWithoutServices(), m.emptyHost())
+}
+
+// tablespaces have their directories on each host from the start, as the guide asks of a new one.
+var tablespaces = []string{"fast", "later"}
+
+// emptyHost leaves a host as it is before init or join. Nothing may be running there.
+func (m *member) emptyHost() error {
+	errs := []error{os.RemoveAll(m.ConfigFile)}
+	for _, path := range m.diskEntries() {
+		errs = append(errs, os.RemoveAll(path))
+	}
+	for _, name := range tablespaces {
+		_, err := m.MakeDir(filepath.Join(volumesDir, "tablespaces", name), 0o700)
+		errs = append(errs, err)
+	}
+	return errors.Join(append(errs, m.Machine.EachDisk((*testcluster.Disk).Sync))...)
+}
+
+// diskEntries lists the top level of the host's disks.
+func (m *member) diskEntries() (paths []string) {
+	for _, disk := range m.Machine.Disks {
+		found, _ := filepath.Glob(disk.Dir + "/*") // the pattern is well formed
+		paths = append(paths, found...)
+	}
+	return paths
+}
+
+// replaceHosts cuts their power, and puts empty hosts at their addresses.
+func replaceHosts(ctx context.Context, hosts ...*member) error {
+	err := onHosts(fault.PowerCut, hosts).Begin(ctx, nil)
+	for _, m := range hosts {
+		err = errors.Join(err, m.Machine.BootWithoutServices(), m.emptyHost())
+	}
+	return err
+}
+
+// onHosts is f on all of them at once. Its steps ignore their node.
+func onHosts(f fault.Fault, hosts []*member) fault.Fault {
+	var nodes []*testcluster.Node
+	for _, m := range hosts {
+		nodes = append(nodes, m.Node)
+	}
+	return fault.On(f, nodes...)
+}
+
+// running are those of the hosts whose agents run.
+func running(hosts []*member) []*member {
+	return slices.DeleteFunc(slices.Clone(hosts), func(m *member) bool { return !m.Running() })
+}
+
+func (m *member) startService(context.Context) error { return m.Machine.EnableServices() }
+
+func (m *member) stopService(ctx context.Context) error {
+	ctx, cancel := m.s.withTimeout(ctx)
+	defer cancel()
+	m.Machine.DisableServices()
+	return m.Stop(ctx)
+}
+
+// destroy ends the hosts first, because a client without a timeout waits for them.
+func (c *soakCluster) destroy() error {
+	if c.Cluster == nil {
+		return nil
+	}
+	for _, stop := range c.cleanUp {
+		stop()
+	}
+	err := c.Close()
+	if c.ledger != nil && c.ledger.Workload != nil {
+		c.ledger.Finish()
+	}
+	return errors.Join(err, c.diary.Close())
+}

@@ -1,0 +1,175 @@
+//go:build linux
+
+package setups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// soakJournal records the rounds of the aging clusters, or of the calm ones.
+type soakJournal struct {
+	name, dir string
+	out       io.Writer
+	rounds    []Round
+}
+
+func (k Soak) openJournal(name string) (j *soakJournal, err error) {
+	j = &soakJournal{name: name, dir: k.Dir, out: k.Machine.Report}
+	j.rounds, err = readJournal[Round](j.file())
+	return j, err
+}
+
+func (j *soakJournal) file() string { return filepath.Join(j.dir, j.name+".jsonl") }
+
+// operations counts the rounds, without those that create a cluster.
+func (j *soakJournal) operations() (n int) {
+	for _, r := range j.rounds {
+		if r.Operation != startOperation {
+			n++
+		}
+	}
+	return n
+}
+
+func timeOf(rounds []Round) (sum time.Duration) {
+	for _, r := range rounds {
+		sum += r.Took
+	}
+	return sum
+}
+
+// play plays a round and records it. An interrupted round leaves its logs, but no record.
+func (j *soakJournal) play(ctx context.Context, c *soakCluster, o soakOperation, f *soakFault) error {
+	r := c.playRound(ctx, o, f)
+	if ctx.Err() != nil {
+		return errors.Join(context.Cause(ctx), c.SaveLogs(filepath.Join(j.dir, j.name+"-interrupted")))
+	}
+	var outcome error
+	if r.Failure != nil {
+		r.Evidence = filepath.Join(j.dir, fmt.Sprint(j.name, "-", len(j.rounds)+1))
+		outcome = cmp.Or(c.SaveLogs(r.Evidence), errRoundFailed)
+	}
+	j.rounds = append(j.rounds, r)
+	j.printRound(len(j.rounds) - 1)
+	return cmp.Or(appendJournal(j.file(), r), outcome)
+}
+
+func (r Round) name() string { return strings.TrimSuffix(r.Operation+"+"+r.Fault, "+") }
+
+// excusingStall is the retry_timeout of a generated file: the agents need not ride out more.
+const excusingStall = 4 * time.Second
+
+const verdictFailed = "FAIL"
+
+// verdict lets a stall of the machine excuse an outage, but never damage.
+func (r Round) verdict() string {
+	switch {
+	case r.Skipped != "":
+		return "skip"
+	case r.Failure == nil:
+		return "ok"
+	case r.Stall >= excusingStall && (r.Failure.Point == Healed || r.Failure.Point == Answered):
+		return "stall"
+	}
+	return verdictFailed
+}
+
+func (j *soakJournal) printRound(i int) {
+	r := j.rounds[i]
+	text := fmt.Sprintf("%-5s %s %3d at %-8v %3.0f s  %s", r.verdict(), j.name, i+1,
+		timeOf(j.rounds[:i+1]).Round(time.Second), r.Took.Seconds(), r.name())
+	switch {
+	case r.Operation == startOperation:
+		text += " " + strings.Join(r.Surroundings, ",")
+	case r.Skipped != "":
+		text += ": " + r.Skipped
+	case r.Fault != "" && !r.Overlapped:
+		text += " (no overlap)"
+	}
+	if r.Failure != nil {
+		text += fmt.Sprintf("\n%s: %.1500s\nlongest stall: %v; load per CPU: %d; evidence: %s\nthe last rounds: %s",
+			r.Failure.Point, r.Failure.Reason, r.Stall.Round(time.Millisecond), r.Load, r.Evidence,
+			replayCommand(j.rounds[:i+1]))
+	}
+	fmt.Fprintln(j.out, strings.ReplaceAll(text, "\n", "\n\t"))
+}
+
+// replayCommand plays the last rounds of a cluster on a new one.
+func replayCommand(rounds []Round) string {
+	var last []string
+	for _, r := range slices.Backward(rounds) {
+		if r.Operation == startOperation || len(last) == 3 {
+			break
+		}
+		last = slices.Insert(last, 0, r.name())
+	}
+	return fmt.Sprintf("make soak SURROUNDINGS=%s ROUNDS=%s",
+		strings.Join(rounds[len(rounds)-1].Surroundings, ","), cmp.Or(strings.Join(last, ","), monitoring.name))
+}
+
+// printSummary returns the number of failures.
+func (j *soakJournal) printSummary() int {
+	if len(j.rounds) == 0 {
+		return 0
+	}
+	fmt.Fprintf(j.out, "\nSummary of the %s clusters\n", j.name)
+	verdicts, pairs, skipped, counts := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
+	for i, r := range j.rounds {
+		if verdicts[r.verdict()]++; r.Failure != nil {
+			j.printRound(i)
+		}
+		if r.Overlapped {
+			pairs[r.name()]++
+		}
+		if r.Skipped != "" {
+			skipped[r.Operation]++
+		}
+		for what, n := range r.Counts {
+			counts[what] += n
+		}
+	}
+	j.printCounts(fmt.Sprintf("%d rounds in %v", len(j.rounds), timeOf(j.rounds).Round(time.Second)), verdicts)
+	j.printCounts(fmt.Sprintf("%d pairs overlapped", len(pairs)), pairs)
+	j.printCounts("Skipped", skipped)
+	j.printCounts("Done", counts)
+	j.printOldest()
+	return verdicts[verdictFailed]
+}
+
+func (j *soakJournal) printCounts(title string, counts map[string]int) {
+	var items []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		items = append(items, fmt.Sprintf("%s (%d)", name, counts[name]))
+	}
+	fmt.Fprintf(j.out, "%s: %s\n", title, cmp.Or(strings.Join(items, ", "), "none"))
+}
+
+func (j *soakJournal) printOldest() {
+	var current, oldest []usage
+	var age time.Duration
+	for _, r := range j.rounds {
+		if r.Operation == startOperation {
+			current = nil
+		}
+		if current = append(current, r.Usage); r.Age > age {
+			oldest, age = current, r.Age
+		}
+	}
+	fmt.Fprintf(j.out, "The oldest cluster lived for %v and %d rounds. The highest usage among its members:\n",
+		age.Round(time.Second), len(oldest))
+	for _, resource := range slices.Sorted(maps.Keys(growthSlack)) {
+		if s := seriesOf(oldest, resource); len(s) > 0 {
+			fmt.Fprintf(j.out, "  %-24s first %6d, middle %6d, last %6d, peak %6d\n",
+				resource, s[0], s[len(s)/2], s[len(s)-1], slices.Max(s))
+		}
+	}
+}

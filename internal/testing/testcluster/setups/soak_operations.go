@@ -1,0 +1,241 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/jackc/pgx/v5"
+)
+
+type soakAction func(*soakCluster, context.Context) error
+
+// soakOperation is a task from the guides. It ends with the members that it began with.
+type soakOperation struct {
+	entry
+	steps         int // among how many of its first repeatable steps the fault is drawn
+	lines         int // and among how many of their first lines
+	play          soakAction
+	needs         soakAction // says why the operation cannot be played; may be nil
+	withoutChores []string
+}
+
+func operation(name, about string, steps int, play soakAction) soakOperation {
+	return soakOperation{entry: entry{name, about}, steps: steps, lines: 2, play: play}
+}
+
+// printing is for commands with a longer progress output.
+func (o soakOperation) printing(lines int) soakOperation {
+	o.lines = lines
+	return o
+}
+
+func (o soakOperation) needing(needs soakAction, withoutChores ...string) soakOperation {
+	o.needs, o.withoutChores = needs, withoutChores
+	return o
+}
+
+// The operations of the calm cluster.
+var (
+	monitoring     = operation("monitor", "for a while, the cluster is only watched", 1, (*soakCluster).monitor)
+	goroutineCount = operation("quit-agents", "each agent dumps its goroutines", 3, (*soakCluster).countGoroutines)
+)
+
+func soakOperations() []soakOperation {
+	return slices.Concat(everydayOperations(), hostOperations(), dataOperations())
+}
+
+func everydayOperations() []soakOperation {
+	return []soakOperation{
+		monitoring, goroutineCount,
+		operation("switchover", "to a standby", 1, (*soakCluster).switchToStandby),
+		operation("restart", "of one server", 1, (*soakCluster).restartOne),
+		operation("rolling-restart", "for another max_connections", 2, (*soakCluster).changeMaxConnections),
+		operation("settings", "a parameter is mistyped before a restart", 2, (*soakCluster).mistypeParameter),
+		operation("reinit", "a standby is cloned again", 1, (*soakCluster).reinitStandby).printing(5),
+		operation("pause", "a standby is restarted in maintenance mode", 3, (*soakCluster).maintainCluster),
+		operation("reexec", "the agents are upgraded in place", 1, (*soakCluster).upgradeAgents).printing(3),
+		operation("access", "an access rule and the monitor's user are added", 2, (*soakCluster).changeAccess),
+		operation("password", "the replication password is changed", 2, (*soakCluster).changePassword),
+		operation("rotate-secret", "tls.secret is replaced", 2, (*soakCluster).rotateSecret),
+		operation("slot", "a logical slot lives through a switchover", 2, (*soakCluster).useSlot),
+		operation("tablespace", "a table moves to a new tablespace, or back", 2, (*soakCluster).moveTable),
+		operation("database", "a database is dropped, and created again", 1, (*soakCluster).recreateDatabase).
+			needing(nil, databaseChore),
+		operation("batch-job", "a load and a rewrite with 100 MB of WAL", 1, (*soakCluster).runBatchJob).printing(6),
+	}
+}
+
+func (c *soakCluster) anyStandby() *member { return pick(c.random, c.others(c.turn.leader)) }
+
+func (c *soakCluster) monitor(ctx context.Context) error {
+	scrape := func(ctx context.Context) (err error) {
+		for _, m := range c.members {
+			_, _, errMember := m.REST(ctx, "GET", "/metrics", nil)
+			err = errors.Join(err, errMember)
+		}
+		return err
+	}
+	return c.repeatable(sequence(c.ctlOnce("list"), c.ctlOnce("events"), scrape, c.idle))(ctx)
+}
+
+func (c *soakCluster) switchToStandby(ctx context.Context) error {
+	if err := c.catchUp(ctx); err != nil {
+		return err
+	}
+	return c.switchTo(c.candidate(ctx))(ctx)
+}
+
+func (c *soakCluster) switchTo(m *member) step {
+	return c.achieve("select host(inet_server_addr()) = '"+m.Host+"'", "switchover", "--candidate", m.Name, "--force")
+}
+
+// demote switches over if a fault has made m the leader.
+func (c *soakCluster) demote(m *member) step {
+	return sequence(c.findLeader, func(ctx context.Context) error {
+		if c.turn.leader != m {
+			return nil
+		}
+		return c.switchToStandby(ctx)
+	})
+}
+
+func (c *soakCluster) restartOne(ctx context.Context) error {
+	return c.tanistctl("restart", c.Scope, pick(c.random, c.members).Name, "--force")(ctx)
+}
+
+func (c *soakCluster) editParameter(name, value string) step {
+	return c.tanistctl("edit-config", "--force", "-p", name+"="+value)
+}
+
+// checkParameter requires the value on all members.
+func (c *soakCluster) checkParameter(name, want string) step {
+	return func(ctx context.Context) (err error) {
+		for _, m := range c.members {
+			err = errors.Join(err, m.expectValue(ctx, want, "show %s", name))
+		}
+		return err
+	}
+}
+
+func (c *soakCluster) changeMaxConnections(ctx context.Context) error {
+	value := strconv.Itoa(80 + c.random.IntN(80))
+	return runSteps(ctx, c.editParameter("max_connections", value), c.repeatable(sequence(
+		c.ctlOnce("restart", "--pending", "--rolling", "--force"), c.checkParameter("max_connections", value))))
+}
+
+func (c *soakCluster) mistypeParameter(ctx context.Context) error {
+	value := fmt.Sprintf("%dMB", 2+c.random.IntN(30))
+	return runSteps(ctx, c.editParameter("work_men", value), c.restartOne, c.catchUp,
+		c.editParameter("work_men", "null"), c.editParameter("work_mem", value),
+		c.awaiting("the setting", c.checkParameter("work_mem", value)))
+}
+
+func (c *soakCluster) reinitStandby(ctx context.Context) error {
+	m := c.anyStandby()
+	reinit := c.ctlOnce("reinit", c.Scope, m.Name, "--force", "--wait")
+	return c.repeatableAs(reinit, sequence(c.demote(m), reinit))(ctx)
+}
+
+func (c *soakCluster) maintainCluster(ctx context.Context) error {
+	return runSteps(ctx, c.tanistctl("pause", "--for", "2h", "--wait"),
+		c.tanistctl("restart", c.Scope, c.anyStandby().Name, "--force"), c.tanistctl("resume", "--wait"))
+}
+
+func (c *soakCluster) upgradeAgents(ctx context.Context) error {
+	for _, m := range c.members {
+		if err := m.Install(c.Programs); err != nil {
+			return err
+		}
+	}
+	return c.tanistctl("reexec", "--force")(ctx)
+}
+
+func (c *soakCluster) changeAccess(ctx context.Context) error {
+	rule := []string{"hostssl", "all", "reports", "samenet", "scram-sha-256"}
+	return runSteps(ctx, c.tanistctl(append([]string{"hba", "add"}, rule...)...), c.tanistctl("monitor-user"),
+		c.tanistctl(append([]string{"hba", "remove"}, rule...)...))
+}
+
+// editFiles changes the files of all members.
+func (c *soakCluster) editFiles(edit func(*member)) step {
+	var steps []step
+	for _, m := range c.members {
+		steps = append(steps, m.editFile(func() error { edit(m); return nil }))
+	}
+	return sequence(steps...)
+}
+
+func (c *soakCluster) changePassword(ctx context.Context) error {
+	password := fmt.Sprintf("p%x", c.random.Uint64())
+	return runSteps(ctx, c.sql("alter role replicator password '"+password+"'"), c.catchUp,
+		c.editFiles(func(m *member) { m.set("postgresql.authentication.replication.password", password) }),
+		c.tanistctl("reload", "--force"), c.restartOne)
+}
+
+func (c *soakCluster) rotateSecret(ctx context.Context) error {
+	secret := fmt.Sprintf("s%016x%016x", c.random.Uint64(), c.random.Uint64())
+	add := c.editFiles(func(m *member) {
+		m.set("tls.previous_secret", m.secret())
+		m.set("tls.secret", secret)
+	})
+	remove := c.editFiles(func(m *member) { m.set("tls.previous_secret", nil) })
+	return runSteps(ctx, add, c.tanistctl("reexec", "--force"), c.catchUp, remove, c.tanistctl("reexec", "--force"))
+}
+
+func (c *soakCluster) useSlot(ctx context.Context) error {
+	slot := fmt.Sprint("changes", c.turn.number)
+	set := func(value string) step { return c.ctlOnce("edit-config", "--force", "-s", "slots."+slot+"="+value) }
+	consume := sequence(c.checkLeader, c.commitPrepared,
+		c.sql("select count(*) from pg_logical_slot_get_binary_changes('"+slot+"', null, null)", "checkpoint"))
+	isEverywhere := c.awaiting("all members to have the slot", c.slotMoves(slot, "confirmed_flush_lsn", consume))
+	return runSteps(ctx, set("{type: logical, database: postgres, plugin: test_decoding}"), c.catchUp, isEverywhere,
+		c.switchToStandby, c.catchUp, isEverywhere, c.repeatable(set("null")))
+}
+
+// moveTable takes the backup that the guide demands after CREATE TABLESPACE.
+func (c *soakCluster) moveTable(ctx context.Context) error {
+	name := tablespaces[1]
+	const exists = "select count(*) from pg_tablespace where spcname = '%s'"
+	create := func(ctx context.Context) error {
+		if count, err := c.primary().queryValue(ctx, exists, name); err != nil || count != "0" {
+			return err
+		}
+		return c.primary().exec(ctx, c.createTablespace(name))
+	}
+	move := c.sql("alter table documents set tablespace " + pick(c.random, []string{name, name, "pg_default"}))
+	return runSteps(ctx, c.repeatable(sequence(c.findLeader, create, move, c.catchUp)), c.tanistctl("backup"))
+}
+
+func (c *soakCluster) recreateDatabase(ctx context.Context) error {
+	return c.repeatable(sequence(
+		c.sql("drop database if exists tenant", "drop database if exists shop", "create database shop tablespace fast"),
+		c.writeToEachDatabase, c.catchUp))(ctx)
+}
+
+func (c *soakCluster) writeToEachDatabase(ctx context.Context) error {
+	ctx, cancel := c.withTimeout(ctx)
+	defer cancel()
+	return c.primary().eachDatabase(ctx, func(conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, "create table if not exists visits (n int); insert into visits values (1)")
+		return err
+	})
+}
+
+// runBatchJob uses psql, whose command tags are the lines at which a fault can strike.
+func (c *soakCluster) runBatchJob(ctx context.Context) error {
+	args := []string{"psql", "-X", "-v", "ON_ERROR_STOP=1", "dbname=postgres keepalives_idle=2 " + c.consumerDSN()}
+	for _, statement := range []string{
+		"drop table if exists batch; create table batch (id int primary key, body text)",
+		"insert into batch select i, repeat(md5(i::text), 50) from generate_series(1, 20000) i",
+		"select pg_logical_emit_message(true, 'a record that spans segments', repeat('x', 20 << 20))",
+		"cluster batch using batch_pkey", "delete from batch where id > 100", "vacuum full batch",
+	} {
+		args = append(args, "-c", statement)
+	}
+	return c.repeatable(c.command(c.spare, args...))(ctx)
+}

@@ -1,0 +1,164 @@
+//go:build linux
+
+package setups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+)
+
+func dataOperations() []soakOperation {
+	// These operations give the cluster other data.
+	switching := func(name, about string, steps, lines int, play soakAction) soakOperation {
+		return operation(name, about, steps, resubscribing(play)).printing(lines)
+	}
+	return []soakOperation{
+		operation(backupOperation, "a full or an incremental one", 1, (*soakCluster).takeBackup),
+		operation("verify", "a test restore", 1, (*soakCluster).verifyBackup).printing(3),
+		operation("fetch-rows", "a restored copy runs beside a member", 1, (*soakCluster).keepCopy).printing(3),
+		switching(restoreOperation, "a point-in-time recovery", 1, 12, (*soakCluster).restoreAndFinish),
+		switching("restore-rollback", "the same, and its rollback", 2, 5, (*soakCluster).restoreAndUndo),
+		switching(upgradeOperation, "to the next version", 1, 20, (*soakCluster).upgradeAndFinish).
+			needing(needsNextVersion, preparedChore), // pg_upgrade refuses prepared transactions
+		switching("upgrade-rollback", "the same, and its rollback", 2, 16, (*soakCluster).upgradeAndUndo).
+			needing(needsNextVersion, preparedChore),
+		switching("lost-data", "all data directories are lost, but not the DCS", 1, 6, (*soakCluster).loseAllData),
+		switching("lost-hosts", "all hosts are lost; init --from-backup", 2, 4, (*soakCluster).rebuildWithInit).
+			needing(needsInitFlag("--from-backup")),
+		switching("lost-hosts-by-hand", "the same, with a bootstrap method", 2, 2, (*soakCluster).rebuildByHand),
+		operation("staging-copy", "init --copy-of on another host", 2, (*soakCluster).makeStagingCopy).
+			needing(needsInitFlag("--copy-of")),
+	}
+}
+
+func (c *soakCluster) takeBackup(ctx context.Context) error {
+	return c.tanistctl("backup", "--type", pick(c.random, []string{"full", "full", "incremental"}))(ctx)
+}
+
+func (c *soakCluster) verifyBackup(ctx context.Context) error {
+	return c.tanistctl("restore", "--verify")(ctx)
+}
+
+// makeMistake returns a recovery target, and commits a mark after it on all members.
+func (c *soakCluster) makeMistake(ctx context.Context) (target string, err error) {
+	if err := c.awaitApplications(ctx); err != nil {
+		return "", err
+	}
+	target = time.Now().UTC().Format("2006-01-02 15:04:05.000000+00")
+	return target, runSteps(ctx, c.sql(fmt.Sprintf("insert into marks values (%d)", c.turn.number)), c.catchUp)
+}
+
+// hasMarks is a query for whether the primary has that many marks of this round.
+func (c *soakCluster) hasMarks(count int) string {
+	return fmt.Sprintf("select count(*) = %d from marks where round = %d", count, c.turn.number)
+}
+
+func (c *soakCluster) keepCopy(ctx context.Context) error {
+	target, err := c.makeMistake(ctx)
+	if err != nil {
+		return err
+	}
+	return runSteps(ctx, c.tanistctl("restore", "--keep", "--to", target), c.tanistctl("restore", "--cancel"))
+}
+
+// discardSince excuses the loss of the commits from then until now, except on the present timeline.
+func (c *soakCluster) discardSince(then time.Duration) step {
+	return c.awaiting("the new timeline", sequence(c.checkLeader, func(ctx context.Context) error {
+		present, err := c.timeline(ctx)
+		now, isAmbiguous := c.ledger.Since(), c.round.resetsTimelines
+		c.turn.discards = func(a writers.Ack) bool {
+			return a.Got >= then && a.Sent <= now && (a.Timeline != present || isAmbiguous)
+		}
+		return err
+	}))
+}
+
+// undoMistake makes a mistake, and restores the cluster to the time before.
+func (c *soakCluster) undoMistake(ctx context.Context) error {
+	from := c.ledger.Since()
+	target, err := c.makeMistake(ctx)
+	if err != nil {
+		return err
+	}
+	return runSteps(ctx, c.achieve(c.hasMarks(0), "restore", "--force", "--to", target), c.discardSince(from))
+}
+
+func (c *soakCluster) restoreAndFinish(ctx context.Context) error {
+	return runSteps(ctx, c.undoMistake, c.catchUp, c.finish("restore"))
+}
+
+func (c *soakCluster) restoreAndUndo(ctx context.Context) error {
+	former, err := c.timeline(ctx)
+	if err != nil {
+		return err
+	}
+	err = runSteps(ctx, c.undoMistake, c.catchUp, c.achieve(c.hasMarks(1), "restore", "--rollback", "--force"),
+		c.discardSince(c.ledger.Since()), c.catchUp, c.finish("restore"))
+	inBetween := c.turn.discards
+	c.turn.discards = func(a writers.Ack) bool { return a.Timeline > former && inBetween(a) }
+	return err
+}
+
+// finish takes the guides' new backup, which must expire nothing, and ends the way back.
+func (c *soakCluster) finish(command string) step {
+	return func(ctx context.Context) error {
+		before, errBefore := c.backups(ctx)
+		errBackup := c.tanistctl("backup")(ctx)
+		after, errAfter := c.backups(ctx)
+		if err := errors.Join(errBefore, errBackup, errAfter); err != nil {
+			return err
+		}
+		if gone := without(before, after); len(gone) > 0 {
+			return fmt.Errorf("the backups %v have expired before %s --finish", gone, command)
+		}
+		return c.tanistctl(command, "--finish", "--force")(ctx)
+	}
+}
+
+func needsNextVersion(c *soakCluster, _ context.Context) error {
+	if c.nextPostgres().BinDir == "" {
+		return fmt.Errorf("PG_BINS has no version after %d that this pgBackRest knows", c.postgres.Major)
+	}
+	return nil
+}
+
+func runsVersion(p Postgres) string {
+	return fmt.Sprint("select current_setting('server_version_num')::int / 10000 = ", p.Major)
+}
+
+func (c *soakCluster) upgradeTo(next Postgres) step {
+	if c.round.resetsTimelines = true; c.round.strike != nil {
+		c.allowDiagnosis(finding.UpgradeFailed) // it stays for an hour
+	}
+	return c.achieve(runsVersion(next), "upgrade", "--new-version", strconv.Itoa(next.Major), "--force")
+}
+
+func (c *soakCluster) upgradeAndFinish(ctx context.Context) error {
+	c.postgres = c.nextPostgres()
+	return runSteps(ctx, c.upgradeTo(c.postgres), c.finish("upgrade"))
+}
+
+// upgradeAndUndo may lose only the commits of the new version.
+func (c *soakCluster) upgradeAndUndo(ctx context.Context) error {
+	var lastOld time.Time
+	findLastOld := func(ctx context.Context) error {
+		text, err := c.primary().queryValue(ctx,
+			"select to_json(max(at)) #>> '{}' from bench where major = %d", c.postgres.Major)
+		return cmp.Or(err, lastOld.UnmarshalText([]byte(text)))
+	}
+	err := runSteps(ctx, c.upgradeTo(c.nextPostgres()), c.awaitApplications, c.findLeader, findLastOld,
+		c.achieve(runsVersion(c.postgres), "upgrade", "--rollback", "--force"))
+	if err != nil {
+		return err
+	}
+	from, until := lastOld.Sub(c.ledger.Epoch), c.ledger.Since()
+	c.turn.discards = func(a writers.Ack) bool { return a.Sent > from && a.Sent <= until }
+	return runSteps(ctx, c.catchUp, c.finish("upgrade"))
+}

@@ -1,0 +1,125 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+)
+
+// roundState is what the operation, the fault and the judge of one round share.
+type roundState struct {
+	strike   *strike // nil in a round without a fault
+	firstAck int     // in the ledger
+	// isDisturbed says that something has failed on purpose, so that there may be a failover.
+	isDisturbed bool
+	// resetsTimelines says that a later commit may have a lower timeline.
+	resetsTimelines bool
+	usage           usage
+
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (r *roundState) count(what string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.counts[what]++
+}
+
+func (c *soakCluster) beginRound() {
+	c.turn = &turn{number: c.turn.number + 1, leader: c.turn.leader}
+	c.round = &roundState{counts: map[string]int{}, usage: usage{}}
+	if c.ledger != nil {
+		c.round.firstAck = len(c.ledger.All())
+	}
+}
+
+// playRound plays the operation, lets the fault strike unless it is nil, and judges the result.
+func (c *soakCluster) playRound(ctx context.Context, o soakOperation, f *soakFault) Round {
+	r := Round{Began: time.Now(), Operation: o.name, Surroundings: c.traits}
+	if o.needs != nil {
+		if err := o.needs(c, ctx); err != nil {
+			r.Skipped = err.Error()
+			return r
+		}
+	}
+	if c.beginRound(); f != nil {
+		r.Fault = f.name
+		c.round.strike = &strike{kind: *f, stepsBefore: c.random.IntN(o.steps), line: c.random.IntN(o.lines)}
+	}
+	c.logf("=== round %d: %s", c.turn.number, r.name())
+	stopMeter := inBackground(ctx, r.watchMachine)
+	if point, err := c.playAndJudge(ctx, o); err != nil {
+		r.Failure = &Failure{o.name, point, err.Error()}
+		c.logf("FAILED: %s", r.Failure)
+	}
+	stopMeter()
+	r.Took, r.Age, r.Counts, r.Usage = time.Since(r.Began), time.Since(c.born), c.round.counts, c.round.usage
+	r.Overlapped = f != nil && c.round.strike.overlapped
+	return r
+}
+
+func (c *soakCluster) playAndJudge(ctx context.Context, o soakOperation) (Point, error) {
+	var unexplained error
+	stopLoad, stopWatch := func() {}, func() {}
+	if c.ledger != nil {
+		stopLoad = c.startLoad(ctx, o.withoutChores)
+		stopWatch = inBackground(ctx, func(ctx context.Context) { unexplained = c.watchOutages(ctx) })
+	}
+	point, err := Answered, o.play(c, ctx)
+	if err == nil {
+		point, err = Healed, c.catchUp(ctx)
+	}
+	if stopLoad(); err == nil {
+		err = c.heal(ctx)
+	}
+	if stopWatch(); c.ledger != nil {
+		if two := c.checkOneWriter(); two != nil { // it outranks whatever else went wrong
+			return Rows, errors.Join(two, err)
+		}
+	}
+	if err != nil {
+		return point, errors.Join(err, unexplained)
+	}
+	if point, err := c.judgeData(ctx); err != nil {
+		return point, err
+	}
+	return Answered, unexplained
+}
+
+// inBackground runs work until stop is called, which waits for it.
+func inBackground(ctx context.Context, work func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { work(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// watchMachine records by how much the real machine oversleeps, and its load, until ctx ends.
+func (r *Round) watchMachine(ctx context.Context) {
+	const nap = 100 * time.Millisecond
+	for last := time.Now(); harness.Sleep(ctx, nap) == nil; last = time.Now() {
+		r.Stall, r.Load = max(r.Stall, time.Since(last)-nap), max(r.Load, loadPerCPU())
+	}
+}
+
+// overload is the load per CPU at which a connection with TLS can take seconds.
+const overload = 12
+
+// loadPerCPU is the average of the last minute.
+func loadPerCPU() int {
+	var info unix.Sysinfo_t
+	_ = unix.Sysinfo(&info) // it fails only for a bad pointer
+	return int(info.Loads[0]>>unix.SI_LOAD_SHIFT) / runtime.NumCPU()
+}

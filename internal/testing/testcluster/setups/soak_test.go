@@ -1,0 +1,87 @@
+//go:build linux
+
+package setups
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
+)
+
+func TestSoakDealsEveryOperationAndFault(t *testing.T) {
+	operations, faults, struck := map[string]bool{}, map[string]bool{}, 0
+	rounds := len(soakOperations())
+	for n := range rounds {
+		o, f := Soak{Seed: 7}.plannedRound(n)
+		if operations[o.name] = true; f != nil {
+			faults[f.name], struck = true, struck+1
+		}
+	}
+	if len(operations) != rounds || len(faults) != len(soakFaults()) || struck != rounds/2 {
+		t.Errorf("%d rounds have %d operations, %d faults of %d kinds", rounds, len(operations), struck, len(faults))
+	}
+}
+
+func TestSoakResumesFromItsJournal(t *testing.T) {
+	var out strings.Builder
+	k := Soak{Machine: Machine{Report: &out}, Dir: t.TempDir(), Length: time.Hour, Aging: true}
+	for _, r := range []Round{
+		{Operation: startOperation},
+		{Operation: "reinit", Fault: "partition", Overlapped: true, Took: time.Hour, Age: time.Hour},
+		{Operation: "drill", Surroundings: []string{"quorum"}, Stall: time.Minute, Failure: &Failure{Point: Rows}},
+		{Operation: startOperation, Stall: time.Minute, Failure: &Failure{Point: Healed}},
+	} {
+		if err := appendJournal(filepath.Join(k.Dir, "aging.jsonl"), r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if failures, err := k.Run(t.Context()); failures != 1 || err != nil {
+		t.Errorf("a stall excuses the outage, but not the lost rows: %d failures, %v", failures, err)
+	}
+	for _, want := range []string{
+		"overlapped: reinit+partition (1)", "lived for 1h0m0s", "SURROUNDINGS=quorum ROUNDS=reinit+partition,drill",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in:\n%s", want, &out)
+		}
+	}
+}
+
+func TestALeakIsGrowthAndAPeakIsNot(t *testing.T) {
+	for isLeak, series := range map[bool][]int64{
+		true: {20, 30, 40, 50, 60, 70, 80, 90, 100}, false: {20, 20, 20, 90, 20, 20, 20, 500, 500},
+	} {
+		var usages []usage
+		for _, n := range series {
+			usages = append(usages, usage{agentDescriptors: n})
+		}
+		if err := findGrowth(usages); (err != nil) != isLeak {
+			t.Errorf("%v: %v", series, err)
+		}
+	}
+}
+
+func TestOnlyRequestedBackupsMayExpireOthers(t *testing.T) {
+	now := time.Date(2027, 1, 1, 0, 10, 0, 0, time.UTC)
+	for requests, isEarly := range map[int]bool{1: true, 2: false} {
+		p := restorePoints{known: []string{"1F", "1F_2I"}, checkedAt: now}
+		for range requests {
+			p.noteCommand([]string{"backup"})
+		}
+		if err := p.update([]string{"3F", "4F"}, now); (err != nil) != isEarly {
+			t.Errorf("two new backups for %d requests: %v", requests, err)
+		}
+	}
+}
+
+func TestAFailoverExcusesOnlyItsLastCommits(t *testing.T) {
+	acks := []writers.Ack{{Timeline: 1}, {Timeline: 1, Got: 2 * lossWindow}, {Timeline: 2, Got: 9 * lossWindow}}
+	for i, want := range []bool{false, true, false} {
+		if got := precedesFailover(acks[i], acks); got != want {
+			t.Errorf("%+v is excused: %t", acks[i], got)
+		}
+	}
+}
