@@ -179,7 +179,10 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 	if err := errors.Join(i.data.DropSkipped(), i.data.NotePrimaryLost(false)); err != nil {
 		return nil, err
 	}
-	i.setOrphansAside(ctx, t, control)
+	// Also after a clean shutdown: the postmaster may have recovered from a backend's crash.
+	if !t.AsPrimary || control.State != postgres.ControlShutDown {
+		i.data.SetOrphansAside(ctx, control)
+	}
 	if t.AsPrimary {
 		return control, i.prepareAsPrimary()
 	}
@@ -197,19 +200,6 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 	}
 	i.copySlots(ctx, control, t)
 	return control, nil
-}
-
-// setOrphansAside runs after a crash, and before a primary becomes a standby: its postmaster may
-// have recovered from a backend's crash by itself. Such files are rare, so an error prevents no
-// start.
-func (i *Instance) setOrphansAside(ctx context.Context, t postgres.Task, control *postgres.Control) {
-	if t.AsPrimary && control.State == postgres.ControlShutDown {
-		return
-	}
-	if err := i.data.SetOrphansAside(ctx, control); err != nil && ctx.Err() == nil {
-		i.log.Warn("could not check for files that a crash has orphaned (hint: if this server has crashed while it "+
-			"created or rewrote a table, reinitialize it once it is a standby)", "error", err)
-	}
 }
 
 func (i *Instance) prepareAsPrimary() error {

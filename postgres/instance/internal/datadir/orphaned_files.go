@@ -28,8 +28,16 @@ const (
 )
 
 // SetOrphansAside renames the relation files of a former primary whose numbers its WAL has not
-// assigned, and that belong to no relation. No server may be running.
-func (d *Dir) SetOrphansAside(ctx context.Context, c *postgres.Control) error {
+// assigned, and that belong to no relation. No server may be running. Such files are rare, so an
+// error is only logged.
+func (d *Dir) SetOrphansAside(ctx context.Context, c *postgres.Control) {
+	if err := d.setOrphansAside(ctx, c); err != nil && ctx.Err() == nil {
+		d.Log.Warn("could not check for files that a crash has orphaned (hint: if this server has crashed while it "+
+			"created or rewrote a table, reinitialize it once it is a standby)", "error", err)
+	}
+}
+
+func (d *Dir) setOrphansAside(ctx context.Context, c *postgres.Control) error {
 	if c.State == postgres.ControlArchiveRecovery || c.State == postgres.ControlShutDownInRecovery || d.IsRestored() {
 		return nil // its files may be ahead of its WAL
 	}
@@ -91,11 +99,12 @@ func (c *oidCounter) findOrphans(database uint32, folders []string) (map[uint32]
 		return files, nil
 	}
 	// Once the counter has wrapped around, old relations have such numbers too.
-	if err := scanClassCatalog(folders, func(n uint32) { delete(files, n) }); err != nil {
-		return nil, fmt.Errorf("search pg_class: %w", err)
-	}
-	if len(files) > 0 && c.remapped[database] {
+	err := scanClassCatalog(folders, func(n uint32) { delete(files, n) })
+	switch {
+	case len(files) > 0 && c.remapped[database]:
 		return nil, errors.New("its pg_class may be incomplete until the WAL is replayed")
+	case err != nil:
+		return nil, fmt.Errorf("search pg_class: %w", err)
 	}
 	return files, nil
 }

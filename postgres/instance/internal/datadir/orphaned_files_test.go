@@ -55,7 +55,7 @@ func TestFormatsOfOrphans(t *testing.T) {
 		c.Program(t, "pg_checksums", c.DataDir)
 
 		f.must(os.WriteFile(f.d.Under(class), make([]byte, 8192), 0o600))
-		if err := f.d.SetOrphansAside(t.Context(), f.compareControl()); err == nil {
+		if err := f.d.setOrphansAside(t.Context(), f.compareControl()); err == nil {
 			t.Error("an unreadable pg_class was accepted as proof")
 		}
 	})
@@ -82,7 +82,7 @@ func (f *formats) crashUntilOrphaned() []string {
 
 // setOrphansAside returns the names of all files that have been set aside.
 func (f *formats) setOrphansAside() (names []string) {
-	f.must(f.d.SetOrphansAside(f.t.Context(), f.compareControl()))
+	f.must(f.d.setOrphansAside(f.t.Context(), f.compareControl()))
 	for _, folders := range []string{"base/*/", "pg_tblspc/*/*/*/"} {
 		paths, err := filepath.Glob(f.d.Under(folders + orphanPrefix + "*"))
 		f.must(err)

@@ -99,6 +99,7 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 	if err := c.Conf.AsStandby(stream); err != nil {
 		return err
 	}
+	c.Data.SetOrphansAside(ctx, before) // pg_rewind keeps the pages of a file that the source has too
 	c.Discarded.Keep(ctx, t.Lineage, phase)
 	if t.FromStandby {
 		reportStep(phase, "waiting for a checkpoint of the source")
