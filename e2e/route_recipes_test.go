@@ -120,11 +120,11 @@ func behindHAProxy(hasTLS bool) configFunc {
 	}
 }
 
-func (c *cluster) startPrintedHAProxy(checks haproxy.Checks) *testcluster.HAProxy {
+func (c *cluster) startPrintedHAProxy(checks haproxy.Checks, edits ...string) *testcluster.HAProxy {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
-	h, err := recipetest.StartHAProxy(ctx, c.Cluster, checks)
+	h, err := recipetest.StartHAProxy(ctx, c.Cluster, checks, edits...)
 	c.mustHave(err)
 	return h
 }

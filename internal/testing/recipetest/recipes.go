@@ -145,7 +145,10 @@ func setUpHAProxy(ctx context.Context, c *testcluster.Cluster) ([]string, error)
 }
 
 // StartHAProxy runs the file of tanistctl haproxy, and returns when it has found the primary.
-func StartHAProxy(ctx context.Context, c *testcluster.Cluster, checks haproxy.Checks) (*testcluster.HAProxy, error) {
+// edits are pairs of old and new text.
+func StartHAProxy(
+	ctx context.Context, c *testcluster.Cluster, checks haproxy.Checks, edits ...string,
+) (*testcluster.HAProxy, error) {
 	var members []dcs.RosterEntry
 	for _, n := range c.Nodes {
 		members = append(members,
@@ -157,6 +160,7 @@ func StartHAProxy(ctx context.Context, c *testcluster.Cluster, checks haproxy.Ch
 	if err != nil {
 		return nil, err
 	}
+	text = strings.NewReplacer(edits...).Replace(text)
 	const stats = "listen stats\n  bind *:7000\n  mode http\n  stats uri /\n"
 	h, err := c.StartHAProxy(ctx, strings.ReplaceAll(Unprivileged(text), haproxy.CAFile, c.Authority.CA())+stats, nil)
 	if err != nil {
