@@ -67,6 +67,9 @@
 // Clients may hold an eighth of the process's limit of files, and so may members, each at most
 // 8192. One more closes the connection that was unused for longest, of the host with the most.
 //
+// etcd obeys HTTP_PROXY and HTTPS_PROXY, so a program that calls Start must have all members in
+// NO_PROXY. Start logs a warning otherwise. Package agent/patroni needs no such setting.
+//
 // # Maintenance
 //
 // Old versions of keys are dropped (CompactAfter, CompactKeep), and each member checks its database

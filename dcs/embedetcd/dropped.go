@@ -208,7 +208,7 @@ func callAt[T any](
 		}
 		creds = credentials.NewTLS(clientTLS)
 	}
-	conn, err := grpc.NewClient("passthrough:///"+u.Host, grpc.WithTransportCredentials(creds))
+	conn, err := grpc.NewClient("passthrough:///"+u.Host, grpc.WithTransportCredentials(creds), grpc.WithNoProxy())
 	if err != nil {
 		return nil, err
 	}

@@ -69,6 +69,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("embedded etcd: start: %w", context.Cause(ctx))
 	}
+	cfg.warnOfWebProxy()
 	s := &Server{
 		cfg:         cfg,
 		done:        make(chan struct{}),

@@ -107,6 +107,7 @@ func buildConfig(p postgres.ConnectParams) (*pgconn.Config, error) {
 		// could.
 		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), withoutConnString(err))
 	}
+	delete(config.RuntimeParams, "hostaddr") // pgx takes the keyword for a session setting
 	verifyNames(config)
 	if err := addRevocationCheck(config, p.Conninfo); err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), err)

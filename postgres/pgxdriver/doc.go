@@ -16,6 +16,7 @@
 // statements; a connection does nothing by itself.
 //
 // Settings that the caller leaves out have libpq's defaults, from libpq's environment variables and
-// ~/.pgpass too. A setting of libpq that pgx cannot honour is an error if leaving it out would
-// weaken security, and is ignored if it would not (TCP keepalive, for example).
+// ~/.pgpass too, except for PGHOSTADDR, PGTARGETSESSIONATTRS and PGOPTIONS. A setting of
+// libpq that pgx cannot honour is an error if leaving it out would weaken security, and is ignored
+// if it would not (TCP keepalive, for example).
 package pgxdriver

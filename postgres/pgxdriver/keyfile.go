@@ -13,7 +13,7 @@ import (
 // parseWithFiles is pgconn.ParseConfig for the TLS files that libpq accepts. pgx reads fewer key
 // formats, and fails on files that libpq does not need.
 func parseWithFiles(info postgres.Conninfo) (*pgconn.Config, error) {
-	text := info.Format()
+	text := libpq.FormatPinned(info)
 	// What info leaves out may be in a service file, which pgx reads.
 	byService := info["service"] != "" || os.Getenv("PGSERVICE") != ""
 	if libpq.RootFile(info) == "" && (!byService || info["sslmode"] != "" && info["sslrootcert"] != "") {

@@ -84,7 +84,7 @@ func Open(endpoints []string, files *TLS) (*Cluster, error) {
 			}
 			creds = credentials.NewTLS(cfg)
 		}
-		conn, err := grpc.NewClient("passthrough:///"+u.Host,
+		conn, err := grpc.NewClient("passthrough:///"+u.Host, grpc.WithNoProxy(),
 			grpc.WithTransportCredentials(creds), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry())
 		if err != nil {
 			c.Close()

@@ -81,6 +81,8 @@ func (p *Process) run(life context.Context, stop <-chan struct{}, cfg embedetcd.
 	var stderr stderrHead
 	cmd := exec.CommandContext(life, "/proc/self/exe") // even after the file was replaced
 	cmd.Args, cmd.Stderr = []string{title}, &stderr
+	// etcd has no setting that keeps its traffic from a web proxy.
+	cmd.Env = append(os.Environ(), "NO_PROXY=*", "no_proxy=*")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	requests, events, err := startWithPipes(cmd)
 	if err != nil {

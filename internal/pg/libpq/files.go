@@ -1,5 +1,5 @@
 // Package libpq finds the TLS files of a connection as libpq does (PostgreSQL documentation, "SSL
-// Support"). The agent's driver and the check of a configuration share it.
+// Support"). It also keeps libpq's environment variables from redirecting a connection.
 package libpq
 
 import (

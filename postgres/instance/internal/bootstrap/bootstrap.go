@@ -261,7 +261,7 @@ func (f *Bootstrapper) postBootstrap(ctx context.Context) error {
 	if err := f.Roles.WritePassFile(host, port); err != nil {
 		return err
 	}
-	env := append(f.Roles.Secrets(), "PGOPTIONS="+f.Roles.ScriptOptions())
+	env := append(f.Roles.Secrets(), "PGOPTIONS="+f.Roles.ScriptOptions(), "PGHOSTADDR=")
 	if err := f.Data.Programs.Script(ctx, f.PostBootstrap, []string{ci.Format()}, env); err != nil {
 		return fmt.Errorf("post_bootstrap: %w", err)
 	}

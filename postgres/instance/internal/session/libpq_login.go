@@ -4,6 +4,7 @@ import (
 	"context"
 	"os/exec"
 
+	"github.com/tanist-ha/tanist/internal/pg/libpq"
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
@@ -33,11 +34,13 @@ func (r *Roles) LogInWithLibpq(ctx context.Context, psql string, c Role, u *post
 		return err
 	}
 	ci, env := r.ToolConninfo(c, u, r.Database), r.ToolEnvironment()
+	target := ci.Format()
 	if forWAL {
 		ci["replication"], env = "true", program.Environment(r.Secrets()...)
+		target = libpq.FormatPinned(ci)
 	}
 	return program.Command{
-		Path: psql, Args: []string{"--no-psqlrc", "--no-password", "--command", `\quit`, "--dbname", ci.Format()},
+		Path: psql, Args: []string{"--no-psqlrc", "--no-password", "--command", `\quit`, "--dbname", target},
 		// The password file has lines only for the current upstream.
 		Env: append(env, "PGPASSWORD="+c.Password),
 	}.Run(ctx)

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/tanist-ha/tanist/internal/pg/libpq"
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -112,9 +113,9 @@ func (r *Roles) PrimaryConninfo(u *postgres.Upstream) string {
 	}
 	if r.WithCurrentPassword(r.Replication).Password != "" && os.Getenv("PGPASSWORD") != "" {
 		// else libpq prefers the variable, which may be a backup tool's, to the password file
-		return ci.Format() + " password=''"
+		return libpq.FormatPinned(ci) + " password=''"
 	}
-	return ci.Format()
+	return libpq.FormatPinned(ci)
 }
 
 // ToolConninfo is for a program with the environment of Secrets.
