@@ -152,6 +152,7 @@ const (
 // The kinds about the embedded etcd. [Catalog] describes them.
 const (
 	StoreAtRisk       Kind = "store-at-risk"
+	StoreAddressStale Kind = "store-address-stale"
 	StoreMemberDown   Kind = "store-member-down"
 	StoreMajorityLost Kind = "store-majority-lost"
 	StoreElectionSlow Kind = "store-election-slow"

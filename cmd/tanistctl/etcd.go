@@ -19,7 +19,7 @@ import (
 func (a *app) etcdCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "etcd",
-		Short: "Show or remove members of the embedded etcd, or recover from a lost majority",
+		Short: "Show, move or remove members of the embedded etcd, or recover from a lost majority",
 		Args: asUsageError(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return unknownCommandError(cmd, args[0])
@@ -32,7 +32,7 @@ func (a *app) etcdCommand() *cobra.Command {
 	remove := &cobra.Command{
 		Use:   "remove NAME|ID",
 		Short: "Remove a member that is permanently gone",
-		Long: "Removes a member whose machine will not come back at the same address. If a member has only lost its " +
+		Long: "Removes a member whose machine will not come back. If a member has only lost its " +
 			"disk, do not remove it: start it\n" +
 			"with an empty data directory. A removed member that is still running shuts down. A member that was " +
 			"added but never started has no name: give its ID.",
@@ -46,7 +46,7 @@ func (a *app) etcdCommand() *cobra.Command {
 	cmd.AddCommand(&cobra.Command{
 		Use: "members", Short: "Show the members", Args: asUsageError(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.printEtcdMembers(cmd.Context()) },
-	}, remove, a.etcdRecoverCommand())
+	}, remove, a.etcdAddressCommand(), a.etcdRecoverCommand())
 	return cmd
 }
 

@@ -141,7 +141,7 @@ func (c *conversion) handleQuestion(w http.ResponseWriter, _ *http.Request) {
 }
 
 // convert waits for this member's turn, and then ends the member with ErrConverted.
-func (s *Server) convert(own []string) {
+func (s *Server) convert() {
 	logWait := newWaitLogger(s.cfg, "the embedded etcd member still accepts connections without TLS")
 	for {
 		select {
@@ -149,7 +149,7 @@ func (s *Server) convert(own []string) {
 			return
 		case <-time.After(conversionInterval):
 		}
-		if err := s.changeAddress(own); err != nil {
+		if err := s.changeAddress(); err != nil {
 			logWait(err)
 			continue
 		}
@@ -158,9 +158,9 @@ func (s *Server) convert(own []string) {
 	}
 }
 
-// changeAddress stores own as this member's peer addresses, if all members are ready for that, and
+// changeAddress stores this member's https peer addresses, if all members are ready for that, and
 // the cluster can do without this one for a moment.
-func (s *Server) changeAddress(own []string) error {
+func (s *Server) changeAddress() error {
 	ctx, cancel := context.WithTimeout(s.streamCtx, promotionTimeout)
 	defer cancel()
 	all, self := s.etcd.Server.Cluster().Members(), s.etcd.Server.MemberID()
@@ -177,13 +177,7 @@ func (s *Server) changeAddress(own []string) error {
 	if err := s.PrepareRestart(ctx); err != nil {
 		return err
 	}
-	update := membership.Member{ID: self, RaftAttributes: membership.RaftAttributes{PeerURLs: own}}
-	// The update replaces all attributes that the log stores.
-	update.IsLearner = s.etcd.Server.IsLearner()
-	if _, err := s.etcd.Server.UpdateMember(ctx, update); err != nil {
-		return fmt.Errorf("store the https address of this member: %w", err)
-	}
-	return nil
+	return s.storeAddress(ctx)
 }
 
 // checkReady fails unless each member reaches each one with TLS.

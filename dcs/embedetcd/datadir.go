@@ -92,9 +92,11 @@ func (d *dataDir) refuseForeignEtcd() error {
 	return nil
 }
 
+const walPattern = "member/wal/*.wal"
+
 // hasWAL reports whether a member has ever run on this directory. Like etcd, it checks for a WAL.
 func (d *dataDir) hasWAL() (bool, error) {
-	logs, err := fs.Glob(os.DirFS(d.path), "member/wal/*.wal") // d.path is no pattern
+	logs, err := fs.Glob(os.DirFS(d.path), walPattern) // d.path is no pattern
 	return len(logs) > 0, err
 }
 

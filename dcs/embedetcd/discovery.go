@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -53,6 +54,7 @@ type discovery struct {
 	peerURLs      map[string][]string // name to addresses
 	bootstrapView clusterView         // the cluster that a bootstrap by the initial members produces
 	client        *http.Client
+	header        http.Header // of each request
 	servers       []*http.Server
 	serving       sync.WaitGroup
 
@@ -98,7 +100,8 @@ func newDiscovery(
 			d.peerURLs[p.Name] = append(d.peerURLs[p.Name], p.URL)
 		}
 	}
-	if d.bootstrapView, err = viewAfterBootstrap(c.token(), initial); err != nil {
+	// After a move, the list may have two members at one address. That only prevents a bootstrap.
+	if d.bootstrapView, err = viewAfterBootstrap(c.token(), initial); err != nil && !c.Existing && d.formerID == "" {
 		return nil, err
 	}
 	all := newConnections("members", log)
@@ -359,6 +362,7 @@ func (d *discovery) do(ctx context.Context, method, address string, body []byte)
 	if err != nil {
 		return nil, err
 	}
+	maps.Copy(req.Header, d.header)
 	return d.client.Do(req)
 }
 

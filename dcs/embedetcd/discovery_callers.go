@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
-
-	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
 )
 
 // A reinstalled host has no saved member list, and its initial cluster may list only itself, or
@@ -29,7 +27,7 @@ func (s *Server) handleToken(w http.ResponseWriter, _ *http.Request) {
 // noteCaller records the address of a running member from one of etcd's requests. Members that may
 // bootstrap ignore it: they are also called by those that have just bootstrapped with them.
 func (d *discovery) noteCaller(r *http.Request) {
-	url, _, _ := strings.Cut(r.Header.Get("X-PeerURLs"), ",")
+	url, _, _ := strings.Cut(r.Header.Get(peerURLsHeader), ",")
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.ownHello.Joins && url != "" && len(d.callers) < maxCallers && !slices.Contains(d.callers, url) {
@@ -75,14 +73,10 @@ func (d *discovery) queryCallers(ctx context.Context) *clusterView {
 
 // adopt saves the members of the view, which stop calling once our former identity is removed.
 func (d *discovery) adopt(ctx context.Context, view *clusterView) {
-	list := etcdlist.List{Token: d.cfg.token(), ClusterID: view.id}
-	for _, m := range view.members {
-		list.Members = append(list.Members, asSaved(&m))
-	}
 	d.mu.Lock()
-	d.formerID, d.unlisted = view.id, unlistedMembers(list, d.cfg)
+	d.formerID, d.unlisted = view.id, unlistedMembers(view.asList(d.cfg), d.cfg)
 	d.mu.Unlock()
-	if err := onDisk(ctx, func() error { return d.cfg.saveMembers(list) }); err != nil {
+	if err := view.save(ctx, d.cfg); err != nil {
 		d.cfg.logger().Warn(notSavedMessage, "error", err)
 	}
 }
@@ -94,5 +88,5 @@ func (d *discovery) hasOurToken(ctx context.Context, base string) bool {
 	}
 	defer resp.Body.Close()
 	token, err := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
-	return err == nil && resp.StatusCode == http.StatusOK && string(token) == d.ownHello.Token
+	return err == nil && resp.StatusCode == http.StatusOK && string(token) == d.cfg.token()
 }

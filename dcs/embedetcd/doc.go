@@ -50,6 +50,7 @@
 // learner that does not answer is removed when it keeps another one out.
 //
 // A member with data resumes. If it was removed meanwhile, it does not start, and reports that.
+// Nor does it start at another peer address, until an operator confirms that: see [ErrMoved].
 //
 // # A lost majority
 //

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
-	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
 )
 
 // followRecoveries completes this member's own recovery, or gives way to that of another. hasLeft
@@ -42,6 +41,7 @@ const (
 	notDropped      dropReason = ""
 	leftByItself    dropReason = "left" // the value of its droppedKey; the cluster has all its data
 	droppedByOthers dropReason = "dropped"
+	displaced       dropReason = "displaced" // the value of its droppedKey; it is wanted at another address
 )
 
 // leaveIfDropped sets the member's data aside if the cluster has dropped it, and reports that. It
@@ -49,9 +49,12 @@ const (
 // no answer comes, the member starts: etcd stops it when it reaches the recovered cluster, and the
 // next start asks again. It fails for a member that an operator has removed.
 func leaveIfDropped(ctx context.Context, cfg Config, e *embed.Config, dir *dataDir) (bool, error) {
-	reason, err := askIfDropped(ctx, cfg, e)
+	reason, view, err := askIfDropped(ctx, cfg, e)
 	if err != nil || reason == notDropped {
 		return false, err
+	}
+	if err := view.save(ctx, cfg); err != nil { // its members may have moved
+		cfg.logger().Warn(notSavedMessage, "error", err)
 	}
 	setAside := dir.moveAside
 	if reason == leftByItself {
@@ -73,7 +76,7 @@ func leaveIfDropped(ctx context.Context, cfg Config, e *embed.Config, dir *dataD
 func CheckNotRemoved(ctx context.Context, cfg Config) error {
 	e, err := cfg.toEtcdConfig()
 	if err == nil {
-		_, err = askIfDropped(ctx, cfg, e)
+		_, _, err = askIfDropped(ctx, cfg, e)
 	}
 	if errors.Is(err, errRemoved) {
 		return fmt.Errorf("embedded etcd: %w", err)
@@ -86,66 +89,65 @@ var errRemoved = errors.New("this member was removed from its cluster")
 // rejoinHint says what to do about a member that its cluster does not know any more.
 const rejoinHint = "to let it join again, stop it and empty its data directory, embedetcd.data_dir"
 
-// askIfDropped asks the other members whether the cluster has dropped this one. The error is
-// errRemoved if it lacks this member for another reason, and has no other at its address.
-func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason, error) {
-	own := urlStrings(slices.Concat(e.AdvertisePeerUrls, plainTwins(e.AdvertisePeerUrls)))
-	self, clusterID, others := storedIdentity(ctx, cfg, own)
-	if self == 0 {
-		return notDropped, context.Cause(ctx) // etcd reports what is wrong with its files
-	}
-	views, err := askMembers(ctx, cfg, others)
+// askIfDropped asks the other members whether the cluster has dropped this one, and returns the
+// view that says so. The error is errRemoved if it lacks this member for another reason, and has no
+// other at its address.
+func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason, *clusterView, error) {
+	self, err := storedIdentity(ctx, cfg.DataDir)
 	if err != nil {
-		return notDropped, err
+		return notDropped, nil, context.Cause(ctx) // etcd reports what is wrong with its files
+	}
+	own := urlStrings(e.AdvertisePeerUrls)
+	hasMoved := self.formerURLs(own) != nil
+	var views []*clusterView
+	if hasMoved {
+		views, err = self.searchCluster(ctx, cfg, own)
+	} else {
+		views, err = askMembers(ctx, cfg, self.others())
+	}
+	if err != nil {
+		return notDropped, nil, err
 	}
 	// The address is no proof: this host may have joined anew while the disk with this data was
 	// missing. If the data is that of an only voter, it would run as a second cluster.
-	isSelf := func(m membership.Member) bool { return m.ID == self }
 	var without *clusterView
 	for _, view := range views {
-		if view == nil || slices.ContainsFunc(view.members, isSelf) {
+		if view == nil || slices.ContainsFunc(view.members, func(m membership.Member) bool { return m.ID == self.id }) {
 			continue
 		}
-		switch entry, err := view.lookUp(ctx, cfg, droppedKey(self)); {
+		switch entry, err := view.lookUp(ctx, cfg, droppedKey(self.id)); {
 		case err != nil:
 			cfg.logger().Warn("cannot tell whether the DCS was recovered without this member", "error", err)
 		case entry != nil && dropReason(entry.Value) == leftByItself:
-			return leftByItself, nil
-		case entry != nil, view.replaces(ctx, cfg, clusterID):
-			return droppedByOthers, nil
+			return leftByItself, view, nil
+		case entry != nil && (hasMoved || dropReason(entry.Value) != displaced),
+			view.replaces(ctx, cfg, self.clusterID):
+			return droppedByOthers, view, nil
 		default:
 			without = view
 		}
 	}
-	switch {
-	case without == nil || !without.majorityLacks(ctx, cfg, self):
-		return notDropped, nil
-	case slices.ContainsFunc(without.members, func(m membership.Member) bool { return overlap(m.PeerURLs, own) }):
-		return notDropped, fmt.Errorf("this member's data is out of date: the cluster knows another member at this "+
-			"address (hint: %s: %s)", rejoinHint, e.Dir)
+	if without == nil || !without.majorityLacks(ctx, cfg, self.id) {
+		return notDropped, nil, nil
 	}
-	return notDropped, fmt.Errorf("%w (hint: disable its service; or, %s: %s)", errRemoved, rejoinHint, e.Dir)
+	if err := without.checkRejoined(cfg, self, own); err != nil {
+		return notDropped, nil, err
+	}
+	return droppedByOthers, without, nil
 }
 
-// storedIdentity reads who the stopped member at the addresses own was. What is unknown stays zero.
-// A member that has applied its own removal is only in the saved member list.
-func storedIdentity(
-	ctx context.Context, cfg Config, own []string,
-) (self types.ID, clusterID string, others []*membership.Member) {
-	stored, err := storedMembers(ctx, cfg.DataDir)
-	if err != nil {
-		return 0, "", nil
+// checkRejoined fails unless the view lacks self only because its host has joined again, as it does
+// while the disk with the data of self is not mounted.
+func (v *clusterView) checkRejoined(cfg Config, self identity, own []string) error {
+	i := slices.IndexFunc(v.members, func(m membership.Member) bool { return overlap(hosts(m.PeerURLs), hosts(own)) })
+	switch {
+	case i < 0:
+		return fmt.Errorf("%w (hint: disable its service; or, %s: %s)", errRemoved, rejoinHint, cfg.DataDir)
+	case v.id != self.clusterID || v.members[i].Name != cfg.Name && v.members[i].Name != "":
+		return fmt.Errorf("this member's data is out of date: the cluster knows another member at this "+
+			"address (hint: %s: %s)", rejoinHint, cfg.DataDir)
 	}
-	saved, _ := etcdlist.Read(ctx, etcdlist.InDataDir(cfg.DataDir), cfg.token())
-	self, _ = types.IDFromString(saved.Self)
-	for _, m := range stored {
-		if overlap(m.PeerURLs, own) {
-			self = m.ID
-		} else {
-			others = append(others, m)
-		}
-	}
-	return self, saved.ClusterID, others
+	return nil
 }
 
 // majorityLacks reports whether a majority confirms that id is no member. The view alone may be

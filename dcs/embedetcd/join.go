@@ -113,6 +113,11 @@ func join(ctx context.Context, cfg Config, e *embed.Config, d *discovery, view c
 		cfg.logger().Warn("the data directory is empty, and the cluster knows a member at this address: "+
 			"removing that identity, to join with a new one",
 			"name", m.Name, "id", fmt.Sprintf("%x", m.ID))
+		if m.Name != cfg.Name && m.Name != "" {
+			if err := view.recordDisplacement(ctx, cfg, m); err != nil {
+				return 0, err
+			}
+		}
 		if err := cluster.Remove(ctx, m.ID); err != nil {
 			return 0, err
 		}

@@ -43,6 +43,17 @@ func replaceVoter(t *testing.T, configs []embedetcd.Config, recovery func(*embed
 	return second
 }
 
+func TestLateDiskOfRejoinedMember(t *testing.T) {
+	configs := joinedConfigs(t, 2)
+	first := startOne(t, configs[0])
+	stop(t, startOne(t, configs[1]))
+	mount := unmount(t, configs[1])
+	stop(t, startOne(t, configs[1]))
+	mount()
+	startOne(t, configs[1])
+	awaitMembers(t, first, are("m0 (m1)"))
+}
+
 // The voter's former data is a majority by itself, and must never run again.
 func TestLateDiskOfReplacedVoter(t *testing.T) {
 	for _, isAllLost := range []bool{false, true} {

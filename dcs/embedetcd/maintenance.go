@@ -168,7 +168,11 @@ func (s *Server) Members() []members.Member {
 	if !s.etcd.Server.IsMemberExist(s.etcd.Server.MemberID()) {
 		return nil // it may be replaying an old membership
 	}
-	return asMembers(s.etcd.Server.Cluster().Members())
+	all := asMembers(s.etcd.Server.Cluster().Members())
+	for i := range all {
+		all[i].NewPeerURLs = s.newPeerURLs(all[i])
+	}
+	return all
 }
 
 // otherMembers returns the other members, as this one knows them.

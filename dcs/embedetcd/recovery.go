@@ -3,7 +3,6 @@ package embedetcd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,8 +10,6 @@ import (
 	"sync"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
-
-	"github.com/tanist-ha/tanist/internal/files"
 )
 
 var errNotCaughtUp = errors.New("this member has no complete copy of the DCS (hint: recover on another one; " +
@@ -67,6 +64,10 @@ func askMembers(ctx context.Context, cfg Config, all []*membership.Member) ([]*c
 	if err != nil {
 		return nil, err
 	}
+	return d.askMembers(ctx, all)
+}
+
+func (d *discovery) askMembers(ctx context.Context, all []*membership.Member) ([]*clusterView, error) {
 	views := make([]*clusterView, len(all))
 	var asking sync.WaitGroup
 	for i, m := range all {
@@ -99,17 +100,14 @@ func (s *Server) Recover(ctx context.Context) error {
 		return err
 	}
 	cluster := s.etcd.Server.Cluster()
-	raw, err := json.Marshal(recoveryDecision{cluster.ID().String(), s.etcd.Server.MemberID(), cluster.Members()})
-	if err != nil {
-		return err
-	}
+	decision := recoveryDecision{cluster.ID().String(), s.etcd.Server.MemberID(), cluster.Members()}
 	s.recoverMu.Lock()
 	defer s.recoverMu.Unlock()
 	if err := s.Err(); err != nil {
 		return fmt.Errorf("the member has ended meanwhile: %w", err)
 	}
-	if err := files.Replace(s.dir.recoveryFile(), raw, 0o600); err != nil {
-		return fmt.Errorf("record the recovery: %w", err)
+	if err := decision.save(s.dir); err != nil {
+		return err
 	}
 	s.cfg.logger().Warn("the other members of the embedded etcd are confirmed to be off: continuing alone",
 		"dropped", fmt.Sprint(lost))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
+	"github.com/tanist-ha/tanist/internal/files"
 )
 
 // recoveryDecision describes the cluster before its recovery.
@@ -32,6 +33,17 @@ func (d recoveryDecision) isSurvivor(m *membership.Member) bool { return m.ID ==
 
 func (d recoveryDecision) lost() []*membership.Member {
 	return slices.DeleteFunc(slices.Clone(d.Members), d.isSurvivor)
+}
+
+func (d recoveryDecision) save(dir *dataDir) error {
+	raw, err := json.Marshal(d)
+	if err == nil {
+		err = files.Replace(dir.recoveryFile(), raw, 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("record the recovery: %w", err)
+	}
+	return nil
 }
 
 // recoveryFile holds the decision to recover until that is done. It lies among etcd's files, so
@@ -143,7 +155,9 @@ func runRecovery(ctx context.Context, cfg Config, dir *dataDir, d recoveryDecisi
 	}
 	select {
 	case <-s.etcd.Server.ReadyNotify():
-		err = writeRecovery(ctx, s.etcd.Server, d)
+		if err = writeRecovery(ctx, s.etcd.Server, d); err == nil && s.hasStaleAddress() {
+			err = s.storeAddress(ctx)
+		}
 	case <-s.done:
 		err = s.Err()
 	case <-ctx.Done():

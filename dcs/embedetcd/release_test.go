@@ -66,6 +66,7 @@ func openReleased(t *testing.T, name string) dcs.Backend {
 		t.Fatal(err)
 	}
 	configs[0].DataDir = dir
+	configs[0].AdvertisePeerURLs = []string{"http://127.0.6.1:2380"} // one of several members must not move
 	servers := startAll(t, configs)
 	backend := open(t, etcd3.Config{Endpoints: servers[0].Endpoints()})
 	client := dcs.NewClient(backend, dcs.Options{Scope: "demo", Name: "reader"})

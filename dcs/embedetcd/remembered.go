@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"reflect"
 	"slices"
@@ -103,6 +104,22 @@ func (s *Server) currentList() etcdlist.List {
 		l.Members = append(l.Members, asSaved(m))
 	}
 	return l
+}
+
+func (v *clusterView) asList(c Config) etcdlist.List {
+	l := etcdlist.List{Token: c.token(), ClusterID: v.id}
+	for _, m := range v.members {
+		l.Members = append(l.Members, asSaved(&m))
+	}
+	return l
+}
+
+// save lets a member that is about to join find the cluster of the view.
+func (v *clusterView) save(ctx context.Context, c Config) error {
+	if err := onDisk(ctx, func() error { return c.saveMembers(v.asList(c)) }); err != nil {
+		return fmt.Errorf("save the list of members: %w", err)
+	}
+	return nil
 }
 
 func asSaved(m *membership.Member) etcdlist.Member {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
 	"go.uber.org/zap"
@@ -41,6 +42,7 @@ type Server struct {
 	isLeaving          atomic.Bool               // the member has asked for its own removal
 
 	conversion *conversion // nil unless the member is changing to TLS
+	moved      movedSenders
 
 	recoverMu sync.Mutex // keeps dir locked while Recover writes to it
 
@@ -79,6 +81,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		managed:     make(chan struct{}),
 		remembered:  make(chan struct{}),
 		reserved:    make(chan struct{}),
+		moved:       movedSenders{byID: map[types.ID]movedSender{}},
 		defragWaits: map[uint64]int{},
 	}
 	s.settle = sync.OnceFunc(func() { close(s.settled) })
@@ -88,6 +91,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	if err := s.start(ctx, cfg, e); err != nil {
 		s.cancelStreams()
+		if errors.Is(err, ErrMoved) {
+			return nil, err // a whole sentence
+		}
 		return nil, fmt.Errorf("embedded etcd: start: %w", err)
 	}
 	return s, nil
@@ -107,11 +113,11 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	}
 	var id uint64
 	if fresh {
-		if id, err = s.bootstrapOrJoin(ctx, cfg, e); err != nil {
-			dir.close()
-			return err
-		}
-	} else if s.conversion, err = planConversion(ctx, cfg, e); err != nil {
+		id, err = s.bootstrapOrJoin(ctx, cfg, e)
+	} else if err = checkNotMoved(ctx, cfg, e, dir); err == nil {
+		s.conversion, err = planConversion(ctx, cfg, e)
+	}
+	if err != nil {
 		dir.close()
 		return err
 	}
@@ -123,7 +129,7 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	}
 	s.isBootstrappedPair = cfg.bootstrapsPair(s.etcd.Server.Cluster().ID().String())
 	if s.conversion != nil {
-		go s.convert(urlStrings(e.AdvertisePeerUrls))
+		go s.convert()
 	}
 	go s.watchForExit()
 	go s.manageVotes()
@@ -150,7 +156,7 @@ func (s *Server) serve(ctx context.Context, e *embed.Config) (err error) {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", etcdhttp.NewPeerHandler(log, s.etcd.Server))
+	mux.Handle("/", s.watchSenders(etcdhttp.NewPeerHandler(log, s.etcd.Server)))
 	mux.HandleFunc("POST "+waitingPath, s.handleWaiting)
 	mux.HandleFunc("GET "+tokenPath, s.handleToken)
 	if s.Converting() {

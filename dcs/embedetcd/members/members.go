@@ -64,6 +64,9 @@ type Member struct {
 	Version    string // its etcd version
 	// AppliedIndex is the last entry of etcd's log that it has applied.
 	AppliedIndex uint64
+	// NewPeerURLs are those that it advertises, if they are not PeerURLs. Only the method Members
+	// of embedetcd.Server sets them.
+	NewPeerURLs []string
 }
 
 // Open prepares connections to the client addresses endpoints. Nothing is sent yet.
@@ -167,7 +170,7 @@ func (m *Member) queryStatus(ctx context.Context, files *TLS) {
 		return
 	}
 	if id := st.Header.GetMemberId(); id != m.ID {
-		m.Problem = fmt.Sprintf("another member answers at its address, %x: this one has lost its disk", id)
+		m.Problem = fmt.Sprintf("another member answers at its address, %x: this one has moved, or lost its disk", id)
 		return
 	}
 	m.SizeBytes, m.InUseBytes, m.Version = st.DbSize, st.DbSizeInUse, st.Version

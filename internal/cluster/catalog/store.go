@@ -20,6 +20,11 @@ var storeEntries = []Entry{{
 	Remedy: "fix the cause in the message; if it names other members, start them; if all members have lost " +
 		"their etcd data, run tanistctl etcd recover on one",
 }, {
+	Kind: "store-address-stale", Severity: warning,
+	Meaning: "A member or witness has started with another peer address than the embedded etcd has for it. " +
+		"Moving another host may cost the majority.",
+	Remedy: "run tanistctl etcd update-address on NAME; if that host is a clone, stop its agent",
+}, {
 	Kind: "store-election-slow", Severity: warning,
 	Meaning: "An etcd leader election in the embedded etcd may take longer than the primary's leader lease lasts, " +
 		"so losing a standby's host may stop the primary.",

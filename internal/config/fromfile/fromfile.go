@@ -25,4 +25,6 @@ type Etcd interface {
 	// Health reports by name whether each member is healthy.
 	Health(ctx context.Context) (map[string]bool, error)
 	RemoveIfMember(ctx context.Context, cluster, name string) (wasMember bool, err error)
+	// UpdateAddress acts on the member on this host. With isVoteNeeded, it has changed nothing.
+	UpdateAddress(ctx context.Context, isOnlyCopy bool) (isVoteNeeded bool, err error)
 }

@@ -34,7 +34,7 @@ func Facts(cfg *config.Config) fromfile.Facts {
 		f.HealthChecks = haproxy.Plain
 	}
 	if e := cfg.EmbedEtcd; e != nil {
-		f.Etcd = embeddedEtcd{e.Hosts, EmbeddedEtcdTLS(e)}
+		f.Etcd = embeddedEtcd{e.Hosts, EmbeddedEtcdTLS(e), e.DataDir, e.PeerAdvertise}
 	}
 	return f
 }

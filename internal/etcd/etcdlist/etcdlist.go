@@ -34,6 +34,13 @@ func (m Member) String() string {
 	return strings.TrimPrefix(m.Name+" at "+strings.Join(m.PeerURLs, ","), " at ")
 }
 
+// DescribeMove reports a stale peer address. All members use these words, so their findings merge.
+func DescribeMove(name string, stored, advertised []string) string {
+	list := func(urls []string) string { return strings.Join(slices.Sorted(slices.Values(urls)), ",") }
+	return fmt.Sprintf("the embedded etcd knows %s at %s, but it has started at %s (hint: run tanistctl etcd "+
+		"update-address on %[1]s; if that host is a clone, stop its agent)", name, list(stored), list(advertised))
+}
+
 // InDataDir returns the path of the copy in etcd's data directory. Unlike that of the other copy,
 // it follows from the configuration alone.
 func InDataDir(dir string) string { return filepath.Join(dir, "tanist.members") }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/finding"
 )
 
@@ -41,6 +42,8 @@ func (m *Member) recordWait(reason error) {
 func (d downtime) judge(self string, isWithoutDCS bool, now time.Time) []finding.Finding {
 	isLong := !d.startedAt.IsZero() && now.Sub(d.startedAt) > startGrace
 	switch {
+	case errors.Is(d.failure, embedetcd.ErrMoved):
+		return []finding.Finding{finding.New(finding.StoreAddressStale, self, d.failure.Error())}
 	case d.failure != nil:
 		return []finding.Finding{notRunning(self, d.failure)}
 	case d.waitsFor != nil && (isWithoutDCS || isLong):

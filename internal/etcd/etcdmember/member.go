@@ -34,13 +34,16 @@ type Member struct {
 	started chan struct{} // closed when the server first joins its cluster
 	next    chan struct{} // closed and replaced at each start of the server
 
+	cancelMove context.CancelFunc // see offerMove; guarded by mu
+	jobs       chan func()        // see movedMember
+
 	agents agentRecords
 }
 
 // New checks the section embedetcd.
 func New(e *config.EmbedEtcd, log *slog.Logger) (*Member, error) {
 	m := &Member{config: toEtcdConfig(e, log), log: log, hasSecret: e.FromSecret, started: make(chan struct{})}
-	m.next = make(chan struct{})
+	m.next, m.jobs = make(chan struct{}), make(chan func())
 	m.joinsOnly.Store(m.config.Existing)
 	m.RememberBeside(e.DataDir)
 	if err := m.config.Validate(); err != nil {
@@ -128,6 +131,8 @@ func (m *Member) Run(ctx context.Context) {
 		case errors.Is(err, embedetcd.ErrConverted):
 			m.log.Info("all members of the embedded etcd have TLS: restarting this one to refuse plain text")
 			continue
+		case errors.Is(err, embedetcd.ErrMoved):
+			m.offerMove(ctx)
 		}
 		m.recordFailure(err)
 		if text := fmt.Sprint(err); text != lastError || time.Since(began) > startGrace {
@@ -137,6 +142,8 @@ func (m *Member) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case job := <-m.jobs:
+			job()
 		case <-time.After(restartInterval - time.Since(began)):
 		}
 	}
@@ -151,7 +158,8 @@ func (m *Member) serve(ctx context.Context) error {
 	m.log.Info("the embedded etcd member takes part in its cluster", "endpoints", member.Endpoints())
 	m.setServer(member)
 	defer m.setServer(nil)
-	go m.serveRecovery(ctx, member.Done(), member) // not awaited: the disk may hang
+	m.endMove()
+	go m.serveSocket(ctx, member.Done(), member) // not awaited: the disk may hang
 	go m.exchangeAgents(ctx, member)
 	select {
 	case <-ctx.Done():
@@ -168,7 +176,10 @@ func (m *Member) start(ctx context.Context) (*etcdprocess.Process, error) {
 	starting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// A member that waits has locked its data directory, so the socket there is ours.
-	offerRecovery := sync.OnceFunc(func() { go m.serveRecovery(ctx, starting.Done(), emptyMember{m.config}) })
+	offerRecovery := sync.OnceFunc(func() {
+		m.endMove()
+		go m.serveSocket(ctx, starting.Done(), emptyMember{m.config})
+	})
 	cfg := m.config
 	cfg.Existing = m.joinsOnly.Load()
 	cfg.OnWait = func(reason error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,40 +22,112 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// running is a cluster of one member, whose process is a child of the test.
+// running is a member whose process is a child of the test.
 type running struct {
 	*Member
 	t       *testing.T
 	ctx     context.Context
 	section config.EmbedEtcd
+	stop    func()
 	marker  string // in the environment of its process
 }
 
 func run(t *testing.T, state string) *running {
 	t.Helper()
-	servertest.SkipIfShort(t)
-	dir := t.TempDir()
-	t.Setenv("ETCD_OF_TEST", dir)
-	r := &running{t: t, marker: "ETCD_OF_TEST=" + dir, section: config.EmbedEtcd{
-		Name: "n1", DataDir: filepath.Join(dir, "etcd"), InitialClusterState: state,
-		ClientListen: []string{"http://" + servertest.FreeAddress(t)},
-		PeerListen:   []string{"http://" + servertest.FreeAddress(t)},
-	}}
-	var err error
-	if r.Member, err = New(&r.section, slog.New(slog.DiscardHandler)); err != nil {
-		t.Fatal(err)
-	}
-	r.SetAgent("demo", "n1", "http://n1")
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	r.ctx = ctx
-	var work sync.WaitGroup
-	work.Go(func() { r.Run(ctx) })
+	r := prepare(t, "n1", state)
+	t.Setenv("ETCD_OF_TEST", r.section.DataDir)
+	r.marker = "ETCD_OF_TEST=" + r.section.DataDir
 	t.Cleanup(func() {
-		cancel()
-		work.Wait()
 		r.await("the end of the process", func() bool { return len(procs.Find(procs.WithEnv(r.marker))) == 0 })
 	})
+	r.launch()
 	return r
+}
+
+func prepare(t *testing.T, name, state string) *running {
+	t.Helper()
+	servertest.SkipIfShort(t)
+	r := &running{t: t, section: config.EmbedEtcd{
+		Name: name, DataDir: filepath.Join(t.TempDir(), "etcd"), InitialClusterState: state,
+	}}
+	r.setAddress(newAddress(t))
+	return r
+}
+
+// address stands for that of a host.
+type address struct{ client, peer []string }
+
+func newAddress(t *testing.T) address {
+	t.Helper()
+	return address{[]string{"http://" + servertest.FreeAddress(t)}, []string{"http://" + servertest.FreeAddress(t)}}
+}
+
+func (r *running) address() address { return address{r.section.ClientListen, r.section.PeerListen} }
+
+func (r *running) setAddress(a address) {
+	r.section.ClientListen, r.section.PeerListen, r.section.PeerAdvertise = a.client, a.peer, a.peer
+}
+
+func (r *running) launch() {
+	r.t.Helper()
+	var err error
+	if r.Member, err = New(&r.section, slog.New(slog.DiscardHandler)); err != nil {
+		r.t.Fatal(err)
+	}
+	r.SetAgent("demo", r.section.Name, "http://"+r.section.Name)
+	ctx, cancel := context.WithTimeout(r.t.Context(), 3*time.Minute)
+	var work sync.WaitGroup
+	work.Go(func() { r.Run(ctx) })
+	r.ctx, r.stop = ctx, func() { cancel(); work.Wait() }
+	r.t.Cleanup(r.stop)
+}
+
+// listEachOther gives all members their current addresses as the initial cluster.
+func listEachOther(all ...*running) {
+	var list []config.EtcdMember
+	for _, r := range all {
+		list = append(list, config.EtcdMember{Name: r.section.Name, URL: r.section.PeerAdvertise[0]})
+	}
+	for _, r := range all {
+		r.section.InitialCluster = list
+	}
+}
+
+// awaitWhole waits until each member knows just these at their addresses, and accepts writes.
+func awaitWhole(all ...*running) {
+	want := map[string]string{}
+	for _, r := range all {
+		want[r.section.Name] = r.section.PeerAdvertise[0]
+	}
+	for _, r := range all {
+		r.await(fmt.Sprint(r.section.Name, " to serve with ", want), func() bool {
+			s, got := r.currentServer(), map[string]string{}
+			if s == nil {
+				return false
+			}
+			for _, m := range s.Members(r.ctx) {
+				got[m.Name] += strings.Join(append(m.PeerURLs, m.NewPeerURLs...), ",")
+			}
+			return maps.Equal(got, want) && s.RecordAgent(r.ctx, r.agents.own) == nil
+		})
+	}
+}
+
+func TestMembersIgnoreAWebProxy(t *testing.T) {
+	t.Setenv("HTTP_PROXY", "http://"+servertest.FreeAddress(t))
+	t.Setenv("NO_PROXY", "localhost")
+	pair := []*running{prepare(t, "n1", "new"), prepare(t, "n2", "new")}
+	for _, r := range pair { // 0.0.0.0 leads to 127.0.0.1, for which Go would not use a proxy
+		r.section.PeerAdvertise = []string{strings.Replace(r.section.PeerListen[0], "127.0.0.1", "0.0.0.0", 1)}
+	}
+	listEachOther(pair...)
+	for _, r := range pair {
+		r.launch()
+	}
+	awaitWhole(pair...)
+	if got := os.Getenv("NO_PROXY"); got != "localhost" {
+		t.Errorf("backup tools would get NO_PROXY=%s", got)
+	}
 }
 
 func (r *running) await(what string, holds func() bool) {

@@ -27,7 +27,8 @@ func (m *Member) isLearner() bool {
 
 // FollowMembers calls use with etcd's members whenever their client addresses may have changed, so
 // that the agent reaches the DCS through members that its file does not list. While node leads, it
-// also claims the vote that a cluster of two has. It returns when ctx ends.
+// also claims the vote that a cluster of two has. It reports stale peer addresses as findings, and
+// returns when ctx ends.
 func (m *Member) FollowMembers(ctx context.Context, node *ha.Node, use func(etcdlist.List)) {
 	use(m.savedMembers(ctx))
 	for ticks := time.Tick(membersInterval); ; {
@@ -51,6 +52,7 @@ func (m *Member) savedMembers(ctx context.Context) etcdlist.List {
 func (m *Member) checkMembers(ctx context.Context, node *ha.Node, use func(etcdlist.List)) {
 	server := m.currentServer()
 	if server == nil {
+		node.SetFindings("embedetcd-address")
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, majorityTimeout)
@@ -59,6 +61,7 @@ func (m *Member) checkMembers(ctx context.Context, node *ha.Node, use func(etcdl
 	if len(all) == 0 {
 		return
 	}
+	node.SetFindings("embedetcd-address", staleAddresses(all)...)
 	m.mu.Lock()
 	former := m.members
 	m.members = all

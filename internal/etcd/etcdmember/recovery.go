@@ -39,8 +39,8 @@ func (e emptyMember) Recover(ctx context.Context) error {
 	return embedetcd.PermitBootstrap(e.config.DataDir)
 }
 
-// serveRecovery answers tanistctl etcd recover until ended is closed.
-func (m *Member) serveRecovery(ctx context.Context, ended <-chan struct{}, s survivor) {
+// serveSocket answers tanistctl etcd recover and update-address until ended is closed.
+func (m *Member) serveSocket(ctx context.Context, ended <-chan struct{}, s survivor) {
 	l, err := etcdsocket.Listen(m.config.DataDir)
 	if err == nil {
 		go func() {
@@ -50,6 +50,12 @@ func (m *Member) serveRecovery(ctx context.Context, ended <-chan struct{}, s sur
 		err = etcdsocket.Serve(l, func(r etcdsocket.Request) (etcdsocket.Plan, error) {
 			ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 			defer cancel()
+			if r.Move != nil {
+				if err := m.updateAddress(ctx, s, *r.Move); !errors.Is(err, embedetcd.ErrVoteNeeded) {
+					return etcdsocket.Plan{}, err
+				}
+				return etcdsocket.Plan{IsVoteNeeded: true}, nil
+			}
 			plan, err := planRecovery(ctx, s)
 			switch {
 			case err != nil || !r.Confirmed:

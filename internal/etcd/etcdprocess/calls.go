@@ -171,3 +171,9 @@ func (p *Process) Recover(ctx context.Context) error {
 	_, err := p.call(ctx, request{Method: recoverAlone})
 	return err
 }
+
+// UpdateAddress is embedetcd.Server.UpdateAddress.
+func (p *Process) UpdateAddress(ctx context.Context) error {
+	_, err := p.call(ctx, request{Method: updateAddress})
+	return err
+}

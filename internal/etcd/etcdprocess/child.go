@@ -151,6 +151,8 @@ func answer(ctx context.Context, s *embedetcd.Server, r request) *reply {
 		a.Members = s.Members()
 	case claimVote:
 		err = s.ClaimVote(ctx)
+	case updateAddress:
+		err = s.UpdateAddress(ctx)
 	case awaitHandover:
 		err = s.AwaitHandover(ctx)
 	}

@@ -50,6 +50,7 @@ const (
 	allMembers
 	claimVote
 	awaitHandover
+	updateAddress
 )
 
 type request struct {
@@ -98,7 +99,7 @@ type logAttr struct {
 
 // orderlyEnds are the errors after which etcd is intact. They keep their identity in the parent.
 var orderlyEnds = []error{
-	embedetcd.ErrStopped, embedetcd.ErrRecovering, embedetcd.ErrConverted, embedetcd.ErrRejoining,
+	embedetcd.ErrStopped, embedetcd.ErrRecovering, embedetcd.ErrConverted, embedetcd.ErrRejoining, embedetcd.ErrMoved,
 }
 
 // failure is an error on its way to the parent.

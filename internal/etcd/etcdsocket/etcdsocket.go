@@ -1,6 +1,6 @@
-// Package etcdsocket carries the request for a recovery from tanistctl to the member of the
-// embedded etcd on the same machine. The socket lies in etcd's data directory, so only its owner
-// and root can ask, and a witness needs no REST API.
+// Package etcdsocket carries the request for a recovery or a new address from tanistctl to the
+// member of the embedded etcd on the same machine. The socket lies in etcd's data directory, so
+// only its owner and root can ask, and a witness needs no REST API.
 package etcdsocket
 
 import (
@@ -20,6 +20,14 @@ import (
 type Request struct {
 	Confirmed bool `json:"confirmed"`
 	IsEmpty   bool `json:"empty,omitempty"` // as in the Plan that was confirmed
+	// Move, if set, asks for a new address instead. Releases before 0.7.0 only check a recovery.
+	Move *Move `json:"move,omitempty"`
+}
+
+// Move asks the member to register its peer addresses.
+type Move struct {
+	PeerURLs   []string `json:"peer_urls"` // as the configuration file has them now
+	IsOnlyCopy bool     `json:"only_copy"` // see embedetcd.MovedMember.Confirm
 }
 
 // Plan says what a recovery would do.
@@ -27,12 +35,15 @@ type Plan struct {
 	Lost []string `json:"lost"` // the members that do not answer
 	// IsEmpty says that the member has no data, and would bootstrap an empty DCS.
 	IsEmpty bool `json:"empty,omitempty"`
+	// IsVoteNeeded says that a Move has changed nothing, because it needs IsOnlyCopy.
+	IsVoteNeeded bool `json:"vote_needed,omitempty"`
 }
 
 // reply has the plan, or says why there is no recovery.
 type reply struct {
 	Plan
-	Error string `json:"error,omitempty"`
+	Error  string `json:"error,omitempty"`
+	IsMove bool   `json:"move,omitempty"` // the member has understood Request.Move
 }
 
 // ErrNoMember is returned by Ask if nobody listens.
@@ -93,6 +104,7 @@ func Serve(l net.Listener, answer func(Request) (Plan, error)) error {
 			err := json.NewDecoder(conn).Decode(&r)
 			if err == nil {
 				result.Plan, err = answer(r)
+				result.IsMove = r.Move != nil
 			}
 			if err != nil {
 				result.Error = err.Error()
@@ -121,6 +133,9 @@ func Ask(ctx context.Context, dir string, r Request) (Plan, error) {
 	if err != nil {
 		return Plan{}, fmt.Errorf("the member has not replied: %w (hint: run the command again; it is safe to repeat)",
 			errors.Join(context.Cause(ctx), err))
+	}
+	if r.Move != nil && !result.IsMove {
+		return Plan{}, errors.New("the running agent is older than 0.7.0 (hint: upgrade and restart it first)")
 	}
 	if result.Error != "" {
 		return Plan{}, errors.New(result.Error)
