@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"time"
@@ -64,7 +65,7 @@ func connect(k *config.Kubernetes, accountDir string, log *slog.Logger) (*http.C
 	server := strings.TrimSuffix(address.String(), "/")
 	client, err := newClient(cfg)
 	if err == nil && k.BypassAPIService {
-		cfg.Proxy, cfg.Dial = nil, newBypass(client, server, log).dial
+		cfg.Proxy, cfg.Dial = noProxy, newBypass(client, server, log).dial
 		client, err = newClient(cfg)
 	}
 	if err != nil {
@@ -83,6 +84,7 @@ func find(k *config.Kubernetes, accountDir string) (*rest.Config, error) {
 				Host:            "https://" + k.Service,
 				BearerTokenFile: token,
 				TLSClientConfig: rest.TLSClientConfig{CAFile: cmp.Or(k.CACert, filepath.Join(accountDir, "ca.crt"))},
+				Proxy:           noProxy, // as in Patroni: a pod's HTTPS_PROXY is meant for its archive
 			}, nil
 		}
 	}
@@ -113,6 +115,8 @@ func find(k *config.Kubernetes, accountDir string) (*rest.Config, error) {
 	return cfg, nil
 }
 
+func noProxy(*http.Request) (*url.URL, error) { return nil, nil } //nolint:nilnil // as net/http defines it
+
 // newClient puts client-go's authentication on a transport with short timeouts.
 func newClient(cfg *rest.Config) (*http.Client, error) {
 	settings, err := cfg.TransportConfig()
@@ -120,7 +124,7 @@ func newClient(cfg *rest.Config) (*http.Client, error) {
 		return nil, err
 	}
 	base := &http.Transport{
-		Proxy:               settings.Proxy, // only proxy-url: HTTPS_PROXY is meant for the archive
+		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
 		TLSHandshakeTimeout: connectTimeout,
 		IdleConnTimeout:     2 * time.Minute,
@@ -130,6 +134,9 @@ func newClient(cfg *rest.Config) (*http.Client, error) {
 	}
 	if base.TLSClientConfig, err = transport.TLSConfigFor(settings); err != nil {
 		return nil, err
+	}
+	if settings.Proxy != nil {
+		base.Proxy = settings.Proxy
 	}
 	if settings.DialHolder != nil {
 		base.DialContext = settings.DialHolder.Dial

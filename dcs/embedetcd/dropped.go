@@ -102,8 +102,8 @@ func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason,
 	var views []*clusterView
 	if hasMoved {
 		views, err = self.searchCluster(ctx, cfg, own)
-	} else {
-		views, err = askMembers(ctx, cfg, self.others())
+	} else if views, err = askMembers(ctx, cfg, self.others()); err == nil {
+		err = self.checkNotSuperseded(ctx, cfg, own, views)
 	}
 	if err != nil {
 		return notDropped, nil, err
@@ -153,15 +153,21 @@ func (v *clusterView) checkRejoined(cfg Config, self identity, own []string) err
 // majorityLacks reports whether a majority confirms that id is no member. The view alone may be
 // from before it has joined, and its member may need it to catch up.
 func (v *clusterView) majorityLacks(ctx context.Context, cfg Config, id types.ID) bool {
+	all := v.confirmedMembers(ctx, cfg)
+	return all != nil && !slices.ContainsFunc(all, func(o members.Member) bool { return o.ID == uint64(id) })
+}
+
+// confirmedMembers returns nil if no majority answers.
+func (v *clusterView) confirmedMembers(ctx context.Context, cfg Config) []members.Member {
 	cluster, err := members.Open(v.endpoints(), cfg.ClientTLS)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer cluster.Close()
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	all, err := cluster.List(ctx)
-	return err == nil && !slices.ContainsFunc(all, func(o members.Member) bool { return o.ID == uint64(id) })
+	all, _ := cluster.List(ctx)
+	return all
 }
 
 // endpoints returns the client addresses of the members.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.uber.org/zap"
 
+	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/internal/etcd/etcdlist"
 )
 
@@ -57,10 +59,37 @@ func checkNotMoved(ctx context.Context, cfg Config, e *embed.Config, dir *dataDi
 		return err
 	}
 	defer d.close()
-	if d.checkAddresses(ctx, former, d.ownHello.StartID) == nil {
+	if d.checkAddresses(ctx, former, d.ownHello.StartID) == nil && !hasLocalName(ctx, former) {
 		return nil // both lead here, as when a name replaces an IP address
 	}
 	return movedError(etcdlist.DescribeMove(cfg.Name, former, own))
+}
+
+// hasLocalName reports whether a host name may lead here only on this host. Debian maps a host's
+// own name to 127.0.1.1, and a clone keeps that line.
+func hasLocalName(ctx context.Context, urls []string) bool {
+	return slices.ContainsFunc(hosts(urls), func(address string) bool {
+		name, _, _ := net.SplitHostPort(address) // the lookup of "" fails
+		ips, err := net.DefaultResolver.LookupIP(ctx, "ip", name)
+		return net.ParseIP(name) == nil && (err != nil || slices.ContainsFunc(ips, net.IP.IsLoopback))
+	})
+}
+
+// checkNotSuperseded fails if a majority knows this member's ID at another address than its data
+// and its configuration have. A copy of it has then taken its place.
+func (i identity) checkNotSuperseded(ctx context.Context, cfg Config, own []string, views []*clusterView) error {
+	isCopy := func(m members.Member) bool { return m.ID == uint64(i.id) && !overlap(hosts(m.PeerURLs), hosts(own)) }
+	for _, view := range views {
+		if view == nil || view.id != i.clusterID || !slices.ContainsFunc(view.members, func(m membership.Member) bool {
+			return isCopy(members.Member{ID: uint64(m.ID), PeerURLs: m.PeerURLs})
+		}) {
+			continue
+		}
+		if slices.ContainsFunc(view.confirmedMembers(ctx, cfg), isCopy) {
+			return fmt.Errorf("%w: a copy of it runs at another address (hint: disable its service here)", errRemoved)
+		}
+	}
+	return nil
 }
 
 // listenAsJoiner answers on the peer addresses, and consents to no bootstrap.

@@ -130,6 +130,11 @@ func (v *move) giveUpID(ctx context.Context, endpoints []string) error {
 	if err := v.views[0].save(ctx, v.cfg); err != nil {
 		return err
 	}
+	// If the removal is interrupted, the next start completes it. The original stays locked out.
+	self := members.Member{ID: uint64(v.id), Name: v.cfg.Name}
+	if err := v.views[0].recordDisplacement(ctx, v.cfg, self); err != nil {
+		return err
+	}
 	if err := cluster.Remove(ctx, uint64(v.id)); err != nil {
 		return err
 	}

@@ -95,16 +95,9 @@ func resumeRecovery(ctx context.Context, cfg Config, dir *dataDir) (hasLeft bool
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", dir.recoveryFile(), err)
 	}
-	lost := d.lost()
-	views, err := askMembers(ctx, cfg, lost)
+	back, endpoints, err := d.findReturned(ctx, cfg)
 	if err != nil {
 		return false, err
-	}
-	var back, endpoints []string
-	for i, view := range views {
-		if view != nil && view.id == d.ClusterID {
-			back, endpoints = append(back, lost[i].Name), append(endpoints, lost[i].ClientURLs...)
-		}
 	}
 	if len(back) == 0 {
 		return false, runRecovery(ctx, cfg, dir, d)
@@ -121,6 +114,30 @@ func resumeRecovery(ctx context.Context, cfg Config, dir *dataDir) (hasLeft bool
 	cfg.logger().Warn("the lost members are running the DCS again: giving up the unfinished recovery, and joining them",
 		"members", strings.Join(back, ", "), "old_data", kept)
 	return true, nil
+}
+
+// findReturned returns the names and client addresses of the lost members that are running.
+func (d recoveryDecision) findReturned(ctx context.Context, cfg Config) (names, endpoints []string, _ error) {
+	e, err := cfg.toEtcdConfig()
+	if err != nil {
+		return nil, nil, err
+	}
+	self, own := identity{d.Survivor, d.ClusterID, d.Members}, urlStrings(e.AdvertisePeerUrls)
+	if self.formerURLs(own) != nil { // the others may have moved too
+		views, err := self.searchCluster(ctx, cfg, own)
+		if len(views) == 0 {
+			return nil, nil, err
+		}
+		return []string{"members of cluster " + views[0].id}, views[0].endpoints(), nil
+	}
+	lost := d.lost()
+	views, err := askMembers(ctx, cfg, lost)
+	for i, view := range views {
+		if view != nil && view.id == d.ClusterID {
+			names, endpoints = append(names, lost[i].Name), append(endpoints, lost[i].ClientURLs...)
+		}
+	}
+	return names, endpoints, err
 }
 
 // checkMajority makes a request that only a cluster with a majority answers.

@@ -93,12 +93,12 @@ func (s *Server) storeAddress(ctx context.Context) error {
 	return nil
 }
 
-// displacement records that m is removed only because another member has taken its address.
+// displacement records that m is removed only because it has lost its address.
 func displacement(m members.Member) *pb.PutRequest {
 	return &pb.PutRequest{Key: droppedKey(types.ID(m.ID)), Value: []byte(displaced)}
 }
 
-// recordDisplacement is for a member that joins at the address of m.
+// recordDisplacement is for a member that runs no etcd.
 func (v *clusterView) recordDisplacement(ctx context.Context, cfg Config, m members.Member) error {
 	put := func(ctx context.Context, conn *grpc.ClientConn) (*pb.PutResponse, error) {
 		return pb.NewKVClient(conn).Put(ctx, displacement(m))

@@ -73,19 +73,34 @@ func (r *running) move(isOnlyCopy bool, want string) {
 	})
 }
 
+// clone stops the member, and returns a stopped copy of it that has another address.
+func (r *running) clone() *running {
+	r.t.Helper()
+	r.stop()
+	c := prepare(r.t, r.section.Name, "new")
+	c.section.InitialCluster = r.section.InitialCluster
+	to, from := c.section.DataDir, r.section.DataDir
+	if err := errors.Join(os.Mkdir(to, 0o700), os.CopyFS(to+"/member", os.DirFS(from+"/member"))); err != nil {
+		r.t.Fatal(err)
+	}
+	return c
+}
+
+func TestOriginalOfAConfirmedCloneStaysDown(t *testing.T) {
+	all := runCluster(t, 2)
+	original, clone := all[1], all[1].clone()
+	clone.startAt(clone.address())
+	clone.move(true, moved)
+	awaitWhole(all[0], clone)
+	original.launch()
+	original.await("its refusal", func() bool { return strings.Contains(original.reported(), "a copy of it runs") })
+}
+
 func TestCloneNeverSharesAnID(t *testing.T) {
 	all := runCluster(t, 3)
-	original, clone := all[2], prepare(t, "n3", "new")
-	original.stop()
-	if err := os.Mkdir(clone.section.DataDir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(clone.section.DataDir+"/member", os.DirFS(original.section.DataDir+"/member")); err != nil {
-		t.Fatal(err)
-	}
+	original, clone := all[2], all[2].clone()
 	original.launch()
 	awaitWhole(all...)
-	clone.section.InitialCluster = original.section.InitialCluster
 	clone.startAt(clone.address())
 	all[0].await("the same finding on another member", func() bool {
 		return fmt.Sprint(staleAddresses(all[0].currentServer().Members(all[0].ctx))) == clone.reported()
@@ -144,12 +159,17 @@ func TestAllMembersMove(t *testing.T) {
 		r.startAt(r.address())
 	}
 	all[0].move(true, "tanistctl etcd recover")
+	all[2].stop() // as if it had crashed just after its own decision
+	if err := (embedetcd.MovedMember{Config: all[2].config}).Recover(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := all[0].ask(etcdsocket.Request{Confirmed: true}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := all[1].ask(etcdsocket.Request{Confirmed: true}); err == nil {
 		t.Fatal("a second member has recovered")
 	}
+	all[2].launch()
 	awaitWhole(all...)
 }
 
@@ -190,6 +210,10 @@ func TestHarmlessMoveKeepsEtcdRunning(t *testing.T) {
 			})
 			r.move(false, moved)
 			awaitWhole(all...)
+			if size > 1 { // the stored name now leads to loopback, as it would on any clone
+				r.stop()
+				r.startAt(r.address())
+			}
 		})
 	}
 }
