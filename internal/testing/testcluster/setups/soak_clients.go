@@ -117,12 +117,16 @@ func (c *soakCluster) watchOutages(ctx context.Context) error {
 
 var problemLine = regexp.MustCompile(`(?m)^ *(Warning|Critical|Error): .*`)
 
+// lastingWarning matches findings that outlive their round, and explain no outage.
+var lastingWarning = regexp.MustCompile(`\[(backup-|archive-|upgrade-failed|guard-may-be-late)`)
+
 // listShowsProblem is also true if no agent can be asked.
 func (c *soakCluster) listShowsProblem(ctx context.Context) bool {
 	hosts := running(c.machines[:soakMembers])
 	for _, m := range hosts {
 		out, err := m.ctl(ctx, "list")
-		if lines := problemLine.FindAllString(out, -1); lines != nil || err != nil {
+		lines := slices.DeleteFunc(problemLine.FindAllString(out, -1), lastingWarning.MatchString)
+		if len(lines) > 0 || err != nil {
 			c.logf("outage; list on %s says %q", m.Name, lines)
 			c.round.count("check of an outage's finding")
 			return true

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/privilege"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
@@ -50,9 +51,8 @@ func TestSoakJudgeFindsPlantedDamage(t *testing.T) {
 // isolate runs the test in a child process, and returns true only there.
 func isolate(t *testing.T) bool {
 	const variable = "TANIST_TEST_ISOLATED"
-	if err := needsRoot(Machine{}); err != nil {
-		t.Skip(err)
-	}
+	privilege.NeedMounts(t)
+	privilege.NeedNetworks(t)
 	if os.Getenv(variable) != "" {
 		if err := harness.PrepareIsolated("/var/tmp"); err != nil {
 			t.Fatal(err)

@@ -28,7 +28,7 @@ func operation(name, about string, steps int, play soakAction) soakOperation {
 	return soakOperation{entry: entry{name, about}, steps: steps, lines: 2, play: play}
 }
 
-// printing is for commands with a longer progress output.
+// printing is for commands with more or fewer lines of progress.
 func (o soakOperation) printing(lines int) soakOperation {
 	o.lines = lines
 	return o
@@ -53,7 +53,7 @@ func everydayOperations() []soakOperation {
 	return []soakOperation{
 		monitoring, goroutineCount,
 		operation("switchover", "to a standby", 1, (*soakCluster).switchToStandby),
-		operation("restart", "of one server", 1, (*soakCluster).restartOne),
+		operation("restart", "of one server", 1, (*soakCluster).restartOne).printing(1),
 		operation("rolling-restart", "for another max_connections", 2, (*soakCluster).changeMaxConnections),
 		operation("settings", "a parameter is mistyped before a restart", 2, (*soakCluster).mistypeParameter),
 		operation("reinit", "a standby is cloned again", 1, (*soakCluster).reinitStandby).printing(5),

@@ -17,7 +17,7 @@ func hostOperations() []soakOperation {
 		operation("drill", "doctor is asked, and the primary loses power", 1, (*soakCluster).drill),
 		operation("reboot", "of one host", 1, (*soakCluster).rebootOne),
 		operation("reboot-all", "all hosts are shut down, and booted", 1, (*soakCluster).rebootAll),
-		operation("maintain-host", "a standby is paused, stopped and resumed", 2, (*soakCluster).maintainHost),
+		operation("maintain-host", "a standby is paused for a restart", 2, (*soakCluster).maintainHost).printing(1),
 		operation("add-member", "a fourth member joins, and is removed", 3, (*soakCluster).addFourthMember),
 		operation("witness", "a witness joins, and is removed", 3, (*soakCluster).addWitness),
 		operation("replace-member", "an empty host replaces a lost one", 2, (*soakCluster).replaceMember),
