@@ -21,9 +21,10 @@
 //
 // Each connection caches the nodes that it has read, and watches them. The server sends the events
 // of earlier transactions before the barrier's reply, so only the nodes that have changed are read
-// again. The read ends when none of its nodes is stale, and so shows one moment. The barrier also
-// checks the versions of the cached nodes, and the permission to read them. Transactions, and so
-// renewals, take no key from the cache.
+// again. The read ends when none of its nodes is stale, and so shows one moment. A server may
+// withhold the events of a node while its access list bars us. So a read also checks the versions
+// of the cached nodes and lists of children, and reconnects if one has changed without an event.
+// Transactions, and so renewals, take no key from the cache.
 //
 // A node that is created below a key of a cluster, such as config/x, is only seen when that key is
 // next written.

@@ -87,6 +87,7 @@ var (
 	errHungUp           = errors.New("the server closed the connection without an answer")
 	errExpired          = errors.New("the session has expired")
 	errReplaced         = errors.New("the connection was replaced")
+	errBusyFolder       = errors.New("the keys change faster than they can be read")
 	errMissedEvent      = errors.New("a node or its access list has changed without an event")
 	errNoTimeForTick    = errors.New("confirming a session renewal takes one tick, and less time was left")
 	errOtherStore       = errors.New("the session is not known here, and this may not be the DCS that granted it")
@@ -105,7 +106,6 @@ var errorHints = slices.Concat(reach.Hints{
 		codeNames[codeInvalidACL],
 		"check set_acls of the zookeeper section: a scheme that ZooKeeper does not know, or none that fits",
 	},
-	{codeNames[codeUnimplemented], "ZooKeeper 3.6 or newer is needed"},
 }, reach.Certificates("the server", "zookeeper"), reach.Hints{
 	{
 		"tls: handshake failure",

@@ -50,11 +50,14 @@ func (n *nodeCache) onEvent(e zk.Event) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	data, list := query{e.Path, false}, query{e.Path, true}
+	if e.Type != zk.EventNodeChildrenChanged {
+		n.remove(data)
+	} else if r := n.results[list]; r != nil {
+		r.isStale = true // it stays, to be compared with the next list
+	}
 	if e.Type == zk.EventNodeDeleted {
-		n.remove(query{e.Path, false})
-		n.remove(query{e.Path, true})
-	} else if r := n.results[query{e.Path, e.Type == zk.EventNodeChildrenChanged}]; r != nil {
-		r.isStale = true
+		n.remove(list)
 	}
 	for w := range n.watches {
 		w.onEvent(e)
@@ -167,9 +170,31 @@ func (n *nodeCache) complete(r *result, stat *zk.Stat, old *result) {
 	}
 	close(r.pending)
 	r.pending = nil
-	for w := range n.watches {
-		w.onResult(r, old)
+	hidesCreation := r.isList && r.found && r.hidesCreation(old)
+	if hidesCreation { // any child may have been recreated, and its event withheld
+		for _, child := range r.nextQueries() {
+			n.remove(child)
+		}
 	}
+	for w := range n.watches {
+		w.onResult(r, hidesCreation)
+	}
+}
+
+// hidesCreation reports whether more children were created since the list old than r has new names.
+func (r *result) hidesCreation(old *result) bool {
+	if old == nil || !old.found {
+		old = &result{}
+	}
+	// Cversion counts creations and deletions, and NumChildren is their difference.
+	created := (r.stat.Cversion - old.stat.Cversion + r.stat.NumChildren - old.stat.NumChildren) / 2
+	known := slices.Sorted(slices.Values(old.children))
+	for _, name := range r.children {
+		if _, isKnown := slices.BinarySearch(known, name); !isKnown {
+			created--
+		}
+	}
+	return created > 0
 }
 
 // walk fetches the nodes at paths and all below them, level by level. A node's data precede its
@@ -206,30 +231,37 @@ func (r *result) nextQueries() (queries []query) {
 	return queries
 }
 
-// cachedNodes returns the valid data of dir and the nodes below it, up to one batch.
-func (n *nodeCache) cachedNodes(dir string) (nodes []*result) {
+// cachedBelow returns the results that a walk of dir would take from the cache.
+func (n *nodeCache) cachedBelow(dir string) (nodes, lists []*result) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for queue := []query{{path: dir}}; len(queue) > 0 && len(nodes) < batchSize; queue = queue[1:] {
-		if r := n.results[queue[0]]; r != nil && r.found {
-			queue = append(queue, r.nextQueries()...)
-			if !r.isList && !r.isStale {
-				nodes = append(nodes, r)
-			}
+	for queue := []query{{path: dir}}; len(queue) > 0; queue = queue[1:] {
+		r := n.results[queue[0]]
+		if r == nil || !r.found {
+			continue
+		}
+		queue = append(queue, r.nextQueries()...)
+		if !r.isList {
+			nodes = append(nodes, r)
+		} else if !r.isStale {
+			lists = append(lists, r)
 		}
 	}
-	return nodes
+	return nodes, lists
 }
 
-// staleAmong returns the results that are stale. The others show the state at zxid.
-func (n *nodeCache) staleAmong(results ...*result) (stale []*result, zxid int64) {
+// requireStale is for a result that the server has contradicted. Its error ends the connection.
+func (n *nodeCache) requireStale(r *result) error {
+	if _, ok := n.areCurrent(r); ok {
+		return fmt.Errorf("read %s: %w", r.path, errMissedEvent)
+	}
+	return nil
+}
+
+// areCurrent reports whether none of the results is stale. They then show the state at zxid.
+func (n *nodeCache) areCurrent(results ...*result) (zxid int64, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, r := range results {
-		if r.isStale {
-			stale = append(stale, r)
-		}
-	}
 	zxid, _ = n.conn.wire.lastReply()
-	return stale, zxid
+	return zxid, !slices.ContainsFunc(results, func(r *result) bool { return r.isStale })
 }

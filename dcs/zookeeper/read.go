@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -22,7 +21,7 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 	}
 	defer end()
 	from, known := b.tracker.positionOf(prefix)
-	read := func(ctx context.Context, c *conn) (*treeView, error) { return b.readTree(ctx, c, dir) }
+	read := func(attempt context.Context, c *conn) (*treeView, error) { return b.readTree(ctx, attempt, c, dir) }
 	v, err := sendWithRetry(ctx, b.baseLink, "read", dcs.ErrUnavailable, read)
 	if err != nil {
 		return dcs.Snapshot{}, err
@@ -38,10 +37,11 @@ type treeView struct {
 	results []*result // in the order of a walk
 }
 
-// readTree takes one request if nothing below dir has changed since c last read it.
-func (b *Backend) readTree(ctx context.Context, c *conn, dir string) (*treeView, error) {
+// readTree takes one round trip if nothing below dir has changed since c last read it. Only that
+// one must fit into the attempt: giving up on a slow server later would cost the cache each time.
+func (b *Backend) readTree(ctx, attempt context.Context, c *conn, dir string) (*treeView, error) {
 	from := b.tracker.position()
-	zxid, err := c.syncCache(ctx, dir, b.root)
+	zxid, err := c.syncCache(attempt, dir, b.root)
 	if err != nil {
 		return nil, err
 	}
@@ -56,60 +56,88 @@ func (b *Backend) readTree(ctx context.Context, c *conn, dir string) (*treeView,
 // syncCache is a barrier that also checks the cached nodes of dir. A change of an access list makes
 // no event, and a server may withhold the events of a node that we can no longer read.
 func (c *conn) syncCache(ctx context.Context, dir, root string) (zxid int64, err error) {
-	cached := c.cache.cachedNodes(dir)
+	nodes, lists := c.cache.cachedBelow(dir)
 	var m multi
-	for _, r := range cached {
+	for _, r := range nodes {
 		m.check(r.path, r.stat.Version)
 	}
 	if err := m.start(ctx, c); err != nil {
 		return 0, err
 	}
-	// These are needed next, and can share the round trip.
+	if err := c.checkLists(ctx, lists); err != nil {
+		return 0, err
+	}
+	// In the first read, these share the round trip of the barrier.
 	if _, err := c.cache.fetch(ctx, query{root, false}, query{dir, false}, query{dir, true}); err != nil {
 		return 0, err
 	}
 	err = m.call.wait(ctx)
 	if failed, ok := errors.AsType[*rollbackError](err); ok && (isOutdated(err) || errors.Is(err, codeNoAuth)) {
-		if stale, _ := c.cache.staleAmong(cached[slices.Index(m.paths, failed.path)]); len(stale) == 0 {
-			return 0, fmt.Errorf("read %s: %w", failed.path, errMissedEvent) // ends the connection
-		}
-	} else if err != nil {
+		err = c.cache.requireStale(nodes[slices.Index(m.paths, failed.path)])
+	}
+	if err != nil {
 		return 0, err
 	}
 	return m.call.zxid, nil
 }
 
-// cachedTries is how often a read relies on the cache alone.
-const cachedTries = 2
+// checkLists detects the creations and deletions that a check of versions cannot.
+func (c *conn) checkLists(ctx context.Context, lists []*result) error {
+	readings, err := c.readEach(ctx, queriesOf(lists))
+	for i, r := range readings {
+		if err == nil && r.stat.Pzxid != lists[i].stat.Pzxid {
+			err = c.cache.requireStale(lists[i])
+		}
+	}
+	return err
+}
+
+func queriesOf(results []*result) []query {
+	queries := make([]query, len(results))
+	for i, r := range results {
+		queries[i] = r.query
+	}
+	return queries
+}
 
 // snapshot returns dir as of one moment, no earlier than the barrier.
 func (c *conn) snapshot(ctx context.Context, dir string, barrier int64) (*treeView, error) {
-	for try := 1; ; try++ {
-		results, err := c.cache.walk(ctx, dir)
-		if err != nil {
-			return nil, err
+	for isRetry := false; ; isRetry = true {
+		v, err := c.trySnapshot(ctx, dir, barrier, isRetry)
+		if err != nil && isRetry && ctx.Err() != nil {
+			return nil, errBusyFolder
 		}
-		if !results[0].found {
-			return &treeView{zxid: barrier}, nil
-		}
-		if stale, zxid := c.cache.staleAmong(results...); len(stale) == 0 {
-			return &treeView{zxid, results}, nil
-		}
-		if try < cachedTries {
-			continue
-		}
-		if v, err := c.readAtOnce(ctx, results); v != nil || err != nil {
+		if v != nil || err != nil {
 			return v, err
 		}
 	}
 }
 
+// trySnapshot returns nil if a node has changed meanwhile.
+func (c *conn) trySnapshot(ctx context.Context, dir string, barrier int64, isRetry bool) (*treeView, error) {
+	results, err := c.cache.walk(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	switch zxid, areCurrent := c.cache.areCurrent(results...); {
+	case !results[0].found:
+		return &treeView{zxid: barrier}, nil
+	case areCurrent:
+		return &treeView{zxid, results}, nil
+	case isRetry:
+		return c.readAtOnce(ctx, queriesOf(results))
+	}
+	return nil, nil
+}
+
 // readAtOnce repeats all queries of a walk side by side, for a folder in which some key changes
 // during each round trip. It returns nil unless the replies show the whole folder at one moment.
-func (c *conn) readAtOnce(ctx context.Context, walked []*result) (*treeView, error) {
-	queries, isAsked := make([]query, len(walked)), map[query]bool{}
-	for i, r := range walked {
-		queries[i], isAsked[r.query] = r.query, true
+func (c *conn) readAtOnce(ctx context.Context, queries []query) (*treeView, error) {
+	ctx, cancel := context.WithTimeout(ctx, maxAttemptTimeout)
+	defer cancel()
+	isAsked := map[query]bool{}
+	for _, q := range queries {
+		isAsked[q] = true
 	}
 	// The reads queue up behind a barrier, so that the server tends to run them without a gap.
 	if _, err := c.start(ctx, c.barrier); err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,23 +31,37 @@ func TestCachedReads(t *testing.T) {
 	put(t, b, "leader", "a", nil)
 
 	t.Run("only changes are read again", func(t *testing.T) {
+		put(t, b, "status", "", nil)
 		history := strings.Repeat("x", 100_000)
 		put(t, b, "history", history, nil)
 		get(t, b, "history")
 		_, before := p.Bytes()
-		for i := range 20 { // the key has the same number of writes each time
+		for i := range 20 {
 			value := []byte(strconv.Itoa(i))
-			_, err := stranger.Multi(&zk.DeleteRequest{Path: folder + "leader"},
-				&zk.CreateRequest{Path: folder + "leader", Data: value, Acl: everyone})
+			_, err := stranger.Set(folder+"status", value, -1)
 			must(t, err)
 			snap, err := b.Read(within(t, limit), folder)
 			must(t, err)
-			if e := snap.Entries; len(e) != 2 || string(e[0].Value) != history || !bytes.Equal(e[1].Value, value) {
+			if e := snap.Entries; len(e) != 3 || string(e[0].Value) != history || !bytes.Equal(e[2].Value, value) {
 				t.Fatalf("read %d is wrong", i)
 			}
 		}
 		if _, after := p.Bytes(); after-before > int64(5*len(history)) { // a stall may cost the cache
 			t.Errorf("20 reads have received %d bytes", after-before)
+		}
+	})
+	t.Run("events are withheld", func(t *testing.T) {
+		for _, lost := range [][]string{nil, {folder + "leader"}, {path.Clean(folder)}} {
+			before := get(t, b, "leader")
+			recreate := func() { // with the same number of writes
+				_, err := stranger.Multi(&zk.DeleteRequest{Path: before.Key},
+					&zk.CreateRequest{Path: before.Key, Data: before.Value, Acl: everyone})
+				must(t, err)
+			}
+			must(t, b.LoseEvents(within(t, limit), recreate, lost...))
+			if get(t, b, "leader").Created == before.Created {
+				t.Errorf("without the events of %q, the former key is read", lost)
+			}
 		}
 	})
 	t.Run("permission is revoked", func(t *testing.T) {

@@ -258,7 +258,7 @@ func attempt[T any](ctx context.Context, c *conn, f func(context.Context, *conn)
 
 // unansweredError makes the error of a request that ended without a reply.
 func (l *sessionLink) unansweredError(ctx context.Context, op, server string, class, err error) error {
-	if errors.Is(err, errExpired) {
+	if _, mayBeWritten := errors.AsType[*lostReplyError](err); errors.Is(err, errExpired) && !mayBeWritten {
 		class = dcs.ErrSessionLost
 	}
 	if err == nil {

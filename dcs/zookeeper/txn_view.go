@@ -12,7 +12,7 @@ import (
 
 // txnView has the nodes that a transaction needs, except those that are absent.
 type txnView struct {
-	zxid  int64 // the moment that the keys of the conditions show
+	zxid  int64 // the moment of the comparison, if there are no writes
 	nodes map[string]node
 	root  *zk.Stat
 }
@@ -20,6 +20,10 @@ type txnView struct {
 // readForTxn reads from the server what tx compares and writes.
 func (b *Backend) readForTxn(ctx context.Context, c *conn, tx dcs.Txn, guard string) (*txnView, error) {
 	from := b.tracker.position()
+	// On a new connection, this saves observeStore a round trip.
+	if _, _, err := c.cache.request(ctx, query{path: b.root}); err != nil {
+		return nil, err
+	}
 	readings, zxid, err := c.readKeys(ctx, tx, guard)
 	if err != nil {
 		return nil, err
@@ -48,21 +52,29 @@ func (v *txnView) add(readings []*reading) {
 	}
 }
 
-// readKeys reads the keys of tx behind a barrier, until those of its conditions show one moment.
-// The guard comes first, so that it detects each transaction that the other readings may miss.
-func (c *conn) readKeys(ctx context.Context, tx dcs.Txn, guard string) (_ []*reading, zxid int64, _ error) {
-	var queries []query
+// keyQueries lists the keys of tx. The guard comes first, so that it detects each transaction that
+// the other readings may miss. Absent keys come next, as only the later readings can be dated back.
+func keyQueries(tx dcs.Txn, guard string) (queries []query) {
 	if len(tx.Do) > 0 {
 		queries = appendQueries(queries, guard)
 	}
-	firstCond := len(queries)
-	for _, cond := range tx.If {
-		queries = appendQueries(queries, cond.Key)
+	for _, isAbsent := range []bool{true, false} {
+		for _, cond := range tx.If {
+			if cond.Absent == isAbsent {
+				queries = appendQueries(queries, cond.Key)
+			}
+		}
 	}
-	firstWrite := len(queries)
 	for _, w := range tx.Do {
 		queries = appendQueries(queries, w.Key)
 	}
+	return queries
+}
+
+// readKeys reads the keys of tx behind a barrier. If no guarded write will validate the readings,
+// it repeats that until they show one moment.
+func (c *conn) readKeys(ctx context.Context, tx dcs.Txn, guard string) (_ []*reading, zxid int64, _ error) {
+	queries := keyQueries(tx, guard)
 	for {
 		barrier, err := c.start(ctx, c.barrier)
 		if err != nil {
@@ -73,10 +85,10 @@ func (c *conn) readKeys(ctx context.Context, tx dcs.Txn, guard string) (_ []*rea
 			return nil, 0, err
 		}
 		moment := allTime
-		for _, r := range readings[firstCond:firstWrite] {
+		for _, r := range readings {
 			moment = moment.within(r)
 		}
-		if !moment.isEmpty() {
+		if len(tx.Do) > 0 || !moment.isEmpty() {
 			return readings, max(barrier.zxid, moment.first), nil
 		}
 	}

@@ -150,14 +150,14 @@ func (w *watch) onEvent(e zk.Event) {
 	}
 }
 
-// onResult is called with the lock of the cache when r has replaced old, which may be nil. In a
-// watched folder, only a node that is new or has changed is fetched.
-func (w *watch) onResult(r, old *result) {
+// onResult is called with the lock of the cache when r has arrived. In a watched folder, a node is
+// only fetched if it may have changed.
+func (w *watch) onResult(r *result, hidesCreation bool) {
 	switch {
 	case w.hints == nil || !w.covers(r.path):
 	case r.isList:
 		// In a namespace, "anything may have changed" is too costly for a key that is gone again.
-		if !w.isNamespace && r.hidesCreation(old) {
+		if !w.isNamespace && hidesCreation {
 			w.send(dcs.Hint{})
 		}
 	case r.path == w.dir || r.isFolder():
@@ -172,19 +172,4 @@ func (w *watch) send(h dcs.Hint) {
 	if w.hints != nil {
 		adapter.SendHint(w.hints, h)
 	}
-}
-
-// hidesCreation reports whether more children were created since the list old than r has new names.
-func (r *result) hidesCreation(old *result) bool {
-	if old == nil || !old.found {
-		old = &result{}
-	}
-	// Cversion counts creations and deletions, and NumChildren is their difference.
-	created := (r.stat.Cversion - old.stat.Cversion + r.stat.NumChildren - old.stat.NumChildren) / 2
-	for _, name := range r.children {
-		if !slices.Contains(old.children, name) {
-			created--
-		}
-	}
-	return created > 0
 }

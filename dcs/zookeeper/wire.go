@@ -25,6 +25,7 @@ const (
 	opGetData      = 4
 	opPing         = 11
 	opGetChildren2 = 12
+	opMulti        = 14
 	opSetWatches   = 101
 )
 
@@ -157,7 +158,7 @@ func (w *wire) readReply() error {
 		return nil
 	}
 	code := errorCode(binary.BigEndian.Uint32(p[12:]))
-	if code == 0 && !isCountPlausible(r.op, body) {
+	if code == 0 && !isPlausible(r.op, body) {
 		return errNotZooKeeper
 	}
 	delete(w.pending, xid)
@@ -167,16 +168,18 @@ func (w *wire) readReply() error {
 	return nil
 }
 
-// isCountPlausible checks the number of bytes or children that the library would allocate.
-func isCountPlausible(op uint32, body []byte) bool {
-	if op != opGetData && op != opGetChildren2 {
-		return true
+// isPlausible checks the number of bytes or children that the library would allocate, and the end
+// of a multi, without which it can panic.
+func isPlausible(op uint32, body []byte) bool {
+	switch op {
+	case opGetData:
+		return len(body) >= 4 && int(int32(binary.BigEndian.Uint32(body))) < len(body) // -1 is null
+	case opGetChildren2:
+		return len(body) >= 4 && binary.BigEndian.Uint32(body) < uint32(len(body)/4)
+	case opMulti:
+		return bytes.HasSuffix(body, []byte("\xff\xff\xff\xff\x01\xff\xff\xff\xff"))
 	}
-	if len(body) < 4 {
-		return false
-	}
-	n := int32(binary.BigEndian.Uint32(body))
-	return int(n) < len(body) && (n >= 0 || op == opGetData) // -1 is a node without data
+	return true
 }
 
 // lastReply describes the newest reply. All events that came before it have been handled.

@@ -65,6 +65,16 @@ func TestWrongReplies(t *testing.T) {
 	}
 }
 
+func TestTruncatedMulti(t *testing.T) {
+	c, err := resumeWith(t, grant(7), packet(1, 0, 1, 0, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.do(t.Context(), c.barrier); !errors.Is(err, errNotZooKeeper) {
+		t.Fatalf("got %v", err)
+	}
+}
+
 // TestRejectionOfAnotherRequest: a write may have happened, whatever has ended its connection.
 func TestRejectionOfAnotherRequest(t *testing.T) {
 	c, err := resumeWith(t, grant(7))
