@@ -35,6 +35,7 @@ type commandRunner struct {
 
 	mu      sync.Mutex
 	failed  string // the action whose failure is reported
+	program string // of that action
 	closed  bool
 	running *exec.Cmd     // nil: none
 	done    chan struct{} // closed when running was reaped
@@ -73,21 +74,23 @@ func (c *Callbacks) Run(command, action, role string) {
 		c.log.Warn("callback cannot be run", "action", action, "command", redact.Command(command), "error", err)
 		line.mu.Lock()
 		defer line.mu.Unlock()
-		line.setResult(action, role, errors.New("its command cannot be parsed"))
+		line.setResult("", action, role, errors.New("its command cannot be parsed"))
 		return
 	}
 	line.run(append(words, action, role, c.scope))
 }
 
 // setResult raises the finding, or ends it if err is nil. c.mu is held.
-func (c *commandRunner) setResult(action, role string, err error) {
+func (c *commandRunner) setResult(program, action, role string, err error) {
 	switch {
 	case c.report == nil:
+	case action == "on_restart" && c.failed != "" && c.failed != action && program != c.program:
+		// The role is the same, and another program does not make up for the failed one.
 	case err == nil:
 		c.failed = ""
 		c.report()
 	default:
-		c.failed = action
+		c.failed, c.program = action, program
 		c.report(finding.Newf(finding.CallbackFailed, c.member, "on %s, the callback %s failed for the role %s: %s",
 			c.member, action, role, redact.Text(err.Error())))
 	}
@@ -98,7 +101,7 @@ func (c *commandRunner) forget(action string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.failed == action {
-		c.setResult(action, "", nil)
+		c.setResult("", action, "", nil)
 	}
 }
 
@@ -146,7 +149,7 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 		return
 	}
 	err := cmd.Start()
-	c.setResult(action, role, err) // a sound command may run for as long as the role lasts
+	c.setResult(argv[0], action, role, err) // a sound command may run for as long as the role lasts
 	close(started)
 	if err == nil {
 		c.running = cmd
@@ -161,7 +164,7 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 	c.running = nil
 	replaced := c.closed || c.latest != order
 	if err != nil && !replaced {
-		c.setResult(action, role, err)
+		c.setResult(argv[0], action, role, err)
 	}
 	c.mu.Unlock()
 	switch {

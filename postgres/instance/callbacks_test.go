@@ -183,6 +183,7 @@ func TestFailedCallbackIsAFinding(t *testing.T) {
 	for _, step := range []struct{ command, action, want string }{
 		{"false S3", "on_start", "on_start failed for the role primary: exit status 1"},
 		{"true", "on_reload", "on_start failed"},
+		{"true", "on_restart", "on_start failed"},
 		{"", "on_stop", "on_start failed"},
 		{"", "on_start", ""},
 		{"/nonexistent S3", "on_stop", "no such file"},
