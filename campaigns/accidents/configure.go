@@ -120,7 +120,11 @@ func etcdDir(n *testcluster.Node) string { return n.DataDir + ".etcd" }
 func (s *scenario) initOrJoin(ctx context.Context, n *testcluster.Node) error {
 	n.Scheme = "https"
 	first := s.Nodes[0]
-	args := []string{s.Programs.Tanist(), "init", "--scope", s.Scope, "--memory", "1GB"}
+	args := []string{s.Programs.Tanist(), "init", "--scope", s.Scope}
+	// All hosts share this machine's memory. Releases before 0.7.0 lack the flag.
+	if help, _ := run(ctx, n, s.Programs.Tanist(), "init", "--help"); strings.Contains(help, "--memory") {
+		args = append(args, "--memory", "1GB")
+	}
 	if n != first {
 		const script = `"$1" -c "$2" token create | "$3" join "${@:4}"`
 		args = []string{
