@@ -44,7 +44,8 @@ func (h *host) checkOwnName(ctx context.Context, e *config.EmbedEtcd) error {
 	case h.NoStart: // the agent may run in a container whose ports are not published yet
 		h.printf("note: %s does not lead to this host, which it must once the agent runs: %v", own.Host, err)
 	default:
-		return refuse(hint, "%s does not lead to this host: %w", own.Host, err)
+		return refuse(hint+"; if NAT hides it only from this host, use --no-start and start the service yourself",
+			"%s does not lead to this host: %w", own.Host, err)
 	}
 	return nil
 }

@@ -46,11 +46,12 @@ func (k *Supervisor) rotateLog(limit int64) error {
 		return err
 	}
 	defer log.Close()
+	discarded := max(0, info.Size()-2*limit)
 	saved, errCopy := os.OpenFile(k.LogFile+".1", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
 	if errCopy == nil {
 		defer saved.Close()
 		// The log may be huge, and it grows meanwhile. Its copy must not fill the disk.
-		_, errCopy = io.Copy(saved, io.NewSectionReader(log, max(0, info.Size()-2*limit), 3*limit))
+		_, errCopy = io.Copy(saved, io.NewSectionReader(log, discarded, 3*limit))
 	}
 	if err := log.Truncate(0); err != nil { // even without a copy: the WAL may need the space
 		return errors.Join(errCopy, err)
@@ -59,6 +60,6 @@ func (k *Supervisor) rotateLog(limit int64) error {
 	if errCopy != nil {
 		return fmt.Errorf("it was emptied without a complete copy: %w", errCopy)
 	}
-	k.Log.Info("rotated the server's log", "to", saved.Name())
+	k.Log.Info("rotated the server's log", "to", saved.Name(), "discarded_bytes", discarded)
 	return nil
 }
