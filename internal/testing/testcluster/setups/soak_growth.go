@@ -76,8 +76,7 @@ func (c *soakCluster) checkGrowth(context.Context) error {
 
 func (m *member) measure(u usage) error {
 	descriptors, errAgent := os.ReadDir(fmt.Sprintf("/proc/%d/fd", m.AgentPID()))
-	var etcd syscall.Stat_t
-	err := syscall.Stat(m.DataDir+".etcd/member/snap/db", &etcd)
+	etcd, err := os.Stat(m.DataDir + ".etcd/member/snap/db")
 	if err := errors.Join(errAgent, err); err != nil {
 		return err
 	}
@@ -93,7 +92,7 @@ func (m *member) measure(u usage) error {
 	u.note(agentMemory, privateMemory(m.AgentPID()))
 	u.note(agentDescriptors, int64(len(descriptors)))
 	u.note(helperMemory, helpers)
-	u.note(etcdSize, etcd.Blocks/2) // the file is sparse, and grows by 16 MB at a time
+	u.note(etcdSize, etcd.Size()>>10) // it grows by 16 MB at a time
 	u.note(filesBesideData, int64(len(m.diskEntries())))
 	u.note(sizeBesideData, beside)
 	u.note(walSize, kilobytesIn(filepath.Join(m.Dir, volumesDir, "wal")))
