@@ -341,6 +341,14 @@ func (n *Node) HasAddress(address string) (found bool, err error) {
 	return found, err
 }
 
+// AddAddress gives the host an address of the hosts' network. It needs the layout Namespaces.
+func (n *Node) AddAddress(address string) error {
+	if n.ns == nil {
+		return errors.New("add an address: the cluster has no namespaces")
+	}
+	return n.ns.ip("address add " + address + "/24 dev eth0")
+}
+
 // RemoveAddress takes an address of the hosts' network from the host, as a reboot would. It needs
 // the layout Namespaces.
 func (n *Node) RemoveAddress(address string) error {

@@ -21,6 +21,8 @@ func hostOperations() []soakOperation {
 		operation("add-member", "a fourth member joins, and is removed", 3, (*soakCluster).addFourthMember),
 		operation("witness", "a witness joins, and is removed", 3, (*soakCluster).addWitness),
 		operation("replace-member", "an empty host replaces a lost one", 2, (*soakCluster).replaceMember),
+		operation("new-address", "a standby's host is renumbered, and back", 1, (*soakCluster).changeAddress).
+			needing(needsAddressUpdate),
 		operation(lostMajorityOperation, "two hosts are lost, and return after etcd recover", 2,
 			(*soakCluster).loseMajority),
 	}
