@@ -30,8 +30,7 @@ type Callbacks struct {
 // commandRunner runs one command at a time.
 type commandRunner struct {
 	log    *slog.Logger
-	member string
-	report func(...finding.Finding) // may be nil
+	report *failureReport // may be nil
 
 	mu      sync.Mutex
 	failed  string // the action whose failure is reported
@@ -44,6 +43,12 @@ type commandRunner struct {
 	wg      sync.WaitGroup
 }
 
+// failureReport says where a runner's finding goes.
+type failureReport struct {
+	member, source string
+	set            func(source string, all ...finding.Finding)
+}
+
 // NewCallbacks makes a runner for the cluster scope. A nil log disables logging.
 func NewCallbacks(scope string, log *slog.Logger) *Callbacks {
 	log = logqueue.Wrap(log)
@@ -53,9 +58,8 @@ func NewCallbacks(scope string, log *slog.Logger) *Callbacks {
 // ReportTo makes a failed command a finding of member, until the next command starts. set is
 // usually the node's SetFindings, and must not block. Call ReportTo before Run.
 func (c *Callbacks) ReportTo(member string, set func(source string, all ...finding.Finding)) {
-	c.changes.member, c.reloads.member = member, member
-	c.changes.report = func(all ...finding.Finding) { set("callback", all...) }
-	c.reloads.report = func(all ...finding.Finding) { set("reload-callback", all...) }
+	c.changes.report = &failureReport{member, "callback", set}
+	c.reloads.report = &failureReport{member, "reload-callback", set}
 }
 
 // Run starts command with the arguments action, role and scope, after ending the one that runs. It
@@ -82,17 +86,17 @@ func (c *Callbacks) Run(command, action, role string) {
 
 // setResult raises the finding, or ends it if err is nil. c.mu is held.
 func (c *commandRunner) setResult(program, action, role string, err error) {
-	switch {
-	case c.report == nil:
+	switch r := c.report; {
+	case r == nil:
 	case action == "on_restart" && c.failed != "" && c.failed != action && program != c.program:
 		// The role is the same, and another program does not make up for the failed one.
 	case err == nil:
 		c.failed = ""
-		c.report()
+		r.set(r.source)
 	default:
 		c.failed, c.program = action, program
-		c.report(finding.Newf(finding.CallbackFailed, c.member, "on %s, the callback %s failed for the role %s: %s",
-			c.member, action, role, redact.Text(err.Error())))
+		r.set(r.source, finding.Newf(finding.CallbackFailed, r.member,
+			"on %s, the callback %s failed for the role %s: %s", r.member, action, role, redact.Text(err.Error())))
 	}
 }
 
