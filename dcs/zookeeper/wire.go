@@ -163,6 +163,7 @@ func (w *wire) readReply() error {
 	}
 	delete(w.pending, xid)
 	r.zxid, r.code = int64(binary.BigEndian.Uint64(p[4:])), code
+	clear(p[4:12]) // the library needs the zxid only to reconnect, and stores it with a data race
 	w.zxid, w.repliedAt = max(w.zxid, r.zxid), time.Now()
 	close(r.replied)
 	return nil
