@@ -57,10 +57,8 @@ func (s span) isEmpty() bool { return s.first > s.last }
 // until the server read it. Nothing says since when a node has been absent.
 func (s span) within(r *reading) span {
 	since := r.call.zxid
-	if r.found && r.isList {
-		since = r.stat.Pzxid
-	} else if r.found {
-		since = r.stat.Mzxid
+	if r.found {
+		since = r.lastChange()
 	}
 	return span{max(s.first, since), min(s.last, r.call.zxid)}
 }

@@ -43,6 +43,14 @@ type result struct {
 	pending  chan struct{}
 }
 
+// lastChange is the transaction that last changed what r shows, or 0 if the node is absent.
+func (r *result) lastChange() int64 {
+	if r.isList {
+		return r.stat.Pzxid
+	}
+	return r.stat.Mzxid
+}
+
 // onEvent is called by the library before it reads the next packet.
 func (n *nodeCache) onEvent(e zk.Event) {
 	if e.Type == zk.EventSession || e.Type == zk.EventNotWatching {

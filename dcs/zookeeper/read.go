@@ -64,7 +64,7 @@ func (c *conn) syncCache(ctx context.Context, dir, root string) (zxid int64, err
 	if err := m.start(ctx, c); err != nil {
 		return 0, err
 	}
-	if err := c.checkLists(ctx, lists); err != nil {
+	if err := c.checkByReading(ctx, lists); err != nil {
 		return 0, err
 	}
 	// In the first read, these share the round trip of the barrier.
@@ -73,7 +73,11 @@ func (c *conn) syncCache(ctx context.Context, dir, root string) (zxid int64, err
 	}
 	err = m.call.wait(ctx)
 	if failed, ok := errors.AsType[*rollbackError](err); ok && (isOutdated(err) || errors.Is(err, codeNoAuth)) {
-		err = c.cache.requireStale(nodes[slices.Index(m.paths, failed.path)])
+		// The server has made no check after the one that failed.
+		at := slices.Index(m.paths, failed.path)
+		if err = c.cache.requireStale(nodes[at]); err == nil {
+			err = c.checkByReading(ctx, nodes[at+1:])
+		}
 	}
 	if err != nil {
 		return 0, err
@@ -81,12 +85,13 @@ func (c *conn) syncCache(ctx context.Context, dir, root string) (zxid int64, err
 	return m.call.zxid, nil
 }
 
-// checkLists detects the creations and deletions that a check of versions cannot.
-func (c *conn) checkLists(ctx context.Context, lists []*result) error {
-	readings, err := c.readEach(ctx, queriesOf(lists))
+// checkByReading compares cached results with the server's. Unlike a check of versions, it also
+// detects creations and deletions in a list.
+func (c *conn) checkByReading(ctx context.Context, cached []*result) error {
+	readings, err := c.readEach(ctx, queriesOf(cached))
 	for i, r := range readings {
-		if err == nil && r.stat.Pzxid != lists[i].stat.Pzxid {
-			err = c.cache.requireStale(lists[i])
+		if err == nil && r.lastChange() != cached[i].lastChange() {
+			err = c.cache.requireStale(cached[i])
 		}
 	}
 	return err

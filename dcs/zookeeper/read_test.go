@@ -64,6 +64,22 @@ func TestCachedReads(t *testing.T) {
 			}
 		}
 	})
+	t.Run("withheld event beside a late one", func(t *testing.T) {
+		p.SetDelay(50 * time.Millisecond)
+		defer p.SetDelay(0)
+		for lost, late := range map[string]string{"status": "history", "history": "status"} {
+			set := func(key string) {
+				_, err := stranger.Set(folder+key, []byte(lost), -1)
+				must(t, err)
+			}
+			get(t, b, lost)
+			must(t, b.LoseEvents(within(t, limit), func() { set(lost) }, folder+lost))
+			set(late)
+			if got := get(t, b, lost).Value; string(got) != lost {
+				t.Errorf("%s still has the value %.20q", lost, got)
+			}
+		}
+	})
 	t.Run("permission is revoked", func(t *testing.T) {
 		get(t, b, "leader")
 		_, err := stranger.SetACL(folder+"leader", zk.WorldACL(zk.PermAdmin), -1)
