@@ -21,7 +21,8 @@ type lastMessages map[[2]string]string
 // sends as an event of its own.
 func (last lastMessages) explain(e event) event {
 	key := [2]string{e.Package, e.Test}
-	if m := loggedLine.FindStringSubmatch(e.Output); m != nil {
+	// A server that is stopped after the skip still logs through slog.
+	if m := loggedLine.FindStringSubmatch(e.Output); m != nil && !strings.HasPrefix(m[1], "time=") {
 		last[key] = m[1]
 	}
 	if e.Action == "skip" {
