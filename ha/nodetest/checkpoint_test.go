@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/postgres"
@@ -42,7 +43,12 @@ func TestRulesRunBesideACheckpoint(t *testing.T) {
 			return key != nil && key.Leader == leader && key.Standby == voter
 		}
 		c.waitFor("b to be synchronous", func() bool { return hasVoter("a", "b") })
+		began := c.clock.Now()
 		c.stop("a")
+		// Gigabytes of dirty buffers need 15 s, and units that were written for Patroni allow 30 s.
+		if took := c.clock.Now().Sub(began); took < 15*time.Second || took > 25*time.Second {
+			t.Errorf("the stop has waited %v for its checkpoint", took)
+		}
 		c.waitFor("b to take writes", func() bool { return c.isWritable("b") })
 		c.start("c")
 		c.waitFor("c to be synchronous", func() bool { return hasVoter("b", "c") })

@@ -110,8 +110,9 @@ func leavesMuchToWrite(c *state.CheckpointView) bool {
 }
 
 // shutdownPreparation is how long an agent that was told to end prepares the hand-over. Units that
-// were written for Patroni allow 30 s for the whole stop.
-const shutdownPreparation = 10 * time.Second
+// were written for Patroni allow 30 s for the whole stop. A shorter time would hardly speed that
+// up: a fast shutdown waits for the running checkpoint too, but with the clients disconnected.
+const shutdownPreparation = 20 * time.Second
 
 // shutdownWaits is the part of it that a successor gets to warm its cache and to replay. The rest
 // is for the last checkpoints.

@@ -68,7 +68,7 @@ func shutdownCancel(now time.Time, v *state.View) Verdict {
 }
 
 // shutdownPrepare runs checkpoints before a leader hands over, while the server still serves
-// clients. Meanwhile the successor warms its cache and replays WAL. These steps get 10 s at most.
+// clients. Meanwhile the successor warms its cache and replays WAL. These steps get 20 s at most.
 func shutdownPrepare(now time.Time, v *state.View) Verdict {
 	if mayOverlookSuccessor(now, v) {
 		return act("shutting down: reading the current members", state.LoadCluster{})
