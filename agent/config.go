@@ -57,7 +57,7 @@ type Config struct {
 	REST   rest.Config
 	Server rest.ServerConfig
 	// Watchdog is the device that resets the machine as a last resort. It is opened when the
-	// settings ask for one, and only by a leader.
+	// settings ask for one, by a leader or if an earlier agent has left it running.
 	Watchdog watchdog.Config
 	// CertificateFiles names further PEM files whose expiry the agent watches, by their use, such
 	// as "store". It knows those of PostgreSQL, of its roles and of Server.TLS. It may be nil.

@@ -119,6 +119,7 @@ func NewNode(cfg Config) (*Node, error) {
 	n.changed.Store(&c)
 	n.machine.view.Internal.WasMember = isCached
 	n.machine.view.Internal.CacheWasEmpty = cfg.Cache != nil && !isCached
+	n.machine.view.Internal.WatchdogLeftRunning = cfg.isWatchdogRunning()
 	n.publish(cfg.Clock.Now(), time.Time{})
 	return n, nil
 }

@@ -156,6 +156,10 @@ type Fence interface {
 // Watchdog is a device that resets the whole machine unless it is kept alive: the last line of
 // defence, for an agent that is frozen together with its fence (safety section 6). ha/watchdog
 // implements it. Its methods are called one at a time.
+//
+// If it also has the method IsRunning() bool, a new node takes over a device that an earlier agent
+// has left running. That method may be called at any time, must neither block nor restart the
+// device's timer, and returns false if the state is unknown.
 type Watchdog interface {
 	// Check reports whether the device could be armed, as far as that can be seen without opening
 	// it: opening may start it.

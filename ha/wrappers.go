@@ -26,16 +26,18 @@ var optionalInterfaces = map[string][]reflect.Type{
 		reflect.TypeFor[Prompter](), reflect.TypeFor[Warmer](), reflect.TypeFor[explainer](),
 		reflect.TypeFor[walPeers](),
 	},
-	"Fence": {reflect.TypeFor[launcher](), reflect.TypeFor[firingCounter](), reflect.TypeFor[prioritized]()},
-	"Hooks": {reflect.TypeFor[startWaiter]()},
+	"Fence":    {reflect.TypeFor[launcher](), reflect.TypeFor[firingCounter](), reflect.TypeFor[prioritized]()},
+	"Watchdog": {reflect.TypeFor[runningReporter]()},
+	"Hooks":    {reflect.TypeFor[startWaiter]()},
 }
 
 // The optional interfaces that have no exported name.
 type (
-	firingCounter interface{ FiredEarlier() uint64 }
-	prioritized   interface{ PriorityError() error }
-	startWaiter   interface{ WaitStarted(context.Context) }
-	leaderExpirer interface {
+	firingCounter   interface{ FiredEarlier() uint64 }
+	prioritized     interface{ PriorityError() error }
+	startWaiter     interface{ WaitStarted(context.Context) }
+	runningReporter interface{ IsRunning() bool }
+	leaderExpirer   interface {
 		ExpireLeader(ctx context.Context, r dcs.Expire) error
 	}
 	// launcher is a Fence that can hold a server from its first moment on: instance.Launcher.
@@ -59,6 +61,7 @@ func (c *Config) wrapperNotices() (notices []string) {
 	notices = appendHidden(notices, c.Postgres)
 	notices = appendHidden(notices, c.Peers)
 	notices = appendHidden(notices, c.Fence)
+	notices = appendHidden(notices, c.Watchdog)
 	return appendHidden(notices, c.Hooks)
 }
 
@@ -72,6 +75,12 @@ func appendHidden[P any](notices []string, port P) []string {
 		"%v hides methods of the ha.%s that it wraps, so the node works without them: %s "+
 			"(hint: give it the method Unwrap() ha.%[2]s, which returns the wrapped port)",
 		outer, name, strings.Join(methods, ", ")))
+}
+
+// isWatchdogRunning reports whether an agent that started now would see that the watchdog runs.
+func (c *Config) isWatchdogRunning() bool {
+	w, ok := wrapper.As[runningReporter](c.Watchdog)
+	return ok && w.IsRunning()
 }
 
 // passFence gives the server the fence, or the wrapped fence if only that one can launch servers.

@@ -106,6 +106,7 @@ func (n *node) startAgent() {
 	}
 	a.machine = ha.NewMachine(self, settings, config, rules)
 	a.machine.View().Internal.CacheWasEmpty = n.config == nil
+	a.machine.View().Internal.WatchdogLeftRunning = n.watchdog.running
 	n.agent = a
 	n.noteAgentStart()
 	if n.frozen { // it starts when its host resumes

@@ -159,7 +159,8 @@ var (
 	exemptGuardInMaintenance = newExemption("stop-guard-in-maintenance", "C18",
 		"its agent was frozen or lacked the key until a second ago, or carries out an order")
 	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
-		"the agent was dead or frozen, the device failed, or processes outlived the postmaster or SIGKILL")
+		"the agent was dead, frozen, or new and unable to rule out writes; the device failed; "+
+			"or processes outlived the postmaster or SIGKILL")
 	exemptDisturbedOutage = newExemption("stop-outage-with-other-fault", "C13",
 		"another fault or maintenance mode fell into the outage of the store")
 	exemptWorkInMaintenance = newExemption("task-in-maintenance", "safety 9.1, 9.3",

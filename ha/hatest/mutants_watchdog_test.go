@@ -26,6 +26,10 @@ var watchdogMutants = []mutant{
 	{"watchdog left out of the budget", func(*testing.T) Options { // section 4
 		return Options{Profile: Watched, Mutant: Mutant{View: ignoreWatchdogDeadline}}
 	}},
+	{"watchdog of an earlier agent left alone", withoutRules(Watched, "watchdog.take-over")},
+	{"watchdog taken over under a primary", withChangedView(Watched, func(_ time.Time, v *ha.View) {
+		v.Local.Obs.Postmaster = nil
+	}, "watchdog.take-over")},
 }
 
 // armWatchdogLate gives the key up where a required watchdog is known to fail, and leaves the rest

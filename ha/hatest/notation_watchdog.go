@@ -11,6 +11,7 @@ import (
 // [endless] [stop-failed TIME] [lacks TEXT | failed TIME TEXT]. MODE is off, automatic or required.
 // "armed" means that it was armed or kept alive at that time, on the current renewal unless
 // "renewal" says otherwise. Its timeout is the requested one: the ttl minus the margin.
+// "left-running" means that a new agent finds the device running.
 func parseWatchdog(s *situationBuilder, w *wordScanner) {
 	set, d := &s.v.Settings.Watchdog, &s.v.Watchdog
 	set.Mode, set.SafetyMargin = ha.WatchdogMode(w.next()), 5*time.Second
@@ -44,6 +45,8 @@ func parseWatchdog(s *situationBuilder, w *wordScanner) {
 		case "told":
 			d.Order.Timeout = w.duration()
 			d.Tried = d.Order.Timeout
+		case "left-running":
+			s.v.Internal.WatchdogLeftRunning = true
 		case "endless":
 			d.State.Endless = true
 		case "stop-failed":

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Watched is the profile of agents and guards that are frozen together while the server runs. Only
@@ -25,6 +27,7 @@ type watchdog struct {
 
 	owner            *agent // the agent that has it open
 	exitingAgent     *agent // the last agent that exited by its own decision
+	successor        *agent // the agent that could have taken it over shortly before the reset
 	running          bool
 	requestedTimeout time.Duration
 	timeout          time.Duration
@@ -121,6 +124,7 @@ func (d *watchdog) state(a *agent) ha.WatchdogState {
 
 func (d *watchdog) check() string {
 	if d.broken {
+		d.failedAt = d.n.w.clock.Now
 		return "no such device"
 	}
 	return ""
@@ -136,10 +140,13 @@ func (d *watchdog) arm(a *agent, o ha.WatchdogOrder) string {
 	case late(o.Timeout):
 		return "too late"
 	case opened && d.broken:
-		return "no such device"
+		return d.check()
 	case d.failsIO && !opened:
 		d.failedAt = d.n.w.clock.Now
 		return "input/output error"
+	}
+	if opened && o.Renewal.IsZero() && d.n.server.Writable() && !d.n.inMaintenance() {
+		d.n.w.violate("the watchdog of %s is opened without a renewal while its server takes writes", d.n.name)
 	}
 	d.owner, d.running, d.timeout = a, true, o.Timeout
 	if d.fixedTimeout != 0 {
@@ -169,11 +176,39 @@ func (d *watchdog) restartCountdown() {
 	d.keptAliveAt = w.clock.Now
 	d.generation++
 	run := d.generation
+	w.clock.After(d.timeout-takeOverTime, func() {
+		if d.generation == run {
+			d.successor = d.agentThatCanTakeOver()
+		}
+	})
 	w.clock.After(d.timeout, func() {
 		if d.running && d.generation == run {
 			d.reset()
 		}
 	})
+}
+
+// takeOverTime is how long a new agent may leave a running device alone once it may open it.
+const takeOverTime = time.Second
+
+// agentThatCanTakeOver returns the node's agent if it may open the device without a renewal.
+func (d *watchdog) agentThatCanTakeOver() *agent {
+	a, s := d.n.agent, d.n.server
+	if a == nil {
+		return nil
+	}
+	v := (*state.View)(a.machine.View())
+	if v.IsPaused() {
+		if !v.Store.Known && v.Store.Problem == "" {
+			return nil
+		}
+		return a
+	}
+	isUnknown := !v.Local.Known || v.Local.Obs.DataDir == postgres.DataDirUnreadable || s.Faults.HungDisk
+	if isUnknown || v.MayWrite() || s.Writable() {
+		return nil
+	}
+	return a
 }
 
 func (d *watchdog) disarm() string {
@@ -229,7 +264,8 @@ func (d *watchdog) onAgentExit(a *agent) {
 // part of its server did not stop.
 func (d *watchdog) isResetJustified() bool {
 	n := d.n
-	return n.agent == nil || n.agent != d.owner || n.frozen || n.pausedUntil.After(d.keptAliveAt) ||
+	hadNoChance := n.agent != d.owner && n.agent != d.successor
+	return n.agent == nil || hadNoChance || n.frozen || n.pausedUntil.After(d.keptAliveAt) ||
 		n.server.Orphaned() || d.failedAt.After(d.keptAliveAt) || n.server.BeingKilled()
 }
 

@@ -13,6 +13,7 @@ import (
 // use a scripted one, because test machines have no watchdog.)
 type device interface {
 	check() error
+	isRunning() bool                  // false if unknown; may be called at any time
 	open() error                      // starts the device
 	isUnstoppable() bool              // it cannot be stopped; valid only while it is open
 	setTimeout(t time.Duration) error // returns errFixedTimeout if it keeps its own timeout
@@ -58,6 +59,11 @@ func (k *kernelDevice) check() error {
 		return fmt.Errorf("%s is not a device", k.path)
 	}
 	return checkWritable(k.path)
+}
+
+func (k *kernelDevice) isRunning() bool {
+	var st unix.Stat_t
+	return unix.Stat(k.path, &st) == nil && isActive(sysfsRoot, &st)
 }
 
 // checkWritable returns an error unless this process may write to path.
@@ -137,6 +143,8 @@ type pipeDevice struct {
 }
 
 func (p *pipeDevice) check() error { return checkWritable(p.path) }
+
+func (p *pipeDevice) isRunning() bool { return false }
 
 // open never waits for a reader: without one, nothing would reset the machine.
 func (p *pipeDevice) open() error {

@@ -26,7 +26,8 @@
 // What happens when an agent dies suddenly, and its device is closed, depends on the driver: with
 // magic close (softdog, iTCO_wdt, IPMI and most others) the device keeps counting and resets the
 // machine unless the next agent opens it in time; without, it stops, and helps against a frozen
-// machine only.
+// machine only. The next agent opens it for a primary whose leader key it has renewed, or if
+// [Watchdog.IsRunning] shows that it was left running.
 //
 // The agent's user must be allowed to write to the device. Only one process can have it open:
 // systemd's RuntimeWatchdogSec and the watchdog daemon must leave it alone.

@@ -38,12 +38,26 @@ func (f *deviceFile) nowayout() bool {
 	if unix.Fstat(f.fd, &st) != nil {
 		return false
 	}
-	dir := fmt.Sprintf("/sys/dev/char/%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
-	// /dev/watchdog is the first device, or that of a driver outside the watchdog core.
-	if unix.Major(st.Rdev) == 10 && unix.Minor(st.Rdev) == 130 {
-		dir = "/sys/class/watchdog/watchdog0"
-	}
+	dir := sysfsDir(sysfsRoot, &st)
 	return readSysfs(dir, "identity") == f.identity && readSysfs(dir, "nowayout") == "1"
+}
+
+const sysfsRoot = "/sys"
+
+// sysfsDir is the directory with the attributes of a character device.
+func sysfsDir(root string, st *unix.Stat_t) string {
+	major, minor := unix.Major(st.Rdev), unix.Minor(st.Rdev)
+	// /dev/watchdog is the first device of the watchdog core. If a driver outside the core has
+	// taken it, the core numbers its devices from 1, so this directory does not exist.
+	if major == 10 && minor == 130 {
+		return root + "/class/watchdog/watchdog0"
+	}
+	return fmt.Sprintf("%s/dev/char/%d:%d", root, major, minor)
+}
+
+// isActive reports whether sysfs shows that a process has started the device, and not stopped it.
+func isActive(root string, st *unix.Stat_t) bool {
+	return st.Mode&unix.S_IFMT == unix.S_IFCHR && readSysfs(sysfsDir(root, st), "state") == "active"
 }
 
 // readSysfs returns a sysfs attribute, or "" if it cannot be read.

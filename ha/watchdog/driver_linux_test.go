@@ -1,8 +1,10 @@
 package watchdog
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -143,6 +145,30 @@ func TestDisabledDeviceIsClosedDespiteAFailedWrite(t *testing.T) {
 	m.pingError = nil
 	if _, err := w.Arm(t.Context(), order(25*time.Second)); err != nil || !m.running {
 		t.Errorf("armed again: %+v, %v", m, err)
+	}
+}
+
+func TestIsActive(t *testing.T) {
+	const first, second = "class/watchdog/watchdog0/state", "dev/char/248:1/state"
+	legacy := unix.Stat_t{Mode: unix.S_IFCHR, Rdev: unix.Mkdev(10, 130)}
+	for name, tc := range map[string]struct {
+		device     unix.Stat_t
+		file, text string
+		want       bool
+	}{
+		"running":          {legacy, first, "active\n", true},
+		"stopped":          {legacy, first, "inactive\n", false},
+		"outside the core": {legacy, second, "active\n", false},
+		"second device":    {unix.Stat_t{Mode: unix.S_IFCHR, Rdev: unix.Mkdev(248, 1)}, second, "active\n", true},
+		"block device":     {unix.Stat_t{Mode: unix.S_IFBLK, Rdev: unix.Mkdev(248, 1)}, second, "active\n", false},
+	} {
+		root := t.TempDir()
+		if err := os.CopyFS(root, fstest.MapFS{tc.file: {Data: []byte(tc.text)}}); err != nil {
+			t.Fatal(err)
+		}
+		if got := isActive(root, &tc.device); got != tc.want {
+			t.Errorf("%s: got %v", name, got)
+		}
 	}
 }
 

@@ -71,6 +71,10 @@ func (w *Watchdog) Check(ctx context.Context) error {
 	return err
 }
 
+// IsRunning reports whether sysfs shows that the device runs, whoever has started it. It does not
+// open the device. It is false for a driver outside the kernel's watchdog core, such as IPMI's.
+func (w *Watchdog) IsRunning() bool { return w.dev.isRunning() }
+
 // Arm implements ha.Watchdog.
 func (w *Watchdog) Arm(ctx context.Context, o ha.WatchdogOrder) (ha.WatchdogState, error) {
 	return w.withDevice(ctx, func() error { return w.arm(ctx, o) })

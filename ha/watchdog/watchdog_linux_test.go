@@ -184,6 +184,7 @@ func (s *scriptedDevice) call(name string) error {
 	}
 	return nil
 }
+func (s *scriptedDevice) isRunning() bool     { return false }
 func (s *scriptedDevice) check() error        { return s.call("check") }
 func (s *scriptedDevice) open() error         { return s.call("open") }
 func (s *scriptedDevice) isUnstoppable() bool { return s.noStop }

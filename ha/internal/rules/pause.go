@@ -12,6 +12,7 @@ import (
 var pauseRules = []Rule{
 	{"pause.old-fence", evenPaused, unlessWorking(pauseOldFence)},
 	{"pause.fence", evenPaused, unlessWorking(pauseFence)},
+	{"pause.old-watchdog", evenPaused, unlessWorking(pauseOldWatchdog)},
 	{"pause.watchdog", evenPaused, unlessWorking(pauseWatchdog)},
 	{"pause.watchdog-hold", evenPaused, unlessWorking(pauseWatchdogHold)},
 	{"pause.config", evenPaused, pauseConfig},
@@ -61,6 +62,18 @@ func pauseFence(now time.Time, v *state.View) Verdict {
 	}
 	return act("disarming the fence so that the server can outlive its agent",
 		state.DisarmFence{Running: v.Local.Obs.Postmaster})
+}
+
+// pauseOldWatchdog takes over a watchdog that a previous agent process has left running. It waits
+// for the first attempt to read the DCS, because the cached configuration may be out of date.
+func pauseOldWatchdog(now time.Time, v *state.View) Verdict {
+	switch {
+	case !inheritsWatchdog(v):
+		return pass("no usable watchdog was left running")
+	case !v.Store.Known && v.Store.Problem == "":
+		return pass("the DCS may show that maintenance mode has ended")
+	}
+	return takeOverWatchdog(now, v)
 }
 
 // pauseWatchdog stops the watchdog.

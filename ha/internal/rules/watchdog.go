@@ -16,6 +16,7 @@ var watchdogRules = []Rule{
 	{"watchdog.check", unlessPaused, inParallel(state.LaneWatchdog, watchdogCheck)},
 	{"watchdog.refused", unlessPaused, reportsFailure(watchdogRefused)},
 	{"watchdog.keep", unlessPaused, inParallel(state.LaneWatchdog, watchdogKeep)},
+	{"watchdog.take-over", unlessPaused, inParallel(state.LaneWatchdog, watchdogTakeOver)},
 	{"watchdog.dismiss", unlessPaused, inParallel(state.LaneWatchdog, watchdogDismiss)},
 	{"watchdog.hold", unlessPaused, inParallel(state.LaneWatchdog, watchdogHold)},
 }
@@ -64,7 +65,7 @@ func watchdogKeep(now time.Time, v *state.View) Verdict {
 	case !w.State.Running && !v.MayWrite():
 		return pass("the server cannot accept writes yet")
 	case (!w.State.Running || (v.WatchdogTimeouts().IsTooShort() && !w.State.Endless)) &&
-		v.WatchdogProblem(now) != "":
+		v.WatchdogProblem(now) != "" && !inheritsWatchdog(v):
 		return pass("no watchdog: " + v.WatchdogProblem(now))
 	case !o.Renewal.After(w.Used) && w.State.Running && w.Tried == o.Timeout:
 		return pass("the watchdog was kept alive after the last renewal")
@@ -78,6 +79,21 @@ func watchdogKeep(now time.Time, v *state.View) Verdict {
 		return pass("the disk hangs, so the leader lease is not renewed for the watchdog")
 	}
 	return act("too little of the leader lease is left for the watchdog: renewing it first", renewAction(now, v))
+}
+
+// watchdogTakeOver opens a watchdog that a previous agent process has left running, so that it can
+// be stopped or kept alive. That restarts its timer, so the rule waits until the server is known
+// not to accept writes. It tries once, because the device may belong to another process.
+func watchdogTakeOver(now time.Time, v *state.View) Verdict {
+	switch l := &v.Local; {
+	case !inheritsWatchdog(v):
+		return pass("no usable watchdog was left running")
+	case !l.Known || l.Unswept || !v.IsRunning() && l.Obs.DataDir == postgres.DataDirUnreadable:
+		return pass("processes of an earlier server may be left")
+	case whyWritesPossible(v) != "":
+		return pass(whyWritesPossible(v))
+	}
+	return takeOverWatchdog(now, v)
 }
 
 // watchdogDismiss stops the watchdog when the server cannot accept writes: it is down, or is a

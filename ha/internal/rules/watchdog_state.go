@@ -14,6 +14,14 @@ const watchdogRetryInterval = 2 * state.RetryInterval
 // whyWatchdogNeeded says why the watchdog must stay on. It is empty if nothing can write or is
 // about to.
 func whyWatchdogNeeded(now time.Time, v *state.View) string {
+	if !v.MayWrite() && v.Leads() && v.Shutdown.IsZero() && v.Before(now, v.Budget().Rule) {
+		return "this node is the leader"
+	}
+	return whyWritesPossible(v)
+}
+
+// whyWritesPossible says why a process of the server may accept writes. It is empty if none can.
+func whyWritesPossible(v *state.View) string {
 	switch t := v.Task; {
 	case v.MayWrite():
 		return "the server may accept writes"
@@ -22,8 +30,6 @@ func whyWatchdogNeeded(now time.Time, v *state.View) string {
 		return "the server is being stopped"
 	case !v.IsRunning() && !v.Local.Crashed.IsZero() && !leftoversKilledByFence(v) && !leftoversKilledByTask(v):
 		return "the server crashed: some of its processes may be left"
-	case v.Leads() && v.Shutdown.IsZero() && v.Before(now, v.Budget().Rule):
-		return "this node is the leader"
 	case v.Local.Stale || observedBeforeTask(v):
 		return "it is not yet confirmed that the server cannot accept writes"
 	}
@@ -58,6 +64,8 @@ func watchdogOrder(now time.Time, v *state.View) state.WatchdogOrder {
 	w := &v.Watchdog
 	if t.IsTooShort() && w.State.Running {
 		o.Timeout = w.Tried // it cannot be stopped, so it keeps its timeout
+	} else if t.IsTooShort() {
+		o.Timeout = max(v.Settings.TTL.Truncate(time.Second), t.Wanted) // it was left running
 	}
 	if v.WatchdogStuckWithBadTimeout() || t.IsTooShort() {
 		o.Most = 0
@@ -73,6 +81,15 @@ func watchdogHoldOrder(now time.Time, v *state.View) state.WatchdogOrder {
 	o := watchdogOrder(now, v)
 	o.Most, o.Before, o.Renewal = 0, time.Time{}, time.Time{}
 	return o
+}
+
+// inheritsWatchdog reports whether a device was left running that this agent should take over.
+func inheritsWatchdog(v *state.View) bool {
+	return v.Internal.WatchdogLeftRunning && v.Settings.Watchdog.Mode != settings.WatchdogOff && v.Watchdog.Lacks == ""
+}
+
+func takeOverWatchdog(now time.Time, v *state.View) Verdict {
+	return act("the watchdog was left running: taking it over", state.ArmWatchdog{Order: watchdogHoldOrder(now, v)})
 }
 
 // watchdogOutlivesAuthority reports whether the device, if armed now, would expire after our

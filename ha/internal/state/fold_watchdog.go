@@ -21,6 +21,16 @@ func (e WatchdogChecked) fold(now time.Time, v *View) {
 
 func (e WatchdogArmed) fold(now time.Time, v *View) {
 	w := &v.Watchdog
+	if left := &v.Internal.WatchdogLeftRunning; *left {
+		hasFailed := e.Fault != nil && !e.State.Running
+		if hasFailed && e.Order.Renewal.IsZero() {
+			// Most likely it belongs to another process, such as systemd. This node does not need
+			// the device now, so the failure must not keep it out of an election.
+			*left = false
+			return
+		}
+		*left = hasFailed && w.Failed.IsZero() // a leader's first order may just have been too late
+	}
 	w.State, w.Tried = e.State, e.Order.Timeout
 	if e.Fault != nil {
 		w.Failed, w.Problem = now, e.Fault.Text

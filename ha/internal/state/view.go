@@ -138,6 +138,9 @@ type ViewInternal struct {
 	WasMember bool `json:",omitempty"`
 	// CacheWasEmpty means that it looked and found none. An agent without a cache knows neither.
 	CacheWasEmpty bool `json:",omitempty"`
+	// WatchdogLeftRunning means that the device ran when this agent started, and that the agent has
+	// neither opened it nor given up on it.
+	WatchdogLeftRunning bool `json:",omitempty"`
 }
 
 // Flight is an action in progress on a lane.
