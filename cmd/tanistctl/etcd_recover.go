@@ -18,7 +18,8 @@ const recoveryRisks = `You will permanently lose the commits that this member's 
 and the configuration changes that had not reached it. If this member was cut off before the others were lost,
 that applies in synchronous mode too.
 The other members must be off, and stay off until they can reach this machine. If they run without a connection
-to it, they elect a second primary (split brain), whose commits are lost when the connection is restored.`
+to it, they elect a second primary (split brain), whose commits are lost when the connection is restored.
+Run this command on one host only: two that cannot reach each other would both recover.`
 
 // emptyRecoveryNote precedes the question if the member has no data.
 const emptyRecoveryNote = `This member has no etcd data, and no member that it knows is running etcd.
@@ -71,11 +72,10 @@ func (a *app) recoverEtcd(ctx context.Context, force bool) error {
 	if _, err := askForRecovery(ctx, dir, etcdsocket.Request{Confirmed: true, IsEmpty: plan.IsEmpty}); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "The DCS is running again, on %s alone. A leader election follows, which can take several "+
-		"times ttl.\n"+
+	fmt.Fprint(a.out, "The DCS is running again. A leader election follows, which can take several times ttl.\n"+
 		"If there is still no leader then, tanistctl explain says why. A standby that may be missing commits is "+
 		"promoted only after\n"+
-		"  tanistctl failover --candidate NAME\n", cfg.EmbedEtcd.Name)
+		"  tanistctl failover --candidate NAME\n")
 	return nil
 }
 

@@ -27,6 +27,17 @@ func (d *discovery) awaitedMembers() (awaited []string) {
 	return awaited
 }
 
+// unlistedURLs returns the known peer addresses that the initial cluster lacks.
+func (d *discovery) unlistedURLs() []string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := slices.Clone(d.greeters)
+	for _, m := range d.unlisted {
+		all = append(all, m.PeerURLs...)
+	}
+	return all
+}
+
 // isOurCluster reports whether the view, which came from m's address url, is the remembered cluster
 // or its successor. A member that has recovered without a saved list cannot name the cluster that
 // it has replaced, but it has our token, and is still m.

@@ -20,16 +20,17 @@ import (
 )
 
 // followRecoveries completes this member's own recovery, or gives way to that of another. hasLeft
-// says that the data is set aside, and the member must join. On an error dir is closed.
-func followRecoveries(ctx context.Context, cfg Config, e *embed.Config, dir *dataDir) (hasLeft bool, err error) {
-	switch hasLeft, err = finishRecovery(ctx, cfg, dir); {
+// says that the data is set aside, and the member must join. On an error s.dir is closed.
+func (s *Server) followRecoveries(ctx context.Context, e *embed.Config) (hasLeft bool, err error) {
+	switch hasLeft, err = s.finishRecovery(ctx, e); {
 	case err != nil:
 		return false, fmt.Errorf("continue without the lost members: %w", err)
 	case hasLeft:
+		s.closePeerPorts()
 		return true, nil
 	}
-	if hasLeft, err = leaveIfDropped(ctx, cfg, e, dir); err != nil {
-		dir.close()
+	if hasLeft, err = leaveIfDropped(ctx, s.cfg, e, s.dir); err != nil {
+		s.dir.close()
 	}
 	return hasLeft, err
 }

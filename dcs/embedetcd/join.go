@@ -1,6 +1,7 @@
 package embedetcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,12 @@ func (s *Server) bootstrapOrJoin(ctx context.Context, cfg Config, e *embed.Confi
 		pause := helloInterval
 		view, err := s.findCluster(ctx, d)
 		switch {
+		case errors.Is(err, errBootstrapAlone) && s.peers == nil:
+			d.close()
+			if err := s.claimRecovery(ctx, e, d.unlistedURLs()); err != nil {
+				return 0, err
+			}
+			continue // another member may have bootstrapped meanwhile
 		case errors.Is(err, errBootstrapAlone):
 			bootstrapAlone(cfg, e)
 			return 0, nil
@@ -44,6 +51,8 @@ func (s *Server) bootstrapOrJoin(ctx context.Context, cfg Config, e *embed.Confi
 				"all members of the initial cluster are reachable and empty: bootstrapping the etcd cluster",
 				"members", e.InitialCluster)
 			return 0, nil
+		case s.peers != nil: // d no longer listens, which a join needs
+			return 0, cmp.Or(err, errors.New("another member has recovered the DCS first: the next start joins it"))
 		case err == nil:
 			var id uint64
 			if id, err = join(ctx, cfg, e, d, view); err == nil {

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -27,7 +28,9 @@ import (
 // protocol only, and with TLS never accept again after one failure.
 type peerPorts struct {
 	listeners []net.Listener
-	server    *http.Server // nil until serve
+	server    *http.Server // nil until accept
+	mux       http.ServeMux
+	etcd      atomic.Pointer[http.ServeMux] // nil until serve
 }
 
 // listenForPeers takes the peer addresses. With allowPlain, those with https accept both protocols.
@@ -58,9 +61,25 @@ func listenForPeers(urls []url.URL, files transport.TLSInfo, allowPlain bool, al
 	return p, nil
 }
 
-// serve answers with etcd's own timeout, until close.
-func (p *peerPorts) serve(handler http.Handler) {
-	p.server = &http.Server{Handler: handler, ReadTimeout: 5 * time.Minute, ErrorLog: log.New(io.Discard, "", 0)}
+// serve passes the requests on to etcd, until close.
+func (p *peerPorts) serve(etcd *http.ServeMux) {
+	p.etcd.Store(etcd)
+	p.accept()
+}
+
+// accept begins to answer, with etcd's own timeout. It may be repeated.
+func (p *peerPorts) accept() {
+	if p.server != nil {
+		return
+	}
+	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		if etcd := p.etcd.Load(); etcd != nil {
+			etcd.ServeHTTP(w, r)
+		} else { // never "not found": see replyUnavailable
+			http.Error(w, "an etcd member is recovering here", http.StatusServiceUnavailable)
+		}
+	})
+	p.server = &http.Server{Handler: &p.mux, ReadTimeout: 5 * time.Minute, ErrorLog: log.New(io.Discard, "", 0)}
 	for _, l := range p.listeners {
 		go func() { _ = p.server.Serve(l) }()
 	}

@@ -35,6 +35,24 @@ func (d recoveryDecision) lost() []*membership.Member {
 	return slices.DeleteFunc(slices.Clone(d.Members), d.isSurvivor)
 }
 
+func (d recoveryDecision) peerURLs() (all []string) {
+	for _, m := range d.Members {
+		all = append(all, m.PeerURLs...)
+	}
+	return all
+}
+
+func (d *dataDir) readDecision(into *recoveryDecision) error {
+	raw, err := os.ReadFile(d.recoveryFile())
+	if err == nil {
+		err = json.Unmarshal(raw, into)
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", d.recoveryFile(), err)
+	}
+	return nil
+}
+
 func (d recoveryDecision) save(dir *dataDir) error {
 	raw, err := json.Marshal(d)
 	if err == nil {
@@ -56,26 +74,38 @@ func (d *dataDir) recoveryFile() string { return filepath.Join(d.path, "member",
 func droppedKey(id types.ID) []byte { return []byte("tanist/dropped/" + id.String()) }
 
 // finishRecovery carries out a recovery that was decided, if there is one. hasLeft says that it has
-// set the data aside instead. It gives up with ctx, as the disk may hang. On an error dir is
+// set the data aside instead. It gives up with ctx, as the disk may hang. On an error s.dir is
 // closed, at the latest when etcd has ended.
-func finishRecovery(ctx context.Context, cfg Config, dir *dataDir) (hasLeft bool, _ error) {
+func (s *Server) finishRecovery(ctx context.Context, e *embed.Config) (hasLeft bool, _ error) {
+	var d recoveryDecision
+	err := onDisk(ctx, func() error { return s.dir.readDecision(&d) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err == nil {
+		err = s.claimRecovery(ctx, e, d.peerURLs())
+	}
+	if err != nil {
+		s.dir.close()
+		return false, err
+	}
 	var left bool
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		left, err = resumeRecovery(ctx, cfg, dir)
+		left, err = resumeRecovery(ctx, s.cfg, s.dir, d)
 		done <- err
 	}()
 	select {
 	case err := <-done:
 		if err != nil {
-			dir.close()
+			s.dir.close()
 		}
 		return left, err
 	case <-ctx.Done():
 		go func() {
 			<-done
-			dir.close()
+			s.dir.close()
 		}()
 		return false, context.Cause(ctx)
 	}
@@ -83,18 +113,7 @@ func finishRecovery(ctx context.Context, cfg Config, dir *dataDir) (hasLeft bool
 
 // resumeRecovery asks the lost members again. After a crash the decision may be days old, and they
 // may have served clients since. This member has served none, so it is the one to give way.
-func resumeRecovery(ctx context.Context, cfg Config, dir *dataDir) (hasLeft bool, err error) {
-	var d recoveryDecision
-	raw, err := os.ReadFile(dir.recoveryFile())
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(raw, &d)
-	}
-	if err != nil {
-		return false, fmt.Errorf("read %s: %w", dir.recoveryFile(), err)
-	}
+func resumeRecovery(ctx context.Context, cfg Config, dir *dataDir, d recoveryDecision) (hasLeft bool, err error) {
 	back, endpoints, err := d.findReturned(ctx, cfg)
 	if err != nil {
 		return false, err
@@ -131,10 +150,17 @@ func (d recoveryDecision) findReturned(ctx context.Context, cfg Config) (names, 
 		return []string{"members of cluster " + views[0].id}, views[0].endpoints(), nil
 	}
 	lost := d.lost()
+	for _, p := range cfg.peers() {
+		if !overlap(hosts(d.peerURLs()), hosts([]string{p.URL})) { // it may have moved, and recovered there
+			m := &membership.Member{}
+			m.Name, m.PeerURLs = p.Name, []string{p.URL}
+			lost = append(lost, m)
+		}
+	}
 	views, err := askMembers(ctx, cfg, lost)
 	for i, view := range views {
-		if view != nil && view.id == d.ClusterID {
-			names, endpoints = append(names, lost[i].Name), append(endpoints, lost[i].ClientURLs...)
+		if view != nil && (view.id == d.ClusterID || view.replaces(ctx, cfg, d.ClusterID)) {
+			names, endpoints = append(names, lost[i].Name), append(endpoints, view.endpoints()...)
 		}
 	}
 	return names, endpoints, err

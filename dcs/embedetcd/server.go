@@ -91,6 +91,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	if err := s.start(ctx, cfg, e); err != nil {
 		s.cancelStreams()
+		s.closePeerPorts()
 		if errors.Is(err, ErrMoved) {
 			return nil, err // a whole sentence
 		}
@@ -106,7 +107,7 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	}
 	s.dir = dir
 	if !fresh {
-		if fresh, err = followRecoveries(ctx, cfg, e, dir); err != nil {
+		if fresh, err = s.followRecoveries(ctx, e); err != nil {
 			return err
 		}
 		cfg.Existing = cfg.Existing || fresh
@@ -140,10 +141,9 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 }
 
 // serve runs etcd on its ports. On an error the data directory is closed, as by runEtcd.
-func (s *Server) serve(ctx context.Context, e *embed.Config) (err error) {
+func (s *Server) serve(ctx context.Context, e *embed.Config) error {
 	log := s.newLogger()
-	s.peers, err = listenForPeers(e.ListenPeerUrls, e.PeerTLSInfo, s.Converting(), newConnections("members", log))
-	if err != nil {
+	if err := s.openPeerPorts(e); err != nil {
 		s.dir.close()
 		return err
 	}
@@ -152,7 +152,6 @@ func (s *Server) serve(ctx context.Context, e *embed.Config) (err error) {
 	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(log)
 	e.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainStreamInterceptor(s.interceptStream)}
 	if err := s.runEtcd(ctx, e); err != nil {
-		s.peers.close()
 		return err
 	}
 	mux := http.NewServeMux()
@@ -164,6 +163,23 @@ func (s *Server) serve(ctx context.Context, e *embed.Config) (err error) {
 	}
 	s.peers.serve(mux)
 	return nil
+}
+
+// openPeerPorts keeps ports that are open already, so that a claim on them is never interrupted.
+func (s *Server) openPeerPorts(e *embed.Config) (err error) {
+	if s.peers == nil {
+		all := newConnections("members", s.newLogger())
+		s.peers, err = listenForPeers(e.ListenPeerUrls, e.PeerTLSInfo, s.Converting(), all)
+	}
+	return err
+}
+
+// closePeerPorts also withdraws a claim. It is only for use during the start.
+func (s *Server) closePeerPorts() {
+	if s.peers != nil {
+		s.peers.close()
+		s.peers = nil
+	}
 }
 
 func (s *Server) newLogger() *zap.Logger {
