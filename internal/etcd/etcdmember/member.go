@@ -30,6 +30,7 @@ type Member struct {
 	server  *etcdprocess.Process // nil if none is running
 	down    downtime             // why none is running
 	members []members.Member     // see Members; replaced, never changed
+	dropped []embedetcd.Peer     // by a recovery, until none of them holds the leader key
 	once    sync.Once
 	started chan struct{} // closed when the server first joins its cluster
 	next    chan struct{} // closed and replaced at each start of the server

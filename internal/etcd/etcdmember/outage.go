@@ -3,12 +3,15 @@ package etcdmember
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/etcd/etcdprocess"
 )
 
 // outageInterval is short, as nothing is sent while the store answers.
@@ -39,7 +42,7 @@ func (m *Member) checkOutage(ctx context.Context, node *ha.Node) []finding.Findi
 	case server == nil:
 		return m.currentDowntime().judge(st.Name, st.StoreProblem != "", time.Now())
 	case st.StoreProblem == "":
-		return nil
+		return m.checkDroppedLeader(ctx, server, st)
 	}
 	ctx, cancel := context.WithTimeout(ctx, majorityTimeout)
 	defer cancel()
@@ -48,6 +51,25 @@ func (m *Member) checkOutage(ctx context.Context, node *ha.Node) []finding.Findi
 		return nil
 	}
 	return judgeOutage(st.Name, m.isLearner(), others)
+}
+
+// checkDroppedLeader explains the wait after a recovery. The keys of the lost members last for
+// another ttl, and show a healthy cluster meanwhile.
+func (m *Member) checkDroppedLeader(ctx context.Context, s *etcdprocess.Process, st *ha.Status) []finding.Finding {
+	leader := st.Cluster.LeaderName()
+	m.mu.Lock()
+	isDropped := leader != "" && slices.ContainsFunc(m.dropped, func(p embedetcd.Peer) bool { return p.Name == leader })
+	if !isDropped {
+		m.dropped = nil
+	}
+	m.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, majorityTimeout)
+	defer cancel()
+	if !isDropped || len(s.Members(ctx)) != 1 { // the leader may be back
+		return nil
+	}
+	return []finding.Finding{finding.Newf(finding.StoreReplaced, st.Name, "the DCS was recovered without the leader "+
+		"%s, whose key has not expired yet (hint: wait for the election, which begins within ttl)", leader)}
 }
 
 // judgeOutage finds whether self and the others that answer are no majority.

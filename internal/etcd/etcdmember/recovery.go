@@ -56,14 +56,15 @@ func (m *Member) serveSocket(ctx context.Context, ended <-chan struct{}, s survi
 				}
 				return etcdsocket.Plan{IsVoteNeeded: true}, nil
 			}
-			plan, err := planRecovery(ctx, s)
+			lost, err := s.CheckRecovery(ctx)
+			plan := planRecovery(s, lost)
 			switch {
 			case err != nil || !r.Confirmed:
 				return plan, err
 			case plan.IsEmpty != r.IsEmpty:
 				return plan, errChanged
 			}
-			return plan, m.recoverStore(ctx, s)
+			return plan, m.recoverStore(ctx, s, lost)
 		})
 	}
 	if !errors.Is(err, net.ErrClosed) {
@@ -71,17 +72,16 @@ func (m *Member) serveSocket(ctx context.Context, ended <-chan struct{}, s survi
 	}
 }
 
-func planRecovery(ctx context.Context, s survivor) (plan etcdsocket.Plan, _ error) {
+func planRecovery(s survivor, lost []embedetcd.Peer) (plan etcdsocket.Plan) {
 	_, plan.IsEmpty = s.(emptyMember)
-	peers, err := s.CheckRecovery(ctx)
-	for _, p := range peers {
+	for _, p := range lost {
 		plan.Lost = append(plan.Lost, strings.TrimPrefix(p.Name+" at "+p.URL, " at "))
 	}
-	return plan, err
+	return plan
 }
 
 // recoverStore returns when the successor of s serves requests.
-func (m *Member) recoverStore(ctx context.Context, s survivor) error {
+func (m *Member) recoverStore(ctx context.Context, s survivor, lost []embedetcd.Peer) error {
 	restarted := m.nextStart()
 	if err := s.Recover(ctx); err != nil {
 		return err
@@ -89,5 +89,8 @@ func (m *Member) recoverStore(ctx context.Context, s survivor) error {
 	if !m.awaitReady(ctx, restarted) {
 		return errRecoverySlow
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.dropped = lost
 	return nil
 }
