@@ -29,18 +29,43 @@ func IsUnknown(err error) bool {
 	return ok
 }
 
-// Current is [user.Current]. It trusts $USER only if no source knows the user.
-func Current() (*user.User, error) { return current() }
-
-var current = sync.OnceValues(func() (*user.User, error) {
-	id := strconv.Itoa(os.Getuid())
-	if _, err := user.LookupId(id); err != nil {
-		if u, err := getent(id); err == nil {
-			return u, nil
-		}
+// Current is [user.Current]. It asks the other sources if /etc/passwd and $USER do not help.
+func Current() (*user.User, error) {
+	if u := current.lookUp(strconv.Itoa(os.Getuid()), time.Now); u != nil {
+		return u, nil
 	}
 	return user.Current()
-})
+}
+
+var current cachedUser
+
+// retryInterval keeps a directory that hangs from delaying every caller.
+const retryInterval = 30 * time.Second
+
+// cachedUser keeps only a success for good. Even "no such user" may come from a directory that is
+// down.
+type cachedUser struct {
+	mu      sync.Mutex
+	found   *user.User
+	retryAt time.Time
+}
+
+// lookUp returns nil if no source knows the user.
+func (c *cachedUser) lookUp(id string, now func() time.Time) *user.User {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.found != nil || now().Before(c.retryAt) {
+		return c.found
+	}
+	var err error
+	if c.found, err = user.LookupId(id); err != nil {
+		c.found, err = getent(id)
+	}
+	if err != nil {
+		c.retryAt = now().Add(retryInterval)
+	}
+	return c.found
+}
 
 // GroupIDs is [user.User.GroupIds]. Even a local user may be in a directory's groups.
 func GroupIDs(u *user.User) ([]string, error) {

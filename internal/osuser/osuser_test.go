@@ -5,6 +5,7 @@ import (
 	"os/user"
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestUserFromADirectory(t *testing.T) {
@@ -34,6 +35,26 @@ func TestUserFromADirectory(t *testing.T) {
 	for name, isUnknown := range map[string]bool{"nowhere": true, "failing": false} {
 		if _, err := Lookup(name); err == nil || IsUnknown(err) != isUnknown {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestFailedLookupIsRepeated(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	const down, up = "exit 2", "echo in-ldap:x:543254:26::/var/lib/pgsql:/bin/sh"
+	var cache cachedUser
+	for i, step := range []struct {
+		getent  string
+		at      time.Duration
+		isFound bool
+	}{{down, 0, false}, {up, time.Second, false}, {up, retryInterval, true}, {down, time.Hour, true}} {
+		if err := os.WriteFile(dir+"/getent", []byte("#!/bin/sh\n"+step.getent), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		now := func() time.Time { return time.Time{}.Add(step.at) }
+		if u := cache.lookUp("543254", now); (u != nil) != step.isFound {
+			t.Errorf("step %d: got %+v", i, u)
 		}
 	}
 }
