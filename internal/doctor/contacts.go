@@ -10,10 +10,12 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -286,13 +288,11 @@ func (m *Member) checkPeerAPI(ctx context.Context, c contact) Check {
 	if m.Get == nil {
 		return c.check().unknown("this node uses a custom transport to reach the other members")
 	}
-	ctx, cancel := context.WithTimeout(ctx, firstTimeout)
-	defer cancel()
 	target := "/liveness"
 	if c.isFailsafe {
 		target = "/doctor?only=" + string(Access)
 	}
-	code, body, err := m.Get(ctx, *c.peer, target)
+	code, body, err := m.getFromPeer(ctx, c.peer, target)
 	stranger, isStranger := errors.AsType[*identity.StrangerError](err)
 	switch {
 	case isStranger:
@@ -300,6 +300,8 @@ func (m *Member) checkPeerAPI(ctx context.Context, c contact) Check {
 			"restapi.connect_address of the other member must point to that member only")
 	case err != nil && isTLSError(err):
 		return c.failed(innermost(err), describe(innermost(err)), "")
+	case errors.Is(err, errSlowPeer):
+		return c.check().unknown("the agent of %s accepts connections, but does not answer in time", c.to)
 	case err != nil:
 		check := c.check().unknown("the agent of %s does not answer", c.to)
 		check.PeerSilent = true
@@ -311,6 +313,26 @@ func (m *Member) checkPeerAPI(ctx context.Context, c contact) Check {
 		return c.check().unknown("the agent of %s cannot tell whether it would accept commands", c.to)
 	}
 	return c.check().judged("")
+}
+
+// errSlowPeer is a timeout after the connection was established. The kernel does that even for an
+// overloaded agent, and a firewall would have prevented it.
+var errSlowPeer = errors.New("the peer is slow")
+
+func (m *Member) getFromPeer(ctx context.Context, peer *dcs.Member, target string) (code int, body []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, firstTimeout)
+	defer cancel()
+	var isConnected atomic.Bool
+	trace := &httptrace.ClientTrace{ConnectDone: func(network, _ string, err error) {
+		if err == nil && strings.HasPrefix(network, "tcp") { // not the name server's UDP socket
+			isConnected.Store(true)
+		}
+	}}
+	code, body, err = m.Get(httptrace.WithClientTrace(ctx, trace), *peer, target)
+	if errors.Is(err, context.DeadlineExceeded) && isConnected.Load() {
+		err = errSlowPeer
+	}
+	return code, body, err
 }
 
 func isTLSError(err error) bool {
