@@ -83,6 +83,10 @@ func ofBackupJob(now time.Time, b *dcs.Backups, kind dcs.BackupKind, leader stri
 	case hasFailed:
 		f = finding.Newf(finding.BackupFailed, "", "the %s that was due at %s has failed on %s: %s",
 			kind.Noun(), stamp(job.Due), last.Member, last.Error)
+		if usual, _ := finding.Lookup(f.Kind); f.Remedy != usual.Remedy {
+			// The error's hint only removes the cause, and the finding lasts until a success.
+			f.Remedy += "; then run " + repeatCommand(kind)
+		}
 		if f.Since = last.Ended; isResumed {
 			f.Severity = finding.Info
 		}
@@ -101,6 +105,13 @@ func ofBackupJob(now time.Time, b *dcs.Backups, kind dcs.BackupKind, leader stri
 			"expire an older one"
 	}
 	return f, f.Kind != ""
+}
+
+func repeatCommand(kind dcs.BackupKind) string {
+	if kind == dcs.BackupVerify {
+		return "tanistctl restore --verify"
+	}
+	return "tanistctl backup"
 }
 
 // takesLong reports whether the running job may hang. Others wait for a long one every time, which

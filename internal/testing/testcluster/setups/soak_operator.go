@@ -162,12 +162,6 @@ var remedyCommand = regexp.MustCompile(`tanistctl ((?:restore|upgrade) --(?:canc
 func (c *soakCluster) followRemedies(ctx context.Context, findings []finding.Finding) {
 	done := map[string]bool{"backup --status": true, "backup --setup": true}
 	for _, f := range findings {
-		// A hint about the cause replaces this remedy from the reference of findings.
-		if f.Kind == finding.BackupFailed && strings.Contains(f.Message, "test restore") {
-			f.Remedy += "; tanistctl restore --verify"
-		} else if f.Kind == finding.BackupFailed {
-			f.Remedy += "; tanistctl backup"
-		}
 		for _, match := range remedyCommand.FindAllStringSubmatch(f.Remedy, -1) {
 			args := strings.Fields(match[1])
 			if args[0] == "reinit" {
