@@ -1,9 +1,12 @@
 package instance
 
 import (
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/internal/testing/tier"
 	"github.com/tanist-ha/tanist/postgres"
@@ -93,5 +96,30 @@ func TestAdoptMinimalWALLevel(t *testing.T) {
 				t.Errorf("in recovery, and rows: %s", got)
 			}
 		})
+	}
+}
+
+// pg_resetwal moves the WAL position forward, so only an operator may let the member run again.
+func TestResetWALStartsOnlyAfterTheRemedy(t *testing.T) {
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
+	n.sql("CREATE TABLE public.kept AS SELECT 1")
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+	n.tool("pg_resetwal", n.cfg.DataDir)
+	var hint string
+	for range 2 { // the first attempt changes pg_control
+		_, err := n.tryRun(postgres.Task{Kind: postgres.TaskStart})
+		if err == nil || !strings.Contains(err.Error(), "pg_resetwal") {
+			t.Fatalf("the start: %v", err)
+		}
+		_, hint = hinted.Split(err.Error())
+	}
+	_, command, _ := strings.Cut(hint, ": ")
+	command = strings.Replace(command, "BINDIR", filepath.Dir(n.programs.Path("postgres")), 1)
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	if got := n.sql("SELECT count(*) FROM public.kept"); got != "1" {
+		t.Errorf("%s rows", got)
 	}
 }

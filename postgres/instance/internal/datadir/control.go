@@ -64,8 +64,11 @@ func (d *Dir) controlText(ctx context.Context) ([]byte, error) {
 
 var minimalWAL = regexp.MustCompile(`(?m)^wal_level setting: +minimal$`)
 
-// HasMinimalWAL reports whether pg_control has wal_level=minimal. If that cannot be read, the start
-// names the problem.
+// HasMinimalWAL reports whether the server last ran with wal_level=minimal. If that cannot be read,
+// the start names the problem.
+//
+// pg_resetwal writes that level too, but with WAL senders, and must not count: it discards commits
+// and moves the WAL position forward, so the member would win an election against intact ones.
 func (d *Dir) HasMinimalWAL(ctx context.Context, c *postgres.Control) bool {
 	if c.MaxWALSenders > 0 { // that level allows none
 		return false

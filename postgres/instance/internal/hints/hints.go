@@ -78,8 +78,9 @@ var startHints = hints(
 	"a tablespace of the cluster is located there: create that directory for the user that runs PostgreSQL, or mount "+
 		"its volume",
 	`WAL was generated with "?wal_level=minimal`,
-	"reinitialize this member if another member is the leader; if it was the only server, stop its agent, delete "+
-		"{data}/standby.signal, start and stop it by hand with wal_level=replica, and start the agent again",
+	"pg_resetwal causes this too. If another member has the data, reinitialize this one. Otherwise stop its agent, "+
+		"and start it again after running this as its user: rm -f {data}/standby.signal && BINDIR/postgres --single "+
+		"-D {config} -c data_directory={data} -c wal_level=logical template1 </dev/null", // it may have logical slots
 	`is not the same as option pg1-path|ERROR: \[\d+\]: unable to chdir|command requires option: pg1-path`,
 	"pgBackRest is set up for another data directory: add --pg1-path={data} to restore_command",
 	`is not a child of this server's history`,
