@@ -31,7 +31,7 @@ func TestDiskNeedsRoomForOneWALFile(t *testing.T) {
 		if got := c.neededSpace(c.Data.Path); got != want {
 			t.Errorf("WAL files of %d bytes: %d must be free, want %d", size, got, want)
 		}
-		if got := c.neededSpace("/dev"); got != minFree {
+		if got := c.neededSpace("/proc"); got != minFree {
 			t.Errorf("WAL files of %d bytes: %d must be free on another disk", size, got)
 		}
 	}
