@@ -197,6 +197,19 @@ func TestFailureMessagesAreRepeatedAfterLongOutput(t *testing.T) {
 	}
 }
 
+func TestOnlyFailedSubtestsAreShown(t *testing.T) {
+	var out strings.Builder
+	p := newPrinter(&out, false)
+	for _, result := range []string{"pass", "fail", "skip"} {
+		p.show(event{Action: "output", Test: "TestA/" + result, Output: result + "\n"})
+		p.show(event{Action: result, Test: "TestA/" + result})
+	}
+	p.show(event{Action: "fail", Test: "TestA"})
+	if out.String() != "fail\n" {
+		t.Errorf("printed:\n%s", &out)
+	}
+}
+
 func TestSelectSection(t *testing.T) {
 	const text = "top\n## A\na\n## B\nb"
 	for heading, want := range map[string]string{"": text, "A": "\n## A\na\n\n", "-A": "top\n\n\n## B\nb"} {

@@ -95,11 +95,11 @@ func copyEvents(events io.Reader, record io.Writer, shown *proof, p *printer) er
 type printer struct {
 	out      io.Writer
 	verbose  bool
-	buffered map[[2]string][]string // the output so far, by package and top-level test
+	buffered map[[2]string][]event // the output so far, by package and top-level test
 }
 
 func newPrinter(out io.Writer, verbose bool) *printer {
-	return &printer{out: out, verbose: verbose, buffered: map[[2]string][]string{}}
+	return &printer{out: out, verbose: verbose, buffered: map[[2]string][]event{}}
 }
 
 func (p *printer) print(text string) { fmt.Fprint(p.out, text) }
@@ -110,17 +110,26 @@ func (p *printer) show(e event) {
 	case e.Action == "build-output", e.Action == "output" && (p.verbose || e.Test == "" && e.Output != "PASS\n"):
 		p.print(e.Output)
 	case e.Action == "output":
-		p.buffered[key] = append(p.buffered[key], e.Output)
+		p.buffered[key] = append(p.buffered[key], e)
 	case e.Action == "fail" && e.Test == key[1]: // also a package: after a panic, some tests never end
-		for k, lines := range p.buffered {
+		for k, events := range p.buffered {
 			if k[0] == e.Package && (e.Test == "" || k == key) {
-				p.print(strings.Join(withSummary(lines), ""))
+				p.print(strings.Join(withSummary(outputOf(events)), ""))
 				delete(p.buffered, k)
 			}
 		}
 	case (e.Action == "pass" || e.Action == "skip") && e.Test == key[1]:
 		delete(p.buffered, key)
+	case e.Action == "pass" || e.Action == "skip": // a subtest, which would bury one that fails
+		p.buffered[key] = slices.DeleteFunc(p.buffered[key], func(b event) bool { return b.Test == e.Test })
 	}
+}
+
+func outputOf(events []event) (lines []string) {
+	for _, e := range events {
+		lines = append(lines, e.Output)
+	}
+	return lines
 }
 
 // testMessage matches the first line of what a test logs, unless it is the heading of a server's
