@@ -86,7 +86,7 @@ include scripts/make/tiers.mk scripts/make/parts.mk scripts/make/tests.mk \
 
 # The rest installs and builds what the targets need.
 
-packages-demo packages-test packages-route packages-recipes packages-repositories packages-monitoring packages-ui packages-dist packages-sign:
+packages-demo packages-core packages-test packages-route packages-recipes packages-repositories packages-monitoring packages-ui packages-dist packages-sign:
 	@scripts/install-packages $(@:packages-%=%)
 
 packages-recipes: packages-route

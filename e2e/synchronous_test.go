@@ -19,7 +19,6 @@ import (
 // client writes: no acknowledged row is missing afterwards.
 //
 //evidence:c17
-//tier:core
 func TestSynchronous(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -4,6 +4,8 @@ import "testing"
 
 // TestReadersChangeNoHistory plays histories with and without monitors: three in a short run, and
 // some of each profile in a long one.
+//
+//tier:slow
 func TestReadersChangeNoHistory(t *testing.T) {
 	t.Parallel()
 	for _, p := range profiles {
@@ -19,6 +21,7 @@ func TestReadersChangeNoHistory(t *testing.T) {
 	}
 }
 
+//tier:slow
 func TestReaderThatCountsAsTheNodeIsCaught(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(50) {

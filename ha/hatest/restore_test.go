@@ -112,6 +112,7 @@ func TestRestoreWithAccidents(t *testing.T) {
 // The cluster must get a primary by itself, or by the command that explain names.
 //
 //evidence:restore
+//tier:slow
 func TestRestoreWithoutItsLeader(t *testing.T) {
 	t.Parallel()
 	neededCommand := 0

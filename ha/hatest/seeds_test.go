@@ -127,6 +127,8 @@ func playPart(t *testing.T, name string, p Profile, first, n uint64) runStats {
 }
 
 // TestSameSeedSameHistory checks that a seed determines its history, byte for byte.
+//
+//tier:slow
 func TestSameSeedSameHistory(t *testing.T) {
 	t.Parallel()
 	for seed := uint64(1); seed <= min(6, 1+seedCount()/20); seed++ {

@@ -64,6 +64,7 @@ func (s switchoverStory) isAnyCommitOnlyIn(site string) bool {
 // TestDoctorPredictsTheLossOfASite loses each site in each mode.
 //
 //evidence:c19
+//tier:slow
 func TestDoctorPredictsTheLossOfASite(t *testing.T) {
 	all := []string{"any", "local_only", "remote_only", "prefer_local", "prefer_remote", "balanced"}
 	for mode, crossSites := range map[string][]string{"off": all[:1], "on": all, "quorum": all} {

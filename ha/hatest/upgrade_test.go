@@ -155,6 +155,7 @@ func TestUpgradeWithAccidents(t *testing.T) {
 // cluster must get a primary by itself, or by the command that explain names.
 //
 //evidence:upgrade
+//tier:slow
 func TestUpgradeWithoutItsLeader(t *testing.T) {
 	t.Parallel()
 	neededCommand := 0
@@ -186,6 +187,7 @@ func TestUpgradeWithoutItsLeader(t *testing.T) {
 // commit, and the upgrade goes on when the pause ends after it.
 //
 //evidence:upgrade
+//tier:slow
 func TestUpgradeInterruptedByPause(t *testing.T) {
 	t.Parallel()
 	for step := range beginUpgrade(t, "", false).play(-1) {

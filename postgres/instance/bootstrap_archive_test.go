@@ -11,8 +11,6 @@ import (
 )
 
 // TestBootstrapReplaysTheWholeArchive has a row in each of three segments after the backup.
-//
-//tier:slow
 func TestBootstrapReplaysTheWholeArchive(t *testing.T) {
 	archive := t.TempDir()
 	cfg := testConfig(t, needServer(t), "a")

@@ -16,6 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
+//tier:core
 func TestBootstrapStaysClosedUntilOpened(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.BootstrapUsers = []User{

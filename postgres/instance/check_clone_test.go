@@ -10,8 +10,6 @@ import (
 )
 
 // TestWipeChecksTheClone keeps the data while something would make the next clone fail.
-//
-//tier:slow
 func TestWipeChecksTheClone(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	space, copied, wal := t.TempDir(), filepath.Join(t.TempDir(), "copy"), filepath.Join(t.TempDir(), "wal")

@@ -21,6 +21,8 @@ import (
 )
 
 // TestCrashedPrimaryComesBackClosed: standbys get its WAL before any client can read the data.
+//
+//tier:core
 func TestCrashedPrimaryComesBackClosed(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.BootstrapUsers = []User{{Name: "client", Password: "client"}}

@@ -140,6 +140,7 @@ func (n *node) busyBackend() string {
 	return *rows[0][0]
 }
 
+//tier:core
 func TestKillEndsEverything(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	if err := n.Kill("test"); err != nil {
@@ -158,6 +159,7 @@ func TestKillEndsEverything(t *testing.T) {
 	}
 }
 
+//tier:core
 func TestAdoption(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	a := newPrimary(t, cfg)
@@ -272,6 +274,7 @@ func TestStartFailures(t *testing.T) {
 // does.
 //
 //evidence:risk8
+//tier:core
 func TestStopEscalatesAtDeadline(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	pid := n.server.Running().ID.PID
@@ -307,6 +310,7 @@ func TestBusy(t *testing.T) {
 	wantError(t, err, ErrBusy.Error())
 }
 
+//tier:core
 func TestConfigure(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	s := n.settings()
@@ -343,8 +347,6 @@ func TestConfigure(t *testing.T) {
 }
 
 // TestMajors runs the life of a pair on each installed major.
-//
-//tier:slow
 func TestMajors(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")

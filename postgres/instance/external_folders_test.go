@@ -17,8 +17,6 @@ import (
 
 // TestCloneWithTablespace: what an interrupted clone leaves in a tablespace's folder does not block
 // the next clone, and other servers' files there are not touched.
-//
-//tier:slow
 func TestCloneWithTablespace(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	space, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")

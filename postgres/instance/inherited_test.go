@@ -79,7 +79,6 @@ func must(t *testing.T, err error) {
 // history of a number that is skipped. Then the old leader returns, and offers the same files.
 //
 //evidence:c16
-//tier:slow
 func TestNewLeaderCompletesTheArchive(t *testing.T) {
 	a, b, archive := archivingPair(t, true)
 	mustWrite(t, archive+"/fails", "")
@@ -104,8 +103,6 @@ func TestNewLeaderCompletesTheArchive(t *testing.T) {
 }
 
 // A recovery finds the skipped numbers only through the first, and must not end its search at one.
-//
-//tier:slow
 func TestFirstSkippedNumberIsArchivedLast(t *testing.T) {
 	a, b, archive := archivingPair(t, true)
 	must(t, a.Kill("the host is lost"))

@@ -65,6 +65,7 @@ func newGuardedNode(t *testing.T, l *testLauncher) *node {
 }
 
 //evidence:c3
+//tier:core
 func TestGuardedStart(t *testing.T) {
 	l := &testLauncher{}
 	n := newGuardedNode(t, l)
@@ -138,6 +139,7 @@ func TestReloadWhileItStarts(t *testing.T) {
 	}
 }
 
+//tier:core
 func TestGuardedStartFails(t *testing.T) {
 	l := &testLauncher{}
 	n := newGuardedNode(t, l)

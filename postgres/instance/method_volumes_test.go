@@ -25,8 +25,6 @@ func (n *node) reinitBy(up *node, script string, keepData bool, fallback ...post
 
 // TestTablespaceNewerThanTheBackup: like pgBackRest, the method removes only the link of such a
 // tablespace. The replay of its creation must find no old files.
-//
-//tier:slow
 func TestTablespaceNewerThanTheBackup(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	cfg, volume, oids := testConfig(t, a.cfg.BinDir, "b"), t.TempDir(), map[string]string{}
@@ -61,8 +59,6 @@ func TestTablespaceNewerThanTheBackup(t *testing.T) {
 }
 
 // TestWALVolumeOutlivesAMethod restores a backup in which pg_wal is a directory.
-//
-//tier:slow
 func TestWALVolumeOutlivesAMethod(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	backup := newNode(t, testConfig(t, a.cfg.BinDir, "backup"))

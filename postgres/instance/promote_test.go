@@ -11,6 +11,8 @@ import (
 
 // TestPromotionIsNotedFirst interrupts a promotion between its two files (safety 5.5). The second
 // file allows the promotion, so the first, which informs later agents, must already exist.
+//
+//tier:core
 func TestPromotionIsNotedFirst(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	n.mustRun(postgres.Task{Kind: postgres.TaskStop})

@@ -44,8 +44,6 @@ func TestStrayHistory(t *testing.T) {
 
 // TestRewindWithMissingWAL rewinds a server from a primary that was cloned after the two diverged,
 // and so lacks the WAL from that point.
-//
-//tier:slow
 func TestRewindWithMissingWAL(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	c := standbyOf(t, a, "c")

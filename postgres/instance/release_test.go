@@ -12,8 +12,6 @@ import (
 
 // TestDirectoryOfAnEarlierRelease takes over a data directory with the files that an agent of each
 // earlier format has left after a promotion.
-//
-//tier:slow
 func TestDirectoryOfAnEarlierRelease(t *testing.T) {
 	t.Run("format 1", func(t *testing.T) { takeOverReleased(t, "testdata/release-1") })
 	for _, format := range []string{"2", "3", "4", "5", "6"} {

@@ -23,6 +23,7 @@ import (
 // rewind-free return.
 //
 //evidence:c7
+//tier:core
 func TestHandOver(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "node-a"))
 	if err := a.EnsureSlots(t.Context(), []string{"node_b", "node_c"}); err != nil {
@@ -178,6 +179,7 @@ func TestFollowAnotherUpstream(t *testing.T) {
 }
 
 //evidence:risk10
+//tier:core
 func TestRewind(t *testing.T) {
 	cfg, archive := testConfig(t, needServer(t), "a"), t.TempDir()
 	cfg.Settings.Parameters["restore_command"] = "cp " + archive + "/%f %p"
@@ -251,6 +253,7 @@ func TestRewindInterrupted(t *testing.T) {
 	}
 }
 
+//tier:core
 func TestClone(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	a.sql("CREATE TABLE public.bulk AS SELECT g, repeat('x', 500) AS filler FROM generate_series(1, 20000) g")

@@ -19,7 +19,6 @@ import (
 // logical consumer that is not a member, and a member's receiver. wal_sender_timeout is disabled.
 //
 //evidence:c15
-//tier:slow
 func TestStopWithClientsThatHang(t *testing.T) {
 	t.Parallel()
 	for _, titles := range []string{"on", "off"} {

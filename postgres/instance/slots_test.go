@@ -60,8 +60,6 @@ func TestKeepSlots(t *testing.T) {
 // TestNamedSlots: a client that archives WAL through a configured slot continues at the same
 // position on the next primary. Until then the standby's slot releases WAL in step with the
 // primary's.
-//
-//tier:slow
 func TestNamedSlots(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))
@@ -140,8 +138,6 @@ func TestNamedSlots(t *testing.T) {
 // TestLogicalSlots: a configured slot is created in its database. A standby copies it at its start
 // and advances it with the consumer. After a promotion the consumer continues there and gets each
 // change exactly once. The old primary keeps its slot while the new one has none.
-//
-//tier:slow
 func TestLogicalSlots(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.SyncSlots = "logical", true

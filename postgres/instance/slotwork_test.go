@@ -85,6 +85,7 @@ func TestSlowSlotWork(t *testing.T) {
 // value, and does not hold up a stop while a consumer waits for a standby that is silent.
 //
 //evidence:consumers
+//tier:core
 func TestStandbySlots(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.Parameters["wal_sender_timeout"] = "logical", "0"

@@ -50,7 +50,6 @@ func (n *node) throttleCheckpointer() {
 }
 
 //evidence:c15
-//tier:slow
 func TestStopDuringACheckpointKeepsTheStandby(t *testing.T) {
 	a, b := withChangedPages(t)
 	a.throttleCheckpointer()
@@ -68,7 +67,6 @@ func TestStopDuringACheckpointKeepsTheStandby(t *testing.T) {
 }
 
 //evidence:c15
-//tier:slow
 func TestStopLimitSparesTheRestartpoint(t *testing.T) {
 	a, b := withChangedPages(t)
 	a.sql("CHECKPOINT")

@@ -60,7 +60,6 @@ func (n *node) promoteOrKill(t postgres.Task) error {
 }
 
 //evidence:c15
-//tier:slow
 func TestStopWithABackendThatDoesNotEnd(t *testing.T) {
 	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	n.client("CREATE TABLE public.t AS SELECT 1")
@@ -127,7 +126,6 @@ func (n *node) awaitRows(count string) {
 // shell itself, so it is not enough to kill a program.
 //
 //evidence:c12
-//tier:slow
 func TestHungArchiveIsSkipped(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	away := filepath.Join(t.TempDir(), "away")
@@ -211,7 +209,6 @@ func TestSlowRecoveryEndCommand(t *testing.T) {
 // TestHalfAFileInTheArchive: the primary was lost while it archived the standby's last segment.
 //
 //evidence:c12
-//tier:slow
 func TestHalfAFileInTheArchive(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	dir := t.TempDir()

@@ -13,7 +13,6 @@ import (
 // TestStopDescribesACrash writes 3 MB of records, and as much padding, after a checkpoint.
 //
 //evidence:c8
-//tier:slow
 //tier:newest
 func TestStopDescribesACrash(t *testing.T) {
 	needServer(t)

@@ -19,7 +19,6 @@ import (
 // prepared but not carried out, and lets another standby follow across the gap.
 //
 //evidence:c9
-//tier:slow
 func TestPromotionTakesReservedTimeline(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -68,8 +67,6 @@ func TestPromotionTakesReservedTimeline(t *testing.T) {
 }
 
 // The shutdown of a standby ends with a restartpoint, which would remove WAL that pg_rewind needs.
-//
-//tier:slow
 func TestStartBeforeARewindKeepsWAL(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -152,8 +149,6 @@ func TestPromotionBeforeItsTimeline(t *testing.T) {
 
 // TestPromotionAfterUnseenSwitch promotes a standby that has followed its upstream through two
 // timeline switches since it was observed, as a standby leader may. It keeps its history.
-//
-//tier:slow
 func TestPromotionAfterUnseenSwitch(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -209,7 +204,6 @@ func standbysWithoutPrimary(t *testing.T, ahead bool) (first, second *node, all 
 // and the comparison with the leader must show that it has diverged.
 //
 //evidence:risk10
-//tier:slow
 func TestStartBeforeItsTimeline(t *testing.T) {
 	b, c, all := standbysWithoutPrimary(t, true)
 	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
@@ -254,7 +248,6 @@ func TestStartBeforeItsTimeline(t *testing.T) {
 // or before.
 //
 //evidence:timeline-switch
-//tier:slow
 func TestKilledWhilePromoted(t *testing.T) {
 	for name, want := range map[string]postgres.Divergence{
 		"as far as the other": postgres.DivergenceNone,

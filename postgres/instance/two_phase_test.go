@@ -9,7 +9,6 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-//tier:slow
 func TestRewindKeepsTwoPhaseTransactions(t *testing.T) {
 	for want, lost := range map[string][]string{
 		"transactions: 1 committed, from 20": {"COMMIT PREPARED 'shared'"},

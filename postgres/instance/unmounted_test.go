@@ -98,8 +98,6 @@ func TestVolumeGoesAwayUnderAStandby(t *testing.T) {
 
 // TestPowerCutLosesANewTablespace: its link and its WAL have reached the disk, and its folder has
 // not. The server starts only if nothing says that the folder was ever on the disk.
-//
-//tier:slow
 func TestPowerCutLosesANewTablespace(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	space, record := a.cfg.DataDir+".space", a.data.Beside(".tablespaces")

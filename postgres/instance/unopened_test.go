@@ -36,8 +36,6 @@ func isUnopened(o postgres.Observation) bool {
 
 // TestUnopenedStandby: a server that admits nobody reports the exact end of its WAL, also beyond a
 // switch of timelines, and can be promoted. That holds for a crashed primary too.
-//
-//tier:slow
 func TestUnopenedStandby(t *testing.T) {
 	a, b := newUnopenedStandby(t)
 	a.sql("INSERT INTO public.t VALUES (0)")

@@ -14,7 +14,6 @@ import (
 // end of its WAL.
 //
 //evidence:c6
-//tier:slow
 //tier:newest
 func TestPositionAfterRestart(t *testing.T) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))

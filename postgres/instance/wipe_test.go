@@ -27,7 +27,6 @@ import (
 // started, and are replaced by a new clone (safety 15).
 //
 //evidence:c10
-//tier:slow
 func TestWipeInterrupted(t *testing.T) {
 	binDir := needServer(t)
 	t.Run("in a tablespace", func(t *testing.T) {

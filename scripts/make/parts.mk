@@ -3,17 +3,18 @@
 
 # $(call marked,MARK,DIRECTORY) matches the tests whose comment ends with //tier:MARK.
 marked = '$(or $(shell scripts/marked-tests $(1) $(2)),$(error cannot divide the tests of $(2)))'
-# The tests of e2e in `make test`. They must need neither Consul nor etcd 3.6 (`make tools`).
+# The tests of e2e and postgres/instance in `make test`. It has no Consul, etcd 3.6, ZooKeeper or Barman.
 CORE_CLUSTER_TESTS = $(call marked,core,e2e)
-# The tests of postgres/instance and of the simulator in `make test-slow`.
-SLOW_INSTANCE_TESTS = $(call marked,slow,postgres/instance)
+CORE_INSTANCE_TESTS = $(call marked,core,postgres/instance)
+# The tests of the simulator in `make test-slow`.
 SLOW_SIM_TESTS = $(call marked,slow,ha/hatest)
 # These pass megabytes through etcd, which costs minutes under the race detector.
 NO_RACE_TESTS = $(call marked,norace,dcs/embedetcd)
 # Whole packages in `make test-slow`. The longest come first.
 CAMPAIGNS := ./campaigns/... ./bench/... ./internal/testing/testcluster/...
 SLOW_SERVERS := ./dcs/embedetcd ./dcs/etcd3 ./ha/guard ./dcs/zookeeper \
-	./internal/etcd/etcdmember ./internal/config/wire
+	./internal/etcd/etcdmember ./internal/config/wire ./ha/guard/hangtest ./examples/agent \
+	./examples/failover ./examples/custombackend/... ./internal/testing/servertest ./internal/testing/quickinitdb
 # These follow the campaigns, so that all jobs of `make test-slow` end at about the same time.
 LATE_SERVERS := ./dcs/consul ./internal/testing/modeltest
 
@@ -35,14 +36,12 @@ TESTS = $(EVIDENCE) run $(RECORD) '$(CLAIMS)' -timeout 40m -vet=off -toolexec 'e
 RACE_TESTS = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(TESTS) -race
 # `make test` uses it only with RACE=1, because it compiles all code a second time.
 UNIT_TESTS = $(if $(RACE),$(RACE_TESTS),$(TESTS))
-# The simulator has no deadlines, so it gets the lowest priority.
-SIM_TESTS = nice -n 19 $(TESTS) $(1) $(SIM)
 # Follows a command that runs tests, and keeps its exit code.
 AND_SUMMARY = ; code=$$?; $(EVIDENCE) summary $(RECORD) && exit $$code
 # Compiles packages with their tests into Go's cache, and links nothing.
 COMPILE := $(LARGE_HEAP) $(GO) list -export -test -f '{{""}}'
 
-test-clusters test-instance test-servers slow-clusters slow-campaigns slow-servers: override export KUBE_APISERVER :=
+test-clusters test-instance test-servers test-cached slow-clusters slow-campaigns slow-servers: override export KUBE_APISERVER :=
 
 ### Checks, and the parts of `make test`
 
@@ -80,23 +79,31 @@ evidence:
 test-clusters:
 	$(TESTS) -count=1 -run $(CORE_CLUSTER_TESTS) ./e2e
 
-## postgres/instance without its slowest tests
+## the core of the tests of postgres/instance
 test-instance:
-	$(UNIT_TESTS) -count=1 -skip $(SLOW_INSTANCE_TESTS) ./postgres/instance
+	$(UNIT_TESTS) -count=1 -run $(CORE_INSTANCE_TESTS) ./postgres/instance
 
 ## the simulator's scenarios
+# No `nice`: beside other work, it would never end.
 test-sim:
-	$(call SIM_TESTS,-skip $(SLOW_SIM_TESTS))
+	$(TESTS) -skip $(SLOW_SIM_TESTS) $(SIM)
 
-## all other packages
+## the packages that need no race detector
+test-sequential:
+	$(TESTS) -count=1 $(SEQUENTIAL)
+
+## the other packages whose tests start programs
 # No `nice`: their stores have leases and elections, which fail if other work starves them.
 test-servers:
-	$(TESTS) -count=1 $(SEQUENTIAL)
-	packages=$$($(call OTHERS,uncached)) && $(UNIT_TESTS) -p 2 -count=1 $$packages
+	packages=$$($(call OTHERS,uncached)) && $(UNIT_TESTS) -p 3 -count=1 $$packages
+
+## all other packages, with Go's test cache
+test-cached:
 	packages=$$($(call OTHERS,cached)) && $(UNIT_TESTS) -p 2 $$packages
 
 # A compiler beside a cluster would make it miss its deadlines.
-compile-tests: plain-build
+compile-tests:
+	$(LARGE_HEAP) $(GO) build ./cmd/... ./internal/testing/testcluster/reaper
 	$(COMPILE) ./e2e $(SIM) $(SEQUENTIAL)
 	packages=$$($(call OTHERS,uncached) && $(call OTHERS,cached)) && \
 		$(if $(RACE),CGO_ENABLED=1 $(COMPILE) -race,$(COMPILE)) ./postgres/instance $$packages
@@ -118,18 +125,19 @@ tools: $(TOOLS)
 slow-clusters: tools
 	$(TESTS) -count=1 -skip $(CORE_CLUSTER_TESTS) ./e2e
 
-## the slowest tests of postgres/instance; campaigns, benchmarks, Consul and the model of PostgreSQL
+## the other tests of postgres/instance; campaigns, benchmarks, Consul and the model of PostgreSQL
 # One after the other: more servers at once would miss their deadlines on two cores.
 slow-campaigns: tools race-build
-	$(RACE_TESTS) -count=1 -run $(SLOW_INSTANCE_TESTS) ./postgres/instance
+	$(RACE_TESTS) -count=1 -skip $(CORE_INSTANCE_TESTS) ./postgres/instance
 	$(TESTS) -count=1 -p 1 $(CAMPAIGNS)
 	$(RACE_TESTS) -count=1 -p 1 $(LATE_SERVERS)
 
-## etcd, ZooKeeper and the guard, most under the race detector
+## etcd, ZooKeeper, the guard and the examples, most under the race detector
 slow-servers: tools race-build
 	$(RACE_TESTS) -count=1 -p 2 -skip $(NO_RACE_TESTS) $(SLOW_SERVERS)
 	$(TESTS) -count=1 -run $(NO_RACE_TESTS) ./dcs/embedetcd
 
 ## the simulator's seeds; it must also catch each mutant of the rules
+# The simulator has no deadlines, so it gets the lowest priority.
 slow-sim:
-	$(call SIM_TESTS,-run $(SLOW_SIM_TESTS))
+	nice -n 19 $(TESTS) -run $(SLOW_SIM_TESTS) $(SIM)

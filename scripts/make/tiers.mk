@@ -8,10 +8,11 @@ test-quick:
 ## real servers and clusters, and the simulator's scenarios; installs what it needs (RACE=1)
 test: test-$(TIER)
 
-test-regular: packages-test evidence formatting
+test-regular: $(if $(RACE),packages-test,packages-core) evidence formatting
 	@rm -f $(RECORD)
 	@scripts/patiently "compiling the tests" $(MAKE) -s compile-tests
-	@$(QUICK_INITDB) $(MAKE) -s -j test-clusters test-instance test-servers test-sim $(AND_SUMMARY)
+	@$(QUICK_INITDB) $(MAKE) -s -k -j3 test-clusters test-servers test-instance test-cached test-sequential \
+		test-sim $(AND_SUMMARY)
 
 ## the slow tests that `make test` leaves out, such as those of each DCS; builds Consul
 test-slow: RECORD := out/slow.json

@@ -26,7 +26,7 @@ const (
 	EndpointsStore  Kind = "kubernetes-endpoints"
 )
 
-// KubernetesKinds are not among Kinds, whose servers `make test` installs.
+// KubernetesKinds are not among Kinds, whose servers `make test-slow` installs.
 var KubernetesKinds = []Kind{ConfigMapsStore, EndpointsStore}
 
 // IsKubernetes reports whether k is one of KubernetesKinds.
