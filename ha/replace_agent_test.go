@@ -49,11 +49,6 @@ func TestWhyNotReplaceable(t *testing.T) {
 
 		{standby + "; watchdog automatic armed -1s endless", "would not keep it alive"},
 		{"local primary; lease held; pause; watchdog automatic armed -1s endless", "would not keep it alive"},
-		{standby + "; watchdog automatic armed -1s endless left-running", ""},
-		{standby + "; watchdog automatic armed -1s counts 2s endless left-running", "would not keep it alive"},
-		{standby + "; watchdog off armed -1s endless left-running", "would not keep it alive"},
-		{"local primary; lease held; pause; watchdog automatic armed -1s endless left-running", ""},
-		{"local primary; lease held sent -5s; fence armed; watchdog required armed -5s left-running", "too old"},
 		{"local primary; lease held sent -5s; fence armed; watchdog required armed -5s", "too old for the watchdog"},
 	} {
 		s, err := hatest.ParseSituation("me a\n" + strings.ReplaceAll(c.situation, ";", "\n"))
@@ -64,8 +59,7 @@ func TestWhyNotReplaceable(t *testing.T) {
 		if order := &s.View.Fence.Order; s.View.Fence.Armed { // the notation sets only the last deadline
 			order.Fast = order.Kill.Add(-3 * time.Second)
 		}
-		seesWatchdog := s.View.Internal.WatchdogLeftRunning
-		got := rules.WhyNotReplaceable(s.Now, (*state.View)(&s.View), 3*time.Second, seesWatchdog)
+		got := rules.WhyNotReplaceable(s.Now, (*state.View)(&s.View), 3*time.Second)
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", c.situation, got, c.want)
 		}

@@ -28,7 +28,7 @@ func (n *Node) Suspend(ctx context.Context, away time.Duration, replace func() e
 			defer close(done)
 			changed = *n.changed.Load()
 			view := n.machine.view // a copy, as predicates record their deadlines in it
-			if why = rules.WhyNotReplaceable(n.Now(), &view, away, n.cfg.isWatchdogRunning()); why == "" {
+			if why = rules.WhyNotReplaceable(n.Now(), &view, away); why == "" {
 				err = replace()
 			}
 		}

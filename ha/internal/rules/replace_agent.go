@@ -4,19 +4,16 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
 // WhyNotReplaceable says why this agent should not vanish now, for a successor that needs the time
 // away to take over. It is empty if the cluster would not notice. To vanish is safe at any moment,
 // as a killed agent is (safety 5.11); these conditions prevent a failover and lost work.
-// seesWatchdog says that the successor can see that the watchdog runs.
-func WhyNotReplaceable(now time.Time, v *state.View, away time.Duration, seesWatchdog bool) string {
+func WhyNotReplaceable(now time.Time, v *state.View, away time.Duration) string {
 	for _, why := range []string{
 		whyStoreUnfit(v), workInProgress(now, v), whyRoleUnsettled(v),
-		whyTimeIsShort(now, v, away+v.Session.Pace.Takes), whyWatchdogForbids(now, v, away, seesWatchdog),
-		requestInProgress(v),
+		whyTimeIsShort(now, v, away+v.Session.Pace.Takes), whyWatchdogForbids(now, v), requestInProgress(v),
 	} {
 		if why != "" {
 			return why
@@ -103,14 +100,13 @@ func whyTimeIsShort(now time.Time, v *state.View, away time.Duration) string {
 	return ""
 }
 
-// whyWatchdogForbids says why the watchdog's device may not be closed now. A successor that
-// cannot see it running opens it only for a primary. The kernel restarts the countdown at the
-// close, so on a primary that must still end before our authority does (safety section 6).
-func whyWatchdogForbids(now time.Time, v *state.View, away time.Duration, seesWatchdog bool) string {
+// whyWatchdogForbids says why the watchdog's device may not be closed now. A successor before
+// 0.7.0 opens it again only for a primary. The kernel restarts the countdown at the close, so that
+// must still end before our authority does (safety section 6).
+func whyWatchdogForbids(now time.Time, v *state.View) string {
 	w := &v.Watchdog
-	isTakenOver := seesWatchdog && v.Settings.Watchdog.Mode != settings.WatchdogOff && away < w.State.Timeout
 	switch {
-	case !w.State.Running, isTakenOver && (v.IsPaused() || whyWritesPossible(v) == ""):
+	case !w.State.Running:
 		return ""
 	case !v.HoldsKey() || !v.MayWrite() || v.IsPaused() || !v.IsWatchdogArmed():
 		return "the watchdog is running, and the new agent would not keep it alive (hint: if the device cannot be " +
