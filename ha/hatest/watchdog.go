@@ -198,10 +198,7 @@ func (d *watchdog) agentThatCanTakeOver() *agent {
 		return nil
 	}
 	v := (*state.View)(a.machine.View())
-	if v.IsPaused() {
-		if !v.Store.Known && v.Store.Problem == "" {
-			return nil
-		}
+	if v.IsPaused() && v.Store.Known {
 		return a
 	}
 	isUnknown := !v.Local.Known || v.Local.Obs.DataDir == postgres.DataDirUnreadable || s.Faults.HungDisk

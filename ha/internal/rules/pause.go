@@ -64,14 +64,15 @@ func pauseFence(now time.Time, v *state.View) Verdict {
 		state.DisarmFence{Running: v.Local.Obs.Postmaster})
 }
 
-// pauseOldWatchdog takes over a watchdog that a previous agent process has left running. It waits
-// for the first attempt to read the DCS, because the cached configuration may be out of date.
+// pauseOldWatchdog takes over a watchdog that a previous agent process has left running. Until
+// the DCS has been read, the server must be known not to accept writes: maintenance mode may have
+// ended since the configuration was cached.
 func pauseOldWatchdog(now time.Time, v *state.View) Verdict {
 	switch {
 	case !inheritsWatchdog(v):
 		return pass("no usable watchdog was left running")
-	case !v.Store.Known && v.Store.Problem == "":
-		return pass("the DCS may show that maintenance mode has ended")
+	case !v.Store.Known:
+		return watchdogTakeOver(now, v)
 	}
 	return takeOverWatchdog(now, v)
 }
