@@ -71,6 +71,7 @@ type discovery struct {
 // clusterView is a cluster as a running member reports it.
 type clusterView struct {
 	id      string
+	url     string              // the peer address that has replied
 	members []membership.Member // as etcd serves them on the peer address
 }
 
@@ -350,7 +351,7 @@ func (d *discovery) fetchMembers(ctx context.Context, base string) (*clusterView
 		return nil, err
 	}
 	defer resp.Body.Close()
-	view := &clusterView{id: resp.Header.Get("X-Etcd-Cluster-Id")}
+	view := &clusterView{id: resp.Header.Get("X-Etcd-Cluster-Id"), url: base}
 	if resp.StatusCode != http.StatusOK || view.id == "" {
 		return nil, fmt.Errorf("%s answers %s: not an etcd member", base, resp.Status)
 	}

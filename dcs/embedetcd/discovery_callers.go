@@ -2,6 +2,7 @@ package embedetcd
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -82,11 +83,23 @@ func (d *discovery) adopt(ctx context.Context, view *clusterView) {
 }
 
 func (d *discovery) hasOurToken(ctx context.Context, base string) bool {
+	token, err := d.fetchToken(ctx, base)
+	return err == nil && token == d.cfg.token()
+}
+
+// fetchToken returns "" for an earlier release or a stand-alone etcd.
+func (d *discovery) fetchToken(ctx context.Context, base string) (string, error) {
 	resp, err := d.do(ctx, http.MethodGet, base+tokenPath, nil)
 	if err != nil {
-		return false
+		return "", err
 	}
 	defer resp.Body.Close()
-	token, err := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
-	return err == nil && resp.StatusCode == http.StatusOK && string(token) == d.cfg.token()
+	switch resp.StatusCode {
+	case http.StatusOK:
+		token, err := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
+		return string(token), err
+	case http.StatusNotFound:
+		return "", nil
+	}
+	return "", fmt.Errorf("%s answers %s", base, resp.Status)
 }

@@ -102,7 +102,7 @@ func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason,
 	hasMoved := self.formerURLs(own) != nil
 	var views []*clusterView
 	if hasMoved {
-		views, err = self.searchCluster(ctx, cfg, own)
+		views, _, err = self.searchCluster(ctx, cfg, own)
 	} else if views, err = askMembers(ctx, cfg, self.others()); err == nil {
 		err = self.checkNotSuperseded(ctx, cfg, own, views)
 	}

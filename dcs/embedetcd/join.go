@@ -38,7 +38,7 @@ func (s *Server) bootstrapOrJoin(ctx context.Context, cfg Config, e *embed.Confi
 		switch {
 		case errors.Is(err, errBootstrapAlone) && s.peers == nil:
 			d.close()
-			if err := s.claimRecovery(ctx, e, d.unlistedURLs()); err != nil {
+			if err := s.claimRecovery(ctx, e, d.unlistedURLs(), true); err != nil {
 				return 0, err
 			}
 			continue // another member may have bootstrapped meanwhile

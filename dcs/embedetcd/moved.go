@@ -100,25 +100,30 @@ func listenAsJoiner(ctx context.Context, cfg Config, e *embed.Config) (*discover
 
 // searchCluster returns what the running members of a moved member's cluster report, and tells them
 // its address. They may have moved too: to its former address, or to one of the initial cluster.
-func (i identity) searchCluster(ctx context.Context, cfg Config, own []string) ([]*clusterView, error) {
+// unknown are the other clusters at those addresses.
+func (i identity) searchCluster(ctx context.Context, cfg Config, own []string) (ours, unknown []*clusterView, _ error) {
 	d, err := newCaller(cfg, helloTimeout)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	d.header = http.Header{}
 	d.header.Set(senderHeader, i.id.String())
 	d.header.Set(peerURLsHeader, strings.Join(own, ","))
-	all := slices.Clone(i.members)
-	for _, p := range cfg.peers() {
-		all = append(all, &membership.Member{RaftAttributes: membership.RaftAttributes{PeerURLs: []string{p.URL}}})
-	}
-	views, err := d.askMembers(ctx, all)
+	views, err := d.askMembers(ctx, slices.Concat(i.members, initialMembers(cfg)))
 	if err != nil {
-		return nil, fmt.Errorf("ask the other members: %w", err)
+		return nil, nil, fmt.Errorf("ask the other members: %w", err)
 	}
-	return slices.DeleteFunc(views, func(v *clusterView) bool {
-		return v == nil || v.id != i.clusterID && !v.replaces(ctx, cfg, i.clusterID)
-	}), nil
+	ours, unknown = i.splitViews(ctx, cfg, views)
+	return ours, unknown, nil
+}
+
+func initialMembers(cfg Config) (all []*membership.Member) {
+	for _, p := range cfg.peers() {
+		m := &membership.Member{}
+		m.Name, m.PeerURLs = p.Name, []string{p.URL}
+		all = append(all, m)
+	}
+	return all
 }
 
 // hosts returns the sorted HOST:PORT of each URL. A change to TLS is no move.

@@ -28,6 +28,8 @@ type move struct {
 	dir   *dataDir
 	own   []string
 	views []*clusterView // of the members that are running
+
+	unknown []*clusterView // other clusters at their addresses
 }
 
 func (m MovedMember) withLock(ctx context.Context, f func(*move) error) error {
@@ -49,7 +51,7 @@ func (m MovedMember) withLock(ctx context.Context, f func(*move) error) error {
 	case isPlain(former[0]) != isPlain(v.own[0]):
 		return errors.New("this member has changed both its address and its protocol (hint: change the address first)")
 	}
-	if v.views, err = v.searchCluster(ctx, v.cfg, v.own); err != nil {
+	if v.views, v.unknown, err = v.searchCluster(ctx, v.cfg, v.own); err != nil {
 		return err
 	}
 	return f(v)
@@ -183,6 +185,9 @@ func (v *move) checkRecovery(ctx context.Context) error {
 	if len(v.views) > 0 {
 		return errors.New("other members still answer (hint: run tanistctl etcd update-address here; " +
 			"if that finds no majority, recover on a member that answers)")
+	}
+	if err := v.checkUnrelated(ctx, v.cfg, v.unknown); err != nil {
+		return err
 	}
 	return v.checkOwnsAddress(ctx)
 }

@@ -30,16 +30,23 @@ const withdrawalTimeout = 5 * helloTimeout
 type recoveryClaim struct {
 	Name    string
 	StartID string // random, as a clone has the same name
+	IsEmpty bool   // it would bootstrap a DCS without the keys
 }
 
 func (c recoveryClaim) compare(other recoveryClaim) int {
+	switch {
+	case c.IsEmpty && !other.IsEmpty:
+		return 1
+	case other.IsEmpty && !c.IsEmpty:
+		return -1
+	}
 	return cmp.Or(cmp.Compare(c.Name, other.Name), cmp.Compare(c.StartID, other.StartID))
 }
 
 // claimRecovery publishes this member's claim, and returns when no other is left at urls or in the
 // initial cluster. Only after that may the caller conclude that no other member runs etcd. If two
-// see each other's claims, the first by name keeps its own, so that they do not both give up.
-func (s *Server) claimRecovery(ctx context.Context, e *embed.Config, urls []string) error {
+// see each other's claims, one keeps its own: the one with data, or else the first by name.
+func (s *Server) claimRecovery(ctx context.Context, e *embed.Config, urls []string, isEmpty bool) error {
 	d, err := newCaller(s.cfg, helloTimeout)
 	if err != nil {
 		return err
@@ -47,7 +54,7 @@ func (s *Server) claimRecovery(ctx context.Context, e *embed.Config, urls []stri
 	if err := s.openPeerPorts(e); err != nil {
 		return err
 	}
-	own := recoveryClaim{s.cfg.Name, rand.Text()}
+	own := recoveryClaim{s.cfg.Name, rand.Text(), isEmpty}
 	s.peers.serveClaim(own, s.caughtUp)
 	for _, p := range s.cfg.peers() {
 		urls = append(urls, p.URL)
@@ -59,8 +66,7 @@ func (s *Server) claimRecovery(ctx context.Context, e *embed.Config, urls []stri
 		}
 		first := slices.MinFunc(rivals, recoveryClaim.compare)
 		if first.compare(own) < 0 || time.Now().After(deadline) {
-			return fmt.Errorf("%s is recovering the DCS too (hint: this member joins it when that is done; "+
-				"if that recovery hangs, see the log of %[1]s)", first.Name)
+			return s.giveWay(ctx, first)
 		}
 		select {
 		case <-ctx.Done():
@@ -68,6 +74,17 @@ func (s *Server) claimRecovery(ctx context.Context, e *embed.Config, urls []stri
 		case <-time.After(helloInterval):
 		}
 	}
+}
+
+// giveWay returns the error that ends this start. An empty member loses its permit, because its
+// next start may not know the winner's address. One with data must keep its decision: an earlier
+// attempt may have changed its log.
+func (s *Server) giveWay(ctx context.Context, winner recoveryClaim) error {
+	if err := onDisk(ctx, func() error { return removeDurably(s.dir.permitFile()) }); err != nil {
+		return fmt.Errorf("give way to the recovery on %s: %w", winner.Name, err)
+	}
+	return fmt.Errorf("%s is recovering the DCS too (hint: this member joins it when that is done; "+
+		"if that recovery hangs, see the log of %[1]s; if it is lost, run the recovery here again)", winner.Name)
 }
 
 // fetchClaims asks all addresses at once. The operator has confirmed that silent hosts are off.

@@ -1,6 +1,7 @@
 package embedetcd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -83,7 +84,7 @@ func (s *Server) finishRecovery(ctx context.Context, e *embed.Config) (hasLeft b
 		return false, nil
 	}
 	if err == nil {
-		err = s.claimRecovery(ctx, e, d.peerURLs())
+		err = s.claimRecovery(ctx, e, d.peerURLs(), false)
 	}
 	if err != nil {
 		s.dir.close()
@@ -142,28 +143,34 @@ func (d recoveryDecision) findReturned(ctx context.Context, cfg Config) (names, 
 		return nil, nil, err
 	}
 	self, own := identity{d.Survivor, d.ClusterID, d.Members}, urlStrings(e.AdvertisePeerUrls)
-	if self.formerURLs(own) != nil { // the others may have moved too
-		views, err := self.searchCluster(ctx, cfg, own)
-		if len(views) == 0 {
-			return nil, nil, err
-		}
-		return []string{"members of cluster " + views[0].id}, views[0].endpoints(), nil
+	ours, unknown, err := self.searchLost(ctx, cfg, own)
+	if err != nil {
+		return nil, nil, err
 	}
-	lost := d.lost()
-	for _, p := range cfg.peers() {
-		if !overlap(hosts(d.peerURLs()), hosts([]string{p.URL})) { // it may have moved, and recovered there
-			m := &membership.Member{}
-			m.Name, m.PeerURLs = p.Name, []string{p.URL}
-			lost = append(lost, m)
+	for _, view := range unknown {
+		if len(ours) == 0 && self.isReinstalled(ctx, cfg, view) {
+			ours = append(ours, view)
 		}
 	}
-	views, err := askMembers(ctx, cfg, lost)
-	for i, view := range views {
-		if view != nil && (view.id == d.ClusterID || view.replaces(ctx, cfg, d.ClusterID)) {
-			names, endpoints = append(names, lost[i].Name), append(endpoints, view.endpoints()...)
+	if len(ours) == 0 {
+		return nil, nil, self.checkUnrelated(ctx, cfg, unknown)
+	}
+	for _, view := range ours {
+		if name := cmp.Or(view.senderName(), view.url); !slices.Contains(names, name) {
+			names, endpoints = append(names, name), append(endpoints, view.endpoints()...)
 		}
 	}
-	return names, endpoints, err
+	return names, endpoints, nil
+}
+
+// searchLost is searchCluster for a member that may not have moved.
+func (i identity) searchLost(ctx context.Context, cfg Config, own []string) (ours, unknown []*clusterView, _ error) {
+	if i.formerURLs(own) != nil {
+		return i.searchCluster(ctx, cfg, own)
+	}
+	views, err := askMembers(ctx, cfg, append(i.others(), initialMembers(cfg)...)) // they may have moved
+	ours, unknown = i.splitViews(ctx, cfg, views)
+	return ours, unknown, err
 }
 
 // checkMajority makes a request that only a cluster with a majority answers.
