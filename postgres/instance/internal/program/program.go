@@ -108,6 +108,8 @@ type Command struct {
 	Env  []string
 	Dir  string
 	Line func(string) // called with each line of its output, if set; progress bars end lines by carriage returns
+	// Progress, if set, matches the lines of a progress bar, which an error does not quote.
+	Progress *regexp.Regexp
 	// Gentle ends the program with SIGTERM, so that it can clean up. The caller kills what is left.
 	Gentle bool
 	// EndWith, if set, is the signal that ends the program. It also gets it when the agent dies.
@@ -145,7 +147,7 @@ func (c Command) Run(ctx context.Context) error {
 	}
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, end) }
 	cmd.WaitDelay = 5 * time.Second // for a grandchild that keeps the pipe open
-	out := &lastLines{each: c.Line}
+	out := &lastLines{each: c.Line, omit: c.Progress}
 	cmd.Stdout, cmd.Stderr = out, out
 	err := c.run(cmd)
 	out.flush()
@@ -172,6 +174,7 @@ func (c Command) run(cmd *exec.Cmd) error {
 // lastLines keeps the end of a program's output.
 type lastLines struct {
 	each    func(string)
+	omit    *regexp.Regexp
 	partial []byte
 	lines   []string
 }
@@ -202,6 +205,9 @@ func (l *lastLines) flush() {
 	}
 	if l.each != nil {
 		l.each(line)
+	}
+	if l.omit != nil && l.omit.MatchString(line) {
+		return
 	}
 	if l.lines = append(l.lines, redact.Text(line)); len(l.lines) > keptLines {
 		l.lines = l.lines[1:]

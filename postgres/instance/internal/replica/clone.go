@@ -137,10 +137,11 @@ func (c *Copier) baseBackup(ctx context.Context, u *postgres.Upstream, phase fun
 	progress := progressMeter{work: "base backup", phase: phase}
 	reportStep(phase, "base backup: waiting for the first data from "+u.Name)
 	cmd := program.Command{
-		Path: c.Data.Programs.Path(program.BaseBackup),
-		Args: append(args, s.BaseBackup...),
-		Env:  c.Roles.ToolEnvironment(),
-		Line: func(line string) { progress.read(line, time.Now()) },
+		Path:     c.Data.Programs.Path(program.BaseBackup),
+		Args:     append(args, s.BaseBackup...),
+		Env:      c.Roles.ToolEnvironment(),
+		Line:     func(line string) { progress.read(line, time.Now()) },
+		Progress: progressLine,
 	}
 	if err := c.Hints.Clone(cmd.Run(ctx)); err != nil {
 		return fmt.Errorf("copy from %s (%s): %w", u.Name, session.HostPort(u.Host, u.Port), err)

@@ -7,7 +7,19 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
+
+func TestErrorQuotesNoProgress(t *testing.T) {
+	const script = `echo "no space"; for n in $(seq 20); do echo " $n/100 kB ($n%), 0/1 tablespace"; done; exit 1`
+	lines := 0
+	err := program.Command{
+		Path: "/bin/sh", Args: []string{"-c", script}, Line: func(string) { lines++ }, Progress: progressLine,
+	}.Run(t.Context())
+	if want := "sh: exit status 1: no space"; err == nil || err.Error() != want || lines != 21 {
+		t.Errorf("got %v after %d lines, want %q after 21", err, lines, want)
+	}
+}
 
 // Lines as pg_basebackup 14 to 19 writes them, once per second.
 func TestProgress(t *testing.T) {

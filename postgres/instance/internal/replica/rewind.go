@@ -327,6 +327,7 @@ func (c *Copier) rewindAs(
 			begun = begun || strings.Contains(strings.ToLower(line), "need to copy")
 			progress.read(line, time.Now())
 		},
+		Progress: progressLine,
 	}
 	err = cmd.Run(ctx)
 	return begun, err
