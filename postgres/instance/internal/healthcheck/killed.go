@@ -31,14 +31,24 @@ func isHang(a postgres.Ailment) bool { return a.Kind == postgres.DiskHangs }
 
 // awaitKilled returns when the server's processes that were killed have begun to exit.
 func (c *Checkup) awaitKilled(ctx context.Context) []postgres.Ailment {
-	pids, _ := c.Server.Orphans() // the next probe tries again
-	isUnaffected := func(pid int) bool {
+	pids, _ := proc.All() // the next probe tries again
+	c.awaitKilledAmong(ctx, pids, c.Server.UnrelatedFilter(), func(pid int) bool {
 		p, err := proc.Read(pid)
 		return err != nil || !p.Killed || p.Exiting
-	}
+	})
+	return nil
+}
+
+// awaitKilledAmong restarts the probe's clock after each process that it scans. On a host that is
+// short of CPU time, the whole scan may take longer than hangThreshold.
+func (c *Checkup) awaitKilledAmong(ctx context.Context, pids []int, isUnrelated, isUnaffected func(pid int) bool) {
+	pids = slices.DeleteFunc(pids, func(pid int) bool {
+		defer c.killed.beginStep("")
+		return isUnrelated(pid) || isUnaffected(pid)
+	})
 	for poll := (proc.Backoff{Next: 100 * time.Millisecond, Limit: 500 * time.Millisecond}); ; {
 		if pids = slices.DeleteFunc(pids, isUnaffected); len(pids) == 0 || !poll.Wait(ctx, nil) {
-			return nil
+			return
 		}
 	}
 }

@@ -108,12 +108,17 @@ func (k *Supervisor) Orphans() ([]int, error) {
 	if err != nil {
 		return nil, err
 	}
+	return slices.DeleteFunc(pids, k.UnrelatedFilter()), nil
+}
+
+// UnrelatedFilter returns a function that is true for each process that Orphans does not list.
+func (k *Supervisor) UnrelatedFilter() func(pid int) bool {
 	dir, name := k.Data.Real(), k.Data.Programs.Name(program.Postgres)
-	return slices.DeleteFunc(pids, func(pid int) bool {
+	return func(pid int) bool {
 		// In this order: during exec a process has no arguments, but it has its new executable by
 		// then.
 		return !proc.WorksIn(pid, dir) || !k.isHeldAtGate(pid) && filepath.Base(proc.Executable(pid)) != name
-	}), nil
+	}
 }
 
 // killOrphan kills pid if it still is one of ours once it is held by a handle.
