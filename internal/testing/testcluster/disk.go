@@ -123,6 +123,16 @@ func (d *Disk) Stall(length time.Duration) error {
 // Sync makes all writes so far survive a power cut.
 func (d *Disk) Sync() error { return d.control(unix.Syncfs) }
 
+// Trim returns the unused blocks to the real machine, if its file system can take them back.
+func (d *Disk) Trim() error {
+	return d.control(func(int) error {
+		if out, err := exec.Command("fstrim", "--quiet-unsupported", d.Dir).CombinedOutput(); err != nil {
+			return fmt.Errorf("trim %s: %w: %s", d.Dir, err, out)
+		}
+		return nil
+	})
+}
+
 func (d *Disk) ioctl(what uint) error {
 	return d.control(func(fd int) error { return unix.IoctlSetInt(fd, what, 0) })
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -42,9 +43,10 @@ type Node struct {
 	index  int
 	ns     *namespace
 	agent  atomic.Pointer[process] // nil until the first start
-	cgroup string                  // made by the first FreezeHost
+	cgroup string                  // made by the first FreezeHost, or by LimitCPU
 
-	volumes []volume
+	hasCPULimit bool
+	volumes     []volume
 }
 
 // Cluster is the one that the node belongs to.
@@ -122,6 +124,9 @@ func (n *Node) Start() error {
 		return err
 	}
 	n.agent.Store(agent)
+	if n.hasCPULimit {
+		return n.writeCgroupFile("cgroup.procs", strconv.Itoa(n.AgentPID()))
+	}
 	return nil
 }
 
