@@ -31,8 +31,10 @@
 //   - All members have equal contents, and pg_amcheck is clean.
 //   - The repository alone restores all archived rows, and no backup expires early.
 //   - Nothing grows. Restarts hide leaks, so a second cluster runs without operations and faults.
-//   - If doctor warns of nothing, a failover works for the clients.
-//   - While clients cannot write, list says why.
+//   - If doctor warns of nothing, a failover works for the clients, also to a host that differs.
+//   - While clients cannot write, list has a critical finding about writes. A long fault is not
+//     repaired before they can write, or list has that finding.
+//   - Everyday tasks stop one server at a time, and no WAL leaves its volume.
 //
 // The command is campaigns/setups (make setups, make soak).
 package setups

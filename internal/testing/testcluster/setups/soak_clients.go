@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
@@ -91,47 +89,4 @@ func (c *soakCluster) checkCommitsSince(then time.Duration) error {
 func (c *soakCluster) awaitApplications(ctx context.Context) error {
 	now := c.ledger.Since()
 	return c.await(ctx, "the applications", func(context.Context) error { return c.checkCommitsSince(now) })
-}
-
-const (
-	// explainedAfter is how long an outage may last before the judge asks for a finding.
-	explainedAfter = 20 * time.Second
-	// silentProbes is how often in a row list must be silent. Once is normal: the cluster has
-	// recovered, and the clients have not reconnected yet.
-	silentProbes  = 5
-	probeInterval = 4 * time.Second
-)
-
-// watchOutages fails if applications cannot write, and list on no member says why.
-func (c *soakCluster) watchOutages(ctx context.Context) error {
-	for silent := 0; harness.Sleep(ctx, probeInterval) == nil; {
-		outage := c.checkCommitsSince(c.ledger.Since() - explainedAfter)
-		if outage == nil || c.listShowsProblem(ctx) {
-			silent = 0
-		} else if silent++; silent == silentProbes {
-			return fmt.Errorf("%w for over %v, and no finding says why", outage, explainedAfter)
-		}
-	}
-	return nil
-}
-
-var problemLine = regexp.MustCompile(`(?m)^ *(Warning|Critical|Error): .*`)
-
-// lastingWarning matches findings that outlive their round, and explain no outage.
-var lastingWarning = regexp.MustCompile(`\[(backup-|archive-|upgrade-failed|guard-may-be-late)`)
-
-// listShowsProblem is also true if no agent can be asked.
-func (c *soakCluster) listShowsProblem(ctx context.Context) bool {
-	hosts := running(c.machines[:soakMembers])
-	for _, m := range hosts {
-		out, err := m.ctl(ctx, "list")
-		lines := slices.DeleteFunc(problemLine.FindAllString(out, -1), lastingWarning.MatchString)
-		if len(lines) > 0 || err != nil {
-			c.logf("outage; list on %s says %q", m.Name, lines)
-			c.round.count("check of an outage's finding")
-			return true
-		}
-		c.logf("outage; list on %s shows no problem:\n%s", m.Name, out)
-	}
-	return len(hosts) == 0
 }

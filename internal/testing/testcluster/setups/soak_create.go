@@ -44,12 +44,15 @@ func (m *member) hostFlags() []string {
 
 func (c *soakCluster) initHost(m *member, flags ...string) step {
 	return func(ctx context.Context) error {
-		args := slices.Concat([]string{
-			"env", "PATRONI_SUPERUSER_PASSWORD=" + c.Password, "PATRONI_POSTGRESQL_BIN_DIR=" + c.postgres.BinDir,
-			c.Programs.Tanist(), "init", "--scope", c.Scope,
-		}, m.hostFlags(), c.memoryFlags(ctx), flags)
-		return c.repeatable(c.command(m, args...))(ctx)
+		password := []string{"env", "PATRONI_SUPERUSER_PASSWORD=" + c.Password}
+		return c.repeatable(c.command(m, slices.Concat(password, c.initCommand(ctx, m, c.Scope), flags)...))(ctx)
 	}
+}
+
+func (c *soakCluster) initCommand(ctx context.Context, m *member, scope string) []string {
+	return slices.Concat([]string{
+		"env", "PATRONI_POSTGRESQL_BIN_DIR=" + c.binDir(c.postgres), c.Programs.Tanist(), "init", "--scope", scope,
+	}, m.hostFlags(), c.serverFlags(ctx, m))
 }
 
 func needsInitFlag(flag string) soakAction {
@@ -67,12 +70,15 @@ func (c *soakCluster) checkHelpNames(ctx context.Context, word, program, command
 	return err
 }
 
-// memoryFlags keep each member from sizing PostgreSQL for the whole machine.
-func (c *soakCluster) memoryFlags(ctx context.Context) []string {
-	if needsInitFlag("--memory")(c, ctx) != nil {
-		return nil
+// serverFlags are the flags of init and join that a witness does not take.
+func (c *soakCluster) serverFlags(ctx context.Context, m *member) (flags []string) {
+	if needsInitFlag("--memory")(c, ctx) == nil { // or each would size PostgreSQL for the whole machine
+		flags = []string{"--memory", "1GB"}
 	}
-	return []string{"--memory", "1GB"}
+	if c.has(withSites) {
+		flags = append(flags, "--site", []string{"seoul", "tokyo", "lima", "oslo"}[slices.Index(c.machines, m)])
+	}
+	return flags
 }
 
 // joinHost creates a token, joins with it, and starts the agent.
@@ -86,7 +92,7 @@ func (c *soakCluster) joinHost(m *member, tokenFlags []string, joinFlags ...stri
 	join := func(ctx context.Context) error {
 		args := []string{"bash", "-c", `exec "$@" <<<"$0"`, token, c.Programs.Tanist(), "join", c.turn.leader.Host}
 		if !slices.Contains(joinFlags, "--witness") {
-			args = append(args, c.memoryFlags(ctx)...)
+			args = append(args, c.serverFlags(ctx, m)...)
 		}
 		return c.command(m, slices.Concat(args, m.hostFlags(), joinFlags)...)(ctx)
 	}
@@ -151,8 +157,11 @@ func (m *member) editFile(edit func() error) step {
 	}
 }
 
-// secret is the tls.secret in the member's file.
-func (m *member) secret() string {
-	section, _ := m.config["tls"].(map[string]any) // a generated file has it
-	return fmt.Sprint(section["secret"])
+// setting is a value in the member's file, as of the last editFile.
+func (m *member) setting(path string) string {
+	section, keys := m.config, strings.Split(path, ".")
+	for _, key := range keys[:len(keys)-1] {
+		section, _ = section[key].(map[string]any) // a generated file has it
+	}
+	return fmt.Sprint(section[keys[len(keys)-1]])
 }

@@ -4,11 +4,14 @@ package setups
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
@@ -27,14 +30,7 @@ func soakFaults() []soakFault {
 	plain := func(name, about string, f fault.Fault) soakFault {
 		return soakFault{entry: entry{name, about}, build: func(*soakCluster, *member) fault.Fault { return f }}
 	}
-	ofDisk := func(name, about string, f func(*testcluster.Disk) fault.Fault) soakFault {
-		return soakFault{entry: entry{name, about}, build: func(c *soakCluster, m *member) fault.Fault {
-			disk := pick(c.random, m.Machine.Disks)
-			c.logf("the fault will hit %s", disk.Dir)
-			return f(disk)
-		}}
-	}
-	return []soakFault{
+	return slices.Concat([]soakFault{
 		plain("power-cut", "a host loses power, and its unsynced writes", fault.PowerCut),
 		{entry{"blackout", "all hosts do"}, func(c *soakCluster, _ *member) fault.Fault {
 			return onHosts(fault.PowerCut, running(c.machines))
@@ -47,12 +43,59 @@ func soakFaults() []soakFault {
 		plain("postmaster-killed", "a postmaster is killed", fault.PostmasterKilled),
 		plain("backend-killed", "a backend is killed, so its server runs crash recovery", fault.BackendKilled),
 		plain("partition", "a host is cut off", fault.HostCut),
-		ofDisk("volume-full", "a host's disk for data, WAL or tablespaces is full", fault.DiskFull),
-		ofDisk("volume-hangs", "one of those disks hangs", fault.DiskHangs),
-		{entry{"repository-fails", "a backup repository denies all access"}, repositoryFails, true},
 		{entry{"command-killed", "the operator's command is killed"}, func(c *soakCluster, _ *member) fault.Fault {
 			return fault.Fault{Begin: fault.Do(func() error { c.round.strike.killStep(); return nil })}
 		}, true},
+	}, diskFaults(), repositoryFaults())
+}
+
+func diskFaults() (faults []soakFault) {
+	for i, name := range append([]string{"data"}, furtherVolumes...) {
+		add := func(suffix, about string, f func(*testcluster.Disk) fault.Fault) {
+			faults = append(faults, soakFault{
+				entry: entry{name + suffix, about},
+				build: func(_ *soakCluster, m *member) fault.Fault { return f(m.Machine.Disks[i]) },
+			})
+		}
+		add("-full", "that volume of a host is full", fault.DiskFull)
+		add("-hung", "writes to it hang", fault.DiskHangs)
+	}
+	return faults
+}
+
+const repositoryHangs = "repository-hangs"
+
+func repositoryFaults() []soakFault {
+	return []soakFault{
+		{entry{"repository-fails", "a backup repository denies all access"}, repositoryFails, true},
+		{entry{repositoryHangs, "calls of pgBackRest get no answer"},
+			beforePgBackRest(`while [ -e "$fault" ]; do sleep 1; done`), true},
+	}
+}
+
+// pgBackRestShim comes first in PATH. It lets a directory fail like a repository on the network.
+const pgBackRestShim = `#!/bin/sh
+fault=$0.fault
+case "$*" in *--stanza*) [ ! -e "$fault" ] || eval "$(cat "$fault")" ;; esac
+PATH=${PATH#*"${0%/*}":} exec pgbackrest "$@"
+`
+
+func (c *soakCluster) installPgBackRestShim() error {
+	dir, err := c.MakeDir("bin")
+	if err != nil {
+		return err
+	}
+	wrapped("sh", "-c", `PATH=$0:$PATH exec "$@"`, dir)(c)
+	return os.WriteFile(dir+"/pgbackrest", []byte(pgBackRestShim), 0o755)
+}
+
+func beforePgBackRest(script string) func(*soakCluster, *member) fault.Fault {
+	return func(c *soakCluster, _ *member) fault.Fault {
+		file := c.Dir + "/bin/pgbackrest.fault"
+		return fault.Fault{
+			Begin: fault.Do(func() error { return os.WriteFile(file, []byte(script), 0o644) }),
+			End:   fault.Do(func() error { return os.Remove(file) }),
+		}
 	}
 }
 
@@ -63,8 +106,8 @@ func repositoryFails(c *soakCluster, _ *member) fault.Fault {
 	return fault.Fault{Begin: chmod(0), End: chmod(0o755)}
 }
 
-// faultLengths are within the ttl, beyond it, and long enough for an outage to need a finding.
-var faultLengths = []time.Duration{3 * time.Second, 15 * time.Second, 15 * time.Second, 35 * time.Second}
+// faultLengths are within the ttl, and beyond it. An outage makes a long fault last longer.
+var faultLengths = []time.Duration{3 * time.Second, 15 * time.Second, 15 * time.Second, 25 * time.Second}
 
 // strike is the fault of one round.
 type strike struct {
@@ -76,6 +119,7 @@ type strike struct {
 
 	hasStruck, overlapped bool
 	repairError           error
+	outage                error // one that the fault does not excuse
 }
 
 // expose runs a step of the operation. If the round's fault is due, it strikes during the step, and
@@ -97,13 +141,16 @@ func (c *soakCluster) expose(ctx context.Context, do step) error {
 	striking.Go(func() {
 		s.awaitLine(stepCtx, delay)
 		overlaps := stepCtx.Err() == nil
-		s.hasStruck, s.repairError = c.inflict(ctx, f, victim, length)
+		s.hasStruck, s.repairError = c.inflict(ctx, f, victim, length, stepCtx.Done())
 		s.overlapped = s.hasStruck && overlaps
 	})
 	err := do(stepCtx)
 	kill()
 	striking.Wait()
-	c.round.isDisturbed = c.round.isDisturbed || s.hasStruck && !s.kind.sparesHosts
+	if s.hasStruck && !s.kind.sparesHosts {
+		c.round.isDisturbed = true
+		c.allowDiagnosis(finding.CrashLoop) // it stays for ten minutes
+	}
 	return err
 }
 
@@ -140,9 +187,9 @@ func (c *soakCluster) drawVictim() *member {
 
 // inflict begins and repairs the fault. One that finds no process to kill has not struck.
 func (c *soakCluster) inflict(
-	ctx context.Context, f fault.Fault, victim *member, length time.Duration,
+	ctx context.Context, f fault.Fault, victim *member, length time.Duration, stepEnded <-chan struct{},
 ) (hasStruck bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, length+c.machine.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, 3*length+2*c.machine.Timeout)
 	defer cancel()
 	c.logf("FAULT %s, victim %s", c.round.strike.kind.name, victim.Name)
 	if f.End == nil {
@@ -153,5 +200,21 @@ func (c *soakCluster) inflict(
 		return true, nil
 	}
 	defer c.logf("REPAIRED")
-	return true, f.During(ctx, victim.Node, fault.Wait(length))
+	err = f.During(ctx, victim.Node, fault.Wait(length), fault.Do(func() error {
+		s := c.round.strike
+		if s.kind.sparesHosts { // a command may need the repository only in its last phase
+			select {
+			case <-stepEnded:
+			case <-time.After(2 * length):
+			}
+		}
+		if length > faultLengths[0] && !c.round.stopsService {
+			s.outage = c.awaitServiceDespite(ctx, s.kind)
+		}
+		return nil
+	}))
+	if errors.Is(err, os.ErrProcessDone) { // the agent has exited, and its service restarts it
+		return true, nil
+	}
+	return true, err
 }

@@ -53,7 +53,7 @@ func seriesOf(usages []usage, resource string) (series []int64) {
 func findGrowth(usages []usage) (err error) {
 	for resource, slack := range growthSlack {
 		series := seriesOf(usages, resource)
-		if len(series) < 2 || len(series) < 9 && resource != agentGoroutines {
+		if len(series) < 2 || len(series) < 18 && resource != agentGoroutines {
 			continue
 		}
 		third := max(len(series)/3, 1)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/doctor"
-	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 func (c *soakCluster) findLeader(ctx context.Context) error {
@@ -66,14 +65,20 @@ func (c *soakCluster) catchUp(ctx context.Context) error {
 
 // heal waits until the cluster is whole, and serves all clients.
 func (c *soakCluster) heal(ctx context.Context) error {
-	if store, ok := c.Store.(*testcluster.EmbedEtcd); ok { // the checks of traits read its keys
-		if err := store.UseSecret(c.members[0].secret()); err != nil {
-			return err
-		}
-	}
 	return runSteps(ctx, c.awaitApplications, c.awaiting("the load to end", c.tidyAfterLoad),
 		c.awaiting("doctor to warn of nothing", c.consultDoctor), c.catchUp,
-		func(ctx context.Context) error { return c.awaitChecks(ctx, Healed) })
+		c.awaiting("a synchronous standby", c.checkSynchronousStandby))
+}
+
+func (c *soakCluster) checkSynchronousStandby(ctx context.Context) error {
+	if !c.synchronous {
+		return nil
+	}
+	isListed := func(m *member) bool { return m.respondsOK(ctx, "/sync") || m.respondsOK(ctx, "/quorum") }
+	if !slices.ContainsFunc(c.members, isListed) {
+		return errors.New("nobody answers /sync or /quorum with 200")
+	}
+	return nil
 }
 
 func (c *soakCluster) consultDoctor(ctx context.Context) error {

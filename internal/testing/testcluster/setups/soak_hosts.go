@@ -3,6 +3,7 @@
 package setups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
@@ -26,11 +26,14 @@ const (
 	volumesDir = "mnt"
 )
 
+var furtherVolumes = []string{"wal", "tablespaces"}
+
 // soakCluster is a set-up whose hosts are machines, and whose files come from init and join.
 type soakCluster struct {
 	*setup
 	random *rand.Rand // only for the goroutine that plays the rounds
 	born   time.Time
+	ttl    time.Duration
 	diary  *os.File // what the operator, the faults and the judge did
 
 	machines []*member // the members' hosts, and then the spare one
@@ -56,17 +59,11 @@ func (c *soakCluster) logf(format string, args ...any) {
 func (c *soakCluster) volume(name string) string { return filepath.Join(c.Dir, volumesDir, name) }
 
 func (c *soakCluster) buildHosts(ctx context.Context) (err error) {
-	path := []string{c.tools, c.postgres.BinDir}
-	for _, p := range c.machine.Postgres { // the agent looks there for the version of an upgrade
-		path = append(path, p.BinDir)
-	}
 	c.Cluster, err = testcluster.New(ctx, testcluster.Options{
 		Programs: c.machine.Programs, PGBin: c.postgres.BinDir, Scope: soakScope, Nodes: len(c.machines),
 		Kind: testcluster.EmbedEtcdStore, Layout: testcluster.Namespaces, ConnectTimeout: 15 * time.Second,
 		AgentArgs: []string{"--flight-record", "flight.log"},
-		Env: []string{
-			"TMPDIR=/tmp", "PATH=" + strings.TrimPrefix(strings.Join(path, ":"), ":") + ":/usr/sbin:/usr/bin:/bin",
-		},
+		Env:       []string{"TMPDIR=/tmp", "PATH=" + cmp.Or(c.tools, "/usr/local/bin") + ":/usr/sbin:/usr/bin:/bin"},
 	})
 	if err != nil {
 		return err
@@ -80,9 +77,22 @@ func (c *soakCluster) buildHosts(ctx context.Context) (err error) {
 			return fmt.Errorf("%s: %w", m.Name, err)
 		}
 	}
-	err = runSteps(ctx, c.onBuilt...)
+	wrapped("env", "LOCPATH="+c.Dir+"/locales:"+c.volume(""))(c) // of all hosts, and of each
+	err = errors.Join(c.installPostgres(), c.installPgBackRestShim(), runSteps(ctx, c.onBuilt...))
 	for _, m := range c.machines {
 		m.Wrapper = c.wrapper
+	}
+	return err
+}
+
+// binDir differs between versions only in their number, which is how an agent finds the next one.
+func (c *soakCluster) binDir(p Postgres) string {
+	return fmt.Sprintf("%s/postgresql/%d/bin", c.Dir, p.Major)
+}
+
+func (c *soakCluster) installPostgres() (err error) {
+	for _, p := range c.machine.Postgres {
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(c.binDir(p)), 0o755), os.Symlink(p.BinDir, c.binDir(p)))
 	}
 	return err
 }
@@ -93,7 +103,7 @@ func (c *soakCluster) buildHost(m *member) error {
 	if err := errors.Join(errMachine, errVolumes, m.MountRunFolder(), m.MountTmp(c.has(readOnlyTmp))); err != nil {
 		return err
 	}
-	for _, name := range []string{"wal", "tablespaces"} {
+	for _, name := range furtherVolumes {
 		disk, err := m.AddDisk(filepath.Join(volumesDir, name), 2048)
 		if err != nil {
 			return err
@@ -105,11 +115,24 @@ func (c *soakCluster) buildHost(m *member) error {
 	return errors.Join(c.configureRepositories(m), machine.BootWithoutServices(), m.emptyHost())
 }
 
+// tendHosts does what timers and configuration management do. Without the trim, the disks' images
+// would grow to their full size.
+func (c *soakCluster) tendHosts(ctx context.Context) (err error) {
+	for _, m := range c.machines {
+		err = errors.Join(err, m.Machine.EachDisk((*testcluster.Disk).Trim))
+	}
+	if err != nil || c.proxy == nil || c.random.IntN(2) == 0 {
+		return err
+	}
+	return c.loadProxy(ctx)
+}
+
 // tablespaces have their directories on each host from the start, as the guide asks of a new one.
 var tablespaces = []string{"fast", "later"}
 
 // emptyHost leaves a host as it is before init or join. Nothing may be running there.
 func (m *member) emptyHost() error {
+	m.walDir = ""
 	errs := []error{os.RemoveAll(m.ConfigFile)}
 	for _, path := range m.diskEntries() {
 		errs = append(errs, os.RemoveAll(path))

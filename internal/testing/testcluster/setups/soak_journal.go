@@ -70,14 +70,15 @@ const excusingStall = 4 * time.Second
 
 const verdictFailed = "FAIL"
 
-// verdict lets a stall of the machine excuse an outage, but never damage.
+// verdict lets a stalled or overloaded machine excuse an outage, but never damage.
 func (r Round) verdict() string {
 	switch {
 	case r.Skipped != "":
 		return "skip"
 	case r.Failure == nil:
 		return "ok"
-	case r.Stall >= excusingStall && (r.Failure.Point == Healed || r.Failure.Point == Answered):
+	case (r.Stall >= excusingStall || r.Load >= overload) &&
+		(r.Failure.Point == Healed || r.Failure.Point == Answered):
 		return "stall"
 	}
 	return verdictFailed

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -24,6 +25,7 @@ func (c *soakCluster) judgeData(ctx context.Context) (Point, error) {
 		{Rows, "the ledger", c.checkLedger},
 		{Rows, "equal contents", c.awaiting("equal contents", c.checkContents)},
 		{Rows, "pg_amcheck", c.awaiting("a clean pg_amcheck", c.checkStructure)},
+		{Undisturbed, "the WAL volumes", c.checkWALVolumes},
 		{Restorable, "the restore points", c.checkRestorePoints},
 		{Bounded, "leftovers", c.awaiting("former data to be deleted", c.checkLeftovers)},
 		{Bounded, "growth", c.checkGrowth},
@@ -56,7 +58,7 @@ func (c *soakCluster) checkOneWriter() error {
 }
 
 func (c *soakCluster) checkLedger(ctx context.Context) error {
-	mayFailOverWithLoss := c.round.isDisturbed && (!c.synchronous || c.turn.namedCandidate)
+	mayFailOverWithLoss := c.round.isDisturbed && (c.round.wasAsynchronous || !c.synchronous || c.turn.namedCandidate)
 	acks := c.ledger.All()[c.round.firstAck:]
 	losses, err := c.ledger.Settle(ctx, c.primary().Node, func(a writers.Ack) bool {
 		return c.turn.discards != nil && c.turn.discards(a) || mayFailOverWithLoss && precedesFailover(a, acks)
@@ -166,4 +168,16 @@ func (c *soakCluster) checkStructure(ctx context.Context) (err error) {
 		}
 	}
 	return err
+}
+
+// checkWALVolumes fails if a member's WAL has moved from its volume to the data disk.
+func (c *soakCluster) checkWALVolumes(context.Context) error {
+	for _, m := range c.members {
+		target, err := os.Readlink(m.DataDir + "/pg_wal")
+		if err != nil && m.walDir != "" {
+			return fmt.Errorf("pg_wal of %s no longer links to its volume: %w", m.Name, err)
+		}
+		m.walDir = target
+	}
+	return nil
 }

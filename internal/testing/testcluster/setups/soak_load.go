@@ -107,12 +107,15 @@ func (c *soakCluster) runSession(ctx context.Context, random *rand.Rand, except 
 }
 
 func (ch chore) run(ctx context.Context, conn *pgx.Conn, digit string) error {
-	const adminShutdown = "57P01"
+	const adminShutdown, duplicateDatabase = "57P01", "42P04"
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	for _, statement := range ch.statements {
 		_, err := conn.Exec(ctx, strings.ReplaceAll(statement, "#", digit))
 		ended, ok := errors.AsType[*pgconn.PgError](err)
+		if ok && ended.Code == duplicateDatabase { // until an operation drops it
+			return nil
+		}
 		isIntended := ok && ended.Code == adminShutdown && strings.Contains(statement, "pg_terminate_backend")
 		if err != nil && !isIntended {
 			return fmt.Errorf("%s: %w", ch.name, err)

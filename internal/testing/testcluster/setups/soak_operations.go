@@ -46,7 +46,11 @@ var (
 )
 
 func soakOperations() []soakOperation {
-	return slices.Concat(everydayOperations(), hostOperations(), dataOperations())
+	everyday := everydayOperations()
+	for i, o := range everyday {
+		everyday[i].play = oneAtATime(o.play)
+	}
+	return slices.Concat(everyday, hostOperations(), dataOperations())
 }
 
 func everydayOperations() []soakOperation {
@@ -55,6 +59,9 @@ func everydayOperations() []soakOperation {
 		operation("switchover", "to a standby", 1, (*soakCluster).switchToStandby),
 		operation("restart", "of one server", 1, (*soakCluster).restartOne).printing(1),
 		operation("rolling-restart", "for another max_connections", 2, (*soakCluster).changeMaxConnections),
+		operation("mode", "the replication mode is changed", 1, (*soakCluster).changeMode),
+		operation("pgbouncer", "its clients live through a switchover", 1, (*soakCluster).usePgBouncer),
+		operation("standby-cluster", "one is cloned, and follows a switchover", 2, (*soakCluster).useStandbyCluster),
 		operation("settings", "a parameter is mistyped before a restart", 2, (*soakCluster).mistypeParameter),
 		operation("reinit", "a standby is cloned again", 1, (*soakCluster).reinitStandby).printing(5),
 		operation("pause", "a standby is restarted in maintenance mode", 3, (*soakCluster).maintainCluster),
@@ -106,6 +113,14 @@ func (c *soakCluster) demote(m *member) step {
 
 func (c *soakCluster) restartOne(ctx context.Context) error {
 	return c.tanistctl("restart", c.Scope, pick(c.random, c.members).Name, "--force")(ctx)
+}
+
+func (c *soakCluster) changeMode(ctx context.Context) error {
+	mode := pick(c.random, []string{"off", "on", "quorum"})
+	c.set("synchronous_mode", mode)
+	c.synchronous = mode != "off"
+	return c.tanistctl("edit-config", "--force", "-s", "synchronous_mode="+mode,
+		"-s", fmt.Sprint("synchronous_mode_strict=", c.synchronous && c.random.IntN(2) == 0))(ctx)
 }
 
 func (c *soakCluster) editParameter(name, value string) step {
@@ -180,7 +195,7 @@ func (c *soakCluster) changePassword(ctx context.Context) error {
 func (c *soakCluster) rotateSecret(ctx context.Context) error {
 	secret := fmt.Sprintf("s%016x%016x", c.random.Uint64(), c.random.Uint64())
 	add := c.editFiles(func(m *member) {
-		m.set("tls.previous_secret", m.secret())
+		m.set("tls.previous_secret", m.setting("tls.secret"))
 		m.set("tls.secret", secret)
 	})
 	remove := c.editFiles(func(m *member) { m.set("tls.previous_secret", nil) })

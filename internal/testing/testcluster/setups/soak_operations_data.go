@@ -52,7 +52,11 @@ func (c *soakCluster) makeMistake(ctx context.Context) (target string, err error
 		return "", err
 	}
 	target = time.Now().UTC().Format("2006-01-02 15:04:05.000000+00")
-	return target, runSteps(ctx, c.sql(fmt.Sprintf("insert into marks values (%d)", c.turn.number)), c.catchUp)
+	return target, c.commitMark(ctx)
+}
+
+func (c *soakCluster) commitMark(ctx context.Context) error {
+	return runSteps(ctx, c.sql(fmt.Sprintf("insert into marks values (%d)", c.turn.number)), c.catchUp)
 }
 
 // hasMarks is a query for whether the primary has that many marks of this round.

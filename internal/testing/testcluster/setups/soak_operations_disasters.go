@@ -6,19 +6,21 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
 
 // Operations that have only the repository. They may lose the commits that were not archived.
 
 func (c *soakCluster) loseAllData(ctx context.Context) error {
+	c.round.stopsService = true
 	archived := c.ledger.Since()
 	lose := func(ctx context.Context) error {
 		err := onHosts(fault.PowerCut, c.members).Begin(ctx, nil)
 		for _, m := range c.members {
+			m.walDir = ""
 			const script = `rm -rf "$0" "$1"/* "$2"/*/PG_* && sync -f "$0".etcd "$1" "$2"`
 			remove := c.command(m, "sh", "-c", script, m.DataDir, c.volume("wal"), c.volume("tablespaces"))
 			err = errors.Join(err, m.Machine.BootWithoutServices(), remove(ctx), m.startService(ctx))
@@ -32,8 +34,8 @@ func (c *soakCluster) loseAllData(ctx context.Context) error {
 		}
 		return restore(ctx)
 	}
-	// The pause lets the keys from before the power cut expire.
-	return runSteps(ctx, c.archiveAll, lose, c.awaitEtcdMembers, c.idle, c.repeatableAs(restore, again),
+	letKeysExpire := func(ctx context.Context) error { return harness.Sleep(ctx, 2*c.ttl) }
+	return runSteps(ctx, c.archiveAll, lose, c.awaitEtcdMembers, letKeysExpire, c.repeatableAs(restore, again),
 		c.discardSince(archived), c.catchUp, c.finish("restore"))
 }
 
@@ -48,6 +50,7 @@ func (c *soakCluster) rebuild(ctx context.Context, restore ...step) error {
 	}
 	archived := c.ledger.Since()
 	lose := func(ctx context.Context) error { return replaceHosts(ctx, c.members...) }
+	c.round.stopsService = true
 	c.restorePoints.requests++
 	return runSteps(ctx, c.archiveAll, lose, sequence(restore...), c.discardSince(archived), c.joinOthers, c.loadProxy)
 }
@@ -97,10 +100,9 @@ func (c *soakCluster) rebuildByHand(ctx context.Context) error {
 // makeStagingCopy relies on the copy's new password to keep the clients away from it.
 func (c *soakCluster) makeStagingCopy(ctx context.Context) error {
 	m := c.spare
-	args := []string{c.Programs.Tanist(), "init", "--scope", "staging", "--copy-of", c.Scope, "--force"}
-	restore := c.repeatable(c.command(m, slices.Concat(args, m.hostFlags(), c.memoryFlags(ctx))...))
+	restore := c.repeatable(c.command(m, append(c.initCommand(ctx, m, "staging"), "--copy-of", c.Scope, "--force")...))
 	hasMark := func(ctx context.Context) error {
-		out, err := m.run(ctx, "psql", "-XAt", "--host", socketDir, "-c", c.hasMarks(1))
+		out, err := m.run(ctx, c.PGBin+"/psql", "-XAt", "--host", socketDir, "-c", c.hasMarks(1))
 		if err == nil && out != "t\n" {
 			return errors.New("it lacks an archived commit")
 		}

@@ -4,7 +4,9 @@ package setups
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/finding"
@@ -15,9 +17,11 @@ import (
 func hostOperations() []soakOperation {
 	return []soakOperation{
 		operation("drill", "doctor is asked, and the primary loses power", 1, (*soakCluster).drill),
+		operation("drift", "doctor is asked about a standby whose host differs", 1, (*soakCluster).letHostDrift),
 		operation("reboot", "of one host", 1, (*soakCluster).rebootOne),
 		operation("reboot-all", "all hosts are shut down, and booted", 1, (*soakCluster).rebootAll),
 		operation("maintain-host", "a standby is paused for a restart", 2, (*soakCluster).maintainHost).printing(1),
+		operation("move-dcs", "the keys move to another namespace", 2, (*soakCluster).moveKeys),
 		operation("add-member", "a fourth member joins, and is removed", 3, (*soakCluster).addFourthMember),
 		operation("witness", "a witness joins, and is removed", 3, (*soakCluster).addWitness),
 		operation("replace-member", "an empty host replaces a lost one", 2, (*soakCluster).replaceMember),
@@ -57,7 +61,10 @@ func (c *soakCluster) rebootOne(ctx context.Context) error {
 	return c.reboot(ctx, pick(c.random, c.members))
 }
 
-func (c *soakCluster) rebootAll(ctx context.Context) error { return c.reboot(ctx, c.members...) }
+func (c *soakCluster) rebootAll(ctx context.Context) error {
+	c.round.stopsService = true
+	return c.reboot(ctx, c.members...)
+}
 
 func (c *soakCluster) reboot(ctx context.Context, hosts ...*member) error {
 	limited, cancel := c.withTimeout(ctx)
@@ -73,6 +80,24 @@ func (c *soakCluster) maintainHost(ctx context.Context) error {
 	pause := c.ctlOnce("pause", "--member", m.Name)
 	return runSteps(ctx, c.repeatableAs(pause, sequence(c.demote(m), pause)), m.stopService, m.startService,
 		c.awaitEtcdMembers, c.tanistctl("resume", "--member", m.Name, "--wait"))
+}
+
+// moveKeys follows the guide to a migration to another DCS.
+func (c *soakCluster) moveKeys(ctx context.Context) error {
+	steps := []step{c.ctlOnce("pause", "--wait")}
+	for _, m := range slices.Backward(c.others(nil)) {
+		rename := m.editFile(func() error { m.set("namespace", fmt.Sprint("/moved", c.turn.number)); return nil })
+		steps = append(steps, rename, m.stopService, m.startService, c.awaitEtcdMembers)
+	}
+	hasLeader := func(ctx context.Context) error {
+		out, err := c.ctl(ctx, "list")
+		if err == nil && !strings.Contains(out, "| Leader") {
+			return errors.New(out)
+		}
+		return err
+	}
+	return runSteps(ctx, sequence(steps...), c.awaiting("list to show the leader", hasLeader),
+		c.tanistctl("resume", "--wait"), c.repeatable(c.catchUp))
 }
 
 func (c *soakCluster) addFourthMember(ctx context.Context) error {

@@ -29,11 +29,15 @@ func (c *soakCluster) awaiting(what string, holds step) step {
 		defer cancel()
 		var last string
 		return testcluster.AwaitEvery(ctx, time.Second, what, func(ctx context.Context) error {
+			began := time.Now()
 			err := holds(ctx)
 			if err != nil && err.Error() != last {
 				last = err.Error()
 				c.logf("waiting for %s: %.600s", what, last)
 				c.round.strike.noteLine()
+			}
+			if err != nil { // an expensive check must leave CPU time for the recovery
+				_ = harness.Sleep(ctx, min(2*time.Since(began), probeInterval)) // the poll looks at ctx
 			}
 			return err
 		})

@@ -60,6 +60,10 @@ func (k Soak) plannedRound(n int) (soakOperation, *soakFault) {
 	if n%2 == 0 {
 		return o, nil
 	}
+	// Most of the hundreds of pairs never come up, so those that share a dependency are preferred.
+	if named(dataOperations(), o.name) != nil && n%6 == 1 {
+		return o, new(deal(repositoryFaults(), k.Seed, n/6))
+	}
 	return o, new(deal(soakFaults(), ^k.Seed, n/2))
 }
 

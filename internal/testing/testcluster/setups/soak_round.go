@@ -20,6 +20,10 @@ type roundState struct {
 	firstAck int     // in the ledger
 	// isDisturbed says that something has failed on purpose, so that there may be a failover.
 	isDisturbed bool
+	// stopsService says that the operation itself takes all servers away.
+	stopsService bool
+	// wasAsynchronous is the replication mode at the beginning.
+	wasAsynchronous bool
 	// resetsTimelines says that a later commit may have a lower timeline.
 	resetsTimelines bool
 	usage           usage
@@ -36,7 +40,7 @@ func (r *roundState) count(what string) {
 
 func (c *soakCluster) beginRound() {
 	c.turn = &turn{number: c.turn.number + 1, leader: c.turn.leader}
-	c.round = &roundState{counts: map[string]int{}, usage: usage{}}
+	c.round = &roundState{counts: map[string]int{}, usage: usage{}, wasAsynchronous: !c.synchronous}
 	if c.ledger != nil {
 		c.round.firstAck = len(c.ledger.All())
 	}
@@ -55,6 +59,7 @@ func (c *soakCluster) playRound(ctx context.Context, o soakOperation, f *soakFau
 		r.Fault = f.name
 		c.round.strike = &strike{kind: *f, stepsBefore: c.random.IntN(o.steps), line: c.random.IntN(o.lines)}
 	}
+	c.turn.operation = o.name
 	c.logf("=== round %d: %s", c.turn.number, r.name())
 	stopMeter := inBackground(ctx, r.watchMachine)
 	if point, err := c.playAndJudge(ctx, o); err != nil {
@@ -74,7 +79,7 @@ func (c *soakCluster) playAndJudge(ctx context.Context, o soakOperation) (Point,
 		stopLoad = c.startLoad(ctx, o.withoutChores)
 		stopWatch = inBackground(ctx, func(ctx context.Context) { unexplained = c.watchOutages(ctx) })
 	}
-	point, err := Answered, o.play(c, ctx)
+	point, err := Answered, runSteps(ctx, c.tendHosts, func(ctx context.Context) error { return o.play(c, ctx) })
 	if err == nil {
 		point, err = Healed, c.catchUp(ctx)
 	}
@@ -85,6 +90,9 @@ func (c *soakCluster) playAndJudge(ctx context.Context, o soakOperation) (Point,
 		if two := c.checkOneWriter(); two != nil { // it outranks whatever else went wrong
 			return Rows, errors.Join(two, err)
 		}
+	}
+	if s := c.round.strike; s != nil {
+		unexplained = errors.Join(s.outage, unexplained)
 	}
 	if err != nil {
 		return point, errors.Join(err, unexplained)

@@ -41,7 +41,7 @@ func (sub *soakSubscriber) subscribe(ctx context.Context) error {
 		return nil
 	}
 	c := sub.c
-	sub.slot = fmt.Sprint(subscriberSlot, c.turn.number)
+	sub.slot = fmt.Sprintf("%s%08x", subscriberSlot, c.random.Uint32())
 	exists := func(ctx context.Context) error {
 		const query = "select confirmed_flush_lsn is not null from pg_replication_slots where slot_name = '%s'"
 		return c.primary().expectValue(ctx, "true", query, sub.slot)

@@ -25,6 +25,7 @@ type surrounding struct {
 
 const (
 	readOnlyTmp     = "read-only-tmp"
+	withSites       = "sites"
 	twoRepositories = "two-repositories"
 )
 
@@ -46,11 +47,12 @@ func surroundings() []surrounding {
 		of("clone-from-backup", "standbys are created from the repository", (*soakCluster).cloneFromBackup),
 		of("small-segments", "WAL segments of 1 MB", (*soakCluster).useSmallSegments),
 		of("web-proxy", "the environment names a web proxy that refuses connections", (*soakCluster).nameWebProxy),
+		of(withSites, "each member is in a site of its own", nil),
 		of(readOnlyTmp, "/tmp is read-only", nil),
 		of("strict-umask", "umask 077", wrapped("sh", "-c", `umask 077 && exec "$@"`, "sh")),
 		of("locale", "the hosts and the databases have a German locale", (*soakCluster).installLocale),
 		of("time-zone", "the hosts are 5:45 ahead of UTC", wrapped("env", "TZ=Asia/Kathmandu")),
-		of("one-cpu", "all hosts share one CPU", wrapped("taskset", "--cpu-list", "0")),
+		of("cpu-limit", "each member has a quota of half a CPU", (*soakCluster).limitCPU),
 		of("few-descriptors", "a hard limit of 1024 open files", wrapped("prlimit", "--nofile=1024:1024")),
 		of("no-home", "the home directory of postgres does not exist", wrapped("env", "HOME=/nonexistent")),
 		of("slow-disk", "writes to the data disks stall for 200 ms each second", (*soakCluster).slowDownDisks),
@@ -63,10 +65,12 @@ func surroundings() []surrounding {
 	return all
 }
 
+const generatedTTL = 10 * time.Second
+
 // newCluster chooses the surroundings. Nothing runs yet.
 func (k Soak) newCluster(random *rand.Rand) (*soakCluster, error) {
 	s := &setup{machine: k.Machine, settings: map[string]any{}, turn: &turn{}}
-	c := &soakCluster{setup: s, random: random, born: time.Now(), spare: &member{s: s}}
+	c := &soakCluster{setup: s, random: random, born: time.Now(), ttl: generatedTTL, spare: &member{s: s}}
 	for range soakMembers {
 		c.addMember("", nil)
 	}
@@ -94,11 +98,15 @@ func (k Soak) newCluster(random *rand.Rand) (*soakCluster, error) {
 	return c, nil
 }
 
-// drawSurroundings takes about one in four.
+// drawSurroundings takes about one in three.
 func drawSurroundings(random *rand.Rand) (names []string) {
 	all, chosen := surroundings(), map[string]bool{}
 	for _, i := range random.Perm(len(all)) {
-		if s := all[i]; random.IntN(4) == 0 && !chosen[s.choice] {
+		s, odds := all[i], 3
+		if s.choice != "" {
+			odds = 6 // about half of the clusters then stay asynchronous
+		}
+		if random.IntN(odds) == 0 && !chosen[s.choice] {
 			names, chosen[s.choice] = append(names, s.name), s.choice != ""
 		}
 	}
@@ -152,7 +160,7 @@ func (c *soakCluster) cascade() {
 
 func (c *soakCluster) cloneFromBackup() {
 	c.set("postgresql.create_replica_methods", []string{"pgbackrest", "basebackup"})
-	c.set("postgresql.pgbackrest.command", strings.Join(pgBackRestCommand("--delta", "--link-all", "restore"), " "))
+	c.set("postgresql.pgbackrest.command", strings.Join(pgBackRestCommand("--delta", "restore"), " "))
 	c.set("postgresql.pgbackrest.keep_data", true)
 	c.set("postgresql.pgbackrest.no_params", true)
 }
@@ -178,7 +186,7 @@ func (c *soakCluster) installLocale() {
 		if err == nil {
 			_, err = c.spare.run(ctx, "localedef", "-i", "de_DE", "-f", "UTF-8", dir+"/de_DE.UTF-8")
 		}
-		wrapped("env", "LOCPATH="+dir, "LANG=de_DE.UTF-8")(c)
+		wrapped("env", "LANG=de_DE.UTF-8")(c)
 		return err
 	})
 }
@@ -193,5 +201,17 @@ func (c *soakCluster) slowDownDisks() {
 			}))
 		}
 		return nil
+	})
+}
+
+// limitCPU also sets the ttl that the guarantees demand under a quota.
+func (c *soakCluster) limitCPU() {
+	c.ttl = 20 * time.Second
+	c.set("ttl", c.ttl.Seconds())
+	c.onBuilt = append(c.onBuilt, func(context.Context) (err error) {
+		for _, m := range c.members {
+			err = errors.Join(err, m.LimitCPU(50))
+		}
+		return err
 	})
 }

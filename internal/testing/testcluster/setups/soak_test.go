@@ -13,14 +13,14 @@ import (
 
 func TestSoakDealsEveryOperationAndFault(t *testing.T) {
 	operations, faults, struck := map[string]bool{}, map[string]bool{}, 0
-	rounds := len(soakOperations())
+	rounds := 2 * len(soakOperations())
 	for n := range rounds {
 		o, f := Soak{Seed: 7}.plannedRound(n)
 		if operations[o.name] = true; f != nil {
 			faults[f.name], struck = true, struck+1
 		}
 	}
-	if len(operations) != rounds || len(faults) != len(soakFaults()) || struck != rounds/2 {
+	if len(operations) != rounds/2 || len(faults) != len(soakFaults()) || struck != rounds/2 {
 		t.Errorf("%d rounds have %d operations, %d faults of %d kinds", rounds, len(operations), struck, len(faults))
 	}
 }
@@ -56,7 +56,7 @@ func TestALeakIsGrowthAndAPeakIsNot(t *testing.T) {
 	} {
 		var usages []usage
 		for _, n := range series {
-			usages = append(usages, usage{agentDescriptors: n})
+			usages = append(usages, usage{agentDescriptors: n}, usage{agentDescriptors: n})
 		}
 		if err := findGrowth(usages); (err != nil) != isLeak {
 			t.Errorf("%v: %v", series, err)

@@ -1,0 +1,141 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+const (
+	// silentProbes is how often in a row list must be silent. Once is normal: the cluster has
+	// recovered, and the clients have not reconnected yet.
+	silentProbes  = 5
+	probeInterval = 4 * time.Second
+)
+
+// explainedAfter is how long an outage may last without a finding: the leader key expires after
+// one ttl, and the agents report its absence after another.
+func (c *soakCluster) explainedAfter() time.Duration { return 2 * c.ttl }
+
+// watchOutages fails if applications cannot write, and list does not say why.
+func (c *soakCluster) watchOutages(ctx context.Context) error {
+	for silent := 0; harness.Sleep(ctx, probeInterval) == nil; {
+		outage := c.checkCommitsSince(c.ledger.Since() - c.explainedAfter())
+		if outage == nil || c.listExplainsOutage(ctx) {
+			silent = 0
+		} else if silent++; silent == silentProbes {
+			return fmt.Errorf("%w for over %v, and no finding says why", outage, c.explainedAfter())
+		}
+	}
+	return nil
+}
+
+// outageFinding matches what tells an operator that writes fail. A warning about a standby or the
+// archive does not. In maintenance mode, list reports that instead of a missing primary.
+var outageFinding = regexp.MustCompile(`(?m)^ *(Maintenance mode: on|Critical: .*\[(no-writes|commits-blocked|` +
+	`closed-after-crash|sync-not-managed|store-majority-lost|disk-[a-z-]+|tablespace-full|volume-missing|` +
+	`server-hangs|sessions-fail|no-new-sessions|connections-full)\b).*`)
+
+// listExplainsOutage believes a host that cannot read the DCS only if no host can.
+func (c *soakCluster) listExplainsOutage(ctx context.Context) bool {
+	c.round.count("check of an outage's finding")
+	hasAnswer := false
+	for _, m := range running(c.machines[:soakMembers]) {
+		out, err := m.ctl(ctx, "list")
+		if err != nil {
+			c.logf("outage; list on %s fails: %.300q", m.Name, out)
+			continue
+		}
+		if line := outageFinding.FindString(out); line != "" {
+			c.logf("outage; list on %s says%s", m.Name, line)
+			return true
+		}
+		hasAnswer = true
+		c.logf("outage; list on %s does not explain it:\n%s", m.Name, out)
+	}
+	return !hasAnswer
+}
+
+// awaitServiceDespite delays a repair until clients can write, or list says why they cannot. An
+// earlier repair would hide a fault that the agents never notice. No finding excuses an outage
+// while all hosts are healthy.
+func (c *soakCluster) awaitServiceDespite(ctx context.Context, f soakFault) error {
+	ctx, cancel := c.withTimeout(ctx)
+	defer cancel()
+	// A server that the operator restarts waits for the archive. Restores and upgrades do not.
+	waitsForArchive := f.name == repositoryHangs && named(dataOperations(), c.turn.operation) == nil
+	what, isExcusable := "writes during "+f.name, !f.sparesHosts || c.round.isDisturbed || waitsForArchive
+	if isExcusable {
+		what += ", or a finding that says why they fail"
+	}
+	c.round.count("check of writes during a fault")
+	return testcluster.AwaitEvery(ctx, probeInterval, what, func(ctx context.Context) error {
+		err := c.checkCommitsSince(c.ledger.Since() - probeInterval)
+		if err == nil {
+			err = c.writeToAllVolumes(ctx)
+		}
+		if err != nil && c.listExplainsOutage(ctx) && isExcusable {
+			return nil
+		}
+		return err
+	})
+}
+
+// writeToAllVolumes creates files. The ledger's commits need only the WAL's volume for minutes.
+func (c *soakCluster) writeToAllVolumes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*probeInterval)
+	defer cancel()
+	_, proxy, err := c.routes()
+	if err != nil {
+		return err
+	}
+	conn, err := pgx.ConnectConfig(ctx, proxy)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	const script = "create table probe1 as select 1; create table probe2 tablespace fast as select 1; " +
+		"drop table probe1, probe2"
+	if _, err := conn.Exec(ctx, script); err != nil {
+		return fmt.Errorf("create a table in each tablespace: %w", err)
+	}
+	return nil
+}
+
+// oneAtATime wraps planned work, which must never have two servers down unless a fault strikes.
+func oneAtATime(play soakAction) soakAction {
+	return func(c *soakCluster, ctx context.Context) error {
+		if c.round.strike != nil {
+			return play(c, ctx)
+		}
+		var together error
+		stop := inBackground(ctx, func(ctx context.Context) {
+			for together == nil && harness.Sleep(ctx, 50*time.Millisecond) == nil {
+				if down := slices.DeleteFunc(slices.Clone(c.members), (*member).isServerReady); len(down) > 1 {
+					together = fmt.Errorf("planned work has stopped %s and %s at once", down[0].Name, down[1].Name)
+					c.logf("%v", together)
+				}
+			}
+		})
+		err := play(c, ctx)
+		stop()
+		return errors.Join(err, together)
+	}
+}
+
+func (m *member) isServerReady() bool {
+	status, _ := os.ReadFile(m.DataDir + "/postmaster.pid") // a stopped server has none
+	return strings.Contains(string(status), "\nready")
+}
