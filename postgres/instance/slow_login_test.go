@@ -3,6 +3,7 @@ package instance
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -46,5 +47,34 @@ func TestFormerMemberWithSlowLoginsIsFound(t *testing.T) {
 	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
 	if m := b.mustRun(find).Member; m != nil {
 		t.Errorf("found %v, although nothing listens there", m)
+	}
+}
+
+// walSenderCounter counts the replication logins.
+type walSenderCounter struct {
+	postgres.Connector
+	logins atomic.Int32
+}
+
+func (c *walSenderCounter) Connect(ctx context.Context, p postgres.ConnectParams) (postgres.Conn, error) {
+	if p.Replication {
+		c.logins.Add(1)
+	}
+	return c.Connector.Connect(ctx, p)
+}
+
+func TestOnlyTimelineNeedsNoLogin(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	driver := &walSenderCounter{Connector: cfg.Connector}
+	cfg.Connector = driver
+	n := newPrimary(t, cfg)
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	driver.logins.Store(0)
+	o := n.eventually("an exact position", func(o postgres.Observation) bool {
+		return o.SQL != nil && o.SQL.InRecovery && !o.SQL.LowerBound
+	})
+	if logins := driver.logins.Load(); o.SQL.Timeline != 1 || logins != 0 {
+		t.Errorf("timeline %d after %d replication logins, want 1 after none", o.SQL.Timeline, logins)
 	}
 }

@@ -325,6 +325,9 @@ func (e *Observer) standbyTimeline(
 	if m.timeline != 0 && position > m.upTo && e.newestTimeline(ctx) == m.timeline {
 		m.upTo = position
 	}
+	if m.timeline == 0 && known != 0 && e.newestTimeline(ctx) == known {
+		return known // a login could tell no more, and on a slow host each observation would repeat it
+	}
 	if m.timeline == 0 || position > m.upTo {
 		if t, err := e.queryTimeline(ctx); err == nil {
 			*m = timelineCache{of: of, timeline: t, upTo: position}
