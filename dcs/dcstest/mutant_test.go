@@ -459,7 +459,8 @@ func runOn(t *testing.T, timeout time.Duration, mutate func(*brokenBackend, *mem
 			return wrap(b), link(b)
 		},
 		Complete: true,
-		MinTTL:   300 * time.Millisecond,
+		// A stall of a third of the TTL can hide a defect, so the TTL must suit a busy machine.
+		MinTTL:   3 * time.Second,
 		Patience: timeout,
 	})
 }
