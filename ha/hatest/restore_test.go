@@ -81,6 +81,7 @@ func (s restoreStory) checkHealed(what string) {
 // store's record stands for.
 //
 //evidence:restore
+//tier:slow
 func TestRestoreWithAccidents(t *testing.T) {
 	for name, mode := range map[string]string{"asynchronous": "", "strict": strictRestore} {
 		for _, rollback := range []bool{false, true} {

@@ -88,6 +88,7 @@ func TestDoctorPredictsTheLossOfASite(t *testing.T) {
 // mode no commit is lost, and commits resume without an operator.
 //
 //evidence:c19
+//tier:slow
 func TestSiteIsLostDuringAChange(t *testing.T) {
 	for _, c := range []struct {
 		mode   string

@@ -11,6 +11,8 @@ import (
 // TestSwitchoverToAsynchronousStandby asks for a switchover to a standby that /sync does not list,
 // and kills the leader at each step of it. No acknowledged row may be lost, and the next leader
 // must not wait for a candidate that may not lead.
+//
+//tier:slow
 func TestSwitchoverToAsynchronousStandby(t *testing.T) {
 	for _, mode := range []string{`"synchronous_mode":"on"`, `"synchronous_mode":"on","synchronous_mode_strict":true`} {
 		t.Run(mode, func(t *testing.T) {

@@ -123,6 +123,7 @@ func (s upgradeStory) hasAllOldRows(has func(pgmodel.Record) bool) bool {
 // the store names, and that no row is lost but by a rollback.
 //
 //evidence:upgrade
+//tier:slow
 func TestUpgradeWithAccidents(t *testing.T) {
 	for name, mode := range upgradeModes {
 		for rollback, major := range map[bool]int{false: 17, true: 15} {
