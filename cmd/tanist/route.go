@@ -26,14 +26,14 @@ func routeCommand() *cobra.Command {
 			"databases, and resumes them on the next primary, so that clients in transaction mode see no error.\n" +
 			"It needs the members' REST APIs, and no access to the DCS. FILE looks like this:\n\n" +
 			"  members: [https://10.0.0.1:8008, https://10.0.0.2:8008, https://10.0.0.3:8008]\n" +
-			"  restapi: {username: tanist, password: PASSWORD, cacert: /etc/pgbouncer/tanist/ca.crt}\n" +
+			"  restapi: {username: monitor, password: PASSWORD, cacert: /etc/pgbouncer/tanist/ca.crt}\n" +
 			"  pgbouncer:\n" +
 			"    console: host=/var/run/postgresql port=6432 user=pgbouncer\n" +
 			"    file: /etc/pgbouncer/tanist/databases.ini  # pgbouncer.ini ends with %include of it\n" +
 			"    databases:\n" +
 			"      app: dbname=app pool_size=20\n\n" +
-			"restapi has the credentials from the members' configuration, and the CA certificate that `tanistctl " +
-			"certificate` writes.\n" +
+			"restapi has the credentials that `tanistctl monitor-user` prints, and the CA certificate that\n" +
+			"`tanistctl certificate` writes.\n" +
 			"Optional keys: name, hold_timeout, and restapi, which may also have certfile and keyfile.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

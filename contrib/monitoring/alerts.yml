@@ -110,7 +110,7 @@ groups:
           severity: warning
         annotations:
           summary: "The agent at {{ $labels.instance }} does not answer."
-          remedy: "`tanistctl explain NAME` says what the other members know about it. Replace a lost machine with a new one with the same configuration file and an empty data directory."
+          remedy: "`tanistctl explain NAME` says what the other members know about it. If the host is lost, replace it as docs/members.md describes."
 
       - alert: TanistServerDown
         expr: |
