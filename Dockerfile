@@ -1,5 +1,5 @@
 # The agent on the official PostgreSQL image: docker build -t tanist --build-arg PG_MAJOR=17 .
-# docs/reference/install.md says how to run it. `make test-dist` follows the last stage under runc.
+# docs/reference/install.md says how to run it. `make test-guests` builds it on stand-in images.
 ARG PG_MAJOR=18
 # Named, because another release may sort text differently, which damages indexes.
 ARG DEBIAN=trixie

@@ -86,7 +86,7 @@ include scripts/make/tiers.mk scripts/make/parts.mk scripts/make/tests.mk \
 
 # The rest installs and builds what the targets need.
 
-packages-demo packages-core packages-test packages-route packages-recipes packages-repositories packages-monitoring packages-ui packages-dist packages-sign:
+packages-demo packages-core packages-test packages-route packages-recipes packages-repositories packages-monitoring packages-ui packages-dist packages-sign packages-guests:
 	@scripts/install-packages $(@:packages-%=%)
 
 packages-recipes: packages-route
@@ -111,7 +111,7 @@ bin/release/%/tanist:
 	$(GO) build -C $(@D)/source -ldflags='-s -w' -o $(CURDIR)/$(@D)/ ./cmd/tanist ./cmd/tanistctl
 	@rm -rf $(@D)/source
 
-$(KUBERNETES):
+$(KUBERNETES) $(dir $(KUBERNETES))kubectl:
 	scripts/install-kubernetes $(CURDIR)/bin/kubernetes
 
 bin/linter/bin/golangci-lint: internal/tools/go.mod
@@ -130,6 +130,9 @@ out/_debian-root: scripts/debian-root | packages-dist
 
 out/_deployer-root: scripts/deployer-root | packages-dist
 	scripts/deployer-root $@
+
+out/_guest: scripts/guest-root | packages-guests
+	scripts/guest-root $@
 
 # A target without a slash is no file.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z -]*\):.*/\1/p' $(MAKEFILE_LIST))

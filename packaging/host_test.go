@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -21,6 +22,7 @@ type host struct {
 	base          string // the Debian root, below the host's own changes
 	process       process
 	running       *exec.Cmd
+	ssh           []string // the arguments of ssh, if the host is a guest
 }
 
 // process says how runc starts a host.
@@ -136,10 +138,7 @@ func (h *host) start() {
 	h.running = exec.Command("runc", "run", "--bundle", h.dir, h.id)
 	h.running.Stdout, h.running.Stderr = log, log
 	must(h.t, h.running.Start())
-	eventually(h.t, h.name+" runs", func() error {
-		_, err := output(h.command("true"))
-		return err
-	})
+	h.await(h.name+" runs", "true")
 }
 
 // signal sends a signal to the first process, and waits for its exit.
@@ -159,6 +158,9 @@ func (h *host) powerOff() {
 }
 
 func (h *host) command(script string) *exec.Cmd {
+	if h.ssh != nil {
+		return exec.Command("ssh", append(slices.Clone(h.ssh), "set -euo pipefail; cd /srv\n"+script)...)
+	}
 	return exec.Command("runc", "exec", "--cwd", "/srv", h.id, "bash", "-euo", "pipefail", "-c", script)
 }
 
@@ -166,6 +168,15 @@ func (h *host) command(script string) *exec.Cmd {
 func (h *host) run(script string) string {
 	h.t.Helper()
 	return mustRun(h.t, h.command(script))
+}
+
+// await waits until a script succeeds.
+func (h *host) await(what, script string) {
+	h.t.Helper()
+	eventually(h.t, what, func() error {
+		_, err := output(h.command(script))
+		return err
+	})
 }
 
 // log returns the end of what the first process and the agent have logged.

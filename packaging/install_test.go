@@ -91,10 +91,7 @@ func TestLateVolume(t *testing.T) {
 
 			h.powerOff()
 			h.boot()
-			eventually(t, "the agent waits for the volume", func() error {
-				_, err := output(h.command(isWaiting))
-				return err
-			})
+			h.await("the agent waits for the volume", isWaiting)
 			if written := h.run("find " + volume + " -name 'batman*'"); written != "" {
 				t.Errorf("below the mount point, the root disk has:\n%s", written)
 			}
@@ -151,12 +148,17 @@ func (h *host) useSystemd() {
 	h.write("/etc/machine-id", fmt.Sprintf("%x\n", rand.Text()[:16]))
 }
 
+// useNewSystemd is for Debian 13, whose systemd refuses version 1 of cgroups.
+func (h *host) useNewSystemd() {
+	h.useSystemd()
+	h.process.mounts = []mount{
+		{"/run", "tmpfs", "tmpfs", []string{"mode=755"}}, {"/sys/fs/cgroup", "cgroup2", "cgroup2", nil},
+	}
+}
+
 func (h *host) boot() {
 	h.start()
-	eventually(h.t, h.name+" has booted", func() error {
-		_, err := output(h.command("systemctl is-active basic.target"))
-		return err
-	})
+	h.await(h.name+" has booted", "systemctl is-active basic.target")
 }
 
 // confirm runs a command of the manual, and answers its questions with yes.
@@ -175,9 +177,7 @@ func (h *host) download(dir string, patterns ...string) {
 
 // commandsOf returns the commands in a section of a page.
 func commandsOf(t *testing.T, page, heading string) []string {
-	_, section, _ := strings.Cut(readFile(t, "../"+page), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	section = regexp.MustCompile("(?s)```.*?```").ReplaceAllString(section, "")
+	section := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(sectionOf(t, page, heading), "")
 	section = strings.NewReplacer("\\\n", "", " |\n", " |").Replace(section) // continued lines
 	section = strings.ReplaceAll(section, " &&\n", "\n")                     // each command must succeed
 	var commands []string
@@ -188,6 +188,12 @@ func commandsOf(t *testing.T, page, heading string) []string {
 		t.Fatalf("%s has no commands under %q", page, heading)
 	}
 	return commands
+}
+
+func sectionOf(t *testing.T, page, heading string) string {
+	_, section, _ := strings.Cut(readFile(t, "../"+page), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	return section
 }
 
 var overSSH = regexp.MustCompile(`^(.*)\| +ssh node(\d) (.*)$`)
@@ -313,10 +319,8 @@ func upgrade(t *testing.T, dir string, leader *host, hosts []*host) {
 		wantIn(t, h.runningVersion(), versionIn(t, earlierDir(t)))
 	}
 	for _, h := range hosts {
-		eventually(t, "list says that the program was replaced", func() error {
-			_, err := output(leader.command("tanistctl list 2>&1 | grep program-replaced | grep " + h.name))
-			return err
-		})
+		leader.await("list says that the program was replaced",
+			"tanistctl list 2>&1 | grep program-replaced | grep "+h.name)
 	}
 	for _, command := range commands[1:] {
 		t.Logf("%s\n%s", command, leader.confirm(command))
@@ -406,10 +410,7 @@ func TestArchiveBesideThePackage(t *testing.T) {
 	h.startAlone()
 	before := h.identity()
 	h.run("echo 'tags: {reloaded: true}' >>/etc/patroni/patroni.yml; systemctl reload tanist")
-	eventually(t, "the agent has read its file", func() error {
-		_, err := output(h.command("tanistctl list | grep reloaded"))
-		return err
-	})
+	h.await("the agent has read its file", "tanistctl list | grep reloaded")
 	h.download(dir, nativeDeb)
 	wantIn(t, h.run("dpkg --install *.deb; dpkg --purge tanist"), "/usr/local/bin/tanist hides")
 	if after := h.identity(); after != before {

@@ -145,10 +145,7 @@ func TestJoinPowerCuts(t *testing.T) {
 			t.Log(mustRun(t, h.join(token, "")))
 			must(t, h.answers("select count(*) from rows", "1"))
 			h.forgetCluster()
-			eventually(t, "node2 is removed", func() error {
-				_, err := output(first.command("tanistctl remove-member --force node2"))
-				return err
-			})
+			first.await("node2 is removed", "tanistctl remove-member --force node2")
 		}
 	}
 }

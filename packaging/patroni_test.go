@@ -162,10 +162,7 @@ func moveMembers(binary string, leader member, standbys ...member) {
 	}
 	agent := leader.agentPID()
 	switchover := "sudo -u postgres tanistctl -c " + next.file + " switchover --force --candidate " + next.name
-	eventually(t, "the leader accepts the candidate", func() error {
-		_, err := output(next.command(switchover))
-		return err
-	})
+	next.await("the leader accepts the candidate", switchover)
 	next.awaitStandbys(len(standbys))
 	if leader.agentPID() != agent {
 		t.Errorf("the agent that ran on %s before the package has not started its server again", leader.name)

@@ -51,12 +51,9 @@ timeout = 120
 // boot starts nodes. On new ones, the playbooks have to start etcd, PgBouncer and the agent.
 func (s *site) boot(nodes ...*host) {
 	for _, h := range nodes {
-		h.useSystemd()
+		h.useNewSystemd()
 		h.process.capabilities = append(h.process.capabilities, "CAP_NET_BIND_SERVICE")
-		h.process.mounts = []mount{ // this systemd refuses version 1 of cgroups
-			{"/run", "tmpfs", "tmpfs", []string{"mode=755"}}, {"/sys/fs/cgroup", "cgroup2", "cgroup2", nil},
-			{"/var/lib/pgbackrest", "bind", s.backups, []string{"bind"}},
-		}
+		h.process.mounts = append(h.process.mounts, mount{"/var/lib/pgbackrest", "bind", s.backups, []string{"bind"}})
 		h.write("/root/.ssh/authorized_keys", readFile(s.t, s.control.root+"/root/.ssh/id_ed25519.pub"))
 		h.write("/etc/ssh/sshd_config.d/test.conf", "UsePAM no\n")
 		// A restore asks pip for this exact version, and pip has no network. The root has 0.17.21.

@@ -112,11 +112,19 @@ func wantIn(t *testing.T, text string, parts ...string) {
 	}
 }
 
+// patience is the limit of each wait.
+func patience() time.Duration {
+	if os.Getenv(guestsVariable) != "" {
+		return 10 * time.Minute // their CPUs are emulated
+	}
+	return 3 * time.Minute
+}
+
 // eventually waits until check returns nil.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
 	ticks := time.Tick(time.Second)
-	for limit := time.Now().Add(3 * time.Minute); ; <-ticks {
+	for limit := time.Now().Add(patience()); ; <-ticks {
 		err := check()
 		if err == nil {
 			return

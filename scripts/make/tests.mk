@@ -31,11 +31,27 @@ test-patroni: packages-test
 	@test -n "$(PATRONI)" || { echo "name the folder of Patroni 4.1: make test-patroni PATRONI=DIR" >&2; exit 2; }
 	CI=true PATRONI="$(abspath $(PATRONI))" $(GOTEST) -timeout 0 -count=1 -v -run TestPatroni ./e2e
 
+IN_NAMESPACES := -exec 'unshare --net --mount --pid --mount-proc --kill-child'
+
 ## the packages on new Debian machines, and the image (RUN=TestContainer)
 # It downloads Debian once. The tests get namespaces of their own, so nothing outlives them.
 # TestManifests needs a network, and belongs to test-kubernetes.
 test-dist: dist out/_debian-root
-	TANIST_DIST=$(CURDIR)/out/dist $(GOTEST) -timeout 2h -count=1 -v -run '$(RUN)' -skip TestManifests -exec 'unshare --net --mount --pid --mount-proc --kill-child' ./packaging
+	TANIST_DIST=$(CURDIR)/out/dist $(GOTEST) -timeout 2h -count=1 -v -run '$(RUN)' -skip TestManifests $(IN_NAMESPACES) ./packaging
+
+## kubelets, Docker, the kernel's watchdog and SELinux, in QEMU guests; an idle amd64 machine, resumes
+# It resumes while the code is the same. The tests with one guest run two at a time.
+test-guests: packages-test packages-guests package out/_guest $(dir $(APISERVER))kubectl
+	@record=$(abspath $(OUT))/guests/$(CODE_CHECKSUM); echo "the logs go to $$record"; code=0; \
+	$(MAKE) -s -k -j guests-docker guests-kernel TANIST_GUESTS=$$record || code=$$?; \
+	$(MAKE) -s guests-kubelets TANIST_GUESTS=$$record && [ $$code = 0 ] && rm -f $$record/images.qcow2
+
+guests-docker: GUEST_TESTS := Compose
+guests-kernel: GUEST_TESTS := Watchdog|SELinux
+guests-kubelets: GUEST_TESTS := Kubernetes
+guests-docker guests-kernel guests-kubelets:
+	CI=true TANIST_DIST=$(CURDIR)/out/dist KUBE_APISERVER=$(APISERVER) $(EVIDENCE) resume $(TANIST_GUESTS)/$@.json \
+		$$($(GO) list ./packaging) -- -timeout 3h -vet=off -count=1 -v -run '^TestGuest($(GUEST_TESTS))$$' $(IN_NAMESPACES)
 
 ## autobase's playbooks with Patroni and with tanist (AUTOBASE=CHECKOUT RUN=tanist/restore)
 # Each cluster that RUN=AGENT/deploy has made stays in out/_autobase, and the other playbooks begin with a copy of it.
@@ -46,7 +62,7 @@ test-autobase test-pigsty: DIST ?= -only linux/$(shell $(GO) env GOARCH)
 test-autobase test-pigsty: dist out/_deployer-root
 	@test -d '$(AUTOBASE)$(PIGSTY)' || { echo "name one checkout: AUTOBASE=DIR or PIGSTY=DIR" >&2; exit 2; }
 	AUTOBASE='$(abspath $(AUTOBASE))' PIGSTY='$(abspath $(PIGSTY))' TANIST_DIST=$(CURDIR)/out/dist $(GOTEST) -timeout 4h -count=1 -v \
-		-run '$(DEPLOYER_TEST)/$(RUN)' -exec 'unshare --net --mount --pid --mount-proc --kill-child' ./packaging
+		-run '$(DEPLOYER_TEST)/$(RUN)' $(IN_NAMESPACES) ./packaging
 
 ## the recipes of docs/applications.md under writing clients (PGBOUNCER=PROGRAM)
 test-route: packages-recipes

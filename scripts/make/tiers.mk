@@ -24,7 +24,8 @@ test-slow: packages-test evidence
 # Not in the checkout, which the user postgres may be unable to read.
 PG_OLDEST ?= /opt/tanist-tests/postgresql-14/bin
 PG_NEWEST ?= /opt/tanist-tests/postgresql-19/bin
-ALL_RECORD ?= out/all/$(shell { git rev-parse HEAD; git diff HEAD; git ls-files -oz --exclude-standard | xargs -0r cat; } | cksum | cut -d' ' -f1)
+CODE_CHECKSUM = $(shell { git rev-parse HEAD; git diff HEAD; git ls-files -oz --exclude-standard | xargs -0r cat; } | cksum | cut -d' ' -f1)
+ALL_RECORD ?= out/all/$(CODE_CHECKSUM)
 PARTS ?= check formats newest oldest packaged test-repositories test-dist test-disaster explore points accidents-short sites-short sick explain divergences faults faults-synchronous faults-kubernetes
 SHORT_ROUNDS := WORLDS=20000 WALKS=1000 POINTS=20 DIVERGENCES=5 FAULTS=15
 

@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -54,16 +55,37 @@ func Start(t testing.TB) *Server {
 	return StartAt(t, "127.0.0.1")
 }
 
-// StartAt is Start on another address, for a test that has a network namespace of its own.
-func StartAt(t testing.TB, ip string) *Server {
+// StartAt is Start on another address, for a test that has a network namespace of its own. The
+// options override those of the API server.
+func StartAt(t testing.TB, ip string, options ...string) *Server {
 	t.Helper()
 	host := launcher.Localhost(t.TempDir())
 	host.IP = ip
-	s, err := start(Require(t), host)
+	s, err := start(Require(t), host, options...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.stop)
+	return s
+}
+
+// StartForNodes is StartAt with all controllers and a scheduler, for a test that brings kubelets.
+func StartForNodes(t testing.TB, ip string) *Server {
+	t.Helper()
+	s := StartAt(t, ip, "--endpoint-reconciler-type=lease", "--kubelet-preferred-address-types=InternalIP")
+	controllers := newProcess("kube-controller-manager", s.Plane.ControllerManager)
+	controllers.Args = append(controllers.Args,
+		"--controllers=*", "--root-ca-file="+s.Plane.CA, "--flex-volume-plugin-dir="+t.TempDir())
+	scheduler := servertest.Process{
+		Program: "kube-scheduler",
+		Args: []string{
+			filepath.Join(filepath.Dir(Require(t)), "kube-scheduler"),
+			"--kubeconfig=" + s.Plane.AdminConfig, "--secure-port=0", "--leader-elect=false",
+		},
+		LogFile: filepath.Join(t.TempDir(), "kube-scheduler.log"),
+		Serves:  controllers.Serves, // neither has a port to ask
+	}
+	servertest.Start(t, []*servertest.Process{&controllers, &scheduler})
 	return s
 }
 
@@ -107,7 +129,7 @@ func Shared(t testing.TB) *Server {
 	return shared.server
 }
 
-func start(program string, host launcher.Host) (*Server, error) {
+func start(program string, host launcher.Host, options ...string) (*Server, error) {
 	plane, err := launcher.PrepareKubernetes(host, program, 1)
 	if err != nil {
 		return nil, err
@@ -118,6 +140,7 @@ func start(program string, host launcher.Host) (*Server, error) {
 		Address: plane.APIServers[0].Address,
 		etcd:    newProcess("etcd", plane.Etcd),
 	}
+	s.Args = append(s.Args, options...)
 	s.Admin = NewClient(s.Address, plane.Transport(), plane.AdminToken)
 	for _, p := range []*servertest.Process{&s.etcd, &s.Process} {
 		if err := servertest.Run([]*servertest.Process{p}); err != nil {

@@ -19,6 +19,9 @@ import (
 // controller manager is expected beside it.
 const APIServerVariable = "KUBE_APISERVER"
 
+// ServiceNetwork has the addresses of Services. Pods reach the API server at its first one.
+const ServiceNetwork = "192.0.2.0/24"
+
 // Kubernetes is a control plane without a scheduler and without nodes.
 type Kubernetes struct {
 	Etcd              Server
@@ -28,6 +31,7 @@ type Kubernetes struct {
 	CA          string // file of the authority that signed the API servers' certificate
 	Certificate testcert.Files
 	AdminToken  string
+	AdminConfig string // a kubeconfig file with that token
 
 	host  Host
 	roots *x509.CertPool
@@ -79,7 +83,7 @@ func PrepareKubernetes(h Host, program string, n int) (*Kubernetes, error) {
 			"--anonymous-auth=false",
 			"--authorization-mode=RBAC",
 			"--service-account-issuer=https://" + h.address(ports[0]),
-			"--service-cluster-ip-range=192.0.2.0/24",
+			"--service-cluster-ip-range=" + ServiceNetwork,
 		}, credentials...)
 		s.CheckReady = func(ctx context.Context) error { return k.checkReady(ctx, s.Address) }
 		k.APIServers = append(k.APIServers, s)
@@ -115,7 +119,7 @@ func (k *Kubernetes) writeCredentials() (args []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	server, err := ca.Issue("kube-apiserver", h.IP, "kubernetes.default.svc")
+	server, err := ca.Issue("kube-apiserver", h.IP, "192.0.2.1", "kubernetes.default.svc")
 	if err != nil {
 		return nil, err
 	}
@@ -146,13 +150,14 @@ func (k *Kubernetes) writeCredentials() (args []string, err error) {
 
 func (k *Kubernetes) prepareControllerManager(program string) error {
 	h := k.host
-	token, kubeconfig := filepath.Join(h.Dir, "kube-admin.token"), filepath.Join(h.Dir, "kube-admin.yaml")
+	token := filepath.Join(h.Dir, "kube-admin.token")
+	k.AdminConfig = filepath.Join(h.Dir, "kube-admin.yaml")
 	k.ControllerManager = Server{
 		Name:    "controllers",
 		LogFile: filepath.Join(h.Dir, "kube-controller-manager.log"),
 		Args: []string{
 			program,
-			"--kubeconfig=" + kubeconfig,
+			"--kubeconfig=" + k.AdminConfig,
 			"--secure-port=0",
 			"--bind-address=" + h.IP,
 			"--leader-elect=false",
@@ -164,7 +169,7 @@ func (k *Kubernetes) prepareControllerManager(program string) error {
 	if err := h.writeFile(token, []byte(k.AdminToken)); err != nil {
 		return err
 	}
-	return h.writeFile(kubeconfig, []byte(k.Kubeconfig(k.APIServers[0].Address, "default", k.AdminToken, token)))
+	return h.writeFile(k.AdminConfig, []byte(k.Kubeconfig(k.APIServers[0].Address, "default", k.AdminToken, token)))
 }
 
 func (k *Kubernetes) checkReady(ctx context.Context, address string) error {

@@ -471,35 +471,3 @@ func (w *Workload) Finish() {
 	w.stop()
 	w.wg.Wait()
 }
-
-// Present reads all rows that node n has.
-func Present(ctx context.Context, c *testcluster.Cluster, n *testcluster.Node) (map[Row]bool, error) {
-	cfg, err := c.ConnConfig(n, "postgres")
-	if err != nil {
-		return nil, err
-	}
-	conn, err := pgconn.ConnectConfig(ctx, &cfg.Config)
-	if err != nil {
-		return nil, err
-	}
-	defer closeConn(conn)
-	results, err := conn.Exec(ctx, "select writer, n from bench").ReadAll()
-	if err != nil {
-		return nil, err
-	}
-	rows := map[Row]bool{}
-	for _, r := range results {
-		for _, line := range r.Rows {
-			writer, err := strconv.Atoi(string(line[0]))
-			if err != nil {
-				return nil, err
-			}
-			n, err := strconv.ParseInt(string(line[1]), 10, 64)
-			if err != nil {
-				return nil, err
-			}
-			rows[Row{writer, n}] = true
-		}
-	}
-	return rows, nil
-}
