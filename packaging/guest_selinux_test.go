@@ -15,11 +15,18 @@ func TestGuestSELinux(t *testing.T) {
 	t.Log(c.run("ps -u postgres -o label=,comm= | sort -u"))
 	c.play(
 		step{"reexec", 0, c.reexec},
+		step{"a mistyped parameter", 0, c.mistypeParameter},
 		step{"a restart", 2, c.restart},
 		step{"a frozen agent", 2, c.freezeAgent},
 		step{"a power cut", 2, func() { c.wantNoDenial(); c.failOver() }},
 	)
 	c.wantNoDenial()
+}
+
+// mistypeParameter checks that the policy lets PostgreSQL read the file that it has to validate.
+func (c *mixedCluster) mistypeParameter() {
+	c.ctl("edit-config --force -p wrok_mem=8MB || true") // it may report the mistake
+	c.await("the agent has refused it", "journalctl -u tanist -o cat | grep 'rejects wrok_mem'")
 }
 
 // freezeAgent checks that the policy lets the guard stop the server. Without the watchdog, nothing

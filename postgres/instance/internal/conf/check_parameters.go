@@ -140,9 +140,13 @@ func (cf *Files) checkParameters(ctx context.Context, params map[string]string) 
 	if len(params) == 0 {
 		return nil, nil
 	}
-	complaints, err := cf.checkInMemory(ctx, params)
-	if err != nil && ctx.Err() == nil { // SELinux or seccomp may forbid such a file
-		return cf.checkOnDisk(ctx, params)
+	first, second := cf.checkInMemory, cf.checkOnDisk
+	if _, err := os.Stat("/sys/fs/selinux/enforce"); err == nil { // its policy would log a denial each time
+		first, second = second, first
+	}
+	complaints, err := first(ctx, params)
+	if err != nil && ctx.Err() == nil { // seccomp may forbid a file in memory, and a disk may be full
+		return second(ctx, params)
 	}
 	return complaints, err
 }
@@ -169,16 +173,21 @@ func (cf *Files) checkOnDisk(ctx context.Context, params map[string]string) (map
 	return cf.checkFile(ctx, file, params)
 }
 
+// endMarker ends the file, and postgres -C fails unless it has read it. Otherwise any parameters
+// would pass where SELinux has replaced the file's descriptor with the null device.
+const endMarker = "tanist.checked"
+
 // checkFile writes params into file. With -C, PostgreSQL exits before it looks at any data.
 func (cf *Files) checkFile(ctx context.Context, file *os.File, params map[string]string) (map[string]string, error) {
 	var conf, stderr bytes.Buffer
 	if err := writeParameters(&conf, params); err != nil {
 		return nil, err
 	}
+	conf.WriteString(endMarker + " = on\n")
 	if _, err := file.WriteAt(conf.Bytes(), 0); err != nil {
 		return nil, fmt.Errorf("write the file for postgres -C: %w", err)
 	}
-	cmd := exec.CommandContext(ctx, cf.Data.Programs.Path(program.Postgres), "-D", "/", "-C", "port",
+	cmd := exec.CommandContext(ctx, cf.Data.Programs.Path(program.Postgres), "-D", "/", "-C", endMarker,
 		"-c", "config_file="+file.Name(),
 		"-c", "log_min_messages=log", "-c", "lc_messages=C", "-c", "log_destination=stderr")
 	cmd.Env, cmd.ExtraFiles = append(program.Environment(), "LC_ALL=C"), []*os.File{file}

@@ -33,6 +33,23 @@ func TestParametersAreCheckedWithoutTmp(t *testing.T) {
 	})
 }
 
+// SELinux replaces an inherited descriptor that its policy forbids with the null device.
+func TestCheckThatReadsNothingDoesNotPass(t *testing.T) {
+	pgtest.RunAll(t, func(t *testing.T, binDir string) {
+		cf := newTestFiles(t, 15)
+		cf.Data.Programs.Dir, cf.Data.StateDir = t.TempDir(), t.TempDir()
+		mustWrite(t, cf.Data.Programs.Dir+"/postgres", "#!/bin/sh\nexec "+binDir+`/postgres "$@" 3</dev/null`)
+		given := map[string]string{"wrok_mem": "8MB"}
+		if complaints, err := cf.checkParameters(t.Context(), given); err != nil || complaints["wrok_mem"] == "" {
+			t.Errorf("with a directory for the file: %v, %v", complaints, err)
+		}
+		cf.Data.StateDir = "/nowhere"
+		if complaints, err := cf.checkParameters(t.Context(), given); err == nil {
+			t.Errorf("without one: %v, and no error", complaints)
+		}
+	})
+}
+
 func TestUncheckedParametersAreHeldBack(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		cf := newTestFiles(t, 15)
