@@ -53,7 +53,7 @@ func execAt(ctx context.Context, server *pgconn.Config, sql string) error {
 // awaitStandbys waits until two standbys stream, and, if required, one of them is synchronous.
 func (l *ledger) awaitStandbys(synchronous bool) {
 	l.t.Helper()
-	condition := "count(*) = 2"
+	condition := "count(replay_lsn) = 2" // pg_basebackup streams too, but replays nothing
 	if synchronous {
 		condition += " and bool_or(sync_state = 'sync')"
 	}

@@ -43,13 +43,13 @@ test-dist: dist out/_debian-root
 # It resumes while the code is the same. The tests with one guest run two at a time.
 test-guests: packages-test packages-guests package out/_guest $(dir $(APISERVER))kubectl
 	@record=$(abspath $(OUT))/guests/$(CODE_CHECKSUM); echo "the logs go to $$record"; code=0; \
-	$(MAKE) -s -k -j guests-docker guests-kernel TANIST_GUESTS=$$record || code=$$?; \
+	$(MAKE) -s -k -j guests-others guests-watchdog TANIST_GUESTS=$$record || code=$$?; \
 	$(MAKE) -s guests-kubelets TANIST_GUESTS=$$record && [ $$code = 0 ] && rm -f $$record/images.qcow2
 
-guests-docker: GUEST_TESTS := Compose
-guests-kernel: GUEST_TESTS := Watchdog|SELinux
+guests-others: GUEST_TESTS := Compose|SELinux
+guests-watchdog: GUEST_TESTS := Watchdog
 guests-kubelets: GUEST_TESTS := Kubernetes
-guests-docker guests-kernel guests-kubelets:
+guests-others guests-watchdog guests-kubelets:
 	CI=true TANIST_DIST=$(CURDIR)/out/dist KUBE_APISERVER=$(APISERVER) $(EVIDENCE) resume $(TANIST_GUESTS)/$@.json \
 		$$($(GO) list ./packaging) -- -timeout 3h -vet=off -count=1 -v -run '^TestGuest($(GUEST_TESTS))$$' $(IN_NAMESPACES)
 
