@@ -185,9 +185,11 @@ func (f *frontend) connect() (net.Conn, string) {
 		return nil, ""
 	}
 	name := make([]byte, 2)
-	_ = c.SetDeadline(time.Now().Add(testTimeout))
+	// HAProxy 3.0.11 can leave a connection hanging that it is opening when it marks a server down.
+	_ = c.SetDeadline(time.Now().Add(testTimeout / 10))
 	if _, err := io.ReadFull(c, name); err != nil {
 		return c, ""
 	}
+	_ = c.SetDeadline(time.Now().Add(testTimeout))
 	return c, string(name)
 }
