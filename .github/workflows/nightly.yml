@@ -47,6 +47,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          fetch-depth: 0 # the last release is built from its commit
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod

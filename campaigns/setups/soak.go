@@ -43,6 +43,7 @@ func parseSoakOptions(args []string, errOut io.Writer) (o soakOptions, err error
 	flags.BoolVar(&o.soak.Aging, "aging", true, "run the cluster with operations and faults")
 	flags.BoolVar(&o.soak.Calm, "calm", true, "run a calm cluster beside it, unless -rounds is given")
 	flags.StringVar(&o.programs, "programs", "", "test the tanist and tanistctl in this directory")
+	flags.StringVar(&o.releases, "release", "", "the agents are upgraded from the tanist in this directory")
 	flags.StringVar(&o.dir, "dir", "out/soak", "directory for journals and the evidence of failures")
 	flags.StringVar(&o.scratch, "scratch", "/var/tmp", "directory for the hosts' disks, outside /tmp and /dev/shm")
 	flags.DurationVar(&o.waitTimeout, "patience", 3*time.Minute, "the limit of each wait")

@@ -30,10 +30,12 @@ setups: packages-test packages-route tools $(RELEASE:%=bin/release/%/tanist)
 HOURS ?= 6
 SOAK_BINS = $(or $(subst :, ,$(PG_BINS)),$(FORMAT_BINS))
 SOAK_TOOLS ?= /opt/tanist-tests/newest-tools/bin
-soak: packages-test $(SOAK_BINS:%=%/postgres) $(SOAK_TOOLS:%=%/pgbackrest)
+SOAK_RELEASE = $(if $(PROGRAMS),,bin/release/$(lastword $(RELEASE)))
+soak: packages-test $(SOAK_BINS:%=%/postgres) $(SOAK_TOOLS:%=%/pgbackrest) $(SOAK_RELEASE:%=%/tanist)
 	@scripts/install-packages soak
 	PG_BINS=$(subst $() ,:,$(SOAK_BINS)) $(GORUN) ./campaigns setups soak -for $(HOURS)h -seed $(SEED) -dir $(OUT)/soak \
-		-tools '$(subst $() ,:,$(SOAK_TOOLS))' -programs '$(PROGRAMS)' -rounds '$(ROUNDS)' -surroundings '$(SURROUNDINGS)' $(BENCH)
+		-tools '$(subst $() ,:,$(SOAK_TOOLS))' -programs '$(PROGRAMS)' -release '$(SOAK_RELEASE)' \
+		-rounds '$(ROUNDS)' -surroundings '$(SURROUNDINGS)' $(BENCH)
 
 /opt/tanist-tests/newest-tools/bin/pgbackrest:
 	scripts/install-newest-tools /opt/tanist-tests/newest-tools

@@ -118,7 +118,11 @@ func (m *Machine) powerOn() error {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
 		}
 	}
-	return errors.Join(err, m.n.Heal())
+	isLeft, errAddress := m.n.HasAddress(ServiceAddress)
+	if isLeft {
+		errAddress = m.n.RemoveAddress(ServiceAddress)
+	}
+	return errors.Join(err, errAddress, m.n.Heal())
 }
 
 // EnableServices starts the services after DisableServices. None of them may be running.

@@ -117,7 +117,7 @@ func (s *setup) checkRemoved(ctx context.Context, removed *member) error {
 // checkEtcdMembers demands that the members of the embedded etcd are the agents that run, and that
 // each votes, unless there are two.
 func (s *setup) checkEtcdMembers(ctx context.Context) error {
-	running := len(slices.DeleteFunc(slices.Clone(s.hosts()), func(m *member) bool { return !m.Running() }))
+	running := len(slices.DeleteFunc(slices.Clone(s.Nodes), func(n *testcluster.Node) bool { return !n.Running() }))
 	out, err := s.ctl(ctx, "etcd", "members")
 	if err == nil && (strings.Count(out, "://") != running || strings.Count(out, "healthy") != running ||
 		strings.Contains(out, "learner") != (running == 2)) {

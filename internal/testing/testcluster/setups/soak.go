@@ -121,7 +121,7 @@ func (k Soak) growOld(ctx context.Context, c *soakCluster, j *soakJournal) (err 
 func (k Soak) stayCalm(ctx context.Context, c *soakCluster, j *soakJournal) error {
 	err := j.play(ctx, c, goroutineCount, nil)
 	for err == nil && !k.isOver(j) {
-		err = j.play(ctx, c, monitoring, nil)
+		err = j.play(ctx, c, calmMinute, nil)
 	}
 	if err != nil {
 		return err

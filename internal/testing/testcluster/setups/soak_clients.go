@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,18 +15,45 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/judge"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// The numbers in the ledger of the two applications, which keep their connections.
+// The numbers in the ledger of the applications, which keep their connections.
 const (
 	hostListWriter = 1
 	proxyWriter    = 2
+	addressWriter  = 3
 )
 
-var applications = map[int]string{hostListWriter: "the host list", proxyWriter: "HAProxy"}
+// applications names the route of each.
+func (c *soakCluster) applications() map[int]string {
+	routes := map[int]string{hostListWriter: "the host list", proxyWriter: "HAProxy"}
+	if c.has(serviceAddress) {
+		routes[addressWriter] = "the service address"
+	}
+	return routes
+}
+
+// moveAddress installs the packaged script. A soak runs in the root of the checkout.
+func (c *soakCluster) moveAddress() {
+	c.options.Capabilities = []uintptr{unix.CAP_NET_ADMIN, unix.CAP_NET_RAW}
+	c.eachHost(func(m *member) error {
+		script, err := os.ReadFile("examples/serviceaddress/service-address")
+		if err != nil || m.setting("scope") != soakScope {
+			return err
+		}
+		path, err := m.WriteFile("service-address", string(script))
+		m.set("postgresql.listen", "*:5432")
+		for _, event := range []string{"on_start", "on_stop", "on_role_change"} {
+			m.set("postgresql.callbacks."+event, "sh "+path+" "+testcluster.ServiceAddress+"/24 eth0")
+		}
+		return err
+	})
+}
 
 const proxyPort = 5000
 
@@ -55,8 +83,9 @@ func (c *soakCluster) routes() (hostList, proxy *pgx.ConnConfig, err error) {
 // startApplications also starts a client on each host, which would see a second primary.
 func (c *soakCluster) startApplications(ctx context.Context) error {
 	hostList, proxy, errRoutes := c.routes()
+	address, errAddress := c.ConnConfigAt(testcluster.ServiceAddress, c.primary().PGPort, "postgres")
 	ledger, err := judge.NewLedger(ctx, c.primary().Node)
-	if err := errors.Join(errRoutes, err); err != nil {
+	if err := errors.Join(errRoutes, errAddress, err); err != nil {
 		return err
 	}
 	if err := ledger.Start(ctx, writers.Options{OnEachHost: true, Slower: 60}); err != nil {
@@ -65,13 +94,16 @@ func (c *soakCluster) startApplications(ctx context.Context) error {
 	// The guide asks for a timeout with a host list, and promises that HAProxy closes connections.
 	ledger.AddPooled(hostListWriter, &hostList.Config, 10*time.Second)
 	ledger.AddPooled(proxyWriter, &proxy.Config, time.Hour)
+	if c.has(serviceAddress) {
+		ledger.AddPooled(addressWriter, &address.Config, 10*time.Second)
+	}
 	c.ledger = ledger
 	return nil
 }
 
 // checkCommitsSince fails unless each application has committed a row that it sent after then.
 func (c *soakCluster) checkCommitsSince(then time.Duration) error {
-	missing := maps.Clone(applications)
+	missing := c.applications()
 	for _, a := range slices.Backward(c.ledger.All()) {
 		if a.Got < then {
 			break

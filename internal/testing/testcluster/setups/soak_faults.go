@@ -70,6 +70,8 @@ func repositoryFaults() []soakFault {
 		{entry{"repository-fails", "a backup repository denies all access"}, repositoryFails, true},
 		{entry{repositoryHangs, "calls of pgBackRest get no answer"},
 			beforePgBackRest(`while [ -e "$fault" ]; do sleep 1; done`), true},
+		{entry{"repository-flaps", "half of those calls cannot connect"},
+			beforePgBackRest(`[ "$(shuf -n 1 -i 0-1)" = 0 ] || { echo 'unable to connect' >&2; exit 49; }`), true},
 	}
 }
 

@@ -62,8 +62,8 @@ func (c *soakCluster) buildHosts(ctx context.Context) (err error) {
 	c.Cluster, err = testcluster.New(ctx, testcluster.Options{
 		Programs: c.machine.Programs, PGBin: c.postgres.BinDir, Scope: soakScope, Nodes: len(c.machines),
 		Kind: testcluster.EmbedEtcdStore, Layout: testcluster.Namespaces, ConnectTimeout: 15 * time.Second,
-		AgentArgs: []string{"--flight-record", "flight.log"},
-		Env:       []string{"TMPDIR=/tmp", "PATH=" + cmp.Or(c.tools, "/usr/local/bin") + ":/usr/sbin:/usr/bin:/bin"},
+		AgentArgs: []string{"--flight-record", "flight.log"}, Capabilities: c.options.Capabilities,
+		Env: []string{"TMPDIR=/tmp", "PATH=" + cmp.Or(c.tools, "/usr/local/bin") + ":/usr/sbin:/usr/bin:/bin"},
 	})
 	if err != nil {
 		return err

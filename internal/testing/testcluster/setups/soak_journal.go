@@ -108,7 +108,7 @@ func (j *soakJournal) printRound(i int) {
 func replayCommand(rounds []Round) string {
 	var last []string
 	for _, r := range slices.Backward(rounds) {
-		if r.Operation == startOperation || len(last) == 3 {
+		if named(soakOperations(), r.Operation) == nil || len(last) == 3 {
 			break
 		}
 		last = slices.Insert(last, 0, r.name())

@@ -8,8 +8,12 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/tanist-ha/tanist/internal/testing/harness"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 type soakAction func(*soakCluster, context.Context) error
@@ -42,6 +46,7 @@ func (o soakOperation) needing(needs soakAction, withoutChores ...string) soakOp
 // The operations of the calm cluster.
 var (
 	monitoring     = operation("monitor", "for a while, the cluster is only watched", 1, (*soakCluster).monitor)
+	calmMinute     = operation("calm", "the same, for a minute", 1, (*soakCluster).monitorForAMinute)
 	goroutineCount = operation("quit-agents", "each agent dumps its goroutines", 3, (*soakCluster).countGoroutines)
 )
 
@@ -50,7 +55,7 @@ func soakOperations() []soakOperation {
 	for i, o := range everyday {
 		everyday[i].play = oneAtATime(o.play)
 	}
-	return slices.Concat(everyday, hostOperations(), dataOperations())
+	return slices.Concat(everyday, hostOperations(), memberOperations(), dataOperations())
 }
 
 func everydayOperations() []soakOperation {
@@ -59,13 +64,16 @@ func everydayOperations() []soakOperation {
 		operation("switchover", "to a standby", 1, (*soakCluster).switchToStandby),
 		operation("restart", "of one server", 1, (*soakCluster).restartOne).printing(1),
 		operation("rolling-restart", "for another max_connections", 2, (*soakCluster).changeMaxConnections),
+		operation("minor-upgrade", "its rolling restart of all servers", 1, (*soakCluster).restartAll).printing(4),
+		operation("tags", "a standby is excluded from failovers, and included again", 2, (*soakCluster).changeTags),
 		operation("mode", "the replication mode is changed", 1, (*soakCluster).changeMode),
 		operation("pgbouncer", "its clients live through a switchover", 1, (*soakCluster).usePgBouncer),
 		operation("standby-cluster", "one is cloned, and follows a switchover", 2, (*soakCluster).useStandbyCluster),
 		operation("settings", "a parameter is mistyped before a restart", 2, (*soakCluster).mistypeParameter),
 		operation("reinit", "a standby is cloned again", 1, (*soakCluster).reinitStandby).printing(5),
 		operation("pause", "a standby is restarted in maintenance mode", 3, (*soakCluster).maintainCluster),
-		operation("reexec", "the agents are upgraded in place", 1, (*soakCluster).upgradeAgents).printing(3),
+		operation("reexec", "the agents go back to the last release, and are upgraded", 1,
+			(*soakCluster).upgradeAgents).printing(3),
 		operation("access", "an access rule and the monitor's user are added", 2, (*soakCluster).changeAccess),
 		operation("password", "the replication password is changed", 2, (*soakCluster).changePassword),
 		operation("rotate-secret", "tls.secret is replaced", 2, (*soakCluster).rotateSecret),
@@ -90,6 +98,10 @@ func (c *soakCluster) monitor(ctx context.Context) error {
 	return c.repeatable(sequence(c.ctlOnce("list"), c.ctlOnce("events"), scrape, c.idle))(ctx)
 }
 
+func (c *soakCluster) monitorForAMinute(ctx context.Context) error {
+	return errors.Join(c.monitor(ctx), harness.Sleep(ctx, time.Minute))
+}
+
 func (c *soakCluster) switchToStandby(ctx context.Context) error {
 	if err := c.catchUp(ctx); err != nil {
 		return err
@@ -97,8 +109,10 @@ func (c *soakCluster) switchToStandby(ctx context.Context) error {
 	return c.switchTo(c.candidate(ctx))(ctx)
 }
 
-func (c *soakCluster) switchTo(m *member) step {
-	return c.achieve("select host(inet_server_addr()) = '"+m.Host+"'", "switchover", "--candidate", m.Name, "--force")
+func (c *soakCluster) switchTo(m *member) step { return c.promoteWith("switchover", m) }
+
+func (c *soakCluster) promoteWith(command string, m *member) step {
+	return c.achieve("select host(inet_server_addr()) = '"+m.Host+"'", command, "--candidate", m.Name, "--force")
 }
 
 // demote switches over if a fault has made m the leader.
@@ -113,6 +127,29 @@ func (c *soakCluster) demote(m *member) step {
 
 func (c *soakCluster) restartOne(ctx context.Context) error {
 	return c.tanistctl("restart", c.Scope, pick(c.random, c.members).Name, "--force")(ctx)
+}
+
+func (c *soakCluster) restartAll(ctx context.Context) error {
+	return c.tanistctl("restart", "--rolling", "--force")(ctx)
+}
+
+func (c *soakCluster) changeTags(ctx context.Context) error {
+	m := c.others(c.turn.leader)[1] // the other standby never streams from this one
+	set := func(isExcluded bool) step {
+		return sequence(m.editFile(func() error {
+			for _, tag := range []string{"nofailover", "noloadbalance", "nosync"} {
+				m.set("tags."+tag, isExcluded)
+			}
+			return nil
+		}), c.tanistctl("reload", "--force"))
+	}
+	isOut := func(ctx context.Context) error {
+		if m.respondsOK(ctx, "/replica") || m.respondsOK(ctx, "/sync") {
+			return errors.New("its health checks still pass")
+		}
+		return nil
+	}
+	return runSteps(ctx, set(true), c.awaiting("the tags of "+m.Name+" to apply", isOut), set(false))
 }
 
 func (c *soakCluster) changeMode(ctx context.Context) error {
@@ -161,13 +198,26 @@ func (c *soakCluster) maintainCluster(ctx context.Context) error {
 		c.tanistctl("restart", c.Scope, c.anyStandby().Name, "--force"), c.tanistctl("resume", "--wait"))
 }
 
+// upgradeAgents lets the fault strike only during the upgrade, as the release has known bugs. One
+// of them is that it does not work behind a web proxy.
 func (c *soakCluster) upgradeAgents(ctx context.Context) error {
-	for _, m := range c.members {
-		if err := m.Install(c.Programs); err != nil {
-			return err
+	var steps []step
+	for _, release := range c.machine.Predecessors {
+		if !c.has(webProxy) {
+			c.round.count("downgrade")
+			steps = append(steps, c.install(release), c.ctlOnce("reexec", "--force"), c.awaitApplications, c.catchUp)
 		}
 	}
-	return c.tanistctl("reexec", "--force")(ctx)
+	return runSteps(ctx, sequence(steps...), c.install(c.Programs), c.tanistctl("reexec", "--force"))
+}
+
+func (c *soakCluster) install(p testcluster.Programs) step {
+	return func(context.Context) (err error) {
+		for _, m := range c.members {
+			err = errors.Join(err, m.Install(p))
+		}
+		return err
+	}
 }
 
 func (c *soakCluster) changeAccess(ctx context.Context) error {

@@ -33,6 +33,7 @@ func dataOperations() []soakOperation {
 		switching("lost-hosts", "all hosts are lost; init --from-backup", 2, 4, (*soakCluster).rebuildWithInit).
 			needing(needsInitFlag("--from-backup")),
 		switching("lost-hosts-by-hand", "the same, with a bootstrap method", 2, 2, (*soakCluster).rebuildByHand),
+		switching("exchange-roles", "with a standby cluster, and back", 4, 2, (*soakCluster).exchangeRoles),
 		operation("staging-copy", "init --copy-of on another host", 2, (*soakCluster).makeStagingCopy).
 			needing(needsInitFlag("--copy-of")),
 	}

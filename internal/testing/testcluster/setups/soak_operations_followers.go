@@ -41,8 +41,42 @@ func (c *soakCluster) usePgBouncer(ctx context.Context) error {
 	return errors.Join(err, bouncer.Follower.Signal(syscall.SIGTERM), bouncer.Server.Signal(syscall.SIGQUIT))
 }
 
-// useStandbyCluster runs one with a single member on the spare host.
 func (c *soakCluster) useStandbyCluster(ctx context.Context) error {
+	return c.withStandbyCluster(ctx, c.repeatable(c.awaitStandbyCluster(1)),
+		c.switchToStandby, c.catchUp, c.commitMark, c.awaitStandbyCluster(2))
+}
+
+// exchangeRoles goes there and back. Only the clients with a host list follow.
+func (c *soakCluster) exchangeRoles(ctx context.Context) error {
+	m := c.spare
+	c.round.stopsService, c.round.wasAsynchronous = true, true // a standby cluster ignores the mode
+	onRobin := func(args ...string) step {
+		return c.repeatable(c.command(m, append([]string{c.Programs.Tanistctl(), "-c", m.ConfigFile}, args...)...))
+	}
+	demote := func(hosts, slot string) []string {
+		return []string{"demote-cluster", "--host", hosts, "--port", "5432", "--primary-slot-name", slot, "--force"}
+	}
+	isFollowed := c.awaiting("the former primary cluster to follow", func(ctx context.Context) (err error) {
+		if err := m.exec(ctx, fmt.Sprintf("delete from marks where round = %d", c.turn.number)); err != nil {
+			return err
+		}
+		for _, follower := range c.members {
+			err = errors.Join(err, follower.expectValue(ctx, "true", "%s", c.hasMarks(0)))
+		}
+		return err
+	})
+	return c.withStandbyCluster(ctx, c.awaitStandbyCluster(1),
+		c.tanistctl(demote(m.Host, soakScope)...), onRobin("promote-cluster", "--force"), isFollowed,
+		onRobin(demote(c.hostList(), "robin")...), c.tanistctl("promote-cluster", "--force"),
+		c.catchUp, c.tanistctl("backup"))
+}
+
+func (c *soakCluster) hostList() string {
+	return c.members[0].Host + "," + c.members[1].Host + "," + c.members[2].Host
+}
+
+// withStandbyCluster commits a mark, and runs the steps while the spare host has a standby cluster.
+func (c *soakCluster) withStandbyCluster(ctx context.Context, steps ...step) error {
 	m, source := c.spare, c.members[0]
 	setSlot := func(value string) step { return c.ctlOnce("edit-config", "--force", "-s", "slots.robin="+value) }
 	follow := m.editFile(func() error {
@@ -50,18 +84,19 @@ func (c *soakCluster) useStandbyCluster(ctx context.Context) error {
 		for _, path := range []string{"tls.secret", logins + "superuser.password", logins + "replication.password"} {
 			m.set(path, source.setting(path))
 		}
-		m.set("bootstrap.dcs.standby_cluster", map[string]string{
-			"host": source.Host + "," + c.members[1].Host + "," + c.members[2].Host, "primary_slot_name": "robin",
-		})
-		return nil
+		m.set("bootstrap.dcs.standby_cluster", map[string]string{"host": c.hostList(), "primary_slot_name": "robin"})
+		m.set("bootstrap.dcs.slots."+soakScope, map[string]string{"type": "physical", "cluster_type": "primary"})
+		most, err := c.primary().queryValue(ctx, "show max_connections")
+		m.set("bootstrap.dcs.postgresql.parameters.max_connections", most)
+		return err
 	})
-	hasMarks := func(count int) step {
-		return c.awaiting("the standby cluster to follow", func(ctx context.Context) error {
-			return m.expectValue(ctx, "true", "%s", c.hasMarks(count))
-		})
-	}
 	return runSteps(ctx, setSlot("{type: physical, cluster_type: primary}"), c.commitMark,
-		c.command(m, c.initCommand(ctx, m, "robin")...), c.adaptFile(m), follow,
-		m.startService, c.repeatable(hasMarks(1)), c.switchToStandby, c.catchUp, c.commitMark, hasMarks(2),
+		c.command(m, c.initCommand(ctx, m, "robin")...), c.adaptFile(m), follow, m.startService, sequence(steps...),
 		func(ctx context.Context) error { return replaceHosts(ctx, m) }, c.repeatable(setSlot("null")))
+}
+
+func (c *soakCluster) awaitStandbyCluster(marks int) step {
+	return c.awaiting("the standby cluster to follow", func(ctx context.Context) error {
+		return c.spare.expectValue(ctx, "true", "%s", c.hasMarks(marks))
+	})
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/fault"
 )
@@ -18,17 +17,12 @@ func hostOperations() []soakOperation {
 	return []soakOperation{
 		operation("drill", "doctor is asked, and the primary loses power", 1, (*soakCluster).drill),
 		operation("drift", "doctor is asked about a standby whose host differs", 1, (*soakCluster).letHostDrift),
+		operation("failover", "the operator forces one", 1, (*soakCluster).forceFailover),
+		operation("restart-agent", "of one host", 1, (*soakCluster).restartAgent),
 		operation("reboot", "of one host", 1, (*soakCluster).rebootOne),
 		operation("reboot-all", "all hosts are shut down, and booted", 1, (*soakCluster).rebootAll),
 		operation("maintain-host", "a standby is paused for a restart", 2, (*soakCluster).maintainHost).printing(1),
 		operation("move-dcs", "the keys move to another namespace", 2, (*soakCluster).moveKeys),
-		operation("add-member", "a fourth member joins, and is removed", 3, (*soakCluster).addFourthMember),
-		operation("witness", "a witness joins, and is removed", 3, (*soakCluster).addWitness),
-		operation("replace-member", "an empty host replaces a lost one", 2, (*soakCluster).replaceMember),
-		operation("new-address", "a standby's host is renumbered, and back", 1, (*soakCluster).changeAddress).
-			needing(needsAddressUpdate),
-		operation(lostMajorityOperation, "two hosts are lost, and return after etcd recover", 2,
-			(*soakCluster).loseMajority),
 	}
 }
 
@@ -55,6 +49,15 @@ func (c *soakCluster) drill(ctx context.Context) error {
 		return err
 	}
 	return c.repeatable(c.catchUp)(ctx)
+}
+
+func (c *soakCluster) forceFailover(ctx context.Context) error {
+	return c.promoteWith("failover", c.candidate(ctx))(ctx)
+}
+
+func (c *soakCluster) restartAgent(ctx context.Context) error {
+	m := pick(c.random, c.members)
+	return runSteps(ctx, m.stopService, m.startService, c.repeatable(c.catchUp))
 }
 
 func (c *soakCluster) rebootOne(ctx context.Context) error {
@@ -98,64 +101,4 @@ func (c *soakCluster) moveKeys(ctx context.Context) error {
 	}
 	return runSteps(ctx, sequence(steps...), c.awaiting("list to show the leader", hasLeader),
 		c.tanistctl("resume", "--wait"), c.repeatable(c.catchUp))
-}
-
-func (c *soakCluster) addFourthMember(ctx context.Context) error {
-	c.members = c.machines
-	return runSteps(ctx, c.joinHost(c.spare, nil), c.repeatable(c.catchUp), c.awaitEtcdMembers, c.loadProxy,
-		c.demote(c.spare), c.removeSpare, c.loadProxy)
-}
-
-func (c *soakCluster) addWitness(ctx context.Context) error {
-	c.members = c.machines
-	return runSteps(ctx, c.joinHost(c.spare, nil, "--witness"), c.repeatable(c.awaitEtcdMembers), c.removeSpare)
-}
-
-func (c *soakCluster) removeSpare(ctx context.Context) error {
-	c.members = c.machines[:soakMembers]
-	err := runSteps(ctx, c.spare.stopService, c.tanistctl("remove-member", c.Scope, c.spare.Name, "--force"),
-		c.awaitEtcdMembers)
-	if err != nil {
-		return err
-	}
-	return replaceHosts(ctx, c.spare)
-}
-
-func (c *soakCluster) replaceMember(ctx context.Context) error {
-	m := pick(c.random, c.members)
-	c.round.isDisturbed = true
-	c.logf("%s is lost for good", m.Name)
-	if err := replaceHosts(ctx, m); err != nil {
-		return err
-	}
-	return runSteps(ctx, c.findLeader, c.joinHost(m, []string{"--replace", m.Name}), c.repeatable(c.catchUp))
-}
-
-func (c *soakCluster) loseMajority(ctx context.Context) error {
-	survivor := pick(c.random, []*member{c.turn.leader, c.candidate(ctx)})
-	c.round.isDisturbed = true
-	c.logf("only %s survives", survivor.Name)
-	c.allowNotice(finding.ArchiveGap, "pg_receivewal") // a recovered DCS skips timeline numbers
-	namesRecovery := func(ctx context.Context) error {
-		if out, _ := c.ctl(ctx, "list"); !strings.Contains(out, "tanistctl etcd recover") { // it exits with 1
-			return fmt.Errorf("it says: %s", out)
-		}
-		return nil
-	}
-	recoverEtcd := c.ctlOnce("etcd", "recover", "--force")
-	again := func(ctx context.Context) error {
-		if c.checkEtcdMembers(ctx) == nil {
-			return nil
-		}
-		return recoverEtcd(ctx)
-	}
-	lost := onHosts(fault.PowerCut, c.others(survivor))
-	err := lost.During(ctx, nil, func(ctx context.Context, _ *testcluster.Node) error {
-		return runSteps(ctx, c.awaiting("list to name the way back", namesRecovery), c.repeatableAs(recoverEtcd, again),
-			func(ctx context.Context) error { return c.awaitSurvivorLeads(ctx, survivor) }, c.findLeader)
-	})
-	if err != nil {
-		return err
-	}
-	return c.repeatable(sequence(c.awaitEtcdMembers, c.catchUp))(ctx)
 }

@@ -97,12 +97,15 @@ func (c *soakCluster) sql(statements ...string) step {
 var (
 	// alreadyDone matches the refusals of a repeated command whose first run has done the work.
 	alreadyDone = regexp.MustCompile(`already paused|is not paused|has already been rolled back|` +
-		`already has the data of PostgreSQL|has no record of a member`)
+		`already has the data of PostgreSQL|has no record of a member|already in the required state`)
 	// busy matches the refusals that the load or the backup schedule can cause without a fault.
 	busy = regexp.MustCompile(`maximum_lag_on_failover|restore --cancel|is already running`)
 	// hintedCommand matches what a refusal may ask for before the command is repeated.
 	hintedCommand = regexp.MustCompile(`tanistctl ((?:restore|upgrade) --cancel)`)
 )
+
+// minRepetitions keeps one slow attempt from using up the operator's patience.
+const minRepetitions = 2
 
 // repeatable is a step of an operation, during which the round's fault may strike.
 func (c *soakCluster) repeatable(do step) step { return c.repeatableAs(do, do) }
@@ -114,7 +117,8 @@ func (c *soakCluster) repeatableAs(first, again step) step {
 		if s != nil && s.repairError != nil {
 			return fmt.Errorf("the fault did not run its course: %w", s.repairError)
 		}
-		for end := time.Now().Add(c.machine.Timeout); err != nil && time.Now().Before(end); {
+		end := time.Now().Add(c.machine.Timeout)
+		for n := 0; err != nil && (n < minRepetitions || time.Now().Before(end)); n++ {
 			mayRepeat := s != nil && s.hasStruck || busy.MatchString(err.Error())
 			if !mayRepeat || harness.Sleep(ctx, 3*time.Second) != nil {
 				break
@@ -166,6 +170,7 @@ var remedyCommand = regexp.MustCompile(`tanistctl ((?:restore|upgrade) --(?:canc
 func (c *soakCluster) followRemedies(ctx context.Context, findings []finding.Finding) {
 	done := map[string]bool{"backup --status": true, "backup --setup": true}
 	for _, f := range findings {
+		c.closeArchiveGap(ctx, f)
 		for _, match := range remedyCommand.FindAllStringSubmatch(f.Remedy, -1) {
 			args := strings.Fields(match[1])
 			if args[0] == "reinit" {
@@ -184,4 +189,15 @@ func (c *soakCluster) followRemedies(ctx context.Context, findings []finding.Fin
 			}
 		}
 	}
+}
+
+// closeArchiveGap takes the base backup that a finding asks for after a lost host. The finding
+// stays for a week even so.
+func (c *soakCluster) closeArchiveGap(ctx context.Context, f finding.Finding) {
+	if f.Kind != finding.ArchiveGap || !c.round.isDisturbed || c.exempt.allowsNotice(f.Kind, f.Message) {
+		return
+	}
+	c.logf("finding %s: %s", f.Kind, f)
+	c.applyRemedy(ctx, string(f.Kind), "backup")
+	c.allowNotice(f.Kind, f.Message)
 }

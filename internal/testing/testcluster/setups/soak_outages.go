@@ -43,10 +43,11 @@ func (c *soakCluster) watchOutages(ctx context.Context) error {
 }
 
 // outageFinding matches what tells an operator that writes fail. A warning about a standby or the
-// archive does not. In maintenance mode, list reports that instead of a missing primary.
-var outageFinding = regexp.MustCompile(`(?m)^ *(Maintenance mode: on|Critical: .*\[(no-writes|commits-blocked|` +
-	`closed-after-crash|sync-not-managed|store-majority-lost|disk-[a-z-]+|tablespace-full|volume-missing|` +
-	`server-hangs|sessions-fail|no-new-sessions|connections-full)\b).*`)
+// archive does not. In maintenance mode, list reports that instead of a missing primary, and a
+// standby cluster has none.
+var outageFinding = regexp.MustCompile(`(?m)^ *(Maintenance mode: on|\|.* Standby Leader|Critical: .*\[(no-writes|` +
+	`commits-blocked|closed-after-crash|sync-not-managed|store-majority-lost|disk-[a-z-]+|tablespace-full|` +
+	`volume-missing|server-hangs|sessions-fail|no-new-sessions|connections-full)\b).*`)
 
 // listExplainsOutage believes a host that cannot read the DCS only if no host can.
 func (c *soakCluster) listExplainsOutage(ctx context.Context) bool {
@@ -55,15 +56,15 @@ func (c *soakCluster) listExplainsOutage(ctx context.Context) bool {
 	for _, m := range running(c.machines[:soakMembers]) {
 		out, err := m.ctl(ctx, "list")
 		if err != nil {
-			c.logf("outage; list on %s fails: %.300q", m.Name, out)
+			c.logf("outage; list on %s fails: %.300q", m.Host, out)
 			continue
 		}
 		if line := outageFinding.FindString(out); line != "" {
-			c.logf("outage; list on %s says%s", m.Name, line)
+			c.logf("outage; list on %s says%s", m.Host, line)
 			return true
 		}
 		hasAnswer = true
-		c.logf("outage; list on %s does not explain it:\n%s", m.Name, out)
+		c.logf("outage; list on %s does not explain it:\n%s", m.Host, out)
 	}
 	return !hasAnswer
 }

@@ -25,6 +25,8 @@ type surrounding struct {
 
 const (
 	readOnlyTmp     = "read-only-tmp"
+	serviceAddress  = "service-address"
+	webProxy        = "web-proxy"
 	withSites       = "sites"
 	twoRepositories = "two-repositories"
 )
@@ -46,7 +48,8 @@ func surroundings() []surrounding {
 		}),
 		of("clone-from-backup", "standbys are created from the repository", (*soakCluster).cloneFromBackup),
 		of("small-segments", "WAL segments of 1 MB", (*soakCluster).useSmallSegments),
-		of("web-proxy", "the environment names a web proxy that refuses connections", (*soakCluster).nameWebProxy),
+		of(webProxy, "the environment names a web proxy that refuses connections", (*soakCluster).nameWebProxy),
+		of(serviceAddress, "a third application uses an address that callbacks move", (*soakCluster).moveAddress),
 		of(withSites, "each member is in a site of its own", nil),
 		of(readOnlyTmp, "/tmp is read-only", nil),
 		of("strict-umask", "umask 077", wrapped("sh", "-c", `umask 077 && exec "$@"`, "sh")),
