@@ -115,6 +115,7 @@ var faultLengths = []time.Duration{3 * time.Second, 15 * time.Second, 15 * time.
 type strike struct {
 	kind        soakFault
 	stepsBefore int           // how many more steps of the operation it lets pass
+	chances     int           // how many steps may end too soon, before it strikes after one
 	line        int           // of the step, after which it strikes; 0 is the start
 	lines       chan struct{} // gets a value for each line of the step's output
 	killStep    context.CancelFunc
@@ -143,6 +144,9 @@ func (c *soakCluster) expose(ctx context.Context, do step) error {
 	striking.Go(func() {
 		s.awaitLine(stepCtx, delay)
 		overlaps := stepCtx.Err() == nil
+		if s.chances--; !overlaps && s.chances > 0 {
+			return
+		}
 		s.hasStruck, s.repairError = c.inflict(ctx, f, victim, length, stepCtx.Done())
 		s.overlapped = s.hasStruck && overlaps
 	})
@@ -210,7 +214,7 @@ func (c *soakCluster) inflict(
 			case <-time.After(2 * length):
 			}
 		}
-		if length > faultLengths[0] && !c.round.stopsService {
+		if length > faultLengths[0] && !c.round.stopsService.Load() {
 			s.outage = c.awaitServiceDespite(ctx, s.kind)
 		}
 		return nil

@@ -118,6 +118,8 @@ func (m *member) eachDatabase(ctx context.Context, do func(*pgx.Conn) error) err
 		if err != nil {
 			return err
 		}
+		// The checksums are of texts, and the judge's restored server has other defaults.
+		config.RuntimeParams["timezone"], config.RuntimeParams["datestyle"] = "UTC", "iso"
 		conn, err := pgx.ConnectConfig(ctx, config)
 		if err == nil {
 			err = errors.Join(do(conn), conn.Close(ctx))

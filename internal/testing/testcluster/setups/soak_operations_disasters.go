@@ -15,7 +15,7 @@ import (
 // Operations that have only the repository. They may lose the commits that were not archived.
 
 func (c *soakCluster) loseAllData(ctx context.Context) error {
-	c.round.stopsService = true
+	c.round.stopsService.Store(true)
 	archived := c.ledger.Since()
 	lose := func(ctx context.Context) error {
 		err := onHosts(fault.PowerCut, c.members).Begin(ctx, nil)
@@ -50,7 +50,7 @@ func (c *soakCluster) rebuild(ctx context.Context, restore ...step) error {
 	}
 	archived := c.ledger.Since()
 	lose := func(ctx context.Context) error { return replaceHosts(ctx, c.members...) }
-	c.round.stopsService = true
+	c.round.stopsService.Store(true)
 	c.restorePoints.requests++
 	return runSteps(ctx, c.archiveAll, lose, sequence(restore...), c.discardSince(archived), c.joinOthers, c.loadProxy)
 }

@@ -49,7 +49,8 @@ func (c *soakCluster) useStandbyCluster(ctx context.Context) error {
 // exchangeRoles goes there and back. Only the clients with a host list follow.
 func (c *soakCluster) exchangeRoles(ctx context.Context) error {
 	m := c.spare
-	c.round.stopsService, c.round.wasAsynchronous = true, true // a standby cluster ignores the mode
+	c.round.stopsService.Store(true)
+	c.round.wasAsynchronous = true // a standby cluster ignores the mode
 	onRobin := func(args ...string) step {
 		return c.repeatable(c.command(m, append([]string{c.Programs.Tanistctl(), "-c", m.ConfigFile}, args...)...))
 	}

@@ -65,7 +65,7 @@ func (c *soakCluster) rebootOne(ctx context.Context) error {
 }
 
 func (c *soakCluster) rebootAll(ctx context.Context) error {
-	c.round.stopsService = true
+	c.round.stopsService.Store(true)
 	return c.reboot(ctx, c.members...)
 }
 

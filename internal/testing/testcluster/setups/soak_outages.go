@@ -18,12 +18,16 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-const (
-	// silentProbes is how often in a row list must be silent. Once is normal: the cluster has
-	// recovered, and the clients have not reconnected yet.
-	silentProbes  = 5
-	probeInterval = 4 * time.Second
-)
+const probeInterval = 4 * time.Second
+
+// silentProbes is how often in a row list must be silent. Once is normal: the cluster has
+// recovered, and the clients have not reconnected yet.
+func (c *soakCluster) silentProbes() int {
+	if c.round.stopsService.Load() {
+		return 10 // an agent with an empty DCS waits for the default ttl of 30 s
+	}
+	return 5
+}
 
 // explainedAfter is how long an outage may last without a finding: the leader key expires after
 // one ttl, and the agents report its absence after another.
@@ -35,7 +39,7 @@ func (c *soakCluster) watchOutages(ctx context.Context) error {
 		outage := c.checkCommitsSince(c.ledger.Since() - c.explainedAfter())
 		if outage == nil || c.listExplainsOutage(ctx) {
 			silent = 0
-		} else if silent++; silent == silentProbes {
+		} else if silent++; silent >= c.silentProbes() {
 			return fmt.Errorf("%w for over %v, and no finding says why", outage, c.explainedAfter())
 		}
 	}

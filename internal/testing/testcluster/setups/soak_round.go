@@ -7,6 +7,7 @@ import (
 	"errors"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,7 +22,7 @@ type roundState struct {
 	// isDisturbed says that something has failed on purpose, so that there may be a failover.
 	isDisturbed bool
 	// stopsService says that the operation itself takes all servers away.
-	stopsService bool
+	stopsService atomic.Bool
 	// wasAsynchronous is the replication mode at the beginning.
 	wasAsynchronous bool
 	// resetsTimelines says that a later commit may have a lower timeline.
@@ -57,7 +58,8 @@ func (c *soakCluster) playRound(ctx context.Context, o soakOperation, f *soakFau
 	}
 	if c.beginRound(); f != nil {
 		r.Fault = f.name
-		c.round.strike = &strike{kind: *f, stepsBefore: c.random.IntN(o.steps), line: c.random.IntN(o.lines)}
+		before := c.random.IntN(o.steps)
+		c.round.strike = &strike{kind: *f, stepsBefore: before, chances: o.steps - before, line: c.random.IntN(o.lines)}
 	}
 	c.turn.operation = o.name
 	c.logf("=== round %d: %s", c.turn.number, r.name())

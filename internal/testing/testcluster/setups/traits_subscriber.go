@@ -40,7 +40,8 @@ func (sub *subscription) startServer(ctx context.Context) error {
 		return err
 	}
 	data := dir + "/data"
-	_, err = s.members[0].run(ctx, s.PGBin+"/initdb", "--no-sync", "--auth=trust", "--username=postgres", "-D", data)
+	_, err = s.members[0].run(ctx, s.PGBin+"/initdb", "--no-sync", "--auth=trust", "--username=postgres",
+		"--no-locale", "--encoding=UTF8", "-D", data)
 	if err != nil {
 		return err
 	}
