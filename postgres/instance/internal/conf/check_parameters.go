@@ -145,10 +145,20 @@ func (cf *Files) checkParameters(ctx context.Context, params map[string]string) 
 		first, second = second, first
 	}
 	complaints, err := first(ctx, params)
-	if err != nil && ctx.Err() == nil { // seccomp may forbid a file in memory, and a disk may be full
-		return second(ctx, params)
+	if err == nil || ctx.Err() != nil {
+		return complaints, err
 	}
-	return complaints, err
+	complaints, errSecond := second(ctx, params) // seccomp may forbid a file in memory, and a disk may be full
+	return complaints, withFirstCause(err, errSecond)
+}
+
+// withFirstCause adds to the error of the fallback why that was needed. It leaves out the name of
+// the temporary file, which would change the finding with each attempt.
+func withFirstCause(first, fallback error) error {
+	if errno, ok := errors.AsType[unix.Errno](first); ok && fallback != nil && !errors.Is(fallback, errno) {
+		return fmt.Errorf("write the file for postgres -C: %w; the fallback fails too: %w", errno, fallback)
+	}
+	return fallback
 }
 
 // checkInMemory needs neither a writable directory nor free space. A pipe would not do, because

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -144,4 +146,15 @@ func TestHungCheckDoesNotHoldUpReplicationSettings(t *testing.T) {
 	go supersede()
 	adapt(ctx, "6MB", "a")
 	adapt(t.Context(), "6MB", "b")
+}
+
+// Under SELinux, the fallback to a file in memory always fails.
+func TestFailedCheckNamesTheFullDisk(t *testing.T) {
+	full := &os.PathError{Op: "write", Path: ".tanist-check-1", Err: syscall.ENOSPC}
+	if err := withFirstCause(full, errors.New("unrecognized parameter")); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("the error is %v", err)
+	}
+	if err := withFirstCause(full, nil); err != nil {
+		t.Errorf("the fallback has worked, but the error is %v", err)
+	}
 }
