@@ -84,6 +84,9 @@ func (c *soakCluster) checkSynchronousStandby(ctx context.Context) error {
 func (c *soakCluster) consultDoctor(ctx context.Context) error {
 	d, err := c.turn.leader.diagnose(ctx)
 	c.followRemedies(ctx, d.Findings)
+	if slices.ContainsFunc(d.Checks, func(k doctor.Check) bool { return strings.Contains(k.Detail, "pg_switch_wal") }) {
+		err = errors.Join(err, c.primary().exec(ctx, "select pg_switch_wal()"))
+	}
 	return errors.Join(err, c.warningsOf(d))
 }
 
