@@ -68,7 +68,7 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 func (i *Instance) awaitUpstreamSettings(
 	ctx context.Context, r *process.Run, conn postgres.Conn, want conf.Stream,
 ) error {
-	poll := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
+	poll := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond, Yields: true}
 	for poll.Wait(ctx, r.Ended) {
 		rows, err := conn.Query(ctx, "SELECT current_setting('primary_conninfo'), current_setting('primary_slot_name')")
 		if err != nil {

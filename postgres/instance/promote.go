@@ -175,7 +175,8 @@ func (i *Instance) awaitProduction(
 	ctx context.Context, r *process.Run, t postgres.Task, segment string, control *os.File,
 	phase func(postgres.Phase),
 ) error {
-	poll := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
+	// Load balancers wait for what follows.
+	poll := proc.Backoff{Next: time.Millisecond, Limit: 4 * time.Millisecond, Yields: true}
 	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
 	watch := promotionWatch{i: i, r: r, task: t, phase: phase, began: time.Now()}
 	watch.replay = replayWatch{i: i, r: r, waitSQL: promotionWaitsSQL, purpose: "the promotion"}

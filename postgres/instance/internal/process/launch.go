@@ -56,7 +56,7 @@ func (k *Supervisor) Start(ctx context.Context, l Launch, phase func(postgres.Ph
 		return nil, errors.Join(errors.New("the server was killed while it was being started"), k.abandon(r))
 	}
 	phase(postgres.Phase{Name: postgres.PhaseStarting})
-	backoff := proc.Backoff{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
+	backoff := proc.Backoff{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond, Yields: true}
 	asked := time.Now()
 	for began := asked; ; {
 		if time.Since(began) > time.Second {
