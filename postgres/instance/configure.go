@@ -56,7 +56,7 @@ func (i *Instance) checkAdoptedConfig(ctx context.Context) error {
 	if !i.needsAdoptedConfigCheck.Load() {
 		return nil
 	}
-	answer, err := configLoadTime(ctx, i.localConn.Query)
+	answer, err := i.tryConfigLoadTime(ctx)
 	if sqlresult.Code(err) == postgres.CodeCannotConnectNow {
 		i.needsReload.Store(true) // it may be promoted before it can be asked (safety 3.10)
 	}
@@ -96,7 +96,7 @@ func (i *Instance) ReloadNext() {
 // that, because it inherits the postmaster's load time. If the server cannot be queried, reload
 // does not wait. Nor does it once the agent stops the server: the next start reads the files.
 func (i *Instance) reload(ctx context.Context, r *process.Run) error {
-	before, err := configLoadTime(ctx, i.localConn.Query)
+	before, err := i.tryConfigLoadTime(ctx)
 	if err != nil {
 		defer i.localConn.RecheckLogin()
 		return r.Signal(unix.SIGHUP)
@@ -130,6 +130,13 @@ func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, befo
 	}
 	return fmt.Errorf("reload: the server has not read its configuration: %w",
 		cmp.Or(context.Cause(ctx), errors.New("it was stopped")))
+}
+
+// tryConfigLoadTime gives up early, because the reload that follows may repair logins that hang.
+func (i *Instance) tryConfigLoadTime(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, session.OptionalLoginTimeout)
+	defer cancel()
+	return configLoadTime(ctx, i.localConn.Query)
 }
 
 // configLoadTime queries when the configuration was read: by the postmaster, if the session is new.

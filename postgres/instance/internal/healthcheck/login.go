@@ -14,16 +14,20 @@ import (
 const loginInterval = 30 * time.Second
 
 // BeginLogin logs in to the server with that postmaster, if the agent has not done so for a while.
-// A failure is checked again sooner.
+// A failure is checked again sooner. A timeout is not, because that would add to the load.
 func (c *Checkup) BeginLogin(to postgres.Postmaster) {
-	if last := c.LocalConn.LastLogin(to); last.Failure != nil || time.Since(last.Began) >= loginInterval {
+	switch last := c.LocalConn.LastLogin(to); {
+	case last.Failure != nil:
 		c.login.begin(c.Life, postmasterProbeInterval, c.probeLogin)
+	case time.Since(last.Began) >= loginInterval:
+		c.login.begin(c.Life, loginInterval, c.probeLogin)
 	}
 }
 
 // probeLogin sends no statement: a commit would wait in strict mode, and keep an idle archive busy.
-// It has no timeout, so that logins that wait for a lock do not pile up.
 func (c *Checkup) probeLogin(ctx context.Context) []postgres.Ailment {
+	ctx, cancel := context.WithTimeout(ctx, session.OptionalLoginTimeout)
+	defer cancel()
 	if conn, err := c.LocalConn.Connect(ctx, session.ShortTimeout); err == nil {
 		sqlresult.Close(conn)
 	}

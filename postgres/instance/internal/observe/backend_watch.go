@@ -3,9 +3,12 @@ package observe
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // The persistent connection detects backend crashes. When one backend is killed, the postmaster
@@ -28,8 +31,10 @@ func (e *Observer) watchBackend(
 	// The backend has already exited, which the current observation will notice, or its process is
 	// not visible from here.
 	if h == nil {
+		e.backend = 0
 		return notify, func() {}, nil
 	}
+	e.backend = h.PID
 	watch, stop := context.WithCancel(context.Background())
 	e.Life.Go(func(life context.Context) {
 		defer h.Close()
@@ -39,6 +44,26 @@ func (e *Observer) watchBackend(
 		}
 	})
 	return notify, stop, nil
+}
+
+// queryTimeout is when a session counts as dead, whatever its backend does.
+const queryTimeout = 10 * time.Second
+
+// withKeptTimeout bounds a query on the persistent connection. Giving up costs the session, and a
+// new one needs many times the CPU time of a query. So only a backend that is suspended or blocked
+// in the kernel is given up early. Any other one obeys statement_timeout. e.mu is held.
+func (e *Observer) withKeptTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	backend := e.backend
+	check := time.AfterFunc(session.ShortTimeout, func() {
+		if p, err := proc.Read(backend); err != nil || p.State != 'R' && p.State != 'S' {
+			cancel()
+		}
+	})
+	return ctx, func() {
+		check.Stop()
+		cancel()
+	}
 }
 
 // sendSessionLost never blocks: an unread notification triggers an observation anyway.

@@ -43,7 +43,7 @@ func (e *Observer) queryKept(ctx context.Context, r *process.Run, query string) 
 	if e.conn == nil || e.postmaster != r.ID {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, session.ShortTimeout)
+	ctx, cancel := e.withKeptTimeout(ctx)
 	defer cancel()
 	rows, err := e.conn.Query(ctx, query)
 	if err != nil && session.EndedByServer(err) {

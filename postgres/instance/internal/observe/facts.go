@@ -109,6 +109,8 @@ func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQ
 				return nil, err
 			}
 		}
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+		defer cancel() // the loop runs twice at most
 		e.checkpointer.probe(r.ID)
 		rows, err := e.query(ctx, again)
 		if err == nil {
@@ -169,7 +171,7 @@ func (e *Observer) connect(ctx context.Context, r *process.Run) error {
 
 // dropBroken closes the persistent connection, on which a query has failed with err. e.mu is held.
 func (e *Observer) dropBroken(ctx context.Context, err error) {
-	if !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && session.EndedByServer(err) {
+	if !wasGivenUp(err) && ctx.Err() == nil && session.EndedByServer(err) {
 		// Notify now, and not after this observation: a server that reinitializes may be slow to
 		// respond.
 		e.notifySessionLost()
@@ -177,12 +179,16 @@ func (e *Observer) dropBroken(ctx context.Context, err error) {
 	e.closeConn()
 }
 
-// query runs factsQuery on the current connection. A reused one responds quickly or is dead, so it
-// gets a short timeout. The first query on a new one may be slow.
+// wasGivenUp reports whether the agent has stopped waiting for a query.
+func wasGivenUp(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+}
+
+// query runs factsQuery on the current connection. The first query on a new one may be slow.
 func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	if kept {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, session.ShortTimeout)
+		ctx, cancel = e.withKeptTimeout(ctx)
 		defer cancel()
 	}
 	if query := e.statistics.query(); e.prepared != query { // planning costs several times as much as running
@@ -329,9 +335,10 @@ func (e *Observer) standbyTimeline(
 		return known // a login could tell no more, and on a slow host each observation would repeat it
 	}
 	if m.timeline == 0 || position > m.upTo {
-		if t, err := e.queryTimeline(ctx); err == nil {
-			*m = timelineCache{of: of, timeline: t, upTo: position}
-		} else if e.newestTimeline(ctx) != max(m.timeline, known) {
+		if answer := e.askTimeline(of, position); answer.timeline >= max(m.timeline, 1) {
+			*m = answer
+		}
+		if (m.timeline == 0 || position > m.upTo) && e.newestTimeline(ctx) != max(m.timeline, known) {
 			f.LowerBound = true // pg_control follows a timeline switch late
 		}
 	}
@@ -350,10 +357,41 @@ func (e *Observer) newestTimeline(ctx context.Context) postgres.Timeline {
 	return postgres.Timeline((&sqlresult.Row{Cols: rows[0]}).Int())
 }
 
+// timelineLogin is a queryTimeline in the background. It may outlast several observations.
+type timelineLogin struct {
+	of     postgres.Postmaster
+	result chan timelineCache
+}
+
+// timelineWait is how long an observation waits for it.
+const timelineWait = 500 * time.Millisecond
+
+// askTimeline returns the standby's timeline, or a zero value if that is not known yet. The answer
+// may be for an earlier position.
+func (e *Observer) askTimeline(of postgres.Postmaster, position postgres.LSN) timelineCache {
+	if e.timelineLogin == nil || e.timelineLogin.of != of {
+		result := make(chan timelineCache, 1)
+		e.timelineLogin = &timelineLogin{of, result}
+		e.Life.Go(func(ctx context.Context) {
+			defer close(result)
+			if t, err := e.queryTimeline(ctx); err == nil {
+				result <- timelineCache{of: of, timeline: t, upTo: position}
+			}
+		})
+	}
+	select {
+	case answer := <-e.timelineLogin.result:
+		e.timelineLogin = nil
+		return answer
+	case <-time.After(timelineWait):
+		return timelineCache{}
+	}
+}
+
 // queryTimeline runs IDENTIFY_SYSTEM, which returns the timeline that a standby received or
 // replayed last.
 func (e *Observer) queryTimeline(ctx context.Context) (postgres.Timeline, error) {
-	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn, err := e.LocalConn.ConnectReplication(ctx)
 	if err != nil {

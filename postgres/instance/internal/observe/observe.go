@@ -33,12 +33,14 @@ type Observer struct {
 
 	mu                sync.Mutex // one query at a time
 	conn              postgres.Conn
+	backend           int                 // the pid of conn's backend; 0 if it is not visible
 	notifySessionLost func()              // reports that conn's backend has exited
 	stopWatch         func()              // stops watching that backend
 	postmaster        postgres.Postmaster // the server that conn belongs to
 	prepared          string              // the variant of factsQuery that is prepared on conn
 	wasHeld           postgres.Postmaster // the last server that was seen closed after a crash
 	timelineCache     timelineCache
+	timelineLogin     *timelineLogin // nil if its result has been used
 	scan              walScan
 	unopened          unopened
 	statistics        statistics

@@ -21,8 +21,8 @@ type factsRequest struct {
 	err        error
 }
 
-// requestTimeout bounds one request. The next one uses a new connection, as this one may be dead.
-const requestTimeout = 10 * time.Second
+// requestTimeout bounds one request, including its login.
+const requestTimeout = 30 * time.Second
 
 // requestFacts returns the server's facts, if they arrive before ctx ends. They may come from a
 // request of an earlier observation, and older says how much earlier. status is that of

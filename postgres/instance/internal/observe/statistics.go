@@ -1,8 +1,6 @@
 package observe
 
 import (
-	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -41,7 +39,7 @@ var factsQueryWithoutStatistics = strings.Replace(factsQuery, statisticsFacts, "
 
 // noteFailure begins a pause if the collector may have caused err.
 func (s *statistics) noteFailure(major int, err error) {
-	timedOut := sqlresult.Code(err) == postgres.CodeQueryCanceled || errors.Is(err, context.DeadlineExceeded)
+	timedOut := sqlresult.Code(err) == postgres.CodeQueryCanceled || wasGivenUp(err)
 	if major < 15 && timedOut && !s.isPaused() {
 		s.pausedUntil = time.Now().Add(statisticsPause)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
@@ -15,38 +16,27 @@ import (
 // statement is the statement timeout, or 0 for none.
 func (d *LocalConn) Connect(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
 	record := d.beginLogin()
-	conn, err := d.tryRoutes(ctx, statement)
+	routes := d.routes(d.Socket || d.Rules.Closed())
+	conn, w, err := tryRoutes(ctx, routes, func(ctx context.Context, w route) (postgres.Conn, routeErrors) {
+		conn, err := d.Roles.OpenSession(ctx, d.conninfo(d.Roles.Superuser, w, d.Roles.Database), statement)
+		if err == nil {
+			err = d.verifyOwnServer(ctx, w, conn)
+		}
+		if err != nil {
+			return nil, routeErrors{d.explainLogin(w, err)}
+		}
+		return conn, nil
+	})
+	if err == nil {
+		d.rememberRoute(w)
+	}
 	record(err)
 	d.recordLogin(err)
 	return conn, err
 }
 
-func (d *LocalConn) tryRoutes(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
-	var failed routeErrors
-	for _, w := range d.routes(d.Socket || d.Rules.Closed()) {
-		conninfo := d.conninfo(d.Roles.Superuser, w, d.Roles.Database)
-		conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
-		if err == nil {
-			err = d.verifyOwnServer(ctx, w, conn)
-		}
-		if err == nil {
-			d.rememberRoute(w)
-			return conn, nil
-		}
-		why := d.explainLogin(w, err)
-		if isRouteIndependent(why) {
-			return nil, routeErrors{why} // the errors of earlier routes may be outdated
-		}
-		failed = append(failed, why)
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	return nil, failed
-}
-
 func (d *LocalConn) conninfo(c Role, w route, database string) postgres.Conninfo {
-	return QuickLogin.Set(d.Roles.WithCurrentPassword(c).Conninfo(w.host, w.port, database))
+	return d.Roles.WithCurrentPassword(c).Conninfo(w.host, w.port, database)
 }
 
 // ConnectTo opens a raw session in another database of the local server, by the route that worked
@@ -83,7 +73,8 @@ func (d *LocalConn) TrySocket(ctx context.Context) error {
 	if w.host == "" {
 		return errors.New("the server is down, or has no socket")
 	}
-	conn, err := d.Roles.OpenSession(ctx, d.conninfo(d.Roles.Superuser, w, d.Roles.Database), ShortTimeout)
+	to := QuickLogin.Set(d.conninfo(d.Roles.Superuser, w, d.Roles.Database))
+	conn, err := d.Roles.OpenSession(ctx, to, ShortTimeout)
 	if err == nil {
 		sqlresult.Close(conn)
 	}
@@ -92,25 +83,22 @@ func (d *LocalConn) TrySocket(ctx context.Context) error {
 
 // ConnectReplication opens a walsender connection to the local server.
 func (d *LocalConn) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
-	var failed routeErrors
-	for _, w := range d.routes(d.SocketRepl || d.Socket) {
-		if w.isIndirect && !d.isVerified(w) {
-			continue // a physical walsender cannot prove which server it belongs to
+	routes := slices.DeleteFunc(d.routes(d.SocketRepl || d.Socket), func(w route) bool {
+		return w.isIndirect && !d.isVerified(w) // a physical walsender cannot prove which server it belongs to
+	})
+	conn, _, err := tryRoutes(ctx, routes, d.openReplication)
+	return conn, err
+}
+
+func (d *LocalConn) openReplication(ctx context.Context, w route) (_ postgres.Conn, failed routeErrors) {
+	for _, c := range []Role{d.Roles.Replication, d.Roles.Superuser} {
+		conn, err := d.Roles.OpenReplication(ctx, d.conninfo(c, w, "replication"))
+		if err == nil {
+			return conn, nil
 		}
-		for _, c := range []Role{d.Roles.Replication, d.Roles.Superuser} {
-			conninfo := d.conninfo(c, w, "replication")
-			conn, err := d.Roles.OpenReplication(ctx, conninfo)
-			if err == nil {
-				return conn, nil
-			}
-			why := &routeError{route: w, err: err}
-			if isRouteIndependent(err) {
-				return nil, routeErrors{why}
-			}
-			failed = append(failed, why)
-			if ctx.Err() != nil {
-				return nil, failed
-			}
+		failed = append(failed, &routeError{route: w, err: err})
+		if isRouteIndependent(err) || ctx.Err() != nil {
+			break
 		}
 	}
 	return nil, failed

@@ -13,7 +13,7 @@ func (d *LocalConn) ToolLogin() (to postgres.Conninfo, env []string, err error) 
 	if in == nil {
 		return nil, nil, errors.New("no working connection to the server is known yet")
 	}
-	to = SlowLogin.Set(d.conninfo(d.Roles.Superuser, in.route, d.Roles.Database))
+	to = d.conninfo(d.Roles.Superuser, in.route, d.Roles.Database)
 	env = append(d.Roles.ToolEnvironment(), "PGOPTIONS="+d.Roles.RewindOptions(d.Roles.Superuser))
 	if password := to["password"]; password != "" { // the password file has only the upstream
 		env = append(env, "PGPASSWORD="+password)
