@@ -133,3 +133,6 @@ func (r *Raw) HangUp() { r.p.channel.Close() }
 
 // Boottime returns the current CLOCK_BOOTTIME.
 func Boottime() time.Duration { return boottime() }
+
+// AwaitsCPU reports whether the guard would count as slow rather than silent.
+func (g *Guard) AwaitsCPU() bool { return g.currentProcess().awaitsCPU() }

@@ -51,9 +51,7 @@ func (g *Guard) extend(ctx context.Context, p *process, r warden.Request) (*proc
 	})
 	until, _ := silence.Deadline()
 	patience := max(min(replyTimeout, time.Until(until))/2, time.Millisecond)
-	select {
-	case <-silence.Done():
-	case <-time.After(patience):
+	if staysSilent(silence, patience, p.awaitsCPU) {
 		g.logSilence(p)
 		if spare, result := g.askSpares(silence, r, patience/2); spare != nil {
 			return spare, result
@@ -63,6 +61,22 @@ func (g *Guard) extend(ctx context.Context, p *process, r warden.Request) (*proc
 		return p, result
 	}
 	return nil, 0
+}
+
+// staysSilent reports whether a request, which ends ctx, is still open after patience. A guard that
+// awaits the CPU gets up to half of ctx's time, because starting others would slow it down more.
+func staysSilent(ctx context.Context, patience time.Duration, awaitsCPU func() bool) bool {
+	until, _ := ctx.Deadline()
+	for half := time.Until(until) / 2; ; {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(patience):
+		}
+		if time.Until(until)-patience < half || !awaitsCPU() {
+			return ctx.Err() == nil
+		}
+	}
 }
 
 // askSpares sends r to one spare guard after the other, with growing timeouts, until one replies.

@@ -90,3 +90,14 @@ func TestSilentGuardAndSpareAreReplaced(t *testing.T) {
 	old.awaitExit(t)
 	spare.awaitExit(t)
 }
+
+func TestFrozenGuardDoesNotCountAsStarved(t *testing.T) {
+	g, _ := newGuard(t)
+	if !g.AwaitsCPU() {
+		t.Error("a guard that has answered everything counts as silent")
+	}
+	freeze(t, g.Process())
+	if g.AwaitsCPU() {
+		t.Error("a frozen guard would be waited for")
+	}
+}

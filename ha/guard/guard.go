@@ -54,6 +54,7 @@ type Guard struct {
 	mu            sync.Mutex
 	current       *process            // the idle or armed guard, nil if none could be started
 	armed         bool                // current has acknowledged an order and was not disarmed
+	lastFired     *process            // a guard reports more than once that it has fired
 	noGuardReason string              // why current is nil
 	startedByUs   postgres.Postmaster // a server that this agent started, so no other guard has it
 	priorityError error               // see PriorityError
@@ -209,7 +210,10 @@ func (g *Guard) replacementFor(ctx context.Context, p *process) (other *process,
 // handleNotification handles a state change that a guard reports by itself. It must not block.
 func (g *Guard) handleNotification(p *process, r warden.Reply) {
 	g.mu.Lock()
-	mine, armed := g.current == p, g.armed
+	mine, armed, isNews := g.current == p, g.armed, g.lastFired != p
+	if r.State == warden.StateFired {
+		g.lastFired = p
+	}
 	if mine && (r.State == warden.StateFired || r.State == warden.StateIdle) {
 		g.armed = false
 	}
@@ -219,6 +223,8 @@ func (g *Guard) handleNotification(p *process, r warden.Reply) {
 		cause := fmt.Sprintf("guard %d is terminating postmaster %d: its deadline has passed", p.pid, r.PID)
 		g.log.Error("the guard has fired", "guard", p.pid, "pid", r.PID)
 		g.reportLoss(ha.FenceLoss{Cause: cause, Fired: true})
+	case r.State == warden.StateFired && isNews:
+		g.log.Error("the guard has fired, on an order that it confirmed too late", "guard", p.pid, "pid", r.PID)
 	case r.State == warden.StateSweeping:
 		g.log.Info("the postmaster exited; its guard removes any remaining processes", "guard", p.pid, "pid", r.PID)
 	}

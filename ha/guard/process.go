@@ -32,7 +32,7 @@ type process struct {
 
 // startTimeout limits how long a new guard process may take for its first reply. It can be long,
 // because only the order waits for it, and that has a shorter deadline of its own.
-const startTimeout = 10 * time.Second
+const startTimeout = 30 * time.Second
 
 // selfExecutable is this program, even after its file was replaced or removed.
 const selfExecutable = "/proc/self/exe"
@@ -179,6 +179,20 @@ func (p *process) request(ctx context.Context, r warden.Request) (warden.Reply, 
 	case <-ctx.Done():
 		return warden.Reply{}, context.Cause(ctx)
 	}
+}
+
+// awaitsCPU reports whether only a lack of CPU time delays a reply: the guard is ready to run, or
+// it sleeps with no request to read, so that the delay is ours. Another guard would be no faster.
+func (p *process) awaitsCPU() bool {
+	isIdle := false
+	if raw, err := p.channel.SyscallConn(); err == nil { // an error means that the guard is gone
+		_ = raw.Control(func(fd uintptr) {
+			unread, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
+			isIdle = err == nil && unread == 0
+		})
+	}
+	_, state, _ := readProcStat(p.pid)
+	return state == 'R' || state == 'S' && isIdle
 }
 
 // state returns the guard's latest reply.
