@@ -142,11 +142,15 @@ func followUnrecorded(_ time.Time, v *state.View) Verdict {
 		"to discard it: %s", timeline, v.Self.Scope, discard)
 }
 
-// followStopToRewind stops a running standby whose WAL diverged.
+// followStopToRewind stops a running standby whose WAL diverged. It first waits for up to a ttl
+// while the position is inexact, because the standby may already be on the leader's timeline.
 func followStopToRewind(now time.Time, v *state.View) Verdict {
 	d, yes := hasDiverged(v)
 	if !yes || !v.IsRunning() {
 		return pass("nothing to stop")
+	}
+	if since := v.Local.LowerBound; !since.IsZero() && v.Before(now, since.Add(v.Settings.TTL)) {
+		return waitAndObserve(now, v, time.Second, "this standby may have diverged: waiting for its exact WAL position")
 	}
 	if rewind, clone := canRepair(now, v, d); !rewind && !clone {
 		if failed := rewindProblem(v); failed != "" || state.IsForked(v) {
