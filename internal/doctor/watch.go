@@ -89,7 +89,8 @@ func (w *watcher) watchCertificates(ctx context.Context, now time.Time) {
 	isUrgent := slices.ContainsFunc(findings, func(f finding.Finding) bool {
 		return f.Kind != finding.CertificateExpires && f.Kind != finding.CertificateOverridden
 	})
-	if check.Outcome != Unknown && !isUrgent {
+	// A check that has timed out would only add to the load if it were repeated soon.
+	if (check.Outcome != Unknown || limited.Err() != nil) && !isUrgent {
 		w.certificatesDue = now.Add(restAfterPass)
 	}
 }
