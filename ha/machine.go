@@ -43,6 +43,7 @@ func NewMachine(self Self, initial Settings, configRaw []byte, book *Rulebook) *
 	m := &Machine{rules: book, counts: map[RuleID]uint64{}}
 	m.view = state.View{Self: self, Settings: s, ConfigRaw: configRaw}
 	m.view.Configured.Version = 1
+	m.view.Internal.Delays.IsKept = true
 	m.view.Asked = Timeouts{TTL: s.TTL, LoopWait: s.LoopWait, RetryTimeout: s.RetryTimeout}
 	return m
 }
@@ -91,6 +92,8 @@ func (m *Machine) lastLogged() Reason {
 func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Time) {
 	m.view.WroteUntil = rules.WroteUntil(now, &m.view)
 	m.noteOutage(now)
+	m.view.Internal.Delays.NoteStep(now)
+	defer func() { m.view.Internal.Delays.Due = next }()
 	m.view.Apply(now, e)
 	requests = m.afterCheckpoint(now, e)
 	defer func() { m.view.Internal.Unwritable = rules.UnwritableSince(now, &m.view) }() // a begun task counts

@@ -237,7 +237,7 @@ func (a *agent) sleepUntil(t time.Time) {
 		return
 	}
 	a.wakeAt = t
-	a.n.w.clock.At(t, func() {
+	a.n.w.clock.At(t.Add(a.n.timerDelay(t)), func() {
 		if a.alive() && a.wakeAt.Equal(t) {
 			a.wakeAt = time.Time{}
 			a.deliver(ha.Tick{})

@@ -75,6 +75,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.branchFault()
 	case Late, Touches:
 		w.lateFault(n)
+	case starved:
+		w.starvedFault(n)
 	case fetching:
 		w.fetchingFault(n)
 	case embedded:

@@ -69,6 +69,7 @@ type node struct {
 	checkedPID     int           // the last postmaster whose rows were checked
 	refusesAgent   bool          // its server refuses the logins of its agent
 	diskHangsUntil time.Time     // the end of the last hang of its disk
+	starvedUntil   time.Time     // until then, its agent's timers fire late
 	slowReadsUntil time.Time     // until then, its agent's reads of the data directory time out
 	slowWorkEndsAt time.Time     // see slowWorkUntil
 	snapshot       *pgmodel.Copy // of its disk; nil if none

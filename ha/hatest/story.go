@@ -106,6 +106,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	fill NODE             its disk is full
 //	no-locale NODE        it lacks the locale of a database
 //	hang-disk NODE TIME   its disk hangs
+//	starve NODE TIME      its agent's timers fire late
 //	slow-reads NODE TIME  its agent's reads of the data directory time out
 //	hang-archive NODE     its restore_command hangs
 //	retransmit-late NODE  its WAL senders outlive a standby's power cut, and hold the slot
@@ -168,6 +169,7 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
 	"hang-disk":   nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.hangDisk(n, w.duration()) }),
+	"starve":      nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.throttle(n, w.duration()) }),
 	"slow-reads":  nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.slowReads(n, w.duration()) }),
 	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
 		n.server.Faults.HungArchive = true

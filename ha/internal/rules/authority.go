@@ -71,7 +71,11 @@ func authorityEnding(now time.Time, v *state.View) Verdict {
 		return demote(now, v, b.Kill,
 			"demoting self before the watchdog resets the machine: it was not kept alive: "+w.Problem)
 	}
-	return demote(now, v, b.Kill, "demoting self because DCS is not accessible and I was a leader"+failsafeProblem(v))
+	why := "demoting self because DCS is not accessible and I was a leader" + failsafeProblem(v)
+	if cpuAllowance(now, v) > 0 {
+		why += "; the agent is short of CPU time"
+	}
+	return demote(now, v, b.Kill, why)
 }
 
 // authorityNone demotes a writable server that never had a leader lease: one that was promoted by

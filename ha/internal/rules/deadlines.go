@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Timeouts of single requests. A renewal gets a third of the remaining authority, so that there is
-// time for another one (safety section 4).
+// Timeouts of single requests. A renewal gets a third of the remaining authority, or half of it on
+// a starved node, so that there is time for another one (safety section 4).
 const (
 	observeTimeout = 2 * time.Second
 	primaryTimeout = time.Second
@@ -25,6 +25,43 @@ const rearmInterval = 20 * time.Millisecond
 
 // Deadline is when an action times out. It is zero for an action without a timeout.
 func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
+	usual := usualDeadline(now, v, a)
+	if extra := cpuAllowance(now, v); extra > 0 && !usual.IsZero() {
+		return latest(usual, now.Add(min(usual.Sub(now)+extra, longestTimeout(now, v, a))))
+	}
+	return usual
+}
+
+// cpuAllowance is the extra time for requests while this node is short of CPU time. A request that
+// it gives up then is only repeated, which adds to the load.
+func cpuAllowance(now time.Time, v *state.View) time.Duration {
+	return v.Internal.Delays.Allowance(now)
+}
+
+// longestTimeout is how far cpuAllowance may extend the timeout of a. It is 0 for the fence, the
+// watchdog, the check for a hung primary, and requests that would hold up a renewal.
+func longestTimeout(now time.Time, v *state.View, a state.Action) time.Duration {
+	limit := min(v.Settings.RetryTimeout, v.Settings.TTL/3)
+	switch a.(type) {
+	case state.RenewKey, state.AskFailsafe:
+		if left := v.Budget().Rule.Sub(now); left > 0 {
+			return min(limit, left/2) // this request may be lost
+		}
+		return limit
+	case state.EnsureSlots, state.RunTask:
+		return limit
+	case state.Observe:
+		if !v.MayWrite() {
+			return limit
+		}
+	}
+	if state.LaneOf(a) == state.LaneStore && !v.Leads() {
+		return limit
+	}
+	return 0
+}
+
+func usualDeadline(now time.Time, v *state.View, a state.Action) time.Time {
 	switch a := a.(type) {
 	case state.Observe:
 		if len(v.Commands) > 0 {

@@ -93,10 +93,11 @@ const hungRequestTimeout = 3 * state.RetryInterval
 // has arrived: the DCS is reachable again, and may have expired our session (safety 1.7). The next
 // request finds out.
 func pulseHung(now time.Time, v *state.View) Verdict {
+	extra := min(cpuAllowance(now, v), time.Second) // the server may be writable without a lease
 	switch f := &v.Lanes[state.LaneStore]; {
 	case v.Lease.State != state.LeaseHeld || f.ID == 0 || !v.Store.LeaderHint.After(f.Since):
 		return pass("no pending request is older than the last notification about the leader key")
-	case v.Before(now, f.Since.Add(hungRequestTimeout+state.RenewalTimeout(v.Session.Pace))):
+	case v.Before(now, f.Since.Add(hungRequestTimeout+state.RenewalTimeout(v.Session.Pace)+extra)):
 		return pass("the request was sent a moment ago")
 	default:
 		return act("the leader key may have changed while a request hangs: cancelling the request",

@@ -112,6 +112,8 @@ type ViewInternal struct {
 	// Unwritable is since when this node has known no primary on which a new client could write. It
 	// is zero if there is one, or none is expected.
 	Unwritable time.Time `json:",omitzero"`
+	// Delays show whether this node is short of CPU time.
+	Delays Delays `json:",omitzero"`
 	// OlderConfig is a /config of a restored store that is not in force.
 	OlderConfig OlderConfig `json:",omitzero"`
 	// Commit is the oldest one that waits for a synchronous standby.

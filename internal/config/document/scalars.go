@@ -18,7 +18,7 @@ func Scalars(s *nodeapi.Settings) []Scalar {
 		timeout("loop_wait", &s.LoopWait, 10,
 			"How often a member checks its state when no event occurs."),
 		timeout("retry_timeout", &s.RetryTimeout, 10,
-			"How long a request to the DCS may take. The agent repeats a request after 5 s at the latest."),
+			"How long a request to the DCS may take. An agent with enough CPU time repeats it after 5 s at the latest."),
 		seconds("tanist.minimum_ttl", &s.MinimumTTL, 0, 3, 20,
 			"The lowest `ttl` that is accepted while no member runs Patroni ([why](../internals/decisions/compatibility.md#why-is-there-minimum_ttl)).",
 		).zeroIsDefault().defaultShown("20"),
