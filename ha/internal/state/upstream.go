@@ -39,7 +39,10 @@ func cascadeUpstream(v *View) *dcs.Member {
 		return nil
 	}
 	m := v.cascadeUpstreamOf(v.Self.Name, v.Settings.Tags.ReplicateFrom)
-	if m != nil && catchesUpFromArchive(m) && streamsFromLeader(v) {
+	if leader := v.FollowedLeader(); m == nil || leader != nil && leader.Name == m.Name {
+		return nil // or the stream would be replaced when the leader stops, and miss its last WAL
+	}
+	if catchesUpFromArchive(m) && streamsFromLeader(v) {
 		return nil // we may be its synchronous standby, and m has nothing new for us yet
 	}
 	return m
