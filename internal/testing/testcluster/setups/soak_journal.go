@@ -70,15 +70,15 @@ const excusingStall = 4 * time.Second
 
 const verdictFailed = "FAIL"
 
-// verdict lets a stalled or overloaded machine excuse an outage, but never damage.
+// verdict lets a stalled machine excuse an outage, but never damage. A high load excuses nothing,
+// because it is what brings races out.
 func (r Round) verdict() string {
 	switch {
 	case r.Skipped != "":
 		return "skip"
 	case r.Failure == nil:
 		return "ok"
-	case (r.Stall >= excusingStall || r.Load >= overload) &&
-		(r.Failure.Point == Healed || r.Failure.Point == Answered):
+	case r.Stall >= excusingStall && (r.Failure.Point == Healed || r.Failure.Point == Answered):
 		return "stall"
 	}
 	return verdictFailed
@@ -97,11 +97,20 @@ func (j *soakJournal) printRound(i int) {
 		text += " (no overlap)"
 	}
 	if r.Failure != nil {
-		text += fmt.Sprintf("\n%s: %.1500s\nlongest stall: %v; load per CPU: %d; evidence: %s\nthe last rounds: %s",
-			r.Failure.Point, r.Failure.Reason, r.Stall.Round(time.Millisecond), r.Load, r.Evidence,
+		text += fmt.Sprintf("\n%s: %s\nlongest stall: %v; load per CPU: %d; evidence: %s\nthe last rounds: %s",
+			r.Failure.Point, abridge(r.Failure.Reason), r.Stall.Round(time.Millisecond), r.Load, r.Evidence,
 			replayCommand(j.rounds[:i+1]))
 	}
 	fmt.Fprintln(j.out, strings.ReplaceAll(text, "\n", "\n\t"))
+}
+
+// abridge keeps a failed command, and the end of its output.
+func abridge(reason string) string {
+	const head, tail = 300, 700
+	if text := []rune(reason); len(text) > head+tail {
+		return string(text[:head]) + " ...\n... " + string(text[len(text)-tail:])
+	}
+	return reason
 }
 
 // replayCommand plays the last rounds of a cluster on a new one.
