@@ -69,6 +69,9 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	phase(postgres.Phase{Name: postgres.PhaseReady})
 	i.afterPromotion(ctx, r, t)
 	inherited.Complete()
+	if err := i.data.KeepShortTimeline(); err != nil {
+		i.log.Warn("a standby that has missed the last two promotions may need the archive to catch up", "error", err)
+	}
 	return i.confirmTimeline(t.Timeline)
 }
 

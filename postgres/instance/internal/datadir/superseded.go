@@ -6,7 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 
+	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
@@ -41,6 +43,50 @@ func (d *Dir) ExcludeSuperseded() error {
 		before[number] = e.Name()
 	}
 	return errors.Join(errs...)
+}
+
+// KeepShortTimeline lets standbys stream across a timeline that began and ended in one segment. It
+// is called after the promotion that has ended it.
+//
+// With archive_mode, PostgreSQL has renamed that segment to ".partial". But a WAL sender reads the
+// end of the timeline before from this very file, and reports it as removed (PostgreSQL source,
+// WalSndSegmentOpen). A hard link would not do, because segments are recycled.
+func (d *Dir) KeepShortTimeline() error {
+	history := d.Target().History
+	if len(history) < 2 {
+		return nil
+	}
+	begin, short := history[len(history)-2].LSN, history[len(history)-1].Parent
+	folder := filepath.Join(d.Path, "pg_wal")
+	entries, err := os.ReadDir(folder)
+	for _, e := range entries {
+		name, isPartial := strings.CutSuffix(e.Name(), ".partial")
+		if !isPartial {
+			continue
+		}
+		info, err := e.Info()
+		if err != nil {
+			continue // a checkpoint has removed it
+		}
+		if first, err := postgres.WALFileName(short, begin, int(info.Size())); err == nil && name == first {
+			return d.copyPartial(folder, name)
+		}
+	}
+	return err
+}
+
+// copyPartial marks the copy as archived first, because it is not a complete segment.
+func (d *Dir) copyPartial(folder, name string) error {
+	if err := disk.Write(filepath.Join(folder, "archive_status", name+".done"), nil, d.FileMode()); err != nil {
+		return err
+	}
+	segment := filepath.Join(folder, name)
+	temporary := filepath.Join(folder, fmt.Sprint("xlogtemp.", os.Getpid())) // crash recovery removes these
+	defer os.Remove(temporary)
+	if err := disk.CopyNew(segment+".partial", temporary); err != nil {
+		return err
+	}
+	return errors.Join(os.Chmod(temporary, d.FileMode()), os.Rename(temporary, segment), disk.SyncFolder(folder))
 }
 
 // MarkReceived marks the segments of a new clone as archived, as a standby does with all that it
