@@ -26,8 +26,7 @@ func TestGuestKubernetes(t *testing.T) {
 		{"a drained node", 1, c.drain},
 		{"a load beyond the CPU limit", 0, c.overload},
 		{"an outage of the API server", 0, c.loseAPIServer},
-		// The leader may hand over before it stops. This limit also admits one lost lease, which
-		// is a known weakness when three starved members start at once.
+		// The leader may hand over before it stops. If it does not, this admits one lost lease.
 		{"the deletion of all pods", 2, func() { c.run("kubectl delete pods --all") }},
 		{"the change to synchronous mode", 0, c.makeSynchronous},
 		{"an OOM kill", 1, c.exhaustMemory},

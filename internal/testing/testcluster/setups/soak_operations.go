@@ -87,6 +87,9 @@ func everydayOperations() []soakOperation {
 
 func (c *soakCluster) anyStandby() *member { return pick(c.random, c.others(c.turn.leader)) }
 
+// leafStandby is one from which no other streams, so that strict mode can do without it.
+func (c *soakCluster) leafStandby() *member { return c.others(c.turn.leader)[1] }
+
 func (c *soakCluster) monitor(ctx context.Context) error {
 	scrape := func(ctx context.Context) (err error) {
 		for _, m := range c.members {
@@ -134,7 +137,7 @@ func (c *soakCluster) restartAll(ctx context.Context) error {
 }
 
 func (c *soakCluster) changeTags(ctx context.Context) error {
-	m := c.others(c.turn.leader)[1] // the other standby never streams from this one
+	m := c.leafStandby()
 	set := func(isExcluded bool) step {
 		return sequence(m.editFile(func() error {
 			for _, tag := range []string{"nofailover", "noloadbalance", "nosync"} {

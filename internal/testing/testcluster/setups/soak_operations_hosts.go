@@ -79,7 +79,7 @@ func (c *soakCluster) reboot(ctx context.Context, hosts ...*member) error {
 }
 
 func (c *soakCluster) maintainHost(ctx context.Context) error {
-	m := c.anyStandby()
+	m := c.leafStandby()
 	pause := c.ctlOnce("pause", "--member", m.Name)
 	return runSteps(ctx, c.repeatableAs(pause, sequence(c.demote(m), pause)), m.stopService, m.startService,
 		c.awaitEtcdMembers, c.tanistctl("resume", "--member", m.Name, "--wait"))

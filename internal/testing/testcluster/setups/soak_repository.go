@@ -149,7 +149,8 @@ func (c *soakCluster) checkRepository(ctx context.Context) error {
 		return os.WriteFile(m.DataDir+"/postgresql.conf", []byte(restoredSettings), 0o600)
 	}
 	err := runSteps(ctx, c.awaitApplications, c.archiveAll, restore, configure,
-		c.command(m, c.postgres.BinDir+"/pg_ctl", "start", "--no-wait", "-D", m.DataDir, "-l", "restored.log"),
+		c.command(m, "env", "PGBACKREST_ARCHIVE_ASYNC=n", // the power cut below would miss its daemon
+			c.postgres.BinDir+"/pg_ctl", "start", "--no-wait", "-D", m.DataDir, "-l", "restored.log"),
 		c.awaiting("the restored server to have all archived rows", func(ctx context.Context) error {
 			return c.compareContents(ctx, before, m)
 		}))
