@@ -69,6 +69,9 @@ func assemble(cfg Config, major int) *Instance {
 		Log:          cfg.Logger,
 		Running:      func() bool { return i.server.Running() != nil },
 		Query: func(ctx context.Context, query string) ([][]*string, error) {
+			// These checks precede a reload, which may be what repairs logins that hang.
+			ctx, cancel := context.WithTimeout(ctx, session.OptionalLoginTimeout+session.ShortTimeout)
+			defer cancel()
 			return i.localConn.Query(ctx, query)
 		},
 	}, cfg.Settings)
