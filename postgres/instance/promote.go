@@ -66,12 +66,10 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	if err := i.awaitProduction(ctx, r, t, segment, control, phase); err != nil {
 		return errors.Join(err, i.data.DropSkipped())
 	}
+	i.archiver.KeepShortTimeline() // before standbys ask, and conclude that their WAL is gone
 	phase(postgres.Phase{Name: postgres.PhaseReady})
 	i.afterPromotion(ctx, r, t)
 	inherited.Complete()
-	if err := i.data.KeepShortTimeline(); err != nil {
-		i.log.Warn("a standby that has missed the last two promotions may need the archive to catch up", "error", err)
-	}
 	return i.confirmTimeline(t.Timeline)
 }
 

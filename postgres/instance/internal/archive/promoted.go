@@ -68,9 +68,17 @@ func (a *Archiver) ResumeInherited() {
 	}
 	a.Life.Go(func(ctx context.Context) {
 		if lostLeader, err := os.ReadFile(a.notePath()); err == nil {
+			a.KeepShortTimeline()
 			Inheritance{a: a, lostLeader: string(lostLeader), held: a.holdSegments()}.complete(ctx)
 		}
 	})
+}
+
+// KeepShortTimeline calls [datadir.Dir.KeepShortTimeline]. A failure does not fail the promotion.
+func (a *Archiver) KeepShortTimeline() {
+	if err := a.Data.KeepShortTimeline(); err != nil {
+		a.Log.Warn("a standby that has missed the last two promotions may need the archive to catch up", "error", err)
+	}
 }
 
 func (h Inheritance) complete(ctx context.Context) {

@@ -61,7 +61,7 @@ func (d *Dir) KeepShortTimeline() error {
 	entries, err := os.ReadDir(folder)
 	for _, e := range entries {
 		name, isPartial := strings.CutSuffix(e.Name(), ".partial")
-		if !isPartial {
+		if !isPartial || disk.MayExist(filepath.Join(folder, name)) {
 			continue
 		}
 		info, err := e.Info()
