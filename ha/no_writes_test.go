@@ -46,6 +46,14 @@ func TestWhoReportsNoWrites(t *testing.T) {
 		"beside a stuck leader":  {text: standby + stuck, want: nobody},
 		"streams without store":  {text: standby + sound, change: withoutStore},
 		"down and without store": {text: stopped + sound, change: withoutStore, want: nobodyIn},
+		"beside its keys from before a crash": {
+			text: stopped + "leader a\nmember a primary running\n", want: nobody,
+			change: func(_ time.Time, v *ha.View) { v.Self.APIURL = v.Store.Cluster.Member("a").Data.APIURL },
+		},
+		"beside a leader with its name": {
+			text:   stopped + "leader a\nmember a primary running\n",
+			change: func(_ time.Time, v *ha.View) { v.Self.APIURL = "http://elsewhere/patroni" },
+		},
 		"has accepted a leader": {text: stopped + sound, change: func(now time.Time, v *ha.View) {
 			v.Store.Problem, v.Failsafe.Promise.Until = "timeout", now.Add(time.Second)
 		}},

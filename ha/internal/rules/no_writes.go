@@ -44,5 +44,8 @@ func knowsWritablePrimary(now time.Time, v *state.View) bool {
 		return v.IsStandby() && v.Local.NotStreaming.IsZero()
 	}
 	m := v.LeaderMember()
+	if m != nil && m.Name == v.Self.Name && m.Data.APIURL == v.Self.APIURL {
+		return false // our keys from before a crash describe a server that we know better
+	}
 	return state.RunsAsPrimary(m) && m.Data.State == dcs.StateRunning && m.Data.Role != dcs.RolePromoted
 }
