@@ -66,6 +66,19 @@ func TestRestartThatHasHelpedIsForgotten(t *testing.T) {
 	}
 }
 
+// The tag makes the agent drop its copies, which says nothing against the restart that made them.
+func TestRestartIsForgottenWhenNoCopiesAreWanted(t *testing.T) {
+	for _, isTagged := range []bool{true, false} {
+		v, _ := standbyWithCopy()
+		v.Configured.Copied = state.CopyAttempt{For: "b: cdc", At: testTime, Tries: 1}
+		v.Settings.TTL, v.Settings.Tags.NoFailover = time.Minute, isTagged
+		after := state.Fold(testTime, *v, state.Observed{Sent: testTime, Observation: v.Local.Obs})
+		if isForgotten := after.Configured.Copied.Tries == 0; isForgotten != isTagged {
+			t.Errorf("with nofailover: %v; forgotten: %v", isTagged, isForgotten)
+		}
+	}
+}
+
 func TestIdleSlotsOfAStandby(t *testing.T) {
 	v, logical := standbyWithCopy()
 	logical.Idle, v.Settings.Slots.TTL = true, time.Hour

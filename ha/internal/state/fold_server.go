@@ -162,11 +162,15 @@ func foldInexactPosition(now time.Time, v *View) {
 }
 
 // foldCopiesMade forgets a restart that has helped, so that a slot which is made anew is copied at
-// once. Copies that do not last for a ttl have not helped.
+// once. Copies that do not last for a ttl have not helped, unless the configuration drops them.
 func foldCopiesMade(v *View) {
 	last := v.Configured.Copied
-	if last.Tries > 0 && v.IsStandby() && v.OtherLeader() != nil && v.Local.Sent.Sub(last.At) >= v.Settings.TTL &&
-		len(v.CopiesNeedingRestart()) == 0 {
+	if last.Tries == 0 || !v.IsStandby() || v.OtherLeader() == nil {
+		return
+	}
+	haveLasted := v.Local.Sent.Sub(last.At) >= v.Settings.TTL
+	areUnwanted := v.Order == nil && (v.Settings.Tags.NoFailover || len(v.LogicalSlots()) == 0)
+	if (haveLasted || areUnwanted) && len(v.CopiesNeedingRestart()) == 0 {
 		v.Configured.Copied = CopyAttempt{}
 	}
 }
