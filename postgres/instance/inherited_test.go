@@ -252,3 +252,24 @@ func isOpenHere(file os.FileInfo) bool {
 		return err == nil && os.SameFile(info, file)
 	})
 }
+
+// pg_upgrade hides pg_control, and pgBackRest then answers nothing. That proves no gap.
+func TestUpgradeWhileTheArchiveIsAsked(t *testing.T) {
+	a, b, archive := archivingPair(t, true)
+	must(t, a.Kill("the host is lost"))
+	s := b.settings()
+	s.RecoveryConf = map[string]string{"restore_command": `[ "$PGBACKREST_ARCHIVE_ASYNC" = n ] && touch ` + archive +
+		"/asked && while [ -e " + b.data.ControlPath() + " ]; do sleep 0.1; done; false"}
+	b.configure(s)
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2, LostLeader: "a"})
+	b.awaitArchived(archive, "asked")
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	mustRemove(t, b.data.ControlPath())
+	mustRemove(t, b.data.HistoryPath(2)) // the new version begins with timeline 1
+	o := b.eventually("the check has ended", func(postgres.Observation) bool {
+		return !disk.SurelyExists(b.data.Beside(".promoted"))
+	})
+	if gaps := b.archiver.Gaps(nil); len(gaps) > 0 || o.KeptAside != "" {
+		t.Errorf("gaps: %v; kept aside: %s", gaps, o.KeptAside)
+	}
+}

@@ -55,12 +55,20 @@ type survey struct {
 	cannotAsk error             // the remaining files count as missing
 }
 
+// errDataReplaced says that pg_control is gone or another cluster's, as during a major upgrade.
+// Backup tools read it, so their answers mean nothing then.
+var errDataReplaced = errors.New("the data directory is being replaced")
+
 // addMissing has the files from before the timeline own archived that the archive lacks. It returns
 // the segment, if any, up to which older ones are missing too. An error means that a gap may be
 // left.
 func (a *Archiver) addMissing(
 	ctx context.Context, own postgres.Lineage, held *datadir.HeldWAL,
 ) (beyond string, err error) {
+	systemID := a.Data.SystemID()
+	if !disk.MayExist(a.Data.ControlPath()) {
+		return "", errDataReplaced
+	}
 	control, err := a.Data.ReadControl(ctx)
 	if err != nil || len(own.History) == 0 {
 		return "", err
@@ -71,6 +79,9 @@ func (a *Archiver) addMissing(
 	}
 	if s.findHistories(ctx); ctx.Err() != nil {
 		return "", ctx.Err()
+	}
+	if a.Data.SystemID() != systemID {
+		return "", errDataReplaced
 	}
 	if len(s.missing) > 0 {
 		if err := s.keepMissing(ctx); err != nil {

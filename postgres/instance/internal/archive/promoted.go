@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -139,10 +140,13 @@ func (h Inheritance) completeArchive(
 		}
 		return "", err
 	}
-	if !(&proc.Backoff{Next: h.grace}).Wait(ctx, nil) || a.Data.Target().Timeline != own.Timeline {
-		return "", nil // a later promotion is followed by its own check
+	poll := proc.Backoff{Next: h.grace}
+	for ; poll.Wait(ctx, nil) && a.Data.Target().Timeline == own.Timeline; poll.Next = time.Second {
+		if beyond, err := a.addMissing(ctx, own, h.held); !errors.Is(err, errDataReplaced) {
+			return beyond, err
+		}
 	}
-	return a.addMissing(ctx, own, h.held)
+	return "", nil // a later promotion is followed by its own check, and an upgrade by a backup
 }
 
 // rescueInterval is how often protect looks for segments that the server is about to overwrite.
