@@ -34,6 +34,7 @@ type scriptedServer struct {
 	txns           []txnResponse // the next answers to transactions; the last one is repeated
 	requests       []string      // the requests, in short
 	leaderless     atomic.Int32  // so many watches and leases are refused first
+	leaseAge       int64         // in seconds, after a keepalive
 }
 
 type txnResponse struct {
@@ -70,7 +71,7 @@ func (s *scriptedServer) LeaseKeepAlive(
 	defer s.mu.Unlock()
 	s.requests = append(s.requests, "keepalive")
 	header := &pb.ResponseHeader{ClusterId: 1, RaftTerm: popOrRepeatLast(&s.keepAliveTerms), Revision: 1}
-	return stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: r.ID, TTL: 30})
+	return stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: r.ID, TTL: 30 - s.leaseAge})
 }
 
 func (s *scriptedServer) Txn(_ context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
@@ -296,4 +297,16 @@ func TestElectionBesideLostMember(t *testing.T) {
 			}
 		})
 	}
+}
+
+// etcd's grpc-proxy answers a keepalive that it could not deliver with the time that is left.
+//
+//evidence:renewal
+func TestKeepAliveThatHasNotRenewed(t *testing.T) {
+	s := &scriptedServer{keepAliveTerms: []uint64{5}, txns: []txnResponse{{term: 5}}, leaseAge: 1}
+	x := session(t, open(t, etcd3.Config{Endpoints: []string{s.serve(t)}}), 30*time.Second)
+	_, err := x.KeepAlive(within(t, limit))
+	wantError(t, err, dcs.ErrUnknown, "")
+	_, err = x.Confirm(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/status"}}})
+	wantError(t, err, dcs.ErrUnknown, "")
 }

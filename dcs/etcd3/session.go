@@ -23,6 +23,7 @@ var _ dcs.Session = (*session)(nil)
 
 var (
 	errNoLease    = errors.New("the lease has expired or was revoked")
+	errNotRenewed = errors.New("the keepalive was answered, but the lease was not renewed")
 	errOtherStore = errors.New("the session was granted by a different DCS")
 	// errChangedAfterWrite means that Confirm's writes were applied and then changed again.
 	errChangedAfterWrite = errors.New("etcd's leader changed meanwhile, and so did the keys")
@@ -59,6 +60,11 @@ func (s *session) keepAlive(ctx context.Context, op string) (*pb.ResponseHeader,
 		return nil, &dcs.StoreError{Store: storeName, Op: op, Class: dcs.ErrSessionLost, Err: errOtherStore}
 	case r.TTL <= 0:
 		return nil, &dcs.StoreError{Store: storeName, Op: op, Class: dcs.ErrSessionLost, Err: errNoLease}
+	case time.Duration(r.TTL)*time.Second < s.ttl: // safety 2.1
+		return nil, &dcs.StoreError{
+			Store: storeName, Op: op, Class: dcs.ErrUnknown, Err: errNotRenewed,
+			Hint: "check that etcd's grpc-proxy reaches all members",
+		}
 	}
 	s.backend.followMembers(s.ttl)
 	return r.Header, nil
