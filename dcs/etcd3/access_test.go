@@ -2,6 +2,7 @@ package etcd3_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -198,6 +199,36 @@ func TestRefusedConfigurations(t *testing.T) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		} else if strings.Contains(err.Error(), "secret") {
 			t.Errorf("the password is told: %v", err)
+		}
+	}
+}
+
+// A token names a raft index. An etcd that was restored or rebuilt does not reject it, but waits
+// until it has reached that index.
+//
+//evidence:dcs-replaced
+func TestTokenFromBeforeAWipe(t *testing.T) {
+	servertest.SkipIfShort(t)
+	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
+	endpoints := servertest.EtcdEndpoints(servers)
+	anonymous := open(t, etcd3.Config{Endpoints: endpoints})
+	for range 100 {
+		put(t, anonymous, "/service/k", "v", nil)
+	}
+	enableAuth(t, newEtcdClient(t, clientv3.Config{Endpoints: endpoints}), "tanist", "p", "/service/")
+	b := open(t, etcd3.Config{Endpoints: endpoints, Username: "tanist", Password: "p"})
+	put(t, b, "/service/k", "v", nil)
+
+	servers[0].Kill()
+	if err := errors.Join(servers[0].Wipe(), servers[0].Restart(within(t, limit))); err != nil {
+		t.Fatal(err)
+	}
+	enableAuth(t, newEtcdClient(t, clientv3.Config{Endpoints: endpoints}), "tanist", "p", "/service/")
+	for timeout := short; ; timeout += short {
+		if _, err := b.Read(within(t, timeout), "/service/"); err == nil {
+			return
+		} else if timeout > retryTimeout {
+			t.Fatal(err)
 		}
 	}
 }

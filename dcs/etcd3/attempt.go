@@ -58,6 +58,7 @@ func tryEndpoint[T any](ctx context.Context, auth *authenticator, ep *endpoint, 
 			return a
 		}
 		a.response, a.callInfo, a.err = c(prepared, ep.conn)
+		auth.noteOutcome(ctx, token, a.err)
 		if a.err == nil || classifyError(a.err) != tokenRejected || second == 1 {
 			return a
 		}

@@ -20,6 +20,7 @@ type authenticator struct {
 	mu             sync.Mutex
 	user, password string
 	token          string
+	isDoubted      bool // a request with the token has timed out
 	authDisabled   bool // the server has authentication turned off
 }
 
@@ -48,17 +49,30 @@ func (a *authenticator) setCredentials(user, password string) {
 	}
 }
 
-func (a *authenticator) currentToken() (token string, needed bool) {
+// noteOutcome doubts the token of a request that has timed out. A token names a raft index, and an
+// etcd that was restored or rebuilt waits for that index instead of rejecting the token.
+func (a *authenticator) noteOutcome(ctx context.Context, token string, err error) {
+	deadline, hasDeadline := ctx.Deadline()
+	hasTimedOut := err != nil && hasDeadline && !time.Now().Before(deadline)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.token, a.user != "" && a.token == "" && !a.authDisabled
+	a.isDoubted = a.isDoubted || hasTimedOut && token != "" && token == a.token
+}
+
+// currentToken asks only once for a doubted token to be replaced: an overloaded etcd may be too
+// slow for a login, and still accept the token.
+func (a *authenticator) currentToken() (token string, needsLogin bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	needsLogin, a.isDoubted = a.user != "" && (a.token == "" || a.isDoubted) && !a.authDisabled, false
+	return a.token, needsLogin
 }
 
 // prepare returns ctx with the metadata of every request: the require-leader flag and the token.
 func (a *authenticator) prepare(ctx context.Context, conn *grpc.ClientConn) (context.Context, string, error) {
-	token, needed := a.currentToken()
-	if needed {
-		if err := a.renew(ctx, conn, ""); err != nil {
+	token, needsLogin := a.currentToken()
+	if needsLogin {
+		if err := a.renew(ctx, conn, token); err != nil {
 			return nil, "", err
 		}
 		token, _ = a.currentToken()
