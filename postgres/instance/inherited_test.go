@@ -273,3 +273,27 @@ func TestUpgradeWhileTheArchiveIsAsked(t *testing.T) {
 		t.Errorf("gaps: %v; kept aside: %s", gaps, o.KeptAside)
 	}
 }
+
+// A full disk is the usual end of an archiver's backlog. Here the directory is read-only instead.
+//
+//evidence:c16
+func TestArchivingWithUnwritableConfiguration(t *testing.T) {
+	a, b, archive := archivingPair(t, true)
+	mustWrite(t, archive+"/fails", "")
+	names := fillSegments(a, b, 1)
+	must(t, a.Kill("the disk is full"))
+	mustRemove(t, archive+"/fails")
+	must(t, os.Chmod(a.cfg.DataDir, 0o500))
+	defer func() { must(t, os.Chmod(a.cfg.DataDir, 0o700)) }()
+	archiveWith := func(name, value string) error {
+		s := a.settings()
+		delete(s.Parameters, "archive_command")
+		s.Parameters[name] = value
+		a.configure(s)
+		_, err := a.tryRun(postgres.Task{Kind: postgres.TaskArchive})
+		return err
+	}
+	wantError(t, archiveWith("archive_command", "another"), "permission denied", "new base backup")
+	must(t, archiveWith("work_mem", "7MB"))
+	a.awaitArchived(archive, names...)
+}

@@ -50,10 +50,7 @@ func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(post
 	if len(files) == 0 {
 		return nil
 	}
-	if err := a.Conf.WriteRole(nil); err != nil { // apply settings changed while the server was down
-		return err
-	}
-	line, err := a.archiveCommand(ctx)
+	line, err := a.updatedArchiveCommand(ctx)
 	if err != nil || line == "" {
 		return a.report(ctx, files, err)
 	}
@@ -138,6 +135,22 @@ func (a *Archiver) TakeOverCrashed(ctx context.Context, end postgres.Position) e
 		return err
 	}
 	return disk.Write(statusPath(a.walFolder(), name)+".ready", nil, a.Data.FileMode())
+}
+
+// updatedArchiveCommand first applies the settings that have changed while the server was down. If
+// that fails, as on a full disk, the files will do as long as they have the right command.
+func (a *Archiver) updatedArchiveCommand(ctx context.Context) (string, error) {
+	errWrite := a.Conf.WriteRole(nil)
+	line, err := a.archiveCommand(ctx)
+	if errWrite == nil {
+		return line, err
+	}
+	s, _ := a.Conf.Current()
+	if line == "" || line != cmp.Or(s.Parameter(postgres.RolePrimary, "archive_command"), line) {
+		return "", errors.Join(errWrite, err)
+	}
+	a.Log.Warn("archiving with configuration files that could not be updated", "error", errWrite)
+	return line, err
 }
 
 // archiveCommand returns the server's archive_command, or "" if archiving is off.
