@@ -56,6 +56,12 @@ func Runs(path string) Match {
 	}
 }
 
+// RunsReplaced matches processes whose executable has been replaced or removed since their start.
+func RunsReplaced(pid int) bool {
+	exe, err := asOwner(os.Readlink, procPath(pid, "exe"))
+	return err == nil && strings.HasSuffix(exe, " (deleted)")
+}
+
 // Titled matches processes that work in dir and whose title, as PostgreSQL sets it, contains text.
 func Titled(dir, text string) Match {
 	in := InDir(dir)

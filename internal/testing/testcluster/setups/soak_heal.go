@@ -90,6 +90,17 @@ func (c *soakCluster) consultDoctor(ctx context.Context) error {
 	return errors.Join(err, c.warningsOf(d))
 }
 
+// askDoctor asks again if a check could not run. A timeout would release doctor from its promise.
+func (c *soakCluster) askDoctor(ctx context.Context) (d doctor.Diagnosis, err error) {
+	isUnknown := func(k doctor.Check) bool { return k.Outcome == doctor.Unknown }
+	for range 4 {
+		if d, err = c.turn.leader.diagnose(ctx); err != nil || !slices.ContainsFunc(d.Checks, isUnknown) {
+			break
+		}
+	}
+	return d, err
+}
+
 // warningsOf describes the findings above info, and the checks that could not run. On an
 // overloaded machine, it leaves out what only says that something was slow.
 func (c *soakCluster) warningsOf(d doctor.Diagnosis) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
 type soakAction func(*soakCluster, context.Context) error
@@ -205,13 +206,24 @@ func (c *soakCluster) maintainCluster(ctx context.Context) error {
 // of them is that it does not work behind a web proxy.
 func (c *soakCluster) upgradeAgents(ctx context.Context) error {
 	var steps []step
+	runInstalled := c.awaiting("the agents to run the installed binary", c.checkBinaries)
 	for _, release := range c.machine.Predecessors {
 		if !c.has(webProxy) {
 			c.round.count("downgrade")
-			steps = append(steps, c.install(release), c.ctlOnce("reexec", "--force"), c.awaitApplications, c.catchUp)
+			steps = append(steps, c.install(release), c.ctlOnce("reexec", "--force"), runInstalled,
+				c.awaitApplications, c.catchUp)
 		}
 	}
-	return runSteps(ctx, sequence(steps...), c.install(c.Programs), c.tanistctl("reexec", "--force"))
+	return runSteps(ctx, sequence(steps...), c.install(c.Programs), c.tanistctl("reexec", "--force"), runInstalled)
+}
+
+func (c *soakCluster) checkBinaries(context.Context) error {
+	for _, m := range c.members {
+		if pid := m.AgentPID(); !procs.Runs(m.Program())(pid) || procs.RunsReplaced(pid) {
+			return fmt.Errorf("the agent of %s does not", m.Name)
+		}
+	}
+	return nil
 }
 
 func (c *soakCluster) install(p testcluster.Programs) step {

@@ -58,7 +58,7 @@ func (c *soakCluster) letHostDrift(ctx context.Context) error {
 			d.make, c.catchUp); err != nil {
 			return err
 		}
-		diagnosis, err := c.turn.leader.diagnose(ctx)
+		diagnosis, err := c.askDoctor(ctx)
 		if err != nil {
 			return err
 		}

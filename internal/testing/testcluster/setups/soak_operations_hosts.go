@@ -29,7 +29,7 @@ func hostOperations() []soakOperation {
 // drill holds doctor to its word. The round's fault strikes only while the lost host rejoins.
 func (c *soakCluster) drill(ctx context.Context) error {
 	old := c.turn.leader
-	d, err := old.diagnose(ctx)
+	d, err := c.askDoctor(ctx)
 	if err != nil {
 		return err
 	}
