@@ -21,6 +21,7 @@ var (
 	errNotConsul     = errors.New("unexpected response (is this a Consul server?)")
 	errFilteredByACL = errors.New("the token may not read all of it")
 	errNoSession     = errors.New("the session has expired or was ended")
+	errNotLoaded     = errors.New("the server had not loaded the session yet")
 	errOtherStore    = errors.New("the session was granted by a different DCS")
 	errTooLarge      = errors.New("the transaction is larger than Consul allows")
 	errTLSFiles      = errors.New("certificates cannot be used")

@@ -1,6 +1,7 @@
 package consul
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -66,5 +67,35 @@ func TestRenewalAfterAGap(t *testing.T) {
 	}
 	if x.trustedRenewal.Before(begin) {
 		t.Error("a pair of renewals does not count")
+	}
+}
+
+// A restarted Consul answers renewals before it has replayed its log.
+//
+//evidence:dcs-restart
+func TestRenewalThatFindsNoSession(t *testing.T) {
+	for sessions, want := range map[string]error{`[{"ID":"me"}]`: dcs.ErrUnavailable, `[]`: dcs.ErrSessionLost} {
+		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !r.URL.Query().Has("consistent") {
+				http.Error(w, "Session id 'me' not found", http.StatusNotFound)
+				return
+			}
+			w.Header().Set("X-Consul-Index", "9")
+			w.Header().Set("X-Consul-LastContact", "0")
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, sessions)
+		}))
+		t.Cleanup(srv.Close)
+		b, err := New(Config{URL: srv.URL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		x := &session{backend: b, id: "me", ttl: time.Hour}
+		if _, err := x.KeepAlive(t.Context()); !errors.Is(err, want) {
+			t.Errorf("with the sessions %s: got %v, want %v", sessions, err, want)
+		}
+		if err := b.Close(); err != nil {
+			t.Error(err)
+		}
 	}
 }

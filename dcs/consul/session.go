@@ -156,13 +156,30 @@ func (s *session) sendRenewal(ctx context.Context, op string) error {
 	}})
 	switch {
 	case isStatusError(err, "Session id", http.StatusNotFound): // a server of another kind says "not found", too
-		return s.backend.storeError(op, dcs.ErrSessionLost, errNoSession)
+		return s.verifyGone(ctx, op)
 	case err != nil:
 		return err
 	case renewed == nil || renewed.ID != s.id:
 		return s.backend.storeError(op, dcs.ErrUnknown, errNotConsul)
 	}
 	return nil
+}
+
+// verifyGone returns the error of a renewal that has not found the session. A restarted Consul
+// answers renewals before it has replayed its log, but a consistent read waits for that.
+func (s *session) verifyGone(ctx context.Context, op string) error {
+	var found *api.SessionEntry
+	err := s.backend.do(ctx, request{op: op, send: func(ctx context.Context) (err error) {
+		found, _, err = s.backend.api.Session().Info(s.id, consistentOptions(ctx))
+		return err
+	}})
+	switch {
+	case err != nil:
+		return err
+	case found != nil:
+		return s.backend.storeError(op, dcs.ErrUnavailable, errNotLoaded)
+	}
+	return s.backend.storeError(op, dcs.ErrSessionLost, errNoSession)
 }
 
 // Confirm prolongs the session and then applies tx.
