@@ -66,8 +66,7 @@ func (c *soakCluster) catchUp(ctx context.Context) error {
 // heal waits until the cluster is whole, and serves all clients.
 func (c *soakCluster) heal(ctx context.Context) error {
 	return runSteps(ctx, c.awaitApplications, c.awaiting("the load to end", c.tidyAfterLoad),
-		c.awaiting("doctor to warn of nothing", c.consultDoctor), c.catchUp,
-		c.awaiting("a synchronous standby", c.checkSynchronousStandby))
+		c.awaitDoctor, c.catchUp, c.awaiting("a synchronous standby", c.checkSynchronousStandby))
 }
 
 func (c *soakCluster) checkSynchronousStandby(ctx context.Context) error {
@@ -79,6 +78,14 @@ func (c *soakCluster) checkSynchronousStandby(ctx context.Context) error {
 		return errors.New("nobody answers /sync or /quorum with 200")
 	}
 	return nil
+}
+
+// awaitDoctor begins to count after the first remedies, which may include a backup and a restore.
+func (c *soakCluster) awaitDoctor(ctx context.Context) error {
+	if c.consultDoctor(ctx) == nil {
+		return nil
+	}
+	return c.awaiting("doctor to warn of nothing", c.consultDoctor)(ctx)
 }
 
 func (c *soakCluster) consultDoctor(ctx context.Context) error {

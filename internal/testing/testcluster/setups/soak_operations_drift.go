@@ -54,8 +54,7 @@ func (c *soakCluster) switchToBest(ctx context.Context) error {
 func (c *soakCluster) letHostDrift(ctx context.Context) error {
 	m := c.candidate(ctx)
 	for _, d := range c.driftsOf(m) {
-		if err := runSteps(ctx, c.demote(m), c.awaiting("doctor to warn of nothing", c.consultDoctor),
-			d.make, c.catchUp); err != nil {
+		if err := runSteps(ctx, c.demote(m), c.awaitDoctor, d.make, c.catchUp); err != nil {
 			return err
 		}
 		diagnosis, err := c.askDoctor(ctx)
