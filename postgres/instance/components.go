@@ -72,7 +72,7 @@ func assemble(cfg Config, major int) *Instance {
 			// These checks precede a reload, which may be what repairs logins that hang.
 			ctx, cancel := context.WithTimeout(ctx, session.OptionalLoginTimeout+session.ShortTimeout)
 			defer cancel()
-			return i.localConn.Query(ctx, query)
+			return i.queryUnlessLocked(ctx, query)
 		},
 	}, cfg.Settings)
 	i.server = process.New(process.Config{

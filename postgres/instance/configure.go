@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/observe"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
@@ -57,11 +58,9 @@ func (i *Instance) checkAdoptedConfig(ctx context.Context) error {
 		return nil
 	}
 	answer, err := i.tryConfigLoadTime(ctx)
-	if sqlresult.Code(err) == postgres.CodeCannotConnectNow {
-		i.needsReload.Store(true) // it may be promoted before it can be asked (safety 3.10)
-	}
 	if err != nil {
-		return nil // the next Configure retries
+		i.needsReload.Store(true) // it may be promoted before it can be asked (safety 3.10)
+		return nil                // the next Configure retries
 	}
 	seconds, err := strconv.ParseFloat(answer, 64)
 	if err != nil {
@@ -136,7 +135,15 @@ func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, befo
 func (i *Instance) tryConfigLoadTime(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, session.OptionalLoginTimeout)
 	defer cancel()
-	return configLoadTime(ctx, i.localConn.Query)
+	return configLoadTime(ctx, i.queryUnlessLocked)
+}
+
+// queryUnlessLocked does not try a login that is known to block: a promotion may be waiting.
+func (i *Instance) queryUnlessLocked(ctx context.Context, query string) ([][]*string, error) {
+	if i.observer.IsLocked() {
+		return nil, observe.ErrLocked
+	}
+	return i.localConn.Query(ctx, query)
 }
 
 // configLoadTime queries when the configuration was read: by the postmaster, if the session is new.

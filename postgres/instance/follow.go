@@ -21,25 +21,31 @@ import (
 
 // follow carries out TaskFollow: a reload suffices from PostgreSQL 13 on. The reload also wakes a
 // standby that waits before its next attempt to connect.
+//
+// The reload depends on no login or query: those may wait for a lock on a system catalog that only
+// the WAL of the new upstream releases.
 func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	r := i.server.Running()
 	if r == nil {
 		return errors.New("the server is not running")
 	}
-	conn, err := i.localConn.Connect(ctx, session.NoTimeout)
+	control, err := i.openStandbyControlFile()
 	if err != nil {
-		return fmt.Errorf("connect: %w", err)
-	}
-	defer sqlresult.Close(conn)
-	if rec, err := sqlresult.InRecovery(ctx, conn); err != nil {
 		return err
-	} else if !rec {
-		return errors.New("the server is not a standby")
 	}
-	if i.conf.Held() { // its upstream has all that it has
-		if err := i.open(ctx); err != nil {
-			return fmt.Errorf("open the standby: %w", err)
+	_ = control.Close() // it was only read
+	if i.conf.Held() {  // its upstream has all that it has
+		if err = i.open(ctx); err != nil {
+			err = fmt.Errorf("open the standby: %w", err)
 		}
+	}
+	return errors.Join(err, i.changeUpstream(ctx, r, t))
+}
+
+// changeUpstream writes the settings for the upstream of t, and reloads the server.
+func (i *Instance) changeUpstream(ctx context.Context, r *process.Run, t postgres.Task) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
 	}
 	if t.Upstream != nil {
 		if err := i.roles.WritePassFile(t.Upstream.Host, t.Upstream.Port); err != nil {
@@ -61,16 +67,15 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	if err := r.Signal(unix.SIGHUP); err != nil {
 		return fmt.Errorf("reload: %w", err)
 	}
-	return i.awaitUpstreamSettings(ctx, r, conn, st)
+	return i.awaitUpstreamSettings(ctx, r, st)
 }
 
 // awaitUpstreamSettings returns when the server has loaded the settings for the new upstream.
-func (i *Instance) awaitUpstreamSettings(
-	ctx context.Context, r *process.Run, conn postgres.Conn, want conf.Stream,
-) error {
+func (i *Instance) awaitUpstreamSettings(ctx context.Context, r *process.Run, want conf.Stream) error {
+	query := i.observer.Borrow(r)
 	poll := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond, Yields: true}
 	for poll.Wait(ctx, r.Ended) {
-		rows, err := conn.Query(ctx, "SELECT current_setting('primary_conninfo'), current_setting('primary_slot_name')")
+		rows, err := query(ctx, "SELECT current_setting('primary_conninfo'), current_setting('primary_slot_name')")
 		if err != nil {
 			return err
 		}

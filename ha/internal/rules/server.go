@@ -19,8 +19,7 @@ func whyNoSQL(v *state.View) string {
 	case o.Refused:
 		return "the server rejects the agent's connections: " + o.SQLError
 	case o.Unopened != nil:
-		return "the server rejects connections until a transaction with more than 64 subtransactions has ended on " +
-			"the primary"
+		return "the server accepts no connections until a transaction has ended on the primary"
 	case o.Accepting == postgres.AcceptingStarting:
 		return "the server is starting up or shutting down: " + o.SQLError
 	default:

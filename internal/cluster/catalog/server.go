@@ -123,8 +123,8 @@ var serverEntries = []Entry{{
 	Remedy: "fix the archive, and give restore_command a timeout",
 }, {
 	Kind: "standby-unopened", Severity: warning, Patient: true,
-	Meaning: "A standby was started during a transaction with more than 64 subtransactions, and PostgreSQL rejects " +
-		"connections until that transaction has ended. The standby can still take over when the leader is lost.",
+	Meaning: "A standby accepts no connections until a transaction has ended: one that locks a system catalog, " +
+		"or had more than 64 subtransactions when the standby started. It can still take over when the leader is lost.",
 	Remedy: "on the primary, end the old transaction (pg_stat_activity, pg_prepared_xacts), then run CHECKPOINT",
 }, {
 	Kind: "out-of-files", Severity: critical,

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -219,7 +220,7 @@ func (f *formats) compareContents(r *walReader, record walRecord, text string) {
 		_, err := fmt.Sscan(f.find(`nextXid (\d+)`, text), &want.nextXID)
 		f.must(err)
 	}
-	if err := got.apply(r, record); got != want || err != nil {
+	if err := got.apply(r, record); !reflect.DeepEqual(got, want) || err != nil {
 		f.t.Errorf("the running transactions are %+v (%v) after %s", got, err, text)
 	}
 }

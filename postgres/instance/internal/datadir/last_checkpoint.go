@@ -111,15 +111,18 @@ func (r *walReader) readHead(record walRecord, buffer []byte) error {
 
 // dataHead returns the first n bytes of the data of a record that refers to no block.
 func (r *walReader) dataHead(record walRecord, n int) ([]byte, error) {
-	head := make([]byte, walRecordHeader+5+n)
+	head := make([]byte, walRecordHeader+5+5+n)
 	if err := r.readHead(record, head); err != nil {
 		return nil, err
 	}
-	switch head[walRecordHeader] {
+	if head = head[walRecordHeader:]; head[0] == walTopLevelXID {
+		head = head[5:]
+	}
+	switch head[0] {
 	case walShortData:
-		return head[walRecordHeader+2:][:n], nil
+		return head[2:][:n], nil
 	case walLongData:
-		return head[walRecordHeader+5:], nil
+		return head[5:][:n], nil
 	}
 	return nil, fmt.Errorf("the WAL record at %s has an unknown format", record.start)
 }

@@ -29,6 +29,8 @@ type SnapshotScan struct {
 	// IsDelayed says that the standby has an apply delay. It may then be hours away from the record
 	// that lets clients in.
 	IsDelayed bool
+	// IsOpen says that the standby has its snapshot. The scan then looks for locks on catalogs.
+	IsOpen bool
 
 	checkpoint postgres.LSN
 	timeline   postgres.Timeline
@@ -36,14 +38,18 @@ type SnapshotScan struct {
 	isPending  bool   // the first list was incomplete
 	nextXID    uint32 // of that list: the wait is over when all earlier ones have ended
 	isReady    bool
+	locks      catalogLocks
 }
 
 // opens reports whether the standby admits clients as soon as it has replayed what was read.
 func (s *SnapshotScan) opens() bool { return s.isReady && !(s.IsDelayed && s.isPending) }
 
-// EndWithoutSnapshot returns the end of a running standby's WAL, if all of it is not enough to
-// admit clients. Otherwise it returns zero. After an error, the next call continues the scan.
-func (d *Dir) EndWithoutSnapshot(ctx context.Context, s *SnapshotScan) (postgres.Position, error) {
+// isBlocked reports whether the standby needs more WAL than was read to serve clients.
+func (s *SnapshotScan) isBlocked() bool { return s.isPending && !s.opens() || len(s.locks) > 0 }
+
+// EndIfBlocked returns the end of a running standby's WAL, if all of it is not enough to serve
+// clients. Otherwise it returns zero. After an error, the next call continues the scan.
+func (d *Dir) EndIfBlocked(ctx context.Context, s *SnapshotScan) (postgres.Position, error) {
 	var none postgres.Position
 	c, err := d.ReadControl(ctx)
 	if err != nil || c.State != postgres.ControlArchiveRecovery || s.opens() && s.checkpoint == c.Checkpoint {
@@ -61,7 +67,10 @@ func (d *Dir) EndWithoutSnapshot(ctx context.Context, s *SnapshotScan) (postgres
 		return none, err
 	}
 	if s.checkpoint != c.Checkpoint || s.timeline != stored.Timeline {
-		*s = SnapshotScan{IsDelayed: s.IsDelayed, checkpoint: c.Checkpoint, timeline: stored.Timeline}
+		*s = SnapshotScan{
+			IsDelayed: s.IsDelayed, IsOpen: s.IsOpen,
+			checkpoint: c.Checkpoint, timeline: stored.Timeline, locks: catalogLocks{},
+		}
 	}
 	r := &walReader{
 		dir: filepath.Join(d.Path, "pg_wal"), timeline: s.timeline, history: h, segmentSize: c.WALSegmentSize,
@@ -72,11 +81,11 @@ func (d *Dir) EndWithoutSnapshot(ctx context.Context, s *SnapshotScan) (postgres
 	}
 	end := postgres.Position{Timeline: s.timeline, LSN: s.last.end}
 	isConsistent := end.LSN >= c.MinRecoveryEnd && end.Timeline >= c.MinRecoveryTimeline
-	if s.opens() || !s.isPending || !isConsistent || timelineAt(end.Timeline, h, end.LSN) != end.Timeline {
+	if !s.isBlocked() || !isConsistent || timelineAt(end.Timeline, h, end.LSN) != end.Timeline {
 		return none, nil
 	}
 	switch after, err := d.ReadControl(ctx); {
-	case err != nil:
+	case err != nil || after.State != c.State:
 		return none, err
 	case after.Checkpoint != c.Checkpoint:
 		return none, errors.New("a restartpoint may have recycled WAL while it was read")
@@ -115,6 +124,10 @@ func (s *SnapshotScan) nextRecord(r *walReader) (walRecord, error) {
 // apply records what a record says about the running transactions.
 func (s *SnapshotScan) apply(r *walReader, record walRecord) error {
 	switch {
+	case s.IsOpen && s.IsDelayed: // it takes a lock at once, and delays the commit that releases it
+		return s.locks.acquire(r, record)
+	case s.IsOpen:
+		return errors.Join(s.locks.acquire(r, record), s.locks.release(r, record))
 	case s.isReady:
 		return nil
 	case record.manager == 0 && record.kind == walShutdownCheckpoint:

@@ -42,14 +42,15 @@ type Observer struct {
 	timelineCache     timelineCache
 	timelineLogin     *timelineLogin // nil if its result has been used
 	scan              walScan
-	unopened          unopened
+	unopened, locked  unopened
 	statistics        statistics
 
 	checkpointer checkpointer
 	crashes      crashHistory
 
-	requestMu sync.Mutex
-	inFlight  *factsRequest // nil if none
+	requestMu  sync.Mutex
+	inFlight   *factsRequest       // nil if none
+	slowServer postgres.Postmaster // see mayBeBlocked
 
 	diskMu        sync.Mutex
 	disk          *diskRead            // in progress; nil if none
@@ -186,7 +187,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.Postmaster = &postgres.Postmaster{PID: r.ID.PID, Start: r.ID.Start}
 	o.PromotionAsked, o.Stopping = d.promotionRequested == r.ID, d.status == process.StatusStopping
-	facts, older, err := e.factsAfter(ctx, r, &d, early)
+	facts, older, err := e.factsUnlessLocked(ctx, r, &d, early)
 	o.Held = o.Held || e.Conf.Held() // it may have been closed and started meanwhile
 	switch {
 	case err == nil:
@@ -214,11 +215,14 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	if _, isPending := o.PendingRestart["listen_addresses"]; o.SQL != nil && !isPending && !o.PendingUnknown {
 		o.Ails = slices.Concat(o.Ails, e.checkup.Listening(r.ID))
 	}
-	if o.Standby && o.Accepting == postgres.AcceptingStarting && !o.Stopping {
+	if errors.Is(err, ErrLocked) {
+		o.Unopened = facts
+		o.Ails = slices.Concat(o.Ails, []postgres.Ailment{{Kind: postgres.StandbyUnopened, Cause: lockedCause}})
+	} else if o.Standby && o.Accepting == postgres.AcceptingStarting && !o.Stopping {
 		o.Ails = slices.Concat(o.Ails, e.observeUnopened(ctx, r, &o))
 	}
 	o.Ails = slices.Concat(e.diskProblems(&o), missingVolume(e.Data.LostTablespace()), o.Ails,
-		e.healthProblems(facts, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
+		e.healthProblems(o.SQL, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
 		e.crashes.problems(time.Now()), e.checkup.Locales())
 	o.Forked = e.forked(o, d.target)
 	return o

@@ -76,6 +76,7 @@ func (e *Observer) currentRequest(r *process.Run) *factsRequest {
 		e.requestMu.Lock()
 		if e.inFlight == a {
 			e.inFlight = nil
+			e.noteAnswer(a)
 		}
 		e.requestMu.Unlock()
 		close(a.done)

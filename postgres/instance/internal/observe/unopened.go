@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
@@ -22,6 +23,9 @@ import (
 const unopenedCause = "it rejects connections until the primary has finished a transaction with more than 64 " +
 	"subtransactions"
 
+// unopenedScanTimeout is how long one call reads WAL. The next one continues from there.
+const unopenedScanTimeout = time.Second
+
 // unopened is what is known of one recovery. The postmaster begins another after a crash.
 type unopened struct {
 	mu      sync.Mutex // held while files are read
@@ -30,12 +34,18 @@ type unopened struct {
 	// waits is that pid, if the last complete scan has found that it admits nobody.
 	waits     atomic.Int64
 	isDelayed atomic.Bool
+	settings  atomic.Pointer[fileSettings] // since it began to wait
 }
 
 // EndOfUnopened returns the end of the WAL of a standby that has replayed it, and needs more to
 // admit clients. It returns zero for any other server.
 func (e *Observer) EndOfUnopened(ctx context.Context, r *process.Run) (postgres.Position, error) {
-	u, startup := &e.unopened, r.ChildByTitle(e.Conf.ClusterName(), "startup")
+	return e.endIfBlocked(ctx, r, &e.unopened)
+}
+
+// endIfBlocked is EndOfUnopened for the cause that u looks for.
+func (e *Observer) endIfBlocked(ctx context.Context, r *process.Run, u *unopened) (postgres.Position, error) {
+	startup := r.ChildByTitle(e.Conf.ClusterName(), "startup")
 	if !u.mu.TryLock() {
 		return postgres.Position{}, errors.New("an earlier read of the WAL has not ended")
 	}
@@ -50,13 +60,17 @@ func (e *Observer) EndOfUnopened(ctx context.Context, r *process.Run) (postgres.
 		if err != nil {
 			return postgres.Position{}, err
 		}
-		u.startup, u.scan = startup, datadir.SnapshotScan{IsDelayed: delay != "0"}
+		u.startup, u.scan = startup, datadir.SnapshotScan{IsDelayed: delay != "0", IsOpen: u == &e.locked}
 		u.isDelayed.Store(u.scan.IsDelayed)
 	}
-	end, err := e.Data.EndWithoutSnapshot(ctx, &u.scan)
+	ctx, cancel := context.WithTimeout(ctx, unopenedScanTimeout)
+	defer cancel()
+	end, err := e.Data.EndIfBlocked(ctx, &u.scan)
 	switch {
 	case end.LSN != 0:
-		u.waits.Store(int64(startup))
+		if u.waits.Swap(int64(startup)) != int64(startup) {
+			u.settings.Store(new(fileSettings))
+		}
 	case err == nil:
 		u.waits.Store(0)
 	}
@@ -65,45 +79,55 @@ func (e *Observer) EndOfUnopened(ctx context.Context, r *process.Run) (postgres.
 
 // observeUnopened completes the observation of a server that says that it is starting.
 func (e *Observer) observeUnopened(ctx context.Context, r *process.Run, o *postgres.Observation) []postgres.Ailment {
-	done := make(chan *postgres.SQLFacts, 1)
-	e.Life.Go(func(life context.Context) { // the disk may hang
-		f, err := e.unopenedFacts(life, r)
-		if err != nil {
-			e.Log.Debug("the position of the starting standby is not known", "error", err)
-		}
-		done <- f
-	})
-	select {
-	case o.Unopened = <-done:
-	case <-ctx.Done():
-	}
-	if pid := int(e.unopened.waits.Load()); pid == 0 || pid != r.ChildByTitle(e.Conf.ClusterName(), "startup") {
+	if o.Unopened = e.readUnopened(ctx, r, &e.unopened); !e.isWaiting(r, &e.unopened) {
 		return nil
 	}
 	return []postgres.Ailment{{Kind: postgres.StandbyUnopened, Cause: unopenedCause}}
 }
 
+// isWaiting reports whether the last complete scan of u has found the present recovery blocked.
+func (e *Observer) isWaiting(r *process.Run, u *unopened) bool {
+	pid := int(u.waits.Load())
+	return pid != 0 && pid == r.ChildByTitle(e.Conf.ClusterName(), "startup")
+}
+
+// readUnopened returns unopenedFacts, or nil if ctx ends first.
+func (e *Observer) readUnopened(ctx context.Context, r *process.Run, u *unopened) *postgres.SQLFacts {
+	done := make(chan *postgres.SQLFacts, 1)
+	e.Life.Go(func(life context.Context) { // the disk may hang
+		f, err := e.unopenedFacts(life, r, u)
+		if err != nil {
+			e.Log.Debug("the position of the standby could not be read from its files", "error", err)
+		}
+		done <- f
+	})
+	select {
+	case f := <-done:
+		return f
+	case <-ctx.Done():
+		return nil
+	}
+}
+
 // unopenedFacts is postgres.Observation.Unopened.
-func (e *Observer) unopenedFacts(ctx context.Context, r *process.Run) (*postgres.SQLFacts, error) {
-	scanning, cancel := context.WithTimeout(ctx, 2*scanTimeout)
-	defer cancel()
-	end, err := e.EndOfUnopened(scanning, r)
+func (e *Observer) unopenedFacts(ctx context.Context, r *process.Run, u *unopened) (*postgres.SQLFacts, error) {
+	end, err := e.endIfBlocked(ctx, r, u)
 	if end.LSN == 0 {
 		return nil, err
 	}
 	// A signal makes a process runnable at once. So if the postmaster sleeps, and then the
 	// checkpointer, both have handled each earlier reload.
 	settled := isAsleep(r.ID.PID) && isAsleep(r.ChildByTitle(e.Conf.ClusterName(), "checkpointer"))
-	names, err := e.Conf.QuerySetting(ctx, "synchronous_standby_names")
+	names, restores, err := e.readFileSettings(ctx, u.settings.Load())
 	if err != nil {
 		return nil, err
 	}
 	f := &postgres.SQLFacts{
 		InRecovery: true, Timeline: end.Timeline, Replayed: end.LSN, AwaitsWAL: true,
-		Restores: e.Conf.MayRestore(ctx), ServerVersion: e.Data.Major() * 10000,
+		Restores: restores, ServerVersion: e.Data.Major() * 10000,
 		SynchronousStandbyNames: names, SyncSettled: settled,
 	}
-	if e.unopened.isDelayed.Load() { // only pg_control shows how far it has replayed
+	if u.isDelayed.Load() { // only pg_control shows how far it has replayed
 		c, err := e.Data.ReadControl(ctx)
 		if err != nil {
 			return nil, err

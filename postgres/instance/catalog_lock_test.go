@@ -1,0 +1,126 @@
+package instance
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+)
+
+// keptSession returns a function that runs statements in one session, which outlasts a lock.
+func (n *node) keptSession() func(sql string) {
+	conn, err := n.localConn.Connect(n.t.Context(), session.NoTimeout)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.t.Cleanup(func() { sqlresult.Close(conn) })
+	return func(sql string) {
+		n.t.Helper()
+		ctx, cancel := testContext()
+		defer cancel()
+		if err := conn.Exec(ctx, sql); err != nil {
+			n.t.Fatalf("%s: %v", sql, err)
+		}
+	}
+}
+
+// awaitInTime waits until ok returns true. Like an agent's observation, each call has a deadline.
+func (n *node) awaitInTime(what string, ok func(context.Context) bool) {
+	n.t.Helper()
+	all, cancel := testContext()
+	defer cancel()
+	for pause := (proc.Backoff{Next: 50 * time.Millisecond, Limit: 50 * time.Millisecond}); pause.Wait(all, nil); {
+		ctx, cancel := context.WithTimeout(all, 2*time.Second)
+		isDone := ok(ctx)
+		if cancel(); isDone {
+			return
+		}
+	}
+	n.t.Fatalf("%s: never saw: %s", n.cfg.Name, what)
+}
+
+// TestCatalogLockOfALostPrimary: a standby that the lock blocks reports the exact end of its WAL,
+// also after a restart, and can be promoted. Another one follows it without a login.
+//
+//tier:newest
+func TestCatalogLockOfALostPrimary(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	b, c := standbyOf(t, a, "b"), standbyOf(t, a, "c")
+	locker, writer := a.keptSession(), a.keptSession()
+	writer("CREATE TABLE public.t (i int); INSERT INTO public.t VALUES (1)")
+	a.eventually("the agent's session", func(o postgres.Observation) bool { return o.SQL != nil })
+	c.awaitStreaming()
+	locker("BEGIN; LOCK pg_db_role_setting") // blocks only logins
+	writer("INSERT INTO public.t VALUES (2)")
+	flushed := a.observe().SQL.Flush
+	c.eventually("the lock", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= flushed })
+	c.mustRun(postgres.Task{Kind: postgres.TaskFollow})
+	c.eventually("no stream", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Receiver == nil })
+
+	var end postgres.Position
+	isLocked := func(ctx context.Context) bool {
+		o := b.Observe(ctx)
+		if isUnopened(o) {
+			end = o.Unopened.Position()
+		}
+		return isUnopened(o)
+	}
+	locker("LOCK pg_authid; SELECT pg_switch_wal()") // blocks the agent's query too
+	b.awaitInTime("a position", isLocked)
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	b.awaitInTime("a position after a restart", isLocked)
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2, End: end.LSN})
+	if h, err := b.data.ReadHistory(2); err != nil || h[0].LSN != end.LSN {
+		t.Errorf("it reported %s, and was promoted at %+v: %v", end, h, err)
+	}
+	c.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: b.upstream()})
+	b.sql("CHECKPOINT")
+	if got := c.sql("SELECT count(*) FROM public.t"); got != "2" {
+		t.Errorf("%s rows of 2", got)
+	}
+}
+
+// TestCatalogLocksInTheWAL: only a catalog's lock counts, and only until its transaction ends. So a
+// standby that is merely slow does not count as locked.
+//
+//tier:newest
+func TestCatalogLocksInTheWAL(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.Settings.Parameters["wal_level"] = "logical" // a subtransaction's first record names its parent
+	a := newPrimary(t, cfg)
+	b, locker := standbyOf(t, a, "b"), a.keptSession()
+	a.sql("CREATE TABLE public.t (i int); CREATE TABLE public.other (i int)")
+	scan := datadir.SnapshotScan{IsOpen: true}
+	for _, step := range []struct {
+		sql      string
+		isLocked bool
+	}{
+		{"BEGIN; LOCK public.other", false},
+		{"LOCK pg_largeobject", true},
+		{"CHECKPOINT", true},
+		{"COMMIT", false},
+		{"BEGIN; LOCK pg_largeobject", true},
+		{"ROLLBACK", false},
+		{"BEGIN; SAVEPOINT s; LOCK pg_largeobject", true},
+		{"COMMIT; CHECKPOINT", false},
+	} {
+		locker(step.sql)
+		a.sql("INSERT INTO public.t VALUES (1)")
+		flushed := a.observe().SQL.Flush
+		b.eventually("the row", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= flushed })
+		if step.sql == "CHECKPOINT" {
+			b.sql(step.sql) // the scan begins again, after the record that took the lock
+		}
+		end, err := b.data.EndIfBlocked(t.Context(), &scan)
+		if err != nil || step.isLocked && end.LSN < flushed || !step.isLocked && end.LSN != 0 {
+			t.Errorf("after %s: the end is %s, with WAL up to %s: %v", step.sql, end, flushed, err)
+		}
+	}
+}
