@@ -190,8 +190,11 @@ func (c *candidate) checkClaims() error {
 		wasRemoved := slices.ContainsFunc(c.records.Cluster.Left, func(d dcs.Departure) bool {
 			return d.Name == claim.Name && d.Removed && d.At.After(claim.At)
 		})
+		hasJoined := slices.ContainsFunc(c.etcd, func(m members.Member) bool {
+			return m.Name == claim.Name && m.Healthy // checkMembers knows its present address
+		})
 		// A host that continues with a new token leaves the claim on its old one behind.
-		if !wasRemoved && !slices.Equal(claim.Attempt, digest(c.Attempt)) {
+		if !wasRemoved && !hasJoined && !slices.Equal(claim.Attempt, digest(c.Attempt)) {
 			return conflict("choose another --name or --address; if that host is gone, run on a member: "+
 				"tanistctl token revoke "+other.ID, "another host is joining as %s at %s", claim.Name, claim.Address)
 		}

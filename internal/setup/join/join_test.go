@@ -305,3 +305,13 @@ func TestUnknownHostNameLeavesTheTokenUnclaimed(t *testing.T) {
 	f.refuses(token, r, "node1 cannot resolve this host's address")
 	f.accepts(token, hostRequest(4))
 }
+
+func TestAddressIsFreeWhenItsMemberRunsElsewhere(t *testing.T) {
+	f := newFixture(t)
+	f.accepts(f.plainToken(), hostRequest(3))
+	next := hostRequest(3)
+	next.Name = "node4"
+	f.refuses(f.plainToken(), next, "another host is joining as node3")
+	f.etcd = append(f.etcd, members.Member{Name: "node3", PeerURLs: []string{"https://10.0.0.9:2380"}, Healthy: true})
+	f.accepts(f.plainToken(), next)
+}
