@@ -3,6 +3,7 @@
 package testcluster
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,12 +13,15 @@ import (
 // LimitCPU gives the agents that start later, with their children, that percentage of one CPU, like
 // systemd's CPUQuota. It needs root, and cannot be combined with FreezeHost.
 func (n *Node) LimitCPU(percent int) (err error) {
-	root, file := "/sys/fs/cgroup/cpu", "cpu.cfs_quota_us"
+	// By default a whole cgroup weighs as much as one process outside, and on a busy machine would
+	// get far less than its quota. So it gets the weight of ten.
+	root, file, weightFile, weight := "/sys/fs/cgroup/cpu", "cpu.cfs_quota_us", "cpu.shares", "10240"
 	if _, err := os.Stat(filepath.Join(root, file)); err != nil { // cgroup v2
-		root, file = "/sys/fs/cgroup", "cpu.max"
+		root, file, weightFile, weight = "/sys/fs/cgroup", "cpu.max", "cpu.weight", "1000"
 	}
 	if n.cgroup, err = os.MkdirTemp(root, "tanist-"+n.Name+"-"); err == nil {
-		err = n.writeCgroupFile(file, strconv.Itoa(percent*1000)) // microseconds per 100 ms
+		quota := strconv.Itoa(percent * 1000) // microseconds per 100 ms
+		err = errors.Join(n.writeCgroupFile(file, quota), n.writeCgroupFile(weightFile, weight))
 	}
 	if err != nil {
 		return fmt.Errorf("limit the CPU of %s: %w (hint: this needs a writable cpu controller)", n.Name, err)
