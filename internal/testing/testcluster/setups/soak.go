@@ -117,11 +117,14 @@ func (k Soak) growOld(ctx context.Context, c *soakCluster, j *soakJournal) (err 
 	return err
 }
 
-// stayCalm restarts no agent between the two counts of the goroutines, as restarts hide leaks.
+// stayCalm restarts no agent between the two counts of the goroutines, as restarts hide leaks. For
+// the same reason it keeps its cluster after a failure, unless the next round fails too.
 func (k Soak) stayCalm(ctx context.Context, c *soakCluster, j *soakJournal) error {
 	err := j.play(ctx, c, goroutineCount, nil)
 	for err == nil && !k.isOver(j) {
-		err = j.play(ctx, c, calmMinute, nil)
+		if err = j.play(ctx, c, calmMinute, nil); errors.Is(err, errRoundFailed) {
+			err = j.play(ctx, c, calmMinute, nil)
+		}
 	}
 	if err != nil {
 		return err

@@ -131,6 +131,7 @@ max_prepared_transactions = 20
 max_locks_per_transaction = 128
 max_worker_processes = 32
 max_wal_senders = 32
+max_standby_archive_delay = 0 # the judge's queries must not hold up the replay
 fsync = off
 `
 
