@@ -186,6 +186,9 @@ type SQLFacts struct {
 	ReplayPaused bool       `json:",omitempty"`
 	// ReplayBlocked means that a standby's replay waits for a query that conflicts with it.
 	ReplayBlocked bool `json:",omitempty"`
+	// ReplayAtSwitch means that a standby has received WAL of a new timeline, and has replayed only
+	// up to its beginning. If that lasts, the replay waits for the rest of an unfinished record.
+	ReplayAtSwitch bool `json:",omitempty"`
 	// AwaitsWAL means that a standby has replayed all its WAL and waits for more.
 	AwaitsWAL bool      `json:",omitempty"`
 	Receiver  *Receiver `json:",omitempty"` // nil: no WAL receiver

@@ -321,4 +321,7 @@ type Lineage struct {
 	LSN        LSN
 	History    History
 	Gone       bool `json:",omitempty"` // it has removed WAL that a standby at Task.End needs
+	// RestartAt is a switch of History that the running local standby passes safely only after a
+	// restart, because it has an unfinished record there. It is 0 if there is none.
+	RestartAt LSN `json:",omitempty"`
 }

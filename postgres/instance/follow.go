@@ -110,6 +110,7 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 		session.LogFailure(ctx, i.log, "the replication slot of this member could not be created on its upstream", err,
 			"upstream", u.Name, "slot", u.Slot)
 	}
+	l.RestartAt = i.noteSplitRecord(ctx, u, l)
 	l.Gone = t.End != 0 && (i.isHistoryMissing(ctx, conn, t.Timeline, l.Timeline) || isWALRemoved(ctx, conn, t))
 	return postgres.Outcome{Lineage: l}, nil
 }

@@ -239,6 +239,13 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 			t.Newest = max(control.Timeline, control.MinRecoveryTimeline)
 		}
 	}
+	if from := i.splitUpstream; from != nil && u != nil {
+		i.splitUpstream = nil
+		if err := i.passSplitRecord(ctx, from, control); err != nil {
+			i.log.Warn("an unfinished WAL record may keep the standby from streaming "+
+				"(hint: run pg_switch_wal() on the primary)", "error", err)
+		}
+	}
 	i.conf.LimitArchive(ctx, control, t)
 	if err := i.conf.NoteSource(u); err != nil {
 		return err

@@ -107,19 +107,32 @@ type Identity struct {
 
 // History fetches the history of a timeline over a replication connection.
 func History(ctx context.Context, conn postgres.Conn, t postgres.Timeline) (postgres.History, error) {
-	rows, err := conn.Query(ctx, fmt.Sprintf("TIMELINE_HISTORY %d", t))
+	text, err := HistoryFile(ctx, conn, t)
 	if err != nil {
 		return nil, err
 	}
-	return HistoryOf(rows)
+	return postgres.ParseHistory(text)
+}
+
+// HistoryFile is History, but returns the text of the file.
+func HistoryFile(ctx context.Context, conn postgres.Conn, t postgres.Timeline) (string, error) {
+	rows, err := conn.Query(ctx, fmt.Sprintf("TIMELINE_HISTORY %d", t))
+	if err != nil {
+		return "", err
+	}
+	return historyText(rows)
+}
+
+func historyText(rows [][]*string) (string, error) {
+	if len(rows) != 1 || len(rows[0]) < 2 || rows[0][1] == nil {
+		return "", errors.New("TIMELINE_HISTORY: unexpected result format")
+	}
+	return UnescapeBytea(*rows[0][1])
 }
 
 // HistoryOf reads the result of TIMELINE_HISTORY.
 func HistoryOf(rows [][]*string) (postgres.History, error) {
-	if len(rows) != 1 || len(rows[0]) < 2 || rows[0][1] == nil {
-		return nil, errors.New("TIMELINE_HISTORY: unexpected result format")
-	}
-	text, err := UnescapeBytea(*rows[0][1])
+	text, err := historyText(rows)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -81,9 +82,20 @@ func (d *Dir) copyPartial(folder, name string) error {
 		return err
 	}
 	segment := filepath.Join(folder, name)
+	partial, err := os.Open(segment + ".partial")
+	if err != nil {
+		return err
+	}
+	defer partial.Close()
+	return d.installSegment(segment, partial)
+}
+
+// installSegment creates a file in pg_wal, which appears there only when it is complete.
+func (d *Dir) installSegment(segment string, content io.Reader) error {
+	folder := filepath.Dir(segment)
 	temporary := filepath.Join(folder, fmt.Sprint("xlogtemp.", os.Getpid())) // crash recovery removes these
 	defer os.Remove(temporary)
-	if err := disk.CopyNew(segment+".partial", temporary); err != nil {
+	if err := disk.Create(temporary, content); err != nil {
 		return err
 	}
 	return errors.Join(os.Chmod(temporary, d.FileMode()), os.Rename(temporary, segment), disk.SyncFolder(folder))

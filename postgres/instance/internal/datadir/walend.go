@@ -118,13 +118,8 @@ func (r *walReader) checkStart(from postgres.LSN) error {
 	if err != nil {
 		return fmt.Errorf("list the WAL: %w", err)
 	}
-	for _, e := range entries {
-		if r.segmentSize != 0 || len(e.Name()) != 24 {
-			continue
-		}
-		if info, err := e.Info(); err == nil { // else it was recycled meanwhile
-			r.segmentSize = int(info.Size())
-		}
+	if r.segmentSize == 0 {
+		r.segmentSize = segmentSizeOf(entries)
 	}
 	if from == 0 || r.segmentSize == 0 {
 		return errors.New("the replay position or the size of WAL segments is unknown")
@@ -140,6 +135,19 @@ func (r *walReader) checkStart(from postgres.LSN) error {
 		}
 	}
 	return nil
+}
+
+// segmentSizeOf returns the size of the segments among the entries of pg_wal, or 0 if unknown.
+func segmentSizeOf(entries []os.DirEntry) int {
+	for _, e := range entries {
+		if len(e.Name()) != 24 {
+			continue
+		}
+		if info, err := e.Info(); err == nil && info.Size() != 0 { // else it was recycled meanwhile
+			return int(info.Size())
+		}
+	}
+	return 0
 }
 
 // endOfRecords returns where the chain of valid records that begins at a position ends.

@@ -258,6 +258,8 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 		f.UpstreamChanged = e.upstreamChanged(ctx, f)
 		if f.Received == 0 {
 			e.findWALEnd(ctx, of.ID, f)
+		} else if f.Received > f.Replayed && rcv.Timeline != known { // else no switch is in progress
+			e.checkReceived(ctx, of.ID, f)
 		}
 	} else {
 		f.Received, f.Replayed, f.ReplayedAt = 0, 0, nil // left over from before the promotion
@@ -320,13 +322,13 @@ func (e *Observer) standbyTimeline(
 	if m.of != of {
 		*m = timelineCache{of: of}
 	}
-	position := max(f.Received, f.Replayed)
+	position := f.Replayed // WAL that was received beyond it may yet be abandoned by a switch
 	switch r := f.Receiver; {
 	case r == nil || r.Timeline == 0:
 	case r.Status == "streaming":
 		*m = timelineCache{of: of, timeline: r.Timeline, upTo: position}
 	case r.Timeline >= m.timeline: // it idles at the end of a timeline while the next comes from the archive
-		*m = timelineCache{of: of, timeline: r.Timeline, upTo: f.Received}
+		*m = timelineCache{of: of, timeline: r.Timeline, upTo: min(f.Received, position)}
 	}
 	if m.timeline != 0 && position > m.upTo && e.newestTimeline(ctx) == m.timeline {
 		m.upTo = position

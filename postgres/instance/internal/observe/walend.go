@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
 // A standby that was restarted replays its own WAL before it starts a WAL receiver. Until then it
@@ -33,7 +34,7 @@ type walScan struct {
 func (e *Observer) findWALEnd(ctx context.Context, of postgres.Postmaster, f *postgres.SQLFacts) {
 	end, err := e.scanWAL(of, f.Position())
 	waits, replayed, failed := e.replayState(ctx)
-	if failed == nil && waits && replayed == f.Replayed {
+	if failed == nil && waits && replayed == f.Replayed && !f.ReplayAtSwitch {
 		return
 	}
 	if end > f.Replayed {
@@ -43,6 +44,48 @@ func (e *Observer) findWALEnd(ctx context.Context, of postgres.Postmaster, f *po
 	if err = errors.Join(err, failed); err != nil || end < replayed {
 		f.LowerBound = true
 		e.Log.Debug("the end of the standby's WAL is not known yet", "reached", end, "error", err)
+	}
+}
+
+// checkReceived replaces a receive position whose WAL is not in pg_wal (safety 3.15).
+func (e *Observer) checkReceived(ctx context.Context, of postgres.Postmaster, f *postgres.SQLFacts) {
+	backlog, err := e.checkBacklog(ctx, f.Replayed, f.Position())
+	if err != nil {
+		f.Received, f.LowerBound = f.Replayed, true
+		e.Log.Debug("the standby's receive position could not be checked", "error", err)
+		return
+	}
+	if backlog.Timeline < f.Timeline {
+		f.Receiver = nil // it says "streaming", and gets nothing that can be replayed
+	}
+	isOutdated := backlog.Timeline > f.Timeline // the position may be of either timeline
+	f.Timeline, f.ReplayAtSwitch = backlog.Timeline, backlog.BeginsTimeline
+	if backlog.IsMissing || isOutdated {
+		f.Received = f.Replayed
+		e.findWALEnd(ctx, of, f)
+	}
+}
+
+// checkBacklog reads the files in one goroutine of its own, as the disk may hang.
+func (e *Observer) checkBacklog(
+	ctx context.Context, replayed postgres.LSN, received postgres.Position,
+) (datadir.Backlog, error) {
+	if !e.scan.mu.TryLock() {
+		return datadir.Backlog{}, errors.New("an earlier read of the WAL has not ended")
+	}
+	var backlog datadir.Backlog
+	done := make(chan error, 1)
+	e.Life.Go(func(context.Context) {
+		var err error
+		backlog, err = e.Data.CheckBacklog(replayed, received)
+		e.scan.mu.Unlock()
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return backlog, err
+	case <-ctx.Done():
+		return datadir.Backlog{}, context.Cause(ctx)
 	}
 }
 
