@@ -235,6 +235,8 @@ func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 		o.SQL.Receiver.Silent, o.SQL.AwaitsWAL = true, true
 	case "streaming-from": // NAME
 		o.SQL.Receiver = &postgres.Receiver{Status: "streaming", Timeline: o.SQL.Timeline, Host: w.next(), Port: 5432}
+	case "at-switch": // TIME: since when it has replayed none of the new timeline's WAL
+		s.v.Local.Internal.AtSwitch, o.SQL.ReplayAtSwitch, o.SQL.AwaitsWAL = w.time(), true, true
 	case "replay-blocked": // by a query
 		o.SQL.ReplayBlocked = true
 	case "prompted":
@@ -278,6 +280,8 @@ func parseRejoin(s *situationBuilder, w *wordScanner) {
 			r.Lineage.Timeline = w.timeline()
 		case "lsn":
 			r.Lineage.LSN = w.lsn()
+		case "restart-at":
+			r.Lineage.RestartAt = w.lsn()
 		case "in-recovery":
 			r.Lineage.InRecovery = true
 		case "sysid":

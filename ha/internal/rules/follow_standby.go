@@ -14,6 +14,7 @@ var standbyRules = []Rule{
 	{"follow.start", unlessPaused, followStart},
 	{"follow.found-starting", unlessPaused, followFoundStarting},
 	{"follow.unopened", unlessPaused, followUnopened},
+	{"follow.unfinished-record", unlessPaused, followUnfinishedRecord},
 	{"follow.not-ready", evenPaused, followNotReady},
 	{"follow.starved", unlessPaused, followStarved},
 	{"follow.upstream", evenPaused, followUpstream},
@@ -74,6 +75,29 @@ func followUnopened(now time.Time, v *state.View) Verdict {
 	}
 	return act("restarting the standby to follow "+v.Upstream().Name+": it rejects connections until it receives "+
 		"more WAL",
+		fastStop(now, v, state.WhyRejoin))
+}
+
+// switchGrace is how long the replay may take to enter a timeline whose WAL has arrived.
+const switchGrace = 2 * time.Second
+
+// followUnfinishedRecord restarts a standby that waits for the rest of a lost primary's last WAL
+// record, and so cannot replay the leader's timeline. If the record crosses the end of a segment,
+// the restart comes before the change of the upstream: the standby would skip WAL, and yet
+// acknowledge it (safety 3.15).
+func followUnfinishedRecord(now time.Time, v *state.View) Verdict {
+	l, since := v.Rejoin.Lineage, v.Local.Internal.AtSwitch
+	own, _, isKnown := postgres.StandingOf(v.Local.Obs)
+	switch {
+	case !isKnown || v.IsReplayPausedByHand() || v.Rejoin.Restarts >= 2:
+		return pass("the standby has no position, its replay was paused manually, or two restarts did not help")
+	case l != nil && l.RestartAt != 0 && own.Position.LSN <= l.RestartAt:
+	case since.IsZero() || !awaitsWAL(v):
+		return pass("no unfinished record holds up the replay")
+	case v.Local.Sent.Sub(since) < switchGrace:
+		return waitAndObserve(now, v, switchGrace/4, "waiting for the replay to enter the new timeline")
+	}
+	return act("restarting the standby: an unfinished WAL record keeps it from replaying the new timeline",
 		fastStop(now, v, state.WhyRejoin))
 }
 

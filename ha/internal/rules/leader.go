@@ -26,6 +26,7 @@ var leaderRules = []Rule{
 	{"leader.incomplete", unlessPaused, reportsFailure(leaderIncomplete)},
 	{"leader.not-ready", evenPaused, leaderNotReady},
 	{"leader.starved", unlessPaused, leaderStarved},
+	{"leader.unfinished-record", unlessPaused, leaderUnfinishedRecord},
 	{"leader.promote-failed", unlessPaused, reportsFailure(leaderPromoteFailed)},
 	{"leader.arm", unlessPaused, leaderArm},
 	{"leader.promote", unlessPaused, leaderPromote},
@@ -392,6 +393,17 @@ func leaderStarved(now time.Time, v *state.View) Verdict {
 		return restartForSettings(now, v, why)
 	}
 	return pass("WAL replay is not paused by insufficient parameter settings")
+}
+
+// leaderUnfinishedRecord restarts a standby that holds the key, and has replayed none of the WAL
+// that it received on its newest timeline. It may be waiting for the rest of an unfinished record,
+// and a promotion would then discard that WAL (safety 3.15).
+func leaderUnfinishedRecord(now time.Time, v *state.View) Verdict {
+	if !v.IsStandby() || !v.Local.Obs.SQL.ReplayAtSwitch {
+		return pass("no unfinished record holds up the replay")
+	}
+	return act("restarting the standby before its promotion: it has not begun to replay its newest timeline",
+		fastStop(now, v, state.WhyRejoin))
 }
 
 // leaderPromoteFailed releases the key when the promotion failed three times, or was refused by

@@ -263,6 +263,11 @@ func foldStalled(now time.Time, v *View, before *postgres.SQLFacts) {
 	if moved || l.NotStreaming.IsZero() {
 		l.Stalled = time.Time{}
 	}
+	if s == nil || !s.ReplayAtSwitch {
+		l.Internal.AtSwitch = time.Time{}
+	} else if l.Internal.AtSwitch.IsZero() {
+		l.Internal.AtSwitch = now
+	}
 	if s == nil {
 		return
 	}

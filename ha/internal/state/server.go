@@ -99,6 +99,8 @@ type LocalInternal struct {
 	HeldEnd postgres.Position `json:",omitzero"`
 	// Senders are the WAL senders of Obs.
 	Senders []SeenSender `json:",omitempty"`
+	// AtSwitch is since when each observation has shown ReplayAtSwitch, or zero.
+	AtSwitch time.Time `json:",omitzero"`
 	// SlowRead is since when each read of the data directory has timed out, or zero.
 	SlowRead time.Time `json:",omitzero"`
 	// WasInProduction is what the files last showed. It is set only while they are unreadable.
