@@ -83,6 +83,7 @@ func everydayOperations() []soakOperation {
 		operation("database", "a database is dropped, and created again", 1, (*soakCluster).recreateDatabase).
 			needing(nil, databaseChore),
 		operation("batch-job", "a load and a rewrite with 100 MB of WAL", 1, (*soakCluster).runBatchJob).printing(6),
+		operation("vacuum-catalogs", "system catalogs are rewritten", 1, (*soakCluster).rewriteCatalogs).printing(3),
 	}
 }
 
@@ -306,16 +307,28 @@ func (c *soakCluster) writeToEachDatabase(ctx context.Context) error {
 	})
 }
 
-// runBatchJob uses psql, whose command tags are the lines at which a fault can strike.
 func (c *soakCluster) runBatchJob(ctx context.Context) error {
-	args := []string{"psql", "-X", "-v", "ON_ERROR_STOP=1", "dbname=postgres keepalives_idle=2 " + c.consumerDSN()}
-	for _, statement := range []string{
-		"drop table if exists batch; create table batch (id int primary key, body text)",
+	return c.psql("drop table if exists batch; create table batch (id int primary key, body text)",
 		"insert into batch select i, repeat(md5(i::text), 50) from generate_series(1, 20000) i",
 		"select pg_logical_emit_message(true, 'a record that spans segments', repeat('x', 20 << 20))",
-		"cluster batch using batch_pkey", "delete from batch where id > 100", "vacuum full batch",
-	} {
+		"cluster batch using batch_pkey", "delete from batch where id > 100", "vacuum full batch")(ctx)
+}
+
+// rewriteCatalogs holds each lock for a while, as the rewrite of a large catalog does.
+func (c *soakCluster) rewriteCatalogs(ctx context.Context) error {
+	var statements []string
+	for _, catalog := range []string{"pg_class", "pg_proc", "pg_authid"} {
+		const rewrite = "do 'begin cluster %[1]s using %[1]s_oid_index; perform pg_sleep(2); end'"
+		statements = append(statements, fmt.Sprintf(rewrite, catalog))
+	}
+	return c.psql(statements...)(ctx)
+}
+
+// psql prints a command tag for each statement: the lines at which a fault can strike.
+func (c *soakCluster) psql(statements ...string) step {
+	args := []string{"psql", "-X", "-v", "ON_ERROR_STOP=1", "dbname=postgres keepalives_idle=2 " + c.consumerDSN()}
+	for _, statement := range statements {
 		args = append(args, "-c", statement)
 	}
-	return c.repeatable(c.command(c.spare, args...))(ctx)
+	return c.repeatable(c.command(c.spare, args...))
 }
