@@ -120,3 +120,15 @@ func TestClockJump(t *testing.T) {
 	back.View = ha.Fold(back.Now, back.View, ha.ClockJumped{By: -time.Hour})
 	assertDecision(t, back, "pulse.load: the DCS has changed")
 }
+
+func TestRefusalOfAFiredGuardEndsWithTheLeadership(t *testing.T) {
+	for fired, want := range []bool{true, false} {
+		s := situation(t, "me a\nlocal standby\nleader b", func(_ time.Time, v *ha.View) {
+			f := &v.Fence
+			f.Armed, f.Problem, f.Lost, f.Fired = false, "it has refused", "it has ended", uint64(fired)
+		})
+		if got := ha.StatusAt(s.Now, &s.View).FenceDown; got != want {
+			t.Errorf("after %d firings, FenceDown is %v", fired, got)
+		}
+	}
+}

@@ -133,7 +133,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 	}
 	s.Unpublished = !rules.IsPublished(v, &s.Member)
 	s.NoSession = v.Session.ID == "" && !v.Session.Failed.IsZero()
-	s.FenceDown = !v.Fence.Unguarded.IsZero() || missesFence(v) || !v.Fence.Armed && v.Fence.Problem != ""
+	s.FenceDown = !v.Fence.Unguarded.IsZero() || missesFence(v) || hasFenceFailed(v)
 	s.WatchdogProblem = v.WatchdogProblem(now)
 	s.CommitsBlockedSince = v.CommitsBlocked
 	s.Replaced, s.Unswept = v.Internal.Data.Withheld, v.Local.Unswept
@@ -226,3 +226,11 @@ func explanation(now time.Time, v *state.View, m *Machine, s *Status) *Explanati
 }
 
 var _ Asker = (*Node)(nil)
+
+// hasFenceFailed reports whether the last order was not carried out. A guard that has fired refuses
+// orders only until the server is down, and a standby gives it none that would show that.
+func hasFenceFailed(v *state.View) bool {
+	f := &v.Fence
+	hasFired := f.Fired > 0 && f.Lost != ""
+	return !f.Armed && f.Problem != "" && !hasFired
+}
