@@ -77,7 +77,8 @@ func (c *Cluster) pollMembers(
 		m, hasKey := memberNamed(*keys, name)
 		switch leads := name == keys.LeaderName(); {
 		case a.Reachable && !leads && (a.Writable || a.Leads || a.FailsafeActive):
-			refusals = append(refusals, refuse(Unsafe, "%s is a primary without the leader key, or follows one", name))
+			refusals = append(refusals, refuse(Unsafe, "%s is a primary without the leader key, or follows one", name).
+				hinted("if the DCS was slow or down a moment ago, failsafe mode ends within a ttl: repeat the command"))
 		case a.Reachable && hasKey:
 			members = append(members, switchMember{Member: m, answer: a})
 		case a.Reachable:

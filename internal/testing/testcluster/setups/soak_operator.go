@@ -99,7 +99,8 @@ var (
 	alreadyDone = regexp.MustCompile(`already paused|is not paused|has already been rolled back|` +
 		`already has the data of PostgreSQL|has no record of a member|already in the required state`)
 	// busy matches the refusals that the load or the backup schedule can cause without a fault.
-	busy = regexp.MustCompile(`maximum_lag_on_failover|restore --cancel|is already running|deadlock detected`)
+	busy = regexp.MustCompile(`maximum_lag_on_failover|restore --cancel|is already running|deadlock detected|` +
+		`failsafe mode ends within`)
 	// hintedCommand matches what a refusal may ask for before the command is repeated.
 	hintedCommand = regexp.MustCompile(`tanistctl ((?:restore|upgrade) --cancel)`)
 )
