@@ -56,6 +56,9 @@ formatting:
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go' 2>/dev/null || find . -name '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "gofmt would change:"; echo "$$unformatted"; exit 1; fi
 
+# The linter's cache names files by path. Entries of a deleted clone would be reported as findings.
+export GOLANGCI_LINT_CACHE ?= $(CURDIR)/out/_lint-cache
+
 ## golangci-lint with the checks of go vet, go.mod, the import rules and the released API
 # It builds the linter. With LINTER=bin/linter/bin/golangci-lint, micromamba installs the same version.
 lint: RECORD := out/lint.json
