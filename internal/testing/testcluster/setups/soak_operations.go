@@ -238,8 +238,8 @@ func (c *soakCluster) install(p testcluster.Programs) step {
 
 func (c *soakCluster) changeAccess(ctx context.Context) error {
 	rule := []string{"hostssl", "all", "reports", "samenet", "scram-sha-256"}
-	return runSteps(ctx, c.tanistctl(append([]string{"hba", "add"}, rule...)...), c.tanistctl("monitor-user"),
-		c.tanistctl(append([]string{"hba", "remove"}, rule...)...))
+	return runSteps(ctx, c.tanistctl(append([]string{"hba", "add"}, rule...)...),
+		c.tanistctl("monitor-user", "--force"), c.tanistctl(append([]string{"hba", "remove"}, rule...)...))
 }
 
 // editFiles changes the files of all members.
@@ -317,7 +317,7 @@ func (c *soakCluster) runBatchJob(ctx context.Context) error {
 // rewriteCatalogs holds each lock for a while, as the rewrite of a large catalog does.
 func (c *soakCluster) rewriteCatalogs(ctx context.Context) error {
 	var statements []string
-	for _, catalog := range []string{"pg_class", "pg_proc", "pg_authid"} {
+	for _, catalog := range []string{"pg_class", "pg_proc", "pg_type"} {
 		const rewrite = "do 'begin cluster %[1]s using %[1]s_oid_index; perform pg_sleep(2); end'"
 		statements = append(statements, fmt.Sprintf(rewrite, catalog))
 	}
