@@ -1,7 +1,6 @@
 package zookeeper_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -142,7 +141,7 @@ func TestGrantedTimeout(t *testing.T) {
 	for _, tc := range []struct{ ask, want time.Duration }{
 		{100 * time.Millisecond, time.Second}, {2 * time.Second, 2 * time.Second}, {time.Minute, 4 * time.Second},
 	} {
-		var log bytes.Buffer
+		var log servertest.Log
 		b := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		x := session(t, b, tc.ask)
 		isLogged := strings.Contains(log.String(), "grants a session timeout that differs from the ttl")
@@ -206,7 +205,7 @@ func TestTickWithoutConf(t *testing.T) {
 			s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
 				Tick: tc.tick, Config: append(tc.limits, "4lw.commands.whitelist=srvr,mntr"),
 			})[0]
-			var log bytes.Buffer
+			var log servertest.Log
 			logger := slog.New(slog.NewTextHandler(&log, nil))
 			b := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Tick: tc.set, Logger: logger})
 			x := session(t, b, time.Second)
@@ -273,7 +272,7 @@ func TestConfUnanswered(t *testing.T) {
 			<-t.Context().Done()
 		}
 	})
-	var log bytes.Buffer
+	var log servertest.Log
 	logger := slog.New(slog.NewTextHandler(&log, nil))
 	x := session(t, open(t, zookeeper.Config{Hosts: []string{p.Addr()}, Logger: logger}), 30*time.Second)
 	got := x.(dcs.Paced).Pace().Takes
