@@ -151,18 +151,30 @@ func TestBypass(t *testing.T) {
 	const subset = `{"addresses": [{"ip": "127.0.0.1"}], "ports": [{"name": "https", "port": %d}]}`
 	port := func(s *server) int { return s.Listener.Addr().(*net.TCPAddr).Port }
 	service.endpoints.Store(new(fmt.Sprintf(`{"subsets": [`+subset+`,`+subset+`]}`, port(a), port(b))))
-	ask := asker(t, k, dir, io.Discard)
-	first, second := ask(), ask()
-	if min(first, second) != "200 a t HTTP/2.0" || max(first, second) != "200 b t HTTP/2.0" {
-		t.Fatalf("two connections: %s, %s", first, second)
+	if got := asker(t, k, dir, io.Discard)(); got != "200 a t HTTP/2.0" && got != "200 b t HTTP/2.0" {
+		t.Fatalf("with the right: %s", got)
+	}
+
+	// An HTTP client may open a spare connection, which would take a server's turn.
+	dialer := newBypass(service.Client(), service.URL, slog.New(slog.DiscardHandler))
+	dial := func() string {
+		conn, err := dialer.dial(t.Context(), "tcp", service.address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		return map[string]string{a.address: "a", b.address: "b", service.address: "service"}[conn.RemoteAddr().String()]
+	}
+	if got := dial() + dial(); got != "ab" && got != "ba" {
+		t.Fatalf("two connections: %s", got)
 	}
 	service.endpoints.Store(new("garbage"))
 	a.Close()
-	if first, second := ask(), ask(); first != "200 b t HTTP/2.0" || second != first {
-		t.Fatalf("one server is gone, and the Service lists none: %s, %s", first, second)
+	if got := dial() + dial(); got != "bb" {
+		t.Fatalf("one server is gone, and the Service lists none: %s", got)
 	}
 	b.Close()
-	if got := ask(); got != "200 service t HTTP/2.0" {
+	if got := dial(); got != "service" {
 		t.Fatalf("both servers are gone: %s", got)
 	}
 }
