@@ -132,6 +132,10 @@ func TestErrorsShowResponse(t *testing.T) {
 					fmt.Fprint(w, `{"ID":"me"}`)
 				case r.URL.Path == "/v1/connect/ca/roots":
 					fmt.Fprint(w, `{"TrustDomain":"here"}`)
+				case r.URL.Path == "/v1/session/info/me":
+					w.Header().Set("X-Consul-Index", "9")
+					w.Header().Set("X-Consul-LastContact", "0")
+					fmt.Fprint(w, `[]`)
 				default:
 					t.Errorf("asked for %s", r.URL)
 				}

@@ -156,6 +156,7 @@ var facts = map[string]fact{
 	"SQL.LowerBound":              exact,
 	"SQL.ReplayPaused":            exact,
 	"SQL.ReplayBlocked":           testedBy("TestUnblockReplay"),
+	"SQL.ReplayAtSwitch":          testedBy("TestStandbyWithARecordUpToTheEndOfAPage"),
 	"SQL.AwaitsWAL":               exact,
 	"SQL.Restores":                exact,
 	"SQL.StartedAt":               nonZero,
@@ -214,7 +215,7 @@ var facts = map[string]fact{
 }
 
 // neverSet are fields that an observation leaves empty: a Lineage has them as the result of a task.
-var neverSet = []string{"Target.SystemID", "Target.InRecovery", "Target.LSN", "Target.Gone"}
+var neverSet = []string{"Target.SystemID", "Target.InRecovery", "Target.LSN", "Target.Gone", "Target.RestartAt"}
 
 // absent is shown for a field of a part that the observation lacks.
 const absent = "absent"
