@@ -232,3 +232,23 @@ func TestTokenFromBeforeAWipe(t *testing.T) {
 		}
 	}
 }
+
+// The check of a lost lease needs no right beyond the keys of the cluster.
+func TestLostLeaseOfARestrictedUser(t *testing.T) {
+	servertest.SkipIfShort(t)
+	endpoints := servertest.EtcdEndpoints(servertest.StartEtcd(t, servertest.EtcdOptions{}))
+	enableAuth(t, newEtcdClient(t, clientv3.Config{Endpoints: endpoints}), "tanist", "p", "/service/")
+	b := open(t, etcd3.Config{Endpoints: endpoints, Username: "tanist", Password: "p"})
+	x := session(t, b, time.Minute)
+	if err := x.Close(within(t, limit)); err != nil {
+		t.Fatal(err)
+	}
+	write := dcs.Txn{Do: []dcs.Write{{Key: "/service/leader", Value: []byte("a"), Session: x}}}
+	if _, err := b.Apply(within(t, limit), write); !errors.Is(err, dcs.ErrSessionLost) {
+		t.Errorf("a write: %v", err)
+	}
+	held := dcs.Txn{If: []dcs.Cond{{Key: "/service/leader", Session: x.ID()}}}
+	if _, err := x.Confirm(within(t, limit), held); !errors.Is(err, dcs.ErrSessionLost) {
+		t.Errorf("a confirmation: %v", err)
+	}
+}

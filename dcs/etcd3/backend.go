@@ -118,7 +118,7 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 func (b *Backend) verifySessionLost(ctx context.Context, tx dcs.Txn, lost error) error {
 	for _, w := range tx.Do {
 		if x, ok := w.Session.(*session); ok {
-			return x.verifyLost(ctx, lost)
+			return x.verifyLost(ctx, tx, lost)
 		}
 	}
 	return lost

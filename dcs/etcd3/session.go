@@ -93,7 +93,7 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 	for {
 		alive, err := s.keepAlive(ctx, "confirm")
 		if errors.Is(err, errNoLease) {
-			err = s.verifyLost(ctx, err)
+			err = s.verifyLost(ctx, tx, err)
 		}
 		if err != nil {
 			return dcs.Applied{}, reclassifyAsUnknown(first != nil, err)
@@ -125,9 +125,14 @@ func confirmUnknownError(cause error) error {
 }
 
 // verifyLost is called when the lease is gone. It checks that this is the store that granted the
-// lease, which a keepalive's response does not show.
-func (s *session) verifyLost(ctx context.Context, gone error) error {
-	if _, err := s.backend.apply(ctx, "compare", dcs.Txn{}); err != nil {
+// lease, which a keepalive's response does not show. Any comparison will do, whatever its result,
+// but the user may have no right to other keys than those of tx.
+func (s *session) verifyLost(ctx context.Context, tx dcs.Txn, gone error) error {
+	probe := dcs.Txn{If: tx.If}
+	if len(tx.Do) > 0 {
+		probe.If = []dcs.Cond{{Key: tx.Do[0].Key, Absent: true}}
+	}
+	if _, err := s.backend.apply(ctx, "compare", probe); err != nil {
 		return reclassifyAsUnknown(true, err)
 	}
 	if s.backend.tracker.storeID() != s.storeID {
