@@ -41,3 +41,6 @@ func (b *Rulebook) PassesCheck(id RuleID, now time.Time, v *View) bool {
 	d := b.checkOf(id)(now, v.state())
 	return !rules.ResolveVerdict(now, v.state(), &d, false)
 }
+
+// FenceFaultOf is the fault that a node records for an error of its fence.
+var FenceFaultOf = fenceFaultOf

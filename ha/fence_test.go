@@ -1,11 +1,13 @@
 package ha_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/guard"
 	"github.com/tanist-ha/tanist/ha/hatest"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -129,6 +131,24 @@ func TestRefusalOfAFiredGuardEndsWithTheLeadership(t *testing.T) {
 		})
 		if got := ha.StatusAt(s.Now, &s.View).FenceDown; got != want {
 			t.Errorf("after %d firings, FenceDown is %v", fired, got)
+		}
+	}
+}
+
+// The guard that refuses may be an earlier agent's, whose firing this node has not seen.
+func TestStandbyReportsOnlyLastingFenceFailures(t *testing.T) {
+	for err, want := range map[error]bool{
+		&guard.RefusedError{Why: "it has fired", Fired: true}:               false,
+		&guard.RefusedError{Why: "there is no such process any more"}:       false,
+		&guard.RefusedError{Why: "/proc hides it", Advice: "remount /proc"}: true,
+		errors.New("no guard could be started"):                             true,
+	} {
+		s := situation(t, "me a\nlocal standby\nleader b", nil)
+		s.View.Lanes[ha.LaneFence] = ha.Flight{ID: 5, Since: s.Now, Name: "arm fence"}
+		s.View = ha.Fold(s.Now, s.View, ha.FenceArmed{ID: 5, Fault: ha.FenceFaultOf(err)})
+		status := ha.StatusAt(s.Now, &s.View)
+		if status.FenceDown != want || strings.Contains(status.Fence, err.Error()) != want {
+			t.Errorf("after %q, the fence is %q, and down is %t", err, status.Fence, status.FenceDown)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/wrapper"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -139,7 +141,7 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 		return FailsafeAnswered{ID: r.ID, Sent: r.Sent, Answers: n.cfg.Peers.Failsafe(ctx, a.Members, a.Ask)}
 	case ArmFence:
 		err := n.cfg.Fence.Arm(ctx, a.Order)
-		return FenceArmed{ID: r.ID, Order: a.Order, Fence: n.cfg.Fence.Describe(), Fault: faultOf(err)}
+		return FenceArmed{ID: r.ID, Order: a.Order, Fence: n.cfg.Fence.Describe(), Fault: fenceFaultOf(err)}
 	case CheckWatchdog:
 		return WatchdogChecked{ID: r.ID, Fault: faultOf(n.cfg.Watchdog.Check(ctx))}
 	case ArmWatchdog:
@@ -233,6 +235,16 @@ func faultOf(err error) *Fault {
 		f.Kind = FaultUnavailable
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		f.Kind = FaultOutOfFiles
+	}
+	return f
+}
+
+// fenceFaultOf is faultOf for an order to the fence. A guard's refusal has a hint if the host is at
+// fault. Without one, the order came too late: the server had exited, or a guard had fired.
+func fenceFaultOf(err error) *Fault {
+	f := faultOf(err)
+	if refusal, ok := errors.AsType[hinted.Error](err); ok && refusal.Hint() == "" {
+		f.Kind = state.FaultOutdated
 	}
 	return f
 }

@@ -191,12 +191,22 @@ func whyUnapplied(v *state.View) string {
 // new one before its promotion.
 func missesFence(v *state.View) bool { return v.Fence.Lost != "" && (v.MayWrite() || v.HoldsKey()) }
 
+// hasFenceFailed reports whether the last order failed for a reason that the next one may meet too.
+// A standby gives no orders, so its last failure stays in the view.
+func hasFenceFailed(v *state.View) bool {
+	f := &v.Fence
+	hasFired := f.Fired > 0 && f.Lost != ""
+	return !f.Armed && f.Problem != "" && !hasFired && v.Internal.FenceFault != state.FaultOutdated
+}
+
 func describeFence(v *state.View) string {
 	switch {
 	case !v.Fence.Unguarded.IsZero():
 		return v.Self.Fence + ": the server has had no guard since " + v.Fence.Unguarded.Format(time.RFC3339Nano)
 	case missesFence(v):
 		return "lost: " + v.Fence.Lost
+	case hasFenceFailed(v):
+		return v.Self.Fence + ": the last order failed: " + v.Fence.Problem
 	case v.Fence.Armed && v.Self.Fence != (Unfenced{}).Describe():
 		return v.Self.Fence + ", armed until " + v.Fence.Order.Kill.Format(time.RFC3339Nano)
 	}
@@ -226,11 +236,3 @@ func explanation(now time.Time, v *state.View, m *Machine, s *Status) *Explanati
 }
 
 var _ Asker = (*Node)(nil)
-
-// hasFenceFailed reports whether the last order was not carried out. A guard that has fired refuses
-// orders only until the server is down, and a standby gives it none that would show that.
-func hasFenceFailed(v *state.View) bool {
-	f := &v.Fence
-	hasFired := f.Fired > 0 && f.Lost != ""
-	return !f.Armed && f.Problem != "" && !hasFired
-}

@@ -6,6 +6,12 @@ import (
 	"strings"
 )
 
+// Error is an error that can carry advice.
+type Error interface {
+	error
+	Hint() string
+}
+
 // Wrap returns err with a hint, which is not part of its message.
 func Wrap(err error, hint string) error { return &hintedError{err, hint} }
 
@@ -19,10 +25,7 @@ func (e *hintedError) Hint() string  { return e.hint }
 
 // Hint returns the hint of the outermost error in err's tree that has a method Hint, or "".
 func Hint(err error) string {
-	if advice, ok := errors.AsType[interface {
-		error
-		Hint() string
-	}](err); ok {
+	if advice, ok := errors.AsType[Error](err); ok {
 		return advice.Hint()
 	}
 	return ""

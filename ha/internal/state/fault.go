@@ -12,6 +12,7 @@ const (
 	FaultRefused     FaultKind = "refused"      // a command of the user forbids it; nothing was done
 	FaultOutOfFiles  FaultKind = "out of files" // the process had no file descriptor left
 	FaultWALGone     FaultKind = "WAL gone"     // the upstream has removed WAL that the task needs
+	FaultOutdated    FaultKind = "outdated"     // an order to the fence came too late for its server
 	FaultOther       FaultKind = "error"
 )
 

@@ -24,7 +24,7 @@ func (e FenceArmed) fold(now time.Time, v *View) {
 		if f.Armed {
 			f.Lost = "it did not acknowledge: " + e.Fault.Text
 		}
-		f.Armed, f.Failed, f.Problem = false, now, e.Fault.Text
+		f.Armed, f.Failed, f.Problem, v.Internal.FenceFault = false, now, e.Fault.Text, e.Fault.Kind
 		f.Failures++
 	case f.Suspect == e.ID:
 		f.Failed = time.Time{}
@@ -44,7 +44,7 @@ func (e FenceArmed) fold(now time.Time, v *View) {
 func (e FenceDisarmed) fold(now time.Time, v *View) {
 	f := &v.Fence
 	if e.Fault != nil { // it may still be carried out: until it is armed again, it guards nothing
-		f.Failed, f.Problem = now, e.Fault.Text
+		f.Failed, f.Problem, v.Internal.FenceFault = now, e.Fault.Text, e.Fault.Kind
 		return
 	}
 	f.Dismissed = false

@@ -105,6 +105,8 @@ type View struct {
 type ViewInternal struct {
 	// GaveUpKind is the kind of GaveUp.
 	GaveUpKind nodeapi.GaveUpKind `json:",omitempty"`
+	// FenceFault is the kind of Fence.Problem.
+	FenceFault FaultKind `json:",omitempty"`
 	// Checkpoint runs beside the rules, unlike a task.
 	Checkpoint     CheckpointView `json:",omitzero"`
 	CheckpointCall CheckpointCall `json:",omitzero"`

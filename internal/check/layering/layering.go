@@ -40,7 +40,7 @@ var roots = map[string][]string{
 		"ha/internal/rules", "ha/internal/state", "ha/internal/settings", "ha/internal/findings", "finding",
 		"internal/cluster/keyfindings", "ha/internal/report",
 		"internal/log/logqueue", "ha/nodeapi", "internal/cluster/takeover", "internal/wrapper",
-		"internal/pg/superseded",
+		"internal/pg/superseded", "internal/hinted",
 	},
 	"internal/wrapper":       nil,
 	"internal/pg/superseded": nil,
