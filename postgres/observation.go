@@ -188,6 +188,7 @@ type SQLFacts struct {
 	ReplayBlocked bool `json:",omitempty"`
 	// ReplayAtSwitch means that a standby has received WAL of a new timeline, and has replayed only
 	// up to its beginning. If that lasts, the replay waits for the rest of an unfinished record.
+	// In Observation.Unopened it means that the files do not rule this out.
 	ReplayAtSwitch bool `json:",omitempty"`
 	// AwaitsWAL means that a standby has replayed all its WAL and waits for more.
 	AwaitsWAL bool      `json:",omitempty"`

@@ -2,6 +2,8 @@ package instance
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -123,4 +125,76 @@ func TestCatalogLocksInTheWAL(t *testing.T) {
 			t.Errorf("after %s: the end is %s, with WAL up to %s: %v", step.sql, end, flushed, err)
 		}
 	}
+}
+
+// TestCatalogLockOnADelayedStandby: a lock counts from when the delayed replay takes it, until the
+// replay releases it.
+//
+//tier:newest
+func TestCatalogLockOnADelayedStandby(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.Settings.Parameters["autovacuum"] = "off" // no other commits
+	a := newPrimary(t, cfg)
+	b, locker := standbyOf(t, a, "b"), a.keptSession()
+	locker("SELECT pg_replication_origin_create('o')")
+	locker("SELECT pg_replication_origin_session_setup('o')") // its commit records have a longer header
+	isLocked := func(delay time.Duration) bool {
+		end, err := b.data.EndIfBlocked(t.Context(), &datadir.SnapshotScan{IsOpen: true, Delay: delay})
+		b.must(err)
+		return end.LSN != 0
+	}
+	locker("BEGIN; LOCK pg_largeobject; CREATE TABLE public.t (); COMMIT")
+	b.awaitResult("SELECT count(*) FROM public.t", "0")
+	if early, late := isLocked(time.Hour), isLocked(time.Microsecond); early || late {
+		t.Errorf("locked while an earlier commit is delayed: %v; after the delay: %v", early, late)
+	}
+	a.sql("CHECKPOINT")
+	locker("BEGIN; LOCK pg_largeobject; INSERT INTO public.t DEFAULT VALUES; COMMIT")
+	b.awaitResult("SELECT count(*) FROM public.t", "1")
+	b.sql("CHECKPOINT") // the scan begins after the earlier commits
+	if !isLocked(time.Hour) {
+		t.Error("not locked while the commit that releases the lock is delayed")
+	}
+}
+
+// TestCatalogLockAndAHangingArchive: the standby has a position, and gets to its upstream without a
+// restart. An older prepared transaction then keeps the lock alive, until the finding's remedy.
+func TestCatalogLockAndAHangingArchive(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.Settings.Parameters["max_prepared_transactions"] = "1"
+	a := newPrimary(t, cfg)
+	cfg = testConfig(t, cfg.BinDir, "b")
+	cfg.Settings.Parameters["max_prepared_transactions"] = "1"
+	cfg.Settings.RecoveryConf = map[string]string{"restore_command": "test -e hang && sleep 600; false"}
+	b := newNode(t, cfg)
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.follow(a)
+	a.sql("BEGIN; CREATE TABLE public.t (); PREPARE TRANSACTION 'older'")
+	a.eventually("the agent's session", func(o postgres.Observation) bool { return o.SQL != nil })
+	a.keptSession()("BEGIN; LOCK pg_db_role_setting; CHECKPOINT") // blocks only logins
+	end := a.observe().SQL.Flush
+	b.eventually("the lock", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= end })
+	b.must(os.WriteFile(filepath.Join(cfg.DataDir, "hang"), nil, 0o600))
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	b.awaitInTime("restore_command", func(context.Context) bool {
+		return b.runningRestoreCommand(b.server.Running()) != nil
+	})
+	b.observer.Close() // a new agent has no session
+	isLockedAtEnd := func(ctx context.Context) bool {
+		o := b.Observe(ctx)
+		return isUnopened(o) && o.Unopened.Replayed >= end
+	}
+	b.awaitInTime("a position", isLockedAtEnd)
+
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	a.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	a.sql("CHECKPOINT")
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskSkipArchive, Upstream: a.upstream()})
+	a.awaitResult("SELECT replay_lsn >= pg_current_wal_flush_lsn() FROM pg_stat_replication", "t")
+	end = a.observe().SQL.Flush
+	b.awaitInTime("the lock on the new timeline", isLockedAtEnd)
+	a.sql("COMMIT PREPARED 'older'")
+	a.sql("CHECKPOINT")
+	b.awaitResult("SELECT count(*) FROM public.t", "0")
 }

@@ -67,8 +67,14 @@ func (i *Instance) changeUpstream(ctx context.Context, r *process.Run, t postgre
 	if err := r.Signal(unix.SIGHUP); err != nil {
 		return fmt.Errorf("reload: %w", err)
 	}
+	if i.answersNobody() {
+		return nil
+	}
 	return i.awaitUpstreamSettings(ctx, r, st)
 }
+
+// answersNobody reports whether the standby needs more WAL before it can be queried (safety 3.10).
+func (i *Instance) answersNobody() bool { return i.observer.IsLocked() || i.isStillStarting() }
 
 // awaitUpstreamSettings returns when the server has loaded the settings for the new upstream.
 func (i *Instance) awaitUpstreamSettings(ctx context.Context, r *process.Run, want conf.Stream) error {
@@ -110,7 +116,9 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 		session.LogFailure(ctx, i.log, "the replication slot of this member could not be created on its upstream", err,
 			"upstream", u.Name, "slot", u.Slot)
 	}
-	l.RestartAt = i.noteSplitRecord(ctx, u, l)
+	if l.RestartAt, err = i.noteSplitRecord(ctx, conn, *l); err != nil {
+		return postgres.Outcome{}, err
+	}
 	l.Gone = t.End != 0 && (i.isHistoryMissing(ctx, conn, t.Timeline, l.Timeline) || isWALRemoved(ctx, conn, t))
 	return postgres.Outcome{Lineage: l}, nil
 }

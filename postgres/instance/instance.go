@@ -36,10 +36,9 @@ type Instance struct {
 	adoptedCheckMu          sync.Mutex // keeps an opening from beginning during that check
 
 	// These belong to the task that runs.
-	refusedAt postgres.LSN // Task.End of a promotion that CheckReached refused, until the next start
-	// splitUpstream is the server whose timeline the next start must begin: see noteSplitRecord.
-	splitUpstream     *postgres.Upstream
-	isAwaitedBySource bool // see warnIfAwaited
+	refusedAt         postgres.LSN // Task.End of a promotion that CheckReached refused, until the next start
+	split             *splitPlan   // for the next start with an upstream; nil if there is none
+	isAwaitedBySource bool         // see warnIfAwaited
 }
 
 // New makes an Instance and adopts the server if it runs. It fails as root, without the PostgreSQL

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
@@ -90,8 +91,8 @@ func (i *Instance) openStandbyControlFile() (*os.File, error) {
 	return control, nil
 }
 
-// prepareTimeline refuses to promote a server that targets a timeline other than its own, and
-// reserves the timeline numbers that t must skip.
+// prepareTimeline refuses to promote a server that targets a timeline other than its own, or
+// would discard its newest one. It reserves the timeline numbers that t must skip.
 func (i *Instance) prepareTimeline(ctx context.Context, r *process.Run, t postgres.Task) (err error) {
 	if t.End != 0 && r.RestartReason == nil {
 		if r.RestartReason, err = i.data.CheckReached(t.End); err != nil {
@@ -101,14 +102,38 @@ func (i *Instance) prepareTimeline(ctx context.Context, r *process.Run, t postgr
 			i.refusedAt = t.End
 		}
 	}
-	if r.RestartReason != nil || t.Timeline == 0 {
+	if r.RestartReason != nil {
 		return r.RestartReason
 	}
 	c, err := i.data.ReadControl(ctx)
 	if err != nil {
 		return err
 	}
+	if err := i.checkPastSwitch(ctx, r, c); err != nil || t.Timeline == 0 {
+		return err
+	}
 	return i.data.ReserveTimeline(max(c.Timeline, c.MinRecoveryTimeline), t.Timeline)
+}
+
+// checkPastSwitch refuses a promotion that could end the recovery at an unfinished record, before
+// WAL that the standby has acknowledged (safety 3.15). The rules restart such a standby, but an
+// observation can miss it. The server is asked only if its files leave a doubt.
+func (i *Instance) checkPastSwitch(ctx context.Context, r *process.Run, c *postgres.Control) error {
+	at, err := i.data.HeldSwitch(c)
+	if err != nil { // WAL in a format that we cannot read must not prevent a failover
+		i.log.Warn("it is unknown whether the standby has begun to replay its newest timeline", "error", err)
+	}
+	if at == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, session.OptionalLoginTimeout)
+	defer cancel()
+	rows, err := i.observer.Borrow(r)(ctx, "SELECT pg_last_wal_replay_lsn()")
+	if err == nil && (&sqlresult.Row{Cols: rows[0]}).LSN() > at {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("a promotion could discard the WAL after the timeline switch at %s, where the "+
+		"replay may wait for an unfinished record (hint: restart the standby first)", at), err)
 }
 
 // confirmTimeline checks that the promotion used the requested timeline number, if there is one.

@@ -165,10 +165,26 @@ func (i *Instance) endRestoresUntilStreaming(ctx context.Context, r *process.Run
 			}
 			continue
 		}
+		if i.answersNobody() {
+			if i.isReceiving(ctx, r, on) {
+				return nil
+			}
+			continue
+		}
 		rows, err := query(ctx, streams)
 		if err != nil || (&sqlresult.Row{Cols: rows[0]}).Bool() {
 			return err
 		}
 	}
 	return errors.Join(errors.New("the standby does not stream yet"), context.Cause(ctx))
+}
+
+// isReceiving reports without a query whether a WAL receiver runs, and has reached a timeline.
+func (i *Instance) isReceiving(ctx context.Context, r *process.Run, on postgres.Timeline) bool {
+	c, err := i.data.ReadControl(ctx)
+	if err != nil || r.ChildByTitle(i.conf.ClusterName(), "walreceiver") == 0 {
+		return false
+	}
+	stored, err := i.data.Stored(c)
+	return err == nil && stored.Timeline >= on
 }

@@ -3,7 +3,6 @@ package instance
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
@@ -11,71 +10,66 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// historyFetchTimeout bounds what a start asks of the leader to get past a datadir.SplitRecord.
-const historyFetchTimeout = 10 * time.Second
+// splitPlan is what a start needs to get past a datadir.SplitRecord without asking the upstream.
+type splitPlan struct {
+	upstream  postgres.Lineage
+	histories map[postgres.Timeline]string // the files of the timelines that follow the record
+}
 
-// noteSplitRecord looks for a datadir.SplitRecord on the way to u's timeline, and leaves it to the
-// next start. It returns postgres.Lineage.RestartAt.
-func (i *Instance) noteSplitRecord(ctx context.Context, u *postgres.Upstream, l *postgres.Lineage) postgres.LSN {
-	i.splitUpstream = nil
+// noteSplitRecord looks for a datadir.SplitRecord on the way to the timeline of conn's server, and
+// leaves it to the next start. It returns postgres.Lineage.RestartAt.
+func (i *Instance) noteSplitRecord(ctx context.Context, conn postgres.Conn, l postgres.Lineage) (postgres.LSN, error) {
+	i.split = nil
 	if len(l.History) == 0 || !disk.MayExist(i.data.ControlPath()) {
-		return 0
+		return 0, nil
 	}
 	var split *datadir.SplitRecord
 	control, err := i.data.ReadControl(ctx)
 	if err == nil {
-		split, err = i.data.FindSplitRecord(control, *l)
+		split, err = i.data.FindSplitRecord(control, l)
 	}
 	if err != nil {
 		i.log.Info("it is unknown whether our WAL ends with an unfinished record", "error", err)
 	}
 	if split == nil {
-		return 0
+		return 0, nil
 	}
-	if i.splitUpstream = u; i.server.Running() == nil {
-		return 0
-	}
-	return split.At.LSN
-}
-
-// passSplitRecord prepares pg_wal so that the standby streams u's timeline from its beginning. It
-// checks again, as the data or the upstream may have changed since noteSplitRecord.
-func (i *Instance) passSplitRecord(ctx context.Context, u *postgres.Upstream, control *postgres.Control) error {
-	ctx, cancel := context.WithTimeout(ctx, historyFetchTimeout)
-	defer cancel()
-	conn, err := i.openUpstreamForTask(ctx, u)
-	if err != nil {
-		return fmt.Errorf("connect to %s for replication: %w", u.Name, err)
-	}
-	defer sqlresult.Close(conn)
-	l, err := readLineage(ctx, conn)
-	if err != nil {
-		return fmt.Errorf("read the timeline history of %s: %w", u.Name, err)
-	}
-	split, err := i.data.FindSplitRecord(control, *l)
-	if split == nil {
-		return err
-	}
+	plan := &splitPlan{upstream: l, histories: map[postgres.Timeline]string{}}
 	for t := split.At.Timeline + 1; t <= split.Next; t++ {
-		if err := i.fetchHistory(ctx, conn, t); err != nil {
-			return fmt.Errorf("fetch the history of timeline %d: %w", t, err)
+		switch text, err := sqlresult.HistoryFile(ctx, conn, t); {
+		case err == nil:
+			plan.histories[t] = text
+		case sqlresult.Code(err) != postgres.CodeUndefinedFile:
+			return 0, fmt.Errorf("fetch the history of timeline %d: %w", t, err)
+		case !disk.MayExist(i.data.HistoryPath(t)):
+			return 0, nil // it cannot stream at all: see isHistoryMissing
 		}
 	}
-	if err := i.data.BeginTimeline(*split); err != nil {
-		return fmt.Errorf("create the first WAL segment of timeline %d: %w", split.Next, err)
+	if i.split = plan; i.server.Running() == nil {
+		return 0, nil
 	}
-	i.log.Info("skipping the unfinished last record of a timeline", "at", split.At, "next", split.Next)
-	return nil
+	return split.At.LSN, nil
 }
 
-// fetchHistory copies a missing history file, as a WAL receiver does.
-func (i *Instance) fetchHistory(ctx context.Context, conn postgres.Conn, t postgres.Timeline) error {
-	if exists, err := disk.Lookup(i.data.HistoryPath(t)); exists || err != nil {
-		return err
-	}
-	text, err := sqlresult.HistoryFile(ctx, conn, t)
+// passSplitRecord prepares pg_wal so that the standby streams the upstream's timeline from its
+// beginning. It checks again, as the data may have changed since noteSplitRecord. After an error
+// the standby must not stream: it would acknowledge commits beyond a gap.
+func (i *Instance) passSplitRecord(control *postgres.Control) error {
+	split, err := i.data.FindSplitRecord(control, i.split.upstream)
 	if err != nil {
 		return err
 	}
-	return disk.Write(i.data.HistoryPath(t), []byte(text), i.data.FileMode())
+	if split != nil {
+		for t, text := range i.split.histories {
+			if err := disk.Write(i.data.HistoryPath(t), []byte(text), i.data.FileMode()); err != nil {
+				return fmt.Errorf("write the history of timeline %d: %w", t, err)
+			}
+		}
+		if err := i.data.BeginTimeline(*split); err != nil {
+			return fmt.Errorf("create the first WAL segment of timeline %d: %w", split.Next, err)
+		}
+		i.log.Info("skipping the unfinished last record of a timeline", "at", split.At, "next", split.Next)
+	}
+	i.split = nil
+	return nil
 }

@@ -1,8 +1,11 @@
 package instance
 
 import (
+	"context"
 	"fmt"
+	"os"
 	"strconv"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -13,7 +16,8 @@ import (
 
 // failOverWithinRecord promotes b while both standbys have only the first pages of a record: up to
 // the end of a segment, or of a page within it. c keeps its silent link to the old primary.
-func failOverWithinRecord(t *testing.T, toSegmentEnd bool) (b, c *node, fork postgres.LSN) {
+// The record's transaction runs the statements first.
+func failOverWithinRecord(t *testing.T, toSegmentEnd bool, statements ...string) (b, c *node, fork postgres.LSN) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.InitDB = append(cfg.InitDB, "--wal-segsize=1")
 	cfg.Settings.Parameters["autovacuum"], cfg.Settings.Parameters["wal_buffers"] = "off", "64kB"
@@ -40,6 +44,9 @@ func failOverWithinRecord(t *testing.T, toSegmentEnd bool) (b, c *node, fork pos
 		size = 3 << 19
 		freeze(walWriter)
 	}
+	for _, sql := range statements {
+		a.must(session.Exec(t.Context(), sql))
+	}
 	a.must(session.Exec(t.Context(), fmt.Sprintf("SELECT pg_logical_emit_message(true, 'x', repeat('x', %d))", size)))
 	for _, n := range []*node{b, c} {
 		n.eventually("the first pages of the record", func(o postgres.Observation) bool {
@@ -55,6 +62,7 @@ func failOverWithinRecord(t *testing.T, toSegmentEnd bool) (b, c *node, fork pos
 	return b, c, b.data.Target().History[0].LSN
 }
 
+//tier:newest
 func TestStandbyWithARecordUpToTheEndOfASegment(t *testing.T) {
 	b, c, fork := failOverWithinRecord(t, true)
 	compare := postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()}
@@ -78,6 +86,17 @@ func TestStandbyWithARecordUpToTheEndOfASegment(t *testing.T) {
 
 	c.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	c.mustRun(compare)
+	// It does not stream as long as pg_wal cannot be prepared.
+	obstacle := c.data.HistoryPath(3)
+	c.must(os.RemoveAll(obstacle))
+	c.must(os.MkdirAll(obstacle+"/x", 0o700))
+	for range 2 {
+		_, err := c.tryRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+		if err == nil || !strings.Contains(err.Error(), "unfinished last WAL record") {
+			t.Fatalf("the start: %v", err)
+		}
+	}
+	c.must(os.RemoveAll(obstacle))
 	c.follow(b)
 	c.awaitResult("SELECT count(*) FROM public.t", "1")
 	if at := c.mustRun(compare).Lineage.RestartAt; at != 0 {
@@ -89,8 +108,12 @@ func TestStandbyWithARecordUpToTheEndOfASegment(t *testing.T) {
 func TestPromotionAfterASkippedRecord(t *testing.T) {
 	b, c, _ := failOverWithinRecord(t, true)
 	c.mustRun(postgres.Task{Kind: postgres.TaskStop})
-	c.must(c.passSplitRecord(t.Context(), b.upstream(), c.observe().Control))
-	c.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	c.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	c.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	if got := c.data.Target().Timeline; got != 3 {
+		t.Errorf("without its upstream, the start has prepared timeline %d", got)
+	}
 	c.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 4})
 	c.sql("INSERT INTO public.t DEFAULT VALUES")
 	standbyOf(t, c, "d").awaitResult("SELECT count(*) FROM public.t", "1")
@@ -103,10 +126,7 @@ func TestStandbyWithARecordUpToTheEndOfAPage(t *testing.T) {
 	if l := c.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()}).Lineage; l.RestartAt != 0 {
 		t.Errorf("a restart is needed at %s, although most such standbys follow without one", l.RestartAt)
 	}
-	for _, timeline := range []postgres.Timeline{2, 3} {
-		c.must(disk.Copy(b.data.HistoryPath(timeline), c.data.HistoryPath(timeline), 0o600))
-	}
-	c.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: b.upstream()})
+	c.followWithHistory(b)
 	end := b.eventually("a position", func(o postgres.Observation) bool { return o.SQL != nil }).SQL.Flush
 	s := c.eventually("the new WAL", func(o postgres.Observation) bool {
 		return o.SQL != nil && o.SQL.AwaitsWAL && o.SQL.Timeline == 3 && o.SQL.Position().LSN >= end
@@ -115,10 +135,62 @@ func TestStandbyWithARecordUpToTheEndOfAPage(t *testing.T) {
 	if s.ReplayAtSwitch != (s.Replayed == fork) {
 		t.Errorf("ReplayAtSwitch is %v", s.ReplayAtSwitch)
 	}
+	if s.ReplayAtSwitch {
+		_, err := c.tryRun(postgres.Task{Kind: postgres.TaskPromote})
+		if err == nil || !strings.Contains(err.Error(), "could discard") {
+			t.Fatalf("a promotion without a restart: %v", err)
+		}
+	}
 	c.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	c.mustRun(postgres.Task{Kind: postgres.TaskStart})
 	c.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	if rows := c.sql("SELECT count(*) FROM public.t"); rows != "1" {
 		t.Errorf("after a restart and a promotion it has %s rows, want 1", rows)
 	}
+}
+
+// followWithHistory changes the upstream of a standby that has its history, as from an archive.
+func (n *node) followWithHistory(up *node) {
+	for _, timeline := range []postgres.Timeline{2, 3} {
+		n.must(disk.Copy(up.data.HistoryPath(timeline), n.data.HistoryPath(timeline), 0o600))
+	}
+	n.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: up.upstream()})
+}
+
+// A standby that has passed the record by itself has the same files as one that waits there.
+func TestPromotionSoonAfterAnUnfinishedRecord(t *testing.T) {
+	b, c, _ := failOverWithinRecord(t, false)
+	c.mustRun(postgres.Task{Kind: postgres.TaskFollow})
+	c.eventually("no stream", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Receiver == nil })
+	c.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: b.upstream()})
+	c.awaitResult("SELECT count(*) FROM public.t", "1")
+	t.Log(c.data.HeldSwitch(c.observe().Control))
+	c.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 4})
+}
+
+// The WAL that releases a catalog lock has arrived, and an unfinished record keeps the standby from
+// replaying it. One VACUUM FULL can leave both.
+//
+//tier:newest
+func TestCatalogLockBeforeAnUnfinishedRecord(t *testing.T) {
+	b, c, _ := failOverWithinRecord(t, false, "LOCK pg_db_role_setting") // blocks only logins
+	b.sql("CHECKPOINT")
+	end := b.eventually("a position", func(o postgres.Observation) bool { return o.SQL != nil }).SQL.Flush
+	c.followWithHistory(b)
+	c.observer.Close() // a new agent has no session
+	c.awaitInTime("the new WAL", func(ctx context.Context) bool {
+		o := c.Observe(ctx)
+		if o.SQL != nil {
+			t.Log("it has passed the record by itself")
+			return o.SQL.Replayed >= end
+		}
+		return isUnopened(o) && o.Unopened.ReplayAtSwitch && o.Unopened.Timeline == 3 && o.Unopened.Replayed >= end
+	})
+	c.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	c.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	if at, err := c.data.HeldSwitch(c.observe().Control); at != 0 || err != nil {
+		t.Errorf("another restart is needed at %s: %v", at, err)
+	}
+	c.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	c.awaitResult("SELECT count(*) FROM public.t", "1")
 }

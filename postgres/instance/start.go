@@ -239,13 +239,12 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 			t.Newest = max(control.Timeline, control.MinRecoveryTimeline)
 		}
 	}
-	if from := i.splitUpstream; from != nil && u != nil {
-		i.splitUpstream = nil
-		if err := i.passSplitRecord(ctx, from, control); err != nil {
-			i.log.Warn("an unfinished WAL record may keep the standby from streaming "+
-				"(hint: run pg_switch_wal() on the primary)", "error", err)
+	if i.split != nil && u != nil {
+		if err := i.passSplitRecord(control); err != nil {
+			return fmt.Errorf("skip the unfinished last WAL record of a lost primary: %w", err)
 		}
 	}
+	i.data.NoteStandbyStart(control)
 	i.conf.LimitArchive(ctx, control, t)
 	if err := i.conf.NoteSource(u); err != nil {
 		return err

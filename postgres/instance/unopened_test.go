@@ -83,7 +83,10 @@ func TestUnopenedStandby(t *testing.T) {
 // TestUnopenedStandbyOpens: the remedy of the finding works.
 func TestUnopenedStandbyOpens(t *testing.T) {
 	a, b := newUnopenedStandby(t)
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart})
 	b.eventually("the finding", isUnopened)
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()}) // needs no login
 	a.sql("COMMIT PREPARED 'many'")
 	a.sql("CHECKPOINT")
 	b.eventually("clients", func(o postgres.Observation) bool { return o.SQL != nil && o.Unopened == nil })

@@ -33,6 +33,8 @@ type Dir struct {
 
 	hasWarnedOfFormat atomic.Bool
 
+	startTimeline atomic.Uint32 // see NoteStandbyStart
+
 	tablespaces tablespaceWatch
 
 	filling atomic.Bool // the agent is creating files in the directory

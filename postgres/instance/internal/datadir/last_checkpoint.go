@@ -111,11 +111,14 @@ func (r *walReader) readHead(record walRecord, buffer []byte) error {
 
 // dataHead returns the first n bytes of the data of a record that refers to no block.
 func (r *walReader) dataHead(record walRecord, n int) ([]byte, error) {
-	head := make([]byte, walRecordHeader+5+5+n)
+	head := make([]byte, walRecordHeader+3+5+5+n)
 	if err := r.readHead(record, head); err != nil {
 		return nil, err
 	}
-	if head = head[walRecordHeader:]; head[0] == walTopLevelXID {
+	if head = head[walRecordHeader:]; head[0] == walOrigin {
+		head = head[3:]
+	}
+	if head[0] == walTopLevelXID {
 		head = head[5:]
 	}
 	switch head[0] {

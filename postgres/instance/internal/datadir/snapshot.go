@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -26,14 +27,15 @@ const (
 
 // SnapshotScan is how far the WAL since a standby's last checkpoint was read.
 type SnapshotScan struct {
-	// IsDelayed says that the standby has an apply delay. It may then be hours away from the record
-	// that lets clients in.
-	IsDelayed bool
+	// Delay is recovery_min_apply_delay. The standby may be hours away from the record that lets
+	// clients in.
+	Delay time.Duration
 	// IsOpen says that the standby has its snapshot. The scan then looks for locks on catalogs.
 	IsOpen bool
 
 	checkpoint postgres.LSN
 	timeline   postgres.Timeline
+	heldAt     postgres.LSN // see HeldSwitch
 	last       walRecord
 	isPending  bool   // the first list was incomplete
 	nextXID    uint32 // of that list: the wait is over when all earlier ones have ended
@@ -42,35 +44,33 @@ type SnapshotScan struct {
 }
 
 // opens reports whether the standby admits clients as soon as it has replayed what was read.
-func (s *SnapshotScan) opens() bool { return s.isReady && !(s.IsDelayed && s.isPending) }
+func (s *SnapshotScan) opens() bool { return s.isReady && (s.Delay == 0 || !s.isPending) }
 
 // isBlocked reports whether the standby needs more WAL than was read to serve clients.
-func (s *SnapshotScan) isBlocked() bool { return s.isPending && !s.opens() || len(s.locks) > 0 }
+func (s *SnapshotScan) isBlocked() bool {
+	return s.isPending && !s.opens() || s.locks.areHeld(time.Now(), s.Delay)
+}
+
+// MayBeAtSwitch reports whether the standby may have replayed nothing of its newest timeline.
+func (s *SnapshotScan) MayBeAtSwitch() bool { return s.heldAt != 0 }
 
 // EndIfBlocked returns the end of a running standby's WAL, if all of it is not enough to serve
 // clients. Otherwise it returns zero. After an error, the next call continues the scan.
 func (d *Dir) EndIfBlocked(ctx context.Context, s *SnapshotScan) (postgres.Position, error) {
 	var none postgres.Position
 	c, err := d.ReadControl(ctx)
-	if err != nil || c.State != postgres.ControlArchiveRecovery || s.opens() && s.checkpoint == c.Checkpoint {
+	if err != nil || c.State != postgres.ControlArchiveRecovery {
 		return none, err
 	}
 	if incomplete, err := d.NeverConsistent(c); err != nil || incomplete {
 		return none, err
 	}
-	stored, err := d.Stored(c)
-	if err != nil {
+	if err := d.resetIfOutdated(s, c); err != nil {
 		return none, err
 	}
-	h, err := d.ReadHistory(stored.Timeline)
+	h, err := d.ReadHistory(s.timeline)
 	if err != nil {
 		return none, err
-	}
-	if s.checkpoint != c.Checkpoint || s.timeline != stored.Timeline {
-		*s = SnapshotScan{
-			IsDelayed: s.IsDelayed, IsOpen: s.IsOpen,
-			checkpoint: c.Checkpoint, timeline: stored.Timeline, locks: catalogLocks{},
-		}
 	}
 	r := &walReader{
 		dir: filepath.Join(d.Path, "pg_wal"), timeline: s.timeline, history: h, segmentSize: c.WALSegmentSize,
@@ -91,6 +91,24 @@ func (d *Dir) EndIfBlocked(ctx context.Context, s *SnapshotScan) (postgres.Posit
 		return none, errors.New("a restartpoint may have recycled WAL while it was read")
 	}
 	return end, nil
+}
+
+// resetIfOutdated begins the scan again if the standby's way through the WAL has changed.
+func (d *Dir) resetIfOutdated(s *SnapshotScan, c *postgres.Control) error {
+	stored, err := d.Stored(c)
+	if err != nil {
+		return err
+	}
+	heldAt, err := d.HeldSwitch(c)
+	if err != nil {
+		return err
+	}
+	if s.checkpoint != c.Checkpoint || s.timeline != stored.Timeline || s.heldAt != heldAt {
+		*s = SnapshotScan{
+			Delay: s.Delay, IsOpen: s.IsOpen, checkpoint: c.Checkpoint, timeline: stored.Timeline, heldAt: heldAt,
+		}
+	}
+	return nil
 }
 
 // advance reads up to the end of the WAL, or up to the record that lets clients in.
@@ -123,12 +141,12 @@ func (s *SnapshotScan) nextRecord(r *walReader) (walRecord, error) {
 
 // apply records what a record says about the running transactions.
 func (s *SnapshotScan) apply(r *walReader, record walRecord) error {
-	switch {
-	case s.IsOpen && s.IsDelayed: // it takes a lock at once, and delays the commit that releases it
+	switch mayBeUnreplayed := s.MayBeAtSwitch() && record.start >= s.heldAt; {
+	case s.IsOpen && mayBeUnreplayed:
 		return s.locks.acquire(r, record)
 	case s.IsOpen:
-		return errors.Join(s.locks.acquire(r, record), s.locks.release(r, record))
-	case s.isReady:
+		return errors.Join(s.locks.acquire(r, record), s.locks.release(r, record, s.Delay))
+	case s.isReady, mayBeUnreplayed:
 		return nil
 	case record.manager == 0 && record.kind == walShutdownCheckpoint:
 		s.isReady = true

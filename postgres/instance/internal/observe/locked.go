@@ -15,7 +15,7 @@ import (
 
 // lockedCause is the text of that health problem.
 const lockedCause = "its sessions are blocked until the primary has finished a transaction that locks a " +
-	"system catalog"
+	"system catalog, or a prepared one from before a crash"
 
 // ErrLocked stands for the answer of such a standby.
 var ErrLocked = &postgres.ServerError{

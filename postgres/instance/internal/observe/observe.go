@@ -42,6 +42,7 @@ type Observer struct {
 	timelineCache     timelineCache
 	timelineLogin     *timelineLogin // nil if its result has been used
 	scan              walScan
+	atSwitch          replayPoint // where ReplayAtSwitch was last seen
 	unopened, locked  unopened
 	statistics        statistics
 
@@ -154,8 +155,22 @@ type diskFacts struct {
 // Observe takes one observation, within the context's deadline. It never fails: what could not be
 // seen is absent.
 func (e *Observer) Observe(ctx context.Context) postgres.Observation {
-	o := postgres.Observation{Revision: postgres.Revision2}
 	d, early := e.observeDisk(ctx)
+	o := e.observeFiles(&d)
+	r := e.Server.Running()
+	e.checkup.Begin(r != nil, d.standby)
+	e.Conf.RetryValidation()
+	if r == nil {
+		e.observeStopped(ctx, &d, &o)
+	} else {
+		e.observeRunning(ctx, r, &d, early, &o)
+	}
+	return o
+}
+
+// observeFiles begins an observation with what does not depend on a running server.
+func (e *Observer) observeFiles(d *diskFacts) postgres.Observation {
+	o := postgres.Observation{Revision: postgres.Revision2}
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
 	o.Held, o.DirID, o.FailoverSlots = e.Conf.Held(), d.dirID, d.failoverSlots
@@ -168,26 +183,31 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.LeftOut, o.LogRoom = append(e.Conf.LeftOut(), d.overridden...), d.walFreeSpace
 	o.RejectedRules = e.Conf.RejectedRules()
-	r := e.Server.Running()
-	e.checkup.Begin(r != nil, d.standby)
-	e.Conf.RetryValidation()
-	if r == nil {
-		o.Restored, o.Stored, o.LastRecordEnd, o.UpgradeBegun = d.restored, d.stored, d.lastRecord, d.upgradeBegun
-		o.Unarchived, o.PrimaryLost = len(d.unarchived), d.primaryLost
-		o.Ails = slices.Concat(e.diskProblems(&o), missingVolume(d.incomplete), e.crashes.problems(time.Now()))
-		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
-		e.cancelRequest()
-		// Do not wait for the lock: the cancelled request may still hold it, and this observation
-		// has a deadline.
-		if e.mu.TryLock() {
-			e.closeConn()
-			e.mu.Unlock()
-		}
-		return o
+	return o
+}
+
+// observeStopped completes the observation of a server that is down, and ends its session.
+func (e *Observer) observeStopped(ctx context.Context, d *diskFacts, o *postgres.Observation) {
+	o.Restored, o.Stored, o.LastRecordEnd, o.UpgradeBegun = d.restored, d.stored, d.lastRecord, d.upgradeBegun
+	o.Unarchived, o.PrimaryLost = len(d.unarchived), d.primaryLost
+	o.Ails = slices.Concat(e.diskProblems(o), missingVolume(d.incomplete), e.crashes.problems(time.Now()))
+	o.Forked, o.StoppedOutside = e.forked(*o, d.target), e.Server.StoppedOutside(ctx)
+	e.cancelRequest()
+	// Do not wait for the lock: the cancelled request may still hold it, and this observation
+	// has a deadline.
+	if e.mu.TryLock() {
+		e.closeConn()
+		e.mu.Unlock()
 	}
+}
+
+// observeRunning completes the observation of a server that runs.
+func (e *Observer) observeRunning(
+	ctx context.Context, r *process.Run, d *diskFacts, early earlyQuery, o *postgres.Observation,
+) {
 	o.Postmaster = &postgres.Postmaster{PID: r.ID.PID, Start: r.ID.Start}
 	o.PromotionAsked, o.Stopping = d.promotionRequested == r.ID, d.status == process.StatusStopping
-	facts, older, err := e.factsUnlessLocked(ctx, r, &d, early)
+	facts, older, err := e.factsUnlessLocked(ctx, r, d, early)
 	o.Held = o.Held || e.Conf.Held() // it may have been closed and started meanwhile
 	switch {
 	case err == nil:
@@ -201,6 +221,26 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 		o.Accepting = session.AcceptingDespite(err, d.status)
 		o.Refused = o.Accepting == postgres.AcceptingYes && session.Refused(err)
 	}
+	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
+	o.DiskProbeAge = e.checkup.DiskProbeAge()
+	e.observeLogins(r, o)
+	if errors.Is(err, ErrLocked) {
+		o.Unopened = facts
+		o.Ails = slices.Concat(o.Ails, []postgres.Ailment{{Kind: postgres.StandbyUnopened, Cause: lockedCause}})
+	} else if o.Standby && o.Accepting == postgres.AcceptingStarting && !o.Stopping {
+		o.Ails = slices.Concat(o.Ails, e.observeUnopened(ctx, r, o))
+	}
+	if o.Unopened != nil {
+		o.Unarchived = len(d.unarchived)
+	}
+	o.Ails = slices.Concat(e.diskProblems(o), missingVolume(e.Data.LostTablespace()), o.Ails,
+		e.healthProblems(o.SQL, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
+		e.crashes.problems(time.Now()), e.checkup.Locales())
+	o.Forked = e.forked(*o, d.target)
+}
+
+// observeLogins adds whether new sessions work, and begins the next check of that.
+func (e *Observer) observeLogins(r *process.Run, o *postgres.Observation) {
 	o.LockedOut = e.LocalConn.LockoutReason()
 	switch {
 	case o.SQL == nil: // without a session, each observation tries to log in anyway
@@ -209,23 +249,10 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	case !e.Server.IsStopping(r):
 		e.checkup.BeginLogin(r.ID)
 	}
-	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
-	o.DiskProbeAge = e.checkup.DiskProbeAge()
 	o.LoginAge, o.Ails = e.checkup.Logins(r.ID)
 	if _, isPending := o.PendingRestart["listen_addresses"]; o.SQL != nil && !isPending && !o.PendingUnknown {
 		o.Ails = slices.Concat(o.Ails, e.checkup.Listening(r.ID))
 	}
-	if errors.Is(err, ErrLocked) {
-		o.Unopened = facts
-		o.Ails = slices.Concat(o.Ails, []postgres.Ailment{{Kind: postgres.StandbyUnopened, Cause: lockedCause}})
-	} else if o.Standby && o.Accepting == postgres.AcceptingStarting && !o.Stopping {
-		o.Ails = slices.Concat(o.Ails, e.observeUnopened(ctx, r, &o))
-	}
-	o.Ails = slices.Concat(e.diskProblems(&o), missingVolume(e.Data.LostTablespace()), o.Ails,
-		e.healthProblems(o.SQL, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
-		e.crashes.problems(time.Now()), e.checkup.Locales())
-	o.Forked = e.forked(o, d.target)
-	return o
 }
 
 // diskProblems spares a server that answers the scan of all processes.

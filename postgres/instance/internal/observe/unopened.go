@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -28,40 +29,46 @@ const unopenedScanTimeout = time.Second
 
 // unopened is what is known of one recovery. The postmaster begins another after a crash.
 type unopened struct {
-	mu      sync.Mutex // held while files are read
-	startup int        // the pid of its startup process
-	scan    datadir.SnapshotScan
+	mu        sync.Mutex // held while files are read
+	startup   int        // the pid of its startup process
+	scan      datadir.SnapshotScan
+	delayRead time.Time // when scan.Delay was read
 	// waits is that pid, if the last complete scan has found that it admits nobody.
-	waits     atomic.Int64
-	isDelayed atomic.Bool
-	settings  atomic.Pointer[fileSettings] // since it began to wait
+	waits    atomic.Int64
+	settings atomic.Pointer[fileSettings] // since it began to wait
 }
 
 // EndOfUnopened returns the end of the WAL of a standby that has replayed it, and needs more to
 // admit clients. It returns zero for any other server.
 func (e *Observer) EndOfUnopened(ctx context.Context, r *process.Run) (postgres.Position, error) {
-	return e.endIfBlocked(ctx, r, &e.unopened)
+	end, err := e.endIfBlocked(ctx, r, &e.unopened)
+	return end.Position, err
+}
+
+// blockedEnd is the end of a blocked standby's WAL, and why it may not have replayed that far.
+type blockedEnd struct {
+	postgres.Position
+	isDelayed, mayBeAtSwitch bool
 }
 
 // endIfBlocked is EndOfUnopened for the cause that u looks for.
-func (e *Observer) endIfBlocked(ctx context.Context, r *process.Run, u *unopened) (postgres.Position, error) {
+func (e *Observer) endIfBlocked(ctx context.Context, r *process.Run, u *unopened) (blockedEnd, error) {
 	startup := r.ChildByTitle(e.Conf.ClusterName(), "startup")
 	if !u.mu.TryLock() {
-		return postgres.Position{}, errors.New("an earlier read of the WAL has not ended")
+		return blockedEnd{}, errors.New("an earlier read of the WAL has not ended")
 	}
 	defer u.mu.Unlock()
-	isBusy := !isAsleep(startup) || len(proc.Children(startup)) > 0 // a child is restore_command
-	if startup == 0 || isBusy && u.waits.Load() != int64(startup) ||
-		!disk.SurelyExists(filepath.Join(e.Data.Path, "standby.signal")) {
-		return postgres.Position{}, nil
+	// A child is restore_command, whose WAL may yet open a starting standby. An open one has a
+	// position meanwhile: with a slow archive, there always is a child.
+	isBusy := !isAsleep(startup) || u != &e.locked && len(proc.Children(startup)) > 0
+	isKnown := u.waits.Load() == int64(startup)
+	if startup == 0 || isBusy && !isKnown || !disk.SurelyExists(filepath.Join(e.Data.Path, "standby.signal")) {
+		return blockedEnd{}, nil
 	}
-	if u.startup != startup {
-		delay, err := e.Conf.QuerySetting(ctx, "recovery_min_apply_delay")
-		if err != nil {
-			return postgres.Position{}, err
+	if u.startup != startup || !isKnown && time.Since(u.delayRead) > delayReadInterval {
+		if err := e.prepareScan(ctx, u, startup); err != nil {
+			return blockedEnd{}, err
 		}
-		u.startup, u.scan = startup, datadir.SnapshotScan{IsDelayed: delay != "0", IsOpen: u == &e.locked}
-		u.isDelayed.Store(u.scan.IsDelayed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, unopenedScanTimeout)
 	defer cancel()
@@ -74,7 +81,27 @@ func (e *Observer) endIfBlocked(ctx context.Context, r *process.Run, u *unopened
 	case err == nil:
 		u.waits.Store(0)
 	}
-	return end, err
+	return blockedEnd{end, u.scan.Delay > 0, u.scan.MayBeAtSwitch()}, err
+}
+
+// delayReadInterval is how late a reload of recovery_min_apply_delay may be noticed.
+const delayReadInterval = 10 * time.Second
+
+// prepareScan begins a new scan for a new recovery or a new apply delay. u.mu is held.
+func (e *Observer) prepareScan(ctx context.Context, u *unopened, startup int) error {
+	u.delayRead = time.Now()
+	setting, err := e.Conf.QuerySetting(ctx, "recovery_min_apply_delay")
+	if err != nil {
+		return err
+	}
+	delay, err := time.ParseDuration(setting + "ms")
+	if err != nil {
+		return fmt.Errorf("read recovery_min_apply_delay: %w", err)
+	}
+	if u.startup != startup || u.scan.Delay != delay {
+		u.startup, u.scan = startup, datadir.SnapshotScan{Delay: delay, IsOpen: u == &e.locked}
+	}
+	return nil
 }
 
 // observeUnopened completes the observation of a server that says that it is starting.
@@ -123,11 +150,11 @@ func (e *Observer) unopenedFacts(ctx context.Context, r *process.Run, u *unopene
 		return nil, err
 	}
 	f := &postgres.SQLFacts{
-		InRecovery: true, Timeline: end.Timeline, Replayed: end.LSN, AwaitsWAL: true,
+		InRecovery: true, Timeline: end.Timeline, Replayed: end.LSN, AwaitsWAL: true, ReplayAtSwitch: end.mayBeAtSwitch,
 		Restores: restores, ServerVersion: e.Data.Major() * 10000,
 		SynchronousStandbyNames: names, SyncSettled: settled,
 	}
-	if u.isDelayed.Load() { // only pg_control shows how far it has replayed
+	if end.isDelayed { // only pg_control shows how far it has replayed
 		c, err := e.Data.ReadControl(ctx)
 		if err != nil {
 			return nil, err

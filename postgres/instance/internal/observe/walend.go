@@ -47,13 +47,23 @@ func (e *Observer) findWALEnd(ctx context.Context, of postgres.Postmaster, f *po
 	}
 }
 
+// replayPoint is a replay position of one run of the server.
+type replayPoint struct {
+	of  postgres.Postmaster
+	lsn postgres.LSN
+}
+
 // checkReceived replaces a receive position whose WAL is not in pg_wal (safety 3.15).
 func (e *Observer) checkReceived(ctx context.Context, of postgres.Postmaster, f *postgres.SQLFacts) {
 	backlog, err := e.checkBacklog(ctx, f.Replayed, f.Position())
 	if err != nil {
 		f.Received, f.LowerBound = f.Replayed, true
+		f.ReplayAtSwitch = e.atSwitch == replayPoint{of, f.Replayed}
 		e.Log.Debug("the standby's receive position could not be checked", "error", err)
 		return
+	}
+	if backlog.BeginsTimeline {
+		e.atSwitch = replayPoint{of, f.Replayed}
 	}
 	if backlog.Timeline < f.Timeline {
 		f.Receiver = nil // it says "streaming", and gets nothing that can be replayed
