@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
@@ -220,6 +221,7 @@ func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 		s.v.Local.LowerBound, o.SQL.LowerBound, o.SQL.Received = w.time(), true, 0
 	case "unopened": // a starting standby that admits nobody without more WAL
 		o.Unopened = &postgres.SQLFacts{InRecovery: true, Timeline: 1, Replayed: o.Control.MinRecoveryEnd}
+		o.Unopened.AwaitsWAL = true
 	case "stopping":
 		o.Stopping = true
 	case "restores": // it has a restore_command
@@ -236,7 +238,8 @@ func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 	case "streaming-from": // NAME
 		o.SQL.Receiver = &postgres.Receiver{Status: "streaming", Timeline: o.SQL.Timeline, Host: w.next(), Port: 5432}
 	case "at-switch": // TIME: since when it has replayed none of the new timeline's WAL
-		s.v.Local.Internal.AtSwitch, o.SQL.ReplayAtSwitch, o.SQL.AwaitsWAL = w.time(), true, true
+		f := cmp.Or(o.SQL, o.Unopened)
+		s.v.Local.Internal.AtSwitch, f.ReplayAtSwitch, f.AwaitsWAL = w.time(), true, true
 	case "replay-blocked": // by a query
 		o.SQL.ReplayBlocked = true
 	case "prompted":

@@ -348,7 +348,7 @@ func (j *Job) lineage() {
 // follow points a running standby at its upstream.
 func (j *Job) follow() {
 	j.after(5*time.Millisecond, 50*time.Millisecond, func() {
-		if !j.s.acceptsConnections() || !j.s.inRecovery {
+		if !j.s.acceptsConnections() && (!j.s.isUnopened || j.s.stopping) || !j.s.inRecovery {
 			j.fail(errors.New("the server is not a running standby"))
 			return
 		}

@@ -17,7 +17,7 @@ func needsLineageCheck(now time.Time, v *state.View) bool {
 	if v.IsRunning() {
 		// follow.upstream gives the archive back (safety 15.2), and waits for the comparison too.
 		regainsArchive := !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() && needsNewArchiveLimit(now, v)
-		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) || needsRestartToFollow(v) || v.IsLineageOutdated() ||
+		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) || unopenedLacksUpstream(v) || v.IsLineageOutdated() ||
 			regainsArchive ||
 			v.IsStandby() && awaitsLeaderPosition(v) && v.LineageVerdict().Divergence == postgres.DivergenceUnknown {
 			return v.LineageVerdict().Divergence == postgres.DivergenceUnknown
@@ -141,8 +141,8 @@ func isIncompleteCopyStarting(v *state.View) bool {
 	return v.IsRunning() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
 }
 
-// needsRestartToFollow reports whether a standby that admits nobody lacks the right upstream.
-func needsRestartToFollow(v *state.View) bool {
+// unopenedLacksUpstream reports whether a standby that admits nobody needs a new upstream.
+func unopenedLacksUpstream(v *state.View) bool {
 	l := &v.Local
 	if l.Obs.Unopened == nil {
 		return false

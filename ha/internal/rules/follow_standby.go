@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -13,8 +14,8 @@ import (
 var standbyRules = []Rule{
 	{"follow.start", unlessPaused, followStart},
 	{"follow.found-starting", unlessPaused, followFoundStarting},
-	{"follow.unopened", unlessPaused, followUnopened},
 	{"follow.unfinished-record", unlessPaused, followUnfinishedRecord},
+	{"follow.unopened", unlessPaused, followUnopened},
 	{"follow.not-ready", evenPaused, followNotReady},
 	{"follow.starved", unlessPaused, followStarved},
 	{"follow.upstream", evenPaused, followUpstream},
@@ -64,18 +65,42 @@ func followFoundStarting(now time.Time, v *state.View) Verdict {
 		fastStop(now, v, state.WhyRejoin))
 }
 
-// followUnopened restarts a standby that rejects connections until it receives more WAL, if it has
-// the wrong upstream or none. Without a connection, only a restart can change the upstream.
+// unopenedFollowTimeout is how long an unopened standby may take to reach the leader's timeline
+// after a reload. That includes the detection of a hanging restore_command.
+const unopenedFollowTimeout = 30 * time.Second
+
+// followUnopened gives the right upstream to a standby that accepts no connections until it
+// receives more WAL, and gets it past a hanging restore_command. A reload keeps the sessions that a
+// catalog lock does not block. Nothing shows whether the standby streams, so it is restarted once
+// if it has not reached the leader's timeline 30 s later.
 func followUnopened(now time.Time, v *state.View) Verdict {
+	f, u, l := v.Local.Obs.Unopened, v.Upstream(), v.Rejoin.Lineage
+	follow, start := v.LastResult(postgres.TaskFollow), v.LastResult(postgres.TaskStart)
+	wasReloaded := follow != nil && (start == nil || follow.At.After(start.At))
 	switch {
-	case !needsRestartToFollow(v):
+	case f == nil || u == nil:
 		return pass("the server accepts connections, or has the right upstream")
 	case v.LineageVerdict().Divergence != postgres.DivergenceNone:
 		return pass("our WAL was not compared with the leader's, or has diverged")
+	case unopenedLacksUpstream(v) && needsStopToFollow(v):
+	case unopenedLacksUpstream(v):
+		return act("following "+u.Name+": the standby accepts no connections until it receives more WAL",
+			followTask(v, u))
+	case v.Ailment(postgres.RestoreHangs) != nil:
+		return followArchiveHangs(now, v)
+	case !wasReloaded || !f.AwaitsWAL || l == nil || f.Timeline >= l.Timeline ||
+		v.Before(now, follow.At.Add(unopenedFollowTimeout)):
+		return pass("the standby has the right upstream")
 	}
-	return act("restarting the standby to follow "+v.Upstream().Name+": it rejects connections until it receives "+
-		"more WAL",
+	return act("restarting the standby to follow "+u.Name+": it rejects connections until it receives more WAL",
 		fastStop(now, v, state.WhyRejoin))
+}
+
+// needsStopToFollow reports whether a reload is not enough for an unopened standby. Opening
+// pg_hba.conf needs a login, and follow.archive saves the WAL of a former primary while it is down.
+func needsStopToFollow(v *state.View) bool {
+	l := &v.Local
+	return l.Obs.Held || l.Obs.Unarchived > 0 && l.Upstream == nil && !v.TriedArchiving() && !v.StandbysArchive()
 }
 
 // switchGrace is how long the replay may take to enter a timeline whose WAL has arrived.
@@ -92,7 +117,7 @@ func followUnfinishedRecord(now time.Time, v *state.View) Verdict {
 	case !isKnown || v.IsReplayPausedByHand() || v.Rejoin.Restarts >= 2:
 		return pass("the standby has no position, its replay was paused manually, or two restarts did not help")
 	case l != nil && l.RestartAt != 0 && own.Position.LSN <= l.RestartAt:
-	case since.IsZero() || !awaitsWAL(v):
+	case since.IsZero() || !awaitsWAL(v) && v.Local.Obs.Unopened == nil:
 		return pass("no unfinished record holds up the replay")
 	case v.Local.Sent.Sub(since) < switchGrace:
 		return waitAndObserve(now, v, switchGrace/4, "waiting for the replay to enter the new timeline")
@@ -211,7 +236,7 @@ func followReplayBlocked(now time.Time, v *state.View) Verdict {
 func followArchiveHangs(now time.Time, v *state.View) Verdict {
 	u, last := v.Local.Upstream, v.LastResult(postgres.TaskSkipArchive)
 	switch {
-	case !v.IsStandby() || v.Ailment(postgres.RestoreHangs) == nil || observedBeforeTask(v):
+	case !v.RunsAsStandby() || v.Ailment(postgres.RestoreHangs) == nil || observedBeforeTask(v):
 		return pass("no restore_command hangs")
 	case u == nil || u.NoStream:
 		return pass("the archive is the only source of WAL")
@@ -255,7 +280,7 @@ func followArchiveSlow(now time.Time, v *state.View) Verdict {
 
 // skipArchiveTask lets a running standby get past restore_command to its upstream.
 func skipArchiveTask(v *state.View) state.RunTask {
-	s := v.Local.Obs.SQL
+	s := cmp.Or(v.Local.Obs.SQL, v.Local.Obs.Unopened)
 	return state.RunTask{Task: postgres.Task{
 		Kind: postgres.TaskSkipArchive, Upstream: v.Local.Upstream, Timeline: s.Timeline, End: s.Position().LSN,
 	}}

@@ -263,7 +263,7 @@ func foldStalled(now time.Time, v *View, before *postgres.SQLFacts) {
 	if moved || l.NotStreaming.IsZero() {
 		l.Stalled = time.Time{}
 	}
-	if s == nil || !s.ReplayAtSwitch {
+	if f := cmp.Or(s, l.Obs.Unopened); f == nil || !f.ReplayAtSwitch {
 		l.Internal.AtSwitch = time.Time{}
 	} else if l.Internal.AtSwitch.IsZero() {
 		l.Internal.AtSwitch = now

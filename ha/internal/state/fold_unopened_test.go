@@ -37,3 +37,12 @@ func TestUnopenedMemberOfAStandbyClusterGoesLast(t *testing.T) {
 		}
 	}
 }
+
+func TestUnopenedStandbyAtASwitch(t *testing.T) {
+	var v View
+	now := time.Unix(1000, 0)
+	v.Local.Obs.Unopened = &postgres.SQLFacts{InRecovery: true, ReplayAtSwitch: true}
+	if foldStalled(now, &v, nil); !v.Local.Internal.AtSwitch.Equal(now) {
+		t.Errorf("it is at the switch since %s", v.Local.Internal.AtSwitch)
+	}
+}
