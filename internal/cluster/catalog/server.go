@@ -124,8 +124,9 @@ var serverEntries = []Entry{{
 }, {
 	Kind: "standby-unopened", Severity: warning, Patient: true,
 	Meaning: "A standby accepts no connections until a transaction has ended: one that locks a system catalog, " +
-		"or had more than 64 subtransactions when the standby started. It can still take over when the leader is lost.",
-	Remedy: "on the primary, end the old transaction (pg_stat_activity, pg_prepared_xacts), then run CHECKPOINT",
+		"or had more than 64 subtransactions when the standby started. After a crash, the lock lasts until all " +
+		"older prepared transactions have ended. The standby can still take over when the leader is lost.",
+	Remedy: "on the primary, end the oldest transactions (pg_stat_activity, pg_prepared_xacts), then run CHECKPOINT",
 }, {
 	Kind: "out-of-files", Severity: critical,
 	Meaning: "The agent cannot open another file or connection, so it may be unable to start or promote its " +

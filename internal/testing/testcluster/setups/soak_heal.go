@@ -52,6 +52,9 @@ func (c *soakCluster) catchUp(ctx context.Context) error {
 	return c.awaiting("all members to stream", func(ctx context.Context) error {
 		err := caughtUp(ctx)
 		if err != nil && time.Since(looked) > remedyDelay {
+			if c.round.isDisturbed { // on standbys, they keep the later locks of a crashed primary alive
+				c.logf("committing the prepared transactions: %v", c.commitPrepared(ctx))
+			}
 			d, errDoctor := c.turn.leader.diagnose(ctx)
 			c.logf("doctor: %v", errors.Join(errDoctor, c.warningsOf(d)))
 			c.followRemedies(ctx, slices.DeleteFunc(d.Findings, func(f finding.Finding) bool {
