@@ -218,12 +218,24 @@ func TestTokenFromBeforeAWipe(t *testing.T) {
 	enableAuth(t, newEtcdClient(t, clientv3.Config{Endpoints: endpoints}), "tanist", "p", "/service/")
 	b := open(t, etcd3.Config{Endpoints: endpoints, Username: "tanist", Password: "p"})
 	put(t, b, "/service/k", "v", nil)
+	second := "http://" + servertest.Proxy(t, strings.TrimPrefix(endpoints[0], "http://")).Addr()
+	var watchers []dcs.Backend
+	for _, hosts := range [][]string{endpoints, {endpoints[0], second}} {
+		w := open(t, etcd3.Config{Endpoints: hosts, Username: "tanist", Password: "p"})
+		put(t, w, "/service/k", "v", nil)
+		watchers = append(watchers, w)
+	}
 
 	servers[0].Kill()
 	if err := errors.Join(servers[0].Wipe(), servers[0].Restart(within(t, limit))); err != nil {
 		t.Fatal(err)
 	}
 	enableAuth(t, newEtcdClient(t, clientv3.Config{Endpoints: endpoints}), "tanist", "p", "/service/")
+	for i, w := range watchers {
+		if _, err := w.Watch(within(t, limit), "/service/"); err != nil {
+			t.Errorf("a watch with %d endpoints: %v", i+1, err)
+		}
+	}
 	for timeout := short; ; timeout += short {
 		if _, err := b.Read(within(t, timeout), "/service/"); err == nil {
 			return

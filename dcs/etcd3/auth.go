@@ -53,10 +53,17 @@ func (a *authenticator) setCredentials(user, password string) {
 // etcd that was restored or rebuilt waits for that index instead of rejecting the token.
 func (a *authenticator) noteOutcome(ctx context.Context, token string, err error) {
 	deadline, hasDeadline := ctx.Deadline()
-	hasTimedOut := err != nil && hasDeadline && !time.Now().Before(deadline)
+	isLate := hasDeadline && !time.Now().Before(deadline) || errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.isDoubted = a.isDoubted || hasTimedOut && token != "" && token == a.token
+	a.isDoubted = a.isDoubted || err != nil && isLate && token != "" && token == a.token
+}
+
+// doubtToken makes the next request log in again, for the reason that noteOutcome gives.
+func (a *authenticator) doubtToken() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.isDoubted = true
 }
 
 // currentToken asks only once for a doubted token to be replaced: an overloaded etcd may be too

@@ -18,6 +18,13 @@ import (
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
+// A watch has no deadline, so these bound the wait for its confirmation. The wait doubles, because
+// an overloaded etcd needs more time, and not more logins.
+const (
+	minWatchPatience = 5 * time.Second
+	maxWatchPatience = time.Minute
+)
+
 // prefixRange returns the key range [first, end) of the keys with prefix.
 func prefixRange(prefix string) (first, end []byte) {
 	if prefix == "" {
@@ -85,9 +92,11 @@ func (b *Backend) watch(
 	return hints, nil
 }
 
-// openWatch goes from endpoint to endpoint until one has confirmed the watch.
+// openWatch goes from endpoint to endpoint until one has confirmed the watch. It logs in again
+// whenever the failed attempts have used up its patience.
 func (b *Backend) openWatch(ctx context.Context, ranges []*pb.WatchCreateRequest) (*watchStream, error) {
 	t := newRotation("watch", b.pool)
+	patience, waited := minWatchPatience, time.Duration(0)
 	for {
 		if !t.hasUntried() {
 			select {
@@ -101,11 +110,8 @@ func (b *Backend) openWatch(ctx context.Context, ranges []*pb.WatchCreateRequest
 		if err != nil {
 			return nil, t.timeoutError(ctx, false)
 		}
-		open := func(ctx context.Context, conn *grpc.ClientConn) (*watchStream, callInfo, error) {
-			s, err := b.watchOn(ctx, ep, ranges)
-			return s, callInfo{sent: true}, err
-		}
-		a := tryEndpoint(ctx, b.auth, ep, open)
+		began := time.Now()
+		a := b.tryWatch(ctx, ep, ranges, patience)
 		if a.err == nil {
 			t.recordSuccess(ep)
 			return a.response, nil
@@ -114,7 +120,27 @@ func (b *Backend) openWatch(ctx context.Context, ranges []*pb.WatchCreateRequest
 			return nil, err
 		}
 		t.recordFailure(ep, false, a.err)
+		if waited += time.Since(began); waited >= patience {
+			b.auth.doubtToken()
+			patience, waited = min(2*patience, maxWatchPatience), 0
+		}
 	}
+}
+
+// tryWatch makes one attempt, which may include a login, and gives up after timeout.
+func (b *Backend) tryWatch(
+	ctx context.Context, ep *endpoint, ranges []*pb.WatchCreateRequest, timeout time.Duration,
+) attempt[*watchStream] {
+	ctx, end := context.WithCancel(ctx)
+	defer time.AfterFunc(timeout, end).Stop()
+	a := tryEndpoint(ctx, b.auth, ep, func(ctx context.Context, _ *grpc.ClientConn) (*watchStream, callInfo, error) {
+		s, err := b.watchOn(ctx, ep, ranges)
+		return s, callInfo{sent: true}, err
+	})
+	if a.err != nil {
+		end()
+	}
+	return a
 }
 
 // watchOn asks ep for a watch and waits for the confirmation, though not for long if there are
