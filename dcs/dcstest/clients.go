@@ -138,7 +138,8 @@ func testChangedTTL(t *testing.T, s *suite) {
 	}
 	h := s.renewBy(t, a, s.acquireBy(t, a, dcs.Acquire{}), 2, 1)
 	moved := s.renewBy(t, a, h, 1, 2)
-	if moved.Leader.Session == h.Leader.Session || moved.TTL != first.TTL {
+	// A renewal may prove a second less than was granted, as behind etcd's grpc-proxy.
+	if moved.Leader.Session == h.Leader.Session || moved.TTL > first.TTL || moved.TTL < first.TTL-time.Second {
 		t.Fatalf("a leader's other ttl: %+v, then %+v", h, moved)
 	}
 	moved = s.renewBy(t, a, moved, 1, 2)

@@ -33,13 +33,14 @@
 // # Sessions, confirmation and old answers
 //
 // A session is a lease; its identity is the lease id in hexadecimal, as etcdctl prints it.
-// KeepAlive is one request. Confirm is a keepalive and then a transaction, both answered in the
-// same raft term, so that a deposed leader of etcd cannot have taken the keepalive. An answer of a
-// lower term than one seen before comes from a member that is behind, and counts as a failure of
-// that endpoint. An answer comes from another store if it has another cluster id, or if a quorum
-// confirms a revision, a term or a version of a key below one that was seen before the request.
-// Then dcs.Snapshot.StoreID changes: sessions are lost there, while a confirmation is unknown,
-// because what is missing in another store says nothing about who leads.
+// KeepAlive is one request, or two behind grpc-proxy. Confirm is a keepalive and then a
+// transaction, both answered in the same raft term, so that a deposed leader of etcd cannot have
+// taken the keepalive. An answer of a lower term than one seen before comes from a member that is
+// behind, and counts as a failure of that endpoint. An answer comes from another store if it has
+// another cluster id, or if a quorum confirms a revision, a term or a version of a key below one
+// that was seen before the request. Then dcs.Snapshot.StoreID changes: sessions are lost there,
+// while a confirmation is unknown, because what is missing in another store says nothing about who
+// leads.
 //
 // # Endpoints
 //

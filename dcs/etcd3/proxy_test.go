@@ -4,6 +4,7 @@ import (
 	"context"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +29,23 @@ func TestGRPCProxy(t *testing.T) {
 		MinTTL:      2 * time.Second,
 		NoLeakCheck: true, // runs side by side; TestMain checks when all have ended
 	})
+}
+
+// A session tells grpc-proxy from etcd, even if the end of the stream is late (safety 2.1).
+func TestGRPCProxyIsRecognized(t *testing.T) {
+	servertest.SkipIfShort(t)
+	t.Parallel()
+	s := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
+	for endpoint, want := range map[string]time.Duration{s.Endpoint: time.Minute, grpcProxy(t, s): 59 * time.Second} {
+		distant := servertest.Proxy(t, strings.TrimPrefix(endpoint, "http://"))
+		distant.SetDelay(60 * time.Millisecond)
+		x := session(t, open(t, etcd3.Config{Endpoints: []string{distant.Addr()}}), time.Minute)
+		for range 2 {
+			if _, err := x.KeepAlive(within(t, limit)); x.TTL() != want {
+				t.Errorf("%s: the TTL is %s, want %s; error: %v", endpoint, x.TTL(), want, err)
+			}
+		}
+	}
 }
 
 // grpcProxy starts etcd's proxy before s, and returns its endpoint. It ends with the test.

@@ -35,6 +35,8 @@ type scriptedServer struct {
 	requests       []string      // the requests, in short
 	leaderless     atomic.Int32  // so many watches and leases are refused first
 	leaseAge       int64         // in seconds, after a keepalive
+	keepAliveEnd   error         // of the stream
+	timeLeft       *pb.LeaseTimeToLiveResponse
 }
 
 type txnResponse struct {
@@ -71,7 +73,16 @@ func (s *scriptedServer) LeaseKeepAlive(
 	defer s.mu.Unlock()
 	s.requests = append(s.requests, "keepalive")
 	header := &pb.ResponseHeader{ClusterId: 1, RaftTerm: popOrRepeatLast(&s.keepAliveTerms), Revision: 1}
-	return stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: r.ID, TTL: 30 - s.leaseAge})
+	if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: r.ID, TTL: 30 - s.leaseAge}); err != nil {
+		return err
+	}
+	return s.keepAliveEnd
+}
+
+func (s *scriptedServer) LeaseTimeToLive(
+	context.Context, *pb.LeaseTimeToLiveRequest,
+) (*pb.LeaseTimeToLiveResponse, error) {
+	return s.timeLeft, nil
 }
 
 func (s *scriptedServer) Txn(_ context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
@@ -309,4 +320,28 @@ func TestKeepAliveThatHasNotRenewed(t *testing.T) {
 	wantError(t, err, dcs.ErrUnknown, "")
 	_, err = x.Confirm(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/status"}}})
 	wantError(t, err, dcs.ErrUnknown, "")
+}
+
+// etcd's grpc-proxy may answer a keepalive with the response to an earlier one, and its full TTL.
+func TestLateKeepAliveResponse(t *testing.T) {
+	for name, c := range map[string]struct {
+		left int64
+		term uint64
+		want error
+	}{
+		"renewed":        {29, 5, nil},
+		"late":           {3, 5, dcs.ErrUnknown},
+		"expired":        {-1, 5, dcs.ErrUnknown},
+		"deposed leader": {29, 4, dcs.ErrUnknown},
+		"endless":        {1 << 33, 5, dcs.ErrUnknown},
+	} {
+		s := &scriptedServer{
+			keepAliveTerms: []uint64{5}, txns: []txnResponse{{term: 5}}, keepAliveEnd: context.Canceled,
+			timeLeft: &pb.LeaseTimeToLiveResponse{Header: &pb.ResponseHeader{RaftTerm: c.term}, TTL: c.left},
+		}
+		x := session(t, open(t, etcd3.Config{Endpoints: []string{s.serve(t)}}), 30*time.Second)
+		if _, err := x.Confirm(within(t, limit), dcs.Txn{}); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+	}
 }

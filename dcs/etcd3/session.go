@@ -3,6 +3,8 @@ package etcd3
 import (
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -17,6 +19,9 @@ type session struct {
 	lease   clientv3.LeaseID
 	ttl     time.Duration
 	storeID string // that granted it
+
+	directConns sync.Map    // the set of connections on which etcd itself answered the last keepalive
+	isProxied   atomic.Bool // a keepalive was checked against the lease's remaining time
 }
 
 var _ dcs.Session = (*session)(nil)
@@ -32,8 +37,13 @@ var (
 // ID is the lease id in hexadecimal.
 func (s *session) ID() string { return formatSession(s.lease) }
 
-// TTL is what etcd granted.
-func (s *session) TTL() time.Duration { return s.ttl }
+// TTL is what etcd granted. Behind grpc-proxy, a renewal proves one second less.
+func (s *session) TTL() time.Duration {
+	if s.isProxied.Load() {
+		return s.ttl - ttlResolution
+	}
+	return s.ttl
+}
 
 // KeepAlive prolongs the lease once. The version is the one of the member that was asked: a lower
 // bound of the store's.
@@ -51,7 +61,7 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 }
 
 func (s *session) keepAlive(ctx context.Context, op string) (*pb.ResponseHeader, error) {
-	renew := withTermCheck(s.backend, keepAliveCall(s.lease))
+	renew := withTermCheck(s.backend, s.renewOn)
 	r, err := sendWithRetry(ctx, s.backend, requestKind{op: op, mutates: true}, renew)
 	switch {
 	case err != nil:
@@ -60,7 +70,7 @@ func (s *session) keepAlive(ctx context.Context, op string) (*pb.ResponseHeader,
 		return nil, &dcs.StoreError{Store: storeName, Op: op, Class: dcs.ErrSessionLost, Err: errOtherStore}
 	case r.TTL <= 0:
 		return nil, &dcs.StoreError{Store: storeName, Op: op, Class: dcs.ErrSessionLost, Err: errNoLease}
-	case time.Duration(r.TTL)*time.Second < s.ttl: // safety 2.1
+	case !r.isProven || time.Duration(r.TTL)*time.Second < s.ttl: // safety 2.1
 		return nil, &dcs.StoreError{
 			Store: storeName, Op: op, Class: dcs.ErrUnknown, Err: errNotRenewed,
 			Hint: "check that etcd's grpc-proxy reaches all members",
