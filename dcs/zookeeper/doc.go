@@ -64,8 +64,8 @@
 // a tick later. A follower that freezes in between never passes that on. So KeepAlive is one write,
 // and Proven (dcs.Dated) reports since when the session is certainly alive. That is the newest
 // write whose acknowledgement came at least a tick before another acknowledged write was sent on
-// the same connection. Confirm makes such a pair, and takes a tick (tickTime, two seconds by
-// default).
+// the same connection, if a third write or a sync has followed. Confirm makes all three requests,
+// and takes a tick (tickTime, two seconds by default).
 //
 // Each server is asked for its tick, and the longest counts. The tick comes from the four-letter
 // command `conf` if the whitelist allows it, or else from the shortest and the longest session that

@@ -1,6 +1,7 @@
 package zookeeper_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -128,6 +129,31 @@ func TestConfirmTakesATick(t *testing.T) {
 	took := time.Since(before)
 	if age > took+10*time.Millisecond || took < 600*time.Millisecond {
 		t.Fatalf("confirmed in %s, and the proof is %s old", took, age)
+	}
+}
+
+// The follower's reply to the leader's ping may be lost although the second write was acknowledged.
+// So two writes prove nothing until a third request has been answered (safety 2.4).
+func TestTwoWritesAreNoProof(t *testing.T) {
+	servertest.SkipIfShort(t)
+	p := proxy(t, startLongSessionServer(t, servertest.ZooKeeperOptions{}))
+	b := open(t, zookeeper.Config{Hosts: []string{p.Addr()}})
+	x := session(t, b, time.Minute)
+	put(t, b, "leader", "a", x)
+	ctx, cancel := context.WithCancel(within(t, limit))
+	defer cancel()
+	p.Watch(func(request []byte) {
+		const opSync = "\x00\x00\x00\x09"
+		if len(request) >= 12 && string(request[8:12]) == opSync {
+			cancel()
+			<-t.Context().Done()
+		}
+	})
+	began := time.Now()
+	_, err := x.Confirm(ctx, ifLeader(x))
+	wantError(t, err, dcs.ErrUnknown, "")
+	if time.Since(began) > x.(dcs.Dated).Proven() {
+		t.Error("the first write counts as proven")
 	}
 }
 

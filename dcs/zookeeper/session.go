@@ -63,6 +63,7 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 		err := c.do(ctx, c.barrier)
 		if err == nil {
 			s.proof.recordAck(c, before)
+			err = s.proof.complete(ctx, c)
 		}
 		return struct{}{}, err
 	}
@@ -71,7 +72,7 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 }
 
 // Confirm sends an empty write, waits for a tick, and then applies tx. Both use one connection, so
-// the second acknowledgement proves that the first write prolonged the session. Conditions that do
+// success proves that the first write prolonged the session (see renewalProof). Conditions that do
 // not hold at the start are a conflict at once. If ctx would end within the tick, the result is
 // dcs.ErrUnknown at once, as the next attempt may have more time.
 func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
@@ -129,6 +130,9 @@ func (s *session) applyOnConn(ctx context.Context, c *conn, tx dcs.Txn) (dcs.App
 	defer cancel()
 	for {
 		out, err := s.backend.tryTxn(limited, c, tx, &s.proof)
+		if err == nil && len(tx.Do) == 0 { // otherwise its barrier and its write are two requests
+			err = s.proof.complete(limited, c)
+		}
 		if err != nil {
 			done, err := s.link.handleFailure(ctx, "confirm", dcs.ErrUnknown, c, err)
 			if !done {
