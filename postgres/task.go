@@ -65,6 +65,9 @@ const (
 	// TaskUnblockReplay terminates the sessions that may block a standby's replay, as a promotion
 	// does. It is used only if SQLFacts.ReplayBlocked is set.
 	TaskUnblockReplay TaskKind = "unblock replay"
+	// TaskUnlockCatalog terminates the sessions that cause Observation.CatalogLocked. It is used
+	// only if that is set.
+	TaskUnlockCatalog TaskKind = "unlock catalog"
 	// TaskFetchWAL adds the WAL of Timeline up to End to a standby whose primary is down, and waits
 	// for its replay. It needs that primary's agent, so the node does not pass it to Run.
 	TaskFetchWAL TaskKind = "fetch-wal"

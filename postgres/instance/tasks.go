@@ -73,6 +73,8 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 		err = i.skipArchive(ctx, t)
 	case postgres.TaskUnblockReplay:
 		err = i.unblockReplay(ctx)
+	case postgres.TaskUnlockCatalog:
+		err = i.unlockCatalog()
 	case postgres.TaskCheckName:
 		err = i.checkName(ctx, t)
 	case postgres.TaskFindMember:

@@ -24,6 +24,7 @@ var leaderRules = []Rule{
 	{"leader.watchdog", unlessPaused, leaderWatchdog},
 	{"leader.start", unlessPaused, leaderStart},
 	{"leader.incomplete", unlessPaused, reportsFailure(leaderIncomplete)},
+	{"leader.catalog-locked", unlessPaused, leaderCatalogLocked},
 	{"leader.not-ready", evenPaused, leaderNotReady},
 	{"leader.starved", unlessPaused, leaderStarved},
 	{"leader.unfinished-record", unlessPaused, leaderUnfinishedRecord},
@@ -365,6 +366,20 @@ func leaderIncomplete(now time.Time, v *state.View) Verdict {
 		return pass("no standby that has yet to reach consistency is to be promoted")
 	}
 	return releaseIfUnpromotable(now, v, "this standby has never reached consistency, and cannot be promoted")
+}
+
+// leaderCatalogLocked terminates a maintenance command that locks a system catalog while its commit
+// waits for a standby. The lock keeps that standby from returning or being replaced (safety 15.4).
+func leaderCatalogLocked(now time.Time, v *state.View) Verdict {
+	if !v.IsRunning() || !v.Local.Obs.CatalogLocked {
+		return pass("no waiting commit locks a catalog")
+	}
+	if last := v.LastResult(postgres.TaskUnlockCatalog); last != nil &&
+		(!v.Local.Sent.After(last.At) || v.Before(now, last.At.Add(time.Second))) {
+		return pass("the commit that locks a catalog was terminated a moment ago")
+	}
+	return act("a commit that waits for a standby locks a system catalog: terminating its session",
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskUnlockCatalog}})
 }
 
 // leaderNotReady waits for a server that is running but does not respond, or is restarting. Health

@@ -314,11 +314,12 @@ func (c *soakCluster) runBatchJob(ctx context.Context) error {
 		"cluster batch using batch_pkey", "delete from batch where id > 100", "vacuum full batch")(ctx)
 }
 
-// rewriteCatalogs holds each lock for a while, as the rewrite of a large catalog does.
+// rewriteCatalogs holds each lock for a while, as the rewrite of a large catalog does. The last
+// command of each transaction gives its commit the process title of such a rewrite.
 func (c *soakCluster) rewriteCatalogs(ctx context.Context) error {
 	var statements []string
 	for _, catalog := range []string{"pg_class", "pg_proc", "pg_type"} {
-		const rewrite = "do 'begin cluster %[1]s using %[1]s_oid_index; perform pg_sleep(2); end'"
+		const rewrite = "do 'begin cluster %[1]s using %[1]s_oid_index; perform pg_sleep(2); end'; cluster %[1]s"
 		statements = append(statements, fmt.Sprintf(rewrite, catalog))
 	}
 	return c.psql(statements...)(ctx)

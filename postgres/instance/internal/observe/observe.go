@@ -48,6 +48,7 @@ type Observer struct {
 
 	checkpointer checkpointer
 	crashes      crashHistory
+	commits      lockingCommits
 
 	requestMu  sync.Mutex
 	inFlight   *factsRequest       // nil if none
@@ -222,7 +223,7 @@ func (e *Observer) observeRunning(
 		o.Refused = o.Accepting == postgres.AcceptingYes && session.Refused(err)
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
-	o.DiskProbeAge = e.checkup.DiskProbeAge()
+	o.DiskProbeAge, o.CatalogLocked = e.checkup.DiskProbeAge(), e.isCatalogLocked(o)
 	e.observeLogins(r, o)
 	if errors.Is(err, ErrLocked) {
 		o.Unopened = facts
