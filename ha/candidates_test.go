@@ -30,7 +30,7 @@ func TestBarred(t *testing.T) {
 		"it answers that it stands aside": {
 			nil,
 			&ha.PeerAnswer{WatchdogFailed: true},
-			"stays out of the election: its watchdog, guard or pre_promote has failed",
+			"stays out of the election: its watchdog, guard, reload or pre_promote has failed",
 		},
 		"it has the data of another cluster": {nil, &ha.PeerAnswer{SystemID: "8"}, "has the data of another cluster"},
 		"it answers, and may lead":           {nil, &ha.PeerAnswer{Reachable: true, SystemID: "7"}, ""},
@@ -64,5 +64,17 @@ func TestSharedSlots(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, ha.SharedSlots(members)); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// Otherwise the candidate of a switchover would take the leader key again and again.
+func TestStandbyThatIgnoresReloadsStandsAside(t *testing.T) {
+	for held, want := range map[string]bool{"-31s": true, "-1s": false} {
+		const standby = "me b\nsettings sync on\nlocal standby\nsender names c\nsender told\n"
+		s := situation(t, standby+"lease held since "+held, nil)
+		s.View = ha.Fold(s.Now, s.View, ha.Begun{ID: 5, Sent: s.Now, Action: ha.ReleaseKey{}})
+		if got := s.View.StandsAside(s.Now); got != want {
+			t.Errorf("after a release of a key held since %s, it stands aside: %t", held, got)
+		}
 	}
 }

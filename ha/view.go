@@ -63,7 +63,8 @@ func (v *View) Duty() Duty { return rules.ShownDuty(v.state()) }
 func (v *View) NoWatchdog(now time.Time) bool { return rules.LacksRequiredWatchdog(now, v.state()) }
 
 // StandsAside reports whether this node leaves the leader key to others for now: its guard or a
-// required watchdog cannot be armed, or the user's pre_promote has refused.
+// required watchdog cannot be armed, the user's pre_promote has refused, or its server ignores
+// reloads.
 func (v *View) StandsAside(now time.Time) bool { return rules.YieldsLeaderKey(now, v.state()) }
 
 // Absent is a member whose key is gone from the store, as another member remembers it.

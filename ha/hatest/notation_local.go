@@ -217,6 +217,8 @@ func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 		o.Postmaster, o.Accepting = &pm, postgres.AcceptingStarting
 	case "silent": // it runs and does not answer
 		o.SQL, o.SQLError, o.Accepting = nil, "timeout", postgres.AcceptingNo
+	case "reload-ignored": // TIME: when it released the leader key for that
+		s.v.Internal.ReloadIgnored = w.time()
 	case "catalog-locked":
 		o.CatalogLocked = true
 	case "lower-bound": // TIME: since when it replays its own WAL, whose end is unknown

@@ -114,6 +114,7 @@ func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, before string) error {
 	poll := proc.Backoff{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	var lastErr error
+	nextCheck := time.Now().Add(time.Second)
 	for poll.Wait(ctx, r.Ended) && !r.StopRequested() {
 		now, err := configLoadTime(ctx, query)
 		if err == nil && now != before {
@@ -122,7 +123,13 @@ func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, befo
 		if session.LockedOut(err) {
 			return nil
 		}
-		lastErr = err
+		if lastErr = err; err == nil && time.Now().After(nextCheck) {
+			// Without an answer, the wait ends by its timeout.
+			if why, _ := conf.WhyReloadsFail(ctx, query); why != "" {
+				return errors.New(why)
+			}
+			nextCheck = time.Now().Add(time.Second)
+		}
 	}
 	if lastErr != nil {
 		return fmt.Errorf("reload: %w", lastErr)

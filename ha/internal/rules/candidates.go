@@ -46,13 +46,23 @@ func fenceBackoffEnd(now time.Time, v *state.View) time.Time {
 	return end
 }
 
+// reloadBackoffEnd is until when this node leaves the leader key to others because its standby
+// ignores the reload that a promotion needs. It is zero once the standby has reloaded.
+func reloadBackoffEnd(now time.Time, v *state.View) time.Time {
+	end := v.Internal.ReloadIgnored.Add(v.LongestTTL(now))
+	if v.SyncPhase() != state.SyncReloading || !v.Before(now, end) {
+		return time.Time{}
+	}
+	return end
+}
+
 // YieldsLeaderKey reports whether this node leaves the leader key to others for now: its guard or a
-// required watchdog cannot be armed, or pre_promote has refused. Others then do not wait for it,
-// whatever its WAL position. So a guard must also fail under a second leader key, because a
-// shortage of memory may be over by then.
+// required watchdog cannot be armed, pre_promote has refused, or its server ignores reloads. Others
+// then do not wait for it, whatever its WAL position. So a guard must also fail under a second
+// leader key, because a shortage of memory may be over by then.
 func YieldsLeaderKey(now time.Time, v *state.View) bool {
 	return LacksRequiredWatchdog(now, v) ||
-		!prePromoteBackoffEnd(now, v).IsZero() ||
+		!prePromoteBackoffEnd(now, v).IsZero() || !reloadBackoffEnd(now, v).IsZero() ||
 		!fenceBackoffEnd(now, v).IsZero() && v.Fence.Failures > maxFenceAttempts
 }
 

@@ -14,6 +14,7 @@ var barringRules = []Rule{
 	{"vacant.not-allowed", unlessPaused, vacantNotAllowed},
 	{"vacant.unfit", unlessPaused, reportsFailure(vacantUnfit)},
 	{"vacant.forbidden", unlessPaused, reportsFailure(vacantForbidden)},
+	{"vacant.reload-ignored", unlessPaused, reportsFailure(vacantReloadIgnored)},
 	{"vacant.fence-refused", unlessPaused, reportsFailure(vacantFenceRefused)},
 	{"vacant.watchdog", unlessPaused, vacantWatchdog},
 }
@@ -50,6 +51,16 @@ func vacantForbidden(now time.Time, v *state.View) Verdict {
 		return pass("pre_promote has not refused")
 	}
 	return wait("leaving the leader key to other members: %s", v.LastResult(postgres.TaskPromote).Fault).until(end)
+}
+
+// vacantReloadIgnored leaves the leader key to others for a ttl after this node could not be
+// promoted because its server did not read synchronous_standby_names.
+func vacantReloadIgnored(now time.Time, v *state.View) Verdict {
+	end := reloadBackoffEnd(now, v)
+	if end.IsZero() {
+		return pass("no promotion has waited in vain for a reload")
+	}
+	return wait("leaving the leader key to other members: the server does not reload its configuration").until(end)
 }
 
 // vacantFenceRefused lets other members go first for one loop_wait if this node has just failed to

@@ -67,6 +67,10 @@ func foldRequestUnanswered(v *View) {
 }
 
 func (a ReleaseKey) foldBegin(now time.Time, v *View, _ uint64) {
+	waited := min(now.Sub(v.Lease.Since), now.Sub(v.Sync.Told))
+	if v.IsStandby() && v.SyncPhase() == SyncReloading && waited >= v.Settings.TTL {
+		v.Internal.ReloadIgnored = now
+	}
 	v.Store.Member, v.Store.MemberAt = a.Request.Member, now
 	v.Lease.State, v.Lease.Auth = LeaseDoubt, Authority{}
 	v.Internal.Upgrade.MayCommit = v.Internal.Upgrade.MayCommit || a.Request.Upgrade != nil

@@ -107,6 +107,9 @@ type ViewInternal struct {
 	GaveUpKind nodeapi.GaveUpKind `json:",omitempty"`
 	// FenceFault is the kind of Fence.Problem.
 	FenceFault FaultKind `json:",omitempty"`
+	// ReloadIgnored is when we last released the leader key because our standby had not read
+	// synchronous_standby_names within W.
+	ReloadIgnored time.Time `json:",omitzero"`
 	// Checkpoint runs beside the rules, unlike a task.
 	Checkpoint     CheckpointView `json:",omitzero"`
 	CheckpointCall CheckpointCall `json:",omitzero"`

@@ -13,7 +13,7 @@ import (
 type Facts struct {
 	Never          bool   // its tags forbid it to lead
 	NoWatchdog     string // why it cannot arm a required watchdog; known only to the member itself
-	standsAside    bool   // it reports that its watchdog, guard or pre_promote has failed
+	standsAside    bool   // it reports that its watchdog, guard, reload or pre_promote has failed
 	isLeaving      bool   // its agent is shutting down
 	NoStore        bool   // it does not reach the store, where the leader key is
 	Unfit          string // why its server could not be promoted
@@ -49,7 +49,7 @@ func (f Facts) objection() Objection {
 	case f.NoWatchdog != "":
 		return final(Unfit, "must have a watchdog and cannot arm it: "+f.NoWatchdog)
 	case f.standsAside:
-		return final(Unfit, "stays out of the election: its watchdog, guard or pre_promote has failed")
+		return final(Unfit, "stays out of the election: its watchdog, guard, reload or pre_promote has failed")
 	case f.isLeaving:
 		return final(NotReady, "is shutting down")
 	case f.NoStore:
