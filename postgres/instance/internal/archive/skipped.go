@@ -69,9 +69,15 @@ func (a *Archiver) missingHistories(
 	return missing, nil
 }
 
+// markHistory does nothing if the file is gone: a restore or a reinit has replaced the data while
+// the archive was asked, and the next leader checks the archive again.
 func (a *Archiver) markHistory(t postgres.Timeline, status string) error {
 	name := postgres.HistoryFileName(t)
-	if err := os.WriteFile(statusPath(a.walFolder(), name)+status, nil, a.Data.FileMode()); err != nil {
+	if !disk.MayExist(a.Data.HistoryPath(t)) {
+		return nil
+	}
+	err := os.WriteFile(statusPath(a.walFolder(), name)+status, nil, a.Data.FileMode())
+	if err != nil && disk.MayExist(a.Data.HistoryPath(t)) {
 		return fmt.Errorf("queue %s for the archive: %w", name, err)
 	}
 	return nil
