@@ -7,6 +7,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -25,7 +26,7 @@ var standbyRules = []Rule{
 	{"follow.archive-slow", unlessPaused, followArchiveSlow},
 	{"follow.stuck", unlessPaused, reportsFailure(followStuck)},
 	{"follow.slots", unlessPaused, followSlots},
-	{"follow.sync-names", unlessPaused, followSyncNames},
+	{"follow.sync-names", evenPaused, followSyncNames},
 	{"follow.idle", evenPaused, followIdle},
 }
 
@@ -352,14 +353,24 @@ func followSlots(now time.Time, v *state.View) Verdict {
 	return act(why, fastStop(now, v, state.WhySlots))
 }
 
-// followSyncNames clears synchronous_standby_names on a standby, where it has no effect. Unless
-// strict or quorum mode is on, a promotion then needs no reload. When synchronous mode is turned
-// off, the user's own value applies again.
+// followSyncNames prepares synchronous_standby_names of a standby for a promotion: a placeholder in
+// strict and quorum mode (safety 15.6), and otherwise empty. When synchronous mode is turned off,
+// the user's own value applies again. In maintenance mode it only clears the placeholder.
 func followSyncNames(_ time.Time, v *state.View) Verdict {
-	switch on := v.Settings.Sync.On(); {
+	on, sql := v.Settings.Sync.On(), v.Local.Obs.SQL
+	needsList := on && (v.Settings.Sync.Strict || v.Settings.Sync.Mode == synchronous.Quorum)
+	hasPlaceholder := v.Sync.Value == state.StandbyPlaceholder ||
+		!v.Sync.Managed && sql != nil && sql.SynchronousStandbyNames == state.StandbyPlaceholder
+	switch {
 	case v.MayWrite() || v.OtherLeader() == nil:
 		return pass("the server does not follow another member")
-	case on && (!v.Sync.Managed || v.Sync.Value != ""):
+	case v.IsPaused() && !hasPlaceholder:
+	case !v.IsPaused() && needsList && !v.Settings.StandbyCluster:
+		if v.Sync.Value != state.StandbyPlaceholder {
+			return act("preparing synchronous_standby_names on a standby",
+				state.SetSyncNames{Managed: true, Value: state.StandbyPlaceholder})
+		}
+	case v.Sync.Value == state.StandbyPlaceholder || on && (!v.Sync.Managed || v.Sync.Value != ""):
 		return act("clearing synchronous_standby_names on a standby", state.SetSyncNames{Managed: true})
 	case !on && v.Sync.Managed && v.Store.Cluster.Sync == nil:
 		return act("synchronous mode has ended", state.SetSyncNames{})

@@ -157,6 +157,7 @@ func (a WriteEvent) foldBegin(_ time.Time, v *View, _ uint64) { v.Succession = S
 
 func (a SetSyncNames) foldBegin(now time.Time, v *View, _ uint64) {
 	if v.Sync.Managed != a.Managed || v.Sync.Value != a.Value {
+		foldPlaceholderReplaced(v, a)
 		v.Sync = SyncView{Managed: a.Managed, Value: a.Value, Told: now}
 		v.Configured.Version++
 	}

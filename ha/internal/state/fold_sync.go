@@ -30,6 +30,7 @@ func FoldSyncObserved(now time.Time, v *View) {
 	default:
 		foldSyncValueDiffers(now, v, sql)
 	}
+	foldPlaceholderObserved(v)
 }
 
 // foldSyncValueShown handles an observation that shows our value. The first one gives the WAL
@@ -52,8 +53,9 @@ func foldSyncValueShown(v *View, sql *postgres.SQLFacts) {
 		s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
 	case SyncShown:
 		names, _ := postgres.ParseSyncNames(s.Value) // the server has accepted it
+		isSettled := sql.SyncSettled || followsPlaceholder(v)
 		// No sender of a standby has a priority. Each reads the names again after the promotion.
-		if sql.SyncSettled && (sql.InRecovery || synchronous.InForce(TruncatedSyncNames(names), sql.Senders, 0)) {
+		if isSettled && (sql.InRecovery || synchronous.InForce(TruncatedSyncNames(names), sql.Senders, 0)) {
 			s.setPhase(SyncInForce)
 			s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
 		}

@@ -110,6 +110,8 @@ type ViewInternal struct {
 	// ReloadIgnored is when we last released the leader key because our standby had not read
 	// synchronous_standby_names within W.
 	ReloadIgnored time.Time `json:",omitzero"`
+	// PlaceholderOf is the standby whose checkpointer knows StandbyPlaceholder, or the next list.
+	PlaceholderOf postgres.Postmaster `json:",omitzero"`
 	// Checkpoint runs beside the rules, unlike a task.
 	Checkpoint     CheckpointView `json:",omitzero"`
 	CheckpointCall CheckpointCall `json:",omitzero"`
