@@ -56,7 +56,9 @@ func (a *app) updateEtcdAddress(ctx context.Context, o operate.EtcdAddressOption
 		return err
 	}
 	fmt.Fprintf(a.out, "Success: the embedded etcd knows %s at %s\n"+
-		"Update the host lists of your clients, and HAProxy's configuration.\n",
+		"Update the host lists of your clients, and HAProxy's configuration.\n"+
+		"Before a host that etcd recover has dropped starts again, put this address into its\n"+
+		"embedetcd.initial_cluster, or it can cause split brain.\n",
 		cfg.EmbedEtcd.Name, strings.Join(cfg.EmbedEtcd.PeerAdvertise, ","))
 	return nil
 }

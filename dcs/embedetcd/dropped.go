@@ -90,6 +90,8 @@ var errRemoved = errors.New("this member was removed from its cluster")
 // rejoinHint says what to do about a member that its cluster does not know any more.
 const rejoinHint = "to let it join again, stop it and empty its data directory, embedetcd.data_dir"
 
+const unknownDropMessage = "cannot tell whether the DCS was recovered without this member"
+
 // askIfDropped asks the other members whether the cluster has dropped this one, and returns the
 // view that says so. The error is errRemoved if it lacks this member for another reason, and has no
 // other at its address.
@@ -103,7 +105,7 @@ func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason,
 	var views []*clusterView
 	if hasMoved {
 		views, _, err = self.searchCluster(ctx, cfg, own)
-	} else if views, err = askMembers(ctx, cfg, self.others()); err == nil {
+	} else if views, err = self.askOthers(ctx, cfg, own); err == nil {
 		err = self.checkNotSuperseded(ctx, cfg, own, views)
 	}
 	if err != nil {
@@ -118,7 +120,7 @@ func askIfDropped(ctx context.Context, cfg Config, e *embed.Config) (dropReason,
 		}
 		switch entry, err := view.lookUp(ctx, cfg, droppedKey(self.id)); {
 		case err != nil:
-			cfg.logger().Warn("cannot tell whether the DCS was recovered without this member", "error", err)
+			cfg.logger().Warn(unknownDropMessage, "error", err)
 		case entry != nil && dropReason(entry.Value) == leftByItself:
 			return leftByItself, view, nil
 		case entry != nil && (hasMoved || dropReason(entry.Value) != displaced),

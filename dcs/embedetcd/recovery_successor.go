@@ -1,6 +1,7 @@
 package embedetcd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,6 +24,42 @@ func (i identity) splitViews(ctx context.Context, cfg Config, views []*clusterVi
 		}
 	}
 	return ours, unknown
+}
+
+// askOthers returns the views of the other members. One that is silent may have recovered the
+// cluster and moved since, so the initial cluster is then searched for it too.
+func (i identity) askOthers(ctx context.Context, cfg Config, own []string) ([]*clusterView, error) {
+	search, cancel := context.WithCancel(ctx)
+	defer cancel()
+	survivors := make(chan []*clusterView, 1)
+	go func() { survivors <- i.findMovedSurvivors(search, cfg, own) }()
+	views, err := askMembers(ctx, cfg, i.others())
+	if !slices.ContainsFunc(views, func(v *clusterView) bool { return v == nil || v.id != i.clusterID }) {
+		cancel() // an outdated address must not delay the start in a healthy cluster
+	}
+	views = append(views, <-survivors...)
+	return views, cmp.Or(err, context.Cause(ctx))
+}
+
+// findMovedSurvivors asks at the addresses that only the initial cluster has. Those may be another
+// cluster's by now, even one with our ID, so only a record of this member's drop counts.
+func (i identity) findMovedSurvivors(ctx context.Context, cfg Config, own []string) []*clusterView {
+	known := hosts(own)
+	for _, m := range i.members {
+		known = append(known, hosts(m.PeerURLs)...)
+	}
+	isKnown := func(m *membership.Member) bool { return overlap(hosts(m.PeerURLs), known) }
+	views, _ := askMembers(ctx, cfg, slices.DeleteFunc(initialMembers(cfg), isKnown)) // askOthers gets the error too
+	return slices.DeleteFunc(views, func(v *clusterView) bool {
+		if v == nil {
+			return true
+		}
+		entry, err := v.lookUp(ctx, cfg, droppedKey(i.id))
+		if err != nil && ctx.Err() == nil {
+			cfg.logger().Warn(unknownDropMessage, "error", err)
+		}
+		return entry == nil && !v.replaces(ctx, cfg, i.clusterID)
+	})
 }
 
 // senderName is "" if the cluster knows the member that has replied at another address.

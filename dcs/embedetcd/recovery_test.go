@@ -152,3 +152,29 @@ func TestInterruptedRecoveryGivesWay(t *testing.T) {
 		t.Errorf("what the returned members have written is %q", got)
 	}
 }
+
+// The lost members are a majority, and know the survivor's new address only from their files.
+func TestDroppedMembersFindAMovedSurvivor(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	configs, servers := bootstrapCluster(t, 3)
+	stop(t, servers[1])
+	stop(t, servers[2])
+	decideRecovery(t, servers[0])
+	stop(t, startOne(t, configs[0]))
+
+	elsewhere, err := embedetcd.Local(1, t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	configs[0].PeerURLs, configs[0].ClientURLs = elsewhere[0].PeerURLs, elsewhere[0].ClientURLs
+	for i := range configs {
+		configs[i].InitialCluster[0].URL = elsewhere[0].PeerURLs[0]
+	}
+	survivor := startOne(t, configs[0])
+	if err := survivor.UpdateAddress(within(t, testTimeout)); err != nil {
+		t.Fatal(err)
+	}
+	startAll(t, configs[1:])
+	awaitMembers(t, survivor, healthy(3))
+}
