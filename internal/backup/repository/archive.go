@@ -103,14 +103,19 @@ func (t timeline) continues(parent timeline, segmentSize int) bool {
 	return isAncestor && (end <= fork || end <= fork+postgres.LSN(segmentSize) && !parent.written.After(t.written))
 }
 
-// candidates are the timelines on which the cluster may have run last. newest is its last backup.
-func (a archive) candidates(newest Backup) (found []timeline) {
+// candidates are the timelines on which the cluster may have run last. backups has the oldest
+// first. The newest may be that of a test restore, beside which the cluster went on archiving.
+func (a archive) candidates(backups []Backup) (found []timeline) {
+	newest := backups[len(backups)-1]
 	all, size := slices.Collect(maps.Values(a)), newest.segmentSize()
 	for _, number := range slices.Sorted(maps.Keys(a)) {
 		t := a[number]
 		isContinued := slices.ContainsFunc(all, func(child timeline) bool { return child.continues(t, size) })
 		isLater := t.number > newest.end().Timeline && t.written.After(newest.Ended())
-		if t.last != "" && !isContinued && (t.descendsFrom(newest) || isLater) {
+		ranBeside := slices.ContainsFunc(backups, func(b Backup) bool {
+			return t.number < b.end().Timeline && t.written.After(b.Ended()) && a[newest.end().Timeline].descendsFrom(b)
+		})
+		if t.last != "" && !isContinued && (t.descendsFrom(newest) || isLater || ranBeside) {
 			found = append(found, t)
 		}
 	}

@@ -172,8 +172,7 @@ func (i info) problems() (all []string) {
 // before returns the backups that can reach the target, the newest first. label may name one.
 func (i info) before(t restore.Target, label string) ([]Backup, error) {
 	all := slices.DeleteFunc(slices.Clone(i.Backup), func(b Backup) bool {
-		return cmp.Or(label, b.Label) != b.Label || !t.Time.IsZero() && b.Timestamp.Stop >= t.Time.Unix() ||
-			t.LSN != 0 && b.end().LSN > t.LSN
+		return cmp.Or(label, b.Label) != b.Label || b.endsAfter(t)
 	})
 	switch slices.Reverse(all); {
 	case len(all) > 0:
@@ -187,6 +186,10 @@ func (i info) before(t restore.Target, label string) ([]Backup, error) {
 	}
 	return nil, fmt.Errorf("no backup ended before the target: the oldest is from %s",
 		restore.FormatTime(i.Backup[0].Ended()))
+}
+
+func (b Backup) endsAfter(t restore.Target) bool {
+	return !t.Time.IsZero() && b.Timestamp.Stop >= t.Time.Unix() || t.LSN != 0 && b.end().LSN > t.LSN
 }
 
 func (i info) databaseOf(b Backup) database {

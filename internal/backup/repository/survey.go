@@ -52,7 +52,7 @@ func (s Stanza) Survey(ctx context.Context, q Query) (Survey, error) {
 	}
 	isOther := func(b Backup) bool { return i.databaseOf(b).SystemID != db.SystemID }
 	i.Backup, backups = slices.DeleteFunc(i.Backup, isOther), slices.DeleteFunc(backups, isOther)
-	t, err := own.choose(q.Timeline, i.Backup[len(i.Backup)-1])
+	t, err := own.choose(q.Timeline, upToTarget(i.Backup, q.Target))
 	if err != nil {
 		return found, err
 	}
@@ -64,6 +64,12 @@ func (s Stanza) Survey(ctx context.Context, q Query) (Survey, error) {
 	found.Backup, found.Highest = backups[at], slices.Max(slices.Collect(maps.Keys(own)))
 	found.End = postgres.Position{Timeline: t.number, LSN: t.end(found.Backup.segmentSize())}
 	return found, nil
+}
+
+// upToTarget returns the backups that can show which timeline has the target. A later one may
+// follow a restore that has discarded the commits before the target.
+func upToTarget(all []Backup, t restore.Target) []Backup {
+	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.endsAfter(t) })
 }
 
 // readArchives returns the archive of found.SystemID, and notes the last write to any archive.
@@ -90,14 +96,15 @@ func (s Stanza) readArchives(ctx context.Context, i info, found *Survey) (archiv
 }
 
 // choose returns the timeline that is named, or else the only one that can be the cluster's.
-func (a archive) choose(named postgres.Timeline, newest Backup) (timeline, error) {
-	switch all := a.candidates(newest); {
+func (a archive) choose(named postgres.Timeline, backups []Backup) (timeline, error) {
+	switch all := a.candidates(backups); {
 	case named != 0 && a[named].last == "":
 		return timeline{}, fmt.Errorf("the archive has no WAL of timeline %d", named)
 	case named != 0:
 		return a[named], nil
 	case len(all) == 0:
-		return timeline{}, fmt.Errorf("the archive does not have the WAL of the backup %s", newest.Label)
+		return timeline{}, fmt.Errorf("the archive does not have the WAL of the backup %s",
+			backups[len(backups)-1].Label)
 	case len(all) == 1:
 		return all[0], nil
 	default:
@@ -106,7 +113,7 @@ func (a archive) choose(named postgres.Timeline, newest Backup) (timeline, error
 			texts = append(texts, fmt.Sprintf("timeline %d was archived until %s", t.number,
 				restore.FormatTime(t.written)))
 		}
-		return timeline{}, fmt.Errorf("the history has branched since the last backup, as after a restore or a test "+
+		return timeline{}, fmt.Errorf("the history has branched, as after a restore or a test "+
 			"restore, so name the cluster's timeline with --timeline: %s", strings.Join(texts, "; "))
 	}
 }
