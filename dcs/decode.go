@@ -124,7 +124,7 @@ func (d *decoder) decodeKey(c *Cluster, name string, e *Entry) {
 		c.History, c.HistoryVersion = decodeCached(d, c, e, decodeHistory), e.Version
 	case keyTanist:
 		r := decodeCached(d, c, e, decodeReserved)
-		c.Reserved = Reserved{Version: e.Version, Timeline: r.Timeline}
+		c.Reserved = Reserved{Version: e.Version, Timeline: r.Timeline, Rebuild: r.Rebuild}
 	case keyRenewal:
 		c.Renewal = decodeCached(d, c, e, decodeRenewal)
 		c.Renewal.Version = e.Version

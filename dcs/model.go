@@ -308,4 +308,6 @@ type History []HistoryLine
 type Reserved struct {
 	Version  Version `json:"-"`
 	Timeline uint32  `json:"timeline"`
+	// Rebuild is set by [Client.BeginRebuild]. The first reservation clears it.
+	Rebuild bool `json:"rebuild,omitempty"`
 }

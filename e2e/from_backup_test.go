@@ -67,6 +67,23 @@ func (h *spareHost) initFromBackup(wantCode int, texts ...string) {
 	checkContains(h.t, out, texts...)
 }
 
+// checkOnlyInitContinues follows a failed init. A plain restore would neither detach a copy nor
+// look for former members.
+func (h *spareHost) checkOnlyInitContinues() {
+	ctl := func(args ...string) string {
+		ctx, cancel := h.ctx()
+		defer cancel()
+		out, _, err := h.Run(ctx, append([]string{h.Programs.Tanistctl(), "-c", h.node.ConfigFile}, args...)...)
+		h.must(err)
+		return out
+	}
+	checkContains(h.t, ctl("restore", "--to", "latest", "--timeline", "1", "--force"), "repeat that tanist init")
+	eventually(h.t, "explain names the command", func() (bool, string) {
+		out := ctl("explain")
+		return strings.Contains(out, "waiting for tanist init"), out
+	})
+}
+
 // TestInitFromBackup replaces a paused cluster that has a WAL directory and a tablespace.
 //
 //evidence:restore
@@ -89,6 +106,7 @@ func TestInitFromBackup(t *testing.T) {
 	h.initFromBackup(0, "repeat this command")
 	h.mustDo(h.startAgent)
 	h.initFromBackup(1, "the tablespace in "+space+" is not empty")
+	h.checkOnlyInitContinues()
 	b.mustDo(b.leader.Wipe)
 	b.run("find", wal, space, "-mindepth", "1", "-delete")
 	h.initFromBackup(0, "work_mem: 7MB", "archive-push", "restore --finish")

@@ -93,7 +93,8 @@ func (c *Cluster) prepareRebuild(ctx context.Context, o RebuildOptions) error {
 	case keys.Leader != nil || keys.Reserved.Timeline != 0 || keys.Status.Optime != 0:
 		return refuse(AlreadyDone, "cluster %s has already had data", c.name)
 	case len(keys.Members) != 1:
-		return refuse(WrongState, "a rebuild needs one member, and cluster %s has %d", c.name, len(keys.Members))
+		return refuse(WrongState, "a rebuild needs one member, and cluster %s has %d", c.name, len(keys.Members)).
+			hinted("run only the agent of the first member until the cluster has its data")
 	case !dcs.ValidSystemID(o.SystemID) || o.Target.Timeline == 0:
 		return refuse(InvalidOptions, "a rebuild needs the system identifier and the timeline of the backup")
 	}
@@ -109,6 +110,10 @@ func (c *Cluster) prepareRebuild(ctx context.Context, o RebuildOptions) error {
 		return err
 	}
 	err = writeKeys(ctx, func(ctx context.Context) error {
+		// The mark is first: the other two keys alone look like a cluster that has lost its data.
+		if err := c.keys.BeginRebuild(ctx, &keys); err != nil {
+			return err
+		}
 		if err := c.keys.SetInitialize(ctx, keys.Initialize, o.SystemID); err != nil {
 			return err
 		}

@@ -63,6 +63,11 @@ func (c *Cluster) Restore(ctx context.Context, o RestoreOptions) error {
 	if err != nil {
 		return err
 	}
+	if keys.AwaitsRebuild() {
+		return refuse(Unsafe, "tanist init --from-backup or --copy-of has not finished, and a plain restore would "+
+			"open the data without its checks, and with the subscriptions of the source cluster").
+			hinted("repeat that tanist init command, which also takes --to")
+	}
 	members, err := c.checkRestoreSwitch(ctx, &keys, o.AssumeStopped)
 	if err != nil {
 		return err

@@ -89,6 +89,7 @@ var lineParsers = map[string]func(*situationBuilder, *wordScanner){
 	"history":          parseHistory,
 	"renewal":          parseRenewal,
 	"reserved":         parseReserved,
+	"rebuild":          parseRebuild,
 	"restore":          parseRestore,
 	"upgrade":          parseUpgrade,
 	"upgrading":        parseUpgrading,

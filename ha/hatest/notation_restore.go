@@ -22,3 +22,9 @@ func parseRestore(s *situationBuilder, w *wordScanner) {
 		}
 	}
 }
+
+// parseRebuild: tanist init has begun to restore the backup of another cluster.
+func parseRebuild(s *situationBuilder, _ *wordScanner) {
+	c := &s.v.Store.Cluster
+	c.Reserved, c.Status = dcs.Reserved{Version: 40, Rebuild: true}, dcs.Status{}
+}

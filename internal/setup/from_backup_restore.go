@@ -38,10 +38,10 @@ func (r *rebuilder) restore(ctx context.Context, w *watcher) error {
 	if err == nil {
 		err = r.await(ctx, w.server)
 	}
-	if err != nil || r.Copy {
+	if err != nil {
 		return err
 	}
-	return r.takeOverStanza(ctx, w)
+	return r.concludeRestore(ctx, w)
 }
 
 func (r *rebuilder) rebuild(ctx context.Context, w *watcher) error {
@@ -69,7 +69,7 @@ func (r *rebuilder) rebuild(ctx context.Context, w *watcher) error {
 			return err
 		}
 		r.show(data, settings)
-		r.warn(slices.Concat(r.found.Warnings, data.ToolWarnings, data.Warnings, warnings, r.standingWarnings()))
+		r.warn(slices.Concat(r.found.Warnings, data.ToolWarnings, data.Warnings, warnings, r.standingWarnings(w.cfg)))
 		warnings = nil
 		return r.ask(ctx, w.cfg, data, settings)
 	}
@@ -180,9 +180,10 @@ func (r *rebuilder) warn(all []string) {
 }
 
 // standingWarnings apply whatever the backup has.
-func (r *rebuilder) standingWarnings() []string {
+func (r *rebuilder) standingWarnings(cfg *config.Config) []string {
 	all := []string{"settings that changed after the backup are lost, access rules included, and so are those in the " +
-		"members' own files; check that pg_hba admits the new hosts"}
+		"members' own files; check that pg_hba admits the new hosts, and replication by the role " +
+		cfg.PostgreSQL.Authentication.Replication.Username}
 	if r.Credentials == "" {
 		all = append(all, "clients need the new CA certificate (tanistctl certificate), and the superuser and the "+
 			"replication role get the passwords in "+r.File)
@@ -194,11 +195,16 @@ func (r *rebuilder) standingWarnings() []string {
 		"former host that comes back causes split brain")
 }
 
-// takeOverStanza lets the cluster archive again if the backup is from before a major upgrade.
-func (r *rebuilder) takeOverStanza(ctx context.Context, w *watcher) error {
+// concludeRestore names the last step. It also lets a replacement archive again if the backup is
+// from before a major upgrade.
+func (r *rebuilder) concludeRestore(ctx context.Context, w *watcher) error {
 	keys, err := w.cluster.Keys(ctx)
 	if err != nil || keys.UnfinishedSwitch() != "restore" {
 		return err
+	}
+	if r.Copy { // it must not write to the stanza
+		r.printf("The last restore is not finished. Check the data, and run: sudo tanistctl restore --finish")
+		return nil
 	}
 	stanza := r.stanza(w.cfg)
 	if err := r.owner.do(func() error {

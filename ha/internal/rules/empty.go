@@ -181,6 +181,8 @@ func emptyRestore(now time.Time, v *state.View) Verdict {
 		return pass("every method to create replicas needs a leader")
 	case !v.IsVacant() || v.Settings.StandbyCluster || i == nil || i.SystemID == "" || v.StoreChanged():
 		return pass("there is a leader, or the cluster was not bootstrapped yet")
+	case v.Store.Cluster.AwaitsRebuild():
+		return pass("only tanist init may restore the backup, which is that of another cluster")
 	case memberWithData(v) != nil:
 		return pass(memberWithData(v).Name + " has the data, and may become the leader soon")
 	case methodsMayPredateUpgrade(v) && !v.Store.Cluster.LedSinceUpgrade():
@@ -271,6 +273,10 @@ func laggingCloneSources(v *state.View) (names []string) {
 
 // emptyWaiting waits for a leader to clone from.
 func emptyWaiting(now time.Time, v *state.View) Verdict {
+	if v.Store.Cluster.AwaitsRebuild() {
+		return wait("waiting for tanist init --from-backup or --copy-of to restore the data " +
+			"(hint: if that command is no longer running, repeat it)")
+	}
 	if r := v.CurrentRestore(); r != nil && v.IsVacant() && v.Store.Cluster.Status.Timeline <= r.Timeline {
 		return awaitFirstLeader(r)
 	}
@@ -280,7 +286,8 @@ func emptyWaiting(now time.Time, v *state.View) Verdict {
 	}
 	if !v.Self.CanFound && v.IsVacant() && v.Store.Cluster.Initialize == nil && memberWithData(v) == nil {
 		return wait("waiting for leader to bootstrap; this member may not create the cluster " +
-			"(hint: one member must run without bootstrap.create_cluster: false)")
+			"(hint: if tanist init was interrupted, repeat it; " +
+			"otherwise one member must run without bootstrap.create_cluster: false)")
 	}
 	if v.IsVacant() && v.SystemID() != "" && !v.Settings.StandbyCluster && memberWithData(v) == nil &&
 		!v.Before(now, v.Vacancy.Since.Add(announceTimeout(v))) {
