@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -192,6 +193,22 @@ func (d *Dir) ReplaysFrom(control *postgres.Control) (postgres.LSN, error) {
 		return label.start, nil
 	}
 	return control.Checkpoint, nil
+}
+
+// voidCheckpoint is what pgBackRest 2.51 and later write into pg_control, so that a restored backup
+// cannot start without its label.
+const voidCheckpoint postgres.LSN = 0xDEAD
+
+// BackupCheckpoint returns the position of a checkpoint within a restored backup's WAL.
+func (d *Dir) BackupCheckpoint(control *postgres.Control) (postgres.LSN, error) {
+	if control.Checkpoint != voidCheckpoint {
+		return control.Checkpoint, nil
+	}
+	label, err := d.readBackupLabel()
+	if label == nil {
+		return 0, cmp.Or(err, errors.New("the backup has no backup_label, and pg_control names no checkpoint"))
+	}
+	return label.checkpoint, nil
 }
 
 // readBackupLabel returns nil if there is none.

@@ -76,6 +76,10 @@ func (s *Stager) newBootstrapFeed(ctx context.Context) (*bootstrapFeed, error) {
 	if err = cmp.Or(err, errCommand, errTarget); err != nil {
 		return nil, err
 	}
+	checkpoint, err := s.Data.BackupCheckpoint(control)
+	if err != nil {
+		return nil, err
+	}
 	archive := &fetcher{
 		command: command, dir: s.Data.Path, output: s.Data.Under(bootstrapOutput), env: program.Environment(),
 		patience: archivePatience, warnings: &toolWarnings{log: s.Log},
@@ -84,7 +88,7 @@ func (s *Stager) newBootstrapFeed(ctx context.Context) (*bootstrapFeed, error) {
 	if exitsWithOne.MatchString(command) {
 		archive.missingStatus = 1
 	}
-	archive.known, err = postgres.WALFileName(control.Timeline, control.Checkpoint, control.WALSegmentSize)
+	archive.known, err = postgres.WALFileName(control.Timeline, checkpoint, control.WALSegmentSize)
 	return &bootstrapFeed{archive: archive, segmentSize: control.WALSegmentSize, hasTarget: target != ""}, err
 }
 

@@ -29,6 +29,9 @@ func (j *job) checkBackup(ctx context.Context) (err error) {
 	if j.control, err = j.data.ReadControl(ctx); err != nil {
 		return err
 	}
+	if j.control.Checkpoint, err = j.data.BackupCheckpoint(j.control); err != nil {
+		return err
+	}
 	if j.control.SystemID != j.SystemID {
 		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, not %s "+
 			"(hint: after a major upgrade or its rollback, take a new backup)", j.control.SystemID, j.SystemID)
