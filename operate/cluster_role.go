@@ -52,7 +52,10 @@ func (c *Cluster) Demote(ctx context.Context, o DemoteOptions) error {
 		return checkOtherHost(keys, o.Host, o.Port)
 	}
 	before, err := c.changeRole(ctx, dcs.RoleStandbyLeader, o.source(), check, o.Confirm, o.Progress)
-	switch {
+	switch no, isRefused := errors.AsType[*Refusal](err); {
+	case isRefused && no.Kind == AlreadyDone && !o.SkipWALCheck:
+		return no.hinted("if an earlier demotion was interrupted, do not promote the other cluster until tanistctl " +
+			"list shows a standby leader here, and the same WAL position in both clusters")
 	case err != nil || o.SkipWALCheck:
 		return err
 	case o.Host == "":

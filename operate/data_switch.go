@@ -72,7 +72,11 @@ func (c *Cluster) pollMembers(
 ) (members []switchMember, refusals []error) {
 	var silent []string
 	mentioned := mentionedMembers(keys)
-	for i, a := range c.client.Poll(ctx, mentioned) {
+	answers := c.client.Poll(ctx, mentioned)
+	if err := ctx.Err(); err != nil { // then silence says nothing about the agents
+		return nil, []error{err}
+	}
+	for i, a := range answers {
 		name := mentioned[i].Name
 		m, hasKey := memberNamed(*keys, name)
 		switch leads := name == keys.LeaderName(); {
