@@ -357,10 +357,9 @@ func followSlots(now time.Time, v *state.View) Verdict {
 // strict and quorum mode (safety 15.6), and otherwise empty. When synchronous mode is turned off,
 // the user's own value applies again. In maintenance mode it only clears the placeholder.
 func followSyncNames(_ time.Time, v *state.View) Verdict {
-	on, sql := v.Settings.Sync.On(), v.Local.Obs.SQL
+	on := v.Settings.Sync.On()
 	needsList := on && (v.Settings.Sync.Strict || v.Settings.Sync.Mode == synchronous.Quorum)
-	hasPlaceholder := v.Sync.Value == state.StandbyPlaceholder ||
-		!v.Sync.Managed && sql != nil && sql.SynchronousStandbyNames == state.StandbyPlaceholder
+	hasPlaceholder := v.Sync.Value == state.StandbyPlaceholder || !v.Sync.Managed && v.ShowsPlaceholder()
 	switch {
 	case v.MayWrite() || v.OtherLeader() == nil:
 		return pass("the server does not follow another member")

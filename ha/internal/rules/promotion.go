@@ -16,6 +16,9 @@ func preparePromotion(now time.Time, v *state.View) Verdict {
 	if abandonsPublishedWAL(now, v) && v.Lease.Auth.Sent.Before(v.Lease.Since) {
 		return act("the failover abandons WAL of the last leader: publishing our position first", renewAction(now, v))
 	}
+	if !v.Settings.Sync.On() && v.ShowsPlaceholder() && (!v.Sync.Managed || v.Sync.Value != "") {
+		return act("synchronous mode has ended: clearing synchronous_standby_names", state.SetSyncNames{Managed: true})
+	}
 	if why, end := whySyncNotReady(v), syncPreparationDeadline(now, v); why != "" {
 		if !v.Before(now, end) {
 			return act(why+": releasing the leader key so that another member can try", Release(v, dcs.StateRunning))

@@ -75,7 +75,7 @@ func returningStandbys(now time.Time, v *state.View) synchronous.Names {
 // syncLook observes the server often while standbys have to catch up, and once a second at other
 // times: commits wait for a lost standby until the agent notices the loss.
 func syncLook(now time.Time, v *state.View) Verdict {
-	if !v.Settings.Sync.On() || v.Before(now, v.Local.Sent.Add(syncObserveInterval(v))) {
+	if !v.Settings.Sync.On() && !v.ShowsPlaceholder() || v.Before(now, v.Local.Sent.Add(syncObserveInterval(v))) {
 		return pass("checked a moment ago")
 	}
 	return act("are the synchronous standbys streaming?", state.Observe{})

@@ -43,7 +43,7 @@ func whySyncNotReady(v *state.View) string {
 	switch {
 	case !v.Settings.Sync.On() && v.SyncKey().Leader != "":
 		return "/sync still promises synchronous replication"
-	case !v.Settings.Sync.On():
+	case !v.Settings.Sync.On() && !v.ShowsPlaceholder():
 		return ""
 	case nextSyncPreparation(v).matched:
 		return "/sync, or synchronous_standby_names, is not ready"

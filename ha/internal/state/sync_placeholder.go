@@ -9,6 +9,11 @@ import "github.com/tanist-ha/tanist/postgres"
 // StandbyPlaceholder is that list. No standby has this name, so it acknowledges nothing.
 const StandbyPlaceholder = "__tanist_standby_placeholder__"
 
+// ShowsPlaceholder reports whether our server is a standby that uses that list.
+func (v *View) ShowsPlaceholder() bool {
+	return v.IsStandby() && v.Local.Obs.SQL.SynchronousStandbyNames == StandbyPlaceholder
+}
+
 // foldPlaceholderObserved records whether all processes of our standby have either the placeholder
 // or the one value that we have set since.
 func foldPlaceholderObserved(v *View) {
