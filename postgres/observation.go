@@ -42,8 +42,8 @@ type Observation struct {
 	// LockedOut is why the agent's last new session was refused, for each route; "" if it was not
 	// refused. An existing session may still work.
 	LockedOut string `json:",omitempty"`
-	// CatalogLocked means that a maintenance command's commit has long waited for a synchronous
-	// standby, while the agent's query gets no answer or a lock blocks new sessions.
+	// CatalogLocked means that a maintenance command has long waited for a synchronous standby, or
+	// behind a commit that does, while the agent's query gets no answer or a lock blocks logins.
 	CatalogLocked bool `json:",omitempty"`
 	// LoginAge is how long ago the agent last opened a new session. It is 0 if that is unknown, or
 	// if a later attempt has failed.

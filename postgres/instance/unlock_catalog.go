@@ -32,7 +32,7 @@ func (i *Instance) endCommit(c observe.WaitingCommit) error {
 	if err := backend.Signal(unix.SIGTERM); err != nil {
 		return err
 	}
-	i.log.Warn("terminated a session that may lock a system catalog while its commit waits for a standby "+
+	i.log.Warn("terminated a session that may lock a system catalog while a commit waits for a standby "+
 		"(hint: run its command again)", "pid", c.PID, "session", c.Title, "event", "sessions-ended")
 	return nil
 }

@@ -20,23 +20,25 @@ import (
 const lockingCommitLimit = 10 * time.Second
 
 var (
-	// These commands lock catalogs exclusively, and change no rows that a client could read.
-	waitingMaintenance = regexp.MustCompile(` (VACUUM|REINDEX|CLUSTER|REPACK) waiting for [0-9A-F]+/[0-9A-F]+$`)
+	// These commands lock catalogs exclusively, and change no rows that a client could read. One
+	// that queues for the lock behind another session's commit blocks others just the same.
+	waitingMaintenance = regexp.MustCompile(` (VACUUM|REINDEX|CLUSTER|REPACK) waiting( for [0-9A-F/]+)?$`)
+	waitingForStandby  = regexp.MustCompile(` waiting for [0-9A-F]+/[0-9A-F]+$`)
 	blockedLogin       = regexp.MustCompile(` (initializing|authentication|startup) waiting$`)
 )
 
-// WaitingCommit is a backend whose commit waits for a standby.
+// WaitingCommit is a backend whose commit waits for a standby, or that waits behind one.
 type WaitingCommit struct {
 	PID   int
-	Title string // it has the position of the commit
+	Title string // it has the position of a commit
 }
 
-// StillWaits reports whether the backend is in the same commit.
+// StillWaits reports whether the backend is in the same wait.
 func (c WaitingCommit) StillWaits() bool { return titleOf(c.PID) == c.Title }
 
 func titleOf(pid int) string { return strings.TrimRight(string(proc.CommandLine(pid)), "\x00 ") }
 
-// lockingCommits follows the waiting commits of maintenance commands.
+// lockingCommits follows the commits and the maintenance commands that wait.
 type lockingCommits struct {
 	mu         sync.Mutex
 	since      map[WaitingCommit]time.Time
@@ -76,7 +78,7 @@ func (l *lockingCommits) record(now time.Time, titles map[int]string, isUnanswer
 		switch c := (WaitingCommit{pid, title}); {
 		case blockedLogin.MatchString(title):
 			l.isBlocking = true
-		case waitingMaintenance.MatchString(title) && l.since[c].IsZero():
+		case (waitingMaintenance.MatchString(title) || waitingForStandby.MatchString(title)) && l.since[c].IsZero():
 			l.since[c] = now
 		}
 	}
@@ -85,10 +87,18 @@ func (l *lockingCommits) record(now time.Time, titles map[int]string, isUnanswer
 func (l *lockingCommits) overdue(now time.Time) (commits []WaitingCommit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	lacksStandby := false
 	for c, since := range l.since {
-		if l.isBlocking && now.Sub(since) >= lockingCommitLimit {
+		if now.Sub(since) < lockingCommitLimit {
+			continue
+		}
+		lacksStandby = lacksStandby || waitingForStandby.MatchString(c.Title)
+		if waitingMaintenance.MatchString(c.Title) {
 			commits = append(commits, c)
 		}
+	}
+	if !l.isBlocking || !lacksStandby {
+		return nil
 	}
 	return commits
 }

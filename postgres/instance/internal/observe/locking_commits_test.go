@@ -20,6 +20,8 @@ func TestWhichCommitsLockACatalog(t *testing.T) {
 		"an ordinary table is locked":  {vacuum, vacuum, "SELECT waiting", false, false},
 		"the command makes progress":   {vacuum, "VACUUM waiting for 0/3000200", "startup waiting", true, false},
 		"the command has not finished": {"VACUUM", "VACUUM", "startup waiting", true, false},
+		"it queues behind a commit":    {"VACUUM waiting", "VACUUM waiting", commit, true, true},
+		"it queues behind a query":     {"VACUUM waiting", "VACUUM waiting", "SELECT", true, false},
 		"an application's commit":      {commit, commit, "startup waiting", true, false},
 	} {
 		var l lockingCommits
