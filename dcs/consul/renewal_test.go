@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -74,9 +75,23 @@ func TestRenewalAfterAGap(t *testing.T) {
 //
 //evidence:dcs-restart
 func TestRenewalThatFindsNoSession(t *testing.T) {
-	for sessions, want := range map[string]error{`[{"ID":"me"}]`: dcs.ErrUnavailable, `[]`: dcs.ErrSessionLost} {
+	const mine = `[{"ID":"me"}]`
+	for name, c := range map[string]struct {
+		read    string
+		isAlive bool
+		want    error
+	}{
+		"loaded late":          {mine, true, dcs.ErrUnavailable},
+		"hidden by an old ACL": {`[]`, true, nil},
+		"gone":                 {`[]`, false, dcs.ErrSessionLost},
+	} {
+		var isLoaded atomic.Bool
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if !r.URL.Query().Has("consistent") {
+			sessions := mine
+			if r.URL.Query().Has("consistent") {
+				sessions = c.read
+				isLoaded.Store(c.isAlive)
+			} else if !isLoaded.Load() {
 				http.Error(w, "Session id 'me' not found", http.StatusNotFound)
 				return
 			}
@@ -91,8 +106,8 @@ func TestRenewalThatFindsNoSession(t *testing.T) {
 			t.Fatal(err)
 		}
 		x := &session{backend: b, id: "me", ttl: time.Hour}
-		if _, err := x.KeepAlive(t.Context()); !errors.Is(err, want) {
-			t.Errorf("with the sessions %s: got %v, want %v", sessions, err, want)
+		if _, err := x.KeepAlive(t.Context()); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 		if err := b.Close(); err != nil {
 			t.Error(err)

@@ -147,27 +147,13 @@ func (s *session) renew(ctx context.Context, op string) error {
 	return nil
 }
 
-// sendRenewal sends one renewal.
+// sendRenewal renews the session, and verifies a "not found". A restarted Consul answers renewals
+// before it has replayed its log, but a consistent read waits for that. The read may still hide the
+// session, by the token's rights from before the replay, so a second renewal decides.
 func (s *session) sendRenewal(ctx context.Context, op string) error {
-	var renewed *api.SessionEntry
-	err := s.backend.do(ctx, request{op: op, mutates: true, send: func(ctx context.Context) (err error) {
-		renewed, _, err = s.backend.api.Session().Renew(s.id, writeOptions(ctx))
+	if err := s.renewOnce(ctx, op); !errors.Is(err, dcs.ErrSessionLost) {
 		return err
-	}})
-	switch {
-	case isStatusError(err, "Session id", http.StatusNotFound): // a server of another kind says "not found", too
-		return s.verifyGone(ctx, op)
-	case err != nil:
-		return err
-	case renewed == nil || renewed.ID != s.id:
-		return s.backend.storeError(op, dcs.ErrUnknown, errNotConsul)
 	}
-	return nil
-}
-
-// verifyGone returns the error of a renewal that has not found the session. A restarted Consul
-// answers renewals before it has replayed its log, but a consistent read waits for that.
-func (s *session) verifyGone(ctx context.Context, op string) error {
 	var found *api.SessionEntry
 	err := s.backend.do(ctx, request{op: op, send: func(ctx context.Context) (err error) {
 		found, _, err = s.backend.api.Session().Info(s.id, consistentOptions(ctx))
@@ -179,7 +165,24 @@ func (s *session) verifyGone(ctx context.Context, op string) error {
 	case found != nil:
 		return s.backend.storeError(op, dcs.ErrUnavailable, errNotLoaded)
 	}
-	return s.backend.storeError(op, dcs.ErrSessionLost, errNoSession)
+	return s.renewOnce(ctx, op)
+}
+
+func (s *session) renewOnce(ctx context.Context, op string) error {
+	var renewed *api.SessionEntry
+	err := s.backend.do(ctx, request{op: op, mutates: true, send: func(ctx context.Context) (err error) {
+		renewed, _, err = s.backend.api.Session().Renew(s.id, writeOptions(ctx))
+		return err
+	}})
+	switch {
+	case isStatusError(err, "Session id", http.StatusNotFound): // a server of another kind says "not found", too
+		return s.backend.storeError(op, dcs.ErrSessionLost, errNoSession)
+	case err != nil:
+		return err
+	case renewed == nil || renewed.ID != s.id:
+		return s.backend.storeError(op, dcs.ErrUnknown, errNotConsul)
+	}
+	return nil
 }
 
 // Confirm prolongs the session and then applies tx.

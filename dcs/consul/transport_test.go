@@ -149,7 +149,11 @@ func TestErrorsShowResponse(t *testing.T) {
 			} else {
 				_, err = b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/c/k", Value: []byte("v")}}})
 			}
-			if !errors.Is(err, c.class) || !strings.Contains(fmt.Sprint(err), c.wantText) || asked.Load() != 1 {
+			requests := int32(1)
+			if errors.Is(c.class, dcs.ErrSessionLost) {
+				requests++ // only the second "not found" counts
+			}
+			if !errors.Is(err, c.class) || !strings.Contains(fmt.Sprint(err), c.wantText) || asked.Load() != requests {
 				t.Errorf("%d requests, got %v; want %v with %q", asked.Load(), err, c.class, c.wantText)
 			}
 		})
