@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
@@ -34,32 +35,79 @@ func (i identity) askOthers(ctx context.Context, cfg Config, own []string) ([]*c
 	survivors := make(chan []*clusterView, 1)
 	go func() { survivors <- i.findMovedSurvivors(search, cfg, own) }()
 	views, err := askMembers(ctx, cfg, i.others())
-	if !slices.ContainsFunc(views, func(v *clusterView) bool { return v == nil || v.id != i.clusterID }) {
+	if !i.missesMember(views) {
 		cancel() // an outdated address must not delay the start in a healthy cluster
 	}
 	views = append(views, <-survivors...)
 	return views, cmp.Or(err, context.Cause(ctx))
 }
 
-// findMovedSurvivors asks at the addresses that only the initial cluster has. Those may be another
-// cluster's by now, even one with our ID, so only a record of this member's drop counts.
+// findMovedSurvivors returns the clusters at new addresses that have taken the place of ours.
 func (i identity) findMovedSurvivors(ctx context.Context, cfg Config, own []string) []*clusterView {
+	return slices.DeleteFunc(i.askNewAddresses(ctx, cfg, own), func(v *clusterView) bool {
+		isSender := func(m *membership.Member) bool { return m.Name == v.senderName() }
+		isReinstalled := slices.ContainsFunc(i.others(), isSender) && v.id != i.clusterID &&
+			i.isReinstalled(ctx, cfg, v)
+		return !isReinstalled && !i.isDroppedBy(ctx, cfg, v)
+	})
+}
+
+// askNewAddresses asks at the addresses that only the initial cluster has. It returns the views
+// that have the name that is listed there, and lack this member.
+func (i identity) askNewAddresses(ctx context.Context, cfg Config, own []string) (found []*clusterView) {
 	known := hosts(own)
 	for _, m := range i.members {
 		known = append(known, hosts(m.PeerURLs)...)
 	}
 	isKnown := func(m *membership.Member) bool { return overlap(hosts(m.PeerURLs), known) }
-	views, _ := askMembers(ctx, cfg, slices.DeleteFunc(initialMembers(cfg), isKnown)) // askOthers gets the error too
-	return slices.DeleteFunc(views, func(v *clusterView) bool {
-		if v == nil {
-			return true
+	listed := slices.DeleteFunc(initialMembers(cfg), isKnown)
+	if len(listed) == 0 {
+		return nil
+	}
+	views, _ := askMembers(ctx, cfg, listed) // all requests to peers then fail, and others report it
+	for n, v := range views {
+		isListed := func(m membership.Member) bool { return m.Name == listed[n].Name }
+		isSelf := func(m membership.Member) bool { return m.ID == i.id }
+		if v != nil && slices.ContainsFunc(v.members, isListed) && !slices.ContainsFunc(v.members, isSelf) {
+			found = append(found, v)
 		}
-		entry, err := v.lookUp(ctx, cfg, droppedKey(i.id))
-		if err != nil && ctx.Err() == nil {
-			cfg.logger().Warn(unknownDropMessage, "error", err)
+	}
+	return found
+}
+
+// isDroppedBy needs a record. An outdated address may be another cluster's, even with our ID.
+func (i identity) isDroppedBy(ctx context.Context, cfg Config, v *clusterView) bool {
+	entry, err := v.lookUp(ctx, cfg, droppedKey(i.id))
+	if err != nil && ctx.Err() == nil {
+		cfg.logger().Warn(unknownDropMessage, "error", err)
+	}
+	return entry != nil || v.replaces(ctx, cfg, i.clusterID)
+}
+
+const survivorSearchInterval = 5 * time.Second
+
+// watchForMovedSurvivor ends a dropped member that could not reach the survivor at its start. etcd
+// would do that at their first contact, but calls only the former address.
+func (s *Server) watchForMovedSurvivor() {
+	for ctx := s.streamCtx; ; {
+		select {
+		case <-s.done:
+			return
+		case <-time.After(survivorSearchInterval):
 		}
-		return entry == nil && !v.replaces(ctx, cfg, i.clusterID)
-	})
+		cluster := s.etcd.Server.Cluster()
+		self := identity{s.etcd.Server.MemberID(), cluster.ID().String(), cluster.Members()}
+		for _, v := range self.askNewAddresses(ctx, s.cfg, s.peerURLs()) {
+			views, err := askMembers(ctx, s.cfg, self.others())
+			if err == nil && self.missesMember(views) && self.isDroppedBy(ctx, s.cfg, v) {
+				s.recordFatal("the DCS has continued without it at " + v.url)
+			}
+		}
+	}
+}
+
+func (i identity) missesMember(views []*clusterView) bool {
+	return slices.ContainsFunc(views, func(v *clusterView) bool { return v == nil || v.id != i.clusterID })
 }
 
 // senderName is "" if the cluster knows the member that has replied at another address.

@@ -175,6 +175,19 @@ func TestDroppedMembersFindAMovedSurvivor(t *testing.T) {
 	if err := survivor.UpdateAddress(within(t, testTimeout)); err != nil {
 		t.Fatal(err)
 	}
+	stop(t, survivor)
+
+	// They find it down at first, and run their old majority until it is back.
+	returned := startAll(t, configs[1:])
+	survivor = startOne(t, configs[0])
+	for _, s := range returned {
+		select {
+		case <-s.Done():
+			stop(t, s)
+		case <-within(t, testTimeout).Done():
+			t.Fatal("a dropped member keeps running beside the survivor")
+		}
+	}
 	startAll(t, configs[1:])
 	awaitMembers(t, survivor, healthy(3))
 }

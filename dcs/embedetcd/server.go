@@ -137,6 +137,7 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	go s.runMaintenance()
 	go s.keepSpaceReserved()
 	go s.rememberMembers()
+	go s.watchForMovedSurvivor()
 	return nil
 }
 
