@@ -97,10 +97,11 @@ func (t timeline) descendsFrom(b Backup) bool {
 
 // continues reports whether t has taken the place of parent. After a failover, the parent ends in
 // the segment of the fork. It goes on if t is that of a restore, which may have been only a test.
+// Such a test forks at the end of the archive, so one whole segment after the fork is too much.
 func (t timeline) continues(parent timeline, segmentSize int) bool {
 	fork, isAncestor := t.history.SwitchPoint(parent.number)
 	end := parent.end(segmentSize)
-	return isAncestor && (end <= fork || end <= fork+postgres.LSN(segmentSize) && !parent.written.After(t.written))
+	return isAncestor && (end <= fork || end < fork+postgres.LSN(segmentSize) && !parent.written.After(t.written))
 }
 
 // candidates are the timelines on which the cluster may have run last. backups has the oldest

@@ -38,6 +38,7 @@ func TestChooseTimeline(t *testing.T) {
 		"the backups are a test restore's":       {others: []timeline{line(1, 30, 300, "")}, want: branched},
 		"that test has outlived the cluster":     {others: []timeline{line(1, 30, 80, "")}, want: branched},
 		"a former primary has archived late":     {others: []timeline{line(1, 2, 150, "")}, want: "2"},
+		"a test that has missed one segment":     {others: []timeline{line(3, 9, 300, "2 0/7000000")}, want: branched},
 		"a restore":                              {others: []timeline{line(4, 9, 300, "2 0/6000100")}, want: branched},
 		"a restore to before the backup":         {others: []timeline{line(4, 4, 300, "2 0/3000100")}, want: branched},
 		"a missing history file":                 {others: []timeline{line(3, 9, 300, "")}, want: branched},
