@@ -111,6 +111,19 @@ func (c *soakCluster) makeStagingCopy(ctx context.Context) error {
 	if _, err := c.makeMistake(ctx); err != nil {
 		return err
 	}
-	return runSteps(ctx, c.archiveAll, restore, c.adaptFile(m), m.startService, restore,
+	return runSteps(ctx, c.archiveAll, restore, c.adaptFile(m), m.startService, c.abandonCopy, restore,
 		c.awaiting("the staging copy", hasMark), func(ctx context.Context) error { return replaceHosts(ctx, m) })
+}
+
+// abandonCopy leaves the question of init unanswered, and then tries the remedy for lost data.
+func (c *soakCluster) abandonCopy(ctx context.Context) error {
+	m := c.spare
+	if c.command(m, append(c.initCommand(ctx, m, "staging"), "--copy-of", c.Scope)...)(ctx) == nil {
+		return errors.New("the copy was opened without a confirmation")
+	}
+	out, err := m.ctl(ctx, "restore", "--to", "latest", "--force")
+	if err == nil || !strings.Contains(out, "tanist init") {
+		return errors.Join(errors.New("a restore of an unfinished copy does not refer to tanist init"), err)
+	}
+	return nil
 }
