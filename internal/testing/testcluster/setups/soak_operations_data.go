@@ -147,8 +147,13 @@ func (c *soakCluster) upgradeTo(next Postgres) step {
 
 func (c *soakCluster) upgradeAndFinish(ctx context.Context) error {
 	c.postgres = c.nextPostgres()
-	return runSteps(ctx, c.upgradeTo(c.postgres), c.finish("upgrade"))
+	return runSteps(ctx, c.upgradeTo(c.postgres), c.finish("upgrade"), c.psql(refreshCollations))
 }
+
+// refreshCollations follows pg_upgrade's warning: the newest test server brings its own C library.
+const refreshCollations = `do $$ declare d name; begin for d in select datname from pg_database
+ where datallowconn and datname <> 'tenant' and datcollversion <> pg_database_collation_actual_version(oid)
+ loop execute format('alter database %I refresh collation version', d); end loop; end $$`
 
 // upgradeAndUndo may lose only the commits of the new version.
 func (c *soakCluster) upgradeAndUndo(ctx context.Context) error {

@@ -263,7 +263,13 @@ func connector(cfg *pgconn.Config) func(context.Context) (*pgconn.PgConn, error)
 	cfg.OnNotice = markWarning
 	// A standby rejects a hundred rows a second. Logging them would distort the measurement.
 	cfg.RuntimeParams["log_min_messages"] = "panic"
-	return func(ctx context.Context) (*pgconn.PgConn, error) { return pgconn.ConnectConfig(ctx, cfg) }
+	return func(ctx context.Context) (*pgconn.PgConn, error) {
+		conn, err := pgconn.ConnectConfig(ctx, cfg)
+		if err == nil {
+			delete(conn.CustomData(), warnedKey) // a warning at the login says nothing about a commit
+		}
+		return conn, err
+	}
 }
 
 // nodeIndexOf returns the index of the node at the other end of conn, or -1.
