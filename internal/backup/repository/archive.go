@@ -19,6 +19,7 @@ type timeline struct {
 	last    string // the name of its last complete segment; empty if it has none
 	written time.Time
 	history postgres.History // nil if the file is missing, as in a stanza that began later
+	began   time.Time        // when that file was archived
 }
 
 // archive is listed, and not probed, because timeline numbers have gaps.
@@ -67,6 +68,7 @@ func (s Stanza) readArchive(ctx context.Context, a archive, stanza string, db da
 				return fmt.Errorf("read %s: %w", name, err)
 			}
 			t.history, _ = postgres.ParseHistory(string(text)) // a skipped number has none
+			t.began = time.Unix(top[name].Time, 0)
 		}
 		a[t.number] = t
 	}
@@ -114,13 +116,22 @@ func (a archive) candidates(backups []Backup) (found []timeline) {
 		isContinued := slices.ContainsFunc(all, func(child timeline) bool { return child.continues(t, size) })
 		isLater := t.number > newest.end().Timeline && t.written.After(newest.Ended())
 		ranBeside := slices.ContainsFunc(backups, func(b Backup) bool {
-			return t.number < b.end().Timeline && t.written.After(b.Ended()) && a[newest.end().Timeline].descendsFrom(b)
+			return t.number < b.end().Timeline && t.written.After(a.inUseSince(b)) &&
+				a[newest.end().Timeline].descendsFrom(b)
 		})
 		if t.last != "" && !isContinued && (t.descendsFrom(newest) || isLater || ranBeside) {
 			found = append(found, t)
 		}
 	}
 	return found
+}
+
+// inUseSince is the earliest time at which the timeline of b is known to have existed.
+func (a archive) inUseSince(b Backup) time.Time {
+	if began := a[b.end().Timeline].began; !began.IsZero() && began.Before(b.Ended()) {
+		return began
+	}
+	return b.Ended()
 }
 
 // latest is the timeline that was written last.

@@ -21,7 +21,8 @@ func TestChooseTimeline(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return timeline{number, fmt.Sprintf("%08X%016X", uint32(number), segment), time.Unix(written, 0), h}
+		last := fmt.Sprintf("%08X%016X", uint32(number), segment)
+		return timeline{number, last, time.Unix(written, 0), h, time.Unix(55, 0)}
 	}
 	const branched = "the history has branched"
 	for name, c := range map[string]struct {
@@ -37,6 +38,7 @@ func TestChooseTimeline(t *testing.T) {
 		"a test restore":                         {others: []timeline{line(3, 7, 150, "2 0/7000100")}, want: branched},
 		"the backups are a test restore's":       {others: []timeline{line(1, 30, 300, "")}, want: branched},
 		"that test has outlived the cluster":     {others: []timeline{line(1, 30, 80, "")}, want: branched},
+		"the cluster died during its backup":     {others: []timeline{line(1, 30, 60, "")}, want: branched},
 		"a former primary has archived late":     {others: []timeline{line(1, 2, 150, "")}, want: "2"},
 		"a test that has missed one segment":     {others: []timeline{line(3, 9, 300, "2 0/7000000")}, want: branched},
 		"a restore":                              {others: []timeline{line(4, 9, 300, "2 0/6000100")}, want: branched},
@@ -72,8 +74,8 @@ func TestTargetThatARestoreHasDiscarded(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := archive{
-		1: {1, "000000010000000000000009", time.Unix(200, 0), nil},
-		2: {2, "000000020000000000000006", time.Unix(400, 0), history},
+		1: {1, "000000010000000000000009", time.Unix(200, 0), nil, time.Time{}},
+		2: {2, "000000020000000000000006", time.Unix(400, 0), history, time.Unix(250, 0)},
 	}
 	for target, want := range map[int64]int{150: 2, 350: 1} {
 		if got := a.candidates(upToTarget(all, restore.Target{Time: time.Unix(target, 0)})); len(got) != want {
