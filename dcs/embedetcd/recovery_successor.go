@@ -53,7 +53,7 @@ func (i identity) findMovedSurvivors(ctx context.Context, cfg Config, own []stri
 }
 
 // askNewAddresses asks at the addresses that only the initial cluster has. It returns the views
-// that have the name that is listed there, and lack this member.
+// that have our token and the name that is listed there, and lack this member.
 func (i identity) askNewAddresses(ctx context.Context, cfg Config, own []string) (found []*clusterView) {
 	known := hosts(own)
 	for _, m := range i.members {
@@ -64,11 +64,16 @@ func (i identity) askNewAddresses(ctx context.Context, cfg Config, own []string)
 	if len(listed) == 0 {
 		return nil
 	}
-	views, _ := askMembers(ctx, cfg, listed) // all requests to peers then fail, and others report it
+	d, err := newCaller(cfg, helloTimeout)
+	if err != nil {
+		return nil // all requests to peers then fail, and others report it
+	}
+	views, _ := d.askMembers(ctx, listed) // it fails only when ctx ends
 	for n, v := range views {
 		isListed := func(m membership.Member) bool { return m.Name == listed[n].Name }
 		isSelf := func(m membership.Member) bool { return m.ID == i.id }
-		if v != nil && slices.ContainsFunc(v.members, isListed) && !slices.ContainsFunc(v.members, isSelf) {
+		if v != nil && slices.ContainsFunc(v.members, isListed) && !slices.ContainsFunc(v.members, isSelf) &&
+			d.hasOurToken(ctx, v.url) {
 			found = append(found, v)
 		}
 	}

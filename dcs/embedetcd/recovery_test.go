@@ -191,3 +191,33 @@ func TestDroppedMembersFindAMovedSurvivor(t *testing.T) {
 	startAll(t, configs[1:])
 	awaitMembers(t, survivor, healthy(3))
 }
+
+// A clone of a silent member was recovered as a staging cluster, at an address that we still list.
+func TestRecoveredCloneIsNoSurvivor(t *testing.T) {
+	tier.NeedAll(t)
+	configs := joinedConfigs(t, 2)
+	a, b := startOne(t, configs[0]), startOne(t, configs[1])
+	put(t, client(t, a), "/k", "production")
+	stop(t, b)
+	stop(t, a)
+
+	clone := configs[1]
+	clone.DataDir, clone.MembersFile, clone.Token = filepath.Join(t.TempDir(), "clone"), "", "staging"
+	elsewhere, err := embedetcd.Local(1, t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clone.PeerURLs, clone.ClientURLs = elsewhere[0].PeerURLs, elsewhere[0].ClientURLs
+	clone.InitialCluster = []embedetcd.Peer{clone.InitialCluster[0], {Name: clone.Name, URL: clone.PeerURLs[0]}}
+	if err := os.CopyFS(clone.DataDir, os.DirFS(configs[1].DataDir)); err != nil {
+		t.Fatal(err)
+	}
+	if err := (embedetcd.MovedMember{Config: clone}).Recover(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	put(t, client(t, startOne(t, clone)), "/k", "staging")
+	configs[0].InitialCluster = clone.InitialCluster
+	if got := get(t, client(t, startOne(t, configs[0])), "/k"); got != "production" {
+		t.Errorf("production now has %q", got)
+	}
+}
