@@ -24,7 +24,7 @@ var leaderRules = []Rule{
 	{"leader.watchdog", unlessPaused, leaderWatchdog},
 	{"leader.start", unlessPaused, leaderStart},
 	{"leader.incomplete", unlessPaused, reportsFailure(leaderIncomplete)},
-	{"leader.catalog-locked", unlessPaused, leaderCatalogLocked},
+	{"leader.catalog-locked", evenPaused, leaderCatalogLocked},
 	{"leader.not-ready", evenPaused, leaderNotReady},
 	{"leader.starved", unlessPaused, leaderStarved},
 	{"leader.unfinished-record", unlessPaused, leaderUnfinishedRecord},
