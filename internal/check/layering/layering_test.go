@@ -106,7 +106,8 @@ func TestCheckImports(t *testing.T) {
 			"internal/isotime, internal/cluster/tags, " +
 			"ha/internal/rules, ha/internal/state, ha/internal/settings, ha/internal/findings, finding, " +
 			"internal/cluster/keyfindings, ha/internal/report, " +
-			"internal/log/logqueue, ha/nodeapi, internal/cluster/takeover, internal/wrapper, internal/pg/superseded"
+			"internal/log/logqueue, ha/nodeapi, internal/cluster/takeover, internal/wrapper, " +
+			"internal/pg/superseded, internal/hinted"
 	)
 	for name, tc := range map[string]struct {
 		pkg Package
