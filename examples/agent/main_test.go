@@ -58,6 +58,9 @@ func TestCreateJoinAndReexec(t *testing.T) {
 	pid := start(t, "b", cancel)
 	await(ctx, t, cluster, "b", "streaming")
 
+	// A reexec is refused unless the new binary starts well within ttl. With the race detector, on
+	// a busy machine, that takes seconds.
+	check(t, cluster.EditConfig(ctx, operate.EditConfigOptions{Patch: []byte(`{"ttl": 120}`)}))
 	install(t)
 	check(t, cluster.Reexec(ctx, operate.ReexecOptions{Members: []string{"b"}}))
 	if binary, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); !strings.HasSuffix(binary, "/myagent") {
