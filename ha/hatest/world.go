@@ -153,7 +153,8 @@ func (w *World) parseSettings(raw []byte) (ha.Settings, error) {
 			Members    map[string]bool `json:"paused_members"`
 			Drain      float64         `json:"drain_timeout"`
 		} `json:"tanist"`
-	}{TTL: 30, LoopWait: 10, Retry: 10, Lag: 1 << 20, StartTime: 300}
+		Remove removalSettings `json:"postgresql"`
+	}{TTL: 30, LoopWait: 10, Retry: 10, Lag: 1 << 20, StartTime: 300, Remove: removalSettings{true, true}}
 	if err := json.Unmarshal(raw, &c); raw != nil && err != nil {
 		return ha.Settings{}, err
 	}
@@ -181,8 +182,16 @@ func (w *World) parseSettings(raw []byte) (ha.Settings, error) {
 		PausedMembers:        slices.Sorted(maps.Keys(c.Tanist.Members)),
 		Sync:                 sync,
 		Tags:                 ha.Tags{FailoverPriority: 1},
-		Postgres:             postgres.Settings{UsePgRewind: true, RemoveOnDiverged: true, RemoveOnRewindFailure: true},
+		Postgres: postgres.Settings{
+			UsePgRewind: true, RemoveOnDiverged: c.Remove.OnDiverged, RemoveOnRewindFailure: c.Remove.OnRewindFailure,
+		},
 	}, nil
+}
+
+// removalSettings are on by default, unlike an agent's, so that a history needs no reinit to heal.
+type removalSettings struct {
+	OnDiverged      bool `json:"remove_data_directory_on_diverged_timelines"`
+	OnRewindFailure bool `json:"remove_data_directory_on_rewind_failure"`
 }
 
 // settings are those of the store, or the last that it had.

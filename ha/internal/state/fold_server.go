@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -50,6 +51,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldInexactPosition(now, v)
 	foldDisablingProblem(now, v)
 	foldMissingVolume(v)
+	foldRepairedDisk(v, old.Obs.Ails)
 	foldWorkingSessions(v)
 	l.Outdated = outdatedReason(now, v)
 	foldDemoted(v)
@@ -197,6 +199,14 @@ func foldDisablingProblem(now time.Time, v *View) {
 func foldMissingVolume(v *View) {
 	if v.Ailment(postgres.VolumeMissing) != nil {
 		v.Rejoin.Recovered = false
+	}
+}
+
+// foldRepairedDisk ends the backoff of rewinds that have failed while the disk had a problem.
+func foldRepairedDisk(v *View, before []postgres.Ailment) {
+	isDisk := func(a postgres.Ailment) bool { return a.Kind.Disk() }
+	if slices.ContainsFunc(before, isDisk) && !slices.ContainsFunc(v.Local.Obs.Ails, isDisk) {
+		v.Rejoin.Failed = time.Time{}
 	}
 }
 
