@@ -16,6 +16,8 @@ const (
 	streamEndTimeout = 100 * time.Millisecond
 	// ttlResolution is the unit to which etcd rounds a lease's remaining time down.
 	ttlResolution = time.Second
+	// firstResendDelay is the wait before the remaining time is requested again. It then doubles.
+	firstResendDelay = 100 * time.Millisecond
 )
 
 // renewal is the response to a keepalive, and whether it proves that the lease was renewed.
@@ -32,19 +34,48 @@ func (s *session) renewOn(ctx context.Context, conn *grpc.ClientConn) (renewal, 
 	if err != nil || r.TTL <= 0 || r.isProven {
 		return r, info, err
 	}
-	ask := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.LeaseTimeToLiveResponse, error) {
-		return conn.leases().TimeToLive(ctx, s.lease)
-	})
-	elapsed := time.Since(began)
-	left, _, err := ask(ctx, conn)
-	if err != nil {
-		return renewal{}, info, err
+	left := s.askTimeLeft(ctx, conn)
+	if left.err != nil {
+		return renewal{}, info, left.err
 	}
 	s.isProxied.Store(true)
 	// A member that has just lost etcd's leadership may report an endless lease.
 	isPlausible := left.TTL >= 0 && left.TTL <= r.TTL && left.GetRaftTerm() == r.Header.GetRaftTerm()
-	r.isProven = isPlausible && elapsed+time.Duration(left.TTL)*time.Second >= s.TTL()
+	r.isProven = isPlausible && left.asked.Sub(began)+time.Duration(left.TTL)*time.Second >= s.TTL()
 	return r, info, nil
+}
+
+// timeLeft is the outcome of a request for the lease's remaining time.
+type timeLeft struct {
+	*clientv3.LeaseTimeToLiveResponse
+	asked time.Time
+	err   error
+}
+
+// askTimeLeft repeats its request until one of them ends. grpc-proxy passes requests to all etcd
+// members in turn, even to one that is frozen.
+func (s *session) askTimeLeft(ctx context.Context, conn *grpc.ClientConn) timeLeft {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ask := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.LeaseTimeToLiveResponse, error) {
+		return conn.leases().TimeToLive(ctx, s.lease)
+	})
+	first := make(chan timeLeft, 1)
+	for delay := firstResendDelay; ; delay *= 2 {
+		s.backend.life.Go(func() {
+			asked := time.Now()
+			response, _, err := ask(ctx, conn)
+			select {
+			case first <- timeLeft{response, asked, err}:
+			default:
+			}
+		})
+		select {
+		case left := <-first: // at the latest when ctx ends
+			return left
+		case <-time.After(delay):
+		}
+	}
 }
 
 // sendKeepAlive sends one message and receives one, as etcd offers only a stream for keepalives.

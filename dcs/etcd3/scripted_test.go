@@ -37,6 +37,7 @@ type scriptedServer struct {
 	leaseAge       int64         // in seconds, after a keepalive
 	keepAliveEnd   error         // of the stream
 	timeLeft       *pb.LeaseTimeToLiveResponse
+	unanswered     atomic.Int32 // so many requests for the time left hang first
 }
 
 type txnResponse struct {
@@ -80,8 +81,12 @@ func (s *scriptedServer) LeaseKeepAlive(
 }
 
 func (s *scriptedServer) LeaseTimeToLive(
-	context.Context, *pb.LeaseTimeToLiveRequest,
+	ctx context.Context, _ *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
+	if s.unanswered.Add(-1) >= 0 {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	return s.timeLeft, nil
 }
 
@@ -343,5 +348,18 @@ func TestLateKeepAliveResponse(t *testing.T) {
 		if _, err := x.Confirm(within(t, limit), dcs.Txn{}); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
+	}
+}
+
+// etcd's grpc-proxy keeps passing a share of all requests to a member that is frozen.
+func TestRenewalBesideAFrozenMember(t *testing.T) {
+	s := &scriptedServer{
+		keepAliveTerms: []uint64{5}, keepAliveEnd: context.Canceled,
+		timeLeft: &pb.LeaseTimeToLiveResponse{Header: &pb.ResponseHeader{RaftTerm: 5}, TTL: 29},
+	}
+	s.unanswered.Store(2)
+	x := session(t, open(t, etcd3.Config{Endpoints: []string{s.serve(t)}}), 30*time.Second)
+	if _, err := x.KeepAlive(within(t, limit)); err != nil {
+		t.Error(err)
 	}
 }
