@@ -115,6 +115,7 @@ func (a Configure) foldBegin(_ time.Time, v *View, _ uint64) {
 		c.Version++ // so that it is tried again if it fails
 	}
 	c.StandbySlots, c.KeptStandbySlots = a.Settings.StandbySlots, a.Settings.KeepStandbySlots
+	v.Internal.KeptSyncNames = a.Settings.KeepSyncNames
 	if c.StandbySlots != "" {
 		v.Local.Internal.ConsumersAhead = false
 	}

@@ -134,7 +134,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 		missed, isRestored = false, true
 	}
 	syncEnded := s.Cluster.Sync != nil && e.Cluster.Sync == nil && !v.Sync.Managed
-	if (!s.Known || syncEnded) && !v.Settings.Sync.On() {
+	if (!s.Known || syncEnded) && !v.Settings.Sync.On() && !v.NeedsData() {
 		v.Configured.Version++ // synchronous_standby_names was left as it was until now
 	}
 	before := s.Cluster

@@ -19,6 +19,9 @@ func FoldSyncObserved(now time.Time, v *View) {
 		*s = SyncView{Managed: true, Value: sql.SynchronousStandbyNames}
 		v.Configured.Version++
 	}
+	if !wanted && v.Store.Known && sql != nil {
+		foldKeptSyncNames(v, sql)
+	}
 	if pm := v.Local.Obs.Postmaster; pm != nil && *pm != s.Of {
 		s.Of = *pm
 		s.setPhase(v.SyncPhase().unconfirmed()) // what another postmaster used says nothing of this one
@@ -31,6 +34,14 @@ func FoldSyncObserved(now time.Time, v *View) {
 		foldSyncValueDiffers(now, v, sql)
 	}
 	foldPlaceholderObserved(v)
+}
+
+// foldKeptSyncNames applies the user's own list to a server that has no reason to keep the one in
+// its files. A clone or a rewind has brought that list from another member.
+func foldKeptSyncNames(v *View, sql *postgres.SQLFacts) {
+	if c := &v.Configured; v.Internal.KeptSyncNames && sql.SynchronousStandbyNames != "" && c.Done == c.Version {
+		c.Version++
+	}
 }
 
 // foldSyncValueShown handles an observation that shows our value. The first one gives the WAL

@@ -112,6 +112,8 @@ type ViewInternal struct {
 	ReloadIgnored time.Time `json:",omitzero"`
 	// PlaceholderOf is the standby whose checkpointer knows StandbyPlaceholder, or the next list.
 	PlaceholderOf postgres.Postmaster `json:",omitzero"`
+	// KeptSyncNames means that the last Configure left synchronous_standby_names as it was.
+	KeptSyncNames bool `json:",omitempty"`
 	// Checkpoint runs beside the rules, unlike a task.
 	Checkpoint     CheckpointView `json:",omitzero"`
 	CheckpointCall CheckpointCall `json:",omitzero"`
