@@ -94,10 +94,18 @@ func followUnrelated(now time.Time, v *state.View) Verdict {
 // it has still diverged after a rewind, repeating the rewind does not help.
 const maxRewinds = 3
 
+// diskRepairDelay is how long a disk must stay healthy before a rewind is retried for that reason.
+// Space often returns gradually, and the rewind needs more of it than the health check does.
+const diskRepairDelay = 30 * time.Second
+
 // nextRewindAttempt is when pg_rewind is retried after it has failed maxRewinds times without
 // changing anything. What it lacked (a connection to the leader, a privilege, a line of
 // pg_hba.conf) may be there by then. The backoff doubles with each failure, up to an hour.
-func nextRewindAttempt(r *state.Rejoin) time.Time {
+func nextRewindAttempt(v *state.View) time.Time {
+	r := &v.Rejoin
+	if afterRepair := v.Local.Internal.DiskRepaired.Add(diskRepairDelay); r.Failed.Before(afterRepair) {
+		return afterRepair
+	}
 	return r.Failed.Add(min(time.Minute<<min(r.Rewinds-maxRewinds, 10), time.Hour))
 }
 
@@ -108,7 +116,7 @@ func canRepair(now time.Time, v *state.View, d postgres.Verdict) (rewind, clone 
 	}
 	s, r := &v.Settings.Postgres, &v.Rejoin
 	rewind = d.Divergence == postgres.DivergenceRewind && isRewindable(v) && r.Rewound < maxRewinds &&
-		(r.Rewinds < maxRewinds || !v.Before(now, nextRewindAttempt(r)))
+		(r.Rewinds < maxRewinds || !v.Before(now, nextRewindAttempt(v)))
 	if v.Ailment(postgres.VolumeMissing) != nil {
 		// A copy would fill the mount point, and the volume would later hide it with the old files.
 		// One rewind is tried, as it may do without pg_wal. The other attempts are kept for later.

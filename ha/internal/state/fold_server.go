@@ -51,7 +51,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldInexactPosition(now, v)
 	foldDisablingProblem(now, v)
 	foldMissingVolume(v)
-	foldRepairedDisk(v, old.Obs.Ails)
+	foldRepairedDisk(now, v, old.Obs.Ails)
 	foldWorkingSessions(v)
 	l.Outdated = outdatedReason(now, v)
 	foldDemoted(v)
@@ -202,11 +202,14 @@ func foldMissingVolume(v *View) {
 	}
 }
 
-// foldRepairedDisk ends the backoff of rewinds that have failed while the disk had a problem.
-func foldRepairedDisk(v *View, before []postgres.Ailment) {
+// foldRepairedDisk records since when a disk that had a problem has been healthy.
+func foldRepairedDisk(now time.Time, v *View, before []postgres.Ailment) {
 	isDisk := func(a postgres.Ailment) bool { return a.Kind.Disk() }
-	if slices.ContainsFunc(before, isDisk) && !slices.ContainsFunc(v.Local.Obs.Ails, isDisk) {
-		v.Rejoin.Failed = time.Time{}
+	switch l := &v.Local; {
+	case slices.ContainsFunc(l.Obs.Ails, isDisk):
+		l.Internal.DiskRepaired = time.Time{}
+	case slices.ContainsFunc(before, isDisk):
+		l.Internal.DiskRepaired = now
 	}
 }
 

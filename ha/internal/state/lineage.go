@@ -17,7 +17,7 @@ type Rejoin struct {
 	Answers   time.Time         // since when the leader has responded, with our upstream unchanged
 	Tries     int               // failed queries in a row
 	First     time.Time         // when the first of these queries failed
-	Failed    time.Time         // when a query or a rewind last failed; zero after a disk repair
+	Failed    time.Time         // when a query or a rewind last failed
 	Problem   string            // why it failed
 	Recovered bool              // crash recovery was tried
 	// Gone is where our WAL ends, if the leader no longer has what follows; otherwise 0.

@@ -107,6 +107,8 @@ type LocalInternal struct {
 	WasInProduction bool `json:",omitempty"`
 	// AdmittedAsLeader is when a new session last worked while we led.
 	AdmittedAsLeader time.Time `json:",omitzero"`
+	// DiskRepaired is when the last problem of a disk ended. It is zero while there is one.
+	DiskRepaired time.Time `json:",omitzero"`
 }
 
 // ConfiguredView is which settings and slots were applied to the server.
