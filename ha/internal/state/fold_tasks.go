@@ -154,6 +154,7 @@ func (e TaskDone) fold(now time.Time, v *View) {
 		v.Rejoin.Gone = 0
 		if e.Fault == nil {
 			v.Local.CloneFailures, v.Local.Internal.ClonePause = 0, 0
+			forgetFailedStarts(v)
 		} else if t.Cancelled == "" {
 			v.Local.CloneFailures++
 			v.Local.Internal.ClonePause = nextClonePause(v, now.Sub(t.Since))
@@ -188,7 +189,8 @@ func foldSwitched(v *View) {
 	l := &v.Local
 	l.WasPrimary, l.Demoted, l.Cloned, l.Unswept, l.Archived = false, false, false, false, false
 	l.Crashed, l.Halted, l.Upstream, l.UpstreamSet, l.Astray = time.Time{}, time.Time{}, nil, false, ""
-	l.StartFailures, l.StartProblem, l.Internal.StartFault, l.Relapses = 0, "", "", 0
+	l.Relapses = 0
+	forgetFailedStarts(v)
 	v.Rejoin = Rejoin{Leader: v.Rejoin.Leader, Since: v.Rejoin.Since}
 	v.Internal.MissedWAL = MissedWAL{IsChecked: true}
 	v.Lease.Internal.Released = false // that release was not meant for another member
@@ -202,9 +204,15 @@ func foldWiped(v *View, t *TaskView, e TaskDone) {
 	}
 	v.Rejoin.Restarts = 0
 	if e.Fault == nil {
-		v.Local.StartFailures, v.Local.StartProblem, v.Local.Internal.StartFault = 0, "", "" // of the old data
+		forgetFailedStarts(v)
 	}
 	v.Rejoin.Rewinds, v.Rejoin.Problem, v.Initialize.Founded, v.Initialize.Opened = 0, "", false, false
+}
+
+// forgetFailedStarts follows each task that has replaced or repaired the data, because some
+// failures end the attempts to start.
+func forgetFailedStarts(v *View) {
+	v.Local.StartFailures, v.Local.StartProblem, v.Local.Internal.StartFault = 0, "", ""
 }
 
 func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
@@ -356,6 +364,7 @@ func foldRewound(now time.Time, v *View, e TaskDone) {
 	}
 	r.Rewound, r.Rewinds, r.Problem = r.Rewound+1, 0, ""
 	v.Local.WasPrimary, v.Local.Astray = false, ""
+	forgetFailedStarts(v)
 }
 
 // foldDiverged remembers that our WAL has diverged from a leader's, until the server streams again.
