@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -28,7 +29,11 @@ type spareHost struct {
 
 func newSpareHost(t *testing.T, source *backedUp) *spareHost {
 	file := source.Dir + "/spare.conf"
-	c := newCluster(t, testcluster.Options{Nodes: 1, Env: []string{"PGBACKREST_CONFIG=" + file}})
+	path := os.Getenv("PATH")
+	if program := os.Getenv("PGBACKREST"); program != "" { // init knows no other way to find it
+		path = filepath.Dir(program) + ":" + path
+	}
+	c := newCluster(t, testcluster.Options{Nodes: 1, Env: []string{"PGBACKREST_CONFIG=" + file, "PATH=" + path}})
 	n := c.Nodes[0]
 	(&backupRepo{cluster: c, repository: source.Nodes[0].Dir + "/repository"}).writeConf(n)
 	c.must(os.Symlink(n.Dir+"/pgbackrest.conf", file))

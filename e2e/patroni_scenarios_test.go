@@ -27,7 +27,7 @@ var deliberateDifferences = map[string]struct {
 		"also `tanist`, `events`, `left/NAME` and `news`"},
 	"own-fields": {`\w+/(members/n\d\.tanist(_format|_ttl|_dir_id)?|status\.tanist_\S+): - \| .*`, true,
 		"fields whose names begin with `tanist`"},
-	"marks": {`\w+/status\.slots\.(copied|synced|restart):\w+: - \| POSITION`, true,
+	"marks": {`\w+/status\.slots\.((copied|synced|restart):\w+: - \| POSITION|two_phase:\w+: - \| 0)`, true,
 		"such as `synced:NAME`"},
 	"absent-xmin": {`n\d slot n\d: physical with xmin \| physical`, true,
 		"A former leader was seen to keep the `xmin` for a member that is away"},
