@@ -2,6 +2,7 @@ package operate_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -53,6 +54,25 @@ func TestOperationsOnFakeTime(t *testing.T) {
 			t.Errorf("rows %v in %+v", rows, overviewOf(t, c))
 		}
 	})
+}
+
+func TestRaisedSettingRestartsTheLeaderLast(t *testing.T) {
+	const config = `{"postgresql":{"parameters":{"max_connections":%d}}}`
+	for value, want := range map[int][]string{200: {"b", "c", "a"}, 50: {"a", "b", "c"}} {
+		onFakeTime(t, fmt.Sprintf(config, 100), func(t *testing.T, _ *nodetest.Cluster, c *operate.Cluster) {
+			must(t, c.EditConfig(t.Context(), operate.EditConfigOptions{Patch: fmt.Appendf(nil, config, value)}))
+			var order []string
+			o := operate.RestartOptions{Pending: true, BeforeMember: func(name string) error {
+				order = append(order, name)
+				return nil
+			}}
+			plan, err := c.PlanRestart(t.Context(), o)
+			must(t, errors.Join(err, c.Restart(t.Context(), o)))
+			if !slices.Equal(plan.Order, want) || !slices.Equal(order, want) {
+				t.Errorf("from 100 to %d: planned %q, restarted %q, want %q", value, plan.Order, order, want)
+			}
+		})
+	}
 }
 
 func TestBackupsOnFakeTime(t *testing.T) {

@@ -156,6 +156,10 @@ func (c *Cluster) planRestart(ctx context.Context, o RestartOptions) (restartPla
 		plan.phases = phases
 	} else if why != "" {
 		why = "standbys apply a lowered value only after their leader runs with it: --rolling follows that order"
+	} else if _, raised := sharedMemoryChanges(plan.keys, plan.keys.LeaderName()); len(raised) > 0 {
+		// After the leader, standbys would pause their replay, restart by themselves, and refuse ours.
+		leader, others := splitLeader(plan.keys, plan.members)
+		plan.members = slices.Concat(others, leader)
 	}
 	if why != "" && len(plan.members) > 0 {
 		report.printf(Notice, "", "%s", why)
