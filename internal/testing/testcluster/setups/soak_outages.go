@@ -53,6 +53,19 @@ var outageFinding = regexp.MustCompile(`(?m)^ *(Maintenance mode: on|\|.* Standb
 	`commits-blocked|closed-after-crash|sync-not-managed|store-majority-lost|disk-[a-z-]+|tablespace-full|` +
 	`volume-missing|server-hangs|sessions-fail|no-new-sessions|connections-full)\b).*`)
 
+// runningBootstrap matches the restore that creates a cluster, but not the clone of a standby.
+var runningBootstrap = regexp.MustCompile(`(?m)Cluster: \S+ \(initializing\)(?s:.*)^( *Notice: .*\[copy-running\b.*)`)
+
+// outageExplanation returns the line of list's output that says why writes fail, if there is one.
+// The agents do not report no-writes until the cluster is bootstrapped. A bootstrap counts only if
+// the operation has taken all servers away, and its wait for a primary limits the duration.
+func (r *roundState) outageExplanation(list string) string {
+	if match := runningBootstrap.FindStringSubmatch(list); match != nil && r.stopsService.Load() {
+		return match[1]
+	}
+	return outageFinding.FindString(list)
+}
+
 // listExplainsOutage believes a host that cannot read the DCS only if no host can.
 func (c *soakCluster) listExplainsOutage(ctx context.Context) bool {
 	c.round.count("check of an outage's finding")
@@ -63,7 +76,7 @@ func (c *soakCluster) listExplainsOutage(ctx context.Context) bool {
 			c.logf("outage; list on %s fails: %.300q", m.Host, out)
 			continue
 		}
-		if line := outageFinding.FindString(out); line != "" {
+		if line := c.round.outageExplanation(out); line != "" {
 			c.logf("outage; list on %s says%s", m.Host, line)
 			return true
 		}

@@ -85,3 +85,27 @@ func TestAFailoverExcusesOnlyItsLastCommits(t *testing.T) {
 		}
 	}
 }
+
+func TestSoakAcceptsOnlyAPlannedBootstrapAsAnOutage(t *testing.T) {
+	const (
+		initializing = "+ Cluster: batman (initializing) ---+\n| n2 | 10.99.7.1 | Replica |\n"
+		established  = "+ Cluster: batman (7726406760492890153) ---+\n| n2 | 10.99.7.1 | Replica |\n"
+		copying      = " Notice: cloning n2: restore creates the data directory [copy-running]\n"
+	)
+	for name, c := range map[string]struct {
+		list               string
+		stopsService, want bool
+	}{
+		"a planned bootstrap":    {initializing + copying, true, true},
+		"an unplanned bootstrap": {initializing + copying, false, false},
+		"nothing is restored":    {initializing, true, false},
+		"the clone of a standby": {established + copying, true, false},
+		"a critical finding":     {established + " Critical: no member accepts writes [no-writes]\n", false, true},
+	} {
+		var r roundState
+		r.stopsService.Store(c.stopsService)
+		if line := r.outageExplanation(c.list); (line != "") != c.want {
+			t.Errorf("%s: got the explanation %q, want one: %v", name, line, c.want)
+		}
+	}
+}
