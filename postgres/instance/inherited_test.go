@@ -166,6 +166,51 @@ func TestOtherContentInTheArchive(t *testing.T) {
 	}
 }
 
+// With cascading replication, a standby can have old data after a WAL switch record. After its
+// promotion, each member must accept the copy that the other has archived.
+func TestPaddingIsNotCompared(t *testing.T) {
+	a, b, archive := archivingPair(t, true)
+	// The next segment begins with several pages of this record.
+	a.sql("SELECT pg_catalog.pg_logical_emit_message(true, 'x', pg_catalog.repeat('y', 1100000))")
+	archived := fillSegments(a, b, 1)[0]
+	b.awaitArchived(archive, archived)
+	mustWrite(t, archive+"/fails", "")
+	missing := fillSegments(a, b, 1)[0]
+	must(t, a.Kill("the host is lost"))
+	mustRemove(t, archive+"/fails")
+	for _, name := range []string{archived, missing} {
+		path := filepath.Join(b.cfg.DataDir, "pg_wal", name)
+		wal, err := os.ReadFile(path)
+		must(t, err)
+		copy(wal[len(wal)/2:], "old data")
+		mustWrite(t, path, string(wal))
+	}
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2, LostLeader: "a"})
+	b.eventually("the check has ended", func(postgres.Observation) bool {
+		return !disk.SurelyExists(b.data.Beside(".promoted"))
+	})
+	if kept, _ := b.archiver.Backlog(); strings.Contains(kept, archived) || len(b.archiver.Gaps(nil)) > 0 {
+		t.Fatalf("kept aside: %s; gaps: %v", kept, b.archiver.Gaps(nil))
+	}
+	b.awaitArchived(archive, missing)
+	a.mustRun(postgres.Task{Kind: postgres.TaskArchive, Lineage: b.mustLineage()})
+}
+
+// Zeros in the archive are padding only after a WAL switch record. Here that record is cut short.
+func TestZerosBeforeTheSwitchAreNoPadding(t *testing.T) {
+	a, b, archive := archivingPair(t, true)
+	name := fillSegments(a, b, 1)[0]
+	b.awaitArchived(archive, name)
+	must(t, a.Kill("the host is lost"))
+	path := filepath.Join(archive, name)
+	wal, err := os.ReadFile(path)
+	must(t, err)
+	clear(wal[len(bytes.TrimRight(wal, "\x00"))-1:])
+	mustWrite(t, path, string(wal))
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2, LostLeader: "a"})
+	b.eventually("the segment waits", func(o postgres.Observation) bool { return strings.Contains(o.KeptAside, name) })
+}
+
 // TestArchiveThatCannotBeAsked has no restore_command. The notice ends when the former leader
 // streams again.
 //

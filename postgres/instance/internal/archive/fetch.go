@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
@@ -22,7 +23,7 @@ var errNoRestoreCommand = errors.New("there is no restore_command")
 // fetch asks the archive for a file, and gives it to use, unless that is nil. As for PostgreSQL, a
 // command that fails means a missing file, but the archive may be down. An error means that the
 // archive cannot be asked.
-func (a *Archiver) fetch(ctx context.Context, name string, use func(io.Reader)) (found bool, err error) {
+func (a *Archiver) fetch(ctx context.Context, name string, use func(*os.File)) (found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	line, err := a.Conf.RestoreCommand(ctx)
@@ -73,8 +74,8 @@ func (a *Archiver) hasCopy(ctx context.Context, path string) (same bool) {
 		return false
 	}
 	defer ours.Close()
-	_, _ = a.fetch(ctx, filepath.Base(path), func(theirs io.Reader) { // the caller has the better error
-		l, err := compare(theirs, ours)
+	_, _ = a.fetch(ctx, filepath.Base(path), func(theirs *os.File) { // the caller has the better error
+		l, err := compare(filepath.Base(path), theirs, ours)
 		same = err == nil && l == identical
 	})
 	return same
@@ -90,7 +91,17 @@ const (
 	different
 )
 
-func compare(theirs, ours io.Reader) (likeness, error) {
+// compare ignores the padding after a WAL switch, which no recovery reads. A primary writes zeros
+// there, but a standby may have the old content of a recycled segment: a cascading standby sends
+// the padding as soon as it has replayed the switch, even if it has not received the zeros yet.
+func compare(name string, theirs *os.File, ours io.Reader) (likeness, error) {
+	if used := datadir.PaddingOffset(theirs, name); used > 0 {
+		return compareBytes(io.LimitReader(theirs, used), io.LimitReader(ours, used))
+	}
+	return compareBytes(theirs, ours)
+}
+
+func compareBytes(theirs, ours io.Reader) (likeness, error) {
 	result := identical
 	for {
 		t, err := io.ReadAll(io.LimitReader(theirs, 1<<20))

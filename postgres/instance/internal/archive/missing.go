@@ -136,14 +136,13 @@ func (s *survey) lookUp(ctx context.Context, name string) (l likeness, isHere bo
 	read := func(use func(io.Reader) error) bool {
 		return s.held.Read(name, s.segmentSize, use) == nil
 	}
-	found := s.ask(ctx, name, func(theirs io.Reader) {
-		counted := &io.LimitedReader{R: theirs, N: int64(s.segmentSize)}
+	found := s.ask(ctx, name, func(theirs *os.File) {
 		isHere = read(func(ours io.Reader) (err error) {
-			l, err = compare(counted, ours)
+			l, err = compare(name, theirs, ours)
 			return err
 		})
 		if !isHere {
-			if _, err := io.Copy(io.Discard, counted); err == nil && counted.N == 0 {
+			if info, err := theirs.Stat(); err == nil && info.Size() >= int64(s.segmentSize) {
 				l = identical
 			} else {
 				l = truncated
@@ -170,7 +169,7 @@ func (s *survey) findHistories(ctx context.Context) {
 }
 
 // ask is fetch, but gives up on an archive that cannot be asked.
-func (s *survey) ask(ctx context.Context, name string, use func(io.Reader)) (found bool) {
+func (s *survey) ask(ctx context.Context, name string, use func(*os.File)) (found bool) {
 	if s.cannotAsk == nil {
 		found, s.cannotAsk = s.fetch(ctx, name, use)
 	}
