@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
@@ -75,7 +76,7 @@ func (c *soakCluster) checkGrowth(context.Context) error {
 }
 
 func (m *member) measure(u usage) error {
-	descriptors, errAgent := os.ReadDir(fmt.Sprintf("/proc/%d/fd", m.AgentPID()))
+	descriptors, errAgent := countDescriptors(fmt.Sprintf("/proc/%d/fd", m.AgentPID()), m.DataDir, time.Now())
 	etcd, err := os.Stat(m.DataDir + ".etcd/member/snap/db")
 	if err := errors.Join(errAgent, err); err != nil {
 		return err
@@ -90,13 +91,37 @@ func (m *member) measure(u usage) error {
 		}
 	}
 	u.note(agentMemory, privateMemory(m.AgentPID()))
-	u.note(agentDescriptors, int64(len(descriptors)))
+	u.note(agentDescriptors, int64(descriptors))
 	u.note(helperMemory, helpers)
 	u.note(etcdSize, etcd.Size()>>10) // it grows by 16 MB at a time
 	u.note(filesBesideData, int64(len(m.diskEntries())))
 	u.note(sizeBesideData, beside)
 	u.note(walSize, kilobytesIn(filepath.Join(m.Dir, volumesDir, "wal")))
 	return nil
+}
+
+// After a promotion the agent keeps WAL segments open until it has checked the archive for them.
+const (
+	maxHeldSegments = 256
+	maxHoldTime     = 2 * time.Minute // the check begins a minute after a handover
+)
+
+var heldSegment = regexp.MustCompile(`/([0-9A-F]{24}|\.tanist-wal-\d+)( \(deleted\))?$`)
+
+// countDescriptors leaves out the segments that a recent promotion holds. Their number follows the
+// size of pg_wal, so several promotions in a row would look like a leak.
+func countDescriptors(fdDir, dataDir string, now time.Time) (int, error) {
+	descriptors, err := os.ReadDir(fdDir)
+	held := 0
+	if note, err := os.Stat(dataDir + ".promoted"); err == nil && now.Sub(note.ModTime()) < maxHoldTime {
+		for _, d := range descriptors {
+			target, _ := os.Readlink(filepath.Join(fdDir, d.Name())) // it may be closed by now
+			if heldSegment.MatchString(target) {
+				held++
+			}
+		}
+	}
+	return len(descriptors) - min(held, maxHeldSegments), err
 }
 
 // privateMemory is in kB, and 0 for a process that has ended.

@@ -3,7 +3,11 @@
 package setups
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -62,6 +66,35 @@ func TestALeakIsGrowthAndAPeakIsNot(t *testing.T) {
 			t.Errorf("%v: %v", series, err)
 		}
 	}
+}
+
+func TestOnlyARecentPromotionExcusesOpenSegments(t *testing.T) {
+	fdDir, dataDir, opened := t.TempDir(), filepath.Join(t.TempDir(), "data"), 0
+	open := func(targets ...string) {
+		for _, target := range targets {
+			opened++
+			if err := os.Symlink(target, filepath.Join(fdDir, strconv.Itoa(opened))); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	promotedAt := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	expect := func(when string, age time.Duration, want int) {
+		if got, err := countDescriptors(fdDir, dataDir, promotedAt.Add(age)); got != want || err != nil {
+			t.Errorf("%s: %d descriptors, want %d: %v", when, got, want, err)
+		}
+	}
+	const segment = "/wal/0000004D0000000000000091"
+	open("socket:[1]", "/wal/0000004D.history", segment, segment+" (deleted)", "/disk/.tanist-wal-12 (deleted)")
+	expect("without a promotion", 0, 5)
+	note := dataDir + ".promoted"
+	if err := errors.Join(os.WriteFile(note, nil, 0o600), os.Chtimes(note, promotedAt, promotedAt)); err != nil {
+		t.Fatal(err)
+	}
+	expect("after a promotion", time.Minute, 2)
+	expect("held for too long", maxHoldTime, 5)
+	open(slices.Repeat([]string{segment}, maxHeldSegments)...)
+	expect("too many held", time.Minute, 5)
 }
 
 func TestOnlyRequestedBackupsMayExpireOthers(t *testing.T) {
