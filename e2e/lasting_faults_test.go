@@ -40,6 +40,8 @@ func TestStandbyOfAFailsafeLeader(t *testing.T) {
 	pid, _ := s.leader.Postmaster()
 	reconnect := s.cutOffStore(s.leader)
 	s.awaitLeaderKeyExpiry()
+	// Until the standby has noticed that, follow.start would restart its server.
+	s.mustDo(func(ctx context.Context) error { return s.other.WaitLog(ctx, "rule=vacant.promised") })
 
 	s.must(s.other.KillPostmaster())
 	s.mustDo(func(ctx context.Context) error { return s.other.WaitLog(ctx, "rule=vacant.accepted") })
