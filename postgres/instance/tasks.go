@@ -58,7 +58,9 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	case postgres.TaskRecover:
 		err = i.recoverAlone(ctx, phase)
 	case postgres.TaskRewind:
-		err = i.copier.Rewind(ctx, t, phase)
+		if err = i.copier.Rewind(ctx, t, phase); err == nil {
+			i.conf.EndFallback()
+		}
 	case postgres.TaskWipe:
 		err = i.checkAndWipe(ctx, t, phase)
 	case postgres.TaskArchive:

@@ -122,6 +122,10 @@ func (cf *Files) StartFailed(s postgres.Settings, isFallback bool, why string) {
 	}
 }
 
+// EndFallback lets the next start try the current settings again. It follows a rewind, because the
+// diverged data may have been what failed the start.
+func (cf *Files) EndFallback() { cf.fallback.Store(nil) }
+
 // StartSucceeded remembers the settings of a successful start. The file need not reach the disk:
 // the agent also works without it.
 func (cf *Files) StartSucceeded(s postgres.Settings, isFallback bool) {
