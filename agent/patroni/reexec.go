@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -94,10 +95,24 @@ func reapInheritedChildren() {
 		for field := range strings.FieldsSeq(string(pids)) {
 			pid, _ := strconv.Atoi(field)
 			killIfCallback(pid)
-			if child, err := os.FindProcess(pid); err == nil {
-				go func() { _, _ = child.Wait() }() // ends with the child; the instance may reap the server first
-			}
+			go reapOnExit(pid)
 		}
+	}
+}
+
+// reapOnExit returns when the child has ended. It must not block in a system call, as
+// os.Process.Wait does. In Go 1.26, a garbage collection that coincides with the start of a call
+// can stop all goroutines until the call returns or a timer is due. No timer is set this early, and
+// the child may end only when the guard kills the primary.
+func reapOnExit(child int) {
+	exits := make(chan os.Signal, 1)
+	signal.Notify(exits, syscall.SIGCHLD)
+	defer signal.Stop(exits)
+	for {
+		if pid, err := syscall.Wait4(child, nil, syscall.WNOHANG, nil); pid == child || err != nil {
+			return // the instance may reap the server first
+		}
+		<-exits
 	}
 }
 

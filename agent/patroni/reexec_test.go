@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -30,6 +32,39 @@ func TestOnlyInheritedCallbacksAreKilled(t *testing.T) {
 			t.Errorf("the child with %s has ended with %v, want %v", action, err, want)
 		}
 	}
+}
+
+func TestInheritedChildIsReapedWithoutABlockingCall(t *testing.T) {
+	child := exec.Command("cat")
+	input, err := child.StdinPipe()
+	if err := cmp.Or(err, child.Start()); err != nil {
+		t.Fatal(err)
+	}
+	defer input.Close()
+	reapInheritedChildren()
+	for stack := ""; !strings.Contains(stack, "[chan receive") || strings.Contains(stack, "os/signal."); {
+		if stack = reaperStack(); stack == "" || strings.Contains(stack, "os.(*Process).Wait") {
+			t.Fatalf("the child is not awaited, or in a system call:\n%s", stack)
+		}
+	}
+	input.Close()
+	for reaperStack() != "" {
+		runtime.Gosched()
+	}
+	if child.Wait() == nil {
+		t.Error("the child was left as a zombie")
+	}
+}
+
+// reaperStack returns the stack of the goroutine that awaits an inherited child, if there is one.
+func reaperStack() string {
+	all := make([]byte, 1<<20)
+	for stack := range strings.SplitSeq(string(all[:runtime.Stack(all, true)]), "\n\n") {
+		if strings.Contains(stack, ".reapInheritedChildren") {
+			return stack
+		}
+	}
+	return ""
 }
 
 func TestOldReleaseNeedsTheRightBinDir(t *testing.T) {
