@@ -166,7 +166,9 @@ func TestBackupAfterARestore(t *testing.T) {
 	s.must(os.Remove(hold))
 	eventually(t, "it was cancelled", func() (bool, string) {
 		out, _ := os.ReadFile(log)
-		return strings.Contains(string(out), "a restore of the cluster has begun"), string(out)
+		// Either the member that runs the tool or the leader's schedule notices the restore first.
+		return strings.Contains(string(out), "a restore of the cluster has begun") ||
+			strings.Contains(string(out), "the cluster is being restored"), string(out)
 	})
 	restored := s.awaitFullBackup(first)
 	s.ctl("restore", "--force", "--rollback")
