@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -45,7 +46,7 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	}
 	i.conf.MakeStatsFolder(ctx)
 	l := process.Launch{Args: i.conf.ServerArguments(from, control, !t.AsPrimary), Kills: kills}
-	r, err := i.launch(ctx, t, l, phase)
+	r, err := i.launch(ctx, t, control, l, phase)
 	if err != nil {
 		i.conf.UseEnglishMessages(true)
 		if ended := (*process.EarlyExitError)(nil); errors.As(err, &ended) && ended.ByItself() {
@@ -72,14 +73,23 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 
 // launch completes l for the role that t asks for, and starts the postmaster.
 func (i *Instance) launch(
-	ctx context.Context, t postgres.Task, l process.Launch, phase func(postgres.Phase),
+	ctx context.Context, t postgres.Task, control *postgres.Control, l process.Launch, phase func(postgres.Phase),
 ) (*process.Run, error) {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
 	l.Locks = i.conf.SocketLocks(ctx)
 	l.CheckSockets = func() error { return healthcheck.CheckReachable(ctx, i.localConn) }
 	if t.AsPrimary {
 		l.Launcher = i.cfg.Launcher
 	} else {
-		l.Unopened = func(r *process.Run) bool { return i.isUnopened(ctx, r) }
+		checkTarget := i.watchTargetTimeline(t, control)
+		l.Unopened = func(r *process.Run) bool {
+			if err := checkTarget(); err != nil {
+				abort(err)
+				return false
+			}
+			return i.isUnopened(ctx, r)
+		}
 	}
 	report, stopReports := i.reportRecovery(ctx, phase)
 	r, err := i.server.Start(ctx, l, report)
@@ -88,6 +98,30 @@ func (i *Instance) launch(
 		i.conf.NoteStart(err)
 	}
 	return r, err
+}
+
+// watchTargetTimeline returns a check that fails once a standby without an upstream has fetched the
+// history of a timeline that forked off before its checkpoint. PostgreSQL looks for the checkpoint
+// in that timeline's WAL, and waits forever unless a record happens to begin at the same position.
+// The error uses PostgreSQL's words, so the next start hides that timeline.
+func (i *Instance) watchTargetTimeline(t postgres.Task, control *postgres.Control) func() error {
+	// In a backup, pg_control may not name the checkpoint where recovery begins.
+	if isBackup, err := i.data.NeverConsistent(control); t.Upstream != nil || isBackup || err != nil {
+		return func() error { return nil }
+	}
+	before, _ := os.Stat(i.data.HistoryPath(i.data.Target().Timeline)) // nil on timeline 1
+	return func() error {
+		target := i.data.Target()
+		file, err := os.Stat(i.data.HistoryPath(target.Timeline))
+		isFetched := err == nil && (!os.SameFile(before, file) || !file.ModTime().Equal(before.ModTime()))
+		if !isFetched || len(target.History) == 0 { // a leftover file may not be the target
+			return nil
+		}
+		if err := i.data.CheckBranch(control, target.Timeline, target.History); err != nil {
+			return fmt.Errorf("requested timeline %d is not a child of this server's history: %w", target.Timeline, err)
+		}
+		return nil
+	}
 }
 
 // createSlotsAfterStart has a time limit: clients work by now, and no rule runs until the task
@@ -264,7 +298,7 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	if err := i.data.DropUnreached(control); err != nil {
 		return err
 	}
-	return i.data.CheckTargetTimeline(control, func() bool { return i.conf.MayRestore(ctx) })
+	return i.data.CheckTargetTimeline(control, func() bool { return !i.conf.HidesFork() && i.conf.MayRestore(ctx) })
 }
 
 // applyConfiguredSettings gives the configured settings to a server that was started with English
