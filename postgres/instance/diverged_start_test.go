@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"os"
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -48,5 +49,26 @@ func TestDivergedStartEndsDespiteTheArchive(t *testing.T) {
 			a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 			a.eventually("streaming on timeline 2", streamsOn(2))
 		})
+	}
+}
+
+// Another server has overwritten the archived history of our timeline, and a start has fetched it.
+func TestStartSucceedsOnceTheArchivedHistoryIsRepaired(t *testing.T) {
+	b := standbyOf(t, newPrimary(t, testConfig(t, needServer(t), "a")), "b")
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	own := b.sql("SELECT pg_read_file('pg_wal/00000002.history')")
+	archive := t.TempDir()
+	b.configureWith(map[string]string{"restore_command": "cp " + archive + "/%f %p"})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+	startWith := func(history string) error {
+		if err := os.WriteFile(archive+"/00000002.history", []byte(history), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart, Newest: 2})
+		return err
+	}
+	wantError(t, startWith("1\t1/0\tanother server\n"), "is not a child of this server's history")
+	if err := startWith(own); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -298,7 +298,9 @@ func (i *Instance) prepareAsStandby(ctx context.Context, t postgres.Task, contro
 	if err := i.data.DropUnreached(control); err != nil {
 		return err
 	}
-	return i.data.CheckTargetTimeline(control, func() bool { return !i.conf.HidesFork() && i.conf.MayRestore(ctx) })
+	// Only later timelines are hidden: the archive can still replace the history of our own.
+	isHidden := i.conf.HidesFork() && i.data.Target().Timeline > max(control.Timeline, control.MinRecoveryTimeline)
+	return i.data.CheckTargetTimeline(control, func() bool { return !isHidden && i.conf.MayRestore(ctx) })
 }
 
 // applyConfiguredSettings gives the configured settings to a server that was started with English
