@@ -157,7 +157,7 @@ func (c *Cluster) planRestart(ctx context.Context, o RestartOptions) (restartPla
 	} else if why != "" {
 		why = "standbys apply a lowered value only after their leader runs with it: --rolling follows that order"
 	} else if _, raised := sharedMemoryChanges(plan.keys, plan.keys.LeaderName()); len(raised) > 0 {
-		// After the leader, standbys would pause their replay, restart by themselves, and refuse ours.
+		// After the leader, standbys would restart by themselves, and refuse our request.
 		leader, others := splitLeader(plan.keys, plan.members)
 		plan.members = slices.Concat(others, leader)
 	}
