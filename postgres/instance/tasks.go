@@ -58,9 +58,7 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	case postgres.TaskRecover:
 		err = i.recoverAlone(ctx, phase)
 	case postgres.TaskRewind:
-		if err = i.copier.Rewind(ctx, t, phase); err == nil {
-			i.conf.EndFallback()
-		}
+		err = i.copier.Rewind(ctx, t, phase)
 	case postgres.TaskWipe:
 		err = i.checkAndWipe(ctx, t, phase)
 	case postgres.TaskArchive:
@@ -92,6 +90,9 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	}
 	if err != nil {
 		return out, fmt.Errorf("%s: %w", t.Kind, hints.Disk(err))
+	}
+	if t.Kind == postgres.TaskRewind || t.Kind == postgres.TaskClone {
+		i.conf.EndFallback()
 	}
 	return out, nil
 }

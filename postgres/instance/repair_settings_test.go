@@ -7,7 +7,12 @@ import (
 )
 
 // A start that fails on diverged data says nothing about a pending change of the settings.
-func TestRewindEndsTheFallbackToPreviousSettings(t *testing.T) {
+func TestRepairEndsTheFallbackToPreviousSettings(t *testing.T) {
+	t.Run("rewind", func(t *testing.T) { checkSettingsAfter(t, postgres.TaskRewind) })
+	t.Run("clone", func(t *testing.T) { checkSettingsAfter(t, postgres.TaskWipe, postgres.TaskClone) })
+}
+
+func checkSettingsAfter(t *testing.T, repair ...postgres.TaskKind) {
 	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}
@@ -23,7 +28,9 @@ func TestRewindEndsTheFallbackToPreviousSettings(t *testing.T) {
 	_, err := a.tryRun(postgres.Task{Kind: postgres.TaskStart})
 	wantError(t, err, "is not a child of this server's history")
 
-	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	for _, kind := range repair {
+		a.mustRun(postgres.Task{Kind: kind, Upstream: b.upstream()})
+	}
 	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	a.eventually("streaming on timeline 2", streamsOn(2))
 	if got := a.sql("SHOW shared_buffers"); got != "21MB" {
