@@ -18,6 +18,8 @@ func hostOperations() []soakOperation {
 		operation("drill", "doctor is asked, and the primary loses power", 1, (*soakCluster).drill),
 		operation("drift", "doctor is asked about a standby whose host differs", 1, (*soakCluster).letHostDrift),
 		operation("failover", "the operator forces one", 1, (*soakCluster).forceFailover),
+		operation("late-rewind", "a former primary waits until pg_rewind is allowed", 1, (*soakCluster).rewindLate).
+			needing(needsDataKept),
 		operation("restart-agent", "of one host", 1, (*soakCluster).restartAgent),
 		operation("reboot", "of one host", 1, (*soakCluster).rebootOne),
 		operation("reboot-all", "all hosts are shut down, and booted", 1, (*soakCluster).rebootAll),
