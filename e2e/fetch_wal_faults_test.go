@@ -35,8 +35,6 @@ var fetchSteps = []fetchStep{
 // TestFetchWALInterrupted kills the agent of either member, or cuts its power, at each step. The
 // member is back at once and finds its leader key, so a primary may recover in place beside a
 // standby that has fetched its WAL. No commit may be lost, and both must end with the same WAL.
-//
-// It is not parallel: the mount namespace of another test would keep a detached disk mounted.
 func TestFetchWALInterrupted(t *testing.T) {
 	tier.NeedAll(t)
 	privilege.NeedMounts(t)

@@ -195,8 +195,6 @@ func (s *spread) withPowerCuts(v installed, steps string, args ...string) {
 	}
 }
 
-// TestMajorUpgradeAndRestoreLosePower is not parallel: the mount namespaces of other tests would
-// keep its disks mounted.
 func TestMajorUpgradeAndRestoreLosePower(t *testing.T) {
 	s := startSpread(t, "pgbackrest", 2, majorUpgrades(t)[0])
 	s.fill()

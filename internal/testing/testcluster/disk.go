@@ -32,10 +32,7 @@ type Disk struct {
 // AddDisk mounts a disk of the given size in the host's folder, owned by the cluster's user.
 func (n *Node) AddDisk(name string, megabytes int) (*Disk, error) {
 	d := &Disk{Dir: filepath.Join(n.Dir, name), image: filepath.Join(n.Dir, name+".img"), n: n}
-	if err := os.MkdirAll(d.Dir, 0o700); err != nil {
-		return nil, err
-	}
-	if err := n.c.chownToUser(d.Dir); err != nil { // the mount point, as for /var/lib/postgresql
+	if err := d.makeMountPoint(); err != nil {
 		return nil, err
 	}
 	image, err := os.Create(d.image)
@@ -52,6 +49,13 @@ func (n *Node) AddDisk(name string, megabytes int) (*Disk, error) {
 		return nil, err
 	}
 	return d, n.c.chownToUser(d.Dir)
+}
+
+func (d *Disk) makeMountPoint() error {
+	if err := os.MkdirAll(d.Dir, 0o700); err != nil {
+		return err
+	}
+	return d.n.c.chownToUser(d.Dir) // as for /var/lib/postgresql
 }
 
 func (d *Disk) mount() error {
@@ -163,6 +167,11 @@ func (d *Disk) Detach() error {
 func (d *Disk) Reattach(ctx context.Context) error {
 	if err := d.unmount(ctx); err != nil {
 		return err
+	}
+	// A copy of the mount in another namespace would keep the detached file system alive, and the
+	// next mount would get it again. Removing the mount point ends those copies.
+	if err := errors.Join(os.Remove(d.Dir), d.makeMountPoint()); err != nil {
+		return fmt.Errorf("replace the mount point: %w", err)
 	}
 	return d.mount()
 }
