@@ -215,7 +215,8 @@ func (s *scenario) chooseVictim(ctx context.Context) error {
 	if s.victim = s.primary; s.cell.target != standby {
 		return s.ledger.AwaitCommit(ctx)
 	}
-	rows, err := s.SQL(ctx, s.primary, "select application_name from pg_stat_replication"+
+	// The agents' own logins for replication are listed too, but do not stream.
+	rows, err := s.SQL(ctx, s.primary, "select application_name from pg_stat_replication where state = 'streaming'"+
 		" order by sync_state = 'sync' desc, application_name limit 1")
 	i := slices.IndexFunc(s.Nodes, func(n *testcluster.Node) bool { return len(rows) > 0 && n.Name == rows[0][0] })
 	if i < 0 {
