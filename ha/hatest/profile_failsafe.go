@@ -332,6 +332,11 @@ func (w *World) checkFailsafe(writable *node) {
 	}
 }
 
+// mustOutageStayClean reports whether checkFailsafe would now blame the agents for any other fault.
+func (w *World) mustOutageStayClean() bool {
+	return w.failsafe.expectedPrimary != nil && !w.hasProfile(Combined)
+}
+
 // isOutageDisturbed reports whether a fault or a command that another feature had scheduled earlier
 // fell into a clean outage. Then the store was not the only thing that failed.
 func (w *World) isOutageDisturbed() bool {

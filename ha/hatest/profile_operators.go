@@ -80,7 +80,8 @@ func (w *World) startMaintenance() {
 	}
 	during := func(f func(d time.Duration)) {
 		w.clock.After(w.randDuration(0, lasts), func() {
-			if w.faultsActive && !w.isLeavingMaintenance() {
+			// Another pause may have ended this one early, so a clean outage may have begun.
+			if w.faultsActive && !w.isLeavingMaintenance() && !w.mustOutageStayClean() {
 				f(w.randDuration(time.Second, lasts))
 			}
 		})
