@@ -48,8 +48,9 @@ func (c *soakCluster) watchOutages(ctx context.Context) error {
 
 // outageFinding matches what tells an operator that writes fail. A warning about a standby or the
 // archive does not. In maintenance mode, list reports that instead of a missing primary, and a
-// standby cluster has none.
-var outageFinding = regexp.MustCompile(`(?m)^ *(Maintenance mode: on|\|.* Standby Leader|Critical: .*\[(no-writes|` +
+// standby cluster has none. After etcd recover, the election waits for the lost leader's key.
+var outageFinding = regexp.MustCompile(`(?m)^ *(Maintenance mode: on|\|.* Standby Leader|` +
+	`Warning: .*whose key has not expired yet \[store-replaced|Critical: .*\[(no-writes|` +
 	`commits-blocked|closed-after-crash|sync-not-managed|store-majority-lost|disk-[a-z-]+|tablespace-full|` +
 	`volume-missing|server-hangs|sessions-fail|no-new-sessions|connections-full)\b).*`)
 

@@ -119,11 +119,13 @@ func TestAFailoverExcusesOnlyItsLastCommits(t *testing.T) {
 	}
 }
 
-func TestSoakAcceptsOnlyAPlannedBootstrapAsAnOutage(t *testing.T) {
+func TestWhatExplainsAnOutageInTheSoak(t *testing.T) {
 	const (
 		initializing = "+ Cluster: batman (initializing) ---+\n| n2 | 10.99.7.1 | Replica |\n"
 		established  = "+ Cluster: batman (7726406760492890153) ---+\n| n2 | 10.99.7.1 | Replica |\n"
 		copying      = " Notice: cloning n2: restore creates the data directory [copy-running]\n"
+		recovered    = " Warning: n1: the DCS was recovered without the leader n2, whose key has not expired yet " +
+			"[store-replaced, since 2027-01-03T14:16:18+00:00]\n"
 	)
 	for name, c := range map[string]struct {
 		list               string
@@ -134,6 +136,8 @@ func TestSoakAcceptsOnlyAPlannedBootstrapAsAnOutage(t *testing.T) {
 		"nothing is restored":    {initializing, true, false},
 		"the clone of a standby": {established + copying, true, false},
 		"a critical finding":     {established + " Critical: no member accepts writes [no-writes]\n", false, true},
+		"a recovered DCS":        {established + recovered, false, true},
+		"another warning":        {established + " Warning: n2 is gone [member-gone]\n", false, false},
 	} {
 		var r roundState
 		r.stopsService.Store(c.stopsService)
