@@ -332,7 +332,7 @@ func (w *World) checkFailsafe(writable *node) {
 	}
 }
 
-// mustOutageStayClean reports whether checkFailsafe would now blame the agents for any other fault.
+// mustOutageStayClean reports whether a clean outage is under way, with no exemption for a fault.
 func (w *World) mustOutageStayClean() bool {
 	return w.failsafe.expectedPrimary != nil && !w.hasProfile(Combined)
 }

@@ -14,8 +14,9 @@ import (
 // whyMemberBarred says why another member may not lead in an election.
 func whyMemberBarred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerAnswer) string {
 	f := v.ElectionCandidate(m, a)
+	// An expired key may show a tag or a pause that has been removed since.
 	if a.Reachable && v.Store.Cluster.Member(m.Name) == nil {
-		f.Never = a.Tags.NoFailover // m is an expired key, and its tag or pause may be gone
+		f.Never = a.Tags.NoFailover
 	}
 	f.Unasked = leftOutOfFailsafe(now, v, m.Name)
 	f.NoStore = false // that may be over in a moment: precedenceEnd says how long it is waited for
