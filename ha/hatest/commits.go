@@ -166,7 +166,7 @@ func (n *node) observe() postgres.Observation {
 		isHere := func(x waitingCommit) bool { return w.rows[x.row-1].node == n }
 		o.SQL.CommitsWait = w.isSynchronous() && slices.ContainsFunc(w.waitingCommits, isHere)
 	}
-	return n.withSlowRead(o)
+	return n.withSlowRead(n.withSlowLogin(o))
 }
 
 // checkNoCommitWaits checks that commits are acknowledged again once the faults are over.

@@ -89,7 +89,7 @@ func hostOf(m dcs.Member) string {
 
 // statusReply is what GET /patroni would return.
 func (n *node) statusReply() (p ha.PeerAnswer) {
-	o := n.withSlowRead(n.server.Observe())
+	o := n.withSlowRead(n.withSlowLogin(n.server.Observe()))
 	if seen := &n.agent.machine.View().Local.Obs; o.Unopened != nil && seen.Unopened != nil && seen.SQL != nil {
 		o.SQL = o.Unopened // its agent lets these facts count
 	}
@@ -148,6 +148,9 @@ func stateWithoutSQL(v *ha.View, o *postgres.Observation) dcs.State {
 		return dcs.StateCreating
 	case v.Task != nil && v.Task.Task.Kind == postgres.TaskStop:
 		return dcs.StateStopping
+	case o.Postmaster != nil && o.Accepting == postgres.AcceptingNo &&
+		rules.State((*state.View)(v)) == dcs.StateRunning:
+		return "unknown"
 	case o.Postmaster != nil, v.Task != nil && v.Task.Task.Kind == postgres.TaskStart:
 		return dcs.StateStarting
 	case v.Local.StartFailures > 0:

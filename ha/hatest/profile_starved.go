@@ -1,12 +1,16 @@
 package hatest
 
-import "time"
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
 
 // starved is the profile in which agents are short of CPU time, so that their timers fire late and
 // their requests get longer timeouts (safety section 4).
 const starved Profile = "starved"
 
-// throttle makes the timers of the agent of n fire late for d.
+// throttle makes the timers of the agent of n fire late for d, and its first logins slow.
 func (w *World) throttle(n *node, d time.Duration) {
 	w.logf("%s is short of CPU time for %s", n.name, d)
 	n.lastFaultAt, n.starvedUntil = w.clock.Now, w.clock.Now.Add(d)
@@ -18,6 +22,18 @@ func (n *node) timerDelay(t time.Time) time.Duration {
 		return 0
 	}
 	return n.w.randDuration(150*time.Millisecond, 150*time.Millisecond+n.w.settings().TTL/40)
+}
+
+// firstLoginTime is how long after its start a starved standby answers its agent.
+const firstLoginTime = 5 * time.Second
+
+// withSlowLogin returns what is left of an observation while the agent's first login is pending.
+func (n *node) withSlowLogin(o postgres.Observation) postgres.Observation {
+	now := n.w.clock.Now
+	if now.Before(n.starvedUntil) && o.SQL != nil && o.SQL.InRecovery && now.Sub(o.SQL.StartedAt) < firstLoginTime {
+		o.SQL, o.Accepting, o.SQLError, o.LoginAge = nil, postgres.AcceptingNo, "no answer yet", 0
+	}
+	return o
 }
 
 // starvedFault starves a node, often the leader, during an ordinary fault.

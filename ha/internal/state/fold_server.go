@@ -48,6 +48,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldBypass(now, v, old.Obs.SQL)
 	foldStandbySignal(v)
 	foldUnresponsive(now, v)
+	foldStarting(now, v)
 	foldInexactPosition(now, v)
 	foldDisablingProblem(now, v)
 	foldMissingVolume(v)
@@ -150,6 +151,17 @@ func foldUnresponsive(now time.Time, v *View) {
 		v.Local.Silent = time.Time{}
 	case v.Local.Silent.IsZero():
 		v.Local.Silent = now
+	}
+}
+
+// foldStarting remembers a start until the server has answered a login. That includes the restart
+// after a backend's crash, for which no task runs.
+func foldStarting(now time.Time, v *View) {
+	switch o := &v.Local.Obs; {
+	case o.Postmaster == nil, o.Stopping, o.SQL != nil, o.Accepting == postgres.AcceptingYes:
+		v.Local.Internal.LastStarting = time.Time{}
+	case o.Accepting == postgres.AcceptingStarting:
+		v.Local.Internal.LastStarting = now
 	}
 }
 
