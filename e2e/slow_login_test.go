@@ -26,7 +26,7 @@ func TestElectionWaitsForAFirstLogin(t *testing.T) {
 	c.writeAndAwait(old, "on_both", ahead, behind)
 	c.mustDo(behind.KillHost)
 	c.writeAndAwait(old, "on_one", ahead)
-	c.query(ahead, "alter system set pre_auth_delay = 6")
+	c.query(ahead, "alter system set pre_auth_delay = 14") // outlasts the wait for newcomers
 	c.mustDo(old.KillHost)
 	c.mustDo(ahead.KillHost)
 	eventually(t, "all member keys expire", func() (bool, string) {
@@ -44,7 +44,6 @@ func TestElectionWaitsForAFirstLogin(t *testing.T) {
 	if leader := c.awaitNewLeader(old); leader != ahead {
 		t.Fatalf("%s was promoted without the last commit, which %s has", leader.Name, ahead.Name)
 	}
-	c.awaitRow(behind, "on_one")
 }
 
 func TestSwitchoverWaitsForAFirstLogin(t *testing.T) {

@@ -99,7 +99,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		Scope:        v.Self.Scope,
 		StartID:      v.Self.StartID,
 		At:           now,
-		State:        rules.State(v),
+		State:        rules.PolledState(v),
 		Role:         rules.Role(v),
 		Observed:     v.Local.Obs,
 		ObservedAt:   v.Local.Sent,

@@ -149,7 +149,7 @@ func stateWithoutSQL(v *ha.View, o *postgres.Observation) dcs.State {
 	case v.Task != nil && v.Task.Task.Kind == postgres.TaskStop:
 		return dcs.StateStopping
 	case o.Postmaster != nil && o.Accepting == postgres.AcceptingNo &&
-		rules.State((*state.View)(v)) == dcs.StateRunning:
+		rules.PolledState((*state.View)(v)) == dcs.StateRunning:
 		return "unknown"
 	case o.Postmaster != nil, v.Task != nil && v.Task.Task.Kind == postgres.TaskStart:
 		return dcs.StateStarting

@@ -77,7 +77,7 @@ func State(v *state.View) dcs.State {
 		}
 	}
 	switch {
-	case v.IsRunning() && v.Local.Obs.Accepting == postgres.AcceptingStarting, awaitsFirstLogin(v),
+	case v.IsRunning() && v.Local.Obs.Accepting == postgres.AcceptingStarting,
 		!v.IsRunning() && taskJustSucceeded(v, postgres.TaskStart):
 		return dcs.StateStarting
 	case v.IsRunning():
@@ -94,13 +94,15 @@ func State(v *state.View) dcs.State {
 	return dcs.StateStopped
 }
 
-// awaitsFirstLogin reports whether a standby has started, and has not answered its agent yet. It
-// still counts as starting, so that elections and switchovers wait for its WAL position (safety
-// 3.2). After a ttl it is like any other server that does not respond.
-func awaitsFirstLogin(v *state.View) bool {
-	l := &v.Local
-	return v.IsRunning() && !v.MayWrite() && l.Obs.SQL == nil && l.Obs.Accepting == postgres.AcceptingNo &&
-		!l.Internal.LastStarting.IsZero() && l.At.Sub(l.Internal.LastStarting) < v.Settings.TTL
+// PolledState is the state in the node's status, which answers polls. A standby counts as starting
+// until the agent's first login, for up to a ttl, so that elections and switchovers wait for its
+// WAL position (safety 3.2). Its member key says running, because it can already confirm commits.
+func PolledState(v *state.View) dcs.State {
+	published, since := State(v), v.Local.Internal.LastStarting
+	if published == dcs.StateRunning && !v.MayWrite() && !since.IsZero() && v.Local.At.Sub(since) < v.Settings.TTL {
+		return dcs.StateStarting
+	}
+	return published
 }
 
 // bootstrapState is the state that we publish in this phase of a bootstrap.

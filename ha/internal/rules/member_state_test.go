@@ -18,31 +18,32 @@ func TestStartIncludesTheFirstLogin(t *testing.T) {
 	answers.Accepting, answers.SQL = postgres.AcceptingYes, &postgres.SQLFacts{InRecovery: true}
 	refuses.Accepting, refuses.Refused = postgres.AcceptingYes, true
 	primary.Standby = false
-	type history = []postgres.Observation // one every third of a ttl, after a start
+	type history = []*postgres.Observation // one every half ttl; nil is a lost session
 	for name, tc := range map[string]struct {
 		seen history
 		want dcs.State
 	}{
-		"slow login":           {history{silent, silent}, dcs.StateStarting},
-		"no login for a ttl":   {history{silent, silent, silent}, dcs.StateRunning},
-		"after a long start":   {history{starts, starts, starts, silent}, dcs.StateStarting},
-		"hangs later":          {history{answers, silent}, dcs.StateRunning},
-		"a backend crashed":    {history{answers, starts, silent}, dcs.StateStarting},
-		"rejects the agent":    {history{refuses}, dcs.StateRunning},
-		"was promoted by hand": {history{primary}, dcs.StateRunning},
+		"slow login":           {history{&silent, &silent}, dcs.StateStarting},
+		"no login for a ttl":   {history{&silent, &silent, &silent}, dcs.StateRunning},
+		"after a long start":   {history{&starts, &starts, &starts, &silent}, dcs.StateStarting},
+		"hangs later":          {history{&answers, &silent}, dcs.StateRunning},
+		"a backend crashed":    {history{&answers, nil, &silent}, dcs.StateStarting},
+		"rejects the agent":    {history{&refuses}, dcs.StateRunning},
+		"was promoted by hand": {history{&primary}, dcs.StateRunning},
 	} {
-		now := testTime
-		v := state.View{
-			Settings: settings.DefaultSettings(),
-			Task:     &state.TaskView{Task: postgres.Task{Kind: postgres.TaskStart}},
-		}
-		v.Apply(now, state.TaskDone{})
+		now, v := testTime, state.View{Settings: settings.DefaultSettings()}
 		for _, o := range tc.seen {
-			now = now.Add(v.Settings.TTL / 3)
-			v.Apply(now, state.Observed{Sent: now, Observation: o})
+			if now = now.Add(v.Settings.TTL / 2); o == nil {
+				v.Apply(now, state.Disturbed{Postmaster: *silent.Postmaster})
+			} else {
+				v.Apply(now, state.Observed{Sent: now, Observation: *o})
+			}
 		}
-		if got := State(&v); got != tc.want {
-			t.Errorf("%s: the state is %q, want %q", name, got, tc.want)
+		if got := PolledState(&v); got != tc.want {
+			t.Errorf("%s: a poll gets the state %q, want %q", name, got, tc.want)
+		}
+		if got := Member(&v).State; got != dcs.StateRunning {
+			t.Errorf("%s: the member key says %q, so strict mode cannot use this standby", name, got)
 		}
 	}
 }

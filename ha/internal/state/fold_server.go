@@ -48,7 +48,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldBypass(now, v, old.Obs.SQL)
 	foldStandbySignal(v)
 	foldUnresponsive(now, v)
-	foldStarting(now, v)
+	foldStarting(now, v, &old)
 	foldInexactPosition(now, v)
 	foldDisablingProblem(now, v)
 	foldMissingVolume(v)
@@ -154,13 +154,14 @@ func foldUnresponsive(now time.Time, v *View) {
 	}
 }
 
-// foldStarting remembers a start until the server has answered a login. That includes the restart
-// after a backend's crash, for which no task runs.
-func foldStarting(now time.Time, v *View) {
+// foldStarting remembers a start until the server has answered a login. A slow login can hide the
+// whole start, so a server that is new to this agent counts too, as does one that has closed the
+// agent's session: it may be restarting after a backend's crash.
+func foldStarting(now time.Time, v *View, old *LocalView) {
 	switch o := &v.Local.Obs; {
 	case o.Postmaster == nil, o.Stopping, o.SQL != nil, o.Accepting == postgres.AcceptingYes:
 		v.Local.Internal.LastStarting = time.Time{}
-	case o.Accepting == postgres.AcceptingStarting:
+	case o.Accepting == postgres.AcceptingStarting, old.Obs.Postmaster == nil, old.Sent.Before(v.Local.Disturbed):
 		v.Local.Internal.LastStarting = now
 	}
 }

@@ -225,7 +225,7 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 		if t.Task.Kind == postgres.TaskPromote || t.Task.AsPrimary {
 			v.Lease.Late, v.Local.Started = false, time.Time{} // from now on it is the primary of this lease
 		} else {
-			v.Local.Started, v.Local.Internal.LastStarting = now, now
+			v.Local.Started = now
 		}
 		return
 	}

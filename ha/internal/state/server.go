@@ -86,7 +86,7 @@ type LocalInternal struct {
 	StartFault StartFault `json:",omitempty"` // the kind of StartProblem
 	// StartTook is how long the last start ran before it failed.
 	StartTook time.Duration `json:",omitempty"`
-	// LastStarting is when the server was last known to be starting. It is zero once the server has
+	// LastStarting is when the server last seemed to be starting. It is zero once the server has
 	// answered a login, and while it is down.
 	LastStarting time.Time `json:",omitzero"`
 	// ClonePause is how long a failed clone is not repeated, if that is longer than loop_wait.
