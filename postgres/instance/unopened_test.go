@@ -45,7 +45,8 @@ func TestUnopenedStandby(t *testing.T) {
 	})
 
 	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
-	end := a.observe().Stored
+	crashed := a.observe() // its WAL may end within a record, which nobody can replay
+	end := postgres.Position{Timeline: crashed.Stored.Timeline, LSN: crashed.LastRecordEnd}
 	a.mustRun(postgres.Task{Kind: postgres.TaskStart})
 	if at := a.eventually("a position", isUnopened).Unopened.Position(); at != end {
 		t.Fatalf("the WAL of the crashed primary ends at %s, and it reports %s", end, at)
