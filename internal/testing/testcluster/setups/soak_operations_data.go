@@ -104,11 +104,17 @@ func (c *soakCluster) restoreAndUndo(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = runSteps(ctx, c.undoMistake, c.catchUp, c.achieve(c.hasMarks(1), "restore", "--rollback", "--force"),
+	err = runSteps(ctx, c.undoMistake, c.catchUp, c.rollBackRestore,
 		c.discardSince(c.ledger.Since()), c.catchUp, c.finish("restore"))
 	inBetween := c.turn.discards
 	c.turn.discards = func(a writers.Ack) bool { return a.Timeline > former && inBetween(a) }
 	return err
+}
+
+func (c *soakCluster) rollBackRestore(ctx context.Context) error {
+	c.round.isRollingBack.Store(true)
+	defer c.round.isRollingBack.Store(false)
+	return c.achieve(c.hasMarks(1), "restore", "--rollback", "--force")(ctx)
 }
 
 // finish takes the guides' new backup, which must expire nothing, and ends the way back.

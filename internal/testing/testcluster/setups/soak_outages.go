@@ -93,8 +93,10 @@ func (c *soakCluster) listExplainsOutage(ctx context.Context) bool {
 func (c *soakCluster) awaitServiceDespite(ctx context.Context, f soakFault) error {
 	ctx, cancel := c.withTimeout(ctx)
 	defer cancel()
-	// A server that the operator restarts waits for the archive. Restores and upgrades do not.
-	waitsForArchive := f.name == repositoryHangs && named(dataOperations(), c.turn.operation) == nil
+	// A server that the operator restarts waits for the archive. Restores and upgrades do not,
+	// except for the rollback of a restore (safety 21.7).
+	waitsForArchive := f.name == repositoryHangs &&
+		(named(dataOperations(), c.turn.operation) == nil || c.round.isRollingBack.Load())
 	what, isExcusable := "writes during "+f.name, !f.sparesHosts || c.round.isDisturbed || waitsForArchive
 	if isExcusable {
 		what += ", or a finding that says why they fail"

@@ -23,6 +23,8 @@ type roundState struct {
 	isDisturbed bool
 	// stopsService says that the operation itself takes all servers away.
 	stopsService atomic.Bool
+	// isRollingBack says that restore --rollback is the running step.
+	isRollingBack atomic.Bool
 	// wasAsynchronous is the replication mode at the beginning.
 	wasAsynchronous bool
 	// resetsTimelines says that a later commit may have a lower timeline.
