@@ -148,7 +148,7 @@ func stateWithoutSQL(v *ha.View, o *postgres.Observation) dcs.State {
 		return dcs.StateCreating
 	case v.Task != nil && v.Task.Task.Kind == postgres.TaskStop:
 		return dcs.StateStopping
-	case o.Postmaster != nil && o.Accepting == postgres.AcceptingNo &&
+	case o.Postmaster != nil && o.Accepting != postgres.AcceptingStarting &&
 		rules.PolledState((*state.View)(v)) == dcs.StateRunning:
 		return "unknown"
 	case o.Postmaster != nil, v.Task != nil && v.Task.Task.Kind == postgres.TaskStart:

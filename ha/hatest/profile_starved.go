@@ -24,14 +24,24 @@ func (n *node) timerDelay(t time.Time) time.Duration {
 	return n.w.randDuration(150*time.Millisecond, 150*time.Millisecond+n.w.settings().TTL/40)
 }
 
-// firstLoginTime is how long after its start a starved standby answers its agent.
-const firstLoginTime = 5 * time.Second
+// How long after its start a starved standby lets its agent log in, and answers its query.
+const (
+	firstLoginTime  = 2 * time.Second
+	firstAnswerTime = 5 * time.Second
+)
 
-// withSlowLogin returns what is left of an observation while the agent's first login is pending.
+// withSlowLogin returns what is left of an observation while the agent's first login is pending,
+// and then its first query times out.
 func (n *node) withSlowLogin(o postgres.Observation) postgres.Observation {
 	now := n.w.clock.Now
-	if now.Before(n.starvedUntil) && o.SQL != nil && o.SQL.InRecovery && now.Sub(o.SQL.StartedAt) < firstLoginTime {
+	if !now.Before(n.starvedUntil) || o.SQL == nil || !o.SQL.InRecovery {
+		return o
+	}
+	switch age := now.Sub(o.SQL.StartedAt); {
+	case age < firstLoginTime:
 		o.SQL, o.Accepting, o.SQLError, o.LoginAge = nil, postgres.AcceptingNo, "no answer yet", 0
+	case age < firstAnswerTime:
+		o.SQL, o.SQLError = nil, "canceling statement due to statement timeout"
 	}
 	return o
 }

@@ -95,8 +95,8 @@ func State(v *state.View) dcs.State {
 }
 
 // PolledState is the state in the node's status, which answers polls. A standby counts as starting
-// until the agent's first login, for up to a ttl, so that elections and switchovers wait for its
-// WAL position (safety 3.2). Its member key says running, because it can already confirm commits.
+// until it answers a query, for up to a ttl, so that elections and switchovers wait for its WAL
+// position (safety 3.2). Its member key says running, because it can already confirm commits.
 func PolledState(v *state.View) dcs.State {
 	published, since := State(v), v.Local.Internal.LastStarting
 	if published == dcs.StateRunning && !v.MayWrite() && !since.IsZero() && v.Local.At.Sub(since) < v.Settings.TTL {

@@ -13,7 +13,8 @@ func TestStartIncludesTheFirstLogin(t *testing.T) {
 	silent := postgres.Observation{
 		DataDir: postgres.DataDirReady, Postmaster: &postgres.Postmaster{PID: 1}, Standby: true,
 	}
-	starts, answers, refuses, primary := silent, silent, silent, silent
+	starts, answers, refuses, primary, timesOut := silent, silent, silent, silent, silent
+	timesOut.Accepting = postgres.AcceptingYes
 	starts.Accepting = postgres.AcceptingStarting
 	answers.Accepting, answers.SQL = postgres.AcceptingYes, &postgres.SQLFacts{InRecovery: true}
 	refuses.Accepting, refuses.Refused = postgres.AcceptingYes, true
@@ -24,6 +25,8 @@ func TestStartIncludesTheFirstLogin(t *testing.T) {
 		want dcs.State
 	}{
 		"slow login":           {history{&silent, &silent}, dcs.StateStarting},
+		"slow first query":     {history{&silent, &timesOut}, dcs.StateStarting},
+		"no query for a ttl":   {history{&timesOut, &timesOut, &timesOut}, dcs.StateRunning},
 		"no login for a ttl":   {history{&silent, &silent, &silent}, dcs.StateRunning},
 		"after a long start":   {history{&starts, &starts, &starts, &silent}, dcs.StateStarting},
 		"hangs later":          {history{&answers, &silent}, dcs.StateRunning},

@@ -154,12 +154,12 @@ func foldUnresponsive(now time.Time, v *View) {
 	}
 }
 
-// foldStarting remembers a start until the server has answered a login. A slow login can hide the
-// whole start, so a server that is new to this agent counts too, as does one that has closed the
-// agent's session: it may be restarting after a backend's crash.
+// foldStarting remembers a start until the server has answered a query or refused the agent. A
+// slow login can hide the whole start, so a server that is new to this agent counts too, as does
+// one that has closed the agent's session: it may be restarting after a backend's crash.
 func foldStarting(now time.Time, v *View, old *LocalView) {
 	switch o := &v.Local.Obs; {
-	case o.Postmaster == nil, o.Stopping, o.SQL != nil, o.Accepting == postgres.AcceptingYes:
+	case o.Postmaster == nil, o.Stopping, o.SQL != nil, o.Refused:
 		v.Local.Internal.LastStarting = time.Time{}
 	case o.Accepting == postgres.AcceptingStarting, old.Obs.Postmaster == nil, old.Sent.Before(v.Local.Disturbed):
 		v.Local.Internal.LastStarting = now

@@ -87,7 +87,7 @@ type LocalInternal struct {
 	// StartTook is how long the last start ran before it failed.
 	StartTook time.Duration `json:",omitempty"`
 	// LastStarting is when the server last seemed to be starting. It is zero once the server has
-	// answered a login, and while it is down.
+	// answered a query or refused the agent, and while it is down.
 	LastStarting time.Time `json:",omitzero"`
 	// ClonePause is how long a failed clone is not repeated, if that is longer than loop_wait.
 	ClonePause time.Duration `json:",omitempty"`
