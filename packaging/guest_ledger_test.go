@@ -62,6 +62,16 @@ func (l *ledger) awaitStandbys(synchronous bool) {
 	})
 }
 
+// rows reads the primary's rows. It retries, because a starved guest can miss its readiness probes
+// just after a promotion, and then leaves its Service for a few seconds.
+func (l *ledger) rows() (present map[writers.Row]bool) {
+	eventually(l.t, "the rows can be read", func() (err error) {
+		present, err = writers.PresentAt(l.t.Context(), l.primary)
+		return err
+	})
+	return present
+}
+
 // play runs a step, and then settle. No row of this or an earlier step may be lost, so a step with
 // a crash needs synchronous mode.
 func (l *ledger) play(s step, settle func()) {
@@ -84,8 +94,7 @@ func (l *ledger) play(s step, settle func()) {
 	w.Finish()
 
 	l.acks = append(l.acks, w.Acks...)
-	present, err := writers.PresentAt(t.Context(), l.primary)
-	must(t, err)
+	present := l.rows()
 	lost, overtaken := writers.Lost(l.acks, present), writers.Overtaken(l.acks)
 	promotions := w.Acks[len(w.Acks)-1].Timeline - w.Acks[0].Timeline
 	t.Logf("%s: took %.0f s; promotions: %d; longest outage: %.1f s; rows: %d acknowledged so far, %d lost",
