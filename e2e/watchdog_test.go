@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/tier"
 )
 
 // fakeWatchdog is a named pipe that stands in for a node's watchdog. It records what the agent
@@ -74,13 +75,9 @@ func (d *fakeWatchdog) awaitWrites(c *cluster, what string, from int, pattern st
 	})
 }
 
-// TestWatchdog runs agents whose watchdog is required and is a named pipe. They write to it
-// everything that they would send to a real device.
-//
-//evidence:c3
-func TestWatchdog(t *testing.T) {
-	devices := map[*testcluster.Node]*fakeWatchdog{}
-	c := newCluster(t, testcluster.Options{Nodes: 2,
+// startWithWatchdogs starts agents whose watchdog is required and is a named pipe.
+func startWithWatchdogs(t *testing.T, nodes int) (*cluster, map[*testcluster.Node]*fakeWatchdog) {
+	c := newCluster(t, testcluster.Options{Nodes: nodes,
 		Dynamic: map[string]any{
 			"ttl": 10, "loop_wait": 2, "retry_timeout": 3, "tanist": map[string]any{"minimum_ttl": 5},
 		},
@@ -91,10 +88,19 @@ func TestWatchdog(t *testing.T) {
 			}
 			return cfg, err
 		}})
+	devices := map[*testcluster.Node]*fakeWatchdog{}
 	for _, n := range c.Nodes {
 		devices[n] = newFakeWatchdog(t, filepath.Join(n.Dir, "watchdog"))
 	}
 	c.must(c.StartAll())
+	return c, devices
+}
+
+// TestWatchdog checks everything that the agents would send to a real device.
+//
+//evidence:c3
+func TestWatchdog(t *testing.T) {
+	c, devices := startWithWatchdogs(t, 2)
 	first := c.awaitHealthy()
 	second := c.standby(first)
 	one, two := devices[first], devices[second]
@@ -163,5 +169,26 @@ func TestWatchdog(t *testing.T) {
 	n, err := again.Read(buf)
 	if written := string(buf[:n]); err != nil || !regexp.MustCompile(`^Ctimeout=8\n1+V$`).MatchString(written) {
 		t.Errorf("an agent that ends in order has sent its watchdog %q, %v", written, err)
+	}
+}
+
+// Only a synchronous standby can take over, so it must be one that can arm its watchdog.
+func TestSynchronousStandbyLosesItsWatchdog(t *testing.T) {
+	tier.NeedAll(t)
+	t.Parallel()
+	c, devices := startWithWatchdogs(t, 3)
+	leader := c.awaitHealthy()
+	c.mustDo(func(ctx context.Context) error { return c.PatchConfig(ctx, map[string]any{"synchronous_mode": true}) })
+	unfit := c.syncStandby()
+
+	c.must(os.Remove(devices[unfit].path))
+	c.awaitSyncKey("another standby is synchronous", func(value string) bool {
+		return !strings.Contains(value, unfit.Name)
+	})
+	fit := c.syncStandby()
+	c.writeAndAwait(leader, "confirmed", fit)
+	c.mustDo(leader.KillHost)
+	if next := c.awaitNewLeader(leader); next != fit {
+		t.Errorf("%s leads, and not the synchronous standby %s", next.Name, fit.Name)
 	}
 }

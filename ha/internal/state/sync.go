@@ -98,7 +98,7 @@ func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 		Name:          m.Name,
 		Running:       m.Data.State == dcs.StateRunning || isUnopened,
 		Never:         rank.Never,
-		NoFailover:    NeverLeads(m) || isUnopened || hangs,
+		NoFailover:    NeverLeads(m) || isUnopened || hangs || m.Data.TanistWatchdog == dcs.WatchdogFailed,
 		LacksLocale:   m.Data.TanistLacksLocale,
 		Priority:      rank.Priority,
 		ReplicateFrom: ReplicateFrom(m),
