@@ -33,7 +33,7 @@ func DescribeWatchdog(now time.Time, v *state.View) string {
 // publishedWatchdogState is the state of the watchdog in the member key.
 func publishedWatchdogState(v *state.View) string {
 	switch {
-	case v.RequiredWatchdogProblem(v.Watchdog.Failed) != "":
+	case v.RequiredWatchdogProblem(v.Local.At) != "":
 		return dcs.WatchdogFailed
 	case v.IsWatchdogArmed() && v.IsPrimary():
 		return dcs.WatchdogArmed

@@ -90,15 +90,17 @@ func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 	// One that admits nobody streams nevertheless, and may wait for a commit that waits for it.
 	// No hand-over goes to it, so it is the last choice.
 	isUnopened := m.Data.State == dcs.StateStarting && m.Data.TanistUnopened
-	// One whose tablespace hangs still confirms commits, but its promotion would not end.
-	hangs := slices.ContainsFunc(m.Data.TanistFindings, func(f finding.Finding) bool {
-		return f.Kind == finding.DiskHangs
-	})
+	// One with a disk problem, or without its required watchdog, may still confirm commits, but
+	// cannot be promoted.
+	isUnfit := m.Data.TanistWatchdog == dcs.WatchdogFailed ||
+		slices.ContainsFunc(m.Data.TanistFindings, func(f finding.Finding) bool {
+			return postgres.AilmentKind(f.Kind).Disk()
+		})
 	return synchronous.Member{
 		Name:          m.Name,
 		Running:       m.Data.State == dcs.StateRunning || isUnopened,
 		Never:         rank.Never,
-		NoFailover:    NeverLeads(m) || isUnopened || hangs || m.Data.TanistWatchdog == dcs.WatchdogFailed,
+		NoFailover:    NeverLeads(m) || isUnopened || isUnfit,
 		LacksLocale:   m.Data.TanistLacksLocale,
 		Priority:      rank.Priority,
 		ReplicateFrom: ReplicateFrom(m),
