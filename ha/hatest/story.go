@@ -106,7 +106,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	fill NODE             its disk is full
 //	no-locale NODE        it lacks the locale of a database
 //	hang-disk NODE TIME   its disk hangs
-//	starve NODE TIME      its agent's timers fire late, and a standby that has started answers it late
+//	starve NODE TIME      its agent's timers fire late, and its standby is slow after a start
 //	slow-reads NODE TIME  its agent's reads of the data directory time out
 //	hang-archive NODE     its restore_command hangs
 //	retransmit-late NODE  its WAL senders outlive a standby's power cut, and hold the slot
