@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
@@ -204,32 +203,5 @@ func TestLowerBoundConfirmsNoStandby(t *testing.T) {
 	}
 	if !v.Sync.InForce || v.Sync.At != 900 {
 		t.Errorf("%+v, want the names in force at 900", v.Sync)
-	}
-}
-
-// An election bars these members, so none of them should be the only one that may take over.
-func TestUnfitStandbyIsTheLastChoice(t *testing.T) {
-	for kind, want := range map[finding.Kind]bool{
-		finding.DiskFull: true, finding.DiskReadOnly: true, finding.DiskFails: true, finding.DiskHangs: true,
-		finding.VolumeMissing: true, finding.DiskLow: false,
-	} {
-		m := dcs.Member{Data: dcs.MemberData{TanistFindings: []finding.Finding{{Kind: kind}}}}
-		if got := state.SyncMember(&settings.SyncSettings{}, &m).NoFailover; got != want {
-			t.Errorf("with %s, it is the last choice: %v, want %v", kind, got, want)
-		}
-	}
-}
-
-// The member key reports a failed arming of the watchdog for as long as elections count it.
-func TestFailedWatchdogIsForgotten(t *testing.T) {
-	v := state.View{Settings: settings.DefaultSettings()}
-	v.Self.Watchdog, v.Settings.Watchdog.Mode = "/dev/watchdog", settings.WatchdogRequired
-	v.Watchdog.Failed, v.Watchdog.Problem = testTime, "device or resource busy"
-	for age, want := range map[time.Duration]bool{0: true, v.Settings.TTL / 2: true, v.Settings.TTL: false} {
-		v.Local.At = testTime.Add(age)
-		m := dcs.Member{Data: Member(&v)}
-		if got := state.SyncMember(&v.Settings.Sync, &m).NoFailover; got != want {
-			t.Errorf("%s after the failure, it is the last choice: %v, want %v", age, got, want)
-		}
 	}
 }

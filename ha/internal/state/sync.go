@@ -3,11 +3,9 @@ package state
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
@@ -81,7 +79,7 @@ func chooseStandbys(v *View, sql *postgres.SQLFacts, sites synchronous.CrossSite
 			members = append(members, member)
 		}
 	}
-	return chooseUnstalledStandbys(v, members, p)
+	return chooseFitStandbys(v, members, p)
 }
 
 // SyncMember is another member as the choice of synchronous standbys sees it.
@@ -90,17 +88,11 @@ func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 	// One that admits nobody streams nevertheless, and may wait for a commit that waits for it.
 	// No hand-over goes to it, so it is the last choice.
 	isUnopened := m.Data.State == dcs.StateStarting && m.Data.TanistUnopened
-	// One with a disk problem, or without its required watchdog, may still confirm commits, but
-	// cannot be promoted.
-	isUnfit := m.Data.TanistWatchdog == dcs.WatchdogFailed ||
-		slices.ContainsFunc(m.Data.TanistFindings, func(f finding.Finding) bool {
-			return postgres.AilmentKind(f.Kind).Disk()
-		})
 	return synchronous.Member{
 		Name:          m.Name,
 		Running:       m.Data.State == dcs.StateRunning || isUnopened,
 		Never:         rank.Never,
-		NoFailover:    NeverLeads(m) || isUnopened || isUnfit,
+		NoFailover:    NeverLeads(m) || isUnopened,
 		LacksLocale:   m.Data.TanistLacksLocale,
 		Priority:      rank.Priority,
 		ReplicateFrom: ReplicateFrom(m),

@@ -93,7 +93,7 @@ type View struct {
 	WroteUntil time.Time `json:",omitzero"`
 	// GaveUpAt is WroteUntil as of GaveUp, in the form of the member key.
 	GaveUpAt uint64 `json:",omitempty"`
-	// Findings go into our member key. No decision depends on them.
+	// Findings go into our member key. No decision of this node depends on them.
 	Findings []finding.Finding `json:",omitempty"`
 	// Routers are those that a planned stop of the primary waits for.
 	Routers RoutersChanged `json:",omitzero"`

@@ -1,0 +1,82 @@
+package rules
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// unfitChoice is a leader whose first standby, b, may be unfit. The others are c and d.
+type unfitChoice struct {
+	mode   synchronous.Mode
+	count  int
+	b      dcs.MemberData
+	listed string         // in synchronous_standby_names
+	lags   []postgres.LSN // of each standby
+}
+
+func (u unfitChoice) chosen() string {
+	const end = 1 << 30
+	v := state.View{Settings: settings.DefaultSettings()}
+	v.Self.Name, v.Settings.Sync.Mode, v.Settings.Sync.Count = "a", u.mode, u.count
+	sql := &postgres.SQLFacts{Flush: end}
+	for i, lag := range u.lags {
+		m := dcs.Member{Name: "bcd"[i : i+1]}
+		if i == 0 {
+			m.Data = u.b
+		}
+		m.Data.State = dcs.StateRunning
+		s := postgres.Sender{Application: m.Name, State: "streaming", SyncState: "async", Flush: end - lag}
+		if strings.Contains(u.listed, m.Name) {
+			s.SyncState, s.SyncPriority = "sync", 1
+		}
+		v.Store.Cluster.Members, sql.Senders = append(v.Store.Cluster.Members, m), append(sql.Senders, s)
+	}
+	v.Local.Obs.SQL = sql
+	return strings.Join(v.SyncTarget(sql).Chosen, "")
+}
+
+// An election bars these members, so none of them should be the only one that may take over.
+func TestUnfitStandbyIsTheLastChoice(t *testing.T) {
+	for kind, want := range map[finding.Kind]string{
+		finding.DiskFull: "c", finding.DiskReadOnly: "c", finding.DiskFails: "c", finding.DiskHangs: "c",
+		finding.VolumeMissing: "c", finding.DiskLow: "b",
+	} {
+		b := dcs.MemberData{TanistFindings: []finding.Finding{{Kind: kind}}}
+		if got := (unfitChoice{synchronous.Priority, 1, b, "b", []postgres.LSN{0, 0}}).chosen(); got != want {
+			t.Errorf("b reports %s, and %s is chosen; want %s", kind, got, want)
+		}
+	}
+}
+
+func TestUnfitStandbyStaysUntilAnotherHasCaughtUp(t *testing.T) {
+	const near, far = 1 << 20, 50 << 20
+	on, quorum := synchronous.Priority, synchronous.Quorum
+	b := dcs.MemberData{TanistWatchdog: dcs.WatchdogFailed, Tags: map[string]any{"sync_priority": 2}}
+	for name, tt := range map[string]struct {
+		unfitChoice
+		want string
+	}{
+		"the other lags":             {unfitChoice{on, 1, b, "b", []postgres.LSN{0, far}}, "b"},
+		"the other has caught up":    {unfitChoice{on, 1, b, "b", []postgres.LSN{0, near}}, "c"},
+		"both lag":                   {unfitChoice{on, 1, b, "b", []postgres.LSN{far, far}}, "c"},
+		"one of two others lags":     {unfitChoice{on, 1, b, "b", []postgres.LSN{0, far, near}}, "d"},
+		"none is synchronous yet":    {unfitChoice{on, 1, b, "", []postgres.LSN{0, far}}, "b"},
+		"a burst after the change":   {unfitChoice{on, 1, b, "c", []postgres.LSN{0, far}}, "c"},
+		"two are needed, one lags":   {unfitChoice{on, 2, b, "bc", []postgres.LSN{0, 0, far}}, "bc"},
+		"quorum: the other lags":     {unfitChoice{quorum, 1, b, "bc", []postgres.LSN{0, far}}, "bc"},
+		"quorum: one of two lags":    {unfitChoice{quorum, 1, b, "bcd", []postgres.LSN{0, far, near}}, "cd"},
+		"quorum of two: one lags":    {unfitChoice{quorum, 2, b, "bcd", []postgres.LSN{0, far, near}}, "bcd"},
+		"quorum: a burst afterwards": {unfitChoice{quorum, 1, b, "c", []postgres.LSN{0, far}}, "c"},
+	} {
+		if got := tt.chosen(); got != tt.want {
+			t.Errorf("%s: %s is chosen, want %s", name, got, tt.want)
+		}
+	}
+}
