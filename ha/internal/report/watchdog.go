@@ -30,10 +30,11 @@ func DescribeWatchdog(now time.Time, v *state.View) string {
 	return v.Self.Watchdog + ", not armed: this node is not the leader"
 }
 
-// publishedWatchdogState is the state of the watchdog in the member key.
+// publishedWatchdogState is the state of the watchdog in the member key. Elections try again a ttl
+// after a failure, but only an attempt that succeeds can show that the device is usable.
 func publishedWatchdogState(v *state.View) string {
 	switch {
-	case v.RequiredWatchdogProblem(v.Local.At) != "":
+	case v.RequiredWatchdogProblem(v.Watchdog.Failed) != "":
 		return dcs.WatchdogFailed
 	case v.IsWatchdogArmed() && v.IsPrimary():
 		return dcs.WatchdogArmed
@@ -47,9 +48,7 @@ func watchdogFindings(now time.Time, v *state.View) (all []finding.Finding) {
 	w := &v.Watchdog
 	if publishedWatchdogState(v) == dcs.WatchdogFailed {
 		f := keyfindings.Cause{Kind: finding.WatchdogFailed}.Finding(v.Self.Name)
-		if why := v.RequiredWatchdogProblem(now); why != "" {
-			f.Message += ", as " + why
-		}
+		f.Message += ", as " + v.RequiredWatchdogProblem(w.Failed)
 		all = append(all, f)
 	}
 	if w.State.Running && w.State.Timeout != w.Order.Timeout {

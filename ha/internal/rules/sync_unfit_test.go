@@ -1,8 +1,10 @@
 package rules
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
@@ -78,5 +80,28 @@ func TestUnfitStandbyStaysUntilAnotherHasCaughtUp(t *testing.T) {
 		if got := tt.chosen(); got != tt.want {
 			t.Errorf("%s: %s is chosen, want %s", name, got, tt.want)
 		}
+	}
+}
+
+// A device that another process holds passes the periodic check, and fails each attempt to arm it.
+func TestFailedWatchdogIsReportedUntilItIsArmed(t *testing.T) {
+	v := state.View{Settings: settings.DefaultSettings()}
+	v.Self.Watchdog, v.Settings.Watchdog.Mode = "/dev/watchdog", settings.WatchdogRequired
+	later := testTime.Add(time.Hour)
+	var published []string
+	for _, step := range []struct {
+		at    time.Time
+		event state.Event
+	}{
+		{testTime, state.WatchdogArmed{Fault: &state.Fault{Text: "device or resource busy"}}},
+		{later, state.WatchdogChecked{}},
+		{later, state.WatchdogArmed{}},
+	} {
+		v = state.Fold(step.at, v, step.event)
+		v.Local.At = step.at
+		published = append(published, Member(&v).TanistWatchdog)
+	}
+	if want := []string{dcs.WatchdogFailed, dcs.WatchdogFailed, ""}; !slices.Equal(published, want) {
+		t.Errorf("the member key says %q, want %q", published, want)
 	}
 }
