@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -76,8 +77,10 @@ func (d *fakeWatchdog) awaitWrites(c *cluster, what string, from int, pattern st
 }
 
 // startWithWatchdogs starts agents whose watchdog is required and is a named pipe.
-func startWithWatchdogs(t *testing.T, nodes int) (*cluster, map[*testcluster.Node]*fakeWatchdog) {
-	c := newCluster(t, testcluster.Options{Nodes: nodes,
+func startWithWatchdogs(
+	t *testing.T, nodes int, layout testcluster.Layout,
+) (*cluster, map[*testcluster.Node]*fakeWatchdog) {
+	c := newCluster(t, testcluster.Options{Nodes: nodes, Layout: layout,
 		Dynamic: map[string]any{
 			"ttl": 10, "loop_wait": 2, "retry_timeout": 3, "tanist": map[string]any{"minimum_ttl": 5},
 		},
@@ -100,7 +103,7 @@ func startWithWatchdogs(t *testing.T, nodes int) (*cluster, map[*testcluster.Nod
 //
 //evidence:c3
 func TestWatchdog(t *testing.T) {
-	c, devices := startWithWatchdogs(t, 2)
+	c, devices := startWithWatchdogs(t, 2, testcluster.Loopback)
 	first := c.awaitHealthy()
 	second := c.standby(first)
 	one, two := devices[first], devices[second]
@@ -172,23 +175,45 @@ func TestWatchdog(t *testing.T) {
 	}
 }
 
-// Only a synchronous standby can take over, so it must be one that can arm its watchdog.
+// Only a synchronous standby can take over, so it must be one that can arm its watchdog. But
+// commits must not wait for such a standby to catch up.
 func TestSynchronousStandbyLosesItsWatchdog(t *testing.T) {
 	tier.NeedAll(t)
 	t.Parallel()
-	c, devices := startWithWatchdogs(t, 3)
+	c, devices := startWithWatchdogs(t, 3, testcluster.Namespaces)
 	leader := c.awaitHealthy()
 	c.mustDo(func(ctx context.Context) error { return c.PatchConfig(ctx, map[string]any{"synchronous_mode": true}) })
-	unfit := c.syncStandby()
+	unfit, fit := c.standbys(leader)
+	if c.syncStandby() != unfit {
+		unfit, fit = fit, unfit
+	}
 
+	c.must(fit.Throttle(8))
+	c.query(leader, "select pg_logical_emit_message(true, '', repeat('x', 1000000)) from generate_series(1, 80)")
 	c.must(os.Remove(devices[unfit].path))
+	c.awaitLogLine(unfit, "watchdog-failed")
+	c.catchesUpAsynchronously(leader, fit, 10<<20)
+	c.must(fit.Throttle(0))
+
 	c.awaitSyncKey("another standby is synchronous", func(value string) bool {
-		return !strings.Contains(value, unfit.Name)
+		return strings.Contains(value, `"sync_standby":"`+fit.Name+`"`)
 	})
-	fit := c.syncStandby()
 	c.writeAndAwait(leader, "confirmed", fit)
 	c.mustDo(leader.KillHost)
 	if next := c.awaitNewLeader(leader); next != fit {
 		t.Errorf("%s leads, and not the synchronous standby %s", next.Name, fit.Name)
 	}
+}
+
+// catchesUpAsynchronously checks that no commit waits for a standby while it receives that much.
+func (c *cluster) catchesUpAsynchronously(leader, standby *testcluster.Node, bytes int) {
+	c.t.Helper()
+	row := " from pg_stat_replication where application_name = '" + standby.Name + "'"
+	goal := c.query(leader, fmt.Sprintf("select flush_lsn + %d", bytes)+row)
+	eventually(c.t, standby.Name+" reaches "+goal, func() (bool, string) {
+		if names := c.query(leader, "show synchronous_standby_names"); strings.Contains(names, standby.Name) {
+			c.t.Fatalf("commits wait for %s, which lags", names)
+		}
+		return c.query(leader, "select (flush_lsn >= '"+goal+"')::text"+row) == "true", "it has not"
+	})
 }
