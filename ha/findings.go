@@ -18,7 +18,7 @@ import (
 // SetFindings replaces the findings that one source outside the node has about this member, such as
 // a check of certificates. A call without findings ends them. The node fills in Member and Since
 // where they are empty, logs each new finding, and shows it in [Status] and in the member key. They
-// affect no decision, except that a standby with a disk problem is the last choice as a synchronous
+// affect no decision, except that a standby with a disk problem is a worse choice as a synchronous
 // standby. It may be called from any goroutine, also before Run, and does not block.
 func (n *Node) SetFindings(source string, all ...finding.Finding) {
 	if !n.findings.raised.set(source, n.cfg.Name, all) {

@@ -18,6 +18,7 @@ type Member struct {
 	ReplicateFrom string // tag replicatefrom
 	Place         string // its site, or its value of the tag that spreads standbys; may be empty
 	LacksLocale   bool   // it could lead, but not open all databases
+	Unfit         bool   // it can lead only after a repair, such as of its disk
 }
 
 // Policy says how standbys are chosen.
@@ -51,14 +52,14 @@ type standby struct {
 
 // Choose names the standbys that should be synchronous, and those that could be.
 //
-// The places that Policy.CrossSite prefers come first, and then the members that can lead. Without
-// CrossSite those members come first, and then standbys in other places than the leader's and than
-// those chosen before. The next criteria are having all locales, priority, being synchronous
-// already, and having more WAL.
+// The places that Policy.CrossSite prefers come first, and then the members that can lead, the fit
+// before the unfit. Without CrossSite those members come first, and then standbys in other places
+// than the leader's and than those chosen before. The next criteria are having all locales,
+// priority, being synchronous already, and having more WAL.
 //
-// In quorum mode all are chosen. But those that cannot lead or lack a locale, and those in a place
-// that is not preferred, are chosen only if there are fewer than Count others: a commit that only
-// they had might be lost with the leader, or no member could take over.
+// In quorum mode all are chosen. But those that cannot lead, are unfit or lack a locale, and those
+// in a place that is not preferred, are chosen only if there are fewer than Count others: a commit
+// that only they had might be lost with the leader, or no member could take over.
 func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, active Names) {
 	left := eligibleStandbys(members, senders, p)
 	for i := range left {
@@ -73,7 +74,7 @@ func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, acti
 			}
 		}
 		s := &left[best]
-		if len(chosen) < p.Count || !s.NoFailover && !s.LacksLocale && p.joinsQuorum(s.Place, places) {
+		if len(chosen) < p.Count || !s.NoFailover && !s.Unfit && !s.LacksLocale && p.joinsQuorum(s.Place, places) {
 			chosen = chosen.With(s.Name)
 			places = append(places, s.Place)
 		}
@@ -85,7 +86,10 @@ func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, acti
 // compareStandbys is below zero if a is the better choice.
 func (p *Policy) compareStandbys(a, b *standby, places []string) int {
 	first := cmp.Compare(p.placeRank(a.Place, places), p.placeRank(b.Place, places))
-	second := cmp.Compare(boolToInt(a.NoFailover), boolToInt(b.NoFailover))
+	second := cmp.Or(
+		cmp.Compare(boolToInt(a.NoFailover), boolToInt(b.NoFailover)),
+		cmp.Compare(boolToInt(a.Unfit), boolToInt(b.Unfit)),
+	)
 	if p.CrossSite == "" {
 		first, second = second, first
 	}

@@ -23,7 +23,8 @@ type unfitChoice struct {
 	lags   []postgres.LSN // of each standby
 }
 
-func (u unfitChoice) chosen() string {
+// chosen names the synchronous standbys. The members in noFailover have that tag.
+func (u unfitChoice) chosen(noFailover ...string) string {
 	const end = 1 << 30
 	v := state.View{Settings: settings.DefaultSettings()}
 	v.Self.Name, v.Settings.Sync.Mode, v.Settings.Sync.Count = "a", u.mode, u.count
@@ -32,6 +33,9 @@ func (u unfitChoice) chosen() string {
 		m := dcs.Member{Name: "bcd"[i : i+1]}
 		if i == 0 {
 			m.Data = u.b
+		}
+		if slices.Contains(noFailover, m.Name) {
+			m.Data.Tags = map[string]any{"nofailover": true}
 		}
 		m.Data.State = dcs.StateRunning
 		s := postgres.Sender{Application: m.Name, State: "streaming", SyncState: "async", Flush: end - lag}
@@ -53,6 +57,16 @@ func TestUnfitStandbyIsTheLastChoice(t *testing.T) {
 		b := dcs.MemberData{TanistFindings: []finding.Finding{{Kind: kind}}}
 		if got := (unfitChoice{synchronous.Priority, 1, b, "b", []postgres.LSN{0, 0}}).chosen(); got != want {
 			t.Errorf("b reports %s, and %s is chosen; want %s", kind, got, want)
+		}
+	}
+}
+
+// An unfit standby can take over after a repair, which its member key may not show.
+func TestUnfitStandbyIsBetterThanNoFailover(t *testing.T) {
+	b := dcs.MemberData{TanistWatchdog: dcs.WatchdogFailed}
+	for _, mode := range []synchronous.Mode{synchronous.Priority, synchronous.Quorum} {
+		if got := (unfitChoice{mode, 1, b, "c", []postgres.LSN{0, 0}}).chosen("c"); got != "b" {
+			t.Errorf("in mode %s, %s is chosen; want b", mode, got)
 		}
 	}
 }

@@ -18,13 +18,13 @@ func isUnfit(m *dcs.Member) bool {
 		})
 }
 
-// chooseFitStandbys makes unfit standbys the last choice, unless commits would then have to wait
+// chooseFitStandbys prefers fit standbys to unfit ones, unless commits would then have to wait
 // for a standby that is more than maximum_lag_on_failover behind them. Once the fit ones are in
 // place, their lag no longer counts: the list would change with each burst of WAL.
 func chooseFitStandbys(v *View, members []synchronous.Member, p synchronous.Policy) (chosen, active synchronous.Names) {
 	ranked := slices.Clone(members)
 	for i := range ranked {
-		ranked[i].NoFailover = ranked[i].NoFailover || isUnfit(v.Store.Cluster.Member(ranked[i].Name))
+		ranked[i].Unfit = isUnfit(v.Store.Cluster.Member(ranked[i].Name))
 	}
 	chosen, active = chooseUnstalledStandbys(v, ranked, p)
 	senders := v.MemberSenders()

@@ -87,8 +87,8 @@ var memberEntries = []Entry{{
 }, {
 	Kind: "watchdog-failed", Severity: warning, RestatedAs: "watchdog-missing",
 	Meaning: "A member requires a watchdog and cannot arm it, so it is not eligible for promotion.",
-	Remedy: "load the watchdog's driver and let the agent write to the device, or set watchdog.mode to " +
-		"automatic",
+	Remedy: "load the watchdog's driver, let the agent write to the device, and restart the agent if this " +
+		"warning remains; or set watchdog.mode to automatic",
 	Message: "NAME must have a watchdog and cannot arm it: it is not eligible for promotion",
 }, {
 	Kind: "watchdog-limited", Severity: info,
