@@ -25,8 +25,9 @@ type Disk struct {
 	image string
 	n     *Node
 
-	mu      sync.Mutex // lets Stall run beside the other methods
-	mounted bool
+	mu       sync.Mutex // lets Stall run beside the other methods
+	mounted  bool
+	detached bool // since it was last mounted
 }
 
 // AddDisk mounts a disk of the given size in the host's folder, owned by the cluster's user.
@@ -64,11 +65,30 @@ func (d *Disk) mount() error {
 	if d.mounted {
 		return nil
 	}
+	if d.detached {
+		if err := d.awaitRelease(); err != nil {
+			return err
+		}
+	}
 	if out, err := exec.Command("mount", "-o", "loop,errors=remount-ro", d.image, d.Dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("mount %s: %w: %s", d.Dir, err, out)
 	}
-	d.mounted = true
+	d.mounted, d.detached = true, false
 	return nil
+}
+
+// awaitRelease waits until no loop device has the image. The mount namespaces of killed processes
+// keep a detached file system alive for a moment, and a mount would get that one again.
+func (d *Disk) awaitRelease() error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	return poll(ctx, 20*time.Millisecond, "the kernel to release "+d.image, func() (bool, string) {
+		out, err := exec.Command("losetup", "--associated", d.image).CombinedOutput()
+		if err != nil {
+			return false, fmt.Sprintf("losetup: %v: %s", err, out)
+		}
+		return len(out) == 0, string(out)
+	})
 }
 
 // unmount waits for the last threads of killed processes, which keep the file system busy.
@@ -160,7 +180,10 @@ func (d *Disk) control(do func(fd int) error) error {
 // Detach drops all that was not synced, and fails all further I/O until the disk is mounted again.
 func (d *Disk) Detach() error {
 	const shutdown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
-	return d.control(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, withoutFlush) })
+	return d.control(func(fd int) error {
+		d.detached = true
+		return unix.IoctlSetPointerInt(fd, shutdown, withoutFlush)
+	})
 }
 
 // Reattach mounts the disk again after Detach, when all processes of the host have been killed.
