@@ -156,7 +156,8 @@ func (c *podCluster) exhaustMemory() {
 	if c.ledger.exec("select length(repeat(repeat('x', 1000000), 900))") == nil {
 		c.t.Fatal("the query has stayed within the memory limit")
 	}
-	c.await("the container was killed", "kubectl get pod "+c.primary.Metadata.Name+" -o yaml | grep OOMKilled")
+	// The reason is not always OOMKilled, because containerd can miss that event (its issue 8893).
+	c.await("the container was killed", "kubectl get pod "+c.primary.Metadata.Name+" -o yaml | grep 'exitCode: 137'")
 }
 
 func (c *podCluster) cutPower() {
