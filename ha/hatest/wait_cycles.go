@@ -19,7 +19,10 @@ func (n *node) yieldedTo() (*node, time.Time) {
 	if a == nil || n.isPatroni || w.isLossy {
 		return nil, time.Time{}
 	}
-	y := a.machine.View().Internal.Yield
+	y, vacantSince := a.machine.View().Internal.Yield, a.machine.View().Vacancy.Since
+	if vacantSince.IsZero() || y.At.Before(vacantSince) { // that wait ended when a member took the key
+		return nil, time.Time{}
+	}
 	other, at := w.node(y.To), a.toWorldTime(y.At)
 	if y.At.Equal(a.lastStepAt) {
 		at = w.clock.Now
