@@ -214,6 +214,9 @@ func (w *World) isAboutToStart(n *node, a *agent) bool {
 	if err != nil || !isStopped || c.Sync != nil || d.set.StandbyCluster || n.isPatroni || a.n.isPatroni {
 		return false
 	}
+	if n.systemID() != a.n.systemID() { // an upgrade or its rollback has replaced these data
+		return false
+	}
 	isUnpublished := n == w.lastHolder && uint64(a.n.server.Position().LSN) >= c.Status.Optime
 	return d.isCandidate(n) && !isUnpublished && !w.keysBar(&c, n) && !w.hasRunningNamesake(n) &&
 		!w.areDisconnected(n, a.n) && n.election.at.Before(p.at)
