@@ -19,8 +19,12 @@ func (n *node) yieldedTo() (*node, time.Time) {
 	if a == nil || n.isPatroni || w.isLossy {
 		return nil, time.Time{}
 	}
-	y, vacantSince := a.machine.View().Internal.Yield, a.machine.View().Vacancy.Since
-	if vacantSince.IsZero() || y.At.Before(vacantSince) { // that wait ended when a member took the key
+	v := a.machine.View()
+	y := v.Internal.Yield
+	switch {
+	case v.Vacancy.Since.IsZero() || y.At.Before(v.Vacancy.Since): // a member has taken the key since
+		return nil, time.Time{}
+	case !v.Local.LowerBound.IsZero(): // it still replays, and the others' wait for that has a limit
 		return nil, time.Time{}
 	}
 	other, at := w.node(y.To), a.toWorldTime(y.At)
