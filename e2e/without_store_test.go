@@ -49,7 +49,8 @@ func (p *membersPage) awaitAgentRecords(n *testcluster.Node) {
 	p.t.Helper()
 	for _, other := range p.Nodes {
 		eventually(p.t, n.Name+" has the record of "+other.Name, func() (bool, string) {
-			out, isFound := p.try(n, `grep -c '"name":"`+other.Name+`","api_url"' `+p.home+"/etcd/member/snap/db")
+			record := `"scope":"[^"]*","name":"` + other.Name + `"` // the roster has the names without a scope
+			out, isFound := p.try(n, "grep -c '"+record+"' "+p.home+"/etcd/member/snap/db")
 			return isFound, out
 		})
 	}
