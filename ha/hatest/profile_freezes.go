@@ -189,7 +189,7 @@ func (n *node) thaw() {
 	w.logf("%s host goes on", n.name)
 	n.frozen, n.lastFaultAt = false, w.clock.Now
 	if !n.pausedUntil.After(n.frozenUntil) { // otherwise its agent is paused by another fault
-		n.pausedUntil = w.clock.Now
+		n.backlogUntil, n.pausedUntil = laterOf(n.backlogUntil, n.pausedUntil), w.clock.Now
 	}
 	for _, g := range n.guards {
 		g.thaw()
