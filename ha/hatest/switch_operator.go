@@ -171,7 +171,7 @@ func (op *switchOperator) rollBackRestore() bool {
 	r.Undoes, r.UndoneTimeline = cmp.Or(last.Undoes, last.ID), cmp.Or(last.UndoneTimeline, last.Timeline)
 	r.FormerEnd, r.FormerTimeline = last.FormerEnd, last.FormerTimeline
 	for _, n := range op.members {
-		if last.Undoes != "" && n.name == last.Member {
+		if last.Undoes != "" && (n.name == last.Member || n.server.RefusesTimeline()) { // as with --member
 			continue
 		}
 		former := n.server.Former(r.Undoes)
