@@ -214,8 +214,9 @@ func (w *World) isAboutToStart(n *node, a *agent) bool {
 	if err != nil || !isStopped || c.Sync != nil || d.set.StandbyCluster || n.isPatroni || a.n.isPatroni {
 		return false
 	}
-	if n.systemID() != a.n.systemID() { // an upgrade or its rollback has replaced these data
-		return false
+	wasUpgraded := w.upgrades.committed != "" && c.Initialize != nil
+	if id := n.systemID(); wasUpgraded && id != "" && id != c.Initialize.SystemID {
+		return false // an upgrade or its rollback has replaced these data
 	}
 	isUnpublished := n == w.lastHolder && uint64(a.n.server.Position().LSN) >= c.Status.Optime
 	return d.isCandidate(n) && !isUnpublished && !w.keysBar(&c, n) && !w.hasRunningNamesake(n) &&

@@ -81,8 +81,8 @@ func (w *World) judgeHang(l *node, d time.Duration, hitsAll bool) {
 		})
 	case d > replaced:
 		w.clock.After(replaced, func() {
-			x, hasCandidate := w.writableNode(), slices.ContainsFunc(w.nodes, (*node).mayLead)
-			if hasCandidate && w.isUndisturbedSince(began) && (x == nil || x == l) {
+			hasCandidate := slices.ContainsFunc(w.nodes, func(n *node) bool { return n != l && !n.isBarred() })
+			if x := w.writableNode(); hasCandidate && w.isUndisturbedSince(began) && (x == nil || x == l) {
 				w.violate("the disk of %s has hung for %s, and no standby has taken over: %s",
 					l.name, replaced, w.describeNodes())
 			}

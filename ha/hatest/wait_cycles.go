@@ -21,20 +21,24 @@ func (n *node) yieldedTo() (*node, time.Time) {
 	}
 	v := a.machine.View()
 	y := v.Internal.Yield
-	switch {
-	case v.Vacancy.Since.IsZero() || y.At.Before(v.Vacancy.Since): // a member has taken the key since
-		return nil, time.Time{}
-	case !v.Local.LowerBound.IsZero(): // it still replays, and the others' wait for that has a limit
+	if v.Vacancy.Since.IsZero() || y.At.Before(v.Vacancy.Since) { // a member has taken the key since
 		return nil, time.Time{}
 	}
 	other, at := w.node(y.To), a.toWorldTime(y.At)
 	if y.At.Equal(a.lastStepAt) {
 		at = w.clock.Now
 	}
-	if other == nil || w.clock.Now.Sub(at) >= state.YieldLifetime || w.areDisconnected(n, other) {
+	if other == nil || w.clock.Now.Sub(at) >= state.YieldLifetime || w.areDisconnected(n, other) || a.awaitsReplay(other) {
 		return nil, time.Time{}
 	}
 	return other, at
+}
+
+// awaitsReplay reports whether a waits, with a time limit, for the end of the replay on n. Nothing
+// that n waits for holds that up.
+func (a *agent) awaitsReplay(n *node) bool {
+	return a.rule == "vacant.undecided" && !a.machine.Brief().Until.IsZero() &&
+		n.agent != nil && !n.agent.machine.View().Local.LowerBound.IsZero()
 }
 
 // checkNoCycle checks that n does not wait for a member that waits for n, directly or through
