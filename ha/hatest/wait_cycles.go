@@ -28,7 +28,8 @@ func (n *node) yieldedTo() (*node, time.Time) {
 	if y.At.Equal(a.lastStepAt) {
 		at = w.clock.Now
 	}
-	if other == nil || w.clock.Now.Sub(at) >= state.YieldLifetime || w.areDisconnected(n, other) || a.awaitsReplay(other) {
+	if other == nil || w.clock.Now.Sub(at) >= state.YieldLifetime || w.areDisconnected(n, other) ||
+		a.awaitsReplay(other) {
 		return nil, time.Time{}
 	}
 	return other, at
