@@ -45,6 +45,9 @@ func TestFailingSessionsAreObserved(t *testing.T) {
 	rename(file, file+".away")
 	_, err := n.trySQL("SELECT 1")
 	wantError(t, err, "pg_filenode.map")
+	// A probe that began before the change may still succeed.
+	isRefused := func(o postgres.Observation) bool { return o.LoginAge == 0 }
+	n.eventually("a failed login", isRefused)
 	if o := n.observe(); o.SQL == nil || o.LoginAge != 0 || len(o.Ails) != 1 ||
 		o.Ails[0].Kind != postgres.SessionsFail || !strings.Contains(o.Ails[0].Cause, "pg_filenode.map") {
 		t.Errorf("while new sessions fail: %+v", o)
@@ -55,6 +58,7 @@ func TestFailingSessionsAreObserved(t *testing.T) {
 	n.sql("ALTER ROLE postgres NOLOGIN")
 	_, err = n.trySQL("SELECT 1")
 	wantError(t, err, "not permitted to log in")
+	n.eventually("a refused login", isRefused)
 	if o := n.observe(); o.LoginAge != 0 || len(o.Ails) != 0 || o.LockedOut == "" {
 		t.Errorf("while only the agent is refused: %+v", o)
 	}
