@@ -13,7 +13,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The library's Close waits up to a second for a reply, which is longer than goleak waits.
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/go-zookeeper/zk.(*Conn).Close.func1"))
+}
 
 // limit ends a test that hangs; no test measures with it.
 const limit = 3 * time.Minute
