@@ -28,8 +28,8 @@ SEED ?= 1
 # How much is tested: quick, regular or all. THOROUGH=1 is the former name of all.
 export TIER ?= $(if $(THOROUGH),all,regular)
 
-# The commits of 0.1.0 to 0.6.0.
-RELEASE ?= 732c243 c1d8c39 858ce62f a7129f04 7e98a92a 318892b2
+# The commits of 0.1.0 to 0.7.0.
+RELEASE ?= 732c243 c1d8c39 858ce62f a7129f04 7e98a92a 318892b2 eed64503
 RELEASE_DIRS = $(subst $() ,:,$(RELEASE:%=$(CURDIR)/bin/release/%))
 
 # Servers of other projects that tests run, each built from a module of its own.

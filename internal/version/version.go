@@ -3,7 +3,7 @@ package version
 
 const (
 	// Release is tanist's own version.
-	Release = "0.7.0"
+	Release = "0.8.0"
 	// Patroni is the version of Patroni whose configuration, keys and REST API this release speaks.
 	// Members publish it, because Patroni's members and users' tools parse it and change their
 	// behaviour by it.

@@ -38,6 +38,7 @@ func originTraits() []Trait {
 		originTrait("from-0.4.0", "a7129f04", (*setup).upgrade),
 		originTrait("from-0.5.0", "7e98a92a", (*setup).upgrade),
 		originTrait("from-0.6.0", "318892b2", (*setup).upgrade),
+		originTrait("from-0.7.0", "eed64503", (*setup).upgrade),
 	}
 }
 
