@@ -1,27 +1,20 @@
 package config
 
 import (
-	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 	"github.com/tanist-ha/tanist/internal/log/redact"
 )
 
 // YAML returns the merged sources, without defaults. Stars replace secrets, including those named
 // in a command, a connection string or a line of pg_hba.
 func (c *Config) YAML() ([]byte, error) {
-	var b bytes.Buffer
-	e := yaml.NewEncoder(&b)
-	e.SetIndent(2)
-	if err := e.Encode(c.redactedNode(nil, c.tree.Values)); err != nil {
-		return nil, fmt.Errorf("write the configuration as YAML: %w", err)
-	}
-	return b.Bytes(), nil
+	return yamlfile.Write(c.redactedNode(nil, c.tree.Values))
 }
 
 // Merged returns the merged sources of o as JSON, without defaults and with all secrets, for
@@ -41,7 +34,7 @@ func (c *Config) redactedNode(path []string, v any) *yaml.Node {
 	case map[string]any:
 		n := &yaml.Node{Kind: yaml.MappingNode}
 		for _, k := range c.tree.Ordered(path, v) {
-			n.Content = append(n.Content, scalarNode(k), c.redactedNode(at(k), v[k]))
+			n.Content = append(n.Content, yamlfile.Node(k), c.redactedNode(at(k), v[k]))
 		}
 		return n
 	case []any:
@@ -51,18 +44,18 @@ func (c *Config) redactedNode(path []string, v any) *yaml.Node {
 		}
 		return n
 	case nil:
-		return scalarNode(nil)
+		return yamlfile.Node(nil)
 	}
 	text, isText := v.(string)
 	switch scheme, _, isURL := strings.Cut(text, "://"); {
 	case isSecretPath(path):
-		return scalarNode(redact.Stars)
+		return yamlfile.Node(redact.Stars)
 	case isURL && !strings.ContainsAny(scheme, " ="):
-		return scalarNode(redact.Address(text))
+		return yamlfile.Node(redact.Address(text))
 	case isText:
-		return scalarNode(redact.Text(text))
+		return yamlfile.Node(redact.Text(text))
 	}
-	return scalarNode(v)
+	return yamlfile.Node(v)
 }
 
 // nonSecretLoginKeys appear next to passwords, but hold none.
@@ -82,10 +75,4 @@ func isSecretPath(path []string) bool {
 		return false
 	}
 	return document.MayBeSecret(path) || redact.SecretName(key)
-}
-
-func scalarNode(v any) *yaml.Node {
-	n := &yaml.Node{}
-	_ = n.Encode(v) // what was read as a scalar can be written
-	return n
 }

@@ -11,13 +11,11 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/config/kubeconfig"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/config/wire"
-	"github.com/tanist-ha/tanist/internal/files"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
@@ -166,9 +164,8 @@ func (a *app) installedConfig() (string, error) {
 // isFragment reports whether a file names no cluster, as /etc/patroni/dcs.yml of Debian's Patroni.
 // One that cannot be read may name one.
 func isFragment(path string) bool {
-	text, err := files.ReadFile(path, files.Text)
-	var file struct{ Scope yaml.Node }
-	return err == nil && yaml.Unmarshal(text, &file) == nil && file.Scope.IsZero()
+	tree, _, err := yamlfile.ReadFile(path)
+	return err == nil && tree.Values["scope"] == nil
 }
 
 // connect opens the store of cfg. It sends no request.

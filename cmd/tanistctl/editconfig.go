@@ -7,16 +7,14 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/config/document"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
@@ -279,40 +277,11 @@ func (a *app) runEditor(ctx context.Context, scope string, raw []byte, text stri
 
 // asYAML converts JSON to block-style YAML with sorted keys.
 func asYAML(raw []byte) (string, error) {
-	var doc yaml.Node
-	if err := yaml.Unmarshal(document.JSONAsYAML(raw), &doc); err != nil {
+	root, err := yamlfile.FromJSON(raw)
+	if err != nil {
 		return "", fmt.Errorf("read the dynamic configuration: %w", err)
 	}
-	useBlockStyle(&doc)
-	sortKeys(&doc)
-	var b bytes.Buffer
-	e := yaml.NewEncoder(&b)
-	e.SetIndent(2)
-	if err := e.Encode(&doc); err != nil {
-		return "", fmt.Errorf("show the dynamic configuration: %w", err)
-	}
-	return b.String(), nil
-}
-
-// useBlockStyle removes JSON's braces and quotes where YAML does not need them. The result also
-// reads the same in YAML 1.1, where on is true, 12:30 a number, and 1e3 a string.
-func useBlockStyle(n *yaml.Node) {
-	switch {
-	case len(n.Content) > 0:
-		n.Style = 0
-	case n.Kind != yaml.ScalarNode:
-	case n.ShortTag() == "!!str":
-		_ = n.Encode(n.Value) // cannot fail for a string, and quotes it if necessary
-	case n.ShortTag() == "!!float" && strings.ContainsAny(n.Value, "eE"):
-		if f, err := strconv.ParseFloat(n.Value, 64); err == nil {
-			digits, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")
-			if !strings.Contains(digits, ".") {
-				digits += ".0"
-			}
-			n.Value = digits + "e" + exponent
-		}
-	}
-	for _, c := range n.Content {
-		useBlockStyle(c)
-	}
+	sortKeys(root)
+	text, err := yamlfile.Write(root)
+	return string(text), err
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/config/wire"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 	"github.com/tanist-ha/tanist/internal/files"
 	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/setup/generate"
@@ -55,7 +56,7 @@ func refuse(hint, format string, args ...any) error {
 func (h *host) printf(format string, args ...any) { fmt.Fprintf(h.Out, format+"\n", args...) }
 
 // heading marks the files that the command may continue with.
-func (h *host) heading() string { return "# Written by tanist " + h.command + "." }
+func (h *host) heading() string { return "Written by tanist " + h.command + "." }
 
 // run calls configure unless an earlier run has written the file, and otherwise resume. It returns
 // the member's configuration once the member works, and nil with NoStart.
@@ -146,7 +147,7 @@ func (h *host) hasOwnFile() (bool, error) {
 		return false, generate.CheckAbsent(h.File) // it may be a dangling link
 	case err != nil:
 		return false, fmt.Errorf("read the existing configuration: %w", err)
-	case bytes.Contains(text, []byte("\n"+h.heading()+"\n")):
+	case bytes.Contains(text, []byte("\n"+yamlfile.Comment(h.heading())+"\n")):
 		return true, nil
 	case h.command != "join" && bytes.Contains(text, []byte("\n# Written by tanist init")):
 		return false, refuse("repeat the command that its second line names; "+startOverHint,

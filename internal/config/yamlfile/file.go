@@ -1,5 +1,6 @@
 // Package yamlfile reads a configuration file as Patroni's parser does, which is YAML 1.1. It
-// limits the size, keeps the line of each value, and quotes no secret in a message.
+// limits the size, keeps the line of each value, and quotes no secret in a message. It also writes
+// values so that they are read back unchanged.
 package yamlfile
 
 import (

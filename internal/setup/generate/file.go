@@ -3,7 +3,6 @@
 package generate
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/internal/config/secretfile"
+	"github.com/tanist-ha/tanist/internal/config/yamlfile"
 )
 
 // schemaURL is where editors find the JSON schema of the file.
@@ -36,31 +36,11 @@ func readFile(o config.Options) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	var doc yaml.Node
-	if err := yaml.Unmarshal(document.JSONAsYAML(text), &doc); err != nil {
+	root, err := yamlfile.FromJSON(text)
+	if err != nil {
 		return nil, fmt.Errorf("convert the configuration: %w", err)
 	}
-	return &File{root: blockStyle(doc.Content[0])}, nil
-}
-
-// blockStyle replaces JSON's brackets by indentation, and keeps only the quotes that are needed.
-func blockStyle(n *yaml.Node) *yaml.Node {
-	if n.Kind == yaml.ScalarNode && n.Tag == "!!str" {
-		return nodeOf(n.Value)
-	}
-	n.Style = 0
-	for i, child := range n.Content {
-		n.Content[i] = blockStyle(child)
-	}
-	return n
-}
-
-// nodeOf converts a string, a number, a boolean or a list of them. Text that YAML 1.1 would read as
-// something else, such as on, gets quotes.
-func nodeOf(value any) *yaml.Node {
-	n := &yaml.Node{}
-	_ = n.Encode(value) // it cannot fail for these types
-	return n
+	return &File{root: root}, nil
 }
 
 func (f *File) notef(format string, args ...any) {
@@ -80,8 +60,17 @@ func indexOf(mapping *yaml.Node, key string) int {
 	return -1
 }
 
-// get returns the value at a dotted path, or nil.
+// get returns the value at a dotted path, or nil. As for an agent, a key without a value is not set.
 func (f *File) get(path string) *yaml.Node {
+	n := f.find(path)
+	if n != nil && n.Kind == yaml.ScalarNode && yamlfile.Scalar(n) == nil {
+		return nil
+	}
+	return n
+}
+
+// find is get that also returns a null.
+func (f *File) find(path string) *yaml.Node {
 	n := f.root
 	for key := range strings.SplitSeq(path, ".") {
 		i := indexOf(n, key)
@@ -99,10 +88,14 @@ func (f *File) hasAny(paths ...string) bool {
 
 // text returns the scalar at a dotted path, or "".
 func (f *File) text(path string) string {
-	if n := f.get(path); n != nil {
-		return n.Value
+	n := f.get(path)
+	if n == nil {
+		return ""
 	}
-	return ""
+	if number, ok := yamlfile.Scalar(n).(float64); ok { // an agent spells it differently
+		return document.Text(number)
+	}
+	return n.Value
 }
 
 // locate returns the mapping that holds the last key of a dotted path, and creates it if needed.
@@ -123,18 +116,18 @@ func put(mapping *yaml.Node, key string, value *yaml.Node) {
 		mapping.Content[i+1] = value
 		return
 	}
-	mapping.Content = append(mapping.Content, nodeOf(key), value)
+	mapping.Content = append(mapping.Content, yamlfile.Node(key), value)
 }
 
 func (f *File) set(path string, value any) {
 	mapping, key := f.locate(path)
-	put(mapping, key, nodeOf(value))
+	put(mapping, key, yamlfile.Node(value))
 }
 
 // setIn is set for a key that may have dots, such as the parameter of an extension.
 func (f *File) setIn(section, key string, value any) {
 	mapping, _ := f.locate(section + ".")
-	put(mapping, key, nodeOf(value))
+	put(mapping, key, yamlfile.Node(value))
 }
 
 // setDefault sets a key unless the environment or an option has set it.
@@ -163,7 +156,7 @@ func (f *File) secret(path string) (string, error) {
 }
 
 func (f *File) remove(path string) {
-	if f.get(path) != nil {
+	if f.find(path) != nil {
 		mapping, key := f.locate(path)
 		i := indexOf(mapping, key)
 		mapping.Content = slices.Delete(mapping.Content, i, i+2)
@@ -199,15 +192,14 @@ func (f *File) YAML() ([]byte, error) {
 		f.comment(path, comment)
 	}
 	f.explainTimeouts()
-	const howToDerive = "# Derive the file of another member: tanist --generate-config --from THIS_FILE --name NAME"
-	b := bytes.NewBufferString("# yaml-language-server: $schema=" + schemaURL + "\n" +
-		cmp.Or(f.heading, howToDerive) + "\n")
-	e := yaml.NewEncoder(b)
-	e.SetIndent(2)
-	if err := errors.Join(e.Encode(f.root), e.Close()); err != nil {
-		return nil, fmt.Errorf("write the configuration as YAML: %w", err)
+	const howToDerive = "Derive the file of another member: tanist --generate-config --from THIS_FILE --name NAME"
+	head := yamlfile.Comment("yaml-language-server: $schema="+schemaURL) + "\n" +
+		yamlfile.Comment(cmp.Or(f.heading, howToDerive)) + "\n"
+	body, err := yamlfile.Write(f.root)
+	if err != nil {
+		return nil, err
 	}
-	return b.Bytes(), nil
+	return append([]byte(head), body...), nil
 }
 
 // loader is config.LoadAgent or config.LoadWitness.

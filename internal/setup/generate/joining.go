@@ -102,8 +102,8 @@ func (f *File) Load(checks config.Checks) (*config.Config, []config.Warning, err
 	return cfg, warnings, err
 }
 
-// SetHeading sets the comment at the top of the file.
-func (f *File) SetHeading(comment string) { f.heading = comment }
+// SetHeading sets the text of the comment at the top of the file.
+func (f *File) SetHeading(text string) { f.heading = text }
 
 // SetDataDir moves the member's data, with etcd's beside PostgreSQL's. dir must be absolute.
 func (f *File) SetDataDir(dir string) {
