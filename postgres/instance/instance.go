@@ -118,6 +118,7 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 	o.KeptAside, o.Ails = backlog, append(o.Ails, problems...)
 	i.observeRestoreCommand(&o)
 	o.Ails = append(o.Ails, i.archiver.Gaps(o.SQL)...)
+	o.Ails = append(o.Ails, i.archiver.SkipFailedPartial(o.SQL)...)
 	if o.SQL != nil && !o.SQL.InRecovery {
 		i.archiver.ResumeInherited()
 		i.upgrades.AnalyzeOnce(&o)

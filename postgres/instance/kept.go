@@ -5,6 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/internal/shellwords"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/archive"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/staging"
@@ -54,6 +55,8 @@ func (s inspector) Kept() (all []inspection.Kept) {
 	add("WAL that a rewind or a clone has discarded", "when you need none of its rows", d.Beside(".diverged"))
 	add("the only copy of unarchived WAL", "the agent deletes it once it is archived; to accept a gap in the archive",
 		disk.Glob(d.Beside(datadir.UnarchivedSuffix), "*")...)
+	add("copies of .partial WAL files that the archive did not take", "unless you want to examine them",
+		d.Beside(archive.SkippedSuffix))
 	add("the data of a failed bootstrap", "when you know why it has failed", d.Base()+".failed")
 	for _, wal := range []string{d.Beside(".wal"), d.LinkedWAL()} {
 		if wal != "" {

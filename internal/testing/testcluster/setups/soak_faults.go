@@ -78,6 +78,7 @@ func repositoryFaults() []soakFault {
 // pgBackRestShim comes first in PATH. It lets a directory fail like a repository on the network.
 const pgBackRestShim = `#!/bin/sh
 fault=$0.fault
+case "$*" in *archive-push*.partial*) [ ! -e "$0.partials" ] || exit 45 ;; esac
 case "$*" in *--stanza*) [ ! -e "$fault" ] || eval "$(cat "$fault")" ;; esac
 PATH=${PATH#*"${0%/*}":} exec pgbackrest "$@"
 `

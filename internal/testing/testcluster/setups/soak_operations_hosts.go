@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -18,6 +19,8 @@ func hostOperations() []soakOperation {
 		operation("drill", "doctor is asked, and the primary loses power", 1, (*soakCluster).drill),
 		operation("drift", "doctor is asked about a standby whose host differs", 1, (*soakCluster).letHostDrift),
 		operation("failover", "the operator forces one", 1, (*soakCluster).forceFailover),
+		operation("refused-partial", "the archive refuses the .partial segment of a promotion", 1,
+			(*soakCluster).refusePartials),
 		operation("late-rewind", "a former primary waits until pg_rewind is allowed", 1, (*soakCluster).rewindLate).
 			needing(needsDataKept),
 		operation("restart-agent", "of one host", 1, (*soakCluster).restartAgent),
@@ -55,6 +58,16 @@ func (c *soakCluster) drill(ctx context.Context) error {
 
 func (c *soakCluster) forceFailover(ctx context.Context) error {
 	return c.promoteWith("failover", c.candidate(ctx))(ctx)
+}
+
+// refusePartials makes pgBackRest answer as it does after an earlier promotion in the same segment.
+// A real one cannot be arranged, because the load keeps completing segments.
+func (c *soakCluster) refusePartials(ctx context.Context) error {
+	file := c.Dir + "/bin/pgbackrest.partials"
+	if err := os.WriteFile(file, nil, 0o644); err != nil {
+		return err
+	}
+	return errors.Join(runSteps(ctx, c.switchToStandby, c.archiveAll), os.Remove(file))
 }
 
 func (c *soakCluster) restartAgent(ctx context.Context) error {

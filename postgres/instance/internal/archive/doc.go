@@ -1,6 +1,6 @@
 // Package archive archives the WAL that a stopped server left unarchived: at once, or in the
 // background from a folder outside of the data directory. After a promotion it adds what the former
-// leader did not archive.
+// leader did not archive, and skips a .partial file that blocks PostgreSQL's archiver.
 package archive
 
 import (
@@ -25,6 +25,7 @@ type Archiver struct {
 
 	backlog backlog
 	gaps    gaps
+	partial partialSkip
 
 	fetching  sync.Mutex  // held while restore_command runs
 	isResumed atomic.Bool // the note of an earlier promotion needs no more attention

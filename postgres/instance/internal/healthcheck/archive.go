@@ -2,6 +2,7 @@ package healthcheck
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -85,6 +86,9 @@ func (w *oldestUnarchived) whyWaiting(now time.Time, failed string) string {
 	case a != nil && a.Setting != "" && w.archiverExits(now):
 		return "the archiver exits on " + w.file + ", as what " + a.Setting +
 			" names is missing, cannot be executed or is killed (see PostgreSQL's log)"
+	case strings.HasSuffix(failed, ".partial") && !w.standby:
+		return "the archiver fails with " + failed + ", which the agent skips once the current timeline's " +
+			"segment of that number is complete, as after pg_switch_wal()"
 	case failed != "":
 		return "the archiver fails with " + failed // a is not known yet at the first failure
 	case now.Sub(w.since) <= archiveTimeout:
