@@ -38,7 +38,7 @@ type Config struct {
 	// or /var/tmp.
 	StateDir string
 	// LogFile takes what PostgreSQL writes to standard error; StateDir/NAME.log unless set.
-	// Beyond 64 MiB, its content is moved to a file with the suffix .1.
+	// Beyond 64 MiB, the default file is moved to NAME.log.old. Any other file is yours to rotate.
 	// "inherit" passes the agent's own standard error on. Unless that is a regular file, this
 	// program is started once more, as a relay that keeps a blocked log from stalling the server.
 	LogFile string

@@ -82,7 +82,9 @@ func New(cfg Config) (*Instance, error) {
 	i.loadStateFromDisk()
 	i.server.Running()
 	i.life.Go(i.watchTablespaces)
-	i.life.Go(i.server.LimitLog)
+	if i.cfg.LogFile == i.cfg.stateFilePath(".log") {
+		i.life.Go(i.server.LimitLog)
+	}
 	i.archiver.Resume()
 	return i, nil
 }

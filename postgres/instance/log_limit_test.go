@@ -2,6 +2,7 @@ package instance
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -21,5 +22,19 @@ func TestLogOfARunningServerIsLimited(t *testing.T) {
 	a.sql("DO $$BEGIN RAISE LOG 'afterwards'; END$$")
 	if text, err := os.ReadFile(a.cfg.LogFile); len(text) > 1<<20 || !strings.Contains(string(text), "afterwards") {
 		t.Errorf("the log has %d bytes: %v", len(text), err)
+	}
+}
+
+func TestLogOfTheUserIsLeftAlone(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.LogFile = filepath.Join(t.TempDir(), "postgresql.log")
+	mustWrite(t, cfg.LogFile, "")
+	const size = 65 << 20
+	if err := os.Truncate(cfg.LogFile, size); err != nil {
+		t.Fatal(err)
+	}
+	newNode(t, cfg).detach() // an agent looks at the size at once, and Close waits for that
+	if info, err := os.Stat(cfg.LogFile); err != nil || info.Size() != size {
+		t.Errorf("the log was rotated: %v", err)
 	}
 }

@@ -12,13 +12,12 @@ import (
 const (
 	logLimit         = 64 << 20 // the size beyond which the log is rotated
 	logCheckInterval = 10 * time.Second
+	rotatedSuffix    = ".old" // logrotate uses numbers and dates
 )
 
-// LimitLog rotates the server's log whenever it is too large, until ctx ends.
+// LimitLog rotates the server's log whenever it is too large, until ctx ends. It is only for the
+// agent's own file.
 func (k *Supervisor) LimitLog(ctx context.Context) {
-	if k.LogFile == "inherit" {
-		return
-	}
 	for hasFailed := false; ; {
 		err := k.rotateLog(logLimit)
 		if err != nil && !hasFailed {
@@ -37,7 +36,7 @@ func (k *Supervisor) LimitLog(ctx context.Context) {
 // that arrives between the two steps is lost. A pipe would lose none, but the server would then
 // depend on the process that reads it.
 func (k *Supervisor) rotateLog(limit int64) error {
-	info, err := os.Stat(k.LogFile)
+	info, err := os.Lstat(k.LogFile) // a link leads to a file of the user
 	if err != nil || info.Size() <= limit {
 		return nil // a start reports a log that it cannot open
 	}
@@ -47,7 +46,7 @@ func (k *Supervisor) rotateLog(limit int64) error {
 	}
 	defer log.Close()
 	discarded := max(0, info.Size()-2*limit)
-	saved, errCopy := os.OpenFile(k.LogFile+".1", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
+	saved, errCopy := os.OpenFile(k.LogFile+rotatedSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
 	if errCopy == nil {
 		defer saved.Close()
 		// The log may be huge, and it grows meanwhile. Its copy must not fill the disk.
