@@ -81,6 +81,33 @@ func TestSlowSlotWork(t *testing.T) {
 	}
 }
 
+// TestSlotWorkIsBounded: many logical slots wait for a transaction with few connections, and all of
+// them are created afterwards without another order.
+func TestSlotWorkIsBounded(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.Settings.Controlled["wal_level"], cfg.Settings.Controlled["max_replication_slots"] = "logical", "20"
+	cfg.Settings.Controlled["max_connections"] = "12" // too few for a connection for each slot
+	n := newPrimary(t, cfg)
+	open := n.keptSession()
+	open("BEGIN; SELECT txid_current()")
+	var order postgres.SlotOrder
+	for i := range 16 {
+		order.Named = append(order.Named,
+			postgres.NamedSlot{Name: "cdc" + strconv.Itoa(i), Database: "postgres", Plugin: "test_decoding"})
+	}
+	const waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'transactionid'"
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- n.KeepSlots(ctx, order) }()
+	n.awaitResult(waiting, "1")
+	cancel()
+	n.must(<-done)
+	n.awaitResult(waiting, "4")
+	open("COMMIT")
+	n.awaitResult("SELECT count(confirmed_flush_lsn) FROM pg_replication_slots", "16")
+}
+
 // TestStandbySlots: the agent's synchronized_standby_slots survives its restart, yields to a user's
 // value, and does not hold up a stop while a consumer waits for a standby that is silent.
 //

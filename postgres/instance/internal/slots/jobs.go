@@ -16,6 +16,10 @@ import (
 // nothing of a statement that is cancelled. So this work has no timeout, and runs in the
 // background: the slots of members must not wait for it.
 
+// maxRunningJobs bounds the connections that this work takes from clients. The other jobs wait in
+// line, so that each slot gets its turn.
+const maxRunningJobs = 4
+
 // job is one statement about a logical slot.
 type job struct {
 	server postgres.Postmaster
@@ -28,6 +32,7 @@ type job struct {
 type jobs struct {
 	mu     sync.Mutex
 	bySlot map[string]*job
+	turns  chan struct{} // has an element for each job that runs
 }
 
 // inBackground runs work for a slot, unless earlier work on it still runs, and waits for it until
@@ -63,7 +68,7 @@ func (k *Manager) startJob(server postgres.Postmaster, slot string, work func(co
 		}
 	}
 	if k.jobs.bySlot == nil {
-		k.jobs.bySlot = map[string]*job{}
+		k.jobs.bySlot, k.jobs.turns = map[string]*job{}, make(chan struct{}, maxRunningJobs)
 	}
 	k.jobs.bySlot[slot] = j
 	ctx, cancel := context.WithCancel(context.Background())
@@ -71,7 +76,7 @@ func (k *Manager) startJob(server postgres.Postmaster, slot string, work func(co
 	k.Life.Go(func(life context.Context) {
 		defer cancel()
 		defer context.AfterFunc(life, cancel)()
-		err := work(ctx)
+		err := k.runInTurn(ctx, server, work)
 		k.jobs.mu.Lock()
 		defer k.jobs.mu.Unlock()
 		if j.err = err; err == nil && k.jobs.bySlot[slot] == j {
@@ -80,6 +85,21 @@ func (k *Manager) startJob(server postgres.Postmaster, slot string, work func(co
 		close(j.done)
 	})
 	return j, true
+}
+
+// runInTurn runs work when its turn has come, unless the server was restarted meanwhile: it may
+// have another role and other slots.
+func (k *Manager) runInTurn(ctx context.Context, server postgres.Postmaster, work func(context.Context) error) error {
+	select {
+	case k.jobs.turns <- struct{}{}:
+		defer func() { <-k.jobs.turns }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if r := k.Server.Running(); r == nil || r.ID != server {
+		return errNotRunning
+	}
+	return work(ctx)
 }
 
 // Interrupt ends the work on logical slots. A consumer cannot use a slot that is being advanced.
