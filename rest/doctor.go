@@ -24,8 +24,20 @@ func (h *Handler) getDoctor(w http.ResponseWriter, r *http.Request) {
 		request := doctor.Request{
 			Only: only, File: file, OpenAPI: access.isOpen(r), HasMonitor: access.MonitorUsername != "",
 		}
-		writeJSON(w, http.StatusOK, h.Doctor.Report(r.Context(), request))
+		h.writeReport(w, r, request)
 	}
+}
+
+// writeReport makes the checks when it is the request's turn, if they connect to PostgreSQL.
+func (h *Handler) writeReport(w http.ResponseWriter, r *http.Request, request doctor.Request) {
+	if limit, ok := h.limits.doctor[request.Only]; ok {
+		if err := limit.acquire(r.Context()); err != nil {
+			writeErrorPage(w, http.StatusServiceUnavailable, "other requests for /doctor are still running")
+			return
+		}
+		defer limit.release()
+	}
+	writeJSON(w, http.StatusOK, h.Doctor.Report(r.Context(), request))
 }
 
 // isOpen reports whether anybody who reaches the API as r did may change something.

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/doctor"
 )
 
 const (
@@ -16,6 +18,9 @@ const (
 	// maxOutboundRequests is how many requests of one kind readers may have on their way to the
 	// store or to members. Each may need a connection of its own.
 	maxOutboundRequests = 16
+	// maxDoctorRequests is how many requests of one kind for /doctor run at a time. Each takes
+	// connections and WAL senders of PostgreSQL, here and on the other members.
+	maxDoctorRequests = 4
 )
 
 // requestLimits bound the requests that last, or that cost more than their connection.
@@ -24,6 +29,9 @@ type requestLimits struct {
 	observations, awaits         semaphore // GET /patroni without and with wait_lsn
 	storeReads, memberPolls      semaphore
 	refusals                     throttledLog
+	// doctor has the selections of GET /doctor that connect to PostgreSQL. Each has its own limit,
+	// so that monitoring does not delay the checks before a switchover.
+	doctor map[doctor.Selection]semaphore
 }
 
 // newRequestLimits leaves a quarter of the connections to requests that are no streams.
@@ -36,6 +44,13 @@ func newRequestLimits(connections int, log *slog.Logger) *requestLimits {
 		storeReads:    make(semaphore, maxOutboundRequests),
 		memberPolls:   make(semaphore, maxOutboundRequests),
 		refusals:      throttledLog{log: log},
+		doctor: map[doctor.Selection]semaphore{
+			doctor.Everything:   make(semaphore, maxDoctorRequests),
+			doctor.Replication:  make(semaphore, maxDoctorRequests),
+			doctor.Logins:       make(semaphore, maxDoctorRequests),
+			doctor.Source:       make(semaphore, maxDoctorRequests),
+			doctor.ArchiveProbe: make(semaphore, maxDoctorRequests),
+		},
 	}
 }
 

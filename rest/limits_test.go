@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/doctor"
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
@@ -62,6 +63,38 @@ func TestReadersTakeTurnsInTheNode(t *testing.T) {
 		}
 		if got := polls() + longPolls(); got != 2*readers {
 			t.Errorf("%d of %d were answered", got, 2*readers)
+		}
+	})
+}
+
+// slowDoctor reports once ready is closed.
+type slowDoctor struct {
+	doctor.Service
+	begun atomic.Int32
+	ready chan struct{}
+}
+
+func (d *slowDoctor) Report(context.Context, doctor.Request) doctor.Report {
+	d.begun.Add(1)
+	<-d.ready
+	return doctor.Report{}
+}
+
+func TestRequestsForTheDoctorTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const each = 3 * maxDoctorRequests
+		slow := &slowDoctor{ready: make(chan struct{})}
+		cfg := testConfig(resttest.NewNode(now, primary()), resttest.NewStore(primary().Cluster))
+		cfg.Doctor = slow
+		h := newHandler(t, cfg)
+		checks, logins := sendMany(h, each, "/doctor"), sendMany(h, each, "/doctor?only=replication")
+		access := sendMany(h, each, "/doctor?only=access") // another member's checks wait for these
+		if got := slow.begun.Load(); got != 2*maxDoctorRequests+each {
+			t.Errorf("%d requests run", got)
+		}
+		close(slow.ready)
+		if got := checks() + logins() + access(); got != 3*each {
+			t.Errorf("%d of %d were answered", got, 3*each)
 		}
 	})
 }
