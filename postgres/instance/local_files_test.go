@@ -2,6 +2,7 @@ package instance
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"testing"
 
@@ -11,7 +12,9 @@ import (
 
 // TestLocalFilesOutliveCopies: a read-only key, a link to a certificate and a linked pg_wal are as
 // before after a rewind, and after a clone by a later agent that has wiped once more. So are the
-// member's logs and core files.
+// member's logs and core files, its keytab, and from version 19 on pg_hosts.conf with its files.
+//
+//tier:newest
 func TestLocalFilesOutliveCopies(t *testing.T) {
 	cfg, elsewhere := testConfig(t, needServer(t), "a"), t.TempDir()
 	cfg.Settings.Parameters["wal_keep_size"] = "128MB"
@@ -38,8 +41,27 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 		mustWrite(t, b.data.Under(name), "of b")
 	}
 	mustWrite(t, b.data.Under("log/later.log"), "of b")
+	settings := "ssl = on\nlog_directory = 'var/logs'\nkrb_server_keyfile = 'FILE:keytab'\n"
+	own := map[string]string{"keytab": "of a"}
+	if a.data.Major() >= 19 {
+		settings += "ssl_sni = on\n"
+		maps.Copy(own, map[string]string{
+			"pg_hosts.conf": "include sni/all.conf\n* server.crt server.key \"\" \"echo secret\"\n",
+			"sni/all.conf":  "include_dir hosts\n", "sni/hosts/a.conf": `@names "sni/a 1.crt" a.key ca.crt`,
+			"sni/hosts/names": "a.test", "sni/a 1.crt": "of a", "a.key": "of a", "ca.crt": "of a",
+		})
+	}
+	for name, text := range own {
+		mustWrite(t, at(name), text)
+		mustWrite(t, b.data.Under(name), "of b")
+	}
 	check := func(after string) {
 		t.Helper()
+		for name, want := range own {
+			if got, err := os.ReadFile(at(name)); string(got) != want {
+				t.Errorf("after the %s: %s has %q, %v", after, name, got, err)
+			}
+		}
 		for _, name := range logs {
 			if log, err := os.ReadFile(at(name)); string(log) != "of a" {
 				t.Errorf("after the %s: %s has %q, %v", after, name, log, err)
@@ -57,7 +79,7 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 		}
 	}
 	// each copy undoes it, so no server reads the files
-	useTLS := func() { mustWrite(t, at("postgresql.auto.conf"), "ssl = on\nlog_directory = 'var/logs'\n") }
+	useTLS := func() { mustWrite(t, at("postgresql.auto.conf"), settings) }
 
 	useTLS()
 	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})

@@ -75,6 +75,12 @@ func (r Rule) String() string {
 // Read returns the rules of a file and of those that it includes, in order, for that major version.
 func Read(path string, major int) ([]Rule, error) { return reader{major: major}.file(path) }
 
+// ReadWithFiles is like Read, and also lists every file that it has read, including path.
+func ReadWithFiles(path string, major int) (rules []Rule, files []string, err error) {
+	rules, err = reader{major: major, files: &files}.file(path)
+	return rules, files, err
+}
+
 // Parse is like Read, with text as the content of path.
 func Parse(text, path string, major int) ([]Rule, error) {
 	return reader{major: major}.text(text, path)
@@ -83,7 +89,10 @@ func Parse(text, path string, major int) ([]Rule, error) {
 // maxIncludeDepth is PostgreSQL's limit for nested files.
 const maxIncludeDepth = 10
 
-type reader struct{ major, depth int }
+type reader struct {
+	major, depth int
+	files        *[]string // collects the files that were read, unless it is nil
+}
 
 func (r reader) file(path string) ([]Rule, error) {
 	if r.depth++; r.depth > maxIncludeDepth+1 {
@@ -92,6 +101,9 @@ func (r reader) file(path string) ([]Rule, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
+	}
+	if r.files != nil {
+		*r.files = append(*r.files, path)
 	}
 	return r.text(string(raw), path)
 }

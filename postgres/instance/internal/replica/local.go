@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/pg/hba"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -25,13 +26,17 @@ func (c *Copier) KeepLocal(ctx context.Context) {
 	files, err := c.tlsFiles(ctx)
 	if err != nil {
 		session.LogFailure(ctx, c.Log,
-			"could not read the TLS settings: certificates in the data directory are not kept", err)
+			"could not read the TLS settings: certificates in the data directory may not be kept", err)
 	}
-	hba, err := c.Conf.SaveAcceptedHBA()
+	keytab, _ := c.Conf.QuerySetting(ctx, "krb_server_keyfile") // it fails as tlsFiles does
+	if keytab != "" {
+		files = append(files, strings.TrimPrefix(keytab, "FILE:"))
+	}
+	accepted, err := c.Conf.SaveAcceptedHBA()
 	if err != nil {
 		c.Log.Warn("could not keep the last accepted lines of pg_hba.conf", "error", err)
 	}
-	files = slices.Concat(files, []string{hba}, c.Data.OwnLinks(), c.Conf.IncludedLinks(), c.Conf.SavedLinks())
+	files = slices.Concat(files, []string{accepted}, c.Data.OwnLinks(), c.Conf.IncludedLinks(), c.Conf.SavedLinks())
 	if err := c.Data.SaveLocal(files); err != nil {
 		c.Log.Warn("could not keep this member's certificates, links and the location of its pg_wal", "error", err)
 	}
@@ -56,7 +61,33 @@ func (c *Copier) tlsFiles(ctx context.Context) (files []string, err error) {
 			files = append(files, file)
 		}
 	}
-	return files, nil
+	sni, err := c.sniFiles(ctx)
+	return append(files, sni...), err
+}
+
+// sniFiles are pg_hosts.conf, the files that it includes, and the certificates and keys that they
+// name. It returns all or none of them, because the server does not start if one is missing.
+func (c *Copier) sniFiles(ctx context.Context) ([]string, error) {
+	if c.Data.Major() < 19 {
+		return nil, nil
+	}
+	if sni, err := c.Conf.QuerySetting(ctx, "ssl_sni"); sni != "on" {
+		return nil, err
+	}
+	path, err := c.Conf.QuerySetting(ctx, "hosts_file")
+	if err != nil || !disk.MayExist(path) {
+		return nil, err
+	}
+	hosts, files, err := hba.ReadWithFiles(path, c.Data.Major()) // the syntax is that of pg_hba.conf
+	if err != nil {
+		return nil, err
+	}
+	for _, host := range hosts {
+		for _, field := range host.Fields[1:min(4, len(host.Fields))] { // certificate, key and CA
+			files = append(files, field[0].Text())
+		}
+	}
+	return slices.DeleteFunc(files, func(file string) bool { return file == "" }), nil
 }
 
 // walOption has pg_basebackup put the WAL where it was, unless the options name a place or
