@@ -95,7 +95,7 @@ func (cf *Files) addSettingLine(all map[string]*settingLines, r *sqlresult.Row) 
 		all[name] = &settingLines{}
 	}
 	switch {
-	case l.file == cf.MainFile(), l.file == cf.Path(privateSuffix):
+	case l.file == cf.MainFile(), l.file == cf.Path(privateSuffix), l.file == cf.placeholderPath():
 		all[name].agent = l
 	case strings.HasSuffix(l.file, "/postgresql.auto.conf"):
 		all[name].alter = l

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
 // withKeptValues returns s with the values from postgresql.conf that it asks to keep. It fails if
@@ -24,7 +25,11 @@ func (cf *Files) withKeptValues(s postgres.Settings) (postgres.Settings, error) 
 	text := string(raw)
 	// The file of a restored backup names the standbys of another cluster.
 	isOurs := strings.HasPrefix(text, agentMark) && !cf.restored.Load()
-	if names := parseSettings(text)[syncNames]; s.KeepSyncNames && names != "" && isOurs {
+	names := parseSettings(text)[syncNames]
+	if names == "" && strings.Contains(text, includePlaceholder) && disk.MayExist(cf.placeholderPath()) {
+		names = standbyPlaceholder
+	}
+	if s.KeepSyncNames && names != "" && isOurs {
 		parameters := map[string]string{}
 		maps.Copy(parameters, s.Parameters)
 		parameters[syncNames] = names

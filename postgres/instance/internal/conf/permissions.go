@@ -107,6 +107,9 @@ func (cf *Files) includePrivate() string {
 // writeSettings writes postgresql.conf, and reports whether something changed. The arguments are
 // those of renderConf.
 func (cf *Files) writeSettings(defaults, params, recovery map[string]string) (bool, error) {
+	if params[syncNames] == standbyPlaceholder && !cf.isOnHost() {
+		return cf.writeWithPlaceholder(defaults, params, recovery)
+	}
 	path := cf.MainFile()
 	whole, err := cf.renderConf(defaults, params, recovery)
 	if err != nil {
