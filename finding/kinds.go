@@ -117,6 +117,7 @@ const (
 	NoNewSessions    Kind = "no-new-sessions"
 	SessionsFail     Kind = "sessions-fail"
 	CrashLoop        Kind = "crash-loop"
+	LeftoverFiles    Kind = "leftover-files"
 	ConnectionsFull  Kind = "connections-full"
 	ArchiveFails     Kind = "archive-fails"
 	ChecksumFailures Kind = "checksum-failures"

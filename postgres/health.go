@@ -37,6 +37,7 @@ const (
 	AddressUnbound  AilmentKind = "address-unbound"   // the server does not listen on a configured address
 	LocaleMissing   AilmentKind = "locale-missing"    // the host lacks the locale of a database
 	CrashLoop       AilmentKind = "crash-loop"        // the server has crashed several times in a short period
+	LeftoverFiles   AilmentKind = "leftover-files"    // a crash has left files whose numbers will be reused
 )
 
 // Disk reports whether k is a disk problem. Such a server cannot be promoted and should not lead.

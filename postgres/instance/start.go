@@ -213,10 +213,7 @@ func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres
 	if err := errors.Join(i.data.DropSkipped(), i.data.NotePrimaryLost(false)); err != nil {
 		return nil, err
 	}
-	// Also after a clean shutdown: the postmaster may have recovered from a backend's crash.
-	if !t.AsPrimary || control.State != postgres.ControlShutDown {
-		i.data.SetOrphansAside(ctx, control)
-	}
+	i.data.NoteRecovery(ctx, control)
 	if t.AsPrimary {
 		return control, i.prepareAsPrimary()
 	}

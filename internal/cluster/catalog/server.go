@@ -65,6 +65,13 @@ var serverEntries = []Entry{{
 	Remedy: "look for the cause in the PostgreSQL log and the kernel log, such as the OOM killer; " +
 		"if the host of the primary is at fault, run tanistctl switchover",
 }, {
+	Kind: "leftover-files", Severity: warning,
+	Meaning: "A primary has crashed while it created or rewrote a table, and PostgreSQL has left a file that no WAL " +
+		"describes. While that member is a standby, the file's rows can appear in a new table. After an OID " +
+		"wraparound, the file may instead belong to a table, so never delete it. The member can still be promoted.",
+	Remedy: "run tanistctl reinit --from-leader for NAME, after a switchover if it is the primary; if it is a " +
+		"standby, do not promote it before that",
+}, {
 	Kind: "connections-full", Severity: critical, Obstacle: NoSessions,
 	Meaning: "All connections are in use, so ordinary clients are refused.",
 	Remedy:  "terminate idle sessions, use a pooler, or raise max_connections",

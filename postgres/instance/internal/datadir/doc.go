@@ -33,6 +33,9 @@ type Dir struct {
 
 	hasWarnedOfFormat atomic.Bool
 
+	leftoverMu    sync.Mutex  // held while leftoverNote is changed
+	leftoverFails atomic.Bool // the last change has failed, and was logged
+
 	startTimeline atomic.Uint32 // see NoteStandbyStart
 
 	tablespaces tablespaceWatch

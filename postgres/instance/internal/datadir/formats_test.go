@@ -41,7 +41,7 @@ func TestFormats(t *testing.T) {
 		tablespace := f.writeDecodedRecords()
 		c.Crash(t)
 		records := f.compareWAL()
-		f.checkHas(records, "OVERWRITE_CONTRECORD", "SWITCH", "CHECKPOINT_ONLINE", "subxid ov", "NEXTOID", "RelMap")
+		f.checkHas(records, "OVERWRITE_CONTRECORD", "SWITCH", "CHECKPOINT_ONLINE", "subxid ov")
 		for oid, want := range map[uint32]bool{tablespace: true, tablespace + 1: false} {
 			if got, err := f.d.replaysCreation(f.compareControl(), oid); got != want {
 				t.Errorf("the WAL creates tablespace %d: %t (%v)", oid, got, err)
@@ -212,7 +212,6 @@ func (f *formats) compareContents(r *walReader, record walRecord, text string) {
 	if got, err := r.redoOf(record); got != redo || err != nil {
 		f.t.Errorf("the redo position is %s (%v) in %s", got, err, text)
 	}
-	f.compareOIDs(r, record, text)
 	var got SnapshotScan
 	want := SnapshotScan{isReady: isShutdown || strings.Contains(text, "RUNNING_XACTS")}
 	if strings.Contains(text, "subxid ov") {
@@ -222,21 +221,6 @@ func (f *formats) compareContents(r *walReader, record walRecord, text string) {
 	}
 	if err := got.apply(r, record); !reflect.DeepEqual(got, want) || err != nil {
 		f.t.Errorf("the running transactions are %+v (%v) after %s", got, err, text)
-	}
-}
-
-func (f *formats) compareOIDs(r *walReader, record walRecord, text string) {
-	got, next := oidCounter{remapped: map[uint32]bool{}}, "0"
-	if strings.Contains(text, "NEXTOID") || strings.Contains(text, "CHECKPOINT_SHUTDOWN") {
-		next = f.find(`(?:NEXTOID|; oid) (\d+)`, text)
-	}
-	f.must(got.apply(r, record))
-	remapped := "map[]"
-	if strings.Contains(text, "RelMap") {
-		remapped = "map[" + f.find(`database (\d+)`, text) + ":true]"
-	}
-	if fmt.Sprint(got.next) != next || fmt.Sprint(got.remapped) != remapped {
-		f.t.Errorf("the OID counter is %+v after %s", got, text)
 	}
 }
 

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -78,7 +79,7 @@ func (d *Dir) replaysCreation(c *postgres.Control, oid uint32) (bool, error) {
 		if record.manager != walTablespaceManager || record.kind != walCreateTablespace {
 			continue
 		}
-		if created, err := r.oidAt(record, 0); err != nil || created == oid {
+		if data, err := r.dataHead(record, 4); err != nil || binary.NativeEndian.Uint32(data) == oid {
 			return err == nil, err
 		}
 	}

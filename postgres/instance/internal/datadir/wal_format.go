@@ -8,23 +8,22 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// walFormat has the page flags and offsets that differ between the versions (PostgreSQL source,
-// xlog_internal.h and pg_control.h).
+// walFormat has the page flags that differ between the versions (PostgreSQL source,
+// xlog_internal.h).
 type walFormat struct {
 	overwrites uint16 // the rest of a record was lost in a crash, and new records follow
 	allFlags   uint16
-	nextOIDAt  int // in a checkpoint
 }
 
 // walFormats are indexed by the magic number with which each page begins. Add a version only when
 // `make formats` passes with it.
 var walFormats = map[uint16]walFormat{
-	0xD10D: {overwrites: 0x8, allFlags: 0xF, nextOIDAt: 32}, // PostgreSQL 14
-	0xD110: {overwrites: 0x8, allFlags: 0xF, nextOIDAt: 32}, // 15
-	0xD113: {overwrites: 0x8, allFlags: 0xF, nextOIDAt: 32}, // 16
-	0xD116: {overwrites: 0x8, allFlags: 0xF, nextOIDAt: 32}, // 17
-	0xD118: {overwrites: 0x8, allFlags: 0xF, nextOIDAt: 32}, // 18
-	0xD122: {overwrites: 0x4, allFlags: 0x7, nextOIDAt: 40}, // 19
+	0xD10D: {overwrites: 0x8, allFlags: 0xF}, // PostgreSQL 14
+	0xD110: {overwrites: 0x8, allFlags: 0xF}, // 15
+	0xD113: {overwrites: 0x8, allFlags: 0xF}, // 16
+	0xD116: {overwrites: 0x8, allFlags: 0xF}, // 17
+	0xD118: {overwrites: 0x8, allFlags: 0xF}, // 18
+	0xD122: {overwrites: 0x4, allFlags: 0x7}, // 19
 }
 
 // errWALFormat is not errNoRecord: WAL that we cannot read may still hold acknowledged commits.

@@ -24,7 +24,7 @@ type Checkup struct {
 	LocalConn *session.LocalConn
 	Life      *background.Group
 
-	disk, postmaster, login, listen, killed, locales periodicProbe
+	disk, postmaster, login, listen, killed, locales, leftovers periodicProbe
 
 	listened       atomic.Pointer[listenState]
 	missingLocales atomic.Pointer[[]postgres.Ailment]

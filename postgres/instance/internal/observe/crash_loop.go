@@ -25,17 +25,20 @@ type crashHistory struct {
 	times        []time.Time // of the last crashLoopCount crashes at most
 }
 
-// record is called with the checkpointer's pid after each successful query.
-func (h *crashHistory) record(now time.Time, r *process.Run, checkpointer int) {
+// record is called with the checkpointer's pid after each successful query. It reports whether the
+// postmaster has recovered by itself since the last one.
+func (h *crashHistory) record(now time.Time, r *process.Run, checkpointer int) (hasRecovered bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if checkpointer == 0 {
-		return
+		return false
 	}
-	if h.run != nil && (h.run.ID == r.ID && h.checkpointer != checkpointer || h.run.ID != r.ID && h.run.Crashed()) {
+	hasRecovered = h.run != nil && h.run.ID == r.ID && h.checkpointer != checkpointer
+	if hasRecovered || h.run != nil && h.run.ID != r.ID && h.run.Crashed() {
 		h.times = append(h.times[max(len(h.times)+1-crashLoopCount, 0):], now)
 	}
 	h.run, h.checkpointer = r, checkpointer
+	return hasRecovered
 }
 
 // problems reports a crash loop. The text has no count, so that the member key stays the same.

@@ -247,7 +247,9 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 	}
 	e.checkup.BeginLocales(of.ID, locales, f.InRecovery)
 	e.statistics.complete(&f.Health, e.prepared)
-	e.crashes.record(time.Now(), of, checkpointer)
+	if e.crashes.record(time.Now(), of, checkpointer) && !f.InRecovery {
+		e.Life.Go(e.Data.SearchAfterOwnRecovery)
+	}
 	slept := e.checkpointer.confirm(checkpointer)
 	f.SyncSettled = idle && (slept || f.CommitsWait || f.SynchronousStandbyNames == "")
 	if f.InRecovery {

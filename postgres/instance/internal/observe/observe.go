@@ -145,6 +145,7 @@ type diskFacts struct {
 
 	nameTaken  bool
 	replaced   *postgres.Replaced
+	leftovers  []postgres.Ailment
 	restored   bool              // read only while no server runs
 	stored     postgres.Position // likewise
 	lastRecord postgres.LSN      // likewise
@@ -236,7 +237,7 @@ func (e *Observer) observeRunning(
 	}
 	o.Ails = slices.Concat(e.diskProblems(o), missingVolume(e.Data.LostTablespace()), o.Ails,
 		e.healthProblems(o.SQL, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
-		e.crashes.problems(time.Now()), e.checkup.Locales())
+		e.crashes.problems(time.Now()), e.checkup.Locales(), d.leftovers)
 	o.Forked = e.forked(*o, d.target)
 }
 
@@ -354,7 +355,7 @@ func (e *Observer) readDataDir(ctx context.Context) diskFacts {
 		}
 	}
 	d.walFreeSpace = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
-	d.overridden = e.Conf.Overridden()
+	d.overridden, d.leftovers = e.Conf.Overridden(), e.checkup.LeftoverFiles()
 	if d.standby || d.control != nil && d.control.State == postgres.ControlInProduction &&
 		d.control.MinRecoveryTimeline > d.control.Timeline { // promoted since its last checkpoint
 		d.target = e.Data.Target()

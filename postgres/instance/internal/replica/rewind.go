@@ -99,7 +99,6 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 	if err := c.Conf.AsStandby(stream); err != nil {
 		return err
 	}
-	c.Data.SetOrphansAside(ctx, before) // pg_rewind keeps the pages of a file that the source has too
 	c.Discarded.Keep(ctx, t.Lineage, phase)
 	if t.FromStandby {
 		reportStep(phase, "waiting for a checkpoint of the source")
@@ -108,7 +107,11 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 				"upstream", u.Name, "error", err)
 		}
 	}
-	return c.runRewind(ctx, t, before, phase)
+	noteLeftovers := c.Data.HoldLeftovers(ctx)
+	if err = c.runRewind(ctx, t, before, phase); err == nil {
+		noteLeftovers()
+	}
+	return err
 }
 
 // errLacksChecksums is a case that pg_rewind does not check. It copies the source's pg_control, and
@@ -172,6 +175,7 @@ func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) e
 		return err
 	}
 	c.Conf.MakeStatsFolder(ctx)
+	c.Data.NoteRecovery(ctx, control)
 	args := append([]string{"--single"}, c.Conf.ServerArguments(s, control, false)...)
 	for name, least := range control.SharedMemory() {
 		args = append(args, "--"+name+"="+strconv.Itoa(least))
