@@ -116,6 +116,7 @@ const (
 	AddressUnbound   Kind = "address-unbound"
 	NoNewSessions    Kind = "no-new-sessions"
 	SessionsFail     Kind = "sessions-fail"
+	CatalogLock      Kind = "catalog-lock"
 	CrashLoop        Kind = "crash-loop"
 	LeftoverFiles    Kind = "leftover-files"
 	ConnectionsFull  Kind = "connections-full"

@@ -38,6 +38,7 @@ const (
 	LocaleMissing   AilmentKind = "locale-missing"    // the host lacks the locale of a database
 	CrashLoop       AilmentKind = "crash-loop"        // the server has crashed several times in a short period
 	LeftoverFiles   AilmentKind = "leftover-files"    // a crash has left files whose numbers will be reused
+	CatalogLock     AilmentKind = "catalog-lock"      // a waiting maintenance command may block logins
 )
 
 // Disk reports whether k is a disk problem. Such a server cannot be promoted and should not lead.

@@ -5,34 +5,31 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/postgres/instance/internal/observe"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// unlockCatalog carries out TaskUnlockCatalog.
+// unlockCatalog carries out TaskUnlockCatalog. It terminates the session, because a cancelled
+// commit would be reported as successful.
 func (i *Instance) unlockCatalog() error {
-	for _, c := range i.observer.LockingCommits() {
-		if err := i.endCommit(c); err != nil && c.StillWaits() {
-			return fmt.Errorf("terminate session %d: %w", c.PID, err)
-		}
+	c, isProven := i.observer.LockingCommit()
+	if !isProven {
+		return nil
 	}
-	return nil
-}
-
-// endCommit terminates the session. A cancelled commit would be reported as successful.
-func (i *Instance) endCommit(c observe.WaitingCommit) error {
 	backend, err := proc.Open(c.PID)
-	if err != nil {
-		return err
+	if err == nil {
+		defer backend.Close()
 	}
-	defer backend.Close()
 	if !c.StillWaits() {
 		return nil
 	}
-	if err := backend.Signal(unix.SIGTERM); err != nil {
-		return err
+	if err == nil {
+		err = backend.Signal(unix.SIGTERM)
 	}
-	i.log.Warn("terminated a session that may lock a system catalog while a commit waits for a standby "+
-		"(hint: run its command again)", "pid", c.PID, "session", c.Title, "event", "sessions-ended")
+	if err != nil {
+		return fmt.Errorf("terminate session %d: %w", c.PID, err)
+	}
+	i.log.Warn("terminated a session that may lock a system catalog: its command waits while a standby is missing, "+
+		"and the agent has had no answer for 10 s (hint: run the command again)",
+		"pid", c.PID, "session", c.Title, "event", "sessions-ended")
 	return nil
 }

@@ -106,6 +106,13 @@ var serverEntries = []Entry{{
 		"replication-login-fails", "log-gone", "standby-stalled", "member-gone",
 	}}},
 }, {
+	Kind: "catalog-lock", Severity: warning, Patient: true,
+	Meaning: "Commits wait for a standby, a maintenance command such as VACUUM FULL waits too, and some login or " +
+		"query is blocked. If that command has locked a system catalog, no standby can connect. The agent " +
+		"terminates it only when its own login or query has had no answer for 10 s.",
+	Remedy: "start a standby; if it cannot connect, send SIGTERM to that process, which makes the rows of its " +
+		"transaction visible although no standby has them",
+}, {
 	Kind: "archive-forked", Severity: critical, OfArchive: true,
 	Meaning: "A standby leader cannot follow its archive's newest timeline.",
 	Remedy:  "rebuild the standby cluster from a backup of that timeline",

@@ -224,7 +224,7 @@ func (e *Observer) observeRunning(
 		o.Refused = o.Accepting == postgres.AcceptingYes && session.Refused(err)
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
-	o.DiskProbeAge, o.CatalogLocked = e.checkup.DiskProbeAge(), e.isCatalogLocked(o)
+	o.DiskProbeAge = e.checkup.DiskProbeAge()
 	e.observeLogins(r, o)
 	if errors.Is(err, ErrLocked) {
 		o.Unopened = facts
@@ -237,7 +237,7 @@ func (e *Observer) observeRunning(
 	}
 	o.Ails = slices.Concat(e.diskProblems(o), missingVolume(e.Data.LostTablespace()), o.Ails,
 		e.healthProblems(o.SQL, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
-		e.crashes.problems(time.Now()), e.checkup.Locales(), d.leftovers)
+		e.crashes.problems(time.Now()), e.checkup.Locales(), d.leftovers, e.observeCatalogLock(r, o))
 	o.Forked = e.forked(*o, d.target)
 }
 
