@@ -43,8 +43,11 @@ type Observation struct {
 	// refused. An existing session may still work.
 	LockedOut string `json:",omitempty"`
 	// CatalogLocked means that a maintenance command has long waited for a synchronous standby, or
-	// behind a commit that does, while the agent's query gets no answer or a lock blocks logins.
+	// behind a commit that does, and that the agent's own query or login has been blocked as long.
 	CatalogLocked bool `json:",omitempty"`
+	// DroppedRecord is where a primary's timeline begins, if its promotion has dropped an unfinished
+	// record there that lies within one segment. It is 0 once the new WAL has passed that record.
+	DroppedRecord LSN `json:",omitempty"`
 	// LoginAge is how long ago the agent last opened a new session. It is 0 if that is unknown, or
 	// if a later attempt has failed.
 	LoginAge time.Duration `json:",omitempty"`

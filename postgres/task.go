@@ -65,9 +65,12 @@ const (
 	// TaskUnblockReplay terminates the sessions that may block a standby's replay, as a promotion
 	// does. It is used only if SQLFacts.ReplayBlocked is set.
 	TaskUnblockReplay TaskKind = "unblock replay"
-	// TaskUnlockCatalog terminates the sessions that cause Observation.CatalogLocked. It is used
-	// only if that is set.
+	// TaskUnlockCatalog terminates the session that is most likely to cause
+	// Observation.CatalogLocked. It is used only if that is set.
 	TaskUnlockCatalog TaskKind = "unlock catalog"
+	// TaskSwitchWAL makes a primary begin a new WAL segment. It is used only if
+	// Observation.DroppedRecord is set.
+	TaskSwitchWAL TaskKind = "switch-wal"
 	// TaskFetchWAL adds the WAL of Timeline up to End to a standby whose primary is down, and waits
 	// for its replay. It needs that primary's agent, so the node does not pass it to Run.
 	TaskFetchWAL TaskKind = "fetch-wal"

@@ -221,6 +221,8 @@ func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 		s.v.Internal.ReloadIgnored = w.time()
 	case "catalog-locked":
 		o.CatalogLocked = true
+	case "dropped-record": // LSN
+		o.DroppedRecord = w.lsn()
 	case "lower-bound": // TIME: since when it replays its own WAL, whose end is unknown
 		s.v.Local.LowerBound, o.SQL.LowerBound, o.SQL.Received = w.time(), true, 0
 	case "unopened": // a starting standby that admits nobody without more WAL

@@ -52,6 +52,8 @@ func parseSender(s *situationBuilder, w *wordScanner) {
 		switch word := w.next(); word {
 		case "lsn":
 			x.Flush = w.lsn()
+		case "replay":
+			x.Replay = w.lsn()
 		case "still": // TIME: since when it has been at its position
 			x.PID = 200
 			s.v.Local.Internal.Senders = []state.SeenSender{{PID: x.PID, Flush: x.Flush, Since: w.time()}}

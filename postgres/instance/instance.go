@@ -22,6 +22,7 @@ type Instance struct {
 	members         memberRecord
 	slowLogin       slowLogin
 	archiveRequests archiveRequests
+	dropped         atomic.Pointer[droppedRecord] // nil before the first promotion
 
 	components
 	cfg Config
@@ -122,6 +123,7 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 	o.Ails = append(o.Ails, i.archiver.Gaps(o.SQL)...)
 	o.Ails = append(o.Ails, i.archiver.SkipFailedPartial(o.SQL)...)
 	if o.SQL != nil && !o.SQL.InRecovery {
+		i.observeDroppedRecord(&o)
 		i.archiver.ResumeInherited()
 		i.upgrades.AnalyzeOnce(&o)
 	}

@@ -69,6 +69,7 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	}
 	i.archiver.KeepShortTimeline() // before standbys ask, and conclude that their WAL is gone
 	phase(postgres.Phase{Name: postgres.PhaseReady})
+	i.noteDroppedRecord(r)
 	i.afterPromotion(ctx, r, t)
 	inherited.Complete()
 	return i.confirmTimeline(t.Timeline)

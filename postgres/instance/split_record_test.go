@@ -65,6 +65,9 @@ func failOverWithinRecord(t *testing.T, toSegmentEnd bool, statements ...string)
 //tier:newest
 func TestStandbyWithARecordUpToTheEndOfASegment(t *testing.T) {
 	b, c, fork := failOverWithinRecord(t, true)
+	if at := b.observe().DroppedRecord; at != 0 {
+		t.Errorf("a WAL switch would let the standby stream beyond the gap at %s", at)
+	}
 	compare := postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()}
 	if at := c.mustRun(compare).Lineage.RestartAt; at != fork {
 		t.Errorf("a restart is needed at %s, want %s", at, fork)
@@ -147,6 +150,25 @@ func TestStandbyWithARecordUpToTheEndOfAPage(t *testing.T) {
 	if rows := c.sql("SELECT count(*) FROM public.t"); rows != "1" {
 		t.Errorf("after a restart and a promotion it has %s rows, want 1", rows)
 	}
+}
+
+// The switch is cheaper than a restart, after which the standby replays all WAL since its
+// restartpoint.
+//
+//tier:newest
+func TestWALSwitchEndsTheWaitForARecord(t *testing.T) {
+	b, c, fork := failOverWithinRecord(t, false)
+	c.followWithHistory(b)
+	o := b.eventually("a standby with the new WAL", func(o postgres.Observation) bool {
+		return o.SQL != nil && len(o.SQL.Senders) == 1 && o.SQL.Senders[0].Flush > fork && o.SQL.Senders[0].Replay >= fork
+	})
+	t.Logf("the switch is at %s, and the replay at %s", fork, o.SQL.Senders[0].Replay)
+	if o.DroppedRecord != fork {
+		t.Errorf("the dropped record is at %s, want %s", o.DroppedRecord, fork)
+	}
+	b.mustRun(postgres.Task{Kind: postgres.TaskSwitchWAL})
+	c.awaitResult("SELECT count(*) FROM public.t", "1")
+	b.eventually("the end of the record", func(o postgres.Observation) bool { return o.SQL != nil && o.DroppedRecord == 0 })
 }
 
 // followWithHistory changes the upstream of a standby that has its history, as from an archive.

@@ -75,6 +75,8 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 		err = i.unblockReplay(ctx)
 	case postgres.TaskUnlockCatalog:
 		err = i.unlockCatalog()
+	case postgres.TaskSwitchWAL:
+		err = i.switchWAL(ctx)
 	case postgres.TaskCheckName:
 		err = i.checkName(ctx, t)
 	case postgres.TaskFindMember:

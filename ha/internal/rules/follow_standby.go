@@ -104,13 +104,14 @@ func needsStopToFollow(v *state.View) bool {
 	return l.Obs.Held || l.Obs.Unarchived > 0 && l.Upstream == nil && !v.TriedArchiving() && !v.StandbysArchive()
 }
 
-// switchGrace is how long the replay may take to enter a timeline whose WAL has arrived.
-const switchGrace = 2 * time.Second
+// switchGrace is how long the replay may take to enter a timeline whose WAL has arrived. It leaves
+// time for the leader's pulse.switch-wal, which is cheaper than a restart.
+const switchGrace = 5 * time.Second
 
 // followUnfinishedRecord restarts a standby that waits for the rest of a lost primary's last WAL
-// record, and so cannot replay the leader's timeline. If the record crosses the end of a segment,
-// the restart comes before the change of the upstream: the standby would skip WAL, and yet
-// acknowledge it (safety 3.15).
+// record, and so cannot replay the leader's timeline. It first leaves 5 s for the leader to switch
+// its WAL segment. If the record crosses the end of a segment, the restart comes before the change
+// of the upstream: the standby would skip WAL, and yet acknowledge it (safety 3.15).
 func followUnfinishedRecord(now time.Time, v *state.View) Verdict {
 	l, since := v.Rejoin.Lineage, v.Local.Internal.AtSwitch
 	own, _, isKnown := postgres.StandingOf(v.Local.Obs)
@@ -121,7 +122,7 @@ func followUnfinishedRecord(now time.Time, v *state.View) Verdict {
 	case since.IsZero() || !awaitsWAL(v) && v.Local.Obs.Unopened == nil:
 		return pass("no unfinished record holds up the replay")
 	case v.Local.Sent.Sub(since) < switchGrace:
-		return waitAndObserve(now, v, switchGrace/4, "waiting for the replay to enter the new timeline")
+		return waitAndObserve(now, v, heldReplayCheck, "waiting for the replay to enter the new timeline")
 	}
 	return act("restarting the standby: an unfinished WAL record keeps it from replaying the new timeline",
 		fastStop(now, v, state.WhyRejoin))

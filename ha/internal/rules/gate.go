@@ -390,7 +390,7 @@ var harmlessTasks = []postgres.TaskKind{
 	postgres.TaskLineage, postgres.TaskRecover, postgres.TaskRewind, postgres.TaskWipe, postgres.TaskCheckpoint,
 	postgres.TaskArchive, postgres.TaskReconnect, postgres.TaskEndSender, postgres.TaskSkipArchive,
 	postgres.TaskMark, postgres.TaskCheckName, postgres.TaskFindMember, postgres.TaskSwitch, postgres.TaskUpgrade,
-	postgres.TaskUnblockReplay, postgres.TaskUnlockCatalog, postgres.TaskFetchWAL,
+	postgres.TaskUnblockReplay, postgres.TaskUnlockCatalog, postgres.TaskFetchWAL, postgres.TaskSwitchWAL,
 }
 
 // WhyRefused says why an action must not begin, whichever rule has decided on it: it might let the

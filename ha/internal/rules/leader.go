@@ -369,7 +369,8 @@ func leaderIncomplete(now time.Time, v *state.View) Verdict {
 }
 
 // leaderCatalogLocked terminates a maintenance command that locks a system catalog while its commit
-// waits for a standby. The lock keeps that standby from returning or being replaced (safety 15.4).
+// waits for a standby, once the agent itself has been locked out for 10 s. The lock keeps that
+// standby from returning or being replaced (safety 15.4).
 func leaderCatalogLocked(now time.Time, v *state.View) Verdict {
 	if !v.IsRunning() || !v.Local.Obs.CatalogLocked {
 		return pass("no waiting commit locks a catalog")

@@ -18,7 +18,7 @@ func Standard() []Section {
 		{
 			Name:    "pulse",
 			Applies: always,
-			Rules:   slices.Concat(pulseRules, expiryRules, oldSenderRules),
+			Rules:   slices.Concat(pulseRules, expiryRules, oldSenderRules, switchWALRules),
 			Beside:  true,
 			Custom:  evenPaused,
 		},

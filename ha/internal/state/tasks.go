@@ -72,5 +72,6 @@ const StartTooSlow = "primary_start_timeout"
 func LeavesServerAlone(kind postgres.TaskKind) bool {
 	return kind == postgres.TaskReconnect || kind == postgres.TaskEndSender || kind == postgres.TaskSkipArchive ||
 		kind == postgres.TaskMark || kind == postgres.TaskCheckName || kind == postgres.TaskFindMember ||
-		kind == postgres.TaskUnblockReplay || kind == postgres.TaskUnlockCatalog || kind == postgres.TaskFetchWAL
+		kind == postgres.TaskUnblockReplay || kind == postgres.TaskUnlockCatalog || kind == postgres.TaskFetchWAL ||
+		kind == postgres.TaskSwitchWAL
 }

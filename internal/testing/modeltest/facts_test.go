@@ -85,6 +85,7 @@ var facts = map[string]fact{
 	"EarlyCommits":   testedBy("TestSynchronous"),
 	"PendingUnknown": testedBy("TestPendingRestart"),
 	"DiskProbeAge":   testedBy("TestDisksOfAStandbyAreProbedAgain"),
+	"DroppedRecord":  testedBy("TestWALSwitchEndsTheWaitForARecord"),
 	"CatalogLocked":  testedBy("TestWaitingCommitThatLocksACatalog"),
 	"LoginAge":       testedBy("TestFailingSessionsAreObserved"),
 	"Older":          testedBy("TestSlowLogin"),

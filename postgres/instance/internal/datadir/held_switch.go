@@ -1,8 +1,11 @@
 package datadir
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -51,4 +54,40 @@ func (d *Dir) HeldSwitch(c *postgres.Control) (postgres.LSN, error) {
 		return 0, nil
 	}
 	return at, nil
+}
+
+// DroppedRecord returns where the newest timeline begins, if the previous one has the first bytes
+// of a record there, and that record would have ended in the same segment. Once the new WAL has
+// reached until, no standby waits for the rest. The results are 0 if there is no such record.
+func (d *Dir) DroppedRecord() (at, until postgres.LSN, err error) {
+	target, size := d.Target(), postgres.LSN(d.WALSegmentSize())
+	if len(target.History) == 0 || size == 0 {
+		return 0, 0, nil
+	}
+	at = target.History[len(target.History)-1].LSN
+	s := SplitRecord{At: postgres.Position{LSN: at}, segmentSize: int(size)}
+	path := d.segmentOf(s, timelineAt(target.Timeline, target.History, at-1))
+	old, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		old, err = os.Open(path + ".partial") // the promotion renames it for the archive
+	}
+	if errors.Is(err, fs.ErrNotExist) { // the timeline has ended with a segment
+		return 0, 0, nil
+	} else if err != nil {
+		return 0, 0, err
+	}
+	defer old.Close()
+	start, field := max(at%size, walLongHeader), make([]byte, 4)
+	if start%walPageSize == 0 {
+		start += walShortHeader
+	}
+	if _, err := old.ReadAt(field, int64(start)); err != nil {
+		return 0, 0, err
+	}
+	length := postgres.LSN(binary.NativeEndian.Uint32(field))
+	pages := (start%walPageSize+length)/(walPageSize-walShortHeader) + 1
+	if until = start - start%walPageSize + pages*walPageSize; length < walRecordHeader || until > size {
+		return 0, 0, nil
+	}
+	return at, at - at%size + until, nil
 }
