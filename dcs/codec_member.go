@@ -76,6 +76,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 		TanistWroteUntil: f.number("tanist_wrote_until"),
 		TanistPod:        f.str("tanist_pod"),
 		TanistDirID:      f.str("tanist_dir_id"),
+		TanistSettings:   f.str("tanist_settings"),
 		TanistCause:      f.str("tanist_cause"),
 	}
 	if m.Role == "master" { // before Patroni 4

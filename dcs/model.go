@@ -212,6 +212,10 @@ type MemberData struct {
 	// TanistDirID identifies the member's data directory on its machine, until the next boot.
 	// Releases before 0.4.0 publish none.
 	TanistDirID string `json:"tanist_dir_id,omitempty"`
+	// TanistSettings are settings that the member's program has set in Go, and that differ from
+	// /config: a JSON object with the keys of /config. It has only those that tools need, such as
+	// synchronous_mode. Releases before 0.8.0 publish none.
+	TanistSettings string `json:"tanist_settings,omitempty"`
 	// TanistUpgrade is how far the member has got with a requested major upgrade.
 	TanistUpgrade UpgradeProgress `json:"tanist_upgrade,omitzero"`
 	// TanistFindings are the member's most urgent findings. Releases before 0.3.0 publish none.

@@ -44,6 +44,7 @@ func NewMachine(self Self, initial Settings, configRaw []byte, book *Rulebook) *
 	m.view = state.View{Self: self, Settings: s, ConfigRaw: configRaw}
 	m.view.Configured.Version = 1
 	m.view.Internal.Delays.IsKept = true
+	m.view.Internal.Deviations = settings.Deviations(initial, configRaw)
 	m.view.Asked = Timeouts{TTL: s.TTL, LoopWait: s.LoopWait, RetryTimeout: s.RetryTimeout}
 	return m
 }

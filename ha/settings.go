@@ -94,8 +94,8 @@ type WatchdogSettings = nodeapi.WatchdogSettings
 type Timeouts = nodeapi.Timeouts
 
 // Tags are the member's own tags. Patroni's are parsed into NoFailover, FailoverPriority,
-// NoLoadBalance, CloneFrom, NoSync, SyncPriority, NoStream and ReplicateFrom. All is the map that
-// is published, including custom tags. See [nodeapi.Tags].
+// NoLoadBalance, CloneFrom, NoSync, SyncPriority, NoStream and ReplicateFrom. All has them by name,
+// with custom tags. Either form takes effect and is published. See [nodeapi.Tags].
 type Tags = nodeapi.Tags
 
 // RecoveryParameters are settings of standbys, which older files keep in recovery_conf.

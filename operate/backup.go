@@ -179,7 +179,7 @@ func (c *Cluster) Backups(ctx context.Context) ([]BackupStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, settings := schedule.RecordOf(&keys), overview.SettingsOf(keys.Config)
+	b, settings := schedule.RecordOf(&keys), overview.InForce(keys)
 	planned, _ := schedule.Parse(settings.Backups) // the agents report mistakes
 	var all []BackupStatus
 	for _, kind := range dcs.BackupKinds() {

@@ -38,7 +38,7 @@ func (c *Cluster) RecoveryWindow(ctx context.Context) (w RecoveryWindow, err err
 	if w.From = schedule.RestorableFrom(&keys); !w.To.IsZero() && w.To.Before(w.From) { // From is rounded up
 		w.To = w.From
 	}
-	zone, _ := schedule.Zone(overview.SettingsOf(keys.Config).Backups) // the agents report a mistake
+	zone, _ := schedule.Zone(overview.InForce(keys).Backups) // the agents report a mistake
 	w.From, w.To = w.From.In(zone), w.To.In(zone)
 	for _, f := range overview.FindingsAt(c.now(), keys) {
 		if catalog.Of(f.Kind).OfArchive {

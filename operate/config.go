@@ -123,7 +123,7 @@ func checkConfigChange(keys dcs.Cluster, next []byte) error {
 	if _, err := sharedSettings(next); err != nil {
 		return err
 	}
-	return slotroom.CheckChange(old, next, overview.SettingsOf(keys.Config), keys.Members)
+	return slotroom.CheckChange(old, next, overview.InForce(keys), keys.Members)
 }
 
 func (c *Cluster) writeConfig(ctx context.Context, prev dcs.Version, next []byte) error {

@@ -261,7 +261,7 @@ func (c *Cluster) firstUnready(ctx context.Context, keys *dcs.Cluster, d newData
 
 // adviseBackup says who takes the backup that a restore or a rollback calls for.
 func adviseBackup(keys dcs.Cluster, report reporter) {
-	if overview.SettingsOf(keys.Config).Backups.TakesBackups() {
+	if overview.InForce(keys).Backups.TakesBackups() {
 		report.printf(Notice, "", "the leader takes a new backup now: tanistctl backup --status shows it")
 		return
 	}

@@ -75,7 +75,7 @@ func (c *Cluster) Events(ctx context.Context) ([]dcs.Event, error) {
 }
 
 func overviewOf(name string, keys dcs.Cluster, now time.Time) Overview {
-	settings := overview.SettingsOf(keys.Config)
+	settings := overview.InForce(keys)
 	o := Overview{
 		Name: name, Leader: keys.LeaderName(),
 		Paused: settings.Paused, PausedUntil: settings.PausedUntil,

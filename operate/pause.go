@@ -55,7 +55,7 @@ func isPaused(keys dcs.Cluster) bool { return overview.SettingsOf(keys.Config).P
 
 // confirmTimeout is how long a member may take to read a change, and to publish that it has.
 func confirmTimeout(keys dcs.Cluster) time.Duration {
-	return overview.SettingsOf(keys.Config).LoopWait + time.Second
+	return overview.InForce(keys).LoopWait + time.Second
 }
 
 // awaitEarlierChange lets the keys catch up with what was changed last, and returns the keys.
@@ -84,7 +84,7 @@ func notInMode(keys dcs.Cluster, paused bool) []string {
 // possibleFailsafeLeaders returns the members that may lead without the store, and so without a
 // member key. The keys do not tell such a leader from one that is lost.
 func possibleFailsafeLeaders(keys dcs.Cluster) []string {
-	if keys.Leader != nil || !overview.SettingsOf(keys.Config).Failsafe {
+	if keys.Leader != nil || !overview.InForce(keys).Failsafe {
 		return nil
 	}
 	last := takeover.LastLeader(keys)
@@ -110,7 +110,7 @@ func (c *Cluster) awaitMode(ctx context.Context, before dcs.Cluster, paused bool
 	}
 	late, failed := slices.Concat(notInMode(keys, paused), keyless(keys)), map[string]error{}
 	report.printf(Step, "", "%s members didn't recognized pause state after %.0f seconds", // as in patronictl
-		strings.Join(late, ", "), overview.SettingsOf(before.Config).LoopWait.Seconds())
+		strings.Join(late, ", "), overview.InForce(before).LoopWait.Seconds())
 	for _, name := range late {
 		failed[name] = fmt.Errorf("it has not confirmed the %s", action)
 	}

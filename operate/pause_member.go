@@ -44,7 +44,7 @@ func (c *Cluster) PauseMember(ctx context.Context, o PauseMemberOptions) error {
 	if err := c.operator(keys).PauseMember(ctx, name); err != nil {
 		return fmt.Errorf("pause %s: %w", name, fromMember(err))
 	}
-	limit := 3*overview.SettingsOf(keys.Config).LoopWait + time.Second
+	limit := 3*overview.InForce(keys).LoopWait + time.Second
 	keys, _, err = c.awaitKeys(ctx, limit, func(keys dcs.Cluster) bool {
 		return checkSafeToStop(keys, name) == nil
 	})

@@ -28,7 +28,7 @@ func (c *Cluster) Reload(ctx context.Context, o MemberOptions) error {
 			return result{Skipped, "No changes to apply on member " + m.Name}, err
 		}
 		const format = "Reload request received for member %s and will be processed within %.0f seconds"
-		return result{Done, fmt.Sprintf(format, m.Name, overview.SettingsOf(keys.Config).LoopWait.Seconds())}, err
+		return result{Done, fmt.Sprintf(format, m.Name, overview.InForce(keys).LoopWait.Seconds())}, err
 	}
 	return memberWork{name: "reload", report: o.Progress, do: reload}.run(ctx, members)
 }

@@ -260,14 +260,14 @@ func keyThatLists(keys dcs.Cluster, name string) string {
 
 // leaderReaction is how long a leader may take to write what it has noticed.
 func leaderReaction(keys dcs.Cluster) time.Duration {
-	s := overview.SettingsOf(keys.Config)
+	s := overview.InForce(keys)
 	return 2*s.LoopWait + s.RetryTimeout
 }
 
 // isKeptByStrictMode reports whether the member is only listed as a standby in /sync, which in
 // strict mode lasts until another standby streams.
 func isKeptByStrictMode(keys dcs.Cluster, name string) bool {
-	mode, key := overview.SettingsOf(keys.Config).Sync, synchronous.KeyOf(keys.Sync)
+	mode, key := overview.InForce(keys).Sync, synchronous.KeyOf(keys.Sync)
 	return mode.On() && mode.Strict && key.Leader == keys.LeaderName() && key.Voters.Has(name) &&
 		keyThatLists(keys, name) == "/sync"
 }

@@ -182,7 +182,7 @@ func (c *Cluster) beforeRestart(ctx context.Context, name string, o RestartOptio
 		return nil
 	}
 	keys, err := c.Keys(ctx)
-	switch s := overview.SettingsOf(keys.Config); {
+	switch s := overview.InForce(keys); {
 	case err != nil:
 		return err
 	case s.Paused && !o.InMaintenance:

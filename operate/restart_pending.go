@@ -106,7 +106,7 @@ func (c *Cluster) planByLatestSettings(ctx context.Context, old restartPlan, o R
 		_, others := splitLeader(old.keys, asked)
 		asked = append(others, *leader)
 	}
-	limit := cmp.Or(o.ApplyTimeout, overview.SettingsOf(old.keys.Config).LoopWait+applyMargin)
+	limit := cmp.Or(o.ApplyTimeout, overview.InForce(old.keys).LoopWait+applyMargin)
 	keys, answers, err := c.latestPending(ctx, asked, limit)
 	if err != nil {
 		return old, err

@@ -19,7 +19,7 @@ import (
 // the member name would leave the primary without any other. Those in before were expected already,
 // and stay so if their start fails.
 func awaitedStandbys(keys dcs.Cluster, name string, before []string) []dcs.Member {
-	s, leader := overview.SettingsOf(keys.Config), keys.Member(keys.LeaderName())
+	s, leader := overview.InForce(keys), keys.Member(keys.LeaderName())
 	if leader == nil {
 		return nil
 	}

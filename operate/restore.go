@@ -242,7 +242,7 @@ func (p *preparation) completePlan(keys dcs.Cluster, members []switchMember, lea
 			"them, run tanistctl restore --rollback first", open.ID)
 	}
 	reportEarlier(open, p.report)
-	sync := overview.SettingsOf(keys.Config).Sync
+	sync := overview.InForce(keys).Sync
 	if sync.On() && sync.Strict && len(p.plan.Standbys) == 0 && len(p.plan.Cloned) > 0 {
 		p.report.printf(Warning, "", "in strict synchronous mode, commits will wait until %s is cloned",
 			strings.Join(p.plan.Cloned, " or "))

@@ -91,7 +91,7 @@ func hasLostPause(keys dcs.Cluster) bool {
 // awaitLostConfig waits until a member has written the configuration again. Without a leader that
 // takes twice the ttl.
 func (c *Cluster) awaitLostConfig(ctx context.Context, keys dcs.Cluster, report reporter) (dcs.Cluster, error) {
-	ttl := overview.SettingsOf(keys.Config).TTL
+	ttl := overview.InForce(keys).TTL
 	for _, m := range keys.Members {
 		ttl = max(ttl, time.Duration(m.Data.TanistTTL)*time.Second)
 	}

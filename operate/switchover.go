@@ -308,7 +308,7 @@ func (c leaderChange) write(ctx context.Context, keys dcs.Cluster) error {
 
 // awaitOutcome polls the store for the outcome of a request that was written there.
 func (c leaderChange) awaitOutcome(ctx context.Context, before dcs.Cluster) (message string, err error) {
-	loopWait := overview.SettingsOf(before.Config).LoopWait
+	loopWait := overview.InForce(before).LoopWait
 	limit := cmp.Or(c.Timeout, 3*handover.Timeout(loopWait))
 	req := handover.Request{Action: c.action, Candidate: c.Candidate}
 	after, _, err := c.awaitKeys(ctx, limit, func(now dcs.Cluster) bool {

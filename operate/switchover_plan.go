@@ -105,7 +105,7 @@ func (c leaderChange) assess(ctx context.Context, keys dcs.Cluster) (handover.As
 		Request: handover.Request{
 			Action: c.action, Candidate: c.Candidate, Site: c.Site, AllowSlotLoss: c.AllowSlotLoss,
 		},
-		Peers: c.client, Load: c.Keys, Settings: new(overview.SettingsOf(keys.Config)), Everybody: true,
+		Peers: c.client, Load: c.Keys, Settings: new(overview.InForce(keys)), Everybody: true,
 	}.Assess(ctx, keys)
 }
 

@@ -75,7 +75,7 @@ func (c leaderChange) warnOfSelfChecks(keys dcs.Cluster, skip ...finding.Kind) {
 // synchronous standby has all acknowledged commits, unless its data were replaced.
 func (c leaderChange) dataLoss(ctx context.Context, keys dcs.Cluster) string {
 	s, candidate := keys.Sync, c.Candidate
-	synchronous := s != nil && s.Leader != "" && overview.SettingsOf(keys.Config).Sync.On()
+	synchronous := s != nil && s.Leader != "" && overview.InForce(keys).Sync.On()
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	known, has := postgres.LSN(keys.Status.Optime), postgres.LSN(0)

@@ -163,7 +163,7 @@ func (k *upgradeCheck) assignParts(members []switchMember) {
 // commitsWithout reports whether the leader has a synchronous standby without that one, if it needs
 // any. A standby that cascades from a running one cannot be synchronous.
 func (k *upgradeCheck) commitsWithout(keeper string, standbys []switchMember) bool {
-	mode, site := overview.SettingsOf(k.keys.Config).Sync, ""
+	mode, site := overview.InForce(k.keys).Sync, ""
 	if leader := k.keys.Member(k.keys.LeaderName()); leader != nil {
 		site = leader.Data.Site
 	}
@@ -268,7 +268,7 @@ func (k *upgradeCheck) completePlan(statuses map[string]upgrade.Status) {
 
 func (k *upgradeCheck) checkArchive(kind upgrade.Archive) {
 	note := "Take a new base backup: the new version cannot use those of the old one."
-	isScheduled := overview.SettingsOf(k.keys.Config).Backups.TakesBackups()
+	isScheduled := overview.InForce(k.keys).Backups.TakesBackups()
 	if isScheduled {
 		note = "The leader takes a full backup after the upgrade: tanistctl backup --status shows it."
 	}

@@ -131,7 +131,7 @@ func (c *Cluster) planUpgradeRollback(
 	if first == "" {
 		return keys, plan, noOldData(keys)
 	}
-	sync := overview.SettingsOf(keys.Config).Sync
+	sync := overview.InForce(keys).Sync
 	if n := len(plan.unstartable); n > 0 && n >= len(members)-1 && sync.On() && sync.Strict { // no commits
 		return keys, plan, refuse(Unsafe, "after a rollback, %s", strings.Join(plan.unstartable, "; ")).
 			hinted("install what is missing, change the setting, or turn synchronous_mode_strict off")
@@ -199,7 +199,7 @@ func (p upgradeRollback) describe(keys dcs.Cluster, report reporter) {
 		report.printf(Notice, "", "%s will be cloned, and will keep the present data until tanistctl upgrade --finish",
 			strings.Join(p.cloned, " and "))
 	}
-	if sync := overview.SettingsOf(keys.Config).Sync; sync.On() && sync.Strict && len(p.intact) == 1 {
+	if sync := overview.InForce(keys).Sync; sync.On() && sync.Strict && len(p.intact) == 1 {
 		report.printf(Warning, "", "in strict synchronous mode, commits will wait until a standby is cloned")
 	}
 }

@@ -103,17 +103,23 @@ type WatchdogSettings struct {
 // Timeouts are the times that decide how fast a failure is noticed.
 type Timeouts struct{ TTL, LoopWait, RetryTimeout time.Duration }
 
-// Tags are the member's own tags.
+// Tags are the member's own tags. Set one in its field, or in All under its name in a file, such as
+// "nofailover". The node obeys and publishes both forms, and its status shows the tag in both.
+//
+// A flag is on if either form sets it. ReplicateFrom and the priorities override All, but a
+// priority of 0 or 1 in a field counts as not set. A negative priority turns its flag on.
 type Tags struct {
+	// NoFailover bars the member from being promoted. The others do not wait for it in an election,
+	// and prefer another synchronous standby. A member that is the primary already remains so.
 	NoFailover       bool
-	FailoverPriority int // tie-break at equal positions; 1 unless set
-	NoLoadBalance    bool
-	CloneFrom        bool
-	NoSync           bool
-	SyncPriority     int // 1 unless set; 0 with NoSync
-	NoStream         bool
-	ReplicateFrom    string
-	All              map[string]any // as published, after filtering
+	FailoverPriority int            // the higher one wins at equal positions; 1 unless set
+	NoLoadBalance    bool           // /replica returns 503
+	CloneFrom        bool           // new members prefer to clone this one
+	NoSync           bool           // it is never a synchronous standby
+	SyncPriority     int            // the higher one is preferred as synchronous standby; 1 unless set
+	NoStream         bool           // it gets WAL only from the archive
+	ReplicateFrom    string         // the member to stream from, instead of the leader
+	All              map[string]any // all tags by name, including custom ones
 }
 
 // SyncSettings say how commits are replicated.

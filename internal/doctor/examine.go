@@ -62,7 +62,7 @@ func Examine(ctx context.Context, peers ha.Peers, get Get, c dcs.Cluster, standi
 }
 
 func diagnose(c dcs.Cluster, replies []Reply, answers map[string]ha.PeerAnswer, standing []finding.Finding) Diagnosis {
-	settings := overview.SettingsOf(c.Config)
+	settings := overview.InForce(c)
 	d := Diagnosis{Certificates: []Certificate{}}
 	var candidate Check
 	candidate, d.Candidates = checkCandidates(c, settings, answers)

@@ -14,6 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/nodeapi"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -152,7 +153,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		StartID:        s.Start,
 		Role:           s.Role,
 		State:          s.State,
-		Tags:           parseTags(s.Tags),
+		Tags:           tags.Parse(s.Tags),
 		Scope:          s.Patroni.Scope,
 		SelfName:       s.Patroni.Name,
 		Leads:          s.Leads,

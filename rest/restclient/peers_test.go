@@ -14,6 +14,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/rest"
 	"github.com/tanist-ha/tanist/rest/resttest"
@@ -207,11 +208,11 @@ func TestParseTags(t *testing.T) {
 		{map[string]any{"nofailover": false, "failover_priority": 0.0}, false, 0, "nofailover given wins"},
 		{map[string]any{"nofailover": true, "failover_priority": 3.0}, true, 0, "nofailover given wins"},
 	} {
-		if got := parseTags(tc.in); got.NoFailover != tc.noFailover || got.FailoverPriority != tc.priority {
+		if got := tags.Parse(tc.in); got.NoFailover != tc.noFailover || got.FailoverPriority != tc.priority {
 			t.Errorf("%s: %+v", tc.explanations, got)
 		}
 	}
-	all := parseTags(map[string]any{"noloadbalance": true, "clonefrom": "yes", "nosync": 1.0, "replicatefrom": "n3"})
+	all := tags.Parse(map[string]any{"noloadbalance": true, "clonefrom": "yes", "nosync": 1.0, "replicatefrom": "n3"})
 	if !all.NoLoadBalance || !all.CloneFrom || !all.NoSync || all.ReplicateFrom != "n3" {
 		t.Errorf("%+v", all)
 	}

@@ -100,5 +100,6 @@ func sameAgent(a, b *dcs.MemberData) bool {
 		a.Site == b.Site && a.TanistTTL == b.TanistTTL && a.TanistWatchdog == b.TanistWatchdog &&
 		a.TanistUnfenced == b.TanistUnfenced && a.TanistCause == b.TanistCause && a.TanistHeir == b.TanistHeir &&
 		a.TanistUpgrade == b.TanistUpgrade && a.TanistSwitchover == b.TanistSwitchover &&
-		a.TanistWroteUntil == b.TanistWroteUntil && slices.Equal(a.TanistFindings, b.TanistFindings)
+		a.TanistWroteUntil == b.TanistWroteUntil && a.TanistSettings == b.TanistSettings &&
+		slices.Equal(a.TanistFindings, b.TanistFindings)
 }

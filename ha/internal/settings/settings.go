@@ -5,18 +5,17 @@ import (
 	"slices"
 )
 
-// ForMember returns the settings as they apply to the named member. A member's pause is published
-// as tags, which Patroni and release 0.1.0 respect as well.
+// ForMember returns the settings as they apply to the named member. Both forms of its tags agree in
+// the result. A member's pause is published as tags, which Patroni and release 0.1.0 respect too.
 func ForMember(s Settings, name string) Settings {
-	if !slices.Contains(s.PausedMembers, name) {
-		return s
+	if t := &s.Tags; slices.Contains(s.PausedMembers, name) {
+		for _, tag := range []string{"nofailover", "noloadbalance", "nosync"} {
+			t.All = WithParameter(t.All, tag, any(true))
+		}
+		t.CloneFrom = false
+		delete(t.All, "clonefrom")
 	}
-	t := &s.Tags
-	t.NoFailover, t.NoLoadBalance, t.NoSync, t.CloneFrom = true, true, true, false
-	for _, tag := range []string{"nofailover", "noloadbalance", "nosync"} {
-		t.All = WithParameter(t.All, tag, any(true))
-	}
-	delete(t.All, "clonefrom")
+	s.Tags = reconcileTags(s.Tags)
 	return s
 }
 

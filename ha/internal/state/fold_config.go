@@ -49,6 +49,9 @@ func foldConfig(now time.Time, v *View, before *dcs.Cluster, e *Loaded) {
 	if c != nil && v.ConfigRefused == "" {
 		v.ConfigRaw = c.Raw
 	}
+	if offered != nil {
+		v.Internal.Deviations = settings.Deviations(*offered, v.ConfigRaw)
+	}
 }
 
 // isFromBeforeRoleChange reports whether a read lacks what the previous one showed of the cluster's
@@ -89,4 +92,5 @@ func (e SettingsChanged) fold(now time.Time, v *View) {
 		return
 	}
 	FoldSettings(now, v, e.Settings)
+	v.Internal.Deviations = settings.Deviations(e.Settings, v.ConfigRaw)
 }

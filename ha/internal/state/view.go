@@ -125,6 +125,8 @@ type ViewInternal struct {
 	Delays Delays `json:",omitzero"`
 	// OlderConfig is a /config of a restored store that is not in force.
 	OlderConfig OlderConfig `json:",omitzero"`
+	// Deviations are the settings for tools that differ from ConfigRaw, as a JSON object.
+	Deviations string `json:",omitempty"`
 	// Commit is the oldest one that waits for a synchronous standby.
 	Commit  WaitingCommit `json:",omitzero"`
 	Renewal SeenRenewal   `json:",omitzero"`

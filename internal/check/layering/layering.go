@@ -76,7 +76,7 @@ var roots = map[string][]string{
 	"internal/cluster/catalog":  nil,
 	"internal/config/document":  {"postgres", "ha/nodeapi", "internal/log/redact", "internal/shellwords"},
 	"internal/isotime":          nil,
-	"internal/cluster/tags":     {"internal/config/document"},
+	"internal/cluster/tags":     {"internal/config/document", "ha/nodeapi"},
 	"internal/log/logqueue":     nil,
 	"internal/log/redact":       nil,
 	"internal/cluster/identity": nil,

@@ -11,7 +11,7 @@ import (
 // or is tagged. Whatever else its key says may be out of date.
 func Exclusions(c dcs.Cluster) map[string]takeover.Objection {
 	all := map[string]takeover.Objection{}
-	terms := takeover.FromKeys(takeover.Failover, &c, new(overview.SettingsOf(c.Config)))
+	terms := takeover.FromKeys(takeover.Failover, &c, new(overview.InForce(c)))
 	for _, m := range c.Members {
 		if o := terms.Objection(&m, nil); o.Kind == takeover.Excluded {
 			all[m.Name] = o
@@ -35,5 +35,5 @@ func Eligible(c dcs.Cluster) []string {
 // IsAsynchronous reports whether the cluster replicates synchronously, but not to the candidate.
 func IsAsynchronous(c dcs.Cluster, candidate string) bool {
 	key := synchronous.KeyOf(c.Sync)
-	return key.Leader != "" && overview.SettingsOf(c.Config).Sync.On() && !key.Lists(candidate)
+	return key.Leader != "" && overview.InForce(c).Sync.On() && !key.Lists(candidate)
 }

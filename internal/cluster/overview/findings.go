@@ -34,6 +34,10 @@ func FindingsAt(now time.Time, c dcs.Cluster) []finding.Finding {
 		})
 	}
 	ofConfig, s := configFindings(c.Config)
+	if slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Data.TanistSettings != "" }) {
+		inForce := InForce(c)
+		s.Sync, s.Backups = inForce.Sync, inForce.Backups
+	}
 	all = slices.Concat(all, ofConfig, keyfindings.OfCluster(now, &c, s.Postgres.UseSlots),
 		keyfindings.OfSites(&c, &s.Sync), keyfindings.OfBackups(now, &c, &s), tagFindings(&c))
 	all = merge(all, len(c.Members))

@@ -93,7 +93,7 @@ func (l Lag) MarshalJSON() ([]byte, error) {
 
 // Of describes c, whose name is scope.
 func Of(scope string, c dcs.Cluster) Cluster {
-	settings := SettingsOf(c.Config)
+	settings := InForce(c)
 	out := Cluster{Members: []Member{}, Pause: settings.Paused, Scope: scope}
 	if until := settings.PausedUntil; !until.IsZero() {
 		out.PauseUntil = isotime.Format(until)

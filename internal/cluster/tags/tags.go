@@ -2,7 +2,23 @@
 // a string, and every reader has to come to the same result.
 package tags
 
-import "github.com/tanist-ha/tanist/internal/config/document"
+import (
+	"reflect"
+
+	"github.com/tanist-ha/tanist/ha/nodeapi"
+	"github.com/tanist-ha/tanist/internal/config/document"
+)
+
+// Parse reads the tags that a member publishes.
+func Parse(all map[string]any) nodeapi.Tags {
+	failover, sync := Failover(all), Sync(all)
+	return nodeapi.Tags{
+		NoFailover: failover.Never, FailoverPriority: failover.Priority,
+		NoSync: sync.Never, SyncPriority: sync.Priority,
+		NoLoadBalance: True(all["noloadbalance"]), CloneFrom: True(all["clonefrom"]),
+		NoStream: True(all["nostream"]), ReplicateFrom: ReplicateFrom(all), All: all,
+	}
+}
 
 // Rank combines a pair of tags: a flag such as nofailover, and its priority.
 type Rank struct {
@@ -37,9 +53,18 @@ func True(tag any) bool {
 	return ok && n != 0
 }
 
+// Equals reports whether a tag is the number n.
+func Equals(tag any, n int) bool {
+	have, ok := parseInteger(tag)
+	return ok && have == int64(n)
+}
+
 func parseInteger(tag any) (int64, bool) {
-	if n, ok := tag.(int); ok { // set by an embedding program
-		return int64(n), true
+	switch v := reflect.ValueOf(tag); { // an embedding program may use any of Go's integers
+	case v.CanInt():
+		return v.Int(), true
+	case v.CanUint():
+		return int64(v.Uint()), true
 	}
 	return document.IntegerOf(tag, "")
 }

@@ -11,6 +11,7 @@ func TestRank(t *testing.T) {
 		{nil, nil, Rank{Priority: 1}},
 		{nil, 2, Rank{Priority: 2}},
 		{nil, int64(2), Rank{Priority: 2}},
+		{nil, uint8(2), Rank{Priority: 2}},
 		{nil, 2.0, Rank{Priority: 2}},
 		{nil, "2", Rank{Priority: 2}},
 		{nil, " 0x10 ", Rank{Priority: 16}},

@@ -15,7 +15,7 @@ import (
 
 // backupModes say what can be restored, with times in the zone of the schedule.
 func backupModes(s Snapshot, findings []finding.Finding) (modes []Mode) {
-	zone, _ := schedule.Zone(overview.SettingsOf(s.Cluster.Config).Backups) // a mistake is a finding
+	zone, _ := schedule.Zone(overview.InForce(s.Cluster).Backups) // a mistake is a finding
 	show := func(t time.Time) string { return isotime.ForPeople(t.In(zone)) }
 	if from := schedule.RestorableFrom(&s.Cluster); !from.IsZero() {
 		text := "restorable from " + show(from.Add(time.Minute-time.Second)) // rounded up

@@ -123,7 +123,7 @@ func modesOf(s Snapshot) []Mode {
 			modes = append(modes, Mode{text, level})
 		}
 	}
-	settings := overview.SettingsOf(s.Cluster.Config)
+	settings := overview.InForce(s.Cluster)
 	add(settings.Sync.Mode == synchronous.Quorum, Unknown, "quorum commit")
 	add(settings.Sync.On() && settings.Sync.Mode != synchronous.Quorum, Unknown, "synchronous")
 	add(settings.Sync.On() && settings.Sync.Strict, Unknown, "strict mode")

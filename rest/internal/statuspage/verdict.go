@@ -109,7 +109,7 @@ func withSuccessors(s Snapshot, successors, members []Member, findings []finding
 
 // currentTrouble is the verdict on a cluster that has no store, or no working leader.
 func currentTrouble(s Snapshot, members []Member, findings []finding.Finding) (v Verdict, found bool) {
-	leader, settings := s.Cluster.LeaderName(), overview.SettingsOf(s.Cluster.Config)
+	leader, settings := s.Cluster.LeaderName(), overview.InForce(s.Cluster)
 	blocked, why, isBlocked := obstacleOf(leader, findings)
 	lost, isLost := firstOfKind(s.Self.Findings, finding.StoreMajorityLost)
 	switch answer := s.Answers[leader]; {

@@ -51,7 +51,7 @@ func obstacleOf(member string, findings []finding.Finding) (obstacle, finding.Fi
 // writesOf goes by the members' answers, not by the leader key: in failsafe mode and in maintenance
 // mode a primary runs without one. A primary that does not answer may still serve its clients.
 func writesOf(s Snapshot, findings []finding.Finding) Mode {
-	settings, leader := overview.SettingsOf(s.Cluster.Config), s.Cluster.LeaderName()
+	settings, leader := overview.InForce(s.Cluster), s.Cluster.LeaderName()
 	if primary := primaryOf(s); primary != "" {
 		if o, _, found := obstacleOf(primary, findings); found {
 			return o.writes
@@ -97,7 +97,7 @@ func primaryOf(s Snapshot) (name string) {
 // comes only when that has lasted. The answers rest on observations of different ages, so a standby
 // may report its stream before the primary does.
 func awaitsStandby(s Snapshot, primary string) bool {
-	sync := overview.SettingsOf(s.Cluster.Config).Sync
+	sync := overview.InForce(s.Cluster).Sync
 	if !sync.On() || !sync.Strict || len(s.Answers[primary].Receivers) > 0 {
 		return false
 	}
