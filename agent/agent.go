@@ -194,6 +194,9 @@ func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 // one part fails, the others are still reloaded. To make POST /reload do the same, call Reload from
 // Config.REST.Reload.
 //
+// The tags in settings replace the member's tags. So a program can bar its member from promotion
+// for a while with Tags.NoFailover, as the example shows.
+//
 // With a Config.Node.Parse of your own, settings must be its result for the present dynamic
 // configuration: they replace all that is in effect.
 func (a *Agent) Reload(settings ha.Settings, passwords map[string]string) error {

@@ -18,7 +18,8 @@ type Rule struct {
 
 // Wait is the verdict of a custom rule that blocks the rules after it, and says why. The rule is
 // evaluated again after each event, and at until. From then on it counts as passed. A zero until
-// means that the wait has no deadline.
+// means that the wait has no deadline. Keep a wait in the section vacant short: see
+// [Rulebook.Insert].
 func Wait(why string, until time.Time) Verdict { return rules.Wait(why, until) }
 
 // RuleID is the stable name of a rule, for example "vacant.behind".
@@ -65,6 +66,11 @@ func After(id RuleID) Place { return Place{id: id, after: true} }
 // A check returns [Pass], [Wait] or [Act]. It must depend only on its arguments, use no clock or
 // network, and change nothing. It is called at each event, and at each time that a rule has named.
 // All members of a cluster should have the same rules. Package hatest runs them in simulated time.
+//
+// A rule may delay this member's promotion by some seconds, but cannot bar it. The other members do
+// not know its verdict. They still wait for this member if it has the most WAL or is the synchronous
+// standby, so the cluster has no primary for as long as the rule waits. To bar a member, also for a
+// while, set [Tags].NoFailover and call [Node.Reload], or Reload of its agent.
 func (b *Rulebook) Insert(at Place, rules ...Rule) (*Rulebook, error) {
 	ids := b.IDs()
 	for _, r := range rules {

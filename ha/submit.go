@@ -95,8 +95,13 @@ func Ask[R any](ctx context.Context, node Asker, c CommandFor[R]) (R, error) {
 	return nodeapi.ReplyTo(c, a), err
 }
 
-// Reload makes s the settings, after the local file was read again. A node that has ended ignores
-// it.
+// Reload makes s the settings, for example to change a tag. The member publishes the change shortly
+// after Reload has returned. A node that has ended ignores it.
+//
+// s must be what Config.Parse now returns for the present dynamic configuration, because the next
+// change of that configuration replaces s. Do not derive s from Status().Settings: there, each tag
+// is set in both forms of [Tags], so clearing one form leaves it on. If the node belongs to an
+// agent, call the agent's Reload instead.
 func (n *Node) Reload(s Settings) {
 	select {
 	case n.events <- SettingsChanged{Settings: s}:

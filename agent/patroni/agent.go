@@ -38,7 +38,8 @@ type Config struct {
 	Warnings []config.Warning
 	// Change can modify the configuration from the file before the agent is created, for example to
 	// add rules or hooks. It may be nil. If a reload finds a changed section restapi, that section
-	// replaces the modified one.
+	// replaces the modified one. To change a setting or a tag, wrap Node.Parse: each reload calls
+	// it again. The field Settings has no effect, because the file provides Node.Parse.
 	Change   func(*agent.Config)
 	Unfenced bool         // run without a guard
 	Logger   *slog.Logger // the default of New is slog.Default
@@ -149,6 +150,9 @@ func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 	cfg.Unfenced = c.Unfenced
 	if c.Change != nil {
 		c.Change(&cfg)
+	}
+	if cfg.Node.Parse != nil {
+		cfg.Node.Parse = a.live.useParse(cfg.Node.Parse)
 	}
 	if a.node, err = agent.New(ctx, cfg); err != nil {
 		return err

@@ -17,6 +17,11 @@ type liveConfig struct {
 	// tlsParent has the folder with the certificates from the initial secret. It is "" without one.
 	tlsParent string
 
+	// parse is Parse, or what Config.Change has put in its place. parsing is held while it runs, so
+	// that a reload cannot put an older dynamic configuration back into lastDynamic.
+	parse   ha.Parse
+	parsing sync.Mutex
+
 	mu          sync.Mutex
 	cfg         *config.Config
 	lastDynamic []byte // the dynamic configuration that was merged last
@@ -26,7 +31,9 @@ type liveConfig struct {
 }
 
 func newLiveConfig(from config.Options, cfg *config.Config) *liveConfig {
-	return &liveConfig{from: from, initial: cfg, cfg: cfg}
+	l := &liveConfig{from: from, initial: cfg, cfg: cfg}
+	l.parse = l.Parse
+	return l
 }
 
 // placeTLSFiles keeps the certificates with the agent's other files. It must be the first call.
@@ -67,12 +74,37 @@ func (l *liveConfig) Parse(raw []byte) (ha.Settings, error) {
 	return l.withServerTLS(s), err
 }
 
-// settings merges the local configuration with the dynamic one that was merged last.
-func (l *liveConfig) settings() (s ha.Settings, dynamic []byte, err error) {
+// useParse makes reloads go through the program's own parse too, which would otherwise be bypassed
+// until the dynamic configuration changes. It returns the node's ha.Parse.
+func (l *liveConfig) useParse(parse ha.Parse) ha.Parse {
+	l.parse = parse
+	return func(raw []byte) (ha.Settings, error) {
+		l.parsing.Lock()
+		defer l.parsing.Unlock()
+		s, err := parse(raw)
+		if err == nil {
+			l.mu.Lock()
+			l.lastDynamic = raw
+			l.mu.Unlock()
+		}
+		return s, err
+	}
+}
+
+// dynamic returns the dynamic configuration that was merged last.
+func (l *liveConfig) dynamic() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s, err = l.cfg.Dynamic(l.lastDynamic)
-	return l.withServerTLS(s), l.lastDynamic, err
+	return l.lastDynamic
+}
+
+// settings merges the local configuration with the dynamic one that was merged last.
+func (l *liveConfig) settings() (s ha.Settings, dynamic []byte, err error) {
+	l.parsing.Lock()
+	defer l.parsing.Unlock()
+	dynamic = l.dynamic()
+	s, err = l.parse(dynamic)
+	return s, dynamic, err
 }
 
 // deliver passes the current settings to apply. If the node parses another dynamic configuration

@@ -98,6 +98,29 @@ func TestReloadKeepsAConcurrentChange(t *testing.T) {
 	}
 }
 
+// A program that wraps Node.Parse, for example to set a tag, keeps its change over a reload.
+func TestReloadCallsTheProgramsParse(t *testing.T) {
+	cfg, _, err := config.Load(config.Options{Environ: []string{"PATRONI_SCOPE=s"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	live, isBarred := newLiveConfig(config.Options{}, cfg), false
+	parse := live.useParse(func(raw []byte) (ha.Settings, error) {
+		s, err := live.Parse(raw)
+		s.Tags.NoFailover = isBarred
+		return s, err
+	})
+	inForce, err := parse([]byte(`{"ttl":77}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	isBarred = true
+	err = live.deliver(func(s ha.Settings) error { inForce = s; return nil })
+	if err != nil || !inForce.Tags.NoFailover || inForce.TTL != 77*time.Second {
+		t.Errorf("tags %+v, ttl %v, %v", inForce.Tags, inForce.TTL, err)
+	}
+}
+
 // A reload reads the file of a password again, and keeps the last password while the file is empty.
 //
 //evidence:wrong-setting

@@ -15,7 +15,7 @@ import (
 func (l *liveConfig) checkStart() error {
 	next, _, err := l.read(config.Checks{Programs: true, Files: true})
 	if err == nil {
-		_, dynamic, _ := l.settings()
+		dynamic := l.dynamic()
 		_, err = next.Dynamic(dynamic)
 	}
 	if err != nil {

@@ -115,7 +115,7 @@ func (t *tlsTrial) checkServerCertificate(ctx context.Context) error {
 	if t.next.TLS.PostgreSQL == t.cfg.TLS.PostgreSQL {
 		return nil
 	}
-	_, dynamic, _ := t.live.settings()
+	dynamic := t.live.dynamic()
 	s, err := t.next.Dynamic(dynamic)
 	if err != nil {
 		return err
