@@ -505,3 +505,16 @@ func TestMistypedSynchronousMode(t *testing.T) {
 		t.Errorf("%v, %q", s.Sync, s.Notices)
 	}
 }
+
+// Patroni takes the keys of a mapping as the methods, in the order in which they are written.
+func TestReplicaMethodsAsAMapping(t *testing.T) {
+	c := mustLoad(t, "postgresql:\n  create_replica_methods: {wal_g: null, basebackup: {checkpoint: fast}}\n"+
+		"  wal_g: {command: fetch}\n")
+	s, err := c.Dynamic([]byte(`{}`))
+	if m := s.Postgres.ReplicaMethods; err != nil || len(m) != 2 || m[0].Command != "fetch" || m[1].Name != "basebackup" {
+		t.Errorf("methods %+v, %v", m, err)
+	}
+	if len(s.Notices) != 1 || !strings.Contains(s.Notices[0], "[wal_g, basebackup], and the options below") {
+		t.Errorf("notices %q", s.Notices)
+	}
+}

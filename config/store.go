@@ -20,7 +20,7 @@ var storeReaders = []struct {
 	{"etcd3", func(c *Config, s *document.Section, _ environ) { c.Etcd3 = readEtcd(s, "etcd3") }},
 	{"etcd", func(c *Config, s *document.Section, _ environ) { c.Etcd3 = readEtcd(s, "etcd") }},
 	{"consul", func(c *Config, s *document.Section, env environ) { c.Consul = readConsul(s, env) }},
-	{"zookeeper", func(c *Config, s *document.Section, _ environ) { c.ZooKeeper = readZooKeeper(s) }},
+	{"zookeeper", func(c *Config, s *document.Section, _ environ) { c.ZooKeeper = readZooKeeper(s, c.Namespace) }},
 	{"exhibitor", func(c *Config, s *document.Section, _ environ) { c.ZooKeeper = readExhibitor(s) }},
 	{"embedetcd", func(c *Config, s *document.Section, _ environ) { c.EmbedEtcd = readEmbedEtcd(s, c) }},
 	{"kubernetes", (*Config).readKubernetes},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -47,7 +48,7 @@ var (
 	aclSchemes = []string{"digest", "x509", "ip", "world", "auth", "sasl"}
 )
 
-func readZooKeeper(s *document.Section) *ZooKeeper {
+func readZooKeeper(s *document.Section, namespace string) *ZooKeeper {
 	if !s.Present() {
 		return nil
 	}
@@ -55,7 +56,7 @@ func readZooKeeper(s *document.Section) *ZooKeeper {
 		return readExhibitor(s.Sub("exhibitor"))
 	}
 	z := readZooKeeperAccess(s)
-	for _, h := range s.Words("hosts") {
+	for _, h := range withoutChroot(s, namespace) {
 		hp, err := ParseHostPort(h, 2181)
 		if err != nil {
 			s.Reader.Fail(s.At("hosts"), err.Error(), "write HOST:PORT")
@@ -68,6 +69,21 @@ func readZooKeeper(s *document.Section) *ZooKeeper {
 	}
 	s.Done()
 	return z
+}
+
+// withoutChroot reads hosts, and reports a chroot as an error. Patroni joins the hosts with commas,
+// and takes all from the first slash on as the chroot.
+func withoutChroot(s *document.Section, namespace string) []string {
+	hosts := s.Words("hosts")
+	joined := strings.Join(hosts, ",")
+	servers, chroot, hasPath := strings.Cut(joined, "/")
+	if !hasPath || strings.Contains(joined, "://") || strings.Contains(joined, "@") { // those are URLs
+		return hosts
+	}
+	s.Reader.Fail(s.At("hosts"), "has the chroot /"+chroot+", which is not supported",
+		"remove it from hosts, and write the top-level key namespace: "+path.Join("/", chroot, namespace)+
+			", which names the same nodes")
+	return strings.FieldsFunc(servers, func(r rune) bool { return r == ',' })
 }
 
 // readExhibitor reads the section exhibitor, which may hold all of zookeeper's settings beside its

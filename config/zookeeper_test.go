@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,5 +57,18 @@ func TestZooKeeperSection(t *testing.T) {
 				t.Errorf("want -, got +:\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestChrootNamesTheNamespace(t *testing.T) {
+	for yaml, want := range map[string]string{
+		"zookeeper: {hosts: [a, 'b:2181/databases']}":             "namespace: /databases/service,",
+		"zookeeper: {hosts: 'a,b/db/prod'}\nnamespace: /patroni/": "namespace: /db/prod/patroni,",
+		"zookeeper: {hosts: a/db}\nnamespace: /":                  "namespace: /db,",
+	} {
+		_, _, err := Load(Options{Environ: []string{"PATRONI_CONFIGURATION=" + yaml}})
+		if e, ok := errors.AsType[*Error](err); !ok || !strings.Contains(e.Hint, want) {
+			t.Errorf("%s: %v, want the hint %s", yaml, err, want)
+		}
 	}
 }

@@ -54,7 +54,7 @@ func (a *app) configuration() (*config.Config, error) {
 	if cfg == nil {
 		return nil, problems
 	}
-	ofAPI, err := wire.UnreadSecrets(problems, url != "")
+	ofAPI, err := wire.ClientProblems(problems, url != "")
 	for _, problem := range ofAPI { // commands such as list work without those
 		fmt.Fprintln(a.err, "warning:", problem)
 	}

@@ -215,7 +215,12 @@ func TestTickWithoutConf(t *testing.T) {
 		set    time.Duration // zookeeper.tick_time
 		want   time.Duration // what a ttl of a second becomes
 		warned bool
+		auth   []zookeeper.Auth
 	}{
+		"login required": {
+			tick: 4 * time.Second, want: 20 * time.Second, auth: []zookeeper.Auth{{Scheme: "digest", Credential: "a:b"}},
+			limits: []string{"enforce.auth.enabled=true", "enforce.auth.schemes=digest"},
+		},
 		"long":       {tick: 5 * time.Second, want: 25 * time.Second},
 		"short":      {tick: 300 * time.Millisecond, want: 1500 * time.Millisecond},
 		"configured": {tick: 300 * time.Millisecond, set: time.Second, want: 5 * time.Second},
@@ -233,7 +238,7 @@ func TestTickWithoutConf(t *testing.T) {
 			})[0]
 			var log servertest.Log
 			logger := slog.New(slog.NewTextHandler(&log, nil))
-			b := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Tick: tc.set, Logger: logger})
+			b := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Tick: tc.set, Auth: tc.auth, Logger: logger})
 			x := session(t, b, time.Second)
 			warned := strings.Contains(log.String(), "does not report its tickTime")
 			if x.TTL() != tc.want || warned != tc.warned {

@@ -69,12 +69,26 @@ func (s *session) refreshTick() {
 	b.life.Go(func() {
 		defer s.tickRefreshLock.Unlock()
 		b.learnTicks(b.life.Context(), b.serversWithUnknownTick(), dialTimeout)
+		b.warnIfTickIsAssumed()
 		if tick := b.longestTick(s.requestedTTL); s.proof.raiseTick(tick) {
 			b.cfg.Logger.Warn("a ZooKeeper server has a longer tickTime than the others: "+
 				"renewals take longer from now on (hint: give all servers the same tickTime, "+
 				"and restart this agent if ttl is less than five of these ticks)", "tick", tick)
 		}
 	})
+}
+
+// warnIfTickIsAssumed warns once if a session is open, and yet no server has revealed its tick. If
+// the real tick is longer than the default, a lease may outlast its session.
+func (b *Backend) warnIfTickIsAssumed() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.ticks)+len(b.provisionalTicks) > 0 || b.cfg.Tick != 0 || b.warnedOfEstimate || b.life.Context().Err() != nil {
+		return
+	}
+	b.warnedOfEstimate = true
+	b.cfg.Logger.Warn("ZooKeeper does not report its tickTime, and the sessions that probe it have failed: "+
+		"using the default (hint: set zookeeper.tick_time, or add conf to 4lw.commands.whitelist)", "tick", defaultTick)
 }
 
 // longestTick returns the longest known tick. Provisional estimates can only make it longer.
@@ -183,7 +197,8 @@ func (b *Backend) tickFromSessionLimits(ctx context.Context, server string) tick
 }
 
 // probeGrantedTimeout opens a session with the requested timeout, ends it, and returns the timeout
-// that was granted.
+// that was granted. It logs in, because a server that enforces authentication rejects even the
+// request to end the session otherwise.
 func (b *Backend) probeGrantedTimeout(
 	ctx context.Context, server string, requested time.Duration,
 ) (time.Duration, error) {
@@ -193,7 +208,7 @@ func (b *Backend) probeGrantedTimeout(
 	if err != nil {
 		return 0, err
 	}
-	c, err := newConn(limited, raw, server, sessionInfo{timeout: requested}, nil)
+	c, err := newConn(limited, raw, server, sessionInfo{timeout: requested}, b.cfg.Auth)
 	if err != nil {
 		return 0, err
 	}

@@ -87,7 +87,7 @@ func load(path string, environ []string) (*config.Config, error) {
 	if cfg == nil || !wire.HasWholeStore(cfg) {
 		return nil, cmp.Or(problems, wire.ErrNoStore)
 	}
-	ofAPI, ofStore := wire.UnreadSecrets(problems, false)
+	ofAPI, ofStore := wire.ClientProblems(problems, false)
 	if err := errors.Join(append(ofAPI, ofStore)...); err != nil {
 		return nil, err
 	}

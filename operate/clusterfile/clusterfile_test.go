@@ -44,6 +44,16 @@ func TestOpenSaysWhatTheFileLacks(t *testing.T) {
 		store:                                    "names no cluster",
 		"scope: a":                               wire.ErrNoStore.Error(),
 		"scope: a\nkubernetes: {labels: {a: b}}": "no client for Kubernetes",
+
+		// No host is dropped in silence.
+		"scope: a\nzookeeper: {hosts: ['127.0.0.1:1', '127.0.0.1:2/databases']}": "chroot /databases",
+		"scope: a\nzookeeper: {hosts: ['127.0.0.1:1', '127.0.0.1:x']}":           "zookeeper.hosts",
+		"scope: a\netcd3: {hosts: ['127.0.0.1:1', '127.0.0.1:x']}":               "etcd3.hosts",
+		"scope: a\netcd3: {hosts: ['127.0.0.1:1', 'http://127.0.0.1:x']}":        "etcd3.hosts",
+		"scope: a\netcd3: {hosts: ['127.0.0.1:1', [b]]}":                         "etcd3.hosts",
+		"scope: a\nconsul: {host: '127.0.0.1:x'}":                                "consul.host",
+		"scope: a\nembedetcd: {hosts: ['127.0.0.1:1', '127.0.0.1:x']}":           "embedetcd.hosts",
+
 		store + "scope: a\ntls: {secret_file: /nonexistent}":                                  "secret_file",
 		store + "scope: a\nctl: {authentication: {username: a, password_file: /nonexistent}}": "password_file",
 	} {

@@ -39,7 +39,7 @@ func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 	sr.reportLocalOverrides(fromDynamic, shared, params)
 	pg.Parameters, pg.RecoveryConf = sr.splitRecovery(s, params)
 	pg.BaseBackup = sr.readBaseBackupOptions(s)
-	pg.ReplicaMethods = sr.readReplicaMethods(s, methodNames(s))
+	pg.ReplicaMethods = sr.readReplicaMethods(s, sr.methodNames(s))
 	sr.result.Standby.Methods = sr.readReplicaMethods(s, sr.remoteMethods)
 	pg.Rewind, pg.Roles = sr.readRewindOptions(s), sr.readRoles(fromDynamic, s)
 	sr.checkCommandQuotes(*pg)

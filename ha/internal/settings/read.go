@@ -144,7 +144,7 @@ func (sr *settingsReader) readStandbyCluster(s *document.Section) {
 	}
 	sr.result.StandbyCluster = true
 	readScalars(&sr.result, s)
-	sr.remoteMethods = methodNames(s)
+	sr.remoteMethods = sr.methodNames(s)
 	sr.result.Sync.Mode = synchronous.Off
 }
 

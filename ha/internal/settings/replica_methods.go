@@ -2,6 +2,7 @@ package settings
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tanist-ha/tanist/internal/config/document"
 	"github.com/tanist-ha/tanist/postgres"
@@ -27,9 +28,19 @@ func (sr *settingsReader) readReplicaMethods(s *document.Section, names []string
 	return out
 }
 
-// methodNames reads create_replica_methods, also under its older name.
-func methodNames(s *document.Section) []string {
-	return s.Words(document.Alias(s, "create_replica_methods", "create_replica_method"))
+// methodNames reads create_replica_methods, also under its older name. As in Patroni, a mapping
+// stands for the list of its keys, and its values have no effect.
+func (sr *settingsReader) methodNames(s *document.Section) []string {
+	key := document.Alias(s, "create_replica_methods", "create_replica_method")
+	mapping, isMapping := s.Get(key).(map[string]any)
+	if !isMapping {
+		return s.Words(key)
+	}
+	names := s.Reader.Tree.Ordered(s.At(key), mapping)
+	sr.Notice("%s is a mapping, so its keys are used as the list [%s], and the options below them have no effect; "+
+		"write it as a list, and put the options of a method under postgresql.METHOD",
+		document.ShowPath(s.At(key)), strings.Join(names, ", "))
+	return names
 }
 
 // methodFlags configure the agent. As in Patroni, they are also passed to the command, unless

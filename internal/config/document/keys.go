@@ -149,9 +149,14 @@ func MarkSettings(s *Section) {
 		warnDuplicateParameters(&Section{Reader: s.Reader, Path: s.At("parameters"), Values: params})
 	}
 	for _, key := range []string{"create_replica_methods", "create_replica_method"} {
-		if list, ok := s.Values[key].([]any); ok {
-			for _, m := range list {
+		switch methods := s.Values[key].(type) {
+		case []any:
+			for _, m := range methods {
 				s.Known[Text(m)] = true
+			}
+		case map[string]any:
+			for name := range methods {
+				s.Known[name] = true
 			}
 		}
 	}

@@ -46,11 +46,19 @@ var (
 	apiSecret   = regexp.MustCompile(`(?i)^(patroni_)?(ctl[._]|restapi[._](authentication|password))`)
 )
 
-// UnreadSecrets picks from the problems of config.Load the files with secrets that a client needs
-// for the REST API, and for the DCS. Mistakes in other sections are left for the agent to report.
-func UnreadSecrets(problems error, hasOtherStore bool) (ofAPI []error, ofStore error) {
+// storeAddress matches the keys and variables that say where the DCS is.
+var storeAddress = regexp.MustCompile(`(?i)^(patroni_)?(etcd3?|consul|zookeeper|(zookeeper\.)?exhibitor|embedetcd)` +
+	`[._](hosts?|url|proxy|port)(\[\d+\])?$`)
+
+// ClientProblems picks from the problems of config.Load those that concern a client: the files with
+// secrets for the REST API and for the DCS, and the addresses of the DCS. With only the other
+// addresses, a client might work on other keys than the members. The remaining mistakes are left
+// for the agent to report.
+func ClientProblems(problems error, hasOtherStore bool) (ofAPI []error, ofStore error) {
 	for _, each := range document.Errors(problems) {
 		switch e, ok := errors.AsType[*config.Error](each); {
+		case ok && storeAddress.MatchString(e.Key) && !hasOtherStore:
+			return ofAPI, e
 		case !ok || !secretfile.IsKey(e.Key):
 		case tlsSecret.MatchString(e.Key), storeSecret.MatchString(e.Key) && !hasOtherStore:
 			return ofAPI, e
