@@ -32,8 +32,9 @@ func Run(ctx context.Context, cfg Config) error {
 }
 
 // Run runs the node until ctx ends: then PostgreSQL is stopped, and the leader key handed over. It
-// returns an error if the node must not continue; PostgreSQL is then left as it was. It closes the
-// agent.
+// returns an error if the node must not continue; PostgreSQL is then left as it was. Whether starting
+// again can help is told by [ha.ErrNameTaken], [ha.ErrOtherCluster] and [ha.ErrShutdownTimeout].
+// Run closes the agent, also if a panic unwinds it. The guard then stays armed.
 func (a *Agent) Run(ctx context.Context) error {
 	defer func() { _ = a.Close() }()
 	ctx, stop := context.WithCancel(ctx)
@@ -132,10 +133,14 @@ func (a *Agent) recordDeparture(ctx context.Context, runErr error) {
 func (a *Agent) Close() (err error) {
 	a.closeOnce.Do(func() {
 		defer logqueue.Flush(a.log)
+		cancelled, cancel := context.WithCancel(context.Background())
+		cancel()
 		if a.server != nil {
-			cancelled, cancel := context.WithCancel(context.Background())
-			cancel()
 			_ = a.server.Shutdown(cancelled) // cuts open connections at once
+		}
+		if a.store != nil {
+			// After a panic the session is still open. It must expire, as the server may still run.
+			_ = a.store.Close(cancelled)
 		}
 		if a.hooks != nil {
 			a.hooks.Close()

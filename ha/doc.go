@@ -177,6 +177,25 @@
 //
 // The example of Network in package nodetest does all of this without a server.
 //
+// # Panics
+//
+// Nothing in tanist recovers from a panic of your code, because a node that has left a step half
+// done must not go on deciding. What a panic does depends on the goroutine of the call:
+//
+//   - A rule, [Hooks], [Recorder], the function given to [Node.Suspend], and the methods of a port
+//     that take no context (such as Clock.Now) can be called by [Node.Run], and then unwind it.
+//   - Config.OnRole, [Parse], [Cache], the logger and the other methods of a port run on goroutines
+//     of the node. A panic there ends the process.
+//   - The function given to [Node.Wait], and the body of a loop over [Node.Changes], run on your own
+//     goroutine. The node is not affected.
+//
+// In the first two cases the node ends as if its process were killed: it does not stop PostgreSQL,
+// release the leader key or disarm the guard. The guard stops a primary before another member can
+// be promoted. If you recover around Run, later calls to the node return [ErrStopped]. Close its
+// ports, the Store with a cancelled context so that its keys expire. A new node adopts the server.
+//
+// # Inspecting a node
+//
 // To inspect a node, call [Node.Status] (a snapshot that never changes), [Node.Wait] (the next one
 // that fits) and [Node.Explain] (why).
 package ha

@@ -71,9 +71,6 @@ type Node struct {
 	supersedeConfigure func() // marks the latest Configure; owned by Run
 }
 
-// ErrStopped is returned by calls to a node that has ended.
-var ErrStopped = errors.New("the node has stopped")
-
 // NewNode checks cfg and returns a node that does nothing until Run.
 func NewNode(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
@@ -151,9 +148,11 @@ func (c *Config) self() Self {
 }
 
 // Run runs the node until ctx ends. Then it stops the server cleanly, hands over, and returns. It
-// returns an error only if continuing would be wrong (another cluster's data, a name that is
-// taken), or if the clean shutdown takes longer than ShutdownTimeout. PostgreSQL is then left as it
-// was. A node runs only once.
+// returns an error only if continuing would be wrong ([ErrOtherCluster], [ErrNameTaken], a failed
+// bootstrap), or if the clean shutdown takes too long ([ErrShutdownTimeout]). PostgreSQL is then
+// left as it was. A node runs only once.
+//
+// If a panic unwinds Run, the node has ended: see "Panics" in the comment of the package.
 func (n *Node) Run(ctx context.Context) error {
 	if n.hasRun.Swap(true) {
 		return errors.New("run the node: it is already running, or has run; create a new one")
@@ -168,8 +167,7 @@ func (n *Node) Run(ctx context.Context) error {
 	root, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(ErrStopped)
 	err := n.loop(ctx, root)
-	close(n.ended)
-	if errors.Is(err, errShutdownTimeout) {
+	if errors.Is(err, ErrShutdownTimeout) {
 		stop(ErrStopped)
 		n.requestGroup.Wait()
 		n.waitTask(cancelledTaskGrace)
@@ -181,15 +179,13 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// errShutdownTimeout ends a shutdown that takes too long.
-var errShutdownTimeout = errors.New("the server did not stop in time; it was left as it is")
-
 // cancelledTaskGrace is how long Run waits for a cancelled task after the shutdown has timed out. A
 // task past its point of no return ends later, and its result is dropped.
 const cancelledTaskGrace = time.Second
 
 // loop takes events one by one until the machine is done.
 func (n *Node) loop(ctx, root context.Context) error {
+	defer close(n.ended) // also after a panic, so that no caller waits for this node any longer
 	exits, disturbed := n.cfg.Postgres.Exits(), n.cfg.Postgres.Disturbed()
 	hints, lost := n.cfg.Store.Hints(), n.cfg.Fence.Lost()
 	done := ctx.Done()
@@ -231,7 +227,7 @@ func (n *Node) loop(ctx, root context.Context) error {
 					giveUp = fired
 				}
 			case <-giveUp:
-				return errShutdownTimeout
+				return ErrShutdownTimeout
 			}
 		}
 		next = n.step(root, e)
@@ -240,7 +236,7 @@ func (n *Node) loop(ctx, root context.Context) error {
 		}
 	}
 	if p := n.machine.view.Fatal; p != "" {
-		return errors.New(p)
+		return fatalError{p, fatalKinds[n.machine.last.Reason.Rule]}
 	}
 	return nil
 }

@@ -395,7 +395,7 @@ func TestShutdownTimeout(t *testing.T) {
 			err := <-r.ended
 			took := r.Now().Sub(asked)
 			isOnTime := took >= time.Minute && took <= time.Minute+5*time.Second
-			if err == nil || !strings.Contains(err.Error(), "left as it is") || !isOnTime {
+			if !errors.Is(err, ha.ErrShutdownTimeout) || !isOnTime {
 				t.Errorf("after %v: %v", took, err)
 			}
 			if _, err := r.Submit(t.Context(), ha.Look{}); !errors.Is(err, ha.ErrStopped) {
@@ -416,7 +416,7 @@ func TestFatal(t *testing.T) {
 			}
 		})
 		err := <-r.ended
-		if err == nil || !strings.Contains(err.Error(), "belongs to a different cluster") || server.pid != 4711 {
+		if !errors.Is(err, ha.ErrOtherCluster) || !strings.HasPrefix(err.Error(), "system ID mismatch") || server.pid != 4711 {
 			t.Errorf("%v; pid %d", err, server.pid)
 		}
 	})

@@ -21,7 +21,7 @@ func (n *Node) Suspend(ctx context.Context, away time.Duration, replace func() e
 	}
 	for {
 		var why string
-		var err error
+		err := ErrStopped // unless replace returns: a panic ends the node
 		var changed <-chan struct{}
 		done := make(chan struct{})
 		attempt := func() {

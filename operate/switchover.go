@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
@@ -51,7 +53,8 @@ var ErrOtherLeader = errors.New("does not lead")
 
 // Switchover hands the leader's role to another member, and loses no commit. It returns when that
 // member runs as the leader, or at once if the switchover is scheduled. If the leader is lost
-// meanwhile, and replaced by a failover, the error says so: commits may be lost then.
+// meanwhile, and replaced by a failover, the error says so: commits may be lost then. The
+// loser of two simultaneous calls gets a [Refusal] of the kind [Conflict].
 func (c *Cluster) Switchover(ctx context.Context, o HandoverOptions) error {
 	return leaderChange{c, o, handover.Switchover}.run(ctx)
 }
@@ -229,6 +232,9 @@ func (c leaderChange) checkTime(keys dcs.Cluster) error {
 	return nil
 }
 
+// lostRaceHint is the advice for the loser of two simultaneous requests.
+const lostRaceHint = "check with tanistctl list who is the leader before asking again"
+
 // deliver sends the change to a member. If that does not respond, it writes the request to the
 // store, where the members find it. The message is empty if that has only scheduled the change.
 func (c leaderChange) deliver(ctx context.Context, keys dcs.Cluster) (message string, err error) {
@@ -236,11 +242,13 @@ func (c leaderChange) deliver(ctx context.Context, keys dcs.Cluster) (message st
 		return c.replaceDeadKey(ctx, keys)
 	}
 	message, err = c.sendAndWatch(ctx, keys)
-	switch _, isAnswer := errors.AsType[*restclient.Refusal](err); {
+	switch no, isAnswer := errors.AsType[*restclient.Refusal](err); {
 	case err == nil:
 		return message, nil
 	case ctx.Err() != nil:
 		return "", ctx.Err()
+	case isAnswer && (no.Code == http.StatusConflict || no.Reason == restapi.OtherLeader):
+		return "", refuseFor(Conflict, err).hinted(lostRaceHint)
 	case isAnswer:
 		return "", fromMember(err)
 	}
@@ -299,7 +307,10 @@ func (c leaderChange) write(ctx context.Context, keys dcs.Cluster) error {
 	if len(c.AssumeStopped) > 0 {
 		request.AssumeStopped, request.AssumedAt = strings.Join(c.AssumeStopped, ","), keys.Version
 	}
-	if err := c.keys.PutFailover(ctx, prev, request); err != nil {
+	switch err := c.keys.PutFailover(ctx, prev, request); {
+	case errors.Is(err, dcs.ErrConflict):
+		return refuseFor(Conflict, fmt.Errorf("write the %s request: %w", c.action, err)).hinted(lostRaceHint)
+	case err != nil:
 		return withHint(fmt.Errorf("write the %s request: %w", c.action, err),
 			"check with tanistctl list whether it was carried out before asking again")
 	}

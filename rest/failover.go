@@ -179,6 +179,9 @@ func (h *Handler) executeLeaderChange(
 	}
 	started := h.Node.Now() // the node may refuse before the write returns
 	before, err := h.putFailover(r.Context(), before, failover)
+	if errors.Is(err, dcs.ErrConflict) {
+		return finalResponse{code: http.StatusConflict, text: "another switchover or failover was requested meanwhile"}
+	}
 	if err != nil {
 		h.Logger.Warn("the failover key was not written", "err", err)
 		return finalResponse{code: http.StatusServiceUnavailable, text: "failed to write failover key into DCS"}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 )
 
@@ -20,7 +21,7 @@ const checksWriteTimeout = 30 * time.Second
 func (h *Handler) checkCandidates(
 	w http.ResponseWriter, r *http.Request, c dcs.Cluster, req *leaderChange,
 ) (dcs.Cluster, finalResponse) {
-	otherLeader := finalResponse{code: http.StatusPreconditionFailed, text: "leader name does not match"}
+	otherLeader := finalResponse{code: http.StatusPreconditionFailed, text: restapi.OtherLeader}
 	if req.leader != "" && c.LeaderName() != req.leader {
 		return c, otherLeader
 	}

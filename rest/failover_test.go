@@ -405,7 +405,7 @@ func TestHandoverIsWritten(t *testing.T) {
 		code int
 		text string
 	}{
-		"conflict":             {dcs.ErrConflict, 503, "failed to write failover key into DCS"},
+		"conflict":             {dcs.ErrConflict, 409, "another switchover or failover was requested meanwhile"},
 		"unavailable":          {dcs.ErrUnavailable, 503, "failed to write failover key into DCS"},
 		"unknown, not written": {dcs.ErrUnknown, 503, "failed to write failover key into DCS"},
 	} {

@@ -79,7 +79,8 @@ func routeTable() []route {
 				"the leader. If no candidate is eligible (412), the header `X-Tanist-Reasons` has the reason for " +
 				"each member as JSON, and `X-Tanist-Reason-Kinds` has the kind of each reason. If a candidate is " +
 				"about to become ready, the request waits for up to twice `handover_timeout`. If the leader " +
-				"fails meanwhile and a failover replaces it, the status is 503, although there is a new leader.",
+				"fails meanwhile and a failover replaces it, the status is 503, although there is a new leader. " +
+				"If another request is written to the DCS first, the status is 409, and this one has had no effect.",
 			(*Handler).postSwitchover},
 		{"POST", "failover", guarded,
 			"Promotes the candidate, even if the cluster has no leader: `{\"candidate\":…}`. It responds when the " +

@@ -22,6 +22,10 @@ const ReasonsHeader = "X-Tanist-Reasons"
 // ReasonKindsHeader accompanies ReasonsHeader. It holds a JSON object with the kind of each reason.
 const ReasonKindsHeader = "X-Tanist-Reason-Kinds"
 
+// OtherLeader is the response to a switchover that names another member than the leader. Patroni
+// uses the same text.
+const OtherLeader = "leader name does not match"
+
 // WALStateOf says what the position in an observation proves. It is empty if there is no position
 // yet, or if the server is a primary.
 func WALStateOf(obs postgres.Observation) WALState {
