@@ -32,9 +32,10 @@ func Run(ctx context.Context, cfg Config) error {
 }
 
 // Run runs the node until ctx ends: then PostgreSQL is stopped, and the leader key handed over. It
-// returns an error if the node must not continue; PostgreSQL is then left as it was. Whether starting
-// again can help is told by [ha.ErrNameTaken], [ha.ErrOtherCluster] and [ha.ErrShutdownTimeout].
-// Run closes the agent, also if a panic unwinds it. The guard then stays armed.
+// returns an error if the node must not continue; PostgreSQL is then left as it was. Whether
+// starting again can help is told by [ha.ErrNameTaken], [ha.ErrOtherCluster] and
+// [ha.ErrShutdownTimeout]. Run closes the agent, also if a panic unwinds it. The guard then stays
+// armed.
 func (a *Agent) Run(ctx context.Context) error {
 	defer func() { _ = a.Close() }()
 	ctx, stop := context.WithCancel(ctx)

@@ -511,7 +511,8 @@ func TestReplicaMethodsAsAMapping(t *testing.T) {
 	c := mustLoad(t, "postgresql:\n  create_replica_methods: {wal_g: null, basebackup: {checkpoint: fast}}\n"+
 		"  wal_g: {command: fetch}\n")
 	s, err := c.Dynamic([]byte(`{}`))
-	if m := s.Postgres.ReplicaMethods; err != nil || len(m) != 2 || m[0].Command != "fetch" || m[1].Name != "basebackup" {
+	m := s.Postgres.ReplicaMethods
+	if err != nil || len(m) != 2 || m[0].Command != "fetch" || m[1].Name != "basebackup" {
 		t.Errorf("methods %+v, %v", m, err)
 	}
 	if len(s.Notices) != 1 || !strings.Contains(s.Notices[0], "[wal_g, basebackup], and the options below") {

@@ -186,8 +186,8 @@
 //     that take no context (such as Clock.Now) can be called by [Node.Run], and then unwind it.
 //   - Config.OnRole, [Parse], [Cache], the logger and the other methods of a port run on goroutines
 //     of the node. A panic there ends the process.
-//   - The function given to [Node.Wait], and the body of a loop over [Node.Changes], run on your own
-//     goroutine. The node is not affected.
+//   - The function given to [Node.Wait], and the body of a loop over [Node.Changes], run on your
+//     own goroutine. The node is not affected.
 //
 // In the first two cases the node ends as if its process were killed: it does not stop PostgreSQL,
 // release the leader key or disarm the guard. The guard stops a primary before another member can

@@ -416,7 +416,8 @@ func TestFatal(t *testing.T) {
 			}
 		})
 		err := <-r.ended
-		if !errors.Is(err, ha.ErrOtherCluster) || !strings.HasPrefix(err.Error(), "system ID mismatch") || server.pid != 4711 {
+		isTyped := errors.Is(err, ha.ErrOtherCluster)
+		if !isTyped || !strings.HasPrefix(err.Error(), "system ID mismatch") || server.pid != 4711 {
 			t.Errorf("%v; pid %d", err, server.pid)
 		}
 	})

@@ -68,9 +68,9 @@ func After(id RuleID) Place { return Place{id: id, after: true} }
 // All members of a cluster should have the same rules. Package hatest runs them in simulated time.
 //
 // A rule may delay this member's promotion by some seconds, but cannot bar it. The other members do
-// not know its verdict. They still wait for this member if it has the most WAL or is the synchronous
-// standby, so the cluster has no primary for as long as the rule waits. To bar a member, also for a
-// while, set [Tags].NoFailover and call [Node.Reload], or Reload of its agent.
+// not know its verdict. They still wait for this member if it has the most WAL or is the
+// synchronous standby, so the cluster has no primary for as long as the rule waits. To bar a
+// member, also for a while, set [Tags].NoFailover and call [Node.Reload], or Reload of its agent.
 func (b *Rulebook) Insert(at Place, rules ...Rule) (*Rulebook, error) {
 	ids := b.IDs()
 	for _, r := range rules {

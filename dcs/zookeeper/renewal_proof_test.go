@@ -218,7 +218,8 @@ func TestTickWithoutConf(t *testing.T) {
 		auth   []zookeeper.Auth
 	}{
 		"login required": {
-			tick: 4 * time.Second, want: 20 * time.Second, auth: []zookeeper.Auth{{Scheme: "digest", Credential: "a:b"}},
+			tick: 4 * time.Second, want: 20 * time.Second,
+			auth:   []zookeeper.Auth{{Scheme: "digest", Credential: "a:b"}},
 			limits: []string{"enforce.auth.enabled=true", "enforce.auth.schemes=digest"},
 		},
 		"long":       {tick: 5 * time.Second, want: 25 * time.Second},

@@ -83,7 +83,8 @@ func (s *session) refreshTick() {
 func (b *Backend) warnIfTickIsAssumed() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.ticks)+len(b.provisionalTicks) > 0 || b.cfg.Tick != 0 || b.warnedOfEstimate || b.life.Context().Err() != nil {
+	isKnown := len(b.ticks)+len(b.provisionalTicks) > 0 || b.cfg.Tick != 0
+	if isKnown || b.warnedOfEstimate || b.life.Context().Err() != nil {
 		return
 	}
 	b.warnedOfEstimate = true

@@ -28,7 +28,8 @@ func TestTakenNameIsTyped(t *testing.T) {
 				Fence: ha.Unfenced{},
 			})
 			must(t, err)
-			if err := twin.Run(withinMinutes(t)); !errors.Is(err, ha.ErrNameTaken) || errors.Is(err, ha.ErrOtherCluster) {
+			err = twin.Run(withinMinutes(t))
+			if !errors.Is(err, ha.ErrNameTaken) || errors.Is(err, ha.ErrOtherCluster) {
 				t.Errorf("%s: %v", name, err)
 			}
 		})
@@ -49,7 +50,9 @@ func TestLoserOfTwoSwitchoversGetsAConflict(t *testing.T) {
 		candidates, errs := []string{"b", "c"}, make([]error, 2)
 		var both sync.WaitGroup
 		for i, candidate := range candidates {
-			both.Go(func() { errs[i] = c.Operate().Switchover(t.Context(), operate.HandoverOptions{Candidate: candidate}) })
+			both.Go(func() {
+				errs[i] = c.Operate().Switchover(t.Context(), operate.HandoverOptions{Candidate: candidate})
+			})
 		}
 		both.Wait()
 		leader := waitForLeader(t, c, candidates...)

@@ -98,7 +98,8 @@ func TestTagInGoIsLikeTagInFile(t *testing.T) {
 			if !strings.Contains(want, tc.want) {
 				t.Errorf("with a file, want %s:\n%s", tc.want, want)
 			}
-			for form, tags := range map[string]ha.Tags{"field": tc.field, "All": {All: map[string]any{tc.tag: tc.value}}} {
+			forms := map[string]ha.Tags{"field": tc.field, "All": {All: map[string]any{tc.tag: tc.value}}}
+			for form, tags := range forms {
 				if got := with(inGo(func(s *ha.Settings) { s.Tags = tags })); got != want {
 					t.Errorf("with the %s:\n%s\nwith a file:\n%s", form, got, want)
 				}
@@ -115,7 +116,7 @@ func TestSettingInGoIsLikeDynamicConfiguration(t *testing.T) {
 		on + `"synchronous_mode_strict": true`:         func(s *ha.Settings) { s.Sync.Strict = true },
 		on + `"synchronous_node_count": 2`:             func(s *ha.Settings) { s.Sync.Count = 2 },
 		on + `"maximum_lag_on_syncnode": 1024`:         func(s *ha.Settings) { s.Sync.MaxLag = 1024 },
-		on + `"synchronous_cross_site": "balanced"`:    func(s *ha.Settings) { s.Sync.CrossSite = synchronous.Balanced },
+		on + `"synchronous_cross_site": "balanced"`:    func(s *ha.Settings) { s.Sync.CrossSite = "balanced" },
 		on + `"tanist": {"synchronous_per": "region"}`: func(s *ha.Settings) { s.Sync.Per = "region" },
 		on + `"tanist": {"catch_up_timeout": 7}`:       func(s *ha.Settings) { s.Sync.CatchUp = 7 * time.Second },
 		`"synchronous_mode": "quorum"`:                 func(s *ha.Settings) { s.Sync.Mode = synchronous.Quorum },

@@ -11,7 +11,8 @@ import (
 // Tags that were read from a file agree already, and are published as they were written.
 func reconcileTags(t Tags) Tags {
 	all := t.All
-	for tag, priority := range map[string]int{"failover_priority": t.FailoverPriority, "sync_priority": t.SyncPriority} {
+	priorities := map[string]int{"failover_priority": t.FailoverPriority, "sync_priority": t.SyncPriority}
+	for tag, priority := range priorities {
 		// A struct literal has 0 and DefaultSettings has 1, so neither shows an intention.
 		if priority != 0 && priority != 1 && !tags.Equals(all[tag], priority) {
 			all = WithParameter(all, tag, any(priority))
