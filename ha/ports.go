@@ -60,11 +60,62 @@ type SyncStore interface {
 	PutSync(ctx context.Context, leader dcs.Meta, prev dcs.Version, s *dcs.Sync) error
 }
 
-// Postgres is the local server. postgres/instance implements it.
+// Postgres drives the local server. Package postgres/instance implements it for a real server, and
+// package ha/drivertest tests an implementation of your own. The node decides whether and when a
+// task runs. The driver only carries it out, and never starts, restarts or promotes by itself.
 //
-// If it also has the method RememberMembers([]postgres.Upstream, []string), which must not block,
-// it is told the members' servers and the names of removed members after each read of the store,
-// for [postgres.TaskFindMember].
+// # Duties of a driver
+//
+// The methods are called concurrently, also while a task runs. Each returns when its context ends,
+// except a task that has reported [postgres.PhaseSignalled].
+//
+// Observe reports what it has seen just now, and leaves out what it could not see:
+//
+//   - Always DataDir. With data, also Control (with SystemID, State, Timeline, and Checksums or
+//     WALLogHints, without which nothing is rewound), History, Standby and Closed. After a clean
+//     stop, Control.CheckpointEnd.
+//   - Postmaster exactly while one runs, even if it does not answer: nil tells the node that the
+//     server accepts no writes. Each start has another value, and a promotion keeps it.
+//   - Accepting and SQL while the server answers. A primary has Timeline, Flush and Senders, each
+//     with the member's name as its Application. A standby has InRecovery, Timeline, Received,
+//     Replayed and Receiver. It keeps reporting its position when its primary is gone.
+//   - SQL.SynchronousStandbyNames and SyncSettled, on a standby as on a primary. In synchronous
+//     mode the node sets the names before a promotion, and promotes only when it sees them in
+//     force.
+//
+// Run returns nil only when the task is complete, and an error for a task that it does not know:
+//
+//   - TaskBootstrap leaves a primary that rejects ordinary clients until TaskOpen, and returns its
+//     SystemID. TaskClone leaves a copy of Upstream that is not running.
+//   - TaskStart starts a standby unless AsPrimary is set, also without an Upstream, and also on the
+//     data of a primary. TaskFollow makes a running standby stream from Upstream. A standby streams
+//     under the member's name.
+//   - TaskStop reports PhaseSignalled, and returns when no process of the server is left, by
+//     Task.By at the latest. It reports Clean, and a primary's End, only after a shutdown
+//     checkpoint. A standby that was streaming has then received the WAL up to End.
+//   - TaskPromote reports PhaseSignalled, and returns when the server accepts writes on exactly
+//     Task.Timeline. After TaskCheckpoint, Control shows that timeline.
+//   - TaskLineage reports the SystemID, Timeline and History of Upstream. A former primary cannot
+//     rejoin without it, nor without TaskRecover and TaskRewind if it has diverged.
+//
+// Configure puts the parameters into force on a primary and on a standby, and for the next start.
+// With KeepSyncNames it leaves synchronous_standby_names as it is. Exits reports each Postmaster
+// that has ended. Kill returns nil if no server runs.
+//
+// # What else a feature needs
+//
+//   - A guard from the first moment of a primary on: [Guardable].
+//   - Replication slots: EnsureSlots and SQL.Slots. Permanent and logical slots: [SlotKeeper].
+//   - The callback on_reload: [Reconfigurer].
+//   - A warm cache on the candidate of a switchover: [CacheLister].
+//   - Timeouts of a stop, and marks on restored data: [postgres.Revision1] in each observation.
+//     Restores and major upgrades: [postgres.Revision2].
+//   - Finding a former member that runs outside the cluster: Observation.KnowsMembers,
+//     [postgres.TaskFindMember], and the method RememberMembers([]postgres.Upstream, []string). It
+//     is told the members' servers and the names of removed members after each read of the store,
+//     and must not block.
+//   - Handing the last WAL of a crashed primary to a standby: the methods SendWAL and FetchWAL, as
+//     instance.Instance has them.
 //
 // A wrapper needs the method Unwrap() Postgres; see [Config].
 type Postgres interface {

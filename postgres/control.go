@@ -22,6 +22,7 @@ type Control struct {
 	BackupEnd         LSN  `json:",omitempty"`
 	BackupEndRequired bool `json:",omitempty"`
 
+	// Without Checksums or WALLogHints, the node does not rewind this server.
 	Checksums          bool
 	WALLogHints        bool
 	MaxConnections     int

@@ -205,7 +205,7 @@ type SQLFacts struct {
 	Restores                bool      `json:",omitempty"`
 	ServerVersion           int       // as in server_version_num: 150018
 	StartedAt               time.Time // pg_postmaster_start_time()
-	SynchronousStandbyNames string    `json:",omitempty"`
+	SynchronousStandbyNames string    `json:",omitempty"` // of a standby as of a primary
 	// SyncSettled means that the checkpointer and the WAL senders that count for synchronous
 	// commits were idle. So each of them uses a value of synchronous_standby_names that was
 	// reloaded earlier.

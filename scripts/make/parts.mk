@@ -16,7 +16,7 @@ SLOW_SERVERS := ./dcs/embedetcd ./dcs/etcd3 ./ha/guard ./dcs/zookeeper \
 	./internal/etcd/etcdmember ./internal/config/wire ./ha/guard/hangtest ./examples/agent \
 	./examples/failover ./examples/custombackend/... ./internal/testing/servertest ./internal/testing/quickinitdb
 # These follow the campaigns, so that all jobs of `make test-slow` end at about the same time.
-LATE_SERVERS := ./dcs/consul ./internal/testing/modeltest
+LATE_SERVERS := ./dcs/consul ./internal/testing/modeltest ./ha/drivertest
 
 SIM := ./ha/hatest/...
 CHECKS := ./internal/check/layering ./internal/check/released
