@@ -74,6 +74,7 @@ func TestReplay(t *testing.T) {
 		"of a7129f0": {file: "../../ha/flight/testdata/a7129f04.flight", err: anyOutcome, out: `^\d{2,} events of `},
 		"of 7e98a92": {file: "../../ha/flight/testdata/7e98a92a.flight", err: anyOutcome, out: `^\d{2,} events of `},
 		"of 318892b": {file: "../../ha/flight/testdata/318892b2.flight", err: anyOutcome, out: `^\d{2,} events of `},
+		"of eed6450": {file: "../../ha/flight/testdata/eed64503.flight", err: anyOutcome, out: `^\d{2,} events of `},
 		"missing":    {file: "nowhere.flight", err: "no such file", hinted: true},
 		"empty":      {file: writeTempFile(t, ""), err: "is empty", hinted: true},
 		"not a record": {

@@ -27,15 +27,19 @@ import (
 // verified backup. That cluster was then restored, and later upgraded with a keeper; its data were
 // taken before each --finish. Format 6 is of 0.6.0: two hosts from tanist init and tanist join,
 // with the same switchovers, a backup schedule, a backup, and a used and an unused token.
+// Format 7 is the same of 0.7.0, with pgBackRest and no unused token. From that repository, tanist
+// init made a staging copy, and rebuilt the cluster; its data were taken before the --finish.
 //
 //tier:norace
 func TestDataOfAnEarlierRelease(t *testing.T) {
 	for _, name := range []string{
 		"release-1", "release-2", "release-3", "release-4", "release-5", "release-5-restored", "release-5-keeper",
+		"release-7", "release-7-rebuilt",
 	} {
-		t.Run(name, func(t *testing.T) { openReleased(t, "testdata/"+name) })
+		t.Run(name, func(t *testing.T) { openReleased(t, "testdata/"+name, "demo") })
 	}
-	t.Run("release-6", func(t *testing.T) { checkUnusedToken(t, openReleased(t, "testdata/release-6")) })
+	t.Run("release-6", func(t *testing.T) { checkUnusedToken(t, openReleased(t, "testdata/release-6", "demo")) })
+	t.Run("release-7-copy", func(t *testing.T) { openReleased(t, "testdata/release-7-copy", "staging") })
 }
 
 // checkUnusedToken checks that the token of format 6 would admit a host until it expires.
@@ -58,7 +62,7 @@ func checkUnusedToken(t *testing.T, backend dcs.Backend) {
 	}
 }
 
-func openReleased(t *testing.T, name string) dcs.Backend {
+func openReleased(t *testing.T, name, scope string) dcs.Backend {
 	dir := t.TempDir()
 	unpack(t, name+".tar.gz", dir)
 	configs, err := embedetcd.Local(1, dir, nil)
@@ -69,7 +73,7 @@ func openReleased(t *testing.T, name string) dcs.Backend {
 	configs[0].AdvertisePeerURLs = []string{"http://127.0.6.1:2380"} // one of several members must not move
 	servers := startAll(t, configs)
 	backend := open(t, etcd3.Config{Endpoints: servers[0].Endpoints()})
-	client := dcs.NewClient(backend, dcs.Options{Scope: "demo", Name: "reader"})
+	client := dcs.NewClient(backend, dcs.Options{Scope: scope, Name: "reader"})
 	c, err := client.Load(within(t, testTimeout))
 	if err != nil {
 		t.Fatal(err)

@@ -14,7 +14,9 @@ import (
 // TestReleasedRecord reads what each release has written: each event, action and command, and a
 // checkpoint, with all fields set. None may be lost, so what is renamed has to be translated.
 func TestReleasedRecord(t *testing.T) {
-	for _, release := range []string{"732c243", "c1d8c39", "858ce62f", "a7129f04", "7e98a92a", "318892b2"} {
+	for _, release := range []string{
+		"732c243", "c1d8c39", "858ce62f", "a7129f04", "7e98a92a", "318892b2", "eed64503",
+	} {
 		t.Run(release, func(t *testing.T) { readWhole(t, "testdata/"+release+".flight") })
 	}
 }

@@ -123,7 +123,7 @@ func (n *node) wantWaiting(name, why string) {
 	}
 }
 
-func contentOf(t *testing.T, path string) string {
+func contentOf(t testing.TB, path string) string {
 	t.Helper()
 	content, err := os.ReadFile(path)
 	if err != nil {
