@@ -21,6 +21,8 @@ func hostOperations() []soakOperation {
 		operation("failover", "the operator forces one", 1, (*soakCluster).forceFailover),
 		operation("refused-partial", "the archive refuses the .partial segment of a promotion", 1,
 			(*soakCluster).refusePartials),
+		operation("locked-catalog", "a standby is lost while the primary rewrites pg_authid", 1,
+			(*soakCluster).lockCatalog),
 		operation("late-rewind", "a former primary waits until pg_rewind is allowed", 1, (*soakCluster).rewindLate).
 			needing(needsDataKept),
 		operation("restart-agent", "of one host", 1, (*soakCluster).restartAgent),
@@ -68,6 +70,26 @@ func (c *soakCluster) refusePartials(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(runSteps(ctx, c.switchToStandby, c.archiveAll), os.Remove(file))
+}
+
+// lockCatalog keeps everybody from logging in, for as long as a commit waits for the lost standby.
+// That wait must end without the standby, if necessary by the agent's terminating the command.
+func (c *soakCluster) lockCatalog(ctx context.Context) error {
+	c.round.isDisturbed = true
+	rewrite := func(ctx context.Context, _ *testcluster.Node) error {
+		ctx, cancel := c.withTimeout(ctx)
+		defer cancel()
+		if err := c.turn.leader.Exec(ctx, "vacuum full pg_authid"); err != nil && ctx.Err() != nil {
+			return fmt.Errorf("the catalog has stayed locked: %w", err)
+		} else if err != nil {
+			c.logf("the rewrite has ended with: %v", err)
+		}
+		return nil
+	}
+	if err := fault.PowerCut.During(ctx, c.candidate(ctx).Node, rewrite); err != nil {
+		return err
+	}
+	return c.repeatable(c.catchUp)(ctx)
 }
 
 func (c *soakCluster) restartAgent(ctx context.Context) error {
