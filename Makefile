@@ -28,8 +28,10 @@ SEED ?= 1
 # How much is tested: quick, regular or all. THOROUGH=1 is the former name of all.
 export TIER ?= $(if $(THOROUGH),all,regular)
 
-# The commits of 0.1.0 to 0.7.0.
-RELEASE ?= 732c243 c1d8c39 858ce62f a7129f04 7e98a92a 318892b2 eed64503
+# The tag and the commit of each release.
+RELEASE_TAGS := v0.1.0=732c243 v0.2.0=c1d8c39 v0.3.0=858ce62f v0.4.0=a7129f04 v0.5.0=7e98a92a \
+	v0.6.0=318892b2 v0.7.0=eed64503
+RELEASE ?= $(foreach pair,$(RELEASE_TAGS),$(lastword $(subst =, ,$(pair))))
 RELEASE_DIRS = $(subst $() ,:,$(RELEASE:%=$(CURDIR)/bin/release/%))
 
 # Servers of other projects that tests run, each built from a module of its own.
@@ -103,6 +105,14 @@ bin/tools/%: internal/tools/%/go.mod internal/tools/%/go.sum
 
 bin/nfpm: packaging/nfpm/go.mod packaging/nfpm/go.sum
 	$(GO) build -C packaging/nfpm -ldflags='-s -w' -o $(CURDIR)/$@ tool
+
+## tags the commits of all earlier releases; an existing tag must name the same commit
+release-tags:
+	@set -e; for pair in $(RELEASE_TAGS); do \
+		tag=$${pair%=*}; commit=$$(git rev-parse --verify "$${pair#*=}^{commit}"); \
+		[ "$$(git rev-parse -q --verify "refs/tags/$$tag^{commit}")" = "$$commit" ] || \
+			git tag -a "$$tag" -m "tanist $${tag#v}" "$$commit"; \
+	done
 
 # The programs of an earlier release, from the history.
 bin/release/%/tanist:

@@ -285,7 +285,8 @@ type Failover struct {
 	AssumedAt Version `json:"tanist_assumed_at,omitempty"`
 }
 
-// Sync is Patroni's /sync key. This release reads it and never acts against it.
+// Sync is the key /sync, in Patroni's format. In synchronous mode the leader writes it, to name the
+// standbys that have its acknowledged commits. An election goes by it.
 type Sync struct {
 	Version Version `json:"-"`
 	Leader  string  `json:"leader"`

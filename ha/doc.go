@@ -15,22 +15,35 @@
 // # What an embedder needs
 //
 // Package agent makes a whole node from one struct, and the page docs/embedding.md begins with a
-// program that uses it. Of the many names here, these matter to embedders: [Config] and [Settings]
-// with [DefaultSettings] and [Merge]; [Node] with [Node.Status], [Node.Wait], [Node.Changes] and
-// [Node.Explain]; [Status] and [RoleChange]; [Rulebook.Insert], [Rule], [Pass], [Wait] and [Act]
-// for custom rules. Ports, such as [Postgres], are for programs that replace a component.
-// Everything else is internal to the machine.
+// program that uses it. Of the 200 types here, a program needs about twenty:
+//
+//   - To configure a member: [Config]; [Settings] with its parts [Tags] and [SyncSettings], from
+//     [DefaultSettings]; [Parse], from [Merge].
+//   - To follow it: [Node], with [Node.Status], [Node.Wait], [Node.Changes] and [Node.Explain];
+//     [Status], [RoleChange] and [Explanation].
+//   - To keep it from being promoted, also for a while: Tags.NoFailover and [Node.Reload].
+//   - To command it: [Ask], with [Look], [Restart] or [Reinitialize]. Package operate has what
+//     concerns the whole cluster, such as a switchover.
+//   - To decide whether to start it again: [ErrNameTaken], [ErrOtherCluster], [ErrShutdownTimeout].
+//   - To delay a promotion by a custom rule: [Rulebook.Insert], [Rule], [View], and a [Verdict]
+//     from [Pass] or [Wait].
+//   - To replace a component: [Postgres], [Store], [Peers], [Fence] and [Hooks]. For another DCS,
+//     implement dcs.Backend instead of Store.
+//
+// Settings, Tags, SyncSettings, the commands, and the values that the ports exchange are aliases,
+// so go doc shows no fields for them here. Package [nodeapi] has their fields and methods:
+//
+//	go doc github.com/tanist-ha/tanist/ha/nodeapi.Settings
+//	go doc github.com/tanist-ha/tanist/ha/nodeapi.Tags
+//
+// What a port [Postgres] takes and returns is in package postgres, and the keys of the cluster are
+// in package dcs. The comment of [View] lists the fields that a rule may read.
 //
 // # Layout
 //
-// This package has the node, its ports, the machine and the status. The values that an embedder
-// fills in or reads are aliases of types in package [nodeapi], which shows their fields and
-// methods: the settings, the commands, and what the ports take and return.
-//
-//	go doc github.com/tanist-ha/tanist/ha/nodeapi.Settings
-//
-// The other aliases are the machine's own: its events, its actions and the parts of its view. They
-// are exported because flight records hold them. Three internal packages have the rest:
+// You can ignore the other types, such as those that end in View, the events and the actions. They
+// are the machine's own, and are exported because flight records hold them. They are defined in
+// three internal packages:
 //
 //   - [github.com/tanist-ha/tanist/ha/internal/settings] reads and merges the settings.
 //   - [github.com/tanist-ha/tanist/ha/internal/state] has the view, the events, the actions and the

@@ -26,7 +26,7 @@ type (
 	RoutersChanged = state.RoutersChanged
 	// ShutdownAsked says that the agent should end.
 	ShutdownAsked = state.ShutdownAsked
-	// SettingsChanged brings settings that were read again from the local file.
+	// SettingsChanged brings the settings that were passed to [Node.Reload].
 	SettingsChanged = state.SettingsChanged
 	// Commanded brings a command of REST or of an embedder.
 	Commanded = state.Commanded
@@ -63,7 +63,7 @@ type (
 	Configured = state.Configured
 	// SlotsEnsured ends EnsureSlots.
 	SlotsEnsured = state.SlotsEnsured
-	// PeerAnswered ends PollPeer and AwaitPeer.
+	// PeerAnswered ends PollPeer, PromptPeer, AwaitPeer and OfferWAL.
 	PeerAnswered = state.PeerAnswered
 	// FailsafeAnswered ends AskFailsafe.
 	FailsafeAnswered = state.FailsafeAnswered

@@ -93,8 +93,8 @@ type Elsewhere = state.Elsewhere
 // its own promise to another leader.
 type FailsafeView = state.FailsafeView
 
-// Promise is how long the member stays out of elections, counted from its response. It is 0 if not
-// reported (Patroni).
+// Promise is this node's promise to stay out of elections while another member (To) leads by
+// failsafe mode. It lasts until Until, by this node's clock.
 type Promise = state.Promise
 
 // StoreChange is what we remember of the old store after it was wiped, restored or replaced, until

@@ -22,12 +22,16 @@ type Host struct {
 	// Memory is how many bytes the member may use; the default is all that this process may use.
 	// Init gives shared_buffers a quarter, so set it if the host also runs other things.
 	Memory int64
+	// SocketDir is an existing directory for PostgreSQL's Unix socket. By default, Init leaves it
+	// to PostgreSQL, and Join takes that of the member which it asks. Members on one machine share
+	// a port, so each needs its own.
+	SocketDir string
 }
 
 func (h Host) options() setup.Options {
 	return setup.Options{
 		File: cmp.Or(h.File, setup.DefaultFile), Name: h.Name, Address: h.Address, Site: h.Site, DataDir: h.DataDir,
-		Memory: h.Memory, NoStart: true, IsEmbedded: true,
+		Memory: h.Memory, SocketDir: h.SocketDir, NoStart: true, IsEmbedded: true,
 		MissingVolume: mounts.System.Missing, Out: printable.Writer(cmp.Or(h.Out, io.Discard)),
 	}
 }

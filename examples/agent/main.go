@@ -30,6 +30,7 @@ func run() error {
 	flag.StringVar(&host.Name, "name", "", "the new member's name")
 	flag.StringVar(&host.Address, "address", "", "the new member's address")
 	flag.StringVar(&host.DataDir, "data-dir", "", "the new member's data directory")
+	flag.StringVar(&host.SocketDir, "socket-dir", "", "the new member's directory for Unix sockets")
 	scope := flag.String("init", "", "write the file of a new cluster with this name")
 	member := flag.String("join", "", "get the file from the member at this address, with $TOKEN")
 	check := flag.Bool("check-reexec", false, "used by tanistctl reexec")

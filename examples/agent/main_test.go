@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -82,7 +81,7 @@ func example(t *testing.T, name string, args ...string) *exec.Cmd {
 }
 
 func setUp(t *testing.T, name string, args ...string) string {
-	cmd := example(t, name, append(args, "-name", name, "-data-dir", name)...)
+	cmd := example(t, name, append(args, "-name", name, "-data-dir", name, "-socket-dir", t.TempDir())...)
 	cmd.Stdout, cmd.Stderr = nil, nil
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
@@ -90,17 +89,13 @@ func setUp(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// shareMachine keeps a member away from the machine's watchdog and socket directory.
+// shareMachine keeps a member away from the machine's watchdog. A member that joins inherits that.
 func shareMachine(t *testing.T, file string) {
 	text, err := os.ReadFile(file)
 	check(t, err)
-	sockets := "unix_socket_directories: " + t.TempDir()
-	own := regexp.MustCompile("unix_socket_directories: .*").ReplaceAllString(string(text), sockets)
-	if own == string(text) { // the first member's file
-		const section = "\npostgresql:\n"
-		own = strings.Replace(own, section, "\nwatchdog: {mode: 'off'}"+section+"  parameters:\n    "+sockets+"\n", 1)
+	if !strings.Contains(string(text), "\nwatchdog:") {
+		check(t, os.WriteFile(file, append(text, "watchdog: {mode: 'off'}\n"...), 0o600))
 	}
-	check(t, os.WriteFile(file, []byte(own), 0o600))
 }
 
 func start(t *testing.T, name string, onExit func()) (pid int) {

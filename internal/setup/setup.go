@@ -30,9 +30,10 @@ const DefaultFile = "/etc/patroni/patroni.yml"
 type Options struct {
 	File                         string
 	Name, Address, Site, DataDir string
-	Memory                       int64 // in bytes; measured if 0
-	NoStart                      bool  // only write the file, and leave all services alone
-	IsEmbedded                   bool  // the caller runs the agent, and needs no advice on that
+	SocketDir                    string // unix_socket_directories; may be empty
+	Memory                       int64  // in bytes; measured if 0
+	NoStart                      bool   // only write the file, and leave all services alone
+	IsEmbedded                   bool   // the caller runs the agent, and needs no advice on that
 
 	// MissingVolume returns the mount point of dir if that is configured but not mounted, or "".
 	MissingVolume func(dir string) string
@@ -127,6 +128,9 @@ func (h *host) prepare(ctx context.Context) (err error) {
 	if h.File, err = filepath.Abs(h.File); err == nil && h.DataDir != "" {
 		h.DataDir, err = filepath.Abs(h.DataDir)
 	}
+	if err == nil && h.SocketDir != "" {
+		h.SocketDir, err = filepath.Abs(h.SocketDir)
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("resolve a path: %w", err)
@@ -175,6 +179,12 @@ func (h *host) checkSameMember(cfg *config.Config) error {
 			return h.differs(cfg, "--"+o.flag+" "+o.given)
 		}
 	}
+	if h.SocketDir != "" && !cfg.Witness {
+		s, err := cfg.Dynamic(nil)
+		if err == nil && s.Postgres.Parameters["unix_socket_directories"] != h.SocketDir {
+			return h.differs(cfg, "the socket directory "+h.SocketDir)
+		}
+	}
 	return wire.CheckJoinable(cfg)
 }
 
@@ -190,6 +200,9 @@ func (h *host) install(ctx context.Context, file *generate.File, check, lastStep
 	file.SetHeading(h.heading())
 	if h.DataDir != "" {
 		file.SetDataDir(h.DataDir)
+	}
+	if h.SocketDir != "" {
+		file.SetSocketDir(h.SocketDir)
 	}
 	var cfg *config.Config
 	if err := h.owner.do(func() (err error) {

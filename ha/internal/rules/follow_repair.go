@@ -132,6 +132,18 @@ func isRewindable(v *state.View) bool {
 	return v.Settings.Postgres.UsePgRewind && c != nil && (c.Checksums || c.WALLogHints)
 }
 
+// whyNotRewindable begins the advice for a standby whose settings or data forbid pg_rewind. It is
+// empty if they allow it.
+func whyNotRewindable(v *state.View) string {
+	switch {
+	case !v.Settings.Postgres.UsePgRewind:
+		return "set use_pg_rewind, or "
+	case !isRewindable(v):
+		return "pg_rewind needs data checksums or wal_log_hints, and its control file shows neither; "
+	}
+	return ""
+}
+
 // followUnrecorded preserves the data of a standby cluster's member that has a timeline from a
 // promotion unknown to the DCS. The DCS may have been restored to a state before that promotion, in
 // which case nobody has demoted the cluster. The server runs without an upstream until an operator
@@ -165,8 +177,8 @@ func followStopToRewind(now time.Time, v *state.View) Verdict {
 			return wait("this standby diverged from the leader and cannot stream: %s%s; run: %s",
 				d.Reason, failed, reinitCommand(v)).advisingReinit()
 		}
-		return wait("this standby diverged from the leader and cannot stream: %s; set use_pg_rewind, or run: %s",
-			d.Reason, reinitCommand(v)).advisingReinit()
+		return wait("this standby diverged from the leader and cannot stream: %s; %srun: %s",
+			d.Reason, whyNotRewindable(v), reinitCommand(v)).advisingReinit()
 	}
 	return act("diverged from the leader: "+d.Reason, fastStop(now, v, state.WhyRejoin))
 }

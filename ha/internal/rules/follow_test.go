@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -46,5 +47,22 @@ func TestSecondDemotionAsksItsSourceAgain(t *testing.T) {
 	state.FoldSettings(testTime.Add(time.Hour), &v, settings.Settings{StandbyCluster: true})
 	if lineageCheckTimedOut(testTime.Add(time.Hour), &v) {
 		t.Error("the attempt of an earlier demotion counts")
+	}
+}
+
+// The advice must not be to set use_pg_rewind where that is on.
+func TestWhyNotRewindable(t *testing.T) {
+	var v state.View
+	v.Local.Obs.Control = &postgres.Control{}
+	if got := whyNotRewindable(&v); !strings.Contains(got, "set use_pg_rewind") {
+		t.Errorf("with use_pg_rewind off: %q", got)
+	}
+	v.Settings.Postgres.UsePgRewind = true
+	if got := whyNotRewindable(&v); !strings.Contains(got, "checksums") || strings.Contains(got, "use_pg_rewind") {
+		t.Errorf("without checksums: %q", got)
+	}
+	v.Local.Obs.Control.WALLogHints = true
+	if got := whyNotRewindable(&v); got != "" {
+		t.Errorf("with wal_log_hints: %q", got)
 	}
 }

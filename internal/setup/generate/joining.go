@@ -114,6 +114,13 @@ func (f *File) SetDataDir(dir string) {
 	}
 }
 
+// SetSocketDir names the directory of PostgreSQL's Unix socket. A witness has none.
+func (f *File) SetSocketDir(dir string) {
+	if f.get("postgresql") != nil {
+		f.set("postgresql.parameters.unix_socket_directories", dir)
+	}
+}
+
 // HasDefaultEtcdState reports whether the file has an embedded etcd without initial_cluster_state.
 func (f *File) HasDefaultEtcdState() bool {
 	return f.hasAny("embedetcd") && !f.hasAny("embedetcd.initial_cluster_state")
