@@ -45,6 +45,7 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 	own := map[string]string{"keytab": "of a"}
 	if a.data.Major() >= 19 {
 		settings += "ssl_sni = on\n"
+		mustWrite(t, b.data.Under("sni/hosts/b.conf"), "of b")
 		maps.Copy(own, map[string]string{
 			"pg_hosts.conf": "include sni/all.conf\n* server.crt server.key \"\" \"echo secret\"\n",
 			"sni/all.conf":  "include_dir hosts\n", "sni/hosts/a.conf": `@names "sni/a 1.crt" a.key ca.crt`,
@@ -57,6 +58,9 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 	}
 	check := func(after string) {
 		t.Helper()
+		if disk.SurelyExists(at("sni/hosts/b.conf")) {
+			t.Errorf("after the %s: pg_hosts.conf includes a file of the source", after)
+		}
 		for name, want := range own {
 			if got, err := os.ReadFile(at(name)); string(got) != want {
 				t.Errorf("after the %s: %s has %q, %v", after, name, got, err)

@@ -75,7 +75,8 @@ func (r Rule) String() string {
 // Read returns the rules of a file and of those that it includes, in order, for that major version.
 func Read(path string, major int) ([]Rule, error) { return reader{major: major}.file(path) }
 
-// ReadWithFiles is like Read, and also lists every file that it has read, including path.
+// ReadWithFiles is like Read, and also lists every file that it has read, including path, and
+// every directory of include_dir, with a trailing slash.
 func ReadWithFiles(path string, major int) (rules []Rule, files []string, err error) {
 	rules, err = reader{major: major, files: &files}.file(path)
 	return rules, files, err
@@ -185,6 +186,9 @@ func (r reader) folder(dir string) ([]Rule, error) {
 	entries, err := os.ReadDir(dir) // sorted by name, as PostgreSQL sorts them
 	if err != nil {
 		return nil, err
+	}
+	if r.files != nil {
+		*r.files = append(*r.files, dir+"/")
 	}
 	var rules []Rule
 	for _, e := range entries {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -19,6 +20,8 @@ import (
 type Local struct {
 	WAL   string      `json:"wal,omitempty"` // the folder that pg_wal links to
 	Files []localFile `json:"files,omitempty"`
+	// Included are directories of include_dir. All of the member's *.conf in them are in Files.
+	Included []string `json:"included,omitempty"`
 }
 
 // localFile is a small file, or a link.
@@ -34,18 +37,20 @@ const localSuffix = ".local-files"
 func (d *Dir) localPath() string { return d.Beside(localSuffix) }
 
 // SaveLocal saves the location of pg_wal and those of files that exist in the data directory. It
-// replaces what was saved before.
+// replaces what was saved before. A trailing slash marks a directory for Local.Included.
 func (d *Dir) SaveLocal(files []string) error {
 	if err := d.ForgetLocal(); err != nil {
 		return err
 	}
 	l := Local{WAL: d.LinkedWAL()}
 	for _, path := range files {
-		name, ok := d.inside(path)
+		name, ok := d.inside(filepath.Clean(path))
 		if !ok {
 			continue
 		}
-		if f, err := d.readLocalFile(name); err == nil {
+		if strings.HasSuffix(path, "/") && isFolder(d.Under(name)) {
+			l.Included = append(l.Included, name)
+		} else if f, err := d.readLocalFile(name); err == nil {
 			l.Files = append(l.Files, f)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			d.Log.Warn("a file of this member cannot be kept: the copy may replace it", "error", err)
@@ -190,6 +195,20 @@ func (d *Dir) RestoreLocal(l Local) error {
 		}
 	}
 	return nil
+}
+
+// ClearIncluded deletes the *.conf files that a new copy has in the directories l.Included, where
+// the source's entries would collide with the member's. RestoreLocal must follow.
+func (d *Dir) ClearIncluded(l Local) (err error) {
+	for _, name := range l.Included {
+		err = errors.Join(err, os.MkdirAll(d.Under(name), 0o700))
+		for _, path := range disk.Glob(d.Under(name), "*.conf") {
+			if isFolder(d.Under(name)) && !isFolder(path) { // never follow a link that the copy has
+				err = errors.Join(err, os.Remove(path))
+			}
+		}
+	}
+	return err
 }
 
 func (d *Dir) restoreLocalFile(f localFile) error {

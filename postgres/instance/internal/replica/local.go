@@ -165,7 +165,7 @@ func (c *Copier) restoreLocal() error {
 		c.Log.Warn("pg_wal was a link, and is in the data directory now "+
 			"(hint: to move it back, stop the agent, move its files and make the link)", "was", l.WAL)
 	}
-	return c.Data.RestoreLocal(l)
+	return errors.Join(c.Data.ClearIncluded(l), c.Data.RestoreLocal(l))
 }
 
 // WarnOfMisplacedWAL is for data that a restore has put there without the link of pg_wal.
