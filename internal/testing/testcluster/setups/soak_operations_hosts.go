@@ -69,7 +69,11 @@ func (c *soakCluster) refusePartials(ctx context.Context) error {
 	if err := os.WriteFile(file, nil, 0o644); err != nil {
 		return err
 	}
-	return errors.Join(runSteps(ctx, c.switchToStandby, c.archiveAll), os.Remove(file))
+	err := errors.Join(runSteps(ctx, c.switchToStandby, c.archiveAll), os.Remove(file))
+	for _, m := range running(c.members) { // the operator deletes the copies, which would count as growth
+		err = errors.Join(err, c.command(m, "rm", "-rf", m.DataDir+".skipped-wal")(ctx))
+	}
+	return err
 }
 
 // lockCatalog keeps everybody from logging in, for as long as a commit waits for the lost standby.
