@@ -217,16 +217,21 @@ func (s *Server) clearAlarms(ctx context.Context, full map[types.ID]bool) error 
 		if id != srv.MemberID() && !s.Leads() {
 			continue
 		}
-		_, err := srv.Alarm(ctx, &pb.AlarmRequest{
-			Action:   pb.AlarmRequest_DEACTIVATE,
-			MemberID: uint64(id),
-			Alarm:    pb.AlarmType_NOSPACE,
-		})
-		if err != nil {
-			return fmt.Errorf("clear the alarm of the full database: %w", err)
+		if err := s.clearAlarm(ctx, id); err != nil {
+			return err
 		}
 		s.cfg.logger().Warn("the etcd database has free space again: it accepts writes",
 			"size", be.Size(), "quota", s.quota())
+	}
+	return nil
+}
+
+func (s *Server) clearAlarm(ctx context.Context, member types.ID) error {
+	_, err := s.etcd.Server.Alarm(ctx, &pb.AlarmRequest{
+		Action: pb.AlarmRequest_DEACTIVATE, MemberID: uint64(member), Alarm: pb.AlarmType_NOSPACE,
+	})
+	if err != nil {
+		return fmt.Errorf("clear the alarm of the full database: %w", err)
 	}
 	return nil
 }

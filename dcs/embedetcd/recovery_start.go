@@ -198,6 +198,8 @@ func runRecovery(ctx context.Context, cfg Config, dir *dataDir, d recoveryDecisi
 	}
 	s := &Server{done: make(chan struct{}), dir: dir}
 	e.ForceNewCluster, e.ListenClientUrls, e.ListenPeerUrls = true, nil, nil
+	quota := e.QuotaBackendBytes
+	e.QuotaBackendBytes = -1 // the recovery's few keys must be written, however full the database is
 	hasEnded := func() bool { return s.Err() != nil }
 	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newLogger(cfg.Logger, s.recordFatal, hasEnded))
 	if err := s.runEtcd(context.WithoutCancel(ctx), e); err != nil {
@@ -205,7 +207,10 @@ func runRecovery(ctx context.Context, cfg Config, dir *dataDir, d recoveryDecisi
 	}
 	select {
 	case <-s.etcd.Server.ReadyNotify():
-		if err = writeRecovery(ctx, s.etcd.Server, d); err == nil && s.hasStaleAddress() {
+		if err = s.makeRoom(ctx, cfg, quota); err == nil {
+			err = writeRecovery(ctx, s.etcd.Server, d)
+		}
+		if err == nil && s.hasStaleAddress() {
 			err = s.storeAddress(ctx)
 		}
 	case <-s.done:
@@ -219,6 +224,30 @@ func runRecovery(ctx context.Context, cfg Config, dir *dataDir, d recoveryDecisi
 		return err
 	}
 	return removeDurably(dir.recoveryFile()) // a repetition would drop members that join from now on
+}
+
+// makeRoom clears the alarms of a full database, during which etcd refuses all writes. Nobody else
+// could, because this etcd has no ports. It then does at once what Tidy would do a minute later. If
+// the live keys still exceed the quota, the first write after the recovery raises the alarm again.
+func (s *Server) makeRoom(ctx context.Context, cfg Config, quota int64) error {
+	full, database := s.fullMembers(), s.etcd.Server.Backend()
+	for id := range full {
+		if err := s.clearAlarm(ctx, id); err != nil {
+			return err
+		}
+	}
+	if len(full) == 0 && (quota <= 0 || !fillsQuota(database.Size(), quota)) {
+		return nil
+	}
+	err := s.compact(ctx)
+	if err == nil {
+		database.ForceCommit()
+		err = database.Defrag()
+	}
+	if err != nil { // the disk may have no space for a second file
+		cfg.logger().Warn("the full etcd database could not be made smaller during the recovery", "error", err)
+	}
+	return nil
 }
 
 // timelineGap is how many promotions the lost members may have made without the survivor.
