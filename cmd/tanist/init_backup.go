@@ -33,7 +33,10 @@ func (b *backupFlags) addTo(cmd *cobra.Command) {
 		"with --from-backup, assume that the server which answers at `HOST` is no former member")
 	f.StringVar(&b.to, "to", "", "recovery `TARGET`: a time, an LSN or name:RESTORE_POINT (default: latest)")
 	f.StringVar(&b.Target.Backup, "backup", "", "`NAME` of the base backup (default: the newest one that fits)")
-	f.Uint32Var((*uint32)(&b.Target.Timeline), "timeline", 0, "follow the timeline `N`, if the archive has several")
+	f.Func("timeline", "follow the timeline `N`, if the archive has several", func(text string) (err error) {
+		b.Target.Timeline, err = restore.ParseTimeline(text)
+		return err
+	})
 	f.BoolVar(&b.force, "force", false, "do not ask for confirmation; the checks still apply")
 }
 

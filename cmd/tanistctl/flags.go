@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/tanist-ha/tanist/internal/restore"
 )
 
 // checkedValue is the value of a flag whose text is checked and normalized before pflag parses it.
@@ -91,17 +93,7 @@ func majorVersion(text string) (string, error) {
 	return "", fmt.Errorf("give only the number of the major version, such as %s", example)
 }
 
-// timelineNumber rejects a number with leading zeros. It is probably copied from the name of a WAL
-// file, where it is hexadecimal.
 func timelineNumber(text string) (string, error) {
-	text = strings.TrimSpace(text)
-	hex, err := strconv.ParseUint(text, 16, 32)
-	if err == nil && text[0] == '0' && hex > 9 {
-		return "", fmt.Errorf("give the timeline as a decimal number without leading zeros; "+
-			"in the name of a WAL or history file, %s means timeline %d", text, hex)
-	}
-	if strings.HasPrefix(text, "-") {
-		return "", errors.New("it must not be negative")
-	}
-	return wholeNumber(text)
+	t, err := restore.ParseTimeline(text)
+	return strconv.FormatUint(uint64(t), 10), err
 }

@@ -3,6 +3,7 @@ package moment
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,9 @@ import (
 
 // ErrUnreadable is the error of a text that is not a date with or without a time.
 var ErrUnreadable = errors.New("not an unambiguous date and time, as in ISO 8601")
+
+// ErrZoneName is ErrUnreadable for a time that only has the wrong name of a time zone.
+var ErrZoneName = fmt.Errorf("%w: the only names of time zones are UTC and that of this host", ErrUnreadable)
 
 // The parts of the layouts. A date of numbers alone begins with its year: 03/05/2027 is ambiguous.
 var (
@@ -43,7 +47,10 @@ func Parse(text string, local *time.Location) (t time.Time, zoned bool, err erro
 	t, hasOffset, ok := tryLayouts(plain, local)
 	name, offset := t.Zone()
 	rightZone := zone == "" || zone == name || isUTC && offset == 0
-	if !ok || !rightZone || weekday != "" && !matchesName(weekday, t.Weekday().String()) {
+	if ok && !rightZone {
+		return time.Time{}, false, ErrZoneName
+	}
+	if !ok || weekday != "" && !matchesName(weekday, t.Weekday().String()) {
 		return time.Time{}, false, ErrUnreadable
 	}
 	return t, hasOffset || zone != "", nil

@@ -103,8 +103,9 @@ func (c Client) explain(err error) error {
 	switch {
 	case errors.Is(err, ErrOtherCluster):
 		hint = "the token was not sent; check the address, or create a token on that member"
-	case authority.IsDistrust(err):
-		hint = certificateHint
+	case authority.IsDistrust(err): // etcd's ports ask for a certificate too
+		hint = "give the port of the REST API, which is 8008 by default, and not one of etcd; if this is that port, " +
+			certificateHint
 	case isPlain:
 		hint = "give the port of the REST API; a cluster without tls.secret has no tokens"
 	}

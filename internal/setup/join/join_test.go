@@ -9,6 +9,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -23,6 +24,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/dcs/memory"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/internal/setup/generate"
 	"github.com/tanist-ha/tanist/internal/setup/jointoken"
 	"github.com/tanist-ha/tanist/internal/tls/authority"
@@ -208,6 +210,14 @@ func TestTokenGoesOnlyToAMember(t *testing.T) {
 		if wasAsked.Load() != c.isMember || errors.Is(err, ErrOtherCluster) == c.isMember {
 			t.Errorf("%s: asked: %t, %v", name, wasAsked.Load(), err)
 		}
+	}
+}
+
+// etcd's ports demand a certificate as a REST API with verify_client does.
+func TestDemandForACertificateNamesBothCauses(t *testing.T) {
+	err := Client{}.explain(&net.OpError{Op: "remote error", Err: errors.New("tls: certificate required")})
+	if hint := hinted.Hint(err); !strings.Contains(hint, "8008") || !strings.Contains(hint, "--cert") {
+		t.Errorf("the hint is %q", hint)
 	}
 }
 
