@@ -237,9 +237,17 @@ func (p *preparation) completePlan(keys dcs.Cluster, members []switchMember, lea
 		}
 	}
 	open := openRestore(keys)
-	if open != nil && uint32(r.Timeline) >= open.Timeline {
+	switch {
+	case open == nil:
+	case !hasFormerData(members, open.ID) && uint32(r.Timeline) >= open.Timeline:
+		p.report.printf(Warning, "", "the copy has none of the commits that the restore %s has left out: to reach "+
+			"them, repeat this command with --timeline %d", open.ID, open.Source)
+	case uint32(r.Timeline) >= open.Timeline:
 		p.report.printf(Warning, "", "the copy has none of the commits that the restore %s has discarded: to reach "+
 			"them, run tanistctl restore --rollback first", open.ID)
+	}
+	if open != nil && !hasFormerData(members, open.ID) {
+		open = open.Earlier
 	}
 	reportEarlier(open, p.report)
 	sync := overview.InForce(keys).Sync

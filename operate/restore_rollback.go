@@ -47,7 +47,7 @@ func (c *Cluster) RollBackRestore(ctx context.Context, o RollBackRestoreOptions)
 		return refuse(AlreadyDone, "the last restore of cluster %s has already been rolled back", c.name)
 	}
 	if undone.Finished {
-		return refuseFinished()
+		return refuseFinished().hinted(restoreAgainHint(*undone))
 	}
 	members, err := c.checkRestoreSwitch(ctx, &keys, o.AssumeStopped)
 	if err != nil {
@@ -154,7 +154,7 @@ func repeatRollback(keys dcs.Cluster, members []switchMember, r *dcs.Restore, na
 	return nil
 }
 
-func refuseFinished() error {
+func refuseFinished() *Refusal {
 	return refuse(WrongState, "the last restore is finished, so the data from before it are no longer kept").
 		hinted("tanistctl restore --to recovers from the backup instead")
 }
@@ -198,7 +198,20 @@ func chooseFormerData(keys dcs.Cluster, members []switchMember, r dcs.Restore, n
 			"before the restore", name)
 	}
 	return best, refuse(NoCandidate, "no member that answers and is eligible for promotion has data from before "+
-		"the restore").hinted("tanistctl restore --to recovers from the backup instead")
+		"the restore").hinted(restoreAgainHint(r))
+}
+
+// restoreAgainHint names the timeline, because the cluster's own has only what was restored.
+func restoreAgainHint(r dcs.Restore) string {
+	if r.Source == 0 {
+		return "tanistctl restore --to recovers from the backup instead"
+	}
+	return fmt.Sprintf("tanistctl restore --to TARGET --timeline %d recovers from the backup instead", r.Source)
+}
+
+// hasFormerData is false after a rebuild, and after a restore of members that had lost their data.
+func hasFormerData(members []switchMember, id string) bool {
+	return slices.ContainsFunc(members, func(m switchMember) bool { return m.has.Former[id].Timeline != 0 })
 }
 
 // checkFormerDataCanReturn refuses a rollback that would stop the primary for a member whose switch
