@@ -139,10 +139,26 @@ func TestBackupSetup(t *testing.T) {
 			return strings.Contains(body, want), fmt.Sprint(err)
 		})
 	}
+	s.checkStatusNamesAGap()
 	s.must(os.Chmod(s.repository+"/backup", 0))
 	s.checkCtlFails("Permission denied", "backup")
 	s.must(os.Chmod(s.repository+"/backup", 0o750))
 	checkContains(t, s.ctl("backup", "--status"), "The full backup failed on n", "ERROR: [0")
+}
+
+// checkStatusNamesAGap loses a segment that PostgreSQL takes for archived.
+func (s *scheduled) checkStatusNamesAGap() {
+	if out := s.ctl("backup", "--status"); strings.Contains(out, "gap") {
+		s.t.Errorf("the archive is complete, but the status is:\n%s", out)
+	}
+	leader := s.awaitHealthy()
+	s.query(leader, "create table dropped ()")
+	name := s.query(leader, "select pg_walfile_name(pg_switch_wal() - 1)")
+	s.awaitQuery(leader, name, "select last_archived_wal from pg_stat_archiver")
+	files, err := filepath.Glob(s.repository + "/archive/demo/*/*/" + name + "-*")
+	s.must(err)
+	s.must(os.Remove(files[0]))
+	checkContains(s.t, s.ctl("backup", "--status"), "only up to a gap", name+" is missing")
 }
 
 // TestBackupAfterARestore restores twice from a backup that pgBackRest's retention would expire.

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -24,8 +25,17 @@ type spareHost struct {
 	*cluster
 	node     *testcluster.Node
 	toolFile string
+	target   string
 	environ  []string // gives init the ports of node
 }
+
+// unwelcomeOptions must not change what is restored. The last two change pgBackRest's help.
+const unwelcomeOptions = `archive-mode=off
+db-exclude=app
+recovery-option=work_mem=1MB
+pg2-path=/standby
+pg2-host=standby.invalid
+`
 
 func newSpareHost(t *testing.T, source *backedUp) *spareHost {
 	file := source.Dir + "/spare.conf"
@@ -36,7 +46,9 @@ func newSpareHost(t *testing.T, source *backedUp) *spareHost {
 	c := newCluster(t, testcluster.Options{Nodes: 1, Env: []string{"PGBACKREST_CONFIG=" + file, "PATH=" + path}})
 	n := c.Nodes[0]
 	(&backupRepo{cluster: c, repository: source.Nodes[0].Dir + "/repository"}).writeConf(n)
-	c.must(os.Symlink(n.Dir+"/pgbackrest.conf", file))
+	text, err := os.ReadFile(n.Dir + "/pgbackrest.conf")
+	c.must(err)
+	c.must(os.WriteFile(file, append(text, unwelcomeOptions...), 0o644))
 	c.must(os.RemoveAll(n.ConfigFile))
 	h := &spareHost{cluster: c, node: n, toolFile: file, environ: []string{
 		"PATRONI_RESTAPI_LISTEN=" + n.RESTAddress(), "PATRONI_POSTGRESQL_LISTEN=" + n.PGAddress(),
@@ -65,7 +77,7 @@ func (h *spareHost) initFromBackup(wantCode int, texts ...string) {
 	defer cancel()
 	out, code, err := h.Run(ctx, append(append([]string{"env"}, h.environ...), h.Programs.Tanist(), "init",
 		"--scope", "demo", "--from-backup", "--force", "--no-start", "--config", h.node.ConfigFile,
-		"--name", "spare", "--address", h.node.Host)...)
+		"--name", "spare", "--address", h.node.Host, "--to", cmp.Or(h.target, "latest"))...)
 	if h.t.Log(out); err != nil || code != wantCode {
 		h.t.Fatalf("init: exit %d, %v", code, err)
 	}
@@ -101,11 +113,12 @@ func TestInitFromBackup(t *testing.T) {
 	b.must(b.leader.Start())
 	b.query(b.awaitHealthy(), "create tablespace space location '"+space+"'")
 	b.query(b.leader, "create table orders tablespace space as select 1 n")
+	b.query(b.leader, "create database app")
 	b.ctl("edit-config", "--force", "-p", "work_mem=7MB")
 	b.ctl("pause", "--wait")
 	b.backUp()
 	b.query(b.leader, "insert into orders values (2)")
-	b.archive("last")
+	last := b.archive("last")
 
 	h := newSpareHost(t, b)
 	h.initFromBackup(0, "repeat this command")
@@ -114,10 +127,15 @@ func TestInitFromBackup(t *testing.T) {
 	h.checkOnlyInitContinues()
 	b.mustDo(b.leader.Wipe)
 	b.run("find", wal, space, "-mindepth", "1", "-delete")
-	h.initFromBackup(0, "work_mem: 7MB", "archive-push", "restore --finish")
+	// The host was lost while it archived, and the operator gives the time of the outage.
+	b.run("touch", filepath.Dir(last)+"/"+filepath.Base(last)[:22]+"FF"+filepath.Base(last)[24:]+".pgbackrest.tmp")
+	h.target = time.Now().Format(time.RFC3339Nano)
+	h.initFromBackup(0, "work_mem: 7MB", "archive-push", "no commit after the target", "last commit:   2",
+		"on ONE host only", "restore --finish")
 	h.query(h.node, "insert into orders values (3)")
 	h.initFromBackup(0, "nothing is restored")
-	h.awaitQuery(h.node, "6|7MB|"+space, `select concat_ws('|', sum(n), current_setting('work_mem'),
+	h.awaitQuery(h.node, "6|7MB|on|"+space, `select concat_ws('|', sum(n), current_setting('work_mem'),
+		current_setting('archive_mode'),
 		(select pg_tablespace_location(max(oid)) from pg_tablespace)) from orders`)
 	if link, err := os.Readlink(h.node.DataDir + "/pg_wal"); link != wal {
 		t.Errorf("pg_wal links to %q: %v", link, err)

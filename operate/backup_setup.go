@@ -13,6 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
@@ -139,17 +140,16 @@ func (c *Cluster) planBackupSetup(
 // addArchiving adds to the section postgresql of a patch. Commands that call pgBackRest already
 // stay, unless they are to be replaced. The members' own archive_command always stays.
 func addArchiving(section map[string]any, pg postgres.Settings, command string, replace, haveOwn bool) {
-	command = strings.ReplaceAll(command, "%", "%%")
 	parameters := map[string]string{"archive_timeout": cmp.Or(pg.Parameters["archive_timeout"], "60")}
 	if pg.Parameters["archive_mode"] != "always" {
 		parameters["archive_mode"] = "on"
 	}
 	if !haveOwn && (replace || archiverOf(pg) != doctor.PgBackRest) {
-		parameters["archive_command"] = command + " archive-push %p"
+		parameters["archive_command"] = pgbackrest.ArchiveCommand(command)
 	}
 	section["parameters"] = parameters
 	if replace || !strings.Contains(pg.RecoveryConf["restore_command"], "pgbackrest") {
-		section["recovery_conf"] = map[string]string{"restore_command": command + ` archive-get %f "%p"`}
+		section["recovery_conf"] = map[string]string{"restore_command": pgbackrest.RestoreCommand(command)}
 	}
 }
 

@@ -22,7 +22,9 @@ import (
 type RebuildOptions struct {
 	SystemID string
 	Target   RecoveryTarget // its Timeline is required
-	// ArchiveEnd, if set, is the position that a replay without a target has to reach.
+	// ArchiveEnd, if set, is the position that a replay without a target has to reach. Without
+	// Copy, a time or an LSN after the last commit before that position then restores all WAL, with
+	// a warning, instead of failing.
 	ArchiveEnd postgres.LSN
 	// HighestTimeline is that of the archive. The cluster gets a higher one.
 	HighestTimeline postgres.Timeline
@@ -63,7 +65,7 @@ func (c *Cluster) Rebuild(ctx context.Context, o RebuildOptions) error {
 	if request.Rebuild = restore.Replacement; o.Copy {
 		request.Rebuild = restore.Detached
 	}
-	if !request.Target.IsSet() {
+	if !request.Target.IsSet() || !o.Copy {
 		request.Until = o.ArchiveEnd
 	}
 	first, err := restoringMember(keys, "")

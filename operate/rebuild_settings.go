@@ -152,6 +152,11 @@ func (s *rebuiltSettings) dropMemberSlots(former []postgres.Upstream) {
 func (s *rebuiltSettings) detach(preload string) {
 	s.root.remove(slotSections...)
 	s.root.remove("tls")
+	if isStrict, _ := document.BoolOf(s.root["synchronous_mode_strict"]); isStrict {
+		s.root["synchronous_mode_strict"] = false
+		s.warnings = append(s.warnings, "synchronous_mode_strict is turned off, so that the copy accepts commits "+
+			"without a standby")
+	}
 	s.root.sub("tanist").remove("backups", "monitor")
 	s.pg.remove("backup_tool", "backup_tool_command", "barman_server", "recovery_conf", "callbacks", "pre_promote",
 		"before_stop", "create_replica_methods", "create_replica_method")

@@ -29,6 +29,10 @@ func TestRebuiltConfig(t *testing.T) {
 		"a copy": {origin: backup, isCopy: true,
 			want: `{"tanist": {}, "postgresql": {"parameters_primary": {}, "parameters": {"archive_mode": "off",
 				"shared_preload_libraries": "timescaledb", "timescaledb.max_background_workers": "0"}}}`},
+		"a copy of a strict cluster": {
+			origin: restore.Origin{Config: []byte(`{"synchronous_mode": true, "synchronous_mode_strict": "on"}`)},
+			isCopy: true, want: `{"synchronous_mode": true, "synchronous_mode_strict": false,
+				"postgresql": {"parameters": {"archive_mode": "off", "shared_preload_libraries": ""}}}`},
 		"only pg_hba.conf": {origin: restore.Origin{HasHBA: true},
 			want: `{"ttl": 40, "postgresql": {"backup_tool": "pgbackrest"}}`},
 		"no files": {want: `{"ttl": 40,

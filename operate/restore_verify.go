@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 	"github.com/tanist-ha/tanist/internal/backup/schedule"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/restore"
@@ -117,13 +117,9 @@ func (c *Cluster) switchWAL(ctx context.Context, keys dcs.Cluster, r restore.Req
 	return status.Until
 }
 
-// lacksHistory matches how pgBackRest refuses a timeline that has begun after a stanza-upgrade: it
-// looks for the history only in the archive of the backup.
-var lacksHistory = regexp.MustCompile(`unable to open missing file '[^']*\.history'`)
-
 // explainFailedRestore adds the likely cause to the error of a restore.
 func (c *Cluster) explainFailedRestore(ctx context.Context, before dcs.Cluster, failure error) error {
-	if lacksHistory.MatchString(failure.Error()) {
+	if pgbackrest.LacksHistory(failure.Error()) {
 		return fmt.Errorf("%w; if the target is from before a major upgrade that was rolled back, name the timeline "+
 			"of that time with --timeline", failure)
 	}

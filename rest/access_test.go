@@ -110,12 +110,13 @@ func TestAccess(t *testing.T) {
 }
 
 // Every route that changes something is guarded. Of those that read, only /settings, /doctor,
-// /restore, /upgrade and /wal are: they show the member's own files, or open sessions on servers.
+// /restore, /upgrade, /stanza and /wal are: they show the member's own files, start programs, or
+// open sessions on servers.
 func TestRoutesAreGuarded(t *testing.T) {
 	for _, r := range routeTable() {
 		reads := r.method == "GET" || r.method == "HEAD" || r.method == "OPTIONS"
 		showsMore := r.name == "settings" || r.name == "doctor" || r.name == "restore" || r.name == "upgrade" ||
-			r.name == "wal"
+			r.name == "wal" || r.name == "stanza"
 		if (r.protection == guarded || r.protection == byToken) != (!reads || showsMore) {
 			t.Errorf("%s /%s: guarded: %q", r.method, r.name, r.protection)
 		}

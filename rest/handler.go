@@ -77,7 +77,7 @@ type Config struct {
 	// Restore serves /restore. Package agent sets it. If it is nil, the response is 501.
 	Restore restore.Service
 
-	// BackupTool serves POST /stanza. Package agent sets it. If it is nil, the response is 501.
+	// BackupTool serves /stanza. Package agent sets it. If it is nil, the response is 501.
 	BackupTool backup.Service
 
 	// Upgrade serves /upgrade. Package agent sets it. If it is nil, the response is 501.

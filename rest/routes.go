@@ -167,6 +167,10 @@ func routeTable() []route {
 			"For `tanistctl backup --setup`: the leader creates pgBackRest's stanza, and a standby checks that it " +
 				"finds it. It returns 200, or 409 with the reason.",
 			(*Handler).postStanza},
+		{"GET", "stanza", guarded,
+			"For `tanistctl backup --status`: the primary looks for gaps in pgBackRest's archive, up to the file " +
+				"in `?last=`. It returns 200, or 409 with the reason. The body may change with each release.",
+			(*Handler).getStanza},
 		{"POST", "upgrade", guarded,
 			"Begins this member's checks for `tanistctl upgrade`, or returns 409 with the reason. The bodies of " +
 				"`/upgrade` may change with each release.",

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -119,7 +120,7 @@ func (a *app) printBackups(ctx context.Context, cluster *operate.Cluster, o back
 	if !table.ForPeople(shown) {
 		return table.Backups(all, shown, time.UTC).Print(a.out, shown)
 	}
-	window, err := cluster.RecoveryWindow(ctx)
+	window, err := cluster.CheckRecoveryWindow(ctx)
 	if err != nil {
 		return err
 	}
@@ -140,7 +141,8 @@ func (a *app) printBackups(ctx context.Context, cluster *operate.Cluster, o back
 				isotime.ForPeople(r.Ended.In(zone)), r.Error)
 		}
 		for warning := range strings.Lines(s.Success.Warnings) {
-			if o.status { // otherwise they were just printed
+			isGap := slices.ContainsFunc(window.Gaps, func(gap string) bool { return strings.Contains(warning, gap) })
+			if o.status && !isGap { // otherwise they were just printed
 				fmt.Fprintf(a.out, "The last %s warned: %s\n", s.Kind.Noun(), strings.TrimSpace(warning))
 			}
 		}
@@ -149,15 +151,31 @@ func (a *app) printBackups(ctx context.Context, cluster *operate.Cluster, o back
 }
 
 func (a *app) printRecoveryWindow(w operate.RecoveryWindow) {
-	const layout = "Mon 2006-01-02 15:04:05 MST" // a recovery target needs the seconds
-	switch from, to := w.From.Format(layout), w.To.Format(layout); {
+	// These times can be typed after --to, which needs the seconds, and takes no other zone's name.
+	show := func(t time.Time) string {
+		if name, _ := t.Zone(); name == "UTC" {
+			return t.Format("Mon 2006-01-02 15:04:05 MST")
+		}
+		return t.Format("Mon 2006-01-02 15:04:05-07:00")
+	}
+	switch from, to := show(w.From), show(w.To); {
+	case w.From.IsZero() && len(w.Gaps) > 0:
+		fmt.Fprintln(a.out, "No backup can be restored, because the archive does not have its WAL. Take a new backup.")
 	case w.From.IsZero():
 		fmt.Fprintln(a.out, "The range of time that can be restored is unknown until the cluster has taken a "+
 			"backup with pgBackRest or Barman.")
+	case w.EndsAtGap:
+		fmt.Fprintf(a.out, "Restorable from %s only up to a gap, and at most to %s. Take a new backup.\n", from, to)
 	case w.To.IsZero():
 		fmt.Fprintf(a.out, "Restorable from %s to the last archived WAL, whose time is unknown\n", from)
 	default:
 		fmt.Fprintf(a.out, "Restorable from %s to %s\n", from, to)
+	}
+	for _, gap := range w.Gaps {
+		fmt.Fprintf(a.out, "The archive has a gap: %s\n", gap)
+	}
+	if w.Unchecked != "" && !w.From.IsZero() {
+		fmt.Fprintf(a.out, "The archive was not completely checked for gaps: %s\n", w.Unchecked)
 	}
 	for _, f := range w.Findings {
 		fmt.Fprintf(a.out, "The archive may be incomplete: %s\n", f.Message)

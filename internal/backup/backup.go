@@ -60,3 +60,28 @@ type Coverage struct {
 	From    time.Time // the earliest recovery target; zero if there is no backup
 	Lacking string    // names the repositories that have no recent backup, for people
 }
+
+// ArchiveChecker is a Service that can look for gaps in the archive.
+type ArchiveChecker interface {
+	// CheckArchive reads the repository. It fails if that is not possible with the tool.
+	CheckArchive(ctx context.Context, tool postgres.BackupTool, q WindowQuery) (Window, error)
+}
+
+// WindowQuery says where the cluster is.
+type WindowQuery struct {
+	SystemID string
+	Timeline postgres.Timeline // 0 stands for that of the newest backup
+	// LastArchived is the last file for which archive_command has succeeded. It may be empty.
+	LastArchived string
+}
+
+// Window is the latest range of time for which the repositories have a backup and all WAL.
+type Window struct {
+	From time.Time `json:"from,omitzero"` // zero if no backup has its WAL
+	// EndsAt is zero unless a gap ends the range. It is when the last segment before was archived.
+	EndsAt time.Time `json:"ends_at,omitzero"`
+	// Gaps are the newest ones, without the WAL that has expired. Unchecked says what part of the
+	// archive was left out. Both are for people.
+	Gaps      []string `json:"gaps,omitempty"`
+	Unchecked string   `json:"unchecked,omitempty"`
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 )
 
 func TestArchiveAccess(t *testing.T) {
@@ -70,7 +71,7 @@ func TestWhatIsTakenFromArchiveCommand(t *testing.T) {
 		"ssh backup test ! -f /wal/%f && scp %p backup:/%f": {},
 		"cp %p /wal/$(date +%%Y)/%f":                        {},
 	} {
-		fetch, dirs := fetchCommandFor(command), strings.Join(targetDirectories(command), " ")
+		fetch, dirs := pgbackrest.FetchCommandFor(command), strings.Join(targetDirectories(command), " ")
 		if fetch != want.fetch || dirs != want.dirs {
 			t.Errorf("%s: %q and %q, want %+v", command, fetch, dirs, want)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 	"github.com/tanist-ha/tanist/internal/doctor/inspection"
 	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres"
@@ -118,7 +119,7 @@ func targetDirectories(command string) (dirs []string) {
 }
 
 func (m *Member) checkFetch(ctx context.Context, archiveCommand, file string) Check {
-	switch err := m.Server.FetchFromArchive(ctx, file, fetchCommandFor(archiveCommand)); {
+	switch err := m.Server.FetchFromArchive(ctx, file, pgbackrest.FetchCommandFor(archiveCommand)); {
 	case err == nil:
 		return Check{}.judged("it can fetch " + file + " from the archive")
 	case errors.Is(err, inspection.ErrNoRestoreCommand):
@@ -129,17 +130,4 @@ func (m *Member) checkFetch(ctx context.Context, archiveCommand, file string) Ch
 		why := strings.TrimSuffix(err.Error(), ": ") // a tool may say nothing about a missing file
 		return Check{Outcome: Failed, Detail: "it cannot fetch " + file + " from the archive: " + why}
 	}
-}
-
-// plainPgBackRest matches a single call of archive-push, with options only before it or after %p.
-var plainPgBackRest = regexp.MustCompile(
-	`^((?:[\w./-]*/)?pgbackrest(?: +--[\w=./-]+)*) +archive-push +(?:%p|"%p"|'%p')((?: +--[\w=./-]+)*) *$`)
-
-// fetchCommandFor derives a restore_command from archive_command, if that is safe. Otherwise it
-// returns "".
-func fetchCommandFor(archiveCommand string) string {
-	if parts := plainPgBackRest.FindStringSubmatch(archiveCommand); parts != nil {
-		return parts[1] + parts[2] + " archive-get %f %p"
-	}
-	return ""
 }

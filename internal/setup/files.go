@@ -58,9 +58,14 @@ func createReadable(dir string) error {
 // leftovers are the suffixes of what an agent keeps beside a data directory, and would act on.
 var leftovers = []string{".etcd-members", ".members", ".unarchived", ".moving", ".unfinished", ".diverged"}
 
+func isBootstrapPermission(e fs.DirEntry) bool {
+	return strings.HasPrefix(e.Name(), "tanist.bootstrap")
+}
+
 // checkNoData refuses directories that are in use, and what an earlier member has left beside them.
 func (h *host) checkNoData(cfg *config.Config) error {
-	const hint = "nothing was deleted; move it away, or choose another directory with --data-dir"
+	const hint = "nothing was deleted; move it away, together with the data directory and all of DATADIR.* beside " +
+		"it, or choose another directory with --data-dir"
 	data, etcd := cfg.PostgreSQL.DataDir, cfg.EmbedEtcd.DataDir
 	for _, dir := range []string{data, etcd} {
 		if dir == "" { // a witness
@@ -75,8 +80,7 @@ func (h *host) checkNoData(cfg *config.Config) error {
 		}
 		// An interrupted init has left its permission to bootstrap, and no data.
 		isUsed := func(e fs.DirEntry) bool {
-			isPermission := dir == etcd && strings.HasPrefix(h.command, "init") &&
-				strings.HasPrefix(e.Name(), "tanist.bootstrap")
+			isPermission := dir == etcd && strings.HasPrefix(h.command, "init") && isBootstrapPermission(e)
 			return !isPermission && !slices.Contains([]string{"lost+found", ".snapshot", ".zfs"}, e.Name())
 		}
 		if slices.ContainsFunc(entries, isUsed) {

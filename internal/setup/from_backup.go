@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/backup/repository"
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/internal/setup/generate"
 	"github.com/tanist-ha/tanist/operate"
@@ -49,7 +49,7 @@ func (b BackupOptions) commandLine() string {
 type rebuilder struct {
 	*host
 	BackupOptions
-	found *repository.Survey // nil until the repository was read
+	found *pgbackrest.Survey // nil until the repository was read
 }
 
 // InitFromBackup is [Init] with the data and the settings of a pgBackRest backup. The agent does
@@ -59,7 +59,7 @@ func InitFromBackup(ctx context.Context, o Options, scope string, environ []stri
 	if from.Copy && from.Credentials != "" {
 		return errors.New("a copy gets a new secret and new passwords, so it takes no --credentials")
 	}
-	r.fill = r.restore
+	r.fill, r.checkRepeated = r.restore, r.checkResumable
 	if err := r.initialize(ctx, scope, environ, r.adapt); err != nil || !o.NoStart {
 		return err
 	}
@@ -93,8 +93,12 @@ func (r *rebuilder) restoreWithoutService(ctx context.Context) error {
 	return r.restore(ctx, &watcher{cfg: cfg, connection: c})
 }
 
-func (r *rebuilder) stanza(cfg *config.Config) repository.Stanza {
-	return repository.Stanza{"pgbackrest", "--stanza=" + cmp.Or(r.Stanza, cfg.Scope)}
+func (r *rebuilder) stanza(cfg *config.Config) pgbackrest.Stanza {
+	return r.stanzaNamed(cmp.Or(r.Stanza, cfg.Scope))
+}
+
+func (r *rebuilder) stanzaNamed(name string) pgbackrest.Stanza {
+	return pgbackrest.Stanza{Command: []string{"pgbackrest", "--stanza=" + name}, As: r.owner.do}
 }
 
 // adapt fits a new member's file to the backup. It refuses what it can before the host is changed.
@@ -125,29 +129,25 @@ func (r *rebuilder) adapt(ctx context.Context, file *generate.File) error {
 	})
 }
 
-func (r *rebuilder) survey(ctx context.Context, cfg *config.Config) (found repository.Survey, err error) {
-	t := r.Target
-	err = r.owner.do(func() (err error) {
-		found, err = r.stanza(cfg).Survey(ctx, repository.Query{
-			Target: restore.Target{Time: t.Time, LSN: t.LSN, Name: t.Name}, Backup: t.Backup, Timeline: t.Timeline,
-		})
-		return err
-	})
-	if err != nil {
-		err = fmt.Errorf("read the backup repository: %w", err)
-	}
-	return found, err
+func (r *rebuilder) target() restore.Target {
+	return restore.Target{Time: r.Target.Time, LSN: r.Target.LSN, Name: r.Target.Name}
 }
 
 // findBackup sets r.found.
 func (r *rebuilder) findBackup(ctx context.Context, cfg *config.Config) error {
-	found, err := r.survey(ctx, cfg)
-	if err == nil {
-		r.found = &found
-		r.printf("found the backup %s (PostgreSQL %d, %d MB), and WAL up to %s on timeline %d", found.Backup.Label,
-			found.Major, found.Backup.Info.Size>>20, found.End.LSN, found.End.Timeline)
+	q := pgbackrest.Query{Target: r.target(), Backup: r.Target.Backup, Timeline: r.Target.Timeline}
+	found, err := r.stanza(cfg).Survey(ctx, q)
+	if err != nil {
+		return fmt.Errorf("read the backup repository: %w", err)
 	}
-	return err
+	r.printf("found the backup %s (PostgreSQL %d, %d MB), and WAL up to %s on timeline %d", found.Backup.Label,
+		found.Major, found.Backup.Info.Size>>20, found.End.LSN, found.End.Timeline)
+	if err := r.checkFound(found); err != nil {
+		return err
+	}
+	r.found = &found
+	r.warn(found.Warnings) // also before the restore, which the operator may prefer to interrupt
+	return nil
 }
 
 // chooseDataDir takes pg1-path: with another directory, pgBackRest refuses to archive.

@@ -6,8 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/backup/repository"
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/operate"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 func TestRepeatedRecoveryKeepsItsOptions(t *testing.T) {
@@ -23,12 +26,40 @@ func TestRepeatedRecoveryKeepsItsOptions(t *testing.T) {
 	}
 }
 
-func TestUnreadRepositoryNeedsConfirmation(t *testing.T) {
-	for _, isCopy := range []bool{false, true} {
-		r := rebuilder{found: &repository.Survey{Warnings: []string{"repo1: timeout"}}}
-		r.Copy = isCopy
-		if err := r.ask(t.Context(), nil, operate.RestoredCopy{}, nil); (err == nil) != isCopy {
-			t.Errorf("copy %t: %v", isCopy, err)
+func TestRefusalsBeforeTheRestore(t *testing.T) {
+	unread := pgbackrest.Survey{Warnings: []string{"repo1: timeout"}}
+	gap := pgbackrest.Survey{Warnings: []string{"a gap"}, Gap: "a gap"}
+	sound := pgbackrest.Survey{End: postgres.Position{LSN: 500}}
+	confirm := func(operate.RestoredCopy, []byte) error { return nil }
+	for name, c := range map[string]struct {
+		found pgbackrest.Survey
+		from  BackupOptions
+		want  string
+	}{
+		"an unread repository":         {unread, BackupOptions{}, "repo1: timeout"},
+		"the same for a copy":          {unread, BackupOptions{Copy: true}, ""},
+		"a gap":                        {gap, BackupOptions{Copy: true}, "a gap"},
+		"a gap that is to be accepted": {gap, BackupOptions{Confirm: confirm}, ""},
+		"an LSN in the archive":        {sound, BackupOptions{Target: operate.RecoveryTarget{LSN: 499}}, ""},
+		"an LSN after it":              {sound, BackupOptions{Target: operate.RecoveryTarget{LSN: 500}}, "0/1F4"},
+	} {
+		err := (&rebuilder{BackupOptions: c.from}).checkFound(c.found)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
+	}
+}
+
+func TestRepeatedCommandNoticesDeletedFiles(t *testing.T) {
+	for entry, isRefused := range map[string]bool{"lost+found": true, "member": false, "tanist.bootstrap": false} {
+		cfg := &config.Config{EmbedEtcd: &config.EmbedEtcd{DataDir: t.TempDir()}}
+		if err := os.Mkdir(cfg.EmbedEtcd.DataDir+"/"+entry, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		r := rebuilder{host: &host{Options: Options{MissingVolume: func(string) string { return "" }}}}
+		r.Copy = true
+		if err := r.checkResumable(cfg); strings.Contains(hinted.Hint(err), "to refresh the copy") != isRefused {
+			t.Errorf("etcd's directory has %s: %v", entry, err)
 		}
 	}
 }

@@ -50,6 +50,9 @@ func (h *host) initialize(
 			return h.differs(cfg, "--scope "+scope)
 		}
 		h.noteUnusedMemory(cfg)
+		if h.checkRepeated != nil {
+			return h.checkRepeated(cfg)
+		}
 		return nil
 	})
 	if err != nil || cfg == nil {

@@ -48,6 +48,8 @@ type host struct {
 	owner   account // set by findOwner
 	// fill, if set, gives the member its data once the agent is started.
 	fill func(context.Context, *watcher) error
+	// checkRepeated, if set, may refuse to go on with the file of an earlier run.
+	checkRepeated func(*config.Config) error
 }
 
 func refuse(hint, format string, args ...any) error {

@@ -42,7 +42,7 @@ func TestBlankCredentialsAreNotCopied(t *testing.T) {
 		for _, isDirectory := range []bool{false, true} {
 			got, err := superuserAfterCopy(t, line, isDirectory)
 			if err != nil || got.Username != "postgres" || len(got.Password) != len(newPassword()) {
-				t.Errorf("%s: the superuser is %s with the password %s: %v", line, got.Username, string(got.Password), err)
+				t.Errorf("%s: got %s with the password %s: %v", line, got.Username, string(got.Password), err)
 			}
 		}
 	}

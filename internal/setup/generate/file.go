@@ -60,7 +60,7 @@ func indexOf(mapping *yaml.Node, key string) int {
 	return -1
 }
 
-// get returns the value at a dotted path, or nil. As for an agent, a key without a value is not set.
+// get returns the value at a dotted path, or nil. As for an agent, a null is not set.
 func (f *File) get(path string) *yaml.Node {
 	n := f.find(path)
 	if n != nil && n.Kind == yaml.ScalarNode && yamlfile.Scalar(n) == nil {

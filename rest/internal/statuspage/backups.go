@@ -19,7 +19,7 @@ func backupModes(s Snapshot, findings []finding.Finding) (modes []Mode) {
 	show := func(t time.Time) string { return isotime.ForPeople(t.In(zone)) }
 	if from := schedule.RestorableFrom(&s.Cluster); !from.IsZero() {
 		text := "restorable from " + show(from.Add(time.Minute-time.Second)) // rounded up
-		window := Mode{text + " to the last archived WAL", Unknown}
+		window := Mode{text + ", if the archive has no gap", Unknown}
 		if slices.ContainsFunc(findings, func(f finding.Finding) bool { return catalog.Of(f.Kind).OfArchive }) {
 			window = Mode{text + ", but the archive may be incomplete", Warning}
 		}

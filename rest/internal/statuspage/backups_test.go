@@ -23,7 +23,7 @@ func TestPageShowsWhatCanBeRestored(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
-	check("restorable from Sun 2027-01-03 01:05 UTC to the last archived WAL")
+	check("restorable from Sun 2027-01-03 01:05 UTC, if the archive has no gap")
 	check("next backup at Mon 2027-01-04 01:04 UTC")
 	f.finds("n1", finding.ArchiveFails, finding.Warning, "the archiver fails")
 	check("but the archive may be incomplete")

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/backup"
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/internal/shellwords"
@@ -31,6 +32,7 @@ type backupRun struct {
 	own     []string // the operator's own command for a backup, if there is one
 	dataDir string
 	out     *backupOutput
+	info    pgbackrest.Info // of the last list
 }
 
 func (b Backups) newRun(settings postgres.BackupTool, command string) (r *backupRun, err error) {
@@ -98,7 +100,7 @@ func (b Backups) Take(ctx context.Context, o backup.Order) (backup.Result, error
 		earlier := takenSince(all, o.FirstAttempt, o.Incremental)
 		if earlier.hasWAL {
 			r.out.warn("an earlier attempt has completed this backup, although it failed or was interrupted")
-			return r.result(all, earlier, o.Kept), nil
+			return r.result(ctx, all, earlier, o), nil
 		}
 		if !o.KeepOld && (earlier.label != "" || !allUsable(all)) {
 			o.KeepOld = true
@@ -112,16 +114,19 @@ func (b Backups) Take(ctx context.Context, o backup.Order) (backup.Result, error
 	if errList != nil && err == nil {
 		r.out.warn("the range of time that can be restored is unknown: " + redact.Text(errList.Error()))
 	}
-	return r.result(all, takenSince(all, began, o.Incremental), o.Kept), err
+	return r.result(ctx, all, takenSince(all, began, o.Incremental), o), err
 }
 
-func (r *backupRun) result(all []repoListing, taken storedBackup, kept []string) backup.Result {
+func (r *backupRun) result(ctx context.Context, all []repoListing, taken storedBackup, o backup.Order) backup.Result {
 	coverage := coverageOf(all)
 	if coverage != nil && coverage.Lacking != "" {
 		r.out.warn(coverage.Lacking)
 	}
+	if coverage != nil && taken.hasWAL && r.name == pgBackRest {
+		r.excludeGaps(ctx, coverage, o.SystemID)
+	}
 	return backup.Result{
-		Label: cmp.Or(r.out.label, taken.label), Warnings: r.out.warnings, Kept: kept,
+		Label: cmp.Or(r.out.label, taken.label), Warnings: r.out.warnings, Kept: o.Kept,
 		IsComplete: taken.hasWAL, Coverage: coverage,
 	}
 }
@@ -180,32 +185,20 @@ func (r *backupRun) backUp(ctx context.Context, o backup.Order) error {
 	case r.name == barman:
 		return r.runTool(ctx, r.out.read, "backup", "--wait", r.server)
 	}
-	args := []string{"--type=" + kind}
-	if o.Urgent {
-		args = append(args, "--start-fast")
-	}
-	if o.KeepOld {
-		args = append(args, "--no-expire-auto")
-	}
-	if !slices.ContainsFunc(r.words, func(word string) bool { return strings.Contains(word, "log-level-console") }) {
-		args = append(args, "--log-level-console=detail") // for the progress
-	}
-	return r.pgBackRest(ctx, append(args, "backup")...)
+	return r.pgBackRest(ctx, r.stanza().BackupArguments(pgbackrest.BackupOptions{
+		Incremental: o.Incremental, StartFast: o.Urgent, KeepOld: o.KeepOld,
+	})...)
 }
 
-const (
-	// lockedStatus is pgBackRest's exit status if another of its processes holds the lock.
-	lockedStatus = 50
-	// lockPatience outlasts an asynchronous archive-push, and a backup that is being killed.
-	lockPatience = 30 * time.Second
-)
+// lockPatience outlasts an asynchronous archive-push, and a backup that is being killed.
+const lockPatience = 30 * time.Second
 
 func (r *backupRun) pgBackRest(ctx context.Context, args ...string) error {
 	patience, cancel := context.WithTimeout(ctx, lockPatience)
 	defer cancel()
 	for pause := (proc.Backoff{Next: 200 * time.Millisecond, Limit: 3 * time.Second}); ; {
 		err := r.runTool(ctx, r.out.read, args...)
-		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != lockedStatus ||
+		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != pgbackrest.LockedStatus ||
 			!pause.Wait(patience, nil) {
 			return err
 		}

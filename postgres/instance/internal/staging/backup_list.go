@@ -1,8 +1,6 @@
 package staging
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/backup"
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
@@ -42,8 +41,9 @@ func (r *backupRun) list(ctx context.Context, systemID string) (all []repoListin
 	var out []byte
 	switch r.name {
 	case pgBackRest:
-		if out, err = r.output(ctx, "--output=json", "info"); err == nil {
-			all, err = pgBackRestRepositories(out, systemID)
+		if out, err = r.output(ctx, pgbackrest.InfoArguments()...); err == nil {
+			r.info, err = pgbackrest.ParseInfo(out)
+			all = pgBackRestRepositories(r.info, systemID)
 		}
 	case barman:
 		if out, err = r.output(ctx, "-f", "json", "list-backup", r.server); err == nil {
@@ -68,74 +68,17 @@ func (r *backupRun) output(ctx context.Context, args ...string) ([]byte, error) 
 	return out, err
 }
 
-// listedDatabase numbers the major versions that a stanza has had in one repository.
-type listedDatabase struct {
-	ID   int `json:"id"`
-	Repo int `json:"repo-key"`
-}
-
-// listedStanza is an element of what "pgbackrest info" prints.
-type listedStanza struct {
-	Repo []struct {
-		Key    int
-		Status struct {
-			Code    int
-			Message string
-		}
-	}
-	DB []struct {
-		listedDatabase
-		SystemID json.Number `json:"system-id"`
-	}
-	Archive []struct {
-		Database listedDatabase
-		Max      string
-	}
-	Backup []struct {
-		Database    listedDatabase
-		Label, Type string
-		Archive     struct{ Stop string }
-		Timestamp   struct{ Stop int64 }
-	}
-}
-
-func pgBackRestRepositories(out []byte, systemID string) (all []repoListing, err error) {
-	out = out[bytes.Index(out, []byte("\n["))+1:] // its warnings may come first
-	var stanzas []listedStanza
-	if err := json.NewDecoder(bytes.NewReader(out)).Decode(&stanzas); err != nil || len(stanzas) != 1 {
-		return nil, cmp.Or(err, errors.New("the command must name one stanza"))
-	}
-	for _, listed := range stanzas[0].Repo {
-		repo := repoListing{name: fmt.Sprint("repo", listed.Key), backups: stanzas[0].backupsIn(listed.Key, systemID)}
-		const ok, noBackup = 0, 2
-		if code := listed.Status.Code; code != ok && code != noBackup {
-			repo.problem = strings.Join(strings.Fields(listed.Status.Message), " ")
-		}
-		all = append(all, repo)
-	}
-	return all, nil
-}
-
-// backupsIn leaves out the backups from before the last stanza-upgrade.
-func (s listedStanza) backupsIn(repo int, systemID string) (all []storedBackup) {
-	current, lastWAL := listedDatabase{Repo: repo}, ""
-	for _, db := range s.DB {
-		if db.Repo == repo && db.SystemID.String() == systemID {
-			current.ID = max(current.ID, db.ID)
-		}
-	}
-	for _, archive := range s.Archive {
-		if archive.Database == current {
-			lastWAL = archive.Max
-		}
-	}
-	for _, b := range s.Backup {
-		if b.Database == current {
-			all = append(all, storedBackup{
-				label: b.Label, ended: time.Unix(b.Timestamp.Stop, 0), isIncremental: b.Type != "full",
+func pgBackRestRepositories(i pgbackrest.Info, systemID string) (all []repoListing) {
+	for _, listed := range i.Repo {
+		repo := repoListing{name: listed.Name(), problem: i.Problem(listed)}
+		backups, lastWAL := i.BackupsIn(listed, systemID)
+		for _, b := range backups {
+			repo.backups = append(repo.backups, storedBackup{
+				label: b.Label, ended: b.Ended(), isIncremental: b.Type != "full",
 				hasWAL: b.Archive.Stop <= lastWAL, // with archive-check, pgBackRest has also seen each segment
 			})
 		}
+		all = append(all, repo)
 	}
 	return all
 }

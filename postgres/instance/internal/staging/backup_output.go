@@ -1,11 +1,13 @@
 package staging
 
 import (
+	"cmp"
 	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -21,30 +23,26 @@ type backupOutput struct {
 	errors   []string // its lines from the first error on
 }
 
-var (
-	// pgBackRestPrefix matches the time and the process number in pgBackRest's lines.
-	pgBackRestPrefix = regexp.MustCompile(`^(?:[-\d]{10} [:.\d]{12} )?P\d+ +`)
-	pgBackRestShare  = regexp.MustCompile(`^DETAIL: .*, (\d+)(?:\.\d+)?%\)`)
-	// backupLabel matches the name of the new backup, with pgBackRest and with Barman.
-	backupLabel = regexp.MustCompile(`new backup label = (\S+)|^Starting backup .*/(\d{8}T\d{6})$`)
-)
+// barmanLabel matches the name of the new backup.
+var barmanLabel = regexp.MustCompile(`^Starting backup .*/(\d{8}T\d{6})$`)
 
 // maxErrorLines are enough for an error of pgBackRest with its hints.
 const maxErrorLines = 6
 
 func (o *backupOutput) read(line string) {
-	line = pgBackRestPrefix.ReplaceAllString(line, "")
+	line = pgbackrest.Message(line)
 	if strings.HasPrefix(line, "DETAIL: ") && len(o.errors) == 0 { // one for each file
-		if m := pgBackRestShare.FindStringSubmatch(line); m != nil {
-			o.show("copying files, " + m[1] + " %")
+		if share := pgbackrest.Percentage(line); share != "" {
+			o.show("copying files, " + share + " %")
 		}
 		return
 	}
 	line = redact.Text(line)
 	o.log.Info("output of the backup tool", "line", line)
 	o.last = append(o.last[max(len(o.last)-maxErrorLines+1, 0):], line)
-	if m := backupLabel.FindStringSubmatch(line); m != nil {
-		o.label = m[1] + m[2]
+	o.label = cmp.Or(pgbackrest.NewLabel(line), o.label)
+	if m := barmanLabel.FindStringSubmatch(line); m != nil {
+		o.label = m[1]
 	}
 	text, isInfo := strings.CutPrefix(line, "INFO: ")
 	switch m := warningLine.FindStringSubmatch(line); {
@@ -54,7 +52,7 @@ func (o *backupOutput) read(line string) {
 		if len(o.errors) < maxErrorLines {
 			o.errors = append(o.errors, line)
 		}
-	case !strings.Contains(text, " command begin "): // it lists all options
+	case !pgbackrest.ListsOptions(text):
 		o.show(text)
 	}
 }

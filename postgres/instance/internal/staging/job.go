@@ -133,6 +133,9 @@ func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 		}
 	}
 	server, err := j.startServer(ctx)
+	if err == nil && j.Rebuild == restore.Replacement {
+		server, err = j.dropTargetAfterTheEnd(ctx, server)
+	}
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/backup/repository"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/layout"
 )
@@ -27,7 +26,7 @@ func (j *job) useRecordedLocations(ctx context.Context) error {
 		if isChosen || !filepath.IsAbs(l.Path) {
 			continue
 		}
-		switch err := l.CheckUnused(j.Data); {
+		switch err := j.checkRecorded(l); {
 		case err == nil:
 			j.locations = append(j.locations, l)
 		case l.IsWAL():
@@ -37,6 +36,16 @@ func (j *job) useRecordedLocations(ctx context.Context) error {
 		}
 	}
 	return j.checkBackupFits(size)
+}
+
+// checkRecorded has advice for an empty volume. That of layout is for one with the member's files.
+func (j *job) checkRecorded(l layout.Location) error {
+	if disk.IsMountPoint(l.Real()) {
+		return fmt.Errorf("%s is a mount point, so nothing can be restored beside it (hint: mount the volume "+
+			"elsewhere, create a directory on it, let postgres own both, and make %s a symbolic link to that "+
+			"directory)", l, l.Path)
+	}
+	return l.CheckUnused(j.Data)
 }
 
 // recordedLocations also returns the size of the restored backup, or 0 if that is unknown.
@@ -52,7 +61,7 @@ func (j *job) recordedLocations(ctx context.Context) (all []layout.Location, siz
 		}
 		return all, 0, err
 	case pgBackRest:
-		b, err := repository.Stanza(j.tool.words).Describe(ctx, j.Target, j.Backup)
+		b, err := j.tool.stanza().Describe(ctx, j.Target, j.Backup)
 		if err != nil && j.Rebuild == "" { // the command may have options that only restore accepts
 			j.warnings.add("the locations of the backup's tablespaces are unknown: " + err.Error())
 			return nil, 0, nil

@@ -126,9 +126,12 @@ func (j *job) checkArchiveEnd(ctx context.Context, server *privateServer) error 
 		err = j.checkNoLaterSegment(ctx, name)
 	}
 	if err != nil {
-		return fmt.Errorf("the WAL replay ended at %s, but %w (hint: repair the archive, and take a new backup; "+
-			"--to %s restores what was replayed, and loses all later commits)", j.result.End.LSN, err,
-			server.log.lastReplayed())
+		repair := "repair the archive, and take a new backup"
+		if j.Rebuild != "" {
+			repair = "repair the archive if another repository or a disk has that segment"
+		}
+		return fmt.Errorf("the WAL replay ended at %s, but %w (hint: %s; --to %s restores what was replayed, and "+
+			"loses all later commits)", j.result.End.LSN, err, repair, server.log.lastReplayed())
 	}
 	return nil
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/restore"
 )
 
 // replayLog follows the private server's log.
@@ -62,6 +64,17 @@ func (l *replayLog) stopPoint() string {
 	return l.stop
 }
 
+// endsBeforeTarget is a part of PostgreSQL's message.
+const endsBeforeTarget = "before configured recovery target"
+
+// missedTarget reports whether the WAL has ended before the target. lastCommit may be zero.
+func (l *replayLog) missedTarget() (lastCommit time.Time, hasMissed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lastCommit, _ = time.Parse("2006-01-02 15:04:05.999999-07", l.lastCommit)
+	return lastCommit.UTC(), strings.Contains(l.fatal, endsBeforeTarget)
+}
+
 // createsTablespace replaces the error with which lockTablespaces ends such a replay.
 const createsTablespace = "after the backup began, a tablespace was created with the OID and location "
 
@@ -69,17 +82,27 @@ const createsTablespace = "after the backup began, a tablespace was created with
 var replayHints = [][2]string{
 	{createsTablespace, "a copy cannot replay that beside the member's own files; take a new backup, or choose a " +
 		"target before the last commit that precedes CREATE TABLESPACE, or restore by hand"},
-	{"before configured recovery target", "either WAL is missing from the archive, or nothing after the target " +
-		"has been archived yet; in that case commit something on the primary, and call pg_switch_wal()"},
+	{endsBeforeTarget, "either WAL is missing from the archive, or nothing after the target has been archived yet; " +
+		"in that case commit something on the primary, and call pg_switch_wal(), or give --to latest"},
 	{"before consistent recovery point", "the backup is newer than the target; name an older one with --backup"},
 	{"is not a child of this server's history", "the backup was taken on an abandoned timeline; name an older " +
 		"one with --backup, and take a new backup"},
 	{"recovery target timeline", "the archive does not return the history file of that timeline"},
 }
 
+// replacementHints go first if the cluster is lost, and can neither commit nor take a backup.
+var replacementHints = [][2]string{
+	{createsTablespace, "the agent cannot replay that; choose a target before the last commit that precedes CREATE " +
+		"TABLESPACE, or " + restoreByHand},
+	{endsBeforeTarget, "the target is not in the WAL that the archive returns; give an earlier one, or leave out " +
+		"--to to restore all of that WAL"},
+	{"is not a child of this server's history", "the backup was taken on an abandoned timeline; name an older " +
+		"one with --backup"},
+}
+
 // restorePointHint goes first for a named target, by which no backup tool can choose a backup.
-var restorePointHint = [2]string{"before configured recovery target", "if the restore point is older than the " +
-	"newest backup, name an older backup with --backup; otherwise it is misspelled, or not in the archive yet"}
+var restorePointHint = [2]string{endsBeforeTarget, "if the restore point is older than the newest backup, name an " +
+	"older backup with --backup; otherwise it is misspelled, or was not archived"}
 
 // failure explains why the server has ended during the replay. exit is the error of its process.
 func (l *replayLog) failure(exit error, feed *replayFeed) error {
@@ -103,6 +126,9 @@ func (l *replayLog) failure(exit error, feed *replayFeed) error {
 		text += "; the last replayed commit is from " + l.lastCommit
 	}
 	hints := replayHints
+	if l.job.Rebuild == restore.Replacement {
+		hints = slices.Concat(replacementHints, hints)
+	}
 	if l.job.Target.Name != "" && l.job.Backup == "" {
 		hints = slices.Insert(slices.Clone(hints), 0, restorePointHint)
 	}

@@ -6,10 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/backup/pgbackrest"
 	"github.com/tanist-ha/tanist/internal/log/redact"
 	"github.com/tanist-ha/tanist/internal/osuser"
 	"github.com/tanist-ha/tanist/internal/restore"
@@ -116,72 +115,44 @@ func (t tool) logged(j *job, args, env []string) program.Command {
 // environment is for all programs that work on the copy. It keeps the tool, also as
 // restore_command, away from the data directory and the spool of the member's server.
 func (j *job) environment(extra ...string) []string {
-	return program.Environment(append(extra, program.WorksOn(j.data.Path), "PGDATA="+j.data.Path,
-		"PG_OOM_ADJUST_VALUE=1000", // or the children of the postmaster would lower their score again
-		"PGBACKREST_PG1_PATH="+j.data.Path, "PGBACKREST_ARCHIVE_ASYNC=n", "PGBACKREST_SPOOL_PATH="+j.file("spool"))...)
+	extra = append(extra, program.WorksOn(j.data.Path), "PGDATA="+j.data.Path,
+		"PG_OOM_ADJUST_VALUE=1000") // or the children of the postmaster would lower their score again
+	return program.Environment(append(extra, pgbackrest.IsolatedEnvironment(j.data.Path, j.file("spool"))...)...)
 }
 
-// restoreDamagedPages keeps pgBackRest 2.60 from stopping at an invalid page: the replay may repair
-// it, checkPages finds the others, and --keep needs the rest. Older releases would reject the
-// option, but only warn of the variable.
-const restoreDamagedPages = "PGBACKREST_CHECKSUM_PAGE_ERROR=n"
-
-// expectedWarning matches that warning, and the one that placeWAL deals with.
-var expectedWarning = regexp.MustCompile(
-	`invalid option 'checksum-page-error'|link 'pg_wal' will be restored in a directory`)
-
-// unknownTablespace matches the error for a mapping of a tablespace that the backup does not have.
-var unknownTablespace = regexp.MustCompile(`unable to remap invalid tablespace '(\d+)'`)
+// stanza is for a tool that is pgBackRest.
+func (t tool) stanza() pgbackrest.Stanza {
+	return pgbackrest.Stanza{Command: t.words, Env: program.Environment()}
+}
 
 // restoreWithPgBackRest maps all tablespaces of the member, and then leaves out one after the other
 // that is newer than the backup. Only pgBackRest knows which backup it chooses, and it refuses such
 // a mapping before it writes anything.
 func (t tool) restoreWithPgBackRest(ctx context.Context, j *job) error {
-	if slices.ContainsFunc(t.words, func(word string) bool { return strings.HasPrefix(word, "--tablespace-map") }) {
-		return errors.New("postgresql.backup_tool_command must not map tablespaces: the agent does that for the copy")
+	o := pgbackrest.RestoreOptions{
+		Dir: j.data.Path, Tablespaces: j.tablespacePlaces(), OtherTablespaces: j.file(tablespacesFolder),
+		Backup: j.Backup, Target: j.Target, Timeline: j.Timeline, MayBePartial: j.Purpose == restore.Keep,
 	}
-	for places := j.tablespacePlaces(); ; {
+	for {
+		args, err := t.stanza().RestoreArguments(o)
+		if err != nil {
+			return fmt.Errorf("postgresql.backup_tool_command: %w", err)
+		}
 		var unknown string
-		c := t.logged(j, pgBackRestArguments(j, places), []string{restoreDamagedPages})
+		c := t.logged(j, args, []string{pgbackrest.RestoreDamagedPages}) // checkPages finds those that stay
 		log := c.Line
 		c.Line = func(line string) {
-			if m := unknownTablespace.FindStringSubmatch(line); m != nil {
-				unknown = m[1]
-			}
-			if !expectedWarning.MatchString(line) {
+			unknown = cmp.Or(pgbackrest.UnknownTablespace(line), unknown)
+			if !pgbackrest.IsExpectedWarning(line) {
 				log(line)
 			}
 		}
-		if err := c.Run(ctx); err == nil || places[unknown] == "" {
+		if err := c.Run(ctx); err == nil || o.Tablespaces[unknown] == "" {
 			return err
 		}
 		j.Log.Info("restore: the backup is older than a tablespace; restoring without it", "oid", unknown)
-		delete(places, unknown)
+		delete(o.Tablespaces, unknown)
 	}
-}
-
-func pgBackRestArguments(j *job, places map[string]string) []string {
-	// Links and unmapped tablespaces would lead into the directories of the member's server.
-	args := []string{
-		"--pg1-path=" + j.data.Path, "--no-link-all", "--reset-link-map",
-		"--tablespace-map-all=" + j.file(tablespacesFolder),
-	}
-	for _, oid := range slices.Sorted(maps.Keys(places)) { // they replace those of its configuration file
-		args = append(args, "--tablespace-map="+oid+"="+places[oid])
-	}
-	if len(places) == 0 {
-		args = append(args, "--reset-tablespace-map")
-	}
-	if j.Backup != "" {
-		args = append(args, "--set="+j.Backup)
-	}
-	if kind, value := j.Target.Setting(); kind != "" { // it chooses the backup by the target
-		args = append(args, "--type="+kind, "--target="+value)
-	}
-	if j.Timeline != 0 {
-		args = append(args, fmt.Sprintf("--target-timeline=%d", j.Timeline))
-	}
-	return append(args, "restore")
 }
 
 func (t tool) barmanArguments(j *job, backup barmanListed) ([]string, error) {

@@ -1,4 +1,4 @@
-package repository
+package pgbackrest
 
 import (
 	"fmt"
@@ -47,7 +47,7 @@ func TestChooseTimeline(t *testing.T) {
 		"the operator's choice":                  {others: []timeline{line(3, 9, 300, "")}, named: 2, want: "2"},
 		"a mistyped choice":                      {named: 5, want: "the archive has no WAL of timeline 5"},
 	} {
-		a := archive{2: line(2, 7, 200, "1 0/2000100")}
+		a := timelines{2: line(2, 7, 200, "1 0/2000100")}
 		for _, other := range c.others {
 			a[other.number] = other
 		}
@@ -73,7 +73,7 @@ func TestTargetThatARestoreHasDiscarded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := archive{
+	a := timelines{
 		1: {1, "000000010000000000000009", time.Unix(200, 0), nil, time.Time{}},
 		2: {2, "000000020000000000000006", time.Unix(400, 0), history, time.Unix(250, 0)},
 	}

@@ -1,15 +1,13 @@
-package repository
+package pgbackrest
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/restore"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -22,66 +20,8 @@ type timeline struct {
 	began   time.Time        // when that file was archived
 }
 
-// archive is listed, and not probed, because timeline numbers have gaps.
-type archive map[postgres.Timeline]timeline
-
-var (
-	segmentFolder = regexp.MustCompile(`^[0-9A-F]{16}$`)
-	segmentFile   = regexp.MustCompile(`^([0-9A-F]{24})-`)
-)
-
-// listing has the entries of a directory, by name.
-type listing map[string]struct{ Time int64 }
-
-func (s Stanza) list(ctx context.Context, repo, path string) (files listing, err error) {
-	out, err := s.Run(ctx, "repo-ls", repo, "--output=json", path)
-	if err == nil {
-		err = json.Unmarshal(out, &files)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", path, err)
-	}
-	return files, nil
-}
-
-// readArchive adds the timelines of db to a. It lists only the last directory of each.
-func (s Stanza) readArchive(ctx context.Context, a archive, stanza string, db database) error {
-	repo, path := fmt.Sprint("--repo=", db.Repo), fmt.Sprintf("archive/%s/%s-%d", stanza, db.Version, db.ID)
-	top, err := s.list(ctx, repo, path)
-	if err != nil {
-		return err
-	}
-	for _, name := range slices.Backward(slices.Sorted(maps.Keys(top))) { // a history comes after its WAL
-		t := a[timelineOf(name)]
-		switch t.number = timelineOf(name); {
-		case t.number == 0:
-			continue
-		case segmentFolder.MatchString(name) && (t.last < name || strings.HasPrefix(t.last, name)):
-			files, err := s.list(ctx, repo, path+"/"+name)
-			if err != nil {
-				return err
-			}
-			t.noteSegments(files)
-		case name == postgres.HistoryFileName(t.number) && t.last != "":
-			text, err := s.Run(ctx, "repo-get", repo, path+"/"+name)
-			if err != nil {
-				return fmt.Errorf("read %s: %w", name, err)
-			}
-			t.history, _ = postgres.ParseHistory(string(text)) // a skipped number has none
-			t.began = time.Unix(top[name].Time, 0)
-		}
-		a[t.number] = t
-	}
-	return nil
-}
-
-func (t *timeline) noteSegments(files listing) {
-	for name, file := range files {
-		if m := segmentFile.FindStringSubmatch(name); m != nil && m[1] > t.last {
-			t.last, t.written = m[1], time.Unix(file.Time, 0)
-		}
-	}
-}
+// timelines are listed, and not probed, because their numbers have gaps.
+type timelines map[postgres.Timeline]timeline
 
 // end is that of the timeline's last segment.
 func (t timeline) end(segmentSize int) postgres.LSN {
@@ -108,7 +48,7 @@ func (t timeline) continues(parent timeline, segmentSize int) bool {
 
 // candidates are the timelines on which the cluster may have run last. backups has the oldest
 // first. The newest may be that of a test restore, beside which the cluster went on archiving.
-func (a archive) candidates(backups []Backup) (found []timeline) {
+func (a timelines) candidates(backups []Backup) (found []timeline) {
 	newest := backups[len(backups)-1]
 	all, size := slices.Collect(maps.Values(a)), newest.segmentSize()
 	for _, number := range slices.Sorted(maps.Keys(a)) {
@@ -127,7 +67,7 @@ func (a archive) candidates(backups []Backup) (found []timeline) {
 }
 
 // inUseSince is the earliest time at which the timeline of b is known to have existed.
-func (a archive) inUseSince(b Backup) time.Time {
+func (a timelines) inUseSince(b Backup) time.Time {
 	if began := a[b.end().Timeline].began; !began.IsZero() && began.Before(b.Ended()) {
 		return began
 	}
@@ -135,11 +75,49 @@ func (a archive) inUseSince(b Backup) time.Time {
 }
 
 // latest is the timeline that was written last.
-func (a archive) latest() (latest timeline) {
+func (a timelines) latest() (latest timeline) {
 	for _, number := range slices.Sorted(maps.Keys(a)) {
 		if !a[number].written.Before(latest.written) {
 			latest = a[number]
 		}
 	}
 	return latest
+}
+
+// choose returns the timeline that is named, or else the only one that can be the cluster's.
+func (a timelines) choose(named postgres.Timeline, backups []Backup) (timeline, error) {
+	switch all := a.candidates(backups); {
+	case named != 0 && a[named].last == "":
+		return timeline{}, fmt.Errorf("the archive has no WAL of timeline %d", named)
+	case named != 0:
+		return a[named], nil
+	case len(all) == 0:
+		return timeline{}, fmt.Errorf("the archive does not have the WAL of the backup %s",
+			backups[len(backups)-1].Label)
+	case len(all) == 1:
+		return all[0], nil
+	default:
+		var texts []string
+		for _, t := range all {
+			texts = append(texts, fmt.Sprintf("timeline %d was archived until %s", t.number,
+				restore.FormatTime(t.written)))
+		}
+		return timeline{}, fmt.Errorf("the history has branched, as after a restore or a test "+
+			"restore, so name the cluster's timeline with --timeline: %s", strings.Join(texts, "; "))
+	}
+}
+
+// firstUsable returns the first of the backups from which a replay gets onto t. With
+// archive-check=n, a backup may be listed although the archive ends before it does.
+func (t timeline) firstUsable(backups []Backup) (Backup, error) {
+	for _, b := range backups {
+		if t.descendsFrom(b) && b.end().LSN <= t.end(b.segmentSize()) {
+			return b, nil
+		}
+	}
+	if t.descendsFrom(backups[0]) {
+		return Backup{}, fmt.Errorf("the archive ends before the backup %s does", backups[0].Label)
+	}
+	return Backup{}, fmt.Errorf("timeline %d descends from no backup that fits; the newest one is on timeline %d, "+
+		"which --timeline can name", t.number, backups[0].end().Timeline)
 }

@@ -1,0 +1,88 @@
+package pgbackrest
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path"
+	"strings"
+	"testing"
+)
+
+// fakeRepository answers as pgBackRest does. The tests of package e2e use the real one.
+type fakeRepository struct {
+	t       *testing.T
+	dir     string
+	backups []string
+	lists   map[string]listing // by the path below the archive's directory
+	clock   int64
+}
+
+func newRepository(t *testing.T) *fakeRepository {
+	return &fakeRepository{t: t, dir: t.TempDir(), lists: map[string]listing{"": {}}}
+}
+
+func segment(timeline, n int) string { return fmt.Sprintf("%08X%08X%08X", timeline, n>>8, n&255) }
+
+var checksum = "-" + strings.Repeat("0", 40)
+
+// add archives a file, a second after the last one.
+func (f *fakeRepository) add(name string) {
+	f.clock++
+	folder, entry := "", struct{ Time int64 }{f.clock}
+	if !strings.Contains(name, ".history") {
+		folder = name[:folderNameLength]
+		if f.lists[""][folder] = entry; f.lists[folder] == nil {
+			f.lists[folder] = listing{}
+		}
+	}
+	f.lists[folder][name] = entry
+}
+
+func (f *fakeRepository) archive(timeline, first, last int) *fakeRepository {
+	for n := first; n <= last; n++ {
+		f.add(segment(timeline, n) + checksum + ".gz")
+	}
+	return f
+}
+
+func (f *fakeRepository) promote(timeline int, history string) *fakeRepository {
+	name := fmt.Sprintf("%08X.history", timeline)
+	f.add(name)
+	f.write(name, history)
+	return f
+}
+
+// backUp lists a backup that lies in one segment, and is named after it.
+func (f *fakeRepository) backUp(timeline, n int) *fakeRepository {
+	f.clock++
+	f.backups = append(f.backups, fmt.Sprintf(`{"label": "b%d", "database": {"id": 1, "repo-key": 1},
+		"archive": {"start": %q, "stop": %[2]q}, "lsn": {"start": "%[3]X/%[4]X000028", "stop": "%[3]X/%[4]X000100"},
+		"timestamp": {"stop": %[5]d}}`, n, segment(timeline, n), n>>8, n&255, f.clock))
+	return f
+}
+
+func (f *fakeRepository) write(name, text string) {
+	if err := os.WriteFile(path.Join(f.dir, name), []byte(text), 0o600); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// stanza has an archive whose number differs from that of the backups, as pgBackRest allows.
+func (f *fakeRepository) stanza() Stanza {
+	f.write("info", `[{"name": "demo", "repo": [{"key": 1}], "backup": [`+strings.Join(f.backups, ",")+`],
+		"db": [{"id": 1, "repo-key": 1, "system-id": 7, "version": "15"}],
+		"archive": [{"id": "15-2", "database": {"id": 1, "repo-key": 1}}]}]`)
+	for folder, entries := range f.lists {
+		raw, _ := json.Marshal(entries)
+		f.write("list"+folder, string(raw))
+	}
+	const script = `cd "$0"; echo >>calls; for last; do :; done; name=${last#archive/demo/15-2}
+		case $1 in info) cat info;; repo-ls) cat "list${name#/}";; repo-get) cat "./$name";; esac`
+	return Stanza{Command: []string{"sh", "-c", script, f.dir}}
+}
+
+func (f *fakeRepository) calls() int {
+	raw, _ := os.ReadFile(f.dir + "/calls")
+	return len(raw)
+}

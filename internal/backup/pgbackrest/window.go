@@ -1,0 +1,105 @@
+package pgbackrest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/backup"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+const (
+	// checkedWAL bounds the cost of a check to about a hundred calls for each repository.
+	checkedWAL = 400 << 30
+	// namedGaps is how many are worth a sentence.
+	namedGaps = 3
+)
+
+// Window looks for gaps in the WAL that follows the backups. PostgreSQL cannot know of them:
+// beyond archive-push-queue-max, pgBackRest drops a segment and reports it as archived.
+func (s Stanza) Window(ctx context.Context, i Info, q backup.WindowQuery) (backup.Window, error) {
+	backups := slices.DeleteFunc(slices.Clone(i.Backup), func(b Backup) bool {
+		return i.databaseOf(b.Database).SystemID.String() != q.SystemID || b.Archive.Start == ""
+	})
+	if len(backups) == 0 {
+		return backup.Window{}, i.explain(errors.New("the repository has no backup of the cluster's present data"))
+	}
+	newest := backups[len(backups)-1]
+	if q.Timeline == 0 {
+		q.Timeline = newest.end().Timeline
+	}
+	a, err := s.openArchive(ctx, i, q.SystemID)
+	if err != nil {
+		return backup.Window{}, err
+	}
+	r, end, err := a.routeOf(ctx, q, newest)
+	if err != nil {
+		return backup.Window{}, err
+	}
+	if backups = slices.DeleteFunc(backups, func(b Backup) bool { return !r.descendsFrom(b) }); len(backups) == 0 {
+		return backup.Window{}, i.explain(fmt.Errorf("the archive leads from no backup to timeline %d", q.Timeline))
+	}
+	end = max(end, r.startOf(backups[len(backups)-1].Archive.Stop)+r.size)
+	first := r.startOf(backups[0].Archive.Start)
+	from := max(first, end-min(end, checkedWAL))
+	gaps, err := a.gaps(ctx, r, from, end)
+	if err != nil {
+		return backup.Window{}, err
+	}
+	w := a.windowOf(r, backups, gaps)
+	if problems := i.Problems(); len(gaps) > 0 && len(problems) > 0 {
+		w.Unchecked = "a repository that may have the missing WAL cannot be read: " + strings.Join(problems, "; ")
+	} else if from > first {
+		w.Unchecked = fmt.Sprintf("only the last %d GB of WAL are checked, from the segment %s on", checkedWAL>>30,
+			r.nameAt(from))
+	}
+	return w, nil
+}
+
+// routeOf also returns how far the archive should reach.
+func (a *archive) routeOf(ctx context.Context, q backup.WindowQuery, b Backup) (r route, end postgres.LSN, _ error) {
+	all, err := a.ends(ctx, q.Timeline)
+	if err != nil {
+		return r, 0, err
+	}
+	r = routeTo(all[q.Timeline], b)
+	if r.history, err = a.history(ctx, q.Timeline); len(r.history) > 0 {
+		fork := r.history[len(r.history)-1].LSN
+		end = fork - fork%r.size
+	}
+	if start := r.startOf(q.LastArchived); r.nameAt(start) == q.LastArchived {
+		end = max(end, start+r.size)
+	}
+	return r, max(end, r.end(int(r.size))), err
+}
+
+// windowOf returns the range around the newest backup that has its own WAL. backups has the oldest
+// first.
+func (a *archive) windowOf(r route, backups []Backup, gaps []gap) (w backup.Window) {
+	var reach postgres.LSN // the start of the first gap after that backup, or 0
+	for _, b := range slices.Backward(backups) {
+		var next postgres.LSN
+		if n := slices.IndexFunc(gaps, func(g gap) bool { return g.to > r.startOf(b.Archive.Start) }); n >= 0 {
+			next = max(gaps[n].from, 1)
+		}
+		if next != 0 && next <= r.startOf(b.Archive.Stop) || !w.From.IsZero() && next != reach {
+			continue
+		}
+		w.From, reach = b.Ended().Add(time.Second).UTC(), next
+	}
+	if reach != 0 {
+		w.EndsAt = a.files[r.nameAt(reach-r.size)].UTC()
+	}
+	for _, g := range slices.Backward(gaps) {
+		// With retention-archive, expire deletes the WAL up to the start of a backup.
+		isExpired := slices.ContainsFunc(backups, func(b Backup) bool { return r.startOf(b.Archive.Start) == g.to })
+		if !isExpired && len(w.Gaps) < namedGaps {
+			w.Gaps = append(w.Gaps, r.describe(g))
+		}
+	}
+	return w
+}

@@ -1,0 +1,61 @@
+package pgbackrest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/internal/backup"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+func (f *fakeRepository) window(timeline postgres.Timeline, lastArchived string) backup.Window {
+	f.t.Helper()
+	s := f.stanza()
+	i, err := s.Info(f.t.Context())
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	w, err := s.Window(f.t.Context(), i, backup.WindowQuery{
+		SystemID: "7", Timeline: timeline, LastArchived: lastArchived,
+	})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return w
+}
+
+func TestWindow(t *testing.T) {
+	const none = -62135596800 // the zero time
+	// The backup ends at the time 1, and its segments 2 and 3 are archived at 2 and 3.
+	begin := func() *fakeRepository { return newRepository(t).backUp(1, 2).archive(1, 2, 3) }
+	for name, c := range map[string]struct {
+		got          backup.Window
+		from, endsAt int64
+		gap          string
+	}{
+		"all WAL":            {begin().window(1, segment(1, 3)), 2, none, ""},
+		"dropped WAL":        {begin().archive(1, 6, 7).window(1, ""), 2, 3, segment(1, 4) + " to " + segment(1, 5)},
+		"dropped at the end": {begin().window(1, segment(1, 4)), 2, 3, segment(1, 4) + " is missing"},
+		"a backup since":     {begin().backUp(1, 7).archive(1, 6, 7).window(0, ""), 5, none, segment(1, 5)},
+		"expired WAL":        {begin().backUp(1, 7).archive(1, 7, 8).window(1, ""), 5, none, ""},
+		"a backup's own WAL": {newRepository(t).backUp(1, 2).archive(1, 3, 3).window(1, ""), none, none, segment(1, 2)},
+		"a failover":         {begin().promote(2, "1 0/4000100").archive(2, 4, 5).window(2, ""), 2, none, ""},
+		"one a moment ago":   {begin().promote(2, "1 0/4000100").window(2, "00000002.history"), 2, none, ""},
+		"one that lost WAL":  {begin().promote(2, "1 0/5000100").window(2, ""), 2, 3, segment(1, 4)},
+		"an abandoned backup": {
+			begin().backUp(1, 9).archive(1, 9, 9).promote(3, "1 0/3000100").archive(3, 3, 4).window(3, ""), 2, none, "",
+		},
+	} {
+		if w := c.got; w.From.Unix() != c.from || w.EndsAt.Unix() != c.endsAt || w.Unchecked != "" {
+			t.Errorf("%s: got %+v, want %d to %d", name, w, c.from, c.endsAt)
+		}
+		checkTexts(t, name, c.got.Gaps, c.gap)
+	}
+}
+
+func TestWindowOfALargeArchiveHasABoundedCost(t *testing.T) {
+	f := newRepository(t).backUp(1, 2).archive(1, 2, 150<<8)
+	if w := f.window(1, ""); f.calls() > 105 || len(w.Gaps) > 0 || !strings.Contains(w.Unchecked, "400 GB") {
+		t.Errorf("got %+v with %d calls", w, f.calls())
+	}
+}
