@@ -160,7 +160,8 @@ func TestWALSwitchEndsTheWaitForARecord(t *testing.T) {
 	b, c, fork := failOverWithinRecord(t, false)
 	c.followWithHistory(b)
 	o := b.eventually("a standby with the new WAL", func(o postgres.Observation) bool {
-		return o.SQL != nil && len(o.SQL.Senders) == 1 && o.SQL.Senders[0].Flush > fork && o.SQL.Senders[0].Replay >= fork
+		s := o.SQL
+		return s != nil && len(s.Senders) == 1 && s.Senders[0].Flush > fork && s.Senders[0].Replay >= fork
 	})
 	t.Logf("the switch is at %s, and the replay at %s", fork, o.SQL.Senders[0].Replay)
 	if o.DroppedRecord != fork {
@@ -168,7 +169,9 @@ func TestWALSwitchEndsTheWaitForARecord(t *testing.T) {
 	}
 	b.mustRun(postgres.Task{Kind: postgres.TaskSwitchWAL})
 	c.awaitResult("SELECT count(*) FROM public.t", "1")
-	b.eventually("the end of the record", func(o postgres.Observation) bool { return o.SQL != nil && o.DroppedRecord == 0 })
+	b.eventually("the end of the record", func(o postgres.Observation) bool {
+		return o.SQL != nil && o.DroppedRecord == 0
+	})
 }
 
 // followWithHistory changes the upstream of a standby that has its history, as from an archive.

@@ -44,7 +44,9 @@ func TestWaitingCommitThatLocksACatalog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, commit := newPrimaryWithoutItsStandby(t)
 			commit(migration)
-			a.eventually("a waiting commit", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.CommitsWait })
+			a.eventually("a waiting commit", func(o postgres.Observation) bool {
+				return o.SQL != nil && o.SQL.CommitsWait
+			})
 			reindex := commit(command)
 			a.awaitInTime("the lock", func(ctx context.Context) bool { return a.Observe(ctx).CatalogLocked })
 
