@@ -53,4 +53,13 @@ func TestCrashLoop(t *testing.T) {
 	}
 	killChild()
 	n.eventually("the problem crash-loop", isReported)
+
+	// The former data may have caused the crashes.
+	source := newPrimary(t, testConfig(t, n.cfg.BinDir, "b"))
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	n.mustRun(postgres.Task{Kind: postgres.TaskWipe})
+	n.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: source.upstream()})
+	if o := n.observe(); isReported(o) {
+		t.Errorf("a new clone reports %v", o.Ails)
+	}
 }

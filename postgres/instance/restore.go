@@ -36,7 +36,6 @@ func (i *Instance) switchData(ctx context.Context, to *postgres.DataSwitch) erro
 	if err := i.stager.Switch(ctx, *to); err != nil {
 		return err
 	}
-	i.refusedAt = 0
 	i.data.Resolve()
 	i.loadStateFromDisk()
 	return i.stager.Complete(to.ID, i.conf.AdoptCopy)

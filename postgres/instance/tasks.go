@@ -93,10 +93,25 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	if err != nil {
 		return out, fmt.Errorf("%s: %w", t.Kind, hints.Disk(err))
 	}
-	if t.Kind == postgres.TaskRewind || t.Kind == postgres.TaskClone {
-		i.conf.EndFallback()
+	if replacesData(t) {
+		i.forgetFormerData(t.Kind)
 	}
 	return out, nil
+}
+
+func replacesData(t postgres.Task) bool {
+	return t.Kind == postgres.TaskClone || t.Kind == postgres.TaskRewind || t.Kind == postgres.TaskSwitch ||
+		t.Kind == postgres.TaskUpgrade && t.Upgrade.Step == postgres.UpgradeSwitch
+}
+
+// forgetFormerData is the one reset after a task has replaced the data directory. Gaps in the
+// archive stay, because they affect the older backups.
+func (i *Instance) forgetFormerData(by postgres.TaskKind) {
+	i.refusedAt, i.split = 0, nil
+	i.conf.EndFallback()
+	if by != postgres.TaskRewind { // one follows each crash after which the primary has handed over
+		i.observer.ForgetCrashes()
+	}
 }
 
 // bootstrap carries out TaskBootstrap. The server that it leaves running is closed until TaskOpen.

@@ -31,7 +31,6 @@ func (i *Instance) upgrade(ctx context.Context, t *postgres.UpgradeTask, phase f
 	if err := i.upgrades.Run(ctx, *t, step); err != nil || t.Step != postgres.UpgradeSwitch {
 		return err
 	}
-	i.refusedAt = 0
 	i.data.Resolve()
 	i.loadStateFromDisk()
 	return nil

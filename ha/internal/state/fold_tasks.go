@@ -147,18 +147,7 @@ func (e TaskDone) fold(now time.Time, v *View) {
 	case postgres.TaskRewind:
 		foldRewound(now, v, e)
 	case postgres.TaskClone:
-		if e.Fault != nil && t.Task.Upstream != nil {
-			v.updatePeer(t.Task.Upstream.Name, func(p *PeerView) { p.CloneFailed = now })
-		}
-		v.Local.WasPrimary, v.Local.Cloned, v.Local.Astray = false, e.Fault == nil, ""
-		v.Rejoin.Gone = 0
-		if e.Fault == nil {
-			v.Local.CloneFailures, v.Local.Internal.ClonePause = 0, 0
-			forgetFailedStarts(v)
-		} else if t.Cancelled == "" {
-			v.Local.CloneFailures++
-			v.Local.Internal.ClonePause = nextClonePause(v, now.Sub(t.Since))
-		}
+		foldCloned(now, v, t, e)
 	case postgres.TaskSwitch:
 		if e.Fault == nil {
 			foldSwitched(v)
@@ -169,6 +158,23 @@ func (e TaskDone) fold(now time.Time, v *View) {
 		}
 	case postgres.TaskWipe:
 		foldWiped(v, t, e)
+	}
+}
+
+func foldCloned(now time.Time, v *View, t *TaskView, e TaskDone) {
+	l := &v.Local
+	if e.Fault == nil {
+		forgetFormerData(v)
+		l.Cloned = true
+		return
+	}
+	if t.Task.Upstream != nil {
+		v.updatePeer(t.Task.Upstream.Name, func(p *PeerView) { p.CloneFailed = now })
+	}
+	l.WasPrimary, l.Cloned, l.Astray, v.Rejoin.Gone = false, false, "", 0
+	if t.Cancelled == "" {
+		l.CloneFailures++
+		l.Internal.ClonePause = nextClonePause(v, now.Sub(t.Since))
 	}
 }
 
@@ -184,14 +190,25 @@ func nextClonePause(v *View, took time.Duration) time.Duration {
 	return min(max(2*v.Local.Internal.ClonePause, v.Settings.LoopWait), clonePausePerSecond*took, longestClonePause)
 }
 
-// foldSwitched forgets what was known about the former data.
-func foldSwitched(v *View) {
-	l := &v.Local
-	l.WasPrimary, l.Demoted, l.Cloned, l.Unswept, l.Archived = false, false, false, false, false
-	l.Crashed, l.Halted, l.Upstream, l.UpstreamSet, l.Astray = time.Time{}, time.Time{}, nil, false, ""
-	l.Relapses = 0
+// forgetFormerData is the one reset after a clone, rewind, restore, upgrade or rollback has replaced
+// the data directory. It keeps the evidence that data were replaced (safety 19.1), gaps in the
+// archive, and the count of rewinds. TestResetOfReplacedData says whom each field belongs to.
+func forgetFormerData(v *View) {
+	l, r := &v.Local, &v.Rejoin
+	l.WasPrimary, l.Demoted, l.Unswept, l.Archived, l.Astray = false, false, false, false, ""
+	l.Crashed, l.Halted, l.Before, l.BeforeSent = time.Time{}, time.Time{}, postgres.Position{}, time.Time{}
+	l.Upstream, l.UpstreamSet = nil, false
+	l.Cloned, l.CloneFailures, l.Internal.ClonePause = false, 0, 0
+	l.Relapses, l.Internal.ConsumersAhead, l.Internal.HeldEnd = 0, false, postgres.Position{}
 	forgetFailedStarts(v)
-	v.Rejoin = Rejoin{Leader: v.Rejoin.Leader, Since: v.Rejoin.Since}
+	r.Lineage, r.LocalAt, r.Timeline, r.Gone = nil, time.Time{}, 0, 0
+	r.Recovered, r.Restarts = false, 0
+}
+
+// foldSwitched follows a restore, an upgrade or a rollback, which replace the whole cluster's data.
+func foldSwitched(v *View) {
+	forgetFormerData(v)
+	v.Rejoin = Rejoin{Leader: v.Rejoin.Leader, Since: v.Rejoin.Since} // no attempt was made with these data
 	v.Internal.MissedWAL = MissedWAL{IsChecked: true}
 	v.Lease.Internal.Released = false // that release was not meant for another member
 	v.Configured.Version++            // the settings are written to the new directory
@@ -363,8 +380,7 @@ func foldRewound(now time.Time, v *View, e TaskDone) {
 		return
 	}
 	r.Rewound, r.Rewinds, r.Problem = r.Rewound+1, 0, ""
-	v.Local.WasPrimary, v.Local.Astray = false, ""
-	forgetFailedStarts(v)
+	forgetFormerData(v)
 }
 
 // foldDiverged remembers that our WAL has diverged from a leader's, until the server streams again.

@@ -122,8 +122,8 @@ func (cf *Files) StartFailed(s postgres.Settings, isFallback bool, why string) {
 	}
 }
 
-// EndFallback lets the next start try the current settings again. It follows a rewind or a clone,
-// because the former data may have been what failed the start.
+// EndFallback lets the next start try the current settings again. It follows a replacement of the
+// data directory, because the former data may have been what failed the start.
 func (cf *Files) EndFallback() { cf.fallback.Store(nil) }
 
 // StartSucceeded remembers the settings of a successful start. The file need not reach the disk:

@@ -41,6 +41,14 @@ func (h *crashHistory) record(now time.Time, r *process.Run, checkpointer int) (
 	return hasRecovered
 }
 
+// ForgetCrashes ends the problem crash-loop.
+func (e *Observer) ForgetCrashes() {
+	h := &e.crashes
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.run, h.times = nil, nil
+}
+
 // problems reports a crash loop. The text has no count, so that the member key stays the same.
 func (h *crashHistory) problems(now time.Time) []postgres.Ailment {
 	h.mu.Lock()
