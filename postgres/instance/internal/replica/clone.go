@@ -121,7 +121,7 @@ func (c *Copier) baseBackup(ctx context.Context, u *postgres.Upstream, phase fun
 	s, _ := c.Conf.Current()
 	args := []string{
 		"--pgdata=" + c.Data.Path, "--wal-method=stream", "--progress", "--no-sync", "--no-clean",
-		"--dbname=" + c.Roles.ToolConninfo(c.Roles.Replication, u, "").Format(),
+		"--dbname=" + c.Roles.CopyConninfo(c.Roles.Replication, u, "").Format(),
 	}
 	hasCheckpoint := slices.ContainsFunc(s.BaseBackup, func(o string) bool {
 		return strings.HasPrefix(o, "--checkpoint")

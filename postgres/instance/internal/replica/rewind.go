@@ -345,7 +345,7 @@ func (c *Copier) logRewindFailure(err error) error {
 }
 
 func (c *Copier) rewindArguments(ctx context.Context, as session.Role, t postgres.Task) []string {
-	source := c.Roles.ToolConninfo(as, t.Upstream, c.Roles.Database)
+	source := c.Roles.CopyConninfo(as, t.Upstream, c.Roles.Database)
 	if !t.FromStandby {
 		source["target_session_attrs"] = "read-write"
 	}

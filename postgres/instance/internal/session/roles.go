@@ -127,6 +127,16 @@ func (r *Roles) ToolConninfo(c Role, u *postgres.Upstream, database string) post
 	return ci
 }
 
+// CopyConninfo is ToolConninfo for pg_rewind and pg_basebackup. They wait for their source without
+// a limit, and the kernel would take two hours to ask whether a connection still exists. A source
+// that has rebooted rejects the first probe. A silent one gets ten minutes, because the network may
+// return, and an interrupted copy has to start from scratch.
+func (r *Roles) CopyConninfo(c Role, u *postgres.Upstream, database string) postgres.Conninfo {
+	ci := r.ToolConninfo(c, u, database)
+	ci["keepalives_idle"], ci["keepalives_interval"], ci["keepalives_count"] = "5", "5", "120"
+	return ci
+}
+
 // WritePassFile writes the password file for the roles that connect to host, and what else Secrets
 // names. It may choose another file than before, so PrimaryConninfo must be called afterwards.
 func (r *Roles) WritePassFile(host string, port int) error {
