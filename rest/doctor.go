@@ -1,7 +1,9 @@
 package rest
 
 import (
+	"context"
 	"net/http"
+	"sync"
 
 	"github.com/tanist-ha/tanist/internal/doctor"
 )
@@ -28,16 +30,49 @@ func (h *Handler) getDoctor(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// writeReport makes the checks when it is the request's turn, if they connect to PostgreSQL.
+// writeReport bounds the checks that connect to PostgreSQL. A full report can take as long as its
+// client waits, so surplus requests for one share their checks instead of waiting for a turn.
 func (h *Handler) writeReport(w http.ResponseWriter, r *http.Request, request doctor.Request) {
-	if limit, ok := h.limits.doctor[request.Only]; ok {
-		if err := limit.acquire(r.Context()); err != nil {
-			writeErrorPage(w, http.StatusServiceUnavailable, "other requests for /doctor are still running")
-			return
-		}
+	switch limit, isLimited := h.limits.doctor[request.Only]; {
+	case !isLimited:
+	case limit.tryAcquire():
 		defer limit.release()
+	case request.Only == doctor.Everything:
+		writeJSON(w, http.StatusOK, h.limits.sharedReports.join(request.OpenAPI, func() doctor.Report {
+			return h.Doctor.Report(context.WithoutCancel(r.Context()), request)
+		}))
+		return
+	case limit.acquire(r.Context()) == nil:
+		defer limit.release()
+	default:
+		writeErrorPage(w, http.StatusServiceUnavailable, "other requests for /doctor are still running")
+		return
 	}
 	writeJSON(w, http.StatusOK, h.Doctor.Report(r.Context(), request))
+}
+
+// sharedReports are the full reports in progress that several requests wait for.
+type sharedReports struct {
+	mu      sync.Mutex
+	running map[bool]func() doctor.Report // by Request.OpenAPI, in which the requests can differ
+}
+
+// join returns the result of the report in progress, or else that of run.
+func (s *sharedReports) join(openAPI bool, run func() doctor.Report) doctor.Report {
+	s.mu.Lock()
+	if s.running[openAPI] == nil {
+		s.running[openAPI] = sync.OnceValue(func() doctor.Report {
+			defer func() {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				delete(s.running, openAPI)
+			}()
+			return run()
+		})
+	}
+	result := s.running[openAPI]
+	s.mu.Unlock()
+	return result()
 }
 
 // isOpen reports whether anybody who reaches the API as r did may change something.

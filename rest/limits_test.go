@@ -89,12 +89,15 @@ func TestRequestsForTheDoctorTakeTurns(t *testing.T) {
 		h := newHandler(t, cfg)
 		checks, logins := sendMany(h, each, "/doctor"), sendMany(h, each, "/doctor?only=replication")
 		access := sendMany(h, each, "/doctor?only=access") // another member's checks wait for these
-		if got := slow.begun.Load(); got != 2*maxDoctorRequests+each {
+		if got := slow.begun.Load(); got != 2*maxDoctorRequests+1+each {
 			t.Errorf("%d requests run", got)
 		}
 		close(slow.ready)
 		if got := checks() + logins() + access(); got != 3*each {
 			t.Errorf("%d of %d were answered", got, 3*each)
+		}
+		if got := slow.begun.Load(); got != maxDoctorRequests+1+2*each {
+			t.Errorf("%d requests have run: a full report has waited for its turn", got)
 		}
 	})
 }
