@@ -7,6 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/internal/cluster/catalog"
+	"github.com/tanist-ha/tanist/internal/hinted"
 )
 
 // All members read the store after a change of a member key, so the findings in it are bounded and
@@ -54,17 +55,7 @@ func (p *Publisher) bounded(all []finding.Finding) []finding.Finding {
 		all = append(all[:maxInKey], finding.Newf(finding.MoreFindings, p.Member, "%s has %d more", p.Member, more))
 	}
 	for i := range all {
-		all[i].Message, all[i].Remedy = shorten(all[i].Message), shorten(all[i].Remedy)
+		all[i].Message, all[i].Remedy = hinted.Shorten(all[i].Message, maxText), hinted.Shorten(all[i].Remedy, maxText)
 	}
 	return all
-}
-
-func shorten(text string) string {
-	if len(text) <= maxText {
-		return text
-	}
-	if letters := []rune(text); len(letters) > maxText {
-		return string(letters[:maxText]) + "… (explain has the rest)"
-	}
-	return text
 }

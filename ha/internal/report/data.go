@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+	"github.com/tanist-ha/tanist/internal/hinted"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -98,10 +99,7 @@ func cloneProgress(v *state.View) (kind finding.Kind, text string) {
 	case t == nil && v.NeedsData() && l != nil && l.Fault != nil:
 		kind, text = finding.CopyFailed, keyfindings.CopyFailedPrefix+l.Fault.Text
 	}
-	if letters := []rune(text); len(letters) > most {
-		text = string(letters[:most]) + "… (explain has the rest)"
-	}
-	return kind, text
+	return kind, hinted.Shorten(text, most)
 }
 
 // unarchivedWALProblem says which of our WAL the archive lacks, temporarily or permanently. It is

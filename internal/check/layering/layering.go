@@ -52,9 +52,9 @@ var roots = map[string][]string{
 	},
 	"ha/internal/report": {
 		"dcs", "postgres", "finding", "ha/nodeapi", "ha/internal/state", "ha/internal/settings",
-		"internal/cluster/keyfindings",
+		"internal/cluster/keyfindings", "internal/hinted",
 	},
-	"ha/internal/findings":         {"dcs", "finding", "internal/cluster/catalog"},
+	"ha/internal/findings":         {"dcs", "finding", "internal/cluster/catalog", "internal/hinted"},
 	"internal/cluster/keyfindings": {"dcs", "postgres", "finding", "ha/nodeapi", "internal/cluster/catalog"},
 	"ha/internal/state": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags", "finding",
