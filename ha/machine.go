@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/nodeapi"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // MaxSteps bounds the chain of decisions that one event may cause, beside one reply for each
@@ -158,6 +159,9 @@ func (m *Machine) beginAction(now time.Time, a Action) (Request, bool) {
 		if x.Why == WhyDemote {
 			m.view.GaveUp, m.view.GaveUpAt = m.last.Reason.Text, rules.PublishedWroteUntil(&m.view)
 			m.view.Internal.GaveUpKind = nodeapi.GaveUpOther
+		}
+		if x.Task.Kind == postgres.TaskPromote && m.view.Succession.Asked.IsZero() {
+			m.view.Succession, m.outage = rules.ReturnOfLeader(now, &m.view, m.last.Reason.Rule), dcs.Event{}
 		}
 	case WriteEvent:
 		x.Event = m.sinceOutage(x.Event)

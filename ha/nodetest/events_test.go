@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/nodetest"
 	"github.com/tanist-ha/tanist/postgres"
@@ -63,5 +64,43 @@ func TestEventSpansRefusedPromotions(t *testing.T) {
 		if second := failOver(first.Leader, 0); strings.Contains(second.Cause, "; then ") {
 			t.Errorf("the next failover is taken for a part of the first: %+v", second)
 		}
+	})
+}
+
+// An etcd that has no majority expires no lease, so the leader key outlasts the demotion.
+func TestEventOfALeaderThatReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const outage = time.Minute
+		var isDown atomic.Bool
+		store := memory.New(memory.Options{})
+		c := startCluster(t, nodetest.Options{Store: store, Adjust: func(cfg *ha.Config) {
+			backend := store.Backend()
+			backend.Inject(func(memory.Op) memory.Fate {
+				if isDown.Load() {
+					return memory.Refused
+				}
+				return memory.Served
+			})
+			client := dcs.NewClient(backend, dcs.Options{Scope: cfg.Scope, Name: cfg.Name})
+			t.Cleanup(func() { must(t, errors.Join(client.Close(context.Background()), backend.Close())) })
+			cfg.Store = client
+		}})
+		isDown.Store(true)
+		for range outage / time.Second {
+			time.Sleep(time.Second)
+			store.RestartSessions()
+		}
+		isDown.Store(false)
+		time.Sleep(time.Minute)
+
+		events := c.Node("a").Status().Cluster.Events
+		e := events[len(events)-1]
+		if e.Leader != "a" || e.Former != "a" || e.Timeline != 2 || !strings.Contains(e.Cause, "kept the leader key") {
+			t.Fatalf("the last event is %+v", e)
+		}
+		if e.Unwritable < outage/2 || e.Unwritable > outage {
+			t.Errorf("the DCS was down for %v, and the event says %v", outage, e.Unwritable)
+		}
+		t.Log(e.Cause)
 	})
 }

@@ -31,6 +31,23 @@ func NewSuccession(now time.Time, v *state.View, rule state.RuleID) state.Succes
 	return s
 }
 
+// ReturnOfLeader describes a promotion for which this node has not had to acquire the leader key.
+// An etcd that regains its majority renews all leases, so a key can outlast a demotion. Nothing is
+// recorded unless this agent has seen its own server accept the last writes.
+func ReturnOfLeader(now time.Time, v *state.View, rule state.RuleID) state.Succession {
+	s := v.Succession
+	if v.WroteUntil.IsZero() {
+		return s
+	}
+	s.Rule, s.Former, s.Asked = rule, v.Self.Name, now
+	s.OutageStart, s.Vacant = v.WroteUntil, now.Sub(v.WroteUntil)
+	s.Cause = v.Self.Name + " kept the leader key while its server was restarted as a standby"
+	if v.GaveUp != "" {
+		s.Cause += ": " + v.GaveUp
+	}
+	return s
+}
+
 // bytesLeftBehind is how much of the last leader's WAL this node is known to lack.
 func bytesLeftBehind(v *state.View) int64 {
 	if sql := v.Local.Obs.SQL; sql == nil || sql.LowerBound || v.SystemID() == "" {
