@@ -4,8 +4,8 @@ var storeEntries = []Entry{{
 	Kind: "store-at-risk", Severity: critical, RestatedAs: "store-at-risk", OfStore: true,
 	Meaning: "The embedded etcd would lose its majority if the leader's host failed, so no new leader could be " +
 		"elected. With fewer than three members, that is always so.",
-	Remedy: "start the agents and witnesses that are down, or add a third member; tanistctl etcd members " +
-		"lists them",
+	Remedy: "start the agents and witnesses that are down, or add a third member; if they are running, check the " +
+		"network and the firewall for etcd's ports; tanistctl etcd members lists them",
 	Follows: []Link{{NamesMember, []string{"member-gone"}}},
 }, {
 	Kind: "store-majority-lost", Severity: critical,
@@ -15,8 +15,8 @@ var storeEntries = []Entry{{
 		"are off, and run tanistctl etcd recover on a survivor",
 }, {
 	Kind: "store-member-down", Severity: warning, Patient: true,
-	Meaning: "A member's embedded etcd has failed, or has an empty data directory and waits for other members. " +
-		"The message has the reason. The agent keeps retrying.",
+	Meaning: "A member's embedded etcd has failed, cannot be reached by the leader, or has an empty data " +
+		"directory and waits for other members. The message has the reason. The agent keeps retrying.",
 	Remedy: "fix the cause in the message; if it names other members, start them; if all members have lost " +
 		"their etcd data, run tanistctl etcd recover on one",
 }, {

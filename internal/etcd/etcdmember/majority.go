@@ -23,7 +23,7 @@ const (
 // ends.
 func (m *Member) WatchMajority(ctx context.Context, node *ha.Node) {
 	var atRiskSince time.Time
-	checkedAt := time.Now()
+	checkedAt, silent := time.Now(), silentVoters{}
 	for ticks := time.Tick(atRiskInterval); ; {
 		select {
 		case <-ctx.Done():
@@ -40,11 +40,14 @@ func (m *Member) WatchMajority(ctx context.Context, node *ha.Node) {
 		switch found := m.CheckMajority(ctx, node); {
 		case len(found) == 0:
 			atRiskSince = time.Time{}
+			clear(silent)
 			node.SetFindings("embedetcd")
 		case atRiskSince.IsZero():
 			atRiskSince = time.Now()
 		case time.Since(atRiskSince) >= grace:
-			node.SetFindings("embedetcd", found...)
+			st := node.Status()
+			unreachable := silent.judge(time.Now(), m.Voters(ctx, st.Name), st)
+			node.SetFindings("embedetcd", append(found, unreachable...)...)
 		}
 		if st := node.Status(); st != nil {
 			node.SetFindings("embedetcd-election", judgeElection(st, m.config.Election)...)
