@@ -85,6 +85,35 @@ func TestLeftoverFileIsReported(t *testing.T) {
 	}
 }
 
+// A primary skips the number of a file that exists, so no later primary assigns it.
+func TestLeftoverFileBecomesHarmless(t *testing.T) {
+	a := newPrimaryWithTable(t)
+	file := a.crashInRewrite(true)
+	a.startAsPrimary()
+	a.eventually("a report of "+file, reportsLeftover(file))
+	a.sql("SELECT lo_create(0)") // the checkpoint has the end of this reservation, and not the counter
+	b := standbyOf(t, a, "b")
+	for _, n := range []*node{a, b} {
+		if n.data.SearchLeftovers(t.Context()); !reportsLeftover(file)(n.observe()) {
+			t.Errorf("%s does not report %s", n.cfg.Name, file)
+		}
+	}
+
+	a.sql("SELECT count(lo_unlink(lo_create(0))) FROM generate_series(1, 1000)")
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.startAsPrimary()
+	if o := a.observe(); reportsLeftover("")(o) {
+		t.Errorf("after a clean shutdown, the primary reports %v", o.Ails)
+	}
+	a.sql("DO $$ BEGIN FOR i IN 1..9000 LOOP PERFORM lo_create(0); END LOOP; END $$")
+	a.sql("CHECKPOINT")
+	b.eventually("the end of the clone's report", func(o postgres.Observation) bool {
+		b.sql("CHECKPOINT")
+		b.data.SearchLeftovers(t.Context())
+		return !reportsLeftover("")(o)
+	})
+}
+
 // The WAL describes these files, although their numbers are ahead of the last checkpoint's counter.
 func TestOrdinaryCrashLeavesNoFiles(t *testing.T) {
 	a := newPrimaryWithTable(t)

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"time"
 
@@ -28,24 +28,28 @@ const (
 	leftoverNote = "tanist.leftover-files"
 	// firstUserOID is the lowest OID that is assigned after initdb.
 	firstUserOID = 16384
-	// maxLostOIDs is how far the counter is assumed to get ahead of the flushed WAL: two
-	// reservations.
-	maxLostOIDs = 2 * 8192
+	// reservedOIDs is how many OIDs one WAL record reserves. Only a shutdown checkpoint has the
+	// exact counter. Any other has the end of the reservation.
+	reservedOIDs = 8192
+	// maxLostOIDs is how far the counter is assumed to get ahead of the flushed WAL.
+	maxLostOIDs = 2 * reservedOIDs
 )
 
 // Leftovers is the content of leftoverNote.
 type Leftovers struct {
-	// Files are relative to the data directory.
-	Files []string `json:"files,omitempty"`
+	// Files has the paths, relative to the data directory. The value is the timeline whose primary
+	// has that file too, and so skips its number; or 0 if none is known.
+	Files map[string]postgres.Timeline `json:"files,omitempty"`
 	// Recovered is set from the beginning of a crash recovery until the files have been searched.
 	Recovered time.Time `json:"recovered,omitzero"`
-	// Checkpoint is where that recovery began. Only a later checkpoint has the OID counter that it
-	// has reached.
+	// Checkpoint is the last one that was examined, or where that recovery began. Only a later one
+	// has news about the OID counter.
 	Checkpoint postgres.LSN `json:"checkpoint,omitempty"`
 }
 
 // Leftovers reads the note, and omits the files that have been removed or truncated since.
 func (d *Dir) Leftovers() (l Leftovers, err error) {
+	l.Files = map[string]postgres.Timeline{}
 	raw, err := os.ReadFile(d.Under(leftoverNote))
 	if errors.Is(err, fs.ErrNotExist) {
 		return l, nil
@@ -53,10 +57,13 @@ func (d *Dir) Leftovers() (l Leftovers, err error) {
 	if err == nil {
 		err = json.Unmarshal(raw, &l)
 	}
+	if err == nil && l.Files == nil {
+		err = errors.New("its list of files is null")
+	}
 	if err != nil {
 		return Leftovers{}, fmt.Errorf("read %s: %w", leftoverNote, err)
 	}
-	l.Files = slices.DeleteFunc(l.Files, func(file string) bool {
+	maps.DeleteFunc(l.Files, func(file string, _ postgres.Timeline) bool {
 		info, err := os.Stat(d.Under(file))
 		return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
 	})
@@ -75,8 +82,6 @@ func (d *Dir) changeLeftovers(change func(*Leftovers) error) {
 	if err == nil && len(l.Files) == 0 && l.Recovered.IsZero() {
 		err = d.Remove(leftoverNote)
 	} else if err == nil {
-		slices.Sort(l.Files)
-		l.Files = slices.Compact(l.Files)
 		raw, _ := json.Marshal(l) // these types cannot fail
 		_, err = disk.WriteIfChanged(d.Under(leftoverNote), append(raw, '\n'), d.FileMode())
 	}
@@ -113,25 +118,54 @@ func (d *Dir) SearchAfterOwnRecovery(ctx context.Context) {
 	})
 }
 
-// SearchLeftovers adds files to the note, if a recovery has ended in a checkpoint since the last
-// search. The server may be running.
+// SearchLeftovers examines a new checkpoint. It adds files to the note if a recovery has ended, and
+// removes those whose numbers have been skipped. The server may be running.
 func (d *Dir) SearchLeftovers(ctx context.Context) {
 	if !disk.MayExist(d.Under(leftoverNote)) {
 		return
 	}
 	d.changeLeftovers(func(l *Leftovers) error {
-		if l.Recovered.IsZero() {
-			return nil
-		}
-		c, err := d.ReadControl(ctx)
-		if err != nil || c.Checkpoint == l.Checkpoint {
+		c, next, err := d.newCheckpoint(ctx, l.Checkpoint)
+		if err != nil || c == nil {
 			return err
 		}
-		found, err := d.filesAheadOfCounter(ctx, c, l.Recovered)
-		if *l = (Leftovers{Files: append(l.Files, found...)}); !disk.MayExist(d.Under(leftoverNote)) {
-			*l = Leftovers{} // the data have been discarded meanwhile
+		l.forgetSkipped(c, next)
+		if !l.Recovered.IsZero() {
+			err = d.addFilesAheadOfCounter(l, c, next)
+		}
+		if l.Recovered, l.Checkpoint = (time.Time{}), c.Checkpoint; !disk.MayExist(d.Under(leftoverNote)) {
+			clear(l.Files) // the data have been discarded meanwhile
 		}
 		return err
+	})
+}
+
+var nextOID = regexp.MustCompile(`(?m)^Latest checkpoint's NextOID: +(\d+)$`)
+
+// newCheckpoint returns pg_control and its OID counter, or nil if it still has the known checkpoint.
+func (d *Dir) newCheckpoint(ctx context.Context, known postgres.LSN) (*postgres.Control, uint32, error) {
+	if c, err := d.ReadControl(ctx); err != nil || c.Checkpoint == known {
+		return nil, 0, err
+	}
+	text, err := d.controlText(ctx)
+	match := nextOID.FindSubmatch(text)
+	if match == nil {
+		return nil, 0, errors.Join(errors.New("pg_controldata does not print the next OID"), err)
+	}
+	next, _ := strconv.ParseUint(string(match[1]), 10, 64)
+	c, err := postgres.ParseControlData(string(text))
+	return &c, uint32(next), err
+}
+
+// forgetSkipped removes the files whose numbers a primary that has them too has passed. Those are
+// assigned again only after a wraparound.
+func (l *Leftovers) forgetSkipped(c *postgres.Control, next uint32) {
+	if c.State != postgres.ControlShutDown {
+		next -= reservedOIDs
+	}
+	maps.DeleteFunc(l.Files, func(file string, skippedOn postgres.Timeline) bool {
+		number, _ := strconv.ParseUint(filepath.Base(file), 10, 32)
+		return skippedOn == c.Timeline && int32(next-uint32(number)) > 0
 	})
 }
 
@@ -142,45 +176,43 @@ func (d *Dir) HoldLeftovers(ctx context.Context) (putBack func()) {
 	held, _ := d.Leftovers() // the search has logged the error
 	return func() {
 		d.changeLeftovers(func(l *Leftovers) error {
-			*l = Leftovers{Files: append(l.Files, held.Files...)}
+			for file := range held.Files {
+				if disk.MayExist(d.Under(file)) {
+					l.Files[file] = 0
+				}
+			}
 			return nil
 		})
-		d.SearchLeftovers(ctx) // forgets the files that are gone, before their numbers are reused
 	}
 }
 
-var nextOID = regexp.MustCompile(`(?m)^Latest checkpoint's NextOID: +(\d+)$`)
-
-// filesAheadOfCounter lists the nonempty relation files that were last changed before a time, and
-// whose numbers are about to be assigned.
-func (d *Dir) filesAheadOfCounter(ctx context.Context, c *postgres.Control, before time.Time) ([]string, error) {
-	text, err := d.controlText(ctx)
-	match := nextOID.FindSubmatch(text)
-	if match == nil {
-		return nil, errors.Join(errors.New("pg_controldata does not print the next OID"), err)
+// addFilesAheadOfCounter adds the nonempty relation files that were last changed before the
+// recovery, and whose numbers are about to be assigned.
+func (d *Dir) addFilesAheadOfCounter(l *Leftovers, c *postgres.Control, next uint32) error {
+	var skippedOn postgres.Timeline
+	if c.State == postgres.ControlInProduction || c.State == postgres.ControlShutDown {
+		skippedOn = c.Timeline
 	}
-	next, _ := strconv.ParseUint(string(match[1]), 10, 64)
 	folders, err := d.relationFolders(c)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var found []string
 	for _, folder := range folders {
 		files, err := os.ReadDir(d.Under(folder))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the database has just been dropped
-			return nil, err
+			return err
 		}
 		for _, file := range files {
 			number, err := strconv.ParseUint(file.Name(), 10, 32)
-			if err != nil || number < firstUserOID || uint32(number-next) >= maxLostOIDs {
+			if err != nil || number < firstUserOID || uint32(number)-next >= maxLostOIDs {
 				continue
 			}
-			if info, err := file.Info(); err == nil && info.Size() > 0 && info.ModTime().Before(before) {
-				found = append(found, filepath.Join(folder, file.Name()))
+			if info, err := file.Info(); err == nil && info.Size() > 0 && info.ModTime().Before(l.Recovered) {
+				l.Files[filepath.Join(folder, file.Name())] = skippedOn
 			}
 		}
 	}
-	return found, nil
+	return nil
 }
 
 // relationFolders lists the directories of all databases in all tablespaces, and that of the shared

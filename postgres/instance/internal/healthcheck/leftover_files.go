@@ -2,13 +2,15 @@ package healthcheck
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// leftoverSearchInterval matters while a recovered standby waits for its first restartpoint.
+// leftoverSearchInterval is the time between two looks for a new checkpoint.
 const leftoverSearchInterval = 5 * time.Second
 
 // LeftoverFiles reports the files that a crash may have left behind, and begins a search that is
@@ -18,19 +20,20 @@ func (c *Checkup) LeftoverFiles() []postgres.Ailment {
 		return nil
 	}
 	l, err := c.Data.Leftovers()
-	if err != nil || !l.Recovered.IsZero() { // the search logs the error
+	if err != nil || !l.Recovered.IsZero() || len(l.Files) > 0 { // the search logs the error
 		c.leftovers.begin(c.Life, leftoverSearchInterval, func(ctx context.Context) []postgres.Ailment {
 			c.Data.SearchLeftovers(ctx)
 			return nil
 		})
 	}
 	const most = 3
+	files := slices.Sorted(maps.Keys(l.Files))
 	switch {
-	case len(l.Files) == 0:
+	case len(files) == 0:
 		return nil
-	case len(l.Files) > most:
-		l.Files = append(l.Files[:most], "and others")
+	case len(files) > most:
+		files = append(files[:most], "and others")
 	}
 	return healthProblem(postgres.LeftoverFiles, "a crash seems to have left behind %s, whose rows can appear in a "+
-		"table that another primary creates or rewrites", strings.Join(l.Files, ", "))
+		"table that another primary creates or rewrites", strings.Join(files, ", "))
 }
