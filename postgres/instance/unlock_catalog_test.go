@@ -47,6 +47,7 @@ func TestWaitingCommitThatLocksACatalog(t *testing.T) {
 			a.eventually("a waiting commit", func(o postgres.Observation) bool {
 				return o.SQL != nil && o.SQL.CommitsWait
 			})
+			a.observe() // the process may have changed its title only after that
 			reindex := commit(command)
 			a.awaitInTime("the lock", func(ctx context.Context) bool { return a.Observe(ctx).CatalogLocked })
 

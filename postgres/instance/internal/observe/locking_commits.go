@@ -65,6 +65,8 @@ type lockingCommits struct {
 	since          map[WaitingCommit]time.Time
 	isUnanswered   bool // the last observation had no answer
 	isLoginBlocked bool // some login waited for a lock at that time
+	// When the agent's query and its login last worked. What waited before both has blocked neither.
+	queried, admitted time.Time
 
 	test *lockTest // nil while no maintenance command waits beside a commit
 }
@@ -96,7 +98,7 @@ func (e *Observer) observeCatalogLock(r *process.Run, o *postgres.Observation) [
 			titles[pid] = titleOf(pid)
 		}
 	}
-	e.commits.record(time.Now(), titles, o.SQL == nil && !o.Refused)
+	e.commits.record(time.Now(), titles, o.SQL == nil && !o.Refused, e.LocalConn.LastLogin(r.ID))
 	e.startOrStopLockTest(r)
 	var suspects []WaitingCommit
 	if suspects, o.CatalogLocked = e.commits.judge(time.Now()); len(suspects) == 0 {
@@ -119,14 +121,19 @@ func needsNewSender(f *postgres.SQLFacts) bool {
 }
 
 // record takes the titles of all processes.
-func (l *lockingCommits) record(now time.Time, titles map[int]string, isUnanswered bool) {
+func (l *lockingCommits) record(now time.Time, titles map[int]string, isUnanswered bool, last session.Login) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.since, func(c WaitingCommit, _ time.Time) bool { return titles[c.PID] != c.Title })
 	if l.since == nil {
 		l.since = map[WaitingCommit]time.Time{}
 	}
-	l.isUnanswered, l.isLoginBlocked = isUnanswered, false
+	if l.isUnanswered, l.isLoginBlocked = isUnanswered, false; !isUnanswered {
+		l.queried = now
+	}
+	if last.Admitted {
+		l.admitted = last.Began
+	}
 	for pid, title := range titles {
 		switch c := (WaitingCommit{pid, title}); {
 		case blockedLogin.MatchString(title):
@@ -138,8 +145,7 @@ func (l *lockingCommits) record(now time.Time, titles map[int]string, isUnanswer
 }
 
 // suspects lists the maintenance commands that wait, if a commit has waited for a standby since
-// that time. VACUUM comes first, because its transaction has no other work. Then comes the latest
-// commit: few commands get as far as their commit once a catalog is locked. l.mu is held.
+// that time. The likeliest holder of the lock comes first. l.mu is held.
 func (l *lockingCommits) suspects(commitSince time.Time) (all []WaitingCommit) {
 	lacksStandby := false
 	for c, since := range l.since {
@@ -151,18 +157,25 @@ func (l *lockingCommits) suspects(commitSince time.Time) (all []WaitingCommit) {
 	if !lacksStandby {
 		return nil
 	}
-	slices.SortFunc(all, func(a, b WaitingCommit) int {
-		commandA, commitA := a.maintenance()
-		commandB, commitB := b.maintenance()
-		switch isVacuum := commandA == "VACUUM"; {
-		case isVacuum == (commandB == "VACUUM"):
-			return cmp.Or(cmp.Compare(commitB, commitA), cmp.Compare(a.PID, b.PID))
-		case isVacuum:
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(all, func(a, b WaitingCommit) int { return slices.Compare(l.rank(a), l.rank(b)) })
 	return all
+}
+
+// rank puts the command first that has begun to wait soonest after the agent's last answers. Of
+// several, VACUUM goes first, because its transaction has no other work, and then the first commit.
+func (l *lockingCommits) rank(c WaitingCommit) []int64 {
+	since := l.since[c]
+	command, commit := c.maintenance()
+	later := func(condition bool) int64 {
+		if condition {
+			return 1
+		}
+		return 0
+	}
+	return []int64{
+		later(!since.After(l.queried) && !since.After(l.admitted)), since.UnixNano(),
+		later(command != "VACUUM"), later(commit == 0), int64(commit), int64(c.PID),
+	}
 }
 
 // judge returns the suspects if anything seems to be blocked, and whether the first one is to be

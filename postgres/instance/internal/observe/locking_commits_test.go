@@ -1,8 +1,11 @@
 package observe
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 const (
@@ -12,19 +15,13 @@ const (
 	waitingReindex = "REINDEX waiting for 0/3000200"
 )
 
-// judgeAfterLimit observes processes 1, 2, ... twice, with lockingCommitLimit in between.
-func judgeAfterLimit(
-	began time.Time, test lockTest, isUnanswered bool, first, later []string,
-) ([]WaitingCommit, bool) {
-	l, now := lockingCommits{test: &test}, began.Add(lockingCommitLimit)
-	for i, commands := range [][]string{first, later} {
-		titles := map[int]string{}
-		for n, command := range commands {
-			titles[n+1] = sessionTitle + command
-		}
-		l.record([]time.Time{began, now}[i], titles, isUnanswered)
+// titlesOf gives the commands to the processes 1, 2, ...
+func titlesOf(commands ...string) map[int]string {
+	titles := map[int]string{}
+	for i, command := range commands {
+		titles[i+1] = sessionTitle + command
 	}
-	return l.judge(now)
+	return titles
 }
 
 func TestEvidenceOfACatalogLock(t *testing.T) {
@@ -53,7 +50,11 @@ func TestEvidenceOfACatalogLock(t *testing.T) {
 		"it queues behind a query":         {[]string{"VACUUM waiting", "SELECT"}, noQuery, true, false, false},
 		"an application's commit":          {[]string{waitingCommit, "startup waiting"}, noLogin, true, false, false},
 	} {
-		suspects, isProven := judgeAfterLimit(began, c.test, c.isUnanswered, c.titles, c.titles)
+		l := lockingCommits{test: &c.test}
+		for _, now := range []time.Time{began, end} {
+			l.record(now, titlesOf(c.titles...), c.isUnanswered, session.Login{})
+		}
+		suspects, isProven := l.judge(end)
 		if (len(suspects) > 0) != c.named || isProven != c.isProven {
 			t.Errorf("%s: the suspects are %v, proven: %v", name, suspects, isProven)
 		}
@@ -61,21 +62,26 @@ func TestEvidenceOfACatalogLock(t *testing.T) {
 }
 
 func TestWhichCommandIsTerminatedFirst(t *testing.T) {
-	began := time.Now()
-	noQuery := lockTest{noQuery: began, lastTimeout: began.Add(lockingCommitLimit)}
-	titles := []string{"REINDEX waiting", "CLUSTER waiting for 0/3000100", waitingReindex, waitingVacuum}
-	suspects, isProven := judgeAfterLimit(began, noQuery, true, titles, titles)
-	if !isProven || len(suspects) != len(titles) {
-		t.Fatalf("the suspects are %v, proven: %v", suspects, isProven)
+	at := func(seconds int64) time.Time { return time.Unix(1000+seconds, 0) }
+	l := lockingCommits{test: &lockTest{noQuery: at(2), lastTimeout: at(12)}}
+	login := session.Login{Began: at(1), Admitted: true}
+	commands := []string{
+		waitingVacuum, // while it waited, the agent still got its answers
+		"REINDEX waiting", waitingReindex, "CLUSTER waiting for 0/3000100", "VACUUM waiting for 0/3000300",
+		"VACUUM waiting for 0/3000400", // an open session has finished this one in spite of the lock
 	}
-	for i, c := range suspects {
-		if c.PID != len(titles)-i {
-			t.Errorf("the order is %v", suspects)
-		}
+	l.record(at(0), titlesOf(commands[0]), false, session.Login{})
+	l.record(at(3), titlesOf(commands[:5]...), true, login)
+	l.record(at(12), titlesOf(commands...), true, login)
+	if suspects, isProven := l.judge(at(12)); isProven {
+		t.Errorf("%v is terminated before it has waited for the limit", suspects[0])
 	}
-	// An older command is not terminated in place of one that has only just begun to wait.
-	later := []string{waitingReindex, waitingVacuum}
-	if suspects, isProven := judgeAfterLimit(began, noQuery, true, later[:1], later); isProven {
-		t.Errorf("%v is terminated", suspects[0])
+	suspects, isProven := l.judge(at(13))
+	var order []int
+	for _, c := range suspects {
+		order = append(order, c.PID)
+	}
+	if !isProven || !slices.Equal(order, []int{5, 4, 3, 2, 6, 1}) {
+		t.Errorf("the order is %v, proven: %v", order, isProven)
 	}
 }
