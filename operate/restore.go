@@ -246,9 +246,6 @@ func (p *preparation) completePlan(keys dcs.Cluster, members []switchMember, lea
 		p.report.printf(Warning, "", "the copy has none of the commits that the restore %s has discarded: to reach "+
 			"them, run tanistctl restore --rollback first", open.ID)
 	}
-	if open != nil && !hasFormerData(members, open.ID) {
-		open = open.Earlier
-	}
 	reportEarlier(open, p.report)
 	sync := overview.InForce(keys).Sync
 	if sync.On() && sync.Strict && len(p.plan.Standbys) == 0 && len(p.plan.Cloned) > 0 {

@@ -128,6 +128,9 @@ func openRestore(keys dcs.Cluster) *dcs.Restore {
 // reportEarlier names the ways back from r and from the restores before it. r may be nil.
 func reportEarlier(r *dcs.Restore, report reporter) {
 	for ; r != nil; r = r.Earlier {
+		if r.FormerTimeline == 0 { // a rebuild has had no data before it
+			continue
+		}
 		report.printf(Warning, "", "the members also keep the data from before the restore %s: until --finish, "+
 			"tanistctl restore --rollback --before %[1]s returns to them", r.ID)
 	}
