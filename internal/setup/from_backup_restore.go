@@ -55,15 +55,7 @@ func (r *rebuilder) rebuild(ctx context.Context, w *watcher) error {
 			return err
 		}
 	}
-	var warnings []string // they belong next to the question
-	o := r.options(ctx, w.cfg)
-	if r.Copy {
-		highest, err := r.predecessorsTimeline(ctx, w.cfg)
-		if o.HighestTimeline = max(o.HighestTimeline, highest); err != nil {
-			warnings = append(warnings, fmt.Sprintf("if an earlier copy has archived into the stanza %s, do not set "+
-				"up backups of this copy there, because that stanza cannot be read: %v", w.cfg.Scope, err))
-		}
-	}
+	o, warnings := r.options(ctx, w.cfg) // the warnings belong next to the question
 	o.Progress = func(p operate.Progress) {
 		if p.Kind == operate.Warning {
 			warnings = append(warnings, p.String())
@@ -96,8 +88,8 @@ func (r *rebuilder) rebuild(ctx context.Context, w *watcher) error {
 	return err
 }
 
-func (r *rebuilder) options(ctx context.Context, cfg *config.Config) operate.RebuildOptions {
-	o := operate.RebuildOptions{
+func (r *rebuilder) options(ctx context.Context, cfg *config.Config) (o operate.RebuildOptions, warnings []string) {
+	o = operate.RebuildOptions{
 		SystemID: r.found.SystemID, Target: r.Target, HighestTimeline: r.found.Highest,
 		Tool: toolConfig(r.stanza(cfg).Command), Defaults: cfg.Bootstrap.DCS, Copy: r.Copy,
 		AssumeStopped: r.AssumeStopped, Memory: r.memory(ctx),
@@ -106,7 +98,14 @@ func (r *rebuilder) options(ctx context.Context, cfg *config.Config) operate.Reb
 	if !r.target().IsSet() || len(r.found.Warnings) == 0 { // else the target may be in WAL that is elsewhere
 		o.ArchiveEnd = r.found.End.LSN
 	}
-	return o
+	if r.Copy {
+		highest, err := r.predecessorsTimeline(ctx, cfg)
+		if o.HighestTimeline = max(o.HighestTimeline, highest); err != nil {
+			warnings = append(warnings, fmt.Sprintf("if an earlier copy has archived into the stanza %s, do not set "+
+				"up backups of this copy there, because that stanza cannot be read: %v", cfg.Scope, err))
+		}
+	}
+	return o, warnings
 }
 
 // predecessorsTimeline is the highest one in the copy's own stanza. An earlier copy of the same
