@@ -45,8 +45,8 @@ type Observation struct {
 	// CatalogLocked means that a maintenance command has long waited for a synchronous standby, or
 	// behind a commit that does, and that the agent's own query or login has been blocked as long.
 	CatalogLocked bool `json:",omitempty"`
-	// DroppedRecord is where a primary's timeline begins, if its promotion has dropped an unfinished
-	// record there that lies within one segment. It is 0 once the new WAL has passed that record.
+	// DroppedRecord is where a primary's timeline begins, if its promotion has dropped an
+	// unfinished record there that lies within one segment. It is 0 once the new WAL has passed it.
 	DroppedRecord LSN `json:",omitempty"`
 	// LoginAge is how long ago the agent last opened a new session. It is 0 if that is unknown, or
 	// if a later attempt has failed.

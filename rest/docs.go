@@ -72,7 +72,7 @@ refuses a stream for that reason, it logs a warning, at most once a minute.
 | ~/patroni?wait_lsn=X~ | 32 at a time | The request is treated as a plain ~/patroni~. |
 | ~/cluster~, ~/history~, ~GET /config~ | 16 at a time | The request is queued for up to ~retry_timeout~. |
 | ~/explain?absent=ask~ | 16 at a time | The absent members are not probed. |
-| ~/doctor~ | 4 at a time for each value of ~only~, except ~access~ and ~names~ | Requests without ~only~ share one further run. The others are queued. |
+| ~/doctor~, if it connects to PostgreSQL | 4 of a kind at a time | Full reports share one run. Others are queued. |
 
 A connection's age counts from the start of its last request, or from its opening if it has sent none. Streams and
 guarded requests are closed last. A new health check, or a poll from another member, therefore always gets a

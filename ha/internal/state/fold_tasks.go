@@ -190,9 +190,9 @@ func nextClonePause(v *View, took time.Duration) time.Duration {
 	return min(max(2*v.Local.Internal.ClonePause, v.Settings.LoopWait), clonePausePerSecond*took, longestClonePause)
 }
 
-// forgetFormerData is the one reset after a clone, rewind, restore, upgrade or rollback has replaced
-// the data directory. It keeps the evidence that data were replaced (safety 19.1), gaps in the
-// archive, and the count of rewinds. TestResetOfReplacedData says whom each field belongs to.
+// forgetFormerData is the one reset after a clone, rewind, restore, upgrade or rollback has
+// replaced the data directory. It keeps the evidence that data were replaced (safety 19.1), gaps in
+// the archive, and the count of rewinds. TestResetOfReplacedData says whom each field belongs to.
 func forgetFormerData(v *View) {
 	l, r := &v.Local, &v.Rejoin
 	l.WasPrimary, l.Demoted, l.Unswept, l.Archived, l.Astray = false, false, false, false, ""

@@ -142,7 +142,7 @@ func (d *Dir) SearchLeftovers(ctx context.Context) {
 
 var nextOID = regexp.MustCompile(`(?m)^Latest checkpoint's NextOID: +(\d+)$`)
 
-// newCheckpoint returns pg_control and its OID counter, or nil if it still has the known checkpoint.
+// newCheckpoint returns pg_control and its OID counter, or nil if it has the known checkpoint.
 func (d *Dir) newCheckpoint(ctx context.Context, known postgres.LSN) (*postgres.Control, uint32, error) {
 	if c, err := d.ReadControl(ctx); err != nil || c.Checkpoint == known {
 		return nil, 0, err

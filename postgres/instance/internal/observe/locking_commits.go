@@ -65,7 +65,7 @@ type lockingCommits struct {
 	since          map[WaitingCommit]time.Time
 	isUnanswered   bool // the last observation had no answer
 	isLoginBlocked bool // some login waited for a lock at that time
-	// When the agent's query and its login last worked. What waited before both has blocked neither.
+	// When the agent's query and its login last worked. A command that waited then blocks neither.
 	queried, admitted time.Time
 
 	test *lockTest // nil while no maintenance command waits beside a commit

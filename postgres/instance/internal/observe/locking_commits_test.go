@@ -42,13 +42,13 @@ func TestEvidenceOfACatalogLock(t *testing.T) {
 		"one slow login": {
 			[]string{waitingVacuum, "startup waiting"}, lockTest{noLogin: end.Add(-time.Second)}, false, true, false,
 		},
-		"only a client's login is blocked": {[]string{waitingVacuum, "startup waiting"}, lockTest{}, false, true, false},
-		"the disk stalls":                  {[]string{waitingVacuum, "authentication"}, noLogin, true, true, false},
-		"the query has just been answered": {[]string{waitingVacuum}, noQuery, false, false, false},
-		"an ordinary table is locked":      {[]string{waitingVacuum, "SELECT waiting"}, lockTest{}, false, false, false},
-		"the command has not finished":     {[]string{"VACUUM", waitingCommit}, noQuery, true, false, false},
-		"it queues behind a query":         {[]string{"VACUUM waiting", "SELECT"}, noQuery, true, false, false},
-		"an application's commit":          {[]string{waitingCommit, "startup waiting"}, noLogin, true, false, false},
+		"a client's login is blocked": {[]string{waitingVacuum, "startup waiting"}, lockTest{}, false, true, false},
+		"the disk stalls":             {[]string{waitingVacuum, "authentication"}, noLogin, true, true, false},
+		"the query is answered again": {[]string{waitingVacuum}, noQuery, false, false, false},
+		"an ordinary table is locked": {[]string{waitingVacuum, "SELECT waiting"}, lockTest{}, false, false, false},
+		"the command still runs":      {[]string{"VACUUM", waitingCommit}, noQuery, true, false, false},
+		"it queues behind a query":    {[]string{"VACUUM waiting", "SELECT"}, noQuery, true, false, false},
+		"an application's commit":     {[]string{waitingCommit, "startup waiting"}, noLogin, true, false, false},
 	} {
 		l := lockingCommits{test: &c.test}
 		for _, now := range []time.Time{began, end} {
