@@ -12,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/doctor/inspection"
+	"github.com/tanist-ha/tanist/internal/pg/conffile"
 	"github.com/tanist-ha/tanist/internal/pg/debian"
 )
 
@@ -93,8 +94,7 @@ const nextSettingsQuery = `SELECT s.name, coalesce(
 
 // missingLibraries looks for each library to preload as the server does.
 func (m *Member) missingLibraries(s serverSettings) (missing []error) {
-	for name := range strings.SplitSeq(s["shared_preload_libraries"], ",") {
-		name = strings.Trim(strings.TrimSpace(name), `"`)
+	for _, name := range conffile.Libraries(s["shared_preload_libraries"]) {
 		places := []string{name}
 		if !strings.Contains(name, "/") {
 			places = nil
@@ -102,15 +102,28 @@ func (m *Member) missingLibraries(s serverSettings) (missing []error) {
 				places = append(places, filepath.Join(folder, name))
 			}
 		}
-		if name != "" && !slices.ContainsFunc(places, func(place string) bool {
+		if !slices.ContainsFunc(places, func(place string) bool {
 			file := m.inDataDir(strings.Replace(place, "$libdir", s["$libdir"], 1))
 			return isFile(file) || isFile(file+".so")
 		}) {
-			missing = append(missing, fmt.Errorf("the library %s is not installed "+
-				"(hint: install it on this member, or remove it from shared_preload_libraries)", name))
+			missing = append(missing, missingLibrary(name))
 		}
 	}
 	return missing
+}
+
+// missingLibrary explains the two names that ALTER SYSTEM makes of a quoted list.
+func missingLibrary(name string) error {
+	switch {
+	case name == "":
+		return errors.New("shared_preload_libraries names a library with an empty name " +
+			"(hint: use ALTER SYSTEM RESET shared_preload_libraries instead of setting it to '')")
+	case strings.Contains(name, ","):
+		return fmt.Errorf("shared_preload_libraries names one library %q, which is not installed "+
+			"(hint: in ALTER SYSTEM, write the list without quotes around it)", name)
+	}
+	return fmt.Errorf("the library %s is not installed "+
+		"(hint: install it on this member, or remove it from shared_preload_libraries)", name)
 }
 
 func isFile(path string) bool {

@@ -83,3 +83,18 @@ func TestPackagedServices(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingLibraries(t *testing.T) {
+	folder := t.TempDir()
+	writeTree(t, folder, "", map[string]string{"a.so": "", "b.so": ""})
+	for list, want := range map[string]string{
+		``: "", `a, "b"`: "", `a,c`: "library c is not installed", `"a,b"`: "without quotes", `""`: "RESET",
+	} {
+		got := new(Member).missingLibraries(serverSettings{
+			"shared_preload_libraries": list, "dynamic_library_path": "$libdir", "$libdir": folder,
+		})
+		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.Contains(got[0].Error(), want)) {
+			t.Errorf("%s: %v; want %q", list, got, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/pg/conffile"
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/internal/pg/superseded"
 	"github.com/tanist-ha/tanist/postgres"
@@ -127,8 +128,8 @@ func (cf *Files) checkSessionLibraries(ctx context.Context, s postgres.Settings)
 		return nil
 	}
 	value := s.Parameters[sessionLibraries]
-	for library := range strings.SplitSeq(value, ",") {
-		_, err := cf.Query(ctx, "LOAD "+postgres.QuoteLiteral(strings.Trim(strings.TrimSpace(library), `"`)))
+	for _, library := range conffile.Libraries(value) {
+		_, err := cf.Query(ctx, "LOAD "+postgres.QuoteLiteral(library))
 		if sqlresult.Code(err) == postgres.CodeUndefinedFile {
 			cf.validation.recordRejection(sessionLibraries, value, err.Error())
 			return nil

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/log/redact"
+	"github.com/tanist-ha/tanist/internal/pg/conffile"
 	"github.com/tanist-ha/tanist/internal/pg/sqlresult"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -188,9 +189,7 @@ func (c *check) libraries() (all []string) {
 		}
 	}
 	for _, list := range c.facts.Preloaded {
-		for name := range strings.SplitSeq(list, ",") {
-			all = append(all, strings.Trim(name, ` "`))
-		}
+		all = append(all, conffile.Libraries(list)...)
 	}
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(name string) bool { return name == "" })

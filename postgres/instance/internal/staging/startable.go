@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/pg/conffile"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -34,8 +35,7 @@ func (u *Upgrades) CheckStartable(ctx context.Context, major int) error {
 		u.Stager.Log.Warn("the libraries of the former version were not checked", "error", err)
 		return nil
 	}
-	for name := range strings.SplitSeq(libraries, ",") {
-		name = strings.Trim(strings.TrimSpace(name), `"`)
+	for _, name := range conffile.Libraries(libraries) {
 		path := disk.Under(libDir, strings.TrimPrefix(name, "$libdir/"))
 		if name != "" && !disk.SurelyExists(path) && !disk.SurelyExists(path+".so") {
 			return fmt.Errorf("PostgreSQL %d has no library %s, which is in shared_preload_libraries", major, name)
