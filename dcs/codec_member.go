@@ -102,6 +102,9 @@ func parseMember(b []byte) (MemberData, []string, error) {
 	if !f.read("tanist_findings", &m.TanistFindings) {
 		m.TanistFindings = nil // it may have been read in part
 	}
+	if !f.read("tanist_unfit", &m.TanistUnfit) {
+		m.TanistUnfit = nil
+	}
 	if !f.read("tanist_upgrade", &m.TanistUpgrade) {
 		m.TanistUpgrade = UpgradeProgress{}
 	}

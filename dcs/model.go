@@ -173,6 +173,9 @@ type MemberData struct {
 	TanistUnopened bool `json:"tanist_unopened,omitempty"`
 	// TanistLacksLocale is set if the server lacks the locale of a database, and so cannot open it.
 	TanistLacksLocale bool `json:"tanist_lacks_locale,omitempty"`
+	// TanistUnfit lists why the member is unfit to become the primary, or to follow a new one.
+	// Releases before 0.8.0 publish none.
+	TanistUnfit []UnfitReason `json:"tanist_unfit,omitempty"`
 	// TanistOutdated explains why a standby does not show the leader's data.
 	TanistOutdated string `json:"tanist_outdated,omitempty"`
 	// TanistPaused is set while WAL replay is paused.
@@ -220,6 +223,18 @@ type MemberData struct {
 	TanistUpgrade UpgradeProgress `json:"tanist_upgrade,omitzero"`
 	// TanistFindings are the member's most urgent findings. Releases before 0.3.0 publish none.
 	TanistFindings []finding.Finding `json:"tanist_findings,omitempty"`
+}
+
+// UnfitReason is one reason why a member is unfit. A later release may add causes and grades.
+type UnfitReason struct {
+	Cause string `json:"cause"` // such as "reloads-ignored"
+	// Grade says what the cause means for a promotion. "ineligible" and "unwritable" keep the
+	// member out of an election. "defective", "failed-before" and "degraded" make it a worse
+	// choice, and "fit" does not.
+	Grade string `json:"grade"`
+	// CannotFollow is set if the member would not stream from a new primary.
+	CannotFollow bool   `json:"cannot_follow,omitempty"`
+	Detail       string `json:"detail,omitempty"` // only in the answer to a poll
 }
 
 // MemberFormat is the version of the rules that a member of this release publishes. The first

@@ -30,7 +30,7 @@ func TestBarred(t *testing.T) {
 		"it answers that it stands aside": {
 			nil,
 			&ha.PeerAnswer{WatchdogFailed: true},
-			"stays out of the election: its watchdog, guard, reload or pre_promote has failed",
+			"stays out of the election (the log of its agent says why)",
 		},
 		"it has the data of another cluster": {nil, &ha.PeerAnswer{SystemID: "8"}, "has the data of another cluster"},
 		"it answers, and may lead":           {nil, &ha.PeerAnswer{Reachable: true, SystemID: "7"}, ""},

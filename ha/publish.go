@@ -94,6 +94,7 @@ func (n *Node) rememberMembers(v *state.View) {
 
 // statusAt builds the public snapshot of the view.
 func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
+	unfit := rules.Unfitness(now, v)
 	s := &Status{
 		Name:         v.Self.Name,
 		Scope:        v.Self.Scope,
@@ -112,7 +113,8 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		Unapplied:    whyUnapplied(v),
 		Fence:        describeFence(v),
 		Watchdog:     report.DescribeWatchdog(now, v),
-		NoWatchdog:   rules.YieldsLeaderKey(now, v),
+		NoWatchdog:   unfit.StandsAside(),
+		Unfit:        unfit,
 		Reason:       m.last.Reason,
 		Awaits:       v.AwaitedMember(now),
 		Ails:         report.HealthProblems(v),

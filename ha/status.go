@@ -38,6 +38,8 @@ type Status struct {
 	GaveUpKind   nodeapi.GaveUpKind // the kind of GaveUp
 	Awaits       string             // the member that this node lets go first in an election
 	Ails         []postgres.Ailment // health problems of the server and its disks
+	// Unfit lists why this member is unfit to become the primary, or to follow a new one.
+	Unfit []dcs.UnfitReason
 	// Findings are what an operator should know, the most urgent first: about this member, and what
 	// the store shows about the cluster.
 	Findings []finding.Finding

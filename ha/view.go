@@ -65,7 +65,7 @@ func (v *View) NoWatchdog(now time.Time) bool { return rules.LacksRequiredWatchd
 // StandsAside reports whether this node leaves the leader key to others for now: its guard or a
 // required watchdog cannot be armed, the user's pre_promote has refused, or its server ignores
 // reloads.
-func (v *View) StandsAside(now time.Time) bool { return rules.YieldsLeaderKey(now, v.state()) }
+func (v *View) StandsAside(now time.Time) bool { return rules.Unfitness(now, v.state()).StandsAside() }
 
 // Absent is a member whose key is gone from the store, as another member remembers it.
 type Absent = nodeapi.Absent

@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/restore"
 )
 
@@ -40,7 +41,10 @@ type switchMember struct {
 	has    restore.Inventory
 }
 
-func (m switchMember) mayLead() bool { return !m.answer.Tags.NoFailover && !m.answer.WatchdogFailed }
+// mayLead lets a member with a disk problem pass: the election gives it the leader key after W.
+func (m switchMember) mayLead() bool {
+	return !m.answer.Tags.NoFailover && !takeover.UnfitnessIn(&m.answer).StandsAside()
+}
 
 // checkClusterAtRest refuses while another operation is in progress.
 func checkClusterAtRest(keys *dcs.Cluster) error {

@@ -38,6 +38,9 @@ type Standby struct {
 	// LacksLocale says that it lacks the locale of a database, and rejects connections to it. That
 	// does not stop a change of leader either.
 	LacksLocale bool
+	// LastChoice says why other members are preferred to it, as a phrase that follows its name. It
+	// is empty if the member is fit. That does not stop a change of leader either.
+	LastChoice string
 }
 
 // PlanSwitchover is the dry run of [Cluster.Switchover]. It polls the members as the leader would,
@@ -74,6 +77,11 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 	}
 	if choice := a.Choice(); c.Site != "" && choice != "" {
 		plan.Successors = []string{choice}
+	}
+	if c.action == handover.Switchover {
+		for _, f := range a.CommitsAfterSwitchover(new(overview.SettingsOf(a.Cluster.Config)), plan.Successors) {
+			c.report().printf(Warning, "", "%v", f)
+		}
 	}
 	switch required := c.whyCandidateRequired(a.Cluster); {
 	case required != "":
@@ -207,9 +215,11 @@ func standbysOf(a handover.Assessment) []Standby {
 	var all []Standby
 	for _, p := range a.Prospects {
 		if name, lsn := p.Member.Name, p.Answer.Position.LSN; name != a.Cluster.LeaderName() {
+			unfit := takeover.UnfitnessOf(&p.Member)
+			_, handicap := unfit.Handicap()
 			all = append(all, Standby{
 				Name: name, Objection: objectionOf(p.Objection), LSN: lsn, Behind: uint64(end - lsn),
-				LacksLocale: p.Member.Data.TanistLacksLocale,
+				LacksLocale: unfit.Has(takeover.LocaleMissing), LastChoice: handicap,
 			})
 		}
 	}

@@ -63,7 +63,9 @@ func (c leaderChange) warnOfSlotLoss(ctx context.Context, keys dcs.Cluster) {
 func (c leaderChange) warnOfSelfChecks(keys dcs.Cluster, skip ...finding.Kind) {
 	for _, m := range keys.Members {
 		for _, f := range m.Data.TanistFindings {
-			if f.Kind == finding.LocaleMissing || doctor.IsSelfChecked(f.Kind) && !slices.Contains(skip, f.Kind) {
+			isDefect := f.Kind == finding.LocaleMissing || f.Kind == finding.ReloadsIgnored ||
+				f.Kind == finding.PrePromoteMissing
+			if isDefect || doctor.IsSelfChecked(f.Kind) && !slices.Contains(skip, f.Kind) {
 				c.report().printf(Warning, m.Name, "%v", f)
 			}
 		}

@@ -39,6 +39,9 @@ const (
 	CrashLoop       AilmentKind = "crash-loop"        // the server has crashed several times in a short period
 	LeftoverFiles   AilmentKind = "leftover-files"    // a crash has left files whose numbers will be reused
 	CatalogLock     AilmentKind = "catalog-lock"      // a waiting maintenance command may block logins
+
+	ReloadsIgnored    AilmentKind = "reloads-ignored"     // a standby's configuration files have an error
+	PrePromoteMissing AilmentKind = "pre-promote-missing" // a standby cannot run pre_promote
 )
 
 // Disk reports whether k is a disk problem. Such a server cannot be promoted and should not lead.

@@ -119,6 +119,7 @@ func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) re
 		PendingRestart:       len(obs.PendingRestart) > 0,
 		Patroni:              restapi.Agent{Version: h.Version, Scope: st.Scope, Name: st.Name},
 		WatchdogFailed:       st.NoWatchdog,
+		TanistUnfit:          st.Unfit,
 		FailsafeModeIsActive: st.FailsafeActive(h.Node.Now()),
 		Tanist:               h.Release,
 		TanistStart:          st.StartID,

@@ -49,8 +49,8 @@ func (a *app) printStandby(s operate.Standby) {
 	switch {
 	case s.Objection.Text != "":
 		fmt.Fprintf(a.out, "  %s would not: it %s\n", s.Name, s.Objection.Text)
-	case s.LacksLocale:
-		fmt.Fprintf(a.out, "  %s is the last choice: it lacks the locale of a database\n", s.Name)
+	case s.LastChoice != "":
+		fmt.Fprintf(a.out, "  %s is the last choice: it %s\n", s.Name, s.LastChoice)
 	case s.CannotArchive:
 		fmt.Fprintf(a.out, "  %s is eligible, but WAL would no longer be archived\n", s.Name)
 	case s.Behind > 0:

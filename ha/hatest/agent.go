@@ -102,6 +102,9 @@ func (n *node) startAgent() {
 	settings, _ := n.parseSettings(config)
 	a.fence = &fence{a: a, spareReadyAt: w.clock.Now.Add(w.randDuration(20*time.Millisecond, 80*time.Millisecond))}
 	rules := w.opts.Rules
+	if n.fitness.isOlder {
+		self.Release = releaseWithoutReasons
+	}
 	if n.isPatroni {
 		self.Release, self.Fence, self.Fenced, rules = "", "", false, patroniRules()
 	}
@@ -156,6 +159,7 @@ func (a *agent) deliver(e ha.Event) {
 // step runs one step of the machine, and starts the requests that result.
 func (a *agent) step(e ha.Event) {
 	w := a.n.w
+	e = a.n.withFitness(e)
 	if w.opts.Mutant.Event != nil {
 		e = w.opts.Mutant.Event(w.clock.Now, e)
 	}

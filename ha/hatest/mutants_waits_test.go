@@ -26,6 +26,9 @@ var waitMutants = []mutant{
 	{"no member says whom it waits for", func(*testing.T) Options {
 		return Options{Profile: Freezes, Mutant: Mutant{Event: hideAwaited}}
 	}},
+	{"fitness counts beside a release that does not know it", func(*testing.T) Options {
+		return Options{Mutant: Mutant{Event: hideOlderRelease}}
+	}},
 	{"a finding names a switchover in place of a failover", withChangedAdvice("failover", "switchover")},
 	{"a finding names a candidate that does not exist", withChangedAdvice("--candidate ", "--candidate x")},
 }
@@ -36,6 +39,10 @@ func forgetLostPrimary(_ time.Time, e ha.Event) ha.Event {
 		return x
 	}
 	return e
+}
+
+func hideOlderRelease(_ time.Time, e ha.Event) ha.Event {
+	return withMembers(e, func(m *dcs.MemberData) { m.Tanist = "sim" })
 }
 
 func hideAwaited(_ time.Time, e ha.Event) ha.Event {

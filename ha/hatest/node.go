@@ -45,7 +45,8 @@ type node struct {
 	agentSyncNames  string   // synchronous_standby_names as its agent last set it
 	manualSyncNames []string // values set by hand since the agent's value was last in effect
 	hasRivalPrimary bool     // its server and another are writable, after a manual promotion
-	isPatroni       bool     // it behaves as a member of Patroni does (see Mixed)
+	fitness         fitness
+	isPatroni       bool // it behaves as a member of Patroni does (see Mixed)
 	// unreplicatedRow is the last row of its crashed primary. No client may see it before a standby
 	// has it.
 	unreplicatedRow *pgmodel.Record

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -66,6 +67,8 @@ func parseMember(s *situationBuilder, w *wordScanner) {
 			m.Data.Tanist = w.next()
 		case "no-locale":
 			m.Data.TanistLacksLocale = true
+		case "unfit": // CAUSE
+			m.Data.TanistUnfit = takeover.Unfitness(m.Data.TanistUnfit).With(takeover.Cause(w.next()), "")
 		case "unfenced":
 			m.Data.TanistUnfenced = true
 		case "paused":

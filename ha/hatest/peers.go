@@ -104,7 +104,11 @@ func (n *node) statusReply() (p ha.PeerAnswer) {
 		State:     dcs.StateRunning,
 	}
 	v := n.agent.machine.View()
-	p.Tags, p.WatchdogFailed = v.Settings.Tags, v.StandsAside(n.agent.now())
+	unfit := rules.Unfitness(n.agent.now(), (*state.View)(v))
+	p.Tags, p.WatchdogFailed = v.Settings.Tags, unfit.StandsAside()
+	if !n.isPatroni {
+		p.UnfitReasons = unfit
+	}
 	p.Leaving, p.NoStore = !n.isPatroni && !v.Shutdown.IsZero(), !n.isPatroni && v.Store.Problem != ""
 	p.Leads = (v.Lease.State == ha.LeaseHeld || v.Lease.State == ha.LeasePromised) && v.Lease.Auth.Holds(n.agent.now())
 	p.Unswept = !n.isPatroni && v.Local.Unswept

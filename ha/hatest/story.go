@@ -3,6 +3,7 @@ package hatest
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Story is a scripted cluster. It takes commands, one line at a time, and returns what followed:
@@ -105,6 +107,8 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	stuck NODE            its server has a backend that ignores a fast shutdown
 //	fill NODE             its disk is full
 //	no-locale NODE        it lacks the locale of a database
+//	no-pre-promote NODE   its pre_promote is not installed
+//	older NODE            agents that start there are of release 0.7.0, as to who is unfit
 //	hang-disk NODE TIME   its disk hangs
 //	starve NODE TIME      its agent's timers fire late, and its standby is slow after a start
 //	slow-reads NODE TIME  its agent's reads of the data directory time out
@@ -165,12 +169,16 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"stuck":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.StuckBackend = true }),
 	"fill":        nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.DiskFull = true }),
 	"no-locale":   nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.server.Faults.LacksLocale = true }),
+	"older":       nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.fitness.isOlder = true }),
 	"overflow":    nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Overflow = w.next() == "on" }),
 	"lock-out":    nodeCommand(func(_ *Story, _ *wordScanner, n *node) { n.refuseAgent(true) }),
 	"checkpoints": nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Checkpoint = w.duration() }),
 	"hang-disk":   nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.hangDisk(n, w.duration()) }),
 	"starve":      nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.throttle(n, w.duration()) }),
 	"slow-reads":  nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.slowReads(n, w.duration()) }),
+	"no-pre-promote": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
+		n.fitness.defect, n.server.Faults.PrePromotes = postgres.PrePromoteMissing, math.MaxInt
+	}),
 	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
 		n.server.Faults.HungArchive = true
 	}),

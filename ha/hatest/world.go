@@ -117,6 +117,7 @@ func newWorld(o Options) *World {
 		n.server = w.servers.Add(n)
 		n.server.Faults.Hang = o.Profile == Stuck
 		n.server.Faults.LacksLocale = lacksLocale(o.Profile, o.Seed, i)
+		n.drawFitness(i)
 		n.watchdog = newWatchdog(n)
 		w.nodes = append(w.nodes, n)
 	}

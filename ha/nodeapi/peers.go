@@ -41,6 +41,9 @@ type PeerAnswer struct {
 	Unfit    string        `json:",omitempty"`
 	SystemID string        `json:",omitempty"`
 	Age      time.Duration `json:",omitempty"` // of the observation that the answer rests on
+	// UnfitReasons is Status.Unfit of the member; nil if not reported. It explains WatchdogFailed
+	// and Unfit, which must be set as well.
+	UnfitReasons []dcs.UnfitReason `json:",omitempty"`
 	// LogicalSlots are the usable logical slots of its server; nil if not reported.
 	LogicalSlots []string `json:",omitzero"`
 

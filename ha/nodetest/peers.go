@@ -110,6 +110,7 @@ func peerAnswer(name string, node ha.Asker, o postgres.Observation) ha.PeerAnswe
 		Leaving:        status.ShuttingDown,
 		NoStore:        status.StoreProblem != "",
 		WatchdogFailed: status.NoWatchdog,
+		UnfitReasons:   status.Unfit,
 		DiskProbeAge:   o.DiskProbeAge,
 		LowerBound:     wal == restapi.WALLowerBound,
 		NoData:         wal == restapi.WALNone,

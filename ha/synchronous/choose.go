@@ -19,6 +19,7 @@ type Member struct {
 	Place         string // its site, or its value of the tag that spreads standbys; may be empty
 	LacksLocale   bool   // it could lead, but not open all databases
 	Unfit         bool   // it can lead only after a repair, such as of its disk
+	FailedBefore  bool   // its last promotion failed, and the cause may have been repaired
 }
 
 // Policy says how standbys are chosen.
@@ -53,13 +54,13 @@ type standby struct {
 // Choose names the standbys that should be synchronous, and those that could be.
 //
 // The places that Policy.CrossSite prefers come first, and then the members that can lead, the fit
-// before the unfit. Without CrossSite those members come first, and then standbys in other places
-// than the leader's and than those chosen before. The next criteria are having all locales,
-// priority, being synchronous already, and having more WAL.
+// before those that have only failed before, and the unfit last. Without CrossSite those members
+// come first, and then standbys in other places than the leader's and than those chosen before. The
+// next criteria are having all locales, priority, being synchronous already, and having more WAL.
 //
-// In quorum mode all are chosen. But those that cannot lead, are unfit or lack a locale, and those
-// in a place that is not preferred, are chosen only if there are fewer than Count others: a commit
-// that only they had might be lost with the leader, or no member could take over.
+// In quorum mode all are chosen. But those that cannot lead, are not fit or lack a locale, and
+// those in a place that is not preferred, are chosen only if there are fewer than Count others: a
+// commit that only they had might be lost with the leader, or no member could take over.
 func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, active Names) {
 	left := eligibleStandbys(members, senders, p)
 	for i := range left {
@@ -74,7 +75,8 @@ func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, acti
 			}
 		}
 		s := &left[best]
-		if len(chosen) < p.Count || !s.NoFailover && !s.Unfit && !s.LacksLocale && p.joinsQuorum(s.Place, places) {
+		isSound := !s.NoFailover && !s.Unfit && !s.FailedBefore && !s.LacksLocale
+		if len(chosen) < p.Count || isSound && p.joinsQuorum(s.Place, places) {
 			chosen = chosen.With(s.Name)
 			places = append(places, s.Place)
 		}
@@ -89,6 +91,7 @@ func (p *Policy) compareStandbys(a, b *standby, places []string) int {
 	second := cmp.Or(
 		cmp.Compare(boolToInt(a.NoFailover), boolToInt(b.NoFailover)),
 		cmp.Compare(boolToInt(a.Unfit), boolToInt(b.Unfit)),
+		cmp.Compare(boolToInt(a.FailedBefore), boolToInt(b.FailedBefore)),
 	)
 	if p.CrossSite == "" {
 		first, second = second, first

@@ -120,7 +120,7 @@ func checkCandidates(c dcs.Cluster, s ha.Settings, answers map[string]ha.PeerAns
 		f = finding.Newf(finding.NoCandidate, "", "no member could take over: %s",
 			cmp.Or(strings.Join(reasons, "; "), "the leader is the only member"))
 	default:
-		return check.judged(strings.Join(reasons, "; ")), able
+		return check.judged(strings.Join(reasons, "; "), handover.CommitsAfterFailover(c, &s, answers)...), able
 	}
 	return check.judged("", f), []string{}
 }

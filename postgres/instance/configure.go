@@ -125,8 +125,9 @@ func awaitReload(ctx context.Context, r *process.Run, query conf.QueryFunc, befo
 		}
 		if lastErr = err; err == nil && time.Now().After(nextCheck) {
 			// Without an answer, the wait ends by its timeout.
-			if why, _ := conf.WhyReloadsFail(ctx, query); why != "" {
-				return errors.New(why)
+			if why, _ := conf.FileError(ctx, query); why != "" {
+				return errors.New(why + " (hint: correct that file; failover and synchronous replication depend " +
+					"on reloads)")
 			}
 			nextCheck = time.Now().Add(time.Second)
 		}

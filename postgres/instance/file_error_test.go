@@ -21,7 +21,7 @@ func TestErrorThatBlocksReloads(t *testing.T) {
 		"work_mem = much": false, "max_files_per_process = 77": false,
 	} {
 		write(line)
-		if why, err := conf.WhyReloadsFail(t.Context(), n.localConn.Query); err != nil || (why != "") != blocks {
+		if why, err := conf.FileError(t.Context(), n.localConn.Query); err != nil || (why != "") != blocks {
 			t.Errorf("%s: %q, %v", line, why, err)
 		}
 	}

@@ -121,6 +121,7 @@ type peerStatus struct {
 	LoginAge       float64            `json:"tanist_login_age"`
 	DiskProbeAge   float64            `json:"tanist_disk_probe_age"`
 	HealthProblems []postgres.Ailment `json:"tanist_ails"`
+	Unfit          []dcs.UnfitReason  `json:"tanist_unfit"`
 	Reason         string             `json:"tanist_reason"`
 	Cause          string             `json:"tanist_cause"`
 	CauseKind      nodeapi.GaveUpKind `json:"tanist_cause_kind"`
@@ -167,6 +168,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		GaveUp:         s.Cause,
 		GaveUpKind:     s.CauseKind,
 		WatchdogFailed: s.WatchdogFailed,
+		UnfitReasons:   s.Unfit,
 		SystemID:       s.SystemID,
 		Age:            time.Duration(s.Age * float64(time.Second)),
 		LoginAge:       time.Duration(s.LoginAge * float64(time.Second)),

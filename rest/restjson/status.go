@@ -42,6 +42,8 @@ type Status struct {
 	TanistLeads bool `json:"tanist_leads,omitempty"`
 	// TanistUnswept means that the primary has crashed, and leftover backends may still commit.
 	TanistUnswept bool `json:"tanist_unswept,omitempty"`
+	// TanistUnfit lists why the member is unfit to become the primary, or to follow a new one.
+	TanistUnfit []dcs.UnfitReason `json:"tanist_unfit,omitempty"`
 	// TanistAwaits names the member that this one lets go first in an election.
 	TanistAwaits string `json:"tanist_awaits,omitempty"`
 	// TanistCauseKind classifies TanistCause: "start-timeout", "switchover" or "other".

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/finding"
@@ -53,6 +54,9 @@ func HealthProblems(v *state.View) []postgres.Ailment {
 // reportedHealthProblems lists the health problems that no other finding covers.
 func reportedHealthProblems(v *state.View) []postgres.Ailment {
 	all := append([]postgres.Ailment(nil), v.Local.Obs.Ails...)
+	if v.Settings.Tags.NoFailover { // it never runs pre_promote
+		all = slices.DeleteFunc(all, func(a postgres.Ailment) bool { return a.Kind == postgres.PrePromoteMissing })
+	}
 	if sql := v.Local.Obs.SQL; sql != nil {
 		for _, s := range sql.Slots {
 			if s.Lost() && !(s.Idle && v.IsKeptForFailover(s)) { // the agent makes that one anew

@@ -8,6 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 )
 
 // AddToKey fills the fields of our member key that report problems. Releases before 0.3.0 show
@@ -17,7 +18,9 @@ func AddToKey(v *state.View, m *dcs.MemberData) {
 	for _, c := range causes(v) {
 		c.AddTo(m)
 	}
-	m.TanistWatchdog, m.TanistKept = publishedWatchdogState(v), describeRetainedWAL(v)
+	unfit := v.Unfitness()
+	m.TanistUnfit, m.TanistLacksLocale = unfit, unfit.Has(takeover.LocaleMissing)
+	m.TanistWatchdog, m.TanistKept = publishedWatchdogState(v, unfit), describeRetainedWAL(v)
 	m.TanistAils, m.TanistLeftOut = healthSummary(v), joinTruncated(v.Local.Obs.LeftOut)
 	m.TanistSlots = strings.Join(Sentences(slotWarnings(v)), "\n")
 	if sql := v.Local.Obs.SQL; sql != nil && !sql.InRecovery {

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 )
 
 // DescribeWatchdog says what the watchdog does, for the status. It is empty if none is configured
@@ -32,9 +33,9 @@ func DescribeWatchdog(now time.Time, v *state.View) string {
 
 // publishedWatchdogState is the state of the watchdog in the member key. Elections try again a ttl
 // after a failure, but only an attempt that succeeds can show that the device is usable.
-func publishedWatchdogState(v *state.View) string {
+func publishedWatchdogState(v *state.View, unfit takeover.Unfitness) string {
 	switch {
-	case v.RequiredWatchdogProblem(v.Watchdog.Failed) != "":
+	case unfit.Has(takeover.WatchdogMissing) || unfit.Has(takeover.WatchdogFailed):
 		return dcs.WatchdogFailed
 	case v.IsWatchdogArmed() && v.IsPrimary():
 		return dcs.WatchdogArmed
@@ -46,9 +47,9 @@ func publishedWatchdogState(v *state.View) string {
 func watchdogFindings(now time.Time, v *state.View) (all []finding.Finding) {
 	add := func(text string) { all = append(all, finding.New(finding.WatchdogLimited, v.Self.Name, text)) }
 	w := &v.Watchdog
-	if publishedWatchdogState(v) == dcs.WatchdogFailed {
+	if why := v.RequiredWatchdogProblem(w.Failed); why != "" {
 		f := keyfindings.Cause{Kind: finding.WatchdogFailed}.Finding(v.Self.Name)
-		f.Message += ", as " + v.RequiredWatchdogProblem(w.Failed)
+		f.Message += ", as " + why
 		all = append(all, f)
 	}
 	if w.State.Running && w.State.Timeout != w.Order.Timeout {

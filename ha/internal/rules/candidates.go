@@ -25,9 +25,7 @@ func whyMemberBarred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerA
 
 // WhySelfBarred says why this node may not lead.
 func WhySelfBarred(now time.Time, v *state.View) string {
-	f := takeover.Facts{Never: v.Settings.Tags.NoFailover, Unfit: diskProblem(v)}
-	f.NoWatchdog = v.RequiredWatchdogProblem(now)
-	return f.Barred()
+	return takeover.Facts{Never: v.Settings.Tags.NoFailover, Unfitness: Unfitness(now, v)}.Barred()
 }
 
 // prePromoteBackoffEnd is until when this node leaves the leader key to others because pre_promote
@@ -60,14 +58,24 @@ func reloadBackoffEnd(now time.Time, v *state.View) time.Time {
 	return end
 }
 
-// YieldsLeaderKey reports whether this node leaves the leader key to others for now: its guard or a
-// required watchdog cannot be armed, pre_promote has refused, or its server ignores reloads. Others
-// then do not wait for it, whatever its WAL position. So a guard must also fail under a second
-// leader key, because a shortage of memory may be over by then.
-func YieldsLeaderKey(now time.Time, v *state.View) bool {
-	return LacksRequiredWatchdog(now, v) ||
-		!prePromoteBackoffEnd(now, v).IsZero() || !reloadBackoffEnd(now, v).IsZero() ||
-		!fenceBackoffEnd(now, v).IsZero() && v.Fence.Failures > maxFenceAttempts
+// Unfitness lists why this node is unfit now: the reasons in its member key, with their details,
+// and the recent failures after which it leaves the leader key to others. Those do not wait for it
+// then, whatever its WAL position. So a guard must also fail under a second leader key, because a
+// shortage of memory may be over by then.
+func Unfitness(now time.Time, v *state.View) (u takeover.Unfitness) {
+	if why := v.RequiredWatchdogProblem(now); why != "" {
+		u = u.With(takeover.WatchdogMissing, why)
+	}
+	if why := diskProblem(v); why != "" {
+		u = u.With(takeover.DiskProblem, why)
+	}
+	u = u.WithIf(takeover.PrePromoteRefused, !prePromoteBackoffEnd(now, v).IsZero()).
+		WithIf(takeover.ReloadTimedOut, !reloadBackoffEnd(now, v).IsZero()).
+		WithIf(takeover.GuardFailed, !fenceBackoffEnd(now, v).IsZero() && v.Fence.Failures > maxFenceAttempts)
+	for _, r := range v.Unfitness() {
+		u = u.With(takeover.Cause(r.Cause), "")
+	}
+	return u
 }
 
 // requestCandidates lists the members that are polled for a request. The state in a member's key

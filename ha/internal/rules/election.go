@@ -151,10 +151,10 @@ func assessRival(now time.Time, v *state.View, r *race, m *dcs.Member) {
 
 // yieldsToLastLeader reports whether the last leader wins a tie. Its site and its priority do not
 // count, as it may have stepped down. But after an outage of the DCS it is better than a node that
-// cannot open a database.
+// is less fit.
 func yieldsToLastLeader(now time.Time, v *state.View) bool {
 	last := v.Vacancy.LastName
-	return v.LosesByLocale(last) && !v.Vacancy.Internal.HandedOver && !awaitsThisNode(now, v, last)
+	return v.WhyLessFitThan(last) != "" && !v.Vacancy.Internal.HandedOver && !awaitsThisNode(now, v, last)
 }
 
 // diskProblemWaitEnd is until when members whose disks accept no writes leave the leader key to

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -42,18 +41,7 @@ func reportsBlockedCommits(m *dcs.Member) bool {
 // HasApplyDelay reports whether the standby has WAL to replay, and a recovery_min_apply_delay that
 // holds it back. After a start it does not stream until it has replayed that.
 func HasApplyDelay(v *state.View) bool {
-	return v.IsStandby() && !awaitsWAL(v) && applyDelay(v) > 0
-}
-
-// applyDelay is the standby's recovery_min_apply_delay in milliseconds.
-func applyDelay(v *state.View) int64 {
-	const name = "recovery_min_apply_delay"
-	s, ofLeader := v.Settings.Postgres.As(postgres.RoleReplica), ""
-	if v.IsStandbyLeader() {
-		s, ofLeader = v.Settings.Postgres.As(postgres.RoleStandbyLeader), v.Settings.Standby.ApplyDelay
-	}
-	delay, _ := postgres.ParseInt(cmp.Or(ofLeader, s.Parameters[name], s.RecoveryConf[name]), "ms")
-	return delay
+	return v.IsStandby() && !awaitsWAL(v) && v.ApplyDelay() > 0
 }
 
 // isStalledForLong reports whether the standby has received no WAL for a while. Time in which the

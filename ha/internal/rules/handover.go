@@ -6,6 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -79,37 +80,16 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 	return act("the server did not shut down cleanly", state.EndHandover{Why: "the server did not shut down cleanly"})
 }
 
-// betterSuccessorTimeout is how long to wait for a better standby when one already has all WAL. A
-// locale, a slot, a short replay or a warmed cache is worth more than a priority.
+// betterSuccessorTimeout is how long to wait for a better standby when one already has all WAL.
+// Fitness, a slot, a short replay or a warmed cache is worth more than a priority.
 func betterSuccessorTimeout(v *state.View) time.Duration {
 	h := v.Handover
-	if v.SlotsLostWith(h.Reached) > 0 || v.HasMuchToReplay(h.Reached) || v.LacksLocale(h.Reached) ||
+	handicap, _ := v.Handicap(h.Reached)
+	if v.SlotsLostWith(h.Reached) > 0 || v.HasMuchToReplay(h.Reached) || handicap != takeover.Fit ||
 		h.Internal.Warmed != "" && h.Internal.Warmed != h.Reached {
 		return time.Second
 	}
 	return higherPriorityReplyTimeout
-}
-
-// successorAdvantage says why a member is preferred to the one that has all WAL. The text follows
-// "which has".
-func successorAdvantage(v *state.View, member string) string {
-	if v.LacksLocale(v.Handover.Reached) && !v.LacksLocale(member) {
-		return "the locales of all databases"
-	}
-	if v.SlotsLostWith(member) < v.SlotsLostWith(v.Handover.Reached) {
-		return "possibly more of the logical slots"
-	}
-	c, reached := &v.Store.Cluster, v.Handover.Reached
-	switch a, b := c.Member(member), c.Member(reached); {
-	case v.HasMuchToReplay(reached) && !v.HasMuchToReplay(member):
-	case a != nil && b != nil && a.Data.Site != b.Data.Site && a.Data.Site != "" && a.Data.Site == v.Settings.Site:
-		return "the same site as this node"
-	case a == nil || b == nil || state.FailoverPriority(a) != state.FailoverPriority(b):
-		return "a higher failover_priority"
-	case member == v.WarmedMember():
-		return "a warmed cache"
-	}
-	return "possibly less WAL to replay"
 }
 
 // handoverRelease releases the leader key to a standby that has all of our WAL. That is the first
@@ -132,7 +112,7 @@ func handoverRelease(now time.Time, v *state.View) Verdict {
 			case !v.IsBetterSuccessor(m.Name, h.Reached):
 			case isBeingAsked(v, m.Name):
 				return wait("%s has all WAL; waiting briefly for %s, which has %s",
-					h.Reached, m.Name, successorAdvantage(v, m.Name)).until(end)
+					h.Reached, m.Name, v.SuccessorAdvantage(m.Name, h.Reached)).until(end)
 			case !wasAskedSince(v, m.Name, h.EndAt): // the store has shown it only now
 				return act("asking whether "+m.Name+" has all our WAL, too", successorPoll(now, v, m)...)
 			}

@@ -242,13 +242,14 @@ func whyCannotReplaceCrashed(now time.Time, v *state.View, m *dcs.Member, crash 
 			!slices.Contains(a.LogicalSlots, slot)
 	})
 	toReplay := takeover.Backlog(&a) + uint64(max(a.Position.LSN, crash.End.LSN)-a.Position.LSN)
+	_, handicap := v.Handicap(m.Name)
 	switch objection := terms.Objection(m, &a); {
 	case objection.Stands():
 		return objection.Text
 	case a.Position.Timeline != crash.End.Timeline || a.Position.LSN == 0:
 		return fmt.Sprintf("reports no WAL position on timeline %d", crash.End.Timeline)
-	case m.Data.TanistLacksLocale: // a recovery ends by itself, but that database would stay unusable
-		return "lacks the locale of a database"
+	case handicap != "": // a recovery ends by itself, but that defect would stay
+		return handicap
 	case lost >= 0:
 		return "lacks the replication slot " + crash.Slots[lost]
 	case toReplay > crash.Replay/replayAdvantage:

@@ -42,7 +42,6 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 	m.TanistUnfenced, m.TanistRestart = !v.Self.Fenced, state.SlotRestartStep(v)
 	m.TanistUnopened = v.Ailment(postgres.StandbyUnopened) != nil // unlike its position, this stays while it replays
 	m.TanistSettings = v.Internal.Deviations
-	m.TanistLacksLocale = v.Ailment(postgres.LocaleMissing) != nil
 	leaves := orderInterruptsStream(v) && v.OtherLeader() != nil || v.RunsAsStandby() && !v.Shutdown.IsZero()
 	if leaves && v.Settings.Sync.On() { // it asks to be released from synchronous duty
 		m.Tags = settings.WithParameter(m.Tags, "nosync", any(true))

@@ -86,6 +86,7 @@ func sameServer(a, b *dcs.MemberData) bool {
 		reflect.DeepEqual(a.CheckpointAfterPromote, b.CheckpointAfterPromote) &&
 		a.TanistOutdated == b.TanistOutdated && a.TanistPaused == b.TanistPaused &&
 		a.TanistUnopened == b.TanistUnopened && a.TanistLacksLocale == b.TanistLacksLocale &&
+		slices.Equal(a.TanistUnfit, b.TanistUnfit) &&
 		a.TanistLockedOut == b.TanistLockedOut && a.TanistLeftOut == b.TanistLeftOut &&
 		a.TanistSlots == b.TanistSlots && a.TanistCopy == b.TanistCopy && a.TanistRestart == b.TanistRestart &&
 		a.TanistAils == b.TanistAils && a.TanistStandbys == b.TanistStandbys &&

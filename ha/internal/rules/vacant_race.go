@@ -189,10 +189,11 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 		why, key.Voters.With(key.Leader).Without(v.Self.Name), v.Self.Name)
 }
 
-// vacantPriority lets a member with as much WAL go first if only this node lacks the locale of a
-// database, or else if only that member is in the last leader's site, or else if it has a higher
-// failover_priority. This does not apply if an operator named this node as the candidate. That
-// member gets twice W, or 5 s at most if it is cut off from the DCS.
+// vacantPriority lets a member with as much WAL go first if it is fitter, for example because
+// only this node lacks the locale of a database, or else if only that member is in the last
+// leader's site, or else if it has a higher failover_priority. This does not apply if an operator
+// named this node as the candidate. That member gets twice W, or 5 s at most if it is cut off from
+// the DCS.
 func vacantPriority(now time.Time, v *state.View) Verdict {
 	r := assessRace(now, v, v.Vacancy.Since)
 	switch {
@@ -200,8 +201,8 @@ func vacantPriority(now time.Time, v *state.View) Verdict {
 		return pass("no member with as much WAL has a higher priority")
 	case isRequestedCandidate(now, v), lagBehindLastLeader(v) > v.Settings.MaximumLagOnFailover:
 		return pass("an operator named this node as the candidate, or both lag too far")
-	case v.LosesByLocale(r.tied):
-		return r.waitFor("%s has as much WAL, and this node lacks the locale of a database", r.tied).
+	case v.WhyLessFitThan(r.tied) != "":
+		return r.waitFor("%s has as much WAL, and this node %s", r.tied, v.WhyLessFitThan(r.tied)).
 			until(r.tiedEnd).yieldingTo(r.tied)
 	}
 	if site := v.Store.Cluster.Status.CurrentSite; site != "" && r.tiedSite == site && v.Settings.Site != site {

@@ -36,7 +36,7 @@ func whyNoFetch(v *state.View, offer state.FetchWAL) string {
 		return "the standby is on another timeline"
 	case o.SQL.Replication() == "streaming":
 		return "the standby is still streaming"
-	case o.SQL.ReplayPaused || applyDelay(v) > 0:
+	case o.SQL.ReplayPaused || v.ApplyDelay() > 0:
 		return "WAL replay is paused or delayed"
 	}
 	return ""

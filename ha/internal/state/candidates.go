@@ -5,7 +5,6 @@ import (
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Candidate is what this node knows about whether another member may lead. /sync does not count: an
@@ -47,56 +46,71 @@ func FailoverPriority(m *dcs.Member) int { return tags.Failover(m.Data.Tags).Pri
 func (v *View) ComparePreference(m *dcs.Member) int {
 	own := takeover.Preference{Site: v.Settings.Site, Priority: v.Settings.Tags.FailoverPriority}
 	theirs := takeover.PreferenceOf(m)
-	own.LacksLocale = v.Ailment(postgres.LocaleMissing) != nil
-	if own.LacksLocale != theirs.LacksLocale && !takeover.ElectsByLocale(v.Store.Cluster.Members) {
-		own.LacksLocale, theirs.LacksLocale = false, false
-	}
+	own.Handicap, _ = takeover.ElectionHandicap(v.Unfitness(), v.Store.Cluster.Members)
+	theirs.Handicap, _ = takeover.ElectionHandicap(takeover.UnfitnessOf(m), v.Store.Cluster.Members)
 	return theirs.Compare(own, v.Store.Cluster.Status.CurrentSite)
 }
 
-// LosesByLocale reports whether a member goes before this node because only this node lacks a
-// locale.
-func (v *View) LosesByLocale(name string) bool {
-	return v.Ailment(postgres.LocaleMissing) != nil && !v.LacksLocale(name) &&
-		takeover.ElectsByLocale(v.Store.Cluster.Members)
+// WhyLessFitThan says why this node loses a tie in an election to a member that is fitter. It is
+// empty if that member is not.
+func (v *View) WhyLessFitThan(name string) string {
+	c := &v.Store.Cluster
+	own, why := takeover.ElectionHandicap(v.Unfitness(), c.Members)
+	if theirs, _ := takeover.ElectionHandicap(takeover.UnfitnessOf(c.Member(name)), c.Members); own <= theirs {
+		return ""
+	}
+	return why
 }
 
-// LacksLocale reports whether a member's key says that it lacks the locale of a database.
-func (v *View) LacksLocale(name string) bool {
-	m := v.Store.Cluster.Member(name)
-	return m != nil && m.Data.TanistLacksLocale
+// Handicap is the worst reason in a member's key that makes it a worse successor.
+func (v *View) Handicap(name string) (takeover.Grade, string) {
+	return takeover.UnfitnessOf(v.Store.Cluster.Member(name)).Handicap()
 }
 
-// IsBetterSuccessor reports whether a member is a better successor than another. A place in /sync
-// counts first, then having all locales, then the logical slots that it has, then a short replay,
-// then being in our site, then its failover_priority, then a warmed cache. Among equals it is the
-// one with less to replay.
+// IsBetterSuccessor reports whether a member is a better successor than another.
 func (v *View) IsBetterSuccessor(name, other string) bool {
-	if k := v.SyncKey(); k.Lists(name) != k.Lists(other) {
-		return k.Lists(name)
+	return v.SuccessorAdvantage(name, other) != ""
+}
+
+// SuccessorAdvantage says why a member is a better successor than another, in a text that follows
+// "which has". It is empty if it is not. A place in /sync counts first, then fitness, then the
+// logical slots that it has, then a short replay, then being in our site, then its
+// failover_priority, then a warmed cache. Among equals it is the one with less to replay.
+func (v *View) SuccessorAdvantage(name, other string) string {
+	const lessReplay = "possibly less WAL to replay"
+	textIf := func(isBetter bool, text string) string {
+		if isBetter {
+			return text
+		}
+		return ""
 	}
-	if a, b := v.LacksLocale(name), v.LacksLocale(other); a != b {
-		return b
-	}
-	if a, b := v.SlotsLostWith(name), v.SlotsLostWith(other); a != b {
-		return a < b
-	}
-	if a, b := v.HasMuchToReplay(name), v.HasMuchToReplay(other); a != b {
-		return b
-	}
+	key, warmed := v.SyncKey(), v.WarmedMember()
+	own, _ := v.Handicap(name)
+	theirs, defect := v.Handicap(other)
 	a, b := v.Store.Cluster.Member(name), v.Store.Cluster.Member(other)
-	if a == nil || b == nil {
-		return false
+	switch {
+	case key.Lists(name) != key.Lists(other):
+		return textIf(key.Lists(name), "a place in /sync")
+	case own != theirs:
+		return textIf(own < theirs, "precedence because "+other+" "+defect)
+	case v.SlotsLostWith(name) != v.SlotsLostWith(other):
+		return textIf(v.SlotsLostWith(name) < v.SlotsLostWith(other), "possibly more of the logical slots")
+	case v.HasMuchToReplay(name) != v.HasMuchToReplay(other):
+		return textIf(v.HasMuchToReplay(other), lessReplay)
+	case a == nil || b == nil:
+		return ""
 	}
-	order := takeover.PreferenceOf(a).Compare(takeover.PreferenceOf(b), v.Settings.Site)
-	switch warmed := v.WarmedMember(); {
+	site := v.Settings.Site
+	switch order := takeover.PreferenceOf(a).Compare(takeover.PreferenceOf(b), site); {
+	case order > 0 && site != "" && a.Data.Site == site && b.Data.Site != site:
+		return "the same site as this node"
 	case order != 0:
-		return order > 0
+		return textIf(order > 0, "a higher failover_priority")
 	case name != other && (name == warmed || other == warmed):
-		return name == warmed
+		return textIf(name == warmed, "a warmed cache")
 	}
 	// Answers are from different moments, so a difference below 1 MB says nothing.
-	return v.backlog(name)+1<<20 <= v.backlog(other)
+	return textIf(v.backlog(name)+1<<20 <= v.backlog(other), lessReplay)
 }
 
 // WarmedMember is the member whose cache was warmed for the present hand-over, if any.

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/settings"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -88,12 +89,13 @@ func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 	// One that admits nobody streams nevertheless, and may wait for a commit that waits for it.
 	// No hand-over goes to it, so it is the last choice.
 	isUnopened := m.Data.State == dcs.StateStarting && m.Data.TanistUnopened
+	handicap, _ := takeover.UnfitnessOf(m).Handicap()
 	return synchronous.Member{
 		Name:          m.Name,
 		Running:       m.Data.State == dcs.StateRunning || isUnopened,
 		Never:         rank.Never,
 		NoFailover:    NeverLeads(m) || isUnopened,
-		LacksLocale:   m.Data.TanistLacksLocale,
+		LacksLocale:   handicap == takeover.Degraded,
 		Priority:      rank.Priority,
 		ReplicateFrom: ReplicateFrom(m),
 		Place:         placeOf(s, m.Data.Site, m.Data.Tags),

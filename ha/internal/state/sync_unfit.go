@@ -3,20 +3,10 @@ package state
 import (
 	"slices"
 
-	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
-
-// isUnfit reports whether a member has a disk problem, or lacks its required watchdog. It may still
-// confirm commits, but cannot be promoted.
-func isUnfit(m *dcs.Member) bool {
-	return m.Data.TanistWatchdog == dcs.WatchdogFailed ||
-		slices.ContainsFunc(m.Data.TanistFindings, func(f finding.Finding) bool {
-			return postgres.AilmentKind(f.Kind).Disk()
-		})
-}
 
 // chooseFitStandbys prefers fit standbys to unfit ones, unless commits would then have to wait
 // for a standby that is more than maximum_lag_on_failover behind them. Once the fit ones are in
@@ -24,7 +14,8 @@ func isUnfit(m *dcs.Member) bool {
 func chooseFitStandbys(v *View, members []synchronous.Member, p synchronous.Policy) (chosen, active synchronous.Names) {
 	ranked := slices.Clone(members)
 	for i := range ranked {
-		ranked[i].Unfit = isUnfit(v.Store.Cluster.Member(ranked[i].Name))
+		grade, _ := takeover.UnfitnessOf(v.Store.Cluster.Member(ranked[i].Name)).Worst()
+		ranked[i].Unfit, ranked[i].FailedBefore = grade >= takeover.Defective, grade == takeover.FailedBefore
 	}
 	chosen, active = chooseUnstalledStandbys(v, ranked, p)
 	senders := v.MemberSenders()

@@ -51,6 +51,7 @@ var roots = map[string][]string{
 		"ha/internal/report", "ha/nodeapi", "internal/cluster/takeover",
 	},
 	"ha/internal/report": {
+		"internal/cluster/takeover",
 		"dcs", "postgres", "finding", "ha/nodeapi", "ha/internal/state", "ha/internal/settings",
 		"internal/cluster/keyfindings", "internal/hinted",
 	},
@@ -61,7 +62,7 @@ var roots = map[string][]string{
 		"internal/cluster/identity", "ha/nodeapi", "internal/cluster/takeover",
 	},
 	"internal/cluster/takeover": {
-		"dcs", "postgres", "ha/synchronous", "ha/nodeapi", "internal/cluster/tags",
+		"dcs", "postgres", "finding", "ha/synchronous", "ha/nodeapi", "internal/cluster/tags",
 	},
 	"ha/internal/settings": {
 		"dcs", "postgres", "ha/synchronous", "ha/nodeapi",

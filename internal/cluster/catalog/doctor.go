@@ -142,6 +142,12 @@ var doctorEntries = []Entry{{
 		"`nofailover`; only `doctor` looks for the other causes.",
 	Remedy: "add a standby, or fix what makes the existing ones ineligible for promotion",
 }, {
+	Kind: "commits-would-wait", Severity: warning,
+	Meaning: "In strict mode, a new primary would have no member that could become its synchronous standby, so all " +
+		"commits would wait. `doctor`, the status page and the dry run of a switchover show it.",
+	Remedy: "add a standby that can be synchronous, or change what excludes the existing ones; to accept " +
+		"asynchronous commits instead, run tanistctl edit-config -s synchronous_mode_strict=false",
+}, {
 	Kind: "program-missing", Severity: warning,
 	Meaning: "A binary or script that the configuration refers to is not installed on a member. Only `doctor` " +
 		"looks for it.",

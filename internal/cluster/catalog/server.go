@@ -59,6 +59,16 @@ var serverEntries = []Entry{{
 		"choice for promotion and as a synchronous standby, but is still promoted if it has the most WAL.",
 	Remedy: "install the locale on NAME, and restart its PostgreSQL",
 }, {
+	Kind: "reloads-ignored", Severity: warning, RestatedAs: "start-would-fail",
+	Meaning: "A standby ignores reloads because of an error in its configuration files. It could not follow a new " +
+		"primary, or be promoted in synchronous mode. It is the last choice for promotion and as a synchronous standby.",
+	Remedy: "correct that file on NAME",
+}, {
+	Kind: "pre-promote-missing", Severity: warning, RestatedAs: "program-missing",
+	Meaning: "A standby cannot run its `pre_promote` command, so its promotion would fail. It is the last choice for " +
+		"promotion and as a synchronous standby.",
+	Remedy: "install the program on NAME, executable for the agent's user",
+}, {
 	Kind: "crash-loop", Severity: critical,
 	Meaning: "PostgreSQL has crashed at least 3 times in 10 minutes. Each crash disconnects all clients. The agent " +
 		"does not fail over, because the cause may be a query that would crash the next primary too.",

@@ -61,10 +61,11 @@ func (a *Assessment) Fit() []Prospect {
 
 // preference leaves out the site, which the request decides.
 func (p *Prospect) preference() takeover.Preference {
-	return takeover.Preference{Priority: p.Answer.Tags.FailoverPriority, LacksLocale: p.Member.Data.TanistLacksLocale}
+	handicap, _ := takeover.UnfitnessOf(&p.Member).Handicap()
+	return takeover.Preference{Priority: p.Answer.Tags.FailoverPriority, Handicap: handicap}
 }
 
-// Best returns the best prospect by its locales, then its failover_priority, and then its WAL.
+// Best returns the best prospect by its fitness, then its failover_priority, and then its WAL.
 func Best(prospects []Prospect) Prospect {
 	return slices.MaxFunc(prospects, func(a, b Prospect) int {
 		return cmp.Or(a.preference().Compare(b.preference(), ""),

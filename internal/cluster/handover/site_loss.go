@@ -9,7 +9,6 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/keyfindings"
-	"github.com/tanist-ha/tanist/internal/cluster/tags"
 )
 
 // SiteLoss is what would become of the members and their data if a site were lost now, provided
@@ -45,7 +44,7 @@ func LoseSite(c dcs.Cluster, s *ha.Settings, answers map[string]ha.PeerAnswer, s
 		}
 	}
 	l.CommitsWait = len(l.Leaders) > 0 &&
-		!slices.ContainsFunc(l.Leaders, func(name string) bool { return canCommit(&c, s, left, c.Member(name)) })
+		!slices.ContainsFunc(l.Leaders, func(name string) bool { return whyCommitsWait(&c, s, left, name) == "" })
 	return l
 }
 
@@ -76,17 +75,4 @@ func riskWithLeader(c *dcs.Cluster, s *ha.Settings, site string) string {
 		return keyfindings.EarlyCommitsPrefix + leader.Data.TanistEarly
 	}
 	return ""
-}
-
-// canCommit reports whether a primary would have a synchronous standby among those that are left,
-// or needs none.
-func canCommit(c *dcs.Cluster, s *ha.Settings, left map[string]ha.PeerAnswer, primary *dcs.Member) bool {
-	if !s.Sync.On() || !s.Sync.Strict || primary == nil {
-		return true
-	}
-	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool {
-		a := left[m.Name]
-		return m.Name != primary.Name && a.Reachable && a.InRecovery && !tags.Sync(m.Data.Tags).Never &&
-			(keyfindings.IgnoresSites(primary) || s.Sync.Permits(primary.Data.Site, m.Data.Site))
-	})
 }

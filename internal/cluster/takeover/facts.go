@@ -11,16 +11,14 @@ import (
 // are a part of [Terms.Objection]. An election that is under way uses them alone: its rules compare
 // the positions.
 type Facts struct {
-	Never          bool   // its tags forbid it to lead
-	NoWatchdog     string // why it cannot arm a required watchdog; known only to the member itself
-	standsAside    bool   // it reports that its watchdog, guard, reload or pre_promote has failed
-	isLeaving      bool   // its agent is shutting down
-	NoStore        bool   // it does not reach the store, where the leader key is
-	Unfit          string // why its server could not be promoted
-	Unasked        bool   // it is not in /failsafe, so a leader without a store would not contact it
-	hasForeignData bool   // its data belongs to another cluster
-	isAsynchronous bool   // it is not in /sync, and may lack acknowledged commits
-	isReplaced     bool   // it is in /sync, but with other data than it has now
+	Never          bool      // its tags forbid it to lead
+	Unfitness      Unfitness // as the member itself reports it now
+	isLeaving      bool      // its agent is shutting down
+	NoStore        bool      // it does not reach the store, where the leader key is
+	Unasked        bool      // it is not in /failsafe, so a leader without a store would not contact it
+	hasForeignData bool      // its data belongs to another cluster
+	isAsynchronous bool      // it is not in /sync, and may lack acknowledged commits
+	isReplaced     bool      // it is in /sync, but with other data than it has now
 }
 
 // FactsOf returns the facts that anybody can know about m. a is nil if m was not polled, systemID
@@ -31,8 +29,8 @@ func FactsOf(m *dcs.Member, a *nodeapi.PeerAnswer, systemID string, sync synchro
 		isAsynchronous: sync.Leader != "" && !sync.Lists(m.Name),
 	}
 	if a != nil {
-		f.Never, f.standsAside = f.Never || a.Tags.NoFailover, a.WatchdogFailed
-		f.Unfit, f.isLeaving, f.NoStore = a.Unfit, a.Leaving, a.NoStore
+		f.Never, f.Unfitness = f.Never || a.Tags.NoFailover, UnfitnessIn(a)
+		f.isLeaving, f.NoStore = a.Leaving, a.NoStore
 		f.isReplaced = a.Replaced && sync.Leader != ""
 		f.hasForeignData = a.SystemID != "" && systemID != "" && a.SystemID != systemID
 	}
@@ -43,19 +41,17 @@ func FactsOf(m *dcs.Member, a *nodeapi.PeerAnswer, systemID string, sync synchro
 func (f Facts) Barred() string { return f.objection().Text }
 
 func (f Facts) objection() Objection {
-	switch {
+	switch grade, why := f.Unfitness.Worst(); {
 	case f.Never:
 		return final(Excluded, "is tagged as nofailover")
-	case f.NoWatchdog != "":
-		return final(Unfit, "must have a watchdog and cannot arm it: "+f.NoWatchdog)
-	case f.standsAside:
-		return final(Unfit, "stays out of the election: its watchdog, guard, reload or pre_promote has failed")
+	case grade == Ineligible:
+		return final(Unfit, why)
 	case f.isLeaving:
 		return final(NotReady, "is shutting down")
 	case f.NoStore:
 		return final(Unfit, "cannot reach the DCS")
-	case f.Unfit != "":
-		return final(Unfit, "cannot be promoted: "+f.Unfit)
+	case grade == Unwritable:
+		return final(Unfit, why)
 	case f.Unasked:
 		return final(Unfit, "is not in /failsafe")
 	case f.hasForeignData:

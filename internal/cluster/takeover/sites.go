@@ -12,24 +12,23 @@ import (
 
 // Preference orders members that are eligible and have the same WAL.
 type Preference struct {
-	Site        string
-	Priority    int // failover_priority
-	LacksLocale bool
+	Site     string
+	Priority int   // failover_priority
+	Handicap Grade // see Unfitness.Handicap
 }
 
 // PreferenceOf reads the preference of a member from its key.
 func PreferenceOf(m *dcs.Member) Preference {
-	return Preference{m.Data.Site, tags.Failover(m.Data.Tags).Priority, m.Data.TanistLacksLocale}
+	handicap, _ := UnfitnessOf(m).Handicap()
+	return Preference{m.Data.Site, tags.Failover(m.Data.Tags).Priority, handicap}
 }
 
-// Compare is above zero if p goes before o: the members that have all locales go first, then those
-// in the last leader's site, and then those with a higher priority.
+// Compare is above zero if p goes before o: the members with the least handicap go first, then
+// those in the last leader's site, and then those with a higher priority.
 func (p Preference) Compare(o Preference, currentSite string) int {
 	switch {
-	case p.LacksLocale && !o.LacksLocale:
-		return -1
-	case o.LacksLocale && !p.LacksLocale:
-		return 1
+	case p.Handicap != o.Handicap:
+		return cmp.Compare(o.Handicap, p.Handicap)
 	case currentSite == "" || p.Site == o.Site:
 	case p.Site == currentSite:
 		return 1
@@ -39,15 +38,27 @@ func (p Preference) Compare(o Preference, currentSite string) int {
 	return cmp.Compare(p.Priority, o.Priority)
 }
 
-var releasesWithoutLocales = regexp.MustCompile(`^($|0\.[0-6]\.)`) // Patroni publishes no release
+var (
+	releasesWithoutLocales = regexp.MustCompile(`^($|0\.[0-6]\.)`) // Patroni publishes no release
+	releasesWithoutReasons = regexp.MustCompile(`^0\.7\.`)
+)
 
-// ElectsByLocale reports whether locales count in an election. All candidates must use the same
-// order: one that goes by priority alone would wait for a member that, directly or through a third
-// one, waits for it.
-func ElectsByLocale(members []dcs.Member) bool {
-	return !slices.ContainsFunc(members, func(m dcs.Member) bool {
-		return releasesWithoutLocales.MatchString(m.Data.Tanist) && !tags.Failover(m.Data.Tags).Never
-	})
+// ElectionHandicap is [Unfitness.Handicap] as far as all candidates among members would count it.
+// They must use the same order: one that goes by priority alone would wait for a member that,
+// directly or through a third one, waits for it.
+func ElectionHandicap(u Unfitness, members []dcs.Member) (Grade, string) {
+	has := func(releases *regexp.Regexp) bool {
+		return slices.ContainsFunc(members, func(m dcs.Member) bool {
+			return releases.MatchString(m.Data.Tanist) && !tags.Failover(m.Data.Tags).Never
+		})
+	}
+	switch {
+	case len(u) == 0 || has(releasesWithoutLocales):
+		return Fit, ""
+	case has(releasesWithoutReasons):
+		return Unfitness{}.WithIf(LocaleMissing, u.Has(LocaleMissing)).Handicap()
+	}
+	return u.Handicap()
 }
 
 // NoSite is the objection to a member for which [LacksSite] holds.

@@ -3,8 +3,10 @@
 package conffile
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,8 +18,19 @@ import (
 
 // Read returns what the files and their includes set, by names in lower case. A later file
 // overrides an earlier one, and any may be missing. After an error, the result is incomplete.
-func Read(paths ...string) (_ map[string]string, err error) {
-	r := reader{values: map[string]string{}, isOpen: map[string]bool{}}
+func Read(paths ...string) (map[string]string, error) { return read(io.Discard, paths) }
+
+// Digest changes with the text of the files and their includes, and with errors in reading them.
+func Digest(paths ...string) string {
+	h := sha256.New()
+	if _, err := read(h, paths); err != nil {
+		fmt.Fprint(h, err)
+	}
+	return string(h.Sum(nil))
+}
+
+func read(texts io.Writer, paths []string) (_ map[string]string, err error) {
+	r := reader{values: map[string]string{}, isOpen: map[string]bool{}, texts: texts}
 	for _, path := range paths {
 		err = errors.Join(err, r.optionalFile(path))
 	}
@@ -32,6 +45,7 @@ var (
 type reader struct {
 	values map[string]string
 	isOpen map[string]bool
+	texts  io.Writer // gets the text of each file
 }
 
 func (r reader) optionalFile(path string) error {
@@ -48,6 +62,7 @@ func (r reader) file(path string) error {
 	r.isOpen[path] = true
 	defer delete(r.isOpen, path)
 	text, err := files.ReadFile(path, files.Text)
+	_, _ = r.texts.Write(text) // a hash does not fail
 	for line := range strings.Lines(string(text)) {
 		if m := setting.FindStringSubmatch(line); m != nil {
 			err = errors.Join(err, r.apply(filepath.Dir(path), strings.ToLower(m[1]), unescape.Replace(m[2])+m[3]))

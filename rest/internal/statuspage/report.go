@@ -10,6 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/finding"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/internal/isotime"
@@ -113,7 +114,12 @@ func findingsOf(s Snapshot) []finding.Finding {
 	if own := c.Member(s.Self.Name); own != nil && (s.StoreProblem != "" || len(s.Refusals) > 0) {
 		own.Data.TanistFindings = slices.Concat(s.Self.Findings, s.Refusals)
 	}
-	return append([]finding.Finding{}, overview.FindingsAt(s.At, c)...)
+	all := append([]finding.Finding{}, overview.FindingsAt(s.At, c)...)
+	if s.StoreProblem == "" {
+		all = append(all, handover.CommitsAfterFailover(c, new(overview.SettingsOf(c.Config)), s.Answers)...)
+		finding.Sort(all)
+	}
+	return all
 }
 
 func modesOf(s Snapshot) []Mode {

@@ -24,3 +24,15 @@ func TestVerdictAdvisesNoRecoveryWhileAMemberHasTheStore(t *testing.T) {
 		}
 	}
 }
+
+func TestVerdictWarnsIfCommitsWouldWaitAfterAFailover(t *testing.T) {
+	f := healthy("a", "b", "c").synchronous("on", "b", 0).
+		config(`{"synchronous_mode":true,"synchronous_mode_strict":true}`)
+	if v := f.report().Verdict; v.Level != OK {
+		t.Errorf("with two standbys: %+v", v)
+	}
+	v := f.tag("c", "nosync", true).report().Verdict
+	if v.Level != Warning || !strings.Contains(strings.Join(v.Reasons, " "), "all commits would wait") {
+		t.Errorf("with one that can be synchronous: %+v", v)
+	}
+}

@@ -46,6 +46,7 @@ func synchronousTrait(name, mode string, strict bool) Trait {
 			if strict { // true while the only standby that can be synchronous is restarted
 				s.allowLogged(finding.CommitsBlocked, finding.NoWrites)
 				s.allowWarning("level=WARNING event=state") // Patroni's line about the same
+				s.allowDiagnosis(finding.CommitsWouldWait)  // or after a failover to that standby
 			}
 			s.check(Healed, "a synchronous standby", s.hasSynchronousStandby)
 		},

@@ -12,12 +12,11 @@ const fileErrorQuery = `WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings)
 SELECT concat_ws(': ', sourcefile || ':' || sourceline, error, name) FROM f
 WHERE error IS NOT NULL AND NOT EXISTS (SELECT FROM f WHERE applied) ORDER BY seqno LIMIT 1`
 
-// WhyReloadsFail says why the server ignores reloads. It is empty if the files have no such error.
-func WhyReloadsFail(ctx context.Context, query QueryFunc) (string, error) {
+// FileError describes the error for which the server ignores reloads. It is empty if there is none.
+func FileError(ctx context.Context, query QueryFunc) (string, error) {
 	rows, err := query(ctx, fileErrorQuery)
 	if err != nil || len(rows) == 0 {
 		return "", err
 	}
-	return "PostgreSQL ignores reloads, and would not start: " + (&sqlresult.Row{Cols: rows[0]}).Text() +
-		" (hint: correct that file; failover and synchronous replication depend on reloads)", nil
+	return "PostgreSQL ignores reloads, and would not start: " + (&sqlresult.Row{Cols: rows[0]}).Text(), nil
 }

@@ -24,11 +24,14 @@ type Checkup struct {
 	LocalConn *session.LocalConn
 	Life      *background.Group
 
-	disk, postmaster, login, listen, killed, locales, leftovers periodicProbe
+	disk, postmaster, login, listen, killed, locales, leftovers, promotion periodicProbe
 
 	listened       atomic.Pointer[listenState]
 	missingLocales atomic.Pointer[[]postgres.Ailment]
 	localesProbed  localeSubject // owned by BeginLocales
+
+	configFiles      checkedFiles // owned by the probe of PromotionObstacles
+	configFilesRetry time.Time    // likewise
 
 	isDiskFull     bool            // owned by the disk probe
 	walSegmentSize int64           // likewise
@@ -115,6 +118,13 @@ func (t *periodicProbe) beginStep(hangs string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stepBegan, t.stepHangs = time.Now(), hangs
+}
+
+// last returns the problems that the last completed probe found.
+func (t *periodicProbe) last() []postgres.Ailment {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.problems
 }
 
 func (t *periodicProbe) results(hanging postgres.Ailment) []postgres.Ailment {

@@ -238,6 +238,9 @@ func (e *Observer) observeRunning(
 	o.Ails = slices.Concat(e.diskProblems(o), missingVolume(e.Data.LostTablespace()), o.Ails,
 		e.healthProblems(o.SQL, d.unarchived), d.restoreFails(cmp.Or(o.SQL, o.Unopened)),
 		e.crashes.problems(time.Now()), e.checkup.Locales(), d.leftovers, e.observeCatalogLock(r, o))
+	if o.SQL != nil && o.SQL.InRecovery && !o.Stopping {
+		o.Ails = append(o.Ails, e.checkup.PromotionObstacles(e.Conf)...)
+	}
 	o.Forked = e.forked(*o, d.target)
 }
 
