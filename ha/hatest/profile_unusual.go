@@ -161,12 +161,6 @@ func (n *node) withLocalSettings(s ha.Settings) ha.Settings {
 	if priority, set := n.tags["failover_priority"].(int); set {
 		s.Tags.FailoverPriority, s.Tags.NoFailover = max(priority, 0), s.Tags.NoFailover || priority <= 0
 	}
-	if n.noFailover {
-		s.Tags.All["nofailover"] = true
-	}
-	if n.replicateFrom != "" {
-		s.Tags.All["replicatefrom"] = n.replicateFrom
-	}
 	return s
 }
 
