@@ -87,7 +87,7 @@ type Applied struct {
 
 // Snapshot is the result of a Read. It shows a single point in time if the store supports that.
 type Snapshot struct {
-	Entries []Entry // sorted by key
+	Entries []Entry // sorted by the bytes of the key
 	Version Version // everything up to here is included; 0 where the store has no such number
 	StoreID string  // identifies the store; empty if the store has no identity
 }
@@ -107,7 +107,7 @@ type Hint struct {
 // package.
 type Backend interface {
 	// Read returns every key below prefix, and sees all writes that finished before the call
-	// (linearizable).
+	// (linearizable). A key is below prefix if strings.HasPrefix says so.
 	Read(ctx context.Context, prefix string) (Snapshot, error)
 	// Apply carries out tx.
 	Apply(ctx context.Context, tx Txn) (Applied, error)

@@ -29,13 +29,16 @@
 //
 // The suite checks that:
 //
-//   - a Read is sorted, and sees every write that finished before it;
-//   - a transaction is atomic;
+//   - a Read has all keys below its prefix and no others, sorted by their bytes, and sees every
+//     write that finished before it;
+//   - a transaction is atomic, and a write gets a new version even if the value stays the same;
 //   - a key that was deleted and created again is a new incarnation;
 //   - sessions expire on time, never before their TTL has passed since the last renewal was sent,
-//     and their keys are deleted with them;
+//     and their keys are deleted with them. That is tried with the shortest TTL, with 15 seconds,
+//     and after the Close of the backend;
 //   - a live session proves nothing about a key;
-//   - a watch sends a hint for every change, or is closed;
+//   - a watch sends a hint for every change, after the change and with no older value, or is
+//     closed;
 //   - contexts are honoured;
 //   - a request whose outcome is unknown is never reported as a conflict;
 //   - concurrent histories are linearizable, for a register and for a register with leases

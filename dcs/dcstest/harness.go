@@ -105,7 +105,7 @@ func (h Harness) run(t *testing.T, tt test) {
 	h.checkLeaks(t)
 	var id [6]byte
 	_, _ = rand.Read(id[:])
-	limit := 12*h.MinTTL + 4*h.Patience
+	limit := max(12*h.MinTTL, longTTL) + 4*h.Patience
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	t.Cleanup(cancel)
 	tt.run(t, &suite{Harness: h, ctx: ctx, prefix: "/tanist-test/" + hex.EncodeToString(id[:]) + "/"})

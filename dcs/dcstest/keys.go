@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -17,6 +18,10 @@ var keyTests = []test{
 	{name: "keys/write-read-delete", run: testCRUD},
 	{name: "keys/read-sees-what-was-written", run: testReadSeesWrites},
 	{name: "keys/sorted-and-exact-prefix", run: testSorted},
+	{name: "keys/sorted-by-bytes", run: testByteOrder},
+	{name: "keys/prefix-is-literal", run: testLiteralPrefix},
+	{name: "keys/many", run: testManyKeys},
+	{name: "keys/equal-value-is-a-write", run: testEqualValue},
 	{name: "keys/large-value", run: testLargeValue},
 	{name: "keys/any-bytes", run: testAnyBytes},
 	{name: "keys/own-copy", run: testOwnCopy},
@@ -85,6 +90,72 @@ func testSorted(t *testing.T, s *suite) {
 	snap, err := b.Read(s.ctx, s.prefix+"m/")
 	if err != nil || len(snap.Entries) != 4 {
 		t.Fatalf("read of a subfolder: %d entries, %v", len(snap.Entries), err)
+	}
+}
+
+// testByteOrder uses names that the collation of a language sorts differently than their bytes.
+func testByteOrder(t *testing.T, s *suite) {
+	b := s.open(t)
+	want := []string{"B", "Z", "a-c", "a.d", "a1", "a_a", "ab", "b"}
+	for _, name := range slices.Backward(want) {
+		s.put(t, b, name, "1", nil)
+	}
+	var got []string
+	for _, e := range s.read(t, b).Entries {
+		got = append(got, strings.TrimPrefix(e.Key, s.prefix))
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("got keys %v, want them in the order of their bytes: %v", got, want)
+	}
+	s.expectKeysAsRead(t, b, s.prefix)
+}
+
+// similarFolders are the folders of different clusters. A prefix mixes them up if it ignores case,
+// is taken for a pattern of SQL's LIKE, or loses its last slash.
+var similarFolders = []string{"a_b/", "A_B/", "a-b/", "a_b2/", "a%/"}
+
+func testLiteralPrefix(t *testing.T, s *suite) {
+	b := s.open(t)
+	for _, folder := range similarFolders {
+		s.put(t, b, folder+"leader", folder, nil)
+	}
+	for _, folder := range similarFolders {
+		snap, err := b.Read(s.ctx, s.key(folder))
+		if err != nil {
+			t.Fatalf("read %s: %v", s.key(folder), err)
+		}
+		if e := find(snap, s.key(folder+"leader")); len(snap.Entries) != 1 || e == nil || string(e.Value) != folder {
+			t.Fatalf("%s has one key, and a read of it returns:\n%s", s.key(folder), describe(snap))
+		}
+		s.expectKeysAsRead(t, b, s.key(folder))
+	}
+}
+
+// testManyKeys writes more keys than stores usually return in one page.
+func testManyKeys(t *testing.T, s *suite) {
+	const batches, batchSize = 35, 30
+	b := s.open(t)
+	for i := range batches {
+		var tx dcs.Txn
+		for j := range batchSize {
+			tx.Do = append(tx.Do, dcs.Write{Key: s.key(fmt.Sprintf("k%d-%d", i, j)), Value: []byte("1")})
+		}
+		s.mustApply(t, b, tx)
+	}
+	if n := len(s.read(t, b).Entries); n != batches*batchSize {
+		t.Fatalf("a read returns %d of %d keys", n, batches*batchSize)
+	}
+	s.expectKeysAsRead(t, b, s.prefix)
+}
+
+// testEqualValue checks that a write gets a new version even if it leaves the value as it is. A
+// condition on the older version must fail from then on.
+func testEqualValue(t *testing.T, s *suite) {
+	b := s.open(t)
+	first := s.create(t, b, "k", "same")
+	second := s.put(t, b, "k", "same", nil).Version
+	if e := s.get(t, b, "k"); second == first || e == nil || e.Version != second || e.Created != first {
+		t.Fatalf("written at version %d, and with the same value at version %d; the entry is %+v", first, second, e)
 	}
 }
 

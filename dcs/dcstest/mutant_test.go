@@ -39,6 +39,9 @@ type brokenBackend struct {
 	errs         func(error) error                                    // how Apply really fails
 	retryUnknown bool                                                 // Apply is repeated until its outcome is known
 	afterApply   func()                                               // called after each Apply
+	isBelow      func(key, prefix string) bool                        // how Read and Watch match a prefix
+	grantedTTL   func(time.Duration) time.Duration                    // what OpenSession asks of the store
+	beforeClose  func()
 }
 
 func (b *brokenBackend) Apply(ctx context.Context, tx dcs.Txn) (a dcs.Applied, err error) {
@@ -79,6 +82,10 @@ func unwrap(tx dcs.Txn) dcs.Txn {
 }
 
 func (b *brokenBackend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
+	if b.grantedTTL != nil {
+		x, err := b.Backend.OpenSession(ctx, b.grantedTTL(ttl))
+		return &brokenSession{Session: x, ttl: ttl}, err
+	}
 	x, err := b.Backend.OpenSession(ctx, ttl)
 	if err == nil && b.session != nil {
 		x = b.session(x)
@@ -87,6 +94,11 @@ func (b *brokenBackend) OpenSession(ctx context.Context, ttl time.Duration) (dcs
 }
 
 func (b *brokenBackend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
+	if b.isBelow != nil {
+		s, err := b.Backend.Read(ctx, "/")
+		s.Entries = slices.DeleteFunc(s.Entries, func(e dcs.Entry) bool { return !b.isBelow(e.Key, prefix) })
+		return s, err
+	}
 	s, err := b.Backend.Read(ctx, prefix)
 	if err == nil && b.read != nil {
 		s = b.read(s)
@@ -95,11 +107,26 @@ func (b *brokenBackend) Read(ctx context.Context, prefix string) (dcs.Snapshot, 
 }
 
 func (b *brokenBackend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
+	if b.isBelow != nil {
+		in, err := b.Backend.Watch(ctx, "/")
+		return relay(func(out chan dcs.Hint, h dcs.Hint) {
+			if h.Key == "" || b.isBelow(h.Key, prefix) {
+				out <- h
+			}
+		})(ctx, in), err
+	}
 	in, err := b.Backend.Watch(ctx, prefix)
 	if err != nil || b.hints == nil {
 		return in, err
 	}
 	return b.hints(ctx, in), nil
+}
+
+func (b *brokenBackend) Close() error {
+	if b.beforeClose != nil {
+		b.beforeClose()
+	}
+	return b.Backend.Close()
 }
 
 // brokenSession is a session whose methods can be overridden.

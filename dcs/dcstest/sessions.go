@@ -16,6 +16,7 @@ var sessionTests = []test{
 	{name: "session/confirm-is-definite-about-a-deleted-key", run: testConfirmDeleted},
 	{name: "session/lives-exactly-while-kept-alive", run: testExpiry, waits: true},
 	{name: "session/confirm-prolongs", run: testConfirmProlongs, waits: true},
+	{name: "session/long-ttl-is-kept", run: testLongTTL, waits: true},
 	{name: "session/outlives-its-handle", run: testSessionOutlivesHandle, waits: true},
 }
 
@@ -236,19 +237,40 @@ func testConfirmDeleted(t *testing.T, s *suite) {
 	s.expectRejected(t, b, before, err, dcs.ErrConflict)
 }
 
+// testSessionOutlivesHandle checks that Backend.Close leaves sessions to expire. An agent that ends
+// while its primary still runs relies on that: its leader key must last until the guard has fired.
 func testSessionOutlivesHandle(t *testing.T, s *suite) {
 	b := s.open(t)
 	a := s.New(t)
-	x, _ := s.putWithShortSession(t, a, "leader")
+	x, sent := s.putWithShortSession(t, a, "leader")
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if e := s.get(t, b, "leader"); e == nil {
-		t.Log("this store ends the sessions of a handle with it: a handle that is closed has no more use for them")
-		return
+	s.expectExpiryAfterTTL(t, b, x, "leader", sent)
+}
+
+// longTTL is more than the limit of stores that shorten a TTL, and still bearable in a test.
+const longTTL = 15 * time.Second
+
+// testLongTTL checks that a session lasts as long as its TTL says, also if that is not the
+// shortest. A store may grant less than was requested, but TTL must then report that.
+func testLongTTL(t *testing.T, s *suite) {
+	if testing.Short() && s.Advance == nil {
+		t.Skipf("waits for %s", longTTL)
+	}
+	b := s.open(t)
+	sent := time.Now()
+	x := s.sessionWithTTL(t, b, max(s.MinTTL, longTTL))
+	_, err := b.Apply(s.ctx, dcs.Txn{Do: []dcs.Write{{Key: s.key("leader"), Value: []byte("a"), Session: x}}})
+	if err != nil {
+		t.Fatalf("write under a session of %s, %s after it was opened: %v", x.TTL(), time.Since(sent), err)
 	}
 	if s.Advance != nil {
-		s.Advance(x.TTL())
+		s.expectExpiryAfterTTL(t, b, x, "leader", sent)
+		return
 	}
-	s.awaitGone(t, b, "leader")
+	s.waitFor(t, min(x.TTL(), longTTL)*9/10-time.Since(sent))
+	if isGone, age := s.get(t, b, "leader") == nil, time.Since(sent); isGone && age < x.TTL() {
+		t.Fatalf("the session ended within %s of its opening; its TTL is %s", age, x.TTL())
+	}
 }

@@ -1,9 +1,13 @@
 package dcstest
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +19,9 @@ var watchTests = []test{
 	{name: "watch/each-change-after-the-call", run: testWatchFromCall},
 	{name: "watch/expiry", run: testWatchExpiry, waits: true},
 	{name: "watch/other-folders-are-silent", run: testWatchPrefix},
+	{name: "watch/prefix-is-literal", run: testWatchLiteralPrefix},
+	{name: "watch/each-change-as-it-is", run: testWatchEachChange},
+	{name: "watch/hint-follows-its-change", run: testHintFollowsChange},
 	{name: "watch/merged-but-not-lost", run: testWatchMerged},
 	{name: "watch/closed-with-its-context", run: testWatchClosed},
 	{name: "watch/closed-with-its-handle", run: testWatchHandleClosed},
@@ -153,6 +160,90 @@ func testWatchPrefix(t *testing.T, s *suite) {
 	}
 	cancel()
 	s.awaitWatchClosed(t, hints)
+}
+
+func testWatchLiteralPrefix(t *testing.T, s *suite) {
+	b := s.open(t)
+	watched := *s
+	watched.prefix = s.key(similarFolders[0])
+	hints := watched.watch(t, b)
+	for _, folder := range similarFolders[1:] {
+		s.put(t, b, folder+"leader", "1", nil)
+	}
+	last := watched.put(t, b, "leader", "1", nil)
+	watched.awaitHint(t, hints, "leader", last.Version) // it fails on a hint of another folder
+}
+
+// testWatchEachChange checks that each write of each transaction gets a hint, and that the hint
+// shows this write and not an earlier one. Nodes use the value in a hint in place of a read.
+func testWatchEachChange(t *testing.T, s *suite) {
+	a, b := s.open(t), s.open(t)
+	hints := s.watch(t, b)
+	for round := range 40 {
+		value := fmt.Append(nil, round)
+		tx := dcs.Txn{Do: []dcs.Write{
+			{Key: s.key("status"), Value: value},
+			{Key: s.key("members/a"), Value: value},
+			{Key: s.key("leader"), Value: value},
+		}}
+		if !s.awaitHintsOf(t, hints, tx.Do, s.mustApply(t, a, tx).Version) {
+			hints = s.watch(t, b)
+		}
+	}
+}
+
+// awaitHintsOf waits until hints have covered all writes of version v. It returns false if the
+// watch is closed.
+func (s *suite) awaitHintsOf(t *testing.T, hints <-chan dcs.Hint, writes []dcs.Write, v dcs.Version) bool {
+	t.Helper()
+	limit := time.NewTimer(s.Patience)
+	defer limit.Stop()
+	for unseen := slices.Clone(writes); len(unseen) > 0; {
+		select {
+		case h, ok := <-hints:
+			if !ok {
+				return false
+			}
+			unseen = slices.DeleteFunc(unseen, func(w dcs.Write) bool { return covers(h, w, v) })
+		case <-limit.C:
+			t.Fatalf("no hint, or only an outdated one, of %s = %s at version %d", unseen[0].Key, unseen[0].Value, v)
+		}
+	}
+	return true
+}
+
+// covers reports whether h may be the hint of w, which was written at version v.
+func covers(h dcs.Hint, w dcs.Write, v dcs.Version) bool {
+	isCurrent := (h.Version == 0 || h.Version >= v) && (h.Value == nil || bytes.Equal(h.Value, w.Value))
+	return h.Key == "" || h.Key == w.Key && isCurrent
+}
+
+// testHintFollowsChange reads after each hint, as a node does. If the only hint came before the
+// change could be read, the node would miss the change.
+func testHintFollowsChange(t *testing.T, s *suite) {
+	a, b := s.open(t), s.open(t)
+	hints := s.watch(t, b)
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	for round := range 10 {
+		name := fmt.Sprint("k", round)
+		writer.Go(func() {
+			tx := dcs.Txn{Do: []dcs.Write{{Key: s.key(name), Value: []byte("1")}}}
+			_, err := a.Apply(s.ctx, tx)
+			for errors.Is(err, dcs.ErrUnknown) && s.ctx.Err() == nil {
+				_, err = a.Apply(s.ctx, tx)
+			}
+			if err != nil {
+				t.Errorf("write %s: %v", name, err)
+			}
+		})
+		for isRead := false; !isRead; isRead = s.get(t, b, name) != nil {
+			if !s.awaitHint(t, hints, name, 0) {
+				hints = s.watch(t, b)
+			}
+		}
+		writer.Wait()
+	}
 }
 
 // testWatchMerged writes far more than the reader consumes. The reader must still learn that the
