@@ -105,13 +105,17 @@ func TestLeftoverFileBecomesHarmless(t *testing.T) {
 	if o := a.observe(); reportsLeftover("")(o) {
 		t.Errorf("after a clean shutdown, the primary reports %v", o.Ails)
 	}
-	a.sql("DO $$ BEGIN FOR i IN 1..9000 LOOP PERFORM lo_create(0); END LOOP; END $$")
-	a.sql("CHECKPOINT")
-	b.eventually("the end of the clone's report", func(o postgres.Observation) bool {
-		b.sql("CHECKPOINT")
-		b.data.SearchLeftovers(t.Context())
-		return !reportsLeftover("")(o)
-	})
+
+	// The clone has the file too, and goes on from that counter.
+	a.sql("CREATE TABLE public.last ()")
+	b.awaitResult("SELECT count(*) FROM pg_class WHERE relname = 'last'", "1")
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	b.sql("SELECT lo_create(0)")
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+	b.data.SearchLeftovers(t.Context())
+	if o := b.observe(); reportsLeftover("")(o) {
+		t.Errorf("after its promotion, the clone reports %v", o.Ails)
+	}
 }
 
 // The WAL describes these files, although their numbers are ahead of the last checkpoint's counter.

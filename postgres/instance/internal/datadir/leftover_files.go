@@ -129,7 +129,8 @@ func (d *Dir) SearchLeftovers(ctx context.Context) {
 		if err != nil || c == nil {
 			return err
 		}
-		l.forgetSkipped(c, next)
+		history, _ := d.ReadHistory(c.Timeline) // without it, the files are only reported for longer
+		l.forgetSkipped(c, history, next)
 		if !l.Recovered.IsZero() {
 			err = d.addFilesAheadOfCounter(l, c, next)
 		}
@@ -159,7 +160,12 @@ func (d *Dir) newCheckpoint(ctx context.Context, known postgres.LSN) (*postgres.
 
 // forgetSkipped removes the files whose numbers a primary that has them too has passed. Those are
 // assigned again only after a wraparound.
-func (l *Leftovers) forgetSkipped(c *postgres.Control, next uint32) {
+func (l *Leftovers) forgetSkipped(c *postgres.Control, history postgres.History, next uint32) {
+	for file, skippedOn := range l.Files {
+		if isOwnTimeline(c) && len(history) > 0 && history[len(history)-1].Parent == skippedOn {
+			l.Files[file] = c.Timeline // we have taken over from that primary
+		}
+	}
 	if c.State != postgres.ControlShutDown {
 		next -= reservedOIDs
 	}
@@ -167,6 +173,12 @@ func (l *Leftovers) forgetSkipped(c *postgres.Control, next uint32) {
 		number, _ := strconv.ParseUint(filepath.Base(file), 10, 32)
 		return skippedOn == c.Timeline && int32(next-uint32(number)) > 0
 	})
+}
+
+// isOwnTimeline reports whether this server has written its last checkpoint itself, as the primary.
+func isOwnTimeline(c *postgres.Control) bool {
+	isPrimary := c.State == postgres.ControlInProduction || c.State == postgres.ControlShutDown
+	return isPrimary && c.MinRecoveryTimeline <= c.Timeline
 }
 
 // HoldLeftovers is called before pg_rewind, which removes the note, and keeps the pages of each
@@ -190,7 +202,7 @@ func (d *Dir) HoldLeftovers(ctx context.Context) (putBack func()) {
 // recovery, and whose numbers are about to be assigned.
 func (d *Dir) addFilesAheadOfCounter(l *Leftovers, c *postgres.Control, next uint32) error {
 	var skippedOn postgres.Timeline
-	if c.State == postgres.ControlInProduction || c.State == postgres.ControlShutDown {
+	if isOwnTimeline(c) {
 		skippedOn = c.Timeline
 	}
 	folders, err := d.relationFolders(c)
