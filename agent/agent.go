@@ -195,7 +195,7 @@ func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 // Config.REST.Reload.
 //
 // The tags in settings replace the member's tags. So a program can bar its member from promotion
-// for a while with Tags.NoFailover, as the example shows.
+// for a while with Tags.NoFailover, as docs/embedding.md shows.
 //
 // With a Config.Node.Parse of your own, settings must be its result for the present dynamic
 // configuration: they replace all that is in effect.

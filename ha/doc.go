@@ -188,7 +188,7 @@
 //  7. Only after Run has returned: close the Store (the member key disappears), then the REST API,
 //     then the others.
 //
-// The example of Network in package nodetest does all of this without a server.
+// ExampleNetwork in the file ha/nodetest/example_test.go does all of this without a server.
 //
 // # Panics
 //

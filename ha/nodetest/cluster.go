@@ -23,6 +23,7 @@ type Options struct {
 	// others clone it. The default is a, b and c.
 	Members []string
 	// Config is the dynamic configuration at bootstrap, as JSON. It overrides ha.DefaultSettings.
+	// Strict synchronous mode is {"synchronous_mode": true, "synchronous_mode_strict": true}.
 	Config string
 	// Store holds the keys, in dcs.DefaultNamespace. Clusters with different scopes can share one.
 	// The default is a new store.
@@ -32,7 +33,8 @@ type Options struct {
 	// synctest.Test. [Cluster.Operate] does not need it.
 	REST bool
 	// Adjust may change the configuration of each node before it starts, for example its Rules,
-	// Parse or OnRole. It must leave the name, the scope and the addresses as they are.
+	// Parse or OnRole. It must leave the name, the scope and the addresses as they are, and must
+	// keep the keys in Options.Store. For a backend of your own, see [Network].
 	Adjust func(*ha.Config)
 }
 

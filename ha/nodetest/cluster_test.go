@@ -184,3 +184,23 @@ func TestMaxConnectionsWaitsForARestart(t *testing.T) {
 		expectPending("a")
 	})
 }
+
+func TestStrictClusterConfirmsCommitsAfterEachWait(t *testing.T) {
+	for _, mode := range []string{"true", `"quorum"`} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, nodetest.Options{
+				Config: `{"synchronous_mode_strict": true, "synchronous_mode": ` + mode + `}`,
+			})
+			must(t, c.Host("a").Write(1))
+			must(t, c.PowerOff("a"))
+			leader := waitForLeader(t, c)
+			must(t, c.Host(leader).Write(2))
+
+			// The wait also ends if no standby is left.
+			must(t, c.PowerOff(map[string]string{"b": "c", "c": "b"}[leader]))
+			if waitForLeader(t, c, leader); c.Host(leader).Write(3) == nil {
+				t.Error("a commit was confirmed without a standby")
+			}
+		})
+	}
+}

@@ -10,12 +10,16 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
 // WaitForLeader waits until a running member accepts writes, all other running members stream from
 // it, and the store shows that. It returns the leader's name. If names are given, the leader must
 // be one of them. The keeper of a major upgrade is not waited for. The error for an ended ctx has
 // the last decision of each node.
+//
+// In synchronous mode it also waits, for at most loop_wait, until a standby confirms commits and
+// could take over. If no running member can, [Host.Write] fails afterwards in strict mode.
 func (c *Cluster) WaitForLeader(ctx context.Context, names ...string) (string, error) {
 	if len(names) == 0 {
 		names = slices.Sorted(maps.Keys(c.members))
@@ -37,6 +41,7 @@ func (c *Cluster) waitForLeader(ctx context.Context, names []string) (string, er
 		}
 		// Ask the nodes too: a key may be that of an earlier node on the same host.
 		if leader := keys.LeaderName(); slices.Contains(names, leader) && c.keysFollow(&keys) && c.nodesFollow(&keys) {
+			c.awaitCommits(ctx, c.Node(leader))
 			return leader, nil
 		}
 		select {
@@ -45,6 +50,21 @@ func (c *Cluster) waitForLeader(ctx context.Context, names []string) (string, er
 		}
 	}
 	return "", context.Cause(ctx)
+}
+
+// awaitCommits gives a leader time to choose its synchronous standbys. It may never find enough.
+func (c *Cluster) awaitCommits(ctx context.Context, leader *ha.Node) {
+	if len(c.members) == 1 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leader.Status().Settings.LoopWait)
+	defer cancel()
+	_, _ = leader.Wait(ctx, func(s *ha.Status) bool {
+		key := synchronous.KeyOf(s.Cluster.Sync)
+		isRunning := func(name string) bool { return c.Node(name) != nil }
+		return !s.Settings.Sync.On() ||
+			s.CommitsBlockedSince.IsZero() && key.Leader == s.Name && slices.ContainsFunc(key.Voters, isRunning)
+	})
 }
 
 // watch sends after each change of the keys or of a node's status, until stop is called.
