@@ -38,7 +38,7 @@ func (h *Handler) writeReport(w http.ResponseWriter, r *http.Request, request do
 	case limit.tryAcquire():
 		defer limit.release()
 	case request.Only == doctor.Everything:
-		writeJSON(w, http.StatusOK, h.limits.sharedReports.join(request.OpenAPI, func() doctor.Report {
+		writeJSON(w, http.StatusOK, h.limits.doctorRuns.join(request.OpenAPI, func() doctor.Report {
 			return h.Doctor.Report(context.WithoutCancel(r.Context()), request)
 		}))
 		return
@@ -51,28 +51,36 @@ func (h *Handler) writeReport(w http.ResponseWriter, r *http.Request, request do
 	writeJSON(w, http.StatusOK, h.Doctor.Report(r.Context(), request))
 }
 
-// sharedReports are the full reports in progress that several requests wait for.
-type sharedReports struct {
+// doctorRuns are the full reports in progress that several requests wait for.
+type doctorRuns struct {
 	mu      sync.Mutex
-	running map[bool]func() doctor.Report // by Request.OpenAPI, in which the requests can differ
+	running map[bool]*doctorRun // by Request.OpenAPI, in which the requests can differ
+}
+
+type doctorRun struct {
+	done   chan struct{} // closed when report is set
+	report doctor.Report
 }
 
 // join returns the result of the report in progress, or else that of run.
-func (s *sharedReports) join(openAPI bool, run func() doctor.Report) doctor.Report {
+func (s *doctorRuns) join(openAPI bool, run func() doctor.Report) doctor.Report {
 	s.mu.Lock()
-	if s.running[openAPI] == nil {
-		s.running[openAPI] = sync.OnceValue(func() doctor.Report {
-			defer func() {
-				s.mu.Lock()
-				defer s.mu.Unlock()
-				delete(s.running, openAPI)
-			}()
-			return run()
-		})
+	if other := s.running[openAPI]; other != nil {
+		s.mu.Unlock()
+		<-other.done
+		return other.report
 	}
-	result := s.running[openAPI]
+	own := &doctorRun{done: make(chan struct{})}
+	s.running[openAPI] = own
 	s.mu.Unlock()
-	return result()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.running, openAPI)
+		close(own.done)
+	}()
+	own.report = run()
+	return own.report
 }
 
 // isOpen reports whether anybody who reaches the API as r did may change something.

@@ -31,8 +31,8 @@ type requestLimits struct {
 	refusals                     throttledLog
 	// doctor has the selections of GET /doctor that connect to PostgreSQL. Each has its own limit,
 	// so that monitoring does not delay the checks before a switchover.
-	doctor        map[doctor.Selection]semaphore
-	sharedReports sharedReports
+	doctor     map[doctor.Selection]semaphore
+	doctorRuns doctorRuns
 }
 
 // newRequestLimits leaves a quarter of the connections to requests that are no streams.
@@ -45,7 +45,7 @@ func newRequestLimits(connections int, log *slog.Logger) *requestLimits {
 		storeReads:    make(semaphore, maxOutboundRequests),
 		memberPolls:   make(semaphore, maxOutboundRequests),
 		refusals:      throttledLog{log: log},
-		sharedReports: sharedReports{running: map[bool]func() doctor.Report{}},
+		doctorRuns:    doctorRuns{running: map[bool]*doctorRun{}},
 		doctor: map[doctor.Selection]semaphore{
 			doctor.Everything:   make(semaphore, maxDoctorRequests),
 			doctor.Replication:  make(semaphore, maxDoctorRequests),
