@@ -50,6 +50,7 @@ type Entry struct {
 func (e Entry) Incarnation() Incarnation { return Incarnation{Key: e.Key, Created: e.Created} }
 
 // Cond is one comparison of a transaction. The zero value of each field but Key means "any".
+// Unless Absent is set, the key must exist.
 type Cond struct {
 	Key     string
 	Absent  bool    // the key must not exist; the fields below must be zero
@@ -104,7 +105,7 @@ type Hint struct {
 //
 // Every method honours its context, is safe for concurrent use, and reports a request whose outcome
 // it does not know as ErrUnknown, never as ErrConflict. Errors wrap one of the Err values of this
-// package.
+// package, except for a malformed request, which is not sent.
 type Backend interface {
 	// Read returns every key below prefix, and sees all writes that finished before the call
 	// (linearizable). A key is below prefix if strings.HasPrefix says so.
