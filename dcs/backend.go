@@ -50,7 +50,7 @@ type Entry struct {
 func (e Entry) Incarnation() Incarnation { return Incarnation{Key: e.Key, Created: e.Created} }
 
 // Cond is one comparison of a transaction. The zero value of each field but Key means "any".
-// Unless Absent is set, the key must exist.
+// A comparison of a version, a session or a value fails if the key does not exist.
 type Cond struct {
 	Key     string
 	Absent  bool    // the key must not exist; the fields below must be zero
