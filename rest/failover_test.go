@@ -147,7 +147,8 @@ func TestHandoverIsRefused(t *testing.T) {
 		"watchdog failed": {
 			"/failover", `{"candidate":"n2"}`, nil,
 			resttest.Peers{"n2": editedPeer(func(a *ha.PeerAnswer) { a.WatchdogFailed = true })}, 412,
-			"failover is not possible: no good candidates have been found\n{\"n2\":\"stays out of the election (the log of its agent says why)\"}",
+			"failover is not possible: no good candidates have been found\n" +
+				`{"n2":"stays out of the election (the log of its agent says why)"}`,
 		},
 		"the good one is another": {
 			"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, resttest.Peers{"n3": eligiblePeer}, 412,

@@ -61,7 +61,8 @@ var serverEntries = []Entry{{
 }, {
 	Kind: "reloads-ignored", Severity: warning, RestatedAs: "start-would-fail",
 	Meaning: "A standby ignores reloads because of an error in its configuration files. It could not follow a new " +
-		"primary, or be promoted in synchronous mode. It is the last choice for promotion and as a synchronous standby.",
+		"primary, or be promoted in synchronous mode. " +
+		"It is the last choice for promotion and as a synchronous standby.",
 	Remedy: "correct that file on NAME",
 }, {
 	Kind: "pre-promote-missing", Severity: warning, RestatedAs: "program-missing",

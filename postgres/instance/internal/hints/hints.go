@@ -36,7 +36,8 @@ var startHints = hints(
 	`private key file "([^"]+)" must be owned`,
 	"the server's TLS key must belong to the user that runs PostgreSQL, or to root: {file}",
 	`could not (?:access|load) (?:private key|server certificate|root certificate|certificate revocation list) file "([^"]+)"`,
-	"ssl is on, and {file} is missing, unreadable or does not match: see ssl_cert_file, ssl_key_file and ssl_ca_file, or pg_hosts.conf with ssl_sni",
+	"ssl is on, and {file} is missing, unreadable or does not match: "+
+		"see ssl_cert_file, ssl_key_file and ssl_ca_file, or pg_hosts.conf with ssl_sni",
 	`data directory "[^"]+" has invalid permissions`, "chmod 0700 {data}",
 	`data directory "[^"]+" has wrong ownership`, "the data directory must belong to the user that runs the agent",
 	`Read-only file system`, readOnlyAdvice,
