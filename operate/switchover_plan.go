@@ -79,7 +79,7 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 		plan.Successors = []string{choice}
 	}
 	if c.action == handover.Switchover {
-		for _, f := range a.CommitsAfterSwitchover(new(overview.SettingsOf(a.Cluster.Config)), plan.Successors) {
+		for _, f := range a.CommitsAfterSwitchover(new(overview.InForce(a.Cluster)), plan.Successors) {
 			c.report().printf(Warning, "", "%v", f)
 		}
 	}

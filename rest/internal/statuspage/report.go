@@ -116,7 +116,7 @@ func findingsOf(s Snapshot) []finding.Finding {
 	}
 	all := append([]finding.Finding{}, overview.FindingsAt(s.At, c)...)
 	if s.StoreProblem == "" {
-		all = append(all, handover.CommitsAfterFailover(c, new(overview.SettingsOf(c.Config)), s.Answers)...)
+		all = append(all, handover.CommitsAfterFailover(c, new(overview.InForce(c)), s.Answers)...)
 		finding.Sort(all)
 	}
 	return all

@@ -36,3 +36,11 @@ func TestVerdictWarnsIfCommitsWouldWaitAfterAFailover(t *testing.T) {
 		t.Errorf("with one that can be synchronous: %+v", v)
 	}
 }
+
+func TestVerdictKnowsStrictModeThatIsSetInGo(t *testing.T) {
+	f := healthy("a", "b").synchronous("on", "b", 0)
+	f.key("a").TanistSettings = `{"synchronous_mode_strict":true}`
+	if v := f.report().Verdict; !strings.Contains(strings.Join(v.Reasons, " "), "all commits would wait") {
+		t.Errorf("with one standby: %+v", v)
+	}
+}
