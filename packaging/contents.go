@@ -44,6 +44,7 @@ var (
 		{"docs/*.png", docDir + "/docs"}, {"docs/*.svg", docDir + "/docs"},
 		{"docs/reference/*.md", docDir + "/docs/reference"}, {"docs/internals/*.md", docDir + "/docs/internals"},
 		{"docs/internals/decisions/*.md", docDir + "/docs/internals/decisions"},
+		{"docs/internals/safety/*.md", docDir + "/docs/internals/safety"},
 		{"systemd/*.service", "lib/systemd/system"},
 		{"packaging/patroni.sample.yml", "share/tanist"}, {"config/schema.json", "share/tanist"},
 		{"contrib/monitoring/*", "share/tanist/monitoring"},

@@ -13,7 +13,7 @@
 //   - Each member writes its role to the labels of its pod, and its key to the annotation "status".
 //
 // While Patroni leads, or was the last to lead, the mirrored keys are read from its objects.
-// Section 18 of docs/internals/safety.md has the argument.
+// docs/internals/safety/kubernetes.md has the argument.
 //
 // # Rights
 //

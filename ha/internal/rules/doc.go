@@ -19,5 +19,5 @@
 // # Terms
 //
 // W is the longest ttl that a leader may be relying on (View.LongestTTL). A reference such as
-// "safety 3.2" is a number in docs/internals/safety.md.
+// "safety 3.2" is a numbered statement. The index in docs/internals/safety.md leads to its page.
 package rules

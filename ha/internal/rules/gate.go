@@ -12,9 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// This file decides when a server may begin to accept writes. The first two pages of
-// docs/internals/safety.md describe it. Its parts are the gate before the leader key, the waivers,
-// the list of members that may still write, and the last check before a promotion.
+// This file decides when a server may begin to accept writes. Its parts are the gate before the
+// leader key, the waivers, the list of members that may still write, and the last check before a
+// promotion. docs/internals/safety.md has the argument. docs/internals/safety/gate.md lists the
+// possible writers and the waivers, and a test compares its tables with this file.
 
 // requestKey is the verdict of a rule that wants the leader key. No other code builds that request.
 func requestKey(text string, r dcs.Acquire) Verdict { return act(text, state.AcquireKey{Request: r}) }

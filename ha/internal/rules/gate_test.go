@@ -178,7 +178,7 @@ func TestVotesCountFromTheLastDenial(t *testing.T) {
 
 // A reader checks the safety argument against its tables, so they must be those of the code.
 func TestSafetyPageListsTheGate(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/internals/safety.md")
+	page, err := os.ReadFile("../../../docs/internals/safety/gate.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +208,7 @@ func TestSafetyPageListsTheGate(t *testing.T) {
 	}
 	for _, row := range rows {
 		if !strings.Contains(string(page), "\n| "+row+" |") {
-			t.Errorf("safety.md has no row that begins with: %s", row)
+			t.Errorf("safety/gate.md has no row that begins with: %s", row)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package layering
 import (
 	"path"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -12,20 +13,73 @@ var (
 	citation = regexp.MustCompile(
 		`\b[Ss]afety (?:(?:section|sections) )?(\d+(?:\.\d+)?(?:(?:, | and |, and )(?:section )?\d+(?:\.\d+)?)*)`)
 	claimNumber  = regexp.MustCompile(`\d+(?:\.\d+)?`)
-	claimHeading = regexp.MustCompile(`(?m)^(?:\*\*(\d+\.\d+)\*\*|## (\d+)\.) `)
+	claimHeading = regexp.MustCompile(`(?m)^(?:\*\*(\d+\.\d+)\*\*|##? (\d+)\.) `)
+	bareCitation = regexp.MustCompile(`\((\d+(?:\.\d+)?(?:, \d+(?:\.\d+)?)*)(?:, [AC]\d+)*\)`)
+	indexLink    = regexp.MustCompile(`\[(\d+)\. [^\]]+\]\(safety/([a-z]+\.md)`)
 	lineBreak    = regexp.MustCompile(`\n\s*(?://|#)?\s*`)
 )
 
-// Every citation of the safety argument in code, a rule or a page must name a claim in
-// docs/internals/safety.md.
-func TestCitationsOfTheSafetyArgument(t *testing.T) {
-	claims := map[string]bool{}
-	for _, m := range claimHeading.FindAllStringSubmatch(readFile(t, "docs/internals/safety.md"), -1) {
-		if claims[m[1]+m[2]] {
-			t.Errorf("docs/internals/safety.md has two claims %s", m[1]+m[2])
+// numberedStatements returns the page in docs/internals/safety that has each section and each
+// numbered statement.
+func numberedStatements(t *testing.T) map[string]string {
+	t.Helper()
+	pageOf := map[string]string{}
+	eachFile(t, func(name string) {
+		if path.Dir(name) != "docs/internals/safety" {
+			return
 		}
-		claims[m[1]+m[2]] = true
+		for _, m := range claimHeading.FindAllStringSubmatch(readFile(t, name), -1) {
+			number := m[1] + m[2]
+			if other := pageOf[number]; other != "" {
+				t.Errorf("%s and %s both have the number %s", other, name, number)
+			}
+			pageOf[number] = path.Base(name)
+		}
+	})
+	if len(pageOf) == 0 {
+		t.Fatal("no numbered statement is seen: is the pattern still right?")
 	}
+	return pageOf
+}
+
+// A reader who meets "safety 3.2" looks up section 3 in the index of docs/internals/safety.md. Its
+// link must lead to the page that has 3.2.
+func TestIndexOfTheSafetyArgument(t *testing.T) {
+	indexed := map[string]string{}
+	for _, m := range indexLink.FindAllStringSubmatch(readFile(t, "docs/internals/safety.md"), -1) {
+		indexed[m[1]] = m[2]
+	}
+	for number, page := range numberedStatements(t) {
+		if section, _, _ := strings.Cut(number, "."); indexed[section] != page {
+			t.Errorf("safety %s is in %s, but the index leads to %q", number, page, indexed[section])
+		}
+	}
+}
+
+// The pages of the safety argument cite each other by a bare number in parentheses, as in "(3.6)".
+func TestCitationsWithinTheSafetyArgument(t *testing.T) {
+	pageOf, cited := numberedStatements(t), 0
+	eachFile(t, func(name string) {
+		if !strings.HasPrefix(name, "docs/internals/safety") {
+			return
+		}
+		for _, m := range bareCitation.FindAllStringSubmatch(readFile(t, name), -1) {
+			for _, n := range claimNumber.FindAllString(m[1], -1) {
+				cited++
+				if pageOf[n] == "" {
+					t.Errorf("%s cites %s, which no page in docs/internals/safety has", name, n)
+				}
+			}
+		}
+	})
+	if cited < 50 {
+		t.Errorf("only %d citations are seen: is the pattern still right?", cited)
+	}
+}
+
+// Every citation of the safety argument in code, a rule or a page must name a numbered statement.
+func TestCitationsOfTheSafetyArgument(t *testing.T) {
+	pageOf := numberedStatements(t)
 	cited := 0
 	eachFile(t, func(name string) {
 		switch path.Ext(name) {
@@ -36,8 +90,8 @@ func TestCitationsOfTheSafetyArgument(t *testing.T) {
 		for _, m := range citation.FindAllStringSubmatch(lineBreak.ReplaceAllString(readFile(t, name), " "), -1) {
 			for _, n := range claimNumber.FindAllString(m[1], -1) {
 				cited++
-				if !claims[n] {
-					t.Errorf("%s cites safety %s, which docs/internals/safety.md does not have", name, n)
+				if pageOf[n] == "" {
+					t.Errorf("%s cites safety %s, which no page in docs/internals/safety has", name, n)
 				}
 			}
 		}

@@ -56,7 +56,7 @@ func Scalars(s *nodeapi.Settings) []Scalar {
 			"How long a fast shutdown of the primary waits for sessions to exit before it becomes an immediate one. With 0, it waits until no session has exited for `ttl` seconds (at least 30 s).",
 		).formerly("master_stop_timeout"),
 		seconds("tanist.catch_up_timeout", &s.Sync.CatchUp, 0, 1, MaxSeconds,
-			"How long a primary that restarted after a crash [waits for its standbys](../internals/safety.md#a-crash-in-synchronous-mode) before it hands over to one.",
+			"How long a primary that restarted after a crash [waits for its standbys](../internals/safety/crash.md#a-crash-in-synchronous-mode) before it hands over to one.",
 		).zeroIsDefault().defaultShown("30"),
 		text("tanist.synchronous_per", &s.Sync.Per, "",
 			"The name of a tag, such as `region`. The leader prefers synchronous standbys whose values of that tag differ from its own and from each other."),
