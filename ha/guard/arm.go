@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -30,8 +30,8 @@ func (g *Guard) Arm(ctx context.Context, o ha.FenceOrder) error {
 		return err
 	}
 	defer func() { <-g.orderLock }()
-	r := warden.Request{
-		Kind: warden.KindArm,
+	r := guardproc.Request{
+		Kind: guardproc.KindArm,
 		Fast: g.cfg.Boottime(o.Fast),
 		Quit: g.cfg.Boottime(o.Quit),
 		Kill: g.cfg.Boottime(o.Kill),
@@ -65,7 +65,7 @@ func (g *Guard) Arm(ctx context.Context, o ha.FenceOrder) error {
 }
 
 // setPostmaster fills in which postmaster the request r is for.
-func (g *Guard) setPostmaster(r *warden.Request, p *postgres.Postmaster) error {
+func (g *Guard) setPostmaster(r *guardproc.Request, p *postgres.Postmaster) error {
 	if p != nil {
 		r.PID, r.Start = p.PID, p.Start
 		return nil
@@ -83,10 +83,10 @@ func (g *Guard) setPostmaster(r *warden.Request, p *postgres.Postmaster) error {
 
 // sendOrder sends r to the first guard that replies: the current one, else the spare, else a new
 // one.
-func (g *Guard) sendOrder(ctx context.Context, r warden.Request) error {
+func (g *Guard) sendOrder(ctx context.Context, r guardproc.Request) error {
 	p := g.currentProcess()
-	if p != nil && p.state().State == warden.StateFired {
-		return g.refusalError(warden.ResultFired, p, r)
+	if p != nil && p.state().State == guardproc.StateFired {
+		return g.refusalError(guardproc.ResultFired, p, r)
 	}
 	var err error
 	fresh, triedSpare := false, p == nil || !p.isAlive()
@@ -98,10 +98,10 @@ func (g *Guard) sendOrder(ctx context.Context, r warden.Request) error {
 	for {
 		reply, failed := g.requestWithTimeout(ctx, p, r, fresh)
 		switch {
-		case failed == nil && reply.Result == warden.ResultOK:
+		case failed == nil && reply.Result == guardproc.ResultOK:
 			g.adopt(p, r)
 			return nil
-		case failed == nil && reply.Result == warden.ResultBusy:
+		case failed == nil && reply.Result == guardproc.ResultBusy:
 			if err := g.awaitChange(ctx, p, reply); err != nil {
 				return err
 			}
@@ -144,8 +144,8 @@ func (g *Guard) discard(p *process) {
 // requestWithTimeout gives the guard as much time as the deadlines allow. A guard that was not just
 // started gets half of the caller's time, which leaves the other half for its replacement.
 func (g *Guard) requestWithTimeout(
-	ctx context.Context, p *process, r warden.Request, fresh bool,
-) (warden.Reply, error) {
+	ctx context.Context, p *process, r guardproc.Request, fresh bool,
+) (guardproc.Reply, error) {
 	timeout := min(replyTimeout, (r.Fast-boottime())/2)
 	if until, ok := ctx.Deadline(); ok && !fresh {
 		timeout = min(timeout, time.Until(until)/2)
@@ -157,7 +157,7 @@ func (g *Guard) requestWithTimeout(
 
 // adopt makes p, which has acknowledged r, the current guard. The previous one, which did not
 // reply, is killed, because it would fire after a thaw.
-func (g *Guard) adopt(p *process, r warden.Request) {
+func (g *Guard) adopt(p *process, r guardproc.Request) {
 	g.replace(p)
 	g.setArmed(p, true)
 	g.prepareSpare()
@@ -179,7 +179,7 @@ func (g *Guard) replace(p *process) {
 }
 
 // awaitChange waits until the guard reports a state other than the one in r, or exits.
-func (g *Guard) awaitChange(ctx context.Context, p *process, r warden.Reply) error {
+func (g *Guard) awaitChange(ctx context.Context, p *process, r guardproc.Reply) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for p.state().State == r.State && p.isAlive() {
@@ -203,7 +203,7 @@ func (g *Guard) Disarm(ctx context.Context, running *postgres.Postmaster) error 
 		return err
 	}
 	defer func() { <-g.orderLock }()
-	r := warden.Request{Kind: warden.KindDisarm}
+	r := guardproc.Request{Kind: guardproc.KindDisarm}
 	if running != nil {
 		r.PID, r.Start = running.PID, running.Start
 	}
@@ -221,12 +221,12 @@ func (g *Guard) Disarm(ctx context.Context, running *postgres.Postmaster) error 
 		reply, err := p.request(bounded, r)
 		cancel()
 		switch {
-		case err == nil && reply.Result == warden.ResultBusy:
+		case err == nil && reply.Result == guardproc.ResultBusy:
 			if err := g.awaitChange(ctx, p, reply); err != nil {
 				return err
 			}
 			continue
-		case err == nil && reply.Result != warden.ResultOK:
+		case err == nil && reply.Result != guardproc.ResultOK:
 			return g.refusalError(reply.Result, p, r)
 		case err != nil && ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -258,12 +258,12 @@ func (g *Guard) Attach(ctx context.Context, pid int) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
-	r := warden.Request{Kind: warden.KindAttach, PID: pid, Start: start}
+	r := guardproc.Request{Kind: guardproc.KindAttach, PID: pid, Start: start}
 	reply, err := p.request(ctx, r)
 	if err != nil {
 		return fmt.Errorf("attach process %d to guard %d: %w", pid, p.pid, err)
 	}
-	if reply.Result != warden.ResultOK {
+	if reply.Result != guardproc.ResultOK {
 		return g.refusalError(reply.Result, p, r)
 	}
 	g.target, g.targetIsStarting, g.memoryLookup = postgres.Postmaster{PID: pid, Start: start}, true, nil

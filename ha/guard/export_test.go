@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -41,18 +41,18 @@ func (g *Guard) Spare(t testing.TB) int {
 
 // CountForeignGuards counts the guards of other agents that are found for a postmaster.
 func (g *Guard) CountForeignGuards(ctx context.Context, p postgres.Postmaster) int {
-	found, _ := g.queryForeignGuards(ctx, warden.Request{PID: p.PID, Start: p.Start})
+	found, _ := g.queryForeignGuards(ctx, guardproc.Request{PID: p.PID, Start: p.Start})
 	closeAll(found)
 	return len(found)
 }
 
 // State returns the guard's latest reply.
-func (g *Guard) State() warden.Reply { return g.currentProcess().state() }
+func (g *Guard) State() guardproc.Reply { return g.currentProcess().state() }
 
 // Query requests the guard's state.
-func (g *Guard) Query(t testing.TB) warden.Reply {
+func (g *Guard) Query(t testing.TB) guardproc.Reply {
 	t.Helper()
-	r, err := g.currentProcess().request(context.Background(), warden.Request{Kind: warden.KindQuery})
+	r, err := g.currentProcess().request(context.Background(), guardproc.Request{Kind: guardproc.KindQuery})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,15 +65,15 @@ type Raw struct {
 	t       testing.TB
 	p       *process
 	seq     uint64
-	Replies chan warden.Reply
+	Replies chan guardproc.Reply
 }
 
 // StartRaw starts a guard process that is killed at the end of the test.
 func StartRaw(t testing.TB) *Raw {
 	t.Helper()
-	r := &Raw{t: t, seq: 1000, Replies: make(chan warden.Reply, 100)}
+	r := &Raw{t: t, seq: 1000, Replies: make(chan guardproc.Reply, 100)}
 	done := make(chan struct{})
-	ignore := func(*process, warden.Reply) {}
+	ignore := func(*process, guardproc.Reply) {}
 	spawn := func(f func()) {
 		go func() {
 			defer close(done)
@@ -99,14 +99,14 @@ func (r *Raw) PID() int { return r.p.pid }
 func (r *Raw) Gone() <-chan struct{} { return r.p.gone }
 
 // Send sends q without waiting for the reply, which arrives on Replies.
-func (r *Raw) Send(q warden.Request) {
+func (r *Raw) Send(q guardproc.Request) {
 	r.t.Helper()
 	r.seq++
 	q.Seq = r.seq
 	r.p.mu.Lock()
 	r.p.pendingReplies[q.Seq] = r.Replies
 	r.p.mu.Unlock()
-	var b [warden.RequestBytes]byte
+	var b [guardproc.RequestBytes]byte
 	q.Encode(&b)
 	if _, err := r.p.channel.Write(b[:]); err != nil {
 		r.t.Fatal(err)
@@ -114,7 +114,7 @@ func (r *Raw) Send(q warden.Request) {
 }
 
 // Request sends q and returns the reply.
-func (r *Raw) Request(q warden.Request) warden.Reply {
+func (r *Raw) Request(q guardproc.Request) guardproc.Reply {
 	r.t.Helper()
 	r.Send(q)
 	select {

@@ -5,29 +5,29 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 )
 
 // extendOrSend carries out the order r. Only a guard that lives and is armed for the same
 // postmaster is waited for longer than replyTimeout (safety 5.7).
-func (g *Guard) extendOrSend(ctx context.Context, r warden.Request) error {
+func (g *Guard) extendOrSend(ctx context.Context, r guardproc.Request) error {
 	p := g.currentProcess()
 	if p == nil || r.PID == 0 || r.PID != g.target.PID || r.Start != g.target.Start {
 		return g.sendOrder(ctx, r)
 	}
-	if p.state().State == warden.StateArmed {
+	if p.state().State == guardproc.StateArmed {
 		switch answered, result := g.extend(ctx, p, r); {
-		case answered != nil && result == warden.ResultOK:
+		case answered != nil && result == guardproc.ResultOK:
 			g.adopt(answered, r)
 			return nil
-		case answered != nil && result != warden.ResultBusy:
+		case answered != nil && result != guardproc.ResultBusy:
 			g.replace(answered)
 			return g.refusalError(result, answered, r)
 		case ctx.Err() != nil:
 			return fmt.Errorf("extend the deadlines of guard %d: %w", p.pid, context.Cause(ctx))
 		}
 	}
-	if p.state().State == warden.StateSweeping { // the postmaster has died, so r can only fail
+	if p.state().State == guardproc.StateSweeping { // the postmaster has died, so r can only fail
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, replyTimeout)
 		defer cancel()
@@ -38,10 +38,10 @@ func (g *Guard) extendOrSend(ctx context.Context, r warden.Request) error {
 // extend sends r to the armed guard p, and to spare guards too while p is silent. The request to p
 // stays open meanwhile: on a host that is short of CPU time, no other guard is faster. It returns
 // the first guard that replies, or nil if p dies or reaches the deadline that it last confirmed.
-func (g *Guard) extend(ctx context.Context, p *process, r warden.Request) (*process, warden.Result) {
+func (g *Guard) extend(ctx context.Context, p *process, r guardproc.Request) (*process, guardproc.Result) {
 	silence, end := context.WithTimeout(ctx, p.state().Fast-boottime())
 	defer end()
-	results := make(chan warden.Result, 1)
+	results := make(chan guardproc.Result, 1)
 	g.goroutines.Go(func() {
 		defer end()
 		defer close(results)
@@ -81,7 +81,9 @@ func staysSilent(ctx context.Context, patience time.Duration, awaitsCPU func() b
 
 // askSpares sends r to one spare guard after the other, with growing timeouts, until one replies.
 // It returns nil if ctx ends, or if no spare can be started.
-func (g *Guard) askSpares(ctx context.Context, r warden.Request, timeout time.Duration) (*process, warden.Result) {
+func (g *Guard) askSpares(
+	ctx context.Context, r guardproc.Request, timeout time.Duration,
+) (*process, guardproc.Result) {
 	for spare := g.takeSpare(ctx); spare != nil; spare = g.takeSpare(ctx) {
 		bounded, cancel := context.WithTimeout(ctx, timeout)
 		reply, err := spare.request(bounded, r)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 	"github.com/tanist-ha/tanist/internal/log/logqueue"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -145,7 +145,7 @@ func (g *Guard) watch(p *process) {
 	if !mine || p.exitStatus() == "" { // it was replaced or released
 		return
 	}
-	if armed && p.state().State != warden.StateFired {
+	if armed && p.state().State != guardproc.StateFired {
 		g.reportLoss(ha.FenceLoss{Cause: fmt.Sprintf("guard %d has died (%s)", p.pid, p.exitStatus())})
 	}
 	if g.currentProcess() != nil {
@@ -208,24 +208,24 @@ func (g *Guard) replacementFor(ctx context.Context, p *process) (other *process,
 }
 
 // handleNotification handles a state change that a guard reports by itself. It must not block.
-func (g *Guard) handleNotification(p *process, r warden.Reply) {
+func (g *Guard) handleNotification(p *process, r guardproc.Reply) {
 	g.mu.Lock()
 	mine, armed, isNews := g.current == p, g.armed, g.lastFired != p
-	if r.State == warden.StateFired {
+	if r.State == guardproc.StateFired {
 		g.lastFired = p
 	}
-	if mine && (r.State == warden.StateFired || r.State == warden.StateIdle) {
+	if mine && (r.State == guardproc.StateFired || r.State == guardproc.StateIdle) {
 		g.armed = false
 	}
 	g.mu.Unlock()
 	switch {
-	case r.State == warden.StateFired && mine && armed:
+	case r.State == guardproc.StateFired && mine && armed:
 		cause := fmt.Sprintf("guard %d is terminating postmaster %d: its deadline has passed", p.pid, r.PID)
 		g.log.Error("the guard has fired", "guard", p.pid, "pid", r.PID)
 		g.reportLoss(ha.FenceLoss{Cause: cause, Fired: true})
-	case r.State == warden.StateFired && isNews:
+	case r.State == guardproc.StateFired && isNews:
 		g.log.Error("the guard has fired, on an order that it confirmed too late", "guard", p.pid, "pid", r.PID)
-	case r.State == warden.StateSweeping:
+	case r.State == guardproc.StateSweeping:
 		g.log.Info("the postmaster exited; its guard removes any remaining processes", "guard", p.pid, "pid", r.PID)
 	}
 }
@@ -291,7 +291,7 @@ func (g *Guard) Close() error {
 		spare.kill()
 	}
 	if p != nil {
-		if p.state().State == warden.StateIdle {
+		if p.state().State == guardproc.StateIdle {
 			p.kill()
 		} else {
 			p.release()

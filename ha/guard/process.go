@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 )
 
 // process is one guard process that this agent started, and the channel to it.
@@ -20,14 +20,14 @@ type process struct {
 	child          *os.Process
 	pid            int
 	channel        *os.File
-	onNotification func(*process, warden.Reply) // called when the guard reports a state change
-	gone           chan struct{}                // closed when it has exited or was released
+	onNotification func(*process, guardproc.Reply) // called when the guard reports a state change
+	gone           chan struct{}                   // closed when it has exited or was released
 
 	mu             sync.Mutex
 	seq            uint64
-	pendingReplies map[uint64]chan warden.Reply
-	lastReply      warden.Reply // the latest reply
-	status         string       // how it exited
+	pendingReplies map[uint64]chan guardproc.Reply
+	lastReply      guardproc.Reply // the latest reply
+	status         string          // how it exited
 }
 
 // startTimeout limits how long a new guard process may take for its first reply. It can be long,
@@ -40,7 +40,7 @@ const selfExecutable = "/proc/self/exe"
 // startProcess starts an idle guard and returns when it has replied. spawn must run its argument,
 // the loop that reads the replies, in a goroutine.
 func startProcess(
-	ctx context.Context, c Config, onNotification func(*process, warden.Reply), spawn func(func()),
+	ctx context.Context, c Config, onNotification func(*process, guardproc.Reply), spawn func(func()),
 ) (*process, error) {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -56,7 +56,7 @@ func startProcess(
 		channel:        os.NewFile(uintptr(ends[0]), "guard"),
 		onNotification: onNotification,
 		gone:           make(chan struct{}),
-		pendingReplies: map[uint64]chan warden.Reply{},
+		pendingReplies: map[uint64]chan guardproc.Reply{},
 	}
 	p.child, err = spawnGuard(c, theirs)
 	theirs.Close() // otherwise a guard that dies before its first reply would go unnoticed
@@ -68,7 +68,7 @@ func startProcess(
 	spawn(p.readReplies)
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if _, err := p.request(ctx, warden.Request{Kind: warden.KindHello}); err != nil {
+	if _, err := p.request(ctx, guardproc.Request{Kind: guardproc.KindHello}); err != nil {
 		p.kill()
 		if errors.Is(err, errGone) && strings.HasPrefix(p.exitStatus(), "signal:") {
 			return nil, fmt.Errorf("start a guard: %w (%s)", errKilled, p.exitStatus())
@@ -86,12 +86,12 @@ func spawnGuard(c Config, channel *os.File) (*os.Process, error) {
 		return nil, fmt.Errorf("start a guard: %w", err)
 	}
 	defer null.Close()
-	title := warden.GuardTitle + strings.Repeat(" ", warden.TitleBytes-len(warden.GuardTitle))
+	title := guardproc.GuardTitle + strings.Repeat(" ", guardproc.TitleBytes-len(guardproc.GuardTitle))
 	child, err := os.StartProcess(c.Executable, []string{title}, &os.ProcAttr{
 		Dir: "/",
 		Env: []string{
 			"GOMAXPROCS=1", "GOGC=off", "GODEBUG=containermaxprocs=0", // no garbage collection, no cgroup files
-			warden.CountVariable + "=" + c.CountFile,
+			guardproc.CountVariable + "=" + c.CountFile,
 		},
 		Files: []*os.File{null, null, null, channel},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
@@ -105,7 +105,7 @@ func spawnGuard(c Config, channel *os.File) (*os.Process, error) {
 // readReplies reads from the guard until it exits or is released.
 func (p *process) readReplies() {
 	defer close(p.gone)
-	var b [2 * warden.ReplyBytes]byte
+	var b [2 * guardproc.ReplyBytes]byte
 	for {
 		n, err := p.channel.Read(b[:])
 		if err != nil {
@@ -118,14 +118,14 @@ func (p *process) readReplies() {
 			p.channel.Close()
 			return
 		}
-		var r warden.Reply
+		var r guardproc.Reply
 		if r.Decode(b[:n]) == nil {
 			p.dispatchReply(r)
 		}
 	}
 }
 
-func (p *process) dispatchReply(r warden.Reply) {
+func (p *process) dispatchReply(r guardproc.Reply) {
 	p.mu.Lock()
 	p.lastReply = r
 	waiter := p.pendingReplies[r.Seq]
@@ -134,7 +134,7 @@ func (p *process) dispatchReply(r warden.Reply) {
 	if waiter != nil {
 		waiter <- r // has room for one
 	}
-	if r.Kind == warden.KindNotification || r.Result == warden.ResultFired {
+	if r.Kind == guardproc.KindNotification || r.Result == guardproc.ResultFired {
 		p.onNotification(p, r)
 	}
 }
@@ -149,8 +149,8 @@ var errNoReply = errors.New("it has not replied")
 var errKilled = errors.New("the guard process was killed")
 
 // request sends r and returns the reply to it.
-func (p *process) request(ctx context.Context, r warden.Request) (warden.Reply, error) {
-	reply := make(chan warden.Reply, 1)
+func (p *process) request(ctx context.Context, r guardproc.Request) (guardproc.Reply, error) {
+	reply := make(chan guardproc.Reply, 1)
 	p.mu.Lock()
 	p.seq++
 	r.Seq = p.seq
@@ -161,23 +161,23 @@ func (p *process) request(ctx context.Context, r warden.Request) (warden.Reply, 
 		delete(p.pendingReplies, r.Seq)
 		p.mu.Unlock()
 	}()
-	var b [warden.RequestBytes]byte
+	var b [guardproc.RequestBytes]byte
 	r.Encode(&b)
 	deadline, _ := ctx.Deadline() // the zero time means no deadline
 	_ = p.channel.SetWriteDeadline(deadline)
 	if _, err := p.channel.Write(b[:]); err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return warden.Reply{}, context.DeadlineExceeded
+			return guardproc.Reply{}, context.DeadlineExceeded
 		}
-		return warden.Reply{}, errGone
+		return guardproc.Reply{}, errGone
 	}
 	select {
 	case got := <-reply:
 		return got, nil
 	case <-p.gone:
-		return warden.Reply{}, errGone
+		return guardproc.Reply{}, errGone
 	case <-ctx.Done():
-		return warden.Reply{}, context.Cause(ctx)
+		return guardproc.Reply{}, context.Cause(ctx)
 	}
 }
 
@@ -196,7 +196,7 @@ func (p *process) awaitsCPU() bool {
 }
 
 // state returns the guard's latest reply.
-func (p *process) state() warden.Reply {
+func (p *process) state() guardproc.Reply {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lastReply

@@ -12,14 +12,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tanist-ha/tanist/ha/guard"
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 )
 
 // armRequest returns a request to guard pid, with deadlines relative to now.
-func armRequest(t testing.TB, pid int, fast, quit, kill time.Duration) warden.Request {
+func armRequest(t testing.TB, pid int, fast, quit, kill time.Duration) guardproc.Request {
 	t.Helper()
 	now := guard.Boottime()
-	r := warden.Request{Kind: warden.KindArm, Fast: now + fast, Quit: now + quit, Kill: now + kill}
+	r := guardproc.Request{Kind: guardproc.KindArm, Fast: now + fast, Quit: now + quit, Kill: now + kill}
 	if pid != 0 {
 		r.PID, r.Start = pid, identify(t, pid).Start
 	}
@@ -72,7 +72,7 @@ func TestFrozenGuardReadsItsChannelBeforeItFires(t *testing.T) {
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	pid := s.cmd.Process.Pid
 	first := armRequest(t, pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
-	if a := r.Request(first); a.Result != warden.ResultOK {
+	if a := r.Request(first); a.Result != guardproc.ResultOK {
 		t.Fatalf("arm: %+v", a)
 	}
 	freeze(t, r.PID())
@@ -82,11 +82,11 @@ func TestFrozenGuardReadsItsChannelBeforeItFires(t *testing.T) {
 	waitUntil(t, first.Kill+50*time.Millisecond)
 	thaw(t, r.PID())
 	a := await(t, r.Replies)
-	if a.Result != warden.ResultOK || a.State != warden.StateArmed || a.Kill != second.Kill {
+	if a.Result != guardproc.ResultOK || a.State != guardproc.StateArmed || a.Kill != second.Kill {
 		t.Errorf("answer after the thaw: %+v", a)
 	}
-	a = r.Request(warden.Request{Kind: warden.KindQuery})
-	if a.State != warden.StateArmed || a.Signalled != warden.StepNone {
+	a = r.Request(guardproc.Request{Kind: guardproc.KindQuery})
+	if a.State != guardproc.StateArmed || a.Signalled != guardproc.StepNone {
 		t.Errorf("state after the thaw: %+v", a)
 	}
 }
@@ -120,13 +120,15 @@ func TestFiredGuardRefuses(t *testing.T) {
 	if got := await(t, s.received); got != "INT" {
 		t.Fatalf("got %q", got)
 	}
-	kinds := []warden.Kind{warden.KindArm, warden.KindAttach, warden.KindDisarm, warden.KindQuery, warden.KindDismiss}
+	kinds := []guardproc.Kind{
+		guardproc.KindArm, guardproc.KindAttach, guardproc.KindDisarm, guardproc.KindQuery, guardproc.KindDismiss,
+	}
 	for _, kind := range kinds {
 		later := first
 		later.Kind = kind
 		later.Fast, later.Quit, later.Kill = first.Fast+time.Hour, first.Quit+time.Hour, first.Kill+time.Hour
 		a := r.Request(later)
-		if a.Result != warden.ResultFired || a.State != warden.StateFired || a.Kill != first.Kill {
+		if a.Result != guardproc.ResultFired || a.State != guardproc.StateFired || a.Kill != first.Kill {
 			t.Errorf("kind %d after it has fired: %+v", kind, a)
 		}
 	}
@@ -162,35 +164,35 @@ func TestRefusals(t *testing.T) {
 	other := startSignalLog(t).cmd.Process.Pid
 	reused := armRequest(t, pid, time.Hour, time.Hour, time.Hour)
 	reused.Start++
-	armInit := warden.Request{Kind: warden.KindArm, PID: 1, Start: identify(t, 1).Start}
+	armInit := guardproc.Request{Kind: guardproc.KindArm, PID: 1, Start: identify(t, 1).Start}
 	armInit.Fast = guard.Boottime() + time.Hour
 	armOther := armRequest(t, other, time.Hour, time.Hour, time.Hour)
 	armForStart := armRequest(t, 0, time.Hour, time.Hour, time.Hour)
-	attach := warden.Request{Kind: warden.KindAttach, PID: pid, Start: identify(t, pid).Start}
-	attachGone := warden.Request{Kind: warden.KindAttach, PID: pid, Start: 1}
-	dismissOther := warden.Request{Kind: warden.KindDismiss, PID: other, Start: 1}
+	attach := guardproc.Request{Kind: guardproc.KindAttach, PID: pid, Start: identify(t, pid).Start}
+	attachGone := guardproc.Request{Kind: guardproc.KindAttach, PID: pid, Start: 1}
+	dismissOther := guardproc.Request{Kind: guardproc.KindDismiss, PID: other, Start: 1}
 	for _, c := range []struct {
 		name    string
-		first   warden.Kind // KindArm arms for pid first, KindAttach for a server to be started
-		request warden.Request
-		want    warden.Result
+		first   guardproc.Kind // KindArm arms for pid first, KindAttach for a server to be started
+		request guardproc.Request
+		want    guardproc.Result
 	}{
-		{"a process of another user", 0, armInit, warden.ResultOtherUser},
-		{"no such process", 0, reused, warden.ResultGone},
-		{"a deadline that has passed", 0, armRequest(t, pid, -1, time.Hour, time.Hour), warden.ResultPast},
-		{"another postmaster while the first lives", warden.KindArm, armOther, warden.ResultAlive},
-		{"a start while the first lives", warden.KindArm, armForStart, warden.ResultAlive},
-		{"attach to an idle guard", 0, attach, warden.ResultNotArmed},
-		{"attach a process that is gone", warden.KindAttach, attachGone, warden.ResultGone},
-		{"dismiss for another postmaster", warden.KindArm, dismissOther, warden.ResultMismatch},
-		{"an unknown kind", 0, warden.Request{Kind: 99}, warden.ResultUnknown},
+		{"a process of another user", 0, armInit, guardproc.ResultOtherUser},
+		{"no such process", 0, reused, guardproc.ResultGone},
+		{"a deadline that has passed", 0, armRequest(t, pid, -1, time.Hour, time.Hour), guardproc.ResultPast},
+		{"another postmaster while the first lives", guardproc.KindArm, armOther, guardproc.ResultAlive},
+		{"a start while the first lives", guardproc.KindArm, armForStart, guardproc.ResultAlive},
+		{"attach to an idle guard", 0, attach, guardproc.ResultNotArmed},
+		{"attach a process that is gone", guardproc.KindAttach, attachGone, guardproc.ResultGone},
+		{"dismiss for another postmaster", guardproc.KindArm, dismissOther, guardproc.ResultMismatch},
+		{"an unknown kind", 0, guardproc.Request{Kind: 99}, guardproc.ResultUnknown},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := guard.StartRaw(t)
 			switch c.first {
-			case warden.KindArm:
+			case guardproc.KindArm:
 				r.Request(armRequest(t, pid, time.Hour, time.Hour, time.Hour))
-			case warden.KindAttach:
+			case guardproc.KindAttach:
 				r.Request(armRequest(t, 0, time.Hour, time.Hour, time.Hour))
 			}
 			if a := r.Request(c.request); a.Result != c.want {
@@ -212,7 +214,7 @@ func TestSignalsAreIgnored(t *testing.T) {
 			if err := syscall.Kill(r.PID(), sig); err != nil {
 				t.Fatalf("signal %d: %v", sig, err)
 			}
-			if a := r.Request(warden.Request{Kind: warden.KindQuery}); a.Result != warden.ResultOK {
+			if a := r.Request(guardproc.Request{Kind: guardproc.KindQuery}); a.Result != guardproc.ResultOK {
 				t.Fatalf("after signal %d: %+v", sig, a)
 			}
 		}
@@ -275,13 +277,13 @@ func TestAttachAfterDeadlineIsRefused(t *testing.T) {
 	skipIfShort(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	q := armRequest(t, 0, 3050*time.Millisecond, 3060*time.Millisecond, 3070*time.Millisecond)
-	if a := r.Request(q); a.State != warden.StateReserved {
+	if a := r.Request(q); a.State != guardproc.StateReserved {
 		t.Fatalf("armed: %+v", a)
 	}
 	waitUntil(t, q.Fast)
 	pid := s.cmd.Process.Pid
-	attach := warden.Request{Kind: warden.KindAttach, PID: pid, Start: identify(t, pid).Start}
-	if a := r.Request(attach); a.Result == warden.ResultOK {
+	attach := guardproc.Request{Kind: guardproc.KindAttach, PID: pid, Start: identify(t, pid).Start}
+	if a := r.Request(attach); a.Result == guardproc.ResultOK {
 		t.Errorf("attached after the deadline: %+v", a)
 	}
 }
@@ -294,7 +296,7 @@ func TestDismissedGuardNeverFires(t *testing.T) {
 	first := armRequest(t, s.cmd.Process.Pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
 	r.Request(first)
 	freeze(t, r.PID())
-	r.Send(warden.Request{Kind: warden.KindDismiss, PID: first.PID, Start: first.Start})
+	r.Send(guardproc.Request{Kind: guardproc.KindDismiss, PID: first.PID, Start: first.Start})
 	waitUntil(t, first.Kill)
 	thaw(t, r.PID())
 	<-r.Gone()

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 )
 
 // RefusedError means that a guard refused an order. Its Hint tells an operator what to change, if
@@ -27,30 +27,30 @@ func (e *RefusedError) Error() string {
 // Hint is advice for an operator, or "".
 func (e *RefusedError) Hint() string { return e.Advice }
 
-func (g *Guard) refusalError(why warden.Result, p *process, r warden.Request) error {
-	e := &RefusedError{Guard: p.pid, PID: r.PID, Fired: why == warden.ResultFired}
+func (g *Guard) refusalError(why guardproc.Result, p *process, r guardproc.Request) error {
+	e := &RefusedError{Guard: p.pid, PID: r.PID, Fired: why == guardproc.ResultFired}
 	switch why {
-	case warden.ResultFired:
+	case guardproc.ResultFired:
 		e.Why = "it has fired: the server is being terminated" + leftoverSuffix(p.state())
-	case warden.ResultAlive:
+	case guardproc.ResultAlive:
 		e.Why = fmt.Sprintf("postmaster %d, which it guards, still runs", p.state().PID)
-	case warden.ResultNotArmed:
+	case guardproc.ResultNotArmed:
 		e.Why = "it is not armed for a server that is about to be started"
-	case warden.ResultGone:
+	case guardproc.ResultGone:
 		e.Why = "there is no such process any more"
-	case warden.ResultPermission:
+	case guardproc.ResultPermission:
 		e.Why = "it may not signal that process"
 		e.Advice = "run the agent as the user that owns the server, without a sandbox between them"
-	case warden.ResultOtherUser:
+	case guardproc.ResultOtherUser:
 		e.Why = "that process belongs to another user"
 		e.Advice = "run the agent as the user that owns the server"
-	case warden.ResultNamespace:
+	case guardproc.ResultNamespace:
 		e.Why = "that process is in another pid namespace"
 		e.Advice = "run the agent and the server in the same container"
-	case warden.ResultUnreadable:
+	case guardproc.ResultUnreadable:
 		e.Why = "/proc does not show that process"
 		e.Advice = "mount /proc without hidepid for the agent's user, and let it see the processes of its own user"
-	case warden.ResultPast:
+	case guardproc.ResultPast:
 		e.Why = "the deadline has passed already"
 	default:
 		e.Why = fmt.Sprintf("it does not understand (code %d)", why)
@@ -59,7 +59,7 @@ func (g *Guard) refusalError(why warden.Result, p *process, r warden.Request) er
 }
 
 // leftoverSuffix returns describeLeftovers in parentheses, or "" if the last sweep found nothing.
-func leftoverSuffix(r warden.Reply) string {
+func leftoverSuffix(r guardproc.Reply) string {
 	if r.Left == 0 && r.Attached == 0 {
 		return ""
 	}
@@ -67,7 +67,7 @@ func leftoverSuffix(r warden.Reply) string {
 }
 
 // describeLeftovers counts the processes that a sweep found, and names those that cannot be killed.
-func describeLeftovers(r warden.Reply) string {
+func describeLeftovers(r guardproc.Reply) string {
 	text := fmt.Sprintf("%d processes left, %d attached to its shared memory", r.Left, r.Attached)
 	var pids []string
 	for _, pid := range r.Stuck {

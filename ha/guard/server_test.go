@@ -20,7 +20,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/guard"
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
@@ -526,7 +526,7 @@ func TestTakeoverFromFiredGuard(t *testing.T) {
 	if !errors.As(err, &refused) || !refused.Fired || refused.Guard != oldPID {
 		t.Errorf("Arm = %v, want a refusal because guard %d has fired", err, oldPID)
 	}
-	if r := g.Query(t); r.State != warden.StateIdle {
+	if r := g.Query(t); r.State != guardproc.StateIdle {
 		t.Errorf("the new guard is not idle: %+v", r)
 	}
 	if old.exitsWithin(0) {
@@ -567,7 +567,7 @@ func TestGuardIsKilledWhileItStarts(t *testing.T) {
 	} else if err := os.WriteFile(self, b, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	title := fmt.Sprintf("%-*s", warden.TitleBytes, warden.GuardTitle)
+	title := fmt.Sprintf("%-*s", guardproc.TitleBytes, guardproc.GuardTitle)
 	script := fmt.Sprintf("#!/bin/bash\n[ -e %[1]s ] || { : >%[1]s; kill -9 $$; }\nexec -a %[2]q %[3]s\n",
 		first, title, self)
 	if err := os.WriteFile(program, []byte(script), 0o755); err != nil {

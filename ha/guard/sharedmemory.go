@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 )
 
 // sharedMemoryLookup finds a postmaster's shared memory in the background. The disk may hang, and
@@ -17,7 +17,7 @@ type sharedMemoryLookup struct {
 	pid    int
 	start  uint64
 	done   chan struct{}
-	result warden.SharedMemory // valid once done is closed
+	result guardproc.SharedMemory // valid once done is closed
 	waited bool
 }
 
@@ -25,9 +25,9 @@ type sharedMemoryLookup struct {
 const sharedMemoryTimeout = 50 * time.Millisecond
 
 // sharedMemory returns what is known so far about the shared memory of the postmaster of r.
-func (g *Guard) sharedMemory(ctx context.Context, r warden.Request) warden.SharedMemory {
+func (g *Guard) sharedMemory(ctx context.Context, r guardproc.Request) guardproc.SharedMemory {
 	if r.PID == 0 {
-		return warden.SharedMemory{}
+		return guardproc.SharedMemory{}
 	}
 	lookup := g.memoryLookup
 	if lookup != nil && lookup.pid == r.PID && lookup.start == r.Start {
@@ -58,7 +58,7 @@ func (g *Guard) sharedMemory(ctx context.Context, r warden.Request) warden.Share
 		case <-ctx.Done():
 		}
 	}
-	return warden.SharedMemory{}
+	return guardproc.SharedMemory{}
 }
 
 // run reads postmaster.pid in the working directory of the postmaster. Its seventh line is "key id"
@@ -81,6 +81,6 @@ func (l *sharedMemoryLookup) run() {
 	key, err1 := strconv.ParseUint(words[0], 10, 64)
 	id, err2 := strconv.Atoi(words[1])
 	if err1 == nil && err2 == nil {
-		l.result = warden.SharedMemory{Known: true, Key: int32(key), ID: id}
+		l.result = guardproc.SharedMemory{Known: true, Key: int32(key), ID: id}
 	}
 }

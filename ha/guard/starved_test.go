@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 )
 
 func TestGuardThatAwaitsTheCPUGetsHalfOfTheTime(t *testing.T) {
@@ -28,7 +28,7 @@ func TestFiringAfterALateConfirmationIsLogged(t *testing.T) {
 	var log strings.Builder
 	g := &Guard{log: slog.New(slog.NewTextHandler(&log, nil)), current: &process{}}
 	for range 2 {
-		g.handleNotification(g.current, warden.Reply{State: warden.StateFired})
+		g.handleNotification(g.current, guardproc.Reply{State: guardproc.StateFired})
 	}
 	if strings.Count(log.String(), "the guard has fired") != 1 {
 		t.Errorf("want one line, got:\n%s", &log)

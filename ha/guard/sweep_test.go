@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/guard"
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestNewServerIsSpared(t *testing.T) {
 	c := startServer(t, pgtest.BinDir(t))
 	r := guard.StartRaw(t)
-	if a := r.Request(armRequest(t, c.PID(), time.Hour, time.Hour, time.Hour)); a.Result != warden.ResultOK {
+	if a := r.Request(armRequest(t, c.PID(), time.Hour, time.Hour, time.Hour)); a.Result != guardproc.ResultOK {
 		t.Fatalf("arm: %+v", a)
 	}
 	freeze(t, r.PID())
@@ -27,8 +27,8 @@ func TestNewServerIsSpared(t *testing.T) {
 	client := connect(t, c, "", "SELECT 1;")
 	all := openServerProcesses(t, c.PID())
 	thaw(t, r.PID())
-	query := warden.Request{Kind: warden.KindQuery}
-	for end := time.Now().Add(waitTimeout); r.Request(query).State != warden.StateIdle; {
+	query := guardproc.Request{Kind: guardproc.KindQuery}
+	for end := time.Now().Add(waitTimeout); r.Request(query).State != guardproc.StateIdle; {
 		if time.Now().After(end) {
 			t.Fatal("the guard does not end its sweep")
 		}

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
+	"github.com/tanist-ha/tanist/ha/guard/internal/guardproc"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -29,8 +29,8 @@ type foreignGuard struct {
 	socketName string // of its abstract socket, empty if that is not visible from here
 	pidfd      int    // -1 if this kernel has none
 	conn       *net.UnixConn
-	reply      warden.Reply // zero if it did not reply
-	order      warden.Request
+	reply      guardproc.Reply // zero if it did not reply
+	order      guardproc.Request
 }
 
 // Started announces a standby that this agent has just started, so no earlier agent can have left a
@@ -44,7 +44,7 @@ func (g *Guard) Started(p postgres.Postmaster) {
 // queryForeignGuards queries the guards that other agents have left for the postmaster of r. It
 // skips that if r only renews our own order, or if this agent started the postmaster. The caller
 // dismisses them once its own guard is armed. An error means that one of them has fired.
-func (g *Guard) queryForeignGuards(ctx context.Context, r warden.Request) ([]*foreignGuard, error) {
+func (g *Guard) queryForeignGuards(ctx context.Context, r guardproc.Request) ([]*foreignGuard, error) {
 	g.mu.Lock()
 	own := g.startedByUs
 	g.mu.Unlock()
@@ -63,7 +63,7 @@ func (g *Guard) queryForeignGuards(ctx context.Context, r warden.Request) ([]*fo
 	}
 	all.Wait()
 	for _, f := range found {
-		if f.reply.State == warden.StateFired {
+		if f.reply.State == guardproc.StateFired {
 			why := "it has fired: the server is being terminated" + leftoverSuffix(f.reply)
 			err := &RefusedError{Guard: f.pid, PID: r.PID, Fired: true, Why: why}
 			closeAll(found)
@@ -90,21 +90,21 @@ func (f *foreignGuard) close() {
 
 // findGuards finds the processes that guard the postmaster of r: by the names of their sockets, and
 // by their titles, which are also visible from another network namespace.
-func findGuards(r warden.Request, mine int) []*foreignGuard {
+func findGuards(r guardproc.Request, mine int) []*foreignGuard {
 	names := map[int]string{}
 	id := fmt.Sprintf("%d-%d", r.PID, r.Start)
 	sockets, _ := os.ReadFile("/proc/self/net/unix") // if unreadable, the titles still work
 	for line := range strings.Lines(string(sockets)) {
-		_, name, ok := strings.Cut(strings.TrimSpace(line), "@"+warden.SocketPrefix+id+"/")
+		_, name, ok := strings.Cut(strings.TrimSpace(line), "@"+guardproc.SocketPrefix+id+"/")
 		if thread, _, _ := strings.Cut(name, "."); ok {
 			if pid, err := processOf(thread); err == nil {
-				names[pid] = warden.SocketPrefix + id + "/" + name
+				names[pid] = guardproc.SocketPrefix + id + "/" + name
 			}
 		}
 	}
 	for _, pid := range guardProcesses() {
 		title := titleOf(pid)
-		if (title == warden.BusyTitle+id || title == warden.FormerTitle+id) && names[pid] == "" {
+		if (title == guardproc.BusyTitle+id || title == guardproc.FormerTitle+id) && names[pid] == "" {
 			names[pid] = ""
 		}
 	}
@@ -147,7 +147,8 @@ func guardProcesses() []int {
 // isGuard reports whether pid is a guard process of this user.
 func isGuard(pid int) bool {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-	if name := strings.TrimSpace(string(raw)); err != nil || name != warden.GuardName && name != warden.FormerName {
+	name := strings.TrimSpace(string(raw))
+	if err != nil || name != guardproc.GuardName && name != guardproc.FormerName {
 		return false
 	}
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -179,7 +180,7 @@ func (f *foreignGuard) query(ctx context.Context, timeout time.Duration) {
 	if !f.isExpectedPeer() {
 		return
 	}
-	reply, err := f.exchange(warden.KindQuery)
+	reply, err := f.exchange(guardproc.KindQuery)
 	if err == nil && reply.PID == f.order.PID && reply.Start == f.order.Start {
 		f.reply = reply
 	}
@@ -199,19 +200,19 @@ func (f *foreignGuard) isExpectedPeer() bool {
 	return controlled == nil && err == nil && int(cred.Pid) == f.pid && int(cred.Uid) == os.Geteuid()
 }
 
-func (f *foreignGuard) exchange(kind warden.Kind) (warden.Reply, error) {
-	var out [warden.RequestBytes]byte
-	q := warden.Request{Kind: kind, Seq: uint64(kind), PID: f.order.PID, Start: f.order.Start}
+func (f *foreignGuard) exchange(kind guardproc.Kind) (guardproc.Reply, error) {
+	var out [guardproc.RequestBytes]byte
+	q := guardproc.Request{Kind: kind, Seq: uint64(kind), PID: f.order.PID, Start: f.order.Start}
 	q.Encode(&out)
 	if _, err := f.conn.Write(out[:]); err != nil {
-		return warden.Reply{}, err
+		return guardproc.Reply{}, err
 	}
-	var in [2 * warden.ReplyBytes]byte
+	var in [2 * guardproc.ReplyBytes]byte
 	n, err := f.conn.Read(in[:])
 	if err != nil {
-		return warden.Reply{}, err
+		return guardproc.Reply{}, err
 	}
-	var reply warden.Reply
+	var reply guardproc.Reply
 	err = reply.Decode(in[:n])
 	return reply, err
 }
@@ -222,12 +223,12 @@ func (f *foreignGuard) dismiss(log *slog.Logger, timeout time.Duration) {
 	defer f.close()
 	if f.reply.Guard != 0 {
 		_ = f.conn.SetDeadline(time.Now().Add(timeout))
-		reply, err := f.exchange(warden.KindDismiss)
-		if err == nil && reply.Result == warden.ResultOK {
+		reply, err := f.exchange(guardproc.KindDismiss)
+		if err == nil && reply.Result == guardproc.ResultOK {
 			log.Info("took over from another guard", "guard", f.pid, "pid", f.order.PID)
 			return
 		}
-		if err == nil && reply.Result == warden.ResultFired {
+		if err == nil && reply.Result == guardproc.ResultFired {
 			log.Error("the guard that was to be taken over has fired", "guard", f.pid, "pid", f.order.PID)
 			return // it stops the server
 		}

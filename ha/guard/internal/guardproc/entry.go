@@ -1,4 +1,4 @@
-package warden
+package guardproc
 
 import (
 	"os"
@@ -87,50 +87,50 @@ func runGuard() {
 		os.Exit(1)
 	}
 	nameThread(GuardName)
-	w, err := newWarden(channelFD)
+	g, err := newGuard(channelFD)
 	if err != nil {
 		os.Exit(1)
 	}
 	// This is the memory that the kernel reads for ps.
-	w.title = unsafe.Slice(unsafe.StringData(os.Args[0]), TitleBytes)
-	w.setTitle()
+	g.title = unsafe.Slice(unsafe.StringData(os.Args[0]), TitleBytes)
+	g.setTitle()
 	program := programRanges()
 	limitFaults(program)
 	dropProgramPages(program)
 	touchCode()
-	w.dryRun()
-	w.isMemoryLocked = lockMemory(program)
-	w.run()
-	if w.state == StateFired {
+	g.dryRun()
+	g.isMemoryLocked = lockMemory(program)
+	g.run()
+	if g.state == StateFired {
 		countStop(os.Getenv(CountVariable))
 	}
 	os.Exit(0)
 }
 
-func newWarden(channel int) (*warden, error) {
-	w := new(warden)
-	w.ownPID, w.channel, w.listener, w.target.pidfd = os.Getpid(), channel, -1, -1
-	for i := range w.connections {
-		w.connections[i] = -1
+func newGuard(channel int) (*guard, error) {
+	g := new(guard)
+	g.ownPID, g.channel, g.listener, g.target.pidfd = os.Getpid(), channel, -1, -1
+	for i := range g.connections {
+		g.connections[i] = -1
 	}
 	unix.CloseOnExec(channel)
 	var err error
-	if w.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
+	if g.timer, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
 		return nil, err
 	}
-	if w.observer.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
+	if g.observer.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
 		return nil, err
 	}
 	ready := make(chan struct{})
 	go func() { // lives as long as the process
 		runtime.LockOSThread()
 		nameThread(FormerName)
-		w.formerNameThread = unix.Gettid()
+		g.formerNameThread = unix.Gettid()
 		close(ready)
-		w.observer.run()
+		g.observer.run()
 	}()
 	<-ready
-	return w, nil
+	return g, nil
 }
 
 // nameThread names the calling thread; the name of the first one is the name of the process.
@@ -151,23 +151,23 @@ func ignoreSignals() {
 
 // setTitle shows what is guarded in place of the command line. An agent that cannot reach the
 // guard's socket finds it by this.
-func (w *warden) setTitle() {
-	if w.title == nil {
+func (g *guard) setTitle() {
+	if g.title == nil {
 		return
 	}
-	b := w.title[:0]
-	switch w.state {
+	b := g.title[:0]
+	switch g.state {
 	case StateReserved:
 		b = append(b, GuardName+" of the server that is being started"...)
 	case StateArmed:
 		b = append(b, BusyTitle...)
-		b = appendInt(b, w.target.pid)
+		b = appendInt(b, g.target.pid)
 		b = append(b, '-')
-		b = appendInt(b, int(w.target.start))
+		b = appendInt(b, int(g.target.start))
 	default:
 		b = append(b, GuardName+", idle"...)
 	}
-	for i := len(b); i < len(w.title); i++ {
-		w.title[i] = 0
+	for i := len(b); i < len(g.title); i++ {
+		g.title[i] = 0
 	}
 }

@@ -1,4 +1,4 @@
-package warden
+package guardproc
 
 import (
 	"bytes"
@@ -18,68 +18,68 @@ import (
 
 // dryRun runs everything that firing needs, against this process and with signal 0, so that code,
 // tables and buffers are in memory before they are locked there.
-func (w *warden) dryRun() {
-	w.proc.isDryRun, w.observer.proc.isDryRun = true, true
-	channel := w.channel
-	w.channel = -1 // nothing is sent to the agent or read from it yet
+func (g *guard) dryRun() {
+	g.proc.isDryRun, g.observer.proc.isDryRun = true, true
+	channel := g.channel
+	g.channel = -1 // nothing is sent to the agent or read from it yet
 	defer func() {
-		w.proc.isDryRun, w.observer.proc.isDryRun, w.channel, w.shouldExit = false, false, channel, false
+		g.proc.isDryRun, g.observer.proc.isDryRun, g.channel, g.shouldExit = false, false, channel, false
 	}()
-	me, errno := w.proc.stat(w.ownPID)
+	me, errno := g.proc.stat(g.ownPID)
 	if errno != 0 {
 		return
 	}
 	later := now() + never/4
-	self := Request{PID: w.ownPID, Start: me.start, Fast: later, Quit: later, Kill: later}
+	self := Request{PID: g.ownPID, Start: me.start, Fast: later, Quit: later, Kill: later}
 	for _, kind := range [...]Kind{KindHello, KindArm, KindQuery, KindArm, KindDisarm, KindArm} {
-		w.request = self
-		w.request.Kind = kind
-		w.request.Encode((*[RequestBytes]byte)(w.in[:]))
-		_ = w.request.Decode(w.in[:])
-		w.handle(true)
-		w.reply.Encode(&w.out)
+		g.request = self
+		g.request.Kind = kind
+		g.request.Encode((*[RequestBytes]byte)(g.in[:]))
+		_ = g.request.Decode(g.in[:])
+		g.handle(true)
+		g.reply.Encode(&g.out)
 	}
-	if w.state == StateArmed {
-		w.dryRunEscalation()
+	if g.state == StateArmed {
+		g.dryRunEscalation()
 	}
-	w.proc.childrenByScan(w.ownPID)
-	w.observer.pid.Store(0)
-	w.becomeIdle()
-	w.request = Request{Kind: KindArm, Fast: later, Quit: later, Kill: later}
-	w.handle(true) // for a server that is about to be started
-	w.fast = now() // the deadline passes before a process is attached
-	w.wait()
-	w.handlePendingRequests()
-	w.runDueSteps(now())
-	w.becomeIdle()
-	w.step, w.processesLeft, w.attachCount, w.stuckPIDs = StepNone, 0, 0, [8]int32{}
+	g.proc.childrenByScan(g.ownPID)
+	g.observer.pid.Store(0)
+	g.becomeIdle()
+	g.request = Request{Kind: KindArm, Fast: later, Quit: later, Kill: later}
+	g.handle(true) // for a server that is about to be started
+	g.fast = now() // the deadline passes before a process is attached
+	g.wait()
+	g.handlePendingRequests()
+	g.runDueSteps(now())
+	g.becomeIdle()
+	g.step, g.processesLeft, g.attachCount, g.stuckPIDs = StepNone, 0, 0, [8]int32{}
 }
 
 // dryRunEscalation runs every step of the escalation.
-func (w *warden) dryRunEscalation() {
+func (g *guard) dryRunEscalation() {
 	t := now()
-	w.fast, w.quit, w.kill = t, t+time.Millisecond, t+2*time.Millisecond
-	w.wait()
-	w.handlePendingRequests()
-	w.runDueSteps(t)
-	for w.observeAt != 0 {
-		w.escalate(w.observeAt)
+	g.fast, g.quit, g.kill = t, t+time.Millisecond, t+2*time.Millisecond
+	g.wait()
+	g.handlePendingRequests()
+	g.runDueSteps(t)
+	for g.observeAt != 0 {
+		g.escalate(g.observeAt)
 	}
-	for w.observer.onlyFinishingAt.Load() == 0 && now() < t+shutdownscan.ScanInterval {
+	for g.observer.onlyFinishingAt.Load() == 0 && now() < t+shutdownscan.ScanInterval {
 		pause(time.Millisecond)
 	}
-	w.escalate(w.quit)
-	w.fillReply(KindQuery, 0, ResultFired)
-	w.step = StepQuit
-	w.escalate(w.kill)
-	w.target.sharedMemory = SharedMemory{Known: true, ID: -1}
-	w.sweep(now())
-	w.proc.killOrphan(&w.target, w.ownPID, procStat{})
-	fd := w.target.pidfd
-	w.target.pidfd = -1 // as on a kernel without pidfd
-	w.proc.isAlive(&w.target)
-	w.proc.signal(&w.target, 0)
-	w.target.pidfd = fd
+	g.escalate(g.quit)
+	g.fillReply(KindQuery, 0, ResultFired)
+	g.step = StepQuit
+	g.escalate(g.kill)
+	g.target.sharedMemory = SharedMemory{Known: true, ID: -1}
+	g.sweep(now())
+	g.proc.killOrphan(&g.target, g.ownPID, procStat{})
+	fd := g.target.pidfd
+	g.target.pidfd = -1 // as on a kernel without pidfd
+	g.proc.isAlive(&g.target)
+	g.proc.signal(&g.target, 0)
+	g.target.pidfd = fd
 }
 
 // Bits of an entry of /proc/PID/pagemap (pagemap(5) of the kernel's documentation).

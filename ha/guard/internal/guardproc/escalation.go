@@ -1,4 +1,4 @@
-package warden
+package guardproc
 
 import (
 	"time"
@@ -17,60 +17,60 @@ const (
 )
 
 // fire begins the escalation. A guard that slept past a step takes only the latest one that is due.
-func (w *warden) fire(at time.Duration) {
-	w.state, w.step = StateFired, StepNone
-	w.proc.refresh(&w.target)
+func (g *guard) fire(at time.Duration) {
+	g.state, g.step = StateFired, StepNone
+	g.proc.refresh(&g.target)
 	// Start observing early, because an observation is slow on a slow machine.
-	w.observeAt = max(at, w.quit-max(observeLeadTime, (w.quit-w.fast)/2))
-	if at < w.quit {
-		w.step = StepFast
-		w.proc.signal(&w.target, unix.SIGINT)
+	g.observeAt = max(at, g.quit-max(observeLeadTime, (g.quit-g.fast)/2))
+	if at < g.quit {
+		g.step = StepFast
+		g.proc.signal(&g.target, unix.SIGINT)
 	}
-	w.escalate(at)
-	w.notifyAgent()
+	g.escalate(at)
+	g.notifyAgent()
 }
 
 // escalate takes the steps that are due and sets the time of the next call. The postmaster is still
 // alive.
-func (w *warden) escalate(at time.Duration) {
+func (g *guard) escalate(at time.Duration) {
 	switch {
-	case w.step == StepNone && at >= w.kill: // the guard slept and never requested a shutdown
-		w.killAll()
+	case g.step == StepNone && at >= g.kill: // the guard slept and never requested a shutdown
+		g.killAll()
 		return
-	case at >= w.kill && (w.step == StepQuit || !w.observer.isOnlyFinishing()):
-		w.killAll()
+	case at >= g.kill && (g.step == StepQuit || !g.observer.isOnlyFinishing()):
+		g.killAll()
 		return
-	case at >= w.kill:
-		w.nextStepAt = at + observeInterval
+	case at >= g.kill:
+		g.nextStepAt = at + observeInterval
 		return
-	case at >= w.quit && w.step == StepQuit:
-		w.nextStepAt = w.kill
+	case at >= g.quit && g.step == StepQuit:
+		g.nextStepAt = g.kill
 		return
-	case at >= w.quit && (w.step == StepNone || !w.observer.isOnlyFinishing()):
-		w.step = StepQuit
-		w.proc.signalAll(&w.target, unix.SIGQUIT)
-		w.nextStepAt = w.kill
-		w.notifyAgent()
+	case at >= g.quit && (g.step == StepNone || !g.observer.isOnlyFinishing()):
+		g.step = StepQuit
+		g.proc.signalAll(&g.target, unix.SIGQUIT)
+		g.nextStepAt = g.kill
+		g.notifyAgent()
 		return
-	case at >= w.quit:
-		w.nextStepAt = w.kill
+	case at >= g.quit:
+		g.nextStepAt = g.kill
 		return
-	case w.observeAt != 0 && at >= w.observeAt:
-		w.observeAt = 0
-		w.observer.begin(w.target.pid, w.kill+walSenderGracePeriod)
+	case g.observeAt != 0 && at >= g.observeAt:
+		g.observeAt = 0
+		g.observer.begin(g.target.pid, g.kill+walSenderGracePeriod)
 	}
-	w.nextStepAt = w.quit
-	if w.observeAt != 0 {
-		w.nextStepAt = w.observeAt
+	g.nextStepAt = g.quit
+	if g.observeAt != 0 {
+		g.nextStepAt = g.observeAt
 	}
 }
 
 // killAll is T_kill.
-func (w *warden) killAll() {
-	w.step = StepKill
-	w.proc.signalAll(&w.target, unix.SIGKILL)
-	w.beginSweep(now())
-	w.notifyAgent()
+func (g *guard) killAll() {
+	g.step = StepKill
+	g.proc.signalAll(&g.target, unix.SIGKILL)
+	g.beginSweep(now())
+	g.notifyAgent()
 }
 
 // signalAll signals the children of the postmaster, and then itself. It waits for none of them: on
@@ -91,26 +91,26 @@ func (p *procReader) signalAll(t *target, sig unix.Signal) {
 }
 
 // beginSweep starts the sweep. The postmaster died or was killed at t, or earlier.
-func (w *warden) beginSweep(t time.Duration) {
-	w.target.diedBefore = t
-	w.sweepInterval = minSweepInterval
-	w.sweep(t)
+func (g *guard) beginSweep(t time.Duration) {
+	g.target.diedBefore = t
+	g.sweepInterval = minSweepInterval
+	g.sweep(t)
 }
 
 // sweep scans once for the postmaster's remaining processes and kills them. Then it schedules the
 // next scan, or finishes.
-func (w *warden) sweep(at time.Duration) {
-	w.processesLeft = w.proc.sweep(&w.target, &w.stuckPIDs)
-	w.attachCount = w.target.sharedMemory.attachCount()
-	if w.processesLeft == 0 && w.attachCount == 0 {
-		w.finishSweep()
+func (g *guard) sweep(at time.Duration) {
+	g.processesLeft = g.proc.sweep(&g.target, &g.stuckPIDs)
+	g.attachCount = g.target.sharedMemory.attachCount()
+	if g.processesLeft == 0 && g.attachCount == 0 {
+		g.finishSweep()
 		return
 	}
 	// Rest for as long as the scan took: with real-time priority, it keeps the CPU from the very
 	// processes that it waits for.
 	done := now()
-	w.nextStepAt = done + max(w.sweepInterval, done-at)
-	w.sweepInterval = min(2*w.sweepInterval, maxSweepInterval)
+	g.nextStepAt = done + max(g.sweepInterval, done-at)
+	g.sweepInterval = min(2*g.sweepInterval, maxSweepInterval)
 }
 
 // sweep kills every process that t left and returns how many there were. Those that hang in the

@@ -1,4 +1,4 @@
-package warden
+package guardproc
 
 import (
 	"syscall"
@@ -20,21 +20,21 @@ type socketAddress struct {
 
 // listen opens the socket for the current postmaster. A failure is harmless: an agent that takes
 // over then finds the guard by its title.
-func (w *warden) listen() {
-	w.closeListener()
+func (g *guard) listen() {
+	g.closeListener()
 	const socketType = unix.SOCK_SEQPACKET | unix.SOCK_CLOEXEC | unix.SOCK_NONBLOCK
 	fd, _, errno := syscall.Syscall(unix.SYS_SOCKET, unix.AF_UNIX, socketType, 0)
 	if errno != 0 {
 		return
 	}
 	for try := range 10 { // a hostile process may have taken a name
-		w.address.setName(w.target.pid, w.target.start, w.formerNameThread, try)
-		_, _, errno = syscall.Syscall(unix.SYS_BIND, fd, uintptr(unsafe.Pointer(&w.address.raw)), uintptr(w.address.n))
+		g.address.setName(g.target.pid, g.target.start, g.formerNameThread, try)
+		_, _, errno = syscall.Syscall(unix.SYS_BIND, fd, uintptr(unsafe.Pointer(&g.address.raw)), uintptr(g.address.n))
 		if errno != 0 {
 			continue
 		}
 		if _, _, errno = syscall.Syscall(unix.SYS_LISTEN, fd, maxConnections, 0); errno == 0 {
-			w.listener = int(fd)
+			g.listener = int(fd)
 			return
 		}
 		break
@@ -61,54 +61,54 @@ func (a *socketAddress) setName(pid int, start uint64, thread, try int) {
 }
 
 // closeListener closes the socket and all its connections.
-func (w *warden) closeListener() {
-	if w.listener >= 0 {
-		closeFile(w.listener)
-		w.listener = -1
+func (g *guard) closeListener() {
+	if g.listener >= 0 {
+		closeFile(g.listener)
+		g.listener = -1
 	}
-	for i := range w.connections {
-		w.closeConnection(i)
+	for i := range g.connections {
+		g.closeConnection(i)
 	}
 }
 
-func (w *warden) closeConnection(i int) {
-	if w.connections[i] >= 0 {
-		closeFile(w.connections[i])
-		w.connections[i] = -1
+func (g *guard) closeConnection(i int) {
+	if g.connections[i] >= 0 {
+		closeFile(g.connections[i])
+		g.connections[i] = -1
 	}
 }
 
 // handlePendingRequests replies to all requests that are waiting.
-func (w *warden) handlePendingRequests() {
+func (g *guard) handlePendingRequests() {
 	for range maxRequestsPerPass {
-		if w.channel < 0 {
+		if g.channel < 0 {
 			break
 		}
-		n, errno := receive(w.channel, w.in[:])
+		n, errno := receive(g.channel, g.in[:])
 		if errno == unix.EAGAIN {
 			break
 		}
 		if errno != 0 || n == 0 { // the agent is gone: nothing changes for its server
-			closeFile(w.channel)
-			w.channel = -1
+			closeFile(g.channel)
+			g.channel = -1
 			break
 		}
-		if w.request.Decode(w.in[:n]) == nil {
-			w.handle(true)
-			w.send(w.channel)
+		if g.request.Decode(g.in[:n]) == nil {
+			g.handle(true)
+			g.send(g.channel)
 		}
 	}
-	for n := 0; n < maxAcceptsPerPass && w.listener >= 0 && w.accept(); n++ {
+	for n := 0; n < maxAcceptsPerPass && g.listener >= 0 && g.accept(); n++ {
 	}
-	for i := range w.connections {
-		w.serve(i)
+	for i := range g.connections {
+		g.serve(i)
 	}
 }
 
 // accept accepts one connection, if one is waiting.
-func (w *warden) accept() bool {
+func (g *guard) accept() bool {
 	const flags = unix.SOCK_CLOEXEC | unix.SOCK_NONBLOCK
-	fd, _, errno := syscall.Syscall6(unix.SYS_ACCEPT4, uintptr(w.listener), 0, 0, flags, 0, 0)
+	fd, _, errno := syscall.Syscall6(unix.SYS_ACCEPT4, uintptr(g.listener), 0, 0, flags, 0, 0)
 	if errno != 0 {
 		return errno == unix.ECONNABORTED
 	}
@@ -116,9 +116,9 @@ func (w *warden) accept() bool {
 		closeFile(int(fd))
 		return true
 	}
-	w.closeConnection(maxConnections - 1)
-	copy(w.connections[1:], w.connections[:maxConnections-1])
-	w.connections[0] = int(fd)
+	g.closeConnection(maxConnections - 1)
+	copy(g.connections[1:], g.connections[:maxConnections-1])
+	g.connections[0] = int(fd)
 	return true
 }
 
@@ -132,21 +132,21 @@ func isTrustedPeer(fd int) bool {
 }
 
 // serve replies to the requests of one connection.
-func (w *warden) serve(i int) {
+func (g *guard) serve(i int) {
 	for range 16 {
-		if w.connections[i] < 0 {
+		if g.connections[i] < 0 {
 			return
 		}
-		n, errno := receive(w.connections[i], w.in[:])
+		n, errno := receive(g.connections[i], g.in[:])
 		if errno == unix.EAGAIN {
 			return
 		}
-		if errno != 0 || n == 0 || w.request.Decode(w.in[:n]) != nil {
-			w.closeConnection(i)
+		if errno != 0 || n == 0 || g.request.Decode(g.in[:n]) != nil {
+			g.closeConnection(i)
 			return
 		}
-		w.handle(false)
-		w.send(w.connections[i])
+		g.handle(false)
+		g.send(g.connections[i])
 	}
 }
 
@@ -160,12 +160,12 @@ func receive(fd int, b []byte) (int, syscall.Errno) {
 	}
 }
 
-// send writes w.reply. It never blocks, so a peer that does not read loses the reply.
-func (w *warden) send(fd int) {
+// send writes g.reply. It never blocks, so a peer that does not read loses the reply.
+func (g *guard) send(fd int) {
 	if fd < 0 {
 		return
 	}
-	w.reply.Encode(&w.out)
-	_, _, _ = syscall.Syscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(&w.out[0])), ReplyBytes,
+	g.reply.Encode(&g.out)
+	_, _, _ = syscall.Syscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(&g.out[0])), ReplyBytes,
 		unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0)
 }

@@ -1,4 +1,4 @@
-package warden
+package guardproc
 
 import (
 	"os"
@@ -11,24 +11,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newTestWarden returns a guard inside the test process, with no agent on its channel.
-func newTestWarden(t *testing.T) *warden {
+// newTestGuard returns a guard inside the test process, with no agent on its channel.
+func newTestGuard(t *testing.T) *guard {
 	t.Helper()
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := newWarden(ends[1])
+	g, err := newGuard(ends[1])
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		w.becomeIdle()
-		for _, fd := range []int{ends[0], ends[1], w.timer} {
+		g.becomeIdle()
+		for _, fd := range []int{ends[0], ends[1], g.timer} {
 			unix.Close(fd)
 		}
 	})
-	return w
+	return g
 }
 
 // startSleeper starts a process that does nothing.
@@ -54,28 +54,28 @@ func startSleeper(t *testing.T) (*exec.Cmd, *Request) {
 
 // The garbage collector is off in a guard: what it allocated, it would keep.
 func TestNothingIsAllocated(t *testing.T) {
-	w := newTestWarden(t)
+	g := newTestGuard(t)
 	_, r := startSleeper(t)
-	w.request = *r
-	w.handle(true)
-	if w.reply.Result != ResultOK {
-		t.Fatalf("arm: %+v", w.reply)
+	g.request = *r
+	g.handle(true)
+	if g.reply.Result != ResultOK {
+		t.Fatalf("arm: %+v", g.reply)
 	}
 	me := os.Getpid()
 	for name, f := range map[string]func(){
 		"order": func() {
-			r.Encode((*[RequestBytes]byte)(w.in[:]))
-			_ = w.request.Decode(w.in[:])
-			w.handle(true)
-			w.send(w.channel)
+			r.Encode((*[RequestBytes]byte)(g.in[:]))
+			_ = g.request.Decode(g.in[:])
+			g.handle(true)
+			g.send(g.channel)
 		},
-		"drain":    func() { w.handlePendingRequests() },
-		"act":      func() { w.runDueSteps(now()) },
-		"refresh":  func() { w.proc.refresh(&w.target) },
-		"children": func() { w.proc.children(me) },
-		"look":     func() { w.observer.observe(me, &w.observer.observations[0]) },
-		"sweep":    func() { w.proc.sweep(&w.target, &w.stuckPIDs) },
-		"title":    func() { w.setTitle() },
+		"drain":    func() { g.handlePendingRequests() },
+		"act":      func() { g.runDueSteps(now()) },
+		"refresh":  func() { g.proc.refresh(&g.target) },
+		"children": func() { g.proc.children(me) },
+		"look":     func() { g.observer.observe(me, &g.observer.observations[0]) },
+		"sweep":    func() { g.proc.sweep(&g.target, &g.stuckPIDs) },
+		"title":    func() { g.setTitle() },
 		"shared":   func() { SharedMemory{Known: true, ID: 1}.attachCount() },
 	} {
 		if n := testing.AllocsPerRun(20, f); n != 0 {
@@ -115,28 +115,28 @@ func TestChildren(t *testing.T) {
 // On a kernel without pidfd, SIGSTOP holds the process while its start time is checked.
 func TestWithoutPidfd(t *testing.T) {
 	cmd, r := startSleeper(t)
-	w := newTestWarden(t)
-	w.request = *r
-	w.handle(true)
-	closePidfd(w.target.pidfd)
-	w.target.pidfd = -1
-	if !w.proc.isAlive(&w.target) {
+	g := newTestGuard(t)
+	g.request = *r
+	g.handle(true)
+	closePidfd(g.target.pidfd)
+	g.target.pidfd = -1
+	if !g.proc.isAlive(&g.target) {
 		t.Fatal("a process that runs counts as dead")
 	}
-	w.target.start++ // another process with the same pid
-	w.proc.signal(&w.target, unix.SIGKILL)
-	if w.proc.isAlive(&w.target) {
+	g.target.start++ // another process with the same pid
+	g.proc.signal(&g.target, unix.SIGKILL)
+	if g.proc.isAlive(&g.target) {
 		t.Error("a process with another start time counts as the same")
 	}
-	w.target.start--
-	if !w.proc.isAlive(&w.target) {
+	g.target.start--
+	if !g.proc.isAlive(&g.target) {
 		t.Fatal("another process was killed")
 	}
-	w.proc.signal(&w.target, unix.SIGTERM)
+	g.proc.signal(&g.target, unix.SIGTERM)
 	if err := cmd.Wait(); err == nil || err.Error() != "signal: terminated" {
 		t.Errorf("it ended: %v", err)
 	}
-	if w.proc.isAlive(&w.target) {
+	if g.proc.isAlive(&g.target) {
 		t.Error("a process that has ended counts as alive")
 	}
 }

@@ -1,4 +1,4 @@
-package warden
+package guardproc
 
 import (
 	"sync/atomic"
@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/pg/shutdownscan"
 )
 
-// Package finishing decides from these observations whether a server is only finishing its
-// shutdown.
+// The guard observes a server that it is stopping at these intervals. Package shutdownscan decides
+// from the observations whether the server is only finishing its shutdown.
 const (
 	observeInterval = 100 * time.Millisecond
 	observeLeadTime = 100 * time.Millisecond // minimum time from the first observation to the verdict

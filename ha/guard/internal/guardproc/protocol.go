@@ -1,4 +1,4 @@
-package warden
+package guardproc
 
 import (
 	"encoding/binary"
