@@ -66,8 +66,8 @@ func (r *rebuilder) standingWarnings(cfg *config.Config) []string {
 		"members' own files; check that pg_hba admits the new hosts, and replication by the role " +
 		cfg.PostgreSQL.Authentication.Replication.Username}
 	if r.Credentials == "" {
-		all = append(all, "clients need the new CA certificate (tanistctl certificate), and the superuser and the "+
-			"replication role get the passwords in "+r.File)
+		all = append(all, "clients need the new CA certificate (tanistctl certificate FOLDER), and the superuser and "+
+			"the replication role get the passwords in "+r.File)
 	}
 	if r.Copy {
 		return append(all, "all other roles keep the passwords that they have in the source")
