@@ -27,6 +27,9 @@ type Restore struct {
 	// rollback to data that end earlier loses commits. It has the values of the restore it undoes.
 	FormerEnd      uint64 `json:"former_end,omitempty"`
 	FormerTimeline uint32 `json:"former_timeline,omitempty"`
+	// FailedMembers has the comma-separated names of the members that failed to become the primary
+	// in earlier attempts at this rollback.
+	FailedMembers string `json:"failed_members,omitempty"`
 	// Earlier is the last restore before this one that was neither rolled back nor finished.
 	Earlier *Restore `json:"earlier,omitempty"`
 	// Finished says that the former data may be deleted, and that there is no rollback any more.

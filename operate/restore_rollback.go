@@ -64,7 +64,7 @@ func (c *Cluster) RollBackRestore(ctx context.Context, o RollBackRestoreOptions)
 	if err != nil {
 		return err
 	}
-	r.Member = first.Name
+	r.Member, r.FailedMembers = first.Name, strings.Join(failedInRollback(keys, members, r), ",")
 	if err := checkFormerDataCanReturn(members, r, o.Progress); err != nil {
 		return err
 	}
@@ -176,17 +176,39 @@ func (m switchMember) formerEnd(r dcs.Restore) postgres.Position {
 	return end
 }
 
+// hasLastSwitchFailed reports whether the first leader of the last restore or rollback has not
+// become the primary. A new primary writes /status a little later, so the members are asked too.
+func hasLastSwitchFailed(keys dcs.Cluster, members []switchMember) bool {
+	hasPrimary := slices.ContainsFunc(members, func(m switchMember) bool { return m.answer.Writable })
+	return keys.Status.Timeline <= keys.CurrentRestore().Timeline && !hasPrimary
+}
+
+// failedInRollback names the members that have failed to become the primary in the attempts at the
+// rollback that r repeats.
+func failedInRollback(keys dcs.Cluster, members []switchMember, r dcs.Restore) (names []string) {
+	last := keys.CurrentRestore()
+	if last.Undoes == "" || !hasLastSwitchFailed(keys, members) {
+		return nil
+	}
+	if last.Undoes == r.Undoes && last.FailedMembers != "" {
+		names = strings.Split(last.FailedMembers, ",")
+	}
+	if !slices.Contains(names, last.Member) {
+		names = append(names, last.Member)
+	}
+	return names
+}
+
 // chooseFormerData returns the member of that name, or else the one whose former data reach
 // furthest. Among equals, the first leader of the last switch stays the leader, unless it has
-// failed to become the primary. If that switch was a rollback, it is not tried again.
+// failed to become the primary. A member that has failed in a rollback is not tried again.
 func chooseFormerData(keys dcs.Cluster, members []switchMember, r dcs.Restore, name string) (switchMember, error) {
-	last := keys.CurrentRestore()
-	hasPrimary := slices.ContainsFunc(members, func(m switchMember) bool { return m.answer.Writable })
-	hasFailed := keys.Status.Timeline <= last.Timeline && !hasPrimary // /status is written a little later
+	last, hasFailed := keys.CurrentRestore(), hasLastSwitchFailed(keys, members)
+	failed := failedInRollback(keys, members, r)
 	var best switchMember
 	for _, m := range members {
 		isLast := m.Name == last.Member
-		isWanted := m.Name == name || name == "" && !(isLast && hasFailed && last.Undoes != "")
+		isWanted := m.Name == name || name == "" && !slices.Contains(failed, m.Name)
 		order := comparePositions(m.formerEnd(r), best.formerEnd(r))
 		isPreferred := isLast && !hasFailed || best.Name == last.Member && hasFailed
 		if isWanted && m.mayLead() && m.hasDataOf(r) && (order > 0 || order == 0 && isPreferred) {
@@ -199,6 +221,11 @@ func chooseFormerData(keys dcs.Cluster, members []switchMember, r dcs.Restore, n
 	case name != "":
 		return best, refuse(NoCandidate, "%s does not answer, is not eligible for promotion, or has no data from "+
 			"before the restore", name)
+	case len(failed) > 0:
+		return best, refuse(NoCandidate, "the rollback has failed on %s, and no other member that answers and is "+
+			"eligible for promotion has data from before the restore", strings.Join(failed, " and ")).
+			hinted("tanistctl explain says why; fix that and try a member again with --member NAME, or else " +
+				restoreAgainHint(r))
 	}
 	return best, refuse(NoCandidate, "no member that answers and is eligible for promotion has data from before "+
 		"the restore").hinted(restoreAgainHint(r))

@@ -50,6 +50,25 @@ func TestRollbackChoosesTheFormerData(t *testing.T) {
 	}
 }
 
+func TestRepeatedRollbackTriesEachMemberOnce(t *testing.T) {
+	members, r := formerMembers(900, 900, 900), dcs.Restore{Undoes: "r1", UndoneTimeline: 2}
+	keys := dcs.Cluster{Initialize: &dcs.Initialize{}, Restore: &dcs.Restore{Member: "a", Timeline: 3, Undoes: "r1"}}
+	for _, want := range []string{"b", "c"} {
+		got, err := chooseFormerData(keys, members, r, "")
+		if got.Name != want || err != nil {
+			t.Fatalf("after %+v: got %q, %v; want %q", *keys.Restore, got.Name, err, want)
+		}
+		failed := strings.Join(failedInRollback(keys, members, r), ",")
+		keys.Restore = &dcs.Restore{Member: got.Name, Timeline: 4, Undoes: "r1", FailedMembers: failed}
+	}
+	if _, err := chooseFormerData(keys, members, r, ""); !strings.Contains(fmt.Sprint(err), "on a and b and c") {
+		t.Errorf("when all have failed: %v", err)
+	}
+	if got, err := chooseFormerData(keys, members, r, "a"); got.Name != "a" || err != nil {
+		t.Errorf("a repaired member that is named: got %q, %v", got.Name, err)
+	}
+}
+
 //evidence:restore
 func TestRollbackLosesCommitsOnlyWithConsent(t *testing.T) {
 	for _, c := range []struct {

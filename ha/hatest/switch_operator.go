@@ -170,8 +170,11 @@ func (op *switchOperator) rollBackRestore() bool {
 	r, best := op.newRestore(), postgres.Position{}
 	r.Undoes, r.UndoneTimeline = cmp.Or(last.Undoes, last.ID), cmp.Or(last.UndoneTimeline, last.Timeline)
 	r.FormerEnd, r.FormerTimeline = last.FormerEnd, last.FormerTimeline
+	if last.Undoes != "" {
+		r.FailedMembers = strings.TrimPrefix(last.FailedMembers+","+last.Member, ",")
+	}
 	for _, n := range op.members {
-		if last.Undoes != "" && (n.name == last.Member || n.server.RefusesTimeline()) { // as with --member
+		if slices.Contains(strings.Split(r.FailedMembers, ","), n.name) {
 			continue
 		}
 		former := n.server.Former(r.Undoes)
