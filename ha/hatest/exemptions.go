@@ -55,7 +55,9 @@ var (
 		"the winner has not read its member key yet, within 10 s of a fault")
 	exemptMayNotLead = newExemption("loss-standby-may-not-lead", "C6",
 		"its tags, disk, watchdog, /sync or /failsafe bar it, or it has no member key")
-	exemptNamesake = newExemption("loss-standby-shares-name", "A11", "while both agents run")
+	exemptNamesake     = newExemption("loss-standby-shares-name", "A11", "while both agents run")
+	exemptReplacedData = newExemption("loss-standby-data-replaced", "C6",
+		"its server is stopped, and an upgrade or its rollback has given the cluster another system identifier")
 )
 
 // A client sees a row that only a crashed primary has.
@@ -142,6 +144,18 @@ var (
 		"the leader lacks the store or SQL, or the standby cascades, exits or lacks the store")
 )
 
+// Members wait for each other.
+var (
+	exemptWaitForReplay = newExemption("cycle-member-replays", "safety 15.1",
+		"in vacant.undecided or vacant.stopped-first, while the awaited server has not found the end of its WAL")
+	exemptEarlierElection = newExemption("cycle-of-earlier-election", "safety 15.1",
+		"one of the waits ended when a member took the leader key; for the three seconds in which it is still shown")
+)
+
+// An agent exits late.
+var exemptShortenedFreeze = newExemption("exit-after-shortened-freeze", "C12",
+	"the simulator has ended a freeze early, but holds the agent's calls back until the planned end")
+
 // The history ends, because no command helps. No agent can notice the first two. In the others no
 // member has usable data.
 var (
@@ -157,8 +171,7 @@ var (
 // A healthy server is stopped.
 var (
 	exemptGuardInMaintenance = newExemption("stop-guard-in-maintenance", "C18",
-		"its agent was frozen or lacked the key until a second ago, or carries out an order, or did so "+
-			"until the pause's end time")
+		"its agent was frozen or lacked the key until a second ago, or carries out an order")
 	exemptWatchdogReset = newExemption("stop-watchdog-reset", "C3",
 		"the agent was dead, frozen, or new and unable to rule out writes; the device failed; "+
 			"or processes outlived the postmaster or SIGKILL")
@@ -172,10 +185,12 @@ var (
 var (
 	exemptEndedSession = newExemption("spared-session-ended-early", "A1",
 		"in a store that records no renewals, until the leader has noticed, and its server is down")
-	exemptUnguarded = newExemption("spared-guard-gone", "A4", "until a new guard is armed")
-	exemptResuming  = newExemption("spared-maintenance-ends", "C18", "until the primary's guard is armed again")
-	exemptNewAgents = newExemption("spared-restore-of-store", "A8", "while an agent is down, or has not read the store")
-	exemptLastCopy  = newExemption("spared-last-copy", "C17",
+	exemptUnguarded   = newExemption("spared-guard-gone", "A4", "until a new guard is armed")
+	exemptResuming    = newExemption("spared-maintenance-ends", "C18", "until the primary's guard is armed again")
+	exemptNewAgents   = newExemption("spared-restore-of-store", "A8", "while an agent is down, or has not read the store")
+	exemptCleanOutage = newExemption("spared-clean-outage", "C13",
+		"a fault that was drawn for maintenance mode, while the store alone is meant to fail")
+	exemptLastCopy = newExemption("spared-last-copy", "C17",
 		"no disk is replaced while it has the only sound copy, or another was just replaced")
 )
 

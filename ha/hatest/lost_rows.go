@@ -190,7 +190,7 @@ func (w *World) recordElection(a *agent) {
 		case n.memberName == a.n.memberName || n.agent == nil || n.hasOtherDatabaseThan(a.n):
 			continue
 		case w.isAboutToStart(n, a):
-			e.standbys = append(e.standbys, standbySnapshot{name: n.name, log: n.server.Log()})
+			e.standbys = append(e.standbys, standbySnapshot{n.name, n.server.Log(), w.whyDataAreReplaced(n)})
 			continue
 		case !isStandby:
 			continue
@@ -214,13 +214,19 @@ func (w *World) isAboutToStart(n *node, a *agent) bool {
 	if err != nil || !isStopped || c.Sync != nil || d.set.StandbyCluster || n.isPatroni || a.n.isPatroni {
 		return false
 	}
-	wasUpgraded := w.upgrades.committed != "" && c.Initialize != nil
-	if id := n.systemID(); wasUpgraded && id != "" && id != c.Initialize.SystemID {
-		return false // an upgrade or its rollback has replaced these data
-	}
 	isUnpublished := n == w.lastHolder && uint64(a.n.server.Position().LSN) >= c.Status.Optime
 	return d.isCandidate(n) && !isUnpublished && !w.keysBar(&c, n) && !w.hasRunningNamesake(n) &&
 		!w.areDisconnected(n, a.n) && n.election.at.Before(p.at)
+}
+
+// whyDataAreReplaced returns an exemption if the data of n can never lead the cluster again.
+func (w *World) whyDataAreReplaced(n *node) exemption {
+	c, err := w.cluster()
+	wasUpgraded := err == nil && w.upgrades.committed != "" && c.Initialize != nil
+	if id := n.systemID(); wasUpgraded && id != "" && id != c.Initialize.SystemID {
+		return exemptReplacedData
+	}
+	return ""
 }
 
 // whyPassedOver returns the exemption under which a may lead although n has more WAL.

@@ -81,11 +81,15 @@ func (w *World) judgeHang(l *node, d time.Duration, hitsAll bool) {
 		})
 	case d > replaced:
 		w.clock.After(replaced, func() {
-			hasCandidate := slices.ContainsFunc(w.nodes, func(n *node) bool { return n != l && !n.isBarred() })
-			if x := w.writableNode(); hasCandidate && w.isUndisturbedSince(began) && (x == nil || x == l) {
-				w.violate("the disk of %s has hung for %s, and no standby has taken over: %s",
-					l.name, replaced, w.describeNodes())
+			if x := w.writableNode(); x != nil && x != l || !w.isUndisturbedSince(began) {
+				return
 			}
+			if !slices.ContainsFunc(w.nodes, func(n *node) bool { return n != l && !n.isBarred() }) {
+				w.exempt(exemptNoCandidate)
+				return
+			}
+			w.violate("the disk of %s has hung for %s, and no standby has taken over: %s",
+				l.name, replaced, w.describeNodes())
 		})
 	}
 }

@@ -49,7 +49,8 @@ func (w *World) expectExit(a *agent, asked time.Time) {
 		switch {
 		case !a.alive():
 			return
-		case now.Before(a.n.pausedUntil) || now.Before(a.n.backlogUntil) || a.n.frozen:
+		case now.Before(a.n.pausedUntil) || a.n.frozen,
+			now.Before(a.n.backlogUntil) && w.exempt(exemptShortenedFreeze):
 			w.expectExit(a, now)
 			return
 		}

@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -19,50 +20,59 @@ func (n *node) yieldedTo() (*node, time.Time) {
 	if a == nil || n.isPatroni || w.isLossy {
 		return nil, time.Time{}
 	}
-	v := a.machine.View()
-	y := v.Internal.Yield
-	if v.Vacancy.Since.IsZero() || y.At.Before(v.Vacancy.Since) { // a member has taken the key since
-		return nil, time.Time{}
-	}
+	y := a.machine.View().Internal.Yield
 	other, at := w.node(y.To), a.toWorldTime(y.At)
 	if y.At.Equal(a.lastStepAt) {
 		at = w.clock.Now
 	}
-	if other == nil || w.clock.Now.Sub(at) >= state.YieldLifetime || w.areDisconnected(n, other) ||
-		a.awaitsReplay(other) {
+	if other == nil || w.clock.Now.Sub(at) >= state.YieldLifetime || w.areDisconnected(n, other) {
 		return nil, time.Time{}
 	}
 	return other, at
 }
 
-// awaitsReplay reports whether a waits, with a time limit, for the end of the replay on n. Nothing
-// that n waits for holds that up.
-func (a *agent) awaitsReplay(n *node) bool {
-	return a.rule == "vacant.undecided" && !a.machine.Brief().Until.IsZero() &&
-		n.agent != nil && !n.agent.machine.View().Local.LowerBound.IsZero()
+// whyWaitIsHarmless returns the exemption under which a may wait for n although n waits for a.
+// Nothing that n waits for holds its replay up.
+func (a *agent) whyWaitIsHarmless(n *node) exemption {
+	v := a.machine.View()
+	awaitsPosition := a.rule == "vacant.undecided" && !a.machine.Brief().Until.IsZero() ||
+		a.rule == "vacant.stopped-first"
+	switch {
+	case v.Vacancy.Since.IsZero() || v.Internal.Yield.At.Before(v.Vacancy.Since):
+		return exemptEarlierElection
+	case awaitsPosition && n.agent != nil && !n.agent.machine.View().Local.LowerBound.IsZero():
+		return exemptWaitForReplay
+	}
+	return ""
 }
 
 // checkNoCycle checks that n does not wait for a member that waits for n, directly or through
 // others (safety 15.1).
 func (w *World) checkNoCycle(n *node) {
 	cycle, confirmed := []string{n.name}, w.clock.Now
-	for next := n; ; {
-		var at time.Time
-		if next, at = next.yieldedTo(); next == nil || next != n && slices.Contains(cycle, next.name) {
+	var harmless exemption
+	for waiting := n; ; {
+		next, at := waiting.yieldedTo()
+		if next == nil || next != n && slices.Contains(cycle, next.name) {
 			n.inCycleSince = time.Time{}
 			return
 		}
 		if cycle = append(cycle, next.name); at.Before(confirmed) {
 			confirmed = at
 		}
-		if next == n {
+		harmless = cmp.Or(harmless, waiting.agent.whyWaitIsHarmless(next))
+		if waiting = next; next == n {
 			break
 		}
+	}
+	if w.exempt(harmless) {
+		n.inCycleSince = time.Time{}
+		return
 	}
 	if n.inCycleSince.IsZero() {
 		n.inCycleSince = w.clock.Now
 	}
-	if confirmed.Sub(n.inCycleSince) > cycleSlack && !w.hasFaultyNamesake() {
+	if confirmed.Sub(n.inCycleSince) > cycleSlack && !(w.hasFaultyNamesake() && w.exempt(exemptSharedName)) {
 		w.violate("members wait for each other (%s): %s", strings.Join(cycle, " for "), w.describeNodes())
 	}
 }
