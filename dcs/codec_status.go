@@ -40,6 +40,7 @@ func decodeStatus(value []byte) (Status, []string) {
 	f.read("tanist_leader", &s.Leader)
 	f.read("tanist_timeline", &s.Timeline)
 	f.read("tanist_switches", &s.Switches)
+	f.read("tanist_unused_reservation", &s.UnusedReservation)
 	return s, f.problems()
 }
 

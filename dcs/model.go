@@ -279,6 +279,11 @@ type Status struct {
 	// Switches are the last lines of the history of Timeline, while /history lacks them. A leader
 	// may be gone before it has written that key.
 	Switches History `json:"tanist_switches,omitempty"`
+	// UnusedReservation says that Optime is the end of the WAL of Leader, which has handed over,
+	// and that no server has accepted writes since. A successor that releases the leader key
+	// without a promotion writes the version of its [Reserved] here. The statement is void as soon
+	// as that key has another version.
+	UnusedReservation Version `json:"tanist_unused_reservation,omitempty"`
 }
 
 // Failover is a request: with Leader a switchover, without it a failover.

@@ -66,7 +66,6 @@ type agent struct {
 
 	lastStepAt     time.Time      // when it last decided, by its own clock
 	hadOrder       bool           // before the last step, which may have ended the order
-	lastOrderAt    time.Time      // the last step before which it had an order, by its own clock
 	recordStarted  bool           // the flight record has its first checkpoint
 	lastLoggedItem ha.HistoryItem // the last item that a story has logged
 }
@@ -174,9 +173,6 @@ func (a *agent) step(e ha.Event) {
 	}
 	w.checkPunctual(a)
 	a.lastStepAt, a.hadOrder = a.now(), a.machine.View().Order != nil
-	if a.hadOrder {
-		a.lastOrderAt = a.lastStepAt
-	}
 	wasQueued := a.machine.View().Internal.CheckpointCall.Queued
 	requests, next := a.machine.Step(a.lastStepAt, e)
 	a.rule = a.machine.Brief().Reason.Rule

@@ -330,12 +330,12 @@ func (g *guard) isArmedAfterMaintenance() bool {
 }
 
 // couldNotBeDismissed reports whether the agent had no chance to dismiss this guard in maintenance
-// mode: it was frozen, carries out an order or did so until the mode's end time, or is a new one
-// that has not taken the leader key over. The guard then still acts (C18).
+// mode: it was frozen, carries out an order, or is a new one that has not taken the leader key
+// over. The guard then still acts (C18).
 func (g *guard) couldNotBeDismissed() bool {
 	n := g.n
 	v := n.agent.machine.View()
-	if end := v.Settings.PausedUntil; v.Order != nil || !end.IsZero() && !n.agent.lastOrderAt.Before(end) {
+	if v.Order != nil {
 		return true
 	}
 	if g.owner != n.agent {

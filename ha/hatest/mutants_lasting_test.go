@@ -47,6 +47,15 @@ func TestLastingMutantsInStories(t *testing.T) {
 				`cut b store; cut b a; store restore; advance 1m; config {}; advance 2m`,
 			leader: "nobody", wrongLeader: "a",
 		},
+		"a successor renews a proof that did not hold": {
+			mutant: withChangedAction(scripted, "leader.promote-failed", func(v *ha.View, a *ha.ReleaseKey) {
+				a.Request.Status = new(v.Store.Cluster.Status)
+				a.Request.Status.UnusedReservation = v.Store.Cluster.Reserved.Version
+			}),
+			config: `{"synchronous_mode":"on"}`,
+			script: "start c; advance 20s; fail pre_promotes b 100; kill host a; advance 50s",
+			leader: "nobody", wrongLeader: "c",
+		},
 		"a promotion that died leaves its own sync key": {
 			mutant: withChangedAction(scripted, "leader.start-failed", func(_ *ha.View, a *ha.ReleaseKey) {
 				a.Request.Sync = nil

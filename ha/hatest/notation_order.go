@@ -72,8 +72,9 @@ func parseScheduled(s *situationBuilder, w *wordScanner) {
 	s.v.Scheduled = &ha.ScheduledRestart{Restart: parseRestart(w), Postmaster: pm}
 }
 
-// parsePause: [until TIME] [ended TIME [lost LEADER]] [new-agent]: maintenance mode is in force, or
-// has ended, perhaps by a restore of the store; this agent has had a fence, unless it is new.
+// parsePause: [until TIME] [written TIME] [ended TIME [lost LEADER]] [new-agent]: maintenance mode
+// is in force, or has ended, perhaps by a restore of the store; when this agent has sent a write of
+// /config; this agent has had a fence, unless it is new.
 func parsePause(s *situationBuilder, w *wordScanner) {
 	s.v.Settings.Paused, s.v.Pause = true, ha.PauseView{Read: s.now.Add(-time.Minute), Since: s.now.Add(-time.Minute)}
 	s.v.Store.Cluster.Config.Raw = []byte(`{"pause":true}`)
@@ -84,6 +85,8 @@ func parsePause(s *situationBuilder, w *wordScanner) {
 		switch x := w.next(); x {
 		case "until":
 			s.v.Settings.PausedUntil = w.time()
+		case "written":
+			s.v.Pause.Internal.ConfigSent = w.time()
 		case "new-agent":
 			s.v.Fence.Order.At = time.Time{}
 		case "ended":

@@ -66,9 +66,31 @@ func (w *World) synchronousFault(n *node) {
 		w.logf("%s replays %d records late", n.name, n.server.Faults.Unapplied)
 	case 8:
 		w.loseLeaderAheadOf(n)
+	case 9:
+		w.handOverToRefusingSuccessor(n)
 	default:
 		w.ordinaryFault(n)
 	}
+}
+
+// handOverToRefusingSuccessor stops the leader's agent, while pre_promote refuses the first
+// attempts of some members. Another fault follows, so that it may strike between two attempts.
+func (w *World) handOverToRefusingSuccessor(n *node) {
+	l := w.writableNode()
+	if l == nil || l.isExemptFromFaults() {
+		return
+	}
+	for _, x := range w.nodes {
+		x.server.Faults.PrePromotes = w.rng.IntN(2)
+	}
+	l.lastFaultAt = w.clock.Now
+	w.stopAgent(l)
+	w.restartAgent(l, w.randDuration(5*time.Second, 60*time.Second))
+	w.clock.After(w.randDuration(0, 3*time.Second), func() {
+		if w.faultsActive && !w.isLeavingMaintenance() && !w.mustOutageStayClean() && w.rng.IntN(2) == 0 {
+			w.ordinaryFault(n)
+		}
+	})
 }
 
 // crashWhileCommitsWait kills the primary's postmaster while it has rows that no standby has. The

@@ -52,12 +52,13 @@ func pauseOldFence(now time.Time, v *state.View) Verdict {
 }
 
 // pauseFence disarms the fence: in maintenance mode the server keeps running without its agent and
-// without the DCS.
+// without the DCS. After the end time of the mode, the fence stays armed only while the DCS answers,
+// or if the write that ends the mode has been sent.
 func pauseFence(now time.Time, v *state.View) Verdict {
 	if !v.Self.Fenced || !v.Fence.Armed {
 		return pass("no fence is armed")
 	}
-	if primaryEndsPause(now, v) {
+	if primaryEndsPause(now, v) && (mayHaveEndedPause(v) || hasReadSincePauseEnd(v)) {
 		return pass("the fence is armed for the end of maintenance mode")
 	}
 	return act("disarming the fence so that the server can outlive its agent",
@@ -121,7 +122,7 @@ func pauseEndFence(now time.Time, v *state.View) Verdict {
 	case v.Fence.Armed: // it is extended until the mode has ended
 	case s.Problem != "" || s.Urgent || !v.IsLaneFree(state.LaneStore):
 		return pass("the DCS has to be read first")
-	case s.Sent.Before(v.Settings.PausedUntil):
+	case !hasReadSincePauseEnd(v):
 		return act("maintenance mode has reached its end time: checking for an extension", state.LoadCluster{})
 	}
 	return act("maintenance mode has reached its end time: arming the fence first", state.ArmFence{Order: o})
@@ -157,6 +158,8 @@ func pauseOver(now time.Time, v *state.View) Verdict {
 		return pass("the DCS refuses the change, and the agent is shutting down")
 	case primaryEndsPause(now, v) && awaitsFence(now, v):
 		return pass("the fence has to be armed first")
+	case primaryEndsPause(now, v) && !mayHaveEndedPause(v) && !hasReadSincePauseEnd(v):
+		return pass("the DCS has to answer first, because a write without an answer keeps the fence armed")
 	}
 	return act("maintenance mode has reached its end time", resumeConfigWrite(v))
 }

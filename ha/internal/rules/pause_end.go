@@ -30,6 +30,19 @@ func primaryEndsPause(now time.Time, v *state.View) bool {
 	return storeHasPause(v) && !leavesPauseUnended(v) && !pauseKeepsPromotedServer(v)
 }
 
+// mayHaveEndedPause reports whether a write that ends maintenance mode may be on its way to the
+// DCS. An agent that has first seen the mode after its end time does not know what its predecessor
+// has sent.
+func mayHaveEndedPause(v *state.View) bool {
+	return !latest(v.Pause.Internal.ConfigSent, v.Pause.Read).Before(v.Settings.PausedUntil)
+}
+
+// hasReadSincePauseEnd reports whether the DCS answers, and was read after the end time of
+// maintenance mode.
+func hasReadSincePauseEnd(v *state.View) bool {
+	return v.Store.Problem == "" && !v.Store.Sent.Before(v.Settings.PausedUntil)
+}
+
 // leavesPauseUnended reports whether the agent is shutting down, and a read shows that its last
 // write has failed. A store may refuse writes for long, as a full etcd does.
 func leavesPauseUnended(v *state.View) bool {

@@ -26,6 +26,8 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 		r.Status = lastStatus(v, postgres.Position{Timeline: timeline, LSN: h.End - h.Internal.Padding}, history)
 	} else if end := unpublishedEnd(v); end.LSN != 0 {
 		r.Status = lastStatus(v, end, state.HistoryOf(&v.Local.Obs, end.Timeline))
+	} else if !mayHaveUsedKey(v) {
+		r.Status = v.RenewedProof()
 	}
 	return state.ReleaseKey{Request: r}
 }

@@ -125,10 +125,16 @@ func syncStep(v *state.View, s synchronous.Step) Verdict {
 // server has accepted a write. Members that could have led instead may then do so. It is nil if
 // /sync stays as it is.
 func syncKeyToRestore(v *state.View) *dcs.Sync {
-	if v.MayWrite() || !v.Local.Obs.Standby || v.MayHavePromoted() {
+	if mayHaveUsedKey(v) {
 		return nil
 	}
 	return v.Lease.SyncBefore
+}
+
+// mayHaveUsedKey reports whether the server may be accepting writes, or may have done so since it
+// was last seen as a standby.
+func mayHaveUsedKey(v *state.View) bool {
+	return v.MayWrite() || !v.Local.Obs.Standby || v.MayHavePromoted()
 }
 
 // isSyncStandby reports whether this standby is in /sync, so that a leader relies on it.

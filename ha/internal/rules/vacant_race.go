@@ -146,6 +146,11 @@ func whyAheadMemberWaits(v *state.View, r *race) string {
 	case lagOf(c, r.aheadPosition) > limit && lagBehindLastLeader(v) <= limit:
 		return ", but its timeline is missing too many commits of the last leader" +
 			failoverHint(v, "to keep those commits", "the commits on the timeline of "+r.ahead)
+	case awaited == v.Self.Name && !v.Local.LowerBound.IsZero():
+		// Neither may give way: our WAL may go on beyond theirs, or be damaged (safety 15.1).
+		return ", and it is waiting until this server has found the end of its WAL (hint: if the replay does not " +
+			"advance, tanistctl failover --candidate " + r.ahead + " promotes that member, and the commits that " +
+			"only this node has are lost)"
 	case awaited != "" && c.Member(awaited) == nil:
 		return ", and it is waiting for " + awaited
 	}
@@ -157,7 +162,7 @@ func whyAheadMemberWaits(v *state.View, r *race) string {
 // replaced, unless a rollback has chosen it and it has all WAL from before the restore. Such a node
 // is promoted only if an operator names it as the candidate. A node that has received all WAL of a
 // leader that handed over is missing nothing: it is promoted if the intended successor has not
-// taken over within handover_timeout.
+// taken over within handover_timeout, or has released the leader key without a promotion.
 func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	key := v.SyncKey()
 	if key.Leader == "" && !state.IsForked(v) {
@@ -173,10 +178,9 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	if may {
 		return pass(why)
 	}
-	if v.Vacancy.Internal.HandedOver && !v.Vacancy.Unseen && hasReportedWAL(v) {
-		if end := v.Vacancy.Since.Add(v.Settings.HandoverTimeout); v.Before(now, end) {
-			return wait("this node has all WAL of %s, but a synchronous standby goes first",
-				v.Vacancy.LastName).until(end)
+	if last, headStart := leaderWhoseWALIsHere(v); last != "" {
+		if end := v.Vacancy.Since.Add(headStart); v.Before(now, end) {
+			return wait("this node has all WAL of %s, but a synchronous standby goes first", last).until(end)
 		}
 		return pass("this node has all WAL of the last leader, whose successor has not taken over")
 	}
@@ -187,6 +191,20 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	return r.waitFor("this node is not eligible for promotion: %s; if %s cannot come back, tanistctl failover "+
 		"--candidate %s promotes it anyway, and the commits that it is missing are lost",
 		why, key.Voters.With(key.Leader).Without(v.Self.Name), v.Self.Name)
+}
+
+// leaderWhoseWALIsHere names the last leader that has accepted writes, if it has handed over and
+// this node has received all of its WAL. headStart is how long synchronous standbys go first. It is
+// short after a failed attempt, or the member that failed would always be the next to try.
+func leaderWhoseWALIsHere(v *state.View) (name string, headStart time.Duration) {
+	self, _ := state.LocalPosition(&v.Local)
+	switch status := &v.Store.Cluster.Status; {
+	case v.Vacancy.Internal.HandedOver && !v.Vacancy.Unseen && hasReportedWAL(v):
+		return v.Vacancy.LastName, v.Settings.HandoverTimeout
+	case v.IsProofRenewed() && uint32(self.Timeline) == status.Timeline && lagBehindLastLeader(v) <= 0:
+		return status.Leader, successorHeadStart
+	}
+	return "", 0
 }
 
 // vacantPriority lets a member with as much WAL go first if it is fitter, for example because

@@ -125,11 +125,15 @@ func vacantStoppedFirst(now time.Time, v *state.View) Verdict {
 	}
 	why := "this node was shut down while %[1]s was the primary: waiting for %[1]s, which may have accepted more " +
 		"commits%[2]s"
-	if isKnown {
+	condition := "if " + last + " cannot come back"
+	switch {
+	case isKnown:
 		why = "%[1]s, the last primary, is ahead by more than maximum_lag_on_failover: waiting for it, as it has " +
 			"commits that this node is missing%[2]s"
+	case hasAnswered && p.Answer.LowerBound:
+		condition = "if the replay on " + last + " does not advance"
 	}
-	return wait(why, last, failoverHint(v, "if "+last+" cannot come back", "those commits")).yieldingTo(last)
+	return wait(why, last, failoverHint(v, condition, "those commits")).yieldingTo(last)
 }
 
 // hasLeftWithPublishedEnd reports whether a former leader could still reach the DCS when it shut

@@ -51,6 +51,7 @@ func (a AcquireKey) foldBegin(now time.Time, v *View, _ uint64) {
 		return
 	}
 	v.Lease = Lease{State: LeaseDoubt, Decided: now, Timeline: postgres.Timeline(a.Request.Timeline)}
+	v.Lease.Internal.HasProof = acquiresWithProof(v, a.Request)
 }
 
 // foldRequestUnanswered marks a request as failed when we ask for the leader key that we have
@@ -100,6 +101,12 @@ func (a CancelTask) foldBegin(now time.Time, v *View, _ uint64) {
 		t := *v.Task
 		t.Cancelled, t.CancelledAt, t.Internal.Overdue = a.Cause, now, a.Overdue
 		v.Task = &t
+	}
+}
+
+func (WriteConfig) foldBegin(now time.Time, v *View, _ uint64) {
+	if !v.Pause.Read.IsZero() {
+		v.Pause.Internal.ConfigSent = now
 	}
 }
 

@@ -25,7 +25,7 @@ func foldFailedPromotion(v *View) {
 // foldStartAfterPromotion gives up that proof, as a start writes standby.signal again.
 func foldStartAfterPromotion(v *View) {
 	if v.MayHavePromoted() {
-		v.Lease.SyncBefore = nil
+		v.Lease.forgetUnusedKey()
 	}
 	v.Local.PromotionAsked = postgres.Postmaster{}
 }

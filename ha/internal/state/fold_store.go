@@ -356,7 +356,7 @@ func (e Acquired) fold(now time.Time, v *View) {
 			Timeline: timeline,
 			Auth:     Authority{Sent: began, TTL: e.Held.TTL},
 
-			Internal: LeaseInternal{StatusOmitted: timeline == 0},
+			Internal: LeaseInternal{StatusOmitted: timeline == 0, HasProof: v.Lease.Internal.HasProof && !held},
 		}
 		if held {
 			v.Lease.Auth = longerAuthority(before, v.Lease.Auth)

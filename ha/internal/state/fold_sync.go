@@ -121,7 +121,7 @@ func (a WriteSync) foldBegin(_ time.Time, v *View, _ uint64) {
 // foldSyncBefore forgets the saved /sync as soon as the server may have taken writes.
 func foldSyncBefore(v *View) {
 	if !v.Local.Obs.Standby {
-		v.Lease.SyncBefore = nil
+		v.Lease.forgetUnusedKey()
 	}
 }
 

@@ -66,6 +66,9 @@ type LeaseInternal struct {
 	Optime uint64 `json:",omitempty"`
 	// StatusFailures is how many renewals with /status have failed in a row.
 	StatusFailures int `json:",omitempty"`
+	// HasProof means that /status had the end of all WAL when the key was acquired. It is kept
+	// until our server may have accepted writes.
+	HasProof bool `json:",omitempty"`
 }
 
 // maxReserveAttempts is how many renewals may fail to reserve a timeline before the leader key is

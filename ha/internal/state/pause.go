@@ -23,6 +23,9 @@ type PauseView struct {
 // PauseInternal is the part of [PauseView] that is not API.
 type PauseInternal struct {
 	Lost LostPause `json:",omitzero"`
+	// ConfigSent is when this node last sent a write of /config in maintenance mode. Such a write
+	// may have ended the mode.
+	ConfigSent time.Time `json:",omitzero"`
 }
 
 // LostPause says that the store was restored in maintenance mode. That ends the mode unchecked, or
