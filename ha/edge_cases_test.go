@@ -286,6 +286,33 @@ func TestSourceOfACloneHasGone(t *testing.T) {
 	assertDecision(t, situation(t, strings.Replace(text, "leader c\n", "leader none\n", 1), from("b")), "task.running")
 }
 
+// A frozen server keeps its connections, and its agent keeps the member key.
+func TestRewindFromAFormerLeader(t *testing.T) {
+	const text = "me a\nlocal unfinished rewind\nleader c\nmember b replica stopped\nmember c primary running\n" +
+		"task rewind since -600s"
+	const cancelled = "task.pointless: cancelling the rewind: its source, b, sends nothing, and c is now the leader"
+	copying, stalled := &postgres.Progress{Done: 1 << 20, Rate: 1}, &postgres.Progress{Done: 1 << 20}
+	for name, c := range map[string]struct {
+		source, want string
+		leaderAge    time.Duration
+		reported     *postgres.Progress
+	}{
+		"no progress":        {"b", cancelled, time.Minute, nil},
+		"the same figure":    {"b", cancelled, time.Minute, stalled},
+		"it still copies":    {"b", "task.running", time.Minute, copying},
+		"a very new leader":  {"b", "task.running", 29 * time.Second, nil},
+		"the source is back": {"c", "task.running", time.Minute, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			assertDecision(t, situation(t, text, func(now time.Time, v *ha.View) {
+				v.Task.Task.Upstream, v.Rejoin.Since = &postgres.Upstream{Name: c.source}, now.Add(-c.leaderAge)
+				phase := postgres.Phase{Name: postgres.PhaseProgress, Progress: c.reported}
+				*v = ha.Fold(now, *v, ha.TaskPhase{ID: v.Task.ID, Phase: phase})
+			}), c.want)
+		})
+	}
+}
+
 // Two unreachable members whose polls alternate do not block an election forever.
 func TestUnreachableMembersDoNotBlockElection(t *testing.T) {
 	assertDecision(t, situation(t, `

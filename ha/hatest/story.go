@@ -110,6 +110,7 @@ func (w *World) logDecision(a *agent, before ha.Reason) {
 //	no-pre-promote NODE   its pre_promote is not installed
 //	older NODE            agents that start there are of release 0.7.0, as to who is unfit
 //	hang-disk NODE TIME   its disk hangs
+//	hang-kernel NODE TIME as hang-disk, and its server outlives SIGKILL meanwhile
 //	starve NODE TIME      its agent's timers fire late, and its standby is slow after a start
 //	slow-reads NODE TIME  its agent's reads of the data directory time out
 //	hang-archive NODE     its restore_command hangs
@@ -178,6 +179,10 @@ var storyCommands = map[string]func(*Story, *wordScanner) string{
 	"slow-reads":  nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.slowReads(n, w.duration()) }),
 	"no-pre-promote": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
 		n.fitness.defect, n.server.Faults.PrePromotes = postgres.PrePromoteMissing, math.MaxInt
+	}),
+	"hang-kernel": nodeCommand(func(s *Story, w *wordScanner, n *node) {
+		s.w.hangDisk(n, w.duration())
+		n.server.HangDisk(0, true)
 	}),
 	"hang-archive": nodeCommand(func(_ *Story, _ *wordScanner, n *node) {
 		n.server.Faults.HungArchive = true

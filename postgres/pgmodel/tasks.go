@@ -409,7 +409,7 @@ func (j *Job) rewind() {
 // end, where the source was when the copy began.
 func (j *Job) copyForRewind(end postgres.LSN) {
 	s := j.s
-	j.after(100*time.Millisecond, 2*time.Second+s.Faults.Slow, func() {
+	j.afterSourceAnswers(100*time.Millisecond, 2*time.Second+s.Faults.Slow, func() {
 		up := j.primary()
 		if up == nil {
 			j.fail(errors.New("pg_rewind lost its source"))
@@ -421,6 +421,18 @@ func (j *Job) copyForRewind(end postgres.LSN) {
 			s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskRewind
 		}
 		j.finish(postgres.Outcome{}, err)
+	})
+}
+
+// afterSourceAnswers is like after, but also waits while the source outlives SIGKILL. Its kernel
+// keeps the connection open meanwhile.
+func (j *Job) afterSourceAnswers(least, most time.Duration, f func()) {
+	j.after(least, most, func() {
+		if up := j.source(); up != nil && up.BeingKilled() {
+			j.afterSourceAnswers(hangPollInterval, hangPollInterval, f)
+			return
+		}
+		f()
 	})
 }
 

@@ -22,8 +22,9 @@ func taskApplies(_ time.Time, v *state.View) (bool, string) {
 }
 
 // taskPointless cancels work that is no longer useful: work that keeps the server out of an
-// election, a clone or rewind whose source is gone while another member is the leader, the clone of
-// a standby leader when a member with data has to take over, a start before a rewind that takes ten
+// election, a clone or rewind whose source is gone while another member is the leader, a rewind
+// that has copied nothing for 30 seconds since another member became the leader, the clone of a
+// standby leader when a member with data has to take over, a start before a rewind that takes ten
 // minutes, and a leader's start that exceeds primary_start_timeout while another member could take
 // over.
 func taskPointless(now time.Time, v *state.View) Verdict {
@@ -47,12 +48,7 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 		return act("the standby cluster was promoted, or a failover is requested: cancelling the clone",
 			state.CancelTask{Task: t.ID, Cause: "another member has to take over"})
 	case t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskRewind:
-		up, l := t.Task.Upstream, v.OtherLeader()
-		fromOtherMember := up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName
-		if fromOtherMember && v.Store.Cluster.Member(up.Name) == nil {
-			return act("the source of the clone or rewind is gone: "+up.Name,
-				state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
-		}
+		return cancelWithoutSource(now, v)
 	case isStartBeforeRewind(t.Task) && !v.Before(now, t.Since.Add(startBeforeRewindTimeout)):
 		return act("the crashed standby has not recovered in time: leaving that to the rewind",
 			state.CancelTask{Task: t.ID, Cause: "the recovery takes too long", Overdue: true})
@@ -66,6 +62,29 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 		case len(polls) > 0:
 			return act("the server takes longer to start than primary_start_timeout: looking for a candidate", polls...)
 		}
+	}
+	return pass("the task is still needed")
+}
+
+// rewindSilenceLimit is how long a rewind from a former leader may copy nothing. A running copy
+// reports its progress every five seconds.
+const rewindSilenceLimit = 30 * time.Second
+
+// cancelWithoutSource cancels a clone or rewind whose source is not the leader and will send nothing
+// more. A member key does not prove that the server works: if it is frozen, or its disk hangs, its
+// kernel keeps the connection open. A rewind that still copies is left alone, because an
+// interruption costs a clone. That is possible if the source was the leader of a standby cluster.
+func cancelWithoutSource(now time.Time, v *state.View) Verdict {
+	t, up, l := v.Task, v.Task.Task.Upstream, v.OtherLeader()
+	switch {
+	case up == nil || l == nil || l.Name == up.Name || up.Name == state.RemoteName:
+	case v.Store.Cluster.Member(up.Name) == nil:
+		return act("the source of the clone or rewind is gone: "+up.Name,
+			state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
+	case t.Task.Kind == postgres.TaskRewind &&
+		!v.Before(now, latest(v.Rejoin.Since, t.Internal.Copied).Add(rewindSilenceLimit)):
+		why := "its source, " + up.Name + ", sends nothing, and " + l.Name + " is now the leader"
+		return act("cancelling the rewind: "+why, state.CancelTask{Task: t.ID, Cause: why})
 	}
 	return pass("the task is still needed")
 }

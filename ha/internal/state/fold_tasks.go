@@ -85,6 +85,9 @@ func (e TaskPhase) fold(now time.Time, v *View) {
 	switch e.Phase.Name {
 	case postgres.PhaseProgress:
 		t.Text = e.Phase.Text
+		if p := e.Phase.Progress; p != nil && p.Rate > 0 {
+			t.Internal.Copied = now
+		}
 	case postgres.PhaseDrain: // Phase stays empty, as clients still work
 		if t.DrainAt = now; v.Routers.Count > 0 {
 			t.Text = "routers are still finishing their transactions"

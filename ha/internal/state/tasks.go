@@ -26,6 +26,8 @@ type TaskView struct {
 // TaskInternal is the part of [TaskView] that is not API.
 type TaskInternal struct {
 	Overdue bool `json:",omitempty"` // it was cancelled for taking too long
+	// Copied is when a clone or rewind last reported that it is copying data.
+	Copied time.Time `json:",omitzero"`
 	// Forgotten is set for a wipe that may still keep the data.
 	Forgotten *forgotten `json:",omitempty"`
 }
