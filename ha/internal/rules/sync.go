@@ -93,10 +93,18 @@ func syncObserveInterval(v *state.View) time.Duration {
 	interval := max(v.Local.Sent.Sub(since)/8, awaitPollInterval)
 	applying := v.SyncPhase().IsApplying()
 	if interval < time.Second && (applying || v.Local.Obs.Held ||
-		v.IsPrimary() && nextSyncStep(v).Do == synchronous.Wait) {
+		v.IsPrimary() && (nextSyncStep(v).Do == synchronous.Wait || awaitsFirstVoter(v))) {
 		return interval
 	}
 	return time.Second
+}
+
+// awaitsFirstVoter reports whether no voter of a quorum streams yet, as after a promotion. The first
+// one lets the leader drop the others from /sync. Until then an election needs the vote of the former
+// leader, which has none while it is rewound.
+func awaitsFirstVoter(v *state.View) bool {
+	key, sql := v.SyncKey(), v.Local.Obs.SQL
+	return key.Quorum > 0 && sql != nil && len(key.Voters.Both(v.SyncTarget(sql).Active)) == 0
 }
 
 // syncOpen lets a crashed server accept client connections once the synchronous standbys have all
