@@ -122,7 +122,7 @@
 // # What is guaranteed
 //
 // While the assumptions below hold (docs/internals/safety.md has the argument; "safety 3.2" in a
-// comment is a number there):
+// comment is a numbered statement, to which the index of that page leads):
 //
 //   - A node lets its server accept writes only under [Authority]: the leader key was confirmed to
 //     be its own, and that confirmation, dated from the moment before it was requested, is younger

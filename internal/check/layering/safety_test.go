@@ -16,6 +16,8 @@ var (
 	claimHeading = regexp.MustCompile(`(?m)^(?:\*\*(\d+\.\d+)\*\*|##? (\d+)\.) `)
 	bareCitation = regexp.MustCompile(`\((\d+(?:\.\d+)?(?:, \d+(?:\.\d+)?)*)(?:, [AC]\d+)*\)`)
 	indexLink    = regexp.MustCompile(`\[(\d+)\. [^\]]+\]\(safety/([a-z]+\.md)`)
+	functionLink = regexp.MustCompile("\\[`(?:(\\w+)\\.)?(\\w+)`\\]\\(\\.\\./\\.\\./([^)]+\\.go)\\)")
+	assumption   = regexp.MustCompile(`(?m)^\*\*(A\d+)\. `)
 	lineBreak    = regexp.MustCompile(`\n\s*(?://|#)?\s*`)
 )
 
@@ -98,5 +100,42 @@ func TestCitationsOfTheSafetyArgument(t *testing.T) {
 	})
 	if cited < 50 {
 		t.Errorf("only %d citations are seen: is the pattern still right?", cited)
+	}
+}
+
+// A reviewer checks the first page against the code, so each function must be in the file that the
+// page links to.
+func TestFunctionsOfTheSafetyArgument(t *testing.T) {
+	named := 0
+	for _, m := range functionLink.FindAllStringSubmatch(readFile(t, "docs/internals/safety.md"), -1) {
+		receiver, function, file := m[1], m[2], m[3]
+		if function == "go" { // the link's text is the name of the file
+			continue
+		}
+		named++
+		declaration := `(?m)^func ` + function + `\(`
+		if receiver != "" {
+			declaration = `(?m)^func \(\w+ \*?` + receiver + `\) ` + function + `\(`
+		}
+		if !regexp.MustCompile(declaration).MatchString(readFile(t, file)) {
+			t.Errorf("docs/internals/safety.md names %s, but that file does not declare it", m[0])
+		}
+	}
+	if named < 20 {
+		t.Errorf("only %d functions are seen: is the pattern still right?", named)
+	}
+}
+
+// A new assumption may be a new way to split brain, and the first page claims to list them all.
+func TestSafetyArgumentNamesEachAssumption(t *testing.T) {
+	_, page, _ := strings.Cut(readFile(t, "docs/internals/safety.md"), "\n## The assumptions\n")
+	all := assumption.FindAllStringSubmatch(readFile(t, "docs/internals/claims.md"), -1)
+	if len(all) == 0 {
+		t.Fatal("no assumption is seen: is the pattern still right?")
+	}
+	for _, m := range all {
+		if !regexp.MustCompile(`\b` + m[1] + `\b`).MatchString(page) {
+			t.Errorf("docs/internals/safety.md does not say what depends on %s", m[1])
+		}
 	}
 }
