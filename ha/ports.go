@@ -182,8 +182,10 @@ type Peers interface {
 	Failsafe(ctx context.Context, members map[string]string, ask FailsafeAsk) []FailsafeAnswer
 }
 
-// Fence ends the server at a set time, whatever happens to the agent (safety section 5). ha/guard
-// implements it by a process of its own.
+// Fence stops the local PostgreSQL server before the leader lease expires, even if the agent is
+// dead or frozen (safety section 5). It acts only on its own host: it does not power off another
+// machine, as a fencing device would. Package guard implements it with a separate process, which
+// the manual calls the guard, and which ps shows as server-guard.
 //
 // If it also has the method FiredEarlier() uint64, which must not block, [Status] counts those
 // stops of the server too: the ones that were reported to no agent, or to an earlier one.

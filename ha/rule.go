@@ -22,7 +22,9 @@ type Rule struct {
 // [Rulebook.Insert].
 func Wait(why string, until time.Time) Verdict { return rules.Wait(why, until) }
 
-// RuleID is the stable name of a rule, for example "vacant.behind".
+// RuleID is the stable name of a rule, for example "vacant.behind". The part before the dot is the
+// rule's section: "vacant" has the rules for a cluster without a leader. The log and tanistctl
+// explain show the id of each decision, and docs/reference/rules.md describes each rule.
 type RuleID = nodeapi.RuleID
 
 // Reason is why a decision was made: the id of the Rule, and a sentence (Text).

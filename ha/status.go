@@ -84,7 +84,8 @@ type Status struct {
 	// leave its position out, so that it is no vote.
 	Replaced bool
 
-	// Unswept says that the primary has crashed, and that its leftover backends may still commit.
+	// Unswept says that the primary has crashed, and that the agent has not yet killed the backends
+	// that may have outlived the postmaster. They could still acknowledge commits.
 	Unswept bool
 
 	Delayed       bool   // the server is a standby with recovery_min_apply_delay, and has WAL left to replay

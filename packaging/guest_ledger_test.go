@@ -62,8 +62,8 @@ func (l *ledger) awaitStandbys(synchronous bool) {
 	})
 }
 
-// rows reads the primary's rows. It retries, because a starved guest can miss its readiness probes
-// just after a promotion, and then leaves its Service for a few seconds.
+// rows reads the primary's rows. It retries, because an overloaded guest can miss its readiness
+// probes just after a promotion, and then leaves its Service for a few seconds.
 func (l *ledger) rows() (present map[writers.Row]bool) {
 	eventually(l.t, "the rows can be read", func() (err error) {
 		present, err = writers.PresentAt(l.t.Context(), l.primary)

@@ -1,12 +1,14 @@
 package postgres
 
-// Ailment is a health problem of a server or its disks. The server may still be running.
+// Ailment is a health problem of a server or its disks, such as a full disk or an archive_command
+// that fails. The server may still be running. The driver reports each problem in
+// [Observation].Ails for as long as it lasts, and the rules decide whether to act on it.
 type Ailment struct {
 	Kind  AilmentKind `json:"kind"`
 	Cause string      `json:"cause"` // human-readable; it stays the same while nothing changes
 }
 
-// AilmentKind is a stable name, for metrics.
+// AilmentKind names a kind of health problem. The names appear in metrics, and never change.
 type AilmentKind string
 
 // The kinds of health problem.

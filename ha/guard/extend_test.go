@@ -91,7 +91,7 @@ func TestSilentGuardAndSpareAreReplaced(t *testing.T) {
 	spare.awaitExit(t)
 }
 
-func TestFrozenGuardDoesNotCountAsStarved(t *testing.T) {
+func TestFrozenGuardDoesNotCountAsShortOfCPU(t *testing.T) {
 	g, _ := newGuard(t)
 	if !g.AwaitsCPU() {
 		t.Error("a guard that has answered everything counts as silent")

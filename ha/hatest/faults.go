@@ -75,8 +75,8 @@ func (w *World) profileFault(n *node) time.Duration {
 		return w.branchFault()
 	case Late, Touches:
 		w.lateFault(n)
-	case starved:
-		w.starvedFault(n)
+	case throttled:
+		w.throttledFault(n)
 	case fetching:
 		w.fetchingFault(n)
 	case embedded:
@@ -369,7 +369,7 @@ func (w *World) endFaults() {
 		n.endSlowTasks()
 		n.refuseAgent(false)
 		n.storeCut, n.guardStartFailures, n.server.Faults = false, 0, pgmodel.Faults{}
-		n.guardsStarvedUntil = time.Time{}
+		n.guardsDelayedUntil = time.Time{}
 		for _, g := range n.guards {
 			g.frozenUntil = w.clock.Now
 			g.thaw()

@@ -53,7 +53,7 @@ func (f *fence) arm(r ha.Request, o ha.FenceOrder) {
 	f.sendOrder(f.guard, delay, pid, order, answer)
 	first := f.guard
 	f.a.at(w.clock.Now.Add(min(guardPatience, r.Deadline.Sub(w.clock.Now)/2)), func() {
-		if !answered && f.guard == first && !f.a.n.areGuardsStarved() {
+		if !answered && f.guard == first && !f.a.n.areGuardsDelayed() {
 			f.sendOrder(f.guard, f.replaceGuard(), pid, order, answer)
 		}
 	})

@@ -253,8 +253,8 @@ func (n *node) newGuard(a *agent) *guard {
 		}
 	}
 	g := &guard{n: n, id: n.w.guardCount, owner: a}
-	if n.areGuardsStarved() {
-		g.frozenUntil = n.guardsStarvedUntil
+	if n.areGuardsDelayed() {
+		g.frozenUntil = n.guardsDelayedUntil
 		n.w.clock.At(g.frozenUntil, g.thaw)
 	}
 	n.guards = append(live, g)
@@ -281,7 +281,7 @@ func (n *node) killGuard() {
 	}
 	n.w.logf("%s guard killed", n.name)
 	g.dead, n.isUnguarded = true, true
-	if answer := a.fence.answer; n.areGuardsStarved() { // a replacement has only a second
+	if answer := a.fence.answer; n.areGuardsDelayed() { // a replacement has only a second
 		a.at(n.w.clock.Now.Add(time.Second), func() { answer("no acknowledgement") })
 	}
 	n.w.clock.After(n.w.randDuration(200*time.Microsecond, time.Millisecond), func() {
@@ -300,14 +300,14 @@ func (n *node) freezeGuard(d time.Duration) {
 	n.w.clock.At(g.frozenUntil, g.thaw)
 }
 
-// starveGuards freezes the guard of the node's agent for a while, and any that would replace it.
-func (n *node) starveGuards(d time.Duration) {
+// delayGuards freezes the guard of the node's agent for a while, and any that would replace it.
+func (n *node) delayGuards(d time.Duration) {
 	n.freezeGuard(d)
 	n.w.logf("%s other guards get no CPU time either", n.name)
-	n.guardsStarvedUntil = n.w.clock.Now.Add(d)
+	n.guardsDelayedUntil = n.w.clock.Now.Add(d)
 }
 
-func (n *node) areGuardsStarved() bool { return n.w.clock.Now.Before(n.guardsStarvedUntil) }
+func (n *node) areGuardsDelayed() bool { return n.w.clock.Now.Before(n.guardsDelayedUntil) }
 
 // inMaintenance reports whether the node's agent is in maintenance mode, or was a moment ago, so
 // that actions from then may still be in progress.

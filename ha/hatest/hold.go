@@ -192,7 +192,7 @@ func (w *World) needInOutage(due exemption) *need {
 func (w *World) lastChangeAt() (last time.Time) {
 	for _, n := range w.nodes {
 		ends := []time.Time{last, n.lastFaultAt, n.pausedUntil, n.frozenUntil, n.slowUntil, n.deposedReplyUntil}
-		ends = append(ends, n.starvedUntil)
+		ends = append(ends, n.throttledUntil)
 		last = laterOf(slices.MaxFunc(ends, time.Time.Compare), laterOf(n.diskHangsUntil, n.slowReadsUntil))
 	}
 	if w.isLossy || w.storeRefuses || w.storeReadOnly || last.After(w.clock.Now) {

@@ -36,7 +36,7 @@ type node struct {
 	noFailover         bool
 	configureFailures  int       // how many of the next configuration writes fail with a full disk
 	guardStartFailures int       // how many of the next guards cannot be started
-	guardsStarvedUntil time.Time // see starveGuards
+	guardsDelayedUntil time.Time // see delayGuards
 	manuallyStoppedPID int       // the last postmaster that an operator stopped
 	slowUntil          time.Time // its server receives nothing until then, and stays connected
 	// backlogUntil is the planned end of a pause that was cut short. The actions that the agent
@@ -70,7 +70,7 @@ type node struct {
 	checkedPID     int           // the last postmaster whose rows were checked
 	refusesAgent   bool          // its server refuses the logins of its agent
 	diskHangsUntil time.Time     // the end of the last hang of its disk
-	starvedUntil   time.Time     // until then, its agent's timers fire late
+	throttledUntil time.Time     // until then, its agent's timers fire late
 	slowReadsUntil time.Time     // until then, its agent's reads of the data directory time out
 	slowWorkEndsAt time.Time     // see slowWorkUntil
 	snapshot       *pgmodel.Copy // of its disk; nil if none

@@ -75,7 +75,7 @@ var embeddedIncidents = []sharedFault{
 	{interrupts, (*World).loseTwoHosts},
 	{interrupts, (*World).shutDownInTurn},
 	{interrupts, (*World).unplugBriefly},
-	{interrupts, (*World).starve},
+	{interrupts, (*World).stallHost},
 	{interrupts, (*World).loseWitness},
 }
 
@@ -132,9 +132,9 @@ func (w *World) unplugBriefly(n *node, _ time.Duration) {
 	w.isolate(n, w.randDuration(ttl/2, ttl))
 }
 
-// starve stalls a host until its guard fires, but not until its key expires. It sends no WAL
+// stallHost stalls a host until its guard fires, but not until its key expires. It sends no WAL
 // meanwhile, and may be unable to start a new guard afterwards.
-func (w *World) starve(n *node, _ time.Duration) {
+func (w *World) stallHost(n *node, _ time.Duration) {
 	ttl := w.settings().TTL
 	w.cutAll(n, ttl)
 	w.pauseAgent(n, w.randDuration(ttl*6/10, ttl*8/10))

@@ -35,7 +35,7 @@ func (w *World) freezeFault(n *node) time.Duration {
 		switch {
 		case !n.hasActiveGuard():
 		case n.agent.fence.guard.id%2 == 0:
-			n.starveGuards(w.randFreezeDuration())
+			n.delayGuards(w.randFreezeDuration())
 		default:
 			n.freezeGuard(w.randFreezeDuration())
 		}

@@ -170,7 +170,7 @@ func Run(o Options) Result {
 		mix, o.Config = drawMix(o.Seed, o.Config)
 	case embedded:
 		mix, o.Config = drawEmbeddedModes(o.Seed, o.Config)
-	case lasting, switching, hungDisks, evicted, fetching, slowReading, starved:
+	case lasting, switching, hungDisks, evicted, fetching, slowReading, throttled:
 		mix, o.Config = drawModes(o.Seed, o.Config)
 	case StandbyCluster:
 		o.Config = string(editJSON([]byte(o.Config), followSource))

@@ -64,7 +64,7 @@ var profiles = []Profile{
 	Combined, StandbyCluster, Everything, Planned, Founding, Odd, Late, Branches, Stuck, Lingering, Freezes,
 	Failsafe, Watched, Wiped, Terms, Touches, Stale, Elections, Cached, Namesakes, Resized, Backends,
 	Operators, Synchronous, Mixed, restarted, routed, lasting, evicted, sited, switching, embedded,
-	unlisted, hungDisks, fetching, slowReading, starved,
+	unlisted, hungDisks, fetching, slowReading, throttled,
 }
 
 // seedsForProfile is how many seeds a profile gets. Combined and StandbyCluster have the ordinary

@@ -310,7 +310,7 @@ func storyFreeze(s *Story, w *wordScanner) string {
 	case what == "guard" && n.agent != nil:
 		n.freezeGuard(d)
 	case what == "guards" && n.agent != nil:
-		n.starveGuards(d)
+		n.delayGuards(d)
 	default:
 		w.failUnknownWord(what)
 	}

@@ -29,7 +29,8 @@ type PeerAnswer struct {
 	Writable     bool // it is running and not in recovery
 	// Leads means that its agent has authority. The server may be down and about to start.
 	Leads bool `json:",omitempty"`
-	// Unswept means that its primary has crashed, and leftover backends may still commit.
+	// Unswept means that the member's primary has crashed, and that its agent has not yet killed
+	// the backends that may have outlived the postmaster. They could still acknowledge commits.
 	Unswept bool `json:",omitempty"`
 	// Scope and SelfName are the cluster and the name that the agent reports; empty if it does not.
 	Scope          string            `json:",omitempty"`

@@ -24,7 +24,9 @@ type Self struct {
 	EmbeddedStore  bool `json:",omitempty"` // see ha.Config
 }
 
-// RuleID is the stable name of a rule, for example "vacant.behind".
+// RuleID is the stable name of a rule, for example "vacant.behind". The part before the dot is the
+// rule's section: "vacant" has the rules for a cluster without a leader. The log and tanistctl
+// explain show the id of each decision, and docs/reference/rules.md describes each rule.
 type RuleID string
 
 // Reason is why a decision was made.

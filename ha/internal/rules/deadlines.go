@@ -9,7 +9,7 @@ import (
 )
 
 // Timeouts of single requests. A renewal gets a third of the remaining authority, or half of it on
-// a starved node, so that there is time for another one (safety section 4).
+// a node that is short of CPU time, so that there is time for another one (safety section 4).
 const (
 	observeTimeout = 2 * time.Second
 	primaryTimeout = time.Second

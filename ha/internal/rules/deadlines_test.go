@@ -23,7 +23,7 @@ func lateLeader(left time.Duration, steps int) (time.Time, *state.View) {
 	return now, v
 }
 
-func TestTimeoutsOfAStarvedLeader(t *testing.T) {
+func TestTimeoutsOfALeaderShortOfCPU(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
 		action     state.Action
@@ -48,7 +48,7 @@ func TestTimeoutsOfAStarvedLeader(t *testing.T) {
 }
 
 // A slow request makes the client change its endpoint, and the new watch begins with a hint.
-func TestHintCancelsAStarvedRenewalLater(t *testing.T) {
+func TestHintCancelsARenewalLaterWhenShortOfCPU(t *testing.T) {
 	for steps, cancels := range map[int]bool{0: true, 3: false} {
 		now, v := lateLeader(10*time.Second, steps)
 		request := &v.Lanes[state.LaneStore]

@@ -94,7 +94,8 @@ type (
 	RunTask struct {
 		Task postgres.Task
 		Why  Why // what it is part of
-		// Ailment is the health problem that the server is stopped for, if any.
+		// Ailment describes the health problem for which the server is stopped. It is empty if the
+		// task has another reason.
 		Ailment string `json:",omitempty"`
 		// ForConsumers says that a start is closed only to keep logical consumers out.
 		ForConsumers bool `json:",omitempty"`

@@ -12,7 +12,8 @@ type Handover struct {
 	Why       Why
 	Candidate string      // the named successor; empty for any member that has all WAL
 	Request   dcs.Version // the version of /failover; 0 if there is no request
-	// Ailment is the health problem that causes a hand-over without a request.
+	// Ailment describes the health problem, such as a full disk, because of which the leader hands
+	// over without an operator's request. It is empty if the handover has another reason.
 	Ailment   string            `json:",omitempty"`
 	Timeline  postgres.Timeline // the timeline that our WAL ends on; 0 if unknown
 	End       postgres.LSN      // the end of our WAL; 0 until the last record is written

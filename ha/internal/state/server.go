@@ -31,9 +31,11 @@ type LocalView struct {
 	// Awaited is when a leader that hands over last asked whether all its WAL is here.
 	Awaited time.Time `json:",omitzero"`
 	// Halted is when the server was shut down cleanly from outside. It is zero once one runs again.
-	Halted     time.Time `json:",omitzero"`
-	Unswept    bool      // leftover processes of a crashed primary may still run
-	WasPrimary bool      // the server was writable when last seen alive
+	Halted time.Time `json:",omitzero"`
+	// Unswept means that the primary has crashed, and that the agent has not yet killed the
+	// backends that may have outlived the postmaster. They could still acknowledge commits.
+	Unswept    bool
+	WasPrimary bool // the server was writable when last seen alive
 	// Cloned means that the data directory is a fresh clone, on which no server has started yet.
 	Cloned        bool
 	CloneFailures int       `json:",omitempty"` // failed clones since the last successful one
@@ -42,8 +44,10 @@ type LocalView struct {
 	StartFailed   time.Time // when a start last failed
 	StartProblem  string    // why the last start failed
 	Started       time.Time // when the last start succeeded, if it was as a standby; else zero
-	Relapses      int       // how often in a row a standby ended by itself soon after its start
-	LastAlive     time.Time // when the server was last seen running
+	// Relapses counts how often in a row a standby has started successfully, and has then exited
+	// with an error within loop_wait. Each time counts as a failed start, so the retries slow down.
+	Relapses  int
+	LastAlive time.Time // when the server was last seen running
 	// NotStreaming is since when a running standby has had no streaming WAL receiver. It is zero if
 	// the server streams, or is no standby.
 	NotStreaming time.Time
@@ -52,10 +56,13 @@ type LocalView struct {
 	Stalled   time.Time `json:",omitzero"`
 	Resumed   time.Time // when a running standby was last seen to stream again
 	Elsewhere Elsewhere `json:",omitzero"` // a stream that we did not configure
-	// Starved is since when PostgreSQL has paused the replay because settings are smaller than the
-	// primary's; zero if it has not.
-	Starved  time.Time
-	Astray   string    // how our WAL diverged from a leader's; empty if unknown, and once it streams
+	// Starved is the time since which PostgreSQL has paused WAL replay on this standby, because a
+	// parameter such as max_connections is lower than on the primary. It is zero if replay is not
+	// paused for that reason. It has nothing to do with CPU time.
+	Starved time.Time
+	// Astray says how this server's WAL has diverged from the leader's history, so that it needs a
+	// rewind or a new clone. It is empty if no divergence is known, and once the server streams.
+	Astray   string
 	Outdated string    // why readers should not be sent here, as of Obs; empty if they may
 	Silent   time.Time // since when a running server has answered no SQL; zero if it does, or is down
 	// Incapable is since when a health problem has kept the server from working as a leader; zero

@@ -20,7 +20,8 @@ const (
 	ShimTitle  = "tanist: start"
 )
 
-// GuardName is the name of a guard process (/proc/PID/comm), and the start of its title. Killing
+// GuardName is the name of a guard process (/proc/PID/comm), and the start of its title. A new
+// agent recognizes the guard of its predecessor by that name, so it must never change. Killing
 // agents by name, as `pkill tanist` does, must not hit the guards. So neither name nor title
 // contains the name of an agent, of its configuration or of PostgreSQL.
 const GuardName = "server-guard"

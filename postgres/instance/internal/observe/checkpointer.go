@@ -6,7 +6,7 @@ import (
 )
 
 // No commit waits for a standby until the checkpointer has read synchronous_standby_names. Its wait
-// event does not prove that: a process that was signalled and has not run since, as on a starved
+// event does not prove that: a process that was signalled and has not run since, as on a busy
 // machine, still shows the event of an idle one. The kernel shows it as runnable or stopped. So it
 // must be asleep before the query, and idle in it.
 

@@ -12,8 +12,8 @@ import (
 const (
 	// slowRead is how long the query waits for the files, which are normally read first.
 	slowRead = 250 * time.Millisecond
-	// readTimeout ends a pg_controldata that hangs. It is not the deadline of the observation: on a
-	// starved host, no attempt would ever finish.
+	// readTimeout ends a pg_controldata that hangs. It is not the deadline of the observation: on
+	// an overloaded host, no attempt would ever finish.
 	readTimeout = time.Minute
 )
 
