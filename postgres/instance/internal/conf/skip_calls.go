@@ -44,6 +44,16 @@ func fitsLimit(command string) bool {
 
 // SkipCalls prepares the promotion of the startup process with that pid that t describes. It must
 // precede the request. lastSegment has the end of the server's WAL, and is "" if that is unknown.
+//
+// Only these calls of restore_command are skipped:
+//   - a second call for lastSegment, because PostgreSQL then only reads a record again
+//   - the first call for lastSegment too after a handover, because the archive has no more WAL
+//   - the call for the history of the present timeline, which pg_wal has
+//   - the calls for skipped timeline numbers except the last one, unless the archive has returned
+//     a later history
+//
+// A timeline that is hidden from the standby (safety 19.5) stays hidden from the first call. That
+// call is never the search for a free number, as PostgreSQL reads its last record again first.
 func (cf *Files) SkipCalls(startup int, t postgres.Task, lastSegment string) error {
 	present := cf.Data.NewestUsedTimeline()
 	next := max(t.Timeline, present+1)

@@ -25,6 +25,10 @@ func (d *Dir) NoteStandbyStart(c *postgres.Control) {
 
 // HeldSwitch returns the timeline switch at which an unfinished record may hold up the replay of
 // the running standby, although it has WAL beyond. It returns 0 if there is none.
+//
+// A standby that answers no query counts as waiting at that switch, with all the locks that it held
+// there. That is ruled out if pg_control shows the new timeline, if the agent has started the
+// standby with that timeline's WAL, or if that WAL has passed the missing page.
 func (d *Dir) HeldSwitch(c *postgres.Control) (postgres.LSN, error) {
 	passed := max(c.Timeline, c.MinRecoveryTimeline, postgres.Timeline(d.startTimeline.Load()))
 	if d.Target().Timeline <= passed {

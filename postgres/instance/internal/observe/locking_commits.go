@@ -180,6 +180,10 @@ func (l *lockingCommits) rank(c WaitingCommit) []int64 {
 
 // judge returns the suspects if anything seems to be blocked, and whether the first one is to be
 // terminated. The others are spared if that ends the lock.
+//
+// The proof is that the agent is locked out itself, in one of two ways, for all of
+// lockingCommitLimit. Either none of its logins has got a session, and a login is waiting for a
+// lock. Or the server has cancelled each of its queries for statement_timeout.
 func (l *lockingCommits) judge(now time.Time) (suspects []WaitingCommit, isProven bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
