@@ -111,7 +111,7 @@ func TestOwnServersAreNoSource(t *testing.T) {
 			defer response.Body.Close()
 			body, err := io.ReadAll(response.Body)
 			c.must(err)
-			return strings.Contains(string(body), "this very cluster"), string(body)
+			return strings.Contains(string(body), "this same cluster"), string(body)
 		})
 	}
 }

@@ -157,7 +157,7 @@ func TestMajorUpgradeCommand(t *testing.T) {
 			u.switchOver("--candidate", linked.Name)
 			u.query(linked, "update kept set n = -n")
 			u.checkFiles(linked)
-			u.checkCtlFails("has ended the way back", "upgrade", "--rollback", "--force")
+			u.checkCtlFails("can no longer be rolled back", "upgrade", "--rollback", "--force")
 		})
 	}
 }

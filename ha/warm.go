@@ -78,9 +78,10 @@ func (n *Node) warm(ctx context.Context, id uint64, a RunTask) {
 	case errors.Is(err, errors.ErrUnsupported):
 		log.Info("the candidate's cache is not warmed", "candidate", w.to.Name, "cause", err)
 	case err != nil && ctx.Err() != nil:
-		log.Info("the warming of the candidate's cache ends early", append(facts, "cause", context.Cause(ctx))...)
+		log.Info("stopped warming the candidate's cache before it was complete",
+			append(facts, "cause", context.Cause(ctx))...)
 	case err != nil:
-		log.Warn("the warming of the candidate's cache is dropped", append(facts, "error", err)...)
+		log.Warn("could not warm the candidate's cache; continuing without that", append(facts, "error", err)...)
 	case w.pages == 0:
 		log.Info("the candidate's cache is not warmed", facts...)
 	default:

@@ -18,7 +18,8 @@ type upgradePlan struct {
 // 17.1).
 func planUpgrade(c *dcs.Cluster, scope, name string, dir dataDir, rollback bool) (upgradePlan, error) {
 	if c.Initialize == nil || !dcs.ValidSystemID(c.Initialize.SystemID) {
-		return refusePlan(WrongState, "start the agent: it registers its data directory if the DCS is empty",
+		return refusePlan(WrongState,
+			"start the agent: if the DCS is empty, the agent writes the system identifier of its data directory there",
 			"the DCS has no system identifier to replace")
 	}
 	last := c.Upgrade
@@ -41,7 +42,7 @@ func planUpgrade(c *dcs.Cluster, scope, name string, dir dataDir, rollback bool)
 			"; to return to this data, add --rollback",
 			"%s (PostgreSQL %d) has the cluster's former data", dir.path, dir.major)
 	case rollback && !isFormer:
-		return refusePlan(WrongState, "name the old directory in postgresql.data_dir",
+		return refusePlan(WrongState, "set postgresql.data_dir to the old directory",
 			"%s (system %s) is not from before the cluster's last upgrade", dir.path, dir.SystemID)
 	case c.Leader != nil && c.Leader.Name != name:
 		return refusePlan(Unsafe, "pause the cluster and stop all servers; the leader key is released within loop_wait",
@@ -66,7 +67,8 @@ func planForward(c *dcs.Cluster, last *dcs.Upgrade, name string, dir dataDir) (u
 	case leader != "" && leader != name:
 		return upgradePlan{}, notLastLeader(leader, name)
 	case dir.State != postgres.ControlShutDown:
-		return refusePlan(Unsafe, "name the directory that pg_upgrade has created", "%s is a standby's", dir.path)
+		return refusePlan(Unsafe, "set postgresql.data_dir to the directory that pg_upgrade has created",
+			"%s is a standby's", dir.path)
 	case dir.Checkpoint <= postgres.LSN(former.Optime): // pg_upgrade continues after the old WAL
 		return refusePlan(Unsafe, "check that pg_upgrade ran on the last leader's data, and printed Upgrade Complete",
 			"the WAL of %s ends at %s, but the cluster had reached %s: it is not an upgrade of the cluster's data",

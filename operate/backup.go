@@ -120,7 +120,7 @@ func (c *Cluster) withdrawBackup(ctx context.Context, id string, report reporter
 		return nil
 	})
 	if err != nil {
-		report.printf(Warning, "", "the backup may go on, as tanistctl backup --status will show: %v", err)
+		report.printf(Warning, "", "the backup may still be running, which tanistctl backup --status shows: %v", err)
 	}
 }
 
@@ -156,7 +156,7 @@ func (w *backupWatch) look(keys dcs.Cluster, err error) (done bool, _ error) {
 		}
 	case isWaitingLong:
 		return false, withHint(fmt.Errorf("no leader has started the backup within %v", backupStartTimeout),
-			"it needs a primary that accepts writes, and whose program is built on package agent")
+			"backups need a primary that accepts writes; a Go program that embeds tanist must use package agent")
 	}
 	return false, nil
 }

@@ -52,8 +52,8 @@ func checkReplicationRule(keys dcs.Cluster, next []byte, report reporter) error 
 		report.printf(Warning, "", problem)
 		return nil
 	}
-	return refuse(Unsafe, problem).hinted("keep a rule for the database replication, which all does not include; " +
-		"--no-login-test stores the rules anyway")
+	return refuse(Unsafe, problem).hinted("keep a rule for the database replication, because the keyword all does " +
+		"not match replication connections; --no-login-test stores the rules anyway")
 }
 
 // leaderRules returns the rules that a dynamic configuration gives the leader, if any.

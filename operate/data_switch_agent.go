@@ -75,7 +75,8 @@ func unsupportedHint(m dcs.Member, code int) string {
 	case release == "" || isBeforeRelease030(release) || release == "0.3.0" || release == "0.4.0":
 		return "all members must run tanist 0.5.0 or newer"
 	case code == http.StatusNotImplemented:
-		return "its program assembles the node by hand; build it on package agent, which can wrap the node's ports"
+		return "its Go program builds the node without package agent, which this command needs; use package agent, " +
+			"which can also wrap the node's ports"
 	}
 	return "check that " + m.Data.APIURL + " reaches that agent, and read its log"
 }

@@ -149,7 +149,8 @@ func (r *runningCopy) failure(now restclient.Status) string {
 	}
 	switch {
 	case now.TanistCloneFailures-earlier >= maxFailedCopies:
-		return fmt.Sprintf("%d copies have failed: %s", now.TanistCloneFailures-earlier, now.TanistCloneProblem)
+		return fmt.Sprintf("%d attempts to clone have failed: %s",
+			now.TanistCloneFailures-earlier, now.TanistCloneProblem)
 	case now.State == dcs.StateStartFailed:
 		return "the server does not start after the clone: " + cmp.Or(now.TanistReason, "see its log")
 	}

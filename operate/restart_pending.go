@@ -189,7 +189,7 @@ func stillPending(m *dcs.Member, a pendingAnswer) error {
 	case a.problem != nil && !a.isUnable():
 		return fmt.Errorf("it is not known whether a restart is pending: %w", a.problem)
 	case m.Data.PendingRestart:
-		return fmt.Errorf("it has applied its settings late, and a restart is pending for: %s",
+		return fmt.Errorf("it has only just applied its settings, and a restart is pending for: %s",
 			cmp.Or(strings.Join(slices.Sorted(maps.Keys(m.Data.PendingRestartReason)), ", "), "some of them"))
 	}
 	return nil

@@ -31,7 +31,7 @@ func planPhases(c dcs.Cluster, members []dcs.Member) (phases []restartPhase, why
 	if len(lowered) == 0 || overview.SettingsOf(c.Config).StandbyCluster {
 		return []restartPhase{{members: members}}, ""
 	}
-	why = strings.Join(lowered, ", ") + ": lowered, which standbys apply only after their leader"
+	why = strings.Join(lowered, ", ") + ": lowered, and a standby can apply a lower value only after its leader has"
 	others := slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool { return m.Name == leader })
 	if len(others) == len(members) {
 		why = fmt.Sprintf("%s. Their restart does not apply these settings until %s is restarted, too", why, leader)
@@ -41,7 +41,8 @@ func planPhases(c dcs.Cluster, members []dcs.Member) (phases []restartPhase, why
 		leader)
 	if len(others) > 0 && len(raised) > 0 {
 		phases = append(phases, restartPhase{members: others})
-		why += fmt.Sprintf(". %s: raised, which standbys need before their leader: they are restarted twice",
+		why += fmt.Sprintf(
+			". %s: raised, and a standby needs a higher value before its leader, so the standbys are restarted twice",
 			strings.Join(raised, ", "))
 	}
 	first := slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool { return m.Name != leader })

@@ -65,7 +65,7 @@ func (c *Cluster) Restore(ctx context.Context, o RestoreOptions) error {
 	}
 	if keys.AwaitsRebuild() {
 		return refuse(Unsafe, "tanist init --from-backup or --copy-of has not finished, and a plain restore would "+
-			"open the data without its checks, and with the subscriptions of the source cluster").
+			"accept clients without the checks of that command, and with the subscriptions of the source cluster").
 			hinted("repeat that tanist init command, which also takes --to")
 	}
 	members, err := c.checkRestoreSwitch(ctx, &keys, o.AssumeStopped)

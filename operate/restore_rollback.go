@@ -100,7 +100,7 @@ func (c *Cluster) restoreToUndo(keys dcs.Cluster, id string) (*dcs.Restore, erro
 			return r, nil
 		}
 	}
-	return nil, refuse(InvalidOptions, "there is no way back to the data from before %s", id).
+	return nil, refuse(InvalidOptions, "the cluster cannot be rolled back to the data from before %s", id).
 		hinted("name a restore that was neither rolled back nor finished; its ID ends the name of DATADIR.before-ID")
 }
 
@@ -268,7 +268,7 @@ func reportRollback(m switchMember, r dcs.Restore, o RollBackRestoreOptions) err
 	var loss string
 	switch {
 	case reached.LSN == 0:
-		loss = "it is unknown how far the cluster had got before the restore: later commits are lost"
+		loss = "it is unknown where the cluster's WAL ended before the restore: later commits are lost"
 	case reached.Timeline > postgres.Timeline(r.UndoneTimeline):
 		loss = fmt.Sprintf("since the last rollback the cluster had reached %s: commits in between are lost", reached)
 	case comparePositions(end, reached) < 0:

@@ -78,7 +78,7 @@ func TestRollbackLosesCommitsOnlyWithConsent(t *testing.T) {
 		{reached: 800},
 		{reached: 900, refusal: "end at 0/320 on timeline 1, but the cluster had reached 0/384"},
 		{reached: 900, member: "a", warning: "commits in between are lost"},
-		{refusal: "it is unknown how far"},
+		{refusal: "it is unknown where the cluster's WAL ended"},
 	} {
 		var warnings string
 		o := RollBackRestoreOptions{Member: c.member, Progress: func(p Progress) {

@@ -113,7 +113,7 @@ func (c *Cluster) awaitRestored(ctx context.Context, r dcs.Restore, standbys []s
 func checkStillPossible(seen, keys dcs.Cluster, members []switchMember, r dcs.Restore) error {
 	switch last := keys.CurrentRestore(); {
 	case keys.Initialize == nil || keys.Initialize.SystemID != r.SystemID:
-		return refuse(Conflict, "the cluster has got another system identifier meanwhile, as in a major upgrade").
+		return refuse(Conflict, "the system identifier of the cluster has changed meanwhile, as in a major upgrade").
 			hinted("a restore needs a backup of the version that the cluster runs")
 	case keys.LeaderName() != seen.LeaderName() || keys.Reserved.Timeline != seen.Reserved.Timeline ||
 		postgres.Timeline(r.Timeline) < nextFreeTimeline(keys, members):

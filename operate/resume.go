@@ -158,7 +158,7 @@ func (c *Cluster) resumeAtLastLeader(ctx context.Context, keys dcs.Cluster) erro
 	// The agent may have ended after its write, and before it has guarded its server.
 	if now, loadErr := c.Keys(ctx); loadErr == nil && !isPaused(now) {
 		// Not wrapped: it is no refusal.
-		err = fmt.Errorf("maintenance mode has ended, but %s has not confirmed that it guards its server: %v",
+		err = fmt.Errorf("maintenance mode has ended, but %s has not confirmed that its guard is armed: %v",
 			last.Name, err)
 		return withHint(err,
 			"unless its agent is running, stop that server or pause again immediately: another member may be "+

@@ -120,7 +120,8 @@ func (c *Cluster) Tokens(ctx context.Context) ([]Token, error) {
 // [TokenUnused], a host has the cluster's secret and passwords already, and keeps them.
 func (c *Cluster) RevokeToken(ctx context.Context, id string) (was Token, err error) {
 	if jointoken.IsIn(id) { // the refusal below would print it
-		return was, refuse(InvalidOptions, "a token is revoked by its ID").hinted("tanistctl token list shows the IDs")
+		return was, refuse(InvalidOptions,
+			"give the ID of the token to revoke").hinted("tanistctl token list shows the IDs")
 	}
 	err = c.changeTokens(ctx, func(r *jointoken.Records) error {
 		record := r.Find(id)

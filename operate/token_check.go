@@ -52,7 +52,7 @@ func (c *Cluster) checkReplaceable(ctx context.Context, name string) error {
 		return refuse(UnknownMember, "the embedded etcd has no member %s", name).
 			hinted("tanistctl etcd members shows the names; if that member was removed, omit --replace")
 	case isHealthy:
-		return refuse(WrongState, "%s still responds", name).hinted("only a lost or stopped member is replaced")
+		return refuse(WrongState, "%s still responds", name).hinted("only a lost or stopped member can be replaced")
 	}
 	return nil
 }

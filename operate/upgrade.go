@@ -216,7 +216,7 @@ func (c *Cluster) CancelUpgrade(ctx context.Context, progress func(Progress)) er
 		return err
 	}
 	if u := keys.CurrentUpgrade(); u != nil && u.ID != "" && !u.Finished {
-		reporter(progress).printf(Notice, "", "the switch to PostgreSQL %d is committed, and stays", u.Major)
+		reporter(progress).printf(Notice, "", "the switch to PostgreSQL %d is committed, and is not undone", u.Major)
 	}
 	return memberWork{name: "cancel the upgrade", report: progress, do: func(m dcs.Member) (result, error) {
 		_, err := c.askUpgrade(ctx, m, http.MethodDelete, "", nil)

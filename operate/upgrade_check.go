@@ -43,7 +43,8 @@ func (k *upgradeCheck) run(ctx context.Context) (err error) {
 	case o.Major <= 0 || o.Timeout < 0:
 		return refuse(InvalidOptions, "the new version is missing, or the timeout is negative")
 	case o.NoKeeper && o.Keeper != "":
-		return refuse(InvalidOptions, "a keeper is both named and declined")
+		return refuse(InvalidOptions,
+			"a standby is named to keep its old data, but the upgrade is requested without a rollback")
 	}
 	if k.keys, err = k.cluster.load(ctx); err != nil {
 		return err
@@ -151,7 +152,7 @@ func (k *upgradeCheck) assignParts(members []switchMember) {
 	}
 	if p.Keeper == "" && !o.NoKeeper {
 		k.refuse(refuse(NoCandidate, "no member can keep its old data for a rollback: %s", why).
-			hinted("with --no-rollback, the upgrade has no way back once the new version has started"))
+			hinted("with --no-rollback, the upgrade cannot be rolled back once the new version has started"))
 	}
 	for _, m := range standbys {
 		if m.Name != p.Keeper {

@@ -102,7 +102,7 @@ func (c *Cluster) planUpgradeRollback(
 	case last.Rollback && (hasPrimaryRun(keys) || !slices.Contains(stopped, last.Member)):
 		return keys, plan, refuse(AlreadyDone, "the last upgrade of cluster %s has already been rolled back", c.name)
 	case last.Finished:
-		return keys, plan, refuse(WrongState, "the upgrade was finished, which has ended the way back")
+		return keys, plan, refuse(WrongState, "the upgrade was finished, so it can no longer be rolled back")
 	}
 	members, err := c.checkSwitch(ctx, &keys, stopped)
 	if err != nil {

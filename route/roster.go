@@ -95,13 +95,13 @@ func (ro *roster) learn(ctx context.Context, now time.Time, l listing, source *u
 	u, err := streamURL(l.apiURL)
 	if err != nil {
 		ro.learned[l] = m // so that it is logged once
-		ro.cfg.Logger.Error("cannot follow a further member", "name", l.name, "error", err)
+		ro.cfg.Logger.Error("cannot follow an additional member", "name", l.name, "error", err)
 		return
 	}
 	if u.Scheme = source.Scheme; ro.configuredURLs[u.String()] {
 		return
 	}
-	ro.cfg.Logger.Info("following a further member", "name", l.name, "member", u.Host)
+	ro.cfg.Logger.Info("following an additional member", "name", l.name, "member", u.Host)
 	ctx, m.stop = context.WithCancel(ctx)
 	ro.learned[l], m.stream = m, ro.open(ctx, u, &l)
 }

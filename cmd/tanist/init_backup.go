@@ -30,7 +30,7 @@ func (b *backupFlags) addTo(cmd *cobra.Command) {
 	f.StringVar(&b.Credentials, "credentials", "",
 		"with --from-backup, keep the secret and the passwords in a former member's `FILE`")
 	f.StringSliceVar(&b.AssumeStopped, "assume-stopped", nil,
-		"with --from-backup, assume that the server which answers at `HOST` is no former member")
+		"with --from-backup, assume that the server which answers at `HOST` is not a former member")
 	f.StringVar(&b.to, "to", "", "recovery `TARGET`: a time, an LSN or name:RESTORE_POINT (default: latest)")
 	f.StringVar(&b.Target.Backup, "backup", "", "`NAME` of the base backup (default: the newest one that fits)")
 	f.Func("timeline", "follow the timeline `N`, if the archive has several", func(text string) (err error) {
@@ -66,7 +66,7 @@ func (b *backupFlags) complete(ctx context.Context, cmd *cobra.Command) error {
 
 // ask repeats the question after a stray key, because a no discards hours of work.
 func (b *backupFlags) ask(ctx context.Context, cmd *cobra.Command) error {
-	question := "Will all former hosts stay off, and should the cluster open with these data?"
+	question := "Will all former hosts stay off, and should the cluster start to accept clients with these data?"
 	if b.Copy {
 		question = "Open the copy?"
 	}

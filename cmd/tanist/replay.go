@@ -70,7 +70,7 @@ func replay(out io.Writer, file string, decisions bool) error {
 	}
 	differences := ha.Replay(entries)
 	if len(differences) == 0 {
-		fmt.Fprintln(out, "Each decision comes out the same.")
+		fmt.Fprintln(out, "All decisions are the same as in the record.")
 		return nil
 	}
 	printDifference(out, entries, differences[0])

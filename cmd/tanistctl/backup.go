@@ -27,7 +27,7 @@ func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup [OPTIONS] [CLUSTER]",
 		Short: "Take a backup, show the last and next ones, or set up backups",
-		Long: `Has the leader take a backup now, with postgresql.backup_tool. Ctrl-C cancels it.
+		Long: `Asks the leader to take a backup now, with postgresql.backup_tool. Ctrl-C cancels it.
 
 --setup needs pgBackRest and its configuration file on each member. It creates the stanza, turns archiving on,
 sets the schedule, takes a full backup, and tests a restore. You can repeat it after a failure. To change the

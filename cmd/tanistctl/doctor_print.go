@@ -61,7 +61,7 @@ func leaderAfter(l operate.SiteLoss) string {
 	text := strings.Join(l.Leaders, " or ")
 	switch {
 	case text == "":
-		return "there is NO PRIMARY until the site returns or an operator steps in"
+		return "there is NO PRIMARY until the site returns or an operator intervenes"
 	case l.Failover:
 		text += " takes over"
 	default:

@@ -33,7 +33,7 @@ func (a *app) etcdRecoverCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Continue with this machine alone, after a majority of the members is lost",
+		Short: "Recover the embedded etcd on this machine alone, after a majority of its members is lost",
 		Long: "Run it on the surviving machine, while its agent is running. The embedded etcd continues with this " +
 			"member alone, and keeps its keys.\n" +
 			"No database is touched. The command refuses to run while another member answers. Members that come back " +

@@ -26,7 +26,7 @@ Only then does the primary stop and run pg_upgrade --link. The standbys link the
 After any failure before the new version has started, the members return to the old version by themselves.
 
 One standby stays stopped on its old data. --rollback returns to those data, and loses all later commits.
---finish has that standby cloned, and deletes the old data directories.
+--finish clones that standby from the primary, and deletes the old data directories.
 
 Install the new version and your extensions on all members first. docs/major-upgrade.md has the details.`,
 		Example: `  tanistctl upgrade --new-version 17 --check
@@ -45,15 +45,17 @@ Install the new version and your extensions on all members first. docs/major-upg
 	f.IntVar(&o.Major, "new-version", 0, "the major version `N` to upgrade to")
 	f.BoolVar(&o.check, "check", false, "only run the checks, and show the plan")
 	f.StringVar(&o.Keeper, "keeper", "", "`NAME` of the standby that keeps its old data; by default one is chosen")
-	f.BoolVar(&o.NoKeeper, "no-rollback", false, "upgrade all members, and keep no way back after the first start")
+	f.BoolVar(&o.NoKeeper, "no-rollback", false,
+		"upgrade all members; no rollback is possible once the new version has started")
 	f.Var((*duration)(&o.Timeout), "timeout",
 		"return to the old version after this much downtime; by default five times the estimate, at least 2m")
 	f.BoolVar(&o.DropSlots, "allow-slot-loss", false, "accept the loss of logical slots that pg_upgrade cannot keep")
-	f.BoolVar(&o.SameArchive, "same-archive", false, "accept a WAL archive that may not keep the versions apart")
+	f.BoolVar(&o.SameArchive, "same-archive", false,
+		"accept a WAL archive in which the files of the old and the new version may collide")
 	f.StringSliceVar(&o.AssumeStopped, "assume-stopped", nil,
 		"assume that PostgreSQL on member `NAME` is stopped, although its agent does not answer; verify that first")
 	f.BoolVar(&o.rollback, "rollback", false, "return to the data from before the last upgrade")
-	f.BoolVar(&o.finish, "finish", false, "end the way back, and delete the old data directories")
+	f.BoolVar(&o.finish, "finish", false, "delete the old data directories, after which no rollback is possible")
 	f.BoolVar(&o.cancel, "cancel", false, "withdraw an upgrade or a rollback that is not committed yet")
 	f.BoolVar(&o.force, "force", false, "do not ask for confirmation; the checks still apply")
 	_ = cmd.RegisterFlagCompletionFunc("keeper", a.completeMembers) // the flag exists
@@ -141,8 +143,8 @@ func (a *app) upgradeCluster(ctx context.Context, cluster *operate.Cluster, o up
 	if plan.Keeper == "" {
 		fmt.Fprintln(a.out, "* tanistctl upgrade --finish deletes what is left of the old data directories.")
 	} else {
-		fmt.Fprintf(a.out, "* %s stays stopped on its old data. tanistctl upgrade --finish has it cloned, and "+
-			"--rollback returns to those data.\n", plan.Keeper)
+		fmt.Fprintf(a.out, "* %s stays stopped on its old data. tanistctl upgrade --finish clones it from the "+
+			"primary, and --rollback returns to those data.\n", plan.Keeper)
 	}
 	return nil
 }
@@ -156,7 +158,7 @@ func (a *app) printUpgradePlan(p operate.UpgradePlan) {
 	if p.Keeper != "" {
 		fmt.Fprintf(a.out, "  %s keeps its old data for a rollback, and stays stopped until --finish\n", p.Keeper)
 	} else {
-		fmt.Fprintln(a.out, "  no member keeps its old data: there is no way back once the new version has started")
+		fmt.Fprintln(a.out, "  no member keeps its old data: no rollback is possible once the new version has started")
 	}
 	fmt.Fprintf(a.out, "Estimated downtime: %v. After %v, the members return to the old version.\n",
 		p.Downtime.Round(time.Second), p.Timeout)

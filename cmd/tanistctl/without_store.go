@@ -52,7 +52,7 @@ func (a *app) explainWithoutStore(ctx context.Context, args []string, format str
 			State: cmp.Or(string(r.status.State), "unknown"),
 		}}
 		if r.explanation.Rule == "" {
-			e.problem = cmp.Or(r.problem, "it explains itself in its log only")
+			e.problem = cmp.Or(r.problem, "it gives its reasons only in its log")
 		}
 		answers = append(answers, e)
 	}

@@ -97,7 +97,7 @@ func (e *storeTracker) recordRollback(from storePosition, was, is dcs.Version) {
 	if !e.isCurrentStore(from) {
 		return
 	}
-	e.logger.Warn("Consul's index went back: wiped, or restored from a backup?", "was", was, "is", is)
+	e.logger.Warn("Consul's index went back: it was probably wiped, or restored from a backup", "was", was, "is", is)
 	e.restores++
 	e.index, e.keys = is, nil
 }

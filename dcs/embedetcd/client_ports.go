@@ -26,7 +26,7 @@ func startWithBoundedClients(cfg *embed.Config) (*embed.Etcd, error) {
 		if inner := listenerBelowLimit(l); inner != nil {
 			*inner = all.bound(*inner)
 		} else {
-			e.GetLogger().Warn("the connections of clients cannot be bounded with this build of etcd")
+			e.GetLogger().Warn("the number of client connections cannot be limited with this build of etcd")
 		}
 	}
 	return e, nil

@@ -68,10 +68,12 @@ func (e *storeTracker) checkRevision(h *pb.ResponseHeader, from storePosition) e
 	switch {
 	case !from.sameStore(e.storePosition):
 	case h.Revision < from.revision:
-		e.logger.Warn("etcd's revision went back: restored from a backup?", "was", from.revision, "is", h.Revision)
+		e.logger.Warn("etcd's revision went back: it was probably restored from a backup",
+			"was", from.revision, "is", h.Revision)
 		e.countRestore()
 	case h.RaftTerm < from.quorumTerm:
-		e.logger.Warn("etcd's raft term went back: restored from a backup?", "was", from.quorumTerm, "is", h.RaftTerm)
+		e.logger.Warn("etcd's raft term went back: it was probably restored from a backup",
+			"was", from.quorumTerm, "is", h.RaftTerm)
 		e.countRestore()
 	}
 	e.revision, e.quorumTerm = max(e.revision, h.Revision), max(e.quorumTerm, h.RaftTerm)
@@ -84,7 +86,7 @@ func (e *storeTracker) checkKeys(prefix string, entries []dcs.Entry, from storeP
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if x := known.Older(entries); x != nil && from.sameStore(e.storePosition) {
-		e.logger.Warn("a key in etcd went back: restored from a backup?",
+		e.logger.Warn("a key in etcd went back to an older version: it was probably restored from a backup",
 			"key", x.Key, "was", known[x.Key], "is", x.Version)
 		e.countRestore()
 	}
@@ -121,7 +123,8 @@ func (e *storeTracker) acceptHeader(h *pb.ResponseHeader) error {
 func (e *storeTracker) resetTerm() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.logger.Warn("all of etcd went back to a lower raft term: restored from a backup?", "term was", e.term)
+	e.logger.Warn("all of etcd went back to a lower raft term: it was probably restored from a backup",
+		"term was", e.term)
 	e.term = 0
 }
 

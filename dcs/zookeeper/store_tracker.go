@@ -55,13 +55,13 @@ func (e *storeTracker) observe(from storePosition, zxid int64, root *zk.Stat) {
 	}
 	switch {
 	case zxid < from.minZxid:
-		e.logger.Warn("ZooKeeper's transaction numbers went back: wiped, or restored from a backup?",
+		e.logger.Warn("ZooKeeper's transaction numbers went back: it was probably wiped, or restored from a backup",
 			"was", from.minZxid, "is", zxid)
 		e.restores++
 		e.zxid = 0
 	case creation == e.root:
 	case creation == "":
-		e.logger.Warn("ZooKeeper has lost the topmost znode: wiped?", "was", e.root)
+		e.logger.Warn("ZooKeeper has lost the topmost znode: it was probably wiped", "was", e.root)
 		e.restores++
 	case e.root != "":
 		e.logger.Warn("a different ZooKeeper answers, or the topmost znode was recreated",
@@ -85,7 +85,7 @@ func (e *storeTracker) checkKeys(prefix string, entries []dcs.Entry, from storeP
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if x := known.Older(entries); x != nil && from.sameStore(e.storePosition) {
-		e.logger.Warn("a key in ZooKeeper went back: restored from a backup?",
+		e.logger.Warn("a key in ZooKeeper went back to an older version: it was probably restored from a backup",
 			"key", x.Key, "was", known[x.Key], "is", x.Version)
 		e.restores++
 		e.folders = nil

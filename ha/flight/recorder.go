@@ -220,7 +220,7 @@ func (r *Recorder) rotate() error {
 // reportWriteError logs, once, that the file is incomplete.
 func (r *Recorder) reportWriteError(err error) {
 	if !r.hasWriteError {
-		r.log.Warn("the flight record is not written", "file", r.opts.File, "error", err)
+		r.log.Warn("the flight record cannot be written", "file", r.opts.File, "error", err)
 	}
 	r.hasWriteError = true
 }

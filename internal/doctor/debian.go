@@ -20,7 +20,7 @@ func staleRegistrations(member, root, data string) (all []finding.Finding) {
 				c.File()
 		}
 		all = append(all, finding.Newf(finding.StaleRegistration, member,
-			"%s has data of PostgreSQL %d, which Debian takes for the cluster %s: pg_dropcluster or a purge of "+
+			"%s has data of PostgreSQL %d, which Debian lists as the cluster %s: pg_dropcluster or a purge of "+
 				"postgresql-%d would delete them (hint: %s)", member, major, c, c.Major, remedy))
 	}
 	return all

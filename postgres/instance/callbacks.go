@@ -138,7 +138,7 @@ func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started,
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = program.Environment()
 	// A file, so that no goroutine waits for grandchildren that keep it open.
-	lost := func(err error) { log.Warn("the output of a callback is dropped", "error", err) }
+	lost := func(err error) { log.Warn("the output of a callback is discarded", "error", err) }
 	if output, err := logrelay.Callback.Start(os.Stderr, lost); err != nil {
 		lost(err)
 	} else {

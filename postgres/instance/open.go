@@ -68,7 +68,7 @@ func (i *Instance) open(ctx context.Context) error {
 			i.localConn.CheckLogin() // the real rules may exclude the agent, whose session is older
 		}
 	})
-	i.log.Info("opened the server for clients", "hba", filepath.Base(i.conf.HBAPath()))
+	i.log.Info("the server now accepts client connections", "hba", filepath.Base(i.conf.HBAPath()))
 	return nil
 }
 

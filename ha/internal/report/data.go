@@ -38,7 +38,7 @@ func dataFindings(v *state.View) (all []finding.Finding) {
 			kind = finding.OutOfFiles
 		}
 		all = append(all, finding.Newf(kind, me,
-			"the mark on the data directory of %s cannot be changed: %s", me, l.Fault.Text))
+			"the file that marks the data directory of %s as replaced cannot be changed: %s", me, l.Fault.Text))
 	}
 	return all
 }

@@ -82,8 +82,8 @@ func patroniWarning(v *state.View) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Patroni neither copies nor advances the failover slots %s on its members "+
-		"(hint: move these to tanist; to go back to Patroni, clear the slots' failover flag first)",
+	return fmt.Sprintf("Patroni neither copies nor advances the failover slots %s on its members (hint: migrate "+
+		"those members to tanist; to go back to Patroni, clear the slots' failover flag first)",
 		strings.Join(names, ", "))
 }
 
@@ -109,7 +109,7 @@ func unusedSlotFindings(v *state.View) (all []finding.Finding) {
 		} else if state.ContainsSlot(v.ConfiguredSlots(), s.Name) {
 			who = "which is defined in the configuration"
 		} else if v.KeepsSlotAfterDemotion(s.Name) {
-			who = "which stays after a demotion until the standby leader streams from the other cluster"
+			who = "which is kept after a demotion until the standby leader streams from the other cluster"
 		} else if v.IsClusterSlot(s) {
 			who = "of a member that does not stream"
 		}

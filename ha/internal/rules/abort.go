@@ -42,7 +42,7 @@ func abortMember(_ time.Time, v *state.View) Verdict {
 			return abort("%s", p.Problem)
 		}
 	}
-	return pass("no member has given up")
+	return pass("no member has given up the upgrade")
 }
 
 // abortRequest gives up when the request is withdrawn or void, or when a change of leader is
@@ -110,7 +110,7 @@ func abortServer(now time.Time, v *state.View) Verdict {
 	case v.IsRunning() && u.HasCheckpoint && v.ActiveUpgrade().Upgrade.Keeper != me:
 		return abort("the server of %s was started outside the agent", me)
 	}
-	return pass("the server is as the upgrade needs it")
+	return pass("the server is in the state that the upgrade needs")
 }
 
 // awaitsCommit reports whether we are a standby whose part is done. The leader may have committed,
@@ -135,7 +135,7 @@ func abortDCS(now time.Time, v *state.View) Verdict {
 	case !awaitsCommit(v) && !v.Before(now, v.Store.FailedAt.Add(v.Settings.TTL)):
 		return abort("%s cannot reach the DCS", v.Self.Name)
 	}
-	return pass("the DCS does not stand in the way")
+	return pass("the DCS is no reason to give up the upgrade")
 }
 
 // abortTimeout gives up when the leader's server has been down for the request's timeout. A standby

@@ -19,7 +19,7 @@ var authorityRules = []Rule{
 }
 
 func authorityApplies(_ time.Time, v *state.View) (bool, string) {
-	return v.MayWrite(), "the server cannot be writable"
+	return v.MayWrite(), "the server cannot be accepting writes"
 }
 
 // authorityOverdue kills the server if its stop, or a task that was cancelled for the stop, does

@@ -33,7 +33,7 @@ func commitSwitch(v *state.View, what string, record func(*dcs.Release)) Verdict
 	case v.Local.Unswept:
 		return wait("leftover server processes are not killed yet, so the data cannot be switched")
 	case v.Store.Urgent:
-		return act("is the switch to other data still requested?", state.LoadCluster{})
+		return act("checking whether the switch of the data directories is still requested", state.LoadCluster{})
 	}
 	release := Release(v, dcs.StateStopped)
 	release.Request.Status, release.Request.Sync = nil, nil

@@ -61,7 +61,7 @@ func emptyGiveUpKey(now time.Time, v *state.View) Verdict {
 	case v.Lease.State == state.LeaseNone || v.Lease.State == state.LeaseLost:
 		return pass("we do not hold the leader key")
 	case v.Lease.State == state.LeaseDoubt:
-		return act("is the leader key ours?", state.LoadCluster{})
+		return act("checking whether this node holds the leader key", state.LoadCluster{})
 	}
 	return act("this node has no data: releasing the leader key", Release(v, dcs.StateStopped))
 }
@@ -100,7 +100,7 @@ func emptyClaim(now time.Time, v *state.View) Verdict {
 	case v.Session.ID == "":
 		return wait("publishing our member key first")
 	case v.Store.Urgent:
-		return act("has the cluster been bootstrapped meanwhile?", state.LoadCluster{})
+		return act("checking whether the cluster has been bootstrapped meanwhile", state.LoadCluster{})
 	}
 	return act("nobody has bootstrapped the cluster yet", state.ClaimInitialize{})
 }

@@ -28,7 +28,7 @@ func pulseExpire(now time.Time, v *state.View) Verdict {
 	case !v.HasData() || MemberPaused(v) || WhySelfBarred(now, v) != "":
 		return pass("this node is not eligible for promotion")
 	case v.Store.Urgent || v.Store.Sent.Before(recordedLeaseEnd(now, v)):
-		return act("has the leader renewed its lease?", state.LoadCluster{})
+		return act("checking whether the leader has renewed its lease", state.LoadCluster{})
 	}
 	if why := whyRecordProvesNothing(v, l); why != "" {
 		return pass(why)

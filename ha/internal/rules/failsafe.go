@@ -28,7 +28,7 @@ func failsafeOver(now time.Time, v *state.View) Verdict {
 	if v.LeadsByPromises(now) {
 		return pass("all members have accepted this leader in failsafe mode")
 	}
-	return act("the leader key has expired: who is the leader now?", state.LoadCluster{})
+	return act("the leader key has expired: checking which member is the leader now", state.LoadCluster{})
 }
 
 // failsafeRead reads the DCS before the key is requested again: another member may hold it after
@@ -38,8 +38,8 @@ func failsafeRead(now time.Time, v *state.View) Verdict {
 	case !v.Store.Urgent && v.Session.ID != "":
 		return pass("the DCS was read, and there is a session")
 	case v.Store.Urgent:
-		return act("the leader key has expired, and all members have accepted us in failsafe mode: is the key "+
-			"still free?",
+		return act("the leader key has expired, and all members have accepted us in failsafe mode: checking whether "+
+			"the key is still free",
 			state.LoadCluster{})
 	}
 	return wait("the leader key has expired, and all members have accepted us in failsafe mode: opening a session " +

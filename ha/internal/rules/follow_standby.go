@@ -222,11 +222,12 @@ func followReplayBlocked(now time.Time, v *state.View) Verdict {
 	case s.Problem != "" || !reportsBlockedCommits(leader) && !s.Stale && !s.Drifted:
 		return pass("the leader is not known to have blocked commits")
 	case !v.Before(now, s.At.Add(time.Second)):
-		return act("a query blocks WAL replay; are commits waiting for this standby?", state.LoadCluster{})
+		return act("a query blocks WAL replay; checking whether commits are waiting for this standby",
+			state.LoadCluster{})
 	case !reportsBlockedCommits(leader):
 		return pass("the leader reports no blocked commits")
 	case !v.Before(now, v.Local.Sent.Add(time.Second)):
-		return act("commits are blocked; does a query still block WAL replay?", state.Observe{})
+		return act("commits are blocked; checking whether a query still blocks WAL replay", state.Observe{})
 	}
 	return act("commits on "+leader.Name+" are blocked, and a query keeps this standby from streaming: terminating it",
 		state.RunTask{Task: postgres.Task{Kind: postgres.TaskUnblockReplay}})
@@ -275,7 +276,7 @@ func followArchiveSlow(now time.Time, v *state.View) Verdict {
 	case v.Before(now, follow.At.Add(slowArchiveGrace)):
 		return pass("the standby may be about to stream")
 	case v.Local.Sent.Before(follow.At.Add(slowArchiveGrace)):
-		return act("does the standby stream from "+leader.Name+"?", state.Observe{})
+		return act("checking whether the standby streams from "+leader.Name, state.Observe{})
 	}
 	return act("commits wait for a standby: skipping the archive, to stream from "+leader.Name, skipArchiveTask(v))
 }

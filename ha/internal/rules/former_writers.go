@@ -208,7 +208,7 @@ func whyMemberMayRunOutside(now time.Time, v *state.View) string {
 	switch {
 	case !v.Local.Obs.KnowsMembers:
 	case last == nil || !v.Before(now, last.At.Add(w)):
-		return "the DCS does not know the cluster: is a former member still running?"
+		return "the DCS does not know the cluster: checking whether a former member is still running"
 	case last.Fault != nil:
 		return "the DCS does not know the cluster, and its former members cannot be checked: " + last.Fault.Text
 	case last.At.Before(seen.At.Add(w)) && v.Store.Cluster.Member(seen.Server.Name) == nil:

@@ -39,7 +39,7 @@ func foundClaimLost(now time.Time, v *state.View) Verdict {
 		return act("the cluster was bootstrapped here", state.ForgetClaim{})
 	case v.HasData() && (v.Store.Urgent || !v.IsLaneFree(state.LaneStore)):
 		// A write without a reply may have made these data the cluster's.
-		return act("does this node still hold /initialize?", state.LoadCluster{})
+		return act("checking whether this node still holds /initialize", state.LoadCluster{})
 	case v.IsRunning():
 		return act(why+": stopping the server", immediateStop(state.WhyFound))
 	case v.HasData():
@@ -121,7 +121,7 @@ func foundAcquire(now time.Time, v *state.View) Verdict {
 	case v.HoldsKey():
 		return pass("the leader key is ours")
 	case v.Lease.State == state.LeaseDoubt || v.Store.Urgent:
-		return act("is the leader key ours?", state.LoadCluster{})
+		return act("checking whether this node holds the leader key", state.LoadCluster{})
 	case v.Initialize.Mine == nil:
 		return wait("this node has lost /initialize")
 	}

@@ -47,7 +47,7 @@ func Gate(now time.Time, v *state.View, rule state.RuleID, d Verdict, checkOf fu
 	}
 	switch {
 	case v.Store.Urgent:
-		return act("is the leader key still free?", state.LoadCluster{})
+		return act("checking whether the leader key is still free", state.LoadCluster{})
 	case sessionTooOld(now, v):
 		return act("renewing the session before acquiring the leader key", keepSession(now, v))
 	}
@@ -365,7 +365,8 @@ func (r writerRule) check(now time.Time, v *state.View) Verdict {
 	case name == "":
 		return pass("every possible former leader reports that it is not writable")
 	case needsObservationAfterHandover(now, v):
-		return act("the leader has handed over to us: has this node received all of its WAL?", state.Observe{})
+		return act("the leader has handed over to us: checking whether this node has received all of its WAL",
+			state.Observe{})
 	case refusal != "":
 		return refuseFailover(v, refusal)
 	case len(polls) > 0:

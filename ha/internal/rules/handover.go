@@ -242,7 +242,7 @@ func handoverWaiting(now time.Time, v *state.View) Verdict {
 func resolveUnknownRelease(now time.Time, v *state.View, end time.Time) Verdict {
 	switch {
 	case v.Store.Problem == "":
-		return act("was the leader key released?", state.LoadCluster{})
+		return act("checking whether the leader key was released", state.LoadCluster{})
 	case v.Before(now, end):
 		return wait("whether the leader key was released is unknown, and DCS is not accessible: %s",
 			v.Store.Problem).until(end)

@@ -118,7 +118,8 @@ func awaitHungDisk(now time.Time, v *state.View, a *postgres.Ailment) Verdict {
 	case !letsKeyExpire(v):
 		return pass(a.Cause + ", but it is not known yet that another member can take over")
 	case !v.Before(now, v.Budget().Rule):
-		return waitAndObserve(now, v, hungDiskCheckInterval, a.Cause+": the server has to stop, as its lease is over")
+		return waitAndObserve(now, v, hungDiskCheckInterval, a.Cause+": the server has to stop, because its leader "+
+			"lease has ended")
 	}
 	why := a.Cause + ": letting the leader lease expire, unless the disk responds in time"
 	return waitAndObserve(now, v, hungDiskCheckInterval, why).until(v.Budget().Rule)

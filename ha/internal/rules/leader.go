@@ -45,7 +45,7 @@ func leaderDoubt(now time.Time, v *state.View) Verdict {
 	if v.Lease.State != state.LeaseDoubt {
 		return pass("it is certain that we hold the leader key")
 	}
-	return act("is the leader key ours?", state.LoadCluster{})
+	return act("checking whether this node holds the leader key", state.LoadCluster{})
 }
 
 // leaderGivingUp repeats a release whose outcome is unknown, until the DCS confirms that the key is
@@ -77,10 +77,10 @@ func leaderLate(now time.Time, v *state.View) Verdict {
 	case v.Local.Sent.Before(r.lastPollAt):
 		return act("leader key acquired late: reading our own position again", state.Observe{})
 	case r.writable != "" || r.ahead != "" || behind:
-		return act("leader key acquired too late: a re-check rules this node out; releasing it",
+		return act("leader key acquired too late: this node no longer wins the election; releasing the key",
 			Release(v, dcs.StateRunning))
 	}
-	return pass("leader key acquired late: a re-check confirms this node")
+	return pass("leader key acquired late: this node still wins the election")
 }
 
 // leaderCrashHandOver releases the key without a restart when PostgreSQL crashed and

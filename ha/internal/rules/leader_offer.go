@@ -93,7 +93,8 @@ func awaitFetch(v *state.View, since time.Time, why string) Verdict {
 		case p.Asking != 0:
 			return wait("%s: waiting for %s to fetch the WAL that it is missing", why, m.Name)
 		case !p.Answer.Reachable && !p.Sent.After(p.Internal.Offered) && p.At.After(p.Internal.Offered):
-			return act(why+": "+m.Name+" has not fetched the WAL in time; can it take over?", state.PollPeer{Member: m})
+			return act(why+": "+m.Name+" has not fetched the WAL in time; checking whether it can take over",
+				state.PollPeer{Member: m})
 		}
 	}
 	return pass("a standby was offered the WAL")

@@ -154,7 +154,7 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 		return d
 	}
 	if !v.Before(now, v.Store.At.Add(maxStoreSilence)) {
-		return act("a switchover is requested: is the DCS reachable?", state.LoadCluster{})
+		return act("a switchover is requested: checking whether the DCS is reachable", state.LoadCluster{})
 	}
 	return preparedStop(v, "switchover: demote, to hand over to "+good,
 		handOverStop(now, v, f.Candidate), state.WhySwitchover)

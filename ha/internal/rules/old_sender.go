@@ -57,14 +57,15 @@ func endSenderIfOld(now time.Time, v *state.View, s postgres.Sender, m *dcs.Memb
 	case !a.NotStreaming:
 		maxAge = v.Settings.LoopWait
 	case v.Local.Sent.Before(p.At):
-		return act(m.Name+" does not stream: is its WAL sender still there?", state.Observe{})
+		return act(m.Name+" does not stream: checking whether its WAL sender still exists", state.Observe{})
 	default:
 		t := postgres.Task{Kind: postgres.TaskEndSender, Sender: s.PID, End: s.Flush}
 		return act(m.Name+" does not stream, and its old WAL sender holds its slot: terminating the sender",
 			state.RunTask{Task: t})
 	}
 	if polls := ask(now, v, m, since, maxAge); len(polls) > 0 {
-		return act("the WAL sender of "+m.Name+" stands still: is that standby connected?", polls...)
+		return act("the WAL sender of "+m.Name+" makes no progress: checking whether that standby is connected",
+			polls...)
 	}
 	return pass(m.Name + " has not reported that it has lost its stream")
 }

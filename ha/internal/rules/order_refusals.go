@@ -103,9 +103,9 @@ func checkLeaderAlive(now time.Time, v *state.View, since time.Time) (asking Ver
 	p := v.Peers[m.Name]
 	switch polls := ask(now, v, m, since, maxReplyAge); {
 	case isBeingAsked(v, m.Name):
-		return wait("a reinitialization is requested: is %s running?", m.Name), ""
+		return wait("a reinitialization is requested: checking whether %s is running", m.Name), ""
 	case len(polls) > 0:
-		return act("a reinitialization is requested: is "+m.Name+" running?", polls...), ""
+		return act("a reinitialization is requested: checking whether "+m.Name+" is running", polls...), ""
 	case !p.Answer.Reachable:
 		return pass(""), "the leader " + m.Name + " does not answer: there may be nothing to clone from"
 	case !p.Answer.Writable && !v.Settings.StandbyCluster:

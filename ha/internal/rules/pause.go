@@ -143,7 +143,8 @@ func pauseOver(now time.Time, v *state.View) Verdict {
 	}
 	switch name, polls := pausedLeader(now, v).ask(now, v); {
 	case v.IsVacant() && len(polls) > 0:
-		return act("maintenance mode has reached its end time: does "+name+" still accept writes?", polls...)
+		return act(
+			"maintenance mode has reached its end time: checking whether "+name+" still accepts writes", polls...)
 	case v.IsVacant() && name != "":
 		return pass("the last leader may still accept writes, and is not fenced: maintenance mode stays on until " +
 			"that member returns, or an operator runs tanistctl resume")

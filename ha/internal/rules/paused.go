@@ -32,7 +32,7 @@ func pausedDoubt(now time.Time, v *state.View) Verdict {
 	if v.Lease.State != state.LeaseDoubt && v.Lease.State != state.LeaseLost {
 		return pass("it is known whether the leader key is ours")
 	}
-	return act("is the leader key ours?", state.LoadCluster{})
+	return act("checking whether this node holds the leader key", state.LoadCluster{})
 }
 
 // pausedStoreAway lets a primary continue without the DCS.

@@ -14,7 +14,7 @@ func preparePromotion(now time.Time, v *state.View) Verdict {
 		return d
 	}
 	if abandonsPublishedWAL(now, v) && v.Lease.Auth.Sent.Before(v.Lease.Since) {
-		return act("the failover abandons WAL of the last leader: publishing our position first", renewAction(now, v))
+		return act("the failover discards WAL of the last leader: publishing our position first", renewAction(now, v))
 	}
 	if !v.Settings.Sync.On() && v.ShowsPlaceholder() && (!v.Sync.Managed || v.Sync.Value != "") {
 		return act("synchronous mode has ended: clearing synchronous_standby_names", state.SetSyncNames{Managed: true})
@@ -57,7 +57,7 @@ func walEndForPromotion(v *state.View) postgres.LSN {
 func reserveTimeline(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Store.Urgent:
-		return act("is a timeline reserved for the promotion?", state.LoadCluster{})
+		return act("checking whether a timeline is reserved for the promotion", state.LoadCluster{})
 	case v.Lease.Reserves > 0 && !v.StoreChanged():
 		r := renewAction(now, v)
 		r.Request.Timeline = uint32(nextTimeline(v))

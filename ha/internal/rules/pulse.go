@@ -55,7 +55,8 @@ func pulseObserve(now time.Time, v *state.View) Verdict {
 		!v.Before(now, v.Local.Sent.Add(5*state.RetryInterval)):
 		return act("a server is starting: the fence needs to know its process", state.Observe{})
 	case !v.Before(now, streamResumedCheckAt(v)) && v.Local.Sent.Before(streamResumedCheckAt(v)):
-		return act("the standby is streaming again: is it replaying the WAL that it receives?", state.Observe{})
+		return act("the standby is streaming again: checking whether it replays the WAL that it receives",
+			state.Observe{})
 	}
 	return pass("observed a moment ago")
 }
@@ -227,11 +228,11 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 		return act("a Patroni member in our cascade does not announce its changes", state.LoadCluster{})
 	case (v.Pause.Internal.Lost.Leader != "" || v.StoreChanged()) && !v.IsVacant() &&
 		!v.Before(now, s.Sent.Add(v.Settings.LoopWait)):
-		return act("is the leader key of the restored DCS being renewed?", state.LoadCluster{})
+		return act("checking whether the leader key of the restored DCS is being renewed", state.LoadCluster{})
 	case s.Known && !s.Stale && !s.Drifted:
 		return pass("nothing has changed")
 	case s.Known && !s.Urgent && v.Before(now, s.Sent.Add(min(lazyReadLoops, drift)*v.Settings.LoopWait)):
-		return pass("what has changed can wait")
+		return pass("no change in the DCS is urgent")
 	case s.Known && !s.Stale && v.Before(now, s.Sent.Add(drift*v.Settings.LoopWait)):
 		return pass("only members' positions have changed")
 	}
@@ -268,7 +269,7 @@ func pulsePublish(now time.Time, v *state.View) Verdict {
 		return pass("the member key is up to date")
 	}
 	if !s.MemberAt.IsZero() && defersPublish(now, v) {
-		return pass("the change of leader goes first")
+		return pass("the member key is published after the change of leader")
 	}
 	return act("our member key is out of date", state.Publish{Member: m})
 }

@@ -37,7 +37,7 @@ func remoteName(now time.Time, v *state.View) Verdict {
 		}
 	}
 	t := postgres.Task{Kind: postgres.TaskCheckName, Upstream: v.RemotePrimary(), Receivers: names}
-	return act("does the source cluster use one of our names?", state.RunTask{Task: t})
+	return act("checking whether the source cluster has a member with one of our names", state.RunTask{Task: t})
 }
 
 // isNameCheckDue asks only a source that has just answered: one that is gone must not hold up the

@@ -27,13 +27,13 @@ func awaitRestartTurn(now time.Time, v *state.View, since time.Time, timeout tim
 	settled, end := since.Add(restartSettleTime), since.Add(timeout)
 	switch first := standbyRestartingFirst(v); {
 	case !v.Before(now, end):
-		return pass("the other standbys have had their time")
+		return pass("this standby has waited long enough for the other standbys")
 	case first != "" && v.Before(now, v.Store.Sent.Add(time.Second)):
 		return wait("%s; %s restarts first", why, first).until(end)
 	case first == "" && v.Before(now, settled):
-		return wait("%s; do other standbys need a restart, too?", why).until(end)
+		return wait("%s; checking whether other standbys need a restart, too", why).until(end)
 	case first != "" || v.Store.Sent.Before(settled):
-		return act(why+"; are other standbys restarting?", state.LoadCluster{}).until(end)
+		return act(why+"; checking whether other standbys are restarting", state.LoadCluster{}).until(end)
 	}
 	return pass("no other standby goes first")
 }

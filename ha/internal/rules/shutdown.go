@@ -188,7 +188,7 @@ func shutdownRelease(now time.Time, v *state.View) Verdict {
 	case v.Store.Problem != "" && !v.Before(now, v.Shutdown.Add(v.Settings.RetryTimeout)):
 		return pass("DCS is not accessible: the leader key is left to expire")
 	case v.Lease.State == state.LeaseDoubt:
-		return act("is the leader key still ours?", state.LoadCluster{})
+		return act("checking whether this node still holds the leader key", state.LoadCluster{})
 	}
 	return act("shutting down: releasing the leader key", Release(v, dcs.StateStopped))
 }

@@ -102,7 +102,8 @@ func startNameTaken(now time.Time, v *state.View) Verdict {
 	case isBeingAsked(v, v.Self.Name):
 		return wait("asking %s whether another agent uses the name %s", m.Data.APIURL, v.Self.Name)
 	case !hasAnswer(v, v.Self.Name, time.Time{}):
-		return act("a member with our name exists: is it alive?", ask(now, v, m, time.Time{}, anyAge)...)
+		return act("a member with our name exists: checking whether it is alive",
+			ask(now, v, m, time.Time{}, anyAge)...)
 	case v.MayWrite():
 		why := "another agent runs as " + v.Self.Name + "; stopping the writable PostgreSQL found here"
 		return demote(now, v, stopDeadline(now, v), why)

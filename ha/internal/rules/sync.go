@@ -78,7 +78,7 @@ func syncLook(now time.Time, v *state.View) Verdict {
 	if !v.Settings.Sync.On() && !v.ShowsPlaceholder() || v.Before(now, v.Local.Sent.Add(syncObserveInterval(v))) {
 		return pass("checked a moment ago")
 	}
-	return act("are the synchronous standbys streaming?", state.Observe{})
+	return act("checking whether the synchronous standbys are streaming", state.Observe{})
 }
 
 // syncObserveInterval is the interval between these observations. Clients may be waiting, so it is
@@ -113,7 +113,7 @@ func awaitsFirstVoter(v *state.View) bool {
 func syncOpen(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Local.Obs.Held || !v.IsPrimary() || isSyncModeUnknown(v):
-		return pass("the server is not keeping clients out, or is about to become a standby")
+		return pass("the server is not rejecting client connections, or is about to become a standby")
 	case whyMustNotWrite(now, v) != "":
 		return pass(whyMustNotWrite(now, v))
 	case !v.AwaitsCatchUp():
@@ -130,7 +130,8 @@ func syncOpen(now time.Time, v *state.View) Verdict {
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}})
 	case !syncStandbysCaughtUp(now, v):
 		if polls := heldVoterPolls(now, v); len(polls) > 0 {
-			return act("do the synchronous standbys have all commits, although they are not streaming?", polls...)
+			return act("checking whether the synchronous standbys have all commits, although they are not streaming",
+				polls...)
 		}
 		return pass("the synchronous standbys have not caught up")
 	}
@@ -180,7 +181,7 @@ func syncPrompt(now time.Time, v *state.View) Verdict {
 			return act("commits are waiting, and the stream of "+m.Name+" has stalled", state.PromptPeer{Member: *m})
 		}
 	}
-	return pass("the stalled standbys were prompted a moment ago")
+	return pass("the stalled standbys were notified a moment ago")
 }
 
 // Package synchronous plans the next step, and explains why no acknowledged commit is lost. The

@@ -84,11 +84,12 @@ func upgradeRevert(now time.Time, v *state.View) Verdict {
 	case v.ActiveUpgrade() != nil && s.ID == u.ID, v.ManagedUpgrade() != nil && v.HasBuilt(c.Upgrade.ID):
 		return pass("the new data directory is still needed")
 	case v.Lease.State == state.LeaseDoubt, v.Store.Urgent && v.Store.Problem == "":
-		return act("has the major upgrade been committed?", state.LoadCluster{})
+		return act("checking whether the major upgrade has been committed", state.LoadCluster{})
 	case v.Store.Problem == "" && isAwaitedByLeader(v):
 		return wait("giving up the major upgrade: waiting for the leader to do so too")
 	case mayCommitArrive(v) && v.Lease.State == state.LeaseHeld:
-		return act("the commit of the major upgrade got no answer: releasing the leader key, which voids it",
+		return act("the commit of the major upgrade got no answer: releasing the leader key, so that the commit "+
+			"cannot take effect later",
 			Release(v, dcs.StateStopped))
 	case mayCommitArrive(v):
 		return wait("the commit of the major upgrade got no answer: waiting for the leader key to expire")
@@ -121,7 +122,8 @@ func upgradeKeep(now time.Time, v *state.View) Verdict {
 		return pass("this member keeps no data from before a major upgrade")
 	}
 	why := fmt.Sprintf("this member keeps its data of PostgreSQL %d for a rollback", v.ManagedUpgrade().Former.Major)
-	advice := why + " (hint: tanistctl upgrade --finish has it cloned, and --rollback returns to these data)"
+	advice := why + " (hint: tanistctl upgrade --finish clones it from the primary, and --rollback returns to these " +
+		"data)"
 	if v.IsVacant() && !v.IsRunning() && nextOrderCommand(v) == nil && !hasPrimaryRunSinceUpgrade(v) {
 		return awaitUpgradedMember(v)
 	}
@@ -269,7 +271,7 @@ func upgradeCommit(_ time.Time, v *state.View) Verdict {
 	case name != "":
 		return wait("major upgrade: waiting for %s", name).until(upgradeDeadline(v))
 	case v.Lease.State != state.LeaseHeld:
-		return act("is the major upgrade still requested?", state.LoadCluster{})
+		return act("checking whether the major upgrade is still requested", state.LoadCluster{})
 	}
 	u, s := r.Upgrade, v.Local.Obs.Upgrade
 	u.SystemID, u.Checkpoint, u.Linked = s.SystemID, uint64(s.Checkpoint), state.JoinNames(r.Linking)

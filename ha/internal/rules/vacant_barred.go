@@ -58,7 +58,7 @@ func vacantForbidden(now time.Time, v *state.View) Verdict {
 func vacantReloadIgnored(now time.Time, v *state.View) Verdict {
 	end := reloadBackoffEnd(now, v)
 	if end.IsZero() {
-		return pass("no promotion has waited in vain for a reload")
+		return pass("no promotion has timed out waiting for a reload")
 	}
 	return wait("leaving the leader key to other members: the server does not reload its configuration").until(end)
 }

@@ -73,13 +73,14 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 		// standby cluster it may lag, unless it has missed the handover and waits for us.
 		return pass("the named candidate " + f.Candidate + " is behind this node")
 	case awaitsThisNode(now, v, f.Candidate) && v.Local.Sent.Before(p.AskedAt):
-		return act(f.Candidate+", the named candidate, is waiting for this node: is it behind?", state.Observe{})
+		return act(f.Candidate+", the named candidate, is waiting for this node: checking whether it is behind",
+			state.Observe{})
 	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate &&
 		v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
 		// It has just replied to the last leader, and a poll would only delay it.
 	default:
 		if polls := askChainOfWaits(now, v, m.Name, v.Vacancy.Since); len(polls) > 0 {
-			return act("is the named candidate "+f.Candidate+" eligible for promotion?", polls...)
+			return act("checking whether the named candidate "+f.Candidate+" is eligible for promotion", polls...)
 		}
 	}
 	return wait("waiting for %s, the named candidate", f.Candidate).until(end).yieldingTo(f.Candidate)

@@ -81,7 +81,7 @@ func wipedSession(now time.Time, v *state.View) Verdict {
 // name, that has to expire first, unless its session is still ours.
 func wipedAcquire(now time.Time, v *state.View) Verdict {
 	if v.Store.Urgent {
-		return act("does this DCS have a leader key?", state.LoadCluster{})
+		return act("checking whether this DCS has a leader key", state.LoadCluster{})
 	}
 	r := acquireRequest(v)
 	r.Expect.IgnoreInitialize = false // to notice if another cluster is bootstrapped there meanwhile

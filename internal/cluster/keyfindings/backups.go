@@ -32,8 +32,8 @@ func OfBackups(now time.Time, c *dcs.Cluster, s *nodeapi.Settings) (all []findin
 		}
 	}
 	if command := c.UnfinishedSwitch(); command != "" && !b.HeldSince.IsZero() && s.Backups.TakesBackups() {
-		f := finding.Newf(finding.BackupExpiryHeld, "", "no backup expires before the last %s is finished "+
-			"(hint: run tanistctl %[1]s --finish when you no longer need a way back)", command)
+		f := finding.Newf(finding.BackupExpiryHeld, "", "no backup expires before the last %s is finished (hint: run "+
+			"tanistctl %[1]s --finish when you no longer need a rollback)", command)
 		if f.Since = b.HeldSince; now.Sub(b.HeldSince) >= heldWarningAfter {
 			f.Severity = finding.Warning
 		}

@@ -55,7 +55,7 @@ func departed(now time.Time, d dcs.Departure) finding.Finding {
 // DescribeDeparture says how a member's agent has ended.
 func DescribeDeparture(d dcs.Departure) string {
 	if d.Why == "" {
-		return "its departure record cannot be read"
+		return "the record of why it left cannot be read"
 	}
 	// The record may come from an earlier release, and holds only this text.
 	if how, ok := strings.CutPrefix(strings.TrimPrefix(d.Why, "PAUSE: "), "the agent"); ok {

@@ -111,7 +111,7 @@ func (g *Gone) describe(left []dcs.Departure) string {
 		}
 	}
 	if len(g.Accounts) == 0 {
-		return "no reachable member knew it, and it left no departure record"
+		return "no reachable member knows anything about it, and the DCS has no record of why it left"
 	}
 	// A member that is cut off reaches no other, so a response counts more than a timeout.
 	best := slices.MaxFunc(g.Accounts, func(a, b Account) int { return cmp.Compare(a.rank, b.rank) })

@@ -50,7 +50,8 @@ func TestGone(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	if got, want := says("old",
-		"back", "never"), "old: no reachable member knew it, and it left no departure record\n"; got != want {
+		"back", "never"), "old: no reachable member knows anything about it, and the DCS has no record of why it "+
+		"left\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	if g := GoneFrom(c, others, "lost"); len(g) != 1 || len(g[0].Events) != 1 || !g[0].Since.Equal(at) {

@@ -21,5 +21,6 @@ func SlotLossRefusal(slots []string) string {
 		return ""
 	}
 	return SlotLoss(slots) +
-		" (hint: name the slot under slots, and let its consumer advance; --allow-slot-loss insists)"
+		" (hint: name the slot under slots, and let its consumer advance; to accept the loss of the slot, add " +
+		"--allow-slot-loss)"
 }

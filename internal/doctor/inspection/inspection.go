@@ -72,7 +72,7 @@ type Login struct {
 const FallbackPrefix = "PostgreSQL does not start with the current settings"
 
 // ErrOwnServer says that an address which should lead to another cluster does not.
-var ErrOwnServer = errors.New("it leads to a server of this very cluster")
+var ErrOwnServer = errors.New("it points to a server of this same cluster")
 
 // ErrNoRestoreCommand says that the archive cannot be read.
 var ErrNoRestoreCommand = errors.New("there is no restore_command")

@@ -86,7 +86,7 @@ func (r *Record) Observe(s *State, sent time.Time) {
 func (r *Record) countRestore(s *State) {
 	for key, e := range s.Keys {
 		if was := r.last.Keys[key].Version; s.UID == r.last.UID && e.Version < was {
-			r.Logger.Warn("a key in Kubernetes went back: restored from a backup?",
+			r.Logger.Warn("a key in Kubernetes went back to an older version: it was probably restored from a backup",
 				"key", key, "was", was, "is", e.Version)
 			r.restores++
 			return

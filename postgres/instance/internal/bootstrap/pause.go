@@ -51,7 +51,7 @@ func (f *Bootstrapper) countAttempt(failure error) {
 		err = os.Remove(f.failuresPath())
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		f.Log.Warn("the count of failed bootstraps could not be kept", "error", err)
+		f.Log.Warn("the count of failed bootstraps could not be saved", "error", err)
 	}
 }
 
