@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +27,7 @@ type soakOptions struct {
 	options
 	soak    setups.Soak
 	scratch string
+	times   int
 }
 
 func parseSoakOptions(args []string, errOut io.Writer) (o soakOptions, err error) {
@@ -38,6 +41,7 @@ func parseSoakOptions(args []string, errOut io.Writer) (o soakOptions, err error
 	flags.Uint64Var(&o.soak.Seed, "seed", 1, "of all draws")
 	flags.DurationVar(&o.soak.Length, "for", 6*time.Hour, "how long to play, including the rounds in the journal")
 	list(&o.soak.Rounds, "rounds", ',', "play only these: OPERATION,OPERATION+FAULT,...")
+	flags.IntVar(&o.times, "times", 0, "play the -rounds this often, and resume from the journal of the same rounds")
 	list(&o.soak.Surroundings, "surroundings", ',', "take these, or none, instead of drawing them")
 	list(&o.soak.Tools, "tools", ':', "directories with other versions of pgbackrest and haproxy: DIR:DIR")
 	flags.BoolVar(&o.soak.Aging, "aging", true, "run the cluster with operations and faults")
@@ -92,7 +96,12 @@ func soakInIsolation(ctx context.Context, o soakOptions, out io.Writer) error {
 		return err
 	}
 	o.soak.Machine.Report, o.soak.Dir = out, filepath.Join(o.dir, fmt.Sprintf("%s-seed-%d", version, o.soak.Seed))
-	if len(o.soak.Rounds) > 0 { // a script neither resumes nor changes the journal of the drawn rounds
+	switch rounds := o.soak.Rounds; { // a script does not change the journal of the drawn rounds
+	case len(rounds) > 0 && o.times > 0:
+		script := fmt.Append(nil, rounds, o.soak.Surroundings)
+		o.soak.Dir, o.soak.Calm = fmt.Sprintf("%s-%08x", o.soak.Dir, crc32.ChecksumIEEE(script)), false
+		o.soak.Rounds = slices.Repeat(rounds, o.times)
+	case len(rounds) > 0:
 		o.soak.Dir, o.soak.Calm = o.soak.Dir+time.Now().Format("-20060102-150405"), false
 	}
 	failures, err := o.soak.Run(ctx)

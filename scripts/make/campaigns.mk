@@ -37,6 +37,12 @@ soak: packages-test $(SOAK_BINS:%=%/postgres) $(SOAK_TOOLS:%=%/pgbackrest) $(SOA
 		-tools '$(subst $() ,:,$(SOAK_TOOLS))' -programs '$(PROGRAMS)' -release '$(SOAK_RELEASE)' \
 		-rounds '$(ROUNDS)' -surroundings '$(SURROUNDINGS)' $(BENCH)
 
+## all hosts are lost at random moments, and each rebuild must have what pgBackRest alone restores; root (TIMES=5)
+# Each time is four rounds of the soak, whose variables apply.
+TIMES ?= 5
+disasters:
+	$(MAKE) --no-print-directory soak ROUNDS=disaster,disaster-failover,disaster,disaster-backup BENCH='-times $(TIMES) $(BENCH)'
+
 /opt/tanist-tests/newest-tools/bin/pgbackrest:
 	scripts/install-newest-tools /opt/tanist-tests/newest-tools
 

@@ -155,7 +155,11 @@ func (m *member) diskEntries() (paths []string) {
 
 // replaceHosts cuts their power, and puts empty hosts at their addresses.
 func replaceHosts(ctx context.Context, hosts ...*member) error {
-	err := onHosts(fault.PowerCut, hosts).Begin(ctx, nil)
+	return errors.Join(onHosts(fault.PowerCut, hosts).Begin(ctx, nil), bootEmpty(hosts...))
+}
+
+// bootEmpty is for hosts that are switched off.
+func bootEmpty(hosts ...*member) (err error) {
 	for _, m := range hosts {
 		err = errors.Join(err, m.Machine.BootWithoutServices(), m.emptyHost())
 	}

@@ -19,6 +19,9 @@ func dataOperations() []soakOperation {
 	switching := func(name, about string, steps, lines int, play soakAction) soakOperation {
 		return operation(name, about, steps, resubscribing(play)).printing(lines)
 	}
+	disaster := func(name, about string, lead prelude) soakOperation {
+		return switching(name, about, 2, 4, disasterAfter(lead)).needing(needsInitFlag("--from-backup"))
+	}
 	return []soakOperation{
 		operation(backupOperation, "a full or an incremental one", 1, (*soakCluster).takeBackup),
 		operation("verify", "a test restore", 1, (*soakCluster).verifyBackup).printing(3),
@@ -32,9 +35,14 @@ func dataOperations() []soakOperation {
 		switching("lost-data", "all data directories are lost, but not the DCS", 1, 6, (*soakCluster).loseAllData),
 		switching("lost-hosts", "all hosts are lost; init --from-backup", 2, 4, (*soakCluster).rebuildWithInit).
 			needing(needsInitFlag("--from-backup")),
-		switching("lost-hosts-by-hand", "the same, with a bootstrap method", 2, 2, (*soakCluster).rebuildByHand),
+		disaster("disaster", "the same, while the archiver is busy", (*soakCluster).loseUnderLoad),
+		disaster("disaster-failover", "the same, soon after a failover", (*soakCluster).loseAfterFailover),
+		disaster("disaster-backup", "the same, during a backup", (*soakCluster).loseDuringBackup),
+		switching("lost-hosts-by-hand", "all hosts are lost; a bootstrap method", 2, 2, (*soakCluster).rebuildByHand),
 		switching("exchange-roles", "with a standby cluster, and back", 4, 2, (*soakCluster).exchangeRoles),
 		operation("staging-copy", "init --copy-of on another host", 2, (*soakCluster).makeStagingCopy).
+			needing(needsInitFlag("--copy-of")),
+		operation("staging-refresh", "such a copy is deleted, and made again", 4, (*soakCluster).refreshStagingCopy).
 			needing(needsInitFlag("--copy-of")),
 	}
 }

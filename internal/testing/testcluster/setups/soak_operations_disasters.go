@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/testing/harness"
@@ -39,8 +40,9 @@ func (c *soakCluster) loseAllData(ctx context.Context) error {
 		c.discardSince(archived), c.catchUp, c.finish("restore"))
 }
 
-// rebuild loses all hosts, lets restore create the first member, and joins the others.
-func (c *soakCluster) rebuild(ctx context.Context, restore ...step) error {
+// rebuild calls lose, which must cut the power of all hosts. It then lets restore create the first
+// member on an empty host, and joins the others.
+func (c *soakCluster) rebuild(ctx context.Context, lose step, restore ...step) error {
 	// The settings come from the last backup, and must not have the slot of a subscriber.
 	if err := c.awaiting("a backup", c.ctlOnce("backup", "--type", "incremental"))(ctx); err != nil {
 		return err
@@ -49,20 +51,33 @@ func (c *soakCluster) rebuild(ctx context.Context, restore ...step) error {
 		return err
 	}
 	archived := c.ledger.Since()
-	lose := func(ctx context.Context) error { return replaceHosts(ctx, c.members...) }
+	replace := func(context.Context) error { return bootEmpty(c.members...) }
 	c.round.stopsService.Store(true)
 	c.restorePoints.requests++
-	return runSteps(ctx, c.archiveAll, lose, sequence(restore...), c.discardSince(archived), c.joinOthers, c.loadProxy)
+	return runSteps(ctx, c.archiveAll, lose, replace, sequence(restore...), c.discardSince(archived), c.joinOthers,
+		c.loadProxy)
+}
+
+func (c *soakCluster) cutAllPower(ctx context.Context) error {
+	c.logf("ALL HOSTS ARE LOST")
+	hosts := slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool { return m == c.round.switchedOff })
+	return onHosts(fault.PowerCut, hosts).Begin(ctx, nil)
+}
+
+// prepareInit keeps a member's file off its host, and returns the step that rebuilds with it.
+func (c *soakCluster) prepareInit(ctx context.Context) (restore step, err error) {
+	m, kept := c.members[0], filepath.Join(c.Dir, "kept.yml")
+	// With --no-start, the first call writes the file, and the second one restores.
+	command := c.initHost(m, "--from-backup", "--credentials", kept, "--force")
+	return sequence(command, c.adaptFile(m), m.startService, command), c.command(m, "cp", m.ConfigFile, kept)(ctx)
 }
 
 func (c *soakCluster) rebuildWithInit(ctx context.Context) error {
-	m, kept := c.members[0], filepath.Join(c.Dir, "kept.yml")
-	if err := c.command(m, "cp", m.ConfigFile, kept)(ctx); err != nil {
+	restore, err := c.prepareInit(ctx)
+	if err != nil {
 		return err
 	}
-	// With --no-start, the first call writes the file, and the second one restores.
-	restore := c.initHost(m, "--from-backup", "--credentials", kept, "--force")
-	if err := c.rebuild(ctx, restore, c.adaptFile(m), m.startService, restore); err != nil {
+	if err := c.rebuild(ctx, c.cutAllPower, restore); err != nil {
 		return err
 	}
 	return c.finish("restore")(ctx)
@@ -88,9 +103,9 @@ func (c *soakCluster) rebuildByHand(ctx context.Context) error {
 		m.set("bootstrap.restore", nil)
 		return nil
 	})
-	err = c.rebuild(ctx, c.initHost(m), c.adaptFile(m), addMethod, m.startService, c.repeatable(c.findLeader),
-		c.tanistctl("edit-config", "--force", "--apply", kept), c.tanistctl("restart", "--pending", "--force"),
-		removeMethod)
+	err = c.rebuild(ctx, c.cutAllPower, c.initHost(m), c.adaptFile(m), addMethod, m.startService,
+		c.repeatable(c.findLeader), c.tanistctl("edit-config", "--force", "--apply", kept),
+		c.tanistctl("restart", "--pending", "--force"), removeMethod)
 	if err != nil {
 		return err
 	}
@@ -99,21 +114,37 @@ func (c *soakCluster) rebuildByHand(ctx context.Context) error {
 
 // makeStagingCopy relies on the copy's new password to keep the clients away from it.
 func (c *soakCluster) makeStagingCopy(ctx context.Context) error {
+	return runSteps(ctx, c.awaitApplications, c.copyWithMarks(1, c.abandonCopy), c.replaceSpare)
+}
+
+// refreshStagingCopy deletes the files that the runbook names, and no others.
+func (c *soakCluster) refreshStagingCopy(ctx context.Context) error {
 	m := c.spare
-	restore := c.repeatable(c.command(m, append(c.initCommand(ctx, m, "staging"), "--copy-of", c.Scope, "--force")...))
-	hasMark := func(ctx context.Context) error {
-		out, err := m.run(ctx, c.PGBin+"/psql", "-XAt", "--host", socketDir, "-c", c.hasMarks(1))
+	const script = `rm -r "$0" "$0".* "$1" && find "$2" "$3"/*/ -mindepth 1 -delete`
+	remove := c.command(m, "sh", "-c", script, m.DataDir, m.ConfigFile, c.volume("wal"), c.volume("tablespaces"))
+	return runSteps(ctx, c.copyWithMarks(1, nil), m.stopService, remove, c.copyWithMarks(2, nil), c.replaceSpare)
+}
+
+// copyWithMarks commits a mark, and makes a copy, which must then have that many marks and accept a
+// commit. beforeRestore may be nil.
+func (c *soakCluster) copyWithMarks(count int, beforeRestore step) step {
+	m := c.spare
+	restore := c.repeatable(func(ctx context.Context) error {
+		return c.command(m, append(c.initCommand(ctx, m, "staging"), "--copy-of", c.Scope, "--force")...)(ctx)
+	})
+	hasMarks := func(ctx context.Context) error {
+		out, err := m.run(ctx, c.PGBin+"/psql", "-XAtq", "--host", socketDir, "-c", "insert into marks values (0)",
+			"-c", c.hasMarks(count))
 		if err == nil && out != "t\n" {
 			return errors.New("it lacks an archived commit")
 		}
 		return err
 	}
-	if _, err := c.makeMistake(ctx); err != nil {
-		return err
-	}
-	return runSteps(ctx, c.archiveAll, restore, c.adaptFile(m), m.startService, c.abandonCopy, restore,
-		c.awaiting("the staging copy", hasMark), func(ctx context.Context) error { return replaceHosts(ctx, m) })
+	return sequence(c.commitMark, c.archiveAll, restore, c.adaptFile(m), m.startService, beforeRestore, restore,
+		c.awaiting("the staging copy", hasMarks))
 }
+
+func (c *soakCluster) replaceSpare(ctx context.Context) error { return replaceHosts(ctx, c.spare) }
 
 // abandonCopy leaves the question of init unanswered, and then tries the remedy for lost data.
 func (c *soakCluster) abandonCopy(ctx context.Context) error {

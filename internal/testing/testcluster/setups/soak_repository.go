@@ -123,7 +123,7 @@ func (c *soakCluster) archiveAll(ctx context.Context) error {
 	}))(ctx)
 }
 
-// restoredSettings replace those of the backup. The server stays a standby, so no client writes.
+// restoredSettings replace those of the backup.
 const restoredSettings = `listen_addresses = '*'
 unix_socket_directories = '` + socketDir + `'
 max_connections = 300
@@ -135,7 +135,18 @@ max_standby_archive_delay = 0 # the judge's queries must not hold up the replay
 fsync = off
 `
 
-// checkRepository restores the last full backup and all WAL on the spare host, without tanist.
+// startRestored starts the server that pgBackRest has restored on the spare host.
+func (c *soakCluster) startRestored(moreSettings string) step {
+	m := c.spare
+	configure := func(context.Context) error {
+		return os.WriteFile(m.DataDir+"/postgresql.conf", []byte(restoredSettings+moreSettings), 0o600)
+	}
+	return sequence(configure, c.command(m, "env", "PGBACKREST_ARCHIVE_ASYNC=n", // a power cut would miss its daemon
+		c.postgres.BinDir+"/pg_ctl", "start", "--no-wait", "-D", m.DataDir, "-l", "restored.log"))
+}
+
+// checkRepository restores the last full backup and all WAL on the spare host, without tanist. The
+// server stays a standby, so no client writes.
 func (c *soakCluster) checkRepository(ctx context.Context) error {
 	m, before := c.spare, time.Now()
 	restore := func(ctx context.Context) error {
@@ -146,12 +157,7 @@ func (c *soakCluster) checkRepository(ctx context.Context) error {
 		set := "--set=" + fullBackupOf(labels[len(labels)-1])
 		return c.command(m, pgBackRestCommand("--repo=1", set, "--type=standby", "restore")...)(ctx)
 	}
-	configure := func(context.Context) error {
-		return os.WriteFile(m.DataDir+"/postgresql.conf", []byte(restoredSettings), 0o600)
-	}
-	err := runSteps(ctx, c.awaitApplications, c.archiveAll, restore, configure,
-		c.command(m, "env", "PGBACKREST_ARCHIVE_ASYNC=n", // the power cut below would miss its daemon
-			c.postgres.BinDir+"/pg_ctl", "start", "--no-wait", "-D", m.DataDir, "-l", "restored.log"),
+	err := runSteps(ctx, c.awaitApplications, c.archiveAll, restore, c.startRestored(""),
 		c.awaiting("the restored server to have all archived rows", func(ctx context.Context) error {
 			return c.compareContents(ctx, before, m)
 		}))

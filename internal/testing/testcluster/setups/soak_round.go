@@ -17,6 +17,7 @@ import (
 
 // roundState is what the operation, the fault and the judge of one round share.
 type roundState struct {
+	began    time.Time
 	strike   *strike // nil in a round without a fault
 	firstAck int     // in the ledger
 	// isDisturbed says that something has failed on purpose, so that there may be a failover.
@@ -29,7 +30,9 @@ type roundState struct {
 	wasAsynchronous bool
 	// resetsTimelines says that a later commit may have a lower timeline.
 	resetsTimelines bool
-	usage           usage
+	// switchedOff is a host that the operation has left without power.
+	switchedOff *member
+	usage       usage
 
 	mu     sync.Mutex
 	counts map[string]int
@@ -43,7 +46,7 @@ func (r *roundState) count(what string) {
 
 func (c *soakCluster) beginRound() {
 	c.turn = &turn{number: c.turn.number + 1, leader: c.turn.leader}
-	c.round = &roundState{counts: map[string]int{}, usage: usage{}, wasAsynchronous: !c.synchronous}
+	c.round = &roundState{began: time.Now(), counts: map[string]int{}, usage: usage{}, wasAsynchronous: !c.synchronous}
 	if c.ledger != nil {
 		c.round.firstAck = len(c.ledger.All())
 	}

@@ -46,6 +46,9 @@ func surroundings() []surrounding {
 		of("archive-async", "pgBackRest archives asynchronously", func(c *soakCluster) {
 			c.pgBackRestOptions = append(c.pgBackRestOptions, asynchronous)
 		}),
+		of("frequent-archiving", "an archive_timeout of 10 s", func(c *soakCluster) {
+			c.set("postgresql.parameters.archive_timeout", 10)
+		}),
 		of("clone-from-backup", "standbys are created from the repository", (*soakCluster).cloneFromBackup),
 		of("small-segments", "WAL segments of 1 MB", (*soakCluster).useSmallSegments),
 		of(webProxy, "the environment names a web proxy that refuses connections", (*soakCluster).nameWebProxy),
