@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,6 +28,7 @@ type spareHost struct {
 	node     *testcluster.Node
 	toolFile string
 	target   string
+	purpose  []string // the flags that choose between a replacement and a copy
 	environ  []string // gives init the ports of node
 }
 
@@ -54,6 +57,7 @@ func newSpareHost(t *testing.T, source *backedUp) *spareHost {
 		"PATRONI_RESTAPI_LISTEN=" + n.RESTAddress(), "PATRONI_POSTGRESQL_LISTEN=" + n.PGAddress(),
 		"PATRONI_POSTGRESQL_BIN_DIR=" + c.PGBin,
 	}}
+	h.purpose = []string{"--scope", "demo", "--from-backup"}
 	for _, kind := range []string{"PEER", "CLIENT"} {
 		port, err := c.FreePort()
 		c.must(err)
@@ -71,17 +75,19 @@ func (h *spareHost) startAgent(context.Context) error {
 	return h.node.Start()
 }
 
-func (h *spareHost) initFromBackup(wantCode int, texts ...string) {
+func (h *spareHost) initFromBackup(wantCode int, texts ...string) (output string) {
 	h.t.Helper()
 	ctx, cancel := h.ctx()
 	defer cancel()
-	out, code, err := h.Run(ctx, append(append([]string{"env"}, h.environ...), h.Programs.Tanist(), "init",
-		"--scope", "demo", "--from-backup", "--force", "--no-start", "--config", h.node.ConfigFile,
-		"--name", "spare", "--address", h.node.Host, "--to", cmp.Or(h.target, "latest"))...)
+	out, code, err := h.Run(ctx, slices.Concat([]string{"env"}, h.environ, []string{
+		h.Programs.Tanist(), "init", "--force", "--no-start", "--config", h.node.ConfigFile, "--name", "spare",
+		"--address", h.node.Host, "--to", cmp.Or(h.target, "latest"),
+	}, h.purpose)...)
 	if h.t.Log(out); err != nil || code != wantCode {
 		h.t.Fatalf("init: exit %d, %v", code, err)
 	}
 	checkContains(h.t, out, texts...)
+	return out
 }
 
 // checkOnlyInitContinues follows a failed init. A plain restore would neither detach a copy nor
@@ -140,6 +146,67 @@ func TestInitFromBackup(t *testing.T) {
 	if link, err := os.Readlink(h.node.DataDir + "/pg_wal"); link != wal {
 		t.Errorf("pg_wal links to %q: %v", link, err)
 	}
+}
+
+const (
+	keptCopy   = "the restored data are kept"
+	reusedCopy = "using the data that the last attempt has restored"
+)
+
+// followHint takes the target that a failed rebuild has offered.
+func (h *spareHost) followHint(output string) {
+	h.t.Helper()
+	m := regexp.MustCompile(`repeat the command with --to (\S+)`).FindStringSubmatch(output)
+	if m == nil {
+		h.t.Fatal("the hint has no target")
+	}
+	h.target = m[1]
+}
+
+// TestRefusedRebuildKeepsItsData meets a damaged segment and a former member, and restores once.
+func TestRefusedRebuildKeepsItsData(t *testing.T) {
+	t.Parallel()
+	b := startBackedUp(t, "pgbackrest", 1, nil)
+	b.backUp()
+	b.query(b.leader, "create table orders as select 1 n")
+	b.archive("sound")
+	b.query(b.leader, "insert into orders values (2)")
+	damaged := b.archive("damaged")
+	b.archive("last")
+	b.run("dd", "if=/dev/zero", "of="+damaged, "bs=8k", "count=1", "conv=notrunc")
+
+	h := newSpareHost(t, b)
+	h.initFromBackup(0, "repeat this command")
+	h.mustDo(h.startAgent)
+	h.followHint(h.initFromBackup(1, "missing from the archive, or damaged", keptCopy))
+	h.initFromBackup(1, reusedCopy, "a former member still answers", keptCopy)
+	b.mustDo(b.leader.KillHost)
+	h.initFromBackup(0, reusedCopy, "last commit:   2")
+	h.awaitQuery(h.node, "1", "select sum(n) from orders")
+}
+
+// TestCopyWithTargetsThatItCannotReach also shows that only the offered target reuses the data.
+func TestCopyWithTargetsThatItCannotReach(t *testing.T) {
+	tier.NeedAll(t)
+	b := startBackedUp(t, "pgbackrest", 1, nil)
+	b.backUp()
+	b.query(b.leader, "create table orders as select 1 n")
+	b.archive("last")
+	tooLate := b.now()
+
+	h := newSpareHost(t, b)
+	h.purpose, h.target = []string{"--scope", "staging", "--copy-of", "demo", "--data-dir", h.node.DataDir}, tooLate
+	h.initFromBackup(0, "repeat this command")
+	h.mustDo(h.startAgent)
+	h.initFromBackup(1, "commit something on the source", keptCopy)
+	h.target = "name:misspelled"
+	h.initFromBackup(1, "replaying WAL", "it is misspelled")
+	h.target = tooLate
+	h.followHint(h.initFromBackup(1, "replaying WAL", keptCopy))
+	b.query(b.leader, "insert into orders values (2)")
+	b.archive("later")
+	h.initFromBackup(0, reusedCopy, "last commit:   2")
+	h.awaitQuery(h.node, "1", "select sum(n) from orders")
 }
 
 // TestCopyByTheLibrary copies a running cluster as of a point in time.

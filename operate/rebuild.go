@@ -51,6 +51,9 @@ type RebuildOptions struct {
 // [AlreadyDone] once the cluster has had data. For pgBackRest, InitFromBackup of package
 // agent/patroni finds the options.
 //
+// If the replay ends too early, or a former member answers, the call fails, but the member keeps
+// the restored data. A repeated call uses them if it asks for the same data.
+//
 // Nothing can fence the former cluster. Without Copy, the call is refused while a server answers at
 // an address in the backup, but the caller has to make sure that those hosts stay off.
 func (c *Cluster) Rebuild(ctx context.Context, o RebuildOptions) error {
@@ -72,21 +75,49 @@ func (c *Cluster) Rebuild(ctx context.Context, o RebuildOptions) error {
 	if err != nil {
 		return err
 	}
-	lead, err := c.beginRestore(ctx, first, request)
-	if err == nil {
-		_, err = (&preparation{cluster: c, report: o.Progress}).await(ctx, lead, nil)
-	}
-	if err == nil {
+	lead, err := c.restoreOrReuse(ctx, first, request, o.Progress)
+	if request.ID = lead.id; err == nil {
 		err = c.openRebuilt(ctx, keys, lead, request, o)
 	}
-	if _, isSwitched := errors.AsType[*afterSwitchError](err); err != nil && !isSwitched {
+	_, isSwitched := errors.AsType[*afterSwitchError](err)
+	_, isPostponed := errors.AsType[*restore.PostponedError](err)
+	switch {
+	case isPostponed:
+		reporter(o.Progress).printf(Step, first.Name, "%s: the restored data are kept for a repeated command; "+
+			"tanistctl restore --cancel deletes them", first.Name)
+	case err != nil && !isSwitched:
 		c.discardRestore(ctx, lead, o.Progress)
 	}
 	return err
 }
 
-// prepareRebuild removes what an interrupted attempt has left, and gives the DCS what a restore
-// needs of it.
+// restoreOrReuse returns when m has a complete copy. It deletes the copy of an earlier attempt,
+// unless that has the same data. The first result is valid even with an error.
+func (c *Cluster) restoreOrReuse(
+	ctx context.Context, m dcs.Member, request restore.Request, report reporter,
+) (*memberRestore, error) {
+	earlier, err := c.askRestore(ctx, m, http.MethodGet, "?inventory=1", nil)
+	if err == nil && request.IsSatisfiedBy(earlier.Result) && slices.Contains(earlier.Inventory.Prepared, earlier.ID) {
+		report.printf(Step, m.Name, "%s: using the data that the last attempt has restored", m.Name)
+		return &memberRestore{member: m, id: earlier.ID, status: earlier}, nil
+	}
+	if err == nil {
+		_, err = c.askRestore(ctx, m, http.MethodDelete, "", nil)
+	}
+	if err != nil {
+		return &memberRestore{member: m, id: request.ID}, err
+	}
+	lead, err := c.beginRestore(ctx, m, request)
+	if err == nil {
+		_, err = (&preparation{cluster: c, report: report}).await(ctx, lead, nil)
+	}
+	if err != nil && lead.status.Result.Satisfies != nil {
+		err = &restore.PostponedError{Err: err}
+	}
+	return lead, err
+}
+
+// prepareRebuild gives the DCS what a restore needs of it.
 func (c *Cluster) prepareRebuild(ctx context.Context, o RebuildOptions) error {
 	keys, err := c.load(ctx)
 	switch {
@@ -107,9 +138,6 @@ func (c *Cluster) prepareRebuild(ctx context.Context, o RebuildOptions) error {
 	config, _, err := document.Patch(old.Raw, o.Tool)
 	if err != nil {
 		return refuseFor(InvalidOptions, err)
-	}
-	if _, err := c.askRestore(ctx, keys.Members[0], http.MethodDelete, "", nil); err != nil {
-		return err
 	}
 	err = writeKeys(ctx, func(ctx context.Context) error {
 		// The mark is first: the other two keys alone look like a cluster that has lost its data.
@@ -194,9 +222,10 @@ func (o RebuildOptions) checkFormerMembers(ctx context.Context, former []postgre
 	all.Wait()
 	slices.Sort(alive)
 	if alive = slices.DeleteFunc(slices.Compact(alive), func(a string) bool { return a == "" }); len(alive) > 0 {
-		return refuse(Unsafe, "a former member still answers at %s, so a second cluster would cause split brain",
+		refusal := refuse(Unsafe, "a former member still answers at %s, so a second cluster would cause split brain",
 			strings.Join(alive, ", ")).hinted("that server may have newer commits than the archive; switch it off " +
 			"only if you do not need them; if another server has that address now, give --assume-stopped HOST")
+		return &restore.PostponedError{Err: refusal}
 	}
 	return ctx.Err()
 }

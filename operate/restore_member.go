@@ -51,7 +51,7 @@ func (c *Cluster) lookAtRestore(ctx context.Context, r *memberRestore, report re
 	case now.ID != r.id:
 		return false, fmt.Errorf("the restore on %s was cancelled, or its agent was restarted", name)
 	case now.State == restore.Failed:
-		r.status.State = now.State
+		r.status = now
 		reason, hint := hinted.Split(now.Problem)
 		return false, withHint(errors.New(name+": "+reason), hint)
 	}

@@ -18,6 +18,29 @@ const (
 	Detached    Rebuild = "detached"    // that cluster lives on, and must not notice this one
 )
 
+// IsSatisfiedBy reports whether the copy of an earlier rebuild has the data that r would restore.
+func (r Request) IsSatisfiedBy(earlier Result) bool {
+	e := earlier.Satisfies
+	if e == nil || !e.Target.Time.Equal(r.Target.Time) {
+		return false
+	}
+	// Without Until, only a target fixes the end of the replay.
+	if e.Until == 0 {
+		if r.Until = 0; !e.Target.IsSet() {
+			return false
+		}
+	}
+	r.ID, r.Target.Time = e.ID, e.Target.Time
+	return r == *e
+}
+
+// PostponedError ends a rebuild whose copy may still be used. The copy is kept, so that the
+// repeated command needs no second restore.
+type PostponedError struct{ Err error }
+
+func (e *PostponedError) Error() string { return e.Err.Error() }
+func (e *PostponedError) Unwrap() error { return e.Err }
+
 // Origin is what a backup says about its cluster.
 type Origin struct {
 	Config json.RawMessage `json:"config,omitempty"` // the dynamic configuration, if the backup has it

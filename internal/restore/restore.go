@@ -209,6 +209,9 @@ type Result struct {
 	Stop   string  `json:"stop,omitempty"`
 	Branch *Branch `json:"branch,omitempty"` // for the purpose Lead
 	Origin *Origin `json:"origin,omitempty"` // for a Rebuild
+	// Satisfies is the request of a Rebuild for which the complete copy can be used. After a
+	// failure, it has the end of the replay as its target.
+	Satisfies *Request `json:"satisfies,omitempty"`
 	// Replication has the subscriptions of the copy.
 	Replication *Replication `json:"replication,omitempty"`
 }

@@ -144,12 +144,15 @@ func (r *rebuilder) checkArchiveUnchanged(ctx context.Context, cfg *config.Confi
 	}
 	now, problems, err := r.stanza(cfg).Activity(ctx, r.found.SystemID)
 	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case err != nil:
-		return fmt.Errorf("read the backup repository: %w", err)
 	case now.LastSegment == r.found.LastSegment && now.Highest == r.found.Highest:
 		return nil
 	case len(problems) > 0 && !now.LastWrite.After(r.found.LastWrite):
-		return fmt.Errorf("read the backup repository: %s", strings.Join(problems, "; "))
+		err = errors.New(strings.Join(problems, "; "))
+	default:
+		return &stillArchivingError{now}
 	}
-	return &stillArchivingError{now}
+	return &restore.PostponedError{Err: fmt.Errorf("read the backup repository: %w", err)}
 }

@@ -106,9 +106,12 @@ func (s *Survey) findEnd(ctx context.Context, a *archive, r route) error {
 	}
 	if len(gaps) > 0 {
 		s.End.LSN = gaps[0].from
+		limit := s.End.LSN.String()
+		if at, ok := a.files[r.nameAt(s.End.LSN-r.size)]; ok { // it shows whether a time is inside the gap
+			limit += " (archived at " + restore.FormatTime(at) + ")"
+		}
 		text := fmt.Sprintf("%s from the archive, so the replay cannot go beyond %s: the commits in the later WAL, "+
-			"which was archived until %s, are NOT restored", r.describe(gaps[0]), s.End.LSN,
-			restore.FormatTime(r.written))
+			"which was archived until %s, are NOT restored", r.describe(gaps[0]), limit, restore.FormatTime(r.written))
 		if a.unfinished[r.nameAt(s.End.LSN)] && end-s.End.LSN <= (interruptedTail+1)*r.size {
 			s.LeftOut = append(s.LeftOut, "the archiver was interrupted, and "+text)
 		} else {

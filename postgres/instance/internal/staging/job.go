@@ -31,6 +31,8 @@ type job struct {
 	tablespaces []layout.Location
 	// cannotLock means that permissions do not stop the agent, so lockTablespaces has no effect.
 	cannotLock bool
+	// shortfall is why the replay of a rebuild has ended too early, if it has.
+	shortfall *shortfall
 }
 
 // newJob makes the checks that need no backup.
@@ -59,7 +61,7 @@ func (j *job) step(text string) {
 
 // run does the whole job, and removes its workspace unless that is still needed.
 func (j *job) run(ctx context.Context) (restore.Result, error) {
-	began := time.Now()
+	began, asked := time.Now(), j.Request
 	err := j.create()
 	if err == nil {
 		err = cmp.Or(j.probePermissions(), j.useRecordedLocations(ctx))
@@ -74,6 +76,9 @@ func (j *job) run(ctx context.Context) (restore.Result, error) {
 		return j.replayAndCheck(ctx, began)
 	})
 	j.result.Took, j.result.ToolWarnings = time.Since(began), j.warnings.all()
+	if j.Rebuild != "" {
+		err = j.concludeRebuild(asked, err)
+	}
 	if err == nil && j.Purpose == restore.Follow {
 		return j.result, nil // its copy waits for Branch
 	}
@@ -133,8 +138,8 @@ func (j *job) replayAndCheck(ctx context.Context, began time.Time) error {
 		}
 	}
 	server, err := j.startServer(ctx)
-	if err == nil && j.Rebuild == restore.Replacement {
-		server, err = j.dropTargetAfterTheEnd(ctx, server)
+	if err == nil && j.Rebuild != "" {
+		server, err = j.salvageMissedTarget(ctx, server)
 	}
 	if err != nil {
 		return err
@@ -176,7 +181,12 @@ func (j *job) usePromoted(ctx context.Context, server *privateServer, began time
 		<-server.ended
 		return errors.New("the server of the copy has stopped")
 	}
-	j.step("checking the copy")
+	if j.shortfall == nil {
+		j.step("checking the copy")
+	} else {
+		j.step("the WAL replay has ended too early, at " + j.result.End.LSN.String() + "; checking the copy, so that " +
+			"you can still use it")
+	}
 	if err := j.checkDatabases(ctx, server); err != nil {
 		return err
 	}

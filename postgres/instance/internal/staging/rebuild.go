@@ -123,30 +123,6 @@ func (j *job) replayWith(backup map[string]string) {
 	}
 }
 
-// dropTargetAfterTheEnd waits for the replay. If the archive ends before the target, such as the
-// time of the outage, no later commit will ever arrive, and the replayed data are the nearest to
-// that target. PostgreSQL refuses to open them, so it is started again without the target.
-func (j *job) dropTargetAfterTheEnd(ctx context.Context, server *privateServer) (*privateServer, error) {
-	failure := server.awaitPromotion(ctx)
-	if failure == nil {
-		return server, nil
-	}
-	server.close()
-	reached, _ := server.feed.lastRequest()
-	_, errFeed := server.feed.outcome()
-	lastCommit, hasMissed := server.log.missedTarget()
-	if !hasMissed || errFeed != nil || j.Target.Name != "" || j.Until == 0 || reached < j.segmentStart(j.Until) {
-		return nil, failure
-	}
-	_, target := j.Target.Setting()
-	j.warnings.add("the archive has no commit after the target " + target + ", so all of it was replayed")
-	j.Target, j.result.LastCommit = restore.Target{}, lastCommit // the second replay may see no commit
-	if err := j.unlockTablespaces(); err != nil {
-		return nil, err
-	}
-	return j.startServer(ctx)
-}
-
 // detachSubscriptions also takes their connections away: even without a slot, DROP SUBSCRIPTION
 // drops the publisher's slots of unfinished table copies. The catalog is shared, so one update
 // covers the databases that accept no connections too.

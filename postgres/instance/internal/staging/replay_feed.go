@@ -125,15 +125,15 @@ func (j *job) checkArchiveEnd(ctx context.Context, server *privateServer) error 
 	default:
 		err = j.checkNoLaterSegment(ctx, name)
 	}
-	if err != nil {
-		repair := "repair the archive, and take a new backup"
-		if j.Rebuild != "" {
-			repair = "repair the archive if another repository or a disk has that segment"
-		}
-		return fmt.Errorf("the WAL replay ended at %s, but %w (hint: %s; --to %s restores what was replayed, and "+
-			"loses all later commits)", j.result.End.LSN, err, repair, server.log.lastReplayed())
+	if err == nil {
+		return nil
 	}
-	return nil
+	hint := fmt.Sprintf("repair the archive, and take a new backup; --to %s restores what was replayed, and loses "+
+		"all later commits", server.log.lastReplayed())
+	if j.Rebuild != "" {
+		hint = "if another repository or a disk has that segment, repair the archive, and repeat the command"
+	}
+	return j.fallShort(server, fmt.Errorf("the WAL replay ended at %s, but %w (hint: %s)", j.result.End.LSN, err, hint))
 }
 
 // checkNoLaterSegment finds a gap in the archive, or a damaged segment, at which a replay ends

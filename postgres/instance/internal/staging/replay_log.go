@@ -94,14 +94,19 @@ var replayHints = [][2]string{
 var replacementHints = [][2]string{
 	{createsTablespace, "the agent cannot replay that; choose a target before the last commit that precedes CREATE " +
 		"TABLESPACE, or " + restoreByHand},
-	{endsBeforeTarget, "the target is not in the WAL that the archive returns; give an earlier one, or leave out " +
-		"--to to restore all of that WAL"},
+	{endsBeforeTarget, "the target is not in the WAL that the archive returns; if another repository or a disk has " +
+		"the missing WAL, repair the archive, and repeat the command"},
 	{"is not a child of this server's history", "the backup was taken on an abandoned timeline; name an older " +
 		"one with --backup"},
 }
 
+// detachedHint goes first for a staging copy, whose operator is not on the source's primary.
+var detachedHint = [2]string{endsBeforeTarget, "either WAL is missing from the archive, or the source has archived " +
+	"no commit after the target yet; in that case commit something on the source, call pg_switch_wal() there, and " +
+	"repeat the command"}
+
 // restorePointHint goes first for a named target, by which no backup tool can choose a backup.
-var restorePointHint = [2]string{endsBeforeTarget, "if the restore point is older than the newest backup, name an " +
+var restorePointHint = [2]string{endsBeforeTarget, "if the restore point is older than the restored backup, name an " +
 	"older backup with --backup; otherwise it is misspelled, or was not archived"}
 
 // failure explains why the server has ended during the replay. exit is the error of its process.
@@ -126,10 +131,13 @@ func (l *replayLog) failure(exit error, feed *replayFeed) error {
 		text += "; the last replayed commit is from " + l.lastCommit
 	}
 	hints := replayHints
-	if l.job.Rebuild == restore.Replacement {
+	switch l.job.Rebuild {
+	case restore.Replacement:
 		hints = slices.Concat(replacementHints, hints)
+	case restore.Detached:
+		hints = slices.Insert(slices.Clone(hints), 0, detachedHint)
 	}
-	if l.job.Target.Name != "" && l.job.Backup == "" {
+	if l.job.Target.Name != "" && (l.job.Backup == "" || l.job.Rebuild != "") { // a rebuild always names one
 		hints = slices.Insert(slices.Clone(hints), 0, restorePointHint)
 	}
 	for _, h := range hints {

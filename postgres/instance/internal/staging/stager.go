@@ -85,6 +85,9 @@ func (s *Stager) finish(result restore.Result, err error) {
 		*st = restore.Status{State: restore.Done, ID: st.ID, Result: result}
 		if err != nil {
 			*st = restore.Status{State: restore.Failed, ID: st.ID, Problem: redact.Text(err.Error())}
+			if result.Satisfies != nil {
+				st.Result = result
+			}
 		}
 	})
 }
