@@ -24,35 +24,39 @@ A health check responds to GET, HEAD and OPTIONS with 200 or 503. GET also retur
 while HEAD and OPTIONS return only a status line. A check sends no request to PostgreSQL or to the DCS, so it stays
 fast when those are slow.
 
-The first matching row applies, and a path that matches none gets 503. Most paths only need to *contain* the word, so
-~option httpchk OPTIONS/master~ (without the space) works in haproxy.cfg. Those marked *exact* must be the whole path.
+The agent uses the first row of the table that matches the request's path, and returns 503 if no row matches. For most
+rows, the path only needs to *contain* the word, so even ~option httpchk OPTIONS/master~ (without the space) works in
+haproxy.cfg. For a row that is marked *exact*, the word must be the whole path.
 
 | path | 200 when | tags |
 | --- | --- | --- |
 `
 	docsBetweenTables = `
-Where *tags* says yes, ~?tag_NAME=VALUE~ also requires the member to have that tag. If you give several tags, all must
-match. The sync, quorum and async checks also require that the DCS has responded within the last ~ttl~ seconds.
+If the column *tags* says yes, you can add ~?tag_NAME=VALUE~ to the path. The check then returns 200 only if the member
+also has that tag. If you give several tags, all must match. The checks for synchronous, quorum and asynchronous
+standbys depend on the DCS key ~/sync~, so they return 503 if the DCS has not responded for ~ttl~ seconds.
 
-A standby *follows the leader* unless it has diverged, its replay is paused until a restart, or it has not been
-streaming for ~ttl~ seconds although the leader is running. A standby that restores the leader's WAL from the archive
-does not have to stream.
+For ~/replica~, a standby must *follow the leader*. A standby does not follow the leader if its WAL has diverged, if
+PostgreSQL has paused its replay until a restart, or if it has not been streaming for ~ttl~ seconds although the leader
+is running. A standby that restores the leader's WAL from the archive follows the leader even without streaming.
 
-The lag is measured from the leader's last position that the member knows. A standby that is cut off from both the DCS
-and the leader therefore passes ~?lag=~ until its WAL receiver gives up, after ~wal_receiver_timeout~ (60 s).
+A standby measures its lag from the last WAL position of the leader that it knows. If the standby is cut off from both
+the DCS and the leader, that position no longer advances, and the standby seems to have no lag. It therefore passes a
+check with ~?lag=~ until its WAL receiver gives up, after ~wal_receiver_timeout~ (60 s).
 
-~/primary~ is stricter than Patroni's, which returns 200 as long as the member holds the leader lock. tanist must also
-have confirmed that PostgreSQL accepts writes. So it returns 503 after the postmaster has exited, during crash recovery
-or a promotion, and while a bootstrap still rejects clients. It keeps returning 200 if the server accepts clients but
-rejects the agent, for example because all connections are in use or the agent's password was changed. ~explain~ and
-the agent's log report that situation.
+In Patroni, ~/primary~ returns 200 as long as the member holds the leader lock. In tanist, the agent must also have
+confirmed that PostgreSQL accepts writes. So ~/primary~ returns 503 after the postmaster has exited, during crash
+recovery or a promotion, and while a bootstrap still rejects clients. ~/primary~ keeps returning 200 if the server
+serves its clients but rejects the agent, for example because all connections are in use or the agent's password was
+changed. ~tanistctl explain~ and the agent's log report that situation.
 
 ## Everything else
 
-Only the first component of the path matters. Guarded requests must come from an address on the allowlist, and must
-have a client certificate and a password, as far as these are [configured](security.md#the-rest-api). If the cluster
-[uses ~tls.secret~](security.md#what-stays-readable), requests that return DCS keys are guarded too. Those
-requests and ~GET /route?drain~ also accept the credentials of the monitor user.
+The agent selects a request by the first component of its path, and ignores the rest of the path. A *guarded* request
+must pass each access check that you have [configured](security.md#the-rest-api): the allowlist, the client certificate
+and the password. If the cluster [uses ~tls.secret~](security.md#what-stays-readable), the requests that return the
+contents of DCS keys are guarded too. For these read requests and for ~GET /route?drain~, a client may send the
+credentials of the monitor user instead of the main password.
 
 | request | guarded | response |
 | --- | --- | --- |
@@ -60,8 +64,8 @@ requests and ~GET /route?drain~ also accept the credentials of the monitor user.
 	docsFooter = `
 ## Limits
 
-Read requests need no password, so the agent limits the resources that they can use. When it closes a connection or
-refuses a stream for that reason, it logs a warning, at most once a minute.
+Most read requests need no password, so the agent limits the resources that they can use. When the agent closes a
+connection or refuses a stream because of such a limit, it logs a warning, at most once a minute.
 
 | what | limit | when the limit is reached |
 | --- | --- | --- |
@@ -74,13 +78,15 @@ refuses a stream for that reason, it logs a warning, at most once a minute.
 | ~/explain?absent=ask~ | 16 at a time | The absent members are not probed. |
 | ~/doctor~, if it connects to PostgreSQL | 4 of a kind at a time | Full reports share one run. Others are queued. |
 
-A connection's age counts from the start of its last request, or from its opening if it has sent none. Streams and
-guarded requests are closed last. A new health check, or a poll from another member, therefore always gets a
-connection. It loses that connection only if, before its response is sent, so many new connections arrive that they
-amount to a quarter of the limit. Only a firewall can stop such a flood.
+When the REST API has reached its limit on connections, the agent makes room for a new connection by closing the oldest
+one. A connection's age counts from the start of its last request, or from its opening if it has sent no request.
+Connections with a stream or a guarded request are closed last. A new health check, or a poll from another member,
+therefore always gets a connection. Only a flood can close that connection before the response is sent: it takes as
+many new connections as a quarter of the limit. Use a firewall to stop such a flood.
 
-The agent raises its soft limit on open files to the hard limit, which ~LimitNOFILE~ sets. With a limit of 1024 files it
-serves up to 256 routers. From about 16400 files on, it serves up to 4096.
+Each router keeps one connection to the agent open, so the agent's limit on open files also limits the number of
+routers. With a limit of 1024 files, an agent serves up to 256 routers. From about 16400 files on, it serves the maximum
+of 4096. The agent raises its soft limit to the hard limit, which you set with ~LimitNOFILE~ in the systemd unit.
 
 <!-- Generated from the tables in package rest: go test ./rest -run TestDocs -update -->
 `

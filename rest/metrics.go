@@ -99,7 +99,7 @@ func (s scrape) addServerMetrics() {
 		"Current location of the PostgreSQL transaction log, 0 if this node is not the primary.",
 		location)
 	s.boolGauge("patroni_standby_leader",
-		"Value is 1 if this node leads a standby cluster, 0 otherwise.",
+		"Value is 1 if this node is the leader of a standby cluster, 0 otherwise.",
 		s.standby && s.standbyLeader)
 	s.boolGauge("patroni_replica", "Value is 1 if this node is a replica, 0 otherwise.", s.standby && !s.standbyLeader)
 	s.boolGauge("patroni_sync_standby", "Value is 1 if this node is a synchronous standby, 0 otherwise.", s.sync)
@@ -143,11 +143,11 @@ func (s scrape) addClusterMetrics() {
 	_, listed := st.Cluster.Failsafe[st.Name]
 	s.boolGauge("patroni_failsafe_member", "Value is 1 if the key /failsafe lists this node, 0 otherwise.", listed)
 	s.gauge("patroni_dcs_last_seen",
-		"Epoch seconds of the last answer of the store, 0 if there was none.",
+		"Epoch seconds of the last response from the DCS, 0 if there was none.",
 		float64(int64(epochSeconds(st.StoreSeen))))
-	s.boolGauge("patroni_is_paused", "Value is 1 if the cluster is in pause, 0 otherwise.", st.Settings.Paused)
+	s.boolGauge("patroni_is_paused", "Value is 1 if the cluster is paused, 0 otherwise.", st.Settings.Paused)
 	s.gauge("patroni_failover_priority",
-		"Failover priority of this node, 0 if it never leads.",
+		"Failover priority of this node, 0 if it is not eligible for promotion.",
 		failoverPriority(st.Settings.Tags))
 }
 
@@ -156,8 +156,7 @@ func (s scrape) addTanistMetrics(release string) {
 	st := s.st
 	s.addSample(gaugeType, "tanist_info", "Release of tanist; the value is always 1.", 1, "release", release)
 	s.gauge("tanist_authority_seconds",
-		"Seconds for which this node may let its server acknowledge commits if nothing renews its authority, "+
-			"0 without authority.",
+		"Seconds until the leader lease of this node expires unless it is renewed, 0 if the node has no lease.",
 		max(0, authorityLeft(st, s.now)))
 	blocked := slices.ContainsFunc(st.Ails, func(a postgres.Ailment) bool { return a.Kind == postgres.CommitsBlocked })
 	s.boolGauge("tanist_accepting", "Value is 1 if the server was last known to accept writes of clients, 0 otherwise.",
@@ -175,13 +174,13 @@ func (s scrape) addTanistMetrics(release string) {
 			max(0, s.now.Sub(st.ObservedAt).Seconds()))
 	}
 	s.counter("tanist_fence_fired_total",
-		"How often the fence has stopped the server, also under earlier agents; without a fault that explains it, a bug.",
+		"How often the guard has stopped the server, including under earlier runs of the agent.",
 		float64(st.FenceFired))
 	s.counter("tanist_demotions_total",
-		"How often the server was stopped because it had no right to write, or nobody guarded it.",
+		"How often the server was stopped because it had no valid leader lease or no guard.",
 		float64(st.Demotions))
 	s.counter("tanist_rule_overruns_total",
-		"How often the decisions after one event did not come to an end; a bug in the rules.",
+		"How often the decision loop did not settle after an event, which indicates a bug.",
 		float64(st.Overruns))
 	for _, a := range st.Ails {
 		s.addSample(gaugeType, "tanist_ailing",
@@ -206,7 +205,7 @@ func (s scrape) addAlertMetrics() {
 		"Seconds for which this primary has had fewer synchronous standbys than its commits wait for, 0 otherwise.",
 		blocked)
 	s.boolGauge("tanist_store_failing",
-		"Value is 1 if the store did not answer the last request, 0 otherwise.",
+		"Value is 1 if the DCS did not respond to the last request, 0 otherwise.",
 		st.StoreProblem != "")
 	s.boolGauge("tanist_replay_delayed",
 		"Value is 1 if recovery_min_apply_delay holds back the replay, 0 otherwise.",
@@ -246,8 +245,8 @@ func (s scrape) addLeaderChange() {
 		epochSeconds(last.At))
 	outage := overview.OutageOf(last)
 	s.addSample(gaugeType, "tanist_leader_change_seconds",
-		"Seconds from the end of writes to that of the promotion, in the last change of leader: "+
-			"measured, at most, or at least.",
+		"Seconds without writes in the last change of leader. "+
+			"The label precision says whether the value is measured, an upper bound or a lower bound.",
 		outage.Length.Seconds(), "precision", string(outage.Precision))
 	for phase, length := range map[string]time.Duration{"election": last.Vacant, "promotion": last.Promoted} {
 		s.addSample(gaugeType, "tanist_leader_change_phase_seconds",
@@ -266,14 +265,15 @@ func (s scrape) addBackups() {
 		job := b.Job(kind)
 		if due := job.FirstUnmet(); !due.IsZero() {
 			s.addSample(gaugeType, "tanist_backup_due_timestamp_seconds",
-				"Epoch seconds of the oldest due time without a success, for the type full, incremental or verify. "+
-					"It is in the future if none is missing.", epochSeconds(due), "type", string(kind))
+				"Epoch seconds at which the oldest outstanding backup of the type full, incremental or verify was due. "+
+					"If none is outstanding, it is the time of the next one.", epochSeconds(due), "type", string(kind))
 		}
 		if last := job.Success; last.ID != "" && kind != dcs.BackupVerify {
 			s.addSample(gaugeType, "tanist_backup_success_timestamp_seconds",
 				"Epoch seconds at which the last successful backup of that type ended.",
 				epochSeconds(last.Ended), "type", string(kind))
-			s.addSample(gaugeType, "tanist_backup_duration_seconds", "Seconds that this backup took.",
+			s.addSample(gaugeType, "tanist_backup_duration_seconds",
+				"Seconds that the last successful backup of that type took.",
 				last.Ended.Sub(last.Began).Seconds(), "type", string(kind))
 		}
 	}
@@ -284,7 +284,8 @@ func (s scrape) addVerifiedRestore() {
 	if v := s.st.Cluster.CurrentVerified(); v != nil {
 		s.gauge("tanist_restore_verified_timestamp_seconds",
 			"Epoch seconds of the cluster's last successful tanistctl restore --verify.", epochSeconds(v.At))
-		s.gauge("tanist_restore_verified_duration_seconds", "Seconds that this test restore took.", v.Took.Seconds())
+		s.gauge("tanist_restore_verified_duration_seconds",
+			"Seconds that the last successful test restore took.", v.Took.Seconds())
 	}
 }
 

@@ -28,14 +28,14 @@ Each member serves these metrics for Prometheus at ~GET /metrics~.
 [Monitoring](monitoring.md) has the alerts and the dashboard that use them.
 
 * Every metric has the labels ~scope~ (the cluster) and ~name~ (the member).
-* Metrics that begin with ~patroni_~ have Patroni's names and types.
-  That is why WAL positions are counters.
-* ~tanist_ailing~ has one sample for each current [problem](operations.md#unhealthy-servers),
-  and none on a healthy member.
-* ~tanist_findings~ has samples only while there are [findings](findings.md).
+* Metrics that begin with ~patroni_~ have the same names and types as in Patroni, so that existing
+  dashboards keep working. For that reason, WAL positions have the type counter.
+* ~tanist_ailing~ has one sample for each current [health problem](operations.md#unhealthy-servers)
+  of the server or its disks. A healthy member does not export this metric at all.
+* ~tanist_findings~ is exported only while the member reports [findings](findings.md).
 * ~tanist_rule_total~ has one sample for each [rule](rules.md) that has made a decision.
-* The descriptions are the metrics' help texts. In them, *store* means the DCS, and *authority* the
-  [leader lease](glossary.md).
+* In the names of the metrics, *store* means the DCS, *authority* means the
+  [leader lease](glossary.md), and *fence* means the guard.
 
 | metric | type | more labels | description |
 | --- | --- | --- | --- |

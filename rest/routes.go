@@ -67,27 +67,29 @@ func routeTable() []route {
 			(*Handler).getMetrics},
 		{"GET", "targets", open,
 			"The members, for [Prometheus's HTTP service discovery](../monitoring.md#alerts-with-prometheus), with " +
-				"the labels `__meta_tanist_scope` and `__meta_tanist_name`. A lost member is listed until it is " +
-				"removed. It works during an outage of the DCS, and returns 503 if the agent has never read a " +
-				"member.",
+				"the labels `__meta_tanist_scope` and `__meta_tanist_name`. A member that is down stays in the list " +
+				"until you remove it from the cluster. During a DCS outage, the agent returns the last list that it " +
+				"knows, or 503 if it has never read a member from the DCS.",
 			(*Handler).getTargets},
 		{"POST", "switchover", guarded,
-			"Performs a switchover: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. It responds when the new " +
-				"leader is running. With `\"site\":…` instead of a candidate, it chooses a member of that site at " +
-				"once, also for a scheduled switchover. An agent of a release before 0.5.0 ignores `site`. " +
+			"Performs a switchover: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. The agent responds " +
+				"when the new leader is running. With `\"site\":…` instead of a candidate, the agent chooses a " +
+				"member of that site when it receives the request, even if the switchover is scheduled for later. " +
+				"An agent of a release before 0.5.0 ignores `site`. " +
 				"With `\"allow_slot_loss\":true`, the candidate may be missing logical slots of " +
 				"the leader. If no candidate is eligible (412), the header `X-Tanist-Reasons` has the reason for " +
 				"each member as JSON, and `X-Tanist-Reason-Kinds` has the kind of each reason. If a candidate is " +
 				"about to become ready, the request waits for up to twice `handover_timeout`. If the leader " +
 				"fails meanwhile and a failover replaces it, the status is 503, although there is a new leader. " +
-				"If another request is written to the DCS first, the status is 409, and this one has had no effect.",
+				"If a competing request is written to the DCS first, the status is 409, and yours has had no effect.",
 			(*Handler).postSwitchover},
 		{"POST", "failover", guarded,
 			"Promotes the candidate, even if the cluster has no leader: `{\"candidate\":…}`. It responds when the " +
 				"new leader is running. If the response is `status unknown`, the request stays in the DCS and " +
-				"decides the next election. It expires after ten times `ttl`; `tanistctl flush CLUSTER switchover` " +
-				"cancels it. If a leader may still be running in failsafe mode, the request is refused and " +
-				"withdrawn. With `\"assume_stopped\":\"NAME,…\"`, you assert that [those members are " +
+				"decides the next election. Such a pending request expires after ten times `ttl`, or you can cancel " +
+				"it with `tanistctl flush CLUSTER switchover`. If a leader may still be running in failsafe mode, " +
+				"the request is refused and withdrawn. " +
+				"With `\"assume_stopped\":\"NAME,…\"`, you assert that [the named members are " +
 				"down](failsafe.md#a-listed-member-is-lost).",
 			(*Handler).postFailover},
 		{"DELETE", "switchover", guarded,
@@ -108,11 +110,12 @@ func routeTable() []route {
 				"with 503 and the reason.",
 			(*Handler).postWarm},
 		{"POST", "wal", guarded,
-			"Sent by a leader whose server is down, so that this standby fetches the WAL that it is missing. It " +
-				"responds when that is replayed, or with 503 and the reason.",
+			"Sent by a leader whose server is down, to make this standby fetch its missing WAL from the leader's " +
+				"agent. The standby responds when it has replayed that WAL, or with 503 and the reason.",
 			(*Handler).postWAL},
 		{"GET", "wal", guarded,
-			"That WAL, for the token that the leader has just sent to the standby; otherwise 409.",
+			"The WAL that a standby fetches after `POST /wal`; 409 without the token that the leader sent in that " +
+				"request.",
 			(*Handler).getWAL},
 		{"POST", "reload", guarded,
 			"Rereads the agent's configuration file, as SIGHUP does, and then waits as `GET /pending_restart` does. " +
@@ -157,15 +160,17 @@ func routeTable() []route {
 				"and `?replication=1` the replication consumers and subscriptions of its server.",
 			(*Handler).serveRestore},
 		{"PUT", "restore", guarded,
-			"Completes the copy of a standby, named by `?id=`, with the timeline of the leader's copy.",
+			"Tells a standby which timeline the leader's restored copy has, so that the standby can complete its " +
+				"own copy for the restore named by `?id=`.",
 			(*Handler).serveRestore},
 		{"DELETE", "restore", guarded,
-			"Ends this member's restore, and deletes its copy. With `?id=`, it does so only for that restore. " +
-				"`?former=1` deletes the data directories from before a restore instead.",
+			"Cancels this member's restore, and deletes the restored copy. With `?id=`, only the restore with that " +
+				"ID is cancelled. With `?former=1`, the agent instead deletes the former data directories that it " +
+				"has kept from before a restore.",
 			(*Handler).serveRestore},
 		{"POST", "stanza", guarded,
 			"For `tanistctl backup --setup`: the leader creates pgBackRest's stanza, and a standby checks that it " +
-				"finds it. It returns 200, or 409 with the reason.",
+				"can see the stanza. It returns 200, or 409 with the reason.",
 			(*Handler).postStanza},
 		{"GET", "stanza", guarded,
 			"For `tanistctl backup --status`: the primary looks for gaps in pgBackRest's archive, up to the file " +
@@ -176,13 +181,15 @@ func routeTable() []route {
 				"`/upgrade` may change with each release.",
 			(*Handler).serveUpgrade},
 		{"GET", "upgrade", guarded,
-			"The progress or the result of those checks. `?major=N` adds why that version would not start here. " +
-				"With `?catalog=TOKEN`, a standby downloads the new catalog from the leader; that works only " +
-				"between the end of `pg_upgrade` and the commit of that upgrade.",
+			"The progress or the result of this member's checks for an upgrade. With `?major=N`, the response also " +
+				"says why PostgreSQL N would not start on this member, if there is a reason. With " +
+				"`?catalog=TOKEN`, a standby downloads the new system catalog from the leader. The download works " +
+				"only after `pg_upgrade` has finished, and until the upgrade is committed in the DCS.",
 			(*Handler).serveUpgrade},
 		{"DELETE", "upgrade", guarded,
-			"Ends those checks, and deletes their files. `?former=1` deletes the data directories of the other " +
-				"major version instead, if the DCS shows the upgrade as finished.",
+			"Cancels this member's checks for an upgrade, and deletes their files. With `?former=1`, the agent " +
+				"instead deletes the data directories of the major version that is no longer in use, provided " +
+				"that the DCS shows the upgrade as finished.",
 			(*Handler).serveUpgrade},
 		{"GET", "explain", open,
 			"The agent's current decision: the rule that applies, its reason, and why the earlier rules did not " +
@@ -205,8 +212,8 @@ func routeTable() []route {
 			"A stream of JSON lines for [routers](applications.md#writing-a-router), sent immediately, at each " +
 				"change and every second: `{\"state\":…, \"timeline\":…, \"conn_url\":…, \"members\":…, …}`. The " +
 				"state is `primary`, `draining` or `none`. With `?drain=NAME`, which is guarded, a " +
-				"planned stop of the primary waits until the request is closed, but at most for " +
-				"`tanist.drain_timeout`.",
+				"planned stop of the primary waits until the router has drained its clients and closed this " +
+				"request, but at most for `tanist.drain_timeout`.",
 			(*Handler).getRoute},
 		{"GET", "events", open,
 			"The agent's recent decisions, with the newest last.",
@@ -220,7 +227,7 @@ func routeTable() []route {
 		table = append(table,
 			route{method, "liveness", open,
 				"200 while the agent's loop is running. The response has no body. For GET, the header " +
-					"`X-Tanist-Start` has a random ID of this run of the agent.",
+					"`X-Tanist-Start` has a random ID that changes whenever the agent is restarted.",
 				(*Handler).serveLiveness},
 			route{method, "readiness", open,
 				"200 on the leader, and on a standby that is streaming and whose lag is below `lag` (default: " +
