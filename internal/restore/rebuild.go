@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tanist-ha/tanist/internal/pg/conffile"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -71,15 +72,17 @@ var activeLibraries = []string{
 	"pglogical", "spock", "bdr", "pgactive", "citus",
 }
 
-// SplitPreload sorts the value of Preload into what a detached cluster loads, and the rest.
+// SplitPreload sorts the value of Preload into what a detached cluster loads, and the rest. The
+// kept libraries are quoted where necessary, so that they can be joined with commas.
 func SplitPreload(value string) (kept, active []string) {
-	for item := range strings.SplitSeq(value, ",") {
-		item = strings.TrimSpace(item)
-		name := strings.TrimSuffix(filepath.Base(strings.Trim(item, `"`)), ".so")
-		if slices.Contains(activeLibraries, name) {
+	for _, library := range conffile.Libraries(value) {
+		switch name := strings.TrimSuffix(filepath.Base(library), ".so"); {
+		case slices.Contains(activeLibraries, name):
 			active = append(active, name)
-		} else if item != "" {
-			kept = append(kept, item)
+		case strings.ContainsAny(library, `,"`) || library != strings.TrimSpace(library):
+			kept = append(kept, `"`+strings.ReplaceAll(library, `"`, `""`)+`"`)
+		case library != "":
+			kept = append(kept, library)
 		}
 	}
 	return kept, active
