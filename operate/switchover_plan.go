@@ -78,10 +78,8 @@ func (c leaderChange) plan(ctx context.Context) (HandoverPlan, error) {
 	if choice := a.Choice(); c.Site != "" && choice != "" {
 		plan.Successors = []string{choice}
 	}
-	if c.action == handover.Switchover {
-		for _, f := range a.CommitsAfterSwitchover(new(overview.InForce(a.Cluster)), plan.Successors) {
-			c.report().printf(Warning, "", "%v", f)
-		}
+	for _, f := range a.CommitsAfter(c.action, new(overview.InForce(a.Cluster)), plan.Successors) {
+		c.report().printf(Warning, "", "%v", f)
 	}
 	switch required := c.whyCandidateRequired(a.Cluster); {
 	case required != "":

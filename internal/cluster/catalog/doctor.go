@@ -144,7 +144,7 @@ var doctorEntries = []Entry{{
 }, {
 	Kind: "commits-would-wait", Severity: warning,
 	Meaning: "In strict mode, a new primary would have no member that could become its synchronous standby, so all " +
-		"commits would wait. `doctor`, the status page and the dry run of a switchover show it.",
+		"commits would wait. `doctor`, the status page and the dry run of a switchover or failover show it.",
 	Remedy: "add a standby that can be synchronous, or change what excludes the existing ones; to accept " +
 		"asynchronous commits instead, run tanistctl edit-config -s synchronous_mode_strict=false",
 }, {

@@ -31,16 +31,17 @@ func CommitsAfterFailover(c dcs.Cluster, s *ha.Settings, answers map[string]ha.P
 	return nil
 }
 
-// CommitsAfterSwitchover has a finding for each successor on which all commits would wait. The
-// present leader counts as a standby. The assessment must include everybody.
-func (a *Assessment) CommitsAfterSwitchover(s *ha.Settings, successors []string) (all []finding.Finding) {
-	left := map[string]ha.PeerAnswer{a.Cluster.LeaderName(): {Reachable: true}}
+// CommitsAfter has a finding for each successor on which all commits would wait after a requested
+// switchover or failover. The present leader counts as a standby, in a failover only if it has
+// answered. The assessment must include everybody.
+func (a *Assessment) CommitsAfter(action string, s *ha.Settings, successors []string) (all []finding.Finding) {
+	left := map[string]ha.PeerAnswer{a.Cluster.LeaderName(): {Reachable: action == Switchover || a.leaderAnswers}}
 	for _, p := range a.Prospects {
 		left[p.Member.Name] = p.Answer
 	}
 	for _, name := range successors {
 		if why := whyCommitsWait(&a.Cluster, s, left, name); why != "" {
-			all = append(all, commitsWouldWait(Switchover, name, why))
+			all = append(all, commitsWouldWait(action, name, why))
 		}
 	}
 	return all

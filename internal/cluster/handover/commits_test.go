@@ -61,7 +61,7 @@ func TestCommitsAfterAChangeOfLeader(t *testing.T) {
 		}
 		for _, r := range [][2]string{
 			{fmt.Sprint(CommitsAfterFailover(x.Cluster, &x.settings, answers)), c.failover},
-			{fmt.Sprint(a.CommitsAfterSwitchover(&x.settings, []string{"b"})), c.switchover},
+			{fmt.Sprint(a.CommitsAfter(Switchover, &x.settings, []string{"b"})), c.switchover},
 		} {
 			if got, want := r[0], r[1]; (got == "[]") != (want == "") || !strings.Contains(got, want) {
 				t.Errorf("%s: %s, want %q", name, got, want)

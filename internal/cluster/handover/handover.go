@@ -45,6 +45,8 @@ type Assessment struct {
 	Prospects []Prospect
 	// Refusal is Patroni's text if the keys alone refuse the request. Otherwise it is empty.
 	Refusal string
+
+	leaderAnswers bool
 }
 
 // Prospect is a member with its answer.
@@ -160,8 +162,14 @@ func (r Assessor) assessOnce(ctx context.Context, c dcs.Cluster) Assessment {
 		isUnwanted := r.Candidate != "" || r.Site != "" && m.Data.Site != r.Site
 		return m.Name != r.Candidate && (m.Name == c.LeaderName() || isUnwanted && !r.Everybody)
 	})
-	terms := r.terms(ctx, &c)
-	a := Assessment{Cluster: c, Refusal: r.refusalByKeys(&terms)}
+	// The leader's keys may be older than its promotion. It is asked before the others, so that a
+	// standby does not seem to lag by what is written meanwhile.
+	var ofLeader ha.PeerAnswer
+	if leader := c.Member(c.LeaderName()); leader != nil {
+		ofLeader = r.Peers.Poll(ctx, []dcs.Member{*leader})[0]
+	}
+	terms := r.terms(&c, &ofLeader)
+	a := Assessment{Cluster: c, Refusal: r.refusalByKeys(&terms), leaderAnswers: ofLeader.Reachable}
 	for i, answer := range r.Peers.Poll(ctx, members) {
 		p := Prospect{members[i], answer, terms.Objection(&members[i], &answer)}
 		if r.Candidate != "" && r.Candidate != p.Member.Name && !p.Objection.IsFinal() {
@@ -175,9 +183,8 @@ func (r Assessor) assessOnce(ctx context.Context, c dcs.Cluster) Assessment {
 	return a
 }
 
-// terms asks the leader for its position, because its keys may be older than its promotion. It is
-// asked before the others, so that a standby does not seem to lag by what is written meanwhile.
-func (r Assessor) terms(ctx context.Context, c *dcs.Cluster) takeover.Terms {
+// terms takes the leader's position from its answer.
+func (r Assessor) terms(c *dcs.Cluster, answer *ha.PeerAnswer) takeover.Terms {
 	purpose := takeover.Switchover
 	if r.Action == Failover {
 		purpose = takeover.Failover
@@ -185,10 +192,6 @@ func (r Assessor) terms(ctx context.Context, c *dcs.Cluster) takeover.Terms {
 	t := takeover.FromKeys(purpose, c, r.Settings)
 	if t.Named = r.Candidate != "" || r.Site != ""; r.AllowSlotLoss {
 		t.Slots = nil
-	}
-	var answer ha.PeerAnswer
-	if leader := c.Member(c.LeaderName()); leader != nil {
-		answer = r.Peers.Poll(ctx, []dcs.Member{*leader})[0]
 	}
 	switch {
 	case answer.Position.LSN == 0:
