@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/handover"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/takeover"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -37,7 +38,7 @@ var unfitCases = map[takeover.Cause]struct {
 }{
 	takeover.WatchdogMissing: {func(v *state.View) {
 		v.Settings.Watchdog.Mode, v.Watchdog.Lacks = ha.WatchdogRequired, "no such device"
-	}, "barred watchdog_failed synchronous listed"},
+	}, "barred watchdog_failed synchronous listed finding"},
 	takeover.GuardFailed: {func(v *state.View) {
 		v.Fence.Failed, v.Fence.Failures = unfitNow, 100
 	}, "barred watchdog_failed"},
@@ -50,15 +51,15 @@ var unfitCases = map[takeover.Cause]struct {
 	takeover.ReloadTimedOut: {func(v *state.View) {
 		v.Sync.Managed, v.Internal.ReloadIgnored = true, unfitNow
 	}, "barred watchdog_failed commits"},
-	takeover.DiskProblem:       {withAilment(postgres.DiskFull), "barred synchronous listed commits"},
-	takeover.ReloadsIgnored:    {withAilment(postgres.ReloadsIgnored), "ranked synchronous listed commits"},
-	takeover.PrePromoteMissing: {withAilment(postgres.PrePromoteMissing), "ranked synchronous listed"},
-	takeover.WatchdogFailed:    {withFailedWatchdog(time.Hour), "ranked synchronous listed"},
-	takeover.LocaleMissing:     {withAilment(postgres.LocaleMissing), "ranked synchronous listed"},
+	takeover.DiskProblem:       {withAilment(postgres.DiskFull), "barred synchronous listed finding commits"},
+	takeover.ReloadsIgnored:    {withAilment(postgres.ReloadsIgnored), "ranked synchronous listed finding commits"},
+	takeover.PrePromoteMissing: {withAilment(postgres.PrePromoteMissing), "ranked synchronous listed finding"},
+	takeover.WatchdogFailed:    {withFailedWatchdog(time.Hour), "ranked synchronous listed finding"},
+	takeover.LocaleMissing:     {withAilment(postgres.LocaleMissing), "ranked synchronous listed finding"},
 	takeover.ReplayDelayed: {func(v *state.View) {
 		v.Settings.Postgres.RecoveryConf = map[string]string{"recovery_min_apply_delay": "1h"}
-	}, "commits"},
-	takeover.ReplayPaused: {func(v *state.View) { v.Local.Obs.SQL.ReplayPaused = true }, "listed commits"},
+	}, "listed commits"},
+	takeover.ReplayPaused: {func(v *state.View) { v.Local.Obs.SQL.ReplayPaused = true }, "listed finding commits"},
 }
 
 // unfitCluster has the leader a, and the standbys b and c with the same WAL. The priorities
@@ -148,7 +149,10 @@ var unfitReaders = map[string]func(x *unfitCluster) map[string]bool{
 		}
 	},
 	"listed": func(x *unfitCluster) map[string]bool {
-		return map[string]bool{"list": len(report.Findings(unfitNow, x.b)) > len(report.Findings(unfitNow, x.c))}
+		return map[string]bool{"list": len(overview.Unfit(x.keys())) > 0}
+	},
+	"finding": func(x *unfitCluster) map[string]bool {
+		return map[string]bool{"alerts": len(report.Findings(unfitNow, x.b)) > len(report.Findings(unfitNow, x.c))}
 	},
 	"commits": func(x *unfitCluster) map[string]bool {
 		s := x.a.Settings

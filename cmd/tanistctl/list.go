@@ -12,6 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/log/printable"
 )
 
 // watchFlags are -W and -w of the commands that can repeat.
@@ -199,6 +200,9 @@ func (a *app) printCluster(scope string, c dcs.Cluster, format string, extended 
 		if m.Data.TanistKept != "" {
 			fmt.Fprintf(a.out, " WAL kept by replication slots on %s: %s\n", m.Name, m.Data.TanistKept)
 		}
+	}
+	for _, line := range overview.Unfit(&c) {
+		fmt.Fprintln(a.out, " "+printable.Line(line))
 	}
 	if s := shown.Scheduled; s != nil {
 		fmt.Fprintf(a.out, " Switchover scheduled at: %s\n", s.At)

@@ -142,8 +142,11 @@ func gradeOf(r dcs.UnfitReason) Grade {
 
 func phraseOf(r dcs.UnfitReason) string {
 	phrase := causes[Cause(r.Cause)].phrase
-	if phrase == "" {
+	switch {
+	case phrase == "":
 		phrase = "reports " + r.Cause
+	case Cause(r.Cause) == DiskProblem && r.Detail == "": // a member key has no details
+		phrase = "has a disk that accepts no writes"
 	}
 	if r.Detail != "" {
 		phrase += ": " + r.Detail
