@@ -30,12 +30,8 @@ func (d *Dir) HistoryPath(t postgres.Timeline) string {
 // an archive, PostgreSQL keeps the last.
 func (d *Dir) Target() postgres.Lineage {
 	t := postgres.Timeline(1)
-	entries, _ := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
-	for _, e := range entries {
-		if digits, ok := strings.CutSuffix(e.Name(), ".history"); ok && len(digits) == 8 {
-			n, _ := strconv.ParseUint(digits, 16, 32)
-			t = max(t, postgres.Timeline(n))
-		}
+	if all := d.historyTimelines(); len(all) > 0 {
+		t = all[len(all)-1]
 	}
 	h, _ := d.historyOf(t) // unreadable: then empty
 	return postgres.Lineage{Timeline: t, History: h}
@@ -49,10 +45,8 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	if want <= now {
 		return fmt.Errorf("timeline %d cannot follow timeline %d", want, now)
 	}
-	for t, skipped := range d.historyFiles() {
-		if t >= want && !skipped {
-			return fmt.Errorf("timeline %d cannot be used: pg_wal already has a history of timeline %d", want, t)
-		}
+	if t := d.NewestUsedTimeline(); t >= want {
+		return fmt.Errorf("timeline %d cannot be used: pg_wal already has a history of timeline %d", want, t)
 	}
 	if err := d.DropSkipped(); err != nil {
 		return err
@@ -106,12 +100,14 @@ func (d *Dir) historiesBeyond(end postgres.LSN, own postgres.Timeline) (map[post
 	}
 	d.addAncestry(reached, own)
 	beyond := map[postgres.Timeline]postgres.LSN{}
-	for t, skipped := range d.historyFiles() {
-		if reached[t] || skipped {
+	for _, t := range d.historyTimelines() {
+		if reached[t] {
 			continue
 		}
 		raw, err := os.ReadFile(d.HistoryPath(t))
-		if err != nil {
+		if errors.Is(err, fs.ErrNotExist) || isSkippedMark(raw) {
+			continue
+		} else if err != nil {
 			return nil, fmt.Errorf("read the history of timeline %d: %w", t, err)
 		}
 		// PostgreSQL rejects a malformed history itself.
@@ -208,47 +204,49 @@ func (d *Dir) ConfirmTimeline(want postgres.Timeline) error {
 // PostgreSQL would take the last of them for the newest timeline, and refuse to start a standby
 // that is not on it.
 func (d *Dir) DropSkipped() error {
-	newest := d.NewestUsedTimeline()
+	_, skipped := d.newestHistories()
 	var errs []error
-	for t, skipped := range d.historyFiles() {
-		if skipped && t > newest {
-			errs = append(errs, os.Remove(d.HistoryPath(t)))
-		}
+	for _, t := range skipped {
+		errs = append(errs, os.Remove(d.HistoryPath(t)))
 	}
 	return errors.Join(errs...)
 }
 
 // NewestUsedTimeline is the newest timeline with a history file in pg_wal that was not skipped.
 func (d *Dir) NewestUsedTimeline() postgres.Timeline {
-	newest := postgres.Timeline(1)
-	for t, skipped := range d.historyFiles() {
-		if !skipped {
-			newest = max(newest, t)
-		}
-	}
-	return newest
+	used, _ := d.newestHistories()
+	return used
 }
 
-// historyFiles lists the timelines that have a history file in pg_wal, and whether they were
-// skipped.
-func (d *Dir) historyFiles() map[postgres.Timeline]bool {
-	found := map[postgres.Timeline]bool{}
-	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
-	if err != nil {
-		return found
+// newestHistories returns the newest timeline that was used, and the skipped numbers after it. It
+// reads no older file: each history repeats all earlier ones, so those of 2,000 timelines fill
+// 100 MB, and clients are waiting during a promotion.
+func (d *Dir) newestHistories() (used postgres.Timeline, skipped []postgres.Timeline) {
+	for _, t := range slices.Backward(d.historyTimelines()) {
+		switch raw, err := os.ReadFile(d.HistoryPath(t)); {
+		case errors.Is(err, fs.ErrNotExist):
+		case isSkippedMark(raw):
+			skipped = append(skipped, t)
+		default: // an unreadable file counts as used
+			return t, skipped
+		}
 	}
+	return 1, skipped
+}
+
+func isSkippedMark(history []byte) bool {
+	return string(history) == SkippedMark || string(history) == skippedComment
+}
+
+// historyTimelines lists the timelines that have a history file in pg_wal, in ascending order.
+func (d *Dir) historyTimelines() (found []postgres.Timeline) {
+	entries, _ := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
 	for _, e := range entries {
 		digits, ok := strings.CutSuffix(e.Name(), ".history")
-		n, err := strconv.ParseUint(digits, 16, 32)
-		if !ok || err != nil || len(digits) != 8 {
-			continue
+		if n, err := strconv.ParseUint(digits, 16, 32); ok && err == nil && len(digits) == 8 && n > 1 {
+			found = append(found, postgres.Timeline(n))
 		}
-		t := postgres.Timeline(n)
-		raw, err := os.ReadFile(d.HistoryPath(t))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		found[t] = err == nil && (string(raw) == SkippedMark || string(raw) == skippedComment)
 	}
+	slices.Sort(found)
 	return found
 }
